@@ -55,12 +55,17 @@ var troupePath = sync.OnceValues(func() (string, error) {
 	}
 	// One place per source tree; go build leaves the file alone when it is current.
 	sum := sha256.Sum256([]byte(root))
-	dir := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]))
+	// Profile-guided optimization recompiles every dependency. The benchmark needs it; tests do not.
+	pgo := "auto"
+	if testing.Testing() {
+		pgo = "off"
+	}
+	dir := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]), "pgo-"+pgo)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
 	path := filepath.Join(dir, "troupe")
-	err = withFileLock(path+".lock", func() error { return goBuild(root, path, "./cmd/troupe") })
+	err = withFileLock(path+".lock", func() error { return goBuild(root, path, "./cmd/troupe", "-pgo="+pgo) })
 	return path, err
 })
 

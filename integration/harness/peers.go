@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -115,11 +116,12 @@ func buildPeers(root, dir string) error {
 	return os.Rename(part, dir)
 }
 
-// goBuild builds one package of the module in dir. CGO is off so that no C compiler is needed.
-func goBuild(dir, output, pkg string) error {
-	cmd := exec.Command("go", "build", "-o", output, pkg)
+// goBuild builds one package of the module in dir. It inherits the cgo setting, and so shares compiled packages with
+// go test.
+func goBuild(dir, output, pkg string, flags ...string) error {
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", output}, flags, []string{pkg})...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	cmd.Env = append(os.Environ(), "GOWORK=off")
 	if os.Getenv("GOFLAGS") == "" {
 		cmd.Env = append(cmd.Env, "GOFLAGS=-buildvcs=false")
 	}
