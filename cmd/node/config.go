@@ -66,6 +66,19 @@ type Config struct {
 	MaxWALs      int
 	MaxSnapshots int
 
+	// RaftReadTimeout and RaftWriteTimeout limit one read and one write on a connection to a peer.
+	RaftReadTimeout, RaftWriteTimeout time.Duration
+	// SetMemberLocalAddr makes connections to peers originate from the first non-loopback IP in AdvertisePeerURLs.
+	SetMemberLocalAddr bool
+
+	// InitialCorruptCheck compares this member's hash of the keys with its peers' before it serves clients.
+	InitialCorruptCheck bool
+	// CorruptCheckTime is how often the leader compares the members' hashes of the keys; 0 disables the check.
+	CorruptCheckTime time.Duration
+	// CompactHashCheck makes the leader compare the members' compaction hashes every CompactHashCheckTime.
+	CompactHashCheck     bool
+	CompactHashCheckTime time.Duration
+
 	// DowngradeCheckTime is how often the end of a downgrade is looked for.
 	DowngradeCheckTime time.Duration
 
@@ -204,6 +217,9 @@ func Default() Config {
 		WarningUnaryDuration:  300 * time.Millisecond,
 		WarningApplyDuration:  100 * time.Millisecond,
 		DowngradeCheckTime:    5 * time.Second,
+		RaftReadTimeout:       5 * time.Second,
+		RaftWriteTimeout:      5 * time.Second,
+		CompactHashCheckTime:  time.Minute,
 		Waiting: WaitingConfig{
 			BcryptCost: 10, AuthTokenTTL: 300, SelfSignedCertValidity: 1,
 			TracingAddress: "localhost:4317", TracingServiceName: "etcd",
@@ -227,6 +243,19 @@ func (c *Config) quota() int64 {
 
 // requestTimeout is how long a proposal or a linearizable read may take: five seconds and two election timeouts.
 func (c *Config) requestTimeout() time.Duration { return 5*time.Second + 2*c.Election }
+
+// localAddr is the source address of connections to peers; nil leaves the choice to the operating system.
+func (c *Config) localAddr() net.Addr {
+	if !c.SetMemberLocalAddr {
+		return nil
+	}
+	for _, u := range c.AdvertisePeerURLs {
+		if ip := net.ParseIP(u.Hostname()); ip != nil && !ip.IsLoopback() && !ip.IsUnspecified() {
+			return &net.TCPAddr{IP: ip}
+		}
+	}
+	return nil
+}
 
 // electionTicks is the election timeout in heartbeats.
 func (c *Config) electionTicks() int { return int(c.Election / c.Heartbeat) }
@@ -288,6 +317,9 @@ func (c *Config) validateLimits() error {
 		{"--warning-unary-request-duration", c.WarningUnaryDuration},
 		{"--warning-apply-duration", c.WarningApplyDuration},
 		{"--downgrade-check-time", c.DowngradeCheckTime},
+		{"--raft-read-timeout", c.RaftReadTimeout},
+		{"--raft-write-timeout", c.RaftWriteTimeout},
+		{"--corrupt-check-time", c.CorruptCheckTime},
 		{"--grpc-keepalive-min-time", c.KeepaliveMinTime},
 		{"--grpc-keepalive-interval", c.KeepaliveInterval},
 		{"--grpc-keepalive-timeout", c.KeepaliveTimeout},
@@ -301,6 +333,8 @@ func (c *Config) validateLimits() error {
 	case c.MaxWALs < 0 || c.MaxSnapshots < 0:
 		return fmt.Errorf("--max-wals and --max-snapshots must not be negative (set to %d and %d)",
 			c.MaxWALs, c.MaxSnapshots)
+	case c.CompactHashCheck && c.CompactHashCheckTime <= 0:
+		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", c.CompactHashCheckTime)
 	case c.MaxLearners < 0:
 		return fmt.Errorf("--max-learners must not be negative (set to %d)", c.MaxLearners)
 	case c.FreelistType != freelistMap && c.FreelistType != freelistArray:

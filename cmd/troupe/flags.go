@@ -25,13 +25,14 @@ type flagGroup struct {
 var flagGroups = []flagGroup{
 	{"Member", memberFlags},
 	{"Cluster", clusterFlags},
+	{"Peers", peerFlags},
 	{"Storage", storageFlags},
 	{"Requests and clients", limitFlags},
 	{"Plain HTTP", httpFlags},
 	{"Monitoring", monitoringFlags},
 	{"Logging", loggingFlags},
 	{"Features", featureFlags},
-	{"Among several members (checked; without effect while there is one)", aloneFlags},
+	{"Left over from etcd v2 (checked; without effect)", legacyFlags},
 	{"For authentication, TLS and tracing (checked and kept; without effect in this version)", declareWaiting},
 	{"Unsafe: these can cost data", unsafeFlags},
 	{"Process", processFlags},
@@ -82,6 +83,16 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 	fs.DurationVar(&c.DowngradeCheckTime, "downgrade-check-time", c.DowngradeCheckTime,
 		"How often the leader looks whether a downgrade is over, because all members run its target version.")
 	fs.IntVar(&c.MaxLearners, "max-learners", c.MaxLearners, "Learners permitted in the cluster.")
+}
+
+func peerFlags(fs *flag.FlagSet, o *options) {
+	c := &o.node
+	fs.DurationVar(&c.RaftReadTimeout, "raft-read-timeout", c.RaftReadTimeout, "Read timeout of connections to peers.")
+	fs.DurationVar(&c.RaftWriteTimeout, "raft-write-timeout", c.RaftWriteTimeout, "Write timeout of connections to peers.")
+	fs.DurationVar(&c.CorruptCheckTime, "corrupt-check-time", c.CorruptCheckTime,
+		"How often the leader compares the members' hashes of the keys; 0 disables the check.")
+	fs.DurationVar(&c.CompactHashCheckTime, "compact-hash-check-time", c.CompactHashCheckTime,
+		"How often the leader compares the members' compaction hashes, with the feature gate CompactHashCheck.")
 }
 
 func storageFlags(fs *flag.FlagSet, o *options) {

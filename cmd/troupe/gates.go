@@ -24,22 +24,24 @@ const (
 	gateCheckpoint        = "LeaseCheckpoint"
 	gateCheckpointPersist = "LeaseCheckpointPersist"
 	gateFastKeepAlive     = "FastLeaseKeepAlive"
+	gateInitialCorrupt    = "InitialCorruptCheck"
+	gateCompactHash       = "CompactHashCheck"
+	gateLocalAddr         = "SetMemberLocalAddr"
 	gatePriority          = "PriorityRequest"
 	gateStopOnDefragment  = "StopGRPCServiceOnDefrag"
 )
 
-// knownGates are those of etcd 3.7. CompactHashCheck, InitialCorruptCheck and SetMemberLocalAddr are about other
-// members, TxnModeWriteWithSharedBuffer about how etcd copies: both values are fine.
+// knownGates are those of etcd 3.7. TxnModeWriteWithSharedBuffer is about how etcd copies: both values are fine.
 var knownGates = []gate{
 	{gateAllAlpha, stageAlpha, false},
 	{gateAllBeta, stageBeta, false},
-	{"CompactHashCheck", stageAlpha, false},
+	{gateCompactHash, stageAlpha, false},
 	{gateFastKeepAlive, stageBeta, true},
-	{"InitialCorruptCheck", stageAlpha, false},
+	{gateInitialCorrupt, stageAlpha, false},
 	{gateCheckpoint, stageAlpha, false},
 	{gateCheckpointPersist, stageAlpha, false},
 	{gatePriority, stageAlpha, false},
-	{"SetMemberLocalAddr", stageAlpha, false},
+	{gateLocalAddr, stageAlpha, false},
 	{gateStopOnDefragment, stageAlpha, false},
 	{"TxnModeWriteWithSharedBuffer", stageBeta, true},
 }

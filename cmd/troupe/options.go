@@ -10,10 +10,10 @@ import (
 
 // options is everything the command line can set: the member's configuration and what belongs to the process alone.
 type options struct {
-	node  node.Config
-	log   logOptions
-	gates gateValues
-	alone aloneOptions
+	node   node.Config
+	log    logOptions
+	gates  gateValues
+	legacy legacyOptions
 
 	configFile string
 	version    bool
@@ -40,7 +40,7 @@ func defaultOptions() *options {
 	return &options{
 		node:    node.Default(),
 		log:     defaultLogOptions(),
-		alone:   defaultAlone(),
+		legacy:  defaultLegacy(),
 		metrics: "basic",
 		set:     map[string]bool{},
 	}
@@ -54,6 +54,9 @@ func (o *options) warn(format string, args ...any) {
 func (o *options) finish() error {
 	if err := o.checkChoices(); err != nil {
 		return err
+	}
+	if o.node.CompactHashCheckTime <= 0 { // like etcd, even while the check is disabled
+		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", o.node.CompactHashCheckTime)
 	}
 	o.fill()
 	if o.set["v2-deprecation"] {
@@ -77,6 +80,8 @@ func (o *options) fill() {
 	c.Features = gates
 	c.LeaseCheckpoint, c.StopServingOnDefragment = gates[gateCheckpoint], gates[gateStopOnDefragment]
 	c.WaitOnRenew, c.PriorityRequest = !gates[gateFastKeepAlive], gates[gatePriority]
+	c.InitialCorruptCheck, c.CompactHashCheck = gates[gateInitialCorrupt], gates[gateCompactHash]
+	c.SetMemberLocalAddr = gates[gateLocalAddr]
 	if !o.set["initial-cluster"] {
 		c.Complete()
 	}
@@ -106,5 +111,5 @@ func (o *options) checkChoices() error {
 	if err := o.gates.validate(); err != nil {
 		return err
 	}
-	return o.alone.validate()
+	return o.legacy.validate()
 }

@@ -119,13 +119,13 @@ func unknownFlag(fs *flag.FlagSet, spelled string) error {
 
 // experimentalGates are the --experimental-* flags of etcd 3.5 that have become feature gates.
 var experimentalGates = map[string]string{
-	"initial-corrupt-check":             "InitialCorruptCheck",
-	"compact-hash-check-enabled":        "CompactHashCheck",
+	"initial-corrupt-check":             gateInitialCorrupt,
+	"compact-hash-check-enabled":        gateCompactHash,
 	"enable-lease-checkpoint":           gateCheckpoint,
 	"enable-lease-checkpoint-persist":   gateCheckpointPersist,
 	"stop-grpc-service-on-defrag":       gateStopOnDefragment,
 	"txn-mode-write-with-shared-buffer": "TxnModeWriteWithSharedBuffer",
-	"set-member-localaddr":              "SetMemberLocalAddr",
+	"set-member-localaddr":              gateLocalAddr,
 }
 
 // insteadOfExperimental says what has become of a flag that etcd 3.7 does not know any more; plain is its name without
