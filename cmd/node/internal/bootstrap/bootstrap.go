@@ -1,0 +1,102 @@
+// Package bootstrap determines the member ID, cluster ID and peers of a member that has no WAL. Members of a new
+// cluster compute the IDs from the initial cluster; a member that joins a running cluster gets them from its peers.
+// The package writes nothing to disk, so a refused start can be repeated with other flags.
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/proto"
+)
+
+// Plan is the identity that a member creates its WAL with.
+type Plan struct {
+	Member  proto.MemberID
+	Cluster proto.ClusterID
+	// Members includes the local member and is sorted by ID.
+	Members []proto.Member
+	// Joining means that the cluster already runs. Members then only tells the transport where the peers are: the raft
+	// log starts empty, and the membership arrives from the leader.
+	Joining bool
+}
+
+// Config describes the local member and the cluster it expects.
+type Config struct {
+	Name              string
+	AdvertisePeerURLs []string
+	// Cluster maps member names to peer URLs. It must contain Name.
+	Cluster map[string][]string
+	// Token is hashed into the IDs of a new cluster.
+	Token string
+	// Version is the etcd version that the local member is compatible with.
+	Version     string
+	MaxLearners int
+
+	// RequestTimeout limits one request to a peer and one DNS lookup.
+	RequestTimeout time.Duration
+	// A step that may succeed later is repeated every RetryInterval until RetryTimeout has passed.
+	RetryInterval, RetryTimeout time.Duration
+
+	Peers    Peers
+	Resolver Resolver
+	Logger   zerolog.Logger
+}
+
+func (c *Config) names() []string { return slices.Sorted(maps.Keys(c.Cluster)) }
+
+// checkSchemes refuses peer URLs that need TLS, unless there is no peer to connect to.
+func (c *Config) checkSchemes() error {
+	if len(c.Cluster) == 1 {
+		return nil
+	}
+	for _, name := range c.names() {
+		for _, u := range c.Cluster[name] {
+			if strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") {
+				return fmt.Errorf("member %s has the peer URL %s: TLS is not part of this version of troupe; "+
+					"all peer URLs of the cluster must use http or unix", name, u)
+			}
+		}
+	}
+	return nil
+}
+
+// retry calls attempt until it succeeds, reports a final error or RetryTimeout has passed, and returns its last error.
+// It logs the message whenever the error changes.
+func (c *Config) retry(ctx context.Context, message string, attempt func() (final bool, err error)) error {
+	deadline := time.Now().Add(c.RetryTimeout)
+	logged := ""
+	for {
+		final, err := attempt()
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err == nil || final || !time.Now().Before(deadline) {
+			return err
+		}
+		if err.Error() != logged {
+			logged = err.Error()
+			c.Logger.Warn().Err(err).Stringer("time-left", time.Until(deadline).Round(time.Second)).Msg(message)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(c.RetryInterval):
+		}
+	}
+}
+
+// dataLost is the error for a member that has run before. It may have voted and acknowledged entries, and raft is
+// only safe if it remembers both.
+func (c *Config) dataLost(id proto.MemberID) error {
+	return fmt.Errorf("member %s has already been bootstrapped, but its WAL is missing: check --data-dir and --wal-dir; "+
+		"if the data is lost, run `etcdctl member remove %s` and `etcdctl member add %s --peer-urls=%s`, then start "+
+		"with an empty data directory and --initial-cluster-state=existing",
+		id, id, c.Name, strings.Join(c.Cluster[c.Name], ","))
+}

@@ -1,0 +1,110 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/proto"
+)
+
+// Join returns the plan for a member that was added to a running cluster. It retries for RetryTimeout, because
+// operators often start the member before all peers have applied the addition.
+func Join(ctx context.Context, c *Config) (Plan, error) {
+	if len(c.Cluster) == 1 {
+		return Plan{}, errors.New("cannot fetch cluster info from peer urls: with --initial-cluster-state=existing, " +
+			"--initial-cluster must also name the other members; `etcdctl member add` prints the value")
+	}
+	if err := c.checkSchemes(); err != nil {
+		return Plan{}, err
+	}
+	var plan Plan
+	err := c.retry(ctx, "cannot join the cluster yet; retrying", func() (final bool, err error) {
+		views, failures := c.fetchViews(ctx, c.RequestTimeout)
+		if len(views) == 0 {
+			return false, fmt.Errorf("cannot fetch cluster info from peer urls: could not retrieve cluster information "+
+				"from the given URLs (%s)", strings.Join(failures, "; "))
+		}
+		if plan, final, err = c.choose(ctx, views); err != nil {
+			return final, err
+		}
+		if err := c.checkLearners(plan.Members); err != nil {
+			return false, err // the view may predate a promotion
+		}
+		return c.checkVersions(ctx, plan.Cluster, views)
+	})
+	if err != nil {
+		return Plan{}, err
+	}
+	return plan, nil
+}
+
+// choose picks the local member's identity from views that may disagree. Views carry no index, so their age is
+// unknown. An ID that any view lists as started is never adopted: it belongs either to this member before it lost its
+// data, or to a removed predecessor that a lagging peer still lists.
+func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final bool, err error) {
+	var (
+		candidates []Plan
+		started    []proto.MemberID
+		mismatch   error
+	)
+	urls := c.newURLComparer()
+	for _, v := range views {
+		local, err := c.match(ctx, v, urls)
+		switch {
+		case startedInAny(views, local.ID):
+			started = append(started, local.ID)
+		case err != nil:
+			mismatch = cmp.Or(mismatch, err)
+		default:
+			candidates = append(candidates, Plan{Member: local.ID, Cluster: v.cluster, Members: v.members, Joining: true})
+		}
+	}
+	if len(candidates) == 0 {
+		if mismatch != nil {
+			return Plan{}, false, mismatch
+		}
+		// A peer that did not answer may know that the member has been replaced.
+		return Plan{}, len(views) == len(c.peerURLs()), c.dataLost(started[0])
+	}
+	plan = candidates[0]
+	for _, other := range candidates[1:] {
+		if other.Member != plan.Member || other.Cluster != plan.Cluster {
+			return Plan{}, false, fmt.Errorf("the peers disagree on whether this is member %s of cluster %s or member %s of "+
+				"cluster %s: compare `etcdctl endpoint status` of all members", plan.Member, plan.Cluster, other.Member,
+				other.Cluster)
+		}
+		if countLearners(other.Members) < countLearners(plan.Members) {
+			plan = other // it has applied more promotions
+		}
+	}
+	return plan, false, nil
+}
+
+func startedInAny(views []view, id proto.MemberID) bool {
+	return slices.ContainsFunc(views, func(v view) bool {
+		return slices.ContainsFunc(v.members, func(m proto.Member) bool { return m.ID == id && hasStarted(m) })
+	})
+}
+
+// checkLearners refuses a cluster whose additions of learners this member would reject when it applies them.
+func (c *Config) checkLearners(members []proto.Member) error {
+	if n := countLearners(members); n > c.MaxLearners {
+		return fmt.Errorf("membership: too many learner members in cluster: it has %d and --max-learners is %d; "+
+			"use the same value on all members", n, c.MaxLearners)
+	}
+	return nil
+}
+
+func countLearners(members []proto.Member) int {
+	n := 0
+	for _, m := range members {
+		if m.IsLearner {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,60 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/proto"
+)
+
+// match pairs the members of a view with the initial cluster by peer URLs. It returns the local member, whose ID is 0
+// if the view lacks it, and an error that names every member without a counterpart.
+func (c *Config) match(ctx context.Context, v view, urls *urlComparer) (local proto.Member, err error) {
+	names, members := c.names(), slices.Clone(v.members)
+	pair := func(equal func(a, b []string) bool) {
+		var unpaired []string
+		for _, name := range names {
+			i := slices.IndexFunc(members, func(m proto.Member) bool { return equal(m.PeerURLs, c.Cluster[name]) })
+			if i < 0 {
+				unpaired = append(unpaired, name)
+				continue
+			}
+			if name == c.Name {
+				local = members[i]
+			}
+			members = slices.Delete(members, i, i+1)
+		}
+		names = unpaired
+	}
+	pair(func(a, b []string) bool { return slices.Equal(sorted(a), sorted(b)) })
+	pair(func(a, b []string) bool { return urls.equal(ctx, a, b) })
+	if len(names) == 0 && len(members) == 0 {
+		return local, nil
+	}
+	reason := "member count is unequal"
+	if len(names) == len(members) {
+		reason = "PeerURLs: no match found for existing member"
+	}
+	return local, fmt.Errorf("error validating peerURLs of cluster %s, as reported by %s: %s: %s%s",
+		v.cluster, v.url, reason, c.describeDifference(names, members), urls.errorSuffix())
+}
+
+// describeDifference lists the names that only the initial cluster has and the members that only the cluster has.
+func (c *Config) describeDifference(names []string, members []proto.Member) string {
+	var parts []string
+	for _, name := range names {
+		urls := strings.Join(c.Cluster[name], ",")
+		advice := "remove it from --initial-cluster"
+		if name == c.Name {
+			advice = fmt.Sprintf("run `etcdctl member add %s --peer-urls=%s` first", name, urls)
+		}
+		parts = append(parts, fmt.Sprintf("%s=%s is not a member of the cluster (%s)", name, urls, advice))
+	}
+	for _, m := range members {
+		parts = append(parts, fmt.Sprintf("member %s at %s is missing from --initial-cluster", m.ID,
+			strings.Join(m.PeerURLs, ",")))
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,90 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// Resolver looks up host names. *net.Resolver implements it.
+type Resolver interface {
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+}
+
+// urlComparer compares peer URLs during one attempt. It looks a host up at most once, and only if the text leaves
+// the answer open: a pod's name often does not resolve until the pod is ready.
+type urlComparer struct {
+	resolver  Resolver
+	timeout   time.Duration
+	addresses map[string][]netip.Addr
+	lookupErr error // the most recent one
+}
+
+func (c *Config) newURLComparer() *urlComparer {
+	return &urlComparer{resolver: c.Resolver, timeout: c.RequestTimeout, addresses: map[string][]netip.Addr{
+		"localhost": {netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()},
+	}}
+}
+
+// equal reports whether two lists name the same endpoints, in any order.
+func (u *urlComparer) equal(ctx context.Context, a, b []string) bool {
+	return len(a) == len(b) && u.containsAll(ctx, a, b) && u.containsAll(ctx, b, a)
+}
+
+func (u *urlComparer) containsAll(ctx context.Context, list, wanted []string) bool {
+	for _, w := range wanted {
+		same := func(s string) bool { return u.sameEndpoint(ctx, s, w) }
+		if !slices.Contains(list, w) && !slices.ContainsFunc(list, same) {
+			return false
+		}
+	}
+	return true
+}
+
+// sameEndpoint reports whether two TCP URLs have the same scheme and port, and hosts that share an address.
+func (u *urlComparer) sameEndpoint(ctx context.Context, a, b string) bool {
+	x, errX := url.Parse(a)
+	y, errY := url.Parse(b)
+	if errX != nil || errY != nil || x.Scheme != y.Scheme || x.Port() != y.Port() || x.Port() == "" {
+		return false
+	}
+	if x.Hostname() == y.Hostname() {
+		return true
+	}
+	return slices.ContainsFunc(u.lookup(ctx, x.Hostname()), func(ip netip.Addr) bool {
+		return slices.Contains(u.lookup(ctx, y.Hostname()), ip)
+	})
+}
+
+func (u *urlComparer) lookup(ctx context.Context, host string) []netip.Addr {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{ip.Unmap()}
+	}
+	if ips, ok := u.addresses[host]; ok {
+		return ips
+	}
+	ctx, cancel := context.WithTimeout(ctx, u.timeout)
+	defer cancel()
+	ips, err := u.resolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		u.lookupErr = err
+	}
+	for i := range ips {
+		ips[i] = ips[i].Unmap()
+	}
+	u.addresses[host] = ips
+	return ips
+}
+
+// errorSuffix names the failed lookup that may explain a mismatch.
+func (u *urlComparer) errorSuffix() string {
+	if u.lookupErr == nil {
+		return ""
+	}
+	return fmt.Sprintf(" (last resolver error: %v)", u.lookupErr)
+}
+
+func sorted(urls []string) []string { return slices.Sorted(slices.Values(urls)) }

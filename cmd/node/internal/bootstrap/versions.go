@@ -1,0 +1,55 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"troupe/proto"
+)
+
+// checkVersions requires that at least one peer reports a cluster version, and that the local member supports every
+// reported one: up to its own minor version, or the next one during a downgrade.
+func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []view) (final bool, err error) {
+	var urls []string
+	for _, v := range views {
+		if v.cluster == cluster {
+			urls = append(urls, v.url)
+		}
+	}
+	localMajor, localMinor, _ := parseVersion(c.Version)
+	versions, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.Version)
+	decided := false
+	for _, v := range versions {
+		major, minor, ok := parseVersion(v.Cluster)
+		if !ok {
+			continue // "not_decided"
+		}
+		decided = true
+		if major == localMajor && minor <= localMinor {
+			continue
+		}
+		final = true
+		if major == localMajor && minor == localMinor+1 {
+			// Asked only when it matters: the answer needs a quorum, which adding a second voter has just taken away.
+			enabled, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.DowngradeEnabled)
+			if slices.Contains(enabled, true) {
+				continue
+			}
+			final = len(enabled) > 0
+		}
+		return final, fmt.Errorf("incompatible with current running cluster: the cluster version is %s, and this member "+
+			"supports %d.0 to %d.%d", v.Cluster, localMajor, localMajor, localMinor)
+	}
+	if !decided {
+		return false, errors.New("incompatible with current running cluster: no peer reports a cluster version; " +
+			"check that the cluster has a leader")
+	}
+	return false, nil
+}
+
+func parseVersion(s string) (major, minor uint, ok bool) {
+	_, err := fmt.Sscanf(s, "%d.%d.", &major, &minor)
+	return major, minor, err == nil
+}
