@@ -40,6 +40,14 @@ type raftActor struct {
 	wal   walLink
 	apply actors.Ref[*applyWork]
 	peers Peers
+	// members is the membership that the transport was told last.
+	members *proto.Membership
+	// expelled is Config.Expelled.
+	expelled func(error)
+	// appendBytes is Client.appendBytes.
+	appendBytes  *atomic.Int64
+	tickInterval time.Duration
+	lastTick     time.Time
 	// deaf is what raft has told its mailbox about whispers, by lane.
 	deaf [2]bool
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
@@ -52,6 +60,8 @@ type raftActor struct {
 // Start is part of actors.Behavior. The first turn begins here: a sole voter campaigns at once.
 func (a *raftActor) Start(self actors.Self[message]) error {
 	a.started(self)
+	a.lastTick = self.Now()
+	a.followMembers()
 	a.execute(a.core.advance())
 	return nil
 }
@@ -59,11 +69,19 @@ func (a *raftActor) Start(self actors.Self[message]) error {
 // Handle is part of actors.Behavior.
 func (a *raftActor) Handle(self actors.Self[message], batch []message) {
 	for _, m := range batch {
+		switch m := m.(type) {
+		case *receive:
+			a.appendBytes.Add(-m.appendBytes())
+		case *tick:
+			a.checkHeartbeat(self.Now(), m.count)
+		}
 		a.core.handle(m)
 	}
 	effects := a.core.advance()
 	a.execute(effects)
+	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
 	a.metrics.count(&a.core.tally, a.core.proposals.count())
+	a.metrics.installing.Store(a.core.installing != nil)
 	a.core.tally = tally{}
 	self.Crowded(len(a.core.proposals.pending) >= proposalsCrowd)
 	a.listen(self, actors.Control, a.core.awaitsPublished())
@@ -118,6 +136,12 @@ func (a *raftActor) execute(effects []effect) {
 			}
 		case answerPass:
 			e.done(e.err)
+		case answerOffer:
+			e.answer.Send(e.taken)
+		case expel:
+			a.expelled(e.err)
+		case noteInstalled:
+			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.index)).Msg("applied snapshot")
 		case noteLeader:
 			a.noteLeader(e)
 		case noteStall:

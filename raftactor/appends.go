@@ -1,7 +1,6 @@
 package raftactor
 
 import (
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
@@ -63,7 +62,10 @@ func (q *appendQueue) age(now int) int {
 // crash is allowed by raft, and the file never gets ahead of it (rule 4.5). Answers that come with it attest to entries
 // and votes that were handed out before, so they wait for those, and for those only.
 func (c *core) onStorageAppend(m *raftpb.Message, mustSync bool) {
-	actors.Must(m.GetSnapshot() == nil, "raft wants a snapshot installed, but none was stepped")
+	if m.GetSnapshot() != nil {
+		c.persistSnapshot(m)
+		return
+	}
 	c.log.append(m.GetEntries())
 	c.noteConfEntries(m.GetEntries())
 	if mustSync {
@@ -83,10 +85,7 @@ func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 	if c.hardWaits {
 		a.hardState, c.hardWaits = c.hard, false
 	}
-	bytes := int64(entryOverheadBytes) // the hard state
-	for _, e := range entries {
-		bytes += int64(entryBytes(e))
-	}
+	bytes := entryOverheadBytes + entriesBytes(entries) // with the hard state
 	c.appends.bytes += bytes
 	c.appends.waiting = append(c.appends.waiting,
 		outstandingAppend{seq: a.seq, issued: c.now, responses: responses, bytes: bytes})
@@ -141,21 +140,3 @@ func (c *core) watchDisk() {
 
 // stalled reports whether the disk has left an append without an answer for an election timeout.
 func (c *core) stalled() bool { return c.appends.age(c.now) >= c.cfg.electionTicks }
-
-// handLeadershipOver asks the voter that is furthest to take over. Nothing happens while a transfer is under way.
-func (c *core) handLeadershipOver() {
-	status := c.node.BasicStatus()
-	if status.LeadTransferee != 0 || c.soleVoter() {
-		return
-	}
-	best, match := uint64(0), uint64(0)
-	full := c.node.Status()
-	for _, id := range c.conf.GetVoters() {
-		if p, ok := full.Progress[id]; ok && id != uint64(c.cfg.member) && p.RecentActive && p.Match >= match {
-			best, match = id, p.Match
-		}
-	}
-	if best != raft.None {
-		c.node.TransferLeader(best)
-	}
-}

@@ -1,6 +1,8 @@
 package raftactor
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
@@ -10,7 +12,8 @@ import (
 // outstandingApply is one group of committed entries that raft has given out and not been told applied.
 type outstandingApply struct {
 	first, last uint64
-	response    *raftpb.Message
+	// response is nil for a snapshot, which raft counts as applied once it is in the WAL.
+	response *raftpb.Message
 	// confs is the number of conf changes in it that raft has not been given yet.
 	confs int
 }
@@ -87,7 +90,7 @@ func (c *core) hold(entries []*raftpb.Entry) (confs int) {
 		w.bytes += len(e.Data) + entryOverheadBytes
 		var m *propose
 		if len(c.proposals.pending) > 0 && len(e.Data) > 0 {
-			m = c.proposals.take(entryID(e))
+			m = c.proposals.take(e)
 		}
 		if e.GetType() == raftpb.EntryConfChange {
 			confs++
@@ -105,14 +108,19 @@ func (c *core) hold(entries []*raftpb.Entry) (confs int) {
 	return confs
 }
 
-// handOverHeld gives apply what is held, as one work, when there is credit.
+// handOverHeld gives apply what is held, as one work, when there is credit. A snapshot is a work of its own, and
+// nothing follows it until it is published.
 func (c *core) handOverHeld() {
 	q := &c.applies
-	if len(q.held) == 0 || len(q.handed) >= batchesOutstandingMax {
+	if len(q.held) == 0 || len(q.handed) >= batchesOutstandingMax || slices.Contains(q.handed, uint64(c.restored)) {
 		return
 	}
-	work := mergeWorks(q.held)
-	q.held = nil
+	n := len(q.held)
+	if i := slices.IndexFunc(q.held, func(w *applyWork) bool { return w.install != nil }); i >= 0 {
+		n = max(i, 1)
+	}
+	work := mergeWorks(q.held[:n])
+	q.held = slices.Delete(q.held, 0, n)
 	q.handed = append(q.handed, work.last())
 	c.emit(handOver{work})
 }
@@ -152,7 +160,8 @@ func mergeWorks(works []*applyWork) *applyWork {
 func (c *core) awaitsPublished() bool {
 	q := &c.applies
 	return len(q.held) > 0 || len(q.confs) > 0 || q.given < c.hard.GetCommit() || c.reads.count() > 0 ||
-		len(c.changes.waiting) > 0 || c.publishedTerm != c.term || c.campaign && c.soleVoter() || c.gap() > applyGapMax/2
+		len(c.changes.waiting) > 0 || c.publishedTerm != c.term || c.campaign && c.soleVoter() || c.gap() > applyGapMax/2 ||
+		c.installing != nil || len(c.forwarded.waiting) > 0
 }
 
 // onPublished moves the applied index: raft's as far as its conf changes are known, and the credit.
@@ -161,12 +170,19 @@ func (c *core) onPublished(index proto.Index) {
 	for len(c.applies.handed) > 0 && c.applies.handed[0] <= uint64(c.published) {
 		c.applies.handed = c.applies.handed[1:]
 	}
+	if c.installing != nil && c.published >= c.installing.Index {
+		c.emit(noteInstalled{c.installing.Index})
+		c.installing = nil
+	}
 	c.release()
 }
 
 // onConfChanged changes raft's configuration and then lets the applied index move past the entry.
 func (c *core) onConfChanged(m *confChanged) {
-	c.conf = c.node.ApplyConfChange(m.change)
+	if m.index > c.restored { // else a snapshot has overtaken it, whose configuration raft has already
+		c.conf = c.node.ApplyConfChange(m.change)
+		c.changes.sharedUpTo = c.log.last()
+	}
 	for i := range c.applies.outstanding {
 		o := &c.applies.outstanding[i]
 		if o.first <= uint64(m.index) && uint64(m.index) <= o.last {
@@ -190,13 +206,18 @@ func (c *core) release() {
 		if o.last > uint64(c.published) || o.confs > 0 {
 			break
 		}
-		_ = c.node.Step(o.response) // raft's own message; it cannot fail
+		if o.response != nil {
+			_ = c.node.Step(o.response) // raft's own message; it cannot fail
+		}
 		q.released = o.last
 		q.outstanding[0] = outstandingApply{}
 		q.outstanding = q.outstanding[1:]
 		c.answerConfs()
 	}
 	c.publishedTerm = c.termAt(min(c.published, proto.Index(q.released)))
+	if c.cfg.hasTransport {
+		c.log.offered = q.released
+	}
 }
 
 // answerConfs answers the conf changes that raft's applied index has passed.

@@ -2,6 +2,7 @@ package raftactor
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/rs/zerolog"
 
@@ -34,19 +35,50 @@ func (a *applyActor) Start(actors.Self[*applyWork]) error { return nil }
 // store's word that the batch is published lets raft's applied index move.
 func (a *applyActor) Handle(_ actors.Self[*applyWork], works []*applyWork) {
 	for _, w := range works {
-		before := a.core.membership
-		batch, changes := a.core.apply(w)
-		a.sayVersions(before, a.core.membership)
-		for _, c := range changes {
-			a.tell(c)
-		}
-		if a.core.membership != before {
-			a.tell(&membersChanged{a.core.membership})
-		}
-		if err := a.machine.Apply(batch); err != nil {
+		if err := a.execute(w); err != nil {
 			actors.Must(errors.Is(err, actors.ErrStopped) || errors.Is(err, ErrStopped),
 				"the state machine refused a batch within its credit: %v", err)
 			w.Abort(err)
+		}
+	}
+}
+
+// execute hands one work to the machine.
+func (a *applyActor) execute(w *applyWork) error {
+	if w.install != nil {
+		return a.install(w.install)
+	}
+	before := a.core.membership
+	batch, changes := a.core.apply(w)
+	a.sayVersions(before, a.core.membership)
+	for _, c := range changes {
+		a.tell(c)
+	}
+	if a.core.membership != before {
+		a.logMembers(before, a.core.membership)
+		a.tell(&membersChanged{a.core.membership})
+	}
+	return a.machine.Apply(batch)
+}
+
+// logMembers logs who has joined, left, moved or been promoted.
+func (a *applyActor) logMembers(before, now *proto.Membership) {
+	line := func(m *proto.Member, text string) {
+		a.log.Info().Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).Bool("is-learner", m.IsLearner).Msg(text)
+	}
+	for i := range before.Members {
+		if m := &before.Members[i]; now.Member(m.ID) == nil {
+			line(m, "removed member")
+		}
+	}
+	for i := range now.Members {
+		switch m, was := &now.Members[i], before.Member(now.Members[i].ID); {
+		case was == nil:
+			line(m, "added member")
+		case was.IsLearner != m.IsLearner:
+			line(m, "promote member")
+		case !slices.Equal(was.PeerURLs, m.PeerURLs):
+			line(m, "updated member")
 		}
 	}
 }

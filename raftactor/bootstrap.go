@@ -71,11 +71,14 @@ func recovered(cfg *Config) (*Recovered, error) {
 	if r != nil && (r.Start.Index > 0 || r.HardState.GetTerm() > 0) {
 		return r, nil
 	}
-	if len(cfg.Bootstrap) == 0 {
+	if len(cfg.Bootstrap) == 0 && !cfg.Joining {
 		return nil, fmt.Errorf("%w: the log is not begun and there are no members to begin a cluster with", ErrConfig)
 	}
 	if cfg.AppliedAtStart > 0 {
 		return nil, fmt.Errorf("%w: the log is not begun, the file holds index %d", ErrFileAheadOfLog, cfg.AppliedAtStart)
+	}
+	if cfg.Joining {
+		return &Recovered{Meta: cfg.Meta}, nil
 	}
 	entries := bootstrapEntries(cfg.Bootstrap)
 	hard := &raftpb.HardState{

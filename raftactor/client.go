@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
+	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
@@ -31,6 +33,11 @@ type Client struct {
 	applied atomic.Uint64
 	// durableCommit is, after Stop, the commit index that the log durably holds.
 	durableCommit atomic.Uint64
+	// appendBytes is the size of the leader's entries that wait in raft's mailbox.
+	appendBytes atomic.Int64
+	snapshots   *Snapshots
+	// invalidLog takes at most one line a second about invalid messages.
+	invalidLog zerolog.Logger
 }
 
 // Spawn starts the three actors. A new cluster's first entries are durable when it returns. The member then campaigns
@@ -57,11 +64,13 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		ids:             newRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries),
 		requestBytesMax: cfg.MaxRequestBytes,
 		priority:        cfg.PriorityRequest,
+		invalidLog:      cfg.Logger.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Second}),
 	}
 	c.view.Store(&view{status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {
 		return nil, err
 	}
+	_, hasTransport := cfg.Peers.(Transport)
 	core, err := newCore(coreConfig{
 		member:          cfg.Meta.Member,
 		electionTicks:   cfg.ElectionTicks,
@@ -77,6 +86,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		strict:          !cfg.NoStrictReconfig,
 		reached:         cfg.reached(),
 		peerless:        cfg.Peers == nil,
+		hasTransport:    hasTransport,
 		healthTicks:     cfg.ticks(healthyTime),
 		learnersMax:     max(0, cfg.MaxLearners),
 		priority:        cfg.PriorityRequest,
@@ -98,7 +108,12 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 // before raft gives them anything. After an error none of them is left.
 func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) {
 	own := &owner{}
-	if c.wal, err = startWAL(sys, cfg, own); err != nil {
+	logMetrics, err := NewLogMetrics(cfg.Metrics)
+	if err != nil {
+		return fmt.Errorf("metrics of the log: %w", err)
+	}
+	c.snapshots = newSnapshots(c, cfg, &logMeter{metrics: logMetrics, now: sys.Clock().Now})
+	if c.wal, err = startWAL(sys, cfg, own, logMetrics); err != nil {
 		return err
 	}
 	defer func() {
@@ -120,13 +135,16 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		return err
 	}
 	shell := &raftActor{
-		core:    core,
-		view:    &c.view,
-		wal:     c.wal,
-		apply:   c.apply,
-		peers:   cfg.Peers,
-		metrics: c.metrics,
-		log:     cfg.Logger,
+		core:         core,
+		view:         &c.view,
+		wal:          c.wal,
+		apply:        c.apply,
+		peers:        cfg.Peers,
+		expelled:     cfg.Expelled,
+		appendBytes:  &c.appendBytes,
+		tickInterval: cfg.TickInterval,
+		metrics:      c.metrics,
+		log:          cfg.Logger,
 		started: func(self actors.Self[message]) {
 			own.ref, c.ref = self.Ref(), self.Ref()
 			if cfg.Bind != nil {
@@ -335,20 +353,6 @@ func (c *Client) SnapshotPast(index proto.Index, done func(error)) {
 	if err := c.ref.Tell(actors.Control, &passSnapshot{index, done}); err != nil {
 		done(domainError(err))
 	}
-}
-
-// Receive hands raft a message of another member. It never waits and may drop the message.
-func (c *Client) Receive(m *raftpb.Message) {
-	lane := actors.Normal
-	switch m.GetType() {
-	case raftpb.MsgApp, raftpb.MsgProp, raftpb.MsgReadIndex, raftpb.MsgSnap:
-	default:
-		// Completions have no other lane, so members may fill only a part of it.
-		if lane = actors.Control; c.ref.Depth(lane) > inboxPeerControlMax {
-			return
-		}
-	}
-	_ = c.ref.Tell(lane, &receive{m}) // raft sends again
 }
 
 // Stop ends the three actors in order: raft, which answers all that waits and makes its commit index durable; apply,

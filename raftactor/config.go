@@ -26,6 +26,8 @@ type Config struct {
 	// Bootstrap are the members of a new cluster, this one among them, all of which begin with the same list. Used only
 	// when the log has not been begun.
 	Bootstrap []proto.Member
+	// Joining lets a member whose log has not been begun start without Bootstrap: a leader sends it everything.
+	Joining bool
 	// AppliedAtStart is the file's consistent index: entries at or below it are not applied again.
 	AppliedAtStart proto.Index
 	// Membership is the file's; nil is an empty one. raft's configuration at start comes from it.
@@ -61,8 +63,13 @@ type Config struct {
 	Machine Machine
 	// NoStrictReconfig takes changes of the membership that could cost the quorum, too.
 	NoStrictReconfig bool
-	// Peers is where messages to other members go; nil drops them.
+	// Peers is where messages to other members go; nil drops them. A cluster needs a Transport.
 	Peers Peers
+	// Database is what snapshots between members are made of; with it, Machine must be an Installer.
+	Database Database
+	// Expelled, if set, is told why this member must stop: ErrRemovedFromCluster or ErrDataRolledBack. It is called in
+	// raft's turn, perhaps more than once, and must not wait.
+	Expelled func(error)
 	// Bind, if set, is called once in Spawn with the client, before anything happens that could make the machine call
 	// it. It is for a machine that was started before.
 	Bind func(*Client)
@@ -96,6 +103,9 @@ func (cfg *Config) complete() error {
 	setDefault(&cfg.RequestTimeout, 5*time.Second+2*time.Duration(cfg.ElectionTicks)*cfg.TickInterval)
 	if cfg.Membership == nil {
 		cfg.Membership = &proto.Membership{ClusterID: cfg.Meta.Cluster}
+	}
+	if cfg.Expelled == nil {
+		cfg.Expelled = func(err error) { cfg.Logger.Error().Err(err).Msg("this member must stop") }
 	}
 	switch {
 	case cfg.Meta.Member == 0:

@@ -32,6 +32,8 @@ type coreConfig struct {
 	strict, peerless bool
 	reached          func(proto.MemberID) (ticks int, now bool)
 	healthTicks      int
+	// hasTransport says that the peers are a Transport.
+	hasTransport bool
 	// learnersMax is --max-learners.
 	learnersMax int
 	// noPreVote leaves out the question before an election; patient lets the only voter wait for an election timeout.
@@ -72,6 +74,19 @@ type core struct {
 	reads     reads
 	changes   reconfiguration
 	transfers transfers
+	forwarded forwardedQueue
+	catchUp   catchUp
+	// undelivered are proposals that came back from the transport and are queued again at the next tick.
+	undelivered []*propose
+	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
+	steppedBytes int64
+
+	// restored is the index of the last snapshot accepted from a leader; installing is set until the store has it.
+	restored   proto.Index
+	installing *proto.Install
+	// rolledBack says that this member has lost entries that it had acknowledged.
+	rolledBack        bool
+	firstElectionOver bool
 
 	// members is the membership after the last entry that apply has executed.
 	members *proto.Membership
@@ -125,6 +140,8 @@ func newCore(cfg coreConfig) (*core, error) {
 		MaxCommittedSizePerReady:  committedBytesMax,
 		MaxUncommittedEntriesSize: uncommittedBytesMax,
 		MaxInflightMsgs:           messagesInFlightMax,
+		MaxInflightBytes:          bytesInFlightMax,
+		StepDownOnRemoval:         true,
 		CheckQuorum:               true,
 		PreVote:                   !cfg.noPreVote,
 		Logger:                    cfg.logger,
@@ -142,9 +159,13 @@ func newCore(cfg coreConfig) (*core, error) {
 		published:     cfg.appliedAtStart,
 		snapshotIndex: cfg.snapshotAtStart,
 		members:       cfg.members,
+		catchUp:       catchUp{expected: map[proto.MemberID]int{}},
 	}
 	c.applies.released, c.applies.given = applied, applied
 	c.room = cfg.room
+	if cfg.hasTransport {
+		c.log.offered = applied
+	}
 	c.publishedTerm = c.termAt(c.published)
 	c.term = proto.Term(hard.GetTerm())
 	return c, nil
@@ -158,7 +179,15 @@ func (c *core) handle(m message) {
 	case *read:
 		c.onRead(m)
 	case *receive:
-		c.onReceive(m)
+		c.onReceive(m.message)
+	case *unreachable:
+		c.node.ReportUnreachable(uint64(m.id))
+	case *undelivered:
+		c.onUndelivered(m.message.GetEntries())
+	case *snapshotSent:
+		c.onSnapshotSent(m.to, m.delivered)
+	case *offerSnapshot:
+		c.onOfferSnapshot(m)
 	case *tick:
 		c.onTick(m.count)
 	case *persisted:
@@ -200,13 +229,10 @@ func (c *core) advance() []effect {
 	c.campaignAtStart()
 	c.stepProposals()
 	c.startRound()
-	for c.node.HasReady() {
-		c.absorb(c.node.Ready())
-		c.stepDurable()
-	}
+	c.absorbReady()
 	c.changes.forwarded = false
 	c.handOverHeld()
-	c.log.trim(c.applies.released, c.cfg.catchUpEntries, c.logBytes())
+	c.trimLog()
 	effects := c.out
 	if v := c.nextView(); v != nil {
 		c.view = v
@@ -218,6 +244,15 @@ func (c *core) advance() []effect {
 }
 
 func (c *core) emit(e effect) { c.out = append(c.out, e) }
+
+// absorbReady takes all that raft has ready.
+func (c *core) absorbReady() {
+	for c.node.HasReady() {
+		c.absorb(c.node.Ready())
+		c.stepDurable()
+	}
+	c.steppedBytes = 0
+}
 
 // absorb takes one Ready apart.
 func (c *core) absorb(ready raft.Ready) {
@@ -244,13 +279,20 @@ func (c *core) absorb(ready raft.Ready) {
 	c.send(peers)
 }
 
-// send gives messages to the peers. A mute member sends only what makes another one lead.
+// send gives messages to the peers. A mute member sends only what makes another one lead, and one whose data was rolled
+// back sends nothing.
 func (c *core) send(messages []*raftpb.Message) {
-	if c.muted {
-		messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
-			return m.GetType() != raftpb.MsgTimeoutNow
-		})
-	}
+	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
+		drop := c.rolledBack || c.muted && m.GetType() != raftpb.MsgTimeoutNow
+		switch {
+		case m.GetType() != raftpb.MsgSnap:
+		case drop:
+			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)
+		default:
+			c.catchUp.keepFrom(m.GetSnapshot().GetMetadata().GetIndex())
+		}
+		return drop
+	})
 	if len(messages) > 0 {
 		c.emit(sendPeers{messages})
 	}
@@ -281,34 +323,29 @@ func (c *core) onHardState(h *raftpb.HardState) {
 	c.hard, c.hardWaits = h, true
 }
 
-// onReceive steps a message of another member. Snapshots are not taken yet: they need the store to switch. Entries that
-// the log has no room for are dropped, as a lost message: the sender comes back with them.
-func (c *core) onReceive(m *receive) {
-	if m.message.GetType() == raftpb.MsgSnap || !c.hasRoomFor(m.message.GetEntries()) {
-		return
-	}
-	if m.message.GetType() == raftpb.MsgProp && slices.ContainsFunc(m.message.GetEntries(), isConfChange) {
-		c.changes.forwarded = true
-	}
-	_ = c.node.Step(m.message) // an unknown sender, or a dropped proposal, whose member asks again
-}
-
 // onTick lets time pass. A late actor gets many ticks at once; raft gets at most half an election timeout of them, so
 // that a stall of this process does not look like the silence of all others.
 func (c *core) onTick(count int) {
 	c.now += count
-	if c.leads() && !c.alone() && count > 2*c.cfg.heartbeatTicks {
+	if c.heartbeatLate(count) {
 		c.tally.lateTicks++
 	}
 	for range min(count, max(1, c.cfg.electionTicks/2)) {
 		c.node.Tick()
 	}
+	c.shortenFirstElection()
+	c.watchFollowers()
 	c.sweep()
 	c.retryRound()
 	c.flushHardState()
 	c.ticked = true
 	c.snapshotForSpace()
 	c.snapshotForPass()
+}
+
+// heartbeatLate reports whether so many ticks at once mean that followers have missed a heartbeat.
+func (c *core) heartbeatLate(ticks int) bool {
+	return c.leads() && !c.alone() && ticks > 2*c.cfg.heartbeatTicks
 }
 
 // campaignAtStart makes the only voter a candidate at once: nobody else can lead, so waiting for an election timeout
@@ -400,10 +437,12 @@ func (c *core) nextView() *view {
 	}
 	s.LogFull = c.refusing
 	next := view{
-		status:   &s,
-		readable: s.LeaderTerm != 0 && c.soleVoter(),
+		status: &s,
+		// Around a membership change another voter may acknowledge writes that are not published here yet.
+		readable:   s.LeaderTerm != 0 && c.soleVoter() && c.applies.released >= max(c.changes.last, c.changes.sharedUpTo),
+		installing: c.installing != nil,
 	}
-	if c.view != nil && *c.view.status == s && c.view.readable == next.readable {
+	if c.view != nil && *c.view.status == s && c.view.readable == next.readable && c.view.installing == next.installing {
 		return nil
 	}
 	return &next

@@ -31,7 +31,7 @@ func TestCore_Transcripts(t *testing.T) {
 //
 // Lines of a turn: propose NAME [size=N] [in-term=T] | conf ID | change add|learner|remove|update|promote ID |
 // members N[l][n]... | reached N=TICKS | transfer TO NAME | read NAME | tick N | persisted N | published N |
-// changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX |
+// changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // recv TYPE from=N term=N [index=] [commit=] [reject] [change=N]
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
@@ -223,6 +223,8 @@ func (s *coreScript) message(t *testing.T, line string) {
 		s.core.handle(&snapshotSaved{proto.Index(number(t, words[1]))})
 	case "no-room-for-snapshot":
 		s.core.handle(&snapshotFailed{proto.Index(number(t, words[1]))})
+	case "offer":
+		s.offer(proto.Index(number(t, words[1])))
 	case "pass":
 		s.pass(number(t, words[1]))
 	case "confirm":
@@ -245,6 +247,13 @@ func (s *coreScript) message(t *testing.T, line string) {
 	default:
 		t.Fatalf("unknown message %q", line)
 	}
+}
+
+// offer offers a snapshot of member 2 in term 1.
+func (s *coreScript) offer(index proto.Index) {
+	s.core.handle(&offerSnapshot{install: &proto.Install{Index: index, Term: 1}, message: &raftpb.Message{
+		Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
+		Snapshot: DatabaseState{index, 1, testMembership(1, 2, 3)}.snapshot()}})
 }
 
 // pass asks for a snapshot past an index.
@@ -420,6 +429,10 @@ func (s *coreScript) print(effects []effect) {
 			fmt.Fprintf(&s.out, "note space refused=%v room=%d\n", e.refused, e.bytes)
 		case noteSnapshot:
 			fmt.Fprintf(&s.out, "note snapshot %d\n", e.index)
+		case answerOffer:
+			fmt.Fprintf(&s.out, "snapshot taken=%t\n", e.taken)
+		case noteInstalled:
+			fmt.Fprintf(&s.out, "note installed %d\n", e.index)
 		default:
 			fmt.Fprintf(&s.out, "unknown effect %T\n", e)
 		}
@@ -455,6 +468,10 @@ func (s *coreScript) entryName(e *raftpb.Entry) string {
 }
 
 func (s *coreScript) handOver(w *applyWork) {
+	if w.install != nil {
+		fmt.Fprintf(&s.out, "install %d\n", w.install.Index)
+		return
+	}
 	fmt.Fprintf(&s.out, "apply%s", s.entries(w.entries))
 	waiters := 0
 	for _, m := range w.waiters {

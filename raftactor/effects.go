@@ -3,6 +3,7 @@ package raftactor
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -85,6 +86,21 @@ type noteSpace struct {
 // noteSnapshot writes the log line that a snapshot is durable, which tools wait for.
 type noteSnapshot struct{ index proto.Index }
 
+// noteInstalled logs that the store has switched to a leader's snapshot.
+type noteInstalled struct{ index proto.Index }
+
+// answerOffer says whether raft installs an offered snapshot.
+type answerOffer struct {
+	answer actors.Reply[bool]
+	taken  bool
+}
+
+// expel says why this member cannot stay in its cluster.
+type expel struct{ err error }
+
+func (noteInstalled) effect()  {}
+func (answerOffer) effect()    {}
+func (expel) effect()          {}
 func (noteSnapshot) effect()   {}
 func (noteSpace) effect()      {}
 func (publishStatus) effect()  {}
@@ -108,4 +124,6 @@ type view struct {
 	// not stall. Then whatever its store has published is linearizable, because nobody else can have acknowledged a
 	// write: a reader that finds it true needs no round.
 	readable bool
+	// installing says that a leader's snapshot is on its way to the store.
+	installing bool
 }

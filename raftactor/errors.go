@@ -66,6 +66,14 @@ var (
 	ErrTooManyLearners = errors.New("membership: too many learner members in cluster")
 )
 
+// Errors for Config.Expelled.
+var (
+	// ErrRemovedFromCluster says that this member was removed. The text is etcd's, which installers look for.
+	ErrRemovedFromCluster = errors.New("the member has been permanently removed from the cluster")
+	// ErrDataRolledBack says that the data directory was wiped or replaced by an older copy.
+	ErrDataRolledBack = errors.New("the data is older than what this member acknowledged")
+)
+
 // Errors that stop a start.
 var (
 	// ErrConfig is wrapped by what is wrong with a Config.

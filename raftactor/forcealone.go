@@ -70,7 +70,8 @@ func ForceAlone(l *Log, r *Recovered, applied proto.Index, m *proto.Membership) 
 	if len(removed) == 0 {
 		return nil, nil
 	}
-	commit, term := r.HardState.GetCommit(), r.HardState.GetTerm()
+	// etcd's commit index can be behind its database, and entries up to applied are not applied again.
+	commit, term := max(r.HardState.GetCommit(), uint64(min(applied, r.Last()))), r.HardState.GetTerm()
 	entries := make([]*raftpb.Entry, len(removed))
 	for i, id := range removed {
 		data, err := pb.Marshal(&raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(id))})

@@ -62,7 +62,7 @@ func (c *core) fail(m *propose, err error) {
 
 // stepProposals gives raft all proposals that wait, as one message, so that they become one append.
 func (c *core) stepProposals() {
-	if len(c.proposals.queued) == 0 && len(c.changes.waiting) == 0 {
+	if len(c.proposals.queued) == 0 && len(c.changes.waiting) == 0 && len(c.forwarded.waiting) == 0 {
 		return
 	}
 	status := c.node.BasicStatus()
@@ -74,15 +74,15 @@ func (c *core) stepProposals() {
 	if status.Lead == raft.None || status.LeadTransferee != raft.None {
 		return
 	}
+	entries := c.takeForwarded(leads)
 	if leads == c.leads() {
 		c.queueChange()
 	}
-	if len(c.proposals.queued) == 0 {
-		return
+	for _, m := range c.proposals.queued {
+		entries = append(entries, m.entry)
 	}
-	entries := make([]*raftpb.Entry, len(c.proposals.queued))
-	for i, m := range c.proposals.queued {
-		entries[i] = m.entry
+	if len(entries) == 0 {
+		return
 	}
 	member := uint64(c.cfg.member)
 	err := c.node.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &member, Entries: entries})
@@ -130,6 +130,7 @@ func (c *core) sweep() {
 		c.fail(m, c.lateError(m))
 	}
 	c.changes.forget()
+	c.sweepForwarded()
 	c.endTransfers(0)
 	gone := c.reads.expire(c.now - c.cfg.requestTicks)
 	if len(gone) > 0 {

@@ -8,6 +8,10 @@ const (
 	messageBytesMax = 1 << 20
 	// messagesInFlightMax is raft's MaxInflightMsgs: append messages to one follower without an answer. etcd's number.
 	messagesInFlightMax = 512
+	// bytesInFlightMax is raft's MaxInflightBytes: the same in bytes, and so what a slow follower's mailbox holds.
+	bytesInFlightMax = 16 << 20
+	// forwardedBytesMax bounds the proposals of other members that wait for raft to take them.
+	forwardedBytesMax = 2 * turnBytesMax
 	// committedBytesMax is raft's MaxCommittedSizePerReady: the entries handed to apply and not yet published. It
 	// bounds what apply and the store's mailbox can hold. Four append messages keep the store busy while one is filled.
 	committedBytesMax = 4 << 20
@@ -52,11 +56,13 @@ const (
 	inboxPeerControlMax = 4096
 	// inboxOwnControlMax is the part of it that proposals bound to a term may fill.
 	inboxOwnControlMax = 2 * proposalsOwnMax
-	// inboxControlBytesMax bounds the control lane in bytes.
-	inboxControlBytesMax = 64 << 20
+	// inboxPeerBytesMax bounds the leader's entries in the control lane; one message may pass it.
+	inboxPeerBytesMax = 2 * bytesInFlightMax
+	// inboxControlBytesMax bounds the control lane in bytes. A peer's largest message must leave room for completions.
+	inboxControlBytesMax = 64<<20 + inboxPeerBytesMax + recordBytesMax
 	// proposalsCrowd is from how many unanswered proposals on waiting for more before a turn is worth while.
 	proposalsCrowd = 4
-	// inboxMessagesMax bounds the normal lane: proposals, reads and append messages of members.
+	// inboxMessagesMax bounds the normal lane: reads and proposals, forwarded ones too.
 	inboxMessagesMax = 16_384
 	// inboxBytesMax bounds the normal lane in bytes.
 	inboxBytesMax = 64 << 20
@@ -74,6 +80,11 @@ const (
 	// logEntriesSlack is how many entries beyond those kept for slow followers the memory log gathers before it is
 	// cut, so that the copy is paid once per so many entries.
 	logEntriesSlack = 1024
+	// logEntriesSlackMin is the same when few entries are kept, and the copy is small. etcd's number.
+	logEntriesSlackMin = 100
+	// logBytesBacklogMax bounds the log in memory while somebody is behind: a leader keeps that much for a live follower
+	// or during a snapshot, and a follower that much for its own apply.
+	logBytesBacklogMax = 256 << 20
 	// logBytesMax bounds the applied entries kept in memory for slow followers, whatever their number. One that is
 	// further behind gets a snapshot.
 	logBytesMax = 64 << 20

@@ -103,8 +103,19 @@ func encodePromotion(id proto.MemberID) []byte {
 // MoveLeader hands leadership over to a voter and waits until it leads. ErrNotLeader, ErrBadTransferee: nothing was
 // begun; ErrTransferTimeout: it has not come to lead within the request timeout.
 func (c *Client) MoveLeader(ctx context.Context, to proto.MemberID) error {
+	return c.transfer(ctx, actors.Normal, &transfer{to: to})
+}
+
+// StepDown hands leadership to the live voter that has most of the log, and waits until another member leads. Its
+// errors are MoveLeader's; ErrBadTransferee means that there is no such voter.
+func (c *Client) StepDown(ctx context.Context) error {
+	return c.transfer(ctx, actors.Control, &transfer{toSuccessor: true})
+}
+
+func (c *Client) transfer(ctx context.Context, lane actors.Lane, m *transfer) error {
 	reply := actors.NewReply[struct{}]()
-	if err := c.ref.Tell(actors.Normal, &transfer{to: to, answer: reply}); err != nil {
+	m.answer = reply
+	if err := c.ref.Tell(lane, m); err != nil {
 		return domainError(err)
 	}
 	_, err := reply.Wait(ctx)

@@ -26,6 +26,8 @@ type memLog struct {
 	entries    []*raftpb.Entry
 	// bytes is the data of entries.
 	bytes uint64
+	// offered is the index that a snapshot made now would at least have; 0 when none can be sent.
+	offered uint64
 }
 
 // newMemLog makes a log that continues after an index and its term. It takes over entries. hard and conf are what raft
@@ -50,6 +52,14 @@ func newMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, 
 
 // entryBytes is what an entry counts for: its data and about what term, index and type take.
 func entryBytes(e *raftpb.Entry) uint64 { return uint64(len(e.Data)) + entryOverheadBytes }
+
+// entriesBytes is the sum of entryBytes.
+func entriesBytes(entries []*raftpb.Entry) (bytes int64) {
+	for _, e := range entries {
+		bytes += int64(entryBytes(e))
+	}
+	return bytes
+}
 
 // InitialState is part of raft.Storage.
 func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
@@ -95,9 +105,13 @@ func (l *memLog) LastIndex() (uint64, error) { return l.last(), nil }
 // FirstIndex is part of raft.Storage.
 func (l *memLog) FirstIndex() (uint64, error) { return l.offset + 1, nil }
 
-// Snapshot is part of raft.Storage. Snapshots for other members are made from the file at the moment they are sent.
+// Snapshot is part of raft.Storage. It returns a placeholder, which the transport replaces with Snapshots.Open.
 func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
-	return nil, raft.ErrSnapshotTemporarilyUnavailable
+	term, err := l.Term(l.offered)
+	if l.offered == 0 || err != nil {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
+	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.offered), Term: &term}}, nil
 }
 
 func (l *memLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
@@ -135,7 +149,7 @@ func (l *memLog) trim(applied, keep, bytesMax uint64) {
 	if applied > keep {
 		cut = applied - keep
 	}
-	if cut < l.offset+logEntriesSlack {
+	if cut < l.offset+min(logEntriesSlack, max(keep, logEntriesSlackMin)) {
 		cut = l.offset
 	}
 	if l.bytes > bytesMax {

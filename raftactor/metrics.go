@@ -13,6 +13,7 @@ import (
 // that a turn does not pay for it.
 type metrics struct {
 	pending           atomic.Int64
+	installing        atomic.Bool
 	leaderChanges     prometheus.Counter
 	failed            prometheus.Counter
 	slowReads         prometheus.Counter
@@ -81,7 +82,7 @@ func (m *metrics) gauges(status func() *proto.RaftStatus, applied func() proto.I
 			Name: "troupe_raft_log_full", Help: "Whether writes are refused because the disk of the log is full.",
 		}, func() float64 { return flag(status().LogFull) }),
 		gauge("snapshot_apply_in_progress_total", "Whether a snapshot is being installed.",
-			func() float64 { return 0 }),
+			func() float64 { return flag(m.installing.Load()) }),
 	}
 }
 

@@ -1,6 +1,10 @@
 package raftactor
 
 import (
+	"bytes"
+
+	"go.etcd.io/raft/v3/raftpb"
+
 	"troupe/actors"
 )
 
@@ -62,7 +66,7 @@ func (p *proposals) keep(m *propose, now, deadline int) {
 	if p.pending[m.id] != nil {
 		actors.Must(false, "request id %x is used twice", m.id)
 	}
-	m.since, m.deadline, m.size = now, deadline, m.Size()
+	m.since, m.deadline, m.size, m.data = now, deadline, m.Size(), m.entry.GetData()
 	p.pending[m.id] = m
 	p.bytes += m.size
 	if m.term != 0 {
@@ -74,9 +78,18 @@ func (p *proposals) keep(m *propose, now, deadline int) {
 	p.order = append(p.order, m)
 }
 
-// take removes the proposal with that id and gives it, nil if there is none. Its answer is then the caller's to give.
-func (p *proposals) take(id uint64) *propose {
-	m := p.pending[id]
+// proposerOf returns the pending proposal that an entry was made of, or nil. The request id is not enough: two members
+// whose ids share the low 16 bits give out the same ones, and apply executes the proposer's decoded request.
+func (p *proposals) proposerOf(e *raftpb.Entry) *propose {
+	if m := p.pending[entryID(e)]; m != nil && bytes.Equal(m.data, e.GetData()) {
+		return m
+	}
+	return nil
+}
+
+// take removes the proposal of an entry and gives it, nil if there is none. Its answer is then the caller's to give.
+func (p *proposals) take(e *raftpb.Entry) *propose {
+	m := p.proposerOf(e)
 	if m == nil {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 // message is anything the raft actor understands. Only this package can add to it.
 //
 // Lane Control holds what raft must hear to go on: ticks, completions of the disk and the store, conf changes,
-// checkpoints, votes and heartbeats, and what the member proposes of its own accord. Lane Normal holds proposals, reads
-// and append messages, and is refused when it is full (actors.ErrFull), which a client sees as ErrTooManyRequests. A
+// checkpoints, replication, and what the member proposes of its own accord. Lane Normal holds reads and proposals,
+// forwarded ones too, and is refused when it is full (actors.ErrFull), which a client sees as ErrTooManyRequests. A
 // turn takes many messages, control first. Nothing is coalesced but ticks; nothing in Control but messages of members
 // may be dropped.
 type message interface {
@@ -40,6 +40,8 @@ type propose struct {
 
 	// The rest belongs to the raft actor.
 
+	// data is the encoded request, by which its entry is recognised.
+	data                  []byte
 	use                   logUse
 	since, deadline, size int
 	done                  bool
@@ -51,6 +53,8 @@ type propose struct {
 type transfer struct {
 	to     proto.MemberID
 	answer transferAnswer
+	// toSuccessor leaves the choice of to to raft. Sent in lane Control, by a member that stops.
+	toSuccessor bool
 	// deadline is the tick at which it is given up, set by raft.
 	deadline int
 }
@@ -76,8 +80,8 @@ type readAnswer interface {
 	Fail(error)
 }
 
-// receive is a message of another member. Sent by the peer endpoint; votes, heartbeats and their answers in lane
-// Control, the rest in Normal. May be dropped: raft sends again.
+// receive is a message of another member. Sent by the transport; proposals in lane Normal, the rest in Control. May be
+// dropped.
 type receive struct{ message *raftpb.Message }
 
 // tick says that count tick intervals have passed. Made by the mailbox out of the signals of the system's timer.
@@ -161,13 +165,7 @@ func (m *propose) Size() int { return len(m.entry.GetData()) + messageOverheadBy
 func (*read) Size() int { return messageOverheadBytes }
 
 // Size counts the entries.
-func (m *receive) Size() int {
-	n := messageOverheadBytes
-	for _, e := range m.message.GetEntries() {
-		n += len(e.Data) + entryOverheadBytes
-	}
-	return n
-}
+func (m *receive) Size() int { return messageOverheadBytes + int(entriesBytes(m.message.GetEntries())) }
 
 // Size is a fixed share, as for all completions.
 func (*tick) Size() int           { return messageOverheadBytes }
@@ -216,6 +214,8 @@ type applyWork struct {
 	entries []*raftpb.Entry
 	waiters []*propose
 	bytes   int
+	// install, if set, stands in for entries: the state after all that came before is replaced by a snapshot.
+	install *proto.Install
 }
 
 // Size counts the entries.
@@ -231,4 +231,9 @@ func (w *applyWork) Abort(err error) {
 }
 
 // last gives the index of the last entry.
-func (w *applyWork) last() uint64 { return w.entries[len(w.entries)-1].GetIndex() }
+func (w *applyWork) last() uint64 {
+	if w.install != nil {
+		return uint64(w.install.Index)
+	}
+	return w.entries[len(w.entries)-1].GetIndex()
+}

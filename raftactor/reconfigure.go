@@ -23,6 +23,8 @@ type reconfiguration struct {
 	// last is the index up to which this member's log may hold conf changes that are not applied: that of the last one in
 	// it, or where it ended when this member was elected, as the leader before may have left one.
 	last uint64
+	// sharedUpTo is where the log ended at the last change: a voter that left with it may have acknowledged that much.
+	sharedUpTo uint64
 	// forwarded says that another member's has come in this turn, and is not in the log yet.
 	forwarded bool
 }

@@ -1,9 +1,5 @@
 package raftactor
 
-import (
-	"go.etcd.io/raft/v3/raftpb"
-)
-
 // What raft does about a log that cannot grow. The wal actor says with each completion how much the log surely takes
 // behind it; raft admits no more than that, so that wal never has to give up what raft has promised. When the disk is
 // full, requests of clients are refused while the end of the room is kept for what must go on.
@@ -38,7 +34,9 @@ func (c *core) noteRefusing(refusing bool) {
 }
 
 // underWay is what was admitted and is not in the log yet.
-func (c *core) underWay() int64 { return c.appends.bytes + c.proposals.queuedBytes }
+func (c *core) underWay() int64 {
+	return c.appends.bytes + c.proposals.queuedBytes + c.forwarded.bytes + c.steppedBytes
+}
 
 // roomError is why a proposal does not fit into the log, nil when it does. Without a full disk that is only overload:
 // more is under way than the log has reserved for.
@@ -51,18 +49,6 @@ func (c *core) roomError(m *propose) error {
 	}
 	c.noteRefusing(true)
 	return ErrNoSpace
-}
-
-// hasRoomFor reports whether entries of another member fit into the log.
-func (c *core) hasRoomFor(entries []*raftpb.Entry) bool {
-	if len(entries) == 0 {
-		return true
-	}
-	bytes := int64(entryOverheadBytes)
-	for _, e := range entries {
-		bytes += int64(entryBytes(e))
-	}
-	return c.room.fits(c.underWay(), bytes, useOwn)
 }
 
 // noteSpace writes the two lines of a full disk that concern clients.

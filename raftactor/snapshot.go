@@ -58,6 +58,9 @@ func (c *core) onSnapshotSaved(index proto.Index) {
 	c.snapshotting, c.snapshotDelay = false, 0
 	c.snapshotIndex = max(c.snapshotIndex, index)
 	c.emit(noteSnapshot{index})
+	if c.installing != nil && c.installing.Index == index {
+		c.handOverInstall()
+	}
 	c.answerPasses()
 	c.snapshotForPass()
 }
@@ -77,9 +80,10 @@ func (c *core) onSnapshotFailed() {
 	c.snapshotAt = c.now + c.snapshotDelay
 }
 
-// takeSnapshot makes a snapshot of the checkpoint, unless one is being made or was without room a moment ago.
+// takeSnapshot makes a snapshot of the checkpoint, unless one is being made, was without room a moment ago, or a
+// leader's has overtaken it.
 func (c *core) takeSnapshot(m *checkpointed) {
-	if c.snapshotting || c.snapshotDelay > 0 && c.now < c.snapshotAt {
+	if c.snapshotting || m.index <= c.restored || c.snapshotDelay > 0 && c.now < c.snapshotAt {
 		return
 	}
 	actors.Must(uint64(m.index) <= c.hard.GetCommit(), "the file holds index %d, but only %d is committed",

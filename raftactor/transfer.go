@@ -1,6 +1,11 @@
 package raftactor
 
-import "troupe/proto"
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"troupe/proto"
+)
 
 // transfers are the requests to hand leadership over that wait for their end. Raft begins a transfer and gives it up
 // after an election timeout without a word; whoever asked sees it in who leads, or not at all.
@@ -8,6 +13,9 @@ type transfers struct{ waiting []*transfer }
 
 // onTransfer begins a transfer or refuses it. Handing over to oneself is done already.
 func (c *core) onTransfer(m *transfer) {
+	if m.toSuccessor {
+		m.to = c.successor()
+	}
 	to := c.members.Member(m.to)
 	switch {
 	case !c.leads():
@@ -30,8 +38,10 @@ func (c *core) endTransfers(leader proto.MemberID) {
 	kept := c.transfers.waiting[:0]
 	for _, m := range c.transfers.waiting {
 		switch {
-		case m.to == leader:
+		case m.to == leader, m.toSuccessor && leader != 0 && leader != c.cfg.member:
 			c.emit(answerTransfer{m.answer, nil})
+		case m.toSuccessor && c.gone(m.to):
+			c.emit(answerTransfer{m.answer, ErrBadTransferee})
 		case m.deadline <= c.now:
 			c.emit(answerTransfer{m.answer, ErrTransferTimeout})
 		default:
@@ -40,6 +50,30 @@ func (c *core) endTransfers(leader proto.MemberID) {
 	}
 	clear(c.transfers.waiting[len(kept):])
 	c.transfers.waiting = kept
+}
+
+// handLeadershipOver asks the successor to take over. Nothing happens while a transfer is under way.
+func (c *core) handLeadershipOver() {
+	if to := c.successor(); to != 0 && c.node.BasicStatus().LeadTransferee == raft.None {
+		c.node.TransferLeader(uint64(to))
+	}
+}
+
+// successor returns the live voter that has most of the log, 0 if there is none.
+func (c *core) successor() proto.MemberID {
+	best, match := proto.MemberID(0), uint64(0)
+	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if !p.IsLearner && c.live(proto.MemberID(id)) && p.Match >= match {
+			best, match = proto.MemberID(id), p.Match
+		}
+	})
+	return best
+}
+
+// gone reports whether the transport has lost its connection to a member.
+func (c *core) gone(id proto.MemberID) bool {
+	_, reached := c.reached(id)
+	return c.cfg.hasTransport && !reached
 }
 
 // stopTransfers answers all that wait.

@@ -281,7 +281,8 @@ func (l *Log) appendSnapshot(r SnapshotRecord, hs *raftpb.HardState) error {
 	if r.Index > 0 && r.ConfState == nil {
 		return l.fail(errSnapshotFields)
 	}
-	if err := l.makeRoom(int64(entryOverheadBytes + protobuf.Size(r.ConfState))); err != nil {
+	// Room for both: the head of a new segment between them would hold an older hard state, which voids the record.
+	if err := l.makeRoom(int64(2*entryOverheadBytes + protobuf.Size(r.ConfState))); err != nil {
 		return err
 	}
 	if err := l.encoder.snapshot(r); err != nil {

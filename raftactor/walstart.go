@@ -1,19 +1,11 @@
 package raftactor
 
-import (
-	"fmt"
-
-	"troupe/actors"
-)
+import "troupe/actors"
 
 // startWAL starts the wal actor, or what a test has in its place.
-func startWAL(sys *actors.System, cfg *Config, own walOwner) (walLink, error) {
+func startWAL(sys *actors.System, cfg *Config, own walOwner, metrics *LogMetrics) (walLink, error) {
 	if cfg.startWAL != nil {
 		return cfg.startWAL(own)
-	}
-	metrics, err := NewLogMetrics(cfg.Metrics)
-	if err != nil {
-		return nil, fmt.Errorf("metrics of the log: %w", err)
 	}
 	return spawnWAL(sys, walConfig{
 		log:     cfg.Log,

@@ -1,0 +1,309 @@
+package raftactor
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/raftactor/disktest"
+)
+
+var clusterSeeds = flag.Uint64("cluster.seeds", 20, "number of seeds for TestCluster_SurvivesLossAndCrashes")
+
+func touches(m *rigMember) func(*raftpb.Message) bool {
+	return func(p *raftpb.Message) bool { return p.GetTo() == uint64(m.id) || p.GetFrom() == uint64(m.id) }
+}
+
+func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
+	installs, acked := 0, 0
+	for seed := range *clusterSeeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := newClusterRig(t, seed)
+			for range 400 {
+				m := r.members[r.random.IntN(3)]
+				switch n := r.random.IntN(60); {
+				case !m.up && n < 10:
+					m.start()
+				case !m.up:
+				case m.disk.Stopped():
+					m.crash()
+				case n == 0:
+					m.disk.StopAt(1 + r.random.IntN(12))
+				case n == 1:
+					r.lose = touches(m)
+				case n < 4:
+					r.lose = func(*raftpb.Message) bool { return r.random.IntN(10) == 0 }
+				default:
+					m.put(r.random.IntN(20))
+				}
+				r.tick()
+			}
+			r.lose = nil
+			for _, m := range r.members {
+				m.crash()
+				m.start()
+			}
+			r.converge()
+			installs, acked = installs+r.installs, acked+len(r.acked)
+		})
+	}
+	if installs == 0 || acked == 0 {
+		t.Errorf("%d snapshots were installed and %d puts acknowledged", installs, acked)
+	}
+}
+
+// leaveBehind returns a deposed leader with tail uncommitted entries, which only a snapshot can bring up to date.
+func (r *clusterRig) leaveBehind(tail int) *rigMember {
+	old, _, _ := r.roles()
+	r.lose = touches(old)
+	old.put(tail)
+	r.settle()
+	old.crash()
+	leader, _, _ := r.roles()
+	leader.put(150)
+	r.tick()
+	r.tick()
+	old.start()
+	r.settle()
+	r.lose = nil
+	return old
+}
+
+func TestInstall_SurvivesACrashAtEveryWrite(t *testing.T) {
+	finished := 0
+	for seed := range uint64(4) {
+		for nth := 1; ; nth++ {
+			r := newClusterRig(t, 100*seed+uint64(nth))
+			m := r.leaveBehind(200 * int(seed%2))
+			m.disk.StopAt(nth)
+			r.until("a crash or an install", func() bool { return m.disk.Stopped() || r.installs > 0 })
+			struck := m.disk.Stopped()
+			m.crash()
+			m.start()
+			m.put(3)
+			r.converge()
+			m.crash() // the WAL must be readable with what followed, too
+			m.start()
+			r.converge()
+			if finished += m.finished; !struck {
+				break
+			}
+			if nth > 99 {
+				t.Fatal("the install does not end")
+			}
+		}
+	}
+	if finished == 0 {
+		t.Error("no crash came between the WAL record and the rename")
+	}
+}
+
+func TestInstall_RefusedAndIgnoredSnapshotsLeaveNothing(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	for want, spoil := range map[string]func(meta *raftpb.SnapshotMetadata, size *int64){
+		"<nil>":                     func(*raftpb.SnapshotMetadata, *int64) {},
+		"unexpected end":            func(_ *raftpb.SnapshotMetadata, size *int64) { *size /= 2 },
+		"it holds index":            func(m *raftpb.SnapshotMetadata, _ *int64) { *m.Index += 10 },
+		"its members are not those": func(m *raftpb.SnapshotMetadata, _ *int64) { m.ConfState.Learners = []uint64{9} },
+		"invalid snapshot message":  func(m *raftpb.SnapshotMetadata, _ *int64) { m.ConfState = nil },
+	} {
+		snapshot, database, size, err := leader.client.Snapshots().Open(t.Context())
+		r.check(err)
+		spoil(snapshot.Metadata, &size)
+		err = follower.client.Snapshots().Receive(t.Context(), &raftpb.Message{Type: raftpb.MsgSnap.Enum(),
+			From: new(uint64(leader.id)), To: new(uint64(follower.id)), Term: snapshot.Metadata.Term, Snapshot: snapshot},
+			io.LimitReader(database, size))
+		if r.converge(); !strings.Contains(fmt.Sprint(err), want) || r.installs > 0 {
+			t.Errorf("want %q, got %v and %d installs", want, err, r.installs)
+		}
+	}
+}
+
+func TestInstall_AFailedSnapshotIsSentAgainAfterAPause(t *testing.T) {
+	r := newClusterRig(t, 1)
+	r.leaveBehind(0)
+	sent := 0
+	r.lose = func(m *raftpb.Message) bool {
+		if m.GetType() == raftpb.MsgSnap {
+			sent++
+		}
+		return m.GetType() == raftpb.MsgSnap
+	}
+	for range 30 {
+		r.tick()
+	}
+	if sent != 3 {
+		t.Errorf("%d snapshots in three election timeouts", sent)
+	}
+	r.lose = nil
+	r.converge()
+}
+
+func TestCluster_ALiveFollowerThatLagsNeedsNoSnapshot(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	r.tick()
+	r.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && touches(follower)(m) }
+	for range 30 {
+		leader.put(50)
+		r.tick()
+	}
+	r.lose = nil
+	if r.converge(); r.installs > 0 {
+		t.Error("it was sent one")
+	}
+}
+
+func TestCluster_ClientsCannotDisplaceReplication(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	leader.put(1)
+	r.steps.Run(1000)
+	var err error
+	for i := 0; err == nil && i <= inboxMessagesMax; i++ {
+		err = follower.client.ReadIndexTo(actors.Reply[proto.Index]{})
+	}
+	if !errors.Is(err, ErrTooManyRequests) {
+		t.Fatalf("the mailbox is not full: %v", err)
+	}
+	for _, p := range r.network {
+		r.deliver(p)
+	}
+	r.network = nil
+	r.steps.Run(1000)
+	for _, p := range r.network {
+		if p.from == follower && p.message.GetType() == raftpb.MsgAppResp && !p.message.GetReject() {
+			return
+		}
+	}
+	t.Error("the follower has not acknowledged the entry")
+}
+
+func TestCluster_AppendsInTheMailboxAreBounded(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	big := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(leader.id)), To: new(uint64(follower.id)),
+		Term: new(uint64(1)), Entries: []*raftpb.Entry{testEntry(1, 1, strings.Repeat("x", 1<<20))}}
+	for range 2 {
+		before := follower.client.ref.Depth(actors.Control)
+		for range 100 {
+			follower.client.Receive(big)
+		}
+		if n := follower.client.ref.Depth(actors.Control) - before; n != inboxPeerBytesMax>>20 {
+			t.Errorf("%d MiB were admitted", n)
+		}
+		r.settle()
+	}
+}
+
+func TestCluster_AProposalThatNeverLeftGoesToTheNextLeader(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	leader.crash()
+	follower.put(5)
+	r.until("all answered", func() bool { return len(r.acked) == 5 })
+	leader.start()
+	r.converge()
+}
+
+func TestCluster_StepDownSkipsALaggardAndLosesNoProposal(t *testing.T) {
+	for seed := range uint64(10) {
+		r := newClusterRig(t, seed)
+		leader, laggard, healthy := r.roles()
+		r.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && touches(laggard)(m) }
+		leader.put(1)
+		r.tick()
+		r.lose = nil
+		reply := actors.NewReply[struct{}]()
+		r.check(leader.client.ref.Tell(actors.Control, &transfer{toSuccessor: true, answer: reply}))
+		for _, m := range r.members {
+			m.put(3)
+		}
+		r.converge()
+		if _, err, done := reply.Poll(); !done || err != nil || !healthy.client.Status().IsLeader() || len(r.acked) != 10 {
+			t.Errorf("seed %d: answered %t, %v, %+v, %d acknowledged", seed, done, err, healthy.client.Status(), len(r.acked))
+		}
+	}
+}
+
+func TestCluster_AWipedMemberIsExpelledAndSilent(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	follower.crash()
+	follower.disk = disktest.New(1)
+	follower.start()
+	r.until("expelled", func() bool { return errors.Is(follower.expelled, ErrDataRolledBack) })
+	leader.crash()
+	r.lose = func(m *raftpb.Message) bool {
+		if m.GetFrom() == uint64(follower.id) {
+			t.Fatalf("it sent %v", m)
+		}
+		return false
+	}
+	for range 50 {
+		r.tick()
+	}
+}
+
+// Members whose ids share the low 16 bits and that start in the same millisecond give out the same request ids.
+func TestCluster_EqualRequestIDsAreNotConfused(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	follower.client.ids.prefix = leader.client.ids.prefix
+	follower.put(5)
+	leader.put(5)
+	if r.converge(); len(r.acked) != 10 {
+		t.Errorf("%d of 10 were acknowledged", len(r.acked))
+	}
+}
+
+// FuzzReceive checks that no message that validateMessage lets through makes a leader or a follower panic.
+func FuzzReceive(f *testing.F) {
+	for kind := range raftpb.MessageType(len(raftpb.MessageType_name)) {
+		for _, m := range []*raftpb.Message{
+			{},
+			{Term: new(uint64(2)), Index: new(uint64(99)), Commit: new(uint64(99))},
+			{Term: new(uint64(2)), Context: []byte{1}},
+			{Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChange.Enum(), Data: []byte{0xff}}}},
+			{Term: new(uint64(3)), Index: new(uint64(3)), LogTerm: new(uint64(1)),
+				Entries: []*raftpb.Entry{testEntry(9, 3, "gap")}},
+		} {
+			m.Type, m.From, m.To = kind.Enum(), new(uint64(2)), new(uint64(1))
+			data, err := pb.Marshal(m)
+			if err != nil {
+				f.Fatal(err)
+			}
+			f.Add(data, true)
+			f.Add(data, false)
+		}
+	}
+	f.Fuzz(func(t *testing.T, data []byte, leads bool) {
+		m := new(raftpb.Message)
+		if pb.Unmarshal(data, m) != nil || validateMessage(m, 1) != nil {
+			return
+		}
+		s := &coreScript{}
+		s.begin(t, []uint64{1, 2, 3}, 1, 3, 3, 3, 0, 70, false)
+		if leads {
+			s.turn(t, "recv MsgTimeoutNow from=2 term=1")
+			s.turn(t, "persisted 1", "recv MsgVoteResp from=2 term=2")
+		} else {
+			s.turn(t, "recv MsgHeartbeat from=3 term=2")
+		}
+		if s.core.leads() != leads {
+			t.Fatal("the core has the wrong role")
+		}
+		s.core.handle(&receive{m})
+		s.turn(t, "propose a")
+		s.turn(t, "tick 1", fmt.Sprint("persisted ", s.core.appends.last))
+	})
+}

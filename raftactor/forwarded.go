@@ -1,0 +1,111 @@
+package raftactor
+
+import (
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// forwardedQueue holds the proposals of other members until raft takes them, normally at the end of the turn, in one
+// append with this member's own. Raft drops a proposal in silence while there is no leader or leadership is being
+// transferred, and a membership change while another is pending; waiting here saves the proposer a timeout. Each is
+// given to raft at most once.
+type forwardedQueue struct {
+	waiting []forwardedEntry
+	bytes   int64
+}
+
+type forwardedEntry struct {
+	entry *raftpb.Entry
+	// deadline is the tick by which its proposer has given up.
+	deadline int
+}
+
+// remove takes out the entries for which gone is true, asking in order of arrival.
+func (q *forwardedQueue) remove(gone func(forwardedEntry) bool) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(f forwardedEntry) bool {
+		if !gone(f) {
+			return false
+		}
+		q.bytes -= int64(entryBytes(f.entry))
+		return true
+	})
+}
+
+// onForwarded queues the proposals of another member. The protocol has no way to refuse one: what does not fit is
+// dropped, and its proposer times out.
+func (c *core) onForwarded(entries []*raftpb.Entry) {
+	q := &c.forwarded
+	for _, e := range entries {
+		if q.bytes < forwardedBytesMax && c.hasRoomForForwarded(e) {
+			q.waiting = append(q.waiting, forwardedEntry{e, c.now + c.cfg.requestTicks})
+			q.bytes += int64(entryBytes(e))
+		}
+	}
+}
+
+// hasRoomForForwarded applies the WAL's reserve to a forwarded proposal as to a local one. The request is decoded only
+// when the answer depends on it.
+func (c *core) hasRoomForForwarded(e *raftpb.Entry) bool {
+	bytes := int64(entryBytes(e))
+	if c.room.fits(c.underWay(), bytes, useClient) {
+		return true
+	}
+	var r etcdserverpb.InternalRaftRequest
+	return !isConfChange(e) && pb.Unmarshal(e.GetData(), &r) == nil &&
+		c.room.fits(c.underWay(), bytes, useOf(&propose{request: &r}))
+}
+
+// takeForwarded removes and returns the forwarded proposals that raft takes now.
+func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
+	entries := make([]*raftpb.Entry, 0, len(c.forwarded.waiting)+len(c.proposals.queued))
+	c.forwarded.remove(func(f forwardedEntry) bool {
+		if leads && isConfChange(f.entry) {
+			if !c.mayChange() {
+				return false
+			}
+			if c.removesLastVoter(f.entry) {
+				return true
+			}
+			c.changes.forwarded = true
+		}
+		entries = append(entries, f.entry)
+		return true
+	})
+	return entries
+}
+
+// removesLastVoter reports whether a change would leave no voter. Its proposer has checked that against a membership
+// that may be out of date.
+func (c *core) removesLastVoter(e *raftpb.Entry) bool {
+	var change raftpb.ConfChange
+	return c.soleVoter() && pb.Unmarshal(e.GetData(), &change) == nil &&
+		change.GetType() == raftpb.ConfChangeRemoveNode && proto.MemberID(change.GetNodeId()) == c.cfg.member
+}
+
+// onUndelivered takes back this member's proposals that never left it. They wait for the next tick, because the leader
+// that could not be reached is still the only one known. Membership changes are left to their timeout: their checks
+// would be out of date.
+func (c *core) onUndelivered(entries []*raftpb.Entry) {
+	for _, e := range entries {
+		if m := c.proposals.proposerOf(e); m != nil && m.entry == nil && m.change == nil {
+			m.entry = e
+			c.undelivered = append(c.undelivered, m)
+		}
+	}
+}
+
+// sweepForwarded runs at each tick: it queues undelivered proposals again and forgets forwarded ones that are too old.
+func (c *core) sweepForwarded() {
+	for _, m := range c.undelivered {
+		if !m.done {
+			c.proposals.queue(m)
+		}
+	}
+	c.undelivered = nil
+	c.forwarded.remove(func(f forwardedEntry) bool { return f.deadline <= c.now })
+}

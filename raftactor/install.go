@@ -1,0 +1,82 @@
+package raftactor
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// Installer is a Machine that can replace its state with a leader's snapshot.
+type Installer interface {
+	// Install never waits and is ordered behind the batches given before. The machine renames the snapshot over its
+	// database, publishes that state and tells Client.Applied; it is given nothing else until then.
+	Install(*proto.Install) error
+}
+
+// A leader's snapshot travels the way entries do:
+//
+//  1. Snapshots.Receive makes the database durable as INDEX.snap.db and offers it to raft.
+//  2. wal writes the snapshot record and a hard state that commits it. From here on a start finishes the install
+//     (FinishInstall), so raft acknowledges the snapshot and appends the entries after it.
+//  3. apply and the store switch, behind the batches they already have. Later entries are held until that is published.
+
+// onOfferSnapshot steps a snapshot. Raft ignores one that is out of date or that its log already covers.
+func (c *core) onOfferSnapshot(m *offerSnapshot) {
+	taken := false
+	// A database that etcd wrote can be ahead of the commit index, and must not go back.
+	behind := uint64(m.install.Index) > c.hard.GetCommit() && m.install.Index <= c.published
+	if c.installing == nil && !c.rolledBack && !behind {
+		before := c.restored
+		_ = c.node.Step(m.message) // a MsgSnap has no error
+		c.absorbReady()            // at once, so that no entry shares a write with the snapshot
+		if taken = c.restored != before; taken {
+			c.installing = m.install
+		}
+	}
+	c.emit(answerOffer{m.taken, taken})
+}
+
+// persistSnapshot restarts the log at a snapshot that raft has accepted. The responses wait for an empty append, which
+// wal completes after the snapshot record.
+func (c *core) persistSnapshot(m *raftpb.Message) {
+	meta := m.GetSnapshot().GetMetadata()
+	actors.Must(len(m.GetEntries()) == 0 && c.hard.GetCommit() == meta.GetIndex(),
+		"snapshot %d came with %d entries and commit index %d", meta.GetIndex(), len(m.GetEntries()), c.hard.GetCommit())
+	c.restored, c.conf, c.hardWaits = proto.Index(meta.GetIndex()), meta.GetConfState(), false
+	*c.log = *newMemLog(c.restored, proto.Term(meta.GetTerm()), c.hard, c.conf, nil)
+	c.emit(saveSnapshot{&walSnapshot{
+		record:    SnapshotRecord{Index: c.restored, Term: proto.Term(meta.GetTerm()), ConfState: c.conf},
+		hardState: c.hard,
+		data:      m.GetSnapshot().GetData(),
+	}})
+	c.persist(nil, m.GetResponses(), false)
+	// What was sent to the leader may be inside the snapshot, where its result cannot be seen.
+	for _, p := range slices.Clone(c.proposals.order[c.proposals.head:]) {
+		if !p.done && p.entry == nil {
+			c.fail(p, ErrTimeout)
+		}
+	}
+}
+
+// handOverInstall gives apply the snapshot whose record is durable, behind all entries committed before it.
+func (c *core) handOverInstall() {
+	q, index := &c.applies, uint64(c.installing.Index)
+	q.held = append(q.held, &applyWork{install: c.installing})
+	q.outstanding = append(q.outstanding, outstandingApply{first: index, last: index})
+	q.given = index
+}
+
+// install switches apply and the machine to a snapshot.
+func (a *applyActor) install(s *proto.Install) error {
+	a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(s.Index)).
+		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
+	a.sayVersions(a.core.membership, s.Membership)
+	a.core.membership, a.core.next = s.Membership, uint64(s.Index)+1
+	a.tell(&membersChanged{s.Membership})
+	installer, ok := a.machine.(Installer)
+	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
+	return installer.Install(s)
+}

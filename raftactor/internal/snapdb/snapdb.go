@@ -1,0 +1,114 @@
+// Package snapdb keeps the database of a leader's snapshot between its arrival and its install, under etcd's name
+// INDEX.snap.db. A file of that name is whole, checked and durable.
+package snapdb
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+const (
+	suffix = ".snap.db"
+	// temporary is the name of a file while it arrives. etcd, too, deletes tmp* when it starts.
+	temporary = "tmp-received"
+	// syncBytes is how much is written between two syncs. One sync of gigabytes would stall the WAL on the same disk.
+	syncBytes = 16 << 20
+	// bufferBytes is all the memory that a transfer takes.
+	bufferBytes = 256 << 10
+)
+
+// ErrMissing has etcd's text, which tools and runbooks look for.
+var ErrMissing = errors.New("failed to find database snapshot file (snap: snapshot file doesn't exist)")
+
+// Dir is a member's snap directory. Its methods must not run concurrently.
+type Dir struct {
+	Disk disk.Disk
+	Name string
+	// TimeSync is called before each sync of Save, and its result after it.
+	TimeSync func() (done func())
+}
+
+// Path returns the path of the database for the snapshot at index.
+func (d Dir) Path(index proto.Index) string {
+	return path.Join(d.Name, fmt.Sprintf("%016x%s", uint64(index), suffix))
+}
+
+// Save writes content to Path(index), if check accepts it.
+func (d Dir) Save(index proto.Index, content io.Reader, check func(path string) error) error {
+	name := path.Join(d.Name, temporary)
+	err := d.write(name, content)
+	if err == nil {
+		err = check(name)
+	}
+	if err == nil {
+		err = d.rename(name, d.Path(index))
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("save the database of snapshot %d: %w", index, err), d.Disk.RemoveAll(name))
+	}
+	return nil
+}
+
+func (d Dir) write(name string, content io.Reader) (err error) {
+	file, err := d.Disk.Create(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	w, buffer := io.NewOffsetWriter(file, 0), make([]byte, bufferBytes)
+	for n := int64(syncBytes); n == syncBytes; {
+		if n, err = io.CopyBuffer(w, io.LimitReader(content, syncBytes), buffer); err != nil {
+			return err
+		}
+		done := d.TimeSync()
+		if err := file.Sync(disk.SnapFile); err != nil {
+			return err
+		}
+		done()
+	}
+	return nil
+}
+
+func (d Dir) rename(from, to string) error {
+	if err := d.Disk.Rename(from, to); err != nil {
+		return err
+	}
+	return d.Disk.SyncDir(d.Name, disk.SnapDir)
+}
+
+// Promote renames Path(index) over database, which is in the same directory, if check accepts it.
+func (d Dir) Promote(index proto.Index, database string, check func(path string) error) error {
+	names, err := d.Disk.List(d.Name)
+	if err != nil {
+		return err
+	}
+	name := d.Path(index)
+	if !slices.Contains(names, path.Base(name)) {
+		return fmt.Errorf("%w: %s", ErrMissing, name)
+	}
+	if err := check(name); err != nil {
+		return err
+	}
+	return d.rename(name, database)
+}
+
+// Remove deletes the database for the snapshot at index.
+func (d Dir) Remove(index proto.Index) error { return d.Disk.Remove(d.Path(index)) }
+
+// Clear deletes every received database, whole or not.
+func (d Dir) Clear() error {
+	names, err := d.Disk.List(d.Name)
+	for _, name := range names {
+		if name == temporary || strings.HasSuffix(name, suffix) {
+			err = errors.Join(err, d.Disk.Remove(path.Join(d.Name, name)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,94 @@
+package raftactor
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// Transport is a Peers that follows the membership and carries snapshots. Package transport implements it over etcd's
+// peer protocol; a simulation can implement it in memory. It must call Client.ReportSnapshot once for each MsgSnap it
+// is given. A Config.Peers that is not a Transport is never given one.
+type Transport interface {
+	Peers
+	// SetMembers is called in raft's turn, at start and after each change. It must not wait.
+	SetMembers(*proto.Membership)
+}
+
+// Receive hands raft a message of another member. It never waits and may drop the message.
+//
+// Forwarded proposals share the normal lane with this member's clients. Everything else is replication and takes the
+// control lane, where clients cannot displace it, within a share that leaves room for the completions of wal and store.
+func (c *Client) Receive(m *raftpb.Message) {
+	if err := validateMessage(m, c.Status().Member); err != nil {
+		c.invalidLog.Warn().Err(err).Stringer("remote-peer-id", proto.MemberID(m.GetFrom())).
+			Stringer("message-type", m.GetType()).Msg("dropped an invalid raft message")
+		return
+	}
+	r := &receive{m}
+	if m.GetType() == raftpb.MsgProp {
+		_ = c.ref.Tell(actors.Normal, r) // the proposer's timeout answers what is dropped
+		return
+	}
+	if c.ref.Depth(actors.Control) > inboxPeerControlMax {
+		return
+	}
+	size := r.appendBytes()
+	waiting := c.appendBytes.Add(size) - size
+	if size > 0 && waiting >= inboxPeerBytesMax || c.ref.Tell(actors.Control, r) != nil {
+		c.appendBytes.Add(-size) // the leader sends again
+	}
+}
+
+// ReportUnreachable says that a message to a member was dropped, so that raft probes it before sending more.
+func (c *Client) ReportUnreachable(id proto.MemberID) {
+	if c.ref.Depth(actors.Control) <= inboxPeerControlMax {
+		_ = c.ref.Tell(actors.Control, &unreachable{id}) // the next dropped message reports it again
+	}
+}
+
+// ReportUndelivered returns a MsgProp of which no byte reached the leader. Its proposals are made again.
+func (c *Client) ReportUndelivered(m *raftpb.Message) {
+	_ = c.ref.Tell(actors.Normal, &undelivered{receive{m}}) // the timeout answers what is dropped
+}
+
+// ReportSnapshot says how the sending of a snapshot ended. Raft sends that member no entries until then.
+func (c *Client) ReportSnapshot(id proto.MemberID, delivered bool) {
+	c.complete(&snapshotSent{to: id, delivered: delivered})
+}
+
+// followMembers passes a new membership on to the transport, and notices this member's own removal.
+func (a *raftActor) followMembers() {
+	m := a.core.members
+	if m == a.members {
+		return
+	}
+	a.members = m
+	if t, ok := a.peers.(Transport); ok {
+		t.SetMembers(m)
+	}
+	if isRemoved(m, a.core.cfg.member) {
+		a.expelled(ErrRemovedFromCluster)
+	}
+}
+
+// checkHeartbeat logs etcd's warning about a late heartbeat, which its FAQ explains and operators search for. It goes
+// by the clock: ticks, which the core counts, leave out the time for which the whole process did not run.
+func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
+	gap := now.Sub(a.lastTick)
+	a.lastTick = now
+	if !a.core.heartbeatLate(int(gap / a.tickInterval)) {
+		return
+	}
+	if !a.core.heartbeatLate(ticks) {
+		a.metrics.heartbeatFailures.Inc()
+	}
+	interval := time.Duration(a.core.cfg.heartbeatTicks) * a.tickInterval
+	a.log.Warn().Stringer("heartbeat-interval", interval).Stringer("expected-duration", 2*interval).
+		Stringer("exceeded-duration", gap-2*interval).
+		Str("hint", "heartbeats do not wait for the disk here: look for CPU starvation or a paused process").
+		Msg("leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk")
+}

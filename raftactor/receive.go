@@ -1,0 +1,90 @@
+package raftactor
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+)
+
+// onReceive steps a message of another member, or drops it as the network might have.
+func (c *core) onReceive(m *raftpb.Message) {
+	if c.rolledBack {
+		return
+	}
+	switch m.GetType() {
+	case raftpb.MsgProp:
+		c.onForwarded(m.GetEntries())
+		return
+	case raftpb.MsgApp:
+		if !c.admitAppend(m.GetEntries()) {
+			return
+		}
+	case raftpb.MsgHeartbeat:
+		if m.GetCommit() > c.log.last() && m.GetTerm() >= c.node.BasicStatus().GetTerm() {
+			c.onRolledBack(m)
+			return
+		}
+	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
+		if m.GetIndex() > c.log.last() {
+			return // it answers entries that this member never sent
+		}
+		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.electionTicks)
+	case raftpb.MsgReadIndex:
+		if c.soleVoter() && !c.mayRead() {
+			return // raft would answer a learner with the commit index from before a restart
+		}
+	case raftpb.MsgTransferLeader:
+		if c.node.BasicStatus().RaftState != raft.StateLeader {
+			return // raft panics when it relays a message that has a term
+		}
+	}
+	_ = c.node.Step(m) // a response from a member that is not in the configuration
+}
+
+// admitAppend reports whether a follower takes the leader's entries: the WAL has room for them, and apply is not so far
+// behind that the log in memory is at its limit.
+func (c *core) admitAppend(entries []*raftpb.Entry) bool {
+	if len(entries) == 0 {
+		return true
+	}
+	bytes := entryOverheadBytes + entriesBytes(entries)
+	if !c.room.fits(c.underWay(), bytes, useOwn) || c.log.bytes > logBytesBacklogMax && c.gap() > 0 {
+		return false
+	}
+	c.steppedBytes += bytes
+	return true
+}
+
+// onRolledBack takes this member out of raft. A heartbeat commits only what its receiver has acknowledged, so the data
+// directory was wiped or replaced by an older copy, and a vote cast from it could elect a leader that lacks
+// acknowledged writes.
+func (c *core) onRolledBack(m *raftpb.Message) {
+	c.rolledBack = true
+	c.emit(expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d; run "+
+		"`etcdctl member remove %v`, delete its data directory, run `etcdctl member add`, and start it with "+
+		"--initial-cluster-state=existing", ErrDataRolledBack, c.log.last(), m.GetFrom(), m.GetCommit(), c.cfg.member)})
+}
+
+// shortenFirstElection skips most of the first election timeout once a peer is reached, so that a cluster that starts
+// as a whole has a leader soon. The two ticks that are left let a running leader be heard first.
+func (c *core) shortenFirstElection() {
+	if c.cfg.patient || c.firstElectionOver {
+		return
+	}
+	if c.node.BasicStatus().Lead != raft.None || c.role != raft.StateFollower {
+		c.firstElectionOver = true
+		return
+	}
+	for _, id := range c.conf.GetVoters() {
+		if _, reached := c.reached(proto.MemberID(id)); reached {
+			c.firstElectionOver = true
+			for range c.cfg.electionTicks - 2 - c.now {
+				c.node.Tick()
+			}
+			return
+		}
+	}
+}

@@ -1,0 +1,157 @@
+package raftactor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/raftactor/internal/snapdb"
+)
+
+// DatabaseState is the place in the log that a copy of the database stands for.
+type DatabaseState struct {
+	Index      proto.Index
+	Term       proto.Term
+	Membership *proto.Membership
+}
+
+// Database is the state machine's storage, as snapshots between members need it.
+type Database interface {
+	// Export opens a consistent copy that holds at least what is published now.
+	Export(ctx context.Context) (state DatabaseState, content io.ReadCloser, size int64, err error)
+	// Inspect checks that a received file can be installed, without changing it.
+	Inspect(path string) (DatabaseState, error)
+}
+
+// Snapshots makes and takes the snapshots that members send each other. Its methods block; the transport calls them.
+type Snapshots struct {
+	client   *Client
+	database Database
+	cluster  proto.ClusterID
+	dir      snapdb.Dir
+	meter    *logMeter
+	// receiving is held while a snapshot is received, so that they take the disk space of one.
+	receiving sync.Mutex
+}
+
+var (
+	errNoDatabase   = errors.New("raftactor: no database is configured for snapshots")
+	errSnapshotBusy = errors.New("raftactor: another snapshot is being received or installed")
+)
+
+// Snapshots returns this member's end of snapshot transfers.
+func (c *Client) Snapshots() *Snapshots { return c.snapshots }
+
+// Open returns a snapshot of the present state and the database that goes with it.
+func (s *Snapshots) Open(ctx context.Context) (*raftpb.Snapshot, io.ReadCloser, int64, error) {
+	if s.database == nil {
+		return nil, nil, 0, errNoDatabase
+	}
+	state, content, size, err := s.database.Export(ctx)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	return state.snapshot(), content, size, nil
+}
+
+func (d DatabaseState) snapshot() *raftpb.Snapshot {
+	s := walSnapshot{
+		record: SnapshotRecord{Index: d.Index, Term: d.Term, ConfState: ConfStateOf(d.Membership)},
+		data:   encodeV2Members(d.Membership, uint64(d.Index)),
+	}
+	return s.file()
+}
+
+// Receive saves the database of a MsgSnap, checks it and hands the message to raft. A snapshot that is refused here or
+// ignored by raft leaves no file behind.
+func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.Reader) error {
+	if s.database == nil {
+		return errNoDatabase
+	}
+	if err := validateSnapshot(m, s.client.Status().Member); err != nil {
+		return fmt.Errorf("invalid snapshot message: %w", err)
+	}
+	if !s.receiving.TryLock() {
+		return errSnapshotBusy
+	}
+	defer s.receiving.Unlock()
+	if s.client.view.Load().installing {
+		return errSnapshotBusy
+	}
+	install, err := s.save(m.GetSnapshot().GetMetadata(), database)
+	if err != nil {
+		return err
+	}
+	offer := &offerSnapshot{message: m, install: install, taken: actors.NewReply[bool]()}
+	if err := s.client.ref.Tell(actors.Control, offer); err != nil {
+		return errors.Join(domainError(err), s.dir.Remove(install.Index))
+	}
+	// Only raft's answer tells whether the WAL refers to the file, so the sender's going away does not end the wait.
+	taken, err := actors.Await(context.WithoutCancel(ctx), s.client.ref, offer.taken)
+	if taken || err != nil {
+		return err
+	}
+	return s.dir.Remove(install.Index)
+}
+
+// save makes the database durable if it is what the metadata describes.
+func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*proto.Install, error) {
+	defer s.meter.start(s.meter.metrics.snapFileSave)()
+	index := proto.Index(meta.GetIndex())
+	install := &proto.Install{Index: index, Term: proto.Term(meta.GetTerm()), Path: s.dir.Path(index)}
+	return install, s.dir.Save(index, database, func(path string) error {
+		state, err := s.database.Inspect(path)
+		if err != nil {
+			return err
+		}
+		if state.Index != index {
+			return fmt.Errorf("it holds index %d", state.Index)
+		}
+		if err := ConfStateOf(state.Membership).Equivalent(meta.GetConfState()); err != nil {
+			return fmt.Errorf("its members are not those of the snapshot: %w", err)
+		}
+		install.Membership = clone(state.Membership)
+		install.Membership.ClusterID = s.cluster
+		return nil
+	})
+}
+
+func validateSnapshot(m *raftpb.Message, self proto.MemberID) error {
+	meta := m.GetSnapshot().GetMetadata()
+	if m.GetType() != raftpb.MsgSnap || meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() ||
+		len(meta.GetConfState().GetVoters()) == 0 {
+		return errors.New("it does not name an index, a term up to its own, and the voters")
+	}
+	return validateEnvelope(m, self)
+}
+
+// FinishInstall completes the install of a leader's snapshot that a crash interrupted: the WAL starts at index, and the
+// database, which must be closed, is older. check may refuse the snapshot's file; nothing has changed then.
+func FinishInstall(d Disk, snapDir, database string, index proto.Index, check func(path string) error) error {
+	err := snapdb.Dir{Disk: d, Name: snapDir}.Promote(index, database, check)
+	if err != nil {
+		return fmt.Errorf("%w: the WAL starts at index %d and %s is older: %w; remove this member from the cluster and "+
+			"add it again with an empty data directory, or restore a backup with `etcdutl snapshot restore`",
+			ErrFileBehindLog, index, database, err)
+	}
+	return nil
+}
+
+func newSnapshots(c *Client, cfg *Config, meter *logMeter) *Snapshots {
+	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: func() func() {
+		return meter.start(meter.metrics.snapFileFsync)
+	}}
+	if cfg.Database != nil {
+		// The database has reached the start of the WAL, so nothing refers to what a crash left here.
+		if err := dir.Clear(); err != nil {
+			cfg.Logger.Warn().Err(err).Msg("could not delete an unused database snapshot")
+		}
+	}
+	return &Snapshots{client: c, database: cfg.Database, cluster: cfg.Meta.Cluster, dir: dir, meter: meter}
+}

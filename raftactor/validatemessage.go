@@ -1,0 +1,130 @@
+package raftactor
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// contextBytesMax bounds the context of a vote, heartbeat or read round. Members send at most 16 bytes.
+const contextBytesMax = 256
+
+// validateMessage refuses a peer's message that no member would send. The raft library trusts its input and panics on
+// these. It does not make peers untrusted: a well-formed lie is believed.
+func validateMessage(m *raftpb.Message, self proto.MemberID) error {
+	if err := validateEnvelope(m, self); err != nil {
+		return err
+	}
+	entries := m.GetEntries()
+	if m.GetSnapshot().GetMetadata().GetIndex() != 0 || len(m.GetSnapshot().GetData()) > 0 {
+		return errors.New("it carries a snapshot without a database")
+	}
+	switch m.GetType() {
+	case raftpb.MsgProp:
+		return validateProposals(entries)
+	case raftpb.MsgApp:
+		return validateAppend(m)
+	case raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
+		if len(entries) != 1 || len(entries[0].GetData()) > contextBytesMax {
+			return errors.New("it does not name one read round")
+		}
+		return nil
+	case raftpb.MsgHeartbeatResp:
+		if n := len(m.GetContext()); n != 0 && n != 8 {
+			return fmt.Errorf("its context has %d bytes", n)
+		}
+	case raftpb.MsgHeartbeat, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote,
+		raftpb.MsgPreVoteResp, raftpb.MsgTimeoutNow, raftpb.MsgTransferLeader:
+	default:
+		return errors.New("members do not send this type to each other")
+	}
+	if len(entries) > 0 {
+		return errors.New("this type carries no entries")
+	}
+	return nil
+}
+
+// validateEnvelope checks sender, receiver and term. Proposals and read rounds have no term, and may come back to their
+// sender by way of a deposed leader.
+func validateEnvelope(m *raftpb.Message, self proto.MemberID) error {
+	relayed := m.GetType() == raftpb.MsgProp || m.GetType() == raftpb.MsgReadIndex
+	switch from := m.GetFrom(); {
+	case m.GetTo() != uint64(self):
+		return fmt.Errorf("it is addressed to member %x", m.GetTo())
+	case from == raft.None || raft.IsLocalMsgTarget(from) || from == uint64(self) && !relayed:
+		return errors.New("its sender is not a peer")
+	case relayed != (m.GetTerm() == 0):
+		return fmt.Errorf("this type cannot have term %d", m.GetTerm())
+	case len(m.GetContext()) > contextBytesMax || len(m.GetResponses()) > 0:
+		return errors.New("it has an oversized context or nested messages")
+	}
+	return nil
+}
+
+// validateAppend checks that the entries continue the log at the place that the message names.
+func validateAppend(m *raftpb.Message) error {
+	if bytes := entriesBytes(m.GetEntries()); bytes > recordBytesMax {
+		return fmt.Errorf("its entries take %d bytes", bytes)
+	}
+	index, term := m.GetIndex(), m.GetLogTerm()
+	if (index == 0) != (term == 0) {
+		return fmt.Errorf("entry %d cannot have term %d", index, term)
+	}
+	for _, e := range m.GetEntries() {
+		if e.GetIndex() != index+1 || e.GetTerm() < max(term, 1) || e.GetTerm() > m.GetTerm() {
+			return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.GetIndex(), e.GetTerm(), index, term)
+		}
+		if e.GetType() != raftpb.EntryNormal && !isConfChange(e) {
+			return fmt.Errorf("entry %d has type %v", e.GetIndex(), e.GetType())
+		}
+		index, term = e.GetIndex(), e.GetTerm()
+	}
+	return nil
+}
+
+// validateProposals refuses forwarded entries that cannot be decoded: once committed, one would stop every member at
+// every start.
+func validateProposals(entries []*raftpb.Entry) error {
+	if len(entries) == 0 {
+		return errors.New("it proposes nothing")
+	}
+	var r etcdserverpb.InternalRaftRequest
+	for _, e := range entries {
+		switch {
+		case isConfChange(e):
+			if err := validateProposedChange(e.GetData()); err != nil {
+				return err
+			}
+		case e.GetType() != raftpb.EntryNormal:
+			return fmt.Errorf("it proposes an entry of type %v", e.GetType())
+		case pb.Unmarshal(e.GetData(), &r) != nil || r.GetID() == 0 && r.GetHeader() == nil || !hasApplicable(&r):
+			return errors.New("it proposes an entry that is not a request")
+		}
+	}
+	return nil
+}
+
+func validateProposedChange(data []byte) error {
+	var change raftpb.ConfChange
+	if err := pb.Unmarshal(data, &change); err != nil {
+		return fmt.Errorf("it proposes a membership change that cannot be decoded: %w", err)
+	}
+	switch change.GetType() {
+	case raftpb.ConfChangeRemoveNode:
+		return nil
+	case raftpb.ConfChangeAddNode, raftpb.ConfChangeAddLearnerNode, raftpb.ConfChangeUpdateNode:
+		var member memberContext
+		if json.Unmarshal(change.GetContext(), &member) != nil || uint64(member.ID) != change.GetNodeId() {
+			return errors.New("it proposes a membership change that does not describe its member")
+		}
+		return nil
+	}
+	return fmt.Errorf("it proposes a membership change of type %d", change.GetType())
+}
