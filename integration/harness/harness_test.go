@@ -18,7 +18,7 @@ func TestPeers_AreTheVersionsThatWeCompareWith(t *testing.T) {
 		}
 	}
 	out := Run(t, Command{Program: Peer(t, "etcd-3.6"), Args: []string{"--version"}, Limit: time.Minute})
-	if out.Code != 0 || !strings.Contains(out.Stdout, "3.6.8") {
+	if out.Code != 0 || !strings.Contains(out.Stdout, "3.6.12") {
 		t.Errorf("etcd-3.6: code %d, output %s%s", out.Code, out.Stdout, out.Stderr)
 	}
 	for _, name := range []string{"benchmark", "etcd-dump-db", "etcd-dump-logs"} {
