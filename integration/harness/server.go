@@ -152,6 +152,11 @@ func (s *Server) Run() error {
 	if err := s.Launch(); err != nil {
 		return err
 	}
+	return s.Ready()
+}
+
+// Ready waits until a launched process serves and its cluster has a version.
+func (s *Server) Ready() error {
 	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
 	if !s.log.Wait(ctx, ReadyMessage) {

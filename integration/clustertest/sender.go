@@ -1,0 +1,43 @@
+package clustertest
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// sentBy reports whether a member's process owns the client end of a request's connection. It identifies the peer calls
+// that have no X-Server-From header. It needs Linux's /proc; elsewhere those calls pass through partitions.
+func sentBy(r *http.Request, pid int) bool {
+	client, err := netip.ParseAddrPort(r.RemoteAddr)
+	server, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if err != nil || !ok {
+		return false
+	}
+	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))
+	if err != nil {
+		return false
+	}
+	const localColumn, remoteColumn, inodeColumn = 1, 2, 9
+	local, remote := fmt.Sprintf(":%04X", client.Port()), fmt.Sprintf(":%04X", server.Port)
+	for line := range strings.Lines(string(table)) {
+		f := strings.Fields(line)
+		if len(f) > inodeColumn && strings.HasSuffix(f[localColumn], local) && strings.HasSuffix(f[remoteColumn], remote) {
+			return ownsSocket(pid, f[inodeColumn])
+		}
+	}
+	return false
+}
+
+func ownsSocket(pid int, inode string) bool {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+	return slices.ContainsFunc(descriptors, func(path string) bool {
+		target, err := os.Readlink(path)
+		return err == nil && target == "socket:["+inode+"]"
+	})
+}
