@@ -84,6 +84,8 @@ type Client struct {
 	history  actors.Ref[historyMessage]
 	// unwatched is the hub's word that it needs no batches; hubActor.Handle says why that loses none.
 	unwatched atomic.Bool
+	// resets counts the calls of Reset for the reader of history, whose mailbox could refuse a message.
+	resets atomic.Uint64
 	// Policies are shared by the actors of a kind.
 	groupPolicy  actors.Policy[groupMessage]
 	streamPolicy actors.Policy[streamMessage]
@@ -157,11 +159,16 @@ func (c *Client) Publish(b *ids.EventBatch) {
 	_ = c.hub.Tell(actors.Normal, published{b}) // resync never refuses; a stopped hub has nobody to tell
 }
 
-// Lost says that the store's state has been replaced as a whole (a snapshot was installed) and is now at revision
-// through: every watch goes on from history where it was. It never waits.
-func (c *Client) Lost(through ids.Revision) {
-	_ = c.hub.Tell(actors.Normal, lostBatches{through: through})
+// Reset says that a snapshot has replaced the store's state, which is now at that revision. Every watch continues from
+// history where it was, or is cancelled if that part is compacted. It is called in the store's turn, after the new
+// state is published and before the next Publish, and never waits.
+func (c *Client) Reset(revision ids.Revision) {
+	c.resets.Add(1)
+	_ = c.hub.Tell(actors.Normal, lostBatches{through: revision}) // resync never refuses
 }
+
+// Lost is the earlier name of Reset.
+func (c *Client) Lost(through ids.Revision) { c.Reset(through) }
 
 // Open makes a stream for an owner, or with nil for one of its own. Who opens it must Close it.
 func (c *Client) Open(owner *Owner) (*Stream, error) {

@@ -19,6 +19,8 @@ type historyActor struct {
 	reading bool
 	tidying bool
 	counted historyCounts
+	// resets is the value of Client.resets that the cached pieces were read under.
+	resets uint64
 }
 
 // tidyShelf is the tick that forgets kept pieces. Told by the reader's timer while it keeps some.
@@ -40,6 +42,10 @@ func (h *historyActor) Start(actors.Self[historyMessage]) error {
 }
 
 func (h *historyActor) Handle(self actors.Self[historyMessage], batch []historyMessage) {
+	if n := h.client.resets.Load(); n != h.resets {
+		h.resets = n
+		h.core.shelf.clear()
+	}
 	for _, m := range batch {
 		switch m := m.(type) {
 		case wants:

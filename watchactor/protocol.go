@@ -31,7 +31,7 @@ type published struct{ batch *proto.EventBatch }
 func (m published) Size() int { return m.batch.Size() }
 
 // lostBatches stands for batches that the hub will not see: those with revisions first to through. Every group is told
-// that it is behind. Made by the full mailbox, and by Client.Lost after the store's state was replaced.
+// that it is behind. Made by the full mailbox, and by Client.Reset after the store's state was replaced.
 type lostBatches struct{ first, through proto.Revision }
 
 // join asks for a watch to be admitted by the group of its range: everything below from has been sent. Told by a
