@@ -39,6 +39,10 @@ type store struct {
 	changed      bool // something a reader can see differs from the published state
 	// indexCompaction is how long the steps of the compaction under way have taken.
 	indexCompaction time.Duration
+
+	installing *installation // nil unless a snapshot is being installed
+	// interrupted are the done channels of compactions that an install cut short; the next one to finish closes them.
+	interrupted []chan struct{}
 }
 
 // published is what the store shares with everybody: the pointer, and those who wait for it to move.
@@ -48,6 +52,8 @@ type published struct {
 	// What Client.Tidying tells.
 	compacting atomic.Bool
 	jobs       atomic.Int32
+	// stored is written by the backend.
+	stored storedHashes
 }
 
 // Start implements actors.Behavior.
@@ -72,17 +78,23 @@ func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
 	for _, m := range batch {
 		switch m := m.(type) {
 		case *applyBatch:
+			actors.Must(s.installing == nil, "entries to apply during an install")
 			s.queue = append(s.queue, m.batch)
+		case *installRequest:
+			actors.Must(s.installing == nil, "a second snapshot during an install")
+			s.installing = &installation{request: m}
+		case *installed:
+			s.finishInstall(m)
 		case *checkpointed:
 			s.replaced = append(s.replaced, s.machine.checkpointed(m))
 			s.defragmented = append(s.defragmented, m.callers...)
 			s.changed = true
 		case *compactedPhysically:
 			s.compacted = append(s.compacted, s.machine.compactedPhysically(m.revision))
+			s.compacted, s.interrupted = append(s.compacted, s.interrupted...), nil
 			s.changed = true
 		case *hashRequest:
-			m.state = s.out.state.Load()
-			s.backend.hash(m)
+			s.forwardHash(m)
 		case *snapshotFile:
 			s.backend.snapshot(m)
 		case *defragmentFile:
@@ -96,8 +108,9 @@ func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
 	request := s.compact()
 	s.machine.cache.sweep(s.machine.tree, cacheSweepKeys+4*s.machine.out.puts)
 	s.finish(request)
-	s.out.compacting.Store(len(s.machine.compactions) > 0)
-	if s.machine.compactionDue() && !s.resting {
+	s.forwardInstall()
+	s.out.compacting.Store(len(s.machine.compactions) > 0 || s.installing != nil)
+	if s.machine.compactionDue() && !s.resting && s.installing == nil {
 		s.resting = true
 		self.After(compactionStepPause, indexStepDue{})
 	}
@@ -112,6 +125,11 @@ func (s *store) Stop() {
 		(&applyBatch{b}).Abort(ErrStopped)
 	}
 	s.queue = nil
+	if s.installing != nil {
+		for _, h := range s.installing.hashes {
+			h.Abort(actors.ErrStopped)
+		}
+	}
 	s.out.waiters.stop()
 }
 
@@ -142,7 +160,7 @@ func (s *store) execute() {
 
 // compact does one step of the compaction under way, when the pause after the last one is over.
 func (s *store) compact() *compactFile {
-	if s.resting || !s.machine.compactionDue() {
+	if s.resting || s.installing != nil || !s.machine.compactionDue() {
 		return nil
 	}
 	s.changed = true

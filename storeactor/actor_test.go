@@ -36,6 +36,7 @@ func (b *recordingBackend) compact(c *compactFile)       { b.compacts = append(b
 func (b *recordingBackend) hash(r *hashRequest)          { b.hashes = append(b.hashes, r) }
 func (b *recordingBackend) snapshot(m *snapshotFile)     { m.fail(actors.ErrStopped) }
 func (b *recordingBackend) defragment(m *defragmentFile) { m.reply.Fail(actors.ErrStopped) }
+func (b *recordingBackend) install(*installRequest)      { *b.said = append(*b.said, "install") }
 func (b *recordingBackend) status() FileStatus           { return b.disk }
 func (b *recordingBackend) stop(context.Context) error   { return nil }
 

@@ -52,12 +52,12 @@ type backend struct {
 	hashes   []waitingHash // wait for a commit
 	hashJobs []hashJob     // have their handle, wait for the worker
 	hashing  bool          // the worker runs
-	stored   storedHashes
 
 	snapshots    []waitingSnapshot // wait for a commit
 	snapshotJobs []*snapshotJob    // have their handle, wait for the worker
 	snapshotting bool              // the worker runs
 	open         atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
+	openForPeers atomic.Int64      // snapshots that take a slot among peerSnapshotsMax
 
 	copying *defragmentation  // nil when none is under way
 	callers []*defragmentFile // wait for the next one
@@ -65,6 +65,8 @@ type backend struct {
 	abandon *atomic.Bool
 
 	lowering lowering
+	// installing waits for a running defragmentation to end.
+	installing *installRequest
 
 	agesTimer bool // a viewsDue is on its way
 	finishing *finishBackend
@@ -142,6 +144,8 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			b.admitSnapshot(m)
 		case *defragmentFile:
 			b.admitDefragment(m)
+		case *installRequest:
+			b.installing = m
 		case *finishBackend:
 			b.core.want()
 			b.finishing = m
@@ -169,6 +173,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			actors.Must(false, "backend got a %T", m)
 		}
 	}
+	b.install()
 	b.checkpoint()
 	b.lowerStorage()
 	b.startHash()
@@ -319,6 +324,11 @@ func apply(w FileWrite, writes []proto.BucketWrite) {
 func (b *backend) renewView() {
 	view, err := b.cfg.File.View()
 	mustWrite("view", err)
+	b.setView(view)
+}
+
+// setView takes over one reference to a handle on the last commit.
+func (b *backend) setView(view FileView) {
 	now := b.self.Now()
 	b.replaced = append(b.replaced, replacedView{view: b.view, since: now})
 	b.view.Release()

@@ -52,6 +52,9 @@ func (c *backendRef) write(w *backendWrite) {
 // compact implements backendClient.
 func (c *backendRef) compact(m *compactFile) { c.tell(m) }
 
+// install implements backendClient.
+func (c *backendRef) install(m *installRequest) { c.tell(m) }
+
 // tell brings in what may not be lost. The store's credit keeps the mailbox from filling; after the end nothing is lost
 // either, because the log has it.
 func (c *backendRef) tell(m backendMessage) {

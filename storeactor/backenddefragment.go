@@ -3,6 +3,7 @@ package storeactor
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"troupe/actors"
@@ -25,6 +26,8 @@ type defragmentation struct {
 	// deleted are the keys of the records that compactions deleted since the handle of the round under way was opened.
 	deleted      [][]byte
 	deletedBytes int
+	// superseded tells the worker to give up, because a snapshot waits to be installed.
+	superseded atomic.Bool
 }
 
 // last reports whether the last round is under way. A nil defragmentation is none.
@@ -77,7 +80,13 @@ func (b *backend) startDefragment() {
 		return
 	}
 	b.copying = &defragmentation{callers: b.callers, started: b.self.Now(), before: b.cfg.File.Sizes()}
-	b.copying.copier = &copier{rest: newRest(b.abandon, b.self.Now, b.cfg.Rest).rest}
+	superseded, pause := &b.copying.superseded, newRest(b.abandon, b.self.Now, b.cfg.Rest)
+	b.copying.copier = &copier{rest: func() error {
+		if superseded.Load() {
+			return errSuperseded
+		}
+		return pause.rest()
+	}}
 	b.callers = nil
 	b.metrics.defragInflight.Set(1)
 	b.cfg.Logger.Info().Int64("current-db-size-bytes", b.copying.before.Total).
@@ -115,6 +124,10 @@ func (b *backend) copied(m *roundCopied) {
 	}
 	b.copying = nil
 	b.metrics.defragInflight.Set(0)
+	if errors.Is(m.err, errSuperseded) {
+		b.callers = append(d.callers, b.callers...) // the next run defragments the new database
+		return
+	}
 	if m.err != nil {
 		err := fmt.Errorf("defragmentation failed, the database file is as it was: %w", m.err)
 		b.cfg.Logger.Warn().Err(m.err).Str("took", b.self.Now().Sub(d.started).String()).

@@ -150,7 +150,7 @@ func (b *backend) compacted(d *deletion, now time.Time) {
 	b.metrics.compactionKeys.Add(float64(d.deleted))
 	b.metrics.compactionLast.Set(float64(now.Unix()))
 	if !d.resumed {
-		b.stored.add(HashResult{
+		b.cfg.stored.add(HashResult{
 			Hash: d.hash.sum, CompactRevision: d.hash.rule.compacted, HashRevision: d.request.revision,
 		})
 	}
@@ -187,7 +187,7 @@ var sizeUnits = [...]string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
 
 // admitHash answers what needs no file, and queues the rest behind the commit of everything sent before it.
 func (b *backend) admitHash(m *hashRequest) {
-	if h, found := b.stored.at(m.revision); found && !m.whole {
+	if h, found := b.cfg.stored.at(m.revision); found && !m.whole {
 		h.Revision = m.state.Revision
 		m.reply.Send(h)
 		return

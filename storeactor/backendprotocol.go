@@ -96,6 +96,8 @@ type backendConfig struct {
 	Work func(job func())
 	// jobs counts those under way.
 	jobs *atomic.Int32
+	// stored is where the hashes of finished compactions are published.
+	stored *storedHashes
 	// Rest is how the workers that copy let the others through; nil: they sleep.
 	Rest func(time.Duration)
 	// status is where the backend publishes what it knows of the disk.
@@ -129,6 +131,9 @@ func (cfg *backendConfig) fillIn() {
 	}
 	if cfg.Work == nil {
 		cfg.Work = func(job func()) { go job() }
+	}
+	if cfg.stored == nil {
+		cfg.stored = new(storedHashes)
 	}
 	if cfg.jobs == nil {
 		cfg.jobs = new(atomic.Int32)

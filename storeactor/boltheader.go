@@ -52,23 +52,9 @@ func checkBoltFile(path string) error {
 func boltLengthNeeded(f io.ReaderAt, size int64) (needed int64, found bool) {
 	var newest uint64
 	try := func(offset int64) {
-		var meta [boltMetaSize]byte
-		if _, err := f.ReadAt(meta[:], offset+boltMetaOffset); err != nil {
-			return
-		}
-		pageSize := int64(binary.LittleEndian.Uint32(meta[8:]))
-		if binary.LittleEndian.Uint32(meta[0:]) != boltMagic || pageSize < boltPageSizeMin || pageSize > boltPageSizeMax {
-			return
-		}
-		sum := fnv.New64a()
-		sum.Write(meta[:boltChecksumFrom])
-		if sum.Sum64() != binary.LittleEndian.Uint64(meta[boltChecksumFrom:]) {
-			return
-		}
-		transaction := binary.LittleEndian.Uint64(meta[48:])
-		if !found || transaction > newest {
-			newest, found = transaction, true
-			needed = int64(binary.LittleEndian.Uint64(meta[40:])) * pageSize
+		if meta, ok := readBoltMeta(f, offset); ok && (!found || meta.transaction > newest) {
+			newest, found = meta.transaction, true
+			needed = int64(meta.pages) * meta.pageSize
 		}
 	}
 	try(0)
@@ -76,4 +62,28 @@ func boltLengthNeeded(f io.ReaderAt, size int64) (needed int64, found bool) {
 		try(pageSize)
 	}
 	return needed, found
+}
+
+// boltMeta is the content of a meta page.
+type boltMeta struct {
+	version                            uint32
+	pageSize                           int64
+	root, freelist, pages, transaction uint64
+}
+
+// readBoltMeta reads the meta page at offset, and reports whether there is a valid one.
+func readBoltMeta(f io.ReaderAt, offset int64) (boltMeta, bool) {
+	var b [boltMetaSize]byte
+	if _, err := f.ReadAt(b[:], offset+boltMetaOffset); err != nil {
+		return boltMeta{}, false
+	}
+	le := binary.LittleEndian
+	meta := boltMeta{
+		version: le.Uint32(b[4:]), pageSize: int64(le.Uint32(b[8:])), root: le.Uint64(b[16:]),
+		freelist: le.Uint64(b[32:]), pages: le.Uint64(b[40:]), transaction: le.Uint64(b[48:]),
+	}
+	sum := fnv.New64a()
+	sum.Write(b[:boltChecksumFrom])
+	return meta, le.Uint32(b[:]) == boltMagic && sum.Sum64() == le.Uint64(b[boltChecksumFrom:]) &&
+		meta.pageSize >= boltPageSizeMin && meta.pageSize <= boltPageSizeMax
 }

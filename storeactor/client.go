@@ -59,6 +59,8 @@ type Client struct {
 	slowApply time.Duration
 	// raises are the requests with which this member's quota has raised its alarm.
 	raises quotaRaises
+	// installable reports whether the File can be replaced by a snapshot.
+	installable bool
 }
 
 // Spawn starts the store and the backend. The restored state is published before it returns; a compaction that an
@@ -70,10 +72,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	out := &published{}
 	m := newMachine(&cfg)
 	out.state.Store(m.state())
-	if k := cfg.Restored.Keys; k.unknownLeases > 0 || k.damaged > 0 {
-		cfg.Logger.Error().Int("keys-with-unknown-lease", k.unknownLeases).Int("damaged-values", k.damaged).
-			Msg("the restored keys are not all sound")
-	}
+	warnOfUnsoundKeys(cfg.Logger, cfg.Restored.Keys)
 	metrics, err := newStoreMetrics(cfg.Metrics, out.state.Load)
 	if err != nil {
 		return nil, err
@@ -84,18 +83,26 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		Index: m.applied, Term: m.term, Revision: m.revision, Metrics: cfg.Metrics, Logger: cfg.Logger,
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
-		CompactionPause: cfg.CompactionPause, Work: cfg.Work, jobs: &out.jobs,
+		CompactionPause: cfg.CompactionPause, Work: cfg.Work, jobs: &out.jobs, stored: &out.stored,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
 	}
 	sayReady(cfg.Logger, m.membership, backend.status().StorageVersion)
 	c := &Client{backend: backend, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
+	_, c.installable = cfg.File.(installableFile)
 	if err := c.spawn(sys, &cfg, m, link); err != nil {
 		_ = backend.stop(context.Background())
 		return nil, err
 	}
 	return c, nil
+}
+
+func warnOfUnsoundKeys(log zerolog.Logger, k *restoredKeys) {
+	if k.unknownLeases > 0 || k.damaged > 0 {
+		log.Error().Int("keys-with-unknown-lease", k.unknownLeases).Int("damaged-values", k.damaged).
+			Msg("the restored keys are not all sound")
+	}
 }
 
 // spawn starts the store's actor for a client that has everything else.
@@ -132,7 +139,7 @@ func newMachine(cfg *Config) *machine {
 	m := &machine{
 		reader: reader{
 			tree: r.Keys.tree, dead: r.Keys.dead, cache: r.Keys.cache, file: r.View,
-			revision: max(r.Keys.revision, r.Scheduled, r.Finished, 1), compacted: max(r.Finished, r.Scheduled),
+			revision: r.revision(), compacted: max(r.Finished, r.Scheduled),
 		},
 		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,
@@ -300,6 +307,19 @@ func (c *Client) HashKV(ctx context.Context, revision proto.Revision) (HashResul
 	return c.hash(ctx, revision, false)
 }
 
+// CompactionHashes returns the hashes of the last 10 compactions that ran from beginning to end since the last start or
+// snapshot install, oldest first. It does not wait; the only error is the context's cause.
+func (c *Client) CompactionHashes(ctx context.Context) ([]HashResult, error) {
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	hashes, revision := c.out.stored.all(), c.State().Revision
+	for i := range hashes {
+		hashes[i].Revision = revision
+	}
+	return hashes, nil
+}
+
 // Hash gives the hash of everything in the file but what differs between equal members, once it holds what was applied
 // before the call. Errors: the context's cause, ErrHashesWaiting, ErrDiskFull, actors.ErrStopped.
 func (c *Client) Hash(ctx context.Context) (HashResult, error) { return c.hash(ctx, 0, true) }
@@ -334,7 +354,11 @@ func (c *Client) Defragment(ctx context.Context) error {
 // Snapshot gives a copy of the whole file that holds at least everything applied before the call. The caller closes it.
 // Errors: ErrSnapshotsOpen, ErrDiskFull, ErrViewCutOff (as for Defragment), the context's cause, actors.ErrStopped.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
-	m := &snapshotFile{reply: actors.NewReply[*Snapshot]()}
+	return c.snapshot(ctx, &snapshotFile{})
+}
+
+func (c *Client) snapshot(ctx context.Context, m *snapshotFile) (*Snapshot, error) {
+	m.reply = actors.NewReply[*Snapshot]()
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
 		return nil, err
 	}

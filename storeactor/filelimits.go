@@ -84,6 +84,8 @@ const (
 	// SnapshotsOpenMax bounds the snapshots that wait, are being made, or are being downloaded: each may take as much disk
 	// as the database. One is made at a time.
 	SnapshotsOpenMax = 4
+	// peerSnapshotsMax bounds the snapshots for followers in the same way: one for each follower in a cluster of five.
+	peerSnapshotsMax = 4
 	// snapshotBatchBytes is how much of a snapshot is copied between two rests.
 	snapshotBatchBytes = 8 << 20
 

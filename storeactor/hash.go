@@ -3,6 +3,8 @@ package storeactor
 import (
 	"fmt"
 	"hash/crc32"
+	"slices"
+	"sync"
 
 	"troupe/proto"
 )
@@ -91,11 +93,27 @@ func hashWholeFile(view FileView) (uint32, error) {
 // exactly such a revision with what the compaction saw before it deleted, at the compact revision before it, also when
 // the revision has been compacted further since.
 type storedHashes struct {
+	mu     sync.Mutex
 	hashes []HashResult
+}
+
+// all returns a copy, oldest first.
+func (s *storedHashes) all() []HashResult {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.hashes)
+}
+
+func (s *storedHashes) clear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hashes = nil
 }
 
 // add keeps the newest ones only.
 func (s *storedHashes) add(h HashResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.hashes = append(s.hashes, h)
 	if extra := len(s.hashes) - hashesStoredMax; extra > 0 {
 		s.hashes = append([]HashResult(nil), s.hashes[extra:]...)
@@ -104,7 +122,7 @@ func (s *storedHashes) add(h HashResult) {
 
 // at gives the stored hash of that very revision.
 func (s *storedHashes) at(revision proto.Revision) (HashResult, bool) {
-	for _, h := range s.hashes {
+	for _, h := range s.all() {
 		if h.HashRevision == revision {
 			return h, true
 		}

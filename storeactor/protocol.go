@@ -133,6 +133,7 @@ type backendClient interface {
 	hash(r *hashRequest)
 	snapshot(m *snapshotFile)
 	defragment(m *defragmentFile)
+	install(m *installRequest)
 	// status is what the backend has published about the file. Callable from any goroutine.
 	status() FileStatus
 }
@@ -148,6 +149,8 @@ type backendHandle interface {
 // backend behind all writes. Answered once: with a Snapshot that the receiver closes, or an error.
 type snapshotFile struct {
 	reply actors.Reply[*Snapshot]
+	// forPeer marks a snapshot for a follower, as opposed to a backup.
+	forPeer bool
 	// began is when it was admitted.
 	began time.Time
 	// claim is who has the right to the answer: claimOpen, claimAnswered or claimAbandoned.

@@ -74,6 +74,9 @@ func (r *Restored) read(cacheBytes int64) error {
 	return r.readKeys(cacheBytes)
 }
 
+// revision is the store's revision: a compaction may have deleted the last record.
+func (r *Restored) revision() proto.Revision { return max(r.Keys.revision, r.Scheduled, r.Finished, 1) }
+
 // record reads one record; nil when there is none, not when it is empty.
 func (r *Restored) record(bucket proto.Bucket, key []byte) ([]byte, error) {
 	value, found, err := r.View.Append([]byte{}, bucket, key)

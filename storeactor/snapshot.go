@@ -15,6 +15,7 @@ import (
 // slowly, costs disk and nothing else. Its owner must Close it.
 type Snapshot struct {
 	size    int64
+	info    SnapshotInfo // set for a peer only
 	scratch Scratch
 	close   func()
 	once    sync.Once
@@ -80,19 +81,30 @@ func (b *backend) admitSnapshot(m *snapshotFile) {
 		m.fail(actors.ErrStopped)
 		return
 	}
-	if b.open.Add(1) > SnapshotsOpenMax {
-		b.open.Add(-1)
+	leave, ok := b.takeSnapshotSlot(m)
+	if !ok {
 		m.fail(ErrSnapshotsOpen)
 		return
 	}
-	open, gauge := &b.open, b.metrics.snapshotsOpen
-	gauge.Inc()
-	leave := func() {
-		open.Add(-1)
-		gauge.Dec()
-	}
 	m.began = b.self.Now()
 	b.snapshots = append(b.snapshots, waitingSnapshot{request: m, after: b.core.want(), leave: leave})
+}
+
+// takeSnapshotSlot reserves a slot, if one is free. Followers and backups have separate slots.
+func (b *backend) takeSnapshotSlot(m *snapshotFile) (release func(), ok bool) {
+	open, limit, gauge := &b.open, int64(SnapshotsOpenMax), b.metrics.snapshotsOpen
+	if m.forPeer {
+		open, limit = &b.openForPeers, peerSnapshotsMax
+	}
+	if open.Add(1) > limit {
+		open.Add(-1)
+		return nil, false
+	}
+	gauge.Inc()
+	return func() {
+		open.Add(-1)
+		gauge.Dec()
+	}, true
 }
 
 // failSnapshots answers those that wait for a commit.
@@ -152,6 +164,13 @@ func (j *snapshotJob) run() {
 func (j *snapshotJob) copy() (*Snapshot, error) {
 	whole, ok := j.view.(wholeView)
 	actors.Must(ok, "a handle of %T cannot be copied", j.view)
+	var info SnapshotInfo
+	if j.request.forPeer {
+		var err error
+		if info, err = readSnapshotInfo(j.view); err != nil {
+			return nil, fmt.Errorf("snapshot: %w", err)
+		}
+	}
 	scratch, err := j.file.Scratch()
 	if err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
@@ -163,7 +182,7 @@ func (j *snapshotJob) copy() (*Snapshot, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("snapshot: %w", err), scratch.Close())
 	}
-	return &Snapshot{size: n, scratch: scratch, close: func() {
+	return &Snapshot{size: n, info: info, scratch: scratch, close: func() {
 		j.metrics.snapshot.Observe(j.now().Sub(j.request.began).Seconds())
 		j.leave()
 	}}, nil

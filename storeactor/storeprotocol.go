@@ -56,6 +56,9 @@ type Notify struct {
 	Leases func([]proto.LeaseChange)
 	// Events is told what a turn did to keys, or that the compact revision moved; after publishing, before answers.
 	Events func(*proto.EventBatch)
+	// Installed is told the revision of an installed snapshot, after its state is published and before Applied and
+	// Checkpointed are told its index. Leases and Events are told nothing about what the snapshot changed.
+	Installed func(revision proto.Revision)
 	// Applied is told the last applied index, after publishing.
 	Applied func(proto.Index)
 	// Checkpointed is told by the backend what the file durably holds: index, its term, the JSON of the confState and

@@ -1,0 +1,107 @@
+package storeactor
+
+import (
+	"fmt"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// Install replaces the database and all state derived from it with a received snapshot. It never waits, and takes
+// effect after the batches already given to Apply. Neither Apply nor Install may be called again until Notify.Applied
+// reports the snapshot's index.
+//
+// The file must have passed InspectSnapshot with that same index: a failure to install it stops the member. If the
+// store is stopped first, the file stays at its path for the next start to install.
+func (c *Client) Install(install *proto.Install) error {
+	if !c.installable {
+		return fmt.Errorf("install %s: the store does not run on a bbolt database", install.Path)
+	}
+	return c.ref.Tell(actors.Normal, &installRequest{Install: install, store: c.ref})
+}
+
+// installRequest travels from apply through the store to the backend, behind all earlier writes.
+type installRequest struct {
+	*proto.Install
+	// store receives the installed report.
+	store actors.Ref[storeMessage]
+	// cacheBytes is the limit of the value cache; the store fills it in.
+	cacheBytes int64
+}
+
+// installed reports that the snapshot is now the database. The backend sends it on the Control lane, after its last
+// report about the old database and before its first about the new one.
+type installed struct {
+	restored  *Restored
+	confState []byte
+}
+
+// Abort releases the read handle when the store has already stopped.
+func (m *installed) Abort(error) { m.restored.View.Release() }
+
+func (*installRequest) storeMessage()   {}
+func (*installRequest) backendMessage() {}
+func (*installed) storeMessage()        {}
+
+// installation is the store's record of an install in progress.
+type installation struct {
+	request   *installRequest
+	forwarded bool
+	// hashes wait for the new state, because a hash combines the index with the database.
+	hashes []*hashRequest
+}
+
+// forwardInstall passes a pending install to the backend once every earlier batch has been executed and answered.
+func (s *store) forwardInstall() {
+	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
+		in.forwarded = true
+		in.request.cacheBytes = s.machine.cache.max
+		s.backend.install(in.request)
+	}
+}
+
+// forwardHash passes a hash request to the backend, or holds it until the install in progress has finished.
+func (s *store) forwardHash(m *hashRequest) {
+	switch in := s.installing; {
+	case in == nil:
+		m.state = s.out.state.Load()
+		s.backend.hash(m)
+	case len(in.hashes) >= hashesWaitingMax:
+		m.reply.Fail(ErrHashesWaiting)
+	default:
+		in.hashes = append(in.hashes, m)
+	}
+}
+
+// finishInstall switches to a state machine built from the new database, publishes it and notifies everybody.
+func (s *store) finishInstall(m *installed) {
+	old, in := s.machine, s.installing
+	s.machine = newMachine(&Config{Restored: m.restored, LeaseTTLMin: old.leaseTTLMin, QuotaBytes: old.quota})
+	s.machine.reopen, s.machine.now = old.reopen, old.now
+	s.installing, s.indexCompaction = nil, 0
+	s.replaced = append(s.replaced, old.file)
+	// The snapshot includes the interrupted compactions: they are done when its own unfinished one is, if it has one.
+	for _, c := range old.compactions {
+		s.interrupted = append(s.interrupted, c.done)
+	}
+	if len(s.machine.compactions) == 0 {
+		s.compacted, s.interrupted = append(s.compacted, s.interrupted...), nil
+	}
+	s.changed = true // finish answers those who wait for a compaction
+
+	state := s.machine.state()
+	s.out.state.Store(state)
+	if s.notify.Installed != nil {
+		s.notify.Installed(state.Revision)
+	}
+	if s.notify.Applied != nil {
+		s.notify.Applied(state.Applied)
+	}
+	s.out.waiters.notify(state.Applied)
+	if s.notify.Checkpointed != nil {
+		s.notify.Checkpointed(state.Applied, state.Term, m.confState, state.Membership)
+	}
+	for _, h := range in.hashes {
+		s.forwardHash(h)
+	}
+}

@@ -1,0 +1,83 @@
+package storeactor
+
+import (
+	"errors"
+	"fmt"
+
+	"go.etcd.io/bbolt"
+
+	"troupe/proto"
+)
+
+// SnapshotInfo is what a database says about itself.
+type SnapshotInfo struct {
+	// Index and Term identify the last entry that it includes.
+	Index proto.Index
+	Term  proto.Term
+	// Membership is the membership as of Index. The database has no cluster ID, so InspectSnapshot leaves that 0.
+	Membership *proto.Membership
+	// AuthEnabled reports whether authentication is on.
+	AuthEnabled bool
+}
+
+// InspectSnapshot checks a database received from a peer, without changing it. It returns ErrFileDamaged if the file is
+// truncated, its pages do not form a valid tree, or a record cannot be decoded. bbolt has no checksums for data, so a
+// changed byte inside a client's key or value goes unnoticed.
+func InspectSnapshot(path string) (SnapshotInfo, error) {
+	info, err := inspectSnapshot(path)
+	if err != nil {
+		return SnapshotInfo{}, fmt.Errorf("snapshot %s: %w", path, err)
+	}
+	return info, nil
+}
+
+func inspectSnapshot(path string) (info SnapshotInfo, err error) {
+	if err := checkBoltPages(path); err != nil {
+		return info, err
+	}
+	db, err := openBolt(path, &bbolt.Options{ReadOnly: true, Timeout: fileLockWait, MmapFlags: boltMmapFlags})
+	if err != nil {
+		return info, err
+	}
+	file := &boltFile{openViews: newOpenViews(), generation: &boltGeneration{db: db}, path: path}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if err := db.View(checkBuckets); err != nil {
+		return info, err
+	}
+	view, err := file.View()
+	if err != nil {
+		return info, err
+	}
+	defer view.Release()
+	r := &Restored{View: view}
+	if err := errors.Join(r.readLeases(), r.readAlarms(), r.each(proto.BucketKey, checkKeyRecord)); err != nil {
+		return info, err
+	}
+	return readSnapshotInfo(view)
+}
+
+func checkBuckets(tx *bbolt.Tx) error {
+	for _, name := range buckets {
+		if tx.Bucket([]byte(name)) == nil {
+			return fmt.Errorf("%w: bucket %s is missing", ErrFileDamaged, name)
+		}
+	}
+	return nil
+}
+
+func checkKeyRecord(key, value []byte) error {
+	if record, ok := parseKeyRecord(key, value); !ok || record.damaged {
+		return errors.New("not a revision of a key")
+	}
+	return nil
+}
+
+func readSnapshotInfo(view FileView) (SnapshotInfo, error) {
+	r := &Restored{View: view}
+	for _, read := range []func() error{r.readMeta, r.readMembers, r.readCluster, r.readAuth} {
+		if err := read(); err != nil {
+			return SnapshotInfo{}, err
+		}
+	}
+	return SnapshotInfo{Index: r.Index, Term: r.Term, Membership: r.Membership, AuthEnabled: r.AuthEnabled}, nil
+}
