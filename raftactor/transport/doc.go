@@ -1,0 +1,36 @@
+// Package transport carries raft messages between members. It speaks etcd's peer protocol over HTTP/1.1, so one cluster
+// can have both troupe and etcd members.
+//
+//	GET  /raft/stream/msgapp/ID   member ID receives appends in an endless response
+//	GET  /raft/stream/message/ID  member ID receives all other messages in the same way
+//	POST /raft                    the pipeline: one message per request, used while no stream is open
+//	POST /raft/snapshot           a MsgSnap followed by the database
+//	GET  /raft/probing            measures round-trip time and clock difference
+//
+// # Sending
+//
+// Each peer has one actor, raft/peer/ID, whose mailbox is the only queue. Appends and proposals use the Normal lane.
+// Everything else uses the Control lane, so entries cannot displace heartbeats and votes. A turn encodes its batch and
+// writes it to the connection itself. A slow peer therefore blocks only its own actor, where a heartbeat may wait for
+// one batch of entries. A message that does not fit in the mailbox, or cannot be written, is dropped and reported to
+// raft.
+//
+// No message is sent twice, because a repeated proposal would be applied twice. A proposal of which no byte was written
+// goes back to raft through ReportUndelivered.
+//
+// Snapshots bypass the mailbox. Each has its own goroutine and connection, one at a time per peer.
+//
+// # Receiving
+//
+// Two goroutines per member dial its streams and call Raft.Receive. Host names are resolved at each dial, and a failure
+// selects the member's next URL. A peer counts as reached while one of these streams is open or the last pipeline
+// request succeeded.
+//
+// A sender that is in our cluster but not in our membership becomes a remote: a peer that is answered by pipeline at
+// the URLs in its request. This lets a member with an old log catch up from a leader it has never heard of.
+//
+// # Removal
+//
+// Status 403 or 410 makes the caller shut down, so only ids in Membership.Removed get them. They are believed only in
+// a response that carries our cluster ID. Messages already queued for a removed member have one second to leave.
+package transport

@@ -1,0 +1,50 @@
+package transport
+
+import (
+	"time"
+
+	"troupe/actors"
+)
+
+const (
+	dialTimeoutDefault = 2 * time.Second
+	// ioTimeoutDefault is also the shortest read timeout that an etcd peer can have.
+	ioTimeoutDefault = 5 * time.Second
+	// redialInterval is the pause after a failed stream or pipeline request.
+	redialInterval = 100 * time.Millisecond
+	// flushTimeout is how long queued messages may take to leave after a removal or Stop.
+	flushTimeout = time.Second
+	// clientIdleTimeout is below the 5 s after which etcd closes an idle connection.
+	clientIdleTimeout = 3 * time.Second
+	serverIdleTimeout = 2 * time.Minute
+	// responseTimeout bounds a response other than a stream. Hashing or checking a large database takes minutes.
+	responseTimeout = 10 * time.Minute
+	// snapshotTimeoutFactor extends the read and write timeouts of a snapshot, where either side may wait for its disk.
+	snapshotTimeoutFactor = 4
+	// snapshotRetryInterval keeps raft from opening a snapshot at every heartbeat for a peer that cannot save it.
+	snapshotRetryInterval = time.Second
+	probeInterval         = 4 * time.Second
+	clockDifferenceMax    = time.Second
+	// logInterval is the period in which a repeated log line is written once, or a few times if it reports a change.
+	logInterval = 30 * time.Second
+
+	remotesMax          = 16
+	remoteURLsMax       = 16
+	connectionsMax      = 4096 // not counting streams, of which each member has two
+	idleConnectionsMax  = 64   // per host and HTTP client
+	pipelineReceivesMax = 64   // an etcd peer makes four requests at a time
+	snapshotReceivesMax = 2    // a new leader need not wait for its predecessor's transfer to time out
+	headerBytesMax      = 32 << 10
+	replyBytesMax       = 1 << 10
+	// writeBytesMax is how much must be written within one write timeout.
+	writeBytesMax = 1 << 20
+	// idleBufferBytesMax is the largest encoding buffer that a stream keeps past a link heartbeat.
+	idleBufferBytesMax = 256 << 10
+)
+
+// mailbox is the policy of the peer actors. The Normal lane holds a leader's 16 MiB of appends in flight or a
+// follower's 64 MiB of forwarded proposals, with their overhead.
+var mailbox = actors.Lanes(
+	actors.Batch[outgoing](actors.Bound{Messages: 4096, Bytes: 4 << 20}, actors.Bound{Messages: 512, Bytes: 256 << 10}),
+	actors.Batch[outgoing](actors.Bound{Messages: 16384, Bytes: 96 << 20}, actors.Bound{Messages: 512, Bytes: 256 << 10}),
+)

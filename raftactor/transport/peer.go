@@ -1,0 +1,100 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/raftactor/transport/internal/codec"
+)
+
+// peer is the state that a peer's actor, stream readers and request handlers share.
+type peer struct {
+	t       *Transport
+	id      proto.MemberID
+	log     *limitedLog
+	metrics *peerMetrics
+	actor   actors.Ref[outgoing]
+	urls    rotation
+	status  status
+
+	// ctx ends all I/O with the peer.
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	member          atomic.Bool // false for a remote
+	sendingSnapshot atomic.Bool
+	writers         [codec.Kinds]atomic.Pointer[streamWriter]
+	pipelineFailed  atomic.Pointer[time.Time]
+	cancelPipeline  atomic.Pointer[context.CancelFunc] // of the running request
+	lastHeard       time.Time                          // guarded by Transport.mu
+}
+
+// newPeer starts a peer's actor. The caller holds mu.
+func (t *Transport) newPeer(id proto.MemberID) *peer {
+	p := &peer{
+		t: t, id: id, metrics: newPeerMetrics(t.cfg.Member, id),
+		log: newLimitedLog(t.log.With().Stringer("remote-peer-id", id).Logger()),
+	}
+	p.status.log, p.status.metrics = p.log, p.metrics
+	p.ctx, p.cancel = context.WithCancel(t.ctx)
+	spec := actors.Spec[outgoing]{
+		Name: "raft/peer/" + id.String(), Kind: "raft/peer", Policy: mailbox, Pinned: true,
+		Behavior: func() actors.Behavior[outgoing] { return &sender{peer: p} },
+		Tick:     func(int) outgoing { return outgoing{} },
+		Stopped:  func(error) { t.tasks.Done() },
+	}
+	t.tasks.Add(1)
+	t.spawned++
+	var err error
+	if p.actor, err = actors.Spawn(t.system, spec); errors.Is(err, actors.ErrNameTaken) {
+		// The peer was dropped a moment ago, and its previous actor is still stopping.
+		spec.Name = fmt.Sprintf("%s.%d", spec.Name, t.spawned)
+		p.actor, err = actors.Spawn(t.system, spec)
+	}
+	actors.Must(err == nil, "start peer actor: %v", err)
+	return p
+}
+
+// setMember sets the URLs from the membership. The first call starts the stream readers and the prober.
+func (p *peer) setMember(urls []string) {
+	changed := p.urls.set(baseURLs(urls))
+	if p.member.Swap(true) {
+		if changed {
+			p.log.Info().Strs("remote-peer-urls", urls).Msg("updated remote peer")
+		}
+		return
+	}
+	p.log.Info().Strs("remote-peer-urls", urls).Msg("added remote peer")
+	for kind := range codec.Kinds {
+		p.t.tasks.Go(func() { p.readStreams(kind) })
+	}
+	p.t.tasks.Go(p.runProbes)
+}
+
+// retire ends the peer when its mailbox is empty, or after flushTimeout.
+func (p *peer) retire() {
+	p.actor.Retire()
+	time.AfterFunc(flushTimeout, p.cancel)
+}
+
+// enqueue reports whether the mailbox took m.
+func (p *peer) enqueue(m *raftpb.Message) bool {
+	lane := actors.Control
+	if m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgProp {
+		lane = actors.Normal
+	}
+	err := p.actor.Tell(lane, outgoing{m})
+	if errors.Is(err, actors.ErrFull) {
+		p.metrics.sent.failures.Inc()
+		p.log.problem("full").Stringer("message-type", m.GetType()).
+			Msg("dropped internal Raft message since sending buffer is full")
+	}
+	return err == nil
+}

@@ -1,0 +1,128 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// request is a stream, pipeline or snapshot request to a peer.
+type request struct {
+	via          roundTripper
+	method, path string
+	contentType  string
+	body         io.Reader
+	// status is the status of success. Then read, if set, is called with the response body.
+	status int
+	read   func(io.Reader)
+}
+
+// do makes one attempt at the peer's current URL. On failure it logs the cause and selects the next URL.
+func (p *peer) do(ctx context.Context, r request) error {
+	base := p.urls.current()
+	err := p.roundTrip(ctx, base, r)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if !errors.Is(err, errUnknownSender) {
+		p.urls.failed(base)
+		p.logFailure(base, err)
+	}
+	if errors.Is(err, errRemoved) && p.t.cfg.Removed != nil {
+		p.t.removed.Do(p.t.cfg.Removed)
+	}
+	return err
+}
+
+func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
+	if base == "" {
+		return errNoURL
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, r.method, base+r.path, r.body)
+	if err != nil {
+		return err
+	}
+	cfg := &p.t.cfg
+	req.Header.Set(headerFrom, cfg.Member.String())
+	req.Header.Set(headerTo, p.id.String())
+	req.Header.Set(headerCluster, cfg.Cluster.String())
+	req.Header.Set(headerVersion, cfg.Version)
+	req.Header.Set(headerMinVersion, minClusterVersion)
+	req.Header.Set(headerPeerURLs, strings.Join(cfg.PeerURLs, ","))
+	if r.contentType != "" {
+		req.Header.Set("Content-Type", r.contentType)
+	}
+	resp, err := r.via.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != r.status || resp.Header.Get(headerCluster) != cfg.Cluster.String() {
+		defer time.AfterFunc(cfg.ReadTimeout, cancel).Stop()
+		return p.responseError(resp)
+	}
+	if r.read != nil {
+		r.read(resp.Body)
+	}
+	return nil
+}
+
+// foreignClusterError holds the cluster ID of a peer that is not in our cluster.
+type foreignClusterError string
+
+func (foreignClusterError) Error() string { return errCluster.Error() }
+
+func (p *peer) responseError(resp *http.Response) error {
+	switch cluster := resp.Header.Get(headerCluster); cluster {
+	case p.t.cfg.Cluster.String():
+	case "":
+		return fmt.Errorf("status %d without %s: the answer is not from a peer port", resp.StatusCode, headerCluster)
+	default:
+		return foreignClusterError(cluster)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, replyBytesMax))
+	if err != nil {
+		return fmt.Errorf("read response with status %d: %w", resp.StatusCode, err)
+	}
+	text := strings.TrimSpace(string(body))
+	switch {
+	// etcd also answers 403 to a message for another id, as happens when a new member takes over a URL.
+	case resp.StatusCode == http.StatusGone,
+		resp.StatusCode == http.StatusForbidden && !strings.Contains(text, "mismatch"):
+		return errRemoved
+	case resp.StatusCode == http.StatusNotFound:
+		return errUnknownSender
+	case text == errVersion.Error():
+		return errVersion
+	}
+	return fmt.Errorf("status %d: %q", resp.StatusCode, text)
+}
+
+func (p *peer) logFailure(base string, err error) {
+	const ignored = "request sent was ignored by remote peer due to "
+	var (
+		lookup  *net.DNSError
+		foreign foreignClusterError
+	)
+	switch {
+	case errors.As(err, &lookup):
+		p.log.problem("lookup").Str("remote-peer-url", base).Str("host", lookup.Name).Err(err).
+			Msg("failed to resolve host name of remote peer; retrying")
+	case errors.As(err, &foreign):
+		p.log.problem("cluster").Str("remote-peer-url", base).Str("remote-peer-cluster-id", string(foreign)).
+			Stringer("local-member-cluster-id", p.t.cfg.Cluster).Err(err).Msg(ignored + "cluster ID mismatch")
+	case errors.Is(err, errVersion):
+		p.log.problem("version").Str("remote-peer-url", base).Err(err).Msg(ignored + "server version incompatibility")
+	case errors.Is(err, errRemoved):
+		p.log.problem("removed").Str("remote-peer-url", base).Err(err).Msg(ignored + "removal of this member")
+	default:
+		p.log.problem("request").Str("remote-peer-url", base).Err(err).Msg("request to remote peer failed")
+	}
+}

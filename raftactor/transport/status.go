@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+// status tracks whether a peer is reached: a stream from it is open, or the last pipeline request succeeded.
+type status struct {
+	log     *limitedLog
+	metrics *peerMetrics
+	since   atomic.Pointer[time.Time] // nil while not reached
+
+	mu      sync.Mutex
+	streams int
+}
+
+func (s *status) reached() (time.Duration, bool) {
+	if since := s.since.Load(); since != nil {
+		return time.Since(*since), true
+	}
+	return 0, false
+}
+
+func (s *status) streamOpened()         { s.update(1, false, nil) }
+func (s *status) streamEnded(err error) { s.update(-1, false, err) }
+func (s *status) posted()               { s.update(0, true, nil) }
+func (s *status) failed(err error)      { s.update(0, false, err) }
+
+func (s *status) update(streams int, posted bool, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.streams += streams
+	was, is := s.since.Load() != nil, s.streams > 0 || posted
+	switch {
+	case is && !was:
+		s.metrics.active.Set(1)
+		s.log.change(zerolog.InfoLevel, "active").Msg("peer became active")
+		s.since.Store(new(time.Now()))
+	case was && !is:
+		s.metrics.active.Set(0)
+		s.metrics.disconnects.Inc()
+		if !errors.Is(cause, context.Canceled) {
+			s.log.change(zerolog.WarnLevel, "inactive").Err(cause).Msg("peer became inactive (message send to peer failed)")
+		}
+		s.since.Store(nil)
+	}
+}

@@ -1,0 +1,79 @@
+package transport
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"os"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/transport/internal/codec"
+)
+
+// readStreams keeps one stream from the peer open until the peer ends.
+func (p *peer) readStreams(kind codec.Kind) {
+	for running := true; running; running = pause(p.ctx, redialInterval) {
+		path := pathStream + kind.String() + "/" + p.t.cfg.Member.String()
+		err := p.do(p.ctx, request{via: p.t.streams, method: http.MethodGet, path: path, status: http.StatusOK,
+			read: func(body io.Reader) { p.readStream(kind, body) }})
+		// A member that does not know us yet refuses streams, but it still takes pipeline requests and snapshots.
+		if err != nil && !errors.Is(err, errUnknownSender) {
+			p.status.failed(err)
+		}
+	}
+}
+
+func (p *peer) readStream(kind codec.Kind, body io.Reader) {
+	p.logStreamOpened("stream-reader-type", kind)
+	p.status.streamOpened()
+	err := p.receiveAll(codec.NewDecoder(body, kind, uint64(p.id), uint64(p.t.cfg.Member)))
+	p.logStreamLost("stream-reader-type", kind, err)
+	p.status.streamEnded(err)
+	if errors.Is(err, codec.ErrMalformed) {
+		p.metrics.received.failures.Inc()
+	}
+	// Silence suggests a partition, in which writes succeed until the socket buffer is full, and after which TCP is slow
+	// to retransmit. etcd does not always redial a silent stream, so close the opposite direction too.
+	if w := p.writers[kind].Load(); w != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+		p.detach(w, err)
+	}
+}
+
+func (p *peer) receiveAll(decoder *codec.Decoder) error {
+	for {
+		m, size, err := decoder.Next()
+		if err != nil {
+			return err
+		}
+		p.metrics.received.bytes.Add(float64(size))
+		if err := p.t.deliver(p.id, m); err != nil {
+			p.metrics.received.failures.Inc()
+			p.log.problem("rejected").Stringer("message-type", m.GetType()).Err(err).Msg(logRejectedMessage)
+		}
+	}
+}
+
+// deliver passes a message from a stream or the pipeline to raft, unless it must be rejected.
+func (t *Transport) deliver(sender proto.MemberID, m *raftpb.Message) error {
+	if err := t.checkAddresses(sender, m); err != nil {
+		return err
+	}
+	if m.GetType() == raftpb.MsgSnap {
+		return errMisplacedSnap
+	}
+	t.raft.Receive(m)
+	return nil
+}
+
+// checkAddresses allows a From other than the sender, because raft forwards some messages unchanged.
+func (t *Transport) checkAddresses(sender proto.MemberID, m *raftpb.Message) error {
+	switch {
+	case t.isRemoved(sender) || t.isRemoved(proto.MemberID(m.GetFrom())):
+		return errRemovedSender
+	case proto.MemberID(m.GetTo()) != t.cfg.Member:
+		return errRecipient
+	}
+	return nil
+}

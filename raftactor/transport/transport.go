@@ -1,0 +1,172 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// Transport connects one member to its peers. Its methods are safe for concurrent use after Bind.
+type Transport struct {
+	cfg          Config
+	system       *actors.System
+	raft         Raft
+	version      version
+	log          *limitedLog
+	unattributed *peerMetrics
+
+	streams, pipeline, snapshots roundTripper
+
+	table       atomic.Pointer[table]
+	removed     sync.Once
+	connections atomic.Int64
+	// pipelineSlots and snapshotSlots are semaphores for incoming requests.
+	pipelineSlots, snapshotSlots chan struct{}
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup // everything that may call Raft or Snapshots
+
+	mu      sync.Mutex // guards the fields below and changes of table; never held during network I/O
+	stopped bool
+	seeds   []proto.Member
+	servers []*http.Server
+	spawned int
+}
+
+// New returns a transport without peers. It starts no goroutine.
+func New(system *actors.System, cfg Config) (*Transport, error) {
+	if system == nil || cfg.Member == 0 || cfg.Snapshots == nil {
+		return nil, errors.New("peer transport: an actor system, Member and Snapshots are required")
+	}
+	if min(cfg.ReadTimeout, cfg.WriteTimeout, cfg.Dial.Timeout) < 0 {
+		return nil, errors.New("peer transport: timeouts must not be negative")
+	}
+	v, err := parseVersion(cfg.Version)
+	if err != nil {
+		return nil, fmt.Errorf("peer transport: %w", err)
+	}
+	read, write := cmp.Or(cfg.ReadTimeout, ioTimeoutDefault), cmp.Or(cfg.WriteTimeout, ioTimeoutDefault)
+	cfg.ReadTimeout, cfg.WriteTimeout = read, write
+	t := &Transport{
+		cfg: cfg, system: system, version: v, seeds: slices.Clone(cfg.Seeds),
+		log:          newLimitedLog(cfg.Logger.With().Stringer("local-member-id", cfg.Member).Logger()),
+		unattributed: newPeerMetrics(cfg.Member, 0),
+		streams:      newRoundTripper(cfg.Dial, connectionOptions{read: read, write: write}),
+		pipeline:     newRoundTripper(cfg.Dial, connectionOptions{write: write, response: read, reuse: true}),
+		snapshots: newRoundTripper(cfg.Dial,
+			connectionOptions{write: snapshotTimeoutFactor * write, response: responseTimeout}),
+		pipelineSlots: make(chan struct{}, pipelineReceivesMax),
+		snapshotSlots: make(chan struct{}, snapshotReceivesMax),
+	}
+	t.table.Store(&table{peers: map[proto.MemberID]*peer{}})
+	if cfg.Metrics != nil {
+		if err := cfg.Metrics.Register(collector{t}); err != nil {
+			return nil, fmt.Errorf("peer transport: register metrics: %w", err)
+		}
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	return t, nil
+}
+
+// Bind sets the receiver of messages and reports. Call it once, before any other method.
+func (t *Transport) Bind(r Raft) { t.raft = r }
+
+// Send queues the messages and never waits. It does not keep the slice. The messages must not change afterwards.
+func (t *Transport) Send(messages []*raftpb.Message) {
+	for _, m := range messages {
+		to := proto.MemberID(m.GetTo())
+		p := t.peer(to)
+		switch {
+		case m.GetType() == raftpb.MsgSnap:
+			if p == nil || !p.startSnapshot(m) {
+				t.raft.ReportSnapshot(to, false)
+			}
+		case p == nil || !p.enqueue(m):
+			t.undelivered(m)
+			t.raft.ReportUnreachable(to)
+		}
+	}
+}
+
+// undelivered is called for a message of which no byte was sent.
+func (t *Transport) undelivered(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgProp {
+		t.raft.ReportUndelivered(m)
+	}
+}
+
+// Reached returns for how long a peer has been reached without interruption, or false if it is not reached now.
+func (t *Transport) Reached(id proto.MemberID) (time.Duration, bool) {
+	if p := t.peer(id); p != nil {
+		return p.status.reached()
+	}
+	return 0, false
+}
+
+// Stop gives queued messages up to a second to leave, closes all listeners and connections, and waits for the
+// transport's goroutines. If ctx ends first, it closes everything without waiting and returns an error.
+func (t *Transport) Stop(ctx context.Context) error {
+	t.mu.Lock()
+	t.stopped = true
+	peers, servers := t.table.Load().peers, t.servers
+	t.mu.Unlock()
+	for _, p := range peers {
+		p.retire()
+	}
+	for _, p := range peers {
+		select {
+		case <-p.ctx.Done():
+		case <-ctx.Done():
+		}
+	}
+	t.cancel()
+	for _, server := range servers {
+		_ = server.Close() // fails only for a listener that its owner has closed already
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		t.tasks.Wait()
+		t.streams.CloseIdleConnections()
+		t.pipeline.CloseIdleConnections()
+		t.snapshots.CloseIdleConnections()
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("stop peer transport: %w", context.Cause(ctx))
+	}
+}
+
+// beginTask adds one to tasks, unless Stop was called.
+func (t *Transport) beginTask() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.stopped {
+		t.tasks.Add(1)
+	}
+	return !t.stopped
+}
+
+// pause waits for d and returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
