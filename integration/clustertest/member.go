@@ -117,6 +117,11 @@ func (m *Member) Kill(t testing.TB) {
 func (m *Member) Terminate(t testing.TB) {
 	t.Helper()
 	m.expectExit(t)
+	if w := m.cluster.workload; w != nil && w.clients[m] != nil && m.Kind != harness.Troupe {
+		// etcd would wait seven seconds for the workload's watch to end.
+		c := w.clients[m]
+		defer time.AfterFunc(500*time.Millisecond, func() { w.reconnectWatch(c) }).Stop()
+	}
 	m.Server.Terminate(t)
 }
 

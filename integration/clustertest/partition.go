@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -88,7 +89,7 @@ func (n *network) startProxy(t testing.TB, target *Member) string {
 	}
 	host, transport := strings.TrimPrefix(target.Server.PeerURL, "http://"), &http.Transport{DisableCompression: true}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		pass := func() error { return n.pass(r, target) }
+		pass := n.gate(r, target)
 		if pass() != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -114,34 +115,33 @@ func (n *network) startProxy(t testing.TB, target *Member) string {
 	return "http://" + listener.Addr().String()
 }
 
-// pass returns nil if the request's data may flow. Otherwise it hangs until the partition or the request ends.
-func (n *network) pass(r *http.Request, target *Member) error {
-	n.mu.Lock()
-	blocked, healed := len(n.cuts) > 0 && n.blocked(r, target), n.healed
-	n.mu.Unlock()
-	if !blocked {
-		return nil
-	}
-	select {
-	case <-healed:
-	case <-r.Context().Done():
-	}
-	return errCut
-}
-
-// blocked reports whether a cut affects the request. The caller holds mu.
-func (n *network) blocked(r *http.Request, target *Member) bool {
+// gate returns a function that returns nil while the request's data may flow. Otherwise that function hangs until the
+// partition or the request ends.
+func (n *network) gate(r *http.Request, target *Member) func() error {
 	// A stream carries messages in its response; the pipeline and snapshots carry them in the request.
 	usesRequest := !strings.HasPrefix(r.URL.Path, "/raft/stream/")
 	usesResponse := r.URL.Path != "/raft" && r.URL.Path != "/raft/snapshot"
-	from := r.Header.Get("X-Server-From")
-	for m, who := range n.members {
-		cut := usesRequest && n.cuts[link{m, target}] || usesResponse && n.cuts[link{target, m}]
-		if cut && (from == who.id || from == "" && sentBy(r, who.pid)) {
-			return true
+	from, socket := r.Header.Get("X-Server-From"), sync.OnceValue(func() string { return clientSocket(r) })
+	isSender := func(who identity) bool { return from == who.id || from == "" && ownsSocket(who.pid, socket()) }
+	return func() error {
+		var cutOff []identity
+		n.mu.Lock()
+		for m, who := range n.members {
+			if usesRequest && n.cuts[link{m, target}] || usesResponse && n.cuts[link{target, m}] {
+				cutOff = append(cutOff, who)
+			}
 		}
+		healed := n.healed
+		n.mu.Unlock()
+		if !slices.ContainsFunc(cutOff, isSender) {
+			return nil
+		}
+		select {
+		case <-healed:
+		case <-r.Context().Done():
+		}
+		return errCut
 	}
-	return false
 }
 
 // gatedBody drops what it has read unless pass allows it through.

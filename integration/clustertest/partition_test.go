@@ -51,6 +51,15 @@ func TestPartitions_CutWhatTheyName(t *testing.T) {
 	})
 	c.Heal()
 
+	// A leader that hears nobody steps down.
+	leader := c.Leader(t)
+	for _, m := range c.Others(leader) {
+		c.Cut(m, leader)
+	}
+	LeaderAmong(t, c.Others(leader)...)
+	load.Progress(t, 5, c.Others(leader)...)
+	c.Heal()
+
 	// The others can make progress without their leader only by electing a new one.
 	c.Isolate(c.Leader(t))
 	c.Leader(t)

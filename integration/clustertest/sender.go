@@ -11,27 +11,27 @@ import (
 	"strings"
 )
 
-// sentBy reports whether a member's process owns the client end of a request's connection. It identifies the peer calls
+// clientSocket returns the inode of the client end of a request's connection. It identifies the sender of peer calls
 // that have no X-Server-From header. It needs Linux's /proc; elsewhere those calls pass through partitions.
-func sentBy(r *http.Request, pid int) bool {
+func clientSocket(r *http.Request) string {
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	server, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if err != nil || !ok {
-		return false
+		return ""
 	}
-	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))
+	table, err := os.ReadFile("/proc/self/net/tcp")
 	if err != nil {
-		return false
+		return ""
 	}
 	const localColumn, remoteColumn, inodeColumn = 1, 2, 9
 	local, remote := fmt.Sprintf(":%04X", client.Port()), fmt.Sprintf(":%04X", server.Port)
 	for line := range strings.Lines(string(table)) {
 		f := strings.Fields(line)
 		if len(f) > inodeColumn && strings.HasSuffix(f[localColumn], local) && strings.HasSuffix(f[remoteColumn], remote) {
-			return ownsSocket(pid, f[inodeColumn])
+			return f[inodeColumn]
 		}
 	}
-	return false
+	return ""
 }
 
 func ownsSocket(pid int, inode string) bool {

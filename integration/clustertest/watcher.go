@@ -20,6 +20,9 @@ func (w *Workload) watch(ctx context.Context, c *client) {
 func (w *Workload) watchOnce(ctx context.Context, c *client) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	w.mu.Lock()
+	c.closeStream = cancel
+	w.mu.Unlock()
 	stream, err := c.api.Watch(ctx)
 	if err != nil {
 		return
@@ -37,6 +40,14 @@ func (w *Workload) watchOnce(ctx context.Context, c *client) {
 		if r.Canceled {
 			return
 		}
+	}
+}
+
+func (w *Workload) reconnectWatch(c *client) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.closeStream != nil {
+		c.closeStream()
 	}
 }
 

@@ -44,13 +44,14 @@ type Workload struct {
 	history   history
 }
 
-// client is the workload's state for one member. Workload.mu guards the counts and the log.
+// client is the workload's state for one member. Workload.mu guards the fields from reads on.
 type client struct {
 	name          string
 	api           API
 	cancel        context.CancelFunc
 	reads, writes int // acknowledged
 	log           *watchLog
+	closeStream   context.CancelFunc
 }
 
 // StartWorkload starts a workload that runs until Check. A cluster runs one at a time.
