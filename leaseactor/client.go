@@ -146,6 +146,9 @@ func (c *Client) Changed(changes []proto.LeaseChange) {
 	}
 }
 
+// Reload says that a snapshot has replaced the lease table. It never waits.
+func (c *Client) Reload() { _ = c.ref.Tell(actors.Control, reload{}) }
+
 // Led says that this member leads in a term and has applied its first entry. It never waits.
 func (c *Client) Led(term proto.Term) { _ = c.ref.Tell(actors.Control, led{term}) }
 

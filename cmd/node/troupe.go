@@ -13,6 +13,7 @@ import (
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/transport/peerapi"
 	"troupe/storeactor"
 	"troupe/watchactor"
 )
@@ -35,6 +36,7 @@ type Troupe struct {
 	log   zerolog.Logger
 	file  storeactor.File
 	timer timer
+	peers *peerapi.Client
 }
 
 // Assemble opens the data directory and starts the actors. The order of starting is the reverse of who tells whom: the

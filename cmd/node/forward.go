@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"troupe/cmd/node/internal/forward"
+	"troupe/leaseactor"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/transport/peerapi"
+)
+
+// The calls that a member forwards at a time. Each takes one connection to the leader.
+const (
+	leaseForwardsMax     = 256
+	promotionForwardsMax = 4
+)
+
+func (t *Troupe) forwarder(calls int) *forward.Forwarder {
+	return forward.New(forward.Config{Status: t.Raft.Status, Membership: t.Membership,
+		Timeout: t.cfg.requestTimeout(), CallsMax: calls, Log: t.log})
+}
+
+// leaderRaft is raft with promotions forwarded: only the leader knows whether a learner has caught up.
+type leaderRaft struct {
+	*raftactor.Client
+	peers     *peerapi.Client
+	forwarder *forward.Forwarder
+}
+
+func (t *Troupe) forwardingRaft() leaderRaft {
+	return leaderRaft{t.Raft, t.peers, t.forwarder(promotionForwardsMax)}
+}
+
+// ChangeMembers is part of gateway.Raft. The result of a forwarded promotion has only its Members set.
+func (r leaderRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
+	*proto.Membership, error) {
+	// A follower does not check a promotion itself, because it may not have applied the addition of the learner yet.
+	if s := r.Status(); verb != raftactor.PromoteMember || s.IsLeader() || s.Leader == 0 {
+		after, err := r.Client.ChangeMembers(ctx, verb, m)
+		if verb != raftactor.PromoteMember || !errors.Is(err, raftactor.ErrNotLeader) {
+			return after, err
+		}
+	}
+	var after *proto.Membership
+	var refusal error
+	err := r.forwarder.Do(ctx, forward.Call{
+		NotLeader: raftactor.ErrNotLeader,
+		Local: func(ctx context.Context) (err error) {
+			after, err = r.Client.ChangeMembers(ctx, verb, m)
+			return err
+		},
+		Remote: func(ctx context.Context, url string) error {
+			members, err := r.peers.Promote(ctx, url, m.ID)
+			if refusal = peerapi.Refusal(err); refusal != nil {
+				return nil
+			}
+			after = &proto.Membership{Members: members}
+			return err
+		},
+	})
+	if err := errors.Join(err, refusal); err != nil {
+		return nil, err
+	}
+	return after, nil
+}
+
+// leaderLeases is the lease actor with renewals and lookups forwarded: only the leader keeps the time of leases.
+type leaderLeases struct {
+	*leaseactor.Client
+	raft      *raftactor.Client
+	peers     *peerapi.Client
+	forwarder *forward.Forwarder
+}
+
+func (t *Troupe) forwardingLeases() leaderLeases {
+	return leaderLeases{t.Leases, t.Raft, t.peers, t.forwarder(leaseForwardsMax)}
+}
+
+// Renew is part of gateway.Leases.
+func (l leaderLeases) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
+	if l.raft.Status().IsLeader() {
+		if ttl, err := l.Client.Renew(ctx, id); !errors.Is(err, leaseactor.ErrNotPrimary) {
+			return ttl, err
+		}
+	}
+	var ttl int64
+	err := l.forwarder.Do(ctx, forward.Call{
+		NotLeader: leaseactor.ErrNotPrimary,
+		Local: func(ctx context.Context) (err error) {
+			ttl, err = l.Client.Renew(ctx, id)
+			return err
+		},
+		Remote: func(ctx context.Context, url string) (err error) {
+			ttl, err = l.peers.Renew(ctx, url, id)
+			return err
+		},
+	})
+	return ttl, err
+}
+
+// Remaining is part of gateway.Leases. It does not fetch the keys: the gateway reads them from the local store after a
+// read index, within its memory budget.
+func (l leaderLeases) Remaining(ctx context.Context, id proto.LeaseID) (seconds, granted int64, ok bool, err error) {
+	if l.raft.Status().IsLeader() {
+		if seconds, granted, ok, err = l.Client.Remaining(ctx, id); !errors.Is(err, leaseactor.ErrNotPrimary) {
+			return seconds, granted, ok, err
+		}
+	}
+	var lease peerapi.Lease
+	err = l.forwarder.Do(ctx, forward.Call{
+		NotLeader: leaseactor.ErrNotPrimary,
+		Local: func(ctx context.Context) (err error) {
+			lease.Remaining, lease.Granted, lease.Found, err = l.Client.Remaining(ctx, id)
+			return err
+		},
+		Remote: func(ctx context.Context, url string) (err error) {
+			lease, err = l.peers.TimeToLive(ctx, url, id, false)
+			return err
+		},
+	})
+	return lease.Remaining, lease.Granted, lease.Found, err
+}

@@ -1,0 +1,98 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/cmd/node/internal/hashcheck"
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+// checkHashAtStart returns an error if the initial check is enabled and this member's keys differ from its peers'.
+func (t *Troupe) checkHashAtStart(ctx context.Context) error {
+	if !t.cfg.InitialCorruptCheck {
+		return nil
+	}
+	return t.hashChecker().Initial(ctx)
+}
+
+// runHashChecks runs the enabled periodic and compaction checks whenever this member leads, until ctx ends.
+func (t *Troupe) runHashChecks(ctx context.Context) {
+	var periodic, compactions <-chan time.Time
+	if t.cfg.CorruptCheckTime > 0 {
+		t.log.Info().Stringer("interval", t.cfg.CorruptCheckTime).Msg("enabled corruption checking")
+		periodic = time.Tick(t.cfg.CorruptCheckTime)
+	}
+	if t.cfg.CompactHashCheck {
+		compactions = time.Tick(t.cfg.CompactHashCheckTime)
+	}
+	checker := t.hashChecker()
+	for {
+		var check func(context.Context) error
+		select {
+		case <-periodic:
+			check = checker.Periodic
+		case <-compactions:
+			check = checker.Compactions
+		case <-ctx.Done():
+			return
+		}
+		if t.Raft.Status().LeaderTerm == 0 {
+			continue
+		}
+		if err := check(ctx); err != nil && ctx.Err() == nil {
+			t.log.Warn().Err(err).Msg("failed to compare the hashes of the members")
+		}
+	}
+}
+
+func (t *Troupe) hashChecker() *hashcheck.Checker {
+	return &hashcheck.Checker{Self: t.Meta.Member, Cluster: hashedCluster{localMember{t}}, Log: t.log}
+}
+
+// hashedCluster implements hashcheck.Cluster.
+type hashedCluster struct{ localMember }
+
+func (c hashedCluster) Peers() []proto.Member {
+	m := c.Membership()
+	if m == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.Members), func(m proto.Member) bool { return m.ID == c.t.Meta.Member })
+}
+
+func (c hashedCluster) PeerHashKV(ctx context.Context, peerURL string, revision proto.Revision) (peerapi.Hash, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.t.cfg.requestTimeout())
+	defer cancel()
+	return c.t.peers.HashKV(ctx, peerURL, c.t.Meta.Cluster, revision)
+}
+
+func (c hashedCluster) CompactionHashes(ctx context.Context) ([]peerapi.Hash, error) {
+	stored, err := c.t.Store.CompactionHashes(ctx)
+	hashes := make([]peerapi.Hash, len(stored))
+	for i, h := range stored {
+		hashes[i] = peerHash(h)
+	}
+	return hashes, err
+}
+
+func (c hashedCluster) Revisions(ctx context.Context) (current, compacted proto.Revision, err error) {
+	if err := c.Linearize(ctx); err != nil {
+		return 0, 0, err
+	}
+	s := c.t.Store.State()
+	return s.Revision, s.Compacted, nil
+}
+
+func (c hashedCluster) RaiseAlarm(ctx context.Context, id proto.MemberID) error {
+	r := &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(id),
+		Alarm: pb.AlarmType_CORRUPT}}
+	end := c.t.timer.start(r)
+	_, err := c.t.Raft.Propose(ctx, r)
+	end(err)
+	return err
+}

@@ -1,0 +1,140 @@
+// Package forward runs a call on whichever member leads, retrying across failures and leader changes. It is for calls
+// that are safe to repeat.
+package forward
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+const (
+	// retryPause separates two attempts on the same leader. It is etcd's value.
+	retryPause = 50 * time.Millisecond
+	// leaderPoll is how often a running call checks for a new leader. Raft publishes its status without notifying.
+	leaderPoll = 10 * time.Millisecond
+	// warningPeriod is the least time between two log lines about calls that timed out.
+	warningPeriod = 5 * time.Second
+)
+
+// Config configures a Forwarder. All fields but Log are required.
+type Config struct {
+	Status     func() *proto.RaftStatus
+	Membership func() *proto.Membership
+	// Timeout limits a call with all its attempts.
+	Timeout time.Duration
+	// CallsMax is how many calls run at a time. Others wait in order, within Timeout.
+	CallsMax int
+	Log      zerolog.Logger
+}
+
+// Call is one call in its local and its remote form. Both run in the goroutine of Do.
+type Call struct {
+	// Local runs while this member leads. Its result is final unless it is NotLeader.
+	Local     func(ctx context.Context) error
+	NotLeader error
+	// Remote asks the leader at one of its peer URLs. Every error leads to another attempt.
+	Remote func(ctx context.Context, peerURL string) error
+}
+
+// Forwarder runs calls on the leader. It is safe for concurrent use.
+type Forwarder struct {
+	cfg   Config
+	slots chan struct{}
+	// firstURL is the position of the peer URL that answered last, so that an unreachable one does not delay every call.
+	firstURL atomic.Int64
+}
+
+// New returns a Forwarder. It runs no goroutine between calls.
+func New(cfg Config) *Forwarder {
+	cfg.Log = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: warningPeriod})
+	return &Forwarder{cfg: cfg, slots: make(chan struct{}, cfg.CallsMax)}
+}
+
+// Do repeats a call until a leader has answered. After the timeout it returns raftactor.ErrNoLeader if no leader is
+// known and raftactor.ErrTimeout otherwise. If ctx ends first, it returns its cause.
+func (f *Forwarder) Do(ctx context.Context, call Call) error {
+	limited, cancel := context.WithTimeoutCause(ctx, f.cfg.Timeout, raftactor.ErrTimeout)
+	defer cancel()
+	select {
+	case f.slots <- struct{}{}:
+		defer func() { <-f.slots }()
+	case <-limited.Done():
+	}
+	var err error
+	for limited.Err() == nil {
+		var done bool
+		if done, err = f.attempt(limited, call); done {
+			return err
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	leader := f.cfg.Status().Leader
+	if leader == 0 {
+		return raftactor.ErrNoLeader
+	}
+	f.cfg.Log.Warn().Err(err).Stringer("leader", leader).Msg("a request forwarded to the leader timed out")
+	return raftactor.ErrTimeout
+}
+
+// attempt tries the current leader once and pauses after a failure. A leader change ends a remote call or a pause.
+func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err error) {
+	status := f.cfg.Status()
+	sameLeader, cancel := f.whileLeader(ctx, status.Leader)
+	defer cancel()
+	if status.IsLeader() {
+		err = call.Local(ctx)
+		done = !errors.Is(err, call.NotLeader)
+	} else {
+		err = f.remote(sameLeader, status.Leader, call)
+		done = err == nil
+	}
+	if !done {
+		select {
+		case <-time.After(retryPause):
+		case <-sameLeader.Done():
+		}
+	}
+	return done, err
+}
+
+func (f *Forwarder) remote(ctx context.Context, leader proto.MemberID, call Call) error {
+	err := raftactor.ErrNoLeader
+	m := f.cfg.Membership()
+	if m == nil || m.Member(leader) == nil {
+		return err
+	}
+	urls, first := m.Member(leader).PeerURLs, int(f.firstURL.Load())
+	for i := 0; i < len(urls) && ctx.Err() == nil; i++ {
+		at := (first + i) % len(urls)
+		if err = call.Remote(ctx, urls[at]); err == nil {
+			f.firstURL.Store(int64(at))
+			break
+		}
+	}
+	return err
+}
+
+// whileLeader returns a context that ends when the leader is no longer the given one, which may be 0 for none.
+func (f *Forwarder) whileLeader(ctx context.Context, leader proto.MemberID) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for ticks := time.Tick(leaderPoll); f.cfg.Status().Leader == leader; {
+			select {
+			case <-ticks:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}

@@ -1,0 +1,186 @@
+// Package hashcheck detects members whose keys have diverged by comparing their hashes: at a member's start,
+// periodically, and after compactions. This file gathers the hashes and verdict.go decides.
+//
+// A CORRUPT alarm stops the cluster, so only positive evidence counts. A peer that is unreachable, behind or at another
+// compaction revision is skipped. A mismatch must also be seen twice: when no key is live, etcd's hash depends on how
+// far a running compaction has come.
+package hashcheck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+// recheckPause separates the two observations of a mismatch.
+const recheckPause = time.Second
+
+// ErrInconsistent is the failure of the initial check.
+var ErrInconsistent = errors.New("found data inconsistency with peers")
+
+// Cluster is the local member and its way to the peers.
+type Cluster interface {
+	// Peers returns the other members.
+	Peers() []proto.Member
+	// HashKV hashes the local keys up to a revision, 0 meaning the current one.
+	HashKV(ctx context.Context, revision proto.Revision) (peerapi.Hash, error)
+	// PeerHashKV asks a peer for its hash, within a time limit. It is called concurrently.
+	PeerHashKV(ctx context.Context, peerURL string, revision proto.Revision) (peerapi.Hash, error)
+	// CompactionHashes returns the hashes of the latest local compactions.
+	CompactionHashes(ctx context.Context) ([]peerapi.Hash, error)
+	// Revisions is a linearizable read of the current and the compaction revision.
+	Revisions(ctx context.Context) (current, compacted proto.Revision, err error)
+	// RaiseAlarm raises CORRUPT for a member.
+	RaiseAlarm(ctx context.Context, id proto.MemberID) error
+}
+
+// Checker runs the checks, one at a time.
+type Checker struct {
+	Self    proto.MemberID
+	Cluster Cluster
+	Log     zerolog.Logger
+
+	// verified is the latest compaction on whose hash all members agreed.
+	verified proto.Revision
+}
+
+// Initial returns ErrInconsistent if this member must not serve clients.
+func (c *Checker) Initial(ctx context.Context) error {
+	c.Log.Info().Msg("starting initial corruption check")
+	corrupt, err := confirmed(ctx, func() ([]proto.MemberID, error) {
+		s, err := c.surveyCurrent(ctx)
+		return s.initialSuspects(), err
+	})
+	if err != nil {
+		return fmt.Errorf("initial corruption check: %w", err)
+	}
+	if len(corrupt) > 0 {
+		return fmt.Errorf("%s %w", c.Self, ErrInconsistent)
+	}
+	c.Log.Info().Msg("initial corruption checking passed; no corruption")
+	return nil
+}
+
+// Periodic compares the hashes at the current revision and raises alarms.
+func (c *Checker) Periodic(ctx context.Context) error {
+	var s survey
+	corrupt, err := confirmed(ctx, func() (_ []proto.MemberID, err error) {
+		if s, err = c.surveyCurrent(ctx); err != nil {
+			return nil, err
+		}
+		current, compacted, err := c.Cluster.Revisions(ctx)
+		return s.periodicSuspects(current, compacted), err
+	})
+	if err != nil {
+		return err
+	}
+	c.Log.Info().Int("members-agreeing", s.agreeing()).Msg("finished peer corruption check")
+	return c.raise(ctx, corrupt, s)
+}
+
+// Compactions compares the hashes of the compactions that are not verified yet, newest first, and raises alarms. It
+// stops at the first one that is conclusive.
+func (c *Checker) Compactions(ctx context.Context) error {
+	hashes, err := c.Cluster.CompactionHashes(ctx)
+	if err != nil {
+		return err
+	}
+	newestFirst := func(a, b peerapi.Hash) int { return cmp.Compare(b.Revision, a.Revision) }
+	for _, own := range slices.SortedFunc(slices.Values(hashes), newestFirst) {
+		if own.Revision <= c.verified {
+			break
+		}
+		var s survey
+		corrupt, err := confirmed(ctx, func() ([]proto.MemberID, error) {
+			s = c.survey(ctx, own)
+			return s.compactionSuspects(), ctx.Err()
+		})
+		switch {
+		case err != nil:
+			return err
+		case len(corrupt) > 0:
+			return c.raise(ctx, corrupt, s)
+		case s.agreeing() == s.members:
+			c.verified = own.Revision
+			c.Log.Info().Int64("revision", int64(own.Revision)).Msg("successfully checked hash on whole cluster")
+		}
+	}
+	return nil
+}
+
+// confirmed returns the members that two observations in a row suspect.
+func confirmed(ctx context.Context, observe func() ([]proto.MemberID, error)) ([]proto.MemberID, error) {
+	first, err := observe()
+	if err != nil || len(first) == 0 {
+		return nil, err
+	}
+	select {
+	case <-time.After(recheckPause):
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	second, err := observe()
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(second, func(id proto.MemberID) bool { return !slices.Contains(first, id) }), nil
+}
+
+// surveyCurrent gathers the hashes at this member's revision. Without peers it hashes nothing.
+func (c *Checker) surveyCurrent(ctx context.Context) (survey, error) {
+	if len(c.Cluster.Peers()) == 0 {
+		return survey{}, nil
+	}
+	own, err := c.Cluster.HashKV(ctx, 0)
+	if err != nil {
+		return survey{}, err
+	}
+	return c.survey(ctx, own), ctx.Err()
+}
+
+// survey asks all peers at once for their hash at the revision of this member's.
+func (c *Checker) survey(ctx context.Context, own peerapi.Hash) survey {
+	peers := c.Cluster.Peers()
+	s := survey{self: c.Self, hashes: map[proto.MemberID]peerapi.Hash{c.Self: own}, members: len(peers) + 1}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, peer := range peers {
+		asking.Go(func() {
+			for _, url := range peer.PeerURLs {
+				h, err := c.Cluster.PeerHashKV(ctx, url, own.Revision)
+				if err == nil {
+					mu.Lock()
+					s.hashes[peer.ID] = h
+					mu.Unlock()
+					return
+				}
+				c.Log.Info().Err(err).Stringer("remote-peer-id", peer.ID).Msg("a peer has no hash to compare")
+			}
+		})
+	}
+	asking.Wait()
+	if len(s.groups()) > 1 {
+		c.Log.Warn().Str("hashes", fmt.Sprintf("%+v", s.hashes)).Msg("found different hash values from remote peer")
+	}
+	return s
+}
+
+func (c *Checker) raise(ctx context.Context, corrupt []proto.MemberID, s survey) error {
+	for _, id := range corrupt {
+		c.Log.Error().Stringer("corrupt-member-id", id).Str("hashes", fmt.Sprintf("%+v", s.hashes)).
+			Msg("the data of the members differs; raising the CORRUPT alarm")
+		if err := c.Cluster.RaiseAlarm(ctx, id); err != nil {
+			return fmt.Errorf("raise the CORRUPT alarm for member %s: %w", id, err)
+		}
+	}
+	return nil
+}

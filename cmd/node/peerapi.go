@@ -1,0 +1,105 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/transport/peerapi"
+	"troupe/storeactor"
+)
+
+// peerApplyWait is how long a forwarded call waits for committed entries to be applied. It is etcd's value.
+const peerApplyWait = time.Second
+
+// peerHandler serves the paths of the peer port that are not raft's.
+func (t *Troupe) peerHandler() http.Handler {
+	return peerapi.NewHandler(t.Meta.Cluster, localMember{t})
+}
+
+// localMember implements peerapi.Member.
+type localMember struct{ t *Troupe }
+
+func (m localMember) Membership() *proto.Membership { return m.t.Membership() }
+
+func (m localMember) Versions() peerapi.Versions {
+	v := peerapi.Versions{Server: CompatibleVersion, Storage: m.t.Store.StorageVersion(), Troupe: Version}
+	if members := m.Membership(); members != nil {
+		v.Cluster = members.ClusterVersion
+	}
+	return v
+}
+
+func (m localMember) Linearize(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, m.t.cfg.requestTimeout(), raftactor.ErrTimeout)
+	defer cancel()
+	index, err := m.t.Raft.ReadIndex(ctx)
+	if err != nil {
+		return err
+	}
+	// The read index of a sole voter is its applied index, which a learner may have passed.
+	return m.t.Store.WaitApplied(ctx, max(index, m.t.Raft.Status().Commit))
+}
+
+func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error) {
+	if !m.t.Raft.Status().IsLeader() {
+		return nil, raftactor.ErrNotLeader
+	}
+	if err := m.waitApplied(ctx, m.t.Raft.Status().Commit); err != nil {
+		return nil, err
+	}
+	return m.t.Raft.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: id})
+}
+
+// Renew answers only when the committed entries are applied, because the caller may have acknowledged a revocation
+// among them. It extends the lease before it waits, so that a slow apply does not let the lease expire.
+func (m localMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
+	committed := m.t.Raft.Status().Commit
+	if m.t.Store.State().Applied < committed {
+		if ttl, err := m.t.Leases.Renew(ctx, id); err != nil || ttl == 0 {
+			return 0, err
+		}
+		if err := m.waitApplied(ctx, committed); err != nil {
+			return 0, err
+		}
+	}
+	return m.t.Leases.Renew(ctx, id)
+}
+
+func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool) (lease peerapi.Lease, err error) {
+	if err := m.waitApplied(ctx, m.t.Raft.Status().Commit); err != nil {
+		return lease, err
+	}
+	lease.Remaining, lease.Granted, lease.Found, err = m.t.Leases.Remaining(ctx, id)
+	if lease.Found && keys {
+		lease.Keys = m.t.Store.State().LeaseKeys(id)
+	}
+	return lease, err
+}
+
+func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
+	ctx, cancel := context.WithTimeout(ctx, peerApplyWait)
+	defer cancel()
+	return m.t.Store.WaitApplied(ctx, index)
+}
+
+// HashKV returns etcd's errors for a compacted or future revision, which etcd members recognize by their text.
+func (m localMember) HashKV(ctx context.Context, revision proto.Revision) (peerapi.Hash, error) {
+	h, err := m.t.Store.HashKV(ctx, revision)
+	switch {
+	case errors.Is(err, storeactor.ErrCompacted):
+		err = rpctypes.ErrCompacted
+	case errors.Is(err, storeactor.ErrFutureRevision):
+		err = rpctypes.ErrFutureRev
+	}
+	return peerHash(h), err
+}
+
+func peerHash(h storeactor.HashResult) peerapi.Hash {
+	return peerapi.Hash{Sum: h.Hash, Revision: h.HashRevision, Compacted: h.CompactRevision, Current: h.Revision}
+}
