@@ -31,7 +31,7 @@ const (
 	remotesMax          = 16
 	remoteURLsMax       = 16
 	connectionsMax      = 4096 // not counting streams, of which each member has two
-	idleConnectionsMax  = 64   // per host and HTTP client
+	idleConnectionsMax  = 256  // per host; a follower forwards this many lease calls at a time
 	pipelineReceivesMax = 64   // an etcd peer makes four requests at a time
 	snapshotReceivesMax = 2    // a new leader need not wait for its predecessor's transfer to time out
 	headerBytesMax      = 32 << 10

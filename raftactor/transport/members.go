@@ -40,6 +40,8 @@ func (t *Transport) SetMembers(membership *proto.Membership) {
 		return membership.Member(seed.ID) != nil || slices.Contains(membership.Removed, seed.ID)
 	})
 	previous := t.table.Load().peers
+	// Removals take effect before a new peer can deliver a message.
+	t.table.Store(&table{peers: previous, removed: membership.Removed})
 	peers := map[proto.MemberID]*peer{}
 	for _, member := range slices.Concat(membership.Members, t.seeds) {
 		if member.ID == t.cfg.Member || peers[member.ID] != nil {

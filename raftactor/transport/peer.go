@@ -33,6 +33,7 @@ type peer struct {
 	writers         [codec.Kinds]atomic.Pointer[streamWriter]
 	pipelineFailed  atomic.Pointer[time.Time]
 	cancelPipeline  atomic.Pointer[context.CancelFunc] // of the running request
+	cancelSnapshot  atomic.Pointer[context.CancelFunc] // of the latest transfer
 	lastHeard       time.Time                          // guarded by Transport.mu
 }
 
@@ -81,7 +82,7 @@ func (p *peer) setMember(urls []string) {
 // retire ends the peer when its mailbox is empty, or after flushTimeout.
 func (p *peer) retire() {
 	p.actor.Retire()
-	time.AfterFunc(flushTimeout, p.cancel)
+	time.AfterFunc(p.t.flushTimeout, p.cancel)
 }
 
 // enqueue reports whether the mailbox took m.

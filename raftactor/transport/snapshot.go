@@ -39,6 +39,7 @@ func (p *peer) startSnapshot(m *raftpb.Message) bool {
 func (p *peer) sendSnapshot(m *raftpb.Message) error {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
+	p.cancelSnapshot.Store(&cancel)
 	snapshot, database, size, err := p.t.cfg.Snapshots.Open(ctx)
 	if err != nil {
 		return fmt.Errorf("open snapshot: %w", err)

@@ -34,10 +34,16 @@ func (p *peer) readStream(kind codec.Kind, body io.Reader) {
 	if errors.Is(err, codec.ErrMalformed) {
 		p.metrics.received.failures.Inc()
 	}
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return
+	}
 	// Silence suggests a partition, in which writes succeed until the socket buffer is full, and after which TCP is slow
 	// to retransmit. etcd does not always redial a silent stream, so close the opposite direction too.
-	if w := p.writers[kind].Load(); w != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+	if w := p.writers[kind].Load(); w != nil {
 		p.detach(w, err)
+	}
+	if cancel := p.cancelSnapshot.Load(); cancel != nil {
+		(*cancel)()
 	}
 }
 

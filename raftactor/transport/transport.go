@@ -25,6 +25,7 @@ type Transport struct {
 	version      version
 	log          *limitedLog
 	unattributed *peerMetrics
+	flushTimeout time.Duration
 
 	streams, pipeline, snapshots roundTripper
 
@@ -60,7 +61,7 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 	read, write := cmp.Or(cfg.ReadTimeout, ioTimeoutDefault), cmp.Or(cfg.WriteTimeout, ioTimeoutDefault)
 	cfg.ReadTimeout, cfg.WriteTimeout = read, write
 	t := &Transport{
-		cfg: cfg, system: system, version: v, seeds: slices.Clone(cfg.Seeds),
+		cfg: cfg, system: system, version: v, seeds: slices.Clone(cfg.Seeds), flushTimeout: flushTimeout,
 		log:          newLimitedLog(cfg.Logger.With().Stringer("local-member-id", cfg.Member).Logger()),
 		unattributed: newPeerMetrics(cfg.Member, 0),
 		streams:      newRoundTripper(cfg.Dial, connectionOptions{read: read, write: write}),
