@@ -13,6 +13,7 @@ const helpWidth = 100
 // printHelp lists every flag: those of this version in their groups, and what becomes of the others that etcd has.
 func printHelp(w io.Writer) {
 	fmt.Fprint(w, `Usage: troupe [flags]
+       troupe dev [flags]    a local cluster for development; see troupe dev --help
 
 Starts one member of a cluster that speaks etcd's v3 protocol. The flags are etcd's. Each may be given as
 --flag=value, in the environment as TROUPE_FLAG or ETCD_FLAG (capitals, _ for -), or in a file (--config-file),
@@ -22,12 +23,7 @@ which then replaces all others.
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		g.declare(fs, defaultOptions())
 		fmt.Fprintf(w, "\n%s:\n", g.title)
-		fs.VisitAll(func(f *flag.Flag) {
-			fmt.Fprintf(w, "  --%s %s\n", f.Name, shown(f.DefValue))
-			for line := range strings.SplitSeq(f.Usage, "\n") {
-				fmt.Fprintf(w, "      %s\n", line)
-			}
-		})
+		printFlags(w, fs)
 	}
 	fmt.Fprint(w, "\nNot in this version yet, accepted with this value only:\n")
 	for _, name := range sortedKeys(laterFlags) {
@@ -42,6 +38,16 @@ which then replaces all others.
 	}
 	fmt.Fprint(w, "\nTaken and ignored, as by etcd:\n")
 	writeNames(w, ignoredFlags)
+}
+
+// printFlags lists the flags of a set with their defaults.
+func printFlags(w io.Writer, fs *flag.FlagSet) {
+	fs.VisitAll(func(f *flag.Flag) {
+		fmt.Fprintf(w, "  --%s %s\n", f.Name, shown(f.DefValue))
+		for line := range strings.SplitSeq(f.Usage, "\n") {
+			fmt.Fprintf(w, "      %s\n", line)
+		}
+	})
 }
 
 // writeNames writes names in lines of bounded width.

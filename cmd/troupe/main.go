@@ -1,5 +1,5 @@
 // Command troupe is the daemon: one member of a cluster that speaks etcd's v3 protocol. It reads flags, environment and
-// configuration file, sets up the log, and runs a node until it is told to stop.
+// configuration file, sets up the log, and runs a node until it is told to stop. `troupe dev` runs a local cluster.
 package main
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/node"
+	"troupe/cmd/troupe/internal/dev"
 )
 
 // Exit codes: a command line that cannot be read is told apart from every other failure, as by etcd and the flag
@@ -30,6 +31,15 @@ func main() {
 }
 
 func run(args, environ []string, stdout, stderr io.Writer) int {
+	if len(args) > 0 {
+		switch args[0] {
+		case "dev":
+			return runDev(args[1:], environ, stdout, stderr)
+		case dev.MemberCommand:
+			go dev.ExitWithSupervisor()
+			args = args[1:]
+		}
+	}
 	if code, done := subcommand(args, stderr); done {
 		return code
 	}
@@ -76,13 +86,19 @@ func refuse(o *options, err error, stderr io.Writer) int {
 	return exitFailure
 }
 
-// serve runs the node until a signal or a failure ends it.
-func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
+// untilSignal returns a context that ends on SIGTERM or SIGINT.
+func untilSignal() (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
 	// A second signal ends the process at once: whoever sends it does not want to wait for the drain, and a member may
 	// end at any moment.
 	context.AfterFunc(ctx, stop)
+	return ctx, stop
+}
+
+// serve runs the node until a signal or a failure ends it.
+func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
+	ctx, stop := untilSignal()
+	defer stop()
 	seams := node.Seams{
 		Log:        log,
 		LogLevel:   level,
