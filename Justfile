@@ -9,6 +9,11 @@ rooms := "./actors/... ./raftactor/... ./storeactor/... ./watchactor/... ./lease
 default:
     @just --list
 
+# a local cluster of three: just dev, just dev --members 5
+[positional-arguments]
+dev *args:
+    go run ./cmd/troupe dev "$@"
+
 # formatting, vet, layering, tidy modules; golangci-lint too if it is there
 check:
     @files=$(git ls-files '*.go' | xargs gofmt -l); [ -z "$files" ] || { echo "gofmt: $files"; exit 1; }
@@ -57,12 +62,18 @@ storm *args:
     minutes=1; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; esac; done; \
     go test -count=1 -v -timeout $((minutes * 4 + 10))m ./integration/storm -storm.minutes=$minutes
 
+# clusters under load through kills, pauses and partitions: just chaos minutes=20 seed=17
+chaos *args:
+    minutes=20; seed=; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; seed=*) seed=${a#seed=};; \
+    *) echo "unknown argument: $a"; exit 1;; esac; done; \
+    go test -count=1 -v -timeout 0 ./integration/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
+
 # kill -9 under load, the long form
 durability rounds="100":
     go test -count=1 -v -timeout 30m ./integration/durability -durability.rounds={{rounds}}
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
-# a name here.
+# a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
 # troupe and etcd alternating in one run: just bench rows=put-100 rounds=7 out=docs/benchmarks.md
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
