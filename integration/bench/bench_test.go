@@ -75,6 +75,42 @@ func TestWriteTable_ReplacesOnlyItsOwnPart(t *testing.T) {
 	}
 }
 
+func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/benchmarks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[place]bool{}
+	for _, o := range []options{{nodes: 1}, {nodes: 3}, {scenario: "all"}, {scenario: snapshotName}} {
+		at := o.place()
+		before, rest, _ := strings.Cut(string(manual), at.begin)
+		_, after, found := strings.Cut(rest, at.end)
+		if !found || seen[at] {
+			t.Fatalf("%+v has no section of its own", o)
+		}
+		seen[at] = true
+		if err := errors.Join(os.WriteFile(path, manual, 0o600), writeTable(path, at, "new")); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(path); err != nil || string(got) != before+at.begin+"\n\nnew\n"+at.end+after {
+			t.Errorf("%+v: %v\n%s", o, err, got)
+		}
+	}
+}
+
+func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
+	for want, o := range map[string]options{
+		"-nodes 0":         {scale: 1},
+		"speed table only": {nodes: 3, scale: 1, scenario: "a"},
+		"troupe or etcd":   {nodes: 1, scale: 1, only: "both"},
+		"positive":         {nodes: 1},
+	} {
+		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v, want %q", o, err, want)
+		}
+	}
+}
+
 func TestTable_ShowsMedianSpreadAndRatio(t *testing.T) {
 	r := newResults([]row{{name: "a", title: "load a"}})
 	for _, rate := range []float64{10, 30, 20} {

@@ -5,6 +5,8 @@
 //	go run ./integration/bench -rows put-100,range-10k -rounds 7
 //	go run ./integration/bench -scenario all                 every situation that hurts, once on each server
 //	go run ./integration/bench -scenario a,c -scale 0.1      two of them, with a tenth of the load
+//	go run ./integration/bench -nodes 3                      the speed table of three members beside three
+//	go run ./integration/bench -scenario snapshot            a 1 GB snapshot sent to a new member
 //	go run ./integration/bench -out docs/benchmarks.md       also put the table into that file
 //
 // The speed table uses the loads of etcd's own benchmark tool. In each round both servers start on empty directories
@@ -16,15 +18,15 @@
 // neither the latencies nor the server's account.
 //
 // The server's CPU time is what its process used while the load ran; its peak memory is the high-water mark of the
-// resident set.
+// resident set. For a cluster both are summed over the members.
 package main
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -44,7 +46,7 @@ const roundsDefault = 5
 // options are the flags.
 type options struct {
 	rows, scenario, only, profiles, out, pgo string
-	rounds                                   int
+	rounds, nodes                            int
 	scale                                    float64
 	list, readers                            bool
 }
@@ -52,7 +54,9 @@ type options struct {
 func parseOptions() options {
 	var o options
 	flag.StringVar(&o.rows, "rows", "", "rows of the speed table, separated by commas; empty: all")
-	flag.StringVar(&o.scenario, "scenario", "", "scenarios instead of the table: letters, separated by commas, or all")
+	flag.StringVar(&o.scenario, "scenario", "",
+		"scenarios instead of the table: letters, separated by commas, or all (letters), or snapshot")
+	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 1 for scenarios")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on the load")
 	flag.StringVar(&o.only, "only", "", "troupe or etcd: measure this one only")
@@ -65,16 +69,46 @@ func parseOptions() options {
 	return o
 }
 
+func (o options) validate() error {
+	switch {
+	case o.nodes < 1 || o.nodes > nodesMax:
+		return fmt.Errorf("-nodes %d: must be from 1 to %d", o.nodes, nodesMax)
+	case o.nodes > 1 && o.scenario != "":
+		return errors.New("-nodes applies to the speed table only: a scenario starts the members that it needs")
+	case len(o.kinds()) == 0:
+		return fmt.Errorf("-only %s: must be troupe or etcd", o.only)
+	case o.rounds < 0 || o.scale <= 0:
+		return errors.New("-rounds and -scale must be positive")
+	}
+	return nil
+}
+
+// place returns the section of the -out file that this run replaces.
+func (o options) place() place {
+	switch {
+	case o.scenario == snapshotName:
+		return namedPlace(snapshotName)
+	case o.scenario != "":
+		return scenarioPlace
+	case o.nodes > 1:
+		return namedPlace(fmt.Sprintf("%d members", o.nodes))
+	}
+	return speedPlace
+}
+
 func run() error {
 	o := parseOptions()
+	if err := o.validate(); err != nil {
+		return err
+	}
 	switch {
 	case o.readers:
 		return serveReaders(os.Stdin, os.Stdout)
 	case o.list:
-		for _, r := range allRows() {
+		for _, r := range rowsFor(o.nodes) {
 			fmt.Printf("%-16s %s\n", r.name, r.title)
 		}
-		for _, s := range allScenarios() {
+		for _, s := range append(allScenarios(), snapshotScenario()) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}
 		return nil
@@ -88,7 +122,7 @@ func run() error {
 }
 
 func runRows(o options) error {
-	rows, err := chooseRows(o.rows)
+	rows, err := chooseRows(rowsFor(o.nodes), o.rows)
 	if err != nil {
 		return err
 	}
@@ -105,7 +139,7 @@ func runRows(o options) error {
 	table := results.table(rounds)
 	fmt.Println(table)
 	if o.out != "" {
-		return writeTable(o.out, speedPlace, table)
+		return writeTable(o.out, o.place(), table)
 	}
 	return nil
 }
@@ -130,14 +164,13 @@ func runScenarios(o options) error {
 	table := p.table(result)
 	fmt.Println(table)
 	if err == nil && o.out != "" {
-		return writeTable(o.out, scenarioPlace, table)
+		return writeTable(o.out, o.place(), table)
 	}
 	return err
 }
 
 // chooseRows gives the rows with the names, in their usual order.
-func chooseRows(names string) ([]row, error) {
-	all := allRows()
+func chooseRows(all []row, names string) ([]row, error) {
 	if names == "" {
 		return all, nil
 	}
@@ -169,24 +202,21 @@ func runRound(round int, rows []row, o options, results *results) error {
 	if round%2 == 1 {
 		slices.Reverse(order)
 	}
-	servers := map[harness.Kind]*harness.Server{}
+	servers := map[harness.Kind]cluster{}
 	for _, kind := range order {
-		options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
+		var args []string
 		if o.profiles != "" {
-			options.Args = []string{pprofFlag}
+			args = []string{pprofFlag}
 		}
-		s, err := harness.NewServer(options)
+		c, err := startCluster(kind, dir, o.nodes, args)
 		if err != nil {
 			return err
 		}
-		defer s.Close()
-		if err := s.Run(); err != nil {
-			return err
-		}
-		if err := preload(s); err != nil {
+		defer c.close()
+		if err := preload(c[0]); err != nil {
 			return fmt.Errorf("preload %s: %w", kind, err)
 		}
-		servers[kind] = s
+		servers[kind] = c
 	}
 	for _, r := range rows {
 		played, err := playRow(r, servers, order, o)
@@ -208,7 +238,7 @@ const piecesPerRow = 4
 
 // playRow plays a row piece by piece, and gives the samples of each server. Where profiles are wanted it is one piece,
 // because a profile is taken of a whole one.
-func playRow(r row, servers map[harness.Kind]*harness.Server, order []harness.Kind, o options) (
+func playRow(r row, servers map[harness.Kind]cluster, order []harness.Kind, o options) (
 	map[harness.Kind][]sample, error,
 ) {
 	pieces := piecesPerRow
@@ -219,11 +249,7 @@ func playRow(r row, servers map[harness.Kind]*harness.Server, order []harness.Ki
 	order = slices.Clone(order)
 	for range pieces {
 		for _, kind := range order {
-			t := &trial{server: servers[kind]}
-			if o.profiles != "" {
-				t.profiles = filepath.Join(o.profiles, kind.String())
-			}
-			finish := t.profile(r.name)
+			finish := servers[kind].profile(o.profiles, r.name)
 			s, err := measure(servers[kind], r, o.scale/float64(pieces))
 			finish()
 			if err != nil {

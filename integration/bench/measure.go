@@ -43,19 +43,21 @@ var errNoReport = errors.New("the benchmark tool printed no report")
 // a little later, and must neither be left out nor run beside the other server's piece.
 const workBehind = 600 * time.Millisecond
 
-// measure runs one row against a server.
-func measure(s *harness.Server, r row, scale float64) (sample, error) {
+// measure runs one row against a cluster.
+func measure(c cluster, r row, scale float64) (sample, error) {
 	tool, err := harness.PeerPath("benchmark")
 	if err != nil {
 		return sample{}, err
 	}
 	total := max(int(float64(r.total)*scale), 1)
-	args := append([]string{"--endpoints", s.Endpoint()}, r.args...)
+	args := append([]string{"--endpoints", c.endpoints()}, r.args...)
 	cmd := exec.Command(tool, append(args, "--total", strconv.Itoa(total))...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	resetPeak(s.Pid())
-	before, err := cpuTime(s.Pid())
+	for _, s := range c {
+		resetPeak(s.Pid())
+	}
+	before, err := sumOver(c, cpuTime)
 	if err != nil {
 		return sample{}, err
 	}
@@ -63,7 +65,7 @@ func measure(s *harness.Server, r row, scale float64) (sample, error) {
 		return sample{}, fmt.Errorf("%w\n%.2000s", err, stderr.String())
 	}
 	time.Sleep(workBehind)
-	after, err := cpuTime(s.Pid())
+	after, err := sumOver(c, cpuTime)
 	if err != nil {
 		return sample{}, err
 	}
@@ -72,7 +74,7 @@ func measure(s *harness.Server, r row, scale float64) (sample, error) {
 		return sample{}, fmt.Errorf("%w:\n%.2000s", err, stdout.String())
 	}
 	result.cpu = float64((after - before).Microseconds()) / float64(total)
-	result.peak, err = peakMemory(s.Pid())
+	result.peak, err = sumOver(c, peakMemory)
 	return result, err
 }
 

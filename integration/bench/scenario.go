@@ -19,6 +19,8 @@ const trialLimit = 4 * time.Minute
 type scenario struct {
 	letter, title string
 	figures       []figure
+	// needsPprof starts the server with /debug/pprof even if no profiles are wanted.
+	needsPprof bool
 	// play runs the situation against the trial's server and reports each figure with trial.set.
 	play func(t *trial) error
 }
@@ -70,8 +72,12 @@ func allScenarios() []scenario {
 	return all
 }
 
-// chooseScenarios gives the scenarios with the letters, "all" for all of them.
+// chooseScenarios gives the scenarios with the letters, "all" for all of them. The snapshot scenario has a table of
+// its own and runs alone.
 func chooseScenarios(letters string) ([]scenario, error) {
+	if letters == snapshotName {
+		return []scenario{snapshotScenario()}, nil
+	}
 	all := allScenarios()
 	if letters == "all" {
 		return all, nil
@@ -85,7 +91,7 @@ func chooseScenarios(letters string) ([]scenario, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("no scenario %q; -list shows them", letter)
+			return nil, fmt.Errorf("no scenario %q; -list shows them, and %s runs alone", letter, snapshotName)
 		}
 	}
 	return chosen, nil
@@ -157,7 +163,7 @@ func (p plan) trial(s scenario, kind harness.Kind) (values, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
-	if p.profiles != "" {
+	if p.profiles != "" || s.needsPprof {
 		options.Args = []string{pprofFlag}
 	}
 	server, err := harness.NewServer(options)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
-	"time"
 
 	"troupe/integration/harness"
 )
@@ -13,7 +12,7 @@ import (
 // whether troupe reaches the target.
 func (p plan) table(result *played) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %d CPUs, %s, %s/%s; scale %g, rounds: %d.\n\n", time.Now().Format("2006-01-02"),
+	fmt.Fprintf(&b, "%d CPUs, %s, %s/%s; scale %g, rounds: %d.\n\n",
 		runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH, p.scale, p.rounds)
 	b.WriteString("| scenario | troupe | etcd | ratio | target | |\n|---|---|---|---|---|---|\n")
 	for _, s := range p.scenarios {

@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"time"
 
 	"troupe/integration/harness"
 )
@@ -54,8 +53,8 @@ var columns = []struct {
 // the highest round, and one line with the ratio of the medians, troupe to etcd.
 func (r *results) table(rounds int) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %d CPUs, %s, %s/%s; %d rounds; median (lowest - highest).\n\n",
-		time.Now().Format("2006-01-02"), runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH, rounds)
+	fmt.Fprintf(&b, "%d CPUs, %s, %s/%s; %d rounds; median (lowest - highest).\n\n",
+		runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH, rounds)
 	b.WriteString("| load | server |")
 	for _, c := range columns {
 		fmt.Fprintf(&b, " %s |", c.head)
@@ -134,10 +133,13 @@ var (
 	speedPlace = place{
 		"<!-- begin: written by integration/bench -->", "<!-- end: written by integration/bench -->",
 	}
-	scenarioPlace = place{
-		"<!-- begin scenarios: written by integration/bench -->", "<!-- end scenarios: written by integration/bench -->",
-	}
+	scenarioPlace = namedPlace("scenarios")
 )
+
+func namedPlace(name string) place {
+	const suffix = ": written by integration/bench -->"
+	return place{"<!-- begin " + name + suffix, "<!-- end " + name + suffix}
+}
 
 // writeTable puts the table into a markdown file, in the place of the one before it, or at its end.
 func writeTable(path string, at place, table string) error {
