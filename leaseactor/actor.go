@@ -18,17 +18,14 @@ type leaseActor struct {
 	core    *core
 	began   time.Time // moment 0
 	// told is the term of the last led message; it decides where there is no Status.
-	told proto.Term
-	// turned is when the clock last turned: while it does not, nothing can be said about leadership.
-	turned time.Time
-	self   actors.Self[message]
-	shown  *atomic.Pointer[inspection]
+	told  proto.Term
+	self  actors.Self[message]
+	shown *atomic.Pointer[inspection]
 }
 
 func (a *leaseActor) Start(self actors.Self[message]) error {
 	a.core = newCore(a.cfg.settings())
 	a.self = self
-	a.turned = a.began
 	return nil
 }
 
@@ -86,8 +83,7 @@ func (a *leaseActor) table() []proto.Lease {
 
 func (a *leaseActor) handle(m message) {
 	switch m := m.(type) {
-	case ticked:
-		a.turned = a.self.Now()
+	case ticked: // Handle has advanced the time
 	case changed:
 		a.count(m.changes)
 		a.core.change(m.changes)
@@ -106,10 +102,14 @@ func (a *leaseActor) handle(m message) {
 		a.core.revoked(m.id, m.term, m.at, m.err == nil, !there)
 		a.learn(m.id)
 	case confirmed:
+		for _, r := range a.core.asked {
+			a.learn(r.id)
+		}
 		a.core.confirmed(m.round, m.err)
 	case *renew:
 		a.learn(m.id)
 		a.core.renew(m.id, m.replies, a.fresh())
+		a.core.confirmAhead()
 	case *remaining:
 		a.learn(m.id)
 		a.core.left(m.id, m.reply, a.fresh())
@@ -146,8 +146,7 @@ func (a *leaseActor) report(e report) {
 	}
 }
 
-// fresh reports whether leadership can be taken for granted: this process has not been stopped for longer than a new
-// leader needs, and its disk answers.
+// fresh reports whether a lease may be answered for without waiting for a round of confirmation.
 func (a *leaseActor) fresh() bool {
 	if a.cfg.ConfirmLeader == nil {
 		return true
@@ -155,7 +154,7 @@ func (a *leaseActor) fresh() bool {
 	if a.cfg.Status != nil && a.cfg.Status().DiskStalledTicks > 0 {
 		return false
 	}
-	return a.self.Now().Sub(a.turned) <= freshHeartbeats*a.cfg.HeartbeatInterval
+	return a.core.trusted()
 }
 
 func (a *leaseActor) count(changes []proto.LeaseChange) {
@@ -191,6 +190,10 @@ func (a *leaseActor) do(e effect) {
 	case ended:
 		a.metrics.lateness.Observe(time.Duration(e.late).Seconds())
 	case confirm:
+		if a.cfg.ConfirmLeader == nil {
+			a.core.confirmed(e.round, nil)
+			return
+		}
 		a.metrics.asked.Inc()
 		ref := a.self.Ref()
 		a.cfg.ConfirmLeader(func(err error) { _ = ref.Tell(actors.Control, confirmed{e.round, err}) })

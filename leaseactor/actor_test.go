@@ -68,10 +68,12 @@ func TestRenew_AsksAfterAPause(t *testing.T) {
 	step.Run(1000)
 	first := ask(t, c, 1)
 	step.Run(1000)
+	m.answerConfirm()
+	step.Run(1000)
 	wantAnswer(t, first, 60, nil)
 
-	c.stop() // no tick comes: the process stands still
-	clock.Advance(freshHeartbeats*heartbeatDefault + time.Millisecond)
+	clock.Advance(electionDefault / 2)
+	step.Run(1000) // ticks prove nothing about leadership
 	second := ask(t, c, 1)
 	step.Run(1000)
 	if _, _, done := second.Poll(); done || len(m.confirms) != 1 {
@@ -87,6 +89,10 @@ func TestRenew_AsksWhileTheDiskStalls(t *testing.T) {
 	m := newModel()
 	c, step, _ := steppedClient(t, m, func(cfg *Config) { cfg.ConfirmLeader = m.confirm })
 	m.grant(proto.Lease{ID: 1, TTL: 60})
+	ask(t, c, 1)
+	step.Run(1000)
+	m.answerConfirm()
+	step.Run(1000)
 	m.status.DiskStalledTicks = 3
 	reply := ask(t, c, 1)
 	step.Run(1000)
@@ -235,9 +241,6 @@ func TestLimits_Fit(t *testing.T) {
 	if 2*revokesInFlightMax > changesMessages || revokePause >= moment(tickDefault) {
 		t.Fatal("answers do not fit the mailbox, or a refusal costs more than a tick")
 	}
-	if freshHeartbeats*heartbeatDefault >= electionDefault {
-		t.Fatal("leadership is believed for longer than an election takes")
-	}
 }
 
 // TestClient_UnderLoad grants, renews, asks and expires from many goroutines with real time and a raft that answers on
@@ -246,7 +249,7 @@ func TestClient_UnderLoad(t *testing.T) {
 	m := &concurrentModel{table: map[proto.LeaseID]proto.Lease{}}
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
 		Table: m, Proposer: m, Status: m.Status, ConfirmLeader: m.confirm, TickInterval: time.Millisecond,
-		HeartbeatInterval: time.Microsecond, ElectionTimeout: time.Millisecond,
+		ElectionTimeout: 10 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

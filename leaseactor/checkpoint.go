@@ -15,27 +15,52 @@ func (c *core) armCheckpoint(l *lease) {
 	}
 }
 
-// clearCheckpoint plans to clear a stored remainder that a renewal has made wrong. The store's notice says when that
-// has happened; until then renewals ask again, now and then.
+// clearCheckpoint proposes to clear a checkpoint that a renewal has outdated. The renewal waits for that: if the leader
+// changed first, the next one would start from the checkpoint although the client was promised the full time.
 func (c *core) clearCheckpoint(l *lease) {
-	if l.remaining == 0 || c.wheel.now < l.clearAgain {
+	if l.remaining == 0 || l.clearing {
 		return
 	}
-	l.clearAgain = c.wheel.now + clearRetryTicks
-	c.cleared = append(c.cleared, proto.Lease{ID: l.id})
+	l.clearing = true
+	c.wheel.arm(&l.checkpoint, c.wheel.now+clearRetryTicks)
+	c.emit(saveRemaining{term: c.term, leases: []proto.Lease{{ID: l.id}}})
+}
+
+// checkpointed takes an applied checkpoint. One that clears resumes the renewals that waited for it.
+func (c *core) checkpointed(l *lease, remaining int64) {
+	if remaining != 0 {
+		l.remaining = remaining
+		return
+	}
+	if !l.clearing {
+		return // a repeated proposal; a newer checkpoint may be on its way
+	}
+	l.remaining, l.clearing = 0, false
+	l.checkpoint.disarm()
+	c.armCheckpoint(l)
+	if waiters := l.waiters; len(waiters) > 0 {
+		l.waiters = nil
+		c.waiting -= len(waiters)
+		c.renew(l.id, waiters, c.trusted())
+	}
 }
 
 // saveDue emits the checkpoints of this tick, in entries of bounded size.
 func (c *core) saveDue() {
-	list := c.cleared
-	c.cleared = nil
+	var list []proto.Lease
 	for _, l := range c.due {
 		left := l.expiry - c.wheel.now
 		if c.leases[l.id] != l || l.state != leaseLive || left <= 0 {
 			continue
 		}
+		if l.clearing {
+			list = append(list, proto.Lease{ID: l.id})
+			c.wheel.arm(&l.checkpoint, c.wheel.now+clearRetryTicks)
+			continue
+		}
 		seconds := int64((left + c.ticksPerSecond - 1) / c.ticksPerSecond)
-		list = append(list, proto.Lease{ID: l.id, Remaining: min(seconds, l.ttl)})
+		l.remaining = min(seconds, l.ttl)
+		list = append(list, proto.Lease{ID: l.id, Remaining: l.remaining})
 		c.armCheckpoint(l)
 	}
 	c.due = nil

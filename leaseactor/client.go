@@ -49,9 +49,10 @@ type Config struct {
 	// WaitOnRenew makes every renewal wait until the entries that are committed are applied, as etcd before 3.7 and 3.7
 	// with its gate FastLeaseKeepAlive off. A renewal is right without it: an unknown lease is waited for in any case.
 	WaitOnRenew bool
-	// ElectionTimeout is added to every expiry when this member becomes primary. HeartbeatInterval is a third of how long
-	// leadership is believed without a turn of the clock.
-	ElectionTimeout   time.Duration
+	// ElectionTimeout is added to every expiry when this member becomes primary. A confirmation of leadership counts for
+	// half of it.
+	ElectionTimeout time.Duration
+	// HeartbeatInterval has no effect.
 	HeartbeatInterval time.Duration
 	// TickInterval is the precision of expiry; it must divide one second.
 	TickInterval time.Duration
@@ -71,7 +72,7 @@ func (c *Config) complete() error {
 		return fmt.Errorf("%w: Table and Proposer are required", ErrConfigInvalid)
 	}
 	for field, value := range map[*time.Duration]time.Duration{
-		&c.ElectionTimeout: electionDefault, &c.HeartbeatInterval: heartbeatDefault, &c.TickInterval: tickDefault,
+		&c.ElectionTimeout: electionDefault, &c.TickInterval: tickDefault,
 		&c.CheckpointInterval: checkpointIntervalDefault,
 	} {
 		if *field == 0 {
@@ -94,6 +95,7 @@ func (c *Config) settings() settings {
 	s := settings{
 		ticksPerSecond: tick(time.Second / c.TickInterval),
 		electionTicks:  tick((c.ElectionTimeout + c.TickInterval - 1) / c.TickInterval),
+		trust:          moment(c.ElectionTimeout / 2),
 		keysOf:         c.Table.KeyCount,
 	}
 	if c.Checkpoint {
@@ -158,18 +160,18 @@ func (c *Client) Deposed() { _ = c.ref.Tell(actors.Control, led{}) }
 // Renew extends a lease and gives its granted time to live in seconds, 0 when there is no such lease. A positive
 // answer means that the lease was there when it left and has all its time again. It waits for the revocation of a
 // lease that has expired, for a confirmation of leadership, and for the entries committed when it came if the lease
-// is unknown. Errors: ErrNotPrimary, ErrBusy, ErrStopped, context.Cause(ctx), or with WaitOnRenew ErrApplyLate.
+// is unknown. Errors: ErrNotPrimary, ErrBusy, ErrStopped, context.Cause(ctx), ErrApplyLate.
 func (c *Client) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
-	committed := c.committed()
-	if c.cfg.WaitOnRenew && c.behind(committed) && c.waitApplied(ctx, committed) != nil {
-		if ctx.Err() != nil {
-			return 0, context.Cause(ctx)
+	// Checked before the lookup: a grant may be applied right after the lookup has missed it.
+	if committed := c.committed(); c.behind(committed) {
+		if !c.cfg.WaitOnRenew {
+			if ttl, err := c.renew(ctx, id); err != nil || ttl > 0 {
+				return ttl, err
+			}
 		}
-		return 0, ErrApplyLate
-	}
-	ttl, err := c.renew(ctx, id)
-	if err != nil || ttl > 0 || !c.catchUp(ctx, committed) {
-		return ttl, err
+		if err := c.waitApplied(ctx, committed); err != nil {
+			return 0, err
+		}
 	}
 	return c.renew(ctx, id)
 }
@@ -186,10 +188,13 @@ func (c *Client) renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 // Remaining gives the seconds a lease has left, truncated and 0 or less when it has expired and is about to be
 // revoked, and the granted ones; ok is false when there is no such lease. Errors as for Renew.
 func (c *Client) Remaining(ctx context.Context, id proto.LeaseID) (seconds, granted int64, ok bool, err error) {
-	committed := c.committed()
+	var late error
+	if committed := c.committed(); c.behind(committed) {
+		late = c.waitApplied(ctx, committed) // another member may have acknowledged a grant or a revocation
+	}
 	r, err := c.remaining(ctx, id)
-	if err == nil && !r.Found && c.catchUp(ctx, committed) {
-		r, err = c.remaining(ctx, id)
+	if err == nil && !r.Found {
+		err = late
 	}
 	return r.Seconds, r.Granted, r.Found, err
 }
@@ -226,15 +231,16 @@ func (c *Client) behind(committed proto.Index) bool {
 	return c.cfg.WaitApplied != nil && c.cfg.Status != nil && c.cfg.Status().Applied < committed
 }
 
-// catchUp waits until the published state holds what was committed, true if that was news.
-func (c *Client) catchUp(ctx context.Context, committed proto.Index) bool {
-	return c.behind(committed) && c.waitApplied(ctx, committed) == nil
-}
-
 func (c *Client) waitApplied(ctx context.Context, committed proto.Index) error {
-	ctx, cancel := context.WithTimeout(ctx, appliedWait)
+	limited, cancel := context.WithTimeout(ctx, appliedWait)
 	defer cancel()
-	return c.cfg.WaitApplied(ctx, committed)
+	switch err := c.cfg.WaitApplied(limited, committed); {
+	case err == nil || errors.Is(err, actors.ErrStopped):
+		return own(err)
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return ErrApplyLate
 }
 
 // own puts this room's error in the place of the runtime's.

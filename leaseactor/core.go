@@ -26,10 +26,10 @@ const (
 type lease struct {
 	id         proto.LeaseID
 	ttl        int64 // seconds, as granted
-	remaining  int64 // seconds, as last checkpointed; 0: none
+	remaining  int64 // seconds, of the last checkpoint, applied or proposed; 0: none
 	expiry     tick  // the first tick at which it has expired
 	proposed   moment
-	clearAgain tick // when its stored remainder may be asked to be cleared again
+	clearing   bool // a renewal has outdated its checkpoint, which is not cleared yet
 	state      leaseState
 	doubtful   bool  // notices were dropped while its revocation was at raft: this may be another lease of that id
 	keys       int32 // attached when its revocation was proposed, as far as they were counted
@@ -85,16 +85,10 @@ func (saveRemaining) leaseEffect() {}
 type settings struct {
 	ticksPerSecond  tick
 	electionTicks   tick
-	checkpointTicks tick // 0: no checkpoints
+	trust           moment // how long after its beginning a confirmed round counts
+	checkpointTicks tick   // 0: no checkpoints
 	// keysOf counts the keys of a lease in the published table, up to a number; nil: there are none.
 	keysOf func(id proto.LeaseID, most int) int
-}
-
-// asking is who waits for leadership to be confirmed: renewals of a lease, or one question for what it has left.
-type asking struct {
-	id      proto.LeaseID
-	replies []actors.Reply[int64]
-	left    actors.Reply[Remaining]
 }
 
 // core is the leases of a primary and their time. It is pure: what happened and the present tick go in, effects come
@@ -110,10 +104,7 @@ type core struct {
 	overdue overdue  // expired, not revoked
 	pace    pace
 	waiting int // requests that wait for a revocation or a confirmation
-	round   uint64
-	asked   []asking // covered by the round that is out
-	next    []asking // came after it was asked
-	cleared []proto.Lease
+	confirmation
 	due     []*lease // for a checkpoint
 	effects []effect
 }
@@ -163,10 +154,10 @@ func (c *core) resign() {
 	now := c.wheel.now
 	c.wheel = wheel{now: now}
 	c.leases = make(map[proto.LeaseID]*lease)
-	c.queue, c.asked, c.next, c.cleared, c.due, c.waiting = nil, nil, nil, nil, nil, 0
+	c.queue, c.due, c.waiting = nil, nil, 0
 	c.queued, c.overdue = 0, overdue{}
 	c.pace = newPace(c.now)
-	c.round++ // an answer that is still to come belongs to nobody
+	c.confirmation = confirmation{round: c.round + 1} // an answer that is still to come belongs to nobody
 }
 
 func (c *core) refuse(id proto.LeaseID, replies []actors.Reply[int64], err error) {
@@ -247,7 +238,7 @@ func (c *core) change(changes []proto.LeaseChange) {
 			c.remove(one.Lease.ID)
 		case proto.LeaseCheckpointed:
 			if l := c.leases[one.Lease.ID]; l != nil {
-				l.remaining = one.Lease.Remaining
+				c.checkpointed(l, one.Lease.Remaining)
 			}
 		default:
 			actors.Must(false, "unknown kind of lease change %d", one.Kind)
@@ -275,6 +266,7 @@ func (c *core) reload(leases []proto.Lease) {
 		default:
 			c.giveUp(known)
 			c.insert(proto.Lease{ID: l.ID, TTL: l.TTL}, max(known.expiry-c.expiryAfter(l.TTL), 0))
+			c.leases[l.ID].remaining = max(l.Remaining, known.remaining) // for the next renewal to clear
 		}
 	}
 	for _, id := range sortedIDs(c.leases) {
@@ -401,44 +393,41 @@ func (c *core) revoked(id proto.LeaseID, term proto.Term, proposed moment, ok, g
 	c.pump()
 }
 
-// renew extends a lease. fresh says that leadership need not be asked for. Otherwise the time is extended before that
-// is known, so that the lease does not end while one asks, and again when the answer leaves: an extension too many
-// does no harm, one too few does.
+// renew extends a lease. fresh says that leadership was confirmed recently enough. A renewal that has to wait extends
+// the lease at once, so that it does not expire meanwhile, and again when the answer leaves.
 func (c *core) renew(id proto.LeaseID, replies []actors.Reply[int64], fresh bool) {
 	if !c.primary() {
 		c.refuse(id, replies, ErrNotPrimary)
 		return
 	}
 	l := c.leases[id]
-	if l == nil {
-		c.emit(answer{id: id, replies: replies})
-		return
-	}
-	if l.state == leaseLive && fresh {
+	if l != nil && l.state == leaseLive {
 		c.extend(l)
+	}
+	switch {
+	case l != nil && l.renewable() && fresh:
 		c.emit(answer{id: id, replies: replies, ttl: l.ttl})
-		return
-	}
-	if c.waiting+len(replies) > waitersMax {
+	case c.waiting+len(replies) > waitersMax:
 		c.refuse(id, replies, ErrBusy)
-		return
-	}
-	c.waiting += len(replies)
-	if l.state != leaseLive {
+	case l == nil || l.renewable():
+		c.waiting += len(replies)
+		c.next = append(c.next, asking{id: id, replies: replies})
+		c.ask()
+	default:
+		c.waiting += len(replies)
 		l.waiters = append(l.waiters, replies...)
-		return
 	}
-	c.extend(l)
-	c.next = append(c.next, asking{id: id, replies: replies})
-	c.ask()
 }
+
+// renewable is false while renewals must wait for the lease to be revoked or for its checkpoint to be cleared.
+func (l *lease) renewable() bool { return l.state == leaseLive && l.remaining == 0 }
 
 // left answers how much time a lease has left. It is a promise like a renewal's, so leadership is confirmed before.
 func (c *core) left(id proto.LeaseID, reply actors.Reply[Remaining], fresh bool) {
 	switch {
 	case !c.primary():
 		c.report(id, reply, ErrNotPrimary)
-	case fresh:
+	case fresh && c.leases[id] != nil:
 		c.report(id, reply, nil)
 	case c.waiting == waitersMax:
 		c.report(id, reply, ErrBusy)
@@ -456,50 +445,6 @@ func (c *core) extend(l *lease) {
 		c.wheel.arm(&l.timer, l.expiry)
 	}
 	c.clearCheckpoint(l)
-}
-
-// ask begins a round of confirmation, if none is out and somebody waits.
-func (c *core) ask() {
-	if len(c.asked) > 0 || len(c.next) == 0 {
-		return
-	}
-	c.asked, c.next = c.next, nil
-	c.round++
-	c.emit(confirm{c.round})
-}
-
-// confirmed takes the answer of a round: whoever asked before it may be answered now.
-func (c *core) confirmed(round uint64, err error) {
-	if round != c.round || len(c.asked) == 0 {
-		return
-	}
-	asked := c.asked
-	c.asked = nil
-	if err != nil {
-		err = ErrNotPrimary
-	}
-	for _, r := range asked {
-		if r.left.Valid() {
-			c.waiting--
-			c.report(r.id, r.left, err)
-			continue
-		}
-		c.waiting -= len(r.replies)
-		l := c.leases[r.id]
-		switch {
-		case err != nil:
-			c.refuse(r.id, r.replies, err)
-		case l == nil:
-			c.emit(answer{id: r.id, replies: r.replies})
-		case l.state != leaseLive: // the round took longer than the lease lasts
-			c.waiting += len(r.replies)
-			l.waiters = append(l.waiters, r.replies...)
-		default:
-			c.extend(l) // the promise counts from now
-			c.emit(answer{id: r.id, replies: r.replies, ttl: l.ttl})
-		}
-	}
-	c.ask()
 }
 
 // remainingOf gives the time a lease has left. Part of the present tick is over, so it does not count, nor does the one

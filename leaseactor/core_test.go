@@ -31,7 +31,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "new":
 		ticks := 0
 		d.MaybeScanArgs(t, "checkpoint", &ticks)
-		s.core = newCore(settings{ticksPerSecond: 10, electionTicks: 10, checkpointTicks: tick(ticks)})
+		s.core = newCore(settings{ticksPerSecond: 10, electionTicks: 10, trust: 500e6, checkpointTicks: tick(ticks)})
 		return ""
 	case "lead":
 		c.lead(proto.Term(number(t, d, "term")), leasesOf(d.Input))
@@ -50,8 +50,15 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "ms": // within ticks
 		c.advance(c.now + moment(number(t, d, "n"))*1e6)
 	case "renew":
-		fresh := d.HasArg("fresh")
+		fresh := d.HasArg("fresh") || d.HasArg("by-clock") && c.trusted()
 		c.renew(proto.LeaseID(number(t, d, "id")), []actors.Reply[int64]{{}}, fresh)
+		if d.HasArg("by-clock") { // as the actor does
+			c.confirmAhead()
+		}
+	case "checkpointed": // the store's notice
+		c.change([]proto.LeaseChange{{Kind: proto.LeaseCheckpointed, Lease: proto.Lease{
+			ID: proto.LeaseID(number(t, d, "id")), Remaining: int64(number(t, d, "remaining")),
+		}}})
 	case "revoked":
 		term := c.term
 		if d.HasArg("term") {

@@ -12,11 +12,13 @@
 // The core (core.go) is pure: a hierarchical timer wheel driven by ticks, a queue of what has expired, and the
 // bookkeeping of who waits for what. Time comes as a number of ticks, never from a clock.
 //
-// What a positive TTL promises: the lease was there when the answer left, its keys with it, and it will not expire
-// before that many seconds are over, unless another leader takes over who knows better. For that, three things happen
-// before such an answer leaves. The lease must not have expired: from the tick of its expiry on, a renewal waits for
-// the revocation and answers 0. Leadership is confirmed: this process has ticked within three heartbeats and the disk
-// does not stall, else a round of ReadIndex. And the published lease table still has the lease.
+// A positive TTL promises that the lease and its keys existed when the answer left, and that no leader expires it
+// before that many seconds have passed. It leaves only if:
+//
+//   - the lease has not expired (otherwise the renewal waits for the revocation and answers 0);
+//   - a quorum has confirmed this leader within half an election timeout (confirm.go);
+//   - no checkpoint would give the lease less time on the next leader (checkpoint.go);
+//   - the published lease table still has the lease.
 //
 // Expired leases are revoked as fast as raft takes it without making others wait: a bounded number is in flight, and
 // the bound follows from how long raft takes to answer (pace.go). So a million leases that end together do not stop the

@@ -8,7 +8,7 @@ var (
 	ErrNotPrimary = errors.New("leaseactor: not a primary lessor")
 	// ErrBusy says that too many renewals wait already.
 	ErrBusy = errors.New("leaseactor: too many renewals wait")
-	// ErrApplyLate says that what was committed was not applied in time; with WaitOnRenew only.
+	// ErrApplyLate says that what was committed was not applied in time.
 	ErrApplyLate = errors.New("leaseactor: waiting for the applied index took too long")
 	// ErrStopped says that the room has stopped, or stopped before it could answer.
 	ErrStopped = errors.New("leaseactor: stopped")

@@ -10,12 +10,8 @@ const (
 	// tickMax keeps a second a whole number of ticks.
 	tickMax = time.Second
 
-	// heartbeatDefault and electionDefault are etcd's (api.md 0.3).
-	heartbeatDefault = 100 * time.Millisecond
-	electionDefault  = time.Second
-	// freshHeartbeats is how many heartbeats may pass since the last turn of the clock for leadership to be taken for
-	// granted: a deposed leader that runs has heard of it by then; one that was stopped has not.
-	freshHeartbeats = 3
+	// electionDefault is etcd's election timeout.
+	electionDefault = time.Second
 
 	// revokesInFlightMax bounds the revocations that raft has at a time. It is what a write can have to wait behind when
 	// everything is fast: 256 take the pipeline about 10 ms, and more would make nothing faster.

@@ -60,7 +60,7 @@ func TestRemaining_AsksAfterAPause(t *testing.T) {
 		m.grant(proto.Lease{ID: 1, TTL: 60})
 		step.Run(1000)
 		c.stop() // no tick comes: the process stands still
-		clock.Advance(freshHeartbeats*heartbeatDefault + time.Millisecond)
+		clock.Advance(electionDefault/2 + time.Millisecond)
 		left := actors.NewReply[Remaining]()
 		if err := c.ref.Tell(actors.Normal, &remaining{1, left}); err != nil {
 			t.Fatal(err)

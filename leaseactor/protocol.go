@@ -23,7 +23,7 @@ func (m changed) Size() int { return 64 + 32*len(m.changes) }
 // Client.Led and Client.Deposed.
 type led struct{ term proto.Term }
 
-// reload stands for changes that were dropped: the lease table is read again.
+// reload stands for changes that were dropped or that a snapshot skipped: the lease table is read again.
 type reload struct{}
 
 // revokeAnswered is raft's answer to a revocation. Told in raft's or the store's turn.

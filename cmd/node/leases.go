@@ -68,13 +68,12 @@ func (t *Troupe) spawnLeases(l *links) error {
 				done(err)
 			}
 		},
-		WaitApplied:       t.Store.WaitApplied,
-		ElectionTimeout:   t.cfg.Election,
-		HeartbeatInterval: t.cfg.Heartbeat,
-		Checkpoint:        t.cfg.LeaseCheckpoint,
-		WaitOnRenew:       t.cfg.WaitOnRenew,
-		Metrics:           t.Registry,
-		Log:               t.log,
+		WaitApplied:     t.Store.WaitApplied,
+		ElectionTimeout: t.cfg.Election,
+		Checkpoint:      t.cfg.LeaseCheckpoint,
+		WaitOnRenew:     t.cfg.WaitOnRenew,
+		Metrics:         t.Registry,
+		Log:             t.log,
 	})
 	if err != nil {
 		return fmt.Errorf("start the lease room: %w", err)
