@@ -23,7 +23,7 @@ import (
 func (s *Server) clientMux() (http.Handler, error) {
 	mux := http.NewServeMux()
 	s.registerMetrics(mux)
-	mux.HandleFunc("/version", s.serveVersion)
+	mux.Handle("/version", s.versionHandler())
 	if !s.cfg.DebugElsewhere {
 		s.registerDebug(mux, false)
 	}

@@ -2,8 +2,6 @@ package gateway
 
 import (
 	"context"
-	"io"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -140,16 +138,4 @@ func shortVersion(version string) string {
 		return parts[0] + "." + parts[1]
 	}
 	return version
-}
-
-// serveDowngradeEnabled tells other members whether a downgrade runs: one of the next lower version may join then.
-func (s *Server) serveDowngradeEnabled(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set(headerClusterID, s.cfg.Cluster.String())
-	if err := s.linearize(r.Context()); err != nil {
-		http.Error(w, "failed linearized read: "+err.Error(), http.StatusInternalServerError)
-		return
-	}
-	_, target := s.clusterVersion()
-	w.Header().Set("Content-Type", "text/plain")
-	_, _ = io.WriteString(w, strconv.FormatBool(target != ""))
 }

@@ -116,7 +116,7 @@ func TestDowngrade_PeersAreToldWhetherOneRuns(t *testing.T) {
 			e.room.state.Membership = &model.Membership{ClusterID: 5, ClusterVersion: "3.6.0", DowngradeTarget: target}
 		})
 		if w := ask(); w.Body.String() != want || w.Code != http.StatusOK ||
-			w.Header().Get(headerClusterID) != model.ClusterID(5).String() {
+			w.Header().Get("X-Etcd-Cluster-ID") != model.ClusterID(5).String() {
 			t.Errorf("target %q: %d %q %v", target, w.Code, w.Body, w.Header())
 		}
 	}

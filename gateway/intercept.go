@@ -167,7 +167,7 @@ func (s *Server) admit(ctx context.Context, in any) error {
 		return err
 	}
 	if status.Leader == 0 && wantsLeader(ctx) {
-		return ErrNoLeader
+		return s.requireLeader(ctx)
 	}
 	return nil
 }

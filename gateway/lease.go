@@ -100,6 +100,9 @@ func (s *Server) renewLoop(stream *stream) error {
 func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (any, error) {
 	id := proto.LeaseID(r.ID)
 	remaining, granted, ok, err := s.cfg.Leases.Remaining(ctx, id)
+	if err == nil && ok && r.Keys {
+		err = s.linearize(ctx) // the time is the leader's, but the keys come from this member, which may be behind
+	}
 	if err != nil && !errors.Is(wireError(err), rpctypes.ErrGRPCLeaseNotFound) {
 		return nil, err
 	}

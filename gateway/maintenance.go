@@ -12,6 +12,9 @@ import (
 	"troupe/storeactor"
 )
 
+// apiSnapshot labels the Snapshot stream, the only one that a learner serves.
+const apiSnapshot = "snapshot"
+
 func (s *Server) registerMaintenance() {
 	const n = serviceMaintenance
 	s.register(n, []grpc.MethodDesc{
@@ -22,7 +25,7 @@ func (s *Server) registerMaintenance() {
 		unary(s, n, "Defragment", s.defragment),
 		unary(s, n, "MoveLeader", s.moveLeader),
 		unary(s, n, "Downgrade", s.downgrade),
-	}, s.streaming(rpcServerStream, n, "Snapshot", "snapshot", s.snapshot))
+	}, s.streaming(rpcServerStream, n, "Snapshot", apiSnapshot, s.snapshot))
 }
 
 // alarm lists, raises or clears alarms. Listing is a read and does not go through the log, as etcd's does: it must work
@@ -33,7 +36,7 @@ func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
 	}
 	switch r.Action {
 	case pb.AlarmRequest_GET:
-		if err := s.linearize(ctx); err != nil {
+		if err := s.refreshAlarms(ctx); err != nil {
 			return nil, err
 		}
 		state := s.cfg.Store.State()
@@ -50,9 +53,25 @@ func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
 	return nil, ErrUnknownAlarm
 }
 
+// refreshAlarms waits until the alarms are current. Health checks list them, so a member that is merely overloaded
+// answers with what it has applied. One that knows no leader fails like any linearizable read.
+func (s *Server) refreshAlarms(ctx context.Context) error {
+	brief, cancel := context.WithTimeout(ctx, alarmListWait)
+	defer cancel()
+	index, err := s.cfg.Raft.ReadIndex(brief)
+	if err == nil {
+		err = s.cfg.Store.WaitApplied(brief, index)
+	}
+	callOf(ctx).lap(phaseReadIndex)
+	if err != nil && s.cfg.Raft.Status().Leader == 0 {
+		return s.linearize(ctx)
+	}
+	return nil
+}
+
 // status tells what this member knows of itself. It waits for nothing.
 func (s *Server) status(context.Context, *pb.StatusRequest) (any, error) {
-	raft, state := s.cfg.Raft.Status(), s.cfg.Store.State()
+	state, raft := s.cfg.Store.State(), s.cfg.Raft.Status() // in this order, so that applied <= committed
 	out := &pb.StatusResponse{
 		Header:           s.pbHeader(state.Revision),
 		Version:          s.cfg.Versions.Server,

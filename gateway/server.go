@@ -155,8 +155,10 @@ type Server struct {
 	panicLines, healthLines, probeLines, acceptLines lineRate
 
 	leader *leaderWatch
-	access *access
-	pace   answerPace
+	// leaderless says that there has been no leader for several election timeouts.
+	leaderless atomic.Bool
+	access     *access
+	pace       answerPace
 
 	grpc   *grpc.Server
 	wire   *codec
@@ -240,7 +242,6 @@ func New(cfg Config) (*Server, error) {
 	s.healthLines.max, s.acceptLines.max = healthLinesPerSecondMax, acceptLinesPerSecondMax
 	s.probeLines.max = healthLinesPerSecondMax
 	s.background.Go(func() { s.closeStalled(cfg.stallCheck) })
-	s.leader = newLeaderWatch(cfg.Raft, cfg.ElectionTimeout, s.lifetime.Done())
 	s.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	s.wire = &codec{sent: s.metrics.sent, received: s.metrics.received, chunks: s.chunks}
 	s.local = &localConn{server: s, methods: make(map[string]grpc.StreamDesc)}
@@ -256,6 +257,7 @@ func New(cfg Config) (*Server, error) {
 	s.pace = answerPaceDefault
 	s.client = s.httpServer(client)
 	s.peer = s.httpServer(s.peerMux())
+	s.leader = newLeaderWatch(cfg.Raft, cfg.ElectionTimeout, s.lifetime.Done(), s.setLeaderless)
 	return s, nil
 }
 
@@ -385,8 +387,8 @@ func (s *Server) sayRefused(g *gate, conn net.Conn) {
 	}
 }
 
-// ServePeers serves what other members and tools read over HTTP on the peer port, until the listener fails or the
-// server stops.
+// ServePeers serves /members, /version and /downgrade/enabled until the listener fails or the server stops. It suits
+// only a member without peers; a cluster's peer port belongs to raftactor/transport.
 func (s *Server) ServePeers(l net.Listener) error {
 	return ignoreClosed(s.peer.Serve(s.conns.listen(l)))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -70,7 +69,7 @@ func (s *Server) serveStream(wire grpc.ServerStream, counters *rpcMethod, api st
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	if s.cfg.Raft.Status().Learner {
+	if s.cfg.Raft.Status().Learner && api != apiSnapshot {
 		return ErrNotForLearner
 	}
 	if err := s.versions.count(ctx, "stream"); err != nil {
@@ -79,8 +78,8 @@ func (s *Server) serveStream(wire grpc.ServerStream, counters *rpcMethod, api st
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	if wantsLeader(ctx) {
-		if s.cfg.Raft.Status().Leader == 0 {
-			return ErrNoLeader
+		if err := s.requireLeader(ctx); err != nil {
+			return err
 		}
 		defer s.leader.register(end)()
 	}
@@ -124,60 +123,3 @@ func (s *stream) send(m any) error {
 	}
 	return err
 }
-
-// leaderWatch ends the streams that asked for a leader when there has been none for some election timeouts: a member
-// that is cut off would otherwise keep its watchers for ever. One goroutine serves all streams.
-type leaderWatch struct {
-	mu      sync.Mutex
-	streams map[*context.CancelCauseFunc]struct{}
-	done    chan struct{}
-}
-
-func newLeaderWatch(raft Raft, period time.Duration, stop <-chan struct{}) *leaderWatch {
-	w := &leaderWatch{streams: make(map[*context.CancelCauseFunc]struct{}), done: make(chan struct{})}
-	go func() {
-		defer close(w.done)
-		ticker := time.NewTicker(period)
-		defer ticker.Stop()
-		misses := 0
-		for {
-			select {
-			case <-stop:
-				return
-			case <-ticker.C:
-			}
-			if raft.Status().Leader != 0 {
-				misses = 0
-				continue
-			}
-			if misses++; misses >= leaderMissesMax {
-				w.endAll()
-			}
-		}
-	}()
-	return w
-}
-
-// register adds a stream; the result takes it out again.
-func (w *leaderWatch) register(end context.CancelCauseFunc) (remove func()) {
-	key := &end
-	w.mu.Lock()
-	w.streams[key] = struct{}{}
-	w.mu.Unlock()
-	return func() {
-		w.mu.Lock()
-		delete(w.streams, key)
-		w.mu.Unlock()
-	}
-}
-
-func (w *leaderWatch) endAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for end := range w.streams {
-		(*end)(ErrNoLeader)
-	}
-}
-
-// wait waits until the goroutine has ended; the stop channel must be closed.
-func (w *leaderWatch) wait() { <-w.done }
