@@ -3,16 +3,14 @@ package node
 import (
 	"errors"
 	"fmt"
-	"net"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+	"sync"
 
 	"github.com/rs/zerolog"
 
-	"troupe/proto"
+	"troupe/cmd/node/internal/bootstrap"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
@@ -25,7 +23,7 @@ type files struct {
 	log       *raftactor.Log
 	recovered *raftactor.Recovered // nil when the log was just created
 	meta      raftactor.LogMeta
-	bootstrap []proto.Member // the members of a new cluster; nil on a restart
+	plan      bootstrap.Plan // zero on a restart
 	snapDir   string
 }
 
@@ -41,30 +39,29 @@ func walDirOf(c *Config) string {
 	return filepath.Join(c.dataDir(), "member", "wal")
 }
 
+// planner finds the identity and the cluster of a member that has no history.
+type planner func() (bootstrap.Plan, error)
+
 // openFiles opens or makes the data directory. The database file comes first: its lock is what keeps a second process
 // out, and a crash between the two leaves an empty file without a log, which is a fresh start again.
-func openFiles(cfg *Config, seams Seams) (*files, error) {
-	if err := checkCluster(cfg, seams); err != nil {
+func openFiles(cfg *Config, seams Seams, plan planner) (*files, error) {
+	plan = sync.OnceValues(plan)
+	if err := checkCluster(cfg, seams, plan); err != nil {
 		return nil, err
 	}
 	f := &files{snapDir: snapDirOf(cfg)}
 	if err := seams.Disk.MakeDir(f.snapDir); err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", cfg.dataDir(), err)
 	}
-	var err error
-	if f.file, err = seams.OpenFile(filePathOf(cfg)); err != nil {
-		return nil, err
-	}
-	if err := f.openBoth(cfg, seams); err != nil {
+	if err := f.openBoth(cfg, seams, plan); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
 }
 
-// checkCluster refuses an --initial-cluster that cannot be read, or does not fit a new member, before anything is made
-// of it. Where there is a log already it does not count, whatever it says; where there is a database only, something
-// else is wrong.
-func checkCluster(cfg *Config, seams Seams) error {
+// checkCluster refuses a new member that cannot find its cluster, before anything is made for it. Where there is a log
+// already --initial-cluster does not count, whatever it says; where there is a database only, something else is wrong.
+func checkCluster(cfg *Config, seams Seams, plan planner) error {
 	exists, err := raftactor.LogExists(seams.Disk, walDirOf(cfg))
 	if err != nil || exists {
 		return err
@@ -72,7 +69,8 @@ func checkCluster(cfg *Config, seams Seams) error {
 	if _, err := os.Stat(filePathOf(cfg)); err == nil {
 		return nil
 	}
-	return cfg.checkNewMember()
+	_, err = plan()
+	return err
 }
 
 // removeLeftovers deletes what a crash has left beside the database file. Only the holder of the file's lock may.
@@ -87,8 +85,36 @@ func removeLeftovers(dir string, seams Seams) error {
 	return nil
 }
 
-func (f *files) openBoth(cfg *Config, seams Seams) error {
-	var err error
+func (f *files) openBoth(cfg *Config, seams Seams, plan planner) error {
+	if err := f.openDatabase(cfg, seams); err != nil {
+		return err
+	}
+	exists, err := raftactor.LogExists(seams.Disk, walDirOf(cfg))
+	if err != nil {
+		return err
+	}
+	if exists {
+		err = f.openLog(cfg, seams, plan)
+	} else {
+		err = f.createLog(cfg, seams, plan)
+	}
+	if err != nil {
+		return describeLogError(err, walDirOf(cfg))
+	}
+	f.logOpened(cfg, seams.Log)
+	f.restored.Membership.ClusterID = f.meta.Cluster
+	if cfg.ForceNewCluster && f.begun() {
+		return f.forceAlone(seams.Log)
+	}
+	return nil
+}
+
+func (f *files) openDatabase(cfg *Config, seams Seams) error {
+	file, err := seams.OpenFile(filePathOf(cfg))
+	if err != nil {
+		return err
+	}
+	f.file = file
 	if f.restored, err = storeactor.Restore(f.file, 0); err != nil {
 		return err
 	}
@@ -96,44 +122,43 @@ func (f *files) openBoth(cfg *Config, seams Seams) error {
 		return fmt.Errorf("the data directory %s has authentication enabled, which this version of troupe cannot enforce: "+
 			"go on with etcd, or disable authentication there first", cfg.dataDir())
 	}
-	exists, err := raftactor.LogExists(seams.Disk, walDirOf(cfg))
-	if err != nil {
-		return err
-	}
-	if exists {
-		f.log, f.recovered, err = raftactor.OpenLogBehind(seams.Disk, walDirOf(cfg), f.restored.Index)
-	} else {
-		err = f.createLog(cfg, seams)
-	}
-	if err != nil {
-		return describeLogError(err, walDirOf(cfg))
-	}
-	if exists {
-		f.meta = f.recovered.Meta
-		if f.recovered.Repaired {
-			seams.Log.Warn().Str("directory", walDirOf(cfg)).
-				Msg("the end of the log was torn by a crash and has been cut off; nothing acknowledged was in it")
-		}
-	}
-	if err := f.checkOwner(cfg); err != nil {
-		return err
-	}
-	f.logOpened(cfg, seams.Log)
-	if err := f.checkAlone(cfg, seams.Log); err != nil {
-		return err
-	}
-	f.restored.Membership.ClusterID = f.meta.Cluster
-	if f.bootstrap, err = initialMembers(cfg, f.meta.Member); err != nil && !f.begun() {
-		return err
-	}
 	return nil
 }
 
+// openLog opens an existing WAL and brings the database up to its start.
+func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
+	var err error
+	if f.log, f.recovered, err = raftactor.OpenLogBehind(seams.Disk, walDirOf(cfg), f.restored.Index); err != nil {
+		return err
+	}
+	f.meta = f.recovered.Meta
+	if f.recovered.Repaired {
+		seams.Log.Warn().Str("directory", walDirOf(cfg)).
+			Msg("the end of the log was torn by a crash and has been cut off; nothing acknowledged was in it")
+	}
+	if err := f.finishInstall(cfg, seams); err != nil {
+		return err
+	}
+	if f.begun() {
+		return f.checkOwner(cfg)
+	}
+	// The first start ended before anything was written. A joiner has its ids, and the leader will find it.
+	if f.plan.Joining = cfg.InitialClusterState == "existing"; f.plan.Joining {
+		return nil
+	}
+	if f.plan, err = plan(); err == nil && (f.plan.Member != f.meta.Member || f.plan.Cluster != f.meta.Cluster) {
+		err = fmt.Errorf("the log belongs to member %v of cluster %v, which --initial-cluster %q does not name",
+			f.meta.Member, f.meta.Cluster, cfg.InitialCluster)
+	}
+	return err
+}
+
 // checkOwner refuses a database file of another member: the log says who this member is, the file who is in the
-// cluster.
+// cluster. A joiner's database does not know it until the entry that added it is applied.
 func (f *files) checkOwner(cfg *Config) error {
 	m := f.restored.Membership
-	if len(m.Members) == 0 || m.Member(f.meta.Member) != nil || slices.Contains(m.Removed, f.meta.Member) {
+	if len(m.Members) == 0 || m.Member(f.meta.Member) != nil || slices.Contains(m.Removed, f.meta.Member) ||
+		!f.recovered.AddedBy(f.restored.Index) {
 		return nil
 	}
 	return fmt.Errorf("the log in %s belongs to member %v, which the database %s does not know: one of the two is "+
@@ -156,62 +181,18 @@ func (f *files) logOpened(cfg *Config, log zerolog.Logger) {
 		Int("leases", len(f.restored.Leases)).Msg("opened the data directory")
 }
 
-// checkAlone refuses the directory of a member of a cluster in which other voters have started, because this version
-// reaches no other member; with --force-new-cluster it makes it the only one. Learners do not matter: nobody waits for
-// them. Voters that were added and never started have taken the quorum along; the member waits for it, as etcd does.
-func (f *files) checkAlone(cfg *Config, log zerolog.Logger) error {
-	if !f.begun() {
-		return nil
-	}
-	if cfg.ForceNewCluster {
-		removed, err := raftactor.ForceAlone(f.log, f.recovered, f.restored.Index, f.restored.Membership)
-		if err != nil {
-			return fmt.Errorf("--force-new-cluster: %w", err)
-		}
-		if len(removed) > 0 {
-			log.Warn().Stringers("removed", stringers(removed)).Stringer("local-member-id", f.meta.Member).
-				Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
-					"their data, and leave the flag out from now on")
-		}
-		return nil
-	}
-	members, err := raftactor.CommittedMembers(f.recovered, f.restored.Index, f.restored.Membership)
+// forceAlone is --force-new-cluster.
+func (f *files) forceAlone(log zerolog.Logger) error {
+	removed, err := raftactor.ForceAlone(f.log, f.recovered, f.restored.Index, f.restored.Membership)
 	if err != nil {
-		return err
+		return fmt.Errorf("--force-new-cluster: %w", err)
 	}
-	learner, known := members[f.meta.Member]
-	if len(members) > 1 && (!known || learner) || f.othersStarted(members) {
-		return fmt.Errorf("the data directory %s belongs to a member of a cluster of %d, and this version of troupe reaches "+
-			"no other member: go on with etcd, or, if the others are lost for good, make it a cluster of its own with "+
-			"--force-new-cluster", cfg.dataDir(), len(members))
-	}
-	voters := 0
-	for _, learner := range members {
-		if !learner {
-			voters++
-		}
-	}
-	if voters > 1 {
-		log.Warn().Int("voters", voters).Msg("voters were added that this version of troupe cannot reach: there is no " +
-			"quorum, and no request is served; --force-new-cluster makes this member the only one again, with all its data")
+	if len(removed) > 0 {
+		log.Warn().Stringers("removed", stringers(removed)).Stringer("local-member-id", f.meta.Member).
+			Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
+				"their data, and leave the flag out from now on")
 	}
 	return nil
-}
-
-// othersStarted reports whether a voter beside this member has told its name. The log is only read through for that
-// when there is one.
-func (f *files) othersStarted(members map[proto.MemberID]bool) bool {
-	var others []proto.MemberID
-	for id, learner := range members {
-		if id != f.meta.Member && !learner {
-			others = append(others, id)
-		}
-	}
-	if len(others) == 0 {
-		return false
-	}
-	started := raftactor.StartedMembers(f.recovered, f.restored.Index, f.restored.Membership)
-	return slices.ContainsFunc(others, func(id proto.MemberID) bool { return started[id] })
 }
 
 func stringers[T fmt.Stringer](values []T) []fmt.Stringer {
@@ -228,90 +209,23 @@ func (f *files) begun() bool {
 	return r != nil && (r.Start.Index > 0 || r.HardState.GetTerm() > 0)
 }
 
-func (f *files) createLog(cfg *Config, seams Seams) error {
+func (f *files) createLog(cfg *Config, seams Seams, plan planner) error {
 	if f.restored.Index > 0 {
+		advice := "or restore from a snapshot"
+		if len(f.restored.Membership.Members) > 1 {
+			advice = "or run `etcdctl member remove` for this member, delete its data directory, run `etcdctl member add`, " +
+				"and start it with --initial-cluster-state=existing"
+		}
 		return fmt.Errorf("the log directory %s is missing or empty, but the database %s holds index %d: "+
-			"bring the log back, or restore from a snapshot", walDirOf(cfg), filePathOf(cfg), f.restored.Index)
+			"bring the log back, %s", walDirOf(cfg), filePathOf(cfg), f.restored.Index, advice)
 	}
-	if cfg.InitialClusterState == "existing" {
-		return errors.New("--initial-cluster-state=existing: joining a running cluster is not part of this version of " +
-			"troupe; start a new one-member cluster with --initial-cluster-state=new")
-	}
-	members, err := initialMembers(cfg, 0)
-	if err != nil {
+	var err error
+	if f.plan, err = plan(); err != nil {
 		return err
 	}
-	if err := cfg.checkNewMember(); err != nil {
-		return err
-	}
-	if len(members) > 1 {
-		return fmt.Errorf("--initial-cluster names %d members: this version of troupe runs one; name only %q",
-			len(members), cfg.Name)
-	}
-	f.meta = raftactor.LogMeta{Member: members[0].ID, Cluster: raftactor.NewClusterID(members)}
+	f.meta = raftactor.LogMeta{Member: f.plan.Member, Cluster: f.plan.Cluster}
 	f.log, err = raftactor.CreateLog(seams.Disk, walDirOf(cfg), f.meta)
 	return err
-}
-
-// checkNewMember refuses what --initial-cluster says of a new member.
-func (c *Config) checkNewMember() error {
-	if err := c.checkName(); err != nil {
-		return err
-	}
-	return checkAdvertised(c)
-}
-
-// checkAdvertised refuses a new member whose entry in --initial-cluster is not what it tells the others, as etcd does:
-// its id is made of the one, and others would look for it at the other.
-func checkAdvertised(cfg *Config) error {
-	cluster, err := ParseCluster(cfg.InitialCluster)
-	if err != nil {
-		return err
-	}
-	named, told := cluster[cfg.Name], URLStrings(cfg.AdvertisePeerURLs)
-	if slices.Equal(resolved(named), resolved(told)) {
-		return nil
-	}
-	return fmt.Errorf("--initial-cluster has %s=%s but missing from --initial-advertise-peer-urls=%s: give both the same "+
-		"URLs", cfg.Name, strings.Join(named, ","), strings.Join(told, ","))
-}
-
-// resolved are the URLs in order, with addresses in the place of names that can be resolved.
-func resolved(urls []string) []string {
-	out := make([]string, len(urls))
-	for i, s := range urls {
-		out[i] = s
-		u, err := url.Parse(s)
-		if err != nil || u.Port() == "" {
-			continue
-		}
-		if a, err := net.ResolveTCPAddr("tcp", u.Host); err == nil {
-			out[i] = u.Scheme + "://" + a.String()
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
-// initialMembers are the members that --initial-cluster names, with the ids that all of them compute. A non-zero id is
-// checked to be among them.
-func initialMembers(cfg *Config, own proto.MemberID) ([]proto.Member, error) {
-	cluster, err := ParseCluster(cfg.InitialCluster)
-	if err != nil {
-		return nil, err
-	}
-	var members []proto.Member
-	found := own == 0
-	for name, urls := range cluster {
-		id := raftactor.NewMemberID(urls, cfg.InitialClusterToken)
-		found = found || id == own
-		members = append(members, proto.Member{ID: id, PeerURLs: urls, Name: name})
-	}
-	if !found {
-		return nil, fmt.Errorf("the log belongs to member %v, which --initial-cluster %q does not name", own,
-			cfg.InitialCluster)
-	}
-	return members, nil
 }
 
 // describeLogError says what to do about a log that cannot be opened.
@@ -328,8 +242,17 @@ func (f *files) close() error {
 	if f.log != nil {
 		logErr = f.log.Close()
 	}
+	return errors.Join(logErr, f.closeDatabase())
+}
+
+func (f *files) closeDatabase() error {
+	if f.file == nil {
+		return nil
+	}
 	if f.restored != nil && f.restored.View != nil {
 		f.restored.View.Release()
 	}
-	return errors.Join(logErr, f.file.Close())
+	file := f.file
+	f.file, f.restored = nil, nil
+	return file.Close()
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
+	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/raftactor"
 )
@@ -35,14 +37,29 @@ func (t *Troupe) join(ctx context.Context) error {
 	return t.Versions.Settle(ctx)
 }
 
+// proposeOnce makes one attempt. A proposal that is forwarded to a leader is lost if that leader goes, so the attempt
+// ends with the term instead of waiting for the request timeout.
+func (t *Troupe) proposeOnce(ctx context.Context, r *pb.InternalRaftRequest) error {
+	attempt, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var term atomic.Uint64
+	defer t.System.Every(t.cfg.Heartbeat, func() {
+		if s := t.Raft.Status(); s.Leader != 0 && !term.CompareAndSwap(0, uint64(s.Term)) && term.Load() != uint64(s.Term) {
+			cancel(raftactor.ErrTimeoutLeaderFail)
+		}
+	})()
+	end := t.timer.start(r)
+	_, err := t.Raft.Propose(attempt, r)
+	end(err)
+	return err
+}
+
 // proposeUntilDone repeats a proposal that may be applied twice without harm until it was applied, ctx ends, or it is
 // refused for a reason that time does not change.
 func (t *Troupe) proposeUntilDone(ctx context.Context, r *pb.InternalRaftRequest) error {
 	var warned time.Time
 	for {
-		end := t.timer.start(r)
-		_, err := t.Raft.Propose(ctx, r)
-		end(err)
+		err := t.proposeOnce(ctx, protobuf.CloneOf(r))
 		switch {
 		case err == nil || ctx.Err() != nil || errors.Is(err, raftactor.ErrStopped):
 			return err
@@ -50,7 +67,9 @@ func (t *Troupe) proposeUntilDone(ctx context.Context, r *pb.InternalRaftRequest
 			return fmt.Errorf("publish this member's name and URLs to the cluster: %w", err)
 		case time.Since(warned) >= joinWarningPause:
 			warned = time.Now()
-			t.log.Warn().Err(err).Msg("could not publish this member to the cluster yet, trying again")
+			t.log.Warn().Err(err).Bool("has-leader", t.Raft.Status().Leader != 0).
+				Msg("could not publish this member to the cluster yet, trying again; it needs a quorum of the voters, and if " +
+					"that is lost for good, --force-new-cluster makes this member the only one")
 		}
 		select {
 		case <-time.After(joinRetryPause):

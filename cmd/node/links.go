@@ -94,6 +94,10 @@ func (l *links) notify() storeactor.Notify {
 			}
 			done(errNotStarted)
 		},
+		Installed: func(revision proto.Revision) {
+			l.leases.Reload()
+			l.hub.Reset(revision)
+		},
 		NoSpace: func() { l.alarms.noSpace() },
 	}
 }

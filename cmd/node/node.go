@@ -8,15 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/gateway"
 )
-
-// drainMax bounds how long requests that were admitted may take after the stop signal.
-const drainMax = 5 * time.Second
 
 // Run runs a member until ctx ends or it fails. A context that ends is a clean stop: the answer is nil then. The
 // configuration must be valid (Config.Validate).
@@ -33,36 +29,26 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	}
 	seams = seams.withDefaults(&cfg)
 	countLostLines(seams)
-	t, err := Assemble(cfg, seams)
+	t, err := assemble(ctx, cfg, seams)
 	if err != nil {
-		return errors.Join(err, sockets.close())
+		return errors.Join(ignoreEnd(ctx, err), sockets.close())
 	}
 	together := newCrowd()
-	tuneProcessors(tuning, t.Store.Tidying, t.Watch.Delivering, together)
+	// With other voters a heartbeat must never wait for a processor, so the member keeps all of them.
+	needsAll := func() bool { return t.Store.Tidying() || t.hasOtherVoters() }
+	tuneProcessors(tuning, needsAll, t.Watch.Delivering, together)
 	edge, err := newGateway(t, seams.LogLevel, together.note)
 	if err != nil {
 		return errors.Join(err, t.Stop(context.Background()), sockets.close())
 	}
-	failed := serveAll(edge, sockets)
-	err = t.becomeReady(ctx, func() {
+	t.serveAll(edge, sockets)
+	err = t.run(ctx, func() {
 		edge.SetReady()
 		forgetStart()
 		logServing(seams.Log, t, sockets)
-		if seams.Ready != nil {
-			seams.Ready()
-		}
-	}, failed)
-	began := time.Now()
-	seams.Log.Info().AnErr("error", err).AnErr("signal", context.Cause(ctx)).Msg("stopping")
-	drained, cancel := context.WithTimeout(context.Background(), drainMax)
-	defer cancel()
-	drainErr := edge.Stop(drained)
-	if drainErr != nil {
-		seams.Log.Warn().Err(drainErr).Msg("requests were cut off")
-	}
-	err = errors.Join(err, t.Stop(context.Background()))
-	seams.Log.Info().Str("took", time.Since(began).Round(time.Millisecond).String()).Msg("stopped")
-	return err
+		seams.Ready()
+	})
+	return t.shutDown(ctx, edge, err)
 }
 
 // countLostLines shows at /metrics how much of the log was lost because an output is too slow or fails.
@@ -75,33 +61,42 @@ func countLostLines(seams Seams) {
 	}, func() float64 { return float64(seams.LogDropped()) }))
 }
 
-// becomeReady makes the member known to the cluster, calls ready, and waits until ctx ends (nil) or a listener fails.
-func (t *Troupe) becomeReady(ctx context.Context, ready func(), failed <-chan error) error {
-	joining, cancel := context.WithCancel(ctx)
+// run makes the member known to the cluster, calls ready, and waits until ctx ends (nil) or the member fails.
+func (t *Troupe) run(ctx context.Context, ready func()) error {
+	running, cancel := context.WithCancel(ctx)
 	defer cancel()
+	go t.peerVersions.run(running, t)
 	joined := make(chan error, 1)
-	go func() {
-		err := t.join(joining)
-		if err == nil {
-			t.defragmentAtStart(joining)
-		}
-		joined <- err
-	}()
+	go func() { joined <- t.prepare(running) }()
 	for {
 		select {
 		case err := <-joined:
 			if err != nil {
 				return ignoreEnd(ctx, err)
 			}
-			joined = nil
 			t.Store.AdoptAlarm(t.Meta.Member)
 			ready()
-		case err := <-failed:
+			go t.runHashChecks(running)
+		case err := <-t.failed:
 			return err
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+// prepare does what must be done before clients are served.
+func (t *Troupe) prepare(ctx context.Context) error {
+	if t.restarted {
+		if err := t.checkHashAtStart(ctx); err != nil {
+			return err
+		}
+	}
+	if err := t.join(ctx); err != nil {
+		return err
+	}
+	t.defragmentAtStart(ctx)
+	return nil
 }
 
 // ignoreEnd is nil for an error that only says that ctx has ended.
@@ -118,8 +113,8 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 	return gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
 		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
-		Raft:     gateway.GuardDisk(t.Raft, t.Store),
-		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.Leases,
+		Raft:     gateway.GuardDisk(t.forwardingRaft(), t.Store),
+		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: c.MaxRequestBytes, TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
 		ConcurrentStreamsMax: c.MaxConcurrentStreams,
@@ -132,21 +127,18 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 	})
 }
 
-// serveAll serves every socket in its own goroutine; the channel gets the first failure.
-func serveAll(edge *gateway.Server, sockets *listeners) <-chan error {
-	failed := make(chan error, 1)
+// serveAll serves every socket in its own goroutine; a failure of one ends the member.
+func (t *Troupe) serveAll(edge *gateway.Server, sockets *listeners) {
 	serve := func(l net.Listener, with func(net.Listener) error) {
 		go func() {
 			if err := with(l); err != nil {
-				select {
-				case failed <- fmt.Errorf("serve %s: %w", l.Addr(), err):
-				default: // only the first failure ends the process
-				}
+				t.fail(fmt.Errorf("serve %s: %w", l.Addr(), err))
 			}
 		}()
 	}
+	peerAPI := t.peerHandler()
 	for _, l := range sockets.peers {
-		serve(l, edge.ServePeers)
+		serve(l, func(l net.Listener) error { return t.transport.Serve(l, peerAPI) })
 	}
 	for _, l := range sockets.clients {
 		serve(l, edge.ServeClients)
@@ -160,5 +152,4 @@ func serveAll(edge *gateway.Server, sockets *listeners) <-chan error {
 	for _, l := range sockets.debug {
 		serve(l, edge.ServeDebug)
 	}
-	return failed
 }

@@ -31,6 +31,10 @@ func (t *Troupe) phases() []actors.Phase {
 		add("raft", 5*time.Second, "pending proposals fail, the last batch is synced and the log closed; "+
 			"the store is alive to publish what was committed", t.Raft.Stop)
 	}
+	if t.transport != nil {
+		add("transport", 5*time.Second, "raft's last messages have been queued; snapshots in transit still read the store",
+			t.transport.Stop)
+	}
 	if t.Store != nil {
 		add("store", 10*time.Second, "applies what it was given and writes it into the file", t.stopStore)
 	}

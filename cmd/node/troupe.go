@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/node/internal/bootstrap"
 	"troupe/gateway"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/transport"
 	"troupe/raftactor/transport/peerapi"
 	"troupe/storeactor"
 	"troupe/watchactor"
@@ -32,6 +35,14 @@ type Troupe struct {
 	// Meta is the identity of member and cluster.
 	Meta raftactor.LogMeta
 
+	transport    *transport.Transport
+	peerHTTP     *http.Client
+	peerVersions peerVersions
+	// restarted says that the member has run on this data directory before.
+	restarted bool
+	// failed holds the first reason why the member cannot go on.
+	failed chan error
+
 	cfg   Config
 	log   zerolog.Logger
 	file  storeactor.File
@@ -43,13 +54,21 @@ type Troupe struct {
 // store before raft, which makes it move; hub and lease before raft too, because the store tells them from its first
 // turn on. On an error everything that was started has been stopped and the directory is closed.
 func Assemble(cfg Config, seams Seams) (*Troupe, error) {
+	return assemble(context.Background(), cfg, seams)
+}
+
+// assemble is Assemble with a context that ends a new member's search for its cluster.
+func assemble(ctx context.Context, cfg Config, seams Seams) (*Troupe, error) {
 	seams = seams.withDefaults(&cfg)
-	f, err := openFiles(&cfg, seams)
+	peerHTTP := transport.NewHTTPClient(cfg.dialConfig())
+	peers := peerapi.NewClient(peerHTTP)
+	f, err := openFiles(&cfg, seams, func() (bootstrap.Plan, error) { return cfg.plan(ctx, peers, seams.Log) })
 	if err != nil {
 		return nil, err
 	}
 	t := &Troupe{
 		System: seams.system(cfg.Name), Registry: seams.Registry, Meta: f.meta, cfg: cfg, log: seams.Log, file: f.file,
+		peers: peers, peerHTTP: peerHTTP, restarted: f.begun(), failed: make(chan error, 1),
 	}
 	l := &links{}
 	l.alarms = &alarmRaiser{member: f.meta.Member, raft: l.bound, timer: &t.timer,
@@ -90,6 +109,9 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	if err := t.spawnLeases(l); err != nil {
 		return err
 	}
+	if err := t.newTransport(f.plan.Members, l); err != nil {
+		return err
+	}
 	if err := t.spawnRaft(f, l, seams); err != nil {
 		return err
 	}
@@ -97,7 +119,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 		return err
 	}
 	t.Versions, err = t.Raft.SpawnVersions(t.System, raftactor.VersionsConfig{
-		Membership: t.Membership, Member: t.Meta.Member, Version: CompatibleVersion,
+		Membership: t.Membership, Member: t.Meta.Member, Version: CompatibleVersion, ServerVersion: t.peerVersions.of,
 		EndInterval: cfg.DowngradeCheckTime, Raft: timedRaft{t.Raft, t.timer}, Logger: t.log,
 	})
 	return err
@@ -107,7 +129,8 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 	cfg := &t.cfg
 	var err error
 	t.Raft, err = raftactor.Spawn(t.System, raftactor.Config{
-		Meta: f.meta, Disk: seams.Disk, Log: f.log, SnapDir: f.snapDir, Recovered: f.recovered, Bootstrap: f.bootstrap,
+		Meta: f.meta, Disk: seams.Disk, Log: f.log, SnapDir: f.snapDir, Recovered: f.recovered,
+		Bootstrap: f.plan.Members, Joining: f.plan.Joining,
 		AppliedAtStart: f.restored.Index, Membership: f.restored.Membership,
 		ElectionTicks: cfg.electionTicks(), HeartbeatTicks: 1, TickInterval: cfg.Heartbeat,
 		NoPreVote: !cfg.PreVote, Patient: !cfg.ElectionTickAdvance, MaxLearners: noneIsNegative(cfg.MaxLearners),
@@ -115,7 +138,12 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 		SnapshotCount:    cfg.SnapshotCount, CatchUpEntries: cfg.CatchUpEntries, RequestTimeout: cfg.requestTimeout(),
 		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
-		Machine: seams.Machine(t.Store), Bind: l.bind, Logger: t.log, Metrics: t.Registry,
+		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport, Expelled: t.fail,
+		Logger: t.log, Metrics: t.Registry,
+		Bind: func(c *raftactor.Client) {
+			l.bind(c)
+			t.transport.Bind(c)
+		},
 	})
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
@@ -133,6 +161,7 @@ func (t *Troupe) Stop(ctx context.Context) error {
 }
 
 func (t *Troupe) stopActors(ctx context.Context) error {
+	defer t.peerHTTP.CloseIdleConnections()
 	return actors.StopInOrder(ctx, t.phases(), t.log)
 }
 

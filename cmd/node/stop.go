@@ -1,0 +1,70 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"troupe/gateway"
+	"troupe/raftactor"
+)
+
+const (
+	// drainMax bounds how long requests that were admitted may take after the stop signal.
+	drainMax = 5 * time.Second
+	// removalGrace is how long a removed member runs on, so that the commit of its removal reaches the others and the
+	// client that asked for it. etcd's number.
+	removalGrace = time.Second
+)
+
+// fail ends Run with an error; only the first one counts. It never waits.
+func (t *Troupe) fail(err error) {
+	select {
+	case t.failed <- err:
+	default:
+	}
+}
+
+// shutDown stops a running member: it hands leadership over, lets clients finish, and stops the actors, the peer port
+// among the last. cause is what ended it, nil for a signal. Being removed is a clean stop, as for etcd.
+func (t *Troupe) shutDown(ctx context.Context, edge *gateway.Server, cause error) error {
+	if errors.Is(cause, raftactor.ErrRemovedFromCluster) {
+		t.log.Warn().Err(cause).Msg("server error")
+		t.log.Warn().Str("data-dir", t.cfg.dataDir()).Msg("data-dir used by this member must be removed")
+		cause = nil
+		select {
+		case <-time.After(removalGrace):
+		case <-ctx.Done():
+		}
+	}
+	began := time.Now()
+	t.log.Info().AnErr("error", cause).AnErr("signal", context.Cause(ctx)).Msg("stopping")
+	t.stepDown()
+	drained, cancel := context.WithTimeout(context.Background(), drainMax)
+	defer cancel()
+	if err := edge.Stop(drained); err != nil {
+		t.log.Warn().Err(err).Msg("requests were cut off")
+	}
+	t.stepDown() // another member that stops may have chosen this one meanwhile
+	err := errors.Join(cause, t.Stop(context.Background()))
+	t.log.Info().Str("took", time.Since(began).Round(time.Millisecond).String()).Msg("stopped")
+	return err
+}
+
+// stepDown hands leadership over, which saves the cluster an election timeout without a leader.
+func (t *Troupe) stepDown() {
+	if !t.Raft.Status().IsLeader() || !t.hasOtherVoters() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*t.cfg.Election)
+	defer cancel()
+	t.log.Info().Msg("leadership transfer starting")
+	switch err := t.Raft.StepDown(ctx); {
+	case err == nil:
+		t.log.Info().Stringer("new-leader-member-id", t.Raft.Status().Leader).Msg("leadership transfer finished")
+	case errors.Is(err, raftactor.ErrBadTransferee):
+		t.log.Info().Msg("skipped leadership transfer; no other voter is connected")
+	default:
+		t.log.Warn().Err(err).Msg("leadership transfer failed")
+	}
+}
