@@ -43,6 +43,8 @@ type Config struct {
 	InitialClusterState string
 	// InitialClusterToken is part of the cluster id.
 	InitialClusterToken string
+	// Discovery is an alternative to InitialCluster.
+	Discovery DiscoveryConfig
 
 	// ForceNewCluster makes this member the only one of its cluster, whatever the others think.
 	ForceNewCluster bool
@@ -192,6 +194,7 @@ func Default() Config {
 		InitialCluster:        nameDefault + "=" + peerURLDefault,
 		InitialClusterState:   "new",
 		InitialClusterToken:   "etcd-cluster",
+		Discovery:             defaultDiscovery(),
 		Heartbeat:             heartbeatDefault,
 		Election:              electionDefault,
 		ElectionTickAdvance:   true,
@@ -288,7 +291,7 @@ func (c *Config) Validate() error {
 			c.InitialClusterState)
 	}
 	_, err := c.retention()
-	return errors.Join(err, c.validateLimits(), c.validateURLs())
+	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery())
 }
 
 func (c *Config) validateLimits() error {
@@ -320,6 +323,10 @@ func (c *Config) validateLimits() error {
 		{"--raft-read-timeout", c.RaftReadTimeout},
 		{"--raft-write-timeout", c.RaftWriteTimeout},
 		{"--corrupt-check-time", c.CorruptCheckTime},
+		{"--discovery-dial-timeout", c.Discovery.DialTimeout},
+		{"--discovery-request-timeout", c.Discovery.RequestTimeout},
+		{"--discovery-keepalive-time", c.Discovery.KeepaliveTime},
+		{"--discovery-keepalive-timeout", c.Discovery.KeepaliveTimeout},
 		{"--grpc-keepalive-min-time", c.KeepaliveMinTime},
 		{"--grpc-keepalive-interval", c.KeepaliveInterval},
 		{"--grpc-keepalive-timeout", c.KeepaliveTimeout},
@@ -501,6 +508,9 @@ func (c *Config) hostIsDefault() bool {
 
 // Complete fills what follows from other fields: the initial cluster from the name and the advertised peer URLs.
 func (c *Config) Complete() {
+	if c.hostIsDefault() && c.Discovery.enabled() {
+		c.InitialCluster = ""
+	}
 	if c.hostIsDefault() && (c.Name != nameDefault || len(c.AdvertisePeerURLs) > 0) {
 		var parts []string
 		for _, u := range URLStrings(c.AdvertisePeerURLs) {

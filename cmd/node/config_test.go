@@ -32,3 +32,15 @@ func TestLeaseTTLMin_IsOneAndAHalfElectionTimeoutsRoundedUp(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalAddr_IsTheFirstAdvertisedNonLoopbackIP(t *testing.T) {
+	c := Default()
+	c.AdvertisePeerURLs = mustURLs("http://a.test:1,http://127.0.0.1:1,http://0.0.0.0:1,http://192.0.2.1:1")
+	if got := c.localAddr(); got != nil {
+		t.Errorf("without the feature gate: %v", got)
+	}
+	c.SetMemberLocalAddr = true
+	if got := c.localAddr(); got == nil || got.String() != "192.0.2.1:0" {
+		t.Errorf("with the feature gate: %v", got)
+	}
+}

@@ -31,6 +31,7 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 	}
 	fs := newFlagSet(o)
 	acceptOthers(fs)
+	discoveryFileKeys(fs, o)
 	o.configFile = path // after the flags, which begin with their defaults
 	for _, key := range sortedKeys(values) {
 		if err := setFromFile(fs, key, values[key], o); err != nil {
@@ -84,7 +85,8 @@ func readFile(path string, o *options) (map[string]any, error) {
 	return values, nil
 }
 
-// sections are the maps of etcd's file: the flag that a key in them stands for.
+// sections are the maps of etcd's file: the flag that a key in them stands for. A nested map has no flag,
+// and an entry of its own under its dotted path.
 var sections = map[string]map[string]string{
 	"socket-options": {"reuse-port": "socket-reuse-port", "reuse-address": "socket-reuse-address"},
 	"client-transport-security": {
@@ -100,9 +102,24 @@ var sections = map[string]map[string]string{
 		"allowed-cn": "peer-cert-allowed-cn", "allowed-hostname": "peer-cert-allowed-hostname",
 		"skip-client-san-verification": "peer-skip-client-san-verification",
 	},
+	sectionDiscovery: {"token": "discovery-token", "client": ""},
+	sectionDiscovery + ".client": {
+		"endpoints": "discovery-endpoints", "secure": "", "auth": "",
+		"dial-timeout": "discovery-dial-timeout", "request-timeout": "discovery-request-timeout",
+		"keepalive-time": "discovery-keepalive-time", "keepalive-timeout": "discovery-keepalive-timeout",
+		"max-request-bytes": "discovery-max-request-bytes", "max-recv-bytes": "discovery-max-recv-bytes",
+	},
+	sectionDiscovery + ".client.secure": {
+		"cert": "discovery-cert", "key": "discovery-key", "cacert": "discovery-cacert",
+		"server-name": "discovery-server-name", "insecure-transport": "discovery-insecure-transport",
+		"insecure-skip-tls-verify": "discovery-insecure-skip-tls-verify",
+	},
+	sectionDiscovery + ".client.auth": {
+		"username": "discovery-user", "password": "discovery-password", "token": "discovery-auth-token",
+	},
 }
 
-// sectionDiscovery is a map whose feature this version does not have; one that is empty asks for nothing.
+// sectionDiscovery is the map for v3 discovery. It may hold a password, so messages do not show its values.
 const sectionDiscovery = "discovery-config"
 
 func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
@@ -112,8 +129,6 @@ func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
 		return nil
 	case value == nil: // "key:" asks for the default
 		return nil
-	case key == sectionDiscovery:
-		return checkEmpty(key, value)
 	case sections[key] != nil:
 		return setSection(fs, key, value, o)
 	}
@@ -122,49 +137,56 @@ func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
 
 // setSection reads one of the maps.
 func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
+	// In the discovery section, empty values are accepted whatever their key and type.
+	lenient := strings.HasPrefix(section, sectionDiscovery)
+	keys := sortedKeys(sections[section])
 	entries, ok := value.(map[string]any)
-	if !ok {
-		return fmt.Errorf("%s=%v: want a map of %s", section, value, strings.Join(sortedKeys(sections[section]), ", "))
+	if !ok && (!lenient || !isEmpty(value)) {
+		return fmt.Errorf("%s=%s: want a map of %s", section, printable(section, value), strings.Join(keys, ", "))
 	}
 	for _, key := range sortedKeys(entries) {
 		name, known := sections[section][key]
-		if !known {
-			return fmt.Errorf("%s has the unknown key %s=%v%s", section, key, entries[key],
-				didYouMeanOneOf(key, sortedKeys(sections[section])))
+		path, entry := section+"."+key, entries[key]
+		var err error
+		switch {
+		case !known:
+			err = fmt.Errorf("%s has the unknown key %s=%s%s", section, key, printable(path, entry), didYouMeanOneOf(key, keys))
+		case entry == nil:
+		case name == "":
+			err = setSection(fs, path, entry, o)
+		default:
+			err = setKey(fs, path, name, entry, o)
 		}
-		if entries[key] == nil {
-			continue
-		}
-		if err := setKey(fs, section+"."+key, name, entries[key], o); err != nil {
+		if err != nil && (!lenient || !isEmpty(entry)) {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkEmpty refuses a map that asks for something.
-func checkEmpty(key string, value any) error {
+// isEmpty reports whether a value of the file is a zero value, or a map of them.
+func isEmpty(value any) bool {
 	switch v := value.(type) {
 	case map[string]any:
-		for _, name := range sortedKeys(v) {
-			if err := checkEmpty(key+"."+name, v[name]); err != nil {
-				return err
+		for _, entry := range v {
+			if !isEmpty(entry) {
+				return false
 			}
 		}
-		return nil
+		return true
 	case []any:
-		if len(v) == 0 {
-			return nil
-		}
-	case json.Number:
-		if v == "0" {
-			return nil
-		}
+		return len(v) == 0
 	}
-	if value == nil || value == "" || value == false {
-		return nil
+	return value == nil || value == "" || value == false || value == json.Number("0")
+}
+
+// printable formats a value of the file for a message, unless it may contain a password.
+func printable(key string, value any) string {
+	text := fmt.Sprint(value)
+	if _, nested := value.(map[string]any); nested {
+		key += spelled(value) // a misplaced map may have the password under one of its own keys
 	}
-	return fmt.Errorf("%s=%v: this version of troupe does not have what it asks for yet; leave it out", key, value)
+	return redact(key, text)
 }
 
 // setKey sets a flag to a value of the file; key is how the file names it.
@@ -179,13 +201,13 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 				insteadOfExperimental(fs, plain, "%s: ...", "feature-gates: %s=true"))
 			return nil
 		}
-		o.warn("--config-file %s: the unknown key %s=%v is ignored%s", o.configFile, key, value,
+		o.warn("--config-file %s: the unknown key %s=%s is ignored%s", o.configFile, key, printable(key, value),
 			didYouMean(name, "", names))
 		return nil
 	}
 	text, ok := fileText(f, value)
 	if !ok {
-		return fmt.Errorf("%s=%s: want %s", key, spelled(value), fileKind(f))
+		return fmt.Errorf("%s=%s: want %s", key, redact(key, spelled(value)), fileKind(f))
 	}
 	if kindOf(f) == kindDuration {
 		if d, err := time.ParseDuration(text); err == nil && d > 0 && d < nanosecondsSuspect {
@@ -213,7 +235,7 @@ func fileKind(f *flag.Flag) string {
 	switch {
 	case kindOf(f) == kindDuration:
 		return "a whole number of nanoseconds, or a string such as \"5s\""
-	case f.Name == "log-outputs":
+	case f.Name == "log-outputs" || f.Name == "discovery-endpoints":
 		return "a list of strings"
 	}
 	return string(kindOf(f))
@@ -244,7 +266,8 @@ func fileText(f *flag.Flag, value any) (string, bool) {
 			}
 			words[i] = word
 		}
-		return strings.Join(words, ","), f.Name == "log-outputs" || f.Name == "cipher-suites"
+		return strings.Join(words, ","), f.Name == "log-outputs" || f.Name == "cipher-suites" ||
+			f.Name == "discovery-endpoints"
 	}
 	return "", false
 }

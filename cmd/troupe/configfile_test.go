@@ -44,7 +44,7 @@ func TestConfigFile_WrongTypesNameKeyValueAndWhatIsWanted(t *testing.T) {
 		`socket-options: {reuse-port: 1}`:             {"socket-options.reuse-port", "1", "true or false"},
 		`peer-transport-security: {cert-file: x}`:     {"peer-transport-security.cert-file", `"x"`, "--peer-cert-file"},
 		`client-transport-security: {auto-tls: true}`: {"client-transport-security.auto-tls", "--auto-tls"},
-		`discovery-config: {endpoints: [a]}`:          {"discovery-config.endpoints", "leave it out"},
+		`discovery-config: {endpoints: [a]}`:          {"discovery-config has the unknown key endpoints", "client, token"},
 		`[1, 2]`:                                      {"flag: value"},
 		`name: [`:                                     {"--config-file"},
 	} {

@@ -25,6 +25,7 @@ type flagGroup struct {
 var flagGroups = []flagGroup{
 	{"Member", memberFlags},
 	{"Cluster", clusterFlags},
+	{"Discovery (instead of --initial-cluster)", discoveryFlags},
 	{"Peers", peerFlags},
 	{"Storage", storageFlags},
 	{"Requests and clients", limitFlags},

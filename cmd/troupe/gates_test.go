@@ -53,3 +53,15 @@ func TestGates_WhatCannotBeHadIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestGates_PeerSettingsReachTheConfig(t *testing.T) {
+	for gate, want := range map[string][3]bool{
+		gateInitialCorrupt: {0: true}, gateCompactHash: {1: true}, gateLocalAddr: {2: true},
+	} {
+		o, err := parse([]string{"--feature-gates=" + gate + "=true"}, nil)
+		got := [3]bool{o.node.InitialCorruptCheck, o.node.CompactHashCheck, o.node.SetMemberLocalAddr}
+		if err != nil || got != want {
+			t.Errorf("%s: got %v, error %v", gate, got, err)
+		}
+	}
+}

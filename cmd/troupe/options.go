@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -64,6 +65,9 @@ func (o *options) finish() error {
 	}
 	if o.set["log-rotation-config-json"] && !o.log.rotate {
 		o.warn("--log-rotation-config-json has no effect without --enable-log-rotation")
+	}
+	if d := &o.node.Discovery; d.SRVName != "" && d.SRVDomain == "" && !o.set["initial-cluster"] {
+		return errors.New("--discovery-srv-name needs --discovery-srv: give the DNS domain")
 	}
 	o.warnOfWaiting()
 	return o.node.Validate()

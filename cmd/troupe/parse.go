@@ -51,7 +51,7 @@ func (o *options) noteSettings(fs *flag.FlagSet) {
 	chosen := note{text: "settings that differ from the defaults"}
 	fs.VisitAll(func(f *flag.Flag) {
 		if value := f.Value.String(); o.set[f.Name] && value != f.DefValue {
-			chosen.facts = append(chosen.facts, fact{f.Name, value})
+			chosen.facts = append(chosen.facts, fact{f.Name, redact(f.Name, value)})
 		}
 	})
 	if len(chosen.facts) == 0 {
@@ -159,7 +159,7 @@ func variablesOf(fs *flag.FlagSet, environ []string, o *options) []variable {
 			earlier := slices.IndexFunc(found, func(v variable) bool { return v.flag == name })
 			switch {
 			case fs.Lookup(name) == nil:
-				o.warn("unrecognized environment variable %s=%s", key, value)
+				o.warn("unrecognized environment variable %s=%s", key, redact(key, value))
 			case value == "":
 				o.warn("environment variable %s is empty and sets nothing", key)
 			case earlier >= 0 && found[earlier].key != key:
@@ -193,7 +193,7 @@ func applyVariables(fs *flag.FlagSet, variables []variable, given []string, o *o
 	for _, v := range variables {
 		if slices.Contains(given, v.flag) {
 			return fmt.Errorf("conflicting environment variable is shadowed by corresponding command-line flag (either "+
-				"unset environment variable or disable flag): %s=%s and --%s", v.key, v.value, v.flag)
+				"unset environment variable or disable flag): %s=%s and --%s", v.key, redact(v.key, v.value), v.flag)
 		}
 		if err := fs.Set(v.flag, v.value); err != nil {
 			return fmt.Errorf("invalid value %q for %s: %w: --%s takes %s", v.value, v.key, err, v.flag,
@@ -201,7 +201,7 @@ func applyVariables(fs *flag.FlagSet, variables []variable, given []string, o *o
 		}
 		o.set[v.flag] = true
 		o.notes = append(o.notes, note{"recognized and used environment variable",
-			[]fact{{"variable-name", v.key}, {"variable-value", v.value}}})
+			[]fact{{"variable-name", v.key}, {"variable-value", redact(v.key, v.value)}}})
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ type Config struct {
 	Version     string
 	MaxLearners int
 
-	// RequestTimeout limits one request to a peer and one DNS lookup.
+	// RequestTimeout limits one request to a peer.
 	RequestTimeout time.Duration
 	// A step that may succeed later is repeated every RetryInterval until RetryTimeout has passed.
 	RetryInterval, RetryTimeout time.Duration

@@ -3,28 +3,32 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"slices"
 	"time"
 )
 
-// Resolver looks up host names. *net.Resolver implements it.
+// lookupTimeout leaves the system resolver, which waits 5 s for a name server, time to try the next one.
+const lookupTimeout = 15 * time.Second
+
+// Resolver looks up DNS records. *net.Resolver implements it.
 type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
 // urlComparer compares peer URLs during one attempt. It looks a host up at most once, and only if the text leaves
 // the answer open: a pod's name often does not resolve until the pod is ready.
 type urlComparer struct {
 	resolver  Resolver
-	timeout   time.Duration
 	addresses map[string][]netip.Addr
 	lookupErr error // the most recent one
 }
 
 func (c *Config) newURLComparer() *urlComparer {
-	return &urlComparer{resolver: c.Resolver, timeout: c.RequestTimeout, addresses: map[string][]netip.Addr{
+	return &urlComparer{resolver: c.Resolver, addresses: map[string][]netip.Addr{
 		"localhost": {netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()},
 	}}
 }
@@ -66,7 +70,7 @@ func (u *urlComparer) lookup(ctx context.Context, host string) []netip.Addr {
 	if ips, ok := u.addresses[host]; ok {
 		return ips
 	}
-	ctx, cancel := context.WithTimeout(ctx, u.timeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	ips, err := u.resolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
