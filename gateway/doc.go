@@ -7,7 +7,7 @@
 //
 //	                      +- gRPC: codec.go services.go intercept.go -> kv.go watch.go lease.go cluster.go ...
 //	port --- listener.go -+
-//	                      +- HTTP/1.1: health.go debug.go            peer port --- peerhttp.go
+//	                      +- HTTP/1.1: health.go debug.go
 //	                                   jsongateway.go -> local.go -> the handlers of gRPC
 //
 // A handler runs in its own goroutine, the only kind that may wait for an actor. It admits the request (intercept.go:
