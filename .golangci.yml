@@ -1,4 +1,4 @@
-# For golangci-lint 2. It is a convenience: .ci/run enforces gofmt, vet and the layering test without it.
+# For golangci-lint 2. .ci/run runs a pinned version on the code that is new since the last release.
 version: "2"
 linters:
   default: standard
