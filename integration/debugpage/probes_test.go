@@ -19,7 +19,7 @@ func TestProbes_LivezOutlivesAStalledDiskAndReadyzNamesIt(t *testing.T) {
 		t.Helper()
 		return harness.Page(t, m.url+path)
 	}
-	m.disk.set(true)
+	m.disk.Set(true)
 	waiting := make(chan error, 1)
 	put := harness.Context(t, limit)
 	client := m.client(t)
@@ -40,7 +40,7 @@ func TestProbes_LivezOutlivesAStalledDiskAndReadyzNamesIt(t *testing.T) {
 			}
 		}
 	}
-	m.disk.set(false)
+	m.disk.Set(false)
 	if err := <-waiting; err != nil {
 		t.Logf("the put that waited got %v", err) // it may have been refused
 	}

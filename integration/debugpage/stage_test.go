@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -23,55 +22,6 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// stallingDisk is a real disk whose syncs wait while it is stalled, as those of a dying one do.
-type stallingDisk struct {
-	disk.Disk
-	mu    sync.Mutex
-	stall chan struct{} // nil: not stalled
-}
-
-func (d *stallingDisk) set(stalled bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch {
-	case stalled && d.stall == nil:
-		d.stall = make(chan struct{})
-	case !stalled && d.stall != nil:
-		close(d.stall)
-		d.stall = nil
-	}
-}
-
-func (d *stallingDisk) wait() {
-	d.mu.Lock()
-	stall := d.stall
-	d.mu.Unlock()
-	if stall != nil {
-		<-stall
-	}
-}
-
-func (d *stallingDisk) Open(path string) (disk.File, error) { return d.file(d.Disk.Open(path)) }
-
-func (d *stallingDisk) Create(path string) (disk.File, error) { return d.file(d.Disk.Create(path)) }
-
-func (d *stallingDisk) file(f disk.File, err error) (disk.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return stallingFile{f, d}, nil
-}
-
-type stallingFile struct {
-	disk.File
-	disk *stallingDisk
-}
-
-func (f stallingFile) Sync(point disk.Point) error {
-	f.disk.wait()
-	return f.File.Sync(point)
-}
-
 // clog is an actor that does not come back from its turn.
 type clog struct{ release <-chan struct{} }
 
@@ -82,13 +32,13 @@ func (c clog) Handle(actors.Self[int], []int) { <-c.release }
 // member is a whole member in this process, with a disk and a system that a test can reach into.
 type member struct {
 	url  string
-	disk *stallingDisk
+	disk *harness.StallingDisk
 	sys  *actors.System
 }
 
 func startMember(t *testing.T) *member {
 	t.Helper()
-	m := &member{disk: &stallingDisk{Disk: disk.OS()}}
+	m := &member{disk: &harness.StallingDisk{Disk: disk.OS()}}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +63,7 @@ func startMember(t *testing.T) *member {
 	go func() { served <- edge.ServeClients(l) }()
 	edge.SetReady()
 	t.Cleanup(func() {
-		m.disk.set(false)
+		m.disk.Set(false)
 		ctx, cancel := context.WithTimeout(context.Background(), limit)
 		defer cancel()
 		if err := errors.Join(edge.Stop(ctx), <-served, troupe.Stop(ctx)); err != nil {
@@ -183,7 +133,7 @@ func TestPage_AStalledDiskIsNamedAsTheLogWriter(t *testing.T) {
 		}
 		return nil
 	})
-	m.disk.set(true)
+	m.disk.Set(true)
 	began := time.Now()
 	harness.Eventually(t, limit, "the log writer is stuck", func() error {
 		if text := fetch(t, m.url+"/debug/actors?format=json"); !strings.Contains(text, `"stuck":1`) {
