@@ -69,6 +69,8 @@ var errorLines = []mapping{
 	{"raftactor.ErrTransferTimeout", raftactor.ErrTransferTimeout, statusTransferTimeout},
 	{"raftactor.ErrBadTransferee", raftactor.ErrBadTransferee, rpctypes.ErrGRPCBadLeaderTransferee},
 	{"raftactor.ErrConfig", raftactor.ErrConfig, nil},
+	{"raftactor.ErrRemovedFromCluster", raftactor.ErrRemovedFromCluster, nil},
+	{"raftactor.ErrDataRolledBack", raftactor.ErrDataRolledBack, nil},
 	{"raftactor.ErrFileBehindLog", raftactor.ErrFileBehindLog, nil},
 	{"raftactor.ErrFileAheadOfLog", raftactor.ErrFileAheadOfLog, nil},
 	{"raftactor.ErrLearnerAlone", raftactor.ErrLearnerAlone, nil},
