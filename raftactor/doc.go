@@ -21,6 +21,6 @@
 // that started after it; every proposal and every read is answered exactly once; nothing enters the log that a member
 // could fail to decode.
 //
-// The package never executes a request, knows no key and no revision, opens no port and knows no gRPC. It imports
-// actors and proto of this project, and nothing else of it.
+// The package never executes a request, knows no key and no revision, and knows no gRPC. The peer port belongs to its
+// sub-package transport. It imports actors and proto of this project, and nothing else of it.
 package raftactor
