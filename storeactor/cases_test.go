@@ -455,8 +455,8 @@ func TestQuota_FreePagesTakeWhatIsNotWrittenYet(t *testing.T) {
 	if err := put(60 << 10); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("what does not fit the free pages: %v", err)
 	}
-	r.m.sizes = FileSizes{Total: 100 << 10, InUse: 10 << 10}
+	r.m.sizes = FileSizes{Total: 134 << 10, InUse: 10 << 10}
 	if err := put(1); !errors.Is(err, ErrNoSpace) {
-		t.Errorf("a file that is as large as the quota: %v", err)
+		t.Errorf("a file that exceeds the quota by its whole allowance: %v", err)
 	}
 }

@@ -18,6 +18,8 @@ const (
 	fileAddressUnlimited = int64(256) << 30
 	// fileCommitSlack is what a commit may need besides its data: pages of the paths to what it changes.
 	fileCommitSlack = int64(16) << 20
+	// quotaAllowanceMax limits the unused pages that the quota does not count: one step by which bbolt extends a file.
+	quotaAllowanceMax = int64(16) << 20
 	// revisionFillPercent is how full a page of the key bucket gets before it is split; revisions are only appended.
 	revisionFillPercent = 0.9
 
@@ -41,8 +43,8 @@ const (
 	// compactionPauseDefault is the pause between two steps: etcd's 10 ms.
 	compactionPauseDefault = 10 * time.Millisecond
 	// compactionSettleMax bounds the empty commits that end a compaction which deleted something. What its last steps gave
-	// up is free after two or three; until then the quota takes those pages for used and refuses puts that they have room
-	// for. A reader with an old view may hold them for longer, and then the compaction ends without them. A pending rest
+	// up is free after two or three; until then new writes cannot reuse those pages and make the file grow
+	// instead. A reader with an old view may hold them for longer, and then the compaction ends without them. A pending rest
 	// of compactionPendingMax is left alone: every checkpoint gives up the pages on its path.
 	compactionSettleMax  = 4
 	compactionPendingMax = 256 << 10

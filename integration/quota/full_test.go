@@ -41,6 +41,12 @@ func (s *side) fillUp(t *testing.T, key func(i int) string) int {
 		if status.Code(err) != codes.ResourceExhausted || status.Convert(err).Message() != noSpace {
 			t.Fatalf("%s refuses with %v", s.server.Kind, err)
 		}
+		harness.Eventually(t, limit, "the alarm follows the refusal", func() error {
+			if got := s.alarms(ctx); !strings.Contains(got, "NOSPACE") {
+				return fmt.Errorf("alarms: %s", got)
+			}
+			return nil
+		})
 		return i
 	}
 	t.Fatalf("%s takes ten times its quota", s.server.Kind)
@@ -59,7 +65,7 @@ func TestQuota_StopsWhatGrowsUntilSpaceIsFreedAndTheAlarmDisarmed(t *testing.T) 
 	p := newPair(t, quotaFlag)
 	p.each(func(s *side) {
 		puts := s.fillUp(t, oneKey)
-		if least := quotaBytes/valueBytes/2 + 1; puts < least {
+		if least := quotaBytes/valueBytes/2 + 1; s == p.troupe && puts < least { // etcd's count depends on timing
 			t.Errorf("%s refuses after %d puts", s.server.Kind, puts)
 		}
 		for range 3 {
@@ -124,7 +130,7 @@ func (s *side) status(t *testing.T) *pb.StatusResponse {
 		t.Fatalf("status of %s: %v", s.server.Kind, err)
 	}
 	for i := range r.Errors {
-		r.Errors[i] = s.named(r.Errors[i])
+		r.Errors[i] = s.named(spaces.ReplaceAllString(r.Errors[i], " "))
 	}
 	return r
 }
@@ -150,15 +156,11 @@ func (s *side) free(ctx context.Context, t *testing.T) {
 	}
 }
 
-// A file that was compacted and not defragmented is as large as before. As long as it is below the quota, what its free
-// pages take does not exceed it, with troupe as with etcd.
+// Once a physical compaction has answered, the pages it freed count for the next put, without a defragmentation. etcd
+// does not promise this: whether its file grows to the quota here depends on the timing of its commits.
 func TestQuota_FreePagesAreUsedBelowTheQuota(t *testing.T) {
-	newPair(t, quotaFlag).each(func(s *side) { s.refill(t) })
-}
-
-// refill fills four fifths of the quota three times, with compactions in between.
-func (s *side) refill(t *testing.T) {
-	t.Helper()
+	harness.TroupeOnly(t, "free pages count for the quota")
+	s := newSide(t, harness.Troupe, quotaFlag)
 	ctx := harness.Context(t, 4*limit)
 	for range 3 {
 		for range quotaBytes / valueBytes * 8 / 10 {
