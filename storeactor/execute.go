@@ -259,7 +259,7 @@ func (m *machine) authRequest(r *pb.InternalRaftRequest) (*proto.Result, error) 
 		r.AuthUserChangePassword != nil, r.AuthUserGrantRole != nil, r.AuthUserRevokeRole != nil, r.AuthRoleAdd != nil,
 		r.AuthRoleDelete != nil, r.AuthRoleGrantPermission != nil, r.AuthRoleRevokePermission != nil:
 		actors.Must(false, "entry %d changes users, roles or authentication, which this version cannot do; "+
-			"start the program that wrote it on this data directory", m.applied+1)
+			"run etcd on this data directory instead, or remove this member from the cluster", m.applied+1)
 	}
 	// Going on would leave out a change that other members make. A member that does not know an entry must not pass it.
 	actors.Must(false, "entry %d holds a request of no known kind", m.applied+1)

@@ -1,0 +1,169 @@
+package storeactor
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"troupe/proto"
+)
+
+func TestPeerSnapshot_HasItsOwnSlotsAndBlocksNothing(t *testing.T) {
+	s := newLeader(t)
+	s.send(nil, record(proto.BucketMembers, "a", `{"id":10}`), record(proto.BucketAuth, "authEnabled", "\x01"))
+	noError(t, s.WaitApplied(s.ctx, 101))
+	for range SnapshotsOpenMax {
+		backup, err := s.Snapshot(s.ctx)
+		noError(t, err)
+		t.Cleanup(func() { noError(t, backup.Close()) })
+	}
+	var unread []*PeerSnapshot
+	for range peerSnapshotsMax {
+		snapshot, err := s.PeerSnapshot(s.ctx)
+		noError(t, err)
+		unread = append(unread, snapshot)
+	}
+	if _, err := s.PeerSnapshot(s.ctx); !errors.Is(err, ErrSnapshotsOpen) {
+		t.Fatalf("a fifth snapshot: %v", err)
+	}
+	s.fill("later", 5, 1000)
+	s.compactAll()
+	noError(t, s.Defragment(s.ctx))
+	for _, snapshot := range unread {
+		if in := s.save(snapshot); in.Index != 101 || in.Membership.Member(10) == nil || !snapshot.Info.AuthEnabled {
+			t.Errorf("%+v", snapshot.Info)
+		}
+	}
+	if in := s.snapshotFor(s); in.Index != s.index {
+		t.Errorf("index %d, want %d", in.Index, s.index)
+	}
+}
+
+func TestPeerSnapshot_SendingAndInspectingAllocateLittle(t *testing.T) {
+	const mebibytes = 32
+	s := newBoltStore(t, Config{})
+	s.fill("a", mebibytes*16, 64<<10)
+	s.sum()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	s.snapshotFor(s)
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > mebibytes<<20/10 {
+		t.Errorf("%d bytes allocated for %d MiB", allocated, mebibytes)
+	}
+}
+
+// sampleSnapshot returns a database with branch, leaf, overflow and inline pages.
+func sampleSnapshot(t *testing.T) (path string, content []byte) {
+	s := newLeader(t)
+	s.fill("more", 30, 300)
+	s.do(grantOf(1), putOf("large", 20_000))
+	path = s.snapshotFor(s).Path
+	content, err := os.ReadFile(path)
+	noError(t, err)
+	return path, content
+}
+
+func TestInspectSnapshot_RefusesBadFiles(t *testing.T) {
+	path, good := sampleSnapshot(t)
+	page := os.Getpagesize()
+	for name, content := range map[string][]byte{
+		"empty": {}, "garbage": bytes.Repeat([]byte("garbage"), 9000), "one page": good[:page],
+		"half": good[:len(good)/2], "one byte short": good[:len(good)-1],
+		"zeroed pages":   append(bytes.Clone(good[:2*page]), make([]byte, len(good))...),
+		"missing bucket": bytes.ReplaceAll(good, []byte("lease"), []byte("leash")),
+		"bad confState":  bytes.ReplaceAll(good, []byte(`{"voters"`), []byte(`["voters"`)),
+		"bad record":     bytes.ReplaceAll(good, []byte("\x03new"), []byte("\x7fnew")),
+	} {
+		noError(t, os.WriteFile(path, content, fileMode))
+		if _, err := InspectSnapshot(path); !errors.Is(err, ErrFileDamaged) {
+			t.Errorf("%s: %v", name, err)
+		}
+		if after, _ := os.ReadFile(path); !bytes.Equal(after, content) {
+			t.Errorf("%s: the file was changed", name)
+		}
+	}
+	if _, err := InspectSnapshot(filepath.Join(t.TempDir(), "none")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a missing file: %v", err)
+	}
+}
+
+// Whatever passes the inspection must be safe to open and restore.
+func TestInspectSnapshot_SurvivesDamagedPages(t *testing.T) {
+	path, good := sampleSnapshot(t)
+	db, err := bbolt.Open(path, fileMode, nil) // stores a freelist, as offline tools do
+	noError(t, err)
+	noError(t, db.Close())
+	_, err = InspectSnapshot(path)
+	noError(t, err)
+	withFreelist, err := os.ReadFile(path)
+	noError(t, err)
+	random, page, refused := rand.New(rand.NewPCG(1, 2)), os.Getpagesize(), 0
+	const rounds = 600
+	for i := range rounds {
+		content := bytes.Clone([][]byte{good, withFreelist}[i%2])
+		content[random.IntN(len(good)/page)*page+random.IntN(16<<random.IntN(7))] ^= 1 << random.IntN(8)
+		noError(t, os.Remove(path))
+		noError(t, os.WriteFile(path, content, fileMode))
+		_, err := InspectSnapshot(path)
+		if errors.Is(err, ErrFileDamaged) {
+			refused++
+			continue
+		}
+		noError(t, err)
+		file, err := OpenBoltFile(path, BoltOptions{NoSync: true, AddressBytes: 1 << 20})
+		noError(t, err)
+		_, err = Restore(file, 0)
+		noError(t, errors.Join(err, file.Close()))
+	}
+	if refused < rounds/10 {
+		t.Errorf("only %d of %d damaged files were refused", refused, rounds)
+	}
+}
+
+func TestPeers_ASnapshotOfEtcdIsInstalled(t *testing.T) {
+	e, s := startEtcd(t, peersDirectory(t)), newBoltStore(t, Config{})
+	e.work(1, 20)
+	path := s.path + ".received"
+	e.ctl("", "snapshot", "save", path)
+	info, err := InspectSnapshot(path)
+	noError(t, err)
+	s.install(&proto.Install{Index: info.Index, Term: info.Term, Path: path, Membership: info.Membership})
+	got, err := s.HashKV(s.ctx, 0)
+	if want := e.hash(0); err != nil || got != want || len(info.Membership.Members) != 1 {
+		t.Errorf("hash %+v (%v), etcd's %+v; members %v", got, err, want, info.Membership.Members)
+	}
+}
+
+// A false alarm would keep a follower from ever catching up.
+func TestInspectSnapshot_AcceptsEveryTreeThatBboltWrites(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	file, err := OpenBoltFile(path, BoltOptions{NoSync: true})
+	noError(t, err)
+	defer func() { noError(t, file.Close()) }()
+	random := rand.New(rand.NewPCG(3, 4))
+	for range 100 {
+		w, err := file.Begin()
+		noError(t, err)
+		for range 1 + random.IntN(3) {
+			from, remove := random.IntN(1000), random.IntN(2) == 0
+			for i := range random.IntN(2 << random.IntN(11)) {
+				key := append([]byte(big(uint64(from+i)%1000)), make([]byte, 400)...) // long keys make a deep tree
+				if remove {
+					noError(t, w.Delete(proto.BucketKey, key))
+				} else {
+					noError(t, w.Put(proto.BucketKey, key, make([]byte, random.IntN(2<<random.IntN(13)))))
+				}
+			}
+		}
+		_, err = w.Commit()
+		noError(t, err)
+		noError(t, checkBoltPages(path))
+	}
+}
