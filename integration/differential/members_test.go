@@ -170,7 +170,7 @@ func (d dice) peerURLs() (urls []string) {
 	for range 1 + d.below(2)*d.below(2) {
 		switch {
 		case d.rare(4):
-			urls = append(urls, pick(d, selfPeer, "unix://socket:7", "https://b.example:1001", "http://:1001",
+			urls = append(urls, pick(d, selfPeer, "unix://socket:7", "https://127.0.0.2:1001", "http://:1001",
 				" http://127.0.0.1:1002 ", "http://[::1]:1001", "http://127.0.0.1:1001?q"))
 		case d.rare(5):
 			urls = append(urls, pick(d, badURLs...))

@@ -38,7 +38,7 @@ func changeMembers(t *testing.T, conn *grpc.ClientConn, chapter int) {
 func changeMembersWell(t *testing.T, conn *grpc.ClientConn, chapter int) (first uint64, url func(int) []string) {
 	t.Helper()
 	ctx, cluster := harness.Context(t, limit), pb.NewClusterClient(conn)
-	url = func(n int) []string { return []string{fmt.Sprintf("http://127.0.0.1:%d", 10*chapter+n)} }
+	url = func(n int) []string { return []string{fmt.Sprintf("http://127.0.0.2:%d", 700+10*chapter+n)} }
 	all, err := cluster.MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		t.Fatal(err)
