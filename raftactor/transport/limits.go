@@ -21,8 +21,6 @@ const (
 	responseTimeout = 10 * time.Minute
 	// snapshotTimeoutFactor extends the read and write timeouts of a snapshot, where either side may wait for its disk.
 	snapshotTimeoutFactor = 4
-	// snapshotRetryInterval keeps raft from opening a snapshot at every heartbeat for a peer that cannot save it.
-	snapshotRetryInterval = time.Second
 	probeInterval         = 4 * time.Second
 	clockDifferenceMax    = time.Second
 	// logInterval is the period in which a repeated log line is written once, or a few times if it reports a change.

@@ -28,7 +28,6 @@ func (p *peer) startSnapshot(m *raftpb.Message) bool {
 		if err != nil {
 			p.metrics.sent.failures.Inc()
 			p.log.change(zerolog.WarnLevel, "snapshot failed").Err(err).Msg("failed to send database snapshot")
-			pause(p.ctx, snapshotRetryInterval)
 		}
 		p.sendingSnapshot.Store(false)
 		p.t.raft.ReportSnapshot(p.id, err == nil)
