@@ -57,7 +57,7 @@ func (t *Troupe) proposeOnce(ctx context.Context, r *pb.InternalRaftRequest) err
 // proposeUntilDone repeats a proposal that may be applied twice without harm until it was applied, ctx ends, or it is
 // refused for a reason that time does not change.
 func (t *Troupe) proposeUntilDone(ctx context.Context, r *pb.InternalRaftRequest) error {
-	var warned time.Time
+	warned := time.Now() // an election or a snapshot may cost a healthy start its first attempt
 	for {
 		err := t.proposeOnce(ctx, protobuf.CloneOf(r))
 		switch {
@@ -67,9 +67,12 @@ func (t *Troupe) proposeUntilDone(ctx context.Context, r *pb.InternalRaftRequest
 			return fmt.Errorf("publish this member's name and URLs to the cluster: %w", err)
 		case time.Since(warned) >= joinWarningPause:
 			warned = time.Now()
-			t.log.Warn().Err(err).Bool("has-leader", t.Raft.Status().Leader != 0).
-				Msg("could not publish this member to the cluster yet, trying again; it needs a quorum of the voters, and if " +
-					"that is lost for good, --force-new-cluster makes this member the only one")
+			line := t.log.Warn().Err(err)
+			if t.Raft.Status().Leader == 0 {
+				line = line.Str("hint", "there is no leader: start a majority of the voters; only if they are lost for good, "+
+					"--force-new-cluster makes this member the only one again")
+			}
+			line.Msg("could not publish this member to the cluster yet, trying again")
 		}
 		select {
 		case <-time.After(joinRetryPause):

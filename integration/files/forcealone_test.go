@@ -35,9 +35,9 @@ func startEtcds(t *testing.T) []*harness.Server {
 }
 
 // What is left of a cluster whose quorum is lost goes on as a cluster of one, with all that it has, and only when that
-// is asked for: it is refused otherwise, instead of waiting for the others for ever.
+// is asked for: otherwise it waits for the others, and says so.
 func TestFiles_AMemberOfALostClusterGoesOnAloneWhenForced(t *testing.T) {
-	harness.TroupeOnly(t, "the refusal is troupe's; etcd waits for the others")
+	harness.TroupeOnly(t, "the advice is troupe's")
 	etcds := startEtcds(t)
 	s := etcds[0]
 	writeHistory(t, s.Conn(t), 1)
@@ -53,11 +53,11 @@ func TestFiles_AMemberOfALostClusterGoesOnAloneWhenForced(t *testing.T) {
 	if err := s.Launch(); err != nil {
 		t.Fatal(err)
 	}
-	if !s.Log().Wait(harness.Context(t, limit), "make it a cluster of its own with --force-new-cluster") {
-		t.Errorf("the refusal without the flag does not say what to do:\n%s", s.Log().Tail(3))
+	if !s.Log().Wait(harness.Context(t, limit), "--force-new-cluster makes this member the only one again") {
+		t.Errorf("a start without the flag does not say what to do:\n%s", s.Log().Tail(3))
 	}
-	if code := s.ExitCode(t); code == 0 {
-		t.Errorf("without the flag: code 0")
+	if s.Kill(t); s.Log().Contains(harness.ReadyMessage) {
+		t.Error("it served clients without a quorum")
 	}
 	s.SetArgs("--name=m0", "--force-new-cluster")
 	s.Start(t)
