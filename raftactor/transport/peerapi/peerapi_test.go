@@ -144,7 +144,7 @@ func TestHandler_BoundsKeyLists(t *testing.T) {
 		writing, resume := make(chan struct{}, 3*keyListsMax), make(chan struct{})
 		for range cap(writing) {
 			go h.ServeHTTP(stalledWriter{httptest.NewRecorder(), writing, resume},
-				httptest.NewRequest("POST", pathTimeToLive, strings.NewReader("\x0a\x04\x08\x07\x10\x01")))
+				httptest.NewRequest(http.MethodPost, pathTimeToLive, strings.NewReader("\x0a\x04\x08\x07\x10\x01")))
 		}
 		synctest.Wait()
 		stalled := len(writing)
