@@ -37,6 +37,7 @@ func snapshotScenario() scenario {
 			{key: "cpu", title: "sender's CPU, s", digits: 2},
 			{key: "time", title: "until the new member serves, s", digits: 2},
 			{key: "receiver", title: "new member's peak RSS, MiB"},
+			{key: failedKey, title: "requests that failed meanwhile", target: atMost(failedKey, 0)},
 		},
 		play: playSnapshot,
 	}
@@ -63,6 +64,12 @@ func playSnapshot(t *trial) error {
 	if err := addLearner(t, learner); err != nil {
 		return err
 	}
+	// On an idle cluster, an etcd learner can fail to publish itself indefinitely, with "too many requests".
+	puts, err := putProbe(t, pace{clients: 1, perSecond: 10}, "probe/", probeValueBytes)
+	if err != nil {
+		return err
+	}
+	defer puts.stop(t)
 	defer t.profile(snapshotName)()
 	if err := measureJoin(t, learner); err != nil {
 		return err
