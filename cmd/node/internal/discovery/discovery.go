@@ -18,6 +18,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"troupe/proto"
 )
@@ -52,6 +55,7 @@ func Discover(ctx context.Context, c *Config) (string, error) {
 		return "", fmt.Errorf("check --discovery-cert, --discovery-key and --discovery-cacert: %w", err)
 	}
 	clientConfig.Context, clientConfig.Logger = ctx, zap.NewNop()
+	clientConfig.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.logTimeout)}
 	for backoff := backoffMin; ; backoff = min(2*backoff, backoffMax) {
 		cluster, err := c.attempt(ctx, clientConfig)
 		if ctx.Err() != nil {
@@ -68,6 +72,18 @@ func Discover(ctx context.Context, c *Config) (string, error) {
 		case <-time.After(backoff):
 		}
 	}
+}
+
+// logTimeout logs why a request timed out, such as a refused connection or an untrusted certificate. clientv3 reduces
+// all of these to "context deadline exceeded".
+func (c *Config) logTimeout(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	err := invoke(ctx, method, request, reply, conn, options...)
+	if status.Code(err) == codes.DeadlineExceeded {
+		c.Logger.Warn().Err(err).Msg("cannot reach the discovery service")
+	}
+	return err
 }
 
 // attempt runs the protocol on one connection, until it is complete or a request fails.
