@@ -1,0 +1,108 @@
+package membership
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+func TestForceNewClusterAndRegrow(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3, noStrictCheck)
+	c.AdvanceLog(t, 20)
+	want, survivor := c.Converge(t), c.Members[0]
+	for _, m := range c.Others(survivor) {
+		m.Kill(t)
+	}
+	survivor.Terminate(t)
+	c.Members = c.Members[:1]
+	survivor.SetArgs("--force-new-cluster")
+	survivor.Start(t)
+	c.Add(t, harness.Troupe)
+	c.Promote(t, c.AddLearner(t, harness.Troupe))
+	survivor.Kill(t)
+	survivor.SetArgs()
+	survivor.Start(t)
+	if got := c.Converge(t); got != want {
+		t.Errorf("the data is %+v, want %+v", got, want)
+	}
+	wantHealthy(t, c)
+}
+
+func TestRestoreASnapshotIntoThreeMembers(t *testing.T) {
+	t.Parallel()
+	source := start(t, 1)
+	source.AdvanceLog(t, 20)
+	want, backup := source.Converge(t), filepath.Join(t.TempDir(), "backup.db")
+	source.Members[0].MustCtl(t, "snapshot", "save", backup)
+
+	c := clustertest.New(t, clustertest.Options{Args: []string{noStrictCheck}})
+	for _, m := range c.Members {
+		out := harness.Run(t, harness.Command{Program: harness.Peer(t, "etcdutl"), Args: []string{
+			"snapshot", "restore", backup, "--data-dir", m.Dir, "--name", m.Name, "--initial-cluster", c.InitialCluster(),
+			"--initial-advertise-peer-urls", m.PeerURL, "--initial-cluster-token=restored",
+		}})
+		if out.Code != 0 {
+			t.Fatalf("restore %s: %s", m, out.Stderr)
+		}
+	}
+	c.Start(t)
+	c.Add(t, harness.Troupe) // the restored keys are in no log, so it needs a snapshot
+	if got := c.Converge(t); got != want {
+		t.Errorf("the data is %+v, want %+v", got, want)
+	}
+	wantHealthy(t, c)
+}
+
+func TestT34_AnOlderCopyOfTheDataIsRefused(t *testing.T) {
+	harness.TroupeOnly(t, "etcd panics")
+	t.Parallel()
+	// Only the leader that received the acknowledgements can notice.
+	c, leader, m := startStable(t, noStrictCheck)
+	old := filepath.Join(t.TempDir(), "old")
+	m.Terminate(t)
+	harness.CopyDir(t, m.Dir, old)
+	m.Start(t)
+	third := c.Others(leader, m)[0]
+	third.Freeze(t) // commits now prove that the leader has m's acknowledgements
+	c.AdvanceLog(t, 20)
+	third.Thaw()
+	m.Kill(t)
+	for range 2 {
+		removeAll(t, m.Dir)
+		harness.CopyDir(t, old, m.Dir)
+		m.Launch(t)
+		wantExit(t, m, 1, "older than what this member acknowledged", "member remove")
+		wantHealthy(t, c)
+	}
+	replace(t, c, m)
+	wantHealthy(t, c)
+}
+
+func TestV11_AMemberWithoutItsWALIsRefused(t *testing.T) {
+	harness.TroupeOnly(t, "etcd panics")
+	t.Parallel()
+	c, leader, m := startStable(t, noStrictCheck)
+	c.Converge(t)
+	term := leader.Status(t).RaftTerm
+	m.Terminate(t)
+	for _, loss := range []struct{ dir, reason string }{
+		{filepath.Join(m.Dir, "member", "wal"), "is missing or empty"},
+		{m.Dir, fmt.Sprintf("member %x has already been bootstrapped", m.ID)},
+	} {
+		removeAll(t, loss.dir)
+		for _, state := range []string{"new", "existing"} {
+			m.SetArgs("--initial-cluster-state", state)
+			m.Launch(t)
+			wantExit(t, m, 1, loss.reason, "etcdctl member remove", "etcdctl member add")
+		}
+	}
+	if got := leader.Status(t).RaftTerm; got != term {
+		t.Errorf("the term went from %d to %d", term, got)
+	}
+	replace(t, c, m)
+	wantHealthy(t, c)
+}
