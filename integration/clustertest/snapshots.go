@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// AdvanceLog commits at least n puts outside the workload's keys. With n well above --snapshot-count plus
-// --snapshot-catchup-entries, a member that is down or isolated meanwhile needs a snapshot.
+// AdvanceLog commits at least n puts outside the workload's keys. With n at least 100 above twice
+// --snapshot-catchup-entries, a member that the leader has lost contact with then needs a snapshot.
 func (c *Cluster) AdvanceLog(t testing.TB, n int) {
 	t.Helper()
 	const batch = 20

@@ -1,0 +1,86 @@
+package chaos
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+var (
+	minutes = flag.Float64("chaos.minutes", 0, "repeat the faults for at least this many minutes")
+	seed    = flag.Uint64("chaos.seed", 1, "seed of the fault schedule and the workload")
+)
+
+// Short faults are repaired from the raft log; a member that misses entriesForSnapshot entries needs a snapshot.
+var serverArgs = []string{"--snapshot-count=50", "--snapshot-catchup-entries=100"}
+
+const entriesForSnapshot = 300
+
+func TestChaos(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
+			t.Parallel()
+			c := clustertest.Start(t, clustertest.Options{
+				Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs, Partitions: true,
+			})
+			r := &run{Cluster: c, t: t, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, uint64(size)))}
+			end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
+			r.load.Progress(t, 5)
+			r.round()
+			for time.Now().Before(end) && !t.Failed() {
+				r.round()
+			}
+			r.load.Check(t)
+		})
+	}
+}
+
+// run is one cluster under test.
+type run struct {
+	*clustertest.Cluster
+	t      *testing.T
+	load   *clustertest.Workload
+	random *rand.Rand
+}
+
+// round injects every fault once. After each, all members must serve again and have the same hash.
+func (r *run) round() {
+	for _, i := range r.random.Perm(len(faults)) {
+		r.t.Logf("%s seed %d, leader %s: %s", time.Now().Format("15:04:05.000"), *seed, r.Leader(r.t).Name, faults[i].name)
+		faults[i].inject(r)
+		r.load.Progress(r.t, 3)
+		r.Converge(r.t)
+	}
+}
+
+// followers returns the largest minority that excludes the leader.
+func (r *run) followers() []*clustertest.Member { return r.minorityWithout(r.Leader(r.t)) }
+
+// leaderSide returns the largest minority that includes the leader.
+func (r *run) leaderSide() []*clustertest.Member {
+	leader := r.Leader(r.t)
+	return append(r.minorityWithout(leader)[1:], leader)
+}
+
+func (r *run) minorityWithout(m *clustertest.Member) []*clustertest.Member {
+	others := r.Others(m)
+	r.random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return others[:len(r.Members)/2]
+}
+
+func (r *run) anyMember() *clustertest.Member { return r.Members[r.random.IntN(len(r.Members))] }
+
+// hold lets a fault last for a random time. No assertion depends on that time.
+func (r *run) hold(least, most time.Duration) {
+	time.Sleep(least + time.Duration(r.random.Int64N(int64(most-least))))
+}
+
+// majorityServes requires progress from the members outside the group.
+func (r *run) majorityServes(group []*clustertest.Member) {
+	r.load.Progress(r.t, 5, r.Others(group...)...)
+}
