@@ -43,8 +43,8 @@ const (
 	// compactionPauseDefault is the pause between two steps: etcd's 10 ms.
 	compactionPauseDefault = 10 * time.Millisecond
 	// compactionSettleMax bounds the empty commits that end a compaction which deleted something. What its last steps gave
-	// up is free after two or three; until then new writes cannot reuse those pages and make the file grow
-	// instead. A reader with an old view may hold them for longer, and then the compaction ends without them. A pending rest
+	// up is free after two or three; until then new writes cannot reuse those pages and make the file grow.
+	// A reader with an old view may hold them for longer, and then the compaction ends without them. A pending rest
 	// of compactionPendingMax is left alone: every checkpoint gives up the pages on its path.
 	compactionSettleMax  = 4
 	compactionPendingMax = 256 << 10
