@@ -230,23 +230,28 @@ func (s *coreScript) message(t *testing.T, line string) {
 	case "confirm":
 		s.core.handle(&confirmCommit{index: proto.Index(number(t, words[1])), done: func(error) {}})
 	case "recv":
-		_, reject := args["reject"]
-		kind := raftpb.MessageType(raftpb.MessageType_value[words[1]])
-		m := &raftpb.Message{Type: &kind, From: new(arg("from")), To: new(uint64(1)), Term: new(arg("term")),
-			Index: new(arg("index")), LogTerm: new(arg("log-term")), Commit: new(arg("commit")), Reject: &reject}
-		if args["context"] == "beat" { // the reader's position in the leader's queue, as the heartbeat carried it
-			m.Context = []byte{byte(arg("position")), 0, 0, 0, 0, 0, 0, 0}
-		}
-		for i := arg("entries-from"); i != 0 && i <= arg("entries-to"); i++ {
-			m.Entries = append(m.Entries, testEntry(i, arg("entries-term"), "e"))
-		}
-		if node := arg("change"); node != 0 {
-			m.Entries = append(m.Entries, s.changeEntry("learner", node))
-		}
-		s.core.handle(&receive{m})
+		s.receive(words[1], args, arg)
 	default:
 		t.Fatalf("unknown message %q", line)
 	}
+}
+
+// receive hands the core a message of another member.
+func (s *coreScript) receive(name string, args map[string]string, arg func(string) uint64) {
+	_, reject := args["reject"]
+	kind := raftpb.MessageType(raftpb.MessageType_value[name])
+	m := &raftpb.Message{Type: &kind, From: new(arg("from")), To: new(uint64(1)), Term: new(arg("term")),
+		Index: new(arg("index")), LogTerm: new(arg("log-term")), Commit: new(arg("commit")), Reject: &reject}
+	if args["context"] == "beat" { // the reader's position in the leader's queue, as the heartbeat carried it
+		m.Context = []byte{byte(arg("position")), 0, 0, 0, 0, 0, 0, 0}
+	}
+	for i := arg("entries-from"); i != 0 && i <= arg("entries-to"); i++ {
+		m.Entries = append(m.Entries, testEntry(i, arg("entries-term"), "e"))
+	}
+	if node := arg("change"); node != 0 {
+		m.Entries = append(m.Entries, s.changeEntry("learner", node))
+	}
+	s.core.handle(&receive{m})
 }
 
 // offer offers a snapshot of member 2 in term 1.

@@ -109,7 +109,7 @@ func (c *core) changeError(ch *memberChange) error {
 		return nil
 	case ch.votes() && !startedEnough(c.started(), c.voters()+1, true):
 		return ErrNotEnoughStarted
-	case ch.kind != raftpb.ConfChangeUpdateNode && !c.healthyToAdd():
+	case ch.kind != raftpb.ConfChangeUpdateNode && !c.healthyToAdd(ch):
 		return ErrUnhealthy
 	}
 	return nil
@@ -184,8 +184,11 @@ func (c *core) removalError(id proto.MemberID) error {
 }
 
 // healthyToAdd reports whether the quorum after one more member, which is not there yet, is reached now. The second
-// member of a cluster is let in: it could never have two before.
-func (c *core) healthyToAdd() bool {
+// member of a cluster is let in: it could never have two before. A learner leaves the quorum as it is.
+func (c *core) healthyToAdd(ch *memberChange) bool {
+	if !ch.votes() {
+		return c.connected() >= quorum(c.voters())
+	}
 	return c.voters() == 1 || c.connected() >= quorum(c.voters()+1)
 }
 
