@@ -15,6 +15,8 @@ const (
 	// removalGrace is how long a removed member runs on, so that the commit of its removal reaches the others and the
 	// client that asked for it. etcd's number.
 	removalGrace = time.Second
+	// removedDrainMax replaces drainMax after that: a request that needs the cluster can no longer finish.
+	removedDrainMax = 500 * time.Millisecond
 )
 
 // fail ends Run with an error; only the first one counts. It never waits.
@@ -28,10 +30,11 @@ func (t *Troupe) fail(err error) {
 // shutDown stops a running member: it hands leadership over, lets clients finish, and stops the actors, the peer port
 // among the last. cause is what ended it, nil for a signal. Being removed is a clean stop, as for etcd.
 func (t *Troupe) shutDown(ctx context.Context, edge *gateway.Server, cause error) error {
+	drain := drainMax
 	if errors.Is(cause, raftactor.ErrRemovedFromCluster) {
 		t.log.Warn().Err(cause).Msg("server error")
 		t.log.Warn().Str("data-dir", t.cfg.dataDir()).Msg("data-dir used by this member must be removed")
-		cause = nil
+		cause, drain = nil, removedDrainMax
 		select {
 		case <-time.After(removalGrace):
 		case <-ctx.Done():
@@ -40,7 +43,7 @@ func (t *Troupe) shutDown(ctx context.Context, edge *gateway.Server, cause error
 	began := time.Now()
 	t.log.Info().AnErr("error", cause).AnErr("signal", context.Cause(ctx)).Msg("stopping")
 	t.stepDown()
-	drained, cancel := context.WithTimeout(context.Background(), drainMax)
+	drained, cancel := context.WithTimeout(context.Background(), drain)
 	defer cancel()
 	if err := edge.Stop(drained); err != nil {
 		t.log.Warn().Err(err).Msg("requests were cut off")
