@@ -176,12 +176,13 @@ func (c *Cluster) MoveLeader(t testing.TB, to *Member) {
 }
 
 // Converge waits until the live members have applied everything committed before the call, requires their HashKV to be
-// equal, and returns it. Writes may continue meanwhile.
+// equal, and returns it. Learners do not serve HashKV and are not compared. Writes may continue meanwhile.
 func (c *Cluster) Converge(t testing.TB) (want harness.Hash) {
 	t.Helper()
 	c.waitApplied(t)
 	Retry(t, "hash one revision on all members", func(ctx context.Context) error {
-		live, request := c.Live(t), &pb.HashKVRequest{}
+		live := slices.DeleteFunc(c.Live(t), func(m *Member) bool { return m.Status(t).IsLearner })
+		request := &pb.HashKVRequest{}
 		for i, m := range live {
 			r, err := m.API.HashKV(ctx, request)
 			if err != nil {

@@ -99,8 +99,8 @@ func (c *Cluster) Remove(t testing.TB, m *Member) {
 		_, err := live[i].API.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
 		return unless(err, rpctypes.ErrGRPCMemberNotFound)
 	})
-	if slices.Contains(live, m) {
-		m.ExitCode(t)
+	if slices.Contains(live, m) && m.ExitCode(t) != 0 && m.Kind == harness.Troupe {
+		t.Errorf("%s exited with code %d after its removal:\n%s", m, m.ExitCode(t), m.Log().Ending())
 	}
 	c.Members = c.Others(m)
 	c.workload.detach(m)
