@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -35,6 +34,7 @@ func snapshotScenario() scenario {
 			{key: "heap", title: "sender's heap before, MB"},
 			{key: "extra", title: "sender's peak extra heap, MB", digits: 1, target: atMost("extra", snapshotHeapTarget)},
 			{key: "cpu", title: "sender's CPU, s", digits: 2},
+			{key: "saved", title: "until the new member has saved the snapshot, s", digits: 2},
 			{key: "time", title: "until the new member serves, s", digits: 2},
 			{key: "receiver", title: "new member's peak RSS, MiB"},
 			{key: failedKey, title: "requests that failed meanwhile", target: atMost(failedKey, 0)},
@@ -122,7 +122,15 @@ func measureJoin(t *trial, learner *harness.Server) error {
 		return err
 	}
 	ready := make(chan error, 1)
-	go func() { ready <- awaitReady(t.ctx, learner) }()
+	var saved time.Duration
+	go func() {
+		if !learner.Log().Wait(t.ctx, "received and saved database snapshot") {
+			ready <- fmt.Errorf("the new member received no snapshot; its log ends with:\n%s", learner.Log().Ending())
+			return
+		}
+		saved = time.Since(begin)
+		ready <- awaitReady(t.ctx, learner)
+	}()
 	peak := base
 	for serving := false; !serving; {
 		select {
@@ -131,6 +139,7 @@ func measureJoin(t *trial, learner *harness.Server) error {
 				return err
 			}
 			serving = true
+			t.set("saved", saved.Seconds())
 			t.set("time", time.Since(begin).Seconds())
 		case <-time.After(heapInterval):
 		}
@@ -147,9 +156,7 @@ func measureJoin(t *trial, learner *harness.Server) error {
 	return err
 }
 
-var snapshotReceived = regexp.MustCompile(`(?m)^etcd_network_snapshot_receive_success\{.*\} [1-9]`)
-
-// checkJoin verifies that the learner has all keys and that they came in a snapshot.
+// checkJoin verifies that the learner has all keys.
 func checkJoin(t *trial, learner *harness.Server, keys int) error {
 	conn, err := learner.Dial()
 	if err != nil {
@@ -162,12 +169,8 @@ func checkJoin(t *trial, learner *harness.Server, keys int) error {
 	if err != nil {
 		return err
 	}
-	metrics, err := fetch(t.ctx, learner.URL+"/metrics")
-	if err != nil {
-		return err
-	}
-	if received := snapshotReceived.Match(metrics); !received || r.Count != int64(keys) {
-		return fmt.Errorf("the new member has %d of %d keys; snapshot received: %t", r.Count, keys, received)
+	if r.Count != int64(keys) {
+		return fmt.Errorf("the new member has %d of %d keys", r.Count, keys)
 	}
 	return nil
 }
