@@ -2,7 +2,6 @@ package discovery
 
 import (
 	"os"
-	"slices"
 	"testing"
 
 	"troupe/integration/clustertest"
@@ -16,7 +15,7 @@ const (
 
 // flags returns the flags for discovery through the endpoint. They clear the harness's --initial-cluster.
 func flags(endpoint string, more ...string) []string {
-	return slices.Concat([]string{"--initial-cluster=", "--discovery-token=token", "--discovery-endpoints", endpoint}, more)
+	return append([]string{"--initial-cluster=", "--discovery-token=token", "--discovery-endpoints", endpoint}, more...)
 }
 
 func launch(t *testing.T, args []string) *harness.Server {

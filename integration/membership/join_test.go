@@ -57,6 +57,26 @@ func TestPromoteThroughAFollower(t *testing.T) {
 	wantHealthy(t, c)
 }
 
+func TestT32_AddWhileAMemberIsDown(t *testing.T) {
+	harness.TroupeOnly(t, "etcd refuses the learner")
+	t.Parallel()
+	c, leader, follower := startStable(t)
+	follower.Kill(t)
+	learner := c.AddLearner(t, harness.Troupe)
+
+	// A fourth voter would need three for a quorum, and two are up.
+	voter := c.NewMember(t, harness.Troupe)
+	_, err := leader.API.MemberAdd(callContext(t), &pb.MemberAddRequest{PeerURLs: []string{voter.PeerURL}})
+	wantError(t, err, rpctypes.ErrGRPCUnhealthy)
+
+	// A fifth also needs three, and now three are up.
+	c.Promote(t, learner)
+	c.Announce(t, voter, false)
+	voter.Start(t)
+	follower.Start(t)
+	wantHealthy(t, c)
+}
+
 func TestT33_ReplaceAMemberRepeatedlyUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3, noStrictCheck, "--snapshot-count=10", "--snapshot-catchup-entries=5")
