@@ -87,8 +87,7 @@ type Sizes struct {
 	Total int64
 	// InUse is Total without free pages.
 	InUse int64
-	// Projected is the size that the quota is compared with: Total, or more when what has been applied and is not in the
-	// file yet does not fit the free pages.
+	// Projected is the size that the quota is compared with; see storeactor.FileSizes.Projected.
 	Projected int64
 }
 
