@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/integration/harness"
+	"troupe/integration/testpki"
 )
 
 const (
@@ -32,6 +33,8 @@ type Options struct {
 	Args, Env []string
 	// Partitions puts a proxy in front of each peer port. Cut and Isolate need it.
 	Partitions bool
+	// CA turns on mutual TLS for clients and peers. It cannot be combined with Partitions.
+	CA *testpki.CA
 }
 
 // Of returns Options.Kinds for n members of one kind.
@@ -62,6 +65,9 @@ func New(t testing.TB, o Options) *Cluster {
 	if len(o.Kinds) == 0 {
 		o.Kinds = Of(3, harness.Troupe)
 	}
+	if o.Partitions && o.CA != nil {
+		t.Fatal("the partition proxies do not support TLS")
+	}
 	c := &Cluster{options: o, network: newNetwork()}
 	for _, kind := range o.Kinds {
 		c.Members = append(c.Members, c.NewMember(t, kind))
@@ -76,12 +82,12 @@ func New(t testing.TB, o Options) *Cluster {
 func (c *Cluster) NewMember(t testing.TB, kind harness.Kind) *Member {
 	t.Helper()
 	c.created++
-	s, err := harness.NewServer(harness.Options{Kind: kind, Env: c.options.Env, Dir: t.TempDir() + "/data"})
+	s, err := harness.NewServer(harness.Options{Kind: kind, Env: c.options.Env, Dir: t.TempDir() + "/data", CA: c.options.CA})
 	if err != nil {
 		t.Fatalf("prepare %s: %v", kind, err)
 	}
 	t.Cleanup(s.Close)
-	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, API: dial(t, s.Endpoint()), cluster: c}
+	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, API: dial(t, s), cluster: c}
 	if c.options.Partitions {
 		m.PeerURL = c.network.startProxy(t, m)
 	}

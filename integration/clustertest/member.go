@@ -12,7 +12,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"troupe/integration/harness"
 )
@@ -46,17 +45,17 @@ type Member struct {
 	learner   bool
 }
 
-func dial(t testing.TB, endpoint string) API {
+func dial(t testing.TB, s *harness.Server) API {
 	t.Helper()
 	const redial = 100 * time.Millisecond
-	conn, err := grpc.NewClient("passthrough:///"+endpoint,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := grpc.NewClient("passthrough:///"+s.Endpoint(),
+		grpc.WithTransportCredentials(s.Credentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: redial, MaxDelay: redial, Multiplier: 1}, MinConnectTimeout: Timeout,
 		}))
 	if err != nil {
-		t.Fatalf("dial %s: %v", endpoint, err)
+		t.Fatalf("dial %s: %v", s.URL, err)
 	}
 	t.Cleanup(func() { conn.Close() })
 	return API{
@@ -168,7 +167,7 @@ func (m *Member) Status(t testing.TB) (status *pb.StatusResponse) {
 // there is no such sample.
 func (m *Member) Metric(t testing.TB, name string, labels ...string) (sum float64) {
 	t.Helper()
-	status, page := harness.Page(t, m.URL+"/metrics")
+	status, page := m.Page(t, "/metrics")
 	if status != http.StatusOK {
 		t.Fatalf("metrics of %s: status %d", m, status)
 	}

@@ -50,7 +50,18 @@ func OrderTies(request *pb.RangeRequest, reply *pb.RangeResponse) {
 // Page gives status and body of a page.
 func Page(t testing.TB, url string) (status int, body string) {
 	t.Helper()
-	r, err := http.Get(url)
+	return getPage(t, http.DefaultClient, url)
+}
+
+// Page returns the status and body of a path on the client port, over TLS if the server uses it.
+func (s *Server) Page(t testing.TB, path string) (status int, body string) {
+	t.Helper()
+	return getPage(t, s.HTTPClient(), s.URL+path)
+}
+
+func getPage(t testing.TB, client *http.Client, url string) (status int, body string) {
+	t.Helper()
+	r, err := client.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 )
 
 // requestTimeout is for one request of a test on a slow machine.
@@ -18,7 +17,7 @@ const requestTimeout = 20 * time.Second
 // Client gives an official client of the server, closed with the test.
 func (s *Server) Client(t testing.TB) *clientv3.Client {
 	t.Helper()
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, DialTimeout: requestTimeout})
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, DialTimeout: requestTimeout, TLS: s.TLS})
 	if err != nil {
 		t.Fatalf("harness: client of %s: %v", s.Kind, err)
 	}
@@ -40,7 +39,7 @@ func (s *Server) Conn(t testing.TB) *grpc.ClientConn {
 // Dial is Conn for code that closes the connection itself.
 func (s *Server) Dial() (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+s.Endpoint(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(s.Credentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30), grpc.MaxCallSendMsgSize(1<<30)))
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -76,7 +77,8 @@ func Run(t testing.TB, c Command) Output {
 // Ctl runs etcdctl against the server.
 func (s *Server) Ctl(t testing.TB, args ...string) Output {
 	t.Helper()
-	return Run(t, Command{Program: Peer(t, "etcdctl"), Args: append([]string{"--endpoints", s.Endpoint()}, args...)})
+	args = slices.Concat([]string{"--endpoints", s.Endpoint()}, s.ClientCerts.ClientFlags(), args)
+	return Run(t, Command{Program: Peer(t, "etcdctl"), Args: args})
 }
 
 // MustCtl runs etcdctl and fails the test unless it succeeds; it gives standard output.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"testing"
 )
 
 // Ports come from below the kernel's ephemeral range, so that an outgoing connection never takes one between the
@@ -52,6 +53,17 @@ func reservePort() (*port, error) {
 		return &port{number: number, lock: lock}, nil
 	}
 	return nil, errNoPort
+}
+
+// FreeAddress reserves a loopback host:port until the test ends.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	p, err := reservePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.release)
+	return fmt.Sprintf("127.0.0.1:%d", p.number)
 }
 
 func (p *port) release() { p.lock.Close() }

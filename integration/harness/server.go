@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"troupe/integration/testpki"
 )
 
 const (
@@ -45,6 +48,8 @@ type Options struct {
 	NoFlags bool
 	// SmallPipe makes the pipe for the process's output hold SmallPipeBytes only, where the system allows it.
 	SmallPipe bool
+	// CA turns on mutual TLS on the client and peer ports, with certificates that it issues.
+	CA *testpki.CA
 }
 
 // Server is one server process on ports of its own. It may be stopped and started again on the same directory and the
@@ -55,7 +60,12 @@ type Server struct {
 	Dir string
 	// URL is the client URL, PeerURL the one for members.
 	URL, PeerURL string
+	// Certs and ClientCerts are the files of the server and of Ctl. Options.CA sets them.
+	Certs, ClientCerts testpki.Files
+	// TLS configures the clients that the server's methods create; nil means plaintext. Options.CA sets it.
+	TLS *tls.Config
 
+	certDir string
 	options Options
 	binary  string
 	ports   []*port
@@ -107,20 +117,31 @@ func NewServer(o Options) (*Server, error) {
 		client.release()
 		return nil, err
 	}
-	return &Server{
+	s := &Server{
 		Kind: o.Kind, Dir: o.Dir, URL: client.url(), PeerURL: peer.url(),
 		options: o, binary: binary, ports: []*port{client, peer},
-	}, nil
+	}
+	if o.CA != nil {
+		if err := s.useTLS(o.CA); err != nil {
+			s.Close()
+			return nil, err
+		}
+	}
+	return s, nil
 }
 
 // Flags are the usual flags of a one-member cluster, the same for both kinds.
 func (s *Server) Flags() []string {
-	return []string{
+	flags := []string{
 		"--data-dir", s.Dir,
 		"--listen-client-urls", s.URL, "--advertise-client-urls", s.URL,
 		"--listen-peer-urls", s.PeerURL, "--initial-advertise-peer-urls", s.PeerURL,
 		"--initial-cluster", "default=" + s.PeerURL,
 	}
+	if s.options.CA != nil {
+		flags = append(flags, s.Certs.ServerFlags()...)
+	}
+	return flags
 }
 
 // SetArgs replaces Options.Args for the next start.
@@ -192,7 +213,7 @@ func (s *Server) versionDecided(ctx context.Context) error {
 		return err
 	}
 	request.Close = true // a server counts its connections, and tests look at that
-	response, err := http.DefaultClient.Do(request)
+	response, err := s.HTTPClient().Do(request)
 	if err != nil {
 		return err
 	}
@@ -348,7 +369,10 @@ func (s *Server) Close() {
 		p.release()
 	}
 	s.ports = nil
+	_ = os.RemoveAll(s.certDir)
 }
 
 // Endpoint is the client address without the scheme, as etcdctl takes it.
-func (s *Server) Endpoint() string { return strings.TrimPrefix(s.URL, "http://") }
+func (s *Server) Endpoint() string {
+	return strings.TrimPrefix(strings.TrimPrefix(s.URL, "http://"), "https://")
+}

@@ -162,7 +162,7 @@ func (g *migration) checkLease(m *clustertest.Member) {
 func (g *migration) waitVersion(want string) {
 	for _, m := range g.Members {
 		clustertest.Retry(g.t, m.String()+" reports version "+want, func(context.Context) error {
-			_, page := harness.Page(g.t, m.URL+"/version")
+			_, page := m.Page(g.t, "/version")
 			if !strings.Contains(page, `"etcdcluster":"`+want) || !strings.Contains(page, `"storage":"`+want) {
 				return fmt.Errorf("/version is %s", page)
 			}
