@@ -1,6 +1,7 @@
 package members
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -59,6 +60,9 @@ var varying = regexp.MustCompile(`"(cluster_id|member_id|raft_term|raftIndex|raf
 
 // normalise leaves out what differs between two servers, and brings members and checks into one order.
 func normalise(s *harness.Server, text string) string {
+	if compact := new(bytes.Buffer); json.Compact(compact, []byte(text)) == nil {
+		text = compact.String() // protobuf varies its spacing from one binary to the next
+	}
 	text = strings.ReplaceAll(strings.ReplaceAll(text, s.PeerURL, "PEER"), s.URL, "CLIENT")
 	text = varying.ReplaceAllString(text, "")
 	var answer map[string]any
