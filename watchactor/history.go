@@ -107,6 +107,7 @@ func (c *historyCore) want(m wants) *historyEffects {
 func (c *historyCore) next(now position) (read historyRead, must bool) {
 	c.begin()
 	c.pace.see(now.revision)
+	c.shelf.dropCompacted(now.compacted)
 	l := c.head()
 	if l == nil {
 		return historyRead{}, false

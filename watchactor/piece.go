@@ -133,5 +133,16 @@ func (s *shelf) trim() {
 	}
 }
 
+// dropCompacted removes the pieces that hold events or previous values which were compacted after they were read.
+func (s *shelf) dropCompacted(compacted proto.Revision) {
+	s.pieces = slices.DeleteFunc(s.pieces, func(p *piece) bool {
+		stale := p.compacted < compacted && p.from <= compacted
+		if stale {
+			s.bytes -= p.bytes
+		}
+		return stale
+	})
+}
+
 // clear forgets everything: nobody is behind any more.
 func (s *shelf) clear() { s.pieces, s.bytes = nil, 0 }
