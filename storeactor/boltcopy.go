@@ -85,7 +85,7 @@ func (f *boltFile) Copy() (FileCopy, error) {
 	if err != nil {
 		return nil, errors.Join(describeWriteError(err), os.Remove(path))
 	}
-	copied.generation.db.NoGrowSync = true
+	copied.generation.db.NoGrowSync = !options.Locked // bbolt locks new pages only when it syncs the growth
 	return &boltCopy{boltFile: copied, of: f}, nil
 }
 

@@ -58,27 +58,68 @@ type boltFile struct {
 
 // OpenBoltFile opens the file at path, makes it with all its buckets when it does not exist, and takes its lock. It
 // answers ErrFileLocked within a second when another process holds the lock, and ErrFileDamaged when the file is not a
-// bbolt database or is shorter than its own header says.
+// bbolt database, is truncated or has a damaged page. Such a file is not written to.
 func OpenBoltFile(path string, options BoltOptions) (File, error) {
-	if err := checkBoltFile(path); err != nil {
-		return nil, err
+	if err := checkBeforeOpen(path, options); err != nil {
+		return nil, withRecoveryAdvice(err)
 	}
 	return openBoltFile(path, options)
 }
 
+// checkBeforeOpen finds the damage that would crash bbolt when it opens a database for writing. A read-only open looks
+// only at the meta pages, and its lock keeps another process from writing during the check.
+func checkBeforeOpen(path string, options BoltOptions) error {
+	if info, err := os.Stat(path); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+		return nil
+	}
+	if err := checkBoltFile(path); err != nil {
+		return err
+	}
+	db, err := openBolt(path, &bbolt.Options{ReadOnly: true, Timeout: options.lockWait()})
+	if err == nil {
+		err = errors.Join(checkBoltPages(path, false), db.Close())
+	}
+	return describeOpenError(path, err)
+}
+
+// withRecoveryAdvice tells the operator what to do about ErrFileDamaged. Other errors pass unchanged.
+func withRecoveryAdvice(err error) error {
+	if !errors.Is(err, ErrFileDamaged) {
+		return err
+	}
+	return fmt.Errorf("%w; to recover, move the data directory aside, then remove this member and add it again if the "+
+		"rest of the cluster has a quorum, or else restore a backup with `etcdutl snapshot restore`", err)
+}
+
+func describeOpenError(path string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, bolterrors.ErrTimeout):
+		return fmt.Errorf("%w: %s (is another member running on this data directory?)", ErrFileLocked, path)
+	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum),
+		errors.Is(err, bolterrors.ErrVersionMismatch), errors.Is(err, errBoltScan):
+		return fmt.Errorf("%w: %s: %w", ErrFileDamaged, path, err)
+	}
+	return fmt.Errorf("open %s: %w", path, err)
+}
+
+func (o BoltOptions) lockWait() time.Duration {
+	if o.LockWait <= 0 {
+		return fileLockWait
+	}
+	return o.LockWait
+}
+
 // openBoltFile opens a file that is new or looks sound.
 func openBoltFile(path string, options BoltOptions) (*boltFile, error) {
-	wait := options.LockWait
-	if wait <= 0 {
-		wait = fileLockWait
-	}
 	address := mappedBytes(addressBytes(path, options))
 	freelist := bbolt.FreelistMapType
 	if options.ArrayFreelist {
 		freelist = bbolt.FreelistArrayType
 	}
 	db, err := openBolt(path, &bbolt.Options{
-		Timeout:         wait,
+		Timeout:         options.lockWait(),
 		NoFreelistSync:  true,
 		FreelistType:    freelist,
 		Mlock:           options.Locked,
@@ -87,14 +128,8 @@ func openBoltFile(path string, options BoltOptions) (*boltFile, error) {
 		NoSync:          options.NoSync,
 		OpenFile:        options.OpenFile,
 	})
-	switch {
-	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, fmt.Errorf("%w: %s (is another member running on this data directory?)", ErrFileLocked, path)
-	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum),
-		errors.Is(err, bolterrors.ErrVersionMismatch), errors.Is(err, errBoltScan):
-		return nil, fmt.Errorf("%w: %s: %w", ErrFileDamaged, path, err)
-	case err != nil:
-		return nil, fmt.Errorf("open %s: %w", path, err)
+	if err != nil {
+		return nil, describeOpenError(path, err)
 	}
 	f := &boltFile{
 		openViews: newOpenViews(), generation: &boltGeneration{db: db}, options: options, path: path, address: address,

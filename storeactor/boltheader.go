@@ -38,30 +38,33 @@ func checkBoltFile(path string) error {
 	if info.Size() == 0 {
 		return nil // bbolt makes a new file of an empty one
 	}
-	needed, found := boltLengthNeeded(f, info.Size())
-	if !found {
+	meta, valid := newestBoltMeta(f, info.Size())
+	if valid == 0 {
 		return fmt.Errorf("%w: %s: no valid header page in a file of %d bytes", ErrFileDamaged, path, info.Size())
 	}
-	if info.Size() < needed {
+	if needed := int64(meta.pages) * meta.pageSize; info.Size() < needed {
 		return fmt.Errorf("%w: %s: %d bytes long, its header says %d", ErrFileDamaged, path, info.Size(), needed)
 	}
 	return nil
 }
 
-// boltLengthNeeded gives the length that the newest valid meta page asks for.
-func boltLengthNeeded(f io.ReaderAt, size int64) (needed int64, found bool) {
-	var newest uint64
+// newestBoltMeta returns the meta page that bbolt will use, and how many of the two are valid.
+func newestBoltMeta(f io.ReaderAt, size int64) (newest boltMeta, valid int) {
 	try := func(offset int64) {
-		if meta, ok := readBoltMeta(f, offset); ok && (!found || meta.transaction > newest) {
-			newest, found = meta.transaction, true
-			needed = int64(meta.pages) * meta.pageSize
+		meta, ok := readBoltMeta(f, offset)
+		if !ok || meta.version != boltVersion || offset != 0 && offset != meta.pageSize ||
+			valid > 0 && meta.pageSize != newest.pageSize {
+			return
+		}
+		if valid++; valid == 1 || meta.transaction > newest.transaction {
+			newest = meta
 		}
 	}
 	try(0)
 	for pageSize := int64(boltPageSizeMin); pageSize <= boltPageSizeMax && pageSize < size; pageSize *= 2 {
 		try(pageSize)
 	}
-	return needed, found
+	return newest, valid
 }
 
 // boltMeta is the content of a meta page.

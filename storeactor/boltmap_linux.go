@@ -1,7 +1,19 @@
 package storeactor
 
-import "syscall"
+import (
+	"os"
+	"syscall"
+)
 
 // boltMmapFlags asks the kernel to read the file ahead when it is mapped: a start walks all of it anyway, and bbolt
 // tells the kernel to expect random access, which would make that walk one disk read per page.
 const boltMmapFlags = syscall.MAP_POPULATE
+
+// mapForReading maps the first size bytes of a file with read-ahead. The data is nil if that fails.
+func mapForReading(f *os.File, size int64) (data []byte, unmap func()) {
+	data, err := syscall.Mmap(int(f.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED|boltMmapFlags)
+	if err != nil {
+		return nil, func() {}
+	}
+	return data, func() { _ = syscall.Munmap(data) }
+}

@@ -27,9 +27,10 @@ const (
 	boltDepthMax = 64
 )
 
-// checkBoltPages verifies the page structure of a bbolt file with ordinary reads. bbolt's own check trusts the offsets
+// checkBoltPages verifies the page structure of a bbolt file, checking all bounds. bbolt's own check trusts the offsets
 // in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
-func checkBoltPages(path string) (err error) {
+// A crash may tear one meta page of a member's database; a snapshot must have both.
+func checkBoltPages(path string, bothMetas bool) (err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -39,19 +40,17 @@ func checkBoltPages(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	meta, ok := readBoltMeta(f, 0)
-	second, secondOK := readBoltMeta(f, meta.pageSize)
-	if !ok || !secondOK || second.pageSize != meta.pageSize || meta.version != boltVersion ||
-		second.version != boltVersion {
+	meta, valid := newestBoltMeta(f, stat.Size())
+	if valid == 0 || bothMetas && valid < 2 {
 		return fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", ErrFileDamaged, stat.Size())
-	}
-	if second.transaction > meta.transaction {
-		meta = second
 	}
 	if have := uint64(stat.Size() / meta.pageSize); have < meta.pages {
 		return fmt.Errorf("%w: truncated after %d of %d pages", ErrFileDamaged, have, meta.pages)
 	}
 	c := &pageChecker{file: f, meta: meta, seen: make([]byte, meta.pages/8+1)}
+	var unmap func()
+	c.mapped, unmap = mapForReading(f, int64(meta.pages)*meta.pageSize)
+	defer unmap()
 	if err := c.tree(meta.root, subtree{root: true}); err != nil {
 		return err
 	}
@@ -61,6 +60,7 @@ func checkBoltPages(path string) (err error) {
 // pageChecker walks all reachable pages. It keeps one bit per page, and one buffer per level of the tree.
 type pageChecker struct {
 	file    io.ReaderAt
+	mapped  []byte // the whole file, which saves a system call per page; nil if it cannot be mapped
 	meta    boltMeta
 	seen    []byte
 	buffers [boltDepthMax][]byte
@@ -77,7 +77,7 @@ type subtree struct {
 type boltPage struct {
 	id           uint64
 	offset, size int64
-	head         []byte // the first bytes, at least the header
+	head         []byte // the bytes from offset on, at least the header
 }
 
 func (p *boltPage) kind() uint16 { return binary.LittleEndian.Uint16(p.head[8:]) }
@@ -119,7 +119,9 @@ func (c *pageChecker) load(id uint64, depth int) (*boltPage, error) {
 		c.buffers[depth] = make([]byte, min(c.meta.pageSize, 64<<10))
 	}
 	p := &boltPage{id: id, offset: int64(id) * c.meta.pageSize, head: c.buffers[depth]}
-	if _, err := c.file.ReadAt(p.head, p.offset); err != nil {
+	if c.mapped != nil {
+		p.head = c.mapped[p.offset:]
+	} else if _, err := c.file.ReadAt(p.head, p.offset); err != nil {
 		return nil, err
 	}
 	if binary.LittleEndian.Uint64(p.head) != id {

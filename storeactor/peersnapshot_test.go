@@ -164,6 +164,6 @@ func TestInspectSnapshot_AcceptsEveryTreeThatBboltWrites(t *testing.T) {
 		}
 		_, err = w.Commit()
 		noError(t, err)
-		noError(t, checkBoltPages(path))
+		noError(t, checkBoltPages(path, true))
 	}
 }

@@ -34,6 +34,9 @@ func Restore(file File, cacheBytes int64) (*Restored, error) {
 	r := &Restored{View: view, Sizes: file.Sizes()}
 	if err := r.read(cacheBytes); err != nil {
 		view.Release()
+		if f, ok := file.(*boltFile); ok {
+			err = withRecoveryAdvice(fmt.Errorf("read %s: %w", f.path, err))
+		}
 		return nil, err
 	}
 	return r, nil

@@ -32,7 +32,7 @@ func InspectSnapshot(path string) (SnapshotInfo, error) {
 }
 
 func inspectSnapshot(path string) (info SnapshotInfo, err error) {
-	if err := checkBoltPages(path); err != nil {
+	if err := checkBoltPages(path, true); err != nil {
 		return info, err
 	}
 	db, err := openBolt(path, &bbolt.Options{ReadOnly: true, Timeout: fileLockWait, MmapFlags: boltMmapFlags})

@@ -1,0 +1,69 @@
+package storeactor
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"troupe/proto"
+)
+
+func explainsDamage(err error, path string) bool {
+	return errors.Is(err, ErrFileDamaged) && strings.Contains(err.Error(), path) &&
+		strings.Contains(err.Error(), "etcdutl snapshot restore")
+}
+
+// Each page is zeroed in turn. A free page or one of the two meta pages may be lost without harm.
+func TestBoltFile_AZeroedPageIsExplainedAndLeftAlone(t *testing.T) {
+	s := newBoltStore(t, Config{})
+	s.fill("k", 100, 500)
+	s.sum()
+	whole, err := os.ReadFile(s.path)
+	noError(t, err)
+	whole = whole[:s.file.Sizes().Total]
+	size, refused := os.Getpagesize(), 0
+	for page := range len(whole) / size {
+		content, path := bytes.Clone(whole), filepath.Join(t.TempDir(), "db")
+		clear(content[page*size:][:size])
+		noError(t, os.WriteFile(path, content, 0o600))
+		f, err := OpenBoltFile(path, BoltOptions{NoSync: true})
+		if err == nil {
+			noError(t, f.Close())
+			continue
+		}
+		refused++
+		if page < 2 || !explainsDamage(err, path) {
+			t.Errorf("page %d: %v", page, err)
+		}
+		if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, content) {
+			t.Errorf("page %d: the database was changed (%v)", page, err)
+		}
+	}
+	if refused == 0 {
+		t.Error("no damage was found")
+	}
+}
+
+// putRecords commits n records of 1,000 bytes to the key bucket. They are not valid revisions.
+func putRecords(t *testing.T, begin func() (FileWrite, error), n int) {
+	t.Helper()
+	w, err := begin()
+	noError(t, err)
+	for i := range n {
+		noError(t, w.Put(proto.BucketKey, fmt.Appendf(nil, "%08d", i), make([]byte, 1000)))
+	}
+	_, err = w.Commit()
+	noError(t, err)
+}
+
+func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
+	f := openTestFile(t, BoltOptions{NoSync: true})
+	putRecords(t, f.Begin, 1)
+	if _, err := Restore(f, 0); !explainsDamage(err, f.(*boltFile).path) {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,39 @@
+package storeactor
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// lockedBytes is how much memory this process has locked, or 0 if the kernel does not say.
+func lockedBytes(t *testing.T) (n int64) {
+	status, err := os.ReadFile("/proc/self/status")
+	noError(t, err)
+	_, rest, _ := strings.Cut(string(status), "VmLck:")
+	_, _ = fmt.Sscan(rest, &n)
+	return n << 10
+}
+
+func TestBoltFile_StaysLockedInMemoryAfterDefragmentation(t *testing.T) {
+	probe := make([]byte, 4<<20)
+	err := syscall.Mlock(probe)
+	shown := lockedBytes(t)
+	if _ = syscall.Munlock(probe); err != nil || shown == 0 {
+		t.Skipf("locked memory is not available or not reported: %v", err)
+	}
+	f, err := OpenBoltFile(filepath.Join(t.TempDir(), "db"), BoltOptions{Locked: true, AddressBytes: 64 << 10})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, f.Close()) })
+	copied, err := f.Copy()
+	noError(t, err)
+	putRecords(t, copied.Begin, 600)
+	_, err = copied.Become()
+	noError(t, err)
+	if locked, size := lockedBytes(t), f.Sizes().Total; locked < size {
+		t.Errorf("%d of %d bytes are locked", locked, size)
+	}
+}
