@@ -336,12 +336,12 @@ func TestExecute_RefusedAndForeignEntriesMoveTheIndex(t *testing.T) {
 	}
 }
 
-// TestQuota_ExecutesAndAnswersNoSpace: the quota is one member's knowledge and must not change what is executed.
-func TestQuota_ExecutesAndAnswersNoSpace(t *testing.T) {
+// The quota is one member's knowledge and must not change what is executed.
+func TestQuota_TheWriteThatCrossesItSucceedsAndRaisesTheAlarm(t *testing.T) {
 	r := newRig(t)
 	r.m.quota = 1
 	_, err := r.run(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("k"), Value: []byte("v")}}, true)
-	if !errors.Is(err, ErrNoSpace) || r.m.revision != 2 {
+	if err != nil || !r.overQuota || r.m.revision != 2 {
 		t.Fatalf("%v at revision %d", err, r.m.revision)
 	}
 	if _, err := r.run(txnOf(opOfDelete("k", "")), true); err != nil || r.m.revision != 3 {
@@ -443,20 +443,21 @@ func TestQuota_FreePagesTakeWhatIsNotWrittenYet(t *testing.T) {
 	r := newRig(t)
 	r.m.quota = 100 << 10
 	r.m.sizes = FileSizes{Total: 90 << 10, InUse: 10 << 10}
-	put := func(bytes int) error {
-		_, err := r.run(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("k"), Value: make([]byte, bytes)}}, true)
-		return err
+	exceeds := func(bytes int) bool {
+		_, err := r.run(putOf("k", bytes), true)
+		noError(t, err)
+		return r.overQuota
 	}
 	for range 5 {
-		if err := put(8 << 10); err != nil {
-			t.Fatal(err)
+		if exceeds(8 << 10) {
+			t.Fatal("an alarm for what fits the free pages")
 		}
 	}
-	if err := put(60 << 10); !errors.Is(err, ErrNoSpace) {
-		t.Errorf("what does not fit the free pages: %v", err)
+	if !exceeds(60 << 10) {
+		t.Error("no alarm for what does not fit the free pages")
 	}
 	r.m.sizes = FileSizes{Total: 134 << 10, InUse: 10 << 10}
-	if err := put(1); !errors.Is(err, ErrNoSpace) {
-		t.Errorf("a file that exceeds the quota by its whole allowance: %v", err)
+	if !exceeds(1) {
+		t.Error("no alarm for a file that exceeds the quota by its whole allowance")
 	}
 }

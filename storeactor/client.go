@@ -28,7 +28,7 @@ type Config struct {
 	Notify Notify
 	// LeaseTTLMin is the least time to live granted, in seconds: ceil(3/2 x election ticks x tick) in etcd.
 	LeaseTTLMin int64
-	// QuotaBytes is the size of the file above which writes are answered with ErrNoSpace; 0 is QuotaBytesDefault, a
+	// QuotaBytes is the size of the file above which a write triggers Notify.NoSpace; 0 is QuotaBytesDefault, a
 	// negative number is no quota.
 	QuotaBytes int64
 	// SlowApply is --warning-apply-duration: an entry that takes longer is counted and logged, a read counted; zero is

@@ -17,7 +17,7 @@ var (
 	ErrLeaseExists = errors.New("storeactor: lease already exists")
 	// ErrLeaseTTLTooLarge says that the wanted time to live is above leaseTTLMax.
 	ErrLeaseTTLTooLarge = errors.New("storeactor: too large lease TTL")
-	// ErrNoSpace says that a NOSPACE alarm is raised, or that the file's quota is used up.
+	// ErrNoSpace says that a NOSPACE alarm is raised. The request was not applied.
 	ErrNoSpace = errors.New("storeactor: database space exceeded")
 	// ErrCorrupt says that a CORRUPT alarm is raised.
 	ErrCorrupt = errors.New("storeactor: corrupt cluster")

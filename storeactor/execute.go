@@ -38,8 +38,8 @@ type machine struct {
 
 	// leaseTTLMin is the least time to live granted, in seconds.
 	leaseTTLMin int64
-	// quota is the size of the file above which writes are answered with ErrNoSpace, although they are executed; 0 is
-	// none. It is this member's own knowledge and changes nothing that is replicated.
+	// quota is the size of the file above which a write raises the NOSPACE alarm; 0 is none. That write is applied, so
+	// it succeeds. The quota is this member's own knowledge and changes nothing that is replicated.
 	quota int64
 
 	compactions []*compaction // in order; the first one is being worked on
@@ -189,7 +189,6 @@ func (m *machine) command(c *proto.Command) (*proto.Result, error) {
 	result, err := m.request(c.Request, c.Answer != nil)
 	if err == nil && overQuota {
 		m.out.overQuota = true
-		return nil, ErrNoSpace
 	}
 	return result, err
 }

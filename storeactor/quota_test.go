@@ -1,7 +1,7 @@
 package storeactor
 
 import (
-	"errors"
+	"sync/atomic"
 	"testing"
 )
 
@@ -9,15 +9,12 @@ import (
 func TestQuota_CompactedPagesCountForTheNextPut(t *testing.T) {
 	const quota, value = 8 << 20, 200 << 10
 	for _, pinned := range []bool{false, true} {
-		s := newBoltStore(t, Config{QuotaBytes: quota})
-		var err error
-		for i := 0; err == nil && i <= quota/value; i++ {
-			_, err = s.send(putOf("a", value)).Wait(s.ctx)
+		var exceeded atomic.Bool
+		s := newBoltStore(t, Config{QuotaBytes: quota, Notify: Notify{NoSpace: func() { exceeded.Store(true) }}})
+		s.fill("a", quota/value+1, value)
+		if s.sum(); !exceeded.Swap(false) {
+			t.Fatal("more data than the quota, and no alarm")
 		}
-		if !errors.Is(err, ErrNoSpace) {
-			t.Fatalf("more data than the quota: %v", err)
-		}
-		s.sum()
 		// From here on the size does not depend on how the puts were grouped into commits.
 		noError(t, s.Defragment(s.ctx))
 		view := s.View()
@@ -29,6 +26,9 @@ func TestQuota_CompactedPagesCountForTheNextPut(t *testing.T) {
 			t.Fatalf("the file is below its quota, which proves nothing: %+v", sizes)
 		}
 		s.do(putOf("a", value))
+		if s.sum(); exceeded.Load() {
+			t.Error("the put after the compaction exceeds the quota")
+		}
 		if pinned {
 			view.Release()
 		}

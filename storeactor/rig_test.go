@@ -19,6 +19,8 @@ type rig struct {
 	events  []proto.Event
 	changes []proto.LeaseChange
 	cache   int64 // bytes
+	// overQuota says that the last request asked for the NOSPACE alarm.
+	overQuota bool
 }
 
 const rigLeaseTTLMin = 2
@@ -67,6 +69,7 @@ func (r *rig) run(request *pb.InternalRaftRequest, waited bool) (*proto.Result, 
 	}
 	r.m.execute(&proto.Batch{Commands: []proto.Command{c}})
 	o := r.m.takeOutput()
+	r.overQuota = o.overQuota
 	r.unsent = append(r.unsent, o.writes...)
 	r.events = append(r.events, o.events...)
 	r.changes = append(r.changes, o.leases...)

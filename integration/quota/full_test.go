@@ -60,7 +60,8 @@ func (s *side) reconnect(t *testing.T) { s.conn = s.server.Conn(t) }
 
 // T17 (etcd-io/etcd#9992, #14497, #13435, #13467; k3s-io/k3s#5158): at the quota what grows is refused and all else
 // goes on; the alarm is there once, survives kill -9 and a larger quota, and after compaction, defragmentation and
-// disarming writes work again. Step by step as etcd.
+// disarming writes work again. Step by step as etcd, except that a write which crosses the quota while it is applied
+// succeeds (TestQuota_ARefusedWriteWasNotApplied).
 func TestQuota_StopsWhatGrowsUntilSpaceIsFreedAndTheAlarmDisarmed(t *testing.T) {
 	p := newPair(t, quotaFlag)
 	p.each(func(s *side) {
