@@ -56,7 +56,7 @@ func unary[T any, P interface {
 		// The answer is sent from here, not from within, so that the stack of most calls need not grow for it.
 		if err == nil {
 			size := r.measure(s, in, out)
-			err = stream.SendMsg(out)
+			err = sendMessage(stream, out)
 			m.end(&r.call, in, size, err)
 			return nil, err
 		}

@@ -13,8 +13,7 @@ import (
 )
 
 // jsonWatchClient makes watch streams that end when nothing can come any more: the client has said all, and none of its
-// watches is left. Over gRPC such a stream stays open until its client leaves; an HTTP request has one body, and a
-// client that has sent nothing but, say, a cancellation would wait for an answer for ever.
+// watches is left. Unlike a gRPC stream, it ends with an error if the request body was malformed or created no watch.
 type jsonWatchClient struct{ pb.WatchClient }
 
 // Watch implements pb.WatchClient.
@@ -94,7 +93,7 @@ func (w *jsonWatch) Recv() (*pb.WatchResponse, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
-		if w.over {
+		if w.over || errors.Is(err, io.EOF) {
 			err = w.ending()
 		}
 		return nil, err

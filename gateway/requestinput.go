@@ -20,6 +20,7 @@ type input struct {
 	// held are the bytes in raw, decoded those in the gate of transactions (txninput.go).
 	held, decoded int64
 	refused       bool
+	received      bool
 }
 
 // inputGate gives the gate of the bytes of a method's messages. Renewals and the requests on watch streams are small;
@@ -45,6 +46,10 @@ func (in *input) receive(stream grpc.ServerStream) error {
 
 // enter makes room for a message of that many bytes, or notes that it is refused.
 func (in *input) enter(bytes int) (entered bool) {
+	if in.received {
+		return false // grpc-go decodes a surplus message into the same value, and then fails the call
+	}
+	in.received = true
 	if bytes > requestBytesFree {
 		in.held, in.refused = in.server.enterBytes(in.raw, int64(bytes))
 	}

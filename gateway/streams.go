@@ -116,10 +116,20 @@ func (s *stream) receive(m protobuf.Message) error {
 
 // send writes one message; it is encoded when send returns.
 func (s *stream) send(m any) error {
-	err := s.SendMsg(m)
+	err := sendMessage(s.ServerStream, m)
 	s.counters.sent.Inc()
 	if err != nil && s.ctx.Err() == nil {
 		s.server.metrics.streamFailures.WithLabelValues("send", s.api).Inc()
+	}
+	return err
+}
+
+// sendMessage sends a response, and releases its budget if the call has ended. grpc-go never frees a message that is
+// queued just after its stream was reset; it cancels the stream's context before that.
+func sendMessage(stream grpc.ServerStream, m any) error {
+	err := stream.SendMsg(m)
+	if a, ok := m.(*answer); ok && a.entered != nil && (err != nil || stream.Context().Err() != nil) {
+		a.entered.drop()
 	}
 	return err
 }

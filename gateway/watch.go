@@ -23,35 +23,36 @@ func (s *Server) watch(stream *stream) error {
 	go s.readWatchRequests(stream, watches)
 	var lent account = watchAccount{watches}
 	local := jsonCallOf(stream.ctx) != nil // which enters them in the ledger
-	var entered *claim
-	defer func() {
-		// gRPC loses what is queued just when the client ends the stream, and drops all else then.
-		if stream.ServerStream.Context().Err() != nil {
-			entered.drop()
-		}
-	}()
 	// One answer serves the whole stream: it is encoded when send returns.
 	var out answer
 	var frame WatchFrame
 	for {
 		frame, err = watches.Next(stream.ctx)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
 		out = answer{header: s.header(frame.Revision), frame: &frame, body: proto.Body{Pieces: frame.Events}}
 		if n := out.body.Len(); n >= answerBytesCounted && !local {
 			watches.Lend(n)
-			entered = newClaimOn(conn, lent, int64(n))
-			out.entered = entered
+			out.entered = newClaimOn(conn, lent, int64(n))
 		}
 		err := stream.send(&out)
 		out, frame = answer{}, WatchFrame{} // a stream that rests holds nothing
 		if err != nil {
-			entered.drop()
 			return watchEnd(stream.ctx, err)
 		}
 	}
 }
+
+// halfCloser is a WatchStream whose Next returns io.EOF once CloseSend was called and no watch is left.
+type halfCloser interface {
+	CloseSend(ctx context.Context) error
+}
+
+var _ halfCloser = watchStreamRoom{}
 
 // watchEnd is why a stream ended: what ended its context, if that did, else the error.
 func watchEnd(ctx context.Context, err error) error {
@@ -67,7 +68,7 @@ func watchEnd(ctx context.Context, err error) error {
 }
 
 // readWatchRequests passes the client's requests on until the client has said all or the stream ends. A client that
-// closes its side still gets events.
+// closes its side still gets events, until its last watch has ended.
 func (s *Server) readWatchRequests(stream *stream, watches WatchStream) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -79,6 +80,9 @@ func (s *Server) readWatchRequests(stream *stream, watches WatchStream) {
 		in := new(pb.WatchRequest)
 		err := stream.receive(in)
 		if errors.Is(err, io.EOF) {
+			if w, ok := watches.(halfCloser); ok {
+				_ = w.CloseSend(stream.ctx) // fails only if the stream has ended, which Next reports
+			}
 			return
 		}
 		if err == nil {

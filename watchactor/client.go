@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -301,6 +302,14 @@ func (s *Stream) Request(ctx context.Context, r *etcdserverpb.WatchRequest) erro
 	if create := r.GetCreateRequest(); create != nil && s.client.cfg.Permit != nil {
 		m.refusal = s.client.cfg.Permit(ctx, create)
 	}
+	return s.submit(ctx, m)
+}
+
+// CloseSend says that no more requests follow. Once no watch is left and all frames are read, Next returns io.EOF and
+// closes the stream. CloseSend waits and fails as Request does.
+func (s *Stream) CloseSend(ctx context.Context) error { return s.submit(ctx, request{final: true}) }
+
+func (s *Stream) submit(ctx context.Context, m request) error {
 	if err := s.outbox.acquire(ctx, m.bytes); err != nil {
 		return err
 	}
@@ -323,6 +332,10 @@ func (s *Stream) Next(ctx context.Context) (Frame, error) {
 	now := s.sending.done(s.client.metrics)
 	for {
 		f, found, err := s.poll()
+		if f.eof {
+			s.fail(io.EOF)
+			return Frame{}, io.EOF
+		}
 		if found {
 			if s.pace(ctx, &f) {
 				now = time.Time{}

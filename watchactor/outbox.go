@@ -30,6 +30,7 @@ type Frame struct {
 	events  int  // encoded in Events
 	control bool // the answer to a request, which holds a credit
 	last    bool // ends a revision that was divided: a client puts it together with the frames before it
+	eof     bool // no response, but the end of the stream
 }
 
 // budget is what all streams of a client hold together, in their outboxes and in the transport, and what they may hold

@@ -154,6 +154,8 @@ type request struct {
 	// refusal, if not empty, is why a create is not permitted.
 	refusal string
 	bytes   int
+	// final marks the end of the client's requests. It has no message.
+	final bool
 }
 
 // Size is the encoded size of the request.

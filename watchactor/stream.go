@@ -82,7 +82,8 @@ type streamCore struct {
 	room       space
 	header     proto.Revision // the highest revision a frame with events carried
 	armed      bool
-	resyncs    int // times a joined watch had to go back to history, for the counter
+	closing    bool // no more requests come, and the stream ends with its last watch
+	resyncs    int  // times a joined watch had to go back to history, for the counter
 	progress   progressState
 	effects    streamEffects
 }
@@ -99,6 +100,10 @@ func (c *streamCore) step(m streamMessage, now position, r space) *streamEffects
 	c.handle(m)
 	c.askProgress()
 	c.ask()
+	if c.closing && len(c.watches) == 0 {
+		c.closing = false
+		c.effects.frames = append(c.effects.frames, Frame{eof: true})
+	}
 	return &c.effects
 }
 
@@ -150,6 +155,7 @@ func (c *streamCore) handle(m streamMessage) {
 }
 
 func (c *streamCore) request(m request) {
+	c.closing = m.final
 	switch r := m.message.GetRequestUnion().(type) {
 	case *etcdserverpb.WatchRequest_CreateRequest:
 		if r.CreateRequest != nil {

@@ -101,6 +101,16 @@ var answerDifferences = []answerDifference{
 		}},
 }
 
+// endedNormally is how a watch stream that ended with status OK is reported.
+const endedNormally = "the stream ended: Unknown: EOF"
+
+// mayEnd reports whether a watch stream is half-closed and has no watch left. troupe ends it; etcd keeps it open.
+func (w *world) mayEnd(stream int) bool {
+	return w.closed[stream] && !slices.ContainsFunc(w.models, func(m *watchModel) bool {
+		return m.stream == stream && !m.gone
+	})
+}
+
 // eachKeyOnce reports whether an answer to a streamed range has each key that etcd's own unary range has, once; with a
 // limit, some of them.
 func (w *world) eachKeyOnce(request *pb.RangeRequest, reply *pb.RangeResponse) bool {

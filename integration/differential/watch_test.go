@@ -237,6 +237,10 @@ func (w *world) settleStream(i int) *difference {
 		}
 		return strings.Join(faults, "; ")
 	})
+	if results[troupeSide] == endedNormally && w.mayEnd(i) {
+		w.use("end of a half-closed watch stream without watches")
+		results[troupeSide] = ""
+	}
 	if results[etcdSide] != "" || results[troupeSide] != "" {
 		return &difference{fmt.Sprintf("(stream %d)", i), results[etcdSide], results[troupeSide]}
 	}

@@ -1,0 +1,76 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
+	large := make([]byte, 100<<10)
+	nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{
+		Success: slices.Repeat([]*pb.RequestOp{putOp([]byte("k"), nil, 0)}, 5000)}}}
+	for method, request := range map[string]protobuf.Message{
+		"/etcdserverpb.KV/Put":           &pb.PutRequest{Key: large},
+		"/etcdserverpb.KV/Txn":           &pb.TxnRequest{Success: []*pb.RequestOp{nested}},
+		"/etcdserverpb.KV/RangeStream":   &pb.RangeRequest{Key: large},
+		"/v3electionpb.Election/Observe": &proto.LeaderRequest{Name: large},
+	} {
+		e := newReadyEdge(t, nil)
+		stream, err := e.conn.NewStream(within(t), &grpc.StreamDesc{ClientStreams: true}, method)
+		for i := 0; i < 2 && err == nil; i++ {
+			err = stream.SendMsg(request)
+		}
+		if err == nil {
+			err = stream.RecvMsg(new(pb.PutResponse))
+		}
+		if status.Code(err) != codes.Internal || len(e.room.proposed()) > 0 {
+			t.Fatalf("%s: %v, %d proposals", method, err, len(e.room.proposed()))
+		}
+		eventually(t, "the call ends", func() bool { return e.gates.requests.inside()+e.gates.streams.inside() == 0 })
+		for _, g := range []*gate{&e.gates.requestBytes, &e.gates.controlBytes, &e.gates.txns} {
+			if g.inside() != 0 {
+				t.Errorf("%s leaves %d in %s", method, g.inside(), g.name)
+			}
+		}
+	}
+}
+
+// resetStream is a call that its client cancels just as the response is queued. grpc-go never frees that response.
+type resetStream struct {
+	*localUnary
+	cancel context.CancelFunc
+}
+
+func (s resetStream) SendMsg(any) error {
+	s.cancel()
+	return nil
+}
+
+func TestBudgets_AResponseLostToACancellationLeaksNothing(t *testing.T) {
+	for method, key := range map[string]string{"/etcdserverpb.KV/Range": "k/1", "/v3electionpb.Election/Observe": "k"} {
+		e := newReadyEdge(t, nil)
+		e.room.set(func() {
+			e.room.keys["k/1"] = &mvccpb.KeyValue{Key: []byte("k/1"), Value: make([]byte, 1<<20), ModRevision: 1}
+		})
+		request, err := protobuf.Marshal(&pb.RangeRequest{Key: []byte(key)}) // also a valid LeaderRequest
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(within(t))
+		stream := resetStream{&localUnary{ctx: ctx, local: &localConn{server: e.Server}, request: request}, cancel}
+		_ = e.local.methods[method].Handler(nil, stream)
+		if n := e.answers.numbers(); n.highWater == 0 || n.inUse != 0 {
+			t.Errorf("%s: %+v", method, n)
+		}
+	}
+}
