@@ -35,12 +35,13 @@ func (s *Server) campaign(ctx context.Context, r *proto.CampaignRequest) (any, e
 	}
 	if p.found != nil && !bytes.Equal(p.found.Value, r.Value) {
 		_, err = s.changeValue(ctx, p.key, p.created, r.Value, p.lease)
+		p.changed = err == nil
 	}
 	if err == nil {
 		_, err = s.awaitTurn(ctx, p)
 	}
 	if err != nil {
-		s.leaveLine(ctx, p)
+		err = s.abandon(ctx, p, err)
 		if errors.Is(err, errPlaceLost) {
 			err = ErrCandidateExpired
 		}
@@ -178,24 +179,24 @@ type observer struct {
 // term observes until there may be another leader.
 func (o *observer) term() error {
 	header, leader, err := o.server.firstInLine(o.stream.ctx, o.line)
-	next := header.GetRevision() + 1
+	revision := header.GetRevision()
 	if err == nil && leader == nil {
-		header, leader, err = o.first(next)
-		next = leader.GetModRevision() + 1 // the header may be that of later events too
+		leader, err = o.first(revision + 1)
+		revision = leader.GetModRevision()
 	}
 	if err != nil || leader == nil {
 		return err
 	}
-	if err := o.send(header.GetRevision(), leader); err != nil {
+	if err := o.send(revision, leader); err != nil {
 		return err
 	}
-	return o.follow(&pb.WatchCreateRequest{Key: leader.Key, StartRevision: next},
+	return o.follow(&pb.WatchCreateRequest{Key: leader.Key, StartRevision: revision + 1},
 		func(r *pb.WatchResponse) (more bool, err error) {
 			for _, e := range r.Events {
 				if e.Type == mvccpb.DELETE {
 					return false, nil
 				}
-				if err := o.send(r.Header.GetRevision(), e.Kv); err != nil {
+				if err := o.send(e.Kv.ModRevision, e.Kv); err != nil {
 					return false, err
 				}
 			}
@@ -204,14 +205,14 @@ func (o *observer) term() error {
 }
 
 // first waits for the first key in an empty line, from a revision on; nil when it may have been missed.
-func (o *observer) first(from int64) (header *pb.ResponseHeader, first *mvccpb.KeyValue, err error) {
+func (o *observer) first(from int64) (first *mvccpb.KeyValue, err error) {
 	err = o.follow(&pb.WatchCreateRequest{Key: o.line, RangeEnd: endOf(o.line), StartRevision: from,
 		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NODELETE}},
 		func(r *pb.WatchResponse) (more bool, err error) {
-			header, first = r.Header, r.Events[0].Kv
+			first = r.Events[0].Kv
 			return false, nil
 		})
-	return header, first, err
+	return first, err
 }
 
 // follow is Server.follow with the events decoded.
@@ -221,11 +222,11 @@ func (o *observer) follow(r *pb.WatchCreateRequest, each func(*pb.WatchResponse)
 		if err := protobuf.Unmarshal(bytes.Join(frame.Events, nil), out); err != nil {
 			return false, err
 		}
-		out.Header = &pb.ResponseHeader{Revision: int64(frame.Revision)}
 		return each(out)
 	}, r)
 }
 
+// send reports a leader. The revision must be one at which it had that value; that of a watch response may be later.
 func (o *observer) send(revision int64, leader *mvccpb.KeyValue) error {
 	if leader.ModRevision == o.sent {
 		return nil

@@ -3,14 +3,17 @@ package gateway
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor"
 )
 
 // Locks and elections are lines: each who wants a turn has a key below a common prefix, and the one whose key was
@@ -32,6 +35,8 @@ type place struct {
 	found *mvccpb.KeyValue
 	// held says that such a key was first in line already: an earlier call got the turn, and it is not this one's to lose.
 	held bool
+	// changed says that this call has replaced the value of such a key.
+	changed bool
 	// header is that of the transaction that took the place or found it taken.
 	header *pb.ResponseHeader
 }
@@ -83,25 +88,44 @@ func (s *Server) grantForPlace(ctx context.Context) (proto.LeaseID, error) {
 }
 
 // revoke ends a lease that was granted here. If that fails, time ends it.
-func (s *Server) revoke(ctx context.Context, lease proto.LeaseID) {
+func (s *Server) revoke(ctx context.Context, lease proto.LeaseID) (revoked bool) {
 	err := decoded(new(pb.LeaseRevokeResponse))(s.leaseRevoke(context.WithoutCancel(ctx),
 		&pb.LeaseRevokeRequest{ID: int64(lease)}))
 	s.noteLeft(err)
+	return err == nil
+}
+
+// abandon cleans up after a Lock or Campaign that failed after its first write, and returns the error for the client.
+// A refusal promises that the keys are as before the call. If they are not, it becomes a timeout: outcome unknown.
+func (s *Server) abandon(ctx context.Context, p *place, err error) error {
+	switch {
+	case !isRefusal(err):
+		s.leaveLine(ctx, p)
+	case p.changed, p.found == nil && !s.leaveLine(ctx, p):
+		return raftactor.ErrTimeout
+	}
+	return err
+}
+
+// isRefusal reports whether an error from a step of Lock or Campaign tells a client that nothing was applied.
+func isRefusal(err error) bool {
+	return slices.Contains([]error{statusTooManyRequests, statusDiskStalled, rpctypes.ErrGRPCNoSpace,
+		rpctypes.ErrGRPCCorrupt, rpctypes.ErrGRPCRequestTooLarge, rpctypes.ErrGRPCLeaseNotFound}, wireError(err))
 }
 
 // leaveLine gives a place up: it was not reached, and nobody must wait for it. The client may be gone already, which is
 // why its context does not count. If it fails, the end of the lease does it. What an earlier call holds stays: whoever
 // asks for it again, and leaves, must not take it from whoever relies on it.
-func (s *Server) leaveLine(ctx context.Context, p *place) {
+func (s *Server) leaveLine(ctx context.Context, p *place) (left bool) {
 	if p.held {
-		return
+		return false
 	}
 	if p.granted {
-		s.revoke(ctx, p.lease)
-		return
+		return s.revoke(ctx, p.lease)
 	}
 	_, err := s.removePlace(context.WithoutCancel(ctx), p.key, p.created)
 	s.noteLeft(err)
+	return err == nil
 }
 
 func (s *Server) noteLeft(err error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
@@ -136,7 +137,12 @@ func (u *localUnary) RecvMsg(m any) error {
 
 // SendMsg implements grpc.ServerStream.
 func (u *localUnary) SendMsg(m any) error {
-	data, held, err := u.local.take(u.ctx, m)
+	refusable := false
+	switch m.(type) {
+	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // the large reads that their handlers do not count
+		refusable = true
+	}
+	data, held, err := u.local.take(u.ctx, m, refusable)
 	if err != nil {
 		return err
 	}
@@ -153,8 +159,9 @@ func (l *localConn) decode(request []byte, m any) error {
 }
 
 // take encodes an answer as gRPC does, counted. What it has in the ledger stays there until the caller drops it: the
-// bytes become text, and leave with that. What is large and has nothing there is entered now.
-func (l *localConn) take(ctx context.Context, m any) (data mem.BufferSlice, held *claim, err error) {
+// bytes become text, and leave with that. What is large and has nothing there is entered now. Only a refusable
+// answer waits for the budget: any other may belong to a write that has been applied.
+func (l *localConn) take(ctx context.Context, m any, refusable bool) (data mem.BufferSlice, held *claim, err error) {
 	if a, ok := m.(*answer); ok {
 		held, a.entered = a.entered, nil
 	}
@@ -165,7 +172,9 @@ func (l *localConn) take(ctx context.Context, m any) (data mem.BufferSlice, held
 	}
 	if n := int64(data.Len()); held == nil && n >= answerBytesCounted {
 		n *= answerWeight(ctx)
-		if err := l.server.answers.enter(ctx, n); err != nil {
+		if !refusable {
+			l.server.answers.enterNow(n)
+		} else if err := l.server.answers.enter(ctx, n); err != nil {
 			data.Free()
 			return nil, nil, wireError(err)
 		}

@@ -162,7 +162,7 @@ func (s localServing) RecvMsg(m any) error {
 
 // SendMsg implements grpc.ServerStream.
 func (s localServing) SendMsg(m any) error {
-	data, held, err := s.local.take(s.serving, m)
+	data, held, err := s.local.take(s.serving, m, true)
 	if err != nil {
 		return err
 	}

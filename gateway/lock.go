@@ -29,7 +29,7 @@ func (s *Server) lock(ctx context.Context, r *proto.LockRequest) (any, error) {
 	}
 	header, err := s.awaitTurn(ctx, p)
 	if err != nil {
-		s.leaveLine(ctx, p)
+		err = s.abandon(ctx, p, err)
 		if errors.Is(err, errPlaceLost) {
 			err = ErrLockExpired
 		}

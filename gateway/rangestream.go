@@ -72,6 +72,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	}
 	chunks := chunkSizes{limit: rangeStreamKeysFirst, bytesMax: s.cfg.RequestBytesMax, left: q.Limit}
 	sent, from := int64(0), []byte(nil)
+	var revision proto.Revision // the store's at the first chunk: clients watch from the one after it
 	for {
 		var chunk storeactor.RangeChunk
 		result, held, err := s.readEntered(ctx, func() (_ *proto.Result, err error) {
@@ -82,10 +83,12 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 		if err != nil {
 			return err
 		}
-		q.Revision = int64(chunk.At)
+		if from == nil {
+			revision, q.Revision = result.Revision, int64(chunk.At)
+		}
 		sent += chunk.Keys
 		if chunk.Next == nil || chunks.took(chunk.Keys, chunk.Bytes) {
-			return s.sendLast(stream, q, &chunk, sent, held)
+			return s.sendLast(stream, q, &chunk, sent, revision, held)
 		}
 		from = chunk.Next
 		if err := s.sendChunk(stream, nil, result.Body, held); err != nil {
@@ -96,7 +99,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 
 // sendLast sends the last chunk, with what is known only now.
 func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.RangeChunk, sent int64,
-	held *claim) error {
+	revision proto.Revision, held *claim) error {
 	count := sent
 	if chunk.Next != nil {
 		rest, err := s.cfg.Store.CountFrom(q, chunk.Next)
@@ -108,7 +111,7 @@ func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.
 		count += rest
 	}
 	stream.count = count
-	front := s.header(chunk.Result.Revision).append(nil)
+	front := s.header(revision).append(nil)
 	front = appendBool(front, fieldRangeMore, chunk.Next != nil)
 	front = appendUint(front, fieldRangeCount, uint64(count))
 	return s.sendChunk(stream, front, chunk.Result.Body, held)
