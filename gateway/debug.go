@@ -138,8 +138,9 @@ func serveJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// writeActors writes a table for a terminal, a line for each lane, and below it the kinds of which not all are shown.
+// writeActors writes the health line, a table with a line for each lane, and the kinds of which not all are shown.
 func writeActors(w io.Writer, v *troupeView) {
+	_, _ = fmt.Fprintln(w, v.Health.Summary)
 	width := len("actor")
 	for i := range v.Actors {
 		width = max(width, len(v.Actors[i].label()))

@@ -138,7 +138,7 @@ func TestDebugActors_AFullMailboxIsTheFirstThingInEveryForm(t *testing.T) {
 		t.Errorf("the totals are %+v", v.Totals)
 	}
 	_, text := get(t, p.edge, "/debug/actors")
-	if lines := strings.Split(text, "\n"); !strings.Contains(lines[0], "depth") ||
+	if lines := strings.Split(text, "\n")[1:]; !strings.Contains(lines[0], "depth") ||
 		!regexp.MustCompile(`^store \(full\)\s+normal\s+reject`).MatchString(strings.TrimSpace(lines[1])) {
 		t.Errorf("the text is\n%s", text)
 	}
@@ -256,6 +256,7 @@ func TestPictures_RecentQuantilesAreAboutNow(t *testing.T) {
 	var work actors.Histogram
 	work.Counts[3] = 1_000_000
 	p := &pictures{edge: func() (memberView, gatewayView) { return memberView{}, gatewayView{} },
+		health: func() healthView { return healthView{} },
 		take: func() *actors.Picture {
 			lanes := []actors.LaneStats{{Wait: work}}
 			sums := []actors.LaneSums{{LaneStats: lanes[0]}}
@@ -293,6 +294,7 @@ func TestPictures_AreSharedAndRest(t *testing.T) {
 	taken := 0
 	took := time.Hour
 	p := &pictures{edge: func() (memberView, gatewayView) { return memberView{}, gatewayView{} },
+		health: func() healthView { return healthView{} },
 		take: func() *actors.Picture {
 			taken++
 			return &actors.Picture{At: time.Now(), Took: took}

@@ -13,6 +13,7 @@ import (
 // troupeView is what /debug/actors, its JSON and the Introspect service show: one picture of the actors, with rates
 // since the picture before. The JSON names are stable: fields are added, never renamed. It is immutable.
 type troupeView struct {
+	Health healthView `json:"health"`
 	// Time is when the picture was taken, PictureSeconds how long that took.
 	Time           time.Time `json:"time"`
 	PictureSeconds float64   `json:"picture_seconds"`
@@ -166,8 +167,9 @@ func roomOf(kind string) string {
 // number of actors, so that a picture which took long is shown for long: at most one part in pictureRestFactor of one
 // processor goes into it, however many look and however many actors there are.
 type pictures struct {
-	take func() *actors.Picture
-	edge func() (memberView, gatewayView)
+	take   func() *actors.Picture
+	health func() healthView
+	edge   func() (memberView, gatewayView)
 
 	mu     sync.Mutex
 	latest *troupeView
@@ -216,6 +218,7 @@ func (p *pictures) view() *troupeView {
 	}
 	v := &troupeView{Time: picture.At, PictureSeconds: picture.Took.Seconds(), IntervalSeconds: interval.Seconds()}
 	v.Member, v.Gateway = p.edge()
+	v.Health = p.health()
 	rates := rater{before: p.before, recent: p.recent(), seconds: interval.Seconds(), now: picture.At,
 		after: counted{at: now, actors: map[string]counters{}, kinds: map[string]counters{}}}
 	if rates.recent.actors != nil {
@@ -386,7 +389,7 @@ func (s *Server) look(want selection) *troupeView { return want.of(s.pictures.vi
 
 // newPictures takes pictures of the configured actors; of none there are empty ones.
 func newPictures(s *Server) *pictures {
-	return &pictures{edge: s.edgeView, take: func() *actors.Picture {
+	return &pictures{edge: s.edgeView, health: s.healthView, take: func() *actors.Picture {
 		if s.cfg.Actors == nil {
 			return &actors.Picture{At: time.Now()}
 		}

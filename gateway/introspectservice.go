@@ -107,9 +107,11 @@ func asked(in *proto.IntrospectRequest) selection {
 
 // pictureMessage is a view as a message. TestIntrospect_HasEveryFieldOfTheJSON compares the two.
 func pictureMessage(v *troupeView) *proto.IntrospectPicture {
-	m, g := &v.Member, &v.Gateway
+	m, g, h := &v.Member, &v.Gateway, &v.Health
 	out := &proto.IntrospectPicture{Time: v.Time.Format(time.RFC3339Nano), PictureSeconds: v.PictureSeconds,
 		IntervalSeconds: v.IntervalSeconds, RecentSeconds: v.RecentSeconds,
+		Health: &proto.IntrospectHealth{Healthy: h.Healthy, Summary: h.Summary, Problems: h.Problems, Alarms: h.Alarms,
+			Quorum: h.Quorum, Voters: h.Voters, DbSize: h.DBSize, Quota: h.Quota},
 		Member: &proto.IntrospectMember{Id: m.ID, ClusterId: m.ClusterID, Name: m.Name, Version: m.Version,
 			Leader: m.Leader, Ready: m.Ready, Term: m.Term, Revision: m.Revision, AppliedIndex: m.Applied},
 		Gateway: &proto.IntrospectGateway{Connections: int64(g.Connections), HalfOpenConnections: int64(g.HalfOpen),

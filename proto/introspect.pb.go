@@ -105,7 +105,8 @@ type IntrospectPicture struct {
 	Actors []*IntrospectActor `protobuf:"bytes,8,rep,name=actors,proto3" json:"actors,omitempty"`
 	// recent_seconds is the time over which recent quantiles are taken, up to a minute while somebody looks; 0 at the first
 	// look: then there are none.
-	RecentSeconds float64 `protobuf:"fixed64,9,opt,name=recent_seconds,json=recentSeconds,proto3" json:"recent_seconds,omitempty"`
+	RecentSeconds float64           `protobuf:"fixed64,9,opt,name=recent_seconds,json=recentSeconds,proto3" json:"recent_seconds,omitempty"`
+	Health        *IntrospectHealth `protobuf:"bytes,10,opt,name=health,proto3" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -203,6 +204,118 @@ func (x *IntrospectPicture) GetRecentSeconds() float64 {
 	return 0
 }
 
+func (x *IntrospectPicture) GetHealth() *IntrospectHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+// IntrospectHealth says whether the member can serve reads and writes, and why not.
+type IntrospectHealth struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Healthy bool                   `protobuf:"varint,1,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	// summary is the other fields as one line of text.
+	Summary  string   `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
+	Problems []string `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	// alarms are the types of alarm that any member has raised.
+	Alarms []string `protobuf:"bytes,4,rep,name=alarms,proto3" json:"alarms,omitempty"`
+	// quorum is "ok", "no leader" or "unconfirmed" (no read index within 500 ms).
+	Quorum string `protobuf:"bytes,5,opt,name=quorum,proto3" json:"quorum,omitempty"`
+	Voters int64  `protobuf:"varint,6,opt,name=voters,proto3" json:"voters,omitempty"`
+	DbSize int64  `protobuf:"varint,7,opt,name=db_size,json=dbSize,proto3" json:"db_size,omitempty"`
+	// quota is negative if there is none.
+	Quota         int64 `protobuf:"varint,8,opt,name=quota,proto3" json:"quota,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IntrospectHealth) Reset() {
+	*x = IntrospectHealth{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IntrospectHealth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IntrospectHealth) ProtoMessage() {}
+
+func (x *IntrospectHealth) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IntrospectHealth.ProtoReflect.Descriptor instead.
+func (*IntrospectHealth) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *IntrospectHealth) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
+func (x *IntrospectHealth) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *IntrospectHealth) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *IntrospectHealth) GetAlarms() []string {
+	if x != nil {
+		return x.Alarms
+	}
+	return nil
+}
+
+func (x *IntrospectHealth) GetQuorum() string {
+	if x != nil {
+		return x.Quorum
+	}
+	return ""
+}
+
+func (x *IntrospectHealth) GetVoters() int64 {
+	if x != nil {
+		return x.Voters
+	}
+	return 0
+}
+
+func (x *IntrospectHealth) GetDbSize() int64 {
+	if x != nil {
+		return x.DbSize
+	}
+	return 0
+}
+
+func (x *IntrospectHealth) GetQuota() int64 {
+	if x != nil {
+		return x.Quota
+	}
+	return 0
+}
+
 type IntrospectMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -220,7 +333,7 @@ type IntrospectMember struct {
 
 func (x *IntrospectMember) Reset() {
 	*x = IntrospectMember{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +345,7 @@ func (x *IntrospectMember) String() string {
 func (*IntrospectMember) ProtoMessage() {}
 
 func (x *IntrospectMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +358,7 @@ func (x *IntrospectMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectMember.ProtoReflect.Descriptor instead.
 func (*IntrospectMember) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{2}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *IntrospectMember) GetId() string {
@@ -325,7 +438,7 @@ type IntrospectGateway struct {
 
 func (x *IntrospectGateway) Reset() {
 	*x = IntrospectGateway{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +450,7 @@ func (x *IntrospectGateway) String() string {
 func (*IntrospectGateway) ProtoMessage() {}
 
 func (x *IntrospectGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +463,7 @@ func (x *IntrospectGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectGateway.ProtoReflect.Descriptor instead.
 func (*IntrospectGateway) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{3}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *IntrospectGateway) GetConnections() int64 {
@@ -407,7 +520,7 @@ type IntrospectGate struct {
 
 func (x *IntrospectGate) Reset() {
 	*x = IntrospectGate{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -419,7 +532,7 @@ func (x *IntrospectGate) String() string {
 func (*IntrospectGate) ProtoMessage() {}
 
 func (x *IntrospectGate) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -432,7 +545,7 @@ func (x *IntrospectGate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectGate.ProtoReflect.Descriptor instead.
 func (*IntrospectGate) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{4}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *IntrospectGate) GetName() string {
@@ -468,7 +581,7 @@ type IntrospectTotals struct {
 
 func (x *IntrospectTotals) Reset() {
 	*x = IntrospectTotals{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -480,7 +593,7 @@ func (x *IntrospectTotals) String() string {
 func (*IntrospectTotals) ProtoMessage() {}
 
 func (x *IntrospectTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -493,7 +606,7 @@ func (x *IntrospectTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectTotals.ProtoReflect.Descriptor instead.
 func (*IntrospectTotals) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{5}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *IntrospectTotals) GetActors() int64 {
@@ -539,7 +652,7 @@ type IntrospectTimes struct {
 
 func (x *IntrospectTimes) Reset() {
 	*x = IntrospectTimes{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +664,7 @@ func (x *IntrospectTimes) String() string {
 func (*IntrospectTimes) ProtoMessage() {}
 
 func (x *IntrospectTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +677,7 @@ func (x *IntrospectTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectTimes.ProtoReflect.Descriptor instead.
 func (*IntrospectTimes) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{6}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *IntrospectTimes) GetCount() uint64 {
@@ -638,7 +751,7 @@ type IntrospectLane struct {
 
 func (x *IntrospectLane) Reset() {
 	*x = IntrospectLane{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +763,7 @@ func (x *IntrospectLane) String() string {
 func (*IntrospectLane) ProtoMessage() {}
 
 func (x *IntrospectLane) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +776,7 @@ func (x *IntrospectLane) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectLane.ProtoReflect.Descriptor instead.
 func (*IntrospectLane) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{7}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *IntrospectLane) GetLane() string {
@@ -825,7 +938,7 @@ type IntrospectActor struct {
 
 func (x *IntrospectActor) Reset() {
 	*x = IntrospectActor{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +950,7 @@ func (x *IntrospectActor) String() string {
 func (*IntrospectActor) ProtoMessage() {}
 
 func (x *IntrospectActor) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +963,7 @@ func (x *IntrospectActor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectActor.ProtoReflect.Descriptor instead.
 func (*IntrospectActor) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{8}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IntrospectActor) GetName() string {
@@ -994,7 +1107,7 @@ type IntrospectKind struct {
 
 func (x *IntrospectKind) Reset() {
 	*x = IntrospectKind{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1119,7 @@ func (x *IntrospectKind) String() string {
 func (*IntrospectKind) ProtoMessage() {}
 
 func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1132,7 @@ func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectKind.ProtoReflect.Descriptor instead.
 func (*IntrospectKind) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{9}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IntrospectKind) GetKind() string {
@@ -1137,7 +1250,7 @@ type KeyspaceRequest struct {
 
 func (x *KeyspaceRequest) Reset() {
 	*x = KeyspaceRequest{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1262,7 @@ func (x *KeyspaceRequest) String() string {
 func (*KeyspaceRequest) ProtoMessage() {}
 
 func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1275,7 @@ func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*KeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{10}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KeyspaceRequest) GetDepth() int32 {
@@ -1206,7 +1319,7 @@ type KeyspacePrefix struct {
 
 func (x *KeyspacePrefix) Reset() {
 	*x = KeyspacePrefix{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1331,7 @@ func (x *KeyspacePrefix) String() string {
 func (*KeyspacePrefix) ProtoMessage() {}
 
 func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1344,7 @@ func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspacePrefix.ProtoReflect.Descriptor instead.
 func (*KeyspacePrefix) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{11}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeyspacePrefix) GetPrefix() []byte {
@@ -1301,7 +1414,7 @@ type KeyspaceReport struct {
 
 func (x *KeyspaceReport) Reset() {
 	*x = KeyspaceReport{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1426,7 @@ func (x *KeyspaceReport) String() string {
 func (*KeyspaceReport) ProtoMessage() {}
 
 func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1439,7 @@ func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceReport.ProtoReflect.Descriptor instead.
 func (*KeyspaceReport) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeyspaceReport) GetDepth() int32 {
@@ -1421,7 +1534,7 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x11IntrospectRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03top\x18\x02 \x01(\x05R\x03top\x12)\n" +
-	"\x10interval_seconds\x18\x03 \x01(\x01R\x0fintervalSeconds\"\xe0\x03\n" +
+	"\x10interval_seconds\x18\x03 \x01(\x01R\x0fintervalSeconds\"\xa0\x04\n" +
 	"\x11IntrospectPicture\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\tR\x04time\x12'\n" +
 	"\x0fpicture_seconds\x18\x02 \x01(\x01R\x0epictureSeconds\x12)\n" +
@@ -1431,7 +1544,18 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x06totals\x18\x06 \x01(\v2&.troupe.introspect.v1.IntrospectTotalsR\x06totals\x12:\n" +
 	"\x05kinds\x18\a \x03(\v2$.troupe.introspect.v1.IntrospectKindR\x05kinds\x12=\n" +
 	"\x06actors\x18\b \x03(\v2%.troupe.introspect.v1.IntrospectActorR\x06actors\x12%\n" +
-	"\x0erecent_seconds\x18\t \x01(\x01R\rrecentSeconds\"\xf2\x01\n" +
+	"\x0erecent_seconds\x18\t \x01(\x01R\rrecentSeconds\x12>\n" +
+	"\x06health\x18\n" +
+	" \x01(\v2&.troupe.introspect.v1.IntrospectHealthR\x06health\"\xd9\x01\n" +
+	"\x10IntrospectHealth\x12\x18\n" +
+	"\ahealthy\x18\x01 \x01(\bR\ahealthy\x12\x18\n" +
+	"\asummary\x18\x02 \x01(\tR\asummary\x12\x1a\n" +
+	"\bproblems\x18\x03 \x03(\tR\bproblems\x12\x16\n" +
+	"\x06alarms\x18\x04 \x03(\tR\x06alarms\x12\x16\n" +
+	"\x06quorum\x18\x05 \x01(\tR\x06quorum\x12\x16\n" +
+	"\x06voters\x18\x06 \x01(\x03R\x06voters\x12\x17\n" +
+	"\adb_size\x18\a \x01(\x03R\x06dbSize\x12\x14\n" +
+	"\x05quota\x18\b \x01(\x03R\x05quota\"\xf2\x01\n" +
 	"\x10IntrospectMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -1573,48 +1697,50 @@ func file_troupe_proto_introspect_proto_rawDescGZIP() []byte {
 	return file_troupe_proto_introspect_proto_rawDescData
 }
 
-var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_troupe_proto_introspect_proto_goTypes = []any{
 	(*IntrospectRequest)(nil), // 0: troupe.introspect.v1.IntrospectRequest
 	(*IntrospectPicture)(nil), // 1: troupe.introspect.v1.IntrospectPicture
-	(*IntrospectMember)(nil),  // 2: troupe.introspect.v1.IntrospectMember
-	(*IntrospectGateway)(nil), // 3: troupe.introspect.v1.IntrospectGateway
-	(*IntrospectGate)(nil),    // 4: troupe.introspect.v1.IntrospectGate
-	(*IntrospectTotals)(nil),  // 5: troupe.introspect.v1.IntrospectTotals
-	(*IntrospectTimes)(nil),   // 6: troupe.introspect.v1.IntrospectTimes
-	(*IntrospectLane)(nil),    // 7: troupe.introspect.v1.IntrospectLane
-	(*IntrospectActor)(nil),   // 8: troupe.introspect.v1.IntrospectActor
-	(*IntrospectKind)(nil),    // 9: troupe.introspect.v1.IntrospectKind
-	(*KeyspaceRequest)(nil),   // 10: troupe.introspect.v1.KeyspaceRequest
-	(*KeyspacePrefix)(nil),    // 11: troupe.introspect.v1.KeyspacePrefix
-	(*KeyspaceReport)(nil),    // 12: troupe.introspect.v1.KeyspaceReport
+	(*IntrospectHealth)(nil),  // 2: troupe.introspect.v1.IntrospectHealth
+	(*IntrospectMember)(nil),  // 3: troupe.introspect.v1.IntrospectMember
+	(*IntrospectGateway)(nil), // 4: troupe.introspect.v1.IntrospectGateway
+	(*IntrospectGate)(nil),    // 5: troupe.introspect.v1.IntrospectGate
+	(*IntrospectTotals)(nil),  // 6: troupe.introspect.v1.IntrospectTotals
+	(*IntrospectTimes)(nil),   // 7: troupe.introspect.v1.IntrospectTimes
+	(*IntrospectLane)(nil),    // 8: troupe.introspect.v1.IntrospectLane
+	(*IntrospectActor)(nil),   // 9: troupe.introspect.v1.IntrospectActor
+	(*IntrospectKind)(nil),    // 10: troupe.introspect.v1.IntrospectKind
+	(*KeyspaceRequest)(nil),   // 11: troupe.introspect.v1.KeyspaceRequest
+	(*KeyspacePrefix)(nil),    // 12: troupe.introspect.v1.KeyspacePrefix
+	(*KeyspaceReport)(nil),    // 13: troupe.introspect.v1.KeyspaceReport
 }
 var file_troupe_proto_introspect_proto_depIdxs = []int32{
-	2,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
-	3,  // 1: troupe.introspect.v1.IntrospectPicture.gateway:type_name -> troupe.introspect.v1.IntrospectGateway
-	5,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
-	9,  // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
-	8,  // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
-	4,  // 5: troupe.introspect.v1.IntrospectGateway.gates:type_name -> troupe.introspect.v1.IntrospectGate
-	6,  // 6: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
-	6,  // 7: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	7,  // 8: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	6,  // 9: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	7,  // 10: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	11, // 11: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
-	11, // 12: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
-	11, // 13: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
-	0,  // 14: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
-	0,  // 15: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
-	10, // 16: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
-	1,  // 17: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
-	1,  // 18: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
-	12, // 19: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
-	17, // [17:20] is the sub-list for method output_type
-	14, // [14:17] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	3,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
+	4,  // 1: troupe.introspect.v1.IntrospectPicture.gateway:type_name -> troupe.introspect.v1.IntrospectGateway
+	6,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
+	10, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
+	9,  // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
+	2,  // 5: troupe.introspect.v1.IntrospectPicture.health:type_name -> troupe.introspect.v1.IntrospectHealth
+	5,  // 6: troupe.introspect.v1.IntrospectGateway.gates:type_name -> troupe.introspect.v1.IntrospectGate
+	7,  // 7: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
+	7,  // 8: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	8,  // 9: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	7,  // 10: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	8,  // 11: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	12, // 12: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
+	12, // 13: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
+	12, // 14: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
+	0,  // 15: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
+	0,  // 16: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
+	11, // 17: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
+	1,  // 18: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
+	1,  // 19: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
+	13, // 20: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
+	18, // [18:21] is the sub-list for method output_type
+	15, // [15:18] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_troupe_proto_introspect_proto_init() }
@@ -1622,16 +1748,16 @@ func file_troupe_proto_introspect_proto_init() {
 	if File_troupe_proto_introspect_proto != nil {
 		return
 	}
-	file_troupe_proto_introspect_proto_msgTypes[7].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[8].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[9].OneofWrappers = []any{}
+	file_troupe_proto_introspect_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_proto_introspect_proto_rawDesc), len(file_troupe_proto_introspect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
