@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// answerPace is how slowly a client may read an answer over HTTP/1.1. A client that asks and never reads would
+// answerPace is how slowly a client may read an answer over HTTP. A client that asks and never reads would
 // otherwise keep a handler, its connection's place and the answer for as long as it likes. Handlers may take any time
 // before they write; then the connection has a deadline, which moves with what has been written:
 //
@@ -30,6 +30,8 @@ type pacedWriter struct {
 	http.ResponseWriter
 	pace answerPace
 	conn *connection
+	// http2 says that deadlines apply to the stream, because other requests share the connection.
+	http2 bool
 	// streams says that the answer has no end.
 	streams atomic.Bool
 	began   time.Time // of the first write
@@ -41,6 +43,7 @@ func (w *pacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // Write implements io.Writer.
 func (w *pacedWriter) Write(p []byte) (written int, err error) {
+	defer w.suspend()
 	for {
 		w.extend()
 		n, err := w.ResponseWriter.Write(p[written:min(written+jsonWriteBytes, len(p))])
@@ -54,6 +57,7 @@ func (w *pacedWriter) Write(p []byte) (written int, err error) {
 
 // Flush implements http.Flusher.
 func (w *pacedWriter) Flush() {
+	defer w.suspend()
 	w.extend()
 	_ = http.NewResponseController(w.ResponseWriter).Flush()
 }
@@ -68,8 +72,23 @@ func (w *pacedWriter) extend() {
 	if w.streams.Load() {
 		deadline = now.Add(w.pace.stream)
 	}
-	_ = w.conn.SetWriteDeadline(deadline)
+	w.setDeadline(deadline)
+}
+
+// suspend lifts an HTTP/2 deadline between writes: it would reset the stream even if no write were waiting.
+func (w *pacedWriter) suspend() {
+	if w.http2 {
+		w.setDeadline(time.Time{})
+	}
+}
+
+func (w *pacedWriter) setDeadline(deadline time.Time) {
+	if w.http2 {
+		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(deadline)
+	} else {
+		_ = w.conn.SetWriteDeadline(deadline)
+	}
 }
 
 // finish sets the deadline for what the server has kept back of the answer.
-func (w *pacedWriter) finish() { _ = w.conn.SetWriteDeadline(time.Now().Add(w.pace.answer)) }
+func (w *pacedWriter) finish() { w.setDeadline(time.Now().Add(w.pace.answer)) }

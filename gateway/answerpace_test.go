@@ -34,7 +34,7 @@ func TestPages_AClientThatNeverReadsItsAnswersIsCutOff(t *testing.T) {
 		t.Errorf("it has asked %d thousand times and waits: %v", asked, err)
 	}
 	eventually(t, "the place and the handler are free", func() bool {
-		return e.gates.pages.inside() == 0 && e.conns.size() == 0 && e.pages.count.Load() == 0
+		return e.gates.pages.Open() == 0 && e.conns.size() == 0 && e.pages.count.Load() == 0
 	})
 }
 

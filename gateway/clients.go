@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
+	"troupe/gateway/internal/conn"
 	"troupe/proto"
 )
 
@@ -38,7 +39,7 @@ func (s *Server) Clients(max int) []ClientInfo {
 		if c.protocol() == "" {
 			continue // half open, or another member's
 		}
-		infos = append(infos, ClientInfo{ID: c.id, Remote: c.addr.String(), Since: c.since,
+		infos = append(infos, ClientInfo{ID: c.ID, Remote: c.RemoteAddr().String(), Since: c.Since,
 			Protocol: c.protocol(), Calls: int(c.calls.Load()), Streams: int(c.streams.Load()), BytesInFlight: c.claimed()})
 	}
 	slices.SortFunc(infos, func(a, b ClientInfo) int {
@@ -47,7 +48,7 @@ func (s *Server) Clients(max int) []ClientInfo {
 	infos = infos[:min(max, len(infos))]
 	byID := make(map[uint64]*connection, len(conns))
 	for _, c := range conns {
-		byID[c.id] = c
+		byID[c.ID] = c
 	}
 	for i := range infos {
 		infos[i].Leases = byID[infos[i].ID].notedLeases()
@@ -72,8 +73,8 @@ func connectionOf(ctx context.Context) *connection {
 
 // connectionAt is the connection that has this address, nil for an address of another kind.
 func connectionAt(remote net.Addr) *connection {
-	if addr, ok := remote.(*connectionAddr); ok {
-		return addr.conn
+	if c := conn.At(remote); c != nil {
+		return c.Session.(*connection)
 	}
 	return nil
 }
@@ -113,13 +114,13 @@ func (c *connection) claimed() (bytes int64) {
 
 // protocol is what the connection speaks, as far as it is known.
 func (c *connection) protocol() string {
-	g := c.gate.Load()
+	g := c.Limit()
 	switch {
 	case g == nil:
 		return ""
-	case g.name == "grpc_connection":
+	case g.Name == "grpc_connection":
 		return "grpc"
-	case g.name == "json_connection":
+	case g.Name == "json_connection":
 		return "json"
 	}
 	return "http"

@@ -167,7 +167,7 @@ func (s *Server) inspectStreams(ctx context.Context, revision int64) streamsShow
 		v := clientStreamView{Stream: info.Stream, Watches: info.Watches, QueuedBytes: info.QueuedBytes,
 			Resyncs: info.Resyncs, Shown: []clientWatchView{}}
 		if conn := s.debug.watchers.connection(info.Stream); conn != nil {
-			v.Connection, v.Remote = conn.id, conn.addr.String()
+			v.Connection, v.Remote = conn.ID, conn.RemoteAddr().String()
 		}
 		for j := range info.Shown {
 			w := &info.Shown[j]

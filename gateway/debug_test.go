@@ -572,12 +572,12 @@ func TestDebugPort_ConnectionsAreBounded(t *testing.T) {
 	for range debugConnectionsMax {
 		open = append(open, dial())
 	}
-	eventually(t, "all are accepted", func() bool { return e.debug.gate.inside() == debugConnectionsMax })
+	eventually(t, "all are accepted", func() bool { return e.debug.limit.Open() == debugConnectionsMax })
 	late := dial()
 	_ = late.SetReadDeadline(time.Now().Add(testPatience))
 	if n, err := late.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("one connection too many read %d bytes, %v", n, err)
 	}
 	_ = open[0].Close()
-	eventually(t, "there is room again", func() bool { return e.debug.gate.inside() < debugConnectionsMax })
+	eventually(t, "there is room again", func() bool { return e.debug.limit.Open() < debugConnectionsMax })
 }

@@ -6,8 +6,8 @@
 // status.
 //
 //	                      +- gRPC: codec.go services.go intercept.go -> kv.go watch.go lease.go cluster.go ...
-//	port --- listener.go -+
-//	                      +- HTTP/1.1: health.go debug.go
+//	internal/conn (TLS) --+
+//	                      +- HTTP:     health.go debug.go
 //	                                   jsongateway.go -> local.go -> the handlers of gRPC
 //
 // A handler runs in its own goroutine, the only kind that may wait for an actor. It admits the request (intercept.go:
@@ -19,7 +19,7 @@
 // before anything that costs. What is stricter than etcd happens here, before a proposal, never at apply.
 //
 // A stop (drain.go) refuses what is new, waits for what was admitted, and then closes every connection that was
-// accepted (connections.go), because the servers of gRPC and HTTP do not know those that have not spoken yet.
+// accepted (conn.Set), because the servers of gRPC and HTTP do not know those that have not spoken yet.
 //
 // The hot path logs nothing, starts no timer and makes no context: raft's own sweep times requests out. Counters are
 // resolved per method when the server is made (rpcmetrics.go), not per request.

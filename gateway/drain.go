@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,29 +45,6 @@ func (f *inFlight) drain() {
 // whenIdle is closed when all work is over, which is for good. It is never closed before drain.
 func (f *inFlight) whenIdle() <-chan struct{} { return f.idle }
 
-// page counts the handling of HTTP/1.1 requests, so that Stop can wait for handlers that it has cut, and keeps their
-// connections from making room for others. Pages are not
-// admitted work: they tell probes and scrapers what is true now, and are asked again.
-func (s *Server) page(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.pages.enter()
-		defer s.pages.leave()
-		if conn := connectionOf(r.Context()); conn != nil {
-			conn.busy()
-			defer conn.rest()
-			if conn.gate.Load() != nil { // a client's; other members are timed by whoever speaks with them
-				paced := &pacedWriter{ResponseWriter: w, pace: s.pace, conn: conn}
-				paced.streams.Store(strings.HasPrefix(r.URL.Path, "/debug/pprof/")) // these take their time between writes
-				defer paced.finish()
-				w = paced
-			}
-		}
-		if s.pageLife.Err() == nil {
-			next.ServeHTTP(w, r)
-		}
-	})
-}
-
 func (s *Server) isDraining() bool { return s.lifetime.Err() != nil }
 
 // Drain refuses new connections and requests, and ends streams with an error that makes clients go elsewhere. Requests
@@ -77,12 +52,12 @@ func (s *Server) isDraining() bool { return s.lifetime.Err() != nil }
 func (s *Server) Drain() {
 	s.mu.Lock()
 	s.endLife()
-	splits := slices.Collect(maps.Keys(s.splits))
+	ports := slices.Collect(maps.Keys(s.clientPorts))
 	s.mu.Unlock()
 	s.work.drain()
 	s.health.Shutdown()
-	for _, split := range splits {
-		split.close()
+	for _, port := range ports {
+		port.Close()
 	}
 }
 
@@ -139,7 +114,7 @@ func (s *Server) waitForWork(ctx context.Context, ended <-chan struct{}) error {
 func (s *Server) cut() {
 	s.endPages()
 	s.pages.drain()
-	s.conns.closeAll()
+	s.conns.Close()
 	s.grpc.Stop()
 	_ = s.client.Close()
 	_ = s.scrape.Close()

@@ -6,27 +6,24 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"troupe/gateway/internal/conn"
 	"troupe/storeactor"
 )
 
-// gate bounds how many of one kind there are at a time: requests of a service, streams, connections. Kinds have gates
+// gate bounds how many of one kind there are at a time: requests of a service, streams, bytes. Kinds have gates
 // of their own, so that a flood of one cannot use up the places of another.
 type gate struct {
 	name     string
 	max      int64
 	open     atomic.Int64
 	rejected prometheus.Counter
-	// idle, of a gate of connections, are those that make room for new ones; nil if none do.
-	idle *idleConnections
 }
 
 // enter takes a place and reports whether there was one.
 func (g *gate) enter() bool {
-	for !g.tryEnter() {
-		if g.idle == nil || !g.idle.closeOldest(g) {
-			g.rejected.Inc()
-			return false
-		}
+	if !g.tryEnter() {
+		g.rejected.Inc()
+		return false
 	}
 	return true
 }
@@ -56,13 +53,15 @@ type gates struct {
 	streams gate
 	// snapshots are those that are made and downloaded, of the streams (downloads.go).
 	snapshots gate
-	// grpc, json and pages are connections by what they speak: gRPC, HTTP/1.1 with the JSON gateway, HTTP/1.1 without.
+	// grpc, json and pages are connections by what they speak: gRPC, HTTP with the JSON gateway, HTTP without.
 	// metrics are those of the metrics ports: probes there get through whatever happens on the client ports.
-	grpc, json, pages, metrics gate
+	grpc, json, pages, metrics conn.Limit
+	// multiplexed are the HTTP/2 requests, other than gRPC, that run beside another on their connection.
+	multiplexed gate
 	// callsPerConnection bounds the calls of each connection, except leases'; beyondConnection counts what it refused.
 	callsPerConnection int64
 	beyondConnection   prometheus.Counter
-	// halfOpen counts the connections that were closed before they had shown what they speak, for others (listener.go).
+	// halfOpen counts the connections that were closed before they had shown what they speak, for others.
 	halfOpen prometheus.Counter
 	// requestBytes bounds the bytes of large requests in flight, controlBytes those of large messages of the Lease service
 	// and on streams (requestinput.go), txns what transactions in flight are decoded to, in bytes (txninput.go).
@@ -95,10 +94,14 @@ func (g *gates) make(registry prometheus.Registerer) {
 	g.txns.name, g.txns.max = "txn_bytes", txnBytesMax
 	g.streams.name, g.streams.max = "stream", streamsMax
 	g.snapshots.name, g.snapshots.max = "snapshot", storeactor.SnapshotsOpenMax
-	g.grpc.name, g.grpc.max = "grpc_connection", connections
-	g.json.name, g.json.max = "json_connection", json
-	g.pages.name, g.pages.max = "http_connection", pageConnectionsMax
-	g.metrics.name, g.metrics.max = "metrics_connection", metricsConnectionsMax
+	g.grpc.Name, g.grpc.Max = "grpc_connection", connections
+	g.json.Name, g.json.Max = "json_connection", json
+	g.pages.Name, g.pages.Max = "http_connection", pageConnectionsMax
+	g.metrics.Name, g.metrics.Max = "metrics_connection", metricsConnectionsMax
+	g.multiplexed.name, g.multiplexed.max = "http2_request", http2RequestsMax
+	for _, limit := range g.connectionLimits() {
+		limit.Rejected = rejected.WithLabelValues(limit.Name)
+	}
 	for _, one := range g.all() {
 		one.rejected = rejected.WithLabelValues(one.name)
 	}
@@ -112,8 +115,12 @@ func (g *gates) make(registry prometheus.Registerer) {
 const halfOpenKind = "half_open_connection"
 
 func (g *gates) all() []*gate {
-	return []*gate{&g.requests, &g.operators, &g.leases, &g.turns, &g.streams, &g.snapshots, &g.grpc, &g.json,
-		&g.pages, &g.metrics, &g.requestBytes, &g.controlBytes, &g.txns}
+	return []*gate{&g.requests, &g.operators, &g.leases, &g.turns, &g.streams, &g.snapshots, &g.multiplexed,
+		&g.requestBytes, &g.controlBytes, &g.txns}
+}
+
+func (g *gates) connectionLimits() []*conn.Limit {
+	return []*conn.Limit{&g.grpc, &g.json, &g.pages, &g.metrics}
 }
 
 // of gives the gate of a method.
@@ -144,6 +151,10 @@ func (c *gateCollector) Describe(out chan<- *prometheus.Desc) { out <- c.open; o
 
 // Collect implements prometheus.Collector.
 func (c *gateCollector) Collect(out chan<- prometheus.Metric) {
+	for _, l := range c.gates.connectionLimits() {
+		out <- prometheus.MustNewConstMetric(c.open, prometheus.GaugeValue, float64(l.Open()), l.Name)
+		out <- prometheus.MustNewConstMetric(c.bound, prometheus.GaugeValue, float64(l.Max), l.Name)
+	}
 	for _, g := range c.gates.all() {
 		out <- prometheus.MustNewConstMetric(c.open, prometheus.GaugeValue, float64(g.inside()), g.name)
 		out <- prometheus.MustNewConstMetric(c.bound, prometheus.GaugeValue, float64(g.max), g.name)

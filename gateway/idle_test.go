@@ -72,7 +72,7 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 		"answered by the JSON gateway":      aPost,
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.max, s.gates.json.max = bound, bound })
+			e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max, s.gates.json.Max = bound, bound })
 			e.SetReady()
 			g, request := &e.gates.pages, aHealthRequest
 			if said == aPost {
@@ -81,19 +81,19 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 			var held []net.Conn
 			for range bound {
 				held = append(held, say(t, e.addr, said))
-				eventually(t, "it is idle in its place", func() bool { return g.idle.size() == len(held) })
+				eventually(t, "it is idle in its place", func() bool { return g.Idle() == len(held) })
 			}
 			for range 3 {
 				wantServed(t, dial(t, e), request)
-				eventually(t, "it is idle too", func() bool { return g.idle.size() == bound })
+				eventually(t, "it is idle too", func() bool { return g.Idle() == bound })
 			}
 			for _, c := range held[:3] {
 				wantClosed(t, c)
 			}
-			if g.inside() != bound {
-				t.Errorf("%d of %d places are taken", g.inside(), bound)
+			if g.Open() != bound {
+				t.Errorf("%d of %d places are taken", g.Open(), bound)
 			}
-			for _, text := range []string{`"kind":"` + g.name + `"`, `"bound":4`, "closing the one idle longest"} {
+			for _, text := range []string{`"kind":"` + g.Name + `"`, `"bound":4`, "closing the one idle longest"} {
 				if !strings.Contains(e.log.String(), text) {
 					t.Errorf("the log does not say %s:\n%s", text, e.log.String())
 				}
@@ -104,19 +104,19 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 
 // A connection with a request under way is not closed for another, and has its turn again when it is answered.
 func TestOverload_BusyConnectionsAreNotClosedForNewOnes(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max = 2 })
 	e.SetReady()
 	letGo := blockHealth(t, e)
 	busy := say(t, e.addr, aHealthRequest)
-	eventually(t, "it is busy", func() bool { return e.gates.pages.inside() == 1 && e.gates.pages.idle.size() == 0 })
+	eventually(t, "it is busy", func() bool { return e.gates.pages.Open() == 1 && e.gates.pages.Idle() == 0 })
 	const aVersion = "GET /version HTTP/1.1\r\nHost: x\r\n\r\n"
 	for range 5 {
 		wantServed(t, dial(t, e), aVersion)
-		eventually(t, "it is idle", func() bool { return e.gates.pages.idle.size() == 1 })
+		eventually(t, "it is idle", func() bool { return e.gates.pages.Idle() == 1 })
 	}
 	letGo()
 	wantServed(t, busy, "")
-	eventually(t, "both are idle", func() bool { return e.gates.pages.idle.size() == 2 })
+	eventually(t, "both are idle", func() bool { return e.gates.pages.Idle() == 2 })
 	wantServed(t, busy, aVersion)
 }
 
@@ -128,5 +128,5 @@ func TestOverload_ClosedConnectionsAreForgotten(t *testing.T) {
 		wantServed(t, c, aHealthRequest)
 		_ = c.Close()
 	}
-	eventually(t, "none is left", func() bool { return e.gates.pages.inside() == 0 && e.gates.pages.idle.size() == 0 })
+	eventually(t, "none is left", func() bool { return e.gates.pages.Open() == 0 && e.gates.pages.Idle() == 0 })
 }

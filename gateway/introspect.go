@@ -417,8 +417,8 @@ func (s *Server) edgeView() (memberView, gatewayView) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for split := range s.splits {
-		g.HalfOpen += split.halfOpen()
+	for port := range s.clientPorts {
+		g.HalfOpen += port.Pending()
 	}
 	return m, g
 }

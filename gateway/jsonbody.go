@@ -166,7 +166,7 @@ func (b *jsonBody) enter(held int64) error {
 func (b *jsonBody) message(end int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.decoded == 0 && b.call.whenFirst != nil {
+	if b.decoded == 0 && !b.ended && b.call.whenFirst != nil { // HTTP/2 panics on a deadline after the handler
 		b.call.whenFirst()
 	}
 	b.decoded = end

@@ -80,8 +80,7 @@ func serveJSONError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marsha
 func (g *jsonGateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := g.server
 	conn := connectionOf(r.Context())
-	if conn != nil && !conn.move(&s.gates.json) {
-		s.sayRejected(&s.gates.json)
+	if conn != nil && !s.admitConn(conn.Conn, &s.gates.json, false) {
 		w.Header().Set("Connection", "close")
 		serveJSONError(r.Context(), g.mux, g.codec, w, r,
 			status.Error(codes.ResourceExhausted, "etcdserver: too many requests"))
@@ -128,7 +127,7 @@ func (g *jsonGateway) serveHTTP(w http.ResponseWriter, r *http.Request, call *js
 		case call.streams:
 			deadlines.stop() // nobody answers what still comes, so nobody waits for it
 			call.body.awaitReader()
-			if call.conn != nil {
+			if call.conn != nil && r.ProtoMajor == 1 {
 				call.conn.spent.Store(true)
 			}
 		}

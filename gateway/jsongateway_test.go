@@ -58,23 +58,23 @@ const aRange = `{"key":"aw=="}`
 
 // Clients of the gateway leave the connections of probes alone.
 func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.json.max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.json.Max = 2 })
 	e.SetReady()
 	first := openJSON(t, e, "/v3/watch", "{", 100)
 	openJSON(t, e, "/v3/watch", "{", 100)
-	eventually(t, "both are in", func() bool { return e.gates.json.inside() == 2 })
+	eventually(t, "both are in", func() bool { return e.gates.json.Open() == 2 })
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusTooManyRequests, tooManyRequests)
 	if code, _ := get(t, e, "/health"); code != http.StatusOK {
 		t.Errorf("/health: %d", code)
 	}
-	if n := testutil.ToFloat64(e.gates.json.rejected); n != 1 {
+	if n := testutil.ToFloat64(e.gates.json.Rejected); n != 1 {
 		t.Errorf("%v are counted as rejected", n)
 	}
 	if got := e.Clients(10); len(got) < 2 || got[0].Protocol != "json" && got[1].Protocol != "json" {
 		t.Errorf("the clients are %+v", got)
 	}
 	first.Close()
-	eventually(t, "one is out", func() bool { return e.gates.json.inside() == 1 })
+	eventually(t, "one is out", func() bool { return e.gates.json.Open() == 1 })
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 }
 
@@ -167,7 +167,7 @@ func TestJSON_AFirstMessageThatNeverComesIsNotWaitedFor(t *testing.T) {
 		}
 		_ = socket.CloseNow()
 	}
-	eventually(t, "only the watch is left", func() bool { return e.gates.json.inside() == 1 })
+	eventually(t, "only the watch is left", func() bool { return e.gates.json.Open() == 1 })
 	_ = watch.Close()
 }
 
@@ -199,7 +199,7 @@ func TestJSON_AConnectionWhoseBodyNobodyReadsAnyMoreIsClosed(t *testing.T) {
 	if more, err := io.ReadAll(unread); err != nil || len(more) > 0 { // until the connection is closed
 		t.Errorf("%v, %s", err, more)
 	}
-	eventually(t, "the place is free", func() bool { return e.gates.json.inside() == 0 })
+	eventually(t, "the place is free", func() bool { return e.gates.json.Open() == 0 })
 	whole, _ := ended(len(create))
 	wantServed(t, whole, aHealthRequest)
 }
@@ -285,7 +285,7 @@ func TestJSON_AWatchThatIsNotReadTakesOneResponse(t *testing.T) {
 	<-stream.closed
 	eventually(t, "it is given back", func() bool {
 		inUse, _ := e.answers.inFlight()
-		return inUse == 0 && e.gates.streams.inside() == 0 && e.gates.json.inside() == 0
+		return inUse == 0 && e.gates.streams.inside() == 0 && e.gates.json.Open() == 0
 	})
 }
 

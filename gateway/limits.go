@@ -32,16 +32,6 @@ const (
 	// readyWaitersMax bounds the requests that wait for the member to become ready; more are refused. etcd leaves them in
 	// the kernel's backlog, which is of this order.
 	readyWaitersMax = 4096
-	// sniffedConnectionsMax bounds connections of which it is not yet known whether they speak HTTP/2. A client sends its
-	// first bytes at once, so that so many are only seen under attack, when the oldest is closed, or in a burst, when the
-	// next is accepted as soon as one has been looked at.
-	sniffedConnectionsMax = 1024
-	// sniffTimeout is how long a connection may take to show its protocol, and to send its SETTINGS if that is HTTP/2.
-	sniffTimeout = 10 * time.Second
-	// sniffBufferBytes holds the HTTP/2 preface with the SETTINGS of any client and, usually, the whole first packet.
-	sniffBufferBytes = 4 << 10
-	// acceptPause is how long accepting rests when there are no file descriptors left.
-	acceptPause = 10 * time.Millisecond
 	// stopGrace is how long a stop waits, when no admitted request is left, for answers on their way and for streams and
 	// connections to end by themselves: some round trips of a wide network, and little of what an orchestrator gives.
 	stopGrace = 300 * time.Millisecond
@@ -59,10 +49,13 @@ const (
 	answerWriteMax = 40 * time.Second
 	answerRateMin  = 128 << 10
 	streamWriteMax = 2 * time.Minute
-	// hangUpMax is how long a client that is still sending has to see that its connection is closed, and hangUpBytesMax
-	// what it may send meanwhile.
-	hangUpMax      = time.Second
-	hangUpBytesMax = 4 << 20
+	// http2StreamsMax bounds the requests on one HTTP/2 connection that is not gRPC. http2RequestsMax bounds those of all
+	// such connections, not counting the first of each.
+	http2StreamsMax  = 250
+	http2RequestsMax = 4096
+	// http2WindowBytes bounds the unread request bodies of such a connection, and http2FrameBytesMax its read buffer.
+	http2WindowBytes   = 256 << 10
+	http2FrameBytesMax = 16 << 10
 	// clientVersionsMax bounds the values of the label client_api_version, which clients choose.
 	clientVersionsMax = 64
 	// clientVersionBytesMax bounds one such value.
@@ -72,10 +65,6 @@ const (
 	alarmsSeenMax = 64
 	// crowdedCalls is how many unary calls at once are more than a few processors should work on (Config.Crowded).
 	crowdedCalls = 16
-	// steppedBytesMin is the least that gRPC writes without having let other goroutines run first, to collect more;
-	// steppedBytesMax is what needs no more.
-	steppedBytesMin = 1000
-	steppedBytesMax = 16 << 10
 	// connectionBufferBytes is the read and the write buffer of a gRPC connection: larger ones mean fewer system calls
 	// when many small answers leave together (measured: reference figures of the project, a quarter less CPU per call).
 	connectionBufferBytes = 128 << 10
@@ -89,11 +78,6 @@ const (
 	// streamWorkers is the number of goroutines that grpc-go keeps for handlers; more calls get goroutines of their own,
 	// whose stacks grow once in each: a fifteenth of the CPU of a put. A worker that rests takes 8 KiB.
 	streamWorkers = 128
-	// pingAckHeldMax is how long the answer to a ping waits for a write that takes it along: longer than most requests
-	// take, and far shorter than any client waits for it (keepalive timeouts are seconds). joinedBytesMax is the largest
-	// write that is copied for it: most answers, so that a connection that has had a ping keeps no more.
-	pingAckHeldMax = 20 * time.Millisecond
-	joinedBytesMax = 4 << 10
 	// keepaliveMinTimeDefault is etcd's --grpc-keepalive-min-time: clients that ping more often are sent away.
 	keepaliveMinTimeDefault = 5 * time.Second
 	// keepaliveIntervalDefault and keepaliveTimeoutDefault are etcd's --grpc-keepalive-interval and -timeout.

@@ -12,7 +12,12 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/conn/conntest"
 )
+
+const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 // get fetches a page over HTTP/1.1.
 func get(t testing.TB, e *edge, path string) (code int, body string) {
@@ -92,53 +97,6 @@ func TestListener_PrefaceMayComeInPieces(t *testing.T) {
 	}
 }
 
-// A few silent connections must not shut others out, however many there are: the oldest go.
-func TestListener_HalfOpenConnectionsAreBounded(t *testing.T) {
-	base, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newSplitter(base)
-	ended := make(chan error, 1)
-	go func() { ended <- s.run() }()
-	open := func() net.Conn {
-		c, err := net.Dial("tcp", base.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	oldest := open()
-	eventually(t, "the oldest is accepted", func() bool { return s.halfOpen() == 1 })
-	for range sniffedConnectionsMax + 20 {
-		open()
-	}
-	_ = oldest.SetReadDeadline(time.Now().Add(10 * time.Second))
-	if _, err := oldest.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
-		t.Fatalf("the oldest half-open connection was not closed: %v", err)
-	}
-	eventually(t, "the bound holds", func() bool { return s.halfOpen() <= sniffedConnectionsMax })
-	late := open()
-	if _, err := io.WriteString(late, "GET / HTTP/1.1\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	c, err := s.http1.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || line != "GET / HTTP/1.1\r\n" {
-		t.Fatalf("%q %v", line, err)
-	}
-	s.close()
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
-	if n := s.halfOpen(); n != 0 {
-		t.Fatalf("%d half-open connections after the end", n)
-	}
-}
-
 // The drain closes what is half open at once. That must be so for a preface without its SETTINGS too: gRPC would wait
 // 10 s for them, and tell no other client of the drain until then.
 func TestListener_DrainEndsHalfOpenConnections(t *testing.T) {
@@ -155,4 +113,12 @@ func TestListener_DrainEndsHalfOpenConnections(t *testing.T) {
 			t.Errorf("connection %d is still open", i)
 		}
 	}
+}
+
+// enteredConn returns both ends of a tracked connection that no server reads.
+func enteredConn(t *testing.T) (*connection, net.Conn) {
+	t.Helper()
+	accepted, client := conntest.Pair(t)
+	set := conn.Set{NewSession: newConnection}
+	return set.Add(accepted).Session.(*connection), client
 }

@@ -193,7 +193,7 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 
 // Connections beyond the bound are closed and said, probes have connections of their own, and places come back.
 func TestOverload_ConnectionsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.grpc.max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.grpc.Max = 2 })
 	e.SetReady()
 	put := func(c *grpc.ClientConn) error {
 		_, err := pb.NewKVClient(c).Put(within(t), &pb.PutRequest{Key: []byte("k")})
@@ -218,18 +218,18 @@ func TestOverload_ConnectionsAreBounded(t *testing.T) {
 		t.Errorf("%d lines about the connections", n)
 	}
 	_ = second.Close()
-	eventually(t, "a place is free", func() bool { return e.gates.grpc.inside() == 1 })
+	eventually(t, "a place is free", func() bool { return e.gates.grpc.Open() == 1 })
 	if err := put(dialGRPC(t, e)); err != nil {
 		t.Errorf("a put on a new connection: %v", err)
 	}
 }
 
 func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.max = 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max = 1 })
 	e.SetReady()
 	letGo := blockHealth(t, e)
 	held := say(t, e.addr, aHealthRequest)
-	eventually(t, "it has a place", func() bool { return e.gates.pages.inside() == 1 })
+	eventually(t, "it has a place", func() bool { return e.gates.pages.Open() == 1 })
 	if r, err := pages.Get("http://" + e.addr + "/health"); err == nil {
 		_ = r.Body.Close()
 		t.Errorf("a connection too many was served: %d", r.StatusCode)
@@ -251,7 +251,7 @@ func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
 	}
 	letGo()
 	_ = held.Close()
-	eventually(t, "the place is free", func() bool { return e.gates.pages.inside() == 0 })
+	eventually(t, "the place is free", func() bool { return e.gates.pages.Open() == 0 })
 	wantPage(t, e, "/health")
 }
 

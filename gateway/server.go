@@ -1,12 +1,9 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -18,9 +15,9 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/peer"
 
 	"troupe/actors"
+	"troupe/gateway/internal/conn"
 	"troupe/proto"
 )
 
@@ -85,7 +82,7 @@ type Config struct {
 	LogLevel LogLevel
 	// Profiling serves /debug/pprof (--enable-pprof).
 	Profiling bool
-	// PagesElsewhere leaves gRPC alone on the client ports: HTTP/1.1 has ports of its own (ServePages).
+	// PagesElsewhere leaves gRPC alone on the client ports: HTTP has ports of its own (ServePages).
 	PagesElsewhere bool
 	// StopServingOnDefragment makes the health service say NOT_SERVING while a defragmentation runs.
 	StopServingOnDefragment bool
@@ -186,7 +183,7 @@ type Server struct {
 	endLife  context.CancelFunc
 
 	// conns is every connection, whatever it has said. work is what a stop waits for: the unary calls and streamed ranges
-	// that were admitted. pages are the HTTP/1.1 requests, which are cut when pageLife ends.
+	// that were admitted. pages are the HTTP requests, which are cut when pageLife ends.
 	conns    connections
 	work     *inFlight
 	unary    atomic.Int64 // unary calls that are being worked on
@@ -197,8 +194,8 @@ type Server struct {
 	// background are the goroutines that end with lifetime.
 	background sync.WaitGroup
 
-	mu     sync.Mutex
-	splits map[*splitter]struct{}
+	mu          sync.Mutex
+	clientPorts map[*conn.Port]struct{}
 	// defragments are the defragmentations that were asked for and go on, counted with Config.StopServingOnDefragment.
 	defragments int
 }
@@ -210,14 +207,14 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		cfg:     cfg,
-		answers: newLedger(cfg.AnswerBytesMax),
-		ready:   make(chan struct{}),
-		splits:  make(map[*splitter]struct{}),
-		health:  health.NewServer(),
-		work:    newInFlight(),
-		pages:   newInFlight(),
-		access:  newAccess(cfg.Hosts, cfg.Origins),
+		cfg:         cfg,
+		answers:     newLedger(cfg.AnswerBytesMax),
+		ready:       make(chan struct{}),
+		clientPorts: make(map[*conn.Port]struct{}),
+		health:      health.NewServer(),
+		work:        newInFlight(),
+		pages:       newInFlight(),
+		access:      newAccess(cfg.Hosts, cfg.Origins),
 	}
 	s.chunks = newChunkPool()
 	s.keyBytes.Store(pieceKeyBytesFirst)
@@ -229,8 +226,9 @@ func New(cfg Config) (*Server, error) {
 	s.gates.make(cfg.Registry)
 	s.downloads.gate, s.downloads.yieldAfter = &s.gates.snapshots, snapshotYieldAfter
 	s.downloads.now, s.downloads.yielded = time.Now, s.sayYielded
-	for _, g := range []*gate{&s.gates.pages, &s.gates.metrics, &s.gates.json} {
-		g.idle = &idleConnections{closing: s.sayMadeRoom}
+	s.conns.NewSession, s.conns.UserTimeout = newConnection, cfg.KeepaliveTimeout
+	for _, limit := range s.gates.connectionLimits() {
+		limit.Evicting = s.logIdleEvicted
 	}
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
@@ -265,6 +263,7 @@ func New(cfg Config) (*Server, error) {
 // they save a quarter of the CPU of a small call, and none of them does so alone.
 func (s *Server) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
+		grpc.Creds(conn.Credentials()),
 		grpc.ForceServerCodecV2(s.wire),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ReadBufferSize(connectionBufferBytes),
@@ -281,141 +280,6 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.KeepaliveParams(keepalive.ServerParameters{
 			Time: s.cfg.KeepaliveInterval, Timeout: s.cfg.KeepaliveTimeout}),
 	}
-}
-
-func (s *Server) httpServer(handler http.Handler) *http.Server {
-	return &http.Server{
-		Handler:     s.page(handler),
-		BaseContext: func(net.Listener) context.Context { return s.pageLife },
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr()}) // as gRPC does, for connectionOf
-		},
-		ReadHeaderTimeout: httpHeaderTimeout,
-		IdleTimeout:       httpIdleTimeout,
-		MaxHeaderBytes:    httpHeaderBytesMax,
-		ConnState:         closeSpent,
-		ErrorLog:          quietLogger(s.cfg.Log),
-	}
-}
-
-// ServeClients serves gRPC and, without PagesElsewhere, HTTP/1.1 on one listener until it fails or the server stops;
-// then it returns nil for a stop and the error otherwise. The listener is closed. It may be called for several
-// listeners.
-func (s *Server) ServeClients(l net.Listener) error {
-	split := newSplitter(s.conns.listen(l))
-	split.paused = func(err error) {
-		if s.acceptLines.allow(time.Now()) {
-			s.cfg.Log.Warn().Err(err).Str("address", l.Addr().String()).
-				Msg("no connection can be accepted now, trying again; raise the limit of open files if that is why")
-		}
-	}
-	split.pass, split.refused = s.passClient, s.sayHalfOpen
-	if !s.keep(split) {
-		return nil
-	}
-	defer s.forget(split)
-	var wait sync.WaitGroup
-	wait.Go(func() { _ = s.grpc.Serve(split.http2) })
-	wait.Go(func() { _ = s.client.Serve(split.http1) })
-	err := split.run()
-	wait.Wait()
-	if s.isDraining() {
-		return nil
-	}
-	return err
-}
-
-// ServePages serves HTTP/1.1 alone, as the client ports do without PagesElsewhere, until the listener fails or the
-// server stops.
-func (s *Server) ServePages(l net.Listener) error {
-	return ignoreClosed(s.client.Serve(s.conns.listenThrough(l, &s.gates.pages, s.sayRefused)))
-}
-
-// ServeMetrics serves metrics and health over HTTP/1.1 (--listen-metrics-urls), until the listener fails or the server
-// stops.
-func (s *Server) ServeMetrics(l net.Listener) error {
-	return ignoreClosed(s.scrape.Serve(s.conns.listenThrough(l, &s.gates.metrics, s.sayRefused)))
-}
-
-// passClient gives a connection on a client port its place, if there is one. What has come of its first request tells
-// clients of the JSON gateway from probes and scrapers, so that a burst of the ones leaves the others alone; one that
-// finds no place there is told so in an answer (jsongateway.go).
-func (s *Server) passClient(conn net.Conn, grpc bool, seen []byte) bool {
-	if !grpc && s.cfg.PagesElsewhere {
-		return false
-	}
-	entered, ok := conn.(*connection)
-	if !ok {
-		return true
-	}
-	g := &s.gates.pages
-	switch {
-	case grpc:
-		g = &s.gates.grpc
-	case s.json != nil && asksJSON(seen) && s.gates.json.inside() < s.gates.json.max:
-		g = &s.gates.json
-	}
-	if !entered.pass(g, bytes.Contains(seen, []byte("\r\n\r\n"))) {
-		s.sayRefused(g, conn)
-		return false
-	}
-	return true
-}
-
-// asksJSON reports whether the first line of a request is one to the JSON gateway, as far as it has come.
-func asksJSON(seen []byte) bool {
-	_, path, _ := bytes.Cut(seen, []byte{' '})
-	return bytes.HasPrefix(path, []byte(jsonPrefix)) || bytes.HasPrefix(path, []byte(jsonPrefixOld))
-}
-
-// sayHalfOpen counts, and logs within a rate, that a connection is closed that has not shown what it speaks.
-func (s *Server) sayHalfOpen(conn net.Conn) {
-	s.gates.halfOpen.Inc()
-	if s.gates.lines.allow(time.Now()) {
-		s.cfg.Log.Warn().Str("kind", halfOpenKind).Int("bound", sniffedConnectionsMax).
-			Str("remote-addr", conn.RemoteAddr().String()).
-			Msg("too many connections that say nothing, closing the one that has been silent longest for a new one")
-	}
-}
-
-// sayRefused logs, within a rate, that a connection is closed because there are too many; the message is etcd's.
-func (s *Server) sayRefused(g *gate, conn net.Conn) {
-	if s.gates.lines.allow(time.Now()) {
-		s.cfg.Log.Warn().Str("kind", g.name).Int64("bound", g.max).
-			Str("remote-addr", conn.RemoteAddr().String()).Str("error", errRefused.Error()).
-			Msg("rejected connection on client endpoint")
-	}
-}
-
-// ServePeers serves /members, /version and /downgrade/enabled until the listener fails or the server stops. It suits
-// only a member without peers; a cluster's peer port belongs to raftactor/transport.
-func (s *Server) ServePeers(l net.Listener) error {
-	return ignoreClosed(s.peer.Serve(s.conns.listen(l)))
-}
-
-func ignoreClosed(err error) error {
-	if errors.Is(err, http.ErrServerClosed) {
-		return nil
-	}
-	return err
-}
-
-// keep remembers a listener for Stop; it is closed at once when the server stops already.
-func (s *Server) keep(split *splitter) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.isDraining() {
-		split.close()
-		return false
-	}
-	s.splits[split] = struct{}{}
-	return true
-}
-
-func (s *Server) forget(split *splitter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.splits, split)
 }
 
 // SetReady lets client requests in. Until then only health and debug pages are answered; requests wait.

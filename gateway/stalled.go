@@ -34,7 +34,7 @@ func (s *Server) closeThoseStalled(passed time.Duration) {
 		}
 		s.metrics.stalled.Inc()
 		if s.gates.lines.allow(time.Now()) {
-			s.cfg.Log.Warn().Str("remote", c.addr.String()).Int64("bytes", bytes).Str("stalled", since.String()).
+			s.cfg.Log.Warn().Str("remote", c.RemoteAddr().String()).Int64("bytes", bytes).Str("stalled", since.String()).
 				Msg("client does not read its answers while others wait for their memory, closing its connection")
 		}
 		_ = c.Close()
@@ -100,7 +100,7 @@ func (c *connection) claimedOf(wanted wantedRoom, passed time.Duration) (entered
 // reads reports whether the client has taken anything of its answers since the last look, and whether the system has
 // got rid of some: gRPC hands it lumps of megabytes, which a slow client takes longer over than it may take nothing.
 func (c *connection) reads(passed time.Duration) (read, fell bool) {
-	taken, left := c.taken.Load(), unsent(c.Conn)
+	taken, left := c.taken.Load(), c.Unsent()
 	read, fell = taken != c.takenSeen, c.unsentSeen-left >= int64(passed.Seconds()*answerReadRateMin)
 	c.takenSeen, c.unsentSeen = taken, left
 	return read, fell

@@ -1,6 +1,6 @@
 //go:build unix
 
-package gateway
+package conn
 
 import (
 	"errors"
@@ -24,11 +24,10 @@ type readiness struct {
 	err    error
 }
 
-// ReadOnReady implements readyReader. It is called by one goroutine.
-func (c *connection) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
-	r := &c.ready
-	if r.read == nil && !r.open(c.Conn) {
-		return readInto(c, size, pool)
+// readOnReady waits until the socket is readable, then reads into a buffer from the pool.
+func (r *readiness) readOnReady(socket net.Conn, size int, pool mem.BufferPool) (*[]byte, int, error) {
+	if r.read == nil && !r.open(socket) {
+		return readInto(socket, size, pool)
 	}
 	r.size, r.pool = size, pool
 	err := r.raw.Read(r.read)
@@ -49,7 +48,7 @@ func (c *connection) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, e
 	return buffer, n, nil
 }
 
-// open prepares the waiting; false for a connection that is not a socket itself, such as an encrypted one.
+// open prepares raw reads. It returns false for a connection that is not a bare socket.
 func (r *readiness) open(conn net.Conn) bool {
 	switch conn.(type) {
 	case *net.TCPConn, *net.UnixConn:
@@ -81,23 +80,30 @@ func (r *readiness) open(conn net.Conn) bool {
 	return true
 }
 
-// unread reports whether something has come on a connection that nobody has read: bytes, or its end.
-func unread(conn net.Conn) (waits bool) {
-	if c, ok := conn.(*connection); ok {
-		conn = c.Conn
+// control calls f with the socket's descriptor, which is non-blocking, if it has one and is open.
+func control(socket net.Conn, f func(fd int)) {
+	if c, ok := socket.(syscall.Conn); ok {
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { f(int(fd)) })
+		}
 	}
-	socket, ok := conn.(syscall.Conn)
-	if !ok {
-		return false
-	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return false
-	}
-	_ = raw.Control(func(fd uintptr) {
+}
+
+// unread reports whether input, or the end of input, is waiting in the kernel.
+func unread(socket net.Conn) (waiting bool) {
+	control(socket, func(fd int) {
 		var b [1]byte
-		_, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK)
-		waits = err == nil // the descriptor does not block: nothing there is EAGAIN
+		_, _, err := syscall.Recvfrom(fd, b[:], syscall.MSG_PEEK)
+		waiting = err == nil
 	})
-	return waits
+	return waiting
+}
+
+// tryWrite writes without waiting and reports whether the kernel took all of p.
+func tryWrite(socket net.Conn, p []byte) (ok bool) {
+	control(socket, func(fd int) {
+		n, err := syscall.Write(fd, p)
+		ok = err == nil && n == len(p)
+	})
+	return ok
 }

@@ -1,0 +1,132 @@
+package conn
+
+import (
+	"container/list"
+	"crypto/tls"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Conn is an accepted connection. Read and Write carry plaintext; only one goroutine may read at a time.
+type Conn struct {
+	net.Conn // the socket
+	// ID numbers the connections of a Set from 1.
+	ID uint64
+	// Since is when the connection was accepted.
+	Since time.Time
+	// Session is the application's state.
+	Session Session
+
+	set     *Set
+	addr    addr
+	secure  atomic.Pointer[tlsStream] // nil without TLS, and during the handshake
+	replay  replay
+	timeout userTimeout
+
+	mu       sync.Mutex // taken before a Limit's
+	closed   bool
+	limit    *Limit
+	requests int
+	idle     *list.Element // guarded by limit.mu
+}
+
+// addr is a remote address that leads back to its connection, because gRPC tells a handler only the address.
+type addr struct {
+	net.Addr
+	conn *Conn
+}
+
+// At returns the connection whose RemoteAddr returned remote, or nil.
+func At(remote net.Addr) *Conn {
+	if a, ok := remote.(*addr); ok {
+		return a.conn
+	}
+	return nil
+}
+
+// RemoteAddr implements net.Conn.
+func (c *Conn) RemoteAddr() net.Addr { return &c.addr }
+
+// TLS returns the result of the handshake, or nil without TLS. The caller must not modify it.
+func (c *Conn) TLS() *tls.ConnectionState {
+	if s := c.secure.Load(); s != nil {
+		return &s.state
+	}
+	return nil
+}
+
+// stream returns the plaintext stream.
+func (c *Conn) stream() io.ReadWriter {
+	if s := c.secure.Load(); s != nil {
+		return s
+	}
+	return c.Conn
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(p []byte) (int, error) {
+	if len(c.replay) > 0 {
+		return c.replay.take(p), nil
+	}
+	return c.stream().Read(p)
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	c.timeout.beginWrite()
+	defer c.timeout.endWrite()
+	return c.stream().Write(p)
+}
+
+// Close implements net.Conn. It never waits for the client.
+func (c *Conn) Close() error {
+	c.mu.Lock()
+	closed := c.closed
+	c.closed = true
+	c.setLimit(nil)
+	c.mu.Unlock()
+	if closed {
+		return net.ErrClosed
+	}
+	c.set.remove(c)
+	c.notifyClose()
+	err := c.Conn.Close()
+	c.timeout.stop()
+	c.Session.Closed()
+	return err
+}
+
+func (c *Conn) notifyClose() {
+	if s := c.secure.Load(); s != nil {
+		s.notifyClose()
+	}
+}
+
+// Linger closes a connection whose client may still be sending: first the write side, then, after discarding input for
+// a bounded time, the rest. An immediate close would reset the connection and could lose the last response.
+func (c *Conn) Linger() {
+	c.notifyClose()
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		_ = c.SetReadDeadline(time.Now().Add(lingerMax))
+		_, _ = io.CopyN(io.Discard, c.Conn, lingerBytesMax)
+	}
+	_ = c.Close()
+}
+
+// Unsent returns the number of bytes in the kernel's send queue, or 0 if that is not known.
+func (c *Conn) Unsent() int64 { return unsent(c.Conn) }
+
+// replay holds bytes that protocol detection has read and that the next reader must see.
+type replay []byte
+
+// take moves bytes to p, and frees the buffer with the last of them.
+func (r *replay) take(p []byte) int {
+	n := copy(p, *r)
+	if *r = (*r)[n:]; len(*r) == 0 {
+		*r = nil
+	}
+	return n
+}

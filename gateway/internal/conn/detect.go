@@ -1,0 +1,183 @@
+package conn
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+)
+
+// Constants of TLS (RFC 8446, section 5.1) and HTTP/2 (RFC 9113, sections 4.1 and 6.5).
+const (
+	tlsHandshakeRecord = 22
+	frameHeaderBytes   = 9
+	framePayloadMax    = 16 << 10
+	headerTableBytes   = 4 << 10
+	emptySettings      = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+)
+
+var errDetectTooLarge = errors.New("conn: too much input before the protocol is known")
+
+// Hello is what a connection's first bytes say about it.
+type Hello struct {
+	// GRPC is true for gRPC and false for other HTTP.
+	GRPC bool
+	// Path is the path of the first HTTP request, as far as it is known.
+	Path string
+	// Complete is true if the whole header of an HTTP/1.1 request has arrived.
+	Complete bool
+}
+
+// IsGRPC reports whether a request with this content type is a gRPC call.
+func IsGRPC(contentType string) bool { return strings.HasPrefix(contentType, "application/grpc") }
+
+// detect runs the TLS handshake, if any, and reads until the protocol is known. What it has read stays in c.replay.
+func (p *Port) detect(c *pending) (Hello, error) {
+	if err := p.handshake(c); err != nil {
+		return Hello{}, err
+	}
+	state := c.TLS()
+	shared := state != nil && p.cfg.GRPC != nil && p.cfg.HTTP != nil
+	isHTTP2, err := c.peekPreface()
+	switch {
+	case err != nil:
+		return Hello{}, err
+	case !isHTTP2:
+		_, path, _ := bytes.Cut(c.replay, []byte(" "))
+		path, _, _ = bytes.Cut(path, []byte(" "))
+		return Hello{Path: string(path), Complete: bytes.Contains(c.replay, []byte("\r\n\r\n"))}, nil
+	}
+	// Wait for the client's SETTINGS here: gRPC delays a graceful stop for a connection that has not sent them.
+	in := &peeker{conn: c.Conn, offset: len(http2.ClientPreface)}
+	frames := http2.NewFramer(nil, in)
+	frames.SetMaxReadFrameSize(framePayloadMax)
+	if _, err := frames.ReadFrame(); err != nil {
+		return Hello{}, err
+	}
+	if shared {
+		return p.firstRequest(c, in, frames)
+	}
+	return Hello{GRPC: state == nil || p.cfg.GRPC != nil}, nil
+}
+
+// handshake secures the connection if the port asks for it. It waits for the first byte, so that a silent connection
+// takes none of the Handshaker's slots.
+func (p *Port) handshake(c *pending) error {
+	if p.tls == nil {
+		return nil
+	}
+	if err := c.peekMore(); err != nil {
+		return err
+	}
+	if p.tls.AlsoPlain && c.replay[0] != tlsHandshakeRecord {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(p.ctx)
+	defer cancel()
+	p.pending.step(c, detectTimeout, handshakeGrace, cancel)
+	socket := &tlsSocket{Conn: c.Conn.Conn, replay: c.replay}
+	c.replay = nil
+	secured, err := p.tls.Handshake(ctx, socket, []string{http2.NextProtoTLS, "http/1.1"})
+	if err != nil {
+		return err
+	}
+	c.secure.Store(&tlsStream{conn: secured, socket: socket, state: secured.ConnectionState()})
+	p.pending.step(c, detectTimeout, tlsGrace, nil)
+	return nil
+}
+
+// firstRequest tells gRPC from other HTTP/2 by the first request. Most gRPC clients send none before they have the
+// server's SETTINGS, so it sends empty ones; the real ones follow from the chosen server. That server must not see the
+// extra acknowledgement: grpc-go would ignore it, but net/http would close the connection.
+func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello, error) {
+	if _, err := io.WriteString(c, emptySettings); err != nil {
+		return Hello{}, err
+	}
+	p.pending.step(c, firstRequestTimeout, tlsGrace, nil)
+	frames.ReadMetaHeaders = hpack.NewDecoder(headerTableBytes, nil)
+	frames.MaxHeaderListSize = detectHeaderBytesMax
+	var hello Hello
+	for requested, acknowledged := false, false; !requested || !acknowledged; {
+		frame, err := frames.ReadFrame()
+		if !requested && errors.Is(err, os.ErrDeadlineExceeded) {
+			return Hello{GRPC: true}, nil
+		}
+		if err != nil {
+			return Hello{}, err
+		}
+		switch frame := frame.(type) {
+		case *http2.SettingsFrame:
+			if frame.IsAck() {
+				acknowledged = true
+				in.drop(frameHeaderBytes)
+			}
+		case *http2.MetaHeadersFrame:
+			if slices.ContainsFunc(frame.Fields, isGRPCField) {
+				return Hello{GRPC: true}, nil
+			}
+			requested, hello.Path = true, frame.PseudoValue("path")
+			frames.ReadMetaHeaders = nil // further requests are skipped undecoded
+			p.pending.step(c, detectTimeout, tlsGrace, nil)
+		}
+	}
+	return hello, nil
+}
+
+func isGRPCField(f hpack.HeaderField) bool { return f.Name == "content-type" && IsGRPC(f.Value) }
+
+// peekPreface reports whether the connection starts with the HTTP/2 preface. It waits for no more input than decides.
+func (c *Conn) peekPreface() (bool, error) {
+	for {
+		n := min(len(c.replay), len(http2.ClientPreface))
+		if same := string(c.replay[:n]) == http2.ClientPreface[:n]; !same || n == len(http2.ClientPreface) {
+			return same, nil
+		}
+		if err := c.peekMore(); err != nil {
+			return false, err
+		}
+	}
+}
+
+// peekMore appends at least one byte of input to c.replay.
+func (c *Conn) peekMore() error {
+	have := len(c.replay)
+	if have >= detectBytesMax {
+		return errDetectTooLarge
+	}
+	if have == cap(c.replay) {
+		c.replay = slices.Grow(c.replay, detectReadBytes)
+	}
+	n, err := io.ReadAtLeast(c.stream(), c.replay[have:cap(c.replay)], 1)
+	c.replay = c.replay[:have+n]
+	return err
+}
+
+// peeker reads a connection's input without consuming it.
+type peeker struct {
+	conn   *Conn
+	offset int
+}
+
+// Read implements io.Reader.
+func (r *peeker) Read(p []byte) (int, error) {
+	if r.offset == len(r.conn.replay) {
+		if err := r.conn.peekMore(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, r.conn.replay[r.offset:])
+	r.offset += n
+	return n, nil
+}
+
+// drop removes the last n bytes that were read from the input.
+func (r *peeker) drop(n int) {
+	r.conn.replay = slices.Delete(r.conn.replay, r.offset-n, r.offset)
+	r.offset -= n
+}

@@ -1,0 +1,75 @@
+package conn
+
+import (
+	"io"
+	"net"
+	"runtime"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/mem"
+)
+
+// grpcConn is a connection as the gRPC server gets it.
+type grpcConn struct {
+	*Conn
+	acks  ackJoiner
+	ready readiness
+}
+
+func newGRPCConn(c *Conn) *grpcConn { return &grpcConn{Conn: c, acks: ackJoiner{to: c}} }
+
+// Write implements net.Conn.
+func (c *grpcConn) Write(p []byte) (int, error) {
+	if len(p) >= yieldBytesMin && len(p) < yieldBytesMax && c.Session.Streams() > 1 {
+		// One event often goes to many streams, and the scheduler runs the writer as soon as the first has woken it.
+		// Yielding lets the others queue their messages, which then leave in one write instead of one each.
+		runtime.Gosched()
+	}
+	return c.acks.Write(p)
+}
+
+// ReadOnReady takes a buffer from the pool only when there is input. grpc-go looks for this method; without it, every
+// idle connection would hold a read buffer.
+func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
+	if len(c.replay) > 0 {
+		return readInto(c, size, pool)
+	}
+	if s := c.secure.Load(); s != nil {
+		return s.readOnReady(size, pool)
+	}
+	return c.ready.readOnReady(c.Conn.Conn, size, pool)
+}
+
+// readInto is ReadOnReady for a reader that needs the buffer while it waits.
+func readInto(from io.Reader, size int, pool mem.BufferPool) (*[]byte, int, error) {
+	b := pool.Get(size)
+	n, err := from.Read(*b)
+	if n == 0 && err != nil {
+		pool.Put(b)
+		return nil, 0, err
+	}
+	return b, n, nil // an error that came with bytes comes again
+}
+
+// Credentials makes a gRPC server report the handshake that a Port has done: the AuthInfo of a call's peer is a
+// credentials.TLSInfo under TLS, and nil otherwise.
+func Credentials() credentials.TransportCredentials {
+	return portCredentials{insecure.NewCredentials()}
+}
+
+type portCredentials struct {
+	credentials.TransportCredentials
+}
+
+// ServerHandshake implements credentials.TransportCredentials.
+func (portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if accepted := At(c.RemoteAddr()); accepted != nil && accepted.TLS() != nil {
+		return c, credentials.TLSInfo{State: *accepted.TLS(),
+			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
+	}
+	return c, nil, nil
+}
+
+// Clone implements credentials.TransportCredentials.
+func (p portCredentials) Clone() credentials.TransportCredentials { return p }

@@ -1,0 +1,41 @@
+package conn
+
+import "time"
+
+const (
+	// PendingMax bounds a port's connections whose protocol is not known yet, including those in a TLS handshake.
+	PendingMax = 1024
+	// detectTimeout is how long a client may take to send its first bytes, before and after a TLS handshake.
+	detectTimeout = 10 * time.Second
+	// firstRequestTimeout is how long detection waits for the first HTTP/2 request. HTTP clients connect because they
+	// have a request; gRPC clients also connect in advance, and expect their SETTINGS acknowledged within 5 s or more.
+	firstRequestTimeout = 3 * time.Second
+	// handshakeGrace protects a TLS handshake from eviction, and tlsGrace each step before and after it. They take
+	// round trips and CPU time, so in a burst new connections would otherwise evict all older ones before they finish.
+	handshakeGrace = 5 * time.Second
+	tlsGrace       = time.Second
+	// detectReadBytes holds the HTTP/2 preface with any client's SETTINGS, or the header of most HTTP/1.1 requests.
+	detectReadBytes = 4 << 10
+	// detectHeaderBytesMax bounds the decoded header of the first HTTP/2 request. detectBytesMax bounds all that is
+	// buffered with it: the header, a body up to the initial flow-control window of 64 KiB, and control frames.
+	detectHeaderBytesMax = 64 << 10
+	detectBytesMax       = 144 << 10
+	// acceptPause is how long accepting pauses when there is no file descriptor or no pending connection to evict.
+	acceptPause = 10 * time.Millisecond
+	// evictionScanMax is how many idle connections are checked for one without unread input before a new one is refused.
+	evictionScanMax = 64
+	// lingerMax is how long a client that is still sending has to notice a close, and lingerBytesMax what it may send.
+	lingerMax      = time.Second
+	lingerBytesMax = 4 << 20
+	// yieldBytesMin is the size from which gRPC writes without yielding first; from yieldBytesMax a write is large enough.
+	yieldBytesMin = 1000
+	yieldBytesMax = 16 << 10
+	// pingAckDelay is how long a ping acknowledgement waits for another write: longer than most requests take, and far
+	// shorter than keepalive timeouts. joinedBytesMax is the largest write that is copied to be sent with it.
+	pingAckDelay   = 20 * time.Millisecond
+	joinedBytesMax = 4 << 10
+	// oneRecordBytes fit the smallest record that crypto/tls writes. batchBytesMax is the most plaintext that is
+	// encrypted for one socket write: a full write buffer of gRPC.
+	oneRecordBytes = 1 << 10
+	batchBytesMax  = 128 << 10
+)

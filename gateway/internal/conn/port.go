@@ -1,0 +1,173 @@
+package conn
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+)
+
+// Server serves the connections of a listener, and closes the listener when it stops. *grpc.Server and *http.Server
+// satisfy it.
+type Server interface {
+	Serve(net.Listener) error
+}
+
+// PortConfig says who serves the connections of a port. All callbacks are optional.
+type PortConfig struct {
+	// GRPC and HTTP serve the connections; one of them may be nil. GRPC needs Credentials. HTTP gets decrypted
+	// connections, so it must accept unencrypted HTTP/2.
+	GRPC, HTTP Server
+	// Accepted decides whether a new connection is kept, before anything is read from it.
+	Accepted func(*Conn) bool
+	// Detected decides whether a connection is served, once its protocol is known.
+	Detected func(*Conn, Hello) bool
+	// Evicted is told of a pending connection that was closed for a new one.
+	Evicted func(*Conn)
+	// Paused is told why accepting has failed temporarily.
+	Paused func(error)
+}
+
+// Port accepts the connections of one listener and hands each to the server for its protocol.
+type Port struct {
+	cfg        PortConfig
+	set        *Set
+	listener   net.Listener
+	tls        *TLSListener // nil without TLS
+	grpc, http handoff
+	pending    pendingList
+	ctx        context.Context // ends with Close
+	cancel     context.CancelFunc
+	closeOnce  sync.Once
+}
+
+// NewPort returns a port whose connections belong to the set. It serves TLS if l is a *TLSListener.
+func (s *Set) NewPort(l net.Listener, cfg PortConfig) *Port {
+	p := &Port{cfg: cfg, set: s, listener: l, pending: pendingList{max: PendingMax, left: make(chan struct{}, 1)}}
+	p.tls, _ = l.(*TLSListener)
+	p.grpc, p.http = handoff{p, make(chan net.Conn)}, handoff{p, make(chan net.Conn)}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	return p
+}
+
+// Serve runs until the listener fails, Close is called or one of the servers stops. It returns an error only in the
+// first case, and always closes the listener.
+func (p *Port) Serve() error {
+	var wait sync.WaitGroup
+	defer wait.Wait()
+	defer p.Close()
+	if p.cfg.GRPC != nil {
+		wait.Go(func() { _ = p.cfg.GRPC.Serve(&p.grpc) })
+	}
+	if p.cfg.HTTP != nil {
+		wait.Go(func() { _ = p.cfg.HTTP.Serve(&p.http) })
+	}
+	for {
+		raw, err := p.listener.Accept()
+		var temporary interface{ Temporary() bool }
+		switch {
+		case err == nil:
+			if c := p.admit(raw); c != nil {
+				wait.Go(func() { p.route(c) })
+			}
+		case errors.Is(p.ctx.Err(), context.Canceled):
+			return nil
+		case errors.As(err, &temporary) && temporary.Temporary(): // out of file descriptors
+			if p.cfg.Paused != nil {
+				p.cfg.Paused(err)
+			}
+			time.Sleep(acceptPause)
+		default:
+			return err
+		}
+	}
+}
+
+// admit makes a socket a pending connection, or closes it and returns nil.
+func (p *Port) admit(raw net.Conn) *pending {
+	c := p.set.Add(raw)
+	if p.cfg.Accepted == nil || p.cfg.Accepted(c) {
+		var grace time.Duration
+		if p.tls != nil {
+			grace = tlsGrace
+		}
+		if added := p.pending.add(c, grace); added != nil {
+			return added
+		}
+	}
+	_ = c.Close()
+	return nil
+}
+
+// route detects the protocol of a connection and hands it to its server, or closes it.
+func (p *Port) route(c *pending) {
+	hello, err := p.detect(c)
+	if evicted := p.pending.remove(c); evicted && err != nil && p.cfg.Evicted != nil {
+		p.cfg.Evicted(c.Conn)
+	}
+	if err != nil || c.SetDeadline(time.Time{}) != nil || !p.dispatch(c.Conn, hello) {
+		_ = c.Close()
+	}
+}
+
+// dispatch reports whether a server has taken the connection.
+func (p *Port) dispatch(c *Conn, hello Hello) bool {
+	switch {
+	case hello.GRPC && p.cfg.GRPC == nil, !hello.GRPC && p.cfg.HTTP == nil:
+		return false
+	case p.cfg.Detected != nil && !p.cfg.Detected(c, hello):
+		return false
+	case hello.GRPC:
+		c.BeginRequest() // a gRPC connection is never evicted
+		return p.grpc.send(newGRPCConn(c))
+	default:
+		return p.http.send(c)
+	}
+}
+
+// Close stops accepting and closes the pending connections. Those that a server has taken stay open.
+func (p *Port) Close() {
+	p.closeOnce.Do(func() {
+		p.cancel()
+		_ = p.listener.Close()
+		p.pending.close()
+	})
+}
+
+// Pending returns the number of connections whose protocol is not known yet.
+func (p *Port) Pending() int { return p.pending.len() }
+
+// handoff is the listener through which a server receives its connections.
+type handoff struct {
+	port  *Port
+	conns chan net.Conn
+}
+
+func (h *handoff) send(c net.Conn) bool {
+	select {
+	case h.conns <- c:
+		return true
+	case <-h.port.ctx.Done():
+		return false
+	}
+}
+
+// Accept implements net.Listener.
+func (h *handoff) Accept() (net.Conn, error) {
+	select {
+	case c := <-h.conns:
+		return c, nil
+	case <-h.port.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener. It closes the whole port.
+func (h *handoff) Close() error {
+	h.port.Close()
+	return nil
+}
+
+// Addr implements net.Listener.
+func (h *handoff) Addr() net.Addr { return h.port.listener.Addr() }

@@ -1,0 +1,82 @@
+package conn
+
+import (
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Session is the state that the application keeps for one connection.
+type Session interface {
+	// Streams returns the number of open long-lived streams.
+	Streams() int64
+	// Closed is called once, after the connection has been closed.
+	Closed()
+}
+
+// Set tracks the open connections of all ports. The gRPC and HTTP servers know only those that have spoken, so a
+// shutdown needs it to close the others. Set the exported fields before the first Add.
+type Set struct {
+	// NewSession creates the state of a new connection. It is required.
+	NewSession func(*Conn) Session
+	// UserTimeout is how long sent data may remain unacknowledged (TCP_USER_TIMEOUT); 0 leaves it to the kernel.
+	UserTimeout time.Duration
+
+	mu     sync.Mutex
+	closed bool
+	open   map[*Conn]struct{}
+	lastID uint64
+}
+
+// Add wraps and tracks an accepted socket. After Close it returns a closed connection.
+func (s *Set) Add(raw net.Conn) *Conn {
+	c := &Conn{Conn: raw, set: s, Since: time.Now()}
+	c.addr = addr{Addr: raw.RemoteAddr(), conn: c}
+	c.Session = s.NewSession(c)
+	c.timeout.start(raw, s.UserTimeout)
+	s.mu.Lock()
+	s.lastID++
+	c.ID = s.lastID
+	if s.open == nil {
+		s.open = make(map[*Conn]struct{})
+	}
+	s.open[c] = struct{}{}
+	closed := s.closed
+	s.mu.Unlock()
+	if closed {
+		_ = c.Close()
+	}
+	return c
+}
+
+func (s *Set) remove(c *Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.open, c)
+}
+
+// Close closes all open connections and those that are added later.
+func (s *Set) Close() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	for _, c := range s.List() {
+		_ = c.Close()
+	}
+}
+
+// List returns the open connections in no particular order.
+func (s *Set) List() []*Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.open))
+}
+
+// Len returns the number of open connections.
+func (s *Set) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open)
+}
