@@ -3,9 +3,12 @@ package transport
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
 )
 
@@ -16,8 +19,10 @@ type DialConfig struct {
 	// LocalAddr is the source address of TCP connections. It may be nil.
 	LocalAddr net.Addr
 	// Resolver resolves the names of peers, which are then dialed directly. If it is nil, the system's resolver,
-	// HTTP_PROXY and NO_PROXY apply.
+	// HTTP_PROXY and NO_PROXY apply. Peers with TLS are always dialed directly.
 	Resolver *net.Resolver
+	// TLS secures connections to https and unixs URLs. If it is nil, they are refused.
+	TLS Connector
 }
 
 // NewHTTPClient returns an HTTP/1.1 client for peer URLs that follows no redirects. As in etcd, unix://NAME:PORT is the
@@ -46,27 +51,45 @@ func newRoundTripper(cfg DialConfig, options connectionOptions) roundTripper {
 	// Keep-alive probes detect a host that disappears while we wait for a slow response.
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: ioTimeoutDefault, Interval: ioTimeoutDefault, Count: 3}
 	r := roundTripper{
-		tcp: options.transport("tcp",
+		tcp: options.transport("tcp", cfg.TLS,
 			&net.Dialer{Timeout: timeout, LocalAddr: cfg.LocalAddr, Resolver: cfg.Resolver, KeepAliveConfig: keepAlive}),
-		unix: options.transport("unix", &net.Dialer{Timeout: timeout}),
+		unix: options.transport("unix", cfg.TLS, &net.Dialer{Timeout: timeout}),
 	}
 	if cfg.Resolver == nil {
-		r.tcp.Proxy = http.ProxyFromEnvironment
+		r.tcp.Proxy = plainProxy
 	}
 	return r
 }
 
-func (o connectionOptions) transport(network string, dialer *net.Dialer) *http.Transport {
+// plainProxy selects no proxy for https. Behind one, net/http would run the handshake itself, without our checks.
+func plainProxy(req *http.Request) (*url.URL, error) {
+	if req.URL.Scheme != "http" {
+		return nil, nil
+	}
+	return http.ProxyFromEnvironment(req)
+}
+
+func (o connectionOptions) transport(network string, connector Connector, dialer *net.Dialer) *http.Transport {
+	dial := func(ctx context.Context, address string, secure bool) (net.Conn, error) {
+		if secure && connector == nil {
+			return nil, errors.New("TLS is not configured for peers")
+		}
+		socket, _ := ctx.Value(socketKey{}).(string)
+		conn, err := dialer.DialContext(ctx, network, cmp.Or(socket, address))
+		if err == nil && secure {
+			conn, err = connectTLS(ctx, connector, conn, address)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return withTimeouts(conn, o.read, o.write), nil
+	}
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			if socket, ok := ctx.Value(socketKey{}).(string); ok {
-				address = socket
-			}
-			conn, err := dialer.DialContext(ctx, network, address)
-			if err != nil {
-				return nil, err
-			}
-			return withTimeouts(conn, o.read, o.write), nil
+			return dial(ctx, address, false)
+		},
+		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return dial(ctx, address, true)
 		},
 		DisableCompression:     true,
 		DisableKeepAlives:      !o.reuse,
@@ -79,18 +102,18 @@ func (o connectionOptions) transport(network string, dialer *net.Dialer) *http.T
 
 // RoundTrip implements http.RoundTripper.
 func (r roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
-	switch {
-	case req.URL.Scheme == "http":
+	switch scheme := req.URL.Scheme; {
+	case scheme == "http" || scheme == "https":
 		return r.tcp.RoundTrip(req)
-	case req.URL.Scheme == "unix" && req.URL.Host != "":
+	case (scheme == "unix" || scheme == "unixs") && req.URL.Host != "":
 		req = req.Clone(context.WithValue(req.Context(), socketKey{}, req.URL.Host))
-		req.URL.Scheme = "http"
+		req.URL.Scheme = strings.Replace(scheme, "unix", "http", 1)
 		return r.unix.RoundTrip(req)
 	}
 	if req.Body != nil {
 		req.Body.Close()
 	}
-	return nil, fmt.Errorf("unsupported peer URL %q: use http://HOST:PORT or unix://NAME:PORT", req.URL.Redacted())
+	return nil, fmt.Errorf("unsupported peer URL %q: use http[s]://HOST:PORT or unix[s]://NAME:PORT", req.URL.Redacted())
 }
 
 // CloseIdleConnections closes pooled connections and cancels dials that no request waits for.

@@ -29,6 +29,11 @@
 // A sender that is in our cluster but not in our membership becomes a remote: a peer that is answered by pipeline at
 // the URLs in its request. This lets a member with an old log catch up from a leader it has never heard of.
 //
+// # TLS
+//
+// The caller owns certificates and checks: ServeTLS takes a Handshaker, and DialConfig a Connector. The protocol stays
+// HTTP/1.1. A failed handshake counts as a failed dial, so its proposal goes back to raft.
+//
 // # Removal
 //
 // Status 403 or 410 makes the caller shut down, so only ids in Membership.Removed get them. They are believed only in

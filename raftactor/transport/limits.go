@@ -8,6 +8,8 @@ import (
 
 const (
 	dialTimeoutDefault = 2 * time.Second
+	// handshakeTimeout limits the TLS handshake that follows a dial.
+	handshakeTimeout = 5 * time.Second
 	// ioTimeoutDefault is also the shortest read timeout that an etcd peer can have.
 	ioTimeoutDefault = 5 * time.Second
 	// redialInterval is the pause after a failed stream or pipeline request.
