@@ -1,0 +1,193 @@
+package certs
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+)
+
+// Side selects one of the two sets of TLS flags.
+type Side string
+
+// The sides of a member.
+const (
+	Client Side = "client"
+	Peer   Side = "peer"
+)
+
+// flag returns the name that a TLS flag has on this side, given the peer flag's name without its prefix.
+func (s Side) flag(name string) string {
+	if s == Peer || name == "crl-file" || name == "cert-allowed-hostname" {
+		return string(s) + "-" + name
+	}
+	return name
+}
+
+// Flags are the TLS flags of one side. node.TLSConfig documents the fields.
+type Flags struct {
+	CertFile, KeyFile             string
+	ClientCertFile, ClientKeyFile string
+	TrustedCAFile, CRLFile        string
+	ClientCertAuth                bool
+	AllowedCNs, AllowedHostnames  []string
+	SkipClientSANVerification     bool
+	AutoTLS                       bool
+}
+
+// VerifiesClients reports whether callers must present a certificate. As in etcd, a CA file implies it.
+func (f Flags) VerifiesClients() bool { return f.ClientCertAuth || f.TrustedCAFile != "" }
+
+func (f Flags) selfSigned() bool { return f.AutoTLS && f.CertFile == "" }
+
+// Config describes one side.
+type Config struct {
+	Flags
+	Protocol
+	Side Side
+	// Listen and Advertise are the side's URLs, with and without TLS.
+	Listen, Advertise []url.URL
+	// AutoDir and AutoYears are the directory and the validity of a self-signed certificate.
+	AutoDir   string
+	AutoYears uint
+	// ServerName, if set, is the name that dialed peers must prove, instead of the host in their URL.
+	ServerName string
+	Resolver   Resolver
+}
+
+// IsTLS reports whether the scheme of u asks for TLS.
+func IsTLS(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
+
+// Validate refuses flags that are incomplete or ask for a check that could not be enforced. It reads no file.
+func (c *Config) Validate() error {
+	flag := c.Side.flag
+	secure := slices.IndexFunc(c.Listen, IsTLS)
+	switch {
+	case secure >= 0 && c.CertFile == "" && !c.AutoTLS:
+		return fmt.Errorf("TLS key/cert (--%s, --%s) must be provided for %s url %s with HTTPS scheme",
+			flag("cert-file"), flag("key-file"), c.Side, &c.Listen[secure])
+	case (c.CertFile == "") != (c.KeyFile == ""):
+		return fmt.Errorf("--%s=%q and --%s=%q must both be present", flag("cert-file"), c.CertFile,
+			flag("key-file"), c.KeyFile)
+	case (c.ClientCertFile == "") != (c.ClientKeyFile == ""):
+		return fmt.Errorf("--%s=%q and --%s=%q must both be present or both absent", flag("client-cert-file"),
+			c.ClientCertFile, flag("client-key-file"), c.ClientKeyFile)
+	case len(c.AllowedCNs) > 0 && len(c.AllowedHostnames) > 0:
+		return fmt.Errorf("%s and --%s are mutually exclusive (cns=%q, hostnames=%q)", c.allowedCNSetting(),
+			flag("cert-allowed-hostname"), c.AllowedCNs, c.AllowedHostnames)
+	case c.selfSigned() && c.AutoYears == 0:
+		return fmt.Errorf("--self-signed-cert-validity must be at least 1 with --%s", flag("auto-tls"))
+	case c.selfSigned() && c.Side == Peer && (c.VerifiesClients() || c.restriction() != ""):
+		return errors.New("--peer-auto-tls cannot verify peers: give --peer-cert-file and --peer-key-file, or remove " +
+			"--peer-trusted-ca-file, --peer-client-cert-auth, --peer-crl-file and --peer-cert-allowed-*")
+	case secure >= 0 && c.restriction() != "" && !c.VerifiesClients():
+		return fmt.Errorf("%s needs --%s: without it, callers are not asked for a certificate", c.restriction(),
+			flag("trusted-ca-file"))
+	}
+	return nil
+}
+
+// restriction names a setting that rejects some verified certificates, or returns "" if there is none.
+func (c *Config) restriction() string {
+	switch {
+	case c.CRLFile != "":
+		return "--" + c.Side.flag("crl-file")
+	case len(c.AllowedCNs) > 0:
+		return c.allowedCNSetting()
+	case len(c.AllowedHostnames) > 0:
+		return "--" + c.Side.flag("cert-allowed-hostname")
+	}
+	return ""
+}
+
+func (c *Config) allowedCNSetting() string {
+	if c.Side == Client {
+		return "client-transport-security.allowed-cn" // there is no such flag
+	}
+	return "--peer-cert-allowed-cn"
+}
+
+// Warnings describes valid settings that protect less than they appear to.
+func (c *Config) Warnings() (all []string) {
+	flag := c.Side.flag
+	if c.AutoTLS && !c.selfSigned() {
+		all = append(all, fmt.Sprintf("--%s is ignored, because --%s is given", flag("auto-tls"), flag("cert-file")))
+	}
+	if c.ClientCertAuth && c.TrustedCAFile == "" {
+		all = append(all, fmt.Sprintf("--%s without --%s accepts certificates from every CA that the system trusts",
+			flag("client-cert-auth"), flag("trusted-ca-file")))
+	}
+	for _, u := range c.Listen {
+		if !IsTLS(u) && (c.CertFile != "" || c.AutoTLS || c.VerifiesClients() || c.restriction() != "") {
+			all = append(all, fmt.Sprintf("the TLS flags do not apply to the %s URL %s: it is not encrypted and checks no "+
+				"certificate; use https or unixs", c.Side, &u))
+		}
+	}
+	return all
+}
+
+// Protocol holds the flags that both sides share. The zero value means TLS 1.2 or later with Go's cipher suites.
+type Protocol struct {
+	MinVersion, MaxVersion string
+	CipherSuites           []string
+}
+
+// Check refuses unknown and contradictory versions and cipher suites.
+func (p Protocol) Check() error {
+	_, err := p.tlsConfig()
+	return err
+}
+
+func (p Protocol) tlsConfig() (*tls.Config, error) {
+	lowest, minErr := parseVersion("--tls-min-version", p.MinVersion)
+	highest, maxErr := parseVersion("--tls-max-version", p.MaxVersion)
+	switch {
+	case minErr != nil || maxErr != nil:
+		return nil, errors.Join(minErr, maxErr)
+	case highest != 0 && lowest > highest:
+		return nil, fmt.Errorf("--tls-min-version: min version (%s) is greater than max version (%s)",
+			p.MinVersion, p.MaxVersion)
+	case lowest == tls.VersionTLS13 && len(p.CipherSuites) > 0:
+		return nil, errors.New("--cipher-suites: cipher suites cannot be configured when only TLS1.3 is enabled")
+	}
+	c := &tls.Config{
+		MinVersion: max(lowest, tls.VersionTLS12), MaxVersion: highest,
+		SessionTicketsDisabled: true,
+		// Small first records help browsers render early. Here they would only cost system calls.
+		DynamicRecordSizingDisabled: true,
+	}
+	for _, name := range p.CipherSuites {
+		id, err := parseCipherSuite(name)
+		if err != nil {
+			return nil, err
+		}
+		c.CipherSuites = append(c.CipherSuites, id)
+	}
+	return c, nil
+}
+
+func parseVersion(flag, name string) (uint16, error) {
+	switch name {
+	case "":
+		return 0, nil
+	case "TLS1.2":
+		return tls.VersionTLS12, nil
+	case "TLS1.3":
+		return tls.VersionTLS13, nil
+	}
+	return 0, fmt.Errorf("%s: unexpected TLS version %q (must be one of: TLS1.2, TLS1.3)", flag, name)
+}
+
+func parseCipherSuite(name string) (uint16, error) {
+	if name == "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" || name == "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" {
+		name += "_SHA256"
+	}
+	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
+		if suite.Name == name {
+			return suite.ID, nil
+		}
+	}
+	return 0, fmt.Errorf("--cipher-suites: unexpected TLS cipher suite %q: use IANA names such as "+
+		"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", name)
+}

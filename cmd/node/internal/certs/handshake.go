@@ -1,0 +1,113 @@
+package certs
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+)
+
+// Port is a kind of listener. It appears in logs and metrics.
+type Port string
+
+// The kinds of listener.
+const (
+	ClientPort  Port = "client"
+	PeerPort    Port = "peer"
+	MetricsPort Port = "metrics"
+	DebugPort   Port = "debug"
+
+	peerDial Port = "peer-dial" // stands for outgoing connections
+)
+
+// Acceptor runs the server's handshakes for all listeners of one kind.
+type Acceptor struct {
+	set     *Set
+	port    Port
+	limiter *limiter
+}
+
+// NewAcceptor returns an Acceptor with limits of its own.
+func (s *Set) NewAcceptor(port Port) *Acceptor {
+	pendingMax := otherPendingMax
+	if port == ClientPort {
+		pendingMax = clientPendingMax
+	}
+	return &Acceptor{set: s, port: port, limiter: newLimiter(pendingMax, slotsMax)}
+}
+
+// Handshake runs the server's handshake and all certificate checks. On error it logs the rejection and closes c. It
+// leaves the deadlines of c as they are.
+func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errTimeout)
+	defer cancel()
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	defer a.limiter.enter(abort)()
+	conn := tls.Server(c, &tls.Config{
+		SessionTicketsDisabled: true,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			if err := a.limiter.acquire(ctx, abort); err != nil {
+				return nil, err
+			}
+			return a.config(ctx, c.RemoteAddr(), alpn)
+		},
+	})
+	return a.set.handshake(ctx, conn, a.port)
+}
+
+func (a *Acceptor) config(ctx context.Context, caller net.Addr, alpn []string) (*tls.Config, error) {
+	s := a.set
+	if s.serving == nil {
+		return nil, errors.New("no certificate is configured")
+	}
+	c := s.newConfig()
+	c.NextProtos, c.Certificates = alpn, []tls.Certificate{s.serving.current.Load().pair}
+	if !s.cfg.VerifiesClients() {
+		return c, nil
+	}
+	c.ClientAuth = tls.RequireAndVerifyClientCert
+	c.VerifyConnection = s.checkRestrictions
+	// etcd checks the caller's address on these two ports only. A Unix socket has none.
+	address, isTCP := caller.(*net.TCPAddr)
+	if isTCP && (a.port == PeerPort || a.port == MetricsPort) && !s.cfg.SkipClientSANVerification {
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			if err := s.checkRestrictions(state); err != nil {
+				return err
+			}
+			return checkAddress(ctx, s.cfg.Resolver, state.PeerCertificates[0], address.IP)
+		}
+	}
+	return c, nil
+}
+
+// Connect runs the client's handshake with the peer at host, limited by ctx. On error it logs the rejection and closes
+// c. It offers no ALPN protocol, because etcd's peer port agrees to h2 and cannot speak it.
+func (s *Set) Connect(ctx context.Context, c net.Conn, host string) (*tls.Conn, error) {
+	config := s.newConfig()
+	config.ServerName = cmp.Or(s.cfg.ServerName, host)
+	config.InsecureSkipVerify = s.cfg.selfSigned() // Validate has made sure that no check was asked for
+	config.VerifyConnection = s.checkRestrictions
+	if s.dialing != nil {
+		// The certificate is sent whichever CAs the peer names, so that its log can identify a wrong one.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &s.dialing.current.Load().pair, nil
+		}
+	}
+	return s.handshake(ctx, tls.Client(c, config), peerDial)
+}
+
+func (s *Set) handshake(ctx context.Context, conn *tls.Conn, port Port) (*tls.Conn, error) {
+	err := conn.HandshakeContext(ctx)
+	if err == nil {
+		return conn, nil
+	}
+	if errors.Is(err, ctx.Err()) {
+		err = context.Cause(ctx)
+	}
+	r := classify(err)
+	s.monitor.reject(port, conn, r)
+	_ = conn.NetConn().Close()
+	return nil, r
+}

@@ -1,0 +1,188 @@
+package certs
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+const (
+	// pollInterval is how often the files are read even if their metadata is unchanged.
+	pollInterval = 2 * time.Second
+	// A certificate expires soon when both less than expiryNotice and less than a fifth of its life are left. The second
+	// condition keeps short-lived certificates that are renewed on time out of the log.
+	expiryNotice         = 30 * 24 * time.Hour
+	expiryNoticeInterval = 24 * time.Hour
+)
+
+// Set is the TLS material of one side. It is safe for concurrent use.
+type Set struct {
+	cfg     Config
+	base    *tls.Config
+	monitor *Monitor
+	// A source is nil if its flag is not set.
+	serving, dialing, ca, crl *source
+
+	mu      sync.Mutex // serializes reloads
+	sources []*source
+}
+
+// Load reads the files of one side, after creating a self-signed certificate if cfg asks for one.
+func Load(cfg Config, monitor *Monitor) (*Set, error) {
+	base, err := cfg.tlsConfig()
+	if err = cmp.Or(err, cfg.Validate()); err != nil {
+		return nil, err
+	}
+	s, now := &Set{cfg: cfg, base: base, monitor: monitor}, time.Now()
+	named := func(flag, path string) *file { return &file{flag: cfg.Side.flag(flag), path: path} }
+	cert, key := named("cert-file", cfg.CertFile), named("key-file", cfg.KeyFile)
+	if cfg.selfSigned() {
+		cert, key = named("auto-tls", cfg.autoCertFile()), named("auto-tls", cfg.autoKeyFile())
+		if err := cfg.ensureSelfSigned(now, monitor.log); err != nil {
+			return nil, fmt.Errorf("%s: %w", cert, err)
+		}
+	}
+	s.serving = s.add(parsePair, cert, key)
+	s.dialing = cmp.Or(s.add(parsePair, named("client-cert-file", cfg.ClientCertFile),
+		named("client-key-file", cfg.ClientKeyFile)), s.serving)
+	s.ca = s.add(parseBundle, named("trusted-ca-file", cfg.TrustedCAFile))
+	s.crl = s.add(parseCRL, named("crl-file", cfg.CRLFile))
+	for _, src := range s.sources {
+		if _, err := src.load(now); err != nil {
+			return nil, err
+		}
+		s.announce(src, "loaded TLS file")
+		s.checkExpiry(src, now)
+	}
+	return s, nil
+}
+
+func (s *Set) add(parse func([][]byte) (*material, error), files ...*file) *source {
+	if files[0].path == "" {
+		return nil
+	}
+	src := &source{files: files, parse: parse}
+	s.sources = append(s.sources, src)
+	return src
+}
+
+// Watch reloads files and warns of expiry until ctx ends. It returns at once if there are no files.
+func (s *Set) Watch(ctx context.Context) {
+	for len(s.sources) > 0 {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-time.After(pollInterval):
+			s.poll(now)
+		}
+	}
+}
+
+func (s *Set) poll(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, src := range s.sources {
+		s.reload(src, now)
+	}
+}
+
+// newConfig reloads the files that have changed and returns the settings that all handshakes share.
+func (s *Set) newConfig() *tls.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, src := range s.sources {
+		if slices.ContainsFunc(src.files, (*file).changed) {
+			s.reload(src, time.Now())
+		}
+	}
+	c := s.base.Clone()
+	if s.ca != nil {
+		pool := s.ca.current.Load().pool
+		c.ClientCAs, c.RootCAs = pool, pool
+	}
+	return c
+}
+
+func (s *Set) reload(src *source, now time.Time) {
+	replaced, err := src.load(now)
+	switch {
+	case err == nil:
+		src.failure = ""
+	case err.Error() != src.failure:
+		src.failure = err.Error()
+		s.monitor.reloads.WithLabelValues(src.files[0].flag, "failure").Inc()
+		s.event(zerolog.WarnLevel, src).Err(err).Msg("failed to reload TLS file; keeping the previous version")
+	}
+	s.checkExpiry(src, now)
+	if replaced {
+		s.monitor.reloads.WithLabelValues(src.files[0].flag, "success").Inc()
+		s.announce(src, "reloaded TLS file")
+	}
+}
+
+func (s *Set) event(level zerolog.Level, src *source) *zerolog.Event {
+	return s.monitor.log.WithLevel(level).Str("flag", src.files[0].flag).Str("file", src.files[0].path)
+}
+
+// announce logs new content, and the reasons for which others will reject it.
+func (s *Set) announce(src *source, message string) {
+	m := src.current.Load()
+	if src == s.crl {
+		s.event(zerolog.InfoLevel, src).Int("revoked", len(m.revoked)).Msg(message)
+		return
+	}
+	first := m.certificates[0]
+	describe(s.event(zerolog.InfoLevel, src), first).Int("certificates", len(m.certificates)).Msg(message)
+	if s.cfg.selfSigned() {
+		return
+	}
+	warn := func() *zerolog.Event { return describe(s.event(zerolog.WarnLevel, src), first) }
+	for _, u := range s.cfg.Advertise {
+		if src == s.serving && u.Scheme == "https" && first.VerifyHostname(u.Hostname()) != nil {
+			warn().Str("host", u.Hostname()).Stringer("url", &u).Msg("certificate does not cover the advertised URL")
+		}
+	}
+	if src == s.serving && !permits(first, x509.ExtKeyUsageServerAuth) {
+		warn().Msg("certificate lacks the serverAuth key usage; callers will reject it")
+	}
+	if src == s.dialing && s.cfg.Side == Peer && s.cfg.VerifiesClients() && !permits(first, x509.ExtKeyUsageClientAuth) {
+		warn().Msg("certificate lacks the clientAuth key usage; peers will reject it")
+	}
+}
+
+func permits(c *x509.Certificate, usage x509.ExtKeyUsage) bool {
+	return len(c.ExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, usage) ||
+		slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
+}
+
+// checkExpiry reports on the certificate of src that expires first.
+func (s *Set) checkExpiry(src *source, now time.Time) {
+	all := src.current.Load().certificates
+	if len(all) == 0 {
+		return
+	}
+	c := slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	s.monitor.expiry.WithLabelValues(src.files[0].flag).Set(float64(c.NotAfter.Unix()))
+	var warning string
+	switch left := c.NotAfter.Sub(now); {
+	case left < 0:
+		warning = "certificate has expired"
+	case now.Before(c.NotBefore):
+		warning = "certificate is not valid yet"
+	case left < min(expiryNotice, c.NotAfter.Sub(c.NotBefore)/5):
+		warning = "certificate expires soon"
+	default:
+		return
+	}
+	if warning != src.warning || now.Sub(src.warned) >= expiryNoticeInterval {
+		src.warning, src.warned = warning, now
+		describe(s.event(zerolog.WarnLevel, src), c).Msg(warning)
+	}
+}

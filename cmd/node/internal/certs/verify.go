@@ -1,0 +1,103 @@
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+)
+
+// lookupTimeout limits the DNS lookups for one caller. It is shorter than the time for which a peer waits.
+const lookupTimeout = 4 * time.Second
+
+// Resolver is the part of net.Resolver that matches a caller's address with the names in its certificate.
+type Resolver interface {
+	LookupAddr(ctx context.Context, address string) ([]string, error)
+	LookupHost(ctx context.Context, host string) ([]string, error)
+}
+
+// checkRestrictions applies the CRL and the allowed names to a chain that crypto/tls has verified.
+func (s *Set) checkRestrictions(state tls.ConnectionState) error {
+	cfg, leaf := &s.cfg, state.PeerCertificates[0]
+	for _, c := range state.PeerCertificates {
+		if s.crl != nil && s.crl.current.Load().revoked[c.SerialNumber.Text(16)] {
+			return &rejection{ruleCRL, c, fmt.Errorf("certificate serial %x revoked by %s", c.SerialNumber, s.crl.files[0])}
+		}
+	}
+	if len(cfg.AllowedCNs) > 0 && !slices.Contains(cfg.AllowedCNs, leaf.Subject.CommonName) {
+		return &rejection{ruleAllowedCN, leaf, fmt.Errorf("the common name %q is not in %s %q",
+			leaf.Subject.CommonName, cfg.allowedCNSetting(), cfg.AllowedCNs)}
+	}
+	covered := func(host string) bool { return leaf.VerifyHostname(host) == nil }
+	if len(cfg.AllowedHostnames) > 0 && !slices.ContainsFunc(cfg.AllowedHostnames, covered) {
+		return &rejection{ruleAllowedHostname, leaf, fmt.Errorf("the certificate covers no name in --%s %q",
+			cfg.Side.flag("cert-allowed-hostname"), cfg.AllowedHostnames)}
+	}
+	return nil
+}
+
+// checkAddress verifies that a certificate with SANs is used from an address that one of them names.
+func checkAddress(ctx context.Context, resolver Resolver, c *x509.Certificate, ip net.IP) error {
+	if len(c.IPAddresses)+len(c.DNSNames) == 0 || slices.ContainsFunc(c.IPAddresses, ip.Equal) {
+		return nil
+	}
+	matched, lookupErr := matchNames(ctx, resolver, c.DNSNames, ip)
+	if matched {
+		return nil
+	}
+	err := fmt.Errorf("the caller's address %q does not match any of DNSNames %q or IP addresses %q", ip, c.DNSNames,
+		c.IPAddresses)
+	if lookupErr != nil {
+		err = fmt.Errorf("%w (%w)", err, lookupErr)
+	}
+	return &rejection{ruleClientSAN, c, err}
+}
+
+// matchNames reports whether a name resolves to ip or matches a PTR record of ip. The lookups run concurrently, so
+// that one which hangs does not hide a match. Their number is bounded by the SANs that a trusted CA has signed.
+func matchNames(ctx context.Context, resolver Resolver, names []string, ip net.IP) (bool, error) {
+	if len(names) == 0 {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	type result struct {
+		matched bool
+		err     error
+	}
+	exact := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.HasPrefix(name, "*.") })
+	results := make(chan result, len(exact)+1)
+	go func() {
+		records, err := resolver.LookupAddr(ctx, ip.String())
+		results <- result{slices.ContainsFunc(records, func(ptr string) bool { return matchPTR(names, ptr) }), err}
+	}()
+	for _, name := range exact {
+		go func() {
+			addresses, err := resolver.LookupHost(ctx, name)
+			results <- result{slices.Contains(addresses, ip.String()), err}
+		}()
+	}
+	var errs []error
+	for range cap(results) {
+		r := <-results
+		if r.matched {
+			return true, nil
+		}
+		errs = append(errs, r.err)
+	}
+	return false, errors.Join(errs...)
+}
+
+// matchPTR lets a wildcard stand for any number of labels, as etcd does.
+func matchPTR(names []string, ptr string) bool {
+	ptr = strings.ToLower(strings.TrimSuffix(ptr, "."))
+	return slices.ContainsFunc(names, func(name string) bool {
+		name = strings.ToLower(name)
+		return name == ptr || strings.HasPrefix(name, "*.") && strings.HasSuffix(ptr, name[1:])
+	})
+}
