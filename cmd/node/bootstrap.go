@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -72,14 +70,12 @@ func (c *Config) staticCluster() (map[string][]string, error) {
 // discoverCluster returns the peer URLs by member name, from the v3 discovery service. The member is checked before
 // it registers, because a registration takes a slot for good.
 func (c *Config) discoverCluster(ctx context.Context, log zerolog.Logger) (map[string][]string, error) {
-	needsTLS := func(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
 	switch {
 	case c.InitialClusterState == "existing":
 		return nil, errors.New("discovery URL should not be set when joining existing initial cluster: replace " +
 			"--discovery-endpoints and --discovery-token with the --initial-cluster that `etcdctl member add` prints")
-	case len(c.AdvertisePeerURLs) == 0 || slices.ContainsFunc(c.AdvertisePeerURLs, needsTLS):
-		return nil, errors.New("discovery needs --initial-advertise-peer-urls with http or unix URLs only: TLS is not " +
-			"part of this version of troupe")
+	case len(c.AdvertisePeerURLs) == 0:
+		return nil, errors.New("discovery needs --initial-advertise-peer-urls")
 	case strings.ContainsAny(c.Name, "=,"):
 		return nil, fmt.Errorf("--name=%q must not contain an equals sign or a comma", c.Name)
 	}

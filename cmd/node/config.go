@@ -21,7 +21,7 @@ type Config struct {
 	// WALDir moves the log; empty means <data-dir>/member/wal.
 	WALDir string
 
-	// ListenClientURLs and ListenPeerURLs are where the member listens: http or unix, with an IP or localhost.
+	// ListenClientURLs and ListenPeerURLs are where the member listens: http[s] with an IP or localhost, or unix[s].
 	ListenClientURLs []url.URL
 	ListenPeerURLs   []url.URL
 	// ListenClientHTTPURLs take everything but gRPC from ListenClientURLs; when there are none, those serve both.
@@ -36,6 +36,13 @@ type Config struct {
 	// AdvertiseClientURLs and AdvertisePeerURLs are what the member tells others.
 	AdvertiseClientURLs []url.URL
 	AdvertisePeerURLs   []url.URL
+
+	// ClientTLS applies to the client, metrics and debug URLs. PeerTLS applies to the peer URLs and to dialing peers.
+	ClientTLS, PeerTLS TLSConfig
+	// TLSMinVersion and TLSMaxVersion are "TLS1.2", "TLS1.3" or empty.
+	TLSMinVersion, TLSMaxVersion string
+	// CipherSuites are the IANA names of the suites permitted with TLS 1.2; empty means Go's defaults.
+	CipherSuites []string
 
 	// InitialCluster is "name=url,name=url"; used on the first start only.
 	InitialCluster string
@@ -146,11 +153,11 @@ type Config struct {
 	StopServingOnDefragment bool
 }
 
-// WaitingConfig are the settings of features that this version does not have. Nothing reads them yet.
+// WaitingConfig are the settings of features that this version does not have, and SelfSignedCertValidity.
 type WaitingConfig struct {
 	// BcryptCost and AuthTokenTTL, in seconds, are for authentication.
 	BcryptCost, AuthTokenTTL uint
-	// SelfSignedCertValidity, in years, is for TLS with certificates of the member's own making.
+	// SelfSignedCertValidity, in years, applies to TLSConfig.AutoTLS. It stays in this struct for compatibility.
 	SelfSignedCertValidity uint
 	// TracingAddress, TracingServiceName, TracingInstanceID and TracingSamplingRate, per million, are for tracing.
 	TracingAddress, TracingServiceName, TracingInstanceID string
@@ -194,6 +201,7 @@ func Default() Config {
 		InitialCluster:        nameDefault + "=" + peerURLDefault,
 		InitialClusterState:   "new",
 		InitialClusterToken:   "etcd-cluster",
+		TLSMinVersion:         "TLS1.2",
 		Discovery:             defaultDiscovery(),
 		Heartbeat:             heartbeatDefault,
 		Election:              electionDefault,
@@ -291,7 +299,7 @@ func (c *Config) Validate() error {
 			c.InitialClusterState)
 	}
 	_, err := c.retention()
-	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery())
+	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.validateTLS())
 }
 
 func (c *Config) validateLimits() error {
@@ -399,13 +407,11 @@ func (c *Config) checkName() error {
 // checkListenURL refuses what one cannot bind to.
 func checkListenURL(u url.URL) error {
 	switch u.Scheme {
-	case "unix":
+	case "unix", "unixs":
 		return nil
-	case "http":
-	case "https", "unixs":
-		return fmt.Errorf("listen URL %q: TLS is not part of this version of troupe; use http or unix", u.String())
+	case "http", "https":
 	default:
-		return fmt.Errorf("listen URL %q: the scheme must be http or unix", u.String())
+		return fmt.Errorf("listen URL %q: the scheme must be http, https, unix or unixs", u.String())
 	}
 	host, _, err := net.SplitHostPort(u.Host)
 	if err != nil {

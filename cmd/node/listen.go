@@ -7,7 +7,10 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"time"
+
+	"troupe/cmd/node/internal/certs"
 )
 
 // staleSocketProbe is how long a socket file may take to show that somebody listens on it.
@@ -15,15 +18,35 @@ const staleSocketProbe = time.Second
 
 // listeners are the sockets of a member, bound before anything else so that a port in use is said at once.
 type listeners struct {
-	clients, pages, peers, metrics, debug []net.Listener
+	clients, pages, peers, metrics, debug []*socket
 }
+
+// socket is a listener with the protocols that its URLs ask for.
+type socket struct {
+	net.Listener
+	url           url.URL
+	plain, secure bool
+}
+
+// complements reports whether u has the socket's address, and a protocol that the socket does not serve yet.
+func (s *socket) complements(u url.URL) bool {
+	if isUnix(u) != isUnix(s.url) || u.Host != s.url.Host || isUnix(u) && u.Path != s.url.Path {
+		return false
+	}
+	if certs.IsTLS(u) {
+		return !s.secure
+	}
+	return !s.plain
+}
+
+func isUnix(u url.URL) bool { return u.Scheme == "unix" || u.Scheme == "unixs" }
 
 func listen(cfg *Config) (*listeners, error) {
 	l := &listeners{}
 	groups := []struct {
 		flag string
 		urls []url.URL
-		out  *[]net.Listener
+		out  *[]*socket
 	}{
 		{"--listen-peer-urls", cfg.ListenPeerURLs, &l.peers},
 		{"--listen-client-urls", cfg.ListenClientURLs, &l.clients},
@@ -32,19 +55,26 @@ func listen(cfg *Config) (*listeners, error) {
 		{"--debug-listen-urls", cfg.ListenDebugURLs, &l.debug},
 	}
 	for _, g := range groups {
-		for i := range g.urls {
-			s, err := listenOn(&g.urls[i], socketOptions(cfg))
-			if err != nil {
-				return nil, errors.Join(fmt.Errorf("%s %s: %w", g.flag, g.urls[i].String(), err), l.close())
+		for _, u := range g.urls {
+			// As in etcd, a peer address serves either TLS or plaintext.
+			shared := slices.IndexFunc(*g.out, func(s *socket) bool { return s.complements(u) })
+			if shared >= 0 && g.out != &l.peers {
+				s := (*g.out)[shared]
+				s.plain, s.secure = true, true
+				continue
 			}
-			*g.out = append(*g.out, s)
+			s, err := listenOn(&u, socketOptions(cfg))
+			if err != nil {
+				return nil, errors.Join(fmt.Errorf("%s %s: %w", g.flag, u.String(), err), l.close())
+			}
+			*g.out = append(*g.out, &socket{Listener: s, url: u, plain: !certs.IsTLS(u), secure: certs.IsTLS(u)})
 		}
 	}
 	return l, nil
 }
 
 func listenOn(u *url.URL, options net.ListenConfig) (net.Listener, error) {
-	if u.Scheme != "unix" {
+	if !isUnix(*u) {
 		return options.Listen(context.Background(), "tcp", u.Host)
 	}
 	path := u.Host + u.Path
@@ -74,7 +104,7 @@ func staleSocket(path string) bool {
 
 func (l *listeners) close() error {
 	var errs []error
-	for _, group := range [][]net.Listener{l.clients, l.pages, l.peers, l.metrics, l.debug} {
+	for _, group := range [][]*socket{l.clients, l.pages, l.peers, l.metrics, l.debug} {
 		for _, s := range group {
 			if err := s.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 				errs = append(errs, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"troupe/cmd/node/internal/certs"
 	"troupe/gateway"
 )
 
@@ -66,6 +67,8 @@ func (t *Troupe) run(ctx context.Context, ready func()) error {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go t.peerVersions.run(running, t)
+	go t.tls.client.Watch(running)
+	go t.tls.peer.Watch(running)
 	joined := make(chan error, 1)
 	go func() { joined <- t.prepare(running) }()
 	for {
@@ -136,20 +139,27 @@ func (t *Troupe) serveAll(edge *gateway.Server, sockets *listeners) {
 			}
 		}()
 	}
-	peerAPI := t.peerHandler()
-	for _, l := range sockets.peers {
-		serve(l, func(l net.Listener) error { return t.transport.Serve(l, peerAPI) })
+	peerAPI, peers := t.peerHandler(), t.tls.peer.NewAcceptor(certs.PeerPort)
+	for _, s := range sockets.peers {
+		serve(s.Listener, func(l net.Listener) error {
+			if s.secure {
+				return t.transport.ServeTLS(l, peers, peerAPI)
+			}
+			return t.transport.Serve(l, peerAPI)
+		})
 	}
-	for _, l := range sockets.clients {
-		serve(l, edge.ServeClients)
+	serveGroup := func(group []*socket, h gateway.Handshaker, with func(net.Listener) error) {
+		for _, s := range group {
+			l := s.Listener
+			if s.secure {
+				l = gateway.WithTLS(l, h, s.plain)
+			}
+			serve(l, with)
+		}
 	}
-	for _, l := range sockets.pages {
-		serve(l, edge.ServePages)
-	}
-	for _, l := range sockets.metrics {
-		serve(l, edge.ServeMetrics)
-	}
-	for _, l := range sockets.debug {
-		serve(l, edge.ServeDebug)
-	}
+	clients := t.tls.client.NewAcceptor(certs.ClientPort)
+	serveGroup(sockets.clients, clients, edge.ServeClients)
+	serveGroup(sockets.pages, clients, edge.ServePages)
+	serveGroup(sockets.metrics, t.tls.client.NewAcceptor(certs.MetricsPort), edge.ServeMetrics)
+	serveGroup(sockets.debug, t.tls.client.NewAcceptor(certs.DebugPort), edge.ServeDebug)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"troupe/cmd/node/internal/certs"
 )
 
 // Values from which a start warns. They are etcd's where etcd has any.
@@ -61,23 +63,33 @@ func (c *Config) dangers() []string {
 	when(c.BatchInterval > batchIntervalRecommended, "--backend-batch-interval is long: a start after a crash applies "+
 		"again what the file lacks, and what it lacks is held in memory")
 	open := anyURL(c.ListenClientURLs, isOpen)
-	when(open || anyURL(c.ListenClientHTTPURLs, isOpen), "client URLs are open to other machines, and this version has "+
-		"neither TLS nor authentication: whoever reaches them may read and change everything; keep them on a private network")
-	when(anyURL(c.ListenDebugURLs, isOpen),
+	client, peer := c.tlsSides()
+	when(anyURL(slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs), unprotected(client.Flags)),
+		"client URLs are open to other machines and require no client certificate: whoever reaches them may read and "+
+			"change everything; use https with --trusted-ca-file, or keep them on a private network")
+	when(anyURL(c.ListenPeerURLs, unprotected(peer.Flags)),
+		"peer URLs are open to other machines and require no client certificate: whoever reaches them may act as a "+
+			"member; use https with --peer-trusted-ca-file, or keep them on a private network")
+	when(anyURL(c.ListenDebugURLs, unprotected(client.Flags)),
 		"--debug-listen-urls is open to other machines and shows keys: keep it private")
 	when(anyURL(c.AdvertiseClientURLs, isUnspecified), "--advertise-client-urls tells clients an address that means "+
 		"every address, such as 0.0.0.0: on another machine it leads nowhere; give one that clients can reach")
 	when(open && !anyURL(c.AdvertiseClientURLs, isOpen), "client URLs are open to other machines, but "+
 		"--advertise-client-urls tells clients addresses of this machine only: clients that ask for the members' "+
 		"addresses will not reach it from elsewhere")
-	return all
+	return slices.Concat(all, client.Warnings(), peer.Warnings())
+}
+
+// unprotected returns a test for URLs that other machines can use without a certificate.
+func unprotected(flags certs.Flags) func(url.URL) bool {
+	return func(u url.URL) bool { return isOpen(u) && (!certs.IsTLS(u) || !flags.VerifiesClients()) }
 }
 
 func anyURL(urls []url.URL, is func(url.URL) bool) bool { return slices.ContainsFunc(urls, is) }
 
 // isOpen reports whether other machines can reach what is behind the URL.
 func isOpen(u url.URL) bool {
-	if u.Scheme == "unix" || u.Scheme == "unixs" || u.Hostname() == "localhost" {
+	if isUnix(u) || u.Hostname() == "localhost" {
 		return false
 	}
 	ip := net.ParseIP(u.Hostname())
@@ -101,9 +113,9 @@ func logServing(log zerolog.Logger, t *Troupe, sockets *listeners) {
 	if len(sockets.pages) > 0 {
 		traffic = "grpc"
 	}
-	say := func(group []net.Listener, message, traffic string) {
+	say := func(group []*socket, message, traffic string) {
 		for _, l := range group {
-			line := log.Info().Str("address", l.Addr().String())
+			line := log.Info().Str("address", l.Addr().String()).Bool("tls", l.secure).Bool("plaintext", l.plain)
 			if traffic != "" {
 				line = line.Str("traffic", traffic)
 			}

@@ -24,9 +24,9 @@ func TestDangers_EachIsNamedAndNothingElse(t *testing.T) {
 		"open to all": {func(c *Config) {
 			c.ListenClientURLs = mustURLs("http://0.0.0.0:2379,http://127.0.0.1:2379")
 			c.AdvertiseClientURLs = mustURLs("http://10.0.0.1:2379")
-		}, []string{"neither TLS nor authentication"}},
+		}, []string{"require no client certificate"}},
 		"open, told as local": {func(c *Config) { c.ListenClientURLs = mustURLs("http://10.0.0.1:2379") },
-			[]string{"neither TLS nor authentication", "addresses of this machine only"}},
+			[]string{"require no client certificate", "addresses of this machine only"}},
 		"told as every address": {func(c *Config) { c.AdvertiseClientURLs = mustURLs("http://[::]:2379") },
 			[]string{"means every address"}},
 		"open debug pages": {func(c *Config) { c.ListenDebugURLs = mustURLs("http://0.0.0.0:1") },

@@ -36,6 +36,7 @@ type Troupe struct {
 	Meta raftactor.LogMeta
 
 	transport    *transport.Transport
+	tls          tlsSets
 	peerHTTP     *http.Client
 	peerVersions peerVersions
 	// restarted says that the member has run on this data directory before.
@@ -60,7 +61,11 @@ func Assemble(cfg Config, seams Seams) (*Troupe, error) {
 // assemble is Assemble with a context that ends a new member's search for its cluster.
 func assemble(ctx context.Context, cfg Config, seams Seams) (*Troupe, error) {
 	seams = seams.withDefaults(&cfg)
-	peerHTTP := transport.NewHTTPClient(cfg.dialConfig())
+	sets, err := loadTLS(&cfg, seams)
+	if err != nil {
+		return nil, err
+	}
+	peerHTTP := transport.NewHTTPClient(cfg.dialConfig(sets.peer))
 	peers := peerapi.NewClient(peerHTTP)
 	f, err := openFiles(&cfg, seams, func() (bootstrap.Plan, error) { return cfg.plan(ctx, peers, seams.Log) })
 	if err != nil {
@@ -68,7 +73,7 @@ func assemble(ctx context.Context, cfg Config, seams Seams) (*Troupe, error) {
 	}
 	t := &Troupe{
 		System: seams.system(cfg.Name), Registry: seams.Registry, Meta: f.meta, cfg: cfg, log: seams.Log, file: f.file,
-		peers: peers, peerHTTP: peerHTTP, restarted: f.begun(), failed: make(chan error, 1),
+		tls: sets, peers: peers, peerHTTP: peerHTTP, restarted: f.begun(), failed: make(chan error, 1),
 	}
 	l := &links{}
 	l.alarms = &alarmRaiser{member: f.meta.Member, raft: l.bound, timer: &t.timer,

@@ -32,6 +32,7 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 	fs := newFlagSet(o)
 	acceptOthers(fs)
 	discoveryFileKeys(fs, o)
+	tlsFileKeys(fs, o)
 	o.configFile = path // after the flags, which begin with their defaults
 	for _, key := range sortedKeys(values) {
 		if err := setFromFile(fs, key, values[key], o); err != nil {
@@ -93,7 +94,8 @@ var sections = map[string]map[string]string{
 		"cert-file": "cert-file", "key-file": "key-file", "client-cert-file": "client-cert-file",
 		"client-key-file": "client-key-file", "client-cert-auth": "client-cert-auth",
 		"trusted-ca-file": "trusted-ca-file", "auto-tls": "auto-tls", "client-crl-file": "client-crl-file",
-		"allowed-hostname": "client-cert-allowed-hostname",
+		"allowed-hostname": "client-cert-allowed-hostname", "allowed-cn": "client-cert-allowed-cn",
+		"skip-client-san-verification": "client-skip-client-san-verification",
 	},
 	"peer-transport-security": {
 		"cert-file": "peer-cert-file", "key-file": "peer-key-file", "client-cert-file": "peer-client-cert-file",
@@ -205,6 +207,15 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 			didYouMean(name, "", names))
 		return nil
 	}
+	// A list is not joined and split again, because a common name may contain a comma.
+	var items []string
+	if names, ok := f.Value.(namesValue); ok && json.Unmarshal([]byte(spelled(value)), &items) == nil {
+		if err := names.setList(items); err != nil {
+			return fmt.Errorf("%s=%s: %w", key, spelled(value), err)
+		}
+		o.set[name] = true
+		return nil
+	}
 	text, ok := fileText(f, value)
 	if !ok {
 		return fmt.Errorf("%s=%s: want %s", key, redact(key, spelled(value)), fileKind(f))
@@ -232,10 +243,11 @@ func spelled(value any) string {
 
 // fileKind says what the file may have for a flag.
 func fileKind(f *flag.Flag) string {
+	_, names := f.Value.(namesValue)
 	switch {
 	case kindOf(f) == kindDuration:
 		return "a whole number of nanoseconds, or a string such as \"5s\""
-	case f.Name == "log-outputs" || f.Name == "discovery-endpoints":
+	case names || f.Name == "log-outputs" || f.Name == "discovery-endpoints":
 		return "a list of strings"
 	}
 	return string(kindOf(f))
@@ -266,8 +278,7 @@ func fileText(f *flag.Flag, value any) (string, bool) {
 			}
 			words[i] = word
 		}
-		return strings.Join(words, ","), f.Name == "log-outputs" || f.Name == "cipher-suites" ||
-			f.Name == "discovery-endpoints"
+		return strings.Join(words, ","), f.Name == "log-outputs" || f.Name == "discovery-endpoints"
 	}
 	return "", false
 }

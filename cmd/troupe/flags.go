@@ -27,6 +27,9 @@ var flagGroups = []flagGroup{
 	{"Cluster", clusterFlags},
 	{"Discovery (instead of --initial-cluster)", discoveryFlags},
 	{"Peers", peerFlags},
+	{"TLS for clients", clientTLSFlags},
+	{"TLS for peers", peerTLSFlags},
+	{"TLS for clients and peers", sharedTLSFlags},
 	{"Storage", storageFlags},
 	{"Requests and clients", limitFlags},
 	{"Plain HTTP", httpFlags},
@@ -34,7 +37,7 @@ var flagGroups = []flagGroup{
 	{"Logging", loggingFlags},
 	{"Features", featureFlags},
 	{"Left over from etcd v2 (checked; without effect)", legacyFlags},
-	{"For authentication, TLS and tracing (checked and kept; without effect in this version)", declareWaiting},
+	{"For authentication and tracing (checked and kept; without effect in this version)", declareWaiting},
 	{"Unsafe: these can cost data", unsafeFlags},
 	{"Process", processFlags},
 }

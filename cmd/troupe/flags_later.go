@@ -8,33 +8,10 @@ import (
 
 // laterFlags are etcd's flags whose feature is not in this version, with the value that asks for nothing. Given with
 // that value they are accepted, so that manifests which spell out defaults work; with another value the process refuses
-// to start, because silently ignoring, say, a certificate would be worse than not starting.
+// to start, because silently ignoring, say, a token type would be worse than not starting.
 var laterFlags = map[string]string{
-	"cert-file":                         "",
-	"key-file":                          "",
-	"trusted-ca-file":                   "",
-	"client-cert-auth":                  "false",
-	"client-cert-file":                  "",
-	"client-key-file":                   "",
-	"client-crl-file":                   "",
-	"client-cert-allowed-hostname":      "",
-	"auto-tls":                          "false",
-	"peer-cert-file":                    "",
-	"peer-key-file":                     "",
-	"peer-trusted-ca-file":              "",
-	"peer-client-cert-auth":             "false",
-	"peer-client-cert-file":             "",
-	"peer-client-key-file":              "",
-	"peer-cert-allowed-cn":              "",
-	"peer-cert-allowed-hostname":        "",
-	"peer-auto-tls":                     "false",
-	"peer-crl-file":                     "",
-	"peer-skip-client-san-verification": "false",
-	"cipher-suites":                     "",
-	"tls-min-version":                   "TLS1.2",
-	"tls-max-version":                   "",
-	"auth-token":                        "simple",
-	"enable-distributed-tracing":        "false",
+	"auth-token":                 "simple",
+	"enable-distributed-tracing": "false",
 }
 
 // notProvided are flags of etcd that this program does not take and will not, with the reason.

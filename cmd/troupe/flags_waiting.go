@@ -10,7 +10,6 @@ import (
 var waitingFlags = map[string]string{
 	"bcrypt-cost":                       "authentication",
 	"auth-token-ttl":                    "authentication",
-	"self-signed-cert-validity":         "TLS",
 	"distributed-tracing-address":       "tracing",
 	"distributed-tracing-service-name":  "tracing",
 	"distributed-tracing-instance-id":   "tracing",
@@ -22,8 +21,6 @@ func declareWaiting(fs *flag.FlagSet, o *options) {
 	fs.UintVar(&w.BcryptCost, "bcrypt-cost", w.BcryptCost,
 		"Cost of hashing a password, 4 to 31; etcd takes its default for others.")
 	fs.UintVar(&w.AuthTokenTTL, "auth-token-ttl", w.AuthTokenTTL, "Life of a simple token, in seconds.")
-	fs.UintVar(&w.SelfSignedCertValidity, "self-signed-cert-validity", w.SelfSignedCertValidity,
-		"Validity of the certificates that --auto-tls makes, in years.")
 	fs.StringVar(&w.TracingAddress, "distributed-tracing-address", w.TracingAddress, "Where traces are sent.")
 	fs.StringVar(&w.TracingServiceName, "distributed-tracing-service-name", w.TracingServiceName,
 		"Name of the service in traces, the same on all members.")

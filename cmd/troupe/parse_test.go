@@ -38,7 +38,7 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 		{"forgotten flag", []string{"--experimental-peer-magic=true"}, nil, []string{"feature gates"}},
 		{"flag of long ago", []string{"--enable-v2"}, nil, []string{"not provided", "v2 API"}},
 		{"stray word", []string{"start"}, nil, []string{`"start" is not a valid flag`}},
-		{"feature of a later version", []string{"--cert-file=x.pem"}, nil, []string{"--cert-file", "leave it out"}},
+		{"feature of a later version", []string{"--auth-token=jwt"}, nil, []string{"--auth-token", "leave it out"}},
 		{"environment and flag", []string{"--name=a"}, []string{"ETCD_NAME=b"}, []string{"ETCD_NAME", "shadowed"}},
 		{"bad environment value", nil, []string{"ETCD_MAX_WALS=many"}, []string{"ETCD_MAX_WALS", "many"}},
 		{"ratio", []string{"--election-timeout=300"}, nil, []string{"at least as 5 times"}},
@@ -88,7 +88,7 @@ func TestParse_LaterFlagsAreAcceptedWithTheirNeutralValue(t *testing.T) {
 func TestParse_WhatWaitsForAFeatureIsKeptAndNamed(t *testing.T) {
 	for arg, want := range map[string]string{
 		"--bcrypt-cost=12": "authentication", "--bcrypt-cost=99": "authentication", "--auth-token-ttl=7": "authentication",
-		"--self-signed-cert-validity=0": "TLS", "--distributed-tracing-sampling-rate=-1": "tracing",
+		"--distributed-tracing-sampling-rate=-1":      "tracing",
 		"--distributed-tracing-sampling-rate=1000000": "tracing", "--distributed-tracing-address=x:1": "tracing",
 		"--distributed-tracing-service-name=troupe": "tracing", "--distributed-tracing-instance-id=a": "tracing",
 	} {

@@ -99,7 +99,7 @@ func TestFlags_EveryFlagOfEtcdIsAccountedFor(t *testing.T) {
 func TestFlags_WhatIsNotThereIsRefusedWithTheReason(t *testing.T) {
 	harness.TroupeOnly(t, "etcd has it")
 	for want, args := range map[string][][]string{
-		"leave it out":     {{"--cert-file=x"}, {"--auto-tls"}, {"--peer-key-file", "x"}},
+		"leave it out":     {{"--auth-token=jwt"}, {"--enable-distributed-tracing"}},
 		"is not provided:": {{"--discovery=x"}, {"--enable-v2"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
 	} {
 		for _, a := range args {

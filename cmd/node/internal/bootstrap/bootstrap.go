@@ -51,22 +51,6 @@ type Config struct {
 
 func (c *Config) names() []string { return slices.Sorted(maps.Keys(c.Cluster)) }
 
-// checkSchemes refuses peer URLs that need TLS, unless there is no peer to connect to.
-func (c *Config) checkSchemes() error {
-	if len(c.Cluster) == 1 {
-		return nil
-	}
-	for _, name := range c.names() {
-		for _, u := range c.Cluster[name] {
-			if strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") {
-				return fmt.Errorf("member %s has the peer URL %s: TLS is not part of this version of troupe; "+
-					"all peer URLs of the cluster must use http or unix", name, u)
-			}
-		}
-	}
-	return nil
-}
-
 // retry calls attempt until it succeeds, reports a final error or RetryTimeout has passed, and returns its last error.
 // It logs the message whenever the error changes.
 func (c *Config) retry(ctx context.Context, message string, attempt func() (final bool, err error)) error {

@@ -18,9 +18,6 @@ func Join(ctx context.Context, c *Config) (Plan, error) {
 		return Plan{}, errors.New("cannot fetch cluster info from peer urls: with --initial-cluster-state=existing, " +
 			"--initial-cluster must also name the other members; `etcdctl member add` prints the value")
 	}
-	if err := c.checkSchemes(); err != nil {
-		return Plan{}, err
-	}
 	var plan Plan
 	err := c.retry(ctx, "cannot join the cluster yet; retrying", func() (final bool, err error) {
 		views, failures := c.fetchViews(ctx, c.RequestTimeout)

@@ -90,11 +90,6 @@ func TestJoin(t *testing.T) {
 
 func TestJoinAndNewCluster(t *testing.T) {
 	for name, plan := range map[string]func(context.Context, *Config) (Plan, error){"join": Join, "new": NewCluster} {
-		run(t, name+" refuses https", func(t *testing.T, c *Config, _ *network) {
-			c.Cluster["a"] = []string{"https://a.test:2380"}
-			_, err := plan(t.Context(), c)
-			wantError(t, err, "https://a.test:2380: TLS is not part of this version")
-		})
 		run(t, name+" stops when cancelled", func(t *testing.T, c *Config, _ *network) {
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Millisecond, cancel)

@@ -17,9 +17,6 @@ const probeTimeout = time.Second
 // NewCluster returns the plan for a founding member. Peers that do not answer are assumed not to have started yet.
 // For a one-member cluster whose URLs equal the advertised ones as text, it does no I/O and starts no goroutine.
 func NewCluster(ctx context.Context, c *Config) (Plan, error) {
-	if err := c.checkSchemes(); err != nil {
-		return Plan{}, err
-	}
 	if err := c.checkAdvertised(ctx); err != nil {
 		return Plan{}, err
 	}
