@@ -1,0 +1,194 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/x509"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+const reloadFailed = "failed to reload"
+
+func TestRotateCA(t *testing.T) {
+	oldCA, newCA := issue(t, nil), issue(t, nil)
+	m := load(t, configFor(t, issue(t, oldCA), oldCA))
+	oldPeer, newPeer := load(t, configFor(t, issue(t, oldCA), oldCA)), load(t, configFor(t, issue(t, newCA), oldCA))
+	both := slices.Concat(newCA.certPEM, oldCA.certPEM)
+	for _, step := range []struct {
+		bundle           []byte
+		oldPeer, newPeer rule
+	}{
+		{nil, "", ruleTrustedCA},
+		{both[:len(both)-100], "", ruleTrustedCA},
+		{both, "", ""},
+		{newCA.certPEM, ruleTrustedCA, ""},
+	} {
+		write(t, m.cfg.TrustedCAFile, step.bundle)
+		for peer, want := range map[*member]rule{oldPeer: step.oldPeer, newPeer: step.newPeer} {
+			m.wantDial(t, peer, want)
+			m.wantAccept(t, PeerPort, peer, want)
+		}
+		m.poll(time.Now())
+	}
+	m.wantLog(t, 2, reloadFailed)
+	m.wantLog(t, 2, "reloaded TLS file")
+}
+
+func TestEveryTruncationWithinACertificateIsDetected(t *testing.T) {
+	first := issue(t, nil)
+	both := slices.Concat(first.certPEM, issue(t, nil).certPEM)
+	for n := len(first.certPEM) + 1; n < len(both)-1; n++ {
+		_, bundleErr := parseBundle([][]byte{both[:n]})
+		_, chainErr := parsePair([][]byte{both[:n], first.keyPEM})
+		if bundleErr == nil || chainErr == nil {
+			t.Fatalf("%d of %d bytes: bundle %v, chain %v", n, len(both), bundleErr, chainErr)
+		}
+	}
+}
+
+func TestBundleAsEditorsSaveIt(t *testing.T) {
+	ca := issue(t, nil)
+	cfg := configFor(t, issue(t, ca), ca)
+	text := slices.Concat([]byte("\ufeff"), ca.certPEM, []byte("\n# next\n---\n"), issue(t, nil).certPEM)
+	write(t, cfg.TrustedCAFile, bytes.TrimSpace(bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))))
+	load(t, cfg).wantLog(t, 1, `"certificates":2`)
+}
+
+func TestReplacePair(t *testing.T) {
+	ca := issue(t, nil)
+	m, peer := load(t, configFor(t, issue(t, ca, expired), ca)), load(t, configFor(t, issue(t, ca), ca))
+	seenAs := func(want rule) {
+		t.Helper()
+		peer.wantAccept(t, PeerPort, m, want)
+		peer.wantDial(t, m, want)
+	}
+	renewed := issue(t, ca)
+	write(t, m.cfg.CertFile, renewed.certPEM)
+	seenAs(ruleValidity)
+	m.wantLog(t, 1, reloadFailed)
+	write(t, m.cfg.KeyFile, renewed.keyPEM)
+	seenAs("")
+
+	early := issue(t, ca, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })
+	write(t, m.cfg.CertFile, early.certPEM)
+	write(t, m.cfg.KeyFile, early.keyPEM)
+	seenAs("")
+	m.poll(early.cert.NotBefore)
+	m.wantLog(t, 1, serial(early.cert))
+}
+
+// Kubernetes updates a mounted secret by pointing the link ..data at a new directory.
+func TestSymlinkSwap(t *testing.T) {
+	mount := t.TempDir()
+	publish := func() *member {
+		ca := issue(t, nil)
+		cfg := configFor(t, issue(t, ca), ca)
+		must(t, os.Symlink(filepath.Dir(cfg.CertFile), filepath.Join(mount, "..tmp")))
+		must(t, os.Rename(filepath.Join(mount, "..tmp"), filepath.Join(mount, "..data")))
+		return load(t, cfg)
+	}
+	link := func(name string) string {
+		must(t, os.Symlink(filepath.Join("..data", name), filepath.Join(mount, name)))
+		return filepath.Join(mount, name)
+	}
+	before := publish()
+	m := load(t, Config{Flags: Flags{CertFile: link("cert"), KeyFile: link("key"), TrustedCAFile: link("ca")}})
+	m.wantAccept(t, PeerPort, before, "")
+	m.wantAccept(t, PeerPort, publish(), "")
+	m.wantDial(t, before, ruleTrustedCA)
+}
+
+func TestReloadCRL(t *testing.T) {
+	ca := issue(t, nil)
+	id := issue(t, ca)
+	m, peer := load(t, configFor(t, issue(t, ca), ca)), load(t, configFor(t, id, ca))
+	empty, revoked := revoke(t, ca), revoke(t, ca, id)
+	for _, step := range []struct {
+		crl  []byte
+		want rule
+	}{
+		{revoked, ruleCRL}, {empty[:len(empty)-1], ruleCRL}, {[]byte("\n"), ruleCRL}, {empty, ""},
+		{slices.Concat(encode("X509 CRL", empty), encode("X509 CRL", revoked)), ruleCRL},
+	} {
+		write(t, m.cfg.CRLFile, step.crl)
+		m.wantAccept(t, ClientPort, peer, step.want)
+		m.wantDial(t, peer, step.want)
+	}
+	must(t, os.Remove(m.cfg.CRLFile))
+	m.wantAccept(t, PeerPort, peer, ruleCRL)
+}
+
+func TestBadFileAtStart(t *testing.T) {
+	ca := issue(t, nil)
+	for cause, damage := range map[string]func(path string){
+		"no such file":       func(string) {},
+		"is empty":           func(path string) { write(t, path, nil) },
+		"PEM":                func(path string) { write(t, path, []byte("text")) },
+		"not a regular file": func(path string) { must(t, os.Mkdir(path, 0o700)) },
+		"larger than":        func(path string) { must(t, os.Truncate(write(t, path, nil), fileBytesMax+1)) },
+	} {
+		for name, flag := range map[string]string{"cert": "cert", "key": "key", "ca": "trusted-ca", "crl": "crl"} {
+			cfg := configFor(t, issue(t, ca), ca)
+			path := filepath.Join(filepath.Dir(cfg.CertFile), name)
+			must(t, os.Remove(path))
+			damage(path)
+			_, err := tryLoad(cfg)
+			if err == nil || !strings.Contains(err.Error(), "--peer-"+flag+"-file "+path) ||
+				!strings.Contains(err.Error(), cause) {
+				t.Errorf("%s, %s: %v", name, cause, err)
+			}
+		}
+	}
+}
+
+func TestExpiryIsAnnounced(t *testing.T) {
+	ca := issue(t, nil)
+	id := issue(t, ca)
+	m := load(t, configFor(t, id, ca))
+	if got := m.metric(t, "troupe_tls_certificate_expiry_timestamp_seconds"); int64(got) != id.cert.NotAfter.Unix() {
+		t.Errorf("the metric is %v, want %v", got, id.cert.NotAfter.Unix())
+	}
+	for _, hoursLeft := range []time.Duration{31 * 24, 29 * 24, 29*24 - 1, 1, -1, -2} {
+		m.poll(id.cert.NotAfter.Add(-hoursLeft * time.Hour))
+	}
+	m.wantLog(t, 2, "certificate expires soon")
+	m.wantLog(t, 1, "certificate has expired")
+}
+
+func TestWarnsOfAnotherMembersCertificate(t *testing.T) {
+	ca := issue(t, nil)
+	cfg := configFor(t, issue(t, ca), ca)
+	cfg.Advertise = []url.URL{{Scheme: "https", Host: "127.0.0.1:1"}, {Scheme: "https", Host: "two.test:1"}}
+	m := load(t, cfg)
+	m.wantLog(t, 0, `"host":"127.0.0.1"`)
+	other := issue(t, ca, names("two.test"))
+	write(t, cfg.CertFile, other.certPEM)
+	write(t, cfg.KeyFile, other.keyPEM)
+	m.poll(time.Now())
+	m.wantLog(t, 1, `"host":"two.test"`)
+	m.wantLog(t, 1, `"host":"127.0.0.1"`)
+}
+
+func TestAutoTLS(t *testing.T) {
+	auto := func() Config {
+		return Config{Side: Peer, Flags: Flags{AutoTLS: true}, AutoDir: filepath.Join(t.TempDir(), "peer"), AutoYears: 2,
+			Listen: []url.URL{{Scheme: "https", Host: "127.0.0.1:1"}}}
+	}
+	cfg := auto()
+	must(t, cfg.ensureSelfSigned(time.Now().AddDate(-3, 0, 0), zerolog.Nop()))
+	m := load(t, cfg)
+	m.wantLog(t, 1, "created a self-signed")
+	load(t, cfg).wantLog(t, 0, "created a self-signed")
+	m.wantAccept(t, PeerPort, load(t, auto()), "")
+	load(t, Config{Flags: Flags{TrustedCAFile: cfg.autoCertFile()}}).wantDial(t, m, "")
+
+	cfg.Side, cfg.TrustedCAFile = Client, write(t, filepath.Join(t.TempDir(), "ca"), issue(t, nil).certPEM)
+	load(t, cfg).wantAccept(t, ClientPort, m, ruleTrustedCA)
+}
