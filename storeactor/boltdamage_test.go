@@ -67,3 +67,13 @@ func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
+	f := openTestFile(t, BoltOptions{NoSync: true})
+	putRecords(t, f.Begin, 1)
+	noError(t, f.Close())
+	_, err := InspectSnapshot(f.(*boltFile).path)
+	if !errors.Is(err, ErrFileDamaged) || !strings.Contains(err.Error(), "move-leader") {
+		t.Error(err)
+	}
+}

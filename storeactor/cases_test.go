@@ -381,6 +381,9 @@ func TestAuth_AnEntryThatCannotBeExecutedStopsTheMember(t *testing.T) {
 	} {
 		r := newRig(t)
 		r.m.authEnabled = name == "disable"
+		if name == "enable" {
+			r.m.authRevision = 3 // root may exist
+		}
 		stopped := func() (stopped bool) {
 			defer func() { stopped = recover() != nil }()
 			_, _ = r.run(request, false)

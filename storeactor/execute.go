@@ -257,6 +257,10 @@ func (m *machine) authRequest(r *pb.InternalRaftRequest) (*proto.Result, error) 
 	case r.AuthEnable != nil, r.AuthDisable != nil, r.AuthUserAdd != nil, r.AuthUserDelete != nil,
 		r.AuthUserChangePassword != nil, r.AuthUserGrantRole != nil, r.AuthUserRevokeRole != nil, r.AuthRoleAdd != nil,
 		r.AuthRoleDelete != nil, r.AuthRoleGrantPermission != nil, r.AuthRoleRevokePermission != nil:
+		// At auth revision 1 no user or role has ever existed, so etcd refuses everything but adding one.
+		if !m.authEnabled && m.authRevision <= 1 && r.AuthUserAdd.GetName() == "" && r.AuthRoleAdd.GetName() == "" {
+			return nil, ErrAuthUnsupported
+		}
 		actors.Must(false, "entry %d changes users, roles or authentication, which this version cannot do; "+
 			"run etcd on this data directory instead, or remove this member from the cluster", m.applied+1)
 	}

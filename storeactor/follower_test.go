@@ -53,6 +53,11 @@ func TestFollower_PassesAuthEntriesThatChangeNothing(t *testing.T) {
 		{AuthUserList: &pb.AuthUserListRequest{}}, {AuthUserGet: &pb.AuthUserGetRequest{Name: "u"}},
 		{AuthRoleList: &pb.AuthRoleListRequest{}}, {AuthRoleGet: &pb.AuthRoleGetRequest{Role: "r"}},
 		{Authenticate: &pb.InternalAuthenticateRequest{Name: "u"}},
+		// These fail on etcd while there is no user and no role.
+		{AuthEnable: &pb.AuthEnableRequest{}}, {AuthUserDelete: &pb.AuthUserDeleteRequest{Name: "u"}},
+		{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"}},
+		{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "r"}},
+		{AuthUserAdd: &pb.AuthUserAddRequest{}}, {AuthRoleAdd: &pb.AuthRoleAddRequest{}},
 	} {
 		_, _ = r.run(request, false)
 		if r.m.applied != proto.Index(i+1) || len(r.unsent) != 0 || r.m.authRevision != 1 {

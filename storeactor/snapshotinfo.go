@@ -67,7 +67,8 @@ func checkBuckets(tx *bbolt.Tx) error {
 
 func checkKeyRecord(key, value []byte) error {
 	if record, ok := parseKeyRecord(key, value); !ok || record.damaged {
-		return errors.New("not a revision of a key")
+		return errors.New("not a revision of a key; if this repeats, the sender's database is damaged: choose another " +
+			"leader with `etcdctl move-leader`, or overwrite the affected key and compact")
 	}
 	return nil
 }
