@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -9,10 +10,16 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/coder/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/tap"
 
 	"troupe/gateway/internal/conn/conntest"
 )
@@ -121,5 +128,162 @@ func TestTLS_PlainClientsNeedAlsoPlain(t *testing.T) {
 		if got := fetch(p.http(t), "http://"+p.addr+"/health", ""); (got == "HTTP/1.1 200") != alsoPlain {
 			t.Errorf("alsoPlain %v: %s", alsoPlain, got)
 		}
+	}
+}
+
+func TestTLS_HandlersSeeTheVerifiedCertificate(t *testing.T) {
+	states := make(chan *tls.ConnectionState, 3)
+	e := newBoundedEdge(t, nil, func(s *Server) {
+		s.client = s.httpServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { states <- r.TLS }))
+		s.grpc.Stop()
+		s.grpc = grpc.NewServer(append(s.options(), grpc.InTapHandle(
+			func(ctx context.Context, _ *tap.Info) (context.Context, error) {
+				from, _ := peer.FromContext(ctx)
+				info, _ := from.AuthInfo.(credentials.TLSInfo)
+				states <- &info.State
+				return ctx, nil
+			}))...)
+	})
+	p := serveTLS(t, e.ServeClients, false)
+	wantFetched(t, p.http(t), "https://"+p.addr, "", "HTTP/1.1 200")
+	wantFetched(t, p.http(t, "h2"), "https://"+p.addr, "", "HTTP/2.0 200")
+	_, err := pb.NewKVClient(p.grpc(t)).Range(within(t), &pb.RangeRequest{})
+	wantCode(t, err, codes.Unimplemented)
+	if len(states) != cap(states) {
+		t.Fatalf("%d requests arrived", len(states))
+	}
+	for _, protocol := range []string{"HTTP/1.1", "HTTP/2", "gRPC"} {
+		s := <-states
+		if s == nil || len(s.VerifiedChains) == 0 || s.VerifiedChains[0][0].Subject.CommonName != conntest.CommonName {
+			t.Errorf("%s: %+v", protocol, s)
+		}
+	}
+}
+
+func TestTLS_GRPCOnAnHTTPConnectionIsToldToReconnect(t *testing.T) {
+	p := serveTLS(t, newReadyEdge(t, nil).ServePages, false)
+	_, err := pb.NewKVClient(p.grpc(t)).Put(within(t), &pb.PutRequest{Key: []byte("k")})
+	wantCode(t, err, codes.Unavailable)
+	if !strings.Contains(err.Error(), "its own connection") {
+		t.Error(err)
+	}
+}
+
+const aWatch = `{"create_request":{"key":"aw=="}}`
+
+// watchJSON opens a watch whose request body stays open, and reads the first response.
+func (p tlsPort) watchJSON(t *testing.T, client *http.Client) *bufio.Reader {
+	t.Helper()
+	body, send := io.Pipe()
+	go func() { _, _ = io.WriteString(send, aWatch) }()
+	r, err := client.Post("https://"+p.addr+"/v3/watch", "application/json", body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = send.Close()
+		_ = r.Body.Close()
+	})
+	lines := bufio.NewReader(r.Body)
+	if line, err := lines.ReadString('\n'); !strings.Contains(line, `"created":true`) {
+		t.Fatalf("%q, %v", line, err)
+	}
+	return lines
+}
+
+func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
+	e := newBoundedEdge(t, nil, func(s *Server) { s.pace.stream = 2 * time.Second })
+	e.SetReady()
+	p := serveTLS(t, e.ServeClients, false)
+	client := p.http(t, "h2")
+	lines, quiet := p.watchJSON(t, client), e.watched(t)
+	p.watchJSON(t, client)
+	unread := e.watched(t)
+	event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Value: make([]byte, 4<<20)}} // more than the client's window
+	unread.frames <- WatchFrame{Events: [][]byte{encode(t, &pb.WatchResponse{Events: []*mvccpb.Event{event}})}}
+	eventually(t, "one request has ended", func() bool { return e.pages.count.Load() <= 1 })
+	quiet.frames <- WatchFrame{Revision: 77}
+	if line, err := lines.ReadString('\n'); !strings.Contains(line, `"77"`) {
+		t.Errorf("%q, %v", line, err)
+	}
+	if open, idle := e.gates.json.Open(), e.gates.json.Idle(); open != 1 || idle != 0 {
+		t.Errorf("%d connections, %d idle; want one that is busy", open, idle)
+	}
+}
+
+func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
+	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.multiplexed.max = 1 })
+	e.SetReady()
+	p := serveTLS(t, e.ServeClients, false)
+	client := p.http(t, "h2")
+	p.watchJSON(t, client)
+	p.watchJSON(t, client)
+	wantFetched(t, client, "https://"+p.addr+"/health", "", "HTTP/2.0 429")
+	wantFetched(t, p.http(t, "h2"), "https://"+p.addr+"/health", "", "HTTP/2.0 200")
+}
+
+func TestTLS_IdleAndSilentConnectionsAreEvicted(t *testing.T) {
+	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.metrics.Max = 1 })
+	e.SetReady()
+	p := serveTLS(t, e.ServeMetrics, false)
+	silent := say(t, p.addr, "")
+	first := p.dial(t)
+	wantServed(t, first, aHealthRequest)
+	wantClosed(t, silent)
+	eventually(t, "it is idle", func() bool { return e.gates.metrics.Idle() == 1 })
+	wantServed(t, p.dial(t), aHealthRequest)
+	wantClosed(t, first)
+}
+
+func TestTLS_AStalledClientIsDisconnected(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	p := serveTLS(t, e.ServeClients, false)
+	if _, err := pb.NewWatchClient(p.grpc(t)).Watch(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	s := e.watched(t)
+	s.frames <- WatchFrame{Revision: 4, Events: blob(20<<20, 1<<20)} // more than the client's largest window
+	eventually(t, "the response is queued", func() bool { return s.lent.Load() > 0 })
+	e.room.full.Store(true)
+	eventually(t, "the connection is closed and its memory released", func() bool {
+		e.closeThoseStalled(answerStallMax)
+		return e.conns.size() == 0 && s.lent.Load() == 0
+	})
+}
+
+func TestTLS_StopEndsStreamsAndHandshakesAndAnswersAdmittedCalls(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	p, ctx := serveTLS(t, e.ServeClients, false), within(t)
+	handshake := say(t, p.addr, "\x16\x03\x01")
+	streams := []*bufio.Reader{p.watchJSON(t, p.http(t)), p.watchJSON(t, p.http(t, "h2"))}
+	options := &websocket.DialOptions{HTTPClient: p.http(t)}
+	socket, _, err := websocket.Dial(ctx, "wss://"+p.addr+"/v3/watch", options) //nolint:bodyclose // the socket owns it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = socket.CloseNow() }()
+	if err := socket.Write(ctx, websocket.MessageText, []byte(aWatch)); err != nil {
+		t.Fatal(err)
+	}
+	if _, message, err := socket.Read(ctx); !strings.Contains(string(message), `"created":true`) {
+		t.Fatalf("%q, %v", message, err)
+	}
+	waiting, letGo := slowPut(e)
+	go func() {
+		<-waiting
+		e.Drain()
+		close(letGo)
+	}()
+	if _, err := pb.NewKVClient(p.grpc(t)).Put(ctx, &pb.PutRequest{Key: []byte("k")}); err != nil {
+		t.Error(err)
+	}
+	wantClosed(t, handshake)
+	for i, stream := range streams {
+		if rest, err := io.ReadAll(stream); err != nil || !strings.Contains(string(rest), `"error"`) {
+			t.Errorf("stream %d ends with %q, %v", i, rest, err)
+		}
+	}
+	if err := e.Stop(ctx); err != nil || e.conns.size() != 0 {
+		t.Errorf("%d connections are left, %v", e.conns.size(), err)
 	}
 }

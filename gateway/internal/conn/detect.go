@@ -80,7 +80,7 @@ func (p *Port) handshake(c *pending) error {
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
-	p.pending.step(c, detectTimeout, handshakeGrace, cancel)
+	p.pending.step(c, handshakeTimeout, handshakeGrace, cancel)
 	socket := &tlsSocket{Conn: c.Conn.Conn, replay: c.replay}
 	c.replay = nil
 	secured, err := p.tls.Handshake(ctx, socket, []string{http2.NextProtoTLS, "http/1.1"})

@@ -7,6 +7,8 @@ const (
 	PendingMax = 1024
 	// detectTimeout is how long a client may take to send its first bytes, before and after a TLS handshake.
 	detectTimeout = 10 * time.Second
+	// handshakeTimeout backs up the handshake function's own time limit, which should expire first and log the reason.
+	handshakeTimeout = 15 * time.Second
 	// firstRequestTimeout is how long detection waits for the first HTTP/2 request. HTTP clients connect because they
 	// have a request; gRPC clients also connect in advance, and expect their SETTINGS acknowledged within 5 s or more.
 	firstRequestTimeout = 3 * time.Second
