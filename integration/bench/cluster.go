@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"troupe/integration/harness"
+	"troupe/integration/testpki"
 )
 
 const (
@@ -21,10 +22,15 @@ const (
 type cluster []*harness.Server
 
 // startCluster starts n members with their data under dir and waits until all serve.
-func startCluster(kind harness.Kind, dir string, n int, args []string) (cluster, error) {
+func startCluster(kind harness.Kind, dir string, n int, tls bool, args []string) (cluster, error) {
+	options := harness.Options{Kind: kind}
+	if tls {
+		options.CA = testpki.NewCA("bench")
+	}
 	var c cluster
 	for i := range n {
-		s, err := harness.NewServer(harness.Options{Kind: kind, Dir: filepath.Join(dir, fmt.Sprintf("%s-%d", kind, i+1))})
+		options.Dir = filepath.Join(dir, fmt.Sprintf("%s-%d", kind, i+1))
+		s, err := harness.NewServer(options)
 		if err != nil {
 			c.close()
 			return nil, err

@@ -7,6 +7,8 @@
 //	go run ./integration/bench -scenario a,c -scale 0.1      two of them, with a tenth of the load
 //	go run ./integration/bench -nodes 3                      the speed table of three members beside three
 //	go run ./integration/bench -scenario snapshot            a 1 GB snapshot sent to a new member
+//	go run ./integration/bench -tls                          puts and ranges with mutual TLS; also with -nodes 3
+//	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
 //	go run ./integration/bench -out docs/benchmarks.md       also put the table into that file
 //
 // The speed table uses the loads of etcd's own benchmark tool. In each round both servers start on empty directories
@@ -41,23 +43,27 @@ func main() {
 }
 
 // roundsDefault is how often the rows of the speed table are played; scenarios are played once unless told otherwise.
-const roundsDefault = 5
+const (
+	roundsDefault    = 5
+	tlsRoundsDefault = 3
+)
 
 // options are the flags.
 type options struct {
 	rows, scenario, only, profiles, out, pgo string
 	rounds, nodes                            int
 	scale                                    float64
-	list, readers                            bool
+	list, readers, tls                       bool
 }
 
 func parseOptions() options {
 	var o options
 	flag.StringVar(&o.rows, "rows", "", "rows of the speed table, separated by commas; empty: all")
 	flag.StringVar(&o.scenario, "scenario", "",
-		"scenarios instead of the table: letters, separated by commas, or all (letters), or snapshot")
+		"scenarios instead of the table: letters, separated by commas, or all (letters), or snapshot, or idle-tls")
+	flag.BoolVar(&o.tls, "tls", false, "the speed table with mutual TLS on the client and peer ports")
 	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table")
-	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 1 for scenarios")
+	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on the load")
 	flag.StringVar(&o.only, "only", "", "troupe or etcd: measure this one only")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
@@ -75,6 +81,8 @@ func (o options) validate() error {
 		return fmt.Errorf("-nodes %d: must be from 1 to %d", o.nodes, nodesMax)
 	case o.nodes > 1 && o.scenario != "":
 		return errors.New("-nodes applies to the speed table only: a scenario starts the members that it needs")
+	case o.tls && (o.scenario != "" || o.pgo != ""):
+		return errors.New("-tls applies to the speed table only")
 	case len(o.kinds()) == 0:
 		return fmt.Errorf("-only %s: must be troupe or etcd", o.only)
 	case o.rounds < 0 || o.scale <= 0:
@@ -86,14 +94,26 @@ func (o options) validate() error {
 // place returns the section of the -out file that this run replaces.
 func (o options) place() place {
 	switch {
-	case o.scenario == snapshotName:
-		return namedPlace(snapshotName)
+	case o.scenario == snapshotName, o.scenario == idleTLSName:
+		return namedPlace(o.scenario)
 	case o.scenario != "":
 		return scenarioPlace
+	case o.tls && o.nodes > 1:
+		return namedPlace(fmt.Sprintf("tls %d members", o.nodes))
+	case o.tls:
+		return namedPlace("tls")
 	case o.nodes > 1:
 		return namedPlace(fmt.Sprintf("%d members", o.nodes))
 	}
 	return speedPlace
+}
+
+// tableRows returns all rows of the speed table that the flags select.
+func (o options) tableRows() []row {
+	if o.tls {
+		return tlsRows(o.nodes)
+	}
+	return rowsFor(o.nodes)
 }
 
 func run() error {
@@ -105,10 +125,10 @@ func run() error {
 	case o.readers:
 		return serveReaders(os.Stdin, os.Stdout)
 	case o.list:
-		for _, r := range rowsFor(o.nodes) {
+		for _, r := range o.tableRows() {
 			fmt.Printf("%-16s %s\n", r.name, r.title)
 		}
-		for _, s := range append(allScenarios(), snapshotScenario()) {
+		for _, s := range append(allScenarios(), snapshotScenario(), idleTLSScenario()) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}
 		return nil
@@ -122,11 +142,14 @@ func run() error {
 }
 
 func runRows(o options) error {
-	rows, err := chooseRows(rowsFor(o.nodes), o.rows)
+	rows, err := chooseRows(o.tableRows(), o.rows)
 	if err != nil {
 		return err
 	}
 	rounds := cmp.Or(o.rounds, roundsDefault)
+	if o.tls {
+		rounds = cmp.Or(o.rounds, tlsRoundsDefault)
+	}
 	results := newResults(rows)
 	for round := range rounds {
 		if err := runRound(round, rows, o, results); err != nil {
@@ -208,7 +231,7 @@ func runRound(round int, rows []row, o options, results *results) error {
 		if o.profiles != "" {
 			args = []string{pprofFlag}
 		}
-		c, err := startCluster(kind, dir, o.nodes, args)
+		c, err := startCluster(kind, dir, o.nodes, o.tls, args)
 		if err != nil {
 			return err
 		}

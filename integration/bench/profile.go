@@ -47,16 +47,16 @@ func (t *trial) heap(name string) {
 // fetchProfile tells the person at the terminal when it fails: a scenario does not depend on it.
 func (t *trial) fetchProfile(query, name string) {
 	path := filepath.Join(t.profiles, name+".pprof")
-	if err := download(t.server.URL+"/debug/pprof/"+query, path); err != nil {
+	if err := download(t.server.HTTPClient(), t.server.URL+"/debug/pprof/"+query, path); err != nil {
 		t.note("profile %s: %v", path, err)
 	}
 }
 
-func download(url, path string) error {
+func download(client *http.Client, url, path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	answer, err := http.Get(url)
+	answer, err := client.Get(url)
 	if err != nil {
 		return err
 	}

@@ -102,9 +102,24 @@ func rowsFor(nodes int) []row {
 	return rows
 }
 
+// tlsCPUTarget is the highest ratio to etcd of the CPU for a put or a range with mutual TLS.
+const tlsCPUTarget = 0.6
+
+// tlsRows lists the loads with mutual TLS. Their CPU includes 100 handshakes in each piece.
+func tlsRows(nodes int) []row {
+	var rows []row
+	for _, r := range rowsFor(nodes) {
+		if r.name == "range-linear" || r.name == "put-100" {
+			r.targets = map[string]float64{cpuColumn: tlsCPUTarget}
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
 // preload writes what the ranges read.
 func preload(s *harness.Server) error {
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}})
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, TLS: s.TLS})
 	if err != nil {
 		return err
 	}

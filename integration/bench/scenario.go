@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"troupe/integration/harness"
+	"troupe/integration/testpki"
 )
 
 // trialLimit ends a scenario on one server that does not come to its end.
@@ -21,6 +22,8 @@ type scenario struct {
 	figures       []figure
 	// needsPprof starts the server with /debug/pprof even if no profiles are wanted.
 	needsPprof bool
+	// needsTLS starts the server with mutual TLS.
+	needsTLS bool
 	// play runs the situation against the trial's server and reports each figure with trial.set.
 	play func(t *trial) error
 }
@@ -72,10 +75,13 @@ func allScenarios() []scenario {
 	return all
 }
 
-// chooseScenarios gives the scenarios with the letters, "all" for all of them. The snapshot scenario has a table of
+// chooseScenarios gives the scenarios with the letters, "all" for all of them. A scenario with a name has a table of
 // its own and runs alone.
 func chooseScenarios(letters string) ([]scenario, error) {
-	if letters == snapshotName {
+	switch letters {
+	case idleTLSName:
+		return []scenario{idleTLSScenario()}, nil
+	case snapshotName:
 		return []scenario{snapshotScenario()}, nil
 	}
 	all := allScenarios()
@@ -91,7 +97,7 @@ func chooseScenarios(letters string) ([]scenario, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("no scenario %q; -list shows them, and %s runs alone", letter, snapshotName)
+			return nil, fmt.Errorf("no scenario %q; -list shows them, and one with a name runs alone", letter)
 		}
 	}
 	return chosen, nil
@@ -165,6 +171,9 @@ func (p plan) trial(s scenario, kind harness.Kind) (values, error) {
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
 	if p.profiles != "" || s.needsPprof {
 		options.Args = []string{pprofFlag}
+	}
+	if s.needsTLS {
+		options.CA = testpki.NewCA("bench")
 	}
 	server, err := harness.NewServer(options)
 	if err != nil {
