@@ -1,0 +1,32 @@
+package promises
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+var featureGate = regexp.MustCompile(`^ +(\w+) \(\w+, default (\w+)\)$`)
+
+func TestFlags_KeepNamesAndDefaults(t *testing.T) {
+	harness.TroupeOnly(t, "the baselines are troupe's")
+	help := harness.Program(t, harness.Troupe, nil, "--help")
+	var found []string
+	for section := range strings.SplitSeq(help.Stdout+help.Stderr, "\n\n") {
+		if strings.HasPrefix(section, "Not provided") {
+			continue
+		}
+		for line := range strings.SplitSeq(section, "\n") {
+			if gate := featureGate.FindStringSubmatch(line); gate != nil {
+				found = append(found, "--feature-gates "+gate[1]+"="+gate[2])
+			} else if flags, ok := strings.CutPrefix(line, "  --"); ok {
+				for one := range strings.SplitSeq(flags, " --") { // ignored flags share lines
+					found = append(found, "--"+one)
+				}
+			}
+		}
+	}
+	must(t, compare(t, "flags.txt", found))
+}
