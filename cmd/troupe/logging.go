@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/rs/zerolog/diode"
 )
 
 // logLinesBuffered is how many lines wait for a slow log reader before the oldest are dropped. A line is a few hundred
@@ -28,11 +27,11 @@ const logFlushMax = 500 * time.Millisecond
 // logTimeFormat is the form of etcd's `ts` field.
 const logTimeFormat = "2006-01-02T15:04:05.999999Z0700"
 
-// logSink is where log lines go: to each output through a ring of its own. Writing to it never blocks: a reader that
+// logSink is where log lines go: to each output through a queue of its own. Writing to it never blocks: a reader that
 // stops reading, a full pipe for instance, costs lines of its own output, never a request and not the others' lines.
 // What was lost is counted and said once there is room again.
 type logSink struct {
-	rings   []diode.Writer
+	queues  []logQueue
 	close   func()
 	dropped atomic.Uint64
 }
@@ -42,8 +41,9 @@ func (s *logSink) Dropped() uint64 { return s.dropped.Load() }
 
 // Write gives a line to every output. The line may be reused afterwards.
 func (s *logSink) Write(line []byte) (int, error) {
-	for i := range s.rings {
-		_, _ = s.rings[i].Write(line)
+	line = bytes.Clone(line)
+	for _, q := range s.queues {
+		q.put(line)
 	}
 	return len(line), nil
 }
@@ -62,18 +62,24 @@ func newLogSink(l *logOptions) (*logSink, error) {
 	return newSinkTo(l.format, outs...), nil
 }
 
-// newSinkTo puts a ring between the logger and each of the outputs.
+// newSinkTo puts a queue between the logger and each of the outputs.
 func newSinkTo(format string, outs ...io.Writer) *logSink {
-	s := &logSink{}
+	s, closing := &logSink{}, make(chan struct{})
+	var flushed sync.WaitGroup
 	for _, out := range outs {
 		lines := &lineWriter{format: format, out: out}
 		lines.lose = func(missed int) {
 			lines.dropped.Add(uint64(missed))
 			s.dropped.Add(uint64(missed))
 		}
-		s.rings = append(s.rings, diode.NewWriter(lines, logLinesBuffered, 0, lines.lose))
+		q := logQueue{lines: make(chan []byte, logLinesBuffered), out: lines}
+		s.queues = append(s.queues, q)
+		flushed.Go(func() { q.run(closing) })
 	}
-	s.close = sync.OnceFunc(func() { closeWithin(s.rings, logFlushMax) })
+	s.close = sync.OnceFunc(func() {
+		close(closing)
+		waitAtMost(&flushed, logFlushMax)
+	})
 	return s
 }
 
@@ -105,12 +111,8 @@ func (l *logOptions) open(target string, isFile bool) (io.Writer, error) {
 	return l.rotationOf(target)
 }
 
-// closeWithin flushes what waits, but lets no reader hold the process up.
-func closeWithin(rings []diode.Writer, limit time.Duration) {
-	var flushed sync.WaitGroup
-	for i := range rings {
-		flushed.Go(func() { _ = rings[i].Close() })
-	}
+// waitAtMost waits for the queues to empty, but lets no reader hold the process up.
+func waitAtMost(flushed *sync.WaitGroup, limit time.Duration) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -123,7 +125,7 @@ func closeWithin(rings []diode.Writer, limit time.Duration) {
 }
 
 // lineWriter writes the lines of one output in the form asked for, and says how many were lost before the next one
-// that gets through. It is used by the goroutine of the output's ring.
+// that gets through. It is used by the goroutine of the output's queue.
 type lineWriter struct {
 	format string
 	out    io.Writer

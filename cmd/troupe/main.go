@@ -27,6 +27,8 @@ const (
 )
 
 func main() {
+	// Otherwise the Go runtime ends the process when the reader of stdout or stderr has exited.
+	signal.Ignore(syscall.SIGPIPE)
 	os.Exit(run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }
 
