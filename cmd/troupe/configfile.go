@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,10 +35,16 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 	discoveryFileKeys(fs, o)
 	tlsFileKeys(fs, o)
 	o.configFile = path // after the flags, which begin with their defaults
-	for _, key := range sortedKeys(values) {
+	// Sections come last. They override top-level keys for the same flags, which etcd does not read.
+	plain := slices.DeleteFunc(sortedKeys(values), func(key string) bool { return sections[key] != nil })
+	for _, key := range slices.Concat(plain, sortedKeys(sections)) {
 		if err := setFromFile(fs, key, values[key], o); err != nil {
 			return o, fmt.Errorf("--config-file %s: %w", path, err)
 		}
+	}
+	if len(o.set) == 0 {
+		o.warn("--config-file %s is empty or sets nothing: all settings have their defaults, and the data is in ./%s.etcd",
+			path, o.node.Name)
 	}
 	for _, name := range given {
 		if name != flagConfigFile {
@@ -61,12 +68,18 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 	return o, o.finish()
 }
 
+// laterDocument matches a YAML document marker that follows content or another marker, and precedes content.
+var laterDocument = regexp.MustCompile(`(?ms)^[ \t]*[\w"'{-].*^(---|\.\.\.)\s.*^[ \t]*[\w"'{]`)
+
 // readFile gives the keys of a YAML or JSON file. A key that is there twice counts with its last value, as with etcd,
 // and is warned about.
 func readFile(path string, o *options) (map[string]any, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err // names the path
+	}
+	if laterDocument.Match(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+		o.warn("--config-file %s: only the first YAML document is read; remove the separator line", path)
 	}
 	body, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
@@ -131,6 +144,8 @@ func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
 		return nil
 	case value == nil: // "key:" asks for the default
 		return nil
+	case (key == "allowed-cn" || key == "allowed-hostname") && !isEmpty(value):
+		return fmt.Errorf("%s restricts nothing here: indent it under client- or peer-transport-security", key)
 	case sections[key] != nil:
 		return setSection(fs, key, value, o)
 	}
@@ -207,6 +222,9 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 			didYouMean(name, "", names))
 		return nil
 	}
+	if o.set[name] {
+		o.warn("--config-file %s: %s overrides the top-level key %s", o.configFile, key, name)
+	}
 	// A list is not joined and split again, because a common name may contain a comma.
 	var items []string
 	if names, ok := f.Value.(namesValue); ok && json.Unmarshal([]byte(spelled(value)), &items) == nil {
@@ -253,12 +271,33 @@ func fileKind(f *flag.Flag) string {
 	return string(kindOf(f))
 }
 
+// decimal matches a whole number. Its groups leave out leading zeros, which the flag package would take for octal.
+var decimal = regexp.MustCompile(`^(?:\+|(-))?0*(\d+)$`)
+
+// unquoted is fileText for a string. Templates often quote numbers and booleans too.
+func unquoted(kind valueKind, text string) (string, bool) {
+	word := strings.TrimSpace(text)
+	number, isNumber := decimal.ReplaceAllString(word, "$1$2"), decimal.MatchString(word)
+	switch {
+	case kind == kindString:
+		return text, true
+	case kind == kindBool:
+		word = strings.ToLower(word)
+		return word, word == "true" || word == "false"
+	case kind == kindNumber:
+		return number, isNumber
+	case isNumber:
+		return number + "ns", true
+	}
+	return word, true
+}
+
 // fileText is a value of the file as a command line would spell it; false when it is of the wrong type.
 func fileText(f *flag.Flag, value any) (string, bool) {
 	kind := kindOf(f)
 	switch v := value.(type) {
 	case string:
-		return v, kind == kindString || kind == kindDuration
+		return unquoted(kind, v)
 	case bool:
 		return strconv.FormatBool(v), kind == kindBool
 	case json.Number:
@@ -268,7 +307,7 @@ func fileText(f *flag.Flag, value any) (string, bool) {
 		if kind == kindDuration {
 			return v.String() + "ns", true
 		}
-		return v.String(), kind == kindNumber
+		return v.String(), kind == kindNumber || f.Name == "auto-compaction-retention"
 	case []any:
 		words := make([]string, len(v))
 		for i := range v {

@@ -22,7 +22,7 @@ func fromFile(t *testing.T, text string, args, environ []string) (*options, erro
 func TestConfigFile_WrongTypesNameKeyValueAndWhatIsWanted(t *testing.T) {
 	for text, want := range map[string][]string{
 		`heartbeat-interval: soon`:                   {"heartbeat-interval", `"soon"`, "whole number"},
-		`heartbeat-interval: "100"`:                  {"heartbeat-interval", `"100"`, "whole number"},
+		`heartbeat-interval: "1,000"`:                {"heartbeat-interval", `"1,000"`, "whole number"},
 		`heartbeat-interval: 100.5`:                  {"heartbeat-interval", "100.5", "whole number"},
 		`heartbeat-interval: -5`:                     {"--heartbeat-interval must be >0"},
 		`name: 5`:                                    {"name", "5", "a string"},
@@ -38,7 +38,7 @@ func TestConfigFile_WrongTypesNameKeyValueAndWhatIsWanted(t *testing.T) {
 		`log-outputs: [1]`:                           {"log-outputs", "a list of strings"},
 		`feature-gates: Foo=true`:                    {"feature-gates", "unrecognized feature gate: Foo"},
 		`feature-gates: {LeaseCheckpoint: true}`:     {"feature-gates", "a string"},
-		`auto-compaction-retention: 1`:               {"auto-compaction-retention", "a string"},
+		`auto-compaction-retention: [1]`:             {"auto-compaction-retention", "a string"},
 		`socket-options: true`:                       {"socket-options", "reuse-port"},
 		`socket-options: {reuse-prt: true}`:          {"socket-options", "reuse-prt=true", "did you mean reuse-port?"},
 		`socket-options: {reuse-port: 1}`:            {"socket-options.reuse-port", "1", "true or false"},
@@ -188,5 +188,39 @@ func TestConfigFile_ExperimentalKeysInSectionsAreRefused(t *testing.T) {
 	_, err := fromFile(t, "peer-transport-security: {experimental-cert-file: x}\n", nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "unknown key experimental-cert-file=x") {
 		t.Errorf("error %v", err)
+	}
+}
+
+func TestConfigFile_WarnsWhenSettingsAreMissing(t *testing.T) {
+	const empty, second = "sets nothing", "only the first YAML document"
+	for text, want := range map[string]string{
+		"": empty, " \r\n": empty, "# name: a\n": empty, "---\n": empty, "{}": empty, "null": empty, "name:\n": empty,
+		"etcd:\n  name: a\n":              empty,
+		"name: a\n---\ndata-dir: d\n":     second,
+		"---\r\n---\r\ndata-dir: d\r\n":   second,
+		"# a\n---\nname: a\n---\n# end\n": "[]",
+	} {
+		if o, err := fromFile(t, text, nil, nil); err != nil || !strings.Contains(fmt.Sprint(o.warnings), want) {
+			t.Errorf("%q: error %v, warnings %q, want %q", text, err, o.warnings, want)
+		}
+	}
+	for _, arg := range []string{"--config-file", "--data-dir"} {
+		if o, err := parse([]string{arg + "="}, nil); err != nil || !strings.Contains(fmt.Sprint(o.warnings), arg) {
+			t.Errorf("empty %s: error %v, warnings %q", arg, err, o.warnings)
+		}
+	}
+}
+
+func TestConfigFile_AcceptsQuotedValues(t *testing.T) {
+	o, err := fromFile(t, `{election-timeout: "200", heartbeat-interval: ' 20', snapshot-count: "0100", pre-vote: "False",
+  quota-backend-bytes: "-1", warning-apply-duration: "7000000000", socket-options: {reuse-port: "true"},
+  auto-compaction-retention: 8}`, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c := &o.node; c.Election != 200*time.Millisecond || c.Heartbeat != 20*time.Millisecond || c.SnapshotCount != 100 ||
+		c.PreVote || c.QuotaBytes != -1 || c.WarningApplyDuration != 7*time.Second || !c.ReusePort ||
+		c.AutoCompactionRetention != "8" {
+		t.Errorf("read %+v", c)
 	}
 }

@@ -60,6 +60,12 @@ func (o *options) finish() error {
 		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", o.node.CompactHashCheckTime)
 	}
 	o.fill()
+	if o.set[flagConfigFile] && o.configFile == "" {
+		o.warn("--config-file is given without a path: no file is read")
+	}
+	if o.set["data-dir"] && o.node.DataDir == "" {
+		o.warn("--data-dir is given without a path: the data is in ./%s.etcd", o.node.Name)
+	}
 	if o.set["v2-deprecation"] {
 		o.warn("--v2-deprecation is ignored, as by etcd: there is no v2 store; leave it out")
 	}

@@ -110,12 +110,12 @@ func TestFlags_WrongFilesAreRefusedAsByEtcd(t *testing.T) {
 	harness.TroupeOnly(t, "the test compares two programs")
 	path := filepath.Join(t.TempDir(), "etcd.conf.yml")
 	for _, text := range []string{
-		"heartbeat-interval: soon", `heartbeat-interval: "100"`, "heartbeat-interval: 100.5", "heartbeat-interval: -5",
+		"heartbeat-interval: soon", `heartbeat-interval: "1,000"`, "heartbeat-interval: 100.5", "heartbeat-interval: -5",
 		"name: 5", "name: true", "max-wals: x", "max-wals: -1", `pre-vote: "yes"`, "pre-vote: 1", "log-level: 5",
 		"feature-gates: Foo=true", "feature-gates: {LeaseCheckpoint: true}", "initial-cluster-state: old",
-		"listen-client-urls: foo", "listen-client-urls: [http://127.0.0.1:1]", "auto-compaction-retention: 1",
+		"listen-client-urls: foo", "listen-client-urls: [http://127.0.0.1:1]", "auto-compaction-retention: [1]",
 		"auto-compaction-mode: foo", "max-concurrent-streams: x", "log-rotation-config-json: {maxsize: 1}",
-		"quota-backend-bytes: 1.5", `unsafe-no-fsync: "true"`, "cors: {a: b}", "[", "election-timeout: 300",
+		"quota-backend-bytes: 1.5", `unsafe-no-fsync: "maybe"`, "cors: {a: b}", "[", "election-timeout: 300",
 		"socket-options: {reuse-port: 1}",
 	} {
 		if err := os.WriteFile(path, []byte("data-dir: "+t.TempDir()+"\n"+text+"\n"), 0o600); err != nil {

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"troupe/cmd/node"
+)
+
+func TestTLS_RefusedFlags(t *testing.T) {
+	const peer, metrics = "--listen-peer-urls=https://127.0.0.1:1 ", "--listen-metrics-urls=unixs://m:1 "
+	for args, want := range map[string]string{
+		peer:    "(--peer-cert-file, --peer-key-file) must be provided",
+		metrics: "(--cert-file, --key-file) must be provided",
+
+		"--key-file=k":                                            "must both be present",
+		"--peer-client-cert-file=c":                               "--peer-client-key-file",
+		"--tls-max-version=TLS1.1":                                "unexpected TLS version",
+		"--cipher-suites=AES":                                     "unexpected TLS cipher suite",
+		"--peer-cert-allowed-cn=,":                                "only empty items",
+		"--tls-min-version=TLS1.3 --tls-max-version=TLS1.2":       "greater than max version",
+		"--tls-min-version=TLS1.3 --cipher-suites=x":              "cannot be configured",
+		"--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b": "mutually exclusive",
+		"--auto-tls --self-signed-cert-validity=0":                "at least 1",
+		peer + "--peer-auto-tls --peer-client-cert-auth":          "cannot verify peers",
+		metrics + "--auto-tls --client-crl-file=r":                "--client-crl-file needs --trusted-ca-file",
+		metrics + "--auto-tls --client-cert-allowed-hostname=h":   "hostname needs --trusted-ca-file",
+	} {
+		if _, err := parse(strings.Fields(args), nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", args, err, want)
+		}
+	}
+}
+
+func TestTLS_ConfigFile(t *testing.T) {
+	const keys = `cert-file: c, key-file: k, client-cert-file: cc, client-key-file: ck, trusted-ca-file: ca,
+  client-cert-auth: true, auto-tls: true, allowed-cn: ["Acme, Inc.", b], allowed-hostname: [],
+  skip-client-san-verification: true}` + "\n"
+	// A section overrides a top-level key, which etcd does not read.
+	o, err := fromFile(t, "client-transport-security: {client-crl-file: r, "+keys+"peer-transport-security: {"+keys+
+		"peer-crl-file: r\ntrusted-ca-file: ''\nself-signed-cert-validity: 3\n", nil, nil)
+	want := node.TLSConfig{CertFile: "c", KeyFile: "k", ClientCertFile: "cc", ClientKeyFile: "ck", TrustedCAFile: "ca",
+		CRLFile: "r", ClientCertAuth: true, AutoTLS: true, AllowedCNs: []string{"Acme, Inc.", "b"},
+		SkipClientSANVerification: true}
+	if c := &o.node; err != nil || !reflect.DeepEqual(c.ClientTLS, want) || !reflect.DeepEqual(c.PeerTLS, want) ||
+		c.Waiting.SelfSignedCertValidity != 3 || len(o.warnings) != 1 {
+		t.Errorf("error %v, warnings %q, client %+v, peer %+v", err, o.warnings, c.ClientTLS, c.PeerTLS)
+	}
+	if _, err := fromFile(t, "peer-transport-security:\nallowed-cn: [a]\n", nil, nil); err == nil {
+		t.Error("a restriction outside its section is ignored")
+	}
+}
