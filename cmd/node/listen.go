@@ -41,20 +41,42 @@ func (s *socket) complements(u url.URL) bool {
 
 func isUnix(u url.URL) bool { return u.Scheme == "unix" || u.Scheme == "unixs" }
 
-func listen(cfg *Config) (*listeners, error) {
-	l := &listeners{}
-	groups := []struct {
-		flag string
-		urls []url.URL
-		out  *[]*socket
-	}{
+// listenGroup is a flag with its URLs and the place for their sockets.
+type listenGroup struct {
+	flag string
+	urls []url.URL
+	out  *[]*socket
+}
+
+func (l *listeners) groups(cfg *Config) []listenGroup {
+	return []listenGroup{
 		{"--listen-peer-urls", cfg.ListenPeerURLs, &l.peers},
 		{"--listen-client-urls", cfg.ListenClientURLs, &l.clients},
 		{"--listen-client-http-urls", cfg.ListenClientHTTPURLs, &l.pages},
 		{"--listen-metrics-urls", cfg.ListenMetricsURLs, &l.metrics},
 		{"--debug-listen-urls", cfg.ListenDebugURLs, &l.debug},
 	}
-	for _, g := range groups {
+}
+
+// incompleteURLs warns of listen URLs without a host or port, which usually come from an unset variable.
+func (c *Config) incompleteURLs() (warnings []string) {
+	for _, g := range new(listeners).groups(c) {
+		for _, u := range g.urls {
+			if !isUnix(u) && u.Hostname() == "" {
+				warnings = append(warnings, fmt.Sprintf("%s %s has no host and binds every interface; write 0.0.0.0 if "+
+					"that is intended", g.flag, &u))
+			}
+			if !isUnix(u) && u.Port() == "" {
+				warnings = append(warnings, fmt.Sprintf("%s %s has no port and binds a random one", g.flag, &u))
+			}
+		}
+	}
+	return warnings
+}
+
+func listen(cfg *Config) (*listeners, error) {
+	l := &listeners{}
+	for _, g := range l.groups(cfg) {
 		for _, u := range g.urls {
 			// As in etcd, a peer address serves either TLS or plaintext.
 			shared := slices.IndexFunc(*g.out, func(s *socket) bool { return s.complements(u) })

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -51,4 +52,23 @@ func TestListen_SocketFileOfAKilledProcessIsReplacedALiveOneIsNot(t *testing.T) 
 		t.Fatalf("stale socket: %v", err)
 	}
 	again.Close()
+}
+
+func TestListen_PlainAndTLSShareOnlyTheSameAddress(t *testing.T) {
+	dir, cfg := t.TempDir(), Default()
+	t.Chdir(dir)
+	cfg.ListenPeerURLs = mustURLs("unixs://peer:1")
+	cfg.ListenClientURLs = mustURLs("https://127.0.0.1:0,unixs://./a,unix://./b,http://127.0.0.1:0")
+	l, err := listen(&cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.close() }()
+	var got [][2]bool
+	for _, s := range slices.Concat(l.peers, l.clients) {
+		got = append(got, [2]bool{s.plain, s.secure})
+	}
+	if want := [][2]bool{{false, true}, {true, true}, {false, true}, {true, false}}; !slices.Equal(got, want) {
+		t.Errorf("plaintext and TLS of each socket: %v, want %v", got, want)
+	}
 }

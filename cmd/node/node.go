@@ -24,6 +24,11 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	tuning, endTuning := context.WithCancel(context.Background())
 	defer endTuning()
 	giveMemoryBack(tuning)
+	if seams.Disk == nil {
+		if err := checkAccess(&cfg); err != nil {
+			return err
+		}
+	}
 	sockets, err := listen(&cfg)
 	if err != nil {
 		return err

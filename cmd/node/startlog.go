@@ -74,10 +74,12 @@ func (c *Config) dangers() []string {
 		"--debug-listen-urls is open to other machines and shows keys: keep it private")
 	when(anyURL(c.AdvertiseClientURLs, isUnspecified), "--advertise-client-urls tells clients an address that means "+
 		"every address, such as 0.0.0.0: on another machine it leads nowhere; give one that clients can reach")
+	when(anyURL(c.AdvertisePeerURLs, isUnspecified), "--initial-advertise-peer-urls has no host, or one such as 0.0.0.0: "+
+		"members on other machines cannot reach it")
 	when(open && !anyURL(c.AdvertiseClientURLs, isOpen), "client URLs are open to other machines, but "+
 		"--advertise-client-urls tells clients addresses of this machine only: clients that ask for the members' "+
 		"addresses will not reach it from elsewhere")
-	return slices.Concat(all, client.Warnings(), peer.Warnings())
+	return slices.Concat(all, c.incompleteURLs(), client.Warnings(), peer.Warnings())
 }
 
 // unprotected returns a test for URLs that other machines can use without a certificate.
@@ -99,7 +101,7 @@ func isOpen(u url.URL) bool {
 // isUnspecified reports whether the URL has an address that only means something to listen on.
 func isUnspecified(u url.URL) bool {
 	ip := net.ParseIP(u.Hostname())
-	return ip != nil && ip.IsUnspecified()
+	return ip.IsUnspecified() || u.Hostname() == "" && !isUnix(u)
 }
 
 // logServing says what is served where, and what state the member is in that an operator should know of.

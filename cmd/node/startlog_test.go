@@ -31,6 +31,18 @@ func TestDangers_EachIsNamedAndNothingElse(t *testing.T) {
 			[]string{"means every address"}},
 		"open debug pages": {func(c *Config) { c.ListenDebugURLs = mustURLs("http://0.0.0.0:1") },
 			[]string{"--debug-listen-urls"}},
+		"no host": {func(c *Config) { c.ListenMetricsURLs = mustURLs("http://:2381") },
+			[]string{"--listen-metrics-urls http://:2381 has no host and binds every interface"}},
+		"no port": {func(c *Config) { c.ListenClientURLs = mustURLs("http://127.0.0.1:") }, []string{"has no port"}},
+		"advertised without a host": {func(c *Config) {
+			c.AdvertiseClientURLs, c.AdvertisePeerURLs = mustURLs("http://:2379"), mustURLs("http://:2380")
+		}, []string{"--advertise-client-urls", "--initial-advertise-peer-urls"}},
+		"mutual TLS": {func(c *Config) {
+			c.ListenPeerURLs, c.PeerTLS = mustURLs("https://10.0.0.1:1"), TLSConfig{CertFile: "c", TrustedCAFile: "ca"}
+		}, nil},
+		"certificates beside http": {func(c *Config) {
+			c.ListenPeerURLs, c.PeerTLS = mustURLs("http://10.0.0.1:1"), TLSConfig{CertFile: "c", TrustedCAFile: "ca"}
+		}, []string{"may act as a member", "do not apply to the peer URL"}},
 		"a socket file": {func(c *Config) { c.ListenClientURLs = mustURLs("unix://localhost:1") }, nil},
 	} {
 		cfg := Default()

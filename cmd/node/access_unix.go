@@ -1,0 +1,88 @@
+//go:build unix
+
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// checkAccess explains why the data or WAL directory cannot be used. It also finds directories that would only fail
+// later, at the next snapshot or WAL segment. It changes nothing.
+func checkAccess(cfg *Config) error {
+	setting := "--data-dir " + cfg.dataDir()
+	if err := cmp.Or(checkDirectory(snapDirOf(cfg)), checkPermissions(filePathOf(cfg), unix.R_OK|unix.W_OK)); err != nil {
+		return fmt.Errorf("%s: %w", setting, err)
+	}
+	if cfg.WALDir != "" {
+		setting = "--wal-dir " + cfg.WALDir
+	}
+	if err := checkWALAccess(filepath.Clean(walDirOf(cfg))); err != nil {
+		return fmt.Errorf("%s: %w", setting, err)
+	}
+	return nil
+}
+
+func checkWALAccess(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return checkDirectory(dir)
+	}
+	for _, entry := range slices.Backward(entries) {
+		if filepath.Ext(entry.Name()) == ".wal" {
+			return cmp.Or(checkDirectory(dir), checkPermissions(filepath.Join(dir, entry.Name()), unix.R_OK|unix.W_OK))
+		}
+	}
+	return checkDirectory(filepath.Dir(dir)) // a new WAL is built beside dir and then renamed
+}
+
+// checkDirectory verifies that dir is usable, or that its nearest visible ancestor lets it be created.
+func checkDirectory(dir string) error {
+	need := uint32(unix.R_OK | unix.W_OK | unix.X_OK)
+	for ; dir != filepath.Dir(dir); dir, need = filepath.Dir(dir), unix.W_OK|unix.X_OK {
+		if _, err := os.Lstat(dir); err != nil {
+			continue
+		}
+		info, err := os.Stat(dir)
+		if err != nil {
+			return fmt.Errorf("%s is a symbolic link that cannot be followed: %w", dir, err)
+		}
+		if !info.IsDir() {
+			return fmt.Errorf("%s is not a directory", dir)
+		}
+		break
+	}
+	return checkPermissions(dir, need)
+}
+
+// checkPermissions names the permissions among need that this process lacks on path, if path exists.
+func checkPermissions(path string, need uint32) error {
+	var missing []string
+	for i, name := range []string{"read", "write", "search (x)"} {
+		switch err := unix.Faccessat(unix.AT_FDCWD, path, need&(unix.R_OK>>i), unix.AT_EACCESS); {
+		case errors.Is(err, unix.EROFS):
+			return fmt.Errorf("%s is on a %w", path, err)
+		case errors.Is(err, unix.EACCES):
+			missing = append(missing, name)
+		}
+	}
+	// Before Linux 5.8, AT_EACCESS is emulated from the mode bits and overlooks ACLs, which access(2) honours.
+	if len(missing) == 0 || os.Getuid() == os.Geteuid() && unix.Access(path, need) == nil {
+		return nil
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	return fmt.Errorf("%w: user %d lacks %s permission on %s (owner %d:%d, mode %s); change its owner or mode",
+		os.ErrPermission, os.Geteuid(), strings.Join(missing, " and "), path, owner.Uid, owner.Gid, info.Mode())
+}
