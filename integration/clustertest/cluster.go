@@ -82,7 +82,9 @@ func New(t testing.TB, o Options) *Cluster {
 func (c *Cluster) NewMember(t testing.TB, kind harness.Kind) *Member {
 	t.Helper()
 	c.created++
-	s, err := harness.NewServer(harness.Options{Kind: kind, Env: c.options.Env, Dir: t.TempDir() + "/data", CA: c.options.CA})
+	s, err := harness.NewServer(harness.Options{
+		Kind: kind, Env: c.options.Env, Dir: t.TempDir() + "/data", CA: c.options.CA,
+	})
 	if err != nil {
 		t.Fatalf("prepare %s: %v", kind, err)
 	}
