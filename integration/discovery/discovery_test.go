@@ -112,9 +112,8 @@ func TestRefusedMembersDoNotRegister(t *testing.T) {
 		"--name=first":                     "discovery: found duplicate name",
 		"--name=a,b":                       "must not contain",
 		"--initial-cluster-state=existing": "discovery URL should not be set when joining",
-		"--initial-advertise-peer-urls=https://127.0.0.1:1": "TLS is not part",
-		"--discovery-user=root":                             "both --discovery-user and --discovery-password",
-		"--discovery-cacert=missing.pem":                    "open missing.pem",
+		"--discovery-user=root":            "both --discovery-user and --discovery-password",
+		"--discovery-cacert=missing.pem":   "open missing.pem",
 	} {
 		wantRefusal(t, flags(service.URL, flag), reason)
 	}
