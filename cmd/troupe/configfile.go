@@ -85,7 +85,7 @@ func readFile(path string, o *options) (map[string]any, error) {
 	if err != nil {
 		doubled := err
 		if body, err = yaml.YAMLToJSON(text); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, fmt.Errorf("%s: %w%s", path, err, syntaxHint(text))
 		}
 		o.warn("--config-file %s: a key is given twice, the last one counts: %s", path,
 			strings.Join(strings.Fields(doubled.Error()), " "))
@@ -94,9 +94,24 @@ func readFile(path string, o *options) (map[string]any, error) {
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.UseNumber() // the largest numbers do not fit into a float
 	if err := decoder.Decode(&values); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s is not a list of \"flag: value\": %w", path, err)
+		return nil, fmt.Errorf("%s is not a list of \"flag: value\": %w%s", path, err, syntaxHint(text))
 	}
 	return values, nil
+}
+
+// syntaxHint points to the first leftover of copying and pasting in a file that does not parse.
+func syntaxHint(text []byte) string {
+	for i, line := range strings.Split(string(text), "\n") {
+		switch line = strings.TrimLeft(line, " "); {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Sprintf(" (line %d is indented with a tab; YAML needs spaces)", i+1)
+		case strings.HasPrefix(line, "```"), strings.HasPrefix(line, "//"):
+			return fmt.Sprintf(" (line %d is a Markdown fence or a // comment; remove it)", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf(" (line %d has a no-break space; use a plain one)", i+1)
+		}
+	}
+	return ""
 }
 
 // sections are the maps of etcd's file: the flag that a key in them stands for. A nested map has no flag,

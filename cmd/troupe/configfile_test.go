@@ -45,6 +45,9 @@ func TestConfigFile_WrongTypesNameKeyValueAndWhatIsWanted(t *testing.T) {
 		`peer-transport-security: {cert-file: x}`:    {"--peer-key-file", `"x"`, "--peer-cert-file"},
 		`client-transport-security: {auto-tls: [1]}`: {"client-transport-security.auto-tls", "true or false"},
 		`discovery-config: {endpoints: [a]}`:         {"discovery-config has the unknown key endpoints", "client, token"},
+		"socket-options:\n\treuse-port: true":        {"line 2 is indented with a tab"},
+		"name:\u00a0a\ndata-dir: d":                  {"line 1 has a no-break space"},
+		"```yaml\nname: a\n```":                      {"line 1 is a Markdown fence"},
 		`[1, 2]`:                                     {"flag: value"},
 		`name: [`:                                    {"--config-file"},
 	} {
