@@ -105,7 +105,7 @@ func addLearner(t *trial, learner *harness.Server) error {
 func measureJoin(t *trial, learner *harness.Server) error {
 	// Garbage from loading would hide growth if it were collected during the transfer. A sync.Pool takes two collections.
 	for range 2 {
-		if _, err := fetch(t.ctx, t.server.URL+"/debug/pprof/heap?gc=1"); err != nil {
+		if _, err := fetch(t.ctx, http.DefaultClient, t.server.URL+"/debug/pprof/heap?gc=1"); err != nil {
 			return err
 		}
 	}
@@ -178,7 +178,7 @@ func checkJoin(t *trial, learner *harness.Server, keys int) error {
 // allocatedHeap returns the server's heap in MB, including uncollected garbage. It reads /debug/vars because serving
 // /metrics allocates much more.
 func allocatedHeap(t *trial) (float64, error) {
-	page, err := fetch(t.ctx, t.server.URL+"/debug/vars")
+	page, err := fetch(t.ctx, http.DefaultClient, t.server.URL+"/debug/vars")
 	if err != nil {
 		return 0, err
 	}
@@ -192,12 +192,12 @@ func allocatedHeap(t *trial) (float64, error) {
 	return vars.Memstats.HeapAlloc / megabyte, nil
 }
 
-func fetch(ctx context.Context, url string) ([]byte, error) {
+func fetch(ctx context.Context, client *http.Client, url string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
