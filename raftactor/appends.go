@@ -136,6 +136,7 @@ func (c *core) watchDisk() {
 	if c.stalled() && c.leads() {
 		c.handLeadershipOver()
 	}
+	c.stepDownForSpace()
 }
 
 // stalled reports whether the disk has left an append without an answer for an election timeout.

@@ -52,6 +52,10 @@ func (a *applyActor) execute(w *applyWork) error {
 	batch, changes := a.core.apply(w)
 	a.sayVersions(before, a.core.membership)
 	for _, c := range changes {
+		if errors.Is(c.err, ErrTooManyLearners) {
+			a.log.Warn().Err(c.err).Uint64("index", uint64(c.index)).Int("max-learners", a.core.learnersMax).
+				Msg("refused a committed membership change; --max-learners must be equal on all members")
+		}
 		a.tell(c)
 	}
 	if a.core.membership != before {

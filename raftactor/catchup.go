@@ -18,9 +18,11 @@ type catchUp struct {
 	expected map[proto.MemberID]int
 	// floor is the lowest index that a live follower continues from; 0 when there is none.
 	floor uint64
-	// failed are the followers whose snapshot failed, oldest first. Raft hears of it after a pause, because it answers
+	// failed are the followers whose snapshot failed. Raft hears of it after a pause, because it answers
 	// with another copy of the whole database.
 	failed []failedSnapshot
+	// pauses holds the last such pause of each follower, in ticks. It doubles while the follower is live.
+	pauses map[proto.MemberID]int
 }
 
 type failedSnapshot struct {
@@ -42,10 +44,13 @@ func (c *core) expectUntil(id proto.MemberID, tick int) {
 
 // onSnapshotSent lets raft go on with a follower. One that installs a snapshot may be silent meanwhile.
 func (c *core) onSnapshotSent(to proto.MemberID, delivered bool) {
+	u := &c.catchUp
 	if !delivered {
-		c.catchUp.failed = append(c.catchUp.failed, failedSnapshot{to, c.now + c.cfg.electionTicks})
+		u.pauses[to] = min(max(2*u.pauses[to], c.cfg.electionTicks), snapshotPauseElectionsMax*c.cfg.electionTicks)
+		u.failed = append(u.failed, failedSnapshot{to, c.now + u.pauses[to]})
 		return
 	}
+	delete(u.pauses, to)
 	c.expectUntil(to, c.now+c.cfg.requestTicks)
 	c.node.ReportSnapshot(uint64(to), raft.SnapshotFinish)
 }
@@ -53,10 +58,13 @@ func (c *core) onSnapshotSent(to proto.MemberID, delivered bool) {
 // watchFollowers runs at each tick.
 func (c *core) watchFollowers() {
 	u := &c.catchUp
-	for len(u.failed) > 0 && u.failed[0].reportAt <= c.now {
-		c.node.ReportSnapshot(uint64(u.failed[0].to), raft.SnapshotFailure)
-		u.failed = slices.Delete(u.failed, 0, 1)
-	}
+	u.failed = slices.DeleteFunc(u.failed, func(f failedSnapshot) bool {
+		if f.reportAt <= c.now {
+			c.node.ReportSnapshot(uint64(f.to), raft.SnapshotFailure)
+		}
+		return f.reportAt <= c.now
+	})
+	maps.DeleteFunc(u.pauses, func(id proto.MemberID, _ int) bool { return !c.live(id) })
 	maps.DeleteFunc(u.expected, func(_ proto.MemberID, until int) bool { return until < c.now })
 	if u.floor = 0; !c.leads() {
 		return

@@ -86,6 +86,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		strict:          !cfg.NoStrictReconfig,
 		reached:         cfg.reached(),
 		peerless:        cfg.Peers == nil,
+		databaseFull:    cfg.DatabaseFull,
 		hasTransport:    hasTransport,
 		healthTicks:     cfg.ticks(healthyTime),
 		learnersMax:     max(0, cfg.MaxLearners),

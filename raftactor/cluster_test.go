@@ -128,7 +128,7 @@ func TestInstall_RefusedAndIgnoredSnapshotsLeaveNothing(t *testing.T) {
 	}
 }
 
-func TestInstall_AFailedSnapshotIsSentAgainAfterAPause(t *testing.T) {
+func TestInstall_AFailedSnapshotIsSentAgainAfterGrowingPauses(t *testing.T) {
 	r := newClusterRig(t, 1)
 	r.leaveBehind(0)
 	sent := 0
@@ -138,11 +138,11 @@ func TestInstall_AFailedSnapshotIsSentAgainAfterAPause(t *testing.T) {
 		}
 		return m.GetType() == raftpb.MsgSnap
 	}
-	for range 30 {
+	for range 100 {
 		r.tick()
 	}
-	if sent != 3 {
-		t.Errorf("%d snapshots in three election timeouts", sent)
+	if sent != 4 {
+		t.Errorf("%d snapshots in ten election timeouts", sent)
 	}
 	r.lose = nil
 	r.converge()
@@ -232,6 +232,30 @@ func TestCluster_StepDownSkipsALaggardAndLosesNoProposal(t *testing.T) {
 		if _, err, done := reply.Poll(); !done || err != nil || !healthy.client.Status().IsLeader() || len(r.acked) != 10 {
 			t.Errorf("seed %d: answered %t, %v, %+v, %d acknowledged", seed, done, err, healthy.client.Status(), len(r.acked))
 		}
+	}
+}
+
+func TestCluster_ALeaderWithAFullDiskStepsDown(t *testing.T) {
+	for what, fill := range map[string]func(*rigMember){
+		"database": func(m *rigMember) { m.databaseFull = true },
+		"WAL":      func(m *rigMember) { m.client.complete(&persisted{room: logRoom{full: true}}) },
+	} {
+		r := newClusterRig(t, 1)
+		leader, _, _ := r.roles()
+		r.until("it steps down for its "+what, func() bool {
+			fill(leader)
+			return !leader.client.Status().IsLeader()
+		})
+	}
+	r := newClusterRig(t, 1)
+	for _, m := range r.members {
+		m.databaseFull = true
+	}
+	for range 3000 {
+		r.tick()
+	}
+	if n := r.members[0].client.Status().Term; n > 22 {
+		t.Errorf("%d elections in five minutes with all disks full", n)
 	}
 }
 

@@ -60,14 +60,15 @@ type rigState struct {
 
 // rigMember is the Machine, Installer, Database and Transport of one member.
 type rigMember struct {
-	rig      *clusterRig
-	id       proto.MemberID
-	disk     *disktest.Disk
-	process  *actorstest.Member
-	client   *Client
-	state    rigState
-	up       bool
-	expelled error
+	rig          *clusterRig
+	id           proto.MemberID
+	disk         *disktest.Disk
+	process      *actorstest.Member
+	client       *Client
+	state        rigState
+	up           bool
+	expelled     error
+	databaseFull bool
 	// finished counts the starts that had to finish an install.
 	finished int
 }
@@ -97,7 +98,7 @@ func (m *rigMember) start() {
 	r := m.rig
 	cfg := Config{Meta: LogMeta{Member: m.id, Cluster: 7}, Disk: m.disk, SnapDir: rigSnapDir, CatchUpEntries: 5,
 		Bootstrap: testMembership(1, 2, 3).Members, Machine: m, Database: m, Peers: m, Logger: zerolog.Nop(),
-		Expelled: func(err error) { m.expelled = err }}
+		Expelled: func(err error) { m.expelled = err }, DatabaseFull: func() bool { return m.databaseFull }}
 	r.check(m.disk.MakeDir(rigSnapDir))
 	var err error
 	if m.state, err = m.load(rigDatabase); !errors.Is(err, fs.ErrNotExist) {

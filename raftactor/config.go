@@ -67,6 +67,8 @@ type Config struct {
 	Peers Peers
 	// Database is what snapshots between members are made of; with it, Machine must be an Installer.
 	Database Database
+	// DatabaseFull, if set, reports whether the disk of the database is full. It must not wait.
+	DatabaseFull func() bool
 	// Expelled, if set, is told why this member must stop: ErrRemovedFromCluster or ErrDataRolledBack. It is called in
 	// raft's turn, perhaps more than once, and must not wait.
 	Expelled func(error)

@@ -32,6 +32,8 @@ type coreConfig struct {
 	strict, peerless bool
 	reached          func(proto.MemberID) (ticks int, now bool)
 	healthTicks      int
+	// databaseFull is Config.DatabaseFull.
+	databaseFull func() bool
 	// hasTransport says that the peers are a Transport.
 	hasTransport bool
 	// learnersMax is --max-learners.
@@ -159,7 +161,7 @@ func newCore(cfg coreConfig) (*core, error) {
 		published:     cfg.appliedAtStart,
 		snapshotIndex: cfg.snapshotAtStart,
 		members:       cfg.members,
-		catchUp:       catchUp{expected: map[proto.MemberID]int{}},
+		catchUp:       catchUp{expected: map[proto.MemberID]int{}, pauses: map[proto.MemberID]int{}},
 	}
 	c.applies.released, c.applies.given = applied, applied
 	c.room = cfg.room

@@ -94,6 +94,8 @@ const (
 	// readRetryPart is the part of the request timeout after which a round without an answer is asked again. etcd asks
 	// again after 500 ms of 7 s.
 	readRetryPart = 14
+	// snapshotPauseElectionsMax is the longest pause after a snapshot that could not be sent, in election timeouts.
+	snapshotPauseElectionsMax = 32
 	// snapshotsAskedMax is how many may wait for a snapshot that is taken before its time. backend asks for one at a time.
 	snapshotsAskedMax = 1
 	// versionsInterval is how often the leader looks at the versions. etcd does every 4 s; a look costs nothing here, and

@@ -245,7 +245,8 @@ func applyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRe
 	[]proto.BucketWrite) {
 	id := proto.MemberID(r.GetMember_ID())
 	if m.Member(id) == nil {
-		actors.Must(isRemoved(m, id), "attributes of member %v, which never was one", id)
+		actors.Must(isRemoved(m, id), "attributes of member %v, which never was one; is --max-learners lower than "+
+			"the other members had it?", id)
 		return m, nil
 	}
 	next := clone(m)

@@ -9,7 +9,11 @@ import (
 
 // transfers are the requests to hand leadership over that wait for their end. Raft begins a transfer and gives it up
 // after an election timeout without a word; whoever asked sees it in who leads, or not at all.
-type transfers struct{ waiting []*transfer }
+type transfers struct {
+	waiting []*transfer
+	// spaceAt is the tick of the last attempt of stepDownForSpace, and spacePause the number of ticks until the next.
+	spaceAt, spacePause int
+}
 
 // onTransfer begins a transfer or refuses it. Handing over to oneself is done already.
 func (c *core) onTransfer(m *transfer) {
@@ -56,6 +60,19 @@ func (c *core) endTransfers(leader proto.MemberID) {
 func (c *core) handLeadershipOver() {
 	if to := c.successor(); to != 0 && c.node.BasicStatus().LeadTransferee == raft.None {
 		c.node.TransferLeader(uint64(to))
+	}
+}
+
+// stepDownForSpace hands leadership over while this member's disk is full, which would otherwise stop the writes of the
+// whole cluster. The pause between attempts doubles: all disks may be full, and each new leader extends every lease.
+func (c *core) stepDownForSpace() {
+	t := &c.transfers
+	switch {
+	case !c.room.full && (c.cfg.databaseFull == nil || !c.cfg.databaseFull()):
+		t.spacePause = 0
+	case c.leads() && c.now >= t.spaceAt+t.spacePause && c.successor() != 0:
+		t.spaceAt, t.spacePause = c.now, max(2*t.spacePause, c.cfg.requestTicks)
+		c.handLeadershipOver()
 	}
 }
 

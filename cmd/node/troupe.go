@@ -144,7 +144,8 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport, Expelled: t.fail,
-		Logger: t.log, Metrics: t.Registry,
+		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
+		Logger:       t.log, Metrics: t.Registry,
 		Bind: func(c *raftactor.Client) {
 			l.bind(c)
 			t.transport.Bind(c)
