@@ -183,12 +183,14 @@ func (f *files) logOpened(cfg *Config, log zerolog.Logger) {
 
 // forceAlone is --force-new-cluster.
 func (f *files) forceAlone(log zerolog.Logger) error {
+	last := f.recovered.Last()
 	removed, err := raftactor.ForceAlone(f.log, f.recovered, f.restored.Index, f.restored.Membership)
 	if err != nil {
 		return fmt.Errorf("--force-new-cluster: %w", err)
 	}
 	if len(removed) > 0 {
 		log.Warn().Stringers("removed", stringers(removed)).Stringer("local-member-id", f.meta.Member).
+			Uint64("dropped-entries", uint64(last)+uint64(len(removed))-uint64(f.recovered.Last())).
 			Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
 				"their data, and leave the flag out from now on")
 	}

@@ -45,6 +45,7 @@ func (r leaderRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb
 	}
 	var after *proto.Membership
 	var refusal error
+	uncertain := false // an attempt may have been applied
 	err := r.forwarder.Do(ctx, forward.Call{
 		NotLeader: raftactor.ErrNotLeader,
 		Local: func(ctx context.Context) (err error) {
@@ -56,11 +57,14 @@ func (r leaderRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb
 			if refusal = peerapi.Refusal(err); refusal != nil {
 				return nil
 			}
-			after = &proto.Membership{Members: members}
+			after, uncertain = &proto.Membership{Members: members}, uncertain || err != nil
 			return err
 		},
 	})
 	if err := errors.Join(err, refusal); err != nil {
+		if uncertain && ctx.Err() == nil {
+			return nil, raftactor.ErrTimeout // a refusal would say that nothing has changed
+		}
 		return nil, err
 	}
 	return after, nil
@@ -69,19 +73,20 @@ func (r leaderRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb
 // leaderLeases is the lease actor with renewals and lookups forwarded: only the leader keeps the time of leases.
 type leaderLeases struct {
 	*leaseactor.Client
+	local     localMember
 	raft      *raftactor.Client
 	peers     *peerapi.Client
 	forwarder *forward.Forwarder
 }
 
 func (t *Troupe) forwardingLeases() leaderLeases {
-	return leaderLeases{t.Leases, t.Raft, t.peers, t.forwarder(leaseForwardsMax)}
+	return leaderLeases{t.Leases, localMember{t, t.cfg.requestTimeout()}, t.Raft, t.peers, t.forwarder(leaseForwardsMax)}
 }
 
 // Renew is part of gateway.Leases.
 func (l leaderLeases) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	if l.raft.Status().IsLeader() {
-		if ttl, err := l.Client.Renew(ctx, id); !errors.Is(err, leaseactor.ErrNotPrimary) {
+		if ttl, err := l.renewHere(ctx, id); !errors.Is(err, leaseactor.ErrNotPrimary) {
 			return ttl, err
 		}
 	}
@@ -89,7 +94,7 @@ func (l leaderLeases) Renew(ctx context.Context, id proto.LeaseID) (int64, error
 	err := l.forwarder.Do(ctx, forward.Call{
 		NotLeader: leaseactor.ErrNotPrimary,
 		Local: func(ctx context.Context) (err error) {
-			ttl, err = l.Client.Renew(ctx, id)
+			ttl, err = l.renewHere(ctx, id)
 			return err
 		},
 		Remote: func(ctx context.Context, url string) (err error) {
@@ -98,6 +103,14 @@ func (l leaderLeases) Renew(ctx context.Context, id proto.LeaseID) (int64, error
 		},
 	})
 	return ttl, err
+}
+
+// renewHere renews on the leader. Another voter may have acknowledged a revocation that is not applied here yet.
+func (l leaderLeases) renewHere(ctx context.Context, id proto.LeaseID) (int64, error) {
+	if l.local.t.hasOtherVoters() {
+		return l.local.Renew(ctx, id)
+	}
+	return l.Client.Renew(ctx, id)
 }
 
 // Remaining is part of gateway.Leases. It does not fetch the keys: the gateway reads them from the local store after a

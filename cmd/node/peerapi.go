@@ -19,11 +19,15 @@ const peerApplyWait = time.Second
 
 // peerHandler serves the paths of the peer port that are not raft's.
 func (t *Troupe) peerHandler() http.Handler {
-	return peerapi.NewHandler(t.Meta.Cluster, localMember{t})
+	return peerapi.NewHandler(t.Meta.Cluster, localMember{t, peerApplyWait})
 }
 
 // localMember implements peerapi.Member.
-type localMember struct{ t *Troupe }
+type localMember struct {
+	t *Troupe
+	// applyWait bounds the wait for committed entries to be applied.
+	applyWait time.Duration
+}
 
 func (m localMember) Membership() *proto.Membership { return m.t.Membership() }
 
@@ -83,7 +87,7 @@ func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool
 }
 
 func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
-	ctx, cancel := context.WithTimeout(ctx, peerApplyWait)
+	ctx, cancel := context.WithTimeout(ctx, m.applyWait)
 	defer cancel()
 	return m.t.Store.WaitApplied(ctx, index)
 }

@@ -21,6 +21,7 @@ var serverArgs = []string{"--snapshot-count=50", "--snapshot-catchup-entries=100
 
 const entriesForSnapshot = 300
 
+// The pauses among the faults cover T60 (etcd-io/etcd#20418): stale linearizable reads after SIGSTOP.
 func TestChaos(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {

@@ -59,7 +59,7 @@ func (c *Config) checkFirstStart(ctx context.Context, plan Plan) error {
 			switch {
 			case hasStarted(m) && (m.ID == plan.Member || successor):
 				return c.dataLost(m.ID)
-			case successor:
+			case successor, sameURLs && m.ID != plan.Member && m.Name == "" && !hasStarted(m): // founders have names
 				return fmt.Errorf("member %s was added to the running cluster %s: start it with "+
 					"--initial-cluster-state=existing", m.ID, v.cluster)
 			}
@@ -68,7 +68,8 @@ func (c *Config) checkFirstStart(ctx context.Context, plan Plan) error {
 			c.Logger.Warn().Str("peer-url", v.url).Stringer("remote-cluster-id", v.cluster).
 				Stringer("local-cluster-id", plan.Cluster).
 				Msg("a peer belongs to another cluster: founding members need the same --initial-cluster and " +
-					"--initial-cluster-token, and an added member needs --initial-cluster-state=existing")
+					"--initial-cluster-token, and an added member needs --initial-cluster-state=existing; to correct them, " +
+					"stop this member and delete its new data directory")
 		}
 	}
 	return ctx.Err()

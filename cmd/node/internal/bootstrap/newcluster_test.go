@@ -59,6 +59,9 @@ func TestNewCluster_AsksPeers(t *testing.T) {
 		}
 		n.views[urlB] = with(started(9, urlC)) // in another cluster
 		check("")
+		n.views[urlB] = with(added(9, urlC)) // a cluster that has grown has another ID than its members compute
+		check("start it with --initial-cluster-state=existing")
+		n.views[urlB] = with(started(9, urlC))
 		n.cluster = plan.Cluster
 		check("member 9 has already been bootstrapped")
 		n.views[urlB] = with(added(9, urlC))
