@@ -2,6 +2,7 @@ package migration
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +13,10 @@ import (
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/testpki"
 )
+
+var plaintext = flag.Bool("migration.plaintext", false, "run all scenarios without TLS")
 
 // A quick restart catches up from the raft log; a member that misses entriesForSnapshot entries needs a snapshot.
 var serverArgs = []string{"--snapshot-count=100", "--snapshot-catchup-entries=300"}
@@ -27,15 +31,19 @@ func TestMigration(t *testing.T) {
 	_, err := harness.BinaryPath(harness.Troupe) // build it before loaded clusters compete with the compiler
 	must(t, err)
 	var scenarios sync.WaitGroup
-	scenarios.Go(func() { t.Run("remove and add", removeAndAdd) })
-	scenarios.Go(func() { t.Run("swap binaries", swapBinaries) })
+	suffix, ca := " with mutual TLS", testpki.NewCA("ca")
+	if *plaintext {
+		suffix, ca = "", nil
+	}
+	scenarios.Go(func() { t.Run("remove and add"+suffix, func(t *testing.T) { removeAndAdd(t, ca) }) })
+	scenarios.Go(func() { t.Run("swap binaries"+suffix, func(t *testing.T) { swapBinaries(t, ca) }) })
 	scenarios.Go(func() { t.Run("from etcd 3.6", fromEtcd36) })
 	scenarios.Go(func() { t.Run("old data directory", growOldDataDirectory) })
 	scenarios.Wait()
 }
 
-func removeAndAdd(t *testing.T) {
-	g := begin(t, harness.Etcd)
+func removeAndAdd(t *testing.T, ca *testpki.CA) {
+	g := begin(t, harness.Etcd, ca)
 	g.AdvanceLog(t, entriesForSnapshot)
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		for i, old := range slices.Clone(g.Members) {
@@ -55,8 +63,8 @@ func removeAndAdd(t *testing.T) {
 	g.load.Check(t)
 }
 
-func swapBinaries(t *testing.T) {
-	g := begin(t, harness.Etcd)
+func swapBinaries(t *testing.T, ca *testpki.CA) {
+	g := begin(t, harness.Etcd, ca)
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		g.restartFromSnapshot(g.Members[0], kind)
 		g.swap(g.Members[1], kind)
@@ -67,7 +75,7 @@ func swapBinaries(t *testing.T) {
 }
 
 func fromEtcd36(t *testing.T) {
-	g := begin(t, harness.Etcd36)
+	g := begin(t, harness.Etcd36, nil)
 	g.restartFromSnapshot(g.Members[0], harness.Troupe)
 	g.swap(g.Members[1], harness.Troupe)
 	g.restartFromSnapshot(g.Members[2], harness.Etcd36)
@@ -85,8 +93,8 @@ type migration struct {
 	lease int64
 }
 
-func begin(t *testing.T, kind harness.Kind) *migration {
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Args: serverArgs})
+func begin(t *testing.T, kind harness.Kind, ca *testpki.CA) *migration {
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Args: serverArgs, CA: ca})
 	g := &migration{Cluster: c, t: t, load: c.StartWorkload(t, 1)}
 	clustertest.Retry(t, "put a leased key", func(ctx context.Context) error {
 		api := c.Leader(t).API
