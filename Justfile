@@ -68,6 +68,11 @@ chaos *args:
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
     go test -count=1 -v -timeout 0 ./integration/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
 
+# kubeadm, kube-apiserver and kubectl on three members, in private namespaces (Linux): just kubernetes objects=300
+kubernetes *args:
+    flags=(); for a in {{args}}; do flags+=("-kubernetes.$a"); done; \
+    go test -tags kubernetes -count=1 -v -timeout 30m ./integration/kubernetes "${flags[@]}"
+
 # kill -9 under load, the long form
 durability rounds="100":
     go test -count=1 -v -timeout 30m ./integration/durability -durability.rounds={{rounds}}

@@ -1,0 +1,15 @@
+// Package kubernetes runs a kubeadm control plane on troupe. The test is behind the build tag "kubernetes":
+//
+//	just kubernetes
+//	just kubernetes objects=300
+//
+// kubeadm writes the certificates and static pod manifests of three nodes, and itself adds and promotes the second
+// and third member. The test plays the kubelet: it runs each manifest's command unchanged, with troupe as etcd, and
+// calls its probes. kubectl then creates, pages and watches objects through a kube-apiserver while each member in turn
+// is killed as the leader.
+//
+// The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
+// stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user
+// namespaces, unshare, nsenter, ip and curl. kubeadm, kube-apiserver and kubectl come from PATH; if one is missing,
+// micromamba installs them from conda-forge into troupe-kubernetes in the user's cache directory.
+package kubernetes

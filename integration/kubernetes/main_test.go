@@ -1,0 +1,88 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+// isolatedEnv is set in the copy of the test that runs inside the namespaces.
+const isolatedEnv = "TROUPE_KUBERNETES_ISOLATED"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(isolatedEnv) != "" && os.Getpid() == 1 {
+		os.Exit(m.Run())
+	}
+	if err := runIsolated(); err != nil {
+		fmt.Fprintln(os.Stderr, "kubernetes:", err)
+		os.Exit(1)
+	}
+}
+
+// runIsolated prepares the programs while there is still a network, then runs the test again in new namespaces. When
+// that copy exits, the kernel kills everything it started.
+func runIsolated() error {
+	if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin"); err != nil {
+		return err
+	}
+	if err := lookPaths("unshare", "nsenter", "ip", "curl"); err != nil {
+		return err
+	}
+	if err := findKubernetes(); err != nil {
+		return err
+	}
+	troupe, err := harness.BinaryPath(harness.Troupe)
+	if err != nil {
+		return err
+	}
+	isolation := []string{"--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
+	cmd := exec.Command("unshare", slices.Concat(isolation, os.Args)...)
+	cmd.Env = []string{
+		isolatedEnv + "=1", "TROUPE_TEST_BINARY=" + troupe, "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(),
+	}
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd.Run()
+}
+
+func findKubernetes() error {
+	programs := []string{"kubeadm", "kube-apiserver", "kubectl"}
+	if lookPaths(programs...) == nil {
+		return nil
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(cache, "troupe-kubernetes")
+	if err := os.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH")); err != nil {
+		return err
+	}
+	if lookPaths(programs...) == nil {
+		return nil
+	}
+	fmt.Println("installing Kubernetes into", dir)
+	out, err := exec.Command("micromamba", "create", "-q", "-y", "-p", dir,
+		"--override-channels", "-c", "conda-forge", "kubernetes-server", "kubernetes-client").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%v are not all on PATH, and installing them failed: %w\n%s", programs, err, out)
+	}
+	return lookPaths(programs...)
+}
+
+func lookPaths(programs ...string) error {
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			return err
+		}
+	}
+	return nil
+}
