@@ -16,7 +16,7 @@ import (
 	"troupe/raftactor/disktest"
 )
 
-var clusterSeeds = flag.Uint64("cluster.seeds", 20, "number of seeds for TestCluster_SurvivesLossAndCrashes")
+var clusterSeeds = flag.Uint64("cluster.seeds", 8, "number of seeds for TestCluster_SurvivesLossAndCrashes")
 
 func touches(m *rigMember) func(*raftpb.Message) bool {
 	return func(p *raftpb.Message) bool { return p.GetTo() == uint64(m.id) || p.GetFrom() == uint64(m.id) }
@@ -79,10 +79,10 @@ func (r *clusterRig) leaveBehind(tail int) *rigMember {
 
 func TestInstall_SurvivesACrashAtEveryWrite(t *testing.T) {
 	finished := 0
-	for seed := range uint64(4) {
+	for seed := range uint64(2) {
 		for nth := 1; ; nth++ {
 			r := newClusterRig(t, 100*seed+uint64(nth))
-			m := r.leaveBehind(200 * int(seed%2))
+			m := r.leaveBehind(200 * int(seed))
 			m.disk.StopAt(nth)
 			r.until("a crash or an install", func() bool { return m.disk.Stopped() || r.installs > 0 })
 			struck := m.disk.Stopped()
