@@ -116,12 +116,11 @@ func buildPeers(root, dir string) error {
 	return os.Rename(part, dir)
 }
 
-// goBuild builds one package of the module in dir. It inherits the cgo setting, and so shares compiled packages with
-// go test.
+// goBuild builds one package of the module in dir. CGO is off, as in a production build.
 func goBuild(dir, output, pkg string, flags ...string) error {
 	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", output}, flags, []string{pkg})...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOWORK=off")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if os.Getenv("GOFLAGS") == "" {
 		cmd.Env = append(cmd.Env, "GOFLAGS=-buildvcs=false")
 	}
