@@ -101,7 +101,8 @@ func startNode(t *testing.T, dir string, edit func(*Config, *testMachine)) *test
 	cfg := Config{
 		Meta: LogMeta{Member: id, Cluster: NewClusterID(members)}, Disk: OSDisk(), SnapDir: filepath.Join(dir, "snap"),
 		Bootstrap: members, TickInterval: 100 * time.Millisecond, RequestTimeout: 30 * time.Second,
-		Machine: n.machine, Bind: n.machine.client.Store, Logger: zerolog.Nop(), Metrics: n.metrics,
+		ElectionTicks: 300, // a slow fsync must not count as a stalled disk
+		Machine:       n.machine, Bind: n.machine.client.Store, Logger: zerolog.Nop(), Metrics: n.metrics,
 	}
 	openTestLog(t, dir, &cfg)
 	if edit != nil {

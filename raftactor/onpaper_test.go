@@ -111,7 +111,13 @@ func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
 		})
 	}
 	eventually(t, "some are refused", func() bool { return len(answers) >= confChangesWaitingMax-2 })
-	time.AfterFunc(10*time.Millisecond, func() { close(gate) }) // the stop waits for what is applied
+	ctx := testContext(t)
+	wg.Go(func() { // the stop waits for what is applied, so the gate opens once the stop has begun
+		defer close(gate)
+		for ctx.Err() == nil && !errors.Is(n.client.MoveLeader(ctx, n.client.Status().Member), ErrStopped) {
+			time.Sleep(time.Millisecond)
+		}
+	})
 	n.stop(t)
 	wg.Wait()
 	close(answers)

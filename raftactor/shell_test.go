@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -73,7 +74,8 @@ func (w *testWAL) appends() []uint64 {
 	return seqs
 }
 
-// startOnWAL starts a member whose log is begun and whose file holds its first entry.
+// startOnWAL starts a member whose log is begun and whose file holds its first entry. A write of 50 ms counts as a
+// stalled disk, so tests run it in virtual time.
 func startOnWAL(t testing.TB, wal *testWAL, timeout time.Duration) *testNode {
 	t.Helper()
 	return startTicking(t, wal, timeout, 5*time.Millisecond)
@@ -102,6 +104,10 @@ func startTicking(t testing.TB, wal *testWAL, timeout, tick time.Duration) *test
 
 func TestShell_ADiskThatNeverAnswersFailsEachRequestOnce(t *testing.T) {
 	defer goleak.VerifyNone(t)
+	synctest.Test(t, diskThatNeverAnswers)
+}
+
+func diskThatNeverAnswers(t *testing.T) {
 	wal := &testWAL{auto: true, room: -1}
 	n := startOnWAL(t, wal, 200*time.Millisecond)
 	n.put(t, "a")
@@ -137,6 +143,10 @@ func TestShell_ADiskThatNeverAnswersFailsEachRequestOnce(t *testing.T) {
 
 func TestShell_AFullWALLosesNothingAndKeepsTheOrder(t *testing.T) {
 	defer goleak.VerifyNone(t)
+	synctest.Test(t, fullWAL)
+}
+
+func fullWAL(t *testing.T) {
 	wal := &testWAL{auto: true, room: -1}
 	n := startOnWAL(t, wal, 20*time.Second)
 	n.put(t, "a")
@@ -148,6 +158,7 @@ func TestShell_AFullWALLosesNothingAndKeepsTheOrder(t *testing.T) {
 			replies <- err
 		}()
 	}
+	synctest.Wait()
 	eventually(t, "all in raft", func() bool { return n.client.ref.Depth(actors.Normal) == 0 })
 	wal.set(true, -1) // raft tries again at each turn, and ticks make turns
 	for range 20 {
@@ -221,6 +232,10 @@ func raftStats(n *testNode) actors.Stats {
 // The mailbox is filled to its bound: what does not fit is refused at once, what was taken is answered.
 func TestShell_AFullMailboxRefuses(t *testing.T) {
 	defer goleak.VerifyNone(t)
+	synctest.Test(t, fullMailbox)
+}
+
+func fullMailbox(t *testing.T) {
 	gate, entered := make(chan struct{}), make(chan struct{}, 2)
 	wal := &testWAL{auto: true, room: -1, hold: func() { entered <- struct{}{}; <-gate }}
 	n := startOnWAL(t, wal, 20*time.Second)
