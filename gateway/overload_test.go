@@ -356,6 +356,9 @@ func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
 	if err := stream.SendMsg(&pb.RangeRequest{Key: []byte("k")}); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := stream.Header(); err != nil { // a late first write would look like a client that reads
+		t.Fatal(err)
+	}
 	awaitInFlight(t, e, size)
 	for range 3 {
 		e.closeThoseStalled(answerStallMax)
