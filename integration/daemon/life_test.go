@@ -58,7 +58,7 @@ func TestDaemon_SecondStartOnALivePortIsRefused(t *testing.T) {
 }
 
 func TestDaemon_SigtermWhenIdleExitsWithZeroSoon(t *testing.T) {
-	s := harness.Start(t, harness.Options{})
+	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}}) // the disk's speed is not the subject
 	harness.Serves(t, s)
 	// A stop that waits for a time-out does so each time; a busy machine makes one stop slow, not all.
 	const stops = 5
@@ -107,6 +107,7 @@ func TestDaemon_SigtermUnderLoadLosesNothing(t *testing.T) {
 }
 
 func TestDaemon_StoppedProcessGoesOnAfterwards(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	harness.Serves(t, s)
 	s.Freeze(t)
@@ -228,9 +229,10 @@ func TestDaemon_EveryLogLineIsOneJSONObject(t *testing.T) {
 }
 
 func TestDaemon_BlockedLogPipeDoesNotStopService(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd waits for whoever reads its log")
 	s := harness.Start(t, harness.Options{
-		Args:      []string{"--log-level=debug", "--warning-unary-request-duration=1ns"},
+		Args:      []string{"--log-level=debug", "--warning-unary-request-duration=1ns", "--unsafe-no-fsync"},
 		SmallPipe: true,
 	})
 	client := s.Client(t)

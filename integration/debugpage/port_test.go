@@ -1,8 +1,6 @@
 package debugpage
 
 import (
-	"errors"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -72,28 +70,12 @@ type serverWithDebug struct {
 	debug string
 }
 
-// startWithDebugPort starts a member with a debug port. The port is free when it is looked for; should somebody else
-// take it before the member does, another one is tried.
+// startWithDebugPort starts a member with a debug port.
 func startWithDebugPort(t *testing.T) serverWithDebug {
 	t.Helper()
-	var failures error
-	for range 5 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		debug := "http://" + l.Addr().String()
-		_ = l.Close()
-		s := harness.New(t, harness.Options{Args: []string{"--debug-listen-urls", debug, "--enable-pprof"}})
-		if err := s.Run(); err != nil {
-			failures = errors.Join(failures, err)
-			s.Close()
-			continue
-		}
-		return serverWithDebug{s, debug}
-	}
-	t.Fatal(failures)
-	return serverWithDebug{}
+	debug := "http://" + harness.FreeAddress(t)
+	s := harness.Start(t, harness.Options{Args: []string{"--debug-listen-urls", debug, "--enable-pprof"}})
+	return serverWithDebug{s, debug}
 }
 
 func picture(t *testing.T, address string) (*proto.IntrospectPicture, error) {

@@ -440,8 +440,9 @@ func (w *world) expire(s step) *difference {
 	return w.unary(call("Range", &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}))
 }
 
-// shortLeaseSafe is how old a lease of the shortest time may be while its answers are compared.
-const shortLeaseSafe = 1200 * time.Millisecond
+// shortLeaseSafe is how old a lease of the shortest time may be while its answers are compared: after one
+// of its two seconds, the remaining TTL rounds down to 0.
+const shortLeaseSafe = time.Second
 
 // shortLease compares a lease of a time too short for a script; on a machine that is too slow for it, nothing.
 func (w *world) shortLease(s step) *difference {

@@ -41,9 +41,7 @@ func rounds() int {
 
 func TestDurability_KillNineLosesNothingThatWasAcknowledged(t *testing.T) {
 	// Small settings make the rare things frequent: snapshots of the log, compaction in several steps.
-	s := harness.Start(t, harness.Options{Args: []string{
-		"--snapshot-count=500", "--compaction-batch-limit=50", "--heartbeat-interval=20", "--election-timeout=200",
-	}})
+	s := harness.Start(t, harness.Options{Args: []string{"--snapshot-count=500", "--compaction-batch-limit=50"}})
 	book := newLedger()
 	// The lazy watch resumes only now and then, so that compactions overtake it.
 	watch, lazy := newWatcher(s, book), newWatcher(s, book)
@@ -59,7 +57,7 @@ func TestDurability_KillNineLosesNothingThatWasAcknowledged(t *testing.T) {
 			t.Fatalf("round %d of the kills", round)
 		}
 	}
-	if c := book.counts; c.puts < 100 || c.deletes < 20 || c.compactions == 0 || c.unanswered == 0 {
+	if c := book.counts; !book.enough() || c.unanswered == 0 {
 		t.Errorf("the load was too small to prove anything: %+v", c)
 	}
 	t.Logf("%+v, revision %d, compacted %d, %d gaps", book.counts, book.revision, book.compact, len(lazy.gaps))
@@ -73,9 +71,16 @@ func runRound(t *testing.T, s *harness.Server, book *ledger, watch *watcher, rou
 	watched, hashed := make(chan struct{}), make(chan *pb.HashKVResponse, 1)
 	go func() { defer close(watched); watch.follow(ctx, 0) }()
 	go func() { hashed <- hashUntilDead(ctx, s) }()
-	delay := killSoonest + rand.N(killLatest-killSoonest)
-	time.AfterFunc(delay, func() { s.Signal(9) })
-	l.run(ctx)
+	loaded := make(chan struct{})
+	go func() { defer close(loaded); l.run(ctx) }()
+	random := rand.New(rand.NewPCG(uint64(round), clientCount))
+	time.Sleep(killSoonest + time.Duration(random.Int64N(int64(killLatest-killSoonest))))
+	// On a slow machine the last round makes up for the load that the others had no time for.
+	for round == rounds()-1 && !book.enough() && ctx.Err() == nil {
+		time.Sleep(killSoonest)
+	}
+	s.Signal(9)
+	<-loaded
 	s.ExitCode(t)
 	<-watched
 	for _, err := range l.errors {

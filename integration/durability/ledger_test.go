@@ -41,6 +41,13 @@ func newLedger() *ledger {
 	}
 }
 
+// enough reports whether each kind of write was acknowledged often enough for the test to mean something.
+func (l *ledger) enough() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.counts.puts >= 100 && l.counts.deletes >= 20 && l.counts.compactions > 0
+}
+
 // saw notes a revision that the server has shown to anybody.
 func (l *ledger) saw(revision int64) {
 	l.mu.Lock()

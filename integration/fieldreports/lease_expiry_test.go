@@ -22,10 +22,10 @@ const (
 // massKey is the key that hangs on the i-th lease, counted from 1.
 func massKey(i int) string { return fmt.Sprintf("mass/%05d", i) }
 
-// grantMass grants the leases and gives each a key.
+// grantMass grants the leases and gives each a key. Many requests share an fsync, so a slow disk expires none of them.
 func (a *api) grantMass() {
 	a.t.Helper()
-	failed := asManyTimes(a.ctx, 32, massLeases, func(ctx context.Context, i int) error {
+	failed := asManyTimes(a.ctx, 500, massLeases, func(ctx context.Context, i int) error {
 		ttl := int64(massTTL)
 		if i >= massLeases/2 {
 			ttl = massTTLLater
@@ -33,17 +33,22 @@ func (a *api) grantMass() {
 		_, err := a.lease().LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(i + 1), TTL: ttl})
 		return err
 	})
+	if failed != nil {
+		a.t.Fatalf("grant %d leases: %v", massLeases, failed)
+	}
 	const together = 100
-	for first := 1; first <= massLeases && failed == nil; first += together {
+	failed = asManyTimes(a.ctx, 25, massLeases/together, func(ctx context.Context, n int) error {
+		first := 1 + n*together
 		x := &pb.TxnRequest{}
 		for i := first; i < first+together; i++ {
 			p := &pb.PutRequest{Key: []byte(massKey(i)), Lease: int64(i)}
 			x.Success = append(x.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: p}})
 		}
-		_, failed = a.kv.Txn(a.ctx, x)
-	}
+		_, err := a.kv.Txn(ctx, x)
+		return err
+	})
 	if failed != nil {
-		a.t.Fatalf("grant %d leases: %v", massLeases, failed)
+		a.t.Fatalf("attach %d keys: %v", massLeases, failed)
 	}
 }
 

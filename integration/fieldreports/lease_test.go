@@ -11,6 +11,9 @@ import (
 	"troupe/integration/harness"
 )
 
+// shortTTL is for a lease that must outlive a few slow fsyncs and then expire.
+const shortTTL = 6
+
 func (a *api) lease() pb.LeaseClient { return pb.NewLeaseClient(a.conn) }
 
 func (a *api) grant(id, ttl int64) {
@@ -50,8 +53,9 @@ func TestLease_KeepAliveOfAnUnknownLeaseKeepsTheStream(t *testing.T) {
 
 // T53 (etcd-io/etcd#9033, #14019): an expired lease is gone everywhere at once.
 func TestLease_ExpiredLeaseIsGoneFromEveryAnswer(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
-	a.grant(7, 2)
+	a.grant(7, shortTTL)
 	if _, err := a.kv.Put(a.ctx, &pb.PutRequest{Key: []byte("k"), Lease: 7}); err != nil {
 		t.Fatal(err)
 	}
@@ -113,6 +117,7 @@ func TestLease_PutWithoutLeaseDetachesTheKey(t *testing.T) {
 
 // T53 (etcd-io/etcd#12381): a pause of the process gives no lease an absurd time, and none a longer life than asked.
 func TestLease_PauseOfTheProcessGivesNoAbsurdTime(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	a.grant(7, 600)

@@ -26,11 +26,11 @@ func (a *api) campaign(name string, lease int64) (*proto.CampaignResponse, error
 // T54 (Jepsen's analysis of etcd 3.4.3, etcdv3/etcd-client#14, cagriekin/charts#327): who waits for longer than its
 // lease lives gets an error, never the lock or the lead.
 func TestLock_WaiterWhoseLeaseHasExpiredGetsAnError(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd elects a candidate whose lease has ended")
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	const holder, waiter = 1, 2
 	a.grant(holder, 600)
-	a.grant(waiter, 2)
 	held, err := a.lock("lock", holder)
 	if err != nil {
 		t.Fatalf("lock: %v", err)
@@ -38,6 +38,7 @@ func TestLock_WaiterWhoseLeaseHasExpiredGetsAnError(t *testing.T) {
 	if _, err := a.campaign("election", holder); err != nil {
 		t.Fatalf("campaign: %v", err)
 	}
+	a.grant(waiter, shortTTL)
 	locked, elected := make(chan error, 1), make(chan error, 1)
 	go func() {
 		_, err := a.lock("lock", waiter)

@@ -2,7 +2,6 @@ package fieldreports
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -150,7 +149,7 @@ func TestCompaction_CrashInTheMiddleLosesNoDeletion(t *testing.T) {
 			a.put(keys[i], "w")
 		}
 		gone := a.remove(keys[0])
-		time.AfterFunc(rand.N(50*time.Millisecond), func() { s.Signal(syscall.SIGKILL) })
+		time.AfterFunc(time.Duration(round*round)*time.Millisecond, func() { s.Signal(syscall.SIGKILL) })
 		// The compaction may be answered or not: the kill comes at any moment.
 		_, err := a.kv.Compact(a.ctx, &pb.CompactionRequest{Revision: gone, Physical: true})
 		s.ExitCode(t)

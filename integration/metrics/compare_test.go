@@ -31,7 +31,7 @@ func settled(t *testing.T, d *traffic) page {
 }
 
 func TestMetrics_EveryMetricOfEtcdsIsThereAndCountsTheSame(t *testing.T) {
-	onTroupe, onEtcd := both(t, "--metrics", "extensive")
+	onTroupe, onEtcd := both(t, "--metrics", "extensive", "--warning-apply-duration", "1h")
 	troupe, etcd := settled(t, onTroupe), settled(t, onEtcd)
 	for name, kind := range etcd.types {
 		if got := troupe.types[name]; got != kind && missing[name] == "" {
@@ -45,6 +45,9 @@ func TestMetrics_EveryMetricOfEtcdsIsThereAndCountsTheSame(t *testing.T) {
 	}
 	compareSeries(t, troupe, etcd)
 	compareValues(t, troupe, etcd)
+	if n := troupe.values["etcd_server_slow_read_indexes_total"]; n != 0 {
+		t.Errorf("%v reads are counted as timed out, but all were answered", n)
+	}
 	everyDifferenceIsNeeded(t, etcd)
 	onTroupe.locks()
 	onEtcd.locks()

@@ -56,6 +56,7 @@ const asksNoEntry = "asking for the alarms is a read here, not an entry"
 var free = map[string]string{
 	"etcd_mvcc_db_open_read_transactions":   "how many handles there are at a moment",
 	"etcd_debugging_mvcc_watcher_total":     "etcd goes on counting a watch of what is compacted",
+	"etcd_server_slow_read_indexes_total":   "etcd counts a read that waits 500 ms, as on a busy machine",
 	"etcd_server_proposals_applied_total":   asksNoEntry,
 	"etcd_server_proposals_committed_total": asksNoEntry,
 

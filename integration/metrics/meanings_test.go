@@ -18,6 +18,7 @@ func TestMetrics_SlowAppliesAreRequests(t *testing.T) {
 	for i, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		s := harness.Start(t, harness.Options{Kind: kind, Args: []string{"--warning-apply-duration", "1ns"}})
 		const slow = "etcd_server_slow_apply_total"
+		awaitClusterVersion(t, s)
 		before := steady(t, s, slow)
 		d := &traffic{T: t, ctx: harness.Context(t, 2*limit), server: s, kv: pb.NewKVClient(s.Conn(t)),
 			lease: pb.NewLeaseClient(s.Conn(t))}
@@ -114,13 +115,14 @@ func TestMetrics_SnapshotsOfTheLogAreTimed(t *testing.T) {
 func TestMetrics_DescriptorsAreCounted(t *testing.T) {
 	harness.TroupeOnly(t, "etcd counts its descriptors once in ten minutes")
 	const sockets = 100
+	const transient = 10 // descriptors of the start that the first scrape may still count
 	s := harness.Start(t, harness.Options{})
 	before := scrape(t, s)
 	if before.values["os_fd_limit"] != before.values["process_max_fds"] {
 		t.Errorf("a limit of %v descriptors, the process may have %v", before.values["os_fd_limit"],
 			before.values["process_max_fds"])
 	}
-	for range sockets {
+	for range sockets + transient {
 		c, err := net.Dial("tcp", s.Endpoint())
 		if err != nil {
 			t.Fatal(err)

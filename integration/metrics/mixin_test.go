@@ -94,7 +94,8 @@ func TestMetrics_WhatRulesReadMoves(t *testing.T) {
 	ctx := harness.Context(t, 4*limit)
 	conn := s.Conn(t)
 	kv := pb.NewKVClient(conn)
-	before := scrape(t, s)
+	awaitClusterVersion(t, s)
+	before := awaitIdle(t, s)
 	expect := func(what string, want, got float64) {
 		t.Helper()
 		if got != want {
@@ -111,7 +112,7 @@ func TestMetrics_WhatRulesReadMoves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	after := scrape(t, s)
+	after := awaitIdle(t, s)
 	moved := func(name string, labels ...string) float64 {
 		return after.sum(name, labels...) - before.sum(name, labels...)
 	}
@@ -136,6 +137,22 @@ func TestMetrics_WhatRulesReadMoves(t *testing.T) {
 	}
 	streamsMove(t, s)
 	failuresMove(ctx, t, s, kv)
+}
+
+// awaitIdle returns the first scrape in which all entries and puts are finished: metrics may lag behind responses.
+func awaitIdle(t *testing.T, s *harness.Server) (p page) {
+	t.Helper()
+	harness.Eventually(t, limit, "the metrics have caught up", func() error {
+		p = scrape(t, s)
+		pending := p.values["etcd_server_proposals_pending"]
+		unapplied := p.values["etcd_server_proposals_committed_total"] - p.values["etcd_server_proposals_applied_total"]
+		open := p.sum("grpc_server_started_total", "grpc_method=Put") - p.sum("grpc_server_handled_total", "grpc_method=Put")
+		if pending != 0 || unapplied != 0 || open != 0 {
+			return fmt.Errorf("%v pending proposals, %v unapplied entries, %v open puts", pending, unapplied, open)
+		}
+		return nil
+	})
+	return p
 }
 
 // filesMove waits until the file holds what was put, and looks that its size is the file's.

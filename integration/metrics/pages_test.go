@@ -3,24 +3,12 @@ package metrics
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"troupe/integration/harness"
 )
-
-// spare gives an address of this machine that nobody listens on.
-func spare(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
-}
 
 // accepted are what scrapers ask for: nothing, Prometheus 2 and 3, and what is refused or unknown.
 var accepted = []string{
@@ -38,7 +26,7 @@ func TestMetrics_FormsAndPortsAreEtcds(t *testing.T) {
 	type server struct{ client, metrics, peer string }
 	var servers [2]server
 	for i, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
-		extra := spare(t)
+		extra := "http://" + harness.FreeAddress(t)
 		s := harness.Start(t, harness.Options{Kind: kind, Args: []string{"--listen-metrics-urls", extra}})
 		servers[i] = server{s.URL, extra, s.PeerURL}
 	}

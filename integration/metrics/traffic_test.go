@@ -32,6 +32,7 @@ type traffic struct {
 
 // drive makes the traffic. Afterwards one watch stream with two watches is open, until the test ends.
 func drive(t *testing.T, s *harness.Server) *traffic {
+	awaitClusterVersion(t, s)
 	conn := s.Conn(t)
 	d := &traffic{T: t, ctx: harness.Context(t, 4*limit), server: s, conn: conn, kv: pb.NewKVClient(conn),
 		lease: pb.NewLeaseClient(conn), tend: pb.NewMaintenanceClient(conn)}
@@ -45,6 +46,17 @@ func drive(t *testing.T, s *harness.Server) *traffic {
 	d.asJSON()
 	d.probes()
 	return d
+}
+
+// awaitClusterVersion waits for the last entry of a first start, which may be applied after the server is ready.
+func awaitClusterVersion(t *testing.T, s *harness.Server) {
+	t.Helper()
+	harness.Eventually(t, limit, "the cluster version is set", func() error {
+		if scrape(t, s).sum("etcd_cluster_version", "cluster_version=3.7") != 1 {
+			return errors.New("it is not 3.7")
+		}
+		return nil
+	})
 }
 
 // must ends the test on an error, and fails it when a request that should be refused is not.
@@ -215,7 +227,7 @@ func (d *traffic) refused() {
 }
 
 func (d *traffic) leases() {
-	for id, ttl := range map[int64]int64{1: 1000, 2: 60, 3: 2000} {
+	for id, ttl := range map[int64]int64{1: 1000, 2: 600, 3: 2000} {
 		_, err := d.lease.LeaseGrant(d.ctx, &pb.LeaseGrantRequest{ID: id, TTL: ttl})
 		d.must("grant", err)
 	}
@@ -247,8 +259,8 @@ func (d *traffic) leases() {
 	_, err = d.lease.LeaseGrant(d.ctx, &pb.LeaseGrantRequest{ID: 5, TTL: 1})
 	d.must("grant a short one", err)
 	harness.Eventually(d, limit, "a lease ends", func() error {
-		if n := scrape(d.T, d.server).values["etcd_debugging_server_lease_expired_total"]; n < 1 {
-			return fmt.Errorf("%v have", n)
+		if n := scrape(d.T, d.server).values["etcd_debugging_lease_revoked_total"]; n < 2 {
+			return fmt.Errorf("%v of 2 leases are revoked", n)
 		}
 		return nil
 	})

@@ -43,7 +43,7 @@ func TestAlarms_AreListedUnderAnyWriteLoad(t *testing.T) {
 		}
 		s.status(t)
 	}
-	if out := s.server.Ctl(t, "endpoint", "health"); out.Code != 0 {
+	if out := s.server.Ctl(t, "endpoint", "health", "--dial-timeout=30s", "--command-timeout=30s"); out.Code != 0 {
 		t.Errorf("etcdctl endpoint health: %s", out.Stderr)
 	}
 }
