@@ -404,7 +404,7 @@ func newBoundedEdge(t testing.TB, configure func(*Config), bound func(*Server)) 
 	}
 	served := make(chan error, 1)
 	go func() { served <- s.ServeClients(l) }()
-	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := newFixedWindowClient(l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -420,6 +420,13 @@ func newBoundedEdge(t testing.TB, configure func(*Config), bound func(*Server)) 
 		}
 	})
 	return &edge{Server: s, room: room, addr: l.Addr().String(), conn: conn, log: log}
+}
+
+// newFixedWindowClient returns a client that buffers 64 KiB of an unread stream. By default gRPC grows that window up
+// to 16 MiB, depending on timing, and would accept whole responses that a test means to leave unread.
+func newFixedWindowClient(addr string) (*grpc.ClientConn, error) {
+	return grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(16<<20))
 }
 
 // newReadyEdge is newEdge of a member that serves.

@@ -14,7 +14,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -149,7 +148,7 @@ func TestOverload_OneConnectionCannotHaveAllPlaces(t *testing.T) {
 // dialGRPC opens one more connection, made at the first call.
 func dialGRPC(t *testing.T, e *edge) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient(e.addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := newFixedWindowClient(e.addr)
 	if err != nil {
 		t.Fatal(err)
 	}

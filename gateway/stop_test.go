@@ -144,7 +144,7 @@ func TestStop_PagesThatTakeLongAreCutAndWaitedFor(t *testing.T) {
 func TestStop_WatchStreamThatNobodyReadsDoesNotHoldIt(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	conn, err := grpc.NewClient(e.addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
+		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,14 @@ type api struct {
 
 func newAPI(t *testing.T, s *harness.Server) *api {
 	t.Helper()
-	conn := s.Conn(t)
+	// Fixed windows: by default gRPC buffers up to 16 MiB of an unread stream, depending on timing.
+	conn, err := grpc.NewClient("passthrough:///"+s.Endpoint(), grpc.WithTransportCredentials(s.Credentials()),
+		grpc.WithStaticStreamWindowSize(256<<10), grpc.WithStaticConnWindowSize(16<<20),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
 	return &api{t: t, ctx: harness.Context(t, limit), conn: conn, kv: pb.NewKVClient(conn)}
 }
 
