@@ -12,9 +12,10 @@ import (
 
 // Handshaker secures accepted connections.
 type Handshaker interface {
-	// Handshake runs the server's TLS handshake and all certificate checks, bounded in number and time, and offers the
-	// protocols in alpn. On error it logs the rejection and closes c.
-	Handshake(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error)
+	// Handshake runs the server's TLS handshake and all certificate checks, bounded in number and time. Before it
+	// returns, it calls alpn, if not nil, with the protocols that the client offers, to get those of the server.
+	// On error it logs the rejection and closes c.
+	Handshake(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error)
 }
 
 // WithTLS marks a raw listener so that ServeClients, ServePages, ServeMetrics and ServeDebug serve TLS on it. Pass the

@@ -257,7 +257,7 @@ func TestTLS_StopEndsStreamsAndHandshakesAndAnswersAdmittedCalls(t *testing.T) {
 	handshake := say(t, p.addr, "\x16\x03\x01")
 	streams := []*bufio.Reader{p.watchJSON(t, p.http(t)), p.watchJSON(t, p.http(t, "h2"))}
 	options := &websocket.DialOptions{HTTPClient: p.http(t)}
-	socket, _, err := websocket.Dial(ctx, "wss://"+p.addr+"/v3/watch", options) //nolint:bodyclose // the socket owns it
+	socket, _, err := websocket.Dial(ctx, "wss://"+p.addr+"/v3/watch", options)
 	if err != nil {
 		t.Fatal(err)
 	}

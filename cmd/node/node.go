@@ -96,6 +96,11 @@ func (t *Troupe) run(ctx context.Context, ready func()) error {
 // prepare does what must be done before clients are served.
 func (t *Troupe) prepare(ctx context.Context) error {
 	if t.restarted {
+		for _, m := range t.Membership().Members {
+			if m.ID == t.Meta.Member {
+				t.cfg.warnOfStoredPeerURLs(t.log, m)
+			}
+		}
 		if err := t.checkHashAtStart(ctx); err != nil {
 			return err
 		}

@@ -7,7 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/rs/zerolog"
+
 	"troupe/cmd/node/internal/certs"
+	"troupe/proto"
 	"troupe/raftactor"
 )
 
@@ -40,10 +43,9 @@ func (c *Config) tlsSides() (client, peer certs.Config) {
 			Resolver: net.DefaultResolver,
 		}
 	}
-	// Plain monitoring URLs beside TLS for clients are usual and deserve no warning.
-	monitoring := slices.DeleteFunc(slices.Concat(c.ListenMetricsURLs, c.ListenDebugURLs),
-		func(u url.URL) bool { return !certs.IsTLS(u) })
-	clientURLs := slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, monitoring)
+	// Plain metrics URLs beside TLS for clients are usual and deserve no warning.
+	metrics := slices.DeleteFunc(slices.Clone(c.ListenMetricsURLs), func(u url.URL) bool { return !certs.IsTLS(u) })
+	clientURLs := slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenDebugURLs, metrics)
 	return side(certs.Client, c.ClientTLS, clientURLs, c.AdvertiseClientURLs),
 		side(certs.Peer, c.PeerTLS, c.ListenPeerURLs, c.AdvertisePeerURLs)
 }
@@ -51,6 +53,18 @@ func (c *Config) tlsSides() (client, peer certs.Config) {
 func (c *Config) validateTLS() error {
 	client, peer := c.tlsSides()
 	return cmp.Or(client.Check(), client.Validate(), peer.Validate())
+}
+
+// warnOfStoredPeerURLs checks the URLs that peers dial. After the first start, the flags no longer change them.
+func (c *Config) warnOfStoredPeerURLs(log zerolog.Logger, self proto.Member) {
+	_, peer := c.tlsSides()
+	for _, stored := range self.PeerURLs {
+		if u, err := url.Parse(stored); err == nil && peer.WrongScheme(*u) {
+			log.Warn().Str("url", stored).Stringer("local-member-id", self.ID).
+				Msg("the member's stored peer URL has a port that is served only with the other scheme, so peers cannot " +
+					"connect; change it with `etcdctl member update`, or change --listen-peer-urls")
+		}
+	}
 }
 
 // tlsSets is the loaded TLS material of a member.

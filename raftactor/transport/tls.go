@@ -12,7 +12,7 @@ import (
 // Handshaker runs the server's TLS handshake and certificate checks. It bounds them in number and time, and closes c
 // on error.
 type Handshaker interface {
-	Handshake(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error)
+	Handshake(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error)
 }
 
 // Connector runs the client's TLS handshake with the peer at host. It offers no ALPN protocol, and closes c on error.

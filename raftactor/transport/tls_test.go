@@ -44,8 +44,12 @@ func newTestTLS(t *testing.T) testTLS {
 	return testTLS{tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, roots}
 }
 
-func (s testTLS) Handshake(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error) {
-	return shakeHands(ctx, tls.Server(c, &tls.Config{Certificates: []tls.Certificate{s.pair}, NextProtos: alpn}))
+func (s testTLS) Handshake(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error) {
+	config := &tls.Config{Certificates: []tls.Certificate{s.pair}}
+	if alpn != nil {
+		config.NextProtos = alpn(nil)
+	}
+	return shakeHands(ctx, tls.Server(c, config))
 }
 
 // Connect offers h2, so that a peer port that agrees to it is noticed.

@@ -55,8 +55,7 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	}
 	// Wait for the client's SETTINGS here: gRPC delays a graceful stop for a connection that has not sent them.
 	in := &peeker{conn: c.Conn, offset: len(http2.ClientPreface)}
-	frames := http2.NewFramer(nil, in)
-	frames.SetMaxReadFrameSize(framePayloadMax)
+	frames := in.framer()
 	if _, err := frames.ReadFrame(); err != nil {
 		return Hello{}, err
 	}
@@ -83,7 +82,10 @@ func (p *Port) handshake(c *pending) error {
 	p.pending.step(c, handshakeTimeout, handshakeGrace, cancel)
 	socket := &tlsSocket{Conn: c.Conn.Conn, replay: c.replay}
 	c.replay = nil
-	secured, err := p.tls.Handshake(ctx, socket, []string{http2.NextProtoTLS, "http/1.1"})
+	secured, err := p.tls.Handshake(ctx, socket, func(offered []string) []string {
+		c.offersHTTP1 = slices.Contains(offered, "http/1.1")
+		return []string{http2.NextProtoTLS, "http/1.1"}
+	})
 	if err != nil {
 		return err
 	}
@@ -103,10 +105,17 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 	frames.ReadMetaHeaders = hpack.NewDecoder(headerTableBytes, nil)
 	frames.MaxHeaderListSize = detectHeaderBytesMax
 	var hello Hello
-	for requested, acknowledged := false, false; !requested || !acknowledged; {
+	for isHTTP, acknowledged := false, false; !isHTTP || !acknowledged; {
+		start := in.offset
 		frame, err := frames.ReadFrame()
-		if !requested && errors.Is(err, os.ErrDeadlineExceeded) {
-			return Hello{GRPC: true}, nil
+		if !isHTTP && errors.Is(err, os.ErrDeadlineExceeded) {
+			if !c.offersHTTP1 {
+				return Hello{GRPC: true}, nil
+			}
+			// The acknowledgement may be still to come, and the timeout may have interrupted a frame.
+			isHTTP, in.offset, frames = true, start, in.framer()
+			p.pending.step(c, detectTimeout, tlsGrace, nil)
+			continue
 		}
 		if err != nil {
 			return Hello{}, err
@@ -121,7 +130,7 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 			if slices.ContainsFunc(frame.Fields, isGRPCField) {
 				return Hello{GRPC: true}, nil
 			}
-			requested, hello.Path = true, frame.PseudoValue("path")
+			isHTTP, hello.Path = true, frame.PseudoValue("path")
 			frames.ReadMetaHeaders = nil // further requests are skipped undecoded
 			p.pending.step(c, detectTimeout, tlsGrace, nil)
 		}
@@ -174,6 +183,12 @@ func (r *peeker) Read(p []byte) (int, error) {
 	n := copy(p, r.conn.replay[r.offset:])
 	r.offset += n
 	return n, nil
+}
+
+func (r *peeker) framer() *http2.Framer {
+	frames := http2.NewFramer(nil, r)
+	frames.SetMaxReadFrameSize(framePayloadMax)
+	return frames
 }
 
 // drop removes the last n bytes that were read from the input.

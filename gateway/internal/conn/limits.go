@@ -9,8 +9,8 @@ const (
 	detectTimeout = 10 * time.Second
 	// handshakeTimeout backs up the handshake function's own time limit, which should expire first and log the reason.
 	handshakeTimeout = 15 * time.Second
-	// firstRequestTimeout is how long detection waits for the first HTTP/2 request. HTTP clients connect because they
-	// have a request; gRPC clients also connect in advance, and expect their SETTINGS acknowledged within 5 s or more.
+	// firstRequestTimeout is how long detection waits for the first HTTP/2 request. gRPC clients connect in advance,
+	// and expect their SETTINGS acknowledged within 5 s or more.
 	firstRequestTimeout = 3 * time.Second
 	// handshakeGrace protects a TLS handshake from eviction, and tlsGrace each step before and after it. They take
 	// round trips and CPU time, so in a burst new connections would otherwise evict all older ones before they finish.

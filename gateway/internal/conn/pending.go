@@ -18,9 +18,11 @@ type pendingList struct {
 	conns  list.List // of *pending, oldest first
 }
 
-// pending is a connection in a pendingList, whose lock guards the fields.
+// pending is a connection in a pendingList, whose lock guards the fields from element on.
 type pending struct {
 	*Conn
+	offersHTTP1 bool // in its ClientHello
+
 	element   *list.Element
 	protected time.Time // from eviction, until then
 	abort     func()    // ends a step that a read deadline does not end; may be nil

@@ -3,6 +3,7 @@ package conn
 import (
 	"bytes"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -130,7 +131,6 @@ func TestDetect_TheFirstHTTP2RequestChoosesTheServer(t *testing.T) {
 		{"gRPC after SETTINGS", "", settingsAck + call, call, p.grpcConns},
 		{"HTTP at once", page, settingsAck, page, p.httpConns},
 		{"HTTP after SETTINGS", "", settingsAck + page, page, p.httpConns},
-		{"no request", "", settingsAck, "", p.grpcConns},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			client := dial()
@@ -142,6 +142,39 @@ func TestDetect_TheFirstHTTP2RequestChoosesTheServer(t *testing.T) {
 			served := c.server.next(t)
 			send(t, client, "more")
 			expect(t, served, http2Hello+c.want+"more")
+		})
+	}
+}
+
+func TestDetect_WithoutARequestALPNChoosesTheServer(t *testing.T) {
+	certs := conntest.NewTLS(t)
+	for _, c := range []struct {
+		alpn  []string
+		early int // bytes of the acknowledgement that are sent before the timeout
+		grpc  bool
+	}{
+		{[]string{"h2"}, len(settingsAck), true},
+		{[]string{"grpc-exp", "h2"}, len(settingsAck), true},
+		{[]string{"h2", "http/1.1"}, len(settingsAck), false},
+		{[]string{"h2", "http/1.1"}, 4, false},
+	} {
+		t.Run(fmt.Sprint(c.alpn, c.early), func(t *testing.T) {
+			t.Parallel()
+			p := serve(t, &TLSListener{Listener: conntest.Listen(t), Handshake: certs.Handshake})
+			client := tls.Client(conntest.Dial(t, p.addr), certs.Config(c.alpn...))
+			send(t, client, http2Hello+settingsAck[:c.early])
+			expect(t, client, emptySettings)
+			if c.early < len(settingsAck) {
+				time.Sleep(firstRequestTimeout + time.Second/2)
+				send(t, client, settingsAck[c.early:])
+			}
+			server := p.httpConns
+			if c.grpc {
+				server = p.grpcConns
+			}
+			served := server.next(t)
+			send(t, client, "more")
+			expect(t, served, http2Hello+"more")
 		})
 	}
 }

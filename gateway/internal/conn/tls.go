@@ -14,8 +14,9 @@ import (
 // TLSListener marks a listener on which a Port serves TLS. Its Accept returns raw connections.
 type TLSListener struct {
 	net.Listener
-	// Handshake runs the server's handshake on c and checks the client's certificate.
-	Handshake func(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error)
+	// Handshake runs the server's handshake on c and checks the client's certificate. It calls alpn with the
+	// protocols that the client offers, to get those of the server.
+	Handshake func(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error)
 	// AlsoPlain allows connections without TLS too.
 	AlsoPlain bool
 }

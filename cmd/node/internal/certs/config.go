@@ -78,7 +78,7 @@ func (c *Config) Validate() error {
 			flag("cert-allowed-hostname"), c.AllowedCNs, c.AllowedHostnames)
 	case c.selfSigned() && c.AutoYears == 0:
 		return fmt.Errorf("--self-signed-cert-validity must be at least 1 with --%s", flag("auto-tls"))
-	case c.selfSigned() && c.Side == Peer && (c.VerifiesClients() || c.restriction() != ""):
+	case c.selfSigned() && c.Side == Peer && c.hasChecks() && (secure >= 0 || slices.ContainsFunc(c.Advertise, IsTLS)):
 		return errors.New("--peer-auto-tls cannot verify peers: give --peer-cert-file and --peer-key-file, or remove " +
 			"--peer-trusted-ca-file, --peer-client-cert-auth, --peer-crl-file and --peer-cert-allowed-*")
 	case secure >= 0 && c.restriction() != "" && !c.VerifiesClients():
@@ -87,6 +87,9 @@ func (c *Config) Validate() error {
 	}
 	return nil
 }
+
+// hasChecks reports whether any flag asks to verify the other end.
+func (c *Config) hasChecks() bool { return c.VerifiesClients() || c.restriction() != "" }
 
 // restriction names a setting that rejects some verified certificates, or returns "" if there is none.
 func (c *Config) restriction() string {
@@ -108,23 +111,42 @@ func (c *Config) allowedCNSetting() string {
 	return "--peer-cert-allowed-cn"
 }
 
-// Warnings describes valid settings that protect less than they appear to.
+// Warnings describes valid settings that protect less than they appear to, or that shut callers out.
 func (c *Config) Warnings() (all []string) {
 	flag := c.Side.flag
 	if c.AutoTLS && !c.selfSigned() {
 		all = append(all, fmt.Sprintf("--%s is ignored, because --%s is given", flag("auto-tls"), flag("cert-file")))
 	}
-	if c.ClientCertAuth && c.TrustedCAFile == "" {
+	switch systemCAs := c.ClientCertAuth && c.TrustedCAFile == "" && slices.ContainsFunc(c.Listen, IsTLS); {
+	case systemCAs && c.selfSigned() && c.Side == Client:
+		all = append(all, "--auto-tls with --client-cert-auth: clients must present a certificate, which is verified "+
+			"against the system CAs, unlike in etcd, which ignores --client-cert-auth here; name your CA with "+
+			"--trusted-ca-file, or remove --client-cert-auth")
+	case systemCAs:
 		all = append(all, fmt.Sprintf("--%s without --%s accepts certificates from every CA that the system trusts",
 			flag("client-cert-auth"), flag("trusted-ca-file")))
 	}
 	for _, u := range c.Listen {
-		if !IsTLS(u) && (c.CertFile != "" || c.AutoTLS || c.VerifiesClients() || c.restriction() != "") {
+		if !IsTLS(u) && (c.CertFile != "" || c.AutoTLS || c.hasChecks()) {
 			all = append(all, fmt.Sprintf("the TLS flags do not apply to the %s URL %s: it is not encrypted and checks no "+
 				"certificate; use https or unixs", c.Side, &u))
 		}
 	}
+	for _, u := range c.Advertise {
+		if c.WrongScheme(u) {
+			all = append(all, fmt.Sprintf("the advertised %s URL %s has a port that is served only with the other scheme: "+
+				"callers will fail unless a proxy converts between http and https", c.Side, &u))
+		}
+	}
 	return all
+}
+
+// WrongScheme reports whether the side listens on the TCP port of u, but never with the scheme of u.
+func (c *Config) WrongScheme(u url.URL) bool {
+	served := func(scheme string) bool {
+		return slices.ContainsFunc(c.Listen, func(l url.URL) bool { return l.Scheme == scheme && l.Port() == u.Port() })
+	}
+	return !served(u.Scheme) && (u.Scheme == "http" && served("https") || u.Scheme == "https" && served("http"))
 }
 
 // Protocol holds the flags that both sides share. The zero value means TLS 1.2 or later with Go's cipher suites.

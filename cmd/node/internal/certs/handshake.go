@@ -38,8 +38,8 @@ func (s *Set) NewAcceptor(port Port) *Acceptor {
 }
 
 // Handshake runs the server's handshake and all certificate checks. On error it logs the rejection and closes c. It
-// leaves the deadlines of c as they are.
-func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error) {
+// leaves the deadlines of c as they are. alpn, if not nil, maps the client's ALPN protocols to the server's.
+func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errTimeout)
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
@@ -47,11 +47,15 @@ func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn []string) (*t
 	defer a.limiter.enter(abort)()
 	conn := tls.Server(c, &tls.Config{
 		SessionTicketsDisabled: true,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			if err := a.limiter.acquire(ctx, abort); err != nil {
 				return nil, err
 			}
-			return a.config(ctx, c.RemoteAddr(), alpn)
+			var protocols []string
+			if alpn != nil {
+				protocols = alpn(hello.SupportedProtos)
+			}
+			return a.config(ctx, c.RemoteAddr(), protocols)
 		},
 	})
 	return a.set.handshake(ctx, conn, a.port)
@@ -87,7 +91,7 @@ func (a *Acceptor) config(ctx context.Context, caller net.Addr, alpn []string) (
 func (s *Set) Connect(ctx context.Context, c net.Conn, host string) (*tls.Conn, error) {
 	config := s.newConfig()
 	config.ServerName = cmp.Or(s.cfg.ServerName, host)
-	config.InsecureSkipVerify = s.cfg.selfSigned() // Validate has made sure that no check was asked for
+	config.InsecureSkipVerify = s.cfg.selfSigned() && !s.cfg.hasChecks()
 	config.VerifyConnection = s.checkRestrictions
 	if s.dialing != nil {
 		// The certificate is sent whichever CAs the peer names, so that its log can identify a wrong one.

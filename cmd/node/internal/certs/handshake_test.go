@@ -90,7 +90,8 @@ func TestConnectOffersNoALPN(t *testing.T) {
 	client, server := socketPair(t)
 	dialed := make(chan rule, 1)
 	go func() { dialed <- verdict(m.Connect(t.Context(), client, "127.0.0.1")) }()
-	conn, err := m.NewAcceptor(ClientPort).Handshake(t.Context(), server, []string{"h2"})
+	alpn := func([]string) []string { return []string{"h2"} }
+	conn, err := m.NewAcceptor(ClientPort).Handshake(t.Context(), server, alpn)
 	must(t, err)
 	if failed, agreed := <-dialed, conn.ConnectionState().NegotiatedProtocol; failed != "" || agreed != "" {
 		t.Errorf("rule %q, protocol %q", failed, agreed)
@@ -196,4 +197,19 @@ func TestStalledHandshakesLockNobodyOut(t *testing.T) {
 			t.Errorf("leaked %d slots and %d pending handshakes", len(l.slots), l.pending.Len())
 		}
 	})
+}
+
+func TestHandshakeReportsTheOfferedALPN(t *testing.T) {
+	ca := issue(t, nil)
+	m := load(t, configFor(t, issue(t, ca), ca))
+	config := m.newConfig()
+	config.ServerName, config.NextProtos = "127.0.0.1", []string{"first", "second"}
+	config.Certificates = []tls.Certificate{m.serving.current.Load().pair}
+	client, server := socketPair(t)
+	go func() { _ = tls.Client(client, config).Handshake() }()
+	conn, err := m.NewAcceptor(ClientPort).Handshake(t.Context(), server, func(all []string) []string { return all[1:] })
+	must(t, err)
+	if got := conn.ConnectionState().NegotiatedProtocol; got != "second" {
+		t.Errorf("protocol %q", got)
+	}
 }

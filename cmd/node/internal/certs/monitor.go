@@ -24,7 +24,7 @@ const (
 // Monitor holds the log and the metrics that the Sets of a member share.
 type Monitor struct {
 	log                 zerolog.Logger
-	expiry              *prometheus.GaugeVec
+	expiry, failing     *prometheus.GaugeVec
 	reloads, rejections *prometheus.CounterVec
 
 	mu     sync.Mutex
@@ -45,6 +45,10 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 			Name: "troupe_tls_certificate_expiry_timestamp_seconds",
 			Help: "Earliest expiry among the certificates in use from the file that a flag names, in Unix time.",
 		}, []string{"flag"}),
+		failing: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "troupe_tls_reload_failing",
+			Help: "1 while the TLS file that a flag names cannot be reloaded and its previous version is in use, otherwise 0.",
+		}, []string{"flag"}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "troupe_tls_reloads_total", Help: "Replacements of the TLS file that a flag names, by result.",
 		}, []string{"flag", "result"}),
@@ -52,7 +56,8 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 			Name: "troupe_tls_rejected_connections_total", Help: "Failed TLS handshakes, by port and violated rule.",
 		}, []string{"port", "rule"}),
 	}
-	return m, errors.Join(registry.Register(m.expiry), registry.Register(m.reloads), registry.Register(m.rejections))
+	return m, errors.Join(registry.Register(m.expiry), registry.Register(m.failing), registry.Register(m.reloads),
+		registry.Register(m.rejections))
 }
 
 func (m *Monitor) reject(port Port, conn *tls.Conn, r *rejection) {

@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 const pemBegin = "-----BEGIN"
@@ -16,12 +17,12 @@ type material struct {
 	certificates []*x509.Certificate // of a pair or a bundle
 	pair         tls.Certificate
 	pool         *x509.CertPool
-	revoked      map[string]bool // by serial number in hexadecimal
+	revoked      map[string][]string // the issuers that revoked it, by serial number in hexadecimal
 }
 
-// decodePEM returns the blocks of one type. pem.Decode skips damaged blocks, which would make a half-written bundle
+// decodePEM returns the blocks of some types. pem.Decode skips damaged blocks, which would make a half-written bundle
 // look like a shorter one, so every block that begins must also decode.
-func decodePEM(data []byte, blockType string) (blocks [][]byte, _ error) {
+func decodePEM(data []byte, types ...string) (blocks [][]byte, _ error) {
 	begun := 0
 	for line := range bytes.Lines(data) {
 		if bytes.HasPrefix(line, []byte(pemBegin)) || bytes.HasPrefix([]byte(pemBegin), line) {
@@ -30,7 +31,7 @@ func decodePEM(data []byte, blockType string) (blocks [][]byte, _ error) {
 	}
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		begun--
-		if block.Type == blockType {
+		if slices.Contains(types, block.Type) {
 			blocks = append(blocks, block.Bytes)
 		}
 	}
@@ -38,13 +39,13 @@ func decodePEM(data []byte, blockType string) (blocks [][]byte, _ error) {
 	case begun > 0:
 		return nil, errors.New("a PEM block is truncated or damaged")
 	case len(blocks) == 0:
-		return nil, fmt.Errorf("found no PEM block of type %s", blockType)
+		return nil, fmt.Errorf("found no PEM block of type %s", types[0])
 	}
 	return blocks, nil
 }
 
-func parseCertificates(data []byte) ([]*x509.Certificate, error) {
-	blocks, err := decodePEM(data, "CERTIFICATE")
+func parseCertificates(data []byte, types ...string) ([]*x509.Certificate, error) {
+	blocks, err := decodePEM(data, types...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func parseCertificates(data []byte) ([]*x509.Certificate, error) {
 
 // parsePair parses a certificate chain and its key.
 func parsePair(contents [][]byte) (*material, error) {
-	chain, err := parseCertificates(contents[0])
+	chain, err := parseCertificates(contents[0], "CERTIFICATE")
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +72,7 @@ func parsePair(contents [][]byte) (*material, error) {
 }
 
 func parseBundle(contents [][]byte) (*material, error) {
-	certificates, err := parseCertificates(contents[0])
+	certificates, err := parseCertificates(contents[0], "CERTIFICATE", "X509 CERTIFICATE")
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +83,7 @@ func parseBundle(contents [][]byte) (*material, error) {
 	return &material{certificates: certificates, pool: pool}, nil
 }
 
-// parseCRL parses one or more lists in DER or PEM. As in etcd, only the serial numbers count.
+// parseCRL parses one or more lists in DER or PEM. As in etcd, their signatures and dates are not checked.
 func parseCRL(contents [][]byte) (*material, error) {
 	der := contents[0]
 	if bytes.Contains(der, []byte(pemBegin)) {
@@ -92,14 +93,17 @@ func parseCRL(contents [][]byte) (*material, error) {
 		}
 		der = bytes.Join(blocks, nil)
 	}
-	revoked := map[string]bool{}
+	revoked := map[string][]string{}
 	for {
 		list, err := x509.ParseRevocationList(der)
 		if err != nil {
-			return nil, fmt.Errorf("not a version 2 CRL in DER or PEM: %w", err)
+			return nil, fmt.Errorf("not a version 2 CRL in DER or PEM (`openssl ca` writes version 1 unless its "+
+				"configuration sets crlnumber): %w", err)
 		}
+		issuer := list.Issuer.String()
 		for _, entry := range list.RevokedCertificateEntries {
-			revoked[entry.SerialNumber.Text(16)] = true
+			number := entry.SerialNumber.Text(16)
+			revoked[number] = append(revoked[number], issuer)
 		}
 		if der = der[len(list.Raw):]; len(bytes.TrimSpace(der)) == 0 {
 			return &material{revoked: revoked}, nil

@@ -58,6 +58,7 @@ func Load(cfg Config, monitor *Monitor) (*Set, error) {
 		if _, err := src.load(now); err != nil {
 			return nil, err
 		}
+		s.monitor.failing.WithLabelValues(src.files[0].flag).Set(0)
 		s.announce(src, "loaded TLS file")
 		s.checkExpiry(src, now)
 	}
@@ -115,8 +116,10 @@ func (s *Set) reload(src *source, now time.Time) {
 	switch {
 	case err == nil:
 		src.failure = ""
+		s.monitor.failing.WithLabelValues(src.files[0].flag).Set(0)
 	case err.Error() != src.failure:
 		src.failure = err.Error()
+		s.monitor.failing.WithLabelValues(src.files[0].flag).Set(1)
 		s.monitor.reloads.WithLabelValues(src.files[0].flag, "failure").Inc()
 		s.event(zerolog.WarnLevel, src).Err(err).Msg("failed to reload TLS file; keeping the previous version")
 	}

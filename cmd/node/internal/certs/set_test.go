@@ -3,6 +3,8 @@ package certs
 import (
 	"bytes"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -191,4 +193,66 @@ func TestAutoTLS(t *testing.T) {
 
 	cfg.Side, cfg.TrustedCAFile = Client, write(t, filepath.Join(t.TempDir(), "ca"), issue(t, nil).certPEM)
 	load(t, cfg).wantAccept(t, ClientPort, m, ruleTrustedCA)
+}
+
+func TestAutoTLSWithChecksStillVerifiesDialedPeers(t *testing.T) {
+	ca, other := issue(t, nil), issue(t, nil)
+	peer := load(t, configFor(t, issue(t, ca), ca))
+	m := load(t, Config{Side: Peer, Flags: Flags{AutoTLS: true, TrustedCAFile: peer.cfg.TrustedCAFile},
+		AutoDir: t.TempDir(), AutoYears: 1})
+	m.wantDial(t, peer, "")
+	m.wantDial(t, load(t, configFor(t, issue(t, other), other)), ruleTrustedCA)
+}
+
+func TestEveryCAOfABundleIsTrusted(t *testing.T) {
+	first, second := issue(t, nil), issue(t, nil)
+	peer := load(t, configFor(t, issue(t, second), first))
+	marked := slices.Concat([]byte("\ufeff"), second.certPEM)
+	for _, block := range [][]byte{marked, encode("X509 CERTIFICATE", second.cert.Raw)} {
+		cfg := configFor(t, issue(t, first), first)
+		write(t, cfg.TrustedCAFile, slices.Concat(first.certPEM, block))
+		load(t, cfg).wantAccept(t, ClientPort, peer, "")
+	}
+}
+
+func TestRevokedIntermediateInTheBundle(t *testing.T) {
+	root := issue(t, nil)
+	intermediate := issue(t, root, func(c *x509.Certificate) {
+		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid, c.KeyUsage = "intermediate", true, true, root.cert.KeyUsage
+	})
+	m, peer := load(t, configFor(t, issue(t, root), root)), load(t, configFor(t, issue(t, intermediate), root))
+	write(t, m.cfg.TrustedCAFile, slices.Concat(root.certPEM, intermediate.certPEM))
+	// In the intermediate's own list, the same serial number means a leaf.
+	for issuer, want := range map[*identity]rule{root: ruleCRL, intermediate: ""} {
+		write(t, m.cfg.CRLFile, revoke(t, issuer, intermediate, root))
+		m.wantAccept(t, ClientPort, peer, want)
+		m.wantDial(t, peer, want)
+		m.wantAccept(t, ClientPort, m, "")
+	}
+}
+
+func TestFailingReloadStaysVisible(t *testing.T) {
+	valid := revoke(t, issue(t, nil))
+	var list struct {
+		Fields    []asn1.RawValue
+		Algorithm pkix.AlgorithmIdentifier
+		Signature asn1.BitString
+	}
+	_, err := asn1.Unmarshal(valid, &list)
+	must(t, err)
+	list.Fields = list.Fields[1 : len(list.Fields)-1] // without version and extensions
+	version1, err := asn1.Marshal(list)
+	must(t, err)
+	m := load(t, Config{Side: Client, Flags: Flags{CRLFile: write(t, filepath.Join(t.TempDir(), "crl"), valid)}})
+	for i, step := range []struct {
+		crl  []byte
+		want float64
+	}{{valid, 0}, {version1, 1}, {version1, 1}, {valid, 0}} {
+		write(t, m.cfg.CRLFile, step.crl)
+		m.poll(time.Now())
+		if got := m.metric(t, "troupe_tls_reload_failing"); got != step.want {
+			t.Errorf("step %d: the gauge is %v, want %v", i, got, step.want)
+		}
+	}
+	m.wantLog(t, 1, "crlnumber")
 }

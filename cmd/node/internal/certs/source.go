@@ -44,6 +44,8 @@ func (f *file) read() ([]byte, error) {
 		return nil, err
 	}
 	f.seen = info
+	// Concatenated files can have a byte-order mark before any block, which would hide the block from pem.Decode.
+	data = bytes.ReplaceAll(data, []byte("\ufeff"+pemBegin), []byte(pemBegin))
 	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 }
 

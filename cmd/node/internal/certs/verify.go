@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -24,8 +25,8 @@ type Resolver interface {
 // checkRestrictions applies the CRL and the allowed names to a chain that crypto/tls has verified.
 func (s *Set) checkRestrictions(state tls.ConnectionState) error {
 	cfg, leaf := &s.cfg, state.PeerCertificates[0]
-	for _, c := range state.PeerCertificates {
-		if s.crl != nil && s.crl.current.Load().revoked[c.SerialNumber.Text(16)] {
+	if s.crl != nil {
+		if c := s.crl.current.Load().findRevoked(state); c != nil {
 			return &rejection{ruleCRL, c, fmt.Errorf("certificate serial %x revoked by %s", c.SerialNumber, s.crl.files[0])}
 		}
 	}
@@ -37,6 +38,24 @@ func (s *Set) checkRestrictions(state tls.ConnectionState) error {
 	if len(cfg.AllowedHostnames) > 0 && !slices.ContainsFunc(cfg.AllowedHostnames, covered) {
 		return &rejection{ruleAllowedHostname, leaf, fmt.Errorf("the certificate covers no name in --%s %q",
 			cfg.Side.flag("cert-allowed-hostname"), cfg.AllowedHostnames)}
+	}
+	return nil
+}
+
+// findRevoked returns a revoked certificate of the other end, or nil. Presented certificates match by serial number
+// alone, as in etcd. An intermediate from the CA bundle must also match by issuer: CAs often count from the same
+// number, so revoking one leaf could otherwise shut out everybody.
+func (m *material) findRevoked(state tls.ConnectionState) *x509.Certificate {
+	for _, c := range state.PeerCertificates {
+		if len(m.revoked[c.SerialNumber.Text(16)]) > 0 {
+			return c
+		}
+	}
+	for _, c := range slices.Concat(state.VerifiedChains...) {
+		isRoot := bytes.Equal(c.RawIssuer, c.RawSubject)
+		if !isRoot && slices.Contains(m.revoked[c.SerialNumber.Text(16)], c.Issuer.String()) {
+			return c
+		}
 	}
 	return nil
 }

@@ -84,8 +84,10 @@ func (s *TLS) Config(alpn ...string) *tls.Config {
 }
 
 // Handshake runs the server's side of a handshake.
-func (s *TLS) Handshake(ctx context.Context, c net.Conn, alpn []string) (*tls.Conn, error) {
-	secured := tls.Server(c, s.Config(alpn...))
+func (s *TLS) Handshake(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error) {
+	secured := tls.Server(c, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return s.Config(alpn(hello.SupportedProtos)...), nil
+	}})
 	if err := secured.HandshakeContext(ctx); err != nil {
 		_ = c.Close()
 		return nil, err
