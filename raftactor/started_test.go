@@ -67,3 +67,15 @@ func TestStartedMembers_ANameCountsInTheFileAndInTheLog(t *testing.T) {
 		}
 	}
 }
+
+// A joiner that restarts while it replays the log has a database that does not list it yet.
+func TestAddedBy_IsFalseUntilTheMembersOwnAddition(t *testing.T) {
+	r := &Recovered{Meta: LogMeta{Member: 3}, Entries: bootstrapEntries(testMembership(1, 2, 3).Members)}
+	if r.AddedBy(2) || !r.AddedBy(3) {
+		t.Errorf("by entry 2: %t, by entry 3: %t", r.AddedBy(2), r.AddedBy(3))
+	}
+	r.Entries, r.Start = nil, SnapshotRecord{Index: 5, ConfState: ConfStateOf(testMembership(1, 3))}
+	if !r.AddedBy(5) {
+		t.Error("the snapshot record was ignored")
+	}
+}

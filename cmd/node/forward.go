@@ -43,13 +43,17 @@ func (r leaderRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb
 			return after, err
 		}
 	}
+	return r.forwardPromotion(ctx, m)
+}
+
+func (r leaderRaft) forwardPromotion(ctx context.Context, m proto.Member) (*proto.Membership, error) {
 	var after *proto.Membership
 	var refusal error
 	uncertain := false // an attempt may have been applied
 	err := r.forwarder.Do(ctx, forward.Call{
 		NotLeader: raftactor.ErrNotLeader,
 		Local: func(ctx context.Context) (err error) {
-			after, err = r.Client.ChangeMembers(ctx, verb, m)
+			after, err = r.Client.ChangeMembers(ctx, raftactor.PromoteMember, m)
 			return err
 		},
 		Remote: func(ctx context.Context, url string) error {

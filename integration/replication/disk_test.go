@@ -17,6 +17,8 @@ import (
 	"troupe/cmd/node"
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/proto"
+	"troupe/raftactor"
 	"troupe/raftactor/disk"
 )
 
@@ -25,6 +27,15 @@ type diskMember struct {
 	*clustertest.Member
 	disk *harness.StallingDisk
 	stop func()
+	// applying is held to keep committed entries from the store.
+	applying sync.Mutex
+	store    raftactor.Machine
+}
+
+func (m *diskMember) Apply(b *proto.Batch) error {
+	m.applying.Lock()
+	defer m.applying.Unlock()
+	return m.store.Apply(b)
 }
 
 func startWithDisks(t *testing.T, election time.Duration) (members []*diskMember) {
@@ -38,7 +49,11 @@ func startWithDisks(t *testing.T, election time.Duration) (members []*diskMember
 		cfg.ListenPeerURLs, cfg.AdvertisePeerURLs = urls[1:], urls[1:]
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan error, 1)
-		go func() { ended <- node.Run(ctx, cfg, node.Seams{Log: zerolog.Nop(), Disk: m.disk}) }()
+		seams := node.Seams{Log: zerolog.Nop(), Disk: m.disk, Machine: func(store raftactor.Machine) raftactor.Machine {
+			m.store = store
+			return m
+		}}
+		go func() { ended <- node.Run(ctx, cfg, seams) }()
 		m.stop = sync.OnceFunc(func() {
 			m.disk.Set(false)
 			cancel()
@@ -107,6 +122,24 @@ func TestT59_ALeaderWithAStalledDiskStepsDown(t *testing.T) {
 		}
 		return err
 	})
+}
+
+// etcd-io/etcd#14758: a positive TTL means that the keys are still there, on every member.
+func TestT51_ALaggingLeaderDoesNotRenewARevokedLease(t *testing.T) {
+	t.Parallel()
+	leader, followers := split(t, startWithDisks(t, 5*time.Second))
+	ctx := harness.Context(t, clustertest.Timeout)
+	lease, err := leader.API.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
+	check(t, err)
+	renewals, err := leader.API.LeaseKeepAlive(ctx)
+	check(t, err)
+	leader.applying.Lock()
+	_, err = followers[0].API.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: lease.ID})
+	time.AfterFunc(time.Second, leader.applying.Unlock) // time for a wrong answer to leave
+	check(t, errors.Join(err, renewals.Send(&pb.LeaseKeepAliveRequest{ID: lease.ID})))
+	if r, err := renewals.Recv(); err != nil || r.TTL != 0 {
+		t.Errorf("renewal: %v, %v", r, err)
+	}
 }
 
 // etcd-io/etcd#14501. The follower's sync never returns, so a write that waited for it in any way would fail.
