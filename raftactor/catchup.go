@@ -30,7 +30,7 @@ type failedSnapshot struct {
 	reportAt int
 }
 
-// keepFrom keeps the entries after index, until the next tick looks at the followers again.
+// keepFrom keeps the entries after index, until findFloor looks at the followers again.
 func (u *catchUp) keepFrom(index uint64) {
 	if u.floor == 0 || index < u.floor {
 		u.floor = index
@@ -66,6 +66,12 @@ func (c *core) watchFollowers() {
 	})
 	maps.DeleteFunc(u.pauses, func(id proto.MemberID, _ int) bool { return !c.live(id) })
 	maps.DeleteFunc(u.expected, func(_ proto.MemberID, until int) bool { return until < c.now })
+	c.findFloor()
+}
+
+// findFloor works out which entries the live followers still need.
+func (c *core) findFloor() {
+	u := &c.catchUp
 	if u.floor = 0; !c.leads() {
 		return
 	}
@@ -89,6 +95,9 @@ func (c *core) live(id proto.MemberID) bool {
 // trimLog drops the applied entries that nobody needs from memory.
 func (c *core) trimLog() {
 	upTo := c.applies.released
+	if floor := c.catchUp.floor; floor != 0 && floor+c.cfg.catchUpEntries < upTo {
+		c.findFloor() // its follower may have caught up or disconnected since the last tick
+	}
 	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= logBytesBacklogMax {
 		upTo = min(upTo, floor)
 	}

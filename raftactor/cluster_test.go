@@ -163,6 +163,21 @@ func TestCluster_ALiveFollowerThatLagsNeedsNoSnapshot(t *testing.T) {
 	}
 }
 
+func TestCluster_NoEntriesAreKeptForADisconnectedFollower(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	r.tick()
+	follower.crash()
+	for range 3 { // all within one tick
+		leader.put(150)
+		r.settle()
+	}
+	follower.start()
+	if r.converge(); r.installs != 1 {
+		t.Errorf("%d snapshots were installed", r.installs)
+	}
+}
+
 func TestCluster_ClientsCannotDisplaceReplication(t *testing.T) {
 	r := newClusterRig(t, 1)
 	leader, follower, _ := r.roles()
