@@ -23,6 +23,8 @@ type Result struct {
 	Done <-chan struct{}
 	// Membership is, for a change of the members, the membership right after it.
 	Membership *Membership
+	// Login is set for a successful Authenticate entry.
+	Login *Login
 }
 
 // Body is an encoded message in pieces, so that stored bytes need not be copied together. The pieces are read-only.
