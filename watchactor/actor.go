@@ -36,6 +36,7 @@ func (h *hubActor) Start(actors.Self[hubMessage]) error {
 	if h.carried.started {
 		h.client.failStreams(ErrRestarted)
 	}
+	h.client.recheckPending.Store(false)
 	h.carried.started = true
 	return nil
 }
@@ -73,6 +74,8 @@ func (h *hubActor) execute(e hubEffect) {
 				m.passage.done()
 			}
 		}
+	case recheck:
+		h.client.recheckStreams()
 	case makeGroup:
 		h.spawn(e.spec)
 	case endGroup:
@@ -177,14 +180,20 @@ type streamActor struct {
 func (a *streamActor) Start(self actors.Self[streamMessage]) error {
 	c := a.stream.client
 	a.core = newStreamCore(streamAddress{a.stream.id, self.Ref()}, c.cfg.bounds.heldBytes, c.cfg.bounds.catchupBytes)
+	a.core.access = a.stream.access
 	return nil
 }
 
 func (a *streamActor) Handle(self actors.Self[streamMessage], batch []streamMessage) {
+	a.checkAccess(self) // sees every policy under which the batch's events were written
 	for _, m := range batch {
 		switch m := m.(type) {
 		case advance:
 			a.advancing = false
+		case recheck:
+			a.stream.recheckPending.Store(false)
+			a.checkAccess(self) // a change since the turn began has sent no message of its own
+			continue
 		case inspect:
 			m.answer(a.core.inspect(m.watchesMax))
 			continue

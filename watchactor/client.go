@@ -87,6 +87,8 @@ type Client struct {
 	unwatched atomic.Bool
 	// resets counts the calls of Reset for the reader of history, whose mailbox could refuse a message.
 	resets atomic.Uint64
+	// recheckPending is set while a recheck waits in the hub's mailbox.
+	recheckPending atomic.Bool
 	// Policies are shared by the actors of a kind.
 	groupPolicy  actors.Policy[groupMessage]
 	streamPolicy actors.Policy[streamMessage]
@@ -172,7 +174,10 @@ func (c *Client) Reset(revision ids.Revision) {
 func (c *Client) Lost(through ids.Revision) { c.Reset(through) }
 
 // Open makes a stream for an owner, or with nil for one of its own. Who opens it must Close it.
-func (c *Client) Open(owner *Owner) (*Stream, error) {
+func (c *Client) Open(owner *Owner) (*Stream, error) { return c.OpenWith(owner, nil) }
+
+// OpenWith is Open for a stream whose watches need permission. A nil Access permits everything.
+func (c *Client) OpenWith(owner *Owner, access Access) (*Stream, error) {
 	if owner == nil {
 		owner = new(Owner)
 	}
@@ -182,7 +187,7 @@ func (c *Client) Open(owner *Owner) (*Stream, error) {
 		return nil, ErrStopped
 	}
 	c.last++
-	s := &Stream{client: c, id: c.last}
+	s := &Stream{client: c, id: c.last, access: access}
 	s.outbox.bytesMax, s.outbox.budget, s.outbox.metrics = c.cfg.OutboxBytes, &c.budget, c.metrics
 	s.outbox.owner = owner
 	s.outbox.aheadMax = min(c.cfg.OutboxBytes, c.cfg.bounds.aheadBytes)
@@ -237,14 +242,19 @@ func (c *Client) stopStreams(reason error) []*Stream {
 	return c.failStreams(reason)
 }
 
-// failStreams ends all streams there are.
-func (c *Client) failStreams(reason error) []*Stream {
+func (c *Client) listStreams() []*Stream {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	list := make([]*Stream, 0, len(c.streams))
 	for _, id := range sortedKeys(c.streams) {
 		list = append(list, c.streams[id])
 	}
-	c.mu.Unlock()
+	return list
+}
+
+// failStreams ends all streams there are.
+func (c *Client) failStreams(reason error) []*Stream {
+	list := c.listStreams()
 	for _, s := range list {
 		s.fail(reason)
 	}
@@ -266,6 +276,9 @@ type Stream struct {
 	client *Client
 	id     streamID
 	outbox outbox
+	access Access
+	// recheckPending is set while a recheck waits in the mailbox.
+	recheckPending atomic.Bool
 
 	mu  sync.Mutex
 	ref actors.Ref[streamMessage]
@@ -299,8 +312,13 @@ func (s *Stream) getRef() actors.Ref[streamMessage] {
 // error: it is answered.
 func (s *Stream) Request(ctx context.Context, r *etcdserverpb.WatchRequest) error {
 	m := request{message: r, bytes: proto.Size(r)}
-	if create := r.GetCreateRequest(); create != nil && s.client.cfg.Permit != nil {
+	create := r.GetCreateRequest()
+	if create != nil && s.client.cfg.Permit != nil {
 		m.refusal = s.client.cfg.Permit(ctx, create)
+	}
+	if create != nil && s.access != nil && m.refusal == "" {
+		keys := rangeOf(create.Key, create.RangeEnd)
+		m.refusal = s.access.Admit(ctx, []byte(keys.Key), []byte(keys.End))
 	}
 	return s.submit(ctx, m)
 }

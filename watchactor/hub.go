@@ -123,6 +123,8 @@ func (c *hubCore) handle(m hubMessage) {
 		c.answerProgress()
 	case groupFailed:
 		c.failGroup(m.group)
+	case recheck:
+		c.emit(m)
 	case *replayHub:
 		for _, one := range m.messages {
 			c.handle(one)

@@ -154,6 +154,7 @@ func (c *streamCore) answered(m probed) {
 	if p.groups = append(p.groups, m.group); len(p.groups) < m.groups {
 		return
 	}
+	c.cancelRevoked(m.at)
 	c.report(m.at)
 	held, requests := p.held, p.requests
 	*p = progressState{wanted: p.wanted}

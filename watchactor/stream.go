@@ -85,6 +85,8 @@ type streamCore struct {
 	closing    bool // no more requests come, and the stream ends with its last watch
 	resyncs    int  // times a joined watch had to go back to history, for the counter
 	progress   progressState
+	access     Access
+	revoked    map[int64]string // cancel reasons of muted watches
 	effects    streamEffects
 }
 
@@ -126,6 +128,8 @@ func (c *streamCore) handle(m streamMessage) {
 		c.request(m)
 	case drained, advance:
 		// step asks for history where it is needed
+	case recheck:
+		c.revoke()
 	case progressDue:
 		c.markDue()
 	case *delivered:
@@ -183,6 +187,9 @@ func (c *streamCore) answer(f Frame) {
 // create opens a watch or refuses it. The order of the checks is etcd's (api.md 3.1).
 func (c *streamCore) create(r *etcdserverpb.WatchCreateRequest, refusal string) {
 	keys := rangeOf(r.Key, r.RangeEnd)
+	if refusal == "" {
+		refusal = c.refusal(keys) // the policy may have changed since Admit
+	}
 	switch {
 	case refusal != "":
 	case r.StartRevision < 0:
@@ -272,7 +279,7 @@ func (c *streamCore) end(w *watch) {
 	delete(c.watches, w.id)
 	if len(c.watches) == 0 {
 		c.effects.credits += c.progress.wanted
-		c.progress.wanted = 0
+		c.progress.wanted, c.progress.counted = 0, 0
 	}
 	if w.subscribed {
 		c.effects.hub = append(c.effects.hub, leave{c.address.id, w.id, w.keys, true})
@@ -341,6 +348,9 @@ func (c *streamCore) pause(w *watch) {
 // send emits a run to one watch. The header's revision never goes back on a stream, though history may have been read
 // at a later state than the one a batch left.
 func (c *streamCore) send(w *watch, r *run, header proto.Revision) {
+	if c.revoked[w.id] != "" {
+		return
+	}
 	c.header = max(c.header, header)
 	w.quiet, w.due = false, false
 	divided := false
