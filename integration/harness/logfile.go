@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 )
 
 // logLinesKept bounds what is kept of one process's log in memory; the tail is what a failing test shows.
@@ -94,6 +95,25 @@ func (l *Log) finish() {
 	l.done = true
 	close(l.grown)
 	l.grown = make(chan struct{})
+}
+
+// awaitEnd waits until the output of a process that has ended is read. It does not wait for a stalled reader, and only
+// for a bounded time for a pipe that a child process keeps open.
+func (l *Log) awaitEnd() {
+	limit := time.After(exitTimeout / 2)
+	for {
+		l.mu.Lock()
+		grown, over := l.grown, l.done || l.stall != nil
+		l.mu.Unlock()
+		if over {
+			return
+		}
+		select {
+		case <-grown:
+		case <-limit:
+			return
+		}
+	}
 }
 
 // Lines gives a copy of the lines so far.

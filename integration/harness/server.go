@@ -274,10 +274,11 @@ func (s *Server) Launch() error {
 			file.Close()
 		}
 	}(s.log)
-	go func(exited chan struct{}) {
+	go func(l *Log, exited chan struct{}) {
 		s.exitErr = cmd.Wait()
+		l.awaitEnd()
 		close(exited)
-	}(s.exited)
+	}(s.log, s.exited)
 	return nil
 }
 
@@ -287,7 +288,7 @@ func (s *Server) Log() *Log { return s.log }
 // Pid is the process id of the process that was started last.
 func (s *Server) Pid() int { return s.cmd.Process.Pid }
 
-// Exited is closed when the process that was started last has ended.
+// Exited is closed when the process that was started last has ended and its output has been read.
 func (s *Server) Exited() <-chan struct{} { return s.exited }
 
 // Running reports whether the process has not ended.
