@@ -1,0 +1,153 @@
+// Package audit writes the audit log: one JSON line for each record, appended to a file by an actor.
+//
+// Requests never wait for the log. A record that does not fit the mailbox, or whose write fails, is lost. Losses are
+// counted in troupe_audit_records_lost_total and, once writing works again, in a line of kind "lost". The file is
+// synced only when the actor stops. To rotate the log, rename or truncate the file.
+package audit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+)
+
+var (
+	// mailboxBound holds about 40,000 typical records.
+	mailboxBound = actors.Bound{Messages: 1 << 16, Bytes: 8 << 20}
+	// writeBound limits one write to the file.
+	writeBound = actors.Bound{Messages: 1024, Bytes: 256 << 10}
+)
+
+// Config configures the audit log.
+type Config struct {
+	// Path is the file. It is created with mode 0600; its directory must exist.
+	Path string
+	// Metrics may be nil.
+	Metrics prometheus.Registerer
+	// Logger is told when writes start and stop failing.
+	Logger zerolog.Logger
+}
+
+// Log is the client of the audit actor. It is safe for concurrent use.
+type Log struct {
+	ref           actors.Ref[line]
+	clock         actors.Clock
+	written, lost prometheus.Counter
+	// unreported counts the lost records that no line mentions yet.
+	unreported atomic.Uint64
+}
+
+// Spawn opens the file and starts the actor.
+func Spawn(sys *actors.System, cfg Config) (*Log, error) {
+	file, err := openPath(cfg.Path)
+	if err != nil {
+		return nil, err
+	}
+	return spawn(sys, cfg.Metrics, &writer{out: file, torn: file.torn(), logger: cfg.Logger})
+}
+
+func spawn(sys *actors.System, registry prometheus.Registerer, w *writer) (*Log, error) {
+	metrics := promauto.With(registry)
+	w.log = &Log{
+		clock: sys.Clock(),
+		written: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "troupe_audit_records_written_total", Help: "Records written to the audit log."}),
+		lost: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "troupe_audit_records_lost_total", Help: "Audit records lost to a full mailbox or a failed write."}),
+	}
+	var err error
+	w.log.ref, err = actors.Spawn(sys, actors.Spec[line]{
+		Name: "audit", Policy: actors.Batch[line](mailboxBound, writeBound), Pinned: true,
+		Behavior: func() actors.Behavior[line] { return w },
+		Tick:     func(int) line { return nil },
+	})
+	if err != nil {
+		return nil, errors.Join(err, w.out.Close())
+	}
+	return w.log, nil
+}
+
+// Record queues a record with the current time. It never blocks and keeps no reference to r.
+func (l *Log) Record(r Record) {
+	if l.ref.Tell(actors.Normal, recordLine(l.clock.Now(), &r)) != nil {
+		l.lose(1)
+		l.ref.Tick() // the actor may have emptied its mailbox before the loss was counted
+	}
+}
+
+// Stop writes the queued records and closes the file. It gives up when ctx ends.
+func (l *Log) Stop(ctx context.Context) error { return l.ref.Stop(ctx) }
+
+func (l *Log) lose(records int) {
+	l.lost.Add(float64(records))
+	l.unreported.Add(uint64(records))
+}
+
+// writer is the actor.
+type writer struct {
+	log    *Log
+	out    io.WriteCloser
+	logger zerolog.Logger
+	buffer []byte
+	// torn means that the output ends in the middle of a line.
+	torn    bool
+	failing bool
+}
+
+func (*writer) Start(actors.Self[line]) error { return nil }
+
+func (w *writer) Handle(_ actors.Self[line], batch []line) {
+	w.reportLosses()
+	w.buffer = w.buffer[:0]
+	for _, l := range batch {
+		w.buffer = append(w.buffer, l...)
+	}
+	if len(w.buffer) > 0 {
+		n := w.write(w.buffer)
+		w.log.written.Add(float64(bytes.Count(w.buffer[:n], []byte{'\n'})))
+		w.log.lose(bytes.Count(w.buffer[n:], []byte{'\n'}))
+	}
+}
+
+func (w *writer) Stop() {
+	w.reportLosses()
+	if err := w.out.Close(); err != nil {
+		w.logger.Error().Err(err).Msg("cannot close the audit log")
+	}
+}
+
+func (w *writer) reportLosses() {
+	if records := w.log.unreported.Swap(0); records > 0 {
+		if l := lostLine(w.log.clock.Now(), records); w.write(l) < len(l) {
+			w.log.unreported.Add(records)
+		}
+	}
+}
+
+// write appends lines and returns how many of their bytes were written.
+func (w *writer) write(lines []byte) (n int) {
+	var err error
+	if w.torn {
+		_, err = w.out.Write([]byte{'\n'})
+	}
+	if err == nil {
+		n, err = w.out.Write(lines)
+		w.torn = n > 0 && lines[n-1] != '\n'
+	}
+	switch {
+	case err != nil && !w.failing:
+		w.logger.Error().Err(err).Msg("cannot write the audit log; records are being lost")
+	case err == nil && w.failing:
+		w.logger.Info().Msg("the audit log is being written again")
+	}
+	w.failing = err != nil
+	return n
+}
