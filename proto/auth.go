@@ -54,3 +54,14 @@ type Login struct {
 	// Policy was in force at the entry.
 	Policy AuthPolicy
 }
+
+// AuthNameBytesMax is the longest name of a user or role. Names are keys of the database, and this is bbolt's limit.
+const AuthNameBytesMax = 32768
+
+// RootOnlyEntry reports whether r is one of the requests of the Auth service that always need the root role.
+func RootOnlyEntry(r *etcdserverpb.InternalRaftRequest) bool {
+	return r.AuthEnable != nil || r.AuthDisable != nil || r.AuthUserList != nil || r.AuthRoleList != nil ||
+		r.AuthUserAdd != nil || r.AuthUserDelete != nil || r.AuthUserChangePassword != nil ||
+		r.AuthUserGrantRole != nil || r.AuthUserRevokeRole != nil || r.AuthRoleAdd != nil || r.AuthRoleDelete != nil ||
+		r.AuthRoleGrantPermission != nil || r.AuthRoleRevokePermission != nil
+}

@@ -5,6 +5,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
 )
 
 // ValidateRequest refuses what must not enter the log: enum values that no version defines, and operations without
@@ -24,6 +26,8 @@ func ValidateRequest(r *etcdserverpb.InternalRaftRequest) error {
 		return validateAlarm(r.GetAlarm())
 	case r.GetAuthRoleGrantPermission() != nil:
 		return validatePermission(r.GetAuthRoleGrantPermission().GetPerm())
+	case max(len(r.GetAuthUserAdd().GetName()), len(r.GetAuthRoleAdd().GetName())) > proto.AuthNameBytesMax:
+		return fmt.Errorf("%w: the name is longer than %d bytes", ErrInvalidRequest, proto.AuthNameBytesMax)
 	case hasContent(r):
 		return nil
 	}

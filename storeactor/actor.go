@@ -27,6 +27,7 @@ type store struct {
 	metrics   *storeMetrics
 	log       zerolog.Logger
 	file      File
+	loadAuth  authLoader
 
 	queue []*proto.Batch // admitted, waiting for credit
 	// replaced are handles that the published state may still name; they are released after the next publish.
@@ -186,8 +187,7 @@ func (s *store) finish(request *compactFile) {
 		o.bytes += backendWriteOverhead
 		m.credit.take(m.applied, o.bytes, o.payload)
 	}
-	state := m.state()
-	s.out.state.Store(state)
+	state := s.publish(&o)
 	for _, v := range s.replaced {
 		v.Release()
 	}
@@ -231,6 +231,20 @@ func (s *store) finish(request *compactFile) {
 	}
 	s.measure(&o)
 	m.recycle(&o)
+}
+
+// publish makes the machine's state visible. Logins are reported first, so that a reader who has seen an index finds
+// its token.
+func (s *store) publish(o *output) *State {
+	if len(o.logins) > 0 && s.notify.Logins != nil {
+		s.notify.Logins(o.logins)
+	}
+	state := s.machine.state()
+	s.out.state.Store(state)
+	if o.authChanged && s.notify.AuthChanged != nil {
+		s.notify.AuthChanged()
+	}
+	return state
 }
 
 func (s *store) measure(o *output) {

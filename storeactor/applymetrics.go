@@ -25,6 +25,16 @@ const (
 	applyLeaseRevoke
 	applyLeaseCheckpoint
 	applyAlarm
+	applyAuthEnable
+	applyAuthUserAdd
+	applyAuthUserDelete
+	applyAuthUserChangePassword
+	applyAuthUserGrantRole
+	applyAuthUserRevokeRole
+	applyAuthRoleAdd
+	applyAuthRoleDelete
+	applyAuthRoleGrantPermission
+	applyAuthRoleRevokePermission
 	applyAuthDisable
 	applyAuthenticate
 	applyAuthUserGet
@@ -40,8 +50,19 @@ const (
 
 var applyNames = [applyNone]string{
 	"Put", "Range", "DeleteRange", "Txn", "Compaction", "LeaseGrant", "LeaseRevoke", "LeaseCheckpoint", "Alarm",
+	"AuthEnable", "AuthUserAdd", "AuthUserDelete", "AuthUserChangePassword", "AuthUserGrantRole",
+	"AuthUserRevokeRole", "AuthRoleAdd", "AuthRoleDelete", "AuthRoleGrantPermission", "AuthRoleRevokePermission",
 	"AuthDisable", "Authenticate", "AuthUserGet", "AuthUserList", "AuthRoleGet", "AuthRoleList", "unknown",
 	"ClusterVersionSet", "ClusterMemberAttrSet", "DowngradeInfoSet",
+}
+
+// countedKind is the kind under which an executed command is counted. etcd does not count an entry that it refuses for
+// lack of the root role.
+func (m *machine) countedKind(c *proto.Command, err error) applyKind {
+	if err != nil && c.Request != nil && proto.RootOnlyEntry(c.Request) && m.checkPermission(c.Request) != nil {
+		return applyNone
+	}
+	return applyKindOf(c)
 }
 
 // applyKindOf gives the kind of a command.
@@ -61,6 +82,8 @@ func applyKindOf(c *proto.Command) applyKind {
 		return applyRange
 	case r.DeleteRange != nil:
 		return applyDeleteRange
+	case c.Answer == nil && isAuthQuery(r):
+		return applyNone
 	}
 	return applyRareKind(r)
 }
@@ -81,9 +104,29 @@ func applyRareKind(r *pb.InternalRaftRequest) applyKind {
 	return applyAuthKind(r)
 }
 
-// applyAuthKind tells the requests about authentication that do not stop this member.
+// applyAuthKind classifies the requests of the Auth service.
 func applyAuthKind(r *pb.InternalRaftRequest) applyKind {
 	switch {
+	case r.AuthEnable != nil:
+		return applyAuthEnable
+	case r.AuthUserAdd != nil:
+		return applyAuthUserAdd
+	case r.AuthUserDelete != nil:
+		return applyAuthUserDelete
+	case r.AuthUserChangePassword != nil:
+		return applyAuthUserChangePassword
+	case r.AuthUserGrantRole != nil:
+		return applyAuthUserGrantRole
+	case r.AuthUserRevokeRole != nil:
+		return applyAuthUserRevokeRole
+	case r.AuthRoleAdd != nil:
+		return applyAuthRoleAdd
+	case r.AuthRoleDelete != nil:
+		return applyAuthRoleDelete
+	case r.AuthRoleGrantPermission != nil:
+		return applyAuthRoleGrantPermission
+	case r.AuthRoleRevokePermission != nil:
+		return applyAuthRoleRevokePermission
 	case r.AuthDisable != nil:
 		return applyAuthDisable
 	case r.Authenticate != nil:

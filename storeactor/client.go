@@ -26,6 +26,9 @@ type Config struct {
 	Log CommitLog
 	// Notify is whom to tell.
 	Notify Notify
+	// LoadAuth builds the auth policy from the records of the three auth buckets, at the start and after an install.
+	// If it is nil, no permissions are checked, and an entry that changes users or roles stops the member.
+	LoadAuth func([]proto.BucketWrite) (proto.AuthPolicy, error)
 	// LeaseTTLMin is the least time to live granted, in seconds: ceil(3/2 x election ticks x tick) in etcd.
 	LeaseTTLMin int64
 	// QuotaBytes is the size of the file above which a write triggers Notify.NoSpace; 0 is QuotaBytesDefault, a
@@ -71,6 +74,9 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	out := &published{}
 	m := newMachine(&cfg)
+	if err := m.loadAuth(cfg.LoadAuth, cfg.Restored); err != nil {
+		return nil, err
+	}
 	out.state.Store(m.state())
 	warnOfUnsoundKeys(cfg.Logger, cfg.Restored.Keys)
 	metrics, err := newStoreMetrics(cfg.Metrics, out.state.Load)
@@ -109,7 +115,7 @@ func warnOfUnsoundKeys(log zerolog.Logger, k *restoredKeys) {
 func (c *Client) spawn(sys *actors.System, cfg *Config, m *machine, link *storeLink) error {
 	s := &store{
 		machine: m, slowApply: c.slowApply, backend: c.backend, notify: cfg.Notify, out: c.out,
-		metrics: c.metrics, log: cfg.Logger, file: cfg.File,
+		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth,
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[storeMessage]{
 		Name: "store",

@@ -23,7 +23,7 @@ var (
 	ErrCorrupt = errors.New("storeactor: corrupt cluster")
 	// ErrAuthNotEnabled answers a login while authentication is off.
 	ErrAuthNotEnabled = errors.New("storeactor: authentication is not enabled")
-	// ErrAuthUnsupported answers questions about users and roles, which this store does not keep.
+	// ErrAuthUnsupported answers questions about users and roles, in a store without Config.LoadAuth.
 	ErrAuthUnsupported = errors.New("storeactor: authentication is not supported")
 
 	// ErrKeyEmpty says that a request or a compare has no key.

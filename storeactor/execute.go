@@ -31,6 +31,7 @@ type machine struct {
 	// clusterVersion is that of the entry being executed; the membership is that after the batch.
 	clusterVersion string
 
+	auth         proto.AuthPolicy // nil without Config.LoadAuth
 	authEnabled  bool
 	authRevision uint64
 	sizes        FileSizes
@@ -79,6 +80,9 @@ type output struct {
 	puts      int  // keys written, for the cache
 	tally     tally
 	applied   []applied
+
+	logins      []proto.Login
+	authChanged bool
 
 	versionKeys []byte // slab for the keys of versions
 }
@@ -166,7 +170,7 @@ func (m *machine) execute(b *proto.Batch) {
 			}
 		}
 		result, err := m.command(c)
-		m.out.applied = appendApplied(m.out.applied, applyKindOf(c), err, m.lap())
+		m.out.applied = appendApplied(m.out.applied, m.countedKind(c, err), err, m.lap())
 		m.applied, m.term = c.Index, c.Term
 		if c.Answer != nil {
 			m.out.answers = append(m.out.answers, answer{c.Answer, result, err})
@@ -186,7 +190,7 @@ func (m *machine) command(c *proto.Command) (*proto.Result, error) {
 		return newBytesResult(m.revision, nil), nil
 	}
 	overQuota := m.quota > 0 && m.overQuota(c.Request)
-	result, err := m.request(c.Request, c.Answer != nil)
+	result, err := m.request(c.Request, c.Index, c.Answer != nil)
 	if err == nil && overQuota {
 		m.out.overQuota = true
 	}
@@ -200,12 +204,15 @@ func isClusterVersion(w *proto.BucketWrite) bool {
 
 // request executes a decoded entry. Without a waiter, what changes nothing is not executed. The order of the tests is
 // etcd's; an entry sets exactly one field.
-func (m *machine) request(r *pb.InternalRaftRequest, waited bool) (*proto.Result, error) {
+func (m *machine) request(r *pb.InternalRaftRequest, index proto.Index, waited bool) (*proto.Result, error) {
 	if r.ClusterVersionSet != nil || r.ClusterMemberAttrSet != nil || r.DowngradeInfoSet != nil ||
 		r.DowngradeVersionTest != nil {
 		return newBytesResult(m.revision, nil), nil // apply's own cores have dealt with it
 	}
 	if err := m.gate(r); err != nil {
+		return nil, err
+	}
+	if err := m.checkPermission(r); err != nil {
 		return nil, err
 	}
 	switch {
@@ -230,12 +237,14 @@ func (m *machine) request(r *pb.InternalRaftRequest, waited bool) (*proto.Result
 		return m.leaseCheckpoint(r.LeaseCheckpoint)
 	case r.Alarm != nil:
 		return m.alarm(r.Alarm, proto.RequestID(cmp.Or(r.GetHeader().GetID(), r.GetID())))
+	case m.auth != nil && isAuthEntry(r):
+		return m.applyAuth(r, index)
 	default:
 		return m.authRequest(r)
 	}
 }
 
-// authRequest answers the requests about authentication, of which only its status is known here. To disable what is
+// authRequest answers the requests about authentication in a store that has no policy. To disable what is
 // disabled changes nothing and succeeds. Questions are refused. The other requests change users, roles or whether there
 // is authentication at all, and nobody here proposes one: it comes from a log that etcd wrote. To pass over it would
 // lose it for good, and in the worst case serve everybody what was protected a moment ago; so the member stops, with
@@ -282,7 +291,7 @@ func (m *machine) state() *State {
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
 		Sizes: m.sizes, Unwritten: m.credit.payload, Keys: m.keys,
 		tree: m.tree.Copy(), dead: m.publishDead(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
-		file: m.file,
+		file: m.file, Auth: m.auth,
 	}
 }
 

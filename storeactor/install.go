@@ -77,6 +77,8 @@ func (s *store) forwardHash(m *hashRequest) {
 func (s *store) finishInstall(m *installed) {
 	old, in := s.machine, s.installing
 	s.machine = newMachine(&Config{Restored: m.restored, LeaseTTLMin: old.leaseTTLMin, QuotaBytes: old.quota})
+	err := s.machine.loadAuth(s.loadAuth, m.restored)
+	actors.Must(err == nil, "install snapshot %s: %v", in.request.Path, err)
 	s.machine.reopen, s.machine.now = old.reopen, old.now
 	s.installing, s.indexCompaction = nil, 0
 	s.replaced = append(s.replaced, old.file)
@@ -89,8 +91,7 @@ func (s *store) finishInstall(m *installed) {
 	}
 	s.changed = true // finish answers those who wait for a compaction
 
-	state := s.machine.state()
-	s.out.state.Store(state)
+	state := s.publish(&output{authChanged: s.machine.auth != nil})
 	if s.notify.Installed != nil {
 		s.notify.Installed(state.Revision)
 	}

@@ -214,4 +214,6 @@ type Restored struct {
 	// View is a read handle on what was read, Sizes its sizes.
 	View  FileView
 	Sizes FileSizes
+
+	auth []proto.BucketWrite // the records of the three auth buckets
 }

@@ -68,7 +68,7 @@ func writeAuthRevision(file File) error {
 // read fills everything in. Leases come before keys, because a key's lease is attached while the index is finished.
 func (r *Restored) read(cacheBytes int64) error {
 	for _, part := range []func() error{
-		r.readMeta, r.readLeases, r.readAlarms, r.readMembers, r.readCluster, r.readAuth,
+		r.readMeta, r.readLeases, r.readAlarms, r.readMembers, r.readCluster, r.readAuth, r.readAuthRecords,
 	} {
 		if err := part(); err != nil {
 			return err

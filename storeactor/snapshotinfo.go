@@ -50,7 +50,8 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 	}
 	defer view.Release()
 	r := &Restored{View: view}
-	if err := errors.Join(r.readLeases(), r.readAlarms(), r.each(proto.BucketKey, checkKeyRecord)); err != nil {
+	err = errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords(), r.each(proto.BucketKey, checkKeyRecord))
+	if err != nil {
 		return info, err
 	}
 	return readSnapshotInfo(view)

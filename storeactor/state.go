@@ -1,6 +1,9 @@
 package storeactor
 
 import (
+	"iter"
+	"slices"
+
 	"github.com/tidwall/btree"
 
 	"troupe/proto"
@@ -24,6 +27,8 @@ type State struct {
 	// AuthEnabled and AuthRevision are what the file says about authentication.
 	AuthEnabled  bool
 	AuthRevision uint64
+	// Auth is the users, roles and permissions; nil without Config.LoadAuth.
+	Auth proto.AuthPolicy
 	// Sizes are those of the file at the last checkpoint.
 	Sizes FileSizes
 	// Unwritten estimates in bytes what the file does not have yet; a quota is compared with Sizes.Projected(Unwritten).
@@ -50,6 +55,9 @@ func (s *State) LeaseCount() int { return s.leases.table.Len() }
 
 // LeaseKeys gives the keys attached to the lease, sorted. The slices are shared and must not be written to.
 func (s *State) LeaseKeys(id proto.LeaseID) [][]byte { return s.leases.keysOf(id) }
+
+// AttachedKeys implements proto.LeaseKeys.
+func (s *State) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return s.leases.AttachedKeys(id) }
 
 // hashKeep gives the rule by which HashKV at rev counts records at or below the compact revision. If no key has a
 // version to keep, all that the compaction leaves count, which is etcd's rule once it has deleted the others. The
@@ -86,14 +94,11 @@ func (v leaseView) lease(id proto.LeaseID) (proto.Lease, bool) {
 	return v.table.Get(proto.Lease{ID: id})
 }
 
-func (v leaseView) keysOf(id proto.LeaseID) [][]byte {
-	var keys [][]byte
-	v.keys.Ascend(attachment{lease: id}, func(a attachment) bool {
-		if a.lease != id {
-			return false
-		}
-		keys = append(keys, a.key)
-		return true
-	})
-	return keys
+func (v leaseView) keysOf(id proto.LeaseID) [][]byte { return slices.Collect(v.AttachedKeys(id)) }
+
+// AttachedKeys implements proto.LeaseKeys.
+func (v leaseView) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		v.keys.Ascend(attachment{lease: id}, func(a attachment) bool { return a.lease == id && yield(a.key) })
+	}
 }

@@ -69,6 +69,10 @@ type Notify struct {
 	SnapshotPast func(index proto.Index, done func(error))
 	// NoSpace is told that a write exceeded this member's quota: a NOSPACE alarm should be proposed.
 	NoSpace func()
+	// Logins receives the successful Authenticate entries of a turn, before the state that includes them is published.
+	Logins func([]proto.Login)
+	// AuthChanged is called when a state with another auth policy has been published, before that turn's Events.
+	AuthChanged func()
 }
 
 var (

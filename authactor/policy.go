@@ -1,0 +1,143 @@
+package authactor
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/tidwall/btree"
+	"go.etcd.io/etcd/api/v3/authpb"
+	gproto "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// rootName names both the role that may do everything and the user who must hold it.
+const rootName = "root"
+
+// Keys of the auth bucket.
+const (
+	enabledRecord  = "authEnabled"  // one byte, 1 or 0
+	revisionRecord = "authRevision" // 8 bytes, big endian
+)
+
+// Policy is the users, roles and permissions at one applied index. It is immutable, and shares what a change leaves
+// alone with its successor. Only one goroutine may call Apply; all other methods are safe for concurrent use, and
+// treat a nil *Policy as authentication being off.
+type Policy struct {
+	enabled  bool
+	revision uint64
+	// disabledAt is the auth revision of the last AuthDisable since the policy was loaded, or 0.
+	disabledAt uint64
+	users      *btree.Map[string, policyUser]
+	roles      *btree.Map[string, policyRole]
+}
+
+type policyUser struct {
+	record *authpb.User
+	root   bool
+	grants *grants
+	// passwordSetAt is the auth revision that added the user or last changed its password; 0 if that was before loading.
+	passwordSetAt uint64
+}
+
+type policyRole struct {
+	record *authpb.Role
+	grants *grants // shared by the users who hold only this role
+}
+
+func newPolicyRole(record *authpb.Role) policyRole {
+	return policyRole{record: record, grants: &grants{roles: []*authpb.Role{record}}}
+}
+
+// resolveUser links a user's record to the roles of this policy.
+func (p *Policy) resolveUser(record *authpb.User, passwordSetAt uint64) policyUser {
+	u := policyUser{
+		record: record, root: slices.Contains(record.Roles, rootName), grants: &grants{}, passwordSetAt: passwordSetAt,
+	}
+	for _, name := range record.Roles {
+		switch role, ok := p.roles.Get(name); {
+		case ok && len(record.Roles) == 1:
+			u.grants = role.grants
+		case ok:
+			u.grants.roles = append(u.grants.roles, role.record)
+		}
+	}
+	return u
+}
+
+// LoadPolicy builds a *Policy from the records of the three auth buckets, in any order. Without records it returns the
+// policy of a new cluster.
+func LoadPolicy(records []proto.BucketWrite) (proto.AuthPolicy, error) {
+	p := &Policy{revision: 1, users: &btree.Map[string, policyUser]{}, roles: &btree.Map[string, policyRole]{}}
+	for _, bucket := range []proto.Bucket{proto.BucketAuth, proto.BucketAuthRoles, proto.BucketAuthUsers} {
+		for _, r := range records {
+			if r.Bucket != bucket {
+				continue
+			}
+			if err := p.load(r); err != nil {
+				return nil, fmt.Errorf("bucket %s, key %q: %w", bucket, r.Key, err)
+			}
+		}
+	}
+	return p, nil
+}
+
+func (p *Policy) load(r proto.BucketWrite) error {
+	switch key := string(r.Key); {
+	case r.Bucket == proto.BucketAuthRoles:
+		record := &authpb.Role{}
+		if err := gproto.Unmarshal(r.Value, record); err != nil {
+			return err
+		}
+		p.roles.Set(key, newPolicyRole(record))
+	case r.Bucket == proto.BucketAuthUsers:
+		record := &authpb.User{}
+		if err := gproto.Unmarshal(r.Value, record); err != nil {
+			return err
+		}
+		p.users.Set(key, p.resolveUser(record, 0))
+	case key == enabledRecord:
+		p.enabled = bytes.Equal(r.Value, []byte{1})
+	case key == revisionRecord:
+		if len(r.Value) != 8 {
+			return fmt.Errorf("%d bytes instead of 8", len(r.Value))
+		}
+		p.revision = max(binary.BigEndian.Uint64(r.Value), 1)
+	}
+	return nil
+}
+
+// Enabled reports whether callers must authenticate.
+func (p *Policy) Enabled() bool { return p != nil && p.enabled }
+
+// Revision returns the auth revision, which is at least 1.
+func (p *Policy) Revision() uint64 {
+	if p == nil {
+		return 1
+	}
+	return p.revision
+}
+
+// User returns a user's record, which must not be modified, or nil if there is no such user.
+func (p *Policy) User(name string) *authpb.User {
+	if p == nil {
+		return nil
+	}
+	u, _ := p.users.Get(name)
+	return u.record
+}
+
+// SameCredentials reports whether a login made under an earlier policy still stands: since then the user was not
+// deleted, its password was not changed and authentication was not disabled. Of the changes that a snapshot skipped,
+// only the outcome is known, so for those the password hashes are compared.
+func (p *Policy) SameCredentials(earlier *Policy, user string) bool {
+	if !p.Enabled() || !earlier.Enabled() {
+		return false
+	}
+	now, exists := p.users.Get(user)
+	then, existed := earlier.users.Get(user)
+	return exists && existed && max(p.disabledAt, now.passwordSetAt) <= earlier.revision &&
+		bytes.Equal(now.record.Password, then.record.Password)
+}

@@ -1,0 +1,177 @@
+package authactor
+
+import (
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
+)
+
+// CheckRoot requires the root role. As in etcd, the caller's auth revision does not matter.
+func (p *Policy) CheckRoot(who proto.Identity) error {
+	if !p.Enabled() {
+		return nil
+	}
+	switch u, ok := p.users.Get(who.User); {
+	case who.User == "":
+		return ErrUserEmpty
+	case !ok:
+		return ErrUserNotFound
+	case !u.root:
+		return ErrPermissionDenied
+	}
+	return nil
+}
+
+// CheckRead requires read permission for a range. An empty end means the key alone, "\x00" all keys from it on. Only
+// root passes with an empty key.
+func (p *Policy) CheckRead(who proto.Identity, key, end []byte) error {
+	return p.keyChecker(who, nil).check(authpb.Permission_READ, key, end)
+}
+
+// CheckWrite is CheckRead for write permission.
+func (p *Policy) CheckWrite(who proto.Identity, key, end []byte) error {
+	return p.keyChecker(who, nil).check(authpb.Permission_WRITE, key, end)
+}
+
+// CheckTxn checks the comparisons and both branches of a transaction, recursively. One that names no key passes for
+// any caller.
+func (p *Policy) CheckTxn(who proto.Identity, r *pb.TxnRequest, leases proto.LeaseKeys) error {
+	if !p.Enabled() {
+		return nil
+	}
+	return p.keyChecker(who, leases).txn(r)
+}
+
+// CheckLeaseRead requires read permission for every key attached to a lease. Root passes at any auth revision, and any
+// caller passes if the lease is unknown or has no keys.
+func (p *Policy) CheckLeaseRead(who proto.Identity, id proto.LeaseID, leases proto.LeaseKeys) error {
+	return p.keyChecker(who, leases).lease(authpb.Permission_READ, id)
+}
+
+// CheckLeaseWrite is CheckLeaseRead for write permission.
+func (p *Policy) CheckLeaseWrite(who proto.Identity, id proto.LeaseID, leases proto.LeaseKeys) error {
+	return p.keyChecker(who, leases).lease(authpb.Permission_WRITE, id)
+}
+
+// CheckEntry makes the checks that etcd makes when it applies an entry, and no others: a stricter member would diverge.
+// Compactions, lease grants, checkpoints, alarms and logins are checked only by the member that proposes them.
+func (p *Policy) CheckEntry(who proto.Identity, r *pb.InternalRaftRequest, leases proto.LeaseKeys) error {
+	switch {
+	case !p.Enabled():
+		return nil
+	case proto.RootOnlyEntry(r):
+		return p.CheckRoot(who)
+	case r.Range != nil:
+		return p.CheckRead(who, r.Range.Key, r.Range.RangeEnd)
+	case r.Put != nil:
+		return p.keyChecker(who, leases).put(r.Put)
+	case r.DeleteRange != nil:
+		return p.keyChecker(who, leases).deleteRange(r.DeleteRange)
+	case r.Txn != nil:
+		return p.CheckTxn(who, r.Txn, leases)
+	case r.LeaseRevoke != nil:
+		return p.CheckLeaseWrite(who, proto.LeaseID(r.LeaseRevoke.ID), leases)
+	case r.AuthUserGet != nil && r.AuthUserGet.Name != who.User,
+		r.AuthRoleGet != nil && !slices.Contains(p.User(who.User).GetRoles(), r.AuthRoleGet.Role):
+		return p.CheckRoot(who)
+	}
+	return nil
+}
+
+// keyChecker checks one caller's access to keys, looking the user up only once.
+type keyChecker struct {
+	refusal error // the result for every key, if the identity itself is unacceptable
+	root    bool
+	grants  *grants
+	leases  proto.LeaseKeys
+}
+
+func (p *Policy) keyChecker(who proto.Identity, leases proto.LeaseKeys) keyChecker {
+	if !p.Enabled() {
+		return keyChecker{root: true}
+	}
+	u, ok := p.users.Get(who.User)
+	c := keyChecker{root: u.root, grants: u.grants, leases: leases}
+	switch {
+	case who.AuthRevision == 0:
+		c.refusal = ErrUserEmpty
+	case who.AuthRevision < p.revision:
+		c.refusal = ErrOldRevision
+	case !ok:
+		c.refusal = ErrPermissionDenied
+	}
+	return c
+}
+
+func (c keyChecker) check(kind authpb.Permission_Type, key, end []byte) error {
+	if c.refusal == nil && !c.root && !c.grants.allow(kind, key, end) {
+		return ErrPermissionDenied
+	}
+	return c.refusal
+}
+
+func (c keyChecker) lease(kind authpb.Permission_Type, id proto.LeaseID) error {
+	if c.root || id == 0 {
+		return nil
+	}
+	return c.attachedKeys(kind, id)
+}
+
+// attachedKeys is separate from lease because the iterator allocates on entry to the function.
+func (c keyChecker) attachedKeys(kind authpb.Permission_Type, id proto.LeaseID) error {
+	for key := range c.leases.AttachedKeys(id) {
+		if err := c.check(kind, key, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c keyChecker) write(key, end []byte, returnsPrevious bool) error {
+	if err := c.check(authpb.Permission_WRITE, key, end); err != nil || !returnsPrevious {
+		return err
+	}
+	return c.check(authpb.Permission_READ, key, end)
+}
+
+func (c keyChecker) put(r *pb.PutRequest) error {
+	if err := c.write(r.Key, nil, r.PrevKv); err != nil {
+		return err
+	}
+	return c.lease(authpb.Permission_WRITE, proto.LeaseID(r.Lease))
+}
+
+func (c keyChecker) deleteRange(r *pb.DeleteRangeRequest) error {
+	return c.write(r.Key, r.RangeEnd, r.PrevKv)
+}
+
+func (c keyChecker) txn(r *pb.TxnRequest) error {
+	for _, compare := range r.GetCompare() {
+		if err := c.check(authpb.Permission_READ, compare.GetKey(), compare.GetRangeEnd()); err != nil {
+			return err
+		}
+	}
+	for _, branch := range [2][]*pb.RequestOp{r.GetSuccess(), r.GetFailure()} {
+		for _, op := range branch {
+			if err := c.operation(op); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c keyChecker) operation(op *pb.RequestOp) error {
+	switch {
+	case op.GetRequestRange() != nil:
+		return c.check(authpb.Permission_READ, op.GetRequestRange().Key, op.GetRequestRange().RangeEnd)
+	case op.GetRequestPut() != nil:
+		return c.put(op.GetRequestPut())
+	case op.GetRequestDeleteRange() != nil:
+		return c.deleteRange(op.GetRequestDeleteRange())
+	}
+	return c.txn(op.GetRequestTxn())
+}
