@@ -1,0 +1,144 @@
+package authactor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/crypto/bcrypt"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// The errors of tokens and logins.
+var (
+	ErrInvalidToken    = errors.New("authactor: invalid auth token")
+	ErrTooManyLogins   = errors.New("authactor: too many logins are waiting")
+	ErrVerifyOnly      = errors.New("authactor: no private key to sign tokens with")
+	ErrPasswordTooLong = errors.New("authactor: the password is longer than 72 bytes")
+)
+
+// tokenTTLDefault is etcd's, for both kinds of token.
+const tokenTTLDefault = 5 * time.Minute
+
+// Config configures the auth actor. State and CatchUp are required.
+type Config struct {
+	// State returns the published policy and the applied index that it belongs to. It must not block.
+	State func() (*Policy, proto.Index)
+	// CatchUp waits until the entry at index is applied, or is known not to have been committed before the call.
+	CatchUp func(ctx context.Context, index proto.Index) error
+	// Tokens selects the kind of token.
+	Tokens TokenOptions
+	// SimpleTokenTTL is how long an unused simple token stays valid; 0 means 5 minutes.
+	SimpleTokenTTL time.Duration
+	// BcryptCost applies to new passwords; 0 means 10.
+	BcryptCost int
+	// Workers bounds the concurrent bcrypt computations; 0 means half of GOMAXPROCS, and at least 1.
+	Workers int
+	// Work runs one computation outside the actor's turn; nil means on a new goroutine.
+	Work func(job func())
+	// Metrics may be nil.
+	Metrics prometheus.Registerer
+}
+
+// Client identifies callers. It is safe for concurrent use.
+type Client struct {
+	cfg    Config
+	ref    actors.Ref[message]
+	simple *simpleTokens
+	jwt    *jwtTokens // nil with simple tokens
+	// pending counts the running and waiting jobs as of the actor's last turn.
+	pending  atomic.Int64
+	rejected prometheus.Counter
+}
+
+// Spawn starts the auth actor.
+func Spawn(sys *actors.System, cfg Config) (*Client, error) {
+	cfg.BcryptCost = cmp.Or(cfg.BcryptCost, bcrypt.DefaultCost)
+	cfg.Workers = max(1, cmp.Or(cfg.Workers, runtime.GOMAXPROCS(0)/2))
+	switch {
+	case cfg.State == nil || cfg.CatchUp == nil:
+		return nil, errors.New("authactor: Config.State and Config.CatchUp are required")
+	case cfg.BcryptCost < bcrypt.MinCost || cfg.BcryptCost > bcrypt.MaxCost:
+		return nil, fmt.Errorf("authactor: %w", bcrypt.InvalidCostError(cfg.BcryptCost))
+	}
+	if cfg.Work == nil {
+		cfg.Work = func(job func()) { go job() }
+	}
+	c := &Client{cfg: cfg, simple: newSimpleTokens(cfg.State, sys.Clock(), cmp.Or(cfg.SimpleTokenTTL, tokenTTLDefault))}
+	if cfg.Tokens.jwt != nil {
+		c.jwt = newJWTTokens(cfg.Tokens.jwt, sys.Clock())
+	}
+	c.registerMetrics()
+	var err error
+	if c.ref, err = actors.Spawn(sys, actorSpec(c)); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Client) registerMetrics() {
+	metrics := promauto.With(c.cfg.Metrics)
+	c.rejected = metrics.NewCounter(prometheus.CounterOpts{
+		Name: "troupe_auth_bcrypt_rejected_total", Help: "Logins and password changes rejected because too many waited.",
+	})
+	metrics.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "troupe_auth_bcrypt_pending", Help: "Logins and password changes that run or wait for bcrypt.",
+	}, func() float64 { return float64(c.pending.Load()) })
+	metrics.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "troupe_auth_simple_tokens", Help: "Simple tokens that this member holds.",
+	}, func() float64 { return float64(c.simple.count()) })
+}
+
+// Policy returns the published policy.
+func (c *Client) Policy() *Policy {
+	policy, _ := c.cfg.State()
+	return policy
+}
+
+// Identify returns the owner of a token, or ErrInvalidToken. While auth is off, every token is anonymous. It waits only
+// for a simple token whose entry is not applied here yet, and can then fail with the error of Config.CatchUp.
+func (c *Client) Identify(ctx context.Context, token string) (proto.Identity, error) {
+	policy, applied := c.cfg.State()
+	switch {
+	case !policy.Enabled():
+		return proto.Identity{}, nil
+	case c.jwt != nil:
+		return c.jwt.identify(token)
+	}
+	who, err := c.simple.identify(token)
+	if err == nil {
+		return who, nil
+	}
+	index, ok := simpleTokenIndex(token)
+	if !ok || index <= applied {
+		return proto.Identity{}, err
+	}
+	if err := c.cfg.CatchUp(ctx, index); err != nil {
+		return proto.Identity{}, err
+	}
+	return c.simple.identify(token)
+}
+
+// LoginsApplied registers the simple tokens of applied entries. The store calls it before it publishes their state.
+func (c *Client) LoginsApplied(logins []proto.Login) {
+	if c.jwt == nil {
+		c.simple.add(logins)
+	}
+}
+
+// PolicyChanged lets the actor free revoked tokens and earlier policies. It never blocks.
+func (c *Client) PolicyChanged() { c.ref.Tick() }
+
+// Busy reports whether bcrypt occupies a processor.
+func (c *Client) Busy() bool { return c.pending.Load() > 0 }
+
+// Stop ends the actor. Waiting logins fail with actors.ErrStopped; a running computation finishes on its own.
+func (c *Client) Stop(ctx context.Context) error { return c.ref.Stop(ctx) }

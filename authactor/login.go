@@ -1,0 +1,169 @@
+package authactor
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/crypto/bcrypt"
+
+	"troupe/proto"
+)
+
+const (
+	// attemptsMax bounds the password checks of one login whose user keeps changing.
+	attemptsMax = 4
+	// passwordBytesMax is how much of a password bcrypt reads.
+	passwordBytesMax = 72
+	// saltAndSumLength is the length of a bcrypt hash after its version and cost.
+	saltAndSumLength = 53
+)
+
+// Log is the replicated log, as a login needs it.
+type Log interface {
+	// Linearize waits until everything committed before the call is applied.
+	Linearize(context.Context) error
+	// Propose returns when the entry is applied and its state is published.
+	Propose(context.Context, *pb.InternalRaftRequest) (*proto.Result, error)
+}
+
+// Login checks a password and returns a new token with the store's revision. It starts over if the user's credentials
+// change meanwhile, and returns ErrOldRevision if they do so every time.
+func (c *Client) Login(ctx context.Context, log Log, name, password string) (string, proto.Revision, error) {
+	for range attemptsMax {
+		// The read index follows the password check, so that the pool also limits the read rounds of a flood.
+		v, err := c.verify(ctx, name, password)
+		if err != nil {
+			return "", 0, err
+		}
+		if err := log.Linearize(ctx); err != nil {
+			return "", 0, err
+		}
+		if !v.holds(c.Policy()) {
+			continue
+		}
+		if v.refusal != nil {
+			return "", 0, v.refusal
+		}
+		if token, revision, err := c.issue(ctx, log, v); !errors.Is(err, ErrOldRevision) {
+			return token, revision, err
+		}
+	}
+	return "", 0, ErrOldRevision
+}
+
+// issue commits a login and returns its token, or ErrOldRevision if the verdict no longer holds.
+func (c *Client) issue(ctx context.Context, log Log, v verdict) (string, proto.Revision, error) {
+	request := &pb.InternalAuthenticateRequest{Name: v.user}
+	if c.jwt == nil {
+		request.SimpleToken = newSimpleSecret()
+	} else if c.jwt.signingKey == nil {
+		return "", 0, ErrVerifyOnly
+	}
+	result, err := log.Propose(ctx, &pb.InternalRaftRequest{Authenticate: request})
+	if err != nil {
+		return "", 0, err
+	}
+	policy := c.Policy()
+	switch {
+	case !v.holds(policy):
+		return "", 0, ErrOldRevision
+	case c.jwt == nil:
+		return simpleTokenOf(result.Login), result.Revision, nil
+	}
+	token, err := c.jwt.sign(proto.Identity{User: v.user, AuthRevision: policy.Revision()})
+	return token, result.Revision, err
+}
+
+// CheckPassword identifies a caller by this member's policy. It needs no quorum and issues no token.
+func (c *Client) CheckPassword(ctx context.Context, name, password string) (proto.Identity, error) {
+	for range attemptsMax {
+		v, err := c.verify(ctx, name, password)
+		if err != nil {
+			return proto.Identity{}, err
+		}
+		if v.refusal != nil {
+			return proto.Identity{}, v.refusal
+		}
+		if policy := c.Policy(); v.holds(policy) {
+			return proto.Identity{User: name, AuthRevision: policy.Revision()}, nil
+		}
+	}
+	return proto.Identity{}, ErrOldRevision
+}
+
+// HashPassword returns the bcrypt hash of a password in base64, as entries carry it.
+func (c *Client) HashPassword(ctx context.Context, password string) (string, error) {
+	if len(password) > passwordBytesMax {
+		return "", ErrPasswordTooLong
+	}
+	var hash []byte
+	var failure error
+	if err := c.compute(ctx, hashJob, len(password), func() {
+		hash, failure = bcrypt.GenerateFromPassword([]byte(password), c.cfg.BcryptCost)
+	}); err != nil {
+		return "", err
+	}
+	return base64.StdEncoding.EncodeToString(hash), failure
+}
+
+// verdict is the result of checking a password against one policy.
+type verdict struct {
+	policy  *Policy
+	user    string
+	refusal error // nil if the password is right
+}
+
+// holds reports whether a check against a later policy would have the same result.
+func (v verdict) holds(later *Policy) bool {
+	switch {
+	case !v.policy.Enabled():
+		return !later.Enabled()
+	case v.policy.User(v.user) == nil:
+		return later.Enabled() && later.User(v.user) == nil
+	}
+	return later.SameCredentials(v.policy, v.user)
+}
+
+// verify checks a password on the pool. An error means that it was not checked.
+func (c *Client) verify(ctx context.Context, name, password string) (verdict, error) {
+	if policy := c.Policy(); !policy.Enabled() {
+		return verdict{policy, name, ErrNotEnabled}, nil
+	}
+	var v verdict
+	if err := c.compute(ctx, compareJob, len(name)+len(password), func() {
+		policy := c.Policy()
+		v = verdict{policy, name, c.compare(policy, name, password)}
+	}); err != nil {
+		return verdict{}, err
+	}
+	return v, nil
+}
+
+func (c *Client) compare(policy *Policy, name, password string) error {
+	if !policy.Enabled() {
+		return ErrNotEnabled
+	}
+	user := policy.User(name)
+	hash := user.GetPassword()
+	_, unusable := bcrypt.Cost(hash)
+	if unusable != nil {
+		hash = decoyHash(c.cfg.BcryptCost)
+	}
+	mismatch := bcrypt.CompareHashAndPassword(hash, []byte(password))
+	switch {
+	case user.GetOptions().GetNoPassword():
+		return ErrNoPassword
+	case unusable != nil || mismatch != nil:
+		return ErrAuthFailed
+	}
+	return nil
+}
+
+// decoyHash stands in for the hash of an unknown user, so that response times do not reveal which users exist.
+func decoyHash(cost int) []byte {
+	return fmt.Appendf(nil, "$2a$%02d$%s", cost, strings.Repeat(".", saltAndSumLength))
+}
