@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,6 +50,8 @@ type Cluster struct {
 	network  *network
 	workload *Workload // nil unless one is running
 	created  int
+	// loginVoter issues root's tokens for learners, which refuse logins. It is nil until EnableAuth.
+	loginVoter atomic.Pointer[API]
 }
 
 // Start starts a new cluster and waits until it has a leader.
@@ -89,7 +92,7 @@ func (c *Cluster) NewMember(t testing.TB, kind harness.Kind) *Member {
 		t.Fatalf("prepare %s: %v", kind, err)
 	}
 	t.Cleanup(s.Close)
-	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, API: dial(t, s), cluster: c}
+	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, API: c.dial(t, s), cluster: c}
 	if c.options.Partitions {
 		m.PeerURL = c.network.startProxy(t, m)
 	}

@@ -16,13 +16,15 @@ import (
 	"troupe/integration/harness"
 )
 
-// API holds a member's gRPC clients. They never retry a call, and they reconnect quickly after a restart.
+// API holds a member's gRPC clients. They repeat a call only after logging in (see Cluster.EnableAuth), and they
+// reconnect quickly after a restart.
 type API struct {
 	pb.KVClient
 	pb.WatchClient
 	pb.LeaseClient
 	pb.ClusterClient
 	pb.MaintenanceClient
+	pb.AuthClient
 }
 
 // Member is one server of a Cluster. It keeps its ports and data directory across restarts.
@@ -45,11 +47,12 @@ type Member struct {
 	learner   bool
 }
 
-func dial(t testing.TB, s *harness.Server) API {
+func (c *Cluster) dial(t testing.TB, s *harness.Server) API {
 	t.Helper()
 	const redial = 100 * time.Millisecond
 	conn, err := grpc.NewClient("passthrough:///"+s.Endpoint(),
 		grpc.WithTransportCredentials(s.Credentials()),
+		grpc.WithUnaryInterceptor(c.actAsRoot()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: redial, MaxDelay: redial, Multiplier: 1}, MinConnectTimeout: Timeout,
@@ -60,7 +63,7 @@ func dial(t testing.TB, s *harness.Server) API {
 	t.Cleanup(func() { conn.Close() })
 	return API{
 		pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn),
-		pb.NewClusterClient(conn), pb.NewMaintenanceClient(conn),
+		pb.NewClusterClient(conn), pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn),
 	}
 }
 
