@@ -24,6 +24,8 @@ type scenario struct {
 	needsPprof bool
 	// needsTLS starts the server with mutual TLS.
 	needsTLS bool
+	// args, if set, returns more server flags. It may write files to dir.
+	args func(dir string) ([]string, error)
 	// play runs the situation against the trial's server and reports each figure with trial.set.
 	play func(t *trial) error
 }
@@ -78,7 +80,14 @@ func allScenarios() []scenario {
 // chooseScenarios gives the scenarios with the letters, "all" for all of them. A scenario with a name has a table of
 // its own and runs alone.
 func chooseScenarios(letters string) ([]scenario, error) {
+	for _, s := range authScenarios() {
+		if s.letter == letters {
+			return []scenario{s}, nil
+		}
+	}
 	switch letters {
+	case authName:
+		return authScenarios(), nil
 	case idleTLSName:
 		return []scenario{idleTLSScenario()}, nil
 	case snapshotName:
@@ -171,6 +180,13 @@ func (p plan) trial(s scenario, kind harness.Kind) (values, error) {
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
 	if p.profiles != "" || s.needsPprof {
 		options.Args = []string{pprofFlag}
+	}
+	if s.args != nil {
+		args, err := s.args(dir)
+		if err != nil {
+			return nil, err
+		}
+		options.Args = append(options.Args, args...)
 	}
 	if s.needsTLS {
 		options.CA = testpki.NewCA("bench")
