@@ -16,8 +16,8 @@ const (
 	phaseReadIndex
 	// phaseApplyWait is the wait until that index is applied or, for a write, until its entry is committed and applied.
 	phaseApplyWait
-	// This place is the permission's, the check of who asks; its time is always 0 in this version.
-	_
+	// phasePermission is the check of a write's caller, and the hashing of a new password.
+	phasePermission
 	// phaseRead is the execution of a read, with the wait for room when its answer is large.
 	phaseRead
 	// phaseSend is the encoding of the answer and handing it to the connection.
@@ -41,6 +41,8 @@ type call struct {
 	spent       [phaseCount]time.Duration
 	// rested is the time that is no phase's.
 	rested time.Duration
+	// user is the caller, once the guard has identified it.
+	user string
 }
 
 // request is a call with its message.

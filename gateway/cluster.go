@@ -35,7 +35,11 @@ func (s *Server) memberList(ctx context.Context, r *pb.MemberListRequest) (any, 
 			return nil, err
 		}
 	}
-	return &pb.MemberListResponse{Header: s.pbHeader(0), Members: membersOf(s.cfg.Store.State().Membership)}, nil
+	state, err := s.guard.state(ctx, "MemberList")
+	if err != nil {
+		return nil, err
+	}
+	return &pb.MemberListResponse{Header: s.pbHeader(0), Members: membersOf(state.Membership)}, nil
 }
 
 // membersOf gives the members as in answers.
@@ -63,7 +67,7 @@ func (s *Server) memberAdd(ctx context.Context, r *pb.MemberAddRequest) (any, er
 		return nil, err
 	}
 	added := proto.Member{ID: newMemberID(s.cfg.Store.State().Membership, urls), PeerURLs: urls, IsLearner: r.IsLearner}
-	m, err := s.cfg.Raft.ChangeMembers(ctx, raftactor.AddMember, added)
+	m, err := s.guard.changeMembers(ctx, raftactor.AddMember, added)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +89,7 @@ func newMemberID(m *proto.Membership, urls []string) proto.MemberID {
 }
 
 func (s *Server) memberRemove(ctx context.Context, r *pb.MemberRemoveRequest) (any, error) {
-	m, err := s.cfg.Raft.ChangeMembers(ctx, raftactor.RemoveMember, proto.Member{ID: proto.MemberID(r.ID)})
+	m, err := s.guard.changeMembers(ctx, raftactor.RemoveMember, proto.Member{ID: proto.MemberID(r.ID)})
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +103,7 @@ func (s *Server) memberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (a
 		return nil, err
 	}
 	updated := proto.Member{ID: proto.MemberID(r.ID), PeerURLs: r.PeerURLs}
-	m, err := s.cfg.Raft.ChangeMembers(ctx, raftactor.UpdateMember, updated)
+	m, err := s.guard.changeMembers(ctx, raftactor.UpdateMember, updated)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +111,7 @@ func (s *Server) memberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (a
 }
 
 func (s *Server) memberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (any, error) {
-	m, err := s.cfg.Raft.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: proto.MemberID(r.ID)})
+	m, err := s.guard.changeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: proto.MemberID(r.ID)})
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +120,7 @@ func (s *Server) memberPromote(ctx context.Context, r *pb.MemberPromoteRequest) 
 
 // moveLeader hands leadership over. Its answer has no header.
 func (s *Server) moveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (any, error) {
-	if err := s.cfg.Raft.MoveLeader(ctx, proto.MemberID(r.TargetID)); err != nil {
+	if err := s.guard.moveLeader(ctx, proto.MemberID(r.TargetID)); err != nil {
 		return nil, err
 	}
 	return &pb.MoveLeaderResponse{}, nil

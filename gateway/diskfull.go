@@ -55,8 +55,8 @@ func (s *Server) checkFileDisk() error {
 }
 
 func (s *Server) fileDiskFull() bool {
-	h, err := s.housekeeping()
-	return err == nil && h.FileStatus().Full()
+	h, ok := s.cfg.Store.(Housekeeping)
+	return ok && h.FileStatus().Full()
 }
 
 // spaceIsShort reports whether the log or the database file has found its disk full.

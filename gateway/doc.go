@@ -11,12 +11,11 @@
 //	                                   jsongateway.go -> local.go -> the handlers of gRPC
 //
 // A handler runs in its own goroutine, the only kind that may wait for an actor. It admits the request (intercept.go:
-// ready, not draining, metadata), checks it (validate.go), checks the quota (quota.go), then asks raft or reads a view
-// of the store, and returns either an answer, which codec.go splices from stored bytes, or a domain error, which
-// errors.go turns into a status. Nothing else in the project knows gRPC's codes.
+// ready, not draining, metadata), validates it, and passes it through the guard (guard*.go: permission, quota, disk
+// space) to raft, the store, watches or leases. It returns either an answer, which codec.go splices from stored bytes,
+// or a domain error, which errors.go turns into a status. Nothing else in the project knows gRPC's codes.
 //
-// The order of duties per request is etcd's, because clients see it: the quota before the validation, the validation
-// before anything that costs. What is stricter than etcd happens here, before a proposal, never at apply.
+// What is stricter than etcd happens here, before a proposal, never at apply.
 //
 // A stop (drain.go) refuses what is new, waits for what was admitted, and then closes every connection that was
 // accepted (conn.Set), because the servers of gRPC and HTTP do not know those that have not spoken yet.

@@ -12,6 +12,9 @@ import (
 // downgrade checks, begins or cancels a downgrade of the cluster by one minor version. What follows from one that has
 // begun is the leader's to do (raftactor/versions.go), and then each member's own (storeactor/storageversion.go).
 func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (any, error) {
+	if err := s.guard.requireRoot(ctx, "Downgrade"); err != nil {
+		return nil, err
+	}
 	switch r.Action {
 	case pb.DowngradeRequest_VALIDATE:
 		_, version, err := s.checkDowngrade(ctx, r.Version)
@@ -40,7 +43,7 @@ func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (any, er
 // setDowngrade begins or ends a downgrade through the log. version is the cluster's before it, for the answer.
 func (s *Server) setDowngrade(ctx context.Context, version string, r *membershippb.DowngradeInfoSetRequest) (any,
 	error) {
-	_, err := s.propose(ctx, kindDowngrade, &pb.InternalRaftRequest{DowngradeInfoSet: r})
+	_, err := s.guard.propose(ctx, kindDowngrade, &pb.InternalRaftRequest{DowngradeInfoSet: r})
 	return s.downgradeAnswer(version, err)
 }
 

@@ -54,10 +54,9 @@ var (
 	ErrDowngradeRunning = errors.New("gateway: cluster has a downgrade job in progress")
 	// ErrClusterVersionUnknown refuses a downgrade before the cluster has a version.
 	ErrClusterVersionUnknown = errors.New("gateway: cluster version not found during downgrade")
-	// ErrNotImplemented answers what this version does not serve yet.
+	// ErrNotImplemented answers a call that needs a part which the Config lacks.
 	ErrNotImplemented = errors.New("gateway: not implemented")
-	// ErrAuthEnabled refuses every request of a cluster that asks for authentication, which this version cannot check: to
-	// serve it openly would give its data away.
+	// ErrAuthEnabled refuses every request if the cluster asks for authentication and Config.Auth is nil.
 	ErrAuthEnabled = errors.New("gateway: authentication is enabled and not supported")
 	// ErrTooManyReports refuses a report on the keys while too many wait for theirs.
 	ErrTooManyReports = errors.New("gateway: too many reports on the keys are waited for")
@@ -75,10 +74,14 @@ var (
 	statusUnknownMethod    = status.Error(codes.Unknown, "etcdserver: unknown method")
 	statusCanceled         = status.Error(codes.Canceled, context.Canceled.Error())
 	statusDeadline         = status.Error(codes.DeadlineExceeded, context.DeadlineExceeded.Error())
-	statusLockExpired      = status.Error(codes.Unknown, "mutex: session is expired")
-	statusNotElected       = status.Error(codes.Unknown, "election: not leader")
-	statusNobodyElected    = status.Error(codes.Unknown, "election: no leader")
-	statusLeaderMissing    = status.Error(codes.Unknown, `"leader" field must be provided`)
+	statusNoPassword       = status.Error(codes.Unknown,
+		"auth: authentication failed, password was given for no password user")
+	statusVerifyOnly      = status.Error(codes.Unknown, "auth: token signing attempted with verify-only key")
+	statusPasswordTooLong = status.Error(codes.Unknown, "bcrypt: password length exceeds 72 bytes")
+	statusLockExpired     = status.Error(codes.Unknown, "mutex: session is expired")
+	statusNotElected      = status.Error(codes.Unknown, "election: not leader")
+	statusNobodyElected   = status.Error(codes.Unknown, "election: no leader")
+	statusLeaderMissing   = status.Error(codes.Unknown, `"leader" field must be provided`)
 )
 
 // Statuses of our own, for what etcd does not refuse or does not have.

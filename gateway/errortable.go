@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"troupe/actors"
+	"troupe/authactor"
 	"troupe/leaseactor"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -123,4 +124,26 @@ var errorLines = []mapping{
 	{"leaseactor.ErrApplyLate", leaseactor.ErrApplyLate, rpctypes.ErrGRPCTimeoutWaitAppliedIndex},
 	{"leaseactor.ErrStopped", leaseactor.ErrStopped, rpctypes.ErrGRPCStopped},
 	{"leaseactor.ErrConfigInvalid", leaseactor.ErrConfigInvalid, nil},
+
+	{"authactor.ErrUserEmpty", authactor.ErrUserEmpty, rpctypes.ErrGRPCUserEmpty},
+	{"authactor.ErrUserNotFound", authactor.ErrUserNotFound, rpctypes.ErrGRPCUserNotFound},
+	{"authactor.ErrUserExists", authactor.ErrUserExists, rpctypes.ErrGRPCUserAlreadyExist},
+	{"authactor.ErrRoleEmpty", authactor.ErrRoleEmpty, rpctypes.ErrGRPCRoleEmpty},
+	{"authactor.ErrRoleNotFound", authactor.ErrRoleNotFound, rpctypes.ErrGRPCRoleNotFound},
+	{"authactor.ErrRoleExists", authactor.ErrRoleExists, rpctypes.ErrGRPCRoleAlreadyExist},
+	{"authactor.ErrRoleNotGranted", authactor.ErrRoleNotGranted, rpctypes.ErrGRPCRoleNotGranted},
+	{"authactor.ErrPermissionNotGiven", authactor.ErrPermissionNotGiven, rpctypes.ErrGRPCPermissionNotGiven},
+	{"authactor.ErrPermissionNotGranted", authactor.ErrPermissionNotGranted, rpctypes.ErrGRPCPermissionNotGranted},
+	{"authactor.ErrPermissionDenied", authactor.ErrPermissionDenied, rpctypes.ErrGRPCPermissionDenied},
+	{"authactor.ErrOldRevision", authactor.ErrOldRevision, rpctypes.ErrGRPCAuthOldRevision},
+	{"authactor.ErrNotEnabled", authactor.ErrNotEnabled, rpctypes.ErrGRPCAuthNotEnabled},
+	{"authactor.ErrAuthFailed", authactor.ErrAuthFailed, rpctypes.ErrGRPCAuthFailed},
+	{"authactor.ErrRootUserMissing", authactor.ErrRootUserMissing, rpctypes.ErrGRPCRootUserNotExist},
+	{"authactor.ErrRootRoleMissing", authactor.ErrRootRoleMissing, rpctypes.ErrGRPCRootRoleNotExist},
+	{"authactor.ErrInvalidManagement", authactor.ErrInvalidManagement, rpctypes.ErrGRPCInvalidAuthMgmt},
+	{"authactor.ErrInvalidToken", authactor.ErrInvalidToken, rpctypes.ErrGRPCInvalidAuthToken},
+	{"authactor.ErrNoPassword", authactor.ErrNoPassword, statusNoPassword},
+	{"authactor.ErrTooManyLogins", authactor.ErrTooManyLogins, statusTooManyRequests},
+	{"authactor.ErrVerifyOnly", authactor.ErrVerifyOnly, statusVerifyOnly},
+	{"authactor.ErrPasswordTooLong", authactor.ErrPasswordTooLong, statusPasswordTooLong},
 }

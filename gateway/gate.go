@@ -130,7 +130,7 @@ func (g *gates) of(kind rpcKind, service, method string) *gate {
 		return &g.turns
 	case service == serviceLease:
 		return &g.leases
-	case service == serviceKV:
+	case service == serviceKV, method == methodAuthenticate: // a flood of logins must not shut operators out
 		return &g.requests
 	case kind != rpcUnary:
 		return &g.streams

@@ -88,7 +88,7 @@ func (g *gathering) read(ctx context.Context) (*answer, error) {
 		Serializable: q.Serializable}
 	keyBytes := g.server.keyBytes.Load()
 	for from := []byte(nil); ; {
-		chunk, err := g.server.cfg.Store.RangeChunk(ctx, g.piece, from, g.next(keyBytes))
+		chunk, err := g.server.guard.rangeChunk(ctx, g.piece, from, g.next(keyBytes))
 		if err != nil {
 			return nil, err
 		}
@@ -135,7 +135,7 @@ func (g *gathering) enter(ctx context.Context, chunk *storeactor.RangeChunk, ful
 	}
 	wanted := g.bytes
 	if chunk.Next != nil && !full && g.bytes >= unplannedBytesMax {
-		estimate, err := g.estimate(chunk.Next)
+		estimate, err := g.estimate(ctx, chunk.Next)
 		if err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (g *gathering) enter(ctx context.Context, chunk *storeactor.RangeChunk, ful
 	case g.server.answers.extend(g.reserved, more):
 	case g.tries < gatherTriesMax:
 		if wanted == g.bytes && chunk.Next != nil && !full {
-			estimate, err := g.estimate(chunk.Next)
+			estimate, err := g.estimate(ctx, chunk.Next)
 			if err != nil {
 				return err
 			}
@@ -161,8 +161,8 @@ func (g *gathering) enter(ctx context.Context, chunk *storeactor.RangeChunk, ful
 }
 
 // estimate is how large the whole answer will be, from what has been read and the number of keys left.
-func (g *gathering) estimate(from []byte) (int64, error) {
-	left, err := g.server.cfg.Store.CountFrom(g.piece, from)
+func (g *gathering) estimate(ctx context.Context, from []byte) (int64, error) {
+	left, err := g.server.guard.countFrom(ctx, g.piece, from)
 	if err != nil {
 		return 0, err
 	}
@@ -177,7 +177,7 @@ func (g *gathering) estimate(from []byte) (int64, error) {
 func (g *gathering) finish(ctx context.Context, next []byte) (*answer, error) {
 	count := g.keys
 	if next != nil {
-		left, err := g.server.cfg.Store.CountFrom(g.piece, next)
+		left, err := g.server.guard.countFrom(ctx, g.piece, next)
 		if err != nil {
 			return nil, err
 		}

@@ -25,7 +25,7 @@ import (
 func unary[T any, P interface {
 	*T
 	protobuf.Message
-}](s *Server, service, name string, handle func(context.Context, P) (any, error)) grpc.MethodDesc {
+}, R any](s *Server, service, name string, handle func(context.Context, P) (R, error)) grpc.MethodDesc {
 	m := &unaryMethod{server: s, name: name, full: "/" + service + "/" + name,
 		counters: s.metrics.rpc.method(rpcUnary, service, name), gate: s.gates.of(rpcUnary, service, name)}
 	bytesGate := s.gates.inputGate(m.gate)
@@ -190,7 +190,7 @@ func (s *Server) open(ctx context.Context) error {
 	switch {
 	case s.isDraining():
 		return ErrDraining
-	case s.cfg.Store.State().AuthEnabled:
+	case s.cfg.Auth == nil && s.cfg.Store.State().AuthEnabled:
 		return ErrAuthEnabled
 	}
 	return nil

@@ -51,15 +51,6 @@ func (s *Server) linearize(ctx context.Context) error {
 	return err
 }
 
-// propose sends a request through the log and times it.
-func (s *Server) propose(ctx context.Context, kind requestKind, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	c := callOf(ctx)
-	c.lap(phaseQueue)
-	result, err := s.cfg.Raft.Propose(ctx, r)
-	s.metrics.requests.proposed(kind, c.lap(phaseApplyWait), err)
-	return result, err
-}
-
 // read runs a read against the published state, in the caller's goroutine, and times it.
 func (s *Server) read(ctx context.Context, kind requestKind, serializable bool,
 	run func(context.Context) (*answer, error)) (any, error) {
@@ -115,15 +106,12 @@ func (s *Server) rangeKeys(ctx context.Context, r *pb.RangeRequest) (any, error)
 			return s.gather(ctx, r)
 		}
 		return s.readWhole(ctx, len(r.RangeEnd) > 0 && !r.CountOnly, func() (*proto.Result, error) {
-			return s.cfg.Store.Range(ctx, r)
+			return s.guard.rangeKeys(ctx, r)
 		})
 	})
 }
 
 func (s *Server) put(ctx context.Context, r *pb.PutRequest) (any, error) {
-	if err := s.quota.check(ctx, storeactor.PutCost(r)); err != nil {
-		return nil, err
-	}
 	if err := storeactor.CheckPut(r); err != nil {
 		return nil, err
 	}
@@ -139,15 +127,12 @@ func (s *Server) deleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (any
 
 // txn runs a transaction: through the log if it may write, else against the published state.
 func (s *Server) txn(ctx context.Context, r *pb.TxnRequest) (any, error) {
-	if err := s.quota.check(ctx, storeactor.TxnCost(r)); err != nil {
-		return nil, err
-	}
 	if err := storeactor.CheckTxn(r, s.cfg.TxnOpsMax); err != nil {
 		return nil, err
 	}
 	if storeactor.TxnReadOnly(r) {
 		return s.read(ctx, kindReadonlyTxn, storeactor.TxnSerializable(r), func(ctx context.Context) (*answer, error) {
-			return s.readWhole(ctx, readsMany(r), func() (*proto.Result, error) { return s.cfg.Store.Txn(ctx, r) })
+			return s.readWhole(ctx, readsMany(r), func() (*proto.Result, error) { return s.guard.readTxn(ctx, r) })
 		})
 	}
 	return s.write(ctx, kindTxn, &pb.InternalRaftRequest{Txn: r})
@@ -155,22 +140,28 @@ func (s *Server) txn(ctx context.Context, r *pb.TxnRequest) (any, error) {
 
 // write proposes a request whose answer is what apply made of it.
 func (s *Server) write(ctx context.Context, kind requestKind, r *pb.InternalRaftRequest) (any, error) {
-	result, err := s.propose(ctx, kind, r)
+	result, err := s.guard.propose(ctx, kind, r)
 	if err != nil {
 		return nil, err
 	}
+	return s.countedAnswer(ctx, result), nil
+}
+
+// countedAnswer makes the response to a request that has had its effect. A large one counts against the budget of
+// responses, but does not wait for it.
+func (s *Server) countedAnswer(ctx context.Context, result *proto.Result) *answer {
 	out := s.answer(result)
 	if size := int64(out.body.Len()); size >= answerBytesCounted {
 		size *= answerWeight(ctx)
 		s.answers.enterNow(size)
 		out.entered = newClaim(ctx, s.answers, size)
 	}
-	return out, nil
+	return out
 }
 
 // compact answers when the compaction is decided, or, if the client asks, when its deletions are done.
 func (s *Server) compact(ctx context.Context, r *pb.CompactionRequest) (any, error) {
-	result, err := s.propose(ctx, kindCompaction, &pb.InternalRaftRequest{Compaction: r})
+	result, err := s.guard.propose(ctx, kindCompaction, &pb.InternalRaftRequest{Compaction: r})
 	if err != nil {
 		return nil, err
 	}

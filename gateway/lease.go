@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"troupe/proto"
-	"troupe/storeactor"
 )
 
 func (s *Server) registerLease() {
@@ -28,9 +27,6 @@ func (s *Server) registerLease() {
 // leaseGrant grants a lease, choosing its id if the client did not. The time to live is apply's to check: a client
 // hears of a raised alarm first.
 func (s *Server) leaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (any, error) {
-	if err := s.quota.check(ctx, storeactor.LeaseCost); err != nil {
-		return nil, err
-	}
 	for r.ID == 0 {
 		r.ID = int64(uint64(s.cfg.Raft.NextRequestID()) & math.MaxInt64)
 	}
@@ -79,8 +75,7 @@ func (s *Server) renewLoop(stream *stream) error {
 		}
 		// The header comes first: its revision must not be later than the renewal.
 		h := s.header(s.cfg.Store.State().Revision)
-		noteLease(stream.ctx, proto.LeaseID(in.ID))
-		ttl, err := s.cfg.Leases.Renew(stream.ctx, proto.LeaseID(in.ID))
+		ttl, err := s.guard.renew(stream.ctx, proto.LeaseID(in.ID))
 		if err != nil {
 			if !errors.Is(wireError(err), rpctypes.ErrGRPCLeaseNotFound) {
 				return err
@@ -99,7 +94,7 @@ func (s *Server) renewLoop(stream *stream) error {
 // leaseTimeToLive tells how long a lease has still to live, and its keys. An unknown lease is TTL -1.
 func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (any, error) {
 	id := proto.LeaseID(r.ID)
-	remaining, granted, ok, err := s.cfg.Leases.Remaining(ctx, id)
+	remaining, granted, ok, err := s.guard.remaining(ctx, id)
 	if err == nil && ok && r.Keys {
 		err = s.linearize(ctx) // the time is the leader's, but the keys come from this member, which may be behind
 	}
@@ -114,7 +109,9 @@ func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 		revision := s.cfg.Store.State().Revision
 		var keys [][]byte
 		if r.Keys {
-			keys = s.cfg.Store.LeaseKeys(id)
+			if keys, err = s.guard.leaseKeys(ctx, id); err != nil {
+				return nil, err
+			}
 		}
 		body := timeToLive(r.ID, remaining, granted, keys)
 		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, nil
@@ -148,7 +145,7 @@ func timeToLive(id, remaining, granted int64, keys [][]byte) []byte {
 
 // leaseLeases lists the leases this member knows, those that end first at the front as far as it can tell.
 func (s *Server) leaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (any, error) {
-	ids, err := s.cfg.Leases.ByExpiry(ctx)
+	ids, err := s.guard.listLeases(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -225,7 +225,7 @@ func (s *Server) awaitDeletion(ctx context.Context, revision int64, keys ...[]by
 // for itself what is true now. It fails with the cause of the context's end, and when a watch is refused.
 func (s *Server) follow(ctx context.Context, each func(*WatchFrame) (more bool, err error),
 	requests ...*pb.WatchCreateRequest) error {
-	watches, err := s.cfg.Watch.Open(connectionOf(ctx).watchOwner())
+	watches, err := s.guard.openWatch(ctx)
 	if err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ func (s *Server) follow(ctx context.Context, each func(*WatchFrame) (more bool, 
 		case err != nil:
 			return uninterrupted(err)
 		case frame.Canceled && frame.CompactRevision == 0:
-			return errors.New(frame.CancelReason)
+			return cancelError(frame.CancelReason)
 		case frame.Canceled:
 			return nil
 		case len(frame.Events) == 0:

@@ -39,7 +39,10 @@ func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
 		if err := s.refreshAlarms(ctx); err != nil {
 			return nil, err
 		}
-		state := s.cfg.Store.State()
+		state, err := s.guard.state(ctx, "Alarm")
+		if err != nil {
+			return nil, err
+		}
 		out := &pb.AlarmResponse{Header: s.pbHeader(state.Revision)}
 		for _, a := range state.Alarms {
 			if r.Alarm == pb.AlarmType_NONE || r.Alarm == a.Alarm {
@@ -70,8 +73,12 @@ func (s *Server) refreshAlarms(ctx context.Context) error {
 }
 
 // status tells what this member knows of itself. It waits for nothing.
-func (s *Server) status(context.Context, *pb.StatusRequest) (any, error) {
-	state, raft := s.cfg.Store.State(), s.cfg.Raft.Status() // in this order, so that applied <= committed
+func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (any, error) {
+	state, err := s.guard.state(ctx, "Status")
+	if err != nil {
+		return nil, err
+	}
+	raft := s.cfg.Raft.Status() // after the state, so that applied <= committed
 	out := &pb.StatusResponse{
 		Header:           s.pbHeader(state.Revision),
 		Version:          s.cfg.Versions.Server,
@@ -112,7 +119,7 @@ func alarmText(a *pb.AlarmMember) string {
 
 // hashKV hashes the history up to a revision, for comparing members.
 func (s *Server) hashKV(ctx context.Context, r *pb.HashKVRequest) (any, error) {
-	hash, err := s.cfg.Store.HashKV(ctx, proto.Revision(r.Revision))
+	hash, err := s.guard.hashKV(ctx, proto.Revision(r.Revision))
 	if err != nil {
 		return nil, err
 	}

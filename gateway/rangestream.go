@@ -76,7 +76,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	for {
 		var chunk storeactor.RangeChunk
 		result, held, err := s.readEntered(ctx, func() (_ *proto.Result, err error) {
-			chunk, err = s.cfg.Store.RangeChunk(ctx, q, from, chunks.next())
+			chunk, err = s.guard.rangeChunk(ctx, q, from, chunks.next())
 			return chunk.Result, err
 		})
 		s.noteChunk(stream.call.lap(phaseRead), err)
@@ -102,7 +102,7 @@ func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.
 	revision proto.Revision, held *claim) error {
 	count := sent
 	if chunk.Next != nil {
-		rest, err := s.cfg.Store.CountFrom(q, chunk.Next)
+		rest, err := s.guard.countFrom(stream.call, q, chunk.Next)
 		if err != nil {
 			release(chunk.Result)
 			held.drop()
@@ -118,7 +118,7 @@ func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.
 }
 
 func (s *Server) sendCount(stream *stream, q *pb.RangeRequest) error {
-	result, err := s.cfg.Store.Range(stream.call, q)
+	result, err := s.guard.rangeKeys(stream.call, q)
 	s.metrics.observeRange(stream.call.lap(phaseRead), err)
 	if err != nil {
 		return err

@@ -31,13 +31,35 @@ const (
 	kindMemberAttributes
 	kindClusterVersion
 	kindDowngrade
+	kindAuthenticate
+	kindAuthEnable
+	kindAuthDisable
+	kindAuthStatus
+	kindAuthUserAdd
+	kindAuthUserGet
+	kindAuthUserList
+	kindAuthUserDelete
+	kindAuthUserChangePassword
+	kindAuthUserGrantRole
+	kindAuthUserRevokeRole
+	kindAuthRoleAdd
+	kindAuthRoleGet
+	kindAuthRoleList
+	kindAuthRoleDelete
+	kindAuthRoleGrantPermission
+	kindAuthRoleRevokePermission
 	kindUnknown
 	kindCount
 )
 
 var requestKindNames = [kindCount]string{"Range", "ReadonlyTxn", "Put", "DeleteRange", "Txn", "Compaction",
 	"LeaseGrant", "LeaseRevoke", "LeaseCheckpoint", "Alarm", "ClusterMemberAttrSet", "ClusterVersionSet",
-	"DowngradeInfoSet", "unknown"}
+	"DowngradeInfoSet", "Authenticate", "AuthEnable", "AuthDisable", "AuthStatus", "AuthUserAdd", "AuthUserGet",
+	"AuthUserList", "AuthUserDelete", "AuthUserChangePassword", "AuthUserGrantRole", "AuthUserRevokeRole",
+	"AuthRoleAdd", "AuthRoleGet", "AuthRoleList", "AuthRoleDelete", "AuthRoleGrantPermission",
+	"AuthRoleRevokePermission", "unknown"}
+
+func (k requestKind) isAuth() bool { return k >= kindAuthenticate && k < kindUnknown }
 
 // kindOf gives the kind of a request that the member makes itself.
 func kindOf(r *pb.InternalRaftRequest) requestKind {

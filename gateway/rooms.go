@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"iter"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -44,6 +45,11 @@ func (r storeRoom) State() State {
 // LeaseKeys lists the keys attached to a lease.
 func (r storeRoom) LeaseKeys(id proto.LeaseID) [][]byte { return r.Client.State().LeaseKeys(id) }
 
+// AttachedKeys implements proto.LeaseKeys without copying the list.
+func (r storeRoom) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
+	return r.Client.State().AttachedKeys(id)
+}
+
 // HashKV hashes the history up to a revision.
 func (r storeRoom) HashKV(ctx context.Context, revision proto.Revision) (HashKV, error) {
 	h, err := r.Client.HashKV(ctx, revision)
@@ -74,8 +80,11 @@ func WatchRoom(c *watchactor.Client) Watch { return watchRoom{c} }
 type watchRoom struct{ client *watchactor.Client }
 
 // Open starts a stream.
-func (r watchRoom) Open(owner *WatchOwner) (WatchStream, error) {
-	s, err := r.client.Open(owner)
+func (r watchRoom) Open(owner *WatchOwner) (WatchStream, error) { return r.OpenWith(owner, nil) }
+
+// OpenWith starts a stream whose watches need permission.
+func (r watchRoom) OpenWith(owner *WatchOwner, access watchactor.Access) (WatchStream, error) {
+	s, err := r.client.OpenWith(owner, access)
 	if err != nil {
 		return nil, err
 	}

@@ -51,6 +51,13 @@ type Config struct {
 	Watch  Watch
 	Leases Leases
 	Actors Actors
+	// Auth identifies callers. Without it the Auth service is unimplemented, and a store with authentication enabled is
+	// not served.
+	Auth Auth
+	// CertAuth makes the common name of a client certificate the user of calls without a token (--client-cert-auth).
+	CertAuth bool
+	// Audit gets writes, auth changes, logins and denials. It may be nil.
+	Audit Auditor
 	// Registry collects the metrics of the whole member; it is served at /metrics.
 	Registry *prometheus.Registry
 	// Log must not block: a slow log would be a slow request.
@@ -106,6 +113,9 @@ func (c *Config) fillDefaults() error {
 	case c.Raft == nil, c.Store == nil, c.Watch == nil, c.Leases == nil, c.Registry == nil:
 		return fmt.Errorf("%w: Raft, Store, Watch, Leases and Registry are required", ErrBadConfig)
 	}
+	if _, ok := c.Watch.(guardedWatch); c.Auth != nil && !ok {
+		return fmt.Errorf("%w: Auth requires a Watch that checks permissions, such as WatchRoom's", ErrBadConfig)
+	}
 	setDefault(&c.RequestBytesMax, requestBytesDefault)
 	setDefault(&c.TxnOpsMax, txnOpsDefault)
 	setDefault(&c.ConcurrentStreamsMax, math.MaxUint32)
@@ -140,7 +150,7 @@ type Server struct {
 	metrics  *metrics
 	answers  *ledger
 	chunks   *chunkPool
-	quota    *quota
+	guard    *guard
 	versions clientVersions
 	slow     slowLog
 	gates    gates
@@ -233,7 +243,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
 	}
-	s.quota = newQuota(s)
+	s.guard = newGuard(s)
 	s.versions.counters = s.metrics.clientRequests
 	s.slow.make(cfg.Log, cfg.SlowRequest, s.metrics)
 	s.panicLines.max = panicLinesPerSecondMax

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
@@ -60,33 +59,6 @@ func (s *Server) register(name string, methods []grpc.MethodDesc, streams ...grp
 		Streams:     streams,
 		Metadata:    "rpc.proto",
 	}, s)
-}
-
-// later is a handler for what this version does not serve yet: a clear answer instead of an unknown method.
-func later[P any](context.Context, P) (any, error) { return nil, ErrNotImplemented }
-
-// registerAuth answers the Auth service, which comes later.
-func (s *Server) registerAuth() {
-	const n = serviceAuth
-	s.register(n, []grpc.MethodDesc{
-		unary(s, n, "AuthEnable", later[*pb.AuthEnableRequest]),
-		unary(s, n, "AuthDisable", later[*pb.AuthDisableRequest]),
-		unary(s, n, "AuthStatus", later[*pb.AuthStatusRequest]),
-		unary(s, n, "Authenticate", later[*pb.AuthenticateRequest]),
-		unary(s, n, "UserAdd", later[*pb.AuthUserAddRequest]),
-		unary(s, n, "UserGet", later[*pb.AuthUserGetRequest]),
-		unary(s, n, "UserList", later[*pb.AuthUserListRequest]),
-		unary(s, n, "UserDelete", later[*pb.AuthUserDeleteRequest]),
-		unary(s, n, "UserChangePassword", later[*pb.AuthUserChangePasswordRequest]),
-		unary(s, n, "UserGrantRole", later[*pb.AuthUserGrantRoleRequest]),
-		unary(s, n, "UserRevokeRole", later[*pb.AuthUserRevokeRoleRequest]),
-		unary(s, n, "RoleAdd", later[*pb.AuthRoleAddRequest]),
-		unary(s, n, "RoleGet", later[*pb.AuthRoleGetRequest]),
-		unary(s, n, "RoleList", later[*pb.AuthRoleListRequest]),
-		unary(s, n, "RoleDelete", later[*pb.AuthRoleDeleteRequest]),
-		unary(s, n, "RoleGrantPermission", later[*pb.AuthRoleGrantPermissionRequest]),
-		unary(s, n, "RoleRevokePermission", later[*pb.AuthRoleRevokePermissionRequest]),
-	})
 }
 
 // registerHealth serves gRPC health from grpc-go's own server, counted like the rest. It is answered before the member

@@ -75,7 +75,7 @@ func (l *slowLog) note(ctx context.Context, c *call, r *slowRequest) {
 		Int64("response count", r.count).
 		Int("response size", r.bytes).
 		Str("request content", about.content).
-		Str("user", "").
+		Str("user", c.user).
 		Int64("revision", r.revision).
 		Dict("phases", phases)
 	if r.err != nil {

@@ -38,17 +38,9 @@ type Snapshot interface {
 	Size() int64
 }
 
-func (s *Server) housekeeping() (Housekeeping, error) {
-	h, ok := s.cfg.Store.(Housekeeping)
-	if !ok {
-		return nil, ErrNotImplemented
-	}
-	return h, nil
-}
-
 // defragment answers when the file has been replaced by a smaller one. A drain does not wait for that.
 func (s *Server) defragment(ctx context.Context, _ *pb.DefragmentRequest) (any, error) {
-	h, err := s.housekeeping()
+	h, err := s.guard.housekeeping(ctx, "Defragment")
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +103,7 @@ func (s *Server) showHealth() {
 
 // hash hashes the whole file, for tests of equal members.
 func (s *Server) hash(ctx context.Context, _ *pb.HashRequest) (any, error) {
-	h, err := s.housekeeping()
+	h, err := s.guard.housekeeping(ctx, "Hash")
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +134,7 @@ func (s *Server) snapshot(stream *stream) error {
 	if err := stream.receive(new(pb.SnapshotRequest)); err != nil {
 		return err
 	}
-	h, err := s.housekeeping()
+	h, err := s.guard.housekeeping(stream.ctx, "Snapshot")
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // actor behind WatchStream; nothing about watches is decided here.
 func (s *Server) watch(stream *stream) error {
 	conn := connectionOf(stream.ctx)
-	watches, err := s.cfg.Watch.Open(conn.watchOwner())
+	watches, err := s.guard.openWatch(stream.ctx)
 	if err != nil {
 		return err
 	}

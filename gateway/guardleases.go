@@ -1,0 +1,81 @@
+package gateway
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/proto"
+)
+
+// listedKeys is a proto.LeaseKeys made of a function that lists them.
+type listedKeys func(proto.LeaseID) [][]byte
+
+// AttachedKeys implements proto.LeaseKeys.
+func (f listedKeys) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return slices.Values(f(id)) }
+
+func leaseKeysOf(store Store) proto.LeaseKeys {
+	if keys, ok := store.(proto.LeaseKeys); ok {
+		return keys
+	}
+	return listedKeys(store.LeaseKeys)
+}
+
+// renew needs permission to write every key of the lease.
+func (g *guard) renew(ctx context.Context, id proto.LeaseID) (ttl int64, err error) {
+	err = g.require(ctx, "LeaseKeepAlive", func(p *authactor.Policy, who proto.Identity) error {
+		if err := anyUser(p, who); err != nil {
+			return err
+		}
+		return p.CheckLeaseWrite(who, id, g.leases)
+	}, audit.Target{Lease: int64(id)})
+	if err != nil {
+		return 0, err
+	}
+	noteLease(ctx, id)
+	return g.cfg.Leases.Renew(ctx, id)
+}
+
+func (g *guard) remaining(ctx context.Context, id proto.LeaseID) (seconds, granted int64, ok bool, err error) {
+	if err := g.require(ctx, "LeaseTimeToLive", anyUser, audit.Target{Lease: int64(id)}); err != nil {
+		return 0, 0, false, err
+	}
+	return g.cfg.Leases.Remaining(ctx, id)
+}
+
+// leaseKeys checks the very list that it returns, so a key attached meanwhile cannot slip through.
+func (g *guard) leaseKeys(ctx context.Context, id proto.LeaseID) ([][]byte, error) {
+	keys := g.cfg.Store.LeaseKeys(id)
+	err := g.require(ctx, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
+		return p.CheckLeaseRead(who, id, listedKeys(func(proto.LeaseID) [][]byte { return keys }))
+	}, audit.Target{Lease: int64(id)})
+	if err != nil {
+		return nil, err
+	}
+	return keys, nil
+}
+
+// listLeases needs permission to read every key of every lease.
+func (g *guard) listLeases(ctx context.Context) ([]proto.LeaseID, error) {
+	if err := g.require(ctx, "LeaseLeases", anyUser, audit.Target{}); err != nil {
+		return nil, err
+	}
+	ids, err := g.cfg.Leases.ByExpiry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = g.require(ctx, "LeaseLeases", func(p *authactor.Policy, who proto.Identity) error {
+		for _, id := range ids {
+			if err := p.CheckLeaseRead(who, id, g.leases); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, audit.Target{})
+	if err != nil {
+		return nil, err
+	}
+	return ids, nil
+}

@@ -1,0 +1,105 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/proto"
+	"troupe/watchactor"
+)
+
+// guardedWatch is a Watch whose streams can check permissions. Config.Auth requires one; WatchRoom returns one.
+type guardedWatch interface {
+	OpenWith(owner *WatchOwner, access watchactor.Access) (WatchStream, error)
+}
+
+// openWatch starts a watch stream on behalf of the caller.
+func (g *guard) openWatch(ctx context.Context) (WatchStream, error) {
+	owner := connectionOf(ctx).watchOwner()
+	if g.cfg.Auth == nil {
+		return g.cfg.Watch.Open(owner)
+	}
+	return g.cfg.Watch.(guardedWatch).OpenWith(owner, &watchAccess{guard: g, caller: ctx})
+}
+
+// watchAccess is the watchactor.Access of one stream. A new watch needs a valid token. A running one needs only its
+// user's permission: the client has no way to renew the token of an open stream.
+type watchAccess struct {
+	guard  *guard
+	caller context.Context
+	// user is nil until a watch has been admitted with authentication enabled.
+	user atomic.Pointer[string]
+	// checked is the policy at the last call of Changed. Only the stream actor uses it.
+	checked *authactor.Policy
+}
+
+// Admit implements watchactor.Access.
+func (a *watchAccess) Admit(ctx context.Context, key, end []byte) string {
+	permitted := func(p *authactor.Policy, who proto.Identity) error { return checkWatch(p, who, key, end) }
+	who, err := a.guard.check(ctx, permitted)
+	if isDenial(err) && a.catchUp(ctx) {
+		who, err = a.guard.check(ctx, permitted)
+	}
+	if err == nil && who.User != "" {
+		a.user.Store(&who.User)
+	}
+	return a.reason(who, key, end, err)
+}
+
+// catchUp gives a lagging member a moment to learn of a new grant. Watches need no quorum, so it may fail.
+func (a *watchAccess) catchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, a.guard.cfg.ElectionTimeout)
+	defer cancel()
+	return a.guard.server.linearize(ctx) == nil
+}
+
+// Changed implements watchactor.Access.
+func (a *watchAccess) Changed() bool {
+	before := a.checked
+	a.checked = a.guard.policy()
+	return a.checked != before
+}
+
+// Refusal implements watchactor.Access.
+func (a *watchAccess) Refusal(key, end []byte) string {
+	p := a.guard.policy()
+	if p == nil {
+		return ""
+	}
+	var who proto.Identity
+	if user := a.user.Load(); user != nil {
+		who = proto.Identity{User: *user, AuthRevision: p.Revision()}
+	} else if _, ok := tokenOf(a.caller); !ok {
+		who = a.guard.certificateIdentity(a.caller, p)
+	}
+	return a.reason(who, key, end, checkWatch(p, who, key, end))
+}
+
+// reason audits a denial and returns its cancel reason. Clients compare that text to decide whether to log in again.
+func (a *watchAccess) reason(who proto.Identity, key, end []byte, err error) string {
+	if err == nil {
+		return ""
+	}
+	a.guard.auditDenial(a.caller, who, "Watch", err, audit.Target{Key: key, RangeEnd: end})
+	return wireError(err).Error()
+}
+
+// cancelError turns a cancel reason back into the error that it was made of.
+func cancelError(reason string) error {
+	for _, line := range errorLines {
+		if isDenial(line.err) && line.wire.Error() == reason {
+			return line.err
+		}
+	}
+	return errors.New(reason)
+}
+
+func checkWatch(p *authactor.Policy, who proto.Identity, key, end []byte) error {
+	if len(key) == 0 {
+		key = []byte{0} // a watch takes the empty key for the smallest one
+	}
+	return p.CheckRead(who, key, end)
+}
