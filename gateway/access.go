@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -121,6 +122,41 @@ func (a *access) allowOrigins(next http.Handler) http.Handler {
 		}
 		if r.Method == http.MethodOptions {
 			w.WriteHeader(http.StatusOK)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// isCrossOrigin reports whether a browser says that a page of another origin caused the request.
+func isCrossOrigin(r *http.Request) bool {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" { // sent to https and loopback URLs only
+		return site != "same-origin" && site != "none"
+	}
+	from := cmp.Or(r.Header.Get("Origin"), r.Referer())
+	u, err := url.Parse(from)
+	return from != "" && (err != nil || !strings.EqualFold(u.Host, r.Host))
+}
+
+// trustsCookies reports whether a request's cookies may authenticate it. Browsers add them for any page, so a wildcard
+// in --cors is not enough.
+func (a *access) trustsCookies(r *http.Request) bool {
+	return !isCrossOrigin(r) || a.origins != nil && a.originAllowed(r.Header.Get("Origin"))
+}
+
+// commonNameRefusal is etcd's response, which clients such as APISIX match.
+const commonNameRefusal = "CommonName of client sending a request against gateway will be ignored and not used as " +
+	"expected"
+
+// refuseCommonNames rejects JSON calls whose certificate would name a user over gRPC.
+func (s *Server) refuseCommonNames(next http.Handler) http.Handler {
+	if !s.cfg.CertAuth || s.cfg.NoJSON {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && r.TLS.VerifiedChains[0][0].Subject.CommonName != "" &&
+			strings.HasPrefix(r.URL.Path, jsonPrefix) && s.guard.policy() != nil {
+			http.Error(w, commonNameRefusal, http.StatusBadRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

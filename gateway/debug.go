@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"encoding/json"
-	"expvar"
 	"fmt"
 	"io"
 	"net/http"
@@ -34,14 +33,14 @@ func (s *Server) clientMux() (http.Handler, error) {
 		}
 		mux.Handle(jsonPrefix, s.json)
 	}
-	return rewriteOld(s.access.guardHost(s.access.allowOrigins(mux))), nil
+	return rewriteOld(s.access.guardHost(s.refuseCommonNames(s.access.allowOrigins(s.restrict(mux))))), nil
 }
 
 // metricsMux serves HTTP/1.1 on a metrics port, which more may reach than the others: metrics and health, nothing else.
 func (s *Server) metricsMux() http.Handler {
 	mux := http.NewServeMux()
 	s.registerMetrics(mux)
-	return mux
+	return s.restrict(mux)
 }
 
 // debugMux serves HTTP/1.1 on a debug port.
@@ -49,7 +48,7 @@ func (s *Server) debugMux() http.Handler {
 	mux := http.NewServeMux()
 	s.registerDebug(mux, true)
 	mux.Handle("/{$}", http.RedirectHandler("/debug/actors", http.StatusFound))
-	return s.access.guardHost(mux)
+	return s.access.guardHost(s.restrict(mux))
 }
 
 func (s *Server) registerMetrics(mux *http.ServeMux) {
@@ -63,13 +62,13 @@ func (s *Server) registerDebug(mux *http.ServeMux, own bool) {
 	mux.Handle("/debug/actors", onlyGet(http.HandlerFunc(s.serveActors)))
 	mux.Handle("/debug/clients", onlyGet(http.HandlerFunc(s.serveClients)))
 	mux.Handle("/debug/keyspace", onlyGet(http.HandlerFunc(s.serveKeyspace)))
-	mux.Handle("/debug/vars", expvar.Handler())
+	mux.HandleFunc("/debug/vars", serveVars)
 	if s.cfg.LogLevel != nil {
 		mux.Handle("/debug/loglevel", s.serveLogLevel(own))
 	}
 	if s.cfg.Profiling {
 		mux.HandleFunc("/debug/pprof/", pprof.Index)
-		mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+		mux.HandleFunc("/debug/pprof/cmdline", serveCmdline)
 		mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)

@@ -17,15 +17,65 @@ const serviceIntrospect = "troupe.introspect.v1.Introspect"
 
 // registerIntrospect adds the service to the server of the client ports or of the debug ports.
 func (s *Server) registerIntrospect(to *grpc.Server) {
-	to.RegisterService(&grpc.ServiceDesc{
+	service := &grpc.ServiceDesc{
 		ServiceName: serviceIntrospect,
 		HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{{MethodName: "Get", Handler: s.introspectGet},
 			{MethodName: "Keyspace", Handler: s.introspectKeyspace}},
 		Streams:  []grpc.StreamDesc{{StreamName: "Watch", ServerStreams: true, Handler: s.introspectWatch}},
 		Metadata: "troupe/proto/introspect.proto",
-	}, s)
+	}
+	for i, method := range service.Methods {
+		service.Methods[i].Handler = s.rootMethod(method)
+	}
+	for i, stream := range service.Streams {
+		service.Streams[i].Handler = s.rootStream(stream)
+	}
+	to.RegisterService(service, s)
 }
+
+// asRoot runs an Introspect call for as long as its caller is root.
+func (s *Server) asRoot(caller context.Context, method string, run func(context.Context) error) error {
+	ctx, stop, err := whilePermitted(caller, func(ctx context.Context) error {
+		return s.guard.requireRoot(ctx, "Introspect."+method)
+	})
+	if err != nil {
+		return wireError(err)
+	}
+	defer stop()
+	err = run(ctx)
+	if ctx.Err() != nil && caller.Err() == nil {
+		return wireError(context.Cause(ctx))
+	}
+	return err
+}
+
+func (s *Server) rootMethod(method grpc.MethodDesc) grpc.MethodHandler {
+	return func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (out any, err error) {
+		err = s.asRoot(ctx, method.MethodName, func(ctx context.Context) (err error) {
+			out, err = method.Handler(s, ctx, decode, nil)
+			return err
+		})
+		return out, err
+	}
+}
+
+func (s *Server) rootStream(method grpc.StreamDesc) grpc.StreamHandler {
+	return func(_ any, stream grpc.ServerStream) error {
+		return s.asRoot(stream.Context(), method.StreamName, func(ctx context.Context) error {
+			return method.Handler(s, revocableStream{stream, ctx})
+		})
+	}
+}
+
+// revocableStream is a stream whose context also ends when its caller loses root.
+type revocableStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+// Context implements grpc.ServerStream.
+func (r revocableStream) Context() context.Context { return r.ctx }
 
 // introspectGet answers one picture.
 func (s *Server) introspectGet(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (
@@ -63,18 +113,18 @@ func (s *Server) introspectWatch(_ any, stream grpc.ServerStream) (err error) {
 	want := asked(in)
 	ticker := time.NewTicker(introspectInterval(in.GetIntervalSeconds()))
 	defer ticker.Stop()
-	for {
+	for stream.Context().Err() == nil { // root may have been lost while the request was awaited
 		if err := stream.SendMsg(pictureMessage(s.look(want))); err != nil {
 			return err
 		}
 		select {
 		case <-ticker.C:
 		case <-stream.Context().Done():
-			return status.FromContextError(stream.Context().Err()).Err()
 		case <-s.introspectEnd():
 			return status.Error(codes.Unavailable, "troupe: the member stops")
 		}
 	}
+	return status.FromContextError(stream.Context().Err()).Err()
 }
 
 // introspectEnd ends streams of pictures: those of the client ports with the drain, those of the debug ports with the

@@ -18,4 +18,11 @@ const (
 	keyspaceWaitersMax = 8
 	// debugConnectionsMax bounds the connections of the debug ports together: some operators and scrapers.
 	debugConnectionsMax = 256
+	// rootCheckInterval is how soon a running debug request notices that its caller is no longer root.
+	rootCheckInterval = time.Second
+	// rootCheckTimeout bounds the wait for a password check, or for the entry of a token.
+	rootCheckTimeout = 30 * time.Second
+	// basicLoginLifetime is how long a correct HTTP Basic password is remembered, basicLoginsMax for how many users.
+	basicLoginLifetime = 5 * time.Minute
+	basicLoginsMax     = 64
 )

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -43,6 +44,9 @@ func (s *Server) serveLogLevel(changeable bool) http.HandlerFunc {
 
 func (s *Server) changeLogLevel(w http.ResponseWriter, r *http.Request) bool {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, logLevelBytesMax))
+	if err == nil {
+		err = context.Cause(r.Context()) // the caller may have lost root while it sent the body
+	}
 	before := s.cfg.LogLevel.Level()
 	if err == nil {
 		err = s.cfg.LogLevel.SetLevel(strings.TrimSpace(string(body)))

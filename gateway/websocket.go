@@ -84,6 +84,9 @@ func (g *jsonGateway) serveWebsocket(w http.ResponseWriter, r *http.Request, cal
 	inner.Method, inner.Body = http.MethodPost, call.body
 	inner.ContentLength = -1
 	forwardToken(inner.Header)
+	if cookie, err := r.Cookie("token"); err == nil && g.server.access.trustsCookies(r) {
+		inner.Header.Set("Authorization", subprotocolToken+" "+cookie.Value) // takes precedence, as in etcd
+	}
 	out := &socketWriter{ctx: life, socket: socket, body: body, header: make(http.Header), conn: call.conn,
 		patience: g.server.pace.stream}
 	g.mux.ServeHTTP(&jsonWriter{ResponseWriter: out, call: call}, inner)
