@@ -138,7 +138,12 @@ type Config struct {
 	// read the answers; "*" in a list allows all.
 	HostWhitelist, CORS []string
 
-	// Waiting is for features that this version does not have.
+	// AuthToken is "simple" or "jwt," followed by options; see authactor.LoadTokenOptions.
+	AuthToken string
+	// AuditLog is the path of the audit log; empty means none.
+	AuditLog string
+
+	// Waiting holds further settings of authentication and TLS, and those of tracing.
 	Waiting WaitingConfig
 
 	// Features are the feature gates that were decided, by name, for /metrics; the others have their default.
@@ -153,13 +158,13 @@ type Config struct {
 	StopServingOnDefragment bool
 }
 
-// WaitingConfig are the settings of features that this version does not have, and SelfSignedCertValidity.
+// WaitingConfig holds settings that stay in this struct for compatibility.
 type WaitingConfig struct {
-	// BcryptCost and AuthTokenTTL, in seconds, are for authentication.
+	// BcryptCost applies to new passwords. AuthTokenTTL is how many seconds an unused simple token stays valid.
 	BcryptCost, AuthTokenTTL uint
-	// SelfSignedCertValidity, in years, applies to TLSConfig.AutoTLS. It stays in this struct for compatibility.
+	// SelfSignedCertValidity, in years, applies to TLSConfig.AutoTLS.
 	SelfSignedCertValidity uint
-	// TracingAddress, TracingServiceName, TracingInstanceID and TracingSamplingRate, per million, are for tracing.
+	// TracingAddress, TracingServiceName, TracingInstanceID and TracingSamplingRate have no effect.
 	TracingAddress, TracingServiceName, TracingInstanceID string
 	TracingSamplingRate                                   int
 }
@@ -231,6 +236,7 @@ func Default() Config {
 		RaftReadTimeout:       5 * time.Second,
 		RaftWriteTimeout:      5 * time.Second,
 		CompactHashCheckTime:  time.Minute,
+		AuthToken:             "simple",
 		Waiting: WaitingConfig{
 			BcryptCost: 10, AuthTokenTTL: 300, SelfSignedCertValidity: 1,
 			TracingAddress: "localhost:4317", TracingServiceName: "etcd",

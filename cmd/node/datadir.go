@@ -115,14 +115,8 @@ func (f *files) openDatabase(cfg *Config, seams Seams) error {
 		return err
 	}
 	f.file = file
-	if f.restored, err = storeactor.Restore(f.file, 0); err != nil {
-		return err
-	}
-	if f.restored.AuthEnabled {
-		return fmt.Errorf("the data directory %s has authentication enabled, which this version of troupe cannot enforce: "+
-			"go on with etcd, or disable authentication there first", cfg.dataDir())
-	}
-	return nil
+	f.restored, err = storeactor.Restore(f.file, 0)
+	return err
 }
 
 // openLog opens an existing WAL and brings the database up to its start.

@@ -3,8 +3,11 @@ package node
 import (
 	"context"
 	"errors"
+	"strings"
 
+	"troupe/authactor"
 	"troupe/cmd/node/internal/forward"
+	"troupe/gateway"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -25,12 +28,13 @@ func (t *Troupe) forwarder(calls int) *forward.Forwarder {
 // leaderRaft is raft with promotions forwarded: only the leader knows whether a learner has caught up.
 type leaderRaft struct {
 	*raftactor.Client
+	policy    func() *authactor.Policy
 	peers     *peerapi.Client
 	forwarder *forward.Forwarder
 }
 
 func (t *Troupe) forwardingRaft() leaderRaft {
-	return leaderRaft{t.Raft, t.peers, t.forwarder(promotionForwardsMax)}
+	return leaderRaft{t.Raft, t.Auth.Policy, t.peers, t.forwarder(promotionForwardsMax)}
 }
 
 // ChangeMembers is part of gateway.Raft. The result of a forwarded promotion has only its Members set.
@@ -57,8 +61,14 @@ func (r leaderRaft) forwardPromotion(ctx context.Context, m proto.Member) (*prot
 			return err
 		},
 		Remote: func(ctx context.Context, url string) error {
-			members, err := r.peers.Promote(ctx, url, m.ID)
-			if refusal = peerapi.Refusal(err); refusal != nil {
+			token := gateway.TokenOf(ctx)
+			if token == "" && r.policy().Enabled() {
+				// A certificate identifies the caller. The peer protocol cannot forward that, so it must call the leader.
+				refusal = raftactor.ErrNotLeader
+				return nil
+			}
+			members, err := r.peers.Promote(peerapi.WithToken(ctx, token), url, m.ID)
+			if refusal = promotionRefusal(err); refusal != nil {
 				return nil
 			}
 			after, uncertain = &proto.Membership{Members: members}, uncertain || err != nil
@@ -72,6 +82,18 @@ func (r leaderRaft) forwardPromotion(ctx context.Context, m proto.Member) (*prot
 		return nil, err
 	}
 	return after, nil
+}
+
+// promotionRefusal returns the leader's final answer to a promotion, or nil if another attempt may succeed. Only a
+// troupe leader says why it rejects a token.
+func promotionRefusal(err error) error {
+	for _, denial := range []error{authactor.ErrInvalidToken, authactor.ErrUserEmpty, authactor.ErrUserNotFound,
+		authactor.ErrPermissionDenied} {
+		if err != nil && strings.Contains(err.Error(), denial.Error()) {
+			return denial
+		}
+	}
+	return peerapi.Refusal(err)
 }
 
 // leaderLeases is the lease actor with renewals and lookups forwarded: only the leader keeps the time of leases.

@@ -46,6 +46,10 @@ func (p leaseProposer) ProposeInTerm(t proto.Term, r *pb.InternalRaftRequest,
 	if raft == nil {
 		return raftactor.ErrNotLeader
 	}
+	// Members check a revocation's user at apply. The lease actor retries a refused one, which is stamped again.
+	if policy := p.links.auth.Policy(); r.LeaseRevoke != nil && policy.Enabled() {
+		r.Header = &pb.RequestHeader{Username: "root", AuthRevision: policy.Revision()}
+	}
 	return raft.ProposeInTerm(t, r, p.timer.answered(r, answer))
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"troupe/authactor"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -22,6 +23,7 @@ type links struct {
 
 	hub    *watchactor.Client
 	leases *leaseactor.Client
+	auth   *authactor.Client
 	alarms *alarmRaiser
 }
 
@@ -97,6 +99,11 @@ func (l *links) notify() storeactor.Notify {
 		Installed: func(revision proto.Revision) {
 			l.leases.Reload()
 			l.hub.Reset(revision)
+		},
+		Logins: func(logins []proto.Login) { l.auth.LoginsApplied(logins) },
+		AuthChanged: func() {
+			l.auth.PolicyChanged()
+			l.hub.AccessChanged()
 		},
 		NoSpace: func() { l.alarms.noSpace() },
 	}

@@ -40,8 +40,9 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 		return errors.Join(ignoreEnd(ctx, err), sockets.close())
 	}
 	together := newCrowd()
-	// With other voters a heartbeat must never wait for a processor, so the member keeps all of them.
-	needsAll := func() bool { return t.Store.Tidying() || t.hasOtherVoters() }
+	// With other voters a heartbeat must never wait for a processor, so the member keeps all of them. Nor must a
+	// request wait for bcrypt.
+	needsAll := func() bool { return t.Store.Tidying() || t.hasOtherVoters() || t.Auth.Busy() }
 	tuneProcessors(tuning, needsAll, t.Watch.Delivering, together)
 	edge, err := newGateway(t, seams.LogLevel, together.note)
 	if err != nil {
@@ -128,6 +129,7 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
 		Raft:     gateway.GuardDisk(t.forwardingRaft(), t.Store),
 		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
+		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: c.MaxRequestBytes, TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
 		ConcurrentStreamsMax: c.MaxConcurrentStreams,

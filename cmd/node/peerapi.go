@@ -57,6 +57,9 @@ func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Mem
 	if err := m.waitApplied(ctx, m.t.Raft.Status().Commit); err != nil {
 		return nil, err
 	}
+	if err := m.t.requireRoot(ctx, peerapi.Token(ctx)); err != nil {
+		return nil, err
+	}
 	return m.t.Raft.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: id})
 }
 

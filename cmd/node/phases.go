@@ -21,6 +21,9 @@ func (t *Troupe) phases() []actors.Phase {
 	if t.Versions != nil {
 		add("versions", time.Second, "decides nothing more", t.Versions.Stop)
 	}
+	if t.Auth != nil {
+		add("auth", time.Second, "waiting logins fail; tokens can still be registered and checked", t.Auth.Stop)
+	}
 	if t.Leases != nil {
 		add("lease", time.Second, "no new revokes; raft is alive to refuse or finish those under way", t.Leases.Stop)
 	}
@@ -37,6 +40,9 @@ func (t *Troupe) phases() []actors.Phase {
 	}
 	if t.Store != nil {
 		add("store", 10*time.Second, "applies what it was given and writes it into the file", t.stopStore)
+	}
+	if t.audit != nil {
+		add("audit", 2*time.Second, "every request has been answered and recorded", t.stopAudit)
 	}
 	return all
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"troupe/authactor"
 	"troupe/cmd/node/internal/forward"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -29,6 +30,7 @@ func TestForwardPromotion_ALostResponseIsNotARefusal(t *testing.T) {
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: 2} },
 		Membership: func() *proto.Membership { return members }, Timeout: time.Minute, CallsMax: 1,
 	})}
+	r.policy = func() *authactor.Policy { return nil }
 	for _, want := range []error{raftactor.ErrTimeout, raftactor.ErrMemberNotLearner} {
 		if _, err := r.forwardPromotion(t.Context(), proto.Member{ID: 3}); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -23,9 +22,6 @@ func (d database) Export(ctx context.Context) (raftactor.DatabaseState, io.ReadC
 
 func (database) Inspect(path string) (raftactor.DatabaseState, error) {
 	info, err := storeactor.InspectSnapshot(path)
-	if err == nil && info.AuthEnabled {
-		err = errors.New("the cluster has authentication enabled, which this version of troupe cannot enforce")
-	}
 	return databaseState(info), err
 }
 

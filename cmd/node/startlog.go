@@ -58,6 +58,7 @@ func (c *Config) dangers() []string {
 		"what they alone have is lost; leave it out once the member has started")
 	when(c.MaxRequestBytes > requestBytesRecommended, "--max-request-bytes is above what is recommended, 10 MiB: each "+
 		"request is held in memory several times, and one that exceeds the bounds of the mailboxes is refused all the same")
+	when(c.bcryptCost() != c.Waiting.BcryptCost, "--bcrypt-cost is not between 4 and 31: passwords are hashed at cost 10")
 	when(c.QuotaBytes < 0, "--quota-backend-bytes is negative: nothing but the disk bounds the database")
 	when(c.MaxWALs == 0, "--max-wals is 0: segments of the log are never deleted and fill the disk in time")
 	when(c.BatchInterval > batchIntervalRecommended, "--backend-batch-interval is long: a start after a crash applies "+
@@ -66,7 +67,8 @@ func (c *Config) dangers() []string {
 	client, peer := c.tlsSides()
 	when(anyURL(slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs), unprotected(client.Flags)),
 		"client URLs are open to other machines and require no client certificate: whoever reaches them may read and "+
-			"change everything; use https with --trusted-ca-file, or keep them on a private network")
+			"change everything unless authentication is enabled; use https with --trusted-ca-file, "+
+			"or keep them on a private network")
 	when(anyURL(c.ListenPeerURLs, unprotected(peer.Flags)),
 		"peer URLs are open to other machines and require no client certificate: whoever reaches them may act as a "+
 			"member; use https with --peer-trusted-ca-file, or keep them on a private network")

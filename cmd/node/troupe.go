@@ -10,6 +10,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/authactor"
+	"troupe/authactor/audit"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/gateway"
 	"troupe/leaseactor"
@@ -29,6 +31,7 @@ type Troupe struct {
 	Store    *storeactor.Client
 	Watch    *watchactor.Client
 	Leases   *leaseactor.Client
+	Auth     *authactor.Client
 	Care     *storeactor.Caretaker
 	Versions *raftactor.Versions
 	Registry *prometheus.Registry
@@ -37,6 +40,8 @@ type Troupe struct {
 
 	transport    *transport.Transport
 	tls          tlsSets
+	tokens       authactor.TokenOptions
+	audit        *audit.Log // nil without --audit-log
 	peerHTTP     *http.Client
 	peerVersions peerVersions
 	// restarted says that the member has run on this data directory before.
@@ -52,8 +57,8 @@ type Troupe struct {
 }
 
 // Assemble opens the data directory and starts the actors. The order of starting is the reverse of who tells whom: the
-// store before raft, which makes it move; hub and lease before raft too, because the store tells them from its first
-// turn on. On an error everything that was started has been stopped and the directory is closed.
+// store before raft, which makes it move; hub, auth and lease before raft too, because the store tells them from its
+// first turn on. On an error everything that was started has been stopped and the directory is closed.
 func Assemble(cfg Config, seams Seams) (*Troupe, error) {
 	return assemble(context.Background(), cfg, seams)
 }
@@ -61,20 +66,17 @@ func Assemble(cfg Config, seams Seams) (*Troupe, error) {
 // assemble is Assemble with a context that ends a new member's search for its cluster.
 func assemble(ctx context.Context, cfg Config, seams Seams) (*Troupe, error) {
 	seams = seams.withDefaults(&cfg)
-	sets, err := loadTLS(&cfg, seams)
-	if err != nil {
-		return nil, err
-	}
-	peerHTTP := transport.NewHTTPClient(cfg.dialConfig(sets.peer))
-	peers := peerapi.NewClient(peerHTTP)
-	f, err := openFiles(&cfg, seams, func() (bootstrap.Plan, error) { return cfg.plan(ctx, peers, seams.Log) })
-	if err != nil {
-		return nil, err
-	}
 	t := &Troupe{
-		System: seams.system(cfg.Name), Registry: seams.Registry, Meta: f.meta, cfg: cfg, log: seams.Log, file: f.file,
-		tls: sets, peers: peers, peerHTTP: peerHTTP, restarted: f.begun(), failed: make(chan error, 1),
+		System: seams.system(cfg.Name), Registry: seams.Registry, cfg: cfg, log: seams.Log, failed: make(chan error, 1),
 	}
+	f, err := t.open(ctx, seams)
+	if err != nil {
+		if t.audit != nil {
+			err = errors.Join(err, actors.StopInOrder(context.Background(), t.phases(), t.log))
+		}
+		return nil, err
+	}
+	t.Meta, t.file, t.restarted = f.meta, f.file, f.begun()
 	l := &links{}
 	l.alarms = &alarmRaiser{member: f.meta.Member, raft: l.bound, timer: &t.timer,
 		note: func(id proto.RequestID) { t.Store.NoteQuotaRaise(id) }}
@@ -85,6 +87,20 @@ func assemble(ctx context.Context, cfg Config, seams Seams) (*Troupe, error) {
 	return t, nil
 }
 
+// open opens the files that flags name and then the data directory, which a mistake in a flag thus leaves untouched.
+func (t *Troupe) open(ctx context.Context, seams Seams) (*files, error) {
+	err := t.prepareAuth()
+	if err != nil {
+		return nil, err
+	}
+	if t.tls, err = loadTLS(&t.cfg, seams); err != nil {
+		return nil, err
+	}
+	t.peerHTTP = transport.NewHTTPClient(t.cfg.dialConfig(t.tls.peer))
+	t.peers = peerapi.NewClient(t.peerHTTP)
+	return openFiles(&t.cfg, seams, func() (bootstrap.Plan, error) { return t.cfg.plan(ctx, t.peers, seams.Log) })
+}
+
 func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	cfg := &t.cfg
 	times, err := gateway.NewRequestTimes(t.Registry)
@@ -93,7 +109,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	}
 	t.timer = timer{t.System.Clock(), times}
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
-		File: f.file, Restored: f.restored, Log: seams.CommitLog(l), Notify: l.notify(),
+		File: f.file, Restored: f.restored, Log: seams.CommitLog(l), Notify: l.notify(), LoadAuth: authactor.LoadPolicy,
 		LeaseTTLMin: cfg.leaseTTLMin(), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
@@ -111,6 +127,9 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 		return fmt.Errorf("start the watch hub: %w", err)
 	}
 	l.hub = t.Watch
+	if err := t.spawnAuth(l, seams); err != nil {
+		return err
+	}
 	if err := t.spawnLeases(l); err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ var flagGroups = []flagGroup{
 	{"TLS for clients", clientTLSFlags},
 	{"TLS for peers", peerTLSFlags},
 	{"TLS for clients and peers", sharedTLSFlags},
+	{"Authentication and audit", authFlags},
 	{"Storage", storageFlags},
 	{"Requests and clients", limitFlags},
 	{"Plain HTTP", httpFlags},
@@ -37,7 +38,7 @@ var flagGroups = []flagGroup{
 	{"Logging", loggingFlags},
 	{"Features", featureFlags},
 	{"Left over from etcd v2 (checked; without effect)", legacyFlags},
-	{"For authentication and tracing (checked and kept; without effect in this version)", declareWaiting},
+	{"Tracing (not provided)", tracingFlags},
 	{"Unsafe: these can cost data", unsafeFlags},
 	{"Process", processFlags},
 }

@@ -25,10 +25,6 @@ which then replaces all others.
 		fmt.Fprintf(w, "\n%s:\n", g.title)
 		printFlags(w, fs)
 	}
-	fmt.Fprint(w, "\nNot in this version yet, accepted with this value only:\n")
-	for _, name := range sortedKeys(laterFlags) {
-		fmt.Fprintf(w, "  --%s %s\n", name, shown(laterFlags[name]))
-	}
 	fmt.Fprint(w, "\nNot provided:\n")
 	for _, name := range sortedKeys(notProvided) {
 		fmt.Fprintf(w, "  --%s\n      %s\n", name, notProvided[name])

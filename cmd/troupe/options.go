@@ -75,7 +75,7 @@ func (o *options) finish() error {
 	if d := &o.node.Discovery; d.SRVName != "" && d.SRVDomain == "" && !o.set["initial-cluster"] {
 		return errors.New("--discovery-srv-name needs --discovery-srv: give the DNS domain")
 	}
-	o.warnOfWaiting()
+	o.warnOfTracing()
 	return o.node.Validate()
 }
 

@@ -38,7 +38,7 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 		{"forgotten flag", []string{"--experimental-peer-magic=true"}, nil, []string{"feature gates"}},
 		{"flag of long ago", []string{"--enable-v2"}, nil, []string{"not provided", "v2 API"}},
 		{"stray word", []string{"start"}, nil, []string{`"start" is not a valid flag`}},
-		{"feature of a later version", []string{"--auth-token=jwt"}, nil, []string{"--auth-token", "leave it out"}},
+		{"tracing", []string{"--enable-distributed-tracing"}, nil, []string{"is not provided", "leave it out"}},
 		{"environment and flag", []string{"--name=a"}, []string{"ETCD_NAME=b"}, []string{"ETCD_NAME", "shadowed"}},
 		{"bad environment value", nil, []string{"ETCD_MAX_WALS=many"}, []string{"ETCD_MAX_WALS", "many"}},
 		{"ratio", []string{"--election-timeout=300"}, nil, []string{"at least as 5 times"}},
@@ -68,33 +68,11 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 	}
 }
 
-func TestParse_LaterFlagsAreAcceptedWithTheirNeutralValue(t *testing.T) {
-	for name, neutral := range laterFlags {
-		if _, err := parse([]string{"--" + name + "=" + neutral}, nil); err != nil {
-			t.Errorf("--%s=%s: %v", name, neutral, err)
-		}
-		wrong := map[string]string{"true": "false", "false": "true"}[neutral]
-		if wrong == "" {
-			wrong = "wrong"
-		}
-		_, err := parse([]string{"--" + name + "=" + wrong}, nil)
-		if err == nil || !strings.Contains(err.Error(), "--"+name+",") || !strings.Contains(err.Error(), "leave it out") {
-			t.Errorf("--%s=%s: %v", name, wrong, err)
-		}
-	}
-}
-
-// What shapes a feature that is not there, and does not turn it on, is no reason not to start.
-func TestParse_WhatWaitsForAFeatureIsKeptAndNamed(t *testing.T) {
-	for arg, want := range map[string]string{
-		"--bcrypt-cost=12": "authentication", "--bcrypt-cost=99": "authentication", "--auth-token-ttl=7": "authentication",
-		"--distributed-tracing-sampling-rate=-1":      "tracing",
-		"--distributed-tracing-sampling-rate=1000000": "tracing", "--distributed-tracing-address=x:1": "tracing",
-		"--distributed-tracing-service-name=troupe": "tracing", "--distributed-tracing-instance-id=a": "tracing",
-	} {
-		o, err := parse([]string{arg}, nil)
-		if err != nil || len(o.warnings) != 1 || !strings.Contains(o.warnings[0], arg+" is kept and has no effect yet") ||
-			!strings.Contains(o.warnings[0], "has no "+want) {
+func TestParse_AuthAndTracingValues(t *testing.T) {
+	for _, suffix := range []string{"sampling-rate=-1", "address=x:1", "service-name=troupe", "instance-id=a"} {
+		arg := "--distributed-tracing-" + suffix
+		o, err := parse([]string{arg, "--enable-distributed-tracing=false"}, nil)
+		if err != nil || len(o.warnings) != 1 || !strings.Contains(o.warnings[0], arg+" has no effect") {
 			t.Errorf("%s: warnings %q, error %v", arg, o.warnings, err)
 		}
 	}

@@ -56,9 +56,6 @@ func flagReference() string {
 		})
 	}
 	b.WriteString("\n## Not supported\n\n| flag or command | note |\n|---|---|\n")
-	for _, name := range sortedKeys(laterFlags) {
-		fmt.Fprintf(&b, "| `--%s` | only `%s` is accepted |\n", name, shown(laterFlags[name]))
-	}
 	for _, name := range sortedKeys(notProvided) {
 		fmt.Fprintf(&b, "| `--%s` | %s |\n", name, tableCell(notProvided[name]))
 	}

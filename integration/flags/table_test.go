@@ -15,7 +15,6 @@ const limit = 30 * time.Second
 // What troupe says about a flag of etcd.
 const (
 	implemented = "implemented"
-	later       = "later"
 	notProvided = "not provided"
 )
 
@@ -33,8 +32,6 @@ func helpOf(t *testing.T, kind harness.Kind) help {
 	flags, status := help{}, implemented
 	for line := range strings.SplitSeq(out.Stdout+out.Stderr, "\n") {
 		switch {
-		case strings.HasPrefix(line, "Not in this version yet"):
-			status = later
 		case strings.HasPrefix(line, "Not provided"):
 			status = notProvided
 		case strings.HasPrefix(line, "Taken and ignored"):
@@ -99,7 +96,7 @@ func TestFlags_EveryFlagOfEtcdIsAccountedFor(t *testing.T) {
 func TestFlags_WhatIsNotThereIsRefusedWithTheReason(t *testing.T) {
 	harness.TroupeOnly(t, "etcd has it")
 	for want, args := range map[string][][]string{
-		"leave it out":     {{"--auth-token=jwt"}, {"--enable-distributed-tracing"}},
+		"leave it out":     {{"--enable-distributed-tracing"}},
 		"is not provided:": {{"--discovery=x"}, {"--enable-v2"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
 	} {
 		for _, a := range args {

@@ -83,7 +83,8 @@ func Refusal(err error) error {
 func (c *Client) Promote(ctx context.Context, peerURL string, id proto.MemberID) ([]proto.Member, error) {
 	var members []proto.Member
 	if _, err := c.do(ctx, peerURL, call{method: http.MethodPost, path: pathPromote + strconv.FormatUint(uint64(id), 10),
-		limit: membersBytesMax, decode: func(body []byte) error { return decodeMembers(body, &members) }}); err != nil {
+		token: Token(ctx), limit: membersBytesMax,
+		decode: func(body []byte) error { return decodeMembers(body, &members) }}); err != nil {
 		return nil, err
 	}
 	return members, nil
@@ -132,6 +133,7 @@ func decodeMembers(body []byte, members *[]proto.Member) error {
 type call struct {
 	method, path string
 	cluster      proto.ClusterID // sent unless 0
+	token        string          // sent unless empty
 	contentType  string
 	body         []byte
 	limit        int64 // of the response body; 0 means responseBytesMax
@@ -154,6 +156,9 @@ func (c *Client) do(ctx context.Context, peerURL string, call call) (http.Header
 	}
 	if call.contentType != "" {
 		request.Header.Set("Content-Type", call.contentType)
+	}
+	if call.token != "" {
+		request.Header.Set(headerToken, call.token)
 	}
 	if call.cluster != 0 {
 		request.Header.Set(headerClusterID, call.cluster.String())

@@ -30,7 +30,8 @@ type Info interface {
 type Member interface {
 	Info
 	Leases
-	// Promote promotes a learner. Its errors are those of raftactor.Client.ChangeMembers.
+	// Promote promotes a learner if Token(ctx) permits it. Its other errors are those of
+	// raftactor.Client.ChangeMembers.
 	Promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error)
 	// HashKV hashes the keys up to a revision, 0 meaning the current one.
 	HashKV(ctx context.Context, revision proto.Revision) (Hash, error)
@@ -120,7 +121,8 @@ func (h memberHandler) promote(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the member ID is not a decimal number", http.StatusNotFound)
 		return
 	}
-	m, err := h.member.Promote(r.Context(), proto.MemberID(id))
+	ctx := WithToken(r.Context(), strings.TrimPrefix(r.Header.Get(headerToken), "Bearer "))
+	m, err := h.member.Promote(ctx, proto.MemberID(id))
 	switch {
 	case err == nil:
 		writeMembers(w, m)

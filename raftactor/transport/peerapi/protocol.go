@@ -16,6 +16,7 @@ const (
 	pathVersion    = "/version"
 
 	headerClusterID = "X-Etcd-Cluster-ID"
+	headerToken     = "Authorization"
 
 	contentJSON     = "application/json"
 	contentProtobuf = "application/protobuf"

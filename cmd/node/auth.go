@@ -1,0 +1,102 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/crypto/bcrypt"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway"
+	"troupe/proto"
+)
+
+// bcryptCost is the effective cost. As in etcd, a value out of range means the default.
+func (c *Config) bcryptCost() uint {
+	if cost := c.Waiting.BcryptCost; uint(bcrypt.MinCost) <= cost && cost <= uint(bcrypt.MaxCost) {
+		return cost
+	}
+	return uint(bcrypt.DefaultCost)
+}
+
+// prepareAuth reads the token keys and starts the audit log. It runs before the data directory is opened.
+func (t *Troupe) prepareAuth() (err error) {
+	if t.tokens, err = authactor.LoadTokenOptions(t.cfg.AuthToken); err != nil {
+		return fmt.Errorf("--auth-token: %w", err)
+	}
+	if len(t.tokens.Ignored) > 0 {
+		t.log.Warn().Strs("options", t.tokens.Ignored).Msg("--auth-token has unknown options, which are ignored")
+	}
+	if t.cfg.AuditLog == "" {
+		return nil
+	}
+	if dir := filepath.Dir(t.cfg.AuditLog); dir == filepath.Clean(t.cfg.dataDir()) {
+		if err := ensureDir(dir); err != nil {
+			return err
+		}
+	}
+	t.audit, err = audit.Spawn(t.System, audit.Config{Path: t.cfg.AuditLog, Metrics: t.Registry, Logger: t.log})
+	if err != nil {
+		return fmt.Errorf("--audit-log: %w", err)
+	}
+	return nil
+}
+
+func (t *Troupe) spawnAuth(l *links, seams Seams) (err error) {
+	t.Auth, err = authactor.Spawn(t.System, authactor.Config{
+		State: t.authState, CatchUp: t.catchUp, Tokens: t.tokens, BcryptCost: int(t.cfg.bcryptCost()),
+		SimpleTokenTTL: time.Duration(min(t.cfg.Waiting.AuthTokenTTL, math.MaxInt32)) * time.Second,
+		Work:           seams.Work, Metrics: t.Registry,
+	})
+	if err != nil {
+		return fmt.Errorf("start the auth actor: %w", err)
+	}
+	l.auth = t.Auth
+	return nil
+}
+
+func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
+	state := t.Store.State()
+	policy, _ := state.Auth.(*authactor.Policy)
+	return policy, state.Applied
+}
+
+// catchUp is authactor.Config.CatchUp. An index that does not exist costs one read round.
+func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
+	local := localMember{t, t.cfg.requestTimeout()}
+	if index <= t.Raft.Status().Commit {
+		return local.waitApplied(ctx, index)
+	}
+	return local.Linearize(ctx)
+}
+
+// requireRoot checks the token of a call that another member has forwarded.
+func (t *Troupe) requireRoot(ctx context.Context, token string) (err error) {
+	var who proto.Identity
+	if token != "" {
+		if who, err = t.Auth.Identify(ctx, token); err != nil {
+			return err
+		}
+	}
+	return t.Auth.Policy().CheckRoot(who)
+}
+
+// auditor returns a nil interface if there is no audit log.
+func (t *Troupe) auditor() gateway.Auditor {
+	if t.audit == nil {
+		return nil
+	}
+	return t.audit
+}
+
+// stopAudit drains the audit log. A stalled audit disk does not fail the shutdown.
+func (t *Troupe) stopAudit(ctx context.Context) error {
+	if err := t.audit.Stop(ctx); err != nil {
+		t.log.Error().Err(err).Msg("the audit log is stalled; its last records are lost")
+	}
+	return nil
+}
