@@ -47,7 +47,6 @@ type grants struct {
 type grantIndex struct {
 	mergeOnce sync.Once
 	merged    []keyInterval // sorted, with a gap between any two
-	hasEmpty  bool          // a permission covers no key; old versions of etcd stored those
 
 	treeOnce sync.Once
 	tree     *intervalNode
@@ -78,7 +77,7 @@ func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
 		return true
 	}
 	wanted := intervalOf(key, end)
-	if !wanted.empty() && !x.hasEmpty {
+	if !wanted.empty() {
 		return !x.merged[i].end.below(wanted.end)
 	}
 	x.treeOnce.Do(func() { x.tree = newIntervalTree(g.intervals(kind)) })
@@ -89,8 +88,7 @@ func (x *grantIndex) merge(list []keyInterval) {
 	slices.SortFunc(list, func(a, b keyInterval) int { return a.begin.compare(b.begin) })
 	for _, next := range list {
 		switch last := len(x.merged) - 1; {
-		case next.empty():
-			x.hasEmpty = true
+		case next.empty(): // old versions of etcd stored such permissions
 		case last < 0 || x.merged[last].end.below(next.begin):
 			x.merged = append(x.merged, next)
 		case x.merged[last].end.below(next.end):

@@ -2,10 +2,10 @@ package authactor
 
 import "cmp"
 
-// intervalNode is a node of a red-black interval tree, used only when a requested or a granted range ends before it
-// begins. etcd's search then skips subtrees that hold matches, so its verdict depends on the shape of its tree. Such a
-// range may be part of a transaction that writes, and all members must agree on whether that is allowed. This tree has
-// the same shape as etcd 3.7's: bottom-up insertion in stored order, sorted by begin and then end, ties to the right.
+// intervalNode is a node of a red-black interval tree, used only when a requested range ends at or before its key.
+// etcd's search then skips subtrees that hold matches, so its verdict depends on the shape of its tree. Such a range
+// may be part of a transaction that writes, and all members must agree on whether that is allowed. This tree has the
+// same shape as etcd 3.7's: bottom-up insertion in stored order, sorted by begin and then end, ties to the right.
 type intervalNode struct {
 	keyInterval
 	children [2]*intervalNode

@@ -2,6 +2,7 @@ package raftactor
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +104,10 @@ func TestValidateRequest_KeepsTheLogDecodable(t *testing.T) {
 		{"alarm", &etcdserverpb.InternalRaftRequest{Alarm: &etcdserverpb.AlarmRequest{Alarm: 1, Action: 1}}, true},
 		{"alarm action", &etcdserverpb.InternalRaftRequest{Alarm: &etcdserverpb.AlarmRequest{Action: 3}}, false},
 		{"alarm type", &etcdserverpb.InternalRaftRequest{Alarm: &etcdserverpb.AlarmRequest{Alarm: 7}}, false},
+		{"long user name", &etcdserverpb.InternalRaftRequest{
+			AuthUserAdd: &etcdserverpb.AuthUserAddRequest{Name: strings.Repeat("n", 32769)}}, false},
+		{"long role name", &etcdserverpb.InternalRaftRequest{
+			AuthRoleAdd: &etcdserverpb.AuthRoleAddRequest{Name: strings.Repeat("n", 32769)}}, false},
 		{"permission", &etcdserverpb.InternalRaftRequest{AuthRoleGrantPermission: &etcdserverpb.
 			AuthRoleGrantPermissionRequest{Perm: &authpb.Permission{PermType: 3}}}, false},
 	} {
