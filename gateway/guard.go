@@ -169,6 +169,33 @@ func (g *guard) submit(ctx context.Context, kind requestKind, r *pb.InternalRaft
 	return result, err
 }
 
+// withdraw deletes the key that a failed Lock or Campaign was permitted to write. If the caller's token or permission
+// has ended since, the member does it as root: the key would block every waiter behind it.
+func (g *guard) withdraw(ctx context.Context, p *place) error {
+	result, err := g.propose(ctx, kindTxn, &pb.InternalRaftRequest{Txn: removal(p.key, p.created)})
+	for attempt := 0; isDenial(err) && attempt < authAttemptsMax; attempt++ {
+		result, err = g.submit(ctx, kindTxn, &pb.InternalRaftRequest{Txn: removal(p.key, p.created),
+			Header: &pb.RequestHeader{Username: "root", AuthRevision: g.cfg.Auth.Policy().Revision()}})
+		g.audit(ctx, audit.Record{Kind: audit.Write, Operation: "Withdraw",
+			Targets: []audit.Target{{Op: "delete", Key: p.key}}}, err)
+	}
+	if err == nil {
+		release(result)
+	}
+	return err
+}
+
+// refuseInvalid returns the error for an invalid write. As in etcd a full quota comes first, unless authentication is
+// enabled: then only a permitted request may raise the alarm.
+func (g *guard) refuseInvalid(ctx context.Context, cost int, invalid error) error {
+	if g.policy() == nil {
+		if err := g.quota.check(ctx, cost); err != nil {
+			return err
+		}
+	}
+	return invalid
+}
+
 var memberOperations = map[raftactor.MemberVerb]string{
 	raftactor.AddMember: "MemberAdd", raftactor.RemoveMember: "MemberRemove",
 	raftactor.UpdateMember: "MemberUpdate", raftactor.PromoteMember: "MemberPromote",

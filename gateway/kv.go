@@ -113,7 +113,7 @@ func (s *Server) rangeKeys(ctx context.Context, r *pb.RangeRequest) (any, error)
 
 func (s *Server) put(ctx context.Context, r *pb.PutRequest) (any, error) {
 	if err := storeactor.CheckPut(r); err != nil {
-		return nil, err
+		return nil, s.guard.refuseInvalid(ctx, storeactor.PutCost(r), err)
 	}
 	return s.write(ctx, kindPut, &pb.InternalRaftRequest{Put: r})
 }
@@ -128,7 +128,7 @@ func (s *Server) deleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (any
 // txn runs a transaction: through the log if it may write, else against the published state.
 func (s *Server) txn(ctx context.Context, r *pb.TxnRequest) (any, error) {
 	if err := storeactor.CheckTxn(r, s.cfg.TxnOpsMax); err != nil {
-		return nil, err
+		return nil, s.guard.refuseInvalid(ctx, storeactor.TxnCost(r), err)
 	}
 	if storeactor.TxnReadOnly(r) {
 		return s.read(ctx, kindReadonlyTxn, storeactor.TxnSerializable(r), func(ctx context.Context) (*answer, error) {

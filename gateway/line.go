@@ -120,10 +120,10 @@ func (s *Server) leaveLine(ctx context.Context, p *place) (left bool) {
 	if p.held {
 		return false
 	}
-	if p.granted {
-		return s.revoke(ctx, p.lease)
+	if p.granted && s.revoke(ctx, p.lease) {
+		return true
 	}
-	_, err := s.removePlace(context.WithoutCancel(ctx), p.key, p.created)
+	err := s.guard.withdraw(context.WithoutCancel(ctx), p)
 	s.noteLeft(err)
 	return err == nil
 }
@@ -137,12 +137,15 @@ func (s *Server) noteLeft(err error) {
 // removePlace deletes a key if it is still the one that was created at a revision.
 func (s *Server) removePlace(ctx context.Context, key []byte, created int64) (*pb.TxnResponse, error) {
 	out := new(pb.TxnResponse)
-	err := decoded(out)(s.txn(ctx, &pb.TxnRequest{
+	return out, decoded(out)(s.txn(ctx, removal(key, created)))
+}
+
+func removal(key []byte, created int64) *pb.TxnRequest {
+	return &pb.TxnRequest{
 		Compare: []*pb.Compare{createdAt(key, created)},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{
 			RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}},
-	}))
-	return out, err
+	}
 }
 
 // errPlaceLost says that the key of a place is gone: its lease has ended, or somebody has deleted it.
