@@ -58,7 +58,8 @@ func (c *Config) dangers() []string {
 		"what they alone have is lost; leave it out once the member has started")
 	when(c.MaxRequestBytes > requestBytesRecommended, "--max-request-bytes is above what is recommended, 10 MiB: each "+
 		"request is held in memory several times, and one that exceeds the bounds of the mailboxes is refused all the same")
-	when(c.bcryptCost() != c.Waiting.BcryptCost, "--bcrypt-cost is not between 4 and 31: passwords are hashed at cost 10")
+	when(c.Waiting.BcryptCost != 0 && c.Waiting.BcryptCost != c.bcryptCost(),
+		"--bcrypt-cost is not between 4 and 31: passwords are hashed at cost 10")
 	when(c.QuotaBytes < 0, "--quota-backend-bytes is negative: nothing but the disk bounds the database")
 	when(c.MaxWALs == 0, "--max-wals is 0: segments of the log are never deleted and fill the disk in time")
 	when(c.BatchInterval > batchIntervalRecommended, "--backend-batch-interval is long: a start after a crash applies "+

@@ -1,0 +1,123 @@
+package authactor
+
+import (
+	"context"
+	"encoding/base64"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/crypto/bcrypt"
+
+	"troupe/actors"
+)
+
+func TestLogin_Refusals(t *testing.T) {
+	m := newTestMember(t, Config{})
+	m.commit(&pb.InternalRaftRequest{
+		AuthUserAdd: &pb.AuthUserAddRequest{Name: "cert", Options: &authpb.UserAddOptions{NoPassword: true}}})
+	m.commit(&pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "bad hash", HashedPassword: "AAAA"}})
+	m.onPropose = func() { t.Error("a refused login was proposed") }
+	for name, want := range map[string]error{
+		"alice": ErrAuthFailed, "unknown": ErrAuthFailed, "": ErrAuthFailed, "bad hash": ErrAuthFailed, "cert": ErrNoPassword,
+	} {
+		m.jobs, m.reads = 0, 0
+		m.login(name, "", want)
+		_, err := m.CheckPassword(t.Context(), name, "")
+		check(t, err, want)
+		if m.jobs != 2 || m.reads != 1 {
+			t.Errorf("%q: %d jobs and %d read rounds", name, m.jobs, m.reads)
+		}
+	}
+	m.disable()
+	m.login("alice", "pw", ErrNotEnabled)
+	// bcrypt reports a mismatch only after the whole computation.
+	check(t, bcrypt.CompareHashAndPassword(decoyHash(bcrypt.MinCost), nil), bcrypt.ErrMismatchedHashAndPassword)
+}
+
+func TestLogin_ConcurrentChanges(t *testing.T) {
+	newPassword := func(m *testMember) { m.setPassword("new") }
+	addBob := func(m *testMember) { m.addUser("bob") }
+	for name, c := range map[string]struct {
+		change         func(*testMember)
+		afterRead      bool
+		user, password string
+		want           error
+		jobs           int
+	}{
+		"old password":           {newPassword, false, "alice", "pw", ErrAuthFailed, 2},
+		"old password, proposed": {newPassword, true, "alice", "pw", ErrAuthFailed, 2},
+		"new password":           {newPassword, false, "alice", "new", nil, 2},
+		"new user":               {addBob, false, "bob", "pw", nil, 2},
+		"another user":           {addBob, true, "alice", "pw", nil, 1},
+		"disabled":               {(*testMember).disable, false, "alice", "pw", ErrNotEnabled, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newTestMember(t, Config{})
+			m.onPropose = sync.OnceFunc(func() { c.change(m) })
+			if !c.afterRead {
+				m.onRead = m.onPropose
+			}
+			if m.login(c.user, c.password, c.want); m.jobs != c.jobs {
+				t.Errorf("%d password checks, want %d", m.jobs, c.jobs)
+			}
+		})
+	}
+	m := newTestMember(t, Config{})
+	m.disable()
+	m.onRead = m.enable
+	m.accepts(m.login("alice", "pw", nil))
+	m.onRead = func() { m.setPassword("pw") }
+	m.login("alice", "pw", ErrOldRevision)
+}
+
+func TestHashPassword(t *testing.T) {
+	m := newTestMember(t, Config{})
+	longest := strings.Repeat("x", passwordBytesMax)
+	encoded, err := m.HashPassword(t.Context(), longest)
+	check(t, err, nil)
+	hash, err := base64.StdEncoding.DecodeString(encoded)
+	check(t, err, nil)
+	check(t, bcrypt.CompareHashAndPassword(hash, []byte(longest)), nil)
+	_, err = m.HashPassword(t.Context(), longest+"x")
+	check(t, err, ErrPasswordTooLong)
+}
+
+func TestActor_Flood(t *testing.T) {
+	var started []func()
+	var ran []string
+	m := newTestMember(t, Config{Work: func(job func()) { started = append(started, job) }})
+	submit := func(ctx context.Context, kind jobKind, name string) actors.Reply[struct{}] {
+		j := &job{ctx: ctx, kind: kind, run: func() { ran = append(ran, name) }, reply: actors.NewReply[struct{}]()}
+		check(t, m.ref.Tell(actors.Normal, j), nil)
+		m.steps.Run(100)
+		return j.reply
+	}
+	submit(t.Context(), compareJob, "first")
+	impatient, leave := context.WithCancel(t.Context())
+	for range waitingBound.Messages - 2 {
+		submit(impatient, compareJob, "abandoned")
+	}
+	submit(t.Context(), compareJob, "patient")
+	last := submit(t.Context(), compareJob, "last")
+	m.login("alice", "pw", ErrTooManyLogins)
+	submit(t.Context(), hashJob, "hash")
+	if len(started) != 1 || m.reads != 0 || !m.Busy() {
+		t.Fatalf("%d jobs started, %d read rounds, busy %t", len(started), m.reads, m.Busy())
+	}
+	leave()
+	for i := range 2 {
+		started[i]()
+		m.steps.Run(100)
+	}
+	check(t, m.Stop(t.Context()), nil)
+	started[2]()
+	if !slices.Equal(ran, []string{"first", "hash", "patient"}) {
+		t.Errorf("ran %q", ran)
+	}
+	_, err, _ := last.Poll()
+	check(t, err, actors.ErrStopped)
+}
