@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"strings"
@@ -155,6 +157,30 @@ func TestAuth_PagesNeedRootAndShowNoSecrets(t *testing.T) {
 	}
 }
 
+// startProfile starts a profile of an hour. The channel reports the end of the request.
+func (s *secured) startProfile(t *testing.T, user string) <-chan error {
+	r := succeeds(http.NewRequestWithContext(harness.Context(t, limit), http.MethodGet,
+		s.URL+"/debug/pprof/profile?seconds=3600", nil))(t)
+	r.SetBasicAuth(user, password)
+	ended := make(chan error, 1)
+	go func() {
+		response, err := s.HTTPClient().Do(r)
+		if err == nil {
+			_, err = io.Copy(io.Discard, response.Body)
+			_ = response.Body.Close()
+		}
+		ended <- err
+	}()
+	harness.Eventually(t, limit, "the profile runs", func() error {
+		stacks := s.expect(t, 200, "GET "+s.URL+"/debug/pprof/goroutine?debug=1", basic("root", password))
+		if !strings.Contains(stacks, "net/http/pprof.Profile") {
+			return errors.New("no such goroutine")
+		}
+		return nil
+	})
+	return ended
+}
+
 func TestAuth_LosingRootEndsAccess(t *testing.T) {
 	s, ctx := startSecured(t, nil), harness.Context(t, limit)
 	conn, admin := s.Conn(t), s.clientOf(t, "admin")
@@ -174,8 +200,12 @@ func TestAuth_LosingRootEndsAccess(t *testing.T) {
 	page := "GET " + s.URL + "/debug/actors"
 	s.expect(t, 200, page, basic("admin", password))
 	s.expect(t, 401, page, basic("admin", "new"))
+	profiled := s.startProfile(t, "admin")
 
 	succeeds(s.root.UserRevokeRole(ctx, "admin", "root"))(t)
+	if err := <-profiled; err != nil {
+		t.Errorf("the running profile: %v", err)
+	}
 	s.expect(t, 403, page, basic("admin", password))
 	if err := stream.RecvMsg(new(proto.IntrospectPicture)); code(err) != codes.PermissionDenied {
 		t.Errorf("the open stream: %v", err)
@@ -252,6 +282,19 @@ func TestAuth_Browsers(t *testing.T) {
 			t.Errorf("%+v: %s, %v", c, got, errors.Join(sent, err))
 		}
 	}
+	t.Run("Chromium loses root", func(t *testing.T) {
+		proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", s.Endpoint()
+			r.Out.SetBasicAuth("root", password)
+			if r.In.URL.RawQuery != "" { // a poll
+				r.Out.SetBasicAuth("guest", password)
+			}
+		}})
+		defer proxy.Close()
+		if !strings.Contains(findBrowser(t).dom(t, proxy.URL+"/debug/clients"), ">reload to sign in as root<") {
+			t.Error("the page does not say why it has stopped")
+		}
+	})
 	t.Run("Chromium", func(t *testing.T) {
 		dom := findBrowser(t).dom(t, strings.Replace(s.URL, "//", "//admin:"+password+"@", 1)+"/debug/actors")
 		if !strings.Contains(dom, `class="live on"`) {
