@@ -34,11 +34,6 @@ var refusals = []refusal{
 	{"update of a member to URLs that are none",
 		"etcd takes them, and a member of etcd that has to reach them ends over it, at this and every later start",
 		hasBadURLs},
-	{"calls of the Auth service", "auth is a later storey; until then nothing may look as if it protected anything",
-		func(m proto.Message) bool {
-			name := string(m.ProtoReflect().Descriptor().Name())
-			return strings.HasPrefix(name, "Auth") && strings.HasSuffix(name, "Request")
-		}},
 }
 
 func deliberatelyRefused(s step) *refusal {

@@ -18,5 +18,10 @@
 //	go test ./integration/differential -v -differential.seed=N
 //	go test ./integration/differential -v -differential.script=FILE
 //
+// TestAuth runs random scripts in which users, roles and permissions change and each call has a caller. They are not
+// shrunk: -differential.seed replays one and prints every call with etcd's answer.
+//
+//	go test ./integration/differential -v -run TestAuth -timeout 0 -differential.minutes=10
+//
 // The package has no code outside its tests.
 package differential

@@ -301,11 +301,12 @@ func (d dice) grant() *pb.LeaseGrantRequest {
 		TTL: pick[int64](d, 5000, 6000, 9_000_000_000, 9_000_000_001, math.MaxInt64)}
 }
 
+// auth draws a call that leaves authentication off and creates nothing. authDice draws the others.
 func (d dice) auth() step {
 	return pick(d, call("AuthEnable", &pb.AuthEnableRequest{}), call("AuthStatus", &pb.AuthStatusRequest{}),
 		call("Authenticate", &pb.AuthenticateRequest{Name: "root", Password: "x"}),
-		call("UserAdd", &pb.AuthUserAddRequest{Name: "root", Password: "x"}),
-		call("RoleAdd", &pb.AuthRoleAddRequest{Name: "root"}), call("UserList", &pb.AuthUserListRequest{}))
+		call("UserAdd", &pb.AuthUserAddRequest{Password: "x"}),
+		call("RoleAdd", &pb.AuthRoleAddRequest{}), call("UserList", &pb.AuthUserListRequest{}))
 }
 
 func (d dice) alarmMember() uint64 { return pick[uint64](d, 0, 12345, math.MaxUint64) }

@@ -24,6 +24,8 @@ const (
 	leftVersion  = "etcd's storage version just after a start: it raises it seconds later"
 	leftGrouping = "which revisions share a response of a watch, and its header's revision: at least the last event's"
 	leftPeriodic = "number of periodic progress notifications: none may go back, none may precede an event it covers"
+	leftTokens   = "simple tokens after a restart: they survive only if their log entry is applied again"
+	leftSalts    = "password hashes after the bcrypt version and cost: the salt is random"
 )
 
 // storageVersion is that of the two servers.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,9 @@ const snapshotPieceBytes = 32 << 10
 
 // snapshotLook is how long a compaction is given between two looks at how far it has come.
 const snapshotLook = 20 * time.Millisecond
+
+// bcryptHash matches a password hash and captures its version and cost.
+var bcryptHash = regexp.MustCompile(`(\$2a\$\d\d\$)[./A-Za-z0-9]{53}`)
 
 // snapshotTaken is what one server sent, without what is left out of the comparison.
 type snapshotTaken struct {
@@ -201,6 +205,9 @@ func (r *fileReader) record(bucket string, key, value []byte) (string, error) {
 		r.leave(leftIDs)
 		id, err := r.memberID(key)
 		return fmt.Sprintf("%d = %q", id, value), err
+	case "authUsers":
+		r.leave(leftSalts)
+		value = bcryptHash.ReplaceAll(value, []byte("$1"))
 	case "alarm": // the record is the key
 		alarm := new(pb.AlarmMember)
 		err := proto.Unmarshal(key, alarm)

@@ -27,6 +27,9 @@ const (
 	verbDownAndUp   = "DownAndUp"   // a downgrade until both are at its target, and a cancellation until both are back
 	verbKill        = "Kill"        // kill -9 of both servers, and a start
 	verbRestart     = "Restart"     // SIGTERM of both servers, and a start
+
+	verbWatchOnce     = "WatchOnce"     // WatchOnce CREATE_REQUEST: the first response on a new stream
+	verbKeepAliveOnce = "KeepAliveOnce" // KeepAliveOnce REQUEST: the same for a renewal
 )
 
 // method is one unary call.
@@ -65,18 +68,37 @@ var methods = map[string]method{
 		&pb.MemberPromoteResponse{}},
 	"Downgrade":  {"/etcdserverpb.Maintenance/Downgrade", &pb.DowngradeRequest{}, &pb.DowngradeResponse{}},
 	"MoveLeader": {"/etcdserverpb.Maintenance/MoveLeader", &pb.MoveLeaderRequest{}, &pb.MoveLeaderResponse{}},
+
+	"AuthDisable": {"/etcdserverpb.Auth/AuthDisable", &pb.AuthDisableRequest{}, &pb.AuthDisableResponse{}},
+	"UserGet":     {"/etcdserverpb.Auth/UserGet", &pb.AuthUserGetRequest{}, &pb.AuthUserGetResponse{}},
+	"UserDelete":  {"/etcdserverpb.Auth/UserDelete", &pb.AuthUserDeleteRequest{}, &pb.AuthUserDeleteResponse{}},
+	"UserChangePassword": {"/etcdserverpb.Auth/UserChangePassword", &pb.AuthUserChangePasswordRequest{},
+		&pb.AuthUserChangePasswordResponse{}},
+	"UserGrantRole": {"/etcdserverpb.Auth/UserGrantRole", &pb.AuthUserGrantRoleRequest{},
+		&pb.AuthUserGrantRoleResponse{}},
+	"UserRevokeRole": {"/etcdserverpb.Auth/UserRevokeRole", &pb.AuthUserRevokeRoleRequest{},
+		&pb.AuthUserRevokeRoleResponse{}},
+	"RoleGet":    {"/etcdserverpb.Auth/RoleGet", &pb.AuthRoleGetRequest{}, &pb.AuthRoleGetResponse{}},
+	"RoleList":   {"/etcdserverpb.Auth/RoleList", &pb.AuthRoleListRequest{}, &pb.AuthRoleListResponse{}},
+	"RoleDelete": {"/etcdserverpb.Auth/RoleDelete", &pb.AuthRoleDeleteRequest{}, &pb.AuthRoleDeleteResponse{}},
+	"RoleGrantPermission": {"/etcdserverpb.Auth/RoleGrantPermission", &pb.AuthRoleGrantPermissionRequest{},
+		&pb.AuthRoleGrantPermissionResponse{}},
+	"RoleRevokePermission": {"/etcdserverpb.Auth/RoleRevokePermission", &pb.AuthRoleRevokePermissionRequest{},
+		&pb.AuthRoleRevokePermissionResponse{}},
 }
 
 // requests of the verbs that have one and are not unary.
 var requests = map[string]proto.Message{
 	verbWatch: &pb.WatchRequest{}, verbRangeStream: &pb.RangeRequest{},
 	verbKeepAlive: &pb.LeaseKeepAliveRequest{}, verbShortLease: &pb.LeaseGrantRequest{},
+	verbWatchOnce: &pb.WatchCreateRequest{}, verbKeepAliveOnce: &pb.LeaseKeepAliveRequest{},
 }
 
 // step is one line of a script.
 type step struct {
 	verb        string
-	stream      int // for Expire, the lease
+	caller      string // whose token the call carries, written as "@alice Put ..."
+	stream      int    // for Expire, the lease
 	request     proto.Message
 	count, size int
 	prefix      string
@@ -94,6 +116,10 @@ func watchStep(stream int, request *pb.WatchRequest) step {
 func (s step) GoString() string { return s.String() }
 
 func (s step) String() string {
+	if caller := s.caller; caller != "" {
+		s.caller = ""
+		return "@" + caller + " " + s.String()
+	}
 	switch s.verb {
 	case verbKill, verbRestart, verbSnapshot, verbDownAndUp:
 		return s.verb
@@ -115,6 +141,11 @@ func text(m proto.Message) string {
 // parseStep reads what String prints.
 func parseStep(line string) (step, error) {
 	verb, rest, _ := strings.Cut(line, " ")
+	if caller, found := strings.CutPrefix(verb, "@"); found {
+		s, err := parseStep(rest)
+		s.caller = caller
+		return s, err
+	}
 	s := step{verb: verb}
 	fields := strings.Fields(rest)
 	numbers := func(at ...*int) (err error) {

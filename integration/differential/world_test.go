@@ -34,7 +34,7 @@ const (
 
 // serverFlags make the limits small, so that small requests reach them, and periodic progress frequent.
 var serverFlags = []string{"--max-request-bytes", "20000", "--max-txn-ops", "8",
-	"--watch-progress-notify-interval", "200ms", "--max-learners", "2"}
+	"--watch-progress-notify-interval", "200ms", "--max-learners", "2", "--bcrypt-cost", "4"}
 
 // The two sides. etcd is the one that is right.
 const (
@@ -51,12 +51,14 @@ type side struct {
 	watches   [streamsMax]*watchStream
 	recorder  *watchStream // sees all events of the script
 	keepAlive grpc.BidiStreamingClient[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]
+	tokens    map[string]string // the last one issued to each user
 }
 
 // world runs scripts on both servers.
 type world struct {
 	t     *testing.T
 	sides [sides]*side
+	flags []string // added to serverFlags
 	// base is what scripts' revisions lack to the servers'. now and compact are in the script's revisions.
 	base, now, compact int64
 	// alarmed says that an alarm may be raised. It only guides the generator.
@@ -127,7 +129,8 @@ func (w *world) replace() {
 	w.stop()
 	kinds := [sides]harness.Kind{etcdSide: harness.Etcd, troupeSide: harness.Troupe}
 	for i, kind := range kinds {
-		w.sides[i] = &side{server: harness.New(w.t, harness.Options{Kind: kind, Args: serverFlags})}
+		server := harness.New(w.t, harness.Options{Kind: kind, Args: slices.Concat(serverFlags, w.flags)})
+		w.sides[i] = &side{server: server, tokens: map[string]string{}}
 	}
 	w.start()
 	w.served, w.ready = 0, true
@@ -145,15 +148,16 @@ func (w *world) start() {
 			return err
 		}
 		s.conn = conn
+		if len(s.members) > 0 {
+			return nil
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 		defer cancel()
 		r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
 		if err != nil {
 			return err
 		}
-		if len(s.members) == 0 {
-			s.members = []uint64{r.Header.MemberId}
-		}
+		s.members = []uint64{r.Header.MemberId}
 		return nil
 	})
 	for _, err := range errs {
@@ -385,8 +389,20 @@ func (w *world) restart(s step) *difference {
 		return d
 	}
 	w.use("how streams end with their server")
-	w.counters.restarts++
 	members := w.membersBefore()
+	w.stopAndStart(s)
+	w.membersAgain(members)
+	w.models, w.closed = nil, [streamsMax]bool{}
+	w.record()
+	if d := w.look(true); d != nil {
+		return d
+	}
+	return w.snapshot(step{verb: verbSnapshot})
+}
+
+// stopAndStart stops both servers in the way the step names, and starts them again.
+func (w *world) stopAndStart(s step) {
+	w.counters.restarts++
 	both(w, func(side *side) any {
 		side.leave()
 		side.conn.Close()
@@ -398,13 +414,6 @@ func (w *world) restart(s step) *difference {
 		return nil
 	})
 	w.start()
-	w.membersAgain(members)
-	w.models, w.closed = nil, [streamsMax]bool{}
-	w.record()
-	if d := w.look(true); d != nil {
-		return d
-	}
-	return w.snapshot(step{verb: verbSnapshot})
 }
 
 // fill puts many keys.
@@ -483,13 +492,16 @@ func (w *world) ask(s step) [sides]answer {
 	answers := both(w, func(side *side) answer {
 		ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 		defer cancel()
-		reply, err := side.call(ctx, s.verb, side.outbound(request))
+		reply, err := side.call(side.as(ctx, s.caller), s.verb, side.outbound(request))
 		if err != nil {
 			got := status.Convert(err)
 			return answer{err: fmt.Sprintf("%v: %s", got.Code(), got.Message())}
 		}
 		shift(reply, -w.base)
 		side.inbound(reply)
+		if r, ok := reply.(*pb.AuthenticateResponse); ok && r.Token != "" {
+			side.tokens[request.(*pb.AuthenticateRequest).Name], r.Token = r.Token, "issued"
+		}
 		return answer{reply: reply}
 	})
 	if answers[0].reply != nil && answers[1].reply != nil {
@@ -510,6 +522,10 @@ func (s *side) call(ctx context.Context, verb string, request proto.Message) (pr
 	switch verb {
 	case verbRangeStream:
 		return s.rangeStream(ctx, request.(*pb.RangeRequest))
+	case verbWatchOnce:
+		return firstResponse(ctx, create(request.(*pb.WatchCreateRequest)), pb.NewWatchClient(s.conn).Watch)
+	case verbKeepAliveOnce:
+		return firstResponse(ctx, request.(*pb.LeaseKeepAliveRequest), pb.NewLeaseClient(s.conn).LeaseKeepAlive)
 	case verbKeepAlive:
 		return s.renew(request.(*pb.LeaseKeepAliveRequest))
 	}
