@@ -100,10 +100,17 @@ func (w *authWorld) login(user string) step {
 
 // do runs one step. The script continues after a difference that cannot have changed any state.
 func (w *authWorld) do(s step) {
-	if w.diverged || deliberatelyRefused(s) != nil {
+	if w.diverged {
 		return
 	}
 	w.counters.steps++
+	if why := deliberatelyRefused(s); why != nil {
+		if d := w.refusedByTroupe(s, why); d != nil {
+			w.diverged = true
+			w.t.Errorf("seed %d: %v", w.seed, d)
+		}
+		return
+	}
 	if s.request == nil {
 		w.trace(s, "")
 		w.stopAndStart(s)

@@ -87,13 +87,15 @@ func (d authDice) role() string {
 	return pick(d.dice, "r1", "r2", "r3")
 }
 
+const notBase64 = "not-base64!"
+
 // password draws a plain and a hashed password. Root always gets one that works, or the script would be locked out.
 func (d authDice) password(user string) (plain, hashed string) {
 	if user == root || !d.rare(2) {
 		return pick(d.dice, "one", "two"), ""
 	}
 	return pick(d.dice, "", "", "one", strings.Repeat("p", 72), strings.Repeat("p", 73)),
-		pick(d.dice, "", "", "bm90IGJjcnlwdA==", "not-base64!")
+		pick(d.dice, "", "", "bm90IGJjcnlwdA==", notBase64)
 }
 
 func (d authDice) userChange() step {
@@ -101,6 +103,9 @@ func (d authDice) userChange() step {
 	plain, hashed := d.password(user)
 	switch n := d.below(32); {
 	case n < 8:
+		if plain == "" && hashed != notBase64 {
+			hashed = "" // troupe would store the hash, while etcd sets the empty password
+		}
 		r := &pb.AuthUserAddRequest{Name: user, Password: plain, HashedPassword: hashed}
 		if d.rare(2) {
 			r.Options = &authpb.UserAddOptions{NoPassword: user != root && d.rare(1)}

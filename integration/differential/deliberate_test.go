@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
@@ -34,6 +35,12 @@ var refusals = []refusal{
 	{"update of a member to URLs that are none",
 		"etcd takes them, and a member of etcd that has to reach them ends over it, at this and every later start",
 		hasBadURLs},
+	{"a new user with only a password hash, which is not base64",
+		"etcd ignores the hash and sets the empty password",
+		func(m proto.Message) bool {
+			r, ok := m.(*pb.AuthUserAddRequest)
+			return ok && r.Password == "" && r.HashedPassword == notBase64 && !r.GetOptions().GetNoPassword()
+		}},
 }
 
 func deliberatelyRefused(s step) *refusal {
@@ -59,7 +66,8 @@ func (w *world) refusedByTroupe(s step, why *refusal) *difference {
 	shift(request, w.base)
 	ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 	defer cancel()
-	_, err := w.sides[troupeSide].call(ctx, s.verb, request)
+	troupe := w.sides[troupeSide]
+	_, err := troupe.call(troupe.as(ctx, s.caller), s.verb, request)
 	if err == nil { // for whatever reason: more than this may be wrong with it
 		return &difference{s.String(), "(not asked; troupe should refuse: " + why.reason + ")", "{}"}
 	}
@@ -136,7 +144,7 @@ func (w *world) eachKeyOnce(request *pb.RangeRequest, reply *pb.RangeResponse) b
 
 // deliberate reports whether two answers may differ.
 func (w *world) deliberate(s step, etcd, troupe answer) bool {
-	for _, d := range answerDifferences {
+	for _, d := range slices.Concat(answerDifferences, authDifferences) {
 		if d.matches(w, s, etcd, troupe) {
 			w.use(d.name)
 			return true
@@ -148,6 +156,9 @@ func (w *world) deliberate(s step, etcd, troupe answer) bool {
 // hasUnknownEnum reports whether a request that goes through the log has an enum value without a name.
 func hasUnknownEnum(m proto.Message) (found bool) {
 	switch r := m.(type) {
+	case *pb.AuthRoleGrantPermissionRequest:
+		_, known := authpb.Permission_Type_name[int32(r.GetPerm().GetPermType())]
+		return !known
 	case *pb.AlarmRequest:
 		_, action := pb.AlarmRequest_AlarmAction_name[int32(r.Action)]
 		_, kind := pb.AlarmType_name[int32(r.Alarm)]

@@ -19,7 +19,8 @@
 //	go test ./integration/differential -v -differential.script=FILE
 //
 // TestAuth runs random scripts in which users, roles and permissions change and each call has a caller. They are not
-// shrunk: -differential.seed replays one and prints every call with etcd's answer.
+// shrunk: -differential.seed replays one and prints every call with etcd's answer. Their deliberate differences are
+// in authdeliberate_test.go.
 //
 //	go test ./integration/differential -v -run TestAuth -timeout 0 -differential.minutes=10
 //
