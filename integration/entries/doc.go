@@ -7,5 +7,8 @@
 //
 //	go test ./integration/entries -entries.seed=N -entries.steps=M
 //
+// A second test writes entries with users, roles and permissions into a WAL, lets both servers replay it, and compares
+// their databases and apply metrics. It takes the same flags.
+//
 // The package has no code outside its tests.
 package entries
