@@ -1,0 +1,123 @@
+package auth
+
+import (
+	"go/scanner"
+	"go/token"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+const (
+	troupePage = "etcd has no such page"
+	openInEtcd = "etcd serves it to anyone, though it shows the command line or the internals of the process"
+)
+
+// pageCases are the HTTP routes of the client port outside the JSON gateway.
+var pageCases = map[string]struct {
+	level          level
+	query, differs string
+}{
+	"/version": {}, "/metrics": {}, "/health": {}, "/livez": {}, "/livez/serializable_read": {},
+	"/readyz": {}, "/readyz/data_corruption": {}, "/readyz/linearizable_read": {}, "/readyz/non_learner": {},
+	"/readyz/serializable_read": {},
+
+	"/readyz/disk":         {anyone, "", troupePage},
+	"/readyz/space":        {anyone, "", troupePage},
+	"/debug/actors":        {rootOnly, "", troupePage},
+	"/debug/clients":       {rootOnly, "", troupePage},
+	"/debug/keyspace":      {rootOnly, "", troupePage},
+	"/debug/loglevel":      {rootOnly, "", troupePage},
+	"/debug/vars":          {rootOnly, "", openInEtcd},
+	"/debug/pprof/":        {rootOnly, "", openInEtcd},
+	"/debug/pprof/heap":    {rootOnly, "", openInEtcd},
+	"/debug/pprof/cmdline": {rootOnly, "", openInEtcd},
+	"/debug/pprof/symbol":  {rootOnly, "", openInEtcd},
+	"/debug/pprof/profile": {rootOnly, "?seconds=1", openInEtcd},
+	"/debug/pprof/trace":   {rootOnly, "?seconds=0.01", openInEtcd},
+}
+
+func comparePages(t *testing.T, troupe, etcd *fixture) {
+	for path, c := range pageCases {
+		for i, who := range troupe.callers() {
+			want := http.StatusOK
+			if level(i) < min(c.level, anyUser) {
+				want = http.StatusUnauthorized
+			} else if level(i) < c.level {
+				want = http.StatusForbidden
+			}
+			if got, body := who.get(t, path+c.query); got != want {
+				t.Errorf("%s as %s: got %d %.100q, want %d", path, who.name, got, body, want)
+			}
+			if c.differs != "" && i > 0 {
+				continue // one caller proves the difference
+			}
+			if inEtcd, _ := etcd.callers()[i].get(t, path+c.query); (inEtcd == want) != (c.differs == "") {
+				t.Errorf("%s as %s: troupe %d, etcd %d, listed difference %q", path, who.name, want, inEtcd, c.differs)
+			}
+		}
+	}
+}
+
+var (
+	pathLiteral = regexp.MustCompile("^[\"`](?:[A-Z]+ )?(/[a-z][\\w/.{}-]*)[\"`]$")
+	probeCheck  = regexp.MustCompile(`\[\+\](\w+) ok`)
+)
+
+// checkRouteCoverage requires a case for every path that the client port serves. A ServeMux cannot list its patterns,
+// so the candidates are the string literals in the gateway's source and the checks that the probes list.
+func checkRouteCoverage(t *testing.T, f *fixture) {
+	candidates := pathsInSource(t)
+	for _, probe := range []string{"/livez", "/readyz"} {
+		_, body := f.root.get(t, probe+"?verbose")
+		for _, match := range probeCheck.FindAllStringSubmatch(body, -1) {
+			candidates = append(candidates, probe+"/"+match[1])
+		}
+	}
+	var jsonRoutes []string
+	for _, m := range methods() {
+		jsonRoutes = append(jsonRoutes, m.routes...)
+	}
+	for _, known := range []string{"/debug/actors", "/readyz/non_learner", "/v3/kv/lease/revoke"} {
+		if !slices.Contains(candidates, known) && !slices.Contains(jsonRoutes, known) {
+			t.Errorf("route discovery missed %s", known)
+		}
+	}
+	for _, path := range candidates {
+		if _, found := pageCases[path]; found || slices.Contains(jsonRoutes, path) {
+			continue
+		}
+		if code, _ := f.root.get(t, path); code != http.StatusNotFound {
+			t.Errorf("%s returns %d but has no case: add it to pageCases", path, code)
+		}
+	}
+}
+
+func pathsInSource(t *testing.T) (paths []string) {
+	t.Helper()
+	root, err := harness.ModuleRoot()
+	must(t, err)
+	files, err := filepath.Glob(filepath.Join(root, "gateway", "*.go"))
+	must(t, err)
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		source, err := os.ReadFile(name)
+		must(t, err)
+		var s scanner.Scanner
+		s.Init(token.NewFileSet().AddFile(name, -1, len(source)), source, nil, 0)
+		for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
+			if match := pathLiteral.FindStringSubmatch(text); match != nil {
+				paths = append(paths, match[1])
+			}
+		}
+	}
+	return paths
+}

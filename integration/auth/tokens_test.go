@@ -1,0 +1,187 @@
+package auth
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"troupe/integration/harness"
+	"troupe/integration/testpki"
+)
+
+// expectAccess checks a read and a write of /a/k.
+func (c caller) expectAccess(t *testing.T, want string) {
+	t.Helper()
+	c.expect(t, want, "KV/Range", `{"key":'/a/k'}`)
+	c.expect(t, want, "KV/Put", `{"key":'/a/k'}`)
+}
+
+// writerClient returns etcd's client, which logs in again when its token is rejected.
+func (f *fixture) writerClient(t *testing.T) *clientv3.Client {
+	t.Helper()
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{f.URL}, DialTimeout: patience, Logger: zap.NewNop(),
+		Username: "writer", Password: password("writer")})
+	must(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+func TestSimpleToken_IsValidUntilCredentialsChange(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	client := f.writerClient(t)
+	f.addUser(t, "other")
+	f.writer.expectAccess(t, ok)
+	secret, index, _ := strings.Cut(f.writer.token, ".")
+	for _, token := range []string{secret, secret + ".", "." + index, secret + ".1", secret + ".-1", secret + ".0" + index,
+		f.writer.token + ".1", secret[1:] + "." + index, basic("writer", password("writer"))} {
+		f.writer.withToken(token, token).expectAccess(t, invalidToken)
+	}
+
+	f.root.do(t, "Auth/UserChangePassword", credentials("writer"))
+	f.writer.expectAccess(t, invalidToken)
+
+	f.writer = f.login(t, "writer")
+	f.root.do(t, "Auth/UserDelete", `{"name":"writer"}`)
+	f.root.do(t, "Auth/UserAdd", credentials("writer"))
+	f.root.do(t, "Auth/UserGrantRole", `{"user":"writer","role":"writer"}`)
+	f.writer.expectAccess(t, invalidToken)
+	if r := <-client.Watch(harness.Context(t, patience), "/a/k", clientv3.WithRev(1)); len(r.Events) == 0 {
+		t.Errorf("the client of a re-added user cannot watch: %v", r.Err())
+	}
+
+	earlier := f.login(t, "writer")
+	f.root.do(t, "Auth/AuthDisable", `{}`)
+	earlier.expectAccess(t, ok) // tokens are ignored while auth is disabled
+	f.invalid.expectAccess(t, ok)
+	f.invalid.watch(t, "/b/k")
+	f.enable(t)
+	earlier.expectAccess(t, invalidToken)
+}
+
+// A client logs in again after "invalid auth token", but not after "permission denied".
+func TestSimpleToken_ExpiryRefusesOnlyNewWatches(t *testing.T) {
+	t.Parallel()
+	f := prepare(t, harness.Options{Args: []string{"--auth-token-ttl=1"}}).enable(t)
+	client := f.writerClient(t)
+	var s stream
+	harness.Eventually(t, patience, "a watch is created before its token expires", func() error {
+		f.reader = f.login(t, "reader")
+		s = f.reader.open(t, "Watch/Watch", createWatch(1, "/a/k"))
+		if _, got := s.receive(t); got != ok {
+			return fmt.Errorf("create: %s", got)
+		}
+		return nil
+	})
+	harness.Eventually(t, patience, "the token expires", func() error {
+		<-time.After(2200 * time.Millisecond) // each use extends it
+		if _, got := f.reader.call(t, "KV/Range", `{"key":'/a/k'}`); got != invalidToken {
+			return fmt.Errorf("range: %s", got)
+		}
+		return nil
+	})
+	s.send(t, createWatch(2, "/a/k"))
+	s.expect(t, cancelled(invalidToken))
+	_, err := client.Put(harness.Context(t, patience), "/a/k", "v")
+	must(t, err)
+	if r := s.expect(t, ok).(*pb.WatchResponse); len(r.Events) != 1 {
+		t.Errorf("got %v, want an event of the running watch", r)
+	}
+}
+
+func TestCertificate_CommonNameIsTheUser(t *testing.T) {
+	t.Parallel()
+	ca := testpki.NewCA("ca")
+	f := prepare(t, harness.Options{CA: ca})
+	f.root.do(t, "Auth/UserAdd", `{"name":"member","options":{"no_password":true}}`) // the server's own CN
+	f.root.do(t, "Auth/UserGrantRole", `{"user":"member","role":"root"}`)
+	f.enable(t)
+	as := func(cn string) caller {
+		server := &harness.Server{URL: f.URL, TLS: ca.Issue(testpki.Spec{CN: cn}).ClientConfig(ca)}
+		return caller{server: server, conn: server.Conn(t), name: "CN=" + cn}
+	}
+	writer, admin, nameless := as("writer"), as("member"), as("")
+	writer.expectAccess(t, ok)
+	writer.expect(t, denied, "KV/Range", `{"key":'/b/k'}`)
+	writer.expect(t, denied, "Auth/UserList", `{}`)
+	writer.expect(t, ok, "Lock/Lock", `{"name":'/a/lock'}`)
+	f.expectEvent(t, writer.watch(t, "/a/k"), "/a/k")
+	as("nobody").expectAccess(t, denied)
+	as("nobody").expect(t, "FailedPrecondition: etcdserver: user name not found", "Auth/UserList", `{}`)
+	admin.expect(t, ok, "Auth/UserList", `{}`)
+	admin.expect(t, "Unknown: auth: authentication failed, password was given for no password user",
+		"Auth/Authenticate", `{"name":"member"}`)
+
+	// A token takes precedence.
+	admin.withToken("stranger", f.stranger.token).expectAccess(t, denied)
+	admin.withToken("invalid token", unknownToken).expectAccess(t, invalidToken)
+
+	// The JSON gateway uses neither the client's CN nor the server's.
+	response := writer.request(t, http.MethodPost, "/v3/kv/range", `{"key":'/a/k'}`)
+	must(t, response.Body.Close())
+	if response.StatusCode != http.StatusBadRequest {
+		t.Errorf("JSON with a CN: got %s, want 400", response.Status)
+	}
+	t.Run("a caller without a CN or token is anonymous", func(t *testing.T) {
+		harness.TroupeOnly(t, "etcd says permission denied over gRPC, and falls back to the server's CN over JSON")
+		nameless.expectAccess(t, noUser)
+		if got := nameless.post(t, "/v3/kv/range", `{"key":'/a/k'}`); !strings.Contains(got, "user name is empty") {
+			t.Errorf("got %s, want an anonymous caller", got)
+		}
+	})
+	if got := nameless.withToken("reader", f.reader.token).post(t, "/v3/kv/range", `{"key":'/a/k'}`); got != ok {
+		t.Errorf("JSON with a token: %s", got)
+	}
+}
+
+func TestCertificate_IsNoUserWithoutClientCertAuth(t *testing.T) {
+	t.Parallel()
+	f := prepare(t, harness.Options{CA: testpki.NewCA("ca"), Args: []string{"--client-cert-auth=false"}})
+	f.addUser(t, "client", prefix("READWRITE", "/a")) // the CN of the harness's certificate
+	f.enable(t).anonymous.expectAccess(t, noUser)
+}
+
+func TestLoginFlood_IsRejectedWhileRequestsAreServed(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd hashes every password at once")
+	const logins = 3000
+	f := start(t)
+	// A well-formed bcrypt hash of cost 12 that matches no password.
+	f.root.do(t, "Auth/UserAdd", `{"name":"slow","hashedPassword":'$2a$12$`+strings.Repeat(".", 53)+`'}`)
+	ctx, stop := context.WithTimeout(t.Context(), patience)
+	var flood sync.WaitGroup
+	defer flood.Wait()
+	defer stop()
+	auth, outcomes := pb.NewAuthClient(f.Conn(t)), make(chan string, logins)
+	for range logins {
+		flood.Go(func() {
+			_, err := auth.Authenticate(ctx, &pb.AuthenticateRequest{Name: "slow", Password: "guess"})
+			outcomes <- outcomeOf(err)
+		})
+	}
+	got := loginFailed
+	for i := 0; i < logins && got == loginFailed; i++ {
+		got = <-outcomes
+	}
+	if !strings.Contains(got, "too many requests") {
+		t.Fatalf("got %q, want a login rejected as one of too many", got)
+	}
+	for range 10 {
+		f.writer.expectAccess(t, ok)
+	}
+	stop()
+	harness.Eventually(t, patience, "logins work after the flood", func() error {
+		if _, got := f.anonymous.call(t, "Auth/Authenticate", credentials("writer")); got != ok {
+			return fmt.Errorf("login: %s", got)
+		}
+		return nil
+	})
+}
