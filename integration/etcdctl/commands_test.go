@@ -57,10 +57,10 @@ var grantedLease = regexp.MustCompile(`lease ([0-9a-f]+) granted`)
 var addedMember = regexp.MustCompile(`Member +([0-9a-f]+) added (?:as learner )?to cluster`)
 
 // compare runs the steps in order on both servers and compares each output.
-func compare(t *testing.T, steps []step) {
+func compare(t *testing.T, steps []step, serverArgs ...string) {
 	t.Helper()
-	troupe := harness.Start(t, harness.Options{Kind: harness.Troupe})
-	etcd := harness.Start(t, harness.Options{Kind: harness.Etcd})
+	troupe := harness.Start(t, harness.Options{Kind: harness.Troupe, Args: serverArgs})
+	etcd := harness.Start(t, harness.Options{Kind: harness.Etcd, Args: serverArgs})
 	left, right := newNames(t, troupe), newNames(t, etcd)
 	for i, s := range steps {
 		got, want := execute(t, left, s), execute(t, right, s)

@@ -11,11 +11,9 @@ import (
 // b64 is how JSON has bytes.
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// served is the path with a body, and whether troupe serves the method behind it. Those that it does not serve yet must
-// be reached all the same.
+// served is a path with a body.
 type served struct {
 	path, body string
-	later      bool
 }
 
 // everyPath calls each path of the gateway at least once, in an order in which all of them have something to do.
@@ -43,10 +41,10 @@ var everyPath = []served{
 	{path: "/v3/kv/lease/leases", body: `{}`},
 	{path: "/v3/cluster/member/list", body: `{}`},
 	{path: "/v3/cluster/member/list", body: `{"linearizable":true}`},
-	{path: "/v3/cluster/member/add", body: `{"peerURLs":["nonsense"]}`, later: true},
-	{path: "/v3/cluster/member/remove", body: `{"ID":"1"}`, later: true},
-	{path: "/v3/cluster/member/update", body: `{"ID":"1","peerURLs":["http://127.0.0.1:1"]}`, later: true},
-	{path: "/v3/cluster/member/promote", body: `{"ID":"1"}`, later: true},
+	{path: "/v3/cluster/member/add", body: `{"peerURLs":["nonsense"]}`},
+	{path: "/v3/cluster/member/remove", body: `{"ID":"1"}`},
+	{path: "/v3/cluster/member/update", body: `{"ID":"1","peerURLs":["http://127.0.0.1:1"]}`},
+	{path: "/v3/cluster/member/promote", body: `{"ID":"1"}`},
 	{path: "/v3/maintenance/alarm", body: `{}`},
 	{path: "/v3/maintenance/alarm", body: `{"action":"DEACTIVATE","memberID":"1","alarm":"NOSPACE"}`},
 	{path: "/v3/maintenance/status", body: `{}`},
@@ -54,25 +52,31 @@ var everyPath = []served{
 	{path: "/v3/maintenance/hash", body: `{}`},
 	{path: "/v3/maintenance/hashkv", body: `{}`},
 	{path: "/v3/maintenance/hashkv", body: `{"revision":"4"}`},
-	{path: "/v3/maintenance/transfer-leadership", body: `{"targetID":"1"}`, later: true},
-	{path: "/v3/maintenance/downgrade", body: `{"action":"VALIDATE","version":"nonsense"}`, later: true},
-	{path: "/v3/auth/enable", body: `{}`, later: true},
-	{path: "/v3/auth/disable", body: `{}`, later: true},
-	{path: "/v3/auth/status", body: `{}`, later: true},
-	{path: "/v3/auth/authenticate", body: `{"name":"a","password":"b"}`, later: true},
-	{path: "/v3/auth/user/add", body: `{}`, later: true},
-	{path: "/v3/auth/user/get", body: `{"name":"nobody"}`, later: true},
-	{path: "/v3/auth/user/list", body: `{}`, later: true},
-	{path: "/v3/auth/user/delete", body: `{"name":"nobody"}`, later: true},
-	{path: "/v3/auth/user/changepw", body: `{"name":"nobody","password":"x"}`, later: true},
-	{path: "/v3/auth/user/grant", body: `{"user":"nobody","role":"x"}`, later: true},
-	{path: "/v3/auth/user/revoke", body: `{"name":"nobody","role":"x"}`, later: true},
-	{path: "/v3/auth/role/add", body: `{}`, later: true},
-	{path: "/v3/auth/role/get", body: `{"role":"none"}`, later: true},
-	{path: "/v3/auth/role/list", body: `{}`, later: true},
-	{path: "/v3/auth/role/delete", body: `{"role":"none"}`, later: true},
-	{path: "/v3/auth/role/grant", body: `{"name":"none"}`, later: true},
-	{path: "/v3/auth/role/revoke", body: `{"role":"none","key":"` + b64("a") + `"}`, later: true},
+	{path: "/v3/maintenance/transfer-leadership", body: `{"targetID":"1"}`},
+	{path: "/v3/maintenance/downgrade", body: `{"action":"VALIDATE","version":"nonsense"}`},
+	{path: "/v3/auth/enable", body: `{}`},
+	{path: "/v3/auth/disable", body: `{}`},
+	{path: "/v3/auth/status", body: `{}`},
+	{path: "/v3/auth/authenticate", body: `{"name":"a","password":"b"}`},
+	{path: "/v3/auth/user/add", body: `{}`},
+	{path: "/v3/auth/user/get", body: `{"name":"nobody"}`},
+	{path: "/v3/auth/user/list", body: `{}`},
+	{path: "/v3/auth/user/delete", body: `{"name":"nobody"}`},
+	{path: "/v3/auth/user/changepw", body: `{"name":"nobody","password":"x"}`},
+	{path: "/v3/auth/user/grant", body: `{"user":"nobody","role":"x"}`},
+	{path: "/v3/auth/user/revoke", body: `{"name":"nobody","role":"x"}`},
+	{path: "/v3/auth/role/add", body: `{}`},
+	{path: "/v3/auth/role/get", body: `{"role":"none"}`},
+	{path: "/v3/auth/role/list", body: `{}`},
+	{path: "/v3/auth/role/delete", body: `{"role":"none"}`},
+	{path: "/v3/auth/role/grant", body: `{"name":"none"}`},
+	{path: "/v3/auth/role/add", body: `{"name":"r"}`},
+	{path: "/v3/auth/role/grant", body: `{"name":"r","perm":{"permType":"WRITE","key":"` + b64("a") + `"}}`},
+	{path: "/v3/auth/role/get", body: `{"role":"r"}`},
+	{path: "/v3/auth/user/add", body: `{"name":"u","options":{"no_password":true}}`},
+	{path: "/v3/auth/user/grant", body: `{"user":"u","role":"r"}`},
+	{path: "/v3/auth/user/get", body: `{"name":"u"}`},
+	{path: "/v3/auth/role/revoke", body: `{"role":"none","key":"` + b64("a") + `"}`},
 }
 
 func TestUnary_EveryPathAnswersAsEtcdDoes(t *testing.T) {
@@ -80,12 +84,6 @@ func TestUnary_EveryPathAnswersAsEtcdDoes(t *testing.T) {
 	for _, call := range everyPath {
 		r := post(call.path, call.body)
 		got, want := ask(t, p.troupe, r), ask(t, p.etcd, r)
-		if call.later && got.status == http.StatusNotImplemented {
-			if !strings.Contains(got.body, `"code":12,"message":"etcdserver: not implemented`) {
-				t.Errorf("%s is not there yet, but says %+v", r, got)
-			}
-			continue
-		}
 		if got != want {
 			t.Errorf("%s:\ntroupe: %d %s\n%s\netcd:   %d %s\n%s", r, got.status, got.headers, got.body,
 				want.status, want.headers, want.body)

@@ -13,7 +13,7 @@ import (
 func both(t *testing.T, args ...string) (troupe, etcd *traffic) {
 	t.Helper()
 	start := func(k harness.Kind) *traffic {
-		return drive(t, harness.Start(t, harness.Options{Kind: k, Args: args}))
+		return drive(t, harness.Start(t, harness.Options{Kind: k, Args: append(args, "--bcrypt-cost=4")}))
 	}
 	return start(harness.Troupe), start(harness.Etcd)
 }

@@ -11,6 +11,12 @@ import (
 // missing is what etcd has and troupe has not.
 var missing = map[string]string{
 	`etcd_server_apply_duration_seconds_bucket{op="Alarm"`: asksNoEntry,
+
+	`etcd_server_apply_duration_seconds{op="AuthRoleGet"`:  authRead,
+	`etcd_server_apply_duration_seconds{op="AuthRoleList"`: authRead,
+	`etcd_server_apply_duration_seconds{op="AuthUserGet"`:  authRead,
+	`etcd_server_apply_duration_seconds{op="AuthUserList"`: authRead,
+	`etcd_server_apply_duration_seconds{op="unknown"`:      authRead, // etcd's label for AuthStatus
 }
 
 // additional is what troupe has more of a metric of etcd's.
@@ -51,6 +57,8 @@ const alikePart = 0.03
 
 // asksNoEntry is why an Alarm request that only asks is not counted.
 const asksNoEntry = "asking for the alarms is a read here, not an entry"
+
+const authRead = "reading users, roles or the auth status needs no raft entry"
 
 // free may differ in any way.
 var free = map[string]string{

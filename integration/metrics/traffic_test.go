@@ -36,6 +36,7 @@ func drive(t *testing.T, s *harness.Server) *traffic {
 	conn := s.Conn(t)
 	d := &traffic{T: t, ctx: harness.Context(t, 4*limit), server: s, conn: conn, kv: pb.NewKVClient(conn),
 		lease: pb.NewLeaseClient(conn), tend: pb.NewMaintenanceClient(conn)}
+	d.auth() // first, because enabling auth cancels anonymous watches
 	d.openWatches()
 	d.writes()
 	d.reads()
