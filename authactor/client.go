@@ -42,24 +42,21 @@ type Config struct {
 	BcryptCost int
 	// Workers bounds the concurrent bcrypt computations; 0 means half of GOMAXPROCS, and at least 1.
 	Workers int
-	// Work runs one computation outside the actor's turn; nil means on a new goroutine.
-	Work func(job func())
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 }
 
 // Client identifies callers. It is safe for concurrent use.
 type Client struct {
-	cfg    Config
-	ref    actors.Ref[message]
-	simple *simpleTokens
-	jwt    *jwtTokens // nil with simple tokens
-	// pending counts the running and waiting jobs as of the actor's last turn.
-	pending  atomic.Int64
-	rejected prometheus.Counter
+	cfg                Config
+	workers            []*worker
+	simple             *simpleTokens
+	jwt                *jwtTokens // nil with simple tokens
+	stopping           atomic.Bool
+	computed, rejected prometheus.Counter
 }
 
-// Spawn starts the auth actor.
+// Spawn starts the pool of auth actors.
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.BcryptCost = cmp.Or(cfg.BcryptCost, bcrypt.DefaultCost)
 	cfg.Workers = max(1, cmp.Or(cfg.Workers, runtime.GOMAXPROCS(0)/2))
@@ -69,29 +66,28 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	case cfg.BcryptCost < bcrypt.MinCost || cfg.BcryptCost > bcrypt.MaxCost:
 		return nil, fmt.Errorf("authactor: %w", bcrypt.InvalidCostError(cfg.BcryptCost))
 	}
-	if cfg.Work == nil {
-		cfg.Work = func(job func()) { go job() }
-	}
 	c := &Client{cfg: cfg, simple: newSimpleTokens(cfg.State, sys.Clock(), cmp.Or(cfg.SimpleTokenTTL, tokenTTLDefault))}
 	if cfg.Tokens.jwt != nil {
 		c.jwt = newJWTTokens(cfg.Tokens.jwt, sys.Clock())
 	}
-	c.registerMetrics()
-	var err error
-	if c.ref, err = actors.Spawn(sys, actorSpec(c)); err != nil {
+	if err := c.spawnWorkers(sys); err != nil {
 		return nil, err
 	}
+	c.registerMetrics()
 	return c, nil
 }
 
 func (c *Client) registerMetrics() {
 	metrics := promauto.With(c.cfg.Metrics)
+	c.computed = metrics.NewCounter(prometheus.CounterOpts{
+		Name: "troupe_auth_bcrypt_total", Help: "Passwords checked or hashed.",
+	})
 	c.rejected = metrics.NewCounter(prometheus.CounterOpts{
 		Name: "troupe_auth_bcrypt_rejected_total", Help: "Logins and password changes rejected because too many waited.",
 	})
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "troupe_auth_bcrypt_pending", Help: "Logins and password changes that run or wait for bcrypt.",
-	}, func() float64 { return float64(c.pending.Load()) })
+	}, func() float64 { return float64(c.pending()) })
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "troupe_auth_simple_tokens", Help: "Simple tokens that this member holds.",
 	}, func() float64 { return float64(c.simple.count()) })
@@ -135,10 +131,19 @@ func (c *Client) LoginsApplied(logins []proto.Login) {
 }
 
 // PolicyChanged lets the actor free revoked tokens and earlier policies. It never blocks.
-func (c *Client) PolicyChanged() { c.ref.Tick() }
+func (c *Client) PolicyChanged() { c.workers[0].ref.Tick() }
 
 // Busy reports whether bcrypt occupies a processor.
-func (c *Client) Busy() bool { return c.pending.Load() > 0 }
+func (c *Client) Busy() bool { return c.pending() > 0 }
 
-// Stop ends the actor. Waiting logins fail with actors.ErrStopped; a running computation finishes on its own.
-func (c *Client) Stop(ctx context.Context) error { return c.ref.Stop(ctx) }
+// Stop ends the actors. Waiting logins fail with actors.ErrStopped. A computation that outlasts ctx finishes on its own
+// and loses nothing, so it is no error.
+func (c *Client) Stop(ctx context.Context) error {
+	c.stopping.Store(true)
+	for _, w := range c.workers {
+		if err := w.ref.Stop(ctx); err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -4,7 +4,7 @@
 // checks are methods of that immutable value.
 //
 // A Client turns credentials into identities. Login exchanges a password for a token, and Identify resolves a token
-// in the caller's goroutine. The auth actor behind the Client queues bcrypt work for a bounded pool.
+// in the caller's goroutine. A small pool of actors behind the Client runs bcrypt.
 //
 // Package audit writes the audit log. DESIGN.md has the reasons and the limits.
 package authactor

@@ -29,7 +29,7 @@ type testMember struct {
 	published atomic.Pointer[publishedPolicy]
 	// onRead and onPropose stand for entries that commit during a login.
 	onRead, onPropose func()
-	reads, jobs       int
+	reads             int
 }
 
 func check(t *testing.T, err, want error) {
@@ -51,9 +51,6 @@ func newTestMember(t *testing.T, cfg Config) *testMember {
 		return p.policy, p.index
 	}
 	cfg.CatchUp = func(ctx context.Context, _ proto.Index) error { return m.Linearize(ctx) }
-	if cfg.Work == nil {
-		cfg.Work = func(job func()) { m.jobs++; job() }
-	}
 	m.Client, err = Spawn(actors.NewSystem(actors.Config{Clock: m.clock, Dispatcher: m.steps}), cfg)
 	check(t, err, nil)
 	m.addUser("root")

@@ -102,7 +102,7 @@ func (c *Client) HashPassword(ctx context.Context, password string) (string, err
 	}
 	var hash []byte
 	var failure error
-	if err := c.compute(ctx, hashJob, len(password), func() {
+	if err := c.compute(ctx, hashLane, len(password), func() {
 		hash, failure = bcrypt.GenerateFromPassword([]byte(password), c.cfg.BcryptCost)
 	}); err != nil {
 		return "", err
@@ -134,7 +134,7 @@ func (c *Client) verify(ctx context.Context, name, password string) (verdict, er
 		return verdict{policy, name, ErrNotEnabled}, nil
 	}
 	var v verdict
-	if err := c.compute(ctx, compareJob, len(name)+len(password), func() {
+	if err := c.compute(ctx, loginLane, len(name)+len(password), func() {
 		policy := c.Policy()
 		v = verdict{policy, name, c.compare(policy, name, password)}
 	}); err != nil {

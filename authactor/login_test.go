@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/crypto/bcrypt"
@@ -24,12 +25,13 @@ func TestLogin_Refusals(t *testing.T) {
 	for name, want := range map[string]error{
 		"alice": ErrAuthFailed, "unknown": ErrAuthFailed, "": ErrAuthFailed, "bad hash": ErrAuthFailed, "cert": ErrNoPassword,
 	} {
-		m.jobs, m.reads = 0, 0
+		before := m.jobs()
+		m.reads = 0
 		m.login(name, "", want)
 		_, err := m.CheckPassword(t.Context(), name, "")
 		check(t, err, want)
-		if m.jobs != 2 || m.reads != 1 {
-			t.Errorf("%q: %d jobs and %d read rounds", name, m.jobs, m.reads)
+		if m.jobs()-before != 2 || m.reads != 1 {
+			t.Errorf("%q: %d jobs and %d read rounds", name, m.jobs()-before, m.reads)
 		}
 	}
 	m.disable()
@@ -61,8 +63,8 @@ func TestLogin_ConcurrentChanges(t *testing.T) {
 			if !c.afterRead {
 				m.onRead = m.onPropose
 			}
-			if m.login(c.user, c.password, c.want); m.jobs != c.jobs {
-				t.Errorf("%d password checks, want %d", m.jobs, c.jobs)
+			if m.login(c.user, c.password, c.want); m.jobs() != c.jobs {
+				t.Errorf("%d password checks, want %d", m.jobs(), c.jobs)
 			}
 		})
 	}
@@ -86,37 +88,32 @@ func TestHashPassword(t *testing.T) {
 	check(t, err, ErrPasswordTooLong)
 }
 
+func (m *testMember) jobs() int { return int(testutil.ToFloat64(m.computed)) }
+
 func TestActor_Flood(t *testing.T) {
-	var started []func()
 	var ran []string
-	m := newTestMember(t, Config{Work: func(job func()) { started = append(started, job) }})
-	submit := func(ctx context.Context, kind jobKind, name string) actors.Reply[struct{}] {
-		j := &job{ctx: ctx, kind: kind, run: func() { ran = append(ran, name) }, reply: actors.NewReply[struct{}]()}
-		check(t, m.ref.Tell(actors.Normal, j), nil)
-		m.steps.Run(100)
+	m := newTestMember(t, Config{})
+	submit := func(ctx context.Context, lane actors.Lane, name string) actors.Reply[struct{}] {
+		j := &job{ctx: ctx, run: func() { ran = append(ran, name) }, reply: actors.NewReply[struct{}]()}
+		m.submit(lane, j)
 		return j.reply
 	}
-	submit(t.Context(), compareJob, "first")
 	impatient, leave := context.WithCancel(t.Context())
-	for range waitingBound.Messages - 2 {
-		submit(impatient, compareJob, "abandoned")
+	for range waitingBound.Messages - 1 {
+		submit(impatient, loginLane, "abandoned")
 	}
-	submit(t.Context(), compareJob, "patient")
-	last := submit(t.Context(), compareJob, "last")
+	submit(t.Context(), loginLane, "patient")
 	m.login("alice", "pw", ErrTooManyLogins)
-	submit(t.Context(), hashJob, "hash")
-	if len(started) != 1 || m.reads != 0 || !m.Busy() {
-		t.Fatalf("%d jobs started, %d read rounds, busy %t", len(started), m.reads, m.Busy())
+	submit(t.Context(), hashLane, "hash")
+	if len(ran) != 0 || m.reads != 0 || !m.Busy() {
+		t.Fatalf("ran %q, %d read rounds, busy %t", ran, m.reads, m.Busy())
 	}
 	leave()
-	for i := range 2 {
-		started[i]()
-		m.steps.Run(100)
-	}
+	m.steps.Run(10_000)
+	last := submit(t.Context(), loginLane, "last")
 	check(t, m.Stop(t.Context()), nil)
-	started[2]()
-	if !slices.Equal(ran, []string{"first", "hash", "patient"}) {
-		t.Errorf("ran %q", ran)
+	if !slices.Equal(ran, []string{"hash", "patient"}) || m.Busy() {
+		t.Errorf("ran %q, busy %t", ran, m.Busy())
 	}
 	_, err, _ := last.Poll()
 	check(t, err, actors.ErrStopped)

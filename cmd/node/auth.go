@@ -46,11 +46,11 @@ func (t *Troupe) prepareAuth() (err error) {
 	return nil
 }
 
-func (t *Troupe) spawnAuth(l *links, seams Seams) (err error) {
+func (t *Troupe) spawnAuth(l *links) (err error) {
 	t.Auth, err = authactor.Spawn(t.System, authactor.Config{
 		State: t.authState, CatchUp: t.catchUp, Tokens: t.tokens, BcryptCost: int(t.cfg.bcryptCost()),
 		SimpleTokenTTL: time.Duration(min(t.cfg.Waiting.AuthTokenTTL, math.MaxInt32)) * time.Second,
-		Work:           seams.Work, Metrics: t.Registry,
+		Metrics:        t.Registry,
 	})
 	if err != nil {
 		return fmt.Errorf("start the auth actor: %w", err)

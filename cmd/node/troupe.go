@@ -127,7 +127,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 		return fmt.Errorf("start the watch hub: %w", err)
 	}
 	l.hub = t.Watch
-	if err := t.spawnAuth(l, seams); err != nil {
+	if err := t.spawnAuth(l); err != nil {
 		return err
 	}
 	if err := t.spawnLeases(l); err != nil {
