@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -86,7 +85,7 @@ type unaryMethod struct {
 }
 
 // handle admits one call whose message has been read, and runs its handler. The error is as on the wire.
-func (m *unaryMethod) handle(c *call, in any, run func() (any, error)) (out any, err error) {
+func (m *unaryMethod) handle(c *call, in protobuf.Message, run func() (any, error)) (out any, err error) {
 	m.counters.started.Inc()
 	m.counters.received.Inc()
 	m.counters.sent.Inc() // an error counts as sent, too
@@ -155,12 +154,12 @@ func (s *Server) panicked(name string, reason any) error {
 
 // admit decides whether a request is served at all: the member is ready and does not stop, the metadata is sound, and a
 // learner serves it.
-func (s *Server) admit(ctx context.Context, in any) error {
+func (s *Server) admit(ctx context.Context, in protobuf.Message) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
 	status := s.cfg.Raft.Status()
-	if status.Learner && !learnerServes(in) {
+	if status.Learner && !s.learnerServes(in) {
 		return ErrNotForLearner
 	}
 	if err := s.versions.count(ctx, "unary"); err != nil {
@@ -194,17 +193,6 @@ func (s *Server) open(ctx context.Context) error {
 		return ErrAuthEnabled
 	}
 	return nil
-}
-
-// learnerServes tells what a learner answers: its own state, and reads that may be old.
-func learnerServes(in any) bool {
-	switch r := in.(type) {
-	case *pb.StatusRequest:
-		return true
-	case *pb.RangeRequest:
-		return r.Serializable
-	}
-	return false
 }
 
 // wantsLeader reports whether the client asked to be refused without a leader.

@@ -69,7 +69,7 @@ func (s *Server) serveStream(wire grpc.ServerStream, counters *rpcMethod, api st
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	if s.cfg.Raft.Status().Learner && api != apiSnapshot {
+	if s.cfg.Raft.Status().Learner && !s.learnerStreams(api) {
 		return ErrNotForLearner
 	}
 	if err := s.versions.count(ctx, "stream"); err != nil {
