@@ -60,6 +60,20 @@ func (c *Client) ChangeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 }
 
 func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Member) (*proto.Membership, error) {
+	reply := actors.NewReply[*proto.Result]()
+	if err := c.ChangeMembersTo(verb, m, reply); err != nil {
+		return nil, err
+	}
+	result, err := reply.Wait(ctx)
+	if err != nil {
+		return nil, domainError(err)
+	}
+	return result.Membership, nil
+}
+
+// ChangeMembersTo is ChangeMembers for actors: it never waits. The result is sent to answer unless ChangeMembersTo
+// itself returns an error.
+func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.Reply[*proto.Result]) error {
 	id, ch := c.ids.next(), memberChange{id: m.ID}
 	var member []byte
 	switch verb {
@@ -79,18 +93,10 @@ func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 	data, err := pb.Marshal(ch.entry)
 	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
 	if len(data) > c.requestBytesMax {
-		return nil, ErrRequestTooLarge
+		return ErrRequestTooLarge
 	}
-	reply := actors.NewReply[*proto.Result]()
 	entry := &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: data}
-	if err := c.ref.Tell(actors.Normal, &propose{id: id, entry: entry, answer: reply, change: &ch}); err != nil {
-		return nil, domainError(err)
-	}
-	result, err := reply.Wait(ctx)
-	if err != nil {
-		return nil, domainError(err)
-	}
-	return result.Membership, nil
+	return domainError(c.ref.Tell(actors.Normal, &propose{id: id, entry: entry, answer: answer, change: &ch}))
 }
 
 // encodePromotion gives the context of a promotion.
@@ -104,6 +110,12 @@ func encodePromotion(id proto.MemberID) []byte {
 // begun; ErrTransferTimeout: it has not come to lead within the request timeout.
 func (c *Client) MoveLeader(ctx context.Context, to proto.MemberID) error {
 	return c.transfer(ctx, actors.Normal, &transfer{to: to})
+}
+
+// MoveLeaderTo is MoveLeader for actors: it never waits. The outcome is sent to answer unless MoveLeaderTo itself
+// returns an error.
+func (c *Client) MoveLeaderTo(to proto.MemberID, answer actors.Reply[struct{}]) error {
+	return domainError(c.ref.Tell(actors.Normal, &transfer{to: to, answer: answer}))
 }
 
 // StepDown hands leadership to the live voter that has most of the log, and waits until another member leads. Its
