@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/metadata"
 	protobuf "google.golang.org/protobuf/proto"
 
@@ -167,6 +168,23 @@ func TestGuard_WithholdsAReadThatARevocationOvertook(t *testing.T) {
 	}
 	if _, err := r.edge.rangeKeys(r.ann, request); !errors.Is(err, authactor.ErrPermissionDenied) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestGuard_DeniedLockKeepsTheKeyOfAnEarlierCall(t *testing.T) {
+	r := newGuardRig(t)
+	r.apply(&pb.InternalRaftRequest{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "ann", Role: "root"}})
+	found := &pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("l/7"), CreateRevision: 2}}}
+	r.edge.room.proposeFn = func(entry *pb.InternalRaftRequest) (*proto.Result, error) {
+		if entry.Header.Username == "ann" {
+			r.apply(&pb.InternalRaftRequest{AuthUserRevokeRole: &pb.AuthUserRevokeRoleRequest{Name: "ann", Role: "root"}})
+		}
+		return r.edge.room.result(&pb.TxnResponse{Responses: []*pb.ResponseOp{
+			{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}}}}), nil
+	}
+	_, err := r.edge.lock(r.ann, &proto.LockRequest{Name: []byte("l"), Lease: 7})
+	if proposed := r.edge.room.proposed(); err == nil || len(proposed) != 1 {
+		t.Errorf("got %v after proposing %v", err, proposed)
 	}
 }
 
