@@ -240,7 +240,9 @@ func (s *store) publish(o *output) *State {
 		s.notify.Logins(o.logins)
 	}
 	state := s.machine.state()
-	s.out.state.Store(state)
+	if before := s.out.state.Swap(state); before.AuthEnabled != state.AuthEnabled {
+		s.logAuthSwitch(state)
+	}
 	if o.authChanged && s.notify.AuthChanged != nil {
 		s.notify.AuthChanged()
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
@@ -64,6 +65,21 @@ func TestAuth_PolicyIsPublishedInstalledAndRestored(t *testing.T) {
 	noError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
 	if got := openBoltStore(t, s.path, Config{LoadAuth: loadCountingPolicy}, nil).State(); got.AuthRevision != 5 {
 		t.Errorf("auth revision %d after a restart", got.AuthRevision)
+	}
+}
+
+func TestAuth_EachSwitchIsLoggedOnce(t *testing.T) {
+	var lines strings.Builder
+	s := &store{machine: newRig(t).m, out: new(published), log: zerolog.New(&lines)}
+	s.out.state.Store(s.machine.state())
+	for _, enabled := range []bool{false, true, true, false, false} {
+		s.machine.authEnabled = enabled
+		s.publish(&output{})
+	}
+	for _, want := range []string{"enabled authentication", "disabled authentication"} {
+		if strings.Count(lines.String(), want) != 1 {
+			t.Errorf("want %q once in %s", want, &lines)
+		}
 	}
 }
 
