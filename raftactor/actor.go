@@ -36,6 +36,7 @@ var raftPolicy = actors.Lanes(
 // raftActor is the shell of the raft actor: it hands messages to the core and executes the effects.
 type raftActor struct {
 	core  *core
+	self  actors.Self[message]
 	view  *atomic.Pointer[view]
 	wal   walLink
 	apply actors.Ref[*applyWork]
@@ -59,6 +60,7 @@ type raftActor struct {
 
 // Start is part of actors.Behavior. The first turn begins here: a sole voter campaigns at once.
 func (a *raftActor) Start(self actors.Self[message]) error {
+	a.self = self
 	a.started(self)
 	a.lastTick = self.Now()
 	a.followMembers()
@@ -142,6 +144,10 @@ func (a *raftActor) execute(effects []effect) {
 			a.expelled(e.err)
 		case noteInstalled:
 			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.index)).Msg("applied snapshot")
+		case armCampaign:
+			a.armCampaign(e)
+		case noteFailover:
+			a.noteFailover(e)
 		case noteLeader:
 			a.noteLeader(e)
 		case noteStall:

@@ -92,6 +92,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		learnersMax:     max(0, cfg.MaxLearners),
 		priority:        cfg.PriorityRequest,
 		noPreVote:       cfg.NoPreVote,
+		fastFailover:    !cfg.NoFastFailover && !cfg.NoPreVote,
 		patient:         cfg.Patient,
 		logger:          raftLogger{cfg.Logger},
 		nextID:          c.ids.next,

@@ -39,6 +39,8 @@ type Config struct {
 	TickInterval time.Duration
 	// NoPreVote leaves out the question, before an election, whether it could be won.
 	NoPreVote bool
+	// NoFastFailover ignores Client.ReportDown. So does NoPreVote: one mistaken member would depose a healthy leader.
+	NoFastFailover bool
 	// Patient lets the only voter wait for an election timeout after a start instead of campaigning at once.
 	Patient bool
 	// SnapshotCount is the number of entries between snapshots, CatchUpEntries how many applied ones stay in memory for

@@ -40,6 +40,8 @@ type coreConfig struct {
 	learnersMax int
 	// noPreVote leaves out the question before an election; patient lets the only voter wait for an election timeout.
 	noPreVote, patient bool
+	// fastFailover begins an election as soon as the leader is reported down.
+	fastFailover bool
 	// priority lets ends of leases pass when apply is behind.
 	priority bool
 	logger   raft.Logger
@@ -78,6 +80,7 @@ type core struct {
 	transfers transfers
 	forwarded forwardedQueue
 	catchUp   catchUp
+	failover  failover
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered []*propose
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
@@ -186,6 +189,11 @@ func (c *core) handle(m message) {
 		c.node.ReportUnreachable(uint64(m.id))
 	case *undelivered:
 		c.onUndelivered(m.message.GetEntries())
+		c.failover.spareUndelivered()
+	case *peerDown:
+		c.onPeerDown(m.id)
+	case *campaignTurn:
+		c.onCampaignTurn(m.turn)
 	case *snapshotSent:
 		c.onSnapshotSent(m.to, m.delivered)
 	case *offerSnapshot:
@@ -232,6 +240,7 @@ func (c *core) advance() []effect {
 	c.stepProposals()
 	c.startRound()
 	c.absorbReady()
+	c.endFailover()
 	c.changes.forwarded = false
 	c.handOverHeld()
 	c.trimLog()
@@ -306,6 +315,7 @@ func (c *core) onSoftState(s *raft.SoftState) {
 		if leader != 0 {
 			c.tally.leaderChanges++
 			c.electedAt = c.now
+			c.sweepForwarded() // what did not reach the old leader need not wait for a tick
 		}
 		c.reads.void()
 		c.emit(noteLeader{term: c.term, leader: leader, self: leader == c.cfg.member})

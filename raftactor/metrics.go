@@ -19,6 +19,7 @@ type metrics struct {
 	slowReads         prometheus.Counter
 	failedReads       prometheus.Counter
 	heartbeatFailures prometheus.Counter
+	fastFailovers     prometheus.Counter
 	promotions        prometheus.Counter
 	promotionsFailed  *prometheus.CounterVec
 }
@@ -39,6 +40,8 @@ func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *p
 		promotions:        counter("learner_promote_successes", "Learners that this member, leading, gave a vote."),
 		promotionsFailed: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "etcd_server_learner_promote_failures",
 			Help: "Promotions that failed while this member led, by reason."}, []string{"Reason"}),
+		fastFailovers: prometheus.NewCounter(prometheus.CounterOpts{Name: "troupe_raft_fast_failovers_total",
+			Help: "Times that this member gave up its leader because it refused connections."}),
 	}
 	if r == nil {
 		return m, nil
@@ -48,7 +51,7 @@ func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *p
 	}, []string{"server_id"})
 	id.WithLabelValues(member.String()).Set(1)
 	all := []prometheus.Collector{id, m.leaderChanges, m.failed, m.slowReads, m.failedReads, m.heartbeatFailures,
-		m.promotions, m.promotionsFailed}
+		m.promotions, m.promotionsFailed, m.fastFailovers}
 	for _, c := range append(all, m.gauges(status, applied)...) {
 		if err := r.Register(c); err != nil {
 			return nil, err

@@ -32,6 +32,10 @@ func (c *core) onReceive(m *raftpb.Message) {
 			return // it answers entries that this member never sent
 		}
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.electionTicks)
+	case raftpb.MsgPreVote:
+		if !c.admitPreVote(m) {
+			return
+		}
 	case raftpb.MsgReadIndex:
 		if c.soleVoter() && !c.mayRead() {
 			return // raft would answer a learner with the commit index from before a restart

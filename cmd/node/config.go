@@ -63,6 +63,8 @@ type Config struct {
 	ElectionTickAdvance bool
 	// PreVote asks before an election whether it could be won.
 	PreVote bool
+	// FastFailover elects a leader as soon as the old one's process is gone. It needs PreVote.
+	FastFailover bool
 	// MaxLearners is how many learners the cluster may have; read at apply, so equal on all members.
 	MaxLearners int
 	// StrictReconfigCheck refuses changes of the members that could cost the quorum.
@@ -212,6 +214,7 @@ func Default() Config {
 		Election:              electionDefault,
 		ElectionTickAdvance:   true,
 		PreVote:               true,
+		FastFailover:          true,
 		MaxLearners:           1,
 		StrictReconfigCheck:   true,
 		FreelistType:          freelistMap,

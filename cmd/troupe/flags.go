@@ -83,6 +83,8 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 	fs.BoolVar(&c.ElectionTickAdvance, "initial-election-tick-advance", c.ElectionTickAdvance,
 		"Stand for election at once after a start, instead of after an election timeout.")
 	fs.BoolVar(&c.PreVote, "pre-vote", c.PreVote, "Ask before an election whether it could be won.")
+	fs.BoolVar(&c.FastFailover, "fast-failover", c.FastFailover,
+		"Elect at once when the leader closes its connections and refuses new ones. Off with --pre-vote=false.")
 	fs.BoolVar(&c.StrictReconfigCheck, "strict-reconfig-check", c.StrictReconfigCheck,
 		"Refuse changes of the members that could cost the quorum.")
 	fs.DurationVar(&c.DowngradeCheckTime, "downgrade-check-time", c.DowngradeCheckTime,

@@ -80,7 +80,7 @@ type node struct {
 	store    snapshotStore
 
 	received, returned record[*raftpb.Message]
-	unreachable        record[proto.MemberID]
+	unreachable, down  record[proto.MemberID]
 	outcomes           record[bool]
 	lines              record[string]
 	removals           atomic.Int32
@@ -89,6 +89,7 @@ type node struct {
 func (n *node) Receive(m *raftpb.Message)                { n.received.add(m) }
 func (n *node) ReportUndelivered(m *raftpb.Message)      { n.returned.add(m) }
 func (n *node) ReportUnreachable(id proto.MemberID)      { n.unreachable.add(id) }
+func (n *node) ReportDown(id proto.MemberID)             { n.down.add(id) }
 func (n *node) ReportSnapshot(_ proto.MemberID, ok bool) { n.outcomes.add(ok) }
 
 func (n *node) Write(line []byte) (int, error) {

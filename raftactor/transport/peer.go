@@ -29,6 +29,8 @@ type peer struct {
 	cancel context.CancelFunc
 
 	member          atomic.Bool // false for a remote
+	isTroupe        atomic.Bool // as of its latest stream
+	suspected       atomic.Bool // a check whether it is down is running
 	sendingSnapshot atomic.Bool
 	writers         [codec.Kinds]atomic.Pointer[streamWriter]
 	pipelineFailed  atomic.Pointer[time.Time]

@@ -69,6 +69,7 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 		return p.responseError(resp)
 	}
 	if r.read != nil {
+		p.isTroupe.Store(resp.Header.Get(headerTroupe) != "")
 		r.read(resp.Body)
 	}
 	return nil

@@ -35,6 +35,7 @@ func (p *peer) readStream(kind codec.Kind, body io.Reader) {
 		p.metrics.received.failures.Inc()
 	}
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		p.suspect()
 		return
 	}
 	// Silence suggests a partition, in which writes succeed until the socket buffer is full, and after which TCP is slow

@@ -90,8 +90,8 @@ func (p *peer) attach(kind codec.Kind, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(p.ctx, func() { conn.Close() })()
 	// The body ends with the connection, so frames need no chunked encoding.
-	_, err := fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n%s: %s\r\n%s: %s\r\n\r\n",
-		headerCluster, p.t.cfg.Cluster, headerVersion, p.t.cfg.Version)
+	_, err := fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n%s: %s\r\n%s: %s\r\n%s: 1\r\n\r\n",
+		headerCluster, p.t.cfg.Cluster, headerVersion, p.t.cfg.Version, headerTroupe)
 	if err != nil {
 		return
 	}

@@ -33,6 +33,12 @@ func (r *rotation) set(urls []string) (changed bool) {
 	return true
 }
 
+func (r *rotation) all() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.urls
+}
+
 // current returns the URL in use, or "" if there is none.
 func (r *rotation) current() string {
 	r.mu.Lock()

@@ -1,0 +1,71 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"syscall"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor/transport/internal/codec"
+)
+
+// The kernel closes the sockets of a process one after the other, so a peer is checked several times, after pauses that
+// double from the first to the last.
+const (
+	downPauseFirst = time.Millisecond
+	downPauseLast  = 512 * time.Millisecond
+)
+
+// DownReporter is a Raft that wants to know when a peer's process is gone.
+type DownReporter interface {
+	// ReportDown is called for a troupe peer whose streams have ended in both directions, and whose URLs all refuse
+	// connections. It follows the last Receive from those streams.
+	ReportDown(id proto.MemberID)
+}
+
+// suspect checks in the background whether a peer that has closed a stream is down.
+func (p *peer) suspect() {
+	reporter, ok := p.t.raft.(DownReporter)
+	if !ok || !p.isTroupe.Load() || !p.suspected.CompareAndSwap(false, true) {
+		return
+	}
+	p.t.tasks.Go(func() {
+		defer p.suspected.Store(false)
+		for wait := downPauseFirst; wait <= downPauseLast && pause(p.ctx, wait); wait *= 2 {
+			if p.disconnected() && p.refusesAll() && p.disconnected() {
+				reporter.ReportDown(p.id)
+				return
+			}
+		}
+	})
+}
+
+func (p *peer) disconnected() bool {
+	_, reached := p.status.reached()
+	return !reached && p.writers[codec.Messages].Load() == nil && p.writers[codec.Appends].Load() == nil
+}
+
+// refusesAll reports whether every URL refuses a connection. Timeouts and errors of DNS, TLS or an HTTP proxy say
+// nothing about the process.
+func (p *peer) refusesAll() bool {
+	ctx, cancel := context.WithTimeout(p.ctx, dialTimeoutDefault)
+	defer cancel()
+	urls := p.urls.all()
+	for _, base := range urls {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+pathProbing, nil)
+		if err != nil {
+			return false
+		}
+		resp, err := p.t.streams.RoundTrip(req)
+		if err == nil {
+			resp.Body.Close()
+		}
+		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" || !errors.Is(err, syscall.ECONNREFUSED) {
+			return false
+		}
+	}
+	return len(urls) > 0
+}
