@@ -74,7 +74,11 @@ func (c cluster) whileLagging(t *testing.T, key string, change func() (token str
 	var callers sync.WaitGroup
 	for name, send := range map[string]request{"put": put(key), "get": get(key), "watch": watch(key)} {
 		callers.Go(func() {
-			if err := send(ctx, c.troupe.API); err != nil && !transient(err) {
+			began := time.Now()
+			err := send(ctx, c.troupe.API)
+			// A watch needs no quorum, so the member waits only one election timeout for the grant.
+			gaveUp := name == "watch" && time.Since(began) >= time.Second
+			if err != nil && !transient(err) && !gaveUp {
 				t.Errorf("%s %s on the lagging member: %v", name, key, err)
 			}
 		})
@@ -83,6 +87,7 @@ func (c cluster) whileLagging(t *testing.T, key string, change func() (token str
 	c.Heal()
 	callers.Wait()
 	expect(t, c.troupe, token, nil, put(key))
+	expect(t, c.troupe, token, nil, watch(key))
 }
 
 func watch(key string) request {
