@@ -136,6 +136,8 @@ func TestLock_RefusalRemovesOnlyTheCallersOwnKey(t *testing.T) {
 		who.open(t, "Election/Campaign", held).expectRefusal(t)
 		who.open(t, "Lock/Lock", `{"name":'/a/lock'}`).expectRefusal(t)
 	}
+	// This user is refused later: after the transaction has found the key, when the call reads the queue.
+	f.newUser(t, "one-key", `{"permType":"READWRITE","key":'/a/lock/1'}`).open(t, "Lock/Lock", held).expectRefusal(t)
 	f.awaitKeys(t, "/a/lock", 1)
 
 	t.Run("a waiter's token becomes invalid", func(t *testing.T) {
