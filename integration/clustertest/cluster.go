@@ -32,8 +32,11 @@ type Options struct {
 	Kinds []harness.Kind
 	// Args and Env apply to every member, including those added later.
 	Args, Env []string
-	// Partitions puts a proxy in front of each peer port. Cut and Isolate need it.
+	// Partitions puts a proxy in front of each peer port. Cut, Isolate, Refuse and AcceptAndClose need it. The proxy of
+	// a dead member still accepts connections, so only Refuse causes a fast failover.
 	Partitions bool
+	// Delay is the one-way latency between members. It implies Partitions.
+	Delay time.Duration
 	// CA turns on mutual TLS for clients and peers. It cannot be combined with Partitions.
 	CA *testpki.CA
 }
@@ -68,6 +71,7 @@ func New(t testing.TB, o Options) *Cluster {
 	if len(o.Kinds) == 0 {
 		o.Kinds = Of(3, harness.Troupe)
 	}
+	o.Partitions = o.Partitions || o.Delay > 0
 	if o.Partitions && o.CA != nil {
 		t.Fatal("the partition proxies do not support TLS")
 	}

@@ -40,8 +40,9 @@ type Member struct {
 	API  API
 
 	cluster   *Cluster
-	bootstrap []string // the --initial-cluster* flags
-	serving   bool     // it became ready and is not expected to exit
+	proxy     *proxyPort // nil without Options.Partitions
+	bootstrap []string   // the --initial-cluster* flags
+	serving   bool       // it became ready and is not expected to exit
 	frozen    bool
 	isolated  bool
 	learner   bool

@@ -13,14 +13,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"troupe/integration/harness"
 )
 
 // Cut silently drops raft messages from one member to another; the opposite direction keeps working. Peer calls that
 // need an answer, such as lease renewals, hang in both directions. Both members still count as live.
 func (c *Cluster) Cut(from, to *Member) {
-	if !c.options.Partitions {
-		panic("clustertest: Options.Partitions is not set")
-	}
+	c.requireProxies()
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	c.network.cuts[link{from, to}] = true
@@ -42,11 +42,15 @@ func (c *Cluster) Isolate(group ...*Member) {
 func (c *Cluster) Heal() {
 	for _, m := range c.Members {
 		m.isolated = false
+		if m.proxy != nil {
+			m.proxy.open()
+		}
 	}
 	n := c.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cuts)
+	clear(n.broken)
 	close(n.healed)
 	n.healed = make(chan struct{})
 }
@@ -66,12 +70,17 @@ type identity struct {
 type network struct {
 	mu      sync.Mutex
 	members map[*Member]identity
-	cuts    map[link]bool
+	cuts    map[link]bool // data is dropped
+	broken  map[link]bool // connections are closed
+	calls   map[*peerCall]bool
 	healed  chan struct{} // closed and replaced by Heal
 }
 
 func newNetwork() *network {
-	return &network{members: map[*Member]identity{}, cuts: map[link]bool{}, healed: make(chan struct{})}
+	return &network{
+		members: map[*Member]identity{}, cuts: map[link]bool{}, broken: map[link]bool{},
+		calls: map[*peerCall]bool{}, healed: make(chan struct{}),
+	}
 }
 
 func (n *network) identify(m *Member) {
@@ -83,13 +92,18 @@ func (n *network) identify(m *Member) {
 // startProxy starts a proxy in front of a member's peer port and returns its URL.
 func (n *network) startProxy(t testing.TB, target *Member) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	host, transport := strings.TrimPrefix(target.Server.PeerURL, "http://"), &http.Transport{DisableCompression: true}
+	address, host := harness.FreeAddress(t), strings.TrimPrefix(target.Server.PeerURL, "http://")
+	transport := &http.Transport{DisableCompression: true, DialContext: delayedDialer(target.cluster.options.Delay)}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		pass := n.gate(r, target)
+		ctx, abort := context.WithCancel(r.Context())
+		defer abort()
+		r = r.WithContext(ctx)
+		call := &peerCall{target, senderMatcher(r), abort}
+		if !n.admit(call) {
+			panic(http.ErrAbortHandler)
+		}
+		defer n.forget(call)
+		pass := n.gate(r, call)
 		if pass() != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -107,33 +121,32 @@ func (n *network) startProxy(t testing.TB, target *Member) string {
 		proxy.ServeHTTP(w, r)
 	})}
 	server.BaseContext = func(net.Listener) context.Context { return t.Context() }
-	go func() { _ = server.Serve(listener) }()
+	target.proxy = &proxyPort{t: t, address: address, server: server}
+	target.proxy.open()
 	t.Cleanup(func() {
 		_ = server.Close()
 		transport.CloseIdleConnections()
 	})
-	return "http://" + listener.Addr().String()
+	return "http://" + address
 }
 
 // gate returns a function that returns nil while the request's data may flow. Otherwise that function hangs until the
 // partition or the request ends.
-func (n *network) gate(r *http.Request, target *Member) func() error {
+func (n *network) gate(r *http.Request, call *peerCall) func() error {
 	// A stream carries messages in its response; the pipeline and snapshots carry them in the request.
 	usesRequest := !strings.HasPrefix(r.URL.Path, "/raft/stream/")
 	usesResponse := r.URL.Path != "/raft" && r.URL.Path != "/raft/snapshot"
-	from, socket := r.Header.Get("X-Server-From"), sync.OnceValue(func() string { return clientSocket(r) })
-	isSender := func(who identity) bool { return from == who.id || from == "" && ownsSocket(who.pid, socket()) }
 	return func() error {
 		var cutOff []identity
 		n.mu.Lock()
 		for m, who := range n.members {
-			if usesRequest && n.cuts[link{m, target}] || usesResponse && n.cuts[link{target, m}] {
+			if usesRequest && n.cuts[link{m, call.target}] || usesResponse && n.cuts[link{call.target, m}] {
 				cutOff = append(cutOff, who)
 			}
 		}
 		healed := n.healed
 		n.mu.Unlock()
-		if !slices.ContainsFunc(cutOff, isSender) {
+		if !slices.ContainsFunc(cutOff, call.isSender) {
 			return nil
 		}
 		select {

@@ -9,7 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
+
+// senderMatcher returns a function that reports whether a member sent the request.
+func senderMatcher(r *http.Request) func(identity) bool {
+	from, socket := r.Header.Get("X-Server-From"), sync.OnceValue(func() string { return clientSocket(r) })
+	return func(who identity) bool { return from == who.id || from == "" && ownsSocket(who.pid, socket()) }
+}
 
 // clientSocket returns the inode of the client end of a request's connection. It identifies the sender of peer calls
 // that have no X-Server-From header. It needs Linux's /proc; elsewhere those calls pass through partitions.
