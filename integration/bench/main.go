@@ -10,6 +10,7 @@
 //	go run ./integration/bench -tls                          puts and ranges with mutual TLS; also with -nodes 3
 //	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
 //	go run ./integration/bench -scenario auth                the cost of tokens, and puts during a flood of logins
+//	go run ./integration/bench -scenario failover            from the failure of a leader to the next write
 //	go run ./integration/bench -out docs/benchmarks.md       also put the table into that file
 //
 // The speed table uses the loads of etcd's own benchmark tool. In each round both servers start on empty directories
@@ -61,7 +62,7 @@ func parseOptions() options {
 	var o options
 	flag.StringVar(&o.rows, "rows", "", "rows of the speed table, separated by commas; empty: all")
 	flag.StringVar(&o.scenario, "scenario", "",
-		"scenarios instead of the table: letters, separated by commas, or all (letters), snapshot, idle-tls or auth")
+		"scenarios instead of the table: letters, separated by commas, or all, snapshot, idle-tls, auth or failover")
 	flag.BoolVar(&o.tls, "tls", false, "the speed table with mutual TLS on the client and peer ports")
 	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
@@ -95,7 +96,8 @@ func (o options) validate() error {
 // place returns the section of the -out file that this run replaces.
 func (o options) place() place {
 	switch {
-	case o.scenario == snapshotName, o.scenario == idleTLSName, strings.HasPrefix(o.scenario, authName):
+	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName,
+		strings.HasPrefix(o.scenario, authName):
 		return namedPlace(o.scenario)
 	case o.scenario != "":
 		return scenarioPlace
@@ -129,7 +131,7 @@ func run() error {
 		for _, r := range o.tableRows() {
 			fmt.Printf("%-16s %s\n", r.name, r.title)
 		}
-		named := append(authScenarios(), snapshotScenario(), idleTLSScenario())
+		named := append(authScenarios(), snapshotScenario(), idleTLSScenario(), failoverScenario())
 		for _, s := range append(allScenarios(), named...) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}

@@ -88,6 +88,8 @@ func chooseScenarios(letters string) ([]scenario, error) {
 	switch letters {
 	case authName:
 		return authScenarios(), nil
+	case failoverName:
+		return []scenario{failoverScenario()}, nil
 	case idleTLSName:
 		return []scenario{idleTLSScenario()}, nil
 	case snapshotName:

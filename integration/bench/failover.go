@@ -1,0 +1,220 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"troupe/integration/harness"
+)
+
+// The failover scenario: the time from the failure of a leader to the next acknowledged write. Each sample uses a new
+// cluster of three with default settings, because a member limits how often it takes the fast path.
+const (
+	failoverName   = "failover"
+	failoverTarget = 200 // ms
+	// timerNoise allows for chance when two means of randomized election timeouts are compared.
+	timerNoise = 1.1
+	// clustersAtOnce idle clusters run side by side, and their leaders fail failureSpacing apart. The spacing is not a
+	// multiple of the heartbeat interval, so the failures fall on all parts of it.
+	clustersAtOnce = 10
+	failureSpacing = 410 * time.Millisecond
+	putInterval    = 10 * time.Millisecond
+	failoverLimit  = 30 * time.Second
+)
+
+// failure is one way to lose a leader.
+type failure struct {
+	key, title string
+	signal     syscall.Signal
+	samples    int
+	// mixed lists the members of a mixed cluster, the leader first. etcd's column then repeats its killed leaders.
+	mixed []harness.Kind
+}
+
+const killKey = "kill"
+
+var failures = []failure{
+	{killKey, "SIGKILL", syscall.SIGKILL, 30, nil},
+	{"stop", "SIGSTOP", syscall.SIGSTOP, 20, nil},
+	{"etcd-leader", "SIGKILL, mixed: etcd leads", syscall.SIGKILL, 20,
+		[]harness.Kind{harness.Etcd, harness.Troupe, harness.Troupe}},
+	{"etcd-follower", "SIGKILL, mixed: one etcd follows", syscall.SIGKILL, 20,
+		[]harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}},
+}
+
+func failoverScenario() scenario {
+	s := scenario{letter: failoverName, play: playFailover, title: fmt.Sprintf(
+		"from leader failure to the next write; a put starts every %v, on the two followers in turn", putInterval)}
+	for _, f := range failures {
+		var p90 target
+		if f.key == killKey {
+			p90 = atMost(f.key+"-p90", failoverTarget)
+		}
+		s.figures = append(s.figures,
+			figure{key: f.key, title: f.title + ", samples"},
+			figure{key: f.key + "-mean", title: "mean, ms", target: shareOfEtcd(f.key+"-mean", timerNoise)},
+			figure{key: f.key + "-p50", title: "p50, ms"},
+			figure{key: f.key + "-p90", title: "p90, ms", target: p90},
+			figure{key: f.key + "-max", title: "max, ms"},
+		)
+	}
+	return s
+}
+
+func playFailover(t *trial) error {
+	t.server.Close() // only its kind and directory are needed
+	measured := map[string]latencies{}
+	for _, f := range failures {
+		var all latencies
+		kinds := f.mixed
+		if kinds == nil {
+			kinds = slices.Repeat([]harness.Kind{t.server.Kind}, 3)
+		} else if t.server.Kind == harness.Etcd {
+			all = measured[killKey]
+		}
+		for want := t.count(f.samples, 1); len(all) < want; {
+			more, err := failLeaders(t, kinds, f.signal, min(clustersAtOnce, want-len(all)))
+			if err != nil {
+				return fmt.Errorf("%s: %w", f.title, err)
+			}
+			all = all.with(more)
+		}
+		measured[f.key] = all
+		t.note("%s: %v", f.title, all)
+		var sum time.Duration
+		for _, took := range all {
+			sum += took
+		}
+		t.set(f.key, float64(len(all)))
+		t.set(f.key+"-mean", float64(sum.Milliseconds())/float64(len(all)))
+		t.set(f.key+"-p50", all.quantile(0.5))
+		t.set(f.key+"-p90", all.quantile(0.9))
+		t.set(f.key+"-max", all.quantile(1))
+	}
+	return nil
+}
+
+// failLeaders takes one sample from each of n new clusters. No cluster starts or is removed during a measurement.
+func failLeaders(t *trial, kinds []harness.Kind, signal syscall.Signal, n int) ([]time.Duration, error) {
+	dir, err := os.MkdirTemp(filepath.Dir(t.server.Dir), failoverName)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	clusters, took, errs := make([]failoverCluster, n), make([]time.Duration, n), make([]error, n)
+	var group sync.WaitGroup
+	for i := range clusters {
+		defer clusters[i].close()
+		group.Go(func() { errs[i] = clusters[i].start(t.ctx, kinds, filepath.Join(dir, fmt.Sprint(i))) })
+	}
+	group.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	for i := range clusters {
+		time.Sleep(failureSpacing)
+		group.Go(func() { took[i], errs[i] = clusters[i].failLeader(t.ctx, signal) })
+	}
+	group.Wait()
+	return took, errors.Join(errs...)
+}
+
+// failoverCluster is a cluster with an open client connection to each member.
+type failoverCluster struct {
+	members cluster
+	conns   []*grpc.ClientConn
+}
+
+func (c *failoverCluster) start(ctx context.Context, kinds []harness.Kind, dirPrefix string) error {
+	for i, kind := range kinds {
+		s, err := harness.NewServer(harness.Options{Kind: kind, Dir: dirPrefix + memberName(i)})
+		if err != nil {
+			return err
+		}
+		c.members = append(c.members, s)
+		conn, err := s.Dial()
+		if err != nil {
+			return err
+		}
+		c.conns = append(c.conns, conn)
+	}
+	if err := c.members.bootstrap(nil); err != nil {
+		return err
+	}
+	_, err := c.leadFromFirst(ctx)
+	return err
+}
+
+func (c *failoverCluster) close() {
+	for _, conn := range c.conns {
+		_ = conn.Close()
+	}
+	c.members.close()
+}
+
+// leadFromFirst makes the first member the leader, writes through every member, and returns the term.
+func (c *failoverCluster) leadFromFirst(ctx context.Context) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, failoverLimit)
+	defer cancel()
+	for ; ; time.Sleep(putInterval) {
+		var failed error
+		for _, conn := range c.conns {
+			_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(failoverName)})
+			failed = errors.Join(failed, err)
+		}
+		status, err := pb.NewMaintenanceClient(c.conns[0]).Status(ctx, &pb.StatusRequest{})
+		if err != nil {
+			return 0, fmt.Errorf("move the leader: %w", errors.Join(err, failed))
+		}
+		if failed == nil && status.Leader == status.Header.MemberId {
+			return status.RaftTerm, nil
+		}
+		for _, conn := range c.conns[1:] {
+			// Followers refuse. The next iteration checks the outcome.
+			_, _ = pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: status.Header.MemberId})
+		}
+	}
+}
+
+// failLeader signals the leader and returns the time until a put is acknowledged in a later term. Puts do not wait for
+// each other, so neither a client timeout nor a put that was lost with the leader affects the result.
+func (c *failoverCluster) failLeader(ctx context.Context, signal syscall.Signal) (time.Duration, error) {
+	term, err := c.leadFromFirst(ctx)
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, failoverLimit)
+	defer cancel()
+	ticker := time.NewTicker(putInterval)
+	defer ticker.Stop()
+	followers, written, began := c.conns[1:], make(chan time.Duration), time.Now()
+	c.members[0].Signal(signal)
+	for i := 0; ; i++ {
+		go func() {
+			r, err := pb.NewKVClient(followers[i%len(followers)]).Put(ctx, &pb.PutRequest{Key: []byte(failoverName)})
+			if err == nil && r.Header.RaftTerm > term {
+				select {
+				case written <- time.Since(began):
+				case <-ctx.Done():
+				}
+			}
+		}()
+		select {
+		case took := <-written:
+			return took.Round(time.Millisecond), nil
+		case <-ctx.Done():
+			return 0, fmt.Errorf("no write succeeded: %w", ctx.Err())
+		case <-ticker.C:
+		}
+	}
+}
