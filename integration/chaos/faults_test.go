@@ -28,6 +28,7 @@ var faults = []struct {
 	{"pause the leader until it is replaced", (*run).pauseLeader},
 	{"pause each member", (*run).pauseEach},
 	{"isolate the leader", (*run).isolateLeader},
+	{"refuse connections to the leader", (*run).refuseLeader},
 	{"isolate followers until they need a snapshot", func(r *run) { r.forceSnapshot(r.followers(), false) }},
 	{"isolate the leader across a compaction", func(r *run) { r.forceSnapshot(r.leaderSide(), true) }},
 	{"drop messages from the leader", func(r *run) { r.cutOneWay(r.leaderSide(), outgoing) }},
@@ -114,6 +115,14 @@ func (r *run) isolateLeader() {
 	group := r.leaderSide()
 	r.Isolate(group...)
 	r.majorityServes(group)
+	r.Heal()
+}
+
+// refuseLeader causes a fast failover away from a living leader.
+func (r *run) refuseLeader() {
+	leader := r.Leader(r.t)
+	r.Refuse(leader)
+	r.majorityServes([]*clustertest.Member{leader})
 	r.Heal()
 }
 
