@@ -65,7 +65,7 @@ type member interface {
 }
 
 // NewSystem makes an empty system. The library makes 3 MB of tables for it that are garbage at once (shrinkRegistry),
-// so simulations share one.
+// except under a Stepping dispatcher, where the library also logs nothing.
 func NewSystem(cfg Config) *System {
 	s := &System{
 		log:        cfg.Log.With().Str("system", cfg.Name).Logger(),
@@ -84,14 +84,23 @@ func NewSystem(cfg Config) *System {
 	} else if d, ok := s.dispatcher.(Stepping); ok {
 		s.step = d.Step
 	}
-	s.lib = actor.NewActorSystem(
-		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(quietLog{s.log}) }),
-		actor.WithDeadLetterRequestLogging(false),
-	)
-	shrinkRegistry(s.lib.ProcessRegistry)
+	if s.step != nil {
+		s.lib = newSimulatedLibrary()
+	} else {
+		s.lib = newLibrary(s.log)
+	}
 	s.guardian = &supervisor{}
 	s.shared = s.props(func() member { return s.next }, s.dispatcher)
 	return s
+}
+
+func newLibrary(log zerolog.Logger) *actor.ActorSystem {
+	lib := actor.NewActorSystem(
+		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(quietLog{log}) }),
+		actor.WithDeadLetterRequestLogging(false),
+	)
+	shrinkRegistry(lib.ProcessRegistry)
+	return lib
 }
 
 // shrinkRegistry leaves the library fewer tables for the names of actors. It makes 1,024 of 32 maps each: 3 MB and

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -59,7 +58,7 @@ type Client struct {
 // Spawn starts the pool of auth actors.
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.BcryptCost = cmp.Or(cfg.BcryptCost, bcrypt.DefaultCost)
-	cfg.Workers = max(1, cmp.Or(cfg.Workers, runtime.GOMAXPROCS(0)/2))
+	cfg.Workers = max(1, cmp.Or(cfg.Workers, sys.Processors()/2))
 	switch {
 	case cfg.State == nil || cfg.CatchUp == nil:
 		return nil, errors.New("authactor: Config.State and Config.CatchUp are required")

@@ -3,7 +3,6 @@ package watchactor
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -134,7 +133,7 @@ type groupActor struct {
 }
 
 func (g *groupActor) Start(actors.Self[groupMessage]) error {
-	rest := g.client.cfg.bounds.restPerDelivery / time.Duration(runtime.GOMAXPROCS(0))
+	rest := g.client.cfg.bounds.restPerDelivery / time.Duration(g.client.sys.Processors())
 	g.core = newGroupCore(g.spec, g.client.limit, rest, g.client.cfg.History.Value)
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -111,7 +110,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		streams: make(map[streamID]*Stream), groups: make(map[groupID]actors.Ref[groupMessage]),
 	}
 	c.budget.total, c.transit.most = cfg.OutboxTotalBytes, cfg.bounds.transitBytes
-	c.sendPace.mebibyte = cfg.bounds.restPerMebibyte / time.Duration(runtime.GOMAXPROCS(0))
+	c.sendPace.mebibyte = cfg.bounds.restPerMebibyte / time.Duration(sys.Processors())
 	c.metrics = newMetrics(&c.budget, &c.transit)
 	if err := c.metrics.register(cfg.Metrics); err != nil {
 		return nil, fmt.Errorf("watchactor: %w", err)

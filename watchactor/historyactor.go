@@ -2,7 +2,6 @@ package watchactor
 
 import (
 	"errors"
-	"runtime"
 	"time"
 
 	"troupe/actors"
@@ -31,7 +30,7 @@ func (tidyShelf) historyMessage() {}
 func (h *historyActor) Start(actors.Self[historyMessage]) error {
 	c := h.client
 	b := *c.cfg.bounds
-	processors := time.Duration(runtime.GOMAXPROCS(0))
+	processors := time.Duration(c.sys.Processors())
 	b.restPerEvent, b.restPerMebibyte = b.restPerEvent/processors, b.restPerMebibyte/processors
 	h.core = newHistoryCore(c.limit, &b, c.cfg.History.Value, func(id streamID) bool { return c.stream(id) != nil })
 	if *h.restarted {

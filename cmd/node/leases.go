@@ -54,7 +54,7 @@ func (p leaseProposer) ProposeInTerm(t proto.Term, r *pb.InternalRaftRequest,
 }
 
 // spawnLeases starts the lease room. It decides who is primary by raft's published status.
-func (t *Troupe) spawnLeases(l *links) error {
+func (t *Troupe) spawnLeases(l *links, seams Seams) error {
 	none := &proto.RaftStatus{Member: t.Meta.Member}
 	var err error
 	t.Leases, err = leaseactor.Spawn(t.System, leaseactor.Config{
@@ -66,12 +66,12 @@ func (t *Troupe) spawnLeases(l *links) error {
 			}
 			return none
 		},
-		ConfirmLeader: func(done func(error)) {
+		ConfirmLeader: seams.Simulation.readIndex(func(done func(error)) {
 			answer := actors.ReplyTo(func(_ proto.Index, err error) { done(err) })
 			if err := l.bound().ReadIndexTo(answer); err != nil {
 				done(err)
 			}
-		},
+		}),
 		WaitApplied:     t.Store.WaitApplied,
 		ElectionTimeout: t.cfg.Election,
 		Checkpoint:      t.cfg.LeaseCheckpoint,

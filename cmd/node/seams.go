@@ -48,6 +48,8 @@ type Seams struct {
 	// which record what passes and leave out what must not be left out.
 	Machine   func(raftactor.Machine) raftactor.Machine
 	CommitLog func(storeactor.CommitLog) storeactor.CommitLog
+	// Simulation replaces the peer network.
+	Simulation *Simulation
 }
 
 // withDefaults fills in the real things.

@@ -40,7 +40,7 @@ func (f *files) finishInstall(cfg *Config, seams Seams) error {
 		return err
 	}
 	err := raftactor.FinishInstall(seams.Disk, f.snapDir, filePathOf(cfg), index, func(path string) error {
-		state, err := database{}.Inspect(path)
+		state, err := seams.Simulation.database(database{}).Inspect(path)
 		if err == nil && state.Index < index {
 			err = fmt.Errorf("%s holds index %d", path, state.Index)
 		}

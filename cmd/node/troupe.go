@@ -12,7 +12,6 @@ import (
 	"troupe/actors"
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/cmd/node/internal/bootstrap"
 	"troupe/gateway"
 	"troupe/leaseactor"
 	"troupe/proto"
@@ -98,7 +97,7 @@ func (t *Troupe) open(ctx context.Context, seams Seams) (*files, error) {
 	}
 	t.peerHTTP = transport.NewHTTPClient(t.cfg.dialConfig(t.tls.peer))
 	t.peers = peerapi.NewClient(t.peerHTTP)
-	return openFiles(&t.cfg, seams, func() (bootstrap.Plan, error) { return t.cfg.plan(ctx, t.peers, seams.Log) })
+	return openFiles(&t.cfg, seams, t.planner(ctx, seams))
 }
 
 func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
@@ -109,7 +108,8 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	}
 	t.timer = timer{t.System.Clock(), times}
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
-		File: f.file, Restored: f.restored, Log: seams.CommitLog(l), Notify: l.notify(), LoadAuth: authactor.LoadPolicy,
+		File: f.file, Restored: f.restored, Log: seams.CommitLog(l), Notify: seams.Simulation.notify(l.notify()),
+		LoadAuth:    authactor.LoadPolicy,
 		LeaseTTLMin: cfg.leaseTTLMin(), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
@@ -130,11 +130,13 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	if err := t.spawnAuth(l); err != nil {
 		return err
 	}
-	if err := t.spawnLeases(l); err != nil {
+	if err := t.spawnLeases(l, seams); err != nil {
 		return err
 	}
-	if err := t.newTransport(f.plan.Members, l); err != nil {
-		return err
+	if seams.Simulation == nil {
+		if err := t.newTransport(f.plan.Members, l); err != nil {
+			return err
+		}
 	}
 	if err := t.spawnRaft(f, l, seams); err != nil {
 		return err
@@ -143,8 +145,9 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 		return err
 	}
 	t.Versions, err = t.Raft.SpawnVersions(t.System, raftactor.VersionsConfig{
-		Membership: t.Membership, Member: t.Meta.Member, Version: CompatibleVersion, ServerVersion: t.peerVersions.of,
-		EndInterval: cfg.DowngradeCheckTime, Raft: timedRaft{t.Raft, t.timer}, Logger: t.log,
+		Membership: t.Membership, Member: t.Meta.Member, Version: CompatibleVersion,
+		ServerVersion: seams.Simulation.peerVersion(t.peerVersions.of),
+		EndInterval:   cfg.DowngradeCheckTime, Raft: timedRaft{t.Raft, t.timer}, Logger: t.log,
 	})
 	return err
 }
@@ -152,7 +155,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 	cfg := &t.cfg
 	var err error
-	t.Raft, err = raftactor.Spawn(t.System, raftactor.Config{
+	t.Raft, err = raftactor.Spawn(t.System, seams.Simulation.raftConfig(l, raftactor.Config{
 		Meta: f.meta, Disk: seams.Disk, Log: f.log, SnapDir: f.snapDir, Recovered: f.recovered,
 		Bootstrap: f.plan.Members, Joining: f.plan.Joining,
 		AppliedAtStart: f.restored.Index, Membership: f.restored.Membership,
@@ -169,7 +172,7 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 			l.bind(c)
 			t.transport.Bind(c)
 		},
-	})
+	}))
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

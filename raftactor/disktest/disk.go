@@ -1,6 +1,7 @@
 package disktest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -383,6 +384,22 @@ func (d *Disk) ReadFile(name string) ([]byte, error) {
 	b := make([]byte, n.size)
 	copy(b, n.data)
 	return b, nil
+}
+
+// HoldsDurably reports whether a file in dir contains these bytes after any crash.
+func (d *Disk) HoldsDurably(dir string, content []byte) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n, err := d.lookup(dir)
+	if err != nil {
+		return false
+	}
+	for _, f := range n.durableNames {
+		if bytes.Contains(f.durableData, content) {
+			return true
+		}
+	}
+	return false
 }
 
 // WriteFile makes a file with that content, durable, as if it had always been there. Its directory must exist.

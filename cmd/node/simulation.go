@@ -1,0 +1,86 @@
+package node
+
+import (
+	"context"
+
+	"troupe/cmd/node/internal/bootstrap"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
+// Assemble, not with Run. Peers are assumed to run this member's version. All functions are required.
+type Simulation struct {
+	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
+	Identity raftactor.LogMeta
+	Members  []proto.Member
+	// Transport replaces the peer transport. It delivers to Troupe.Raft.
+	Transport raftactor.Transport
+	// Expelled is called in raft's turn when the member must exit. It must not wait.
+	Expelled func(error)
+	// InspectSnapshot replaces storeactor.InspectSnapshot for a file on Seams.Disk.
+	InspectSnapshot func(path string) (storeactor.SnapshotInfo, error)
+	// Notify wraps the store's notifications.
+	Notify func(storeactor.Notify) storeactor.Notify
+	// ReadIndex wraps the read round by which the lease actor confirms leadership.
+	ReadIndex func(round func(done func(error))) func(done func(error))
+}
+
+// planner returns how a member without a WAL finds its cluster.
+func (t *Troupe) planner(ctx context.Context, seams Seams) planner {
+	return func() (bootstrap.Plan, error) {
+		if s := seams.Simulation; s != nil {
+			return bootstrap.Plan{Member: s.Identity.Member, Cluster: s.Identity.Cluster, Members: s.Members,
+				Joining: t.cfg.InitialClusterState == "existing"}, nil
+		}
+		return t.cfg.plan(ctx, t.peers, seams.Log)
+	}
+}
+
+// The methods below take the production value, and return it unchanged if s is nil.
+
+func (s *Simulation) raftConfig(l *links, cfg raftactor.Config) raftactor.Config {
+	if s != nil {
+		cfg.Peers, cfg.Expelled, cfg.Bind, cfg.Database = s.Transport, s.Expelled, l.bind, s.database(cfg.Database)
+	}
+	return cfg
+}
+
+func (s *Simulation) database(d raftactor.Database) raftactor.Database {
+	if s == nil {
+		return d
+	}
+	return simulatedDatabase{d, s}
+}
+
+func (s *Simulation) notify(n storeactor.Notify) storeactor.Notify {
+	if s == nil {
+		return n
+	}
+	return s.Notify(n)
+}
+
+func (s *Simulation) readIndex(round func(done func(error))) func(done func(error)) {
+	if s == nil {
+		return round
+	}
+	return s.ReadIndex(round)
+}
+
+func (s *Simulation) peerVersion(of func(*proto.Member) string) func(*proto.Member) string {
+	if s == nil {
+		return of
+	}
+	return func(*proto.Member) string { return CompatibleVersion }
+}
+
+type simulatedDatabase struct {
+	raftactor.Database
+	simulation *Simulation
+}
+
+func (d simulatedDatabase) Inspect(path string) (raftactor.DatabaseState, error) {
+	info, err := d.simulation.InspectSnapshot(path)
+	return databaseState(info), err
+}

@@ -1,0 +1,69 @@
+package storeactor
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"troupe/proto"
+)
+
+// LoadModelFile opens a model from the bytes of another model's snapshot. It returns ErrFileDamaged if a record cannot
+// be parsed.
+func LoadModelFile(snapshot []byte, options ModelOptions) (*ModelFile, error) {
+	commit := NewModelFile(options).durable
+	for line := range bytes.Lines(snapshot) {
+		record, whole := bytes.CutSuffix(line, []byte("\n"))
+		bucket, pair, _ := bytes.Cut(record, []byte(" "))
+		hexKey, hexValue, paired := bytes.Cut(pair, []byte("="))
+		key, keyErr := hex.AppendDecode(nil, hexKey)
+		value, valueErr := hex.AppendDecode([]byte{}, hexValue)
+		tree := commit.buckets[proto.Bucket(bucket)]
+		if !whole || !paired || tree == nil || errors.Join(keyErr, valueErr) != nil {
+			return nil, fmt.Errorf("%w: invalid record %.60q", ErrFileDamaged, line)
+		}
+		tree.Set(modelPair{key, value})
+		commit.bytes += int64(len(key) + len(value))
+	}
+	return openModel(commit, options), nil
+}
+
+// Inspect is InspectSnapshot for a model.
+func (f *ModelFile) Inspect() (SnapshotInfo, error) {
+	view, err := f.View()
+	if err != nil {
+		return SnapshotInfo{}, err
+	}
+	defer view.Release()
+	return readSnapshotInfo(view)
+}
+
+// WithInstall returns the model as a File that can install snapshots. take consumes the received file at path and
+// returns its content, which becomes the model's durable state.
+func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) File {
+	return &installableModel{f, take}
+}
+
+type installableModel struct {
+	*ModelFile
+	take func(path string) (*ModelFile, error)
+}
+
+// install implements installableFile.
+func (f *installableModel) install(path string, index proto.Index) error {
+	received, err := f.take(path)
+	if err != nil {
+		return err
+	}
+	if err := checkConsistentIndex(received, index); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.closed {
+		return ErrFileClosed
+	}
+	f.durable, f.unsynced, f.highest = received.last(), nil, received.highest
+	return nil
+}
