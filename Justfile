@@ -68,6 +68,15 @@ chaos *args:
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
     go test -count=1 -v -timeout 0 ./integration/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
 
+# a lock never has two owners when a living leader is taken for dead: just failover rounds=30
+failover rounds="30":
+    rounds={{rounds}}; go test -count=1 -v -timeout 0 ./integration/failover -run Lock -failover.rounds=${rounds#rounds=}
+
+# seven members, and three far apart, under load without an election: just stability minutes=5 puts=200
+stability *args:
+    flags=(-failover.minutes=5); for a in {{args}}; do flags+=("-failover.$a"); done; \
+    go test -count=1 -v -timeout 0 -parallel 3 ./integration/failover -run Stability "${flags[@]}"
+
 # kubeadm, kube-apiserver and kubectl on three members, in private namespaces (Linux): just kubernetes objects=300
 kubernetes *args:
     flags=(); for a in {{args}}; do flags+=("-kubernetes.$a"); done; \
