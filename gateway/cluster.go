@@ -66,7 +66,8 @@ func (s *Server) memberAdd(ctx context.Context, r *pb.MemberAddRequest) (any, er
 	if err != nil {
 		return nil, err
 	}
-	added := proto.Member{ID: newMemberID(s.cfg.Store.State().Membership, urls), PeerURLs: urls, IsLearner: r.IsLearner}
+	added := proto.Member{ID: newMemberID(s.cfg.Store.State().Membership, urls), PeerURLs: urls,
+		IsLearner: r.IsLearner || s.cfg.LearnerByDefault}
 	m, err := s.guard.changeMembers(ctx, raftactor.AddMember, added)
 	if err != nil {
 		return nil, err

@@ -66,6 +66,7 @@ var errorLines = []mapping{
 	{"raftactor.ErrNotEnoughStarted", raftactor.ErrNotEnoughStarted, statusNotEnoughStarted},
 	{"raftactor.ErrUnhealthy", raftactor.ErrUnhealthy, rpctypes.ErrGRPCUnhealthy},
 	{"raftactor.ErrLearnerNotReady", raftactor.ErrLearnerNotReady, rpctypes.ErrGRPCLearnerNotReady},
+	{"raftactor.ErrLearnerReadOnly", raftactor.ErrLearnerReadOnly, statusLearnerReadOnly},
 	{"raftactor.ErrNeverProposed", raftactor.ErrNeverProposed, statusDeadline},
 	{"raftactor.ErrTransferTimeout", raftactor.ErrTransferTimeout, statusTransferTimeout},
 	{"raftactor.ErrBadTransferee", raftactor.ErrBadTransferee, rpctypes.ErrGRPCBadLeaderTransferee},

@@ -2,19 +2,36 @@ package gateway
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/raftactor"
+	"troupe/storeactor"
 )
+
+var statusLearnerReadOnly = status.Error(codes.FailedPrecondition, raftactor.ErrLearnerReadOnly.Error())
 
 // learnerServes reports whether this member answers a unary request while it is a learner.
 func (s *Server) learnerServes(in protobuf.Message) bool {
+	readOnly := s.cfg.ReadOnlyLearner
 	switch r := in.(type) {
 	case *pb.StatusRequest:
 		return true
 	case *pb.RangeRequest:
-		return r.Serializable
+		return readOnly || r.Serializable
+	case *pb.TxnRequest:
+		return readOnly && storeactor.TxnReadOnly(r)
+	case *pb.AlarmRequest: // etcdctl endpoint health lists the alarms
+		return readOnly && r.Action == pb.AlarmRequest_GET
+	case *pb.AuthenticateRequest, *pb.AuthStatusRequest, *pb.MemberListRequest, *pb.LeaseTimeToLiveRequest,
+		*pb.LeaseLeasesRequest, *pb.HashKVRequest, *pb.DefragmentRequest:
+		return readOnly
 	}
 	return false
 }
 
 // learnerStreams reports whether this member serves the streams of an API while it is a learner.
-func (s *Server) learnerStreams(api string) bool { return api == apiSnapshot }
+func (s *Server) learnerStreams(api string) bool {
+	return api == apiSnapshot || s.cfg.ReadOnlyLearner && (api == "range" || api == "watch")
+}

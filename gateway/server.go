@@ -63,6 +63,11 @@ type Config struct {
 	// Log must not block: a slow log would be a slow request.
 	Log zerolog.Logger
 
+	// LearnerByDefault makes MemberAdd add learners only.
+	LearnerByDefault bool
+	// ReadOnlyLearner makes this member serve all reads and watches while it is a learner.
+	ReadOnlyLearner bool
+
 	// RequestBytesMax and TxnOpsMax are --max-request-bytes and --max-txn-ops.
 	RequestBytesMax, TxnOpsMax int
 	// QuotaBytes is --quota-backend-bytes: 0 is the default of 2 GiB, a negative number is no quota.

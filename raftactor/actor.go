@@ -41,6 +41,8 @@ type raftActor struct {
 	wal   walLink
 	apply actors.Ref[*applyWork]
 	peers Peers
+	// promoter makes the automatic membership changes.
+	promoter *promoter
 	// members is the membership that the transport was told last.
 	members *proto.Membership
 	// expelled is Config.Expelled.
@@ -70,15 +72,24 @@ func (a *raftActor) Start(self actors.Self[message]) error {
 
 // Handle is part of actors.Behavior.
 func (a *raftActor) Handle(self actors.Self[message], batch []message) {
+	ticks := 0
 	for _, m := range batch {
 		switch m := m.(type) {
 		case *receive:
 			a.appendBytes.Add(-m.appendBytes())
 		case *tick:
 			a.checkHeartbeat(self.Now(), m.count)
+			ticks += m.count
+		case *learnerAnswered:
+			a.promoter.onAnswer(m)
+			continue
+		case *decisionEnded:
+			a.promoter.onEnd(m)
+			continue
 		}
 		a.core.handle(m)
 	}
+	a.promoter.tick(a.lastTick, ticks)
 	effects := a.core.advance()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so

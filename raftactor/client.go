@@ -100,6 +100,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	core.recoverVacancy(r.Entries)
 	if err := c.spawn(sys, &cfg, core); err != nil {
 		return nil, err
 	}
@@ -127,16 +128,17 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		}
 		_ = c.wal.stop(context.Background()) // nothing was appended; its error would hide the cause
 	}()
-	applies := applyCore{
-		membership:  cfg.Membership,
-		learnersMax: max(0, cfg.MaxLearners),
-		version:     cfg.Version,
-	}
+	applies := applyCore{membership: cfg.Membership, learnersMax: max(0, cfg.MaxLearners), version: cfg.Version}
 	c.apply, err = spawnApply(sys, applies, cfg, own.tell)
 	if err != nil {
 		return err
 	}
+	promoter, err := newPromoter(cfg, core, c.metrics, own.tell)
+	if err != nil {
+		return err
+	}
 	shell := &raftActor{
+		promoter:     promoter,
 		core:         core,
 		view:         &c.view,
 		wal:          c.wal,

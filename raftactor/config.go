@@ -55,6 +55,8 @@ type Config struct {
 	MaxRequestBytes int
 	// MaxLearners is --max-learners, equal on all members; negative means none.
 	MaxLearners int
+	// AskLearner tells the leader a learner's role. Without it no learner is promoted automatically.
+	AskLearner AskLearner
 	// PriorityRequest is etcd's feature gate: requests to revoke a lease are still taken when others are refused because
 	// apply is behind, up to twice as far.
 	PriorityRequest bool

@@ -211,6 +211,7 @@ func (c *core) handle(m message) {
 	case *published:
 		c.onPublished(m.index)
 	case *confChanged:
+		c.noteVacancy(m.index, m.change)
 		c.onConfChanged(m)
 	case *membersChanged:
 		c.members = m.membership
@@ -451,7 +452,9 @@ func (c *core) nextView() *view {
 	next := view{
 		status: &s,
 		// Around a membership change another voter may acknowledge writes that are not published here yet.
-		readable:   s.LeaderTerm != 0 && c.soleVoter() && c.applies.released >= max(c.changes.last, c.changes.sharedUpTo),
+		// A learner may serve any committed write before it is published here.
+		readable: s.LeaderTerm != 0 && c.soleVoter() && c.applies.released >= max(c.changes.last, c.changes.sharedUpTo) &&
+			(c.alone() || s.Applied >= s.Commit),
 		installing: c.installing != nil,
 	}
 	if c.view != nil && *c.view.status == s && c.view.readable == next.readable && c.view.installing == next.installing {

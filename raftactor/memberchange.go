@@ -21,6 +21,8 @@ type memberChange struct {
 	promotes bool
 	// entry is the conf change itself.
 	entry *raftpb.ConfChange
+	// decidedOn is the membership on which the leader based an automatic change; nil for a requested one.
+	decidedOn *proto.Membership
 }
 
 // votes reports whether the change adds a member that votes at once.
@@ -89,15 +91,24 @@ func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.
 	case PromoteMember:
 		ch.kind, ch.promotes, member = raftpb.ConfChangeAddNode, true, encodePromotion(m.ID)
 	}
-	ch.entry = &raftpb.ConfChange{Id: &id, Type: ch.kind.Enum(), NodeId: new(uint64(ch.id)), Context: member}
-	data, err := pb.Marshal(ch.entry)
-	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
-	if len(data) > c.requestBytesMax {
+	p := ch.proposal(id, member, answer)
+	if len(p.entry.GetData()) > c.requestBytesMax {
 		return ErrRequestTooLarge
 	}
-	entry := &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: data}
-	return domainError(c.ref.Tell(actors.Normal, &propose{id: id, entry: entry, answer: answer, change: &ch}))
+	return domainError(c.ref.Tell(actors.Normal, p))
 }
+
+// proposal encodes the change with its request ID and context.
+func (ch *memberChange) proposal(id uint64, payload []byte, answer proto.Answer) *propose {
+	ch.entry = &raftpb.ConfChange{Id: &id, Type: ch.kind.Enum(), NodeId: new(uint64(ch.id)), Context: payload}
+	data, err := pb.Marshal(ch.entry)
+	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
+	entry := &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: data}
+	return &propose{id: id, entry: entry, answer: answer, change: ch}
+}
+
+// CountRefusedPromotion adds a promotion that the caller refused to the metrics of those that ChangeMembers refuses.
+func (c *Client) CountRefusedPromotion(reason error) { c.metrics.promoted(reason) }
 
 // encodePromotion gives the context of a promotion.
 func encodePromotion(id proto.MemberID) []byte {

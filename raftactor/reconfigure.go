@@ -27,6 +27,8 @@ type reconfiguration struct {
 	sharedUpTo uint64
 	// forwarded says that another member's has come in this turn, and is not in the log yet.
 	forwarded bool
+	// vacancy is the index of the last applied change if it removed a voter for a standby to replace; otherwise 0.
+	vacancy proto.Index
 }
 
 // forget drops those that have timed out.
@@ -59,6 +61,9 @@ func (c *core) queueChange() {
 		c.changes.waiting[0] = nil
 		c.changes.waiting = c.changes.waiting[1:]
 		err := c.changeError(m.change)
+		if c.outdated(m) {
+			err = errDecisionOutdated
+		}
 		if err == nil && c.leads() {
 			err = c.refusedAtApply(m.change)
 		}

@@ -67,6 +67,8 @@ type Config struct {
 	FastFailover bool
 	// MaxLearners is how many learners the cluster may have; read at apply, so equal on all members.
 	MaxLearners int
+	// Learner holds the learner modes that etcd does not have.
+	Learner LearnerConfig
 	// StrictReconfigCheck refuses changes of the members that could cost the quorum.
 	StrictReconfigCheck bool
 	// SnapshotCount is how many applied entries lie between two snapshots on disk; CatchUpEntries is how many entries are
@@ -308,7 +310,8 @@ func (c *Config) Validate() error {
 			c.InitialClusterState)
 	}
 	_, err := c.retention()
-	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.validateTLS())
+	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.validateTLS(),
+		c.validateLearner())
 }
 
 func (c *Config) validateLimits() error {

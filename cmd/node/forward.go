@@ -28,24 +28,24 @@ func (t *Troupe) forwarder(calls int) *forward.Forwarder {
 // leaderRaft is raft with promotions forwarded: only the leader knows whether a learner has caught up.
 type leaderRaft struct {
 	*raftactor.Client
+	promote   func(context.Context, proto.MemberID) (*proto.Membership, error)
 	policy    func() *authactor.Policy
 	peers     *peerapi.Client
 	forwarder *forward.Forwarder
 }
 
 func (t *Troupe) forwardingRaft() leaderRaft {
-	return leaderRaft{t.Raft, t.Auth.Policy, t.peers, t.forwarder(promotionForwardsMax)}
+	return leaderRaft{t.Raft, t.promote, t.Auth.Policy, t.peers, t.forwarder(promotionForwardsMax)}
 }
 
 // ChangeMembers is part of gateway.Raft. The result of a forwarded promotion has only its Members set.
 func (r leaderRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	*proto.Membership, error) {
-	// A follower does not check a promotion itself, because it may not have applied the addition of the learner yet.
-	if s := r.Status(); verb != raftactor.PromoteMember || s.IsLeader() || s.Leader == 0 {
-		after, err := r.Client.ChangeMembers(ctx, verb, m)
-		if verb != raftactor.PromoteMember || !errors.Is(err, raftactor.ErrNotLeader) {
-			return after, err
-		}
+	if verb != raftactor.PromoteMember {
+		return r.Client.ChangeMembers(ctx, verb, m)
+	}
+	if after, err := r.promote(ctx, m.ID); !errors.Is(err, raftactor.ErrNotLeader) {
+		return after, err
 	}
 	return r.forwardPromotion(ctx, m)
 }
@@ -57,7 +57,7 @@ func (r leaderRaft) forwardPromotion(ctx context.Context, m proto.Member) (*prot
 	err := r.forwarder.Do(ctx, forward.Call{
 		NotLeader: raftactor.ErrNotLeader,
 		Local: func(ctx context.Context) (err error) {
-			after, err = r.Client.ChangeMembers(ctx, raftactor.PromoteMember, m)
+			after, err = r.promote(ctx, m.ID)
 			return err
 		},
 		Remote: func(ctx context.Context, url string) error {

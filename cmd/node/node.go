@@ -84,6 +84,7 @@ func (t *Troupe) run(ctx context.Context, ready func()) error {
 				return ignoreEnd(ctx, err)
 			}
 			t.Store.AdoptAlarm(t.Meta.Member)
+			t.warnOfUnusedRole()
 			ready()
 			go t.runHashChecks(running)
 		case err := <-t.failed:
@@ -139,6 +140,7 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment, Crowded: crowded,
+		LearnerByDefault: c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
 	})
 }
 

@@ -60,7 +60,7 @@ func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Mem
 	if err := m.t.requireRoot(ctx, peerapi.Token(ctx)); err != nil {
 		return nil, err
 	}
-	return m.t.Raft.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: id})
+	return m.t.promote(ctx, id)
 }
 
 // Renew answers only when the committed entries are applied, because the caller may have acknowledged a revocation

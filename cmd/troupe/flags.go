@@ -26,6 +26,7 @@ var flagGroups = []flagGroup{
 	{"Member", memberFlags},
 	{"Cluster", clusterFlags},
 	{"Discovery (instead of --initial-cluster)", discoveryFlags},
+	{"Learners", learnerFlags},
 	{"Peers", peerFlags},
 	{"TLS for clients", clientTLSFlags},
 	{"TLS for peers", peerTLSFlags},

@@ -62,8 +62,8 @@ func (c *Client) DowngradeEnabled(ctx context.Context, peerURL string) (bool, er
 }
 
 // refusals are the leader's final answers to a promotion. They are recognized by their text.
-var refusals = []error{raftactor.ErrMemberNotFound, raftactor.ErrMemberNotLearner, raftactor.ErrLearnerNotReady,
-	raftactor.ErrNotEnoughStarted}
+var refusals = []error{raftactor.ErrLearnerReadOnly, raftactor.ErrMemberNotFound, raftactor.ErrMemberNotLearner,
+	raftactor.ErrLearnerNotReady, raftactor.ErrNotEnoughStarted}
 
 // Refusal returns the raftactor error with which the leader refused a promotion, given the error of Promote. It returns
 // nil if another attempt may succeed.

@@ -46,6 +46,9 @@ func NewHandler(cluster proto.ClusterID, m Member) http.Handler {
 	leases := leaseHandler{leases: m, keyLists: make(chan struct{}, keyListsMax)}
 	mux.handle(http.MethodPost, pathRenew, leases.renew)
 	mux.handle(http.MethodPost, pathTimeToLive, leases.timeToLive)
+	if l, ok := m.(Learner); ok {
+		mux.handle(http.MethodGet, pathLearner, learnerHandler(l))
+	}
 	return mux
 }
 
@@ -128,6 +131,9 @@ func (h memberHandler) promote(w http.ResponseWriter, r *http.Request) {
 		writeMembers(w, m)
 	case errors.Is(err, raftactor.ErrMemberNotFound), errors.Is(err, raftactor.ErrMemberRemoved):
 		http.Error(w, raftactor.ErrMemberNotFound.Error(), http.StatusNotFound)
+	case errors.Is(err, raftactor.ErrLearnerReadOnly):
+		// An etcd follower retries until its timeout unless it finds a text that it knows.
+		http.Error(w, err.Error()+"\n"+raftactor.ErrLearnerNotReady.Error(), http.StatusPreconditionFailed)
 	case errors.Is(err, raftactor.ErrMemberNotLearner), errors.Is(err, raftactor.ErrLearnerNotReady):
 		http.Error(w, err.Error(), http.StatusPreconditionFailed)
 	default:

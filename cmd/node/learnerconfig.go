@@ -1,0 +1,79 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"troupe/proto"
+)
+
+const (
+	promoteAfterDefault = 5 * time.Second
+	// replaceAfterDefault outlasts a reboot, because a removal cannot be undone.
+	replaceAfterDefault = 5 * time.Minute
+)
+
+// LearnerConfig holds the --learner-* flags. The zero value is etcd's behavior.
+type LearnerConfig struct {
+	// ByDefault makes every MemberAdd that this member receives add a learner.
+	ByDefault bool
+	// Role is this member's role while it is a learner; empty means manual.
+	Role proto.LearnerRole
+	// PromoteAfter is the delay of the auto role and ReplaceAfter that of the standby role; 0 means the default.
+	PromoteAfter, ReplaceAfter time.Duration
+}
+
+func (l LearnerConfig) policy() proto.LearnerPolicy {
+	switch l.Role {
+	case proto.LearnerAuto:
+		return proto.LearnerPolicy{Role: l.Role, Delay: cmp.Or(l.PromoteAfter, promoteAfterDefault)}
+	case proto.LearnerStandby:
+		return proto.LearnerPolicy{Role: l.Role, Delay: cmp.Or(l.ReplaceAfter, replaceAfterDefault)}
+	default:
+		return proto.LearnerPolicy{Role: cmp.Or(l.Role, proto.LearnerManual)}
+	}
+}
+
+func (l LearnerConfig) readOnly() bool { return l.Role == proto.LearnerReadOnly }
+
+// staysLearner reports whether the role is meant for a member that does not vote in a healthy cluster.
+func (l LearnerConfig) staysLearner() bool { return l.readOnly() || l.Role == proto.LearnerStandby }
+
+func (c *Config) validateLearner() error {
+	l, role := c.Learner, c.Learner.policy().Role
+	roles := []proto.LearnerRole{proto.LearnerManual, proto.LearnerAuto, proto.LearnerStandby, proto.LearnerReadOnly}
+	switch {
+	case !slices.Contains(roles, role):
+		return fmt.Errorf("--learner-role=%q: must be manual, auto, standby or read-only", role)
+	case c.MaxLearners == 0 && l.ByDefault:
+		return errors.New("--learner-by-default with --max-learners=0 would refuse every new member")
+	case c.MaxLearners == 0 && role != proto.LearnerManual:
+		return fmt.Errorf("--learner-role=%s needs --max-learners of at least 1", role)
+	case l.PromoteAfter != 0 && role != proto.LearnerAuto:
+		return fmt.Errorf("--learner-promote-after needs --learner-role=auto (the role is %s); set both on the learner", role)
+	case l.ReplaceAfter != 0 && role != proto.LearnerStandby:
+		return fmt.Errorf("--learner-replace-after needs --learner-role=standby (the role is %s); set both on the learner",
+			role)
+	case l.PromoteAfter != 0 && l.PromoteAfter < c.Election:
+		return fmt.Errorf("--learner-promote-after must be at least the election timeout, %v (set to %v)",
+			c.Election, l.PromoteAfter)
+	case l.ReplaceAfter != 0 && l.ReplaceAfter < 2*c.Election:
+		return fmt.Errorf("--learner-replace-after must be at least two election timeouts, %v (set to %v)",
+			2*c.Election, l.ReplaceAfter)
+	case l.readOnly() && c.ForceNewCluster:
+		return errors.New("--learner-role=read-only contradicts --force-new-cluster, which needs a voter")
+	}
+	return nil
+}
+
+// validateNewLearner checks the role of a member that has no data directory yet.
+func (c *Config) validateNewLearner() error {
+	if c.Learner.staysLearner() && c.InitialClusterState == "new" {
+		return fmt.Errorf("--learner-role=%s cannot bootstrap a cluster, whose first members all vote: run "+
+			"`etcdctl member add --learner` and start with --initial-cluster-state=existing", c.Learner.Role)
+	}
+	return nil
+}

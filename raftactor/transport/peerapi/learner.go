@@ -1,0 +1,54 @@
+package peerapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"troupe/proto"
+)
+
+// pathLearner is troupe's own route. etcd never calls it and answers it with 404.
+const pathLearner = "/troupe/learner"
+
+// Learner is a Member that reports how it wants to be treated while it is a learner.
+type Learner interface {
+	// LearnerPolicy returns the member's ID and policy.
+	LearnerPolicy() (proto.MemberID, proto.LearnerPolicy)
+}
+
+type learnerResponse struct {
+	ID    proto.MemberID    `json:"id"`
+	Role  proto.LearnerRole `json:"role"`
+	Delay time.Duration     `json:"delayNanoseconds"`
+}
+
+func learnerHandler(l Learner) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		id, policy := l.LearnerPolicy()
+		body, err := json.Marshal(learnerResponse{id, policy.Role, policy.Delay})
+		respond(w, contentJSON, body, err)
+	}
+}
+
+// LearnerPolicy returns the policy of the given member, or an error if another member answers at that URL. A peer
+// without the route has the manual role.
+func (c *Client) LearnerPolicy(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
+	proto.LearnerPolicy, error) {
+	var r learnerResponse
+	header, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathLearner,
+		decode: func(body []byte) error { return json.Unmarshal(body, &r) }})
+	var status *statusError
+	switch {
+	case errors.As(err, &status) && status.code == http.StatusNotFound:
+		return proto.LearnerPolicy{Role: proto.LearnerManual}, nil
+	case err != nil:
+		return proto.LearnerPolicy{}, err
+	case r.ID != id || header.Get(headerClusterID) != cluster.String():
+		return proto.LearnerPolicy{}, fmt.Errorf("%s is not member %v of cluster %v", peerURL, id, cluster)
+	}
+	return proto.LearnerPolicy{Role: r.Role, Delay: r.Delay}, nil
+}
