@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/eventstream"
 	cmap "github.com/orcaman/concurrent-map"
 	"github.com/rs/zerolog"
 )
@@ -24,7 +23,7 @@ func (s *System) Processors() int {
 var libraryTemplate = sync.OnceValue(func() *actor.ActorSystem { return newLibrary(zerolog.Nop()) })
 
 // newSimulatedLibrary returns a library system without the 3 MB of tables that its constructor allocates, which would
-// dominate a simulation that restarts members. It shares only configuration and a silent logger with the template.
+// dominate a simulation that restarts members. Only the names and guardians of actors are its own.
 func newSimulatedLibrary() *actor.ActorSystem {
 	template := libraryTemplate()
 	lib, tables := *template, &actor.SliceMap{}
@@ -32,7 +31,5 @@ func newSimulatedLibrary() *actor.ActorSystem {
 	lib.ProcessRegistry = &actor.ProcessRegistryValue{ActorSystem: &lib, Address: template.Address(), LocalPIDs: tables}
 	lib.Root = actor.NewRootContext(&lib, actor.EmptyMessageHeader)
 	lib.Guardians = actor.NewGuardians(&lib)
-	lib.EventStream = eventstream.NewEventStream()
-	lib.DeadLetter = actor.NewDeadLetter(&lib)
 	return &lib
 }
