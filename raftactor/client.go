@@ -91,6 +91,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		healthTicks:     cfg.ticks(healthyTime),
 		learnersMax:     max(0, cfg.MaxLearners),
 		priority:        cfg.PriorityRequest,
+		readOnlyLearner: cfg.ReadOnlyLearner,
 		noPreVote:       cfg.NoPreVote,
 		fastFailover:    !cfg.NoFastFailover && !cfg.NoPreVote,
 		patient:         cfg.Patient,

@@ -24,6 +24,9 @@ const (
 
 // plan determines the identity and the cluster of a member that has no WAL. It writes nothing to disk.
 func (c *Config) plan(ctx context.Context, peers *peerapi.Client, log zerolog.Logger) (bootstrap.Plan, error) {
+	if err := c.validateNewLearner(); err != nil {
+		return bootstrap.Plan{}, err
+	}
 	cfg := &bootstrap.Config{
 		Name:              c.Name,
 		AdvertisePeerURLs: URLStrings(c.AdvertisePeerURLs),
