@@ -57,7 +57,7 @@ func (s *Server) healthView() healthView {
 		}
 	}
 	problem(!s.isReady.Load(), "starting")
-	problem(s.isDraining(), "stopping")
+	problem(s.stopping.Load(), "stopping")
 	problem(len(h.Alarms) > 0, "puts are refused")
 	problem(h.Quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= h.Quota, "quota reached")
 	problem(s.spaceIsShort(), "disk full")

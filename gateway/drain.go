@@ -50,12 +50,12 @@ func (s *Server) isDraining() bool { return s.lifetime.Err() != nil }
 // Drain refuses new connections and requests, and ends streams with an error that makes clients go elsewhere. Requests
 // that were admitted go on.
 func (s *Server) Drain() {
+	s.SetStopping()
 	s.mu.Lock()
 	s.endLife()
 	ports := slices.Collect(maps.Keys(s.clientPorts))
 	s.mu.Unlock()
 	s.work.drain()
-	s.health.Shutdown()
 	for _, port := range ports {
 		port.Close()
 	}
@@ -81,7 +81,6 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.cut()
 	<-ended
 	<-s.pages.whenIdle()
-	s.leader.wait()
 	s.background.Wait()
 	return err
 }

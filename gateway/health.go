@@ -130,7 +130,7 @@ func (s *Server) checkLinearizable(ctx context.Context) error {
 // checkServing says why no request is served, if so.
 func (s *Server) checkServing() error {
 	switch {
-	case s.isDraining():
+	case s.stopping.Load():
 		return errors.New("the member is stopping")
 	case !s.isReady.Load():
 		return errors.New("the member is starting, and serves no request until it has found a quorum")

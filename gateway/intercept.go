@@ -165,7 +165,7 @@ func (s *Server) admit(ctx context.Context, in protobuf.Message) error {
 	if err := s.versions.count(ctx, "unary"); err != nil {
 		return err
 	}
-	if status.Leader == 0 && wantsLeader(ctx) {
+	if (status.Leader == 0 || s.quorum.lost.Load()) && wantsLeader(ctx) {
 		return s.requireLeader(ctx)
 	}
 	return nil

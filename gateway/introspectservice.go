@@ -133,7 +133,7 @@ func (s *Server) introspectEnd() <-chan struct{} {
 	if s.cfg.DebugElsewhere {
 		return s.pageLife.Done()
 	}
-	return s.lifetime.Done()
+	return s.streamLife.Done()
 }
 
 // introspectInterval is the interval asked for, within its bounds. Not a number is no interval.

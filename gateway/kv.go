@@ -18,7 +18,7 @@ func (s *Server) registerKV() {
 		unary(s, n, "DeleteRange", s.deleteRange),
 		unary(s, n, "Txn", s.txn),
 		unary(s, n, "Compact", s.compact),
-	}, s.streaming(rpcServerStream, n, "RangeStream", "range", s.rangeStream))
+	}, s.streaming(rpcServerStream, n, "RangeStream", apiRange, s.rangeStream))
 }
 
 // header makes a header at a revision.
@@ -41,7 +41,7 @@ func (s *Server) answer(r *proto.Result) *answer {
 // linearize waits until the published state holds everything that was acknowledged before the call.
 func (s *Server) linearize(ctx context.Context) error {
 	c := callOf(ctx)
-	index, err := s.cfg.Raft.ReadIndex(ctx)
+	index, err := s.readIndex(ctx)
 	c.lap(phaseReadIndex)
 	if err != nil {
 		return err

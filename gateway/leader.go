@@ -2,16 +2,161 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"troupe/proto"
+	"troupe/raftactor"
 )
 
-// requireLeader returns ErrNoLeader for a call that asked for a leader when there is none. A leadership transfer leaves
-// every member without a leader for a moment, so it waits briefly unless the leader has been missing for long.
+// The quorum monitor counts ticks, not elapsed time, so that a pause of this process does not look like a partition.
+const (
+	quorumTicksPerElection = 4
+	// quorumLostTicks without a confirmation mean that the quorum is lost. An election starts within two timeouts.
+	quorumLostTicks = 10
+	// leaderLostTicks end the watches that require a leader. clientv3 does not resume them, so they outlast a split vote.
+	leaderLostTicks = 14
+)
+
+// quorumMonitor decides whether this member is in contact with a quorum, and ends the streams that need one.
+type quorumMonitor struct {
+	lost    atomic.Bool
+	mu      sync.Mutex
+	streams map[*quorumStream]struct{}
+}
+
+// quorumStream is a stream that ends when the quorum has been unconfirmed for a number of ticks.
+type quorumStream struct {
+	end   context.CancelCauseFunc
+	after int
+	// spared is the number of ticks that it survives in any case.
+	spared int
+}
+
+// register adds a stream and returns the function that removes it.
+func (q *quorumMonitor) register(end context.CancelCauseFunc, after int) (remove func()) {
+	stream := &quorumStream{end: end, after: after}
+	if q.lost.Load() {
+		stream.spared = quorumTicksPerElection // paces a client that reconnects without a pause
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.streams == nil {
+		q.streams = make(map[*quorumStream]struct{})
+	}
+	q.streams[stream] = struct{}{}
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		delete(q.streams, stream)
+	}
+}
+
+func (q *quorumMonitor) shed(unconfirmed int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for stream := range q.streams {
+		if stream.spared > 0 {
+			stream.spared--
+		} else if unconfirmed >= stream.after {
+			stream.end(ErrNoLeader)
+		}
+	}
+}
+
+// monitorQuorum runs until the server drains. It keeps at most one confirmation in flight.
+func (s *Server) monitorQuorum() {
+	ticker := time.NewTicker(max(s.cfg.ElectionTimeout/quorumTicksPerElection, time.Millisecond))
+	defer ticker.Stop()
+	s.awaitStart(ticker.C)
+	result := make(chan bool, 1)
+	for unconfirmed, asking := 0, false; ; {
+		select {
+		case <-s.lifetime.Done():
+			return
+		case confirmed := <-result:
+			if asking = false; confirmed {
+				unconfirmed = 0
+				s.setQuorumLost(false)
+			}
+		case <-ticker.C:
+			if unconfirmed >= quorumLostTicks {
+				s.setQuorumLost(true) // first, so that clients that check health reconnect elsewhere
+				s.quorum.shed(unconfirmed)
+			}
+			unconfirmed++
+			if !asking {
+				asking = true
+				s.background.Go(func() { result <- s.confirmQuorum() })
+			}
+		}
+	}
+}
+
+// awaitStart waits until the member is ready or drains. A member that finds no leader may never become ready, so it
+// releases the held connections: the health service and Introspect must be able to say so.
+func (s *Server) awaitStart(ticks <-chan time.Time) {
+	release := sync.OnceFunc(func() { close(s.startHold) })
+	defer release()
+	for leaderless := 0; ; {
+		select {
+		case <-s.ready:
+			return
+		case <-s.lifetime.Done():
+			return
+		case <-ticks:
+		}
+		if s.cfg.Raft.Status().Leader != 0 {
+			leaderless = 0
+		} else if leaderless++; leaderless >= quorumLostTicks {
+			release()
+		}
+	}
+}
+
+// confirmQuorum makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does
+// a follower that hears it but cannot answer.
+func (s *Server) confirmQuorum() bool {
+	if s.cfg.ProbeQuorum {
+		_, err := s.cfg.Raft.ReadIndex(s.lifetime)
+		if !errors.Is(err, raftactor.ErrTooManyRequests) { // overload says nothing about the quorum
+			return err == nil
+		}
+	}
+	return s.cfg.Raft.Status().Leader != 0
+}
+
+func (s *Server) setQuorumLost(lost bool) {
+	if s.quorum.lost.Swap(lost) == lost {
+		return
+	}
+	if lost {
+		s.cfg.Log.Warn().Msg("lost contact with the quorum; reporting NOT_SERVING and ending streams that need a leader")
+	} else {
+		s.cfg.Log.Info().Msg("regained contact with the quorum")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.showHealth()
+}
+
+// requireLeader returns ErrNoLeader for a call that asked for a leader when none can be reached. It waits through a
+// leadership transfer, which leaves every member without a leader for a moment.
 func (s *Server) requireLeader(ctx context.Context) error {
-	deadline := time.Now().Add(transferWait)
-	for s.cfg.Raft.Status().Leader == 0 {
-		if s.leaderless.Load() || time.Now().After(deadline) {
+	for began := time.Now(); ; {
+		known, lost := s.cfg.Raft.Status().Leader != 0, s.quorum.lost.Load()
+		var wait time.Duration
+		switch {
+		case known && !lost:
+			return nil
+		case known:
+			wait = transferWait // a partition may have just healed
+		case !lost:
+			wait = max(transferWait, s.cfg.ElectionTimeout)
+		}
+		if time.Since(began) >= wait {
 			return ErrNoLeader
 		}
 		select {
@@ -20,75 +165,19 @@ func (s *Server) requireLeader(ctx context.Context) error {
 			return ErrNoLeader
 		}
 	}
-	return nil
 }
 
-// setLeaderless updates the gRPC health service, so that clients that check it leave a member without a quorum.
-func (s *Server) setLeaderless(leaderless bool) {
-	if s.leaderless.Swap(leaderless) != leaderless {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.showHealth()
+// readIndex times out early while the quorum is lost, so that clientv3 retries the read on its next endpoint. Refusing
+// at once would make clients spin, and use up their retries, when no member has a quorum.
+func (s *Server) readIndex(ctx context.Context) (proto.Index, error) {
+	if !s.quorum.lost.Load() {
+		return s.cfg.Raft.ReadIndex(ctx)
 	}
-}
-
-// leaderWatch ends the streams that asked for a leader when there has been none for some election timeouts: a member
-// that is cut off would otherwise keep its watchers for ever. One goroutine serves all streams.
-type leaderWatch struct {
-	mu      sync.Mutex
-	streams map[*context.CancelCauseFunc]struct{}
-	done    chan struct{}
-}
-
-func newLeaderWatch(raft Raft, period time.Duration, stop <-chan struct{}, leaderless func(bool)) *leaderWatch {
-	w := &leaderWatch{streams: make(map[*context.CancelCauseFunc]struct{}), done: make(chan struct{})}
-	go func() {
-		defer close(w.done)
-		ticker := time.NewTicker(period)
-		defer ticker.Stop()
-		misses := 0
-		for {
-			select {
-			case <-stop:
-				return
-			case <-ticker.C:
-			}
-			if raft.Status().Leader != 0 {
-				misses = 0
-				leaderless(false)
-				ticker.Reset(period)
-				continue
-			}
-			if misses++; misses >= leaderMissesMax {
-				leaderless(true)
-				w.endAll()
-				ticker.Reset(leaderPoll) // to serve again as soon as there is a leader
-			}
-		}
-	}()
-	return w
-}
-
-// register adds a stream; the result takes it out again.
-func (w *leaderWatch) register(end context.CancelCauseFunc) (remove func()) {
-	key := &end
-	w.mu.Lock()
-	w.streams[key] = struct{}{}
-	w.mu.Unlock()
-	return func() {
-		w.mu.Lock()
-		delete(w.streams, key)
-		w.mu.Unlock()
+	limited, cancel := context.WithTimeout(ctx, s.cfg.ElectionTimeout/2)
+	defer cancel()
+	index, err := s.cfg.Raft.ReadIndex(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = raftactor.ErrTimeout
 	}
+	return index, err
 }
-
-func (w *leaderWatch) endAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for end := range w.streams {
-		(*end)(ErrNoLeader)
-	}
-}
-
-// wait waits until the goroutine has ended; the stop channel must be closed.
-func (w *leaderWatch) wait() { <-w.done }

@@ -21,7 +21,7 @@ func (s *Server) registerLease() {
 		unary(s, n, "LeaseRevoke", s.leaseRevoke),
 		unary(s, n, "LeaseTimeToLive", s.leaseTimeToLive),
 		unary(s, n, "LeaseLeases", s.leaseLeases),
-	}, s.streaming(rpcBidiStream, n, "LeaseKeepAlive", "lease-keepalive", s.leaseKeepAlive))
+	}, s.streaming(rpcBidiStream, n, "LeaseKeepAlive", apiKeepAlive, s.leaseKeepAlive))
 }
 
 // leaseGrant grants a lease, choosing its id if the client did not. The time to live is apply's to check: a client

@@ -101,14 +101,12 @@ const (
 	loggedTxnDepthMax = 1
 	// healthTimeout bounds one health check; probes give up after a few seconds.
 	healthTimeout = 5 * time.Second
-	// transferWait is how long a call that requires a leader waits for one: a transfer takes a round trip and two syncs.
+	// transferWait is the shortest wait of a call that requires a leader: a transfer takes a round trip and two syncs.
 	transferWait = 200 * time.Millisecond
 	// leaderPoll is how often raft's status is read while waiting for a leader.
 	leaderPoll = 10 * time.Millisecond
 	// alarmListWait is how long listing the alarms waits for a linearizable read before it answers from local state.
 	alarmListWait = 500 * time.Millisecond
-	// leaderMissesMax is how many election timeouts without a leader end the streams that asked for one.
-	leaderMissesMax = 3
 	// electionTimeoutDefault is etcd's.
 	electionTimeoutDefault = time.Second
 	// chunkBytes is the unit in which a large answer is encoded: gRPC frees each as soon as it is written.

@@ -168,7 +168,7 @@ func (s *Server) awaitTurn(ctx context.Context, p *place) (*pb.ResponseHeader, e
 	}
 	waiting, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	defer context.AfterFunc(s.lifetime, func() { end(ErrDraining) })()
+	defer context.AfterFunc(s.streamLife, func() { end(ErrDraining) })()
 	for len(now.ahead) > 0 {
 		err := s.awaitDeletion(waiting, now.header.GetRevision(), now.ahead, p.key)
 		callOf(ctx).rest()

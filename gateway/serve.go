@@ -32,6 +32,9 @@ func (s *Server) ServeClients(l net.Listener) error {
 	if !s.cfg.PagesElsewhere {
 		cfg.HTTP = s.client
 	}
+	if s.cfg.HoldConnections {
+		cfg.Hold = s.startHold
+	}
 	port := s.newPort(l, cfg)
 	s.mu.Lock()
 	s.clientPorts[port] = struct{}{}

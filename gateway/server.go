@@ -80,8 +80,12 @@ type Config struct {
 	KeepaliveMinTime, KeepaliveInterval, KeepaliveTimeout time.Duration
 	// SlowRequest is --warning-unary-request-duration.
 	SlowRequest time.Duration
-	// ElectionTimeout paces the check for a leader of streams that asked for one.
+	// ElectionTimeout paces the check for a quorum.
 	ElectionTimeout time.Duration
+	// ProbeQuorum checks for a quorum with periodic read rounds. Without it, knowing a leader counts as having one.
+	ProbeQuorum bool
+	// HoldConnections keeps gRPC clients connecting while the member catches up at start, so that they use other members.
+	HoldConnections bool
 	// RequestTimes is where requests are timed; nil: a new one, registered with Registry. The member's own proposals are
 	// timed by whoever makes them.
 	RequestTimes *RequestTimes
@@ -166,11 +170,9 @@ type Server struct {
 	// These bound what clients can make the log say.
 	panicLines, healthLines, probeLines, acceptLines lineRate
 
-	leader *leaderWatch
-	// leaderless says that there has been no leader for several election timeouts.
-	leaderless atomic.Bool
-	access     *access
-	pace       answerPace
+	quorum quorumMonitor
+	access *access
+	pace   answerPace
 
 	grpc   *grpc.Server
 	wire   *codec
@@ -196,6 +198,12 @@ type Server struct {
 	// lifetime ends when the server drains. It is a context, so that a stream can hook its end without a goroutine.
 	lifetime context.Context
 	endLife  context.CancelFunc
+	// streamLife ends with GoAway or lifetime. It bounds the calls that never finish by themselves.
+	streamLife context.Context
+	endStreams context.CancelFunc
+	// startHold is closed when connections are no longer held (Config.HoldConnections).
+	startHold chan struct{}
+	stopping  atomic.Bool
 
 	// conns is every connection, whatever it has said. work is what a stop waits for: the unary calls and streamed ranges
 	// that were admitted. pages are the HTTP requests, which are cut when pageLife ends.
@@ -225,6 +233,7 @@ func New(cfg Config) (*Server, error) {
 		cfg:         cfg,
 		answers:     newLedger(cfg.AnswerBytesMax),
 		ready:       make(chan struct{}),
+		startHold:   make(chan struct{}),
 		clientPorts: make(map[*conn.Port]struct{}),
 		health:      health.NewServer(),
 		work:        newInFlight(),
@@ -236,6 +245,7 @@ func New(cfg Config) (*Server, error) {
 	s.keyspace.turn = make(chan struct{}, 1)
 	s.wholeReads = make(chan struct{}, wholeReadsMax)
 	s.lifetime, s.endLife = context.WithCancel(context.Background())
+	s.streamLife, s.endStreams = context.WithCancel(s.lifetime)
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
 	s.metrics = newMetrics(&s.cfg, s.answers)
 	s.gates.make(cfg.Registry)
@@ -270,7 +280,7 @@ func New(cfg Config) (*Server, error) {
 	s.pace = answerPaceDefault
 	s.client = s.httpServer(client)
 	s.peer = s.httpServer(s.peerMux())
-	s.leader = newLeaderWatch(cfg.Raft, cfg.ElectionTimeout, s.lifetime.Done(), s.setLeaderless)
+	s.background.Go(s.monitorQuorum)
 	return s, nil
 }
 

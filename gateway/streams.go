@@ -10,6 +10,12 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
+// Names of streaming APIs, as in the label of the stream failure metric.
+const (
+	apiRange     = "range"
+	apiKeepAlive = "lease-keepalive"
+)
+
 // stream is one streaming call: it counts messages and knows why it ends.
 type stream struct {
 	grpc.ServerStream
@@ -81,9 +87,17 @@ func (s *Server) serveStream(wire grpc.ServerStream, counters *rpcMethod, api st
 		if err := s.requireLeader(ctx); err != nil {
 			return err
 		}
-		defer s.leader.register(end)()
 	}
-	keep := context.AfterFunc(s.lifetime, func() { end(ErrDraining) })
+	if api == apiKeepAlive {
+		defer s.quorum.register(end, quorumLostTicks)()
+	} else if wantsLeader(ctx) {
+		defer s.quorum.register(end, leaderLostTicks)()
+	}
+	life := s.streamLife
+	if api == apiRange || api == apiSnapshot {
+		life = s.lifetime // these finish by themselves
+	}
+	keep := context.AfterFunc(life, func() { end(ErrDraining) })
 	defer keep()
 	return handle(&stream{ServerStream: wire, ctx: ctx, end: end, counters: counters, server: s, api: api, keep: keep})
 }

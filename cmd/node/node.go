@@ -141,6 +141,7 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment, Crowded: crowded,
 		LearnerByDefault: c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
+		ProbeQuorum: true, HoldConnections: t.hasOtherVoters(),
 	})
 }
 

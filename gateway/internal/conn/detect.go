@@ -59,6 +59,9 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	if _, err := frames.ReadFrame(); err != nil {
 		return Hello{}, err
 	}
+	if err := p.hold(c); err != nil {
+		return Hello{}, err
+	}
 	if shared {
 		return p.firstRequest(c, in, frames)
 	}

@@ -15,9 +15,13 @@ type grpcConn struct {
 	*Conn
 	acks  ackJoiner
 	ready readiness
+	// adopted is closed at the handshake. Before it, a graceful stop closes the connection without GOAWAY.
+	adopted chan struct{}
 }
 
-func newGRPCConn(c *Conn) *grpcConn { return &grpcConn{Conn: c, acks: ackJoiner{to: c}} }
+func newGRPCConn(c *Conn) *grpcConn {
+	return &grpcConn{Conn: c, acks: ackJoiner{to: c}, adopted: make(chan struct{})}
+}
 
 // Write implements net.Conn.
 func (c *grpcConn) Write(p []byte) (int, error) {
@@ -64,6 +68,9 @@ type portCredentials struct {
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if g, ok := c.(*grpcConn); ok {
+		close(g.adopted)
+	}
 	if accepted := At(c.RemoteAddr()); accepted != nil && accepted.TLS() != nil {
 		return c, credentials.TLSInfo{State: *accepted.TLS(),
 			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil

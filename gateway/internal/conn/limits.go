@@ -22,6 +22,10 @@ const (
 	// buffered with it: the header, a body up to the initial flow-control window of 64 KiB, and control frames.
 	detectHeaderBytesMax = 64 << 10
 	detectBytesMax       = 144 << 10
+	// holdMax is how long a connection waits for PortConfig.Hold before it is closed: gRPC's default connect timeout.
+	holdMax = 20 * time.Second
+	// drainGrace is how long pending connections have left to show their protocol once their port drains.
+	drainGrace = 100 * time.Millisecond
 	// acceptPause is how long accepting pauses when there is no file descriptor or no pending connection to evict.
 	acceptPause = 10 * time.Millisecond
 	// evictionScanMax is how many idle connections are checked for one without unread input before a new one is refused.

@@ -15,6 +15,7 @@ type pendingList struct {
 
 	mu     sync.Mutex
 	closed bool
+	expiry time.Time // set by expire
 	conns  list.List // of *pending, oldest first
 }
 
@@ -49,6 +50,7 @@ func (l *pendingList) add(c *Conn, grace time.Duration) *pending {
 	_ = c.SetDeadline(now.Add(detectTimeout))
 	p := &pending{Conn: c, protected: now.Add(grace)}
 	p.element = l.conns.PushBack(p)
+	l.applyExpiry(p)
 	return p
 }
 
@@ -79,6 +81,7 @@ func (l *pendingList) step(p *pending, timeout, grace time.Duration, abort func(
 	now := time.Now()
 	p.protected, p.abort, p.evicted = now.Add(grace), abort, false
 	_ = p.SetDeadline(now.Add(timeout))
+	l.applyExpiry(p)
 }
 
 // remove frees a connection's slot and reports whether its last step was evicted.

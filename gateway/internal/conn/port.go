@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,6 +20,8 @@ type PortConfig struct {
 	// GRPC and HTTP serve the connections; one of them may be nil. GRPC needs Credentials. HTTP gets decrypted
 	// connections, so it must accept unencrypted HTTP/2.
 	GRPC, HTTP Server
+	// Hold, if not nil, keeps gRPC clients connecting until it is closed.
+	Hold <-chan struct{}
 	// Accepted decides whether a new connection is kept, before anything is read from it.
 	Accepted func(*Conn) bool
 	// Detected decides whether a connection is served, once its protocol is known.
@@ -40,6 +43,7 @@ type Port struct {
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
+	draining   atomic.Bool
 }
 
 // NewPort returns a port whose connections belong to the set. It serves TLS if l is a *TLSListener.
@@ -51,10 +55,11 @@ func (s *Set) NewPort(l net.Listener, cfg PortConfig) *Port {
 	return p
 }
 
-// Serve runs until the listener fails, Close is called or one of the servers stops. It returns an error only in the
-// first case, and always closes the listener.
+// Serve runs until the listener fails, Close or Drain is called or one of the servers stops. It returns an error only
+// in the first case, and always closes the listener.
 func (p *Port) Serve() error {
-	var wait sync.WaitGroup
+	var wait, routes sync.WaitGroup
+	defer routes.Wait()
 	defer wait.Wait()
 	defer p.Close()
 	if p.cfg.GRPC != nil {
@@ -69,9 +74,12 @@ func (p *Port) Serve() error {
 		switch {
 		case err == nil:
 			if c := p.admit(raw); c != nil {
-				wait.Go(func() { p.route(c) })
+				routes.Go(func() { p.route(c) })
 			}
 		case errors.Is(p.ctx.Err(), context.Canceled):
+			return nil
+		case p.draining.Load():
+			routes.Wait()
 			return nil
 		case errors.As(err, &temporary) && temporary.Temporary(): // out of file descriptors
 			if p.cfg.Paused != nil {
@@ -120,7 +128,15 @@ func (p *Port) dispatch(c *Conn, hello Hello) bool {
 		return false
 	case hello.GRPC:
 		c.BeginRequest() // a gRPC connection is never evicted
-		return p.grpc.send(newGRPCConn(c))
+		g := newGRPCConn(c)
+		if !p.grpc.send(g) {
+			return false
+		}
+		select {
+		case <-g.adopted:
+		case <-p.ctx.Done():
+		}
+		return true
 	default:
 		return p.http.send(c)
 	}

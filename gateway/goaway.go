@@ -1,0 +1,44 @@
+package gateway
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// SetStopping makes the health service and /readyz report that the member is about to stop. Requests are still served.
+func (s *Server) SetStopping() {
+	s.stopping.Store(true)
+	s.health.Shutdown()
+}
+
+// GoAway moves clients to other members without refusing a request, because clientv3 does not retry a refused write.
+// It closes the client ports, sends GOAWAY and ends the calls that never finish by themselves. It returns when all
+// client connections have closed or ctx ends. Stop must follow.
+func (s *Server) GoAway(ctx context.Context) {
+	s.SetStopping()
+	if !s.isReady.Load() {
+		return // waiting requests would never be served
+	}
+	s.mu.Lock()
+	ports := slices.Collect(maps.Keys(s.clientPorts))
+	s.mu.Unlock()
+	var wait sync.WaitGroup
+	for _, port := range ports {
+		wait.Go(func() { port.Drain(ctx) })
+	}
+	wait.Wait()
+	wait.Go(s.grpc.GracefulStop)
+	wait.Go(func() { _ = s.client.Shutdown(ctx) }) // Stop closes what is left
+	s.endStreams()
+	gone := make(chan struct{})
+	s.background.Go(func() {
+		wait.Wait()
+		close(gone)
+	})
+	select {
+	case <-gone:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,28 @@
+package conn
+
+import (
+	"crypto/tls"
+	"testing"
+
+	"troupe/gateway/internal/conn/conntest"
+)
+
+func TestDrain_HandsOverAConnectionThatItsClientRegardsAsReady(t *testing.T) {
+	certs := conntest.NewTLS(t)
+	p := serve(t, &TLSListener{Listener: conntest.Listen(t), Handshake: certs.Handshake})
+	conntest.Dial(t, p.addr) // stays silent
+	client := tls.Client(conntest.Dial(t, p.addr), certs.Config("h2"))
+	send(t, client, http2Hello)
+	expect(t, client, emptySettings)
+	go p.Drain(t.Context())
+	served := p.grpcConns.next(t)
+	if p.ctx.Err() != nil {
+		t.Error("the drain ended before gRPC had adopted the connection")
+	}
+	if _, _, err := Credentials().ServerHandshake(served); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the drain ends", func() bool { return p.ctx.Err() != nil })
+	send(t, client, "request")
+	expect(t, served, http2Hello+"request")
+}
