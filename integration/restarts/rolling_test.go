@@ -1,0 +1,72 @@
+package restarts
+
+import (
+	"flag"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/clientconfig"
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+	"troupe/integration/testpki"
+)
+
+var (
+	restarts = flag.Int("restarts", 3, "number of restarts per cluster")
+	withEtcd = flag.Bool("restarts.etcd", false, "also count the failures of an etcd cluster")
+)
+
+// roll restarts the members in turn under the load of a default and a health-checked client. Every other restart is
+// of a leader.
+func roll(t *testing.T, o clustertest.Options) (loads []*load) {
+	c := clustertest.Start(t, o)
+	if o.CA != nil {
+		c.EnableAuth(t)
+	}
+	for prefix, cfg := range map[string]clientv3.Config{
+		"default/": {Endpoints: endpoints(c)},
+		"checked/": clientconfig.HealthChecked(endpoints(c)...),
+	} {
+		if o.CA != nil {
+			cfg.TLS, cfg.Username, cfg.Password = c.Members[0].TLS, "root", clustertest.RootPassword
+		}
+		loads = append(loads, startLoad(t, prefix, cfg))
+	}
+	last := c.Leader(t)
+	for i := range *restarts {
+		for _, l := range loads {
+			l.awaitAnswers(t, last)
+		}
+		if leader := c.Leader(t); i%2 == 0 {
+			last = leader
+		} else {
+			last = c.Others(leader, last)[0]
+		}
+		last.Terminate(t)
+		last.Start(t)
+	}
+	for _, l := range loads {
+		l.awaitAnswers(t, last)
+		l.stop(t)
+	}
+	return loads
+}
+
+func TestRollingRestart_FailsNoRequest(t *testing.T) {
+	harness.TroupeOnly(t, "etcd fails requests while it stops")
+	t.Parallel()
+	for name, o := range map[string]clustertest.Options{
+		"plain":        {},
+		"TLS and auth": {CA: testpki.NewCA("restarts"), Args: []string{"--bcrypt-cost=4"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, l := range roll(t, o) {
+				l.check(t)
+			}
+		})
+	}
+	if *withEtcd {
+		t.Run("etcd", func(t *testing.T) { roll(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Etcd)}) })
+	}
+}
