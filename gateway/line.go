@@ -64,8 +64,8 @@ func (s *Server) takePlace(ctx context.Context, name []byte, lease int64, value 
 		p.found = out.Responses[0].GetResponseRange().Kvs[0]
 		p.created = p.found.CreateRevision
 		now, err := s.lookAhead(lasting, p, true)
-		// A caller who may not look may still hold the lock, and withdraw would delete its key as root.
-		p.held = isDenial(err) || err == nil && len(now.ahead) == 0
+		// After a failed look the caller may still hold the lock, and withdraw would delete its key as root.
+		p.held = err != nil && !errors.Is(err, errPlaceLost) || err == nil && len(now.ahead) == 0
 	}
 	callOf(ctx).join(lasting)
 	if err != nil {
