@@ -139,7 +139,7 @@ func (s *Server) checkServing() error {
 }
 
 func (s *Server) checkVoter(context.Context) error {
-	if s.cfg.Raft.Status().Learner {
+	if s.cfg.Raft.Status().Learner && !s.cfg.ReadOnlyLearner {
 		return errors.New("not ready: local node is learner")
 	}
 	return nil
