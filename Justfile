@@ -109,3 +109,7 @@ proto:
 # exactly what CI runs
 ci:
     bash .ci/run
+
+# rolling restarts under clientv3 load, with etcd's failures for comparison
+restarts count="30":
+    go test -count=1 -v -timeout 30m ./integration/restarts -run Rolling -restarts {{count}} -restarts.etcd
