@@ -19,6 +19,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/authactor"
+	"troupe/authactor/audit"
 	"troupe/proto"
 	"troupe/watchactor"
 )
@@ -185,6 +186,21 @@ func TestGuard_DeniedLockKeepsTheKeyOfAnEarlierCall(t *testing.T) {
 	_, err := r.edge.lock(r.ann, &proto.LockRequest{Name: []byte("l"), Lease: 7})
 	if proposed := r.edge.room.proposed(); err == nil || len(proposed) != 1 {
 		t.Errorf("got %v after proposing %v", err, proposed)
+	}
+}
+
+type auditFunc func(audit.Record)
+
+func (f auditFunc) Record(r audit.Record) { f(r) }
+
+func TestGuard_AuditsAccessToTheWholeDatabase(t *testing.T) {
+	r := newGuardRig(t)
+	var lines []string
+	r.edge.cfg.Audit = auditFunc(func(r audit.Record) { lines = append(lines, string(r.Kind)+" "+r.User) })
+	_, _ = r.edge.guard.housekeeping(r.ann, "Snapshot")
+	_, _ = r.edge.guard.housekeeping(metadata.NewIncomingContext(t.Context(), metadata.Pairs("token", "root")), "Snapshot")
+	if want := []string{"denial ann", "maintenance root"}; !slices.Equal(lines, want) {
+		t.Errorf("got %q, want %q", lines, want)
 	}
 }
 

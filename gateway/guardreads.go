@@ -87,11 +87,14 @@ func (g *guard) hashKV(ctx context.Context, revision proto.Revision) (HashKV, er
 	return g.cfg.Store.HashKV(ctx, revision)
 }
 
-// housekeeping gives root access to the whole database.
+// housekeeping gives root access to the whole database, and audits that.
 func (g *guard) housekeeping(ctx context.Context, operation string) (Housekeeping, error) {
-	if err := g.requireRoot(ctx, operation); err != nil {
+	who, err := g.check(ctx, rootOnly)
+	if err != nil {
+		g.auditDenial(ctx, who, operation, err)
 		return nil, err
 	}
+	g.audit(ctx, audit.Record{Kind: audit.Maintenance, User: who.User, Operation: operation}, nil)
 	h, ok := g.cfg.Store.(Housekeeping)
 	if !ok {
 		return nil, ErrNotImplemented

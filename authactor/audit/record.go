@@ -29,6 +29,8 @@ const (
 	AuthChange Kind = "auth-change"
 	Login      Kind = "login"
 	Denial     Kind = "denial"
+	// Maintenance is the start of a snapshot download, a defragmentation or a hash of the database.
+	Maintenance Kind = "maintenance"
 )
 
 // Record is one audited request. It has no field for values, passwords or tokens.
