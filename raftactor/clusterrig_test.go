@@ -45,6 +45,8 @@ type clusterRig struct {
 	acked    []string
 	puts     int
 	installs int
+	// configure, if set, edits a member's configuration at each start.
+	configure func(*Config)
 }
 
 type rigPacket struct {
@@ -99,6 +101,9 @@ func (m *rigMember) start() {
 	cfg := Config{Meta: LogMeta{Member: m.id, Cluster: 7}, Disk: m.disk, SnapDir: rigSnapDir, CatchUpEntries: 5,
 		Bootstrap: testMembership(1, 2, 3).Members, Machine: m, Database: m, Peers: m, Logger: zerolog.Nop(),
 		Expelled: func(err error) { m.expelled = err }, DatabaseFull: func() bool { return m.databaseFull }}
+	if r.configure != nil {
+		r.configure(&cfg)
+	}
 	r.check(m.disk.MakeDir(rigSnapDir))
 	var err error
 	if m.state, err = m.load(rigDatabase); !errors.Is(err, fs.ErrNotExist) {

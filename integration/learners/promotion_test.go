@@ -1,0 +1,139 @@
+package learners
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want %q", err, text)
+	}
+}
+
+func addLearner(t *testing.T, c *clustertest.Cluster, args ...string) *clustertest.Member {
+	t.Helper()
+	m := c.NewMember(t, harness.Troupe)
+	c.Announce(t, m, true)
+	m.Args = append(m.Args, args...)
+	m.Start(t)
+	return m
+}
+
+// waitVoters waits until exactly these members vote, and each of them knows it and accepts a write.
+func waitVoters(t *testing.T, want ...*clustertest.Member) {
+	t.Helper()
+	for _, via := range want {
+		clustertest.Retry(t, "the voters according to "+via.String(), func(ctx context.Context) error {
+			list, err := via.API.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+			if err != nil {
+				return err
+			}
+			if voters := slices.DeleteFunc(list.Members, (*pb.Member).GetIsLearner); len(voters) != len(want) {
+				return fmt.Errorf("the voters are %v", voters)
+			}
+			_, err = via.API.Put(ctx, &pb.PutRequest{Key: []byte("key")})
+			return err
+		})
+	}
+}
+
+func TestByDefaultAndAutomaticPromotion(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe),
+		Env: []string{"TROUPE_LEARNER_BY_DEFAULT=true", "ETCD_LEARNER_ROLE=auto", "TROUPE_LEARNER_PROMOTE_AFTER=1s"}})
+	first, ctx := c.Members[0], harness.Context(t, clustertest.Timeout)
+	addMistyped := func() (*pb.MemberAddResponse, error) {
+		return first.API.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{"http://" + harness.FreeAddress(t)}})
+	}
+	added, err := addMistyped()
+	must(t, err)
+	if !added.Member.IsLearner {
+		t.Fatal("a voter was added")
+	}
+	_, err = addMistyped()
+	wantError(t, err, "too many learner members")
+	first.Kill(t)
+	first.Start(t)
+	waitVoters(t, first)
+	_, err = first.API.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: added.Member.ID})
+	must(t, err)
+
+	second := c.NewMember(t, harness.Troupe)
+	c.Announce(t, second, false)
+	second.Start(t)
+	waitVoters(t, first, second)
+	if !first.Log().Wait(ctx, "applied an automatic membership change") ||
+		first.Metric(t, "troupe_raft_automatic_member_changes_total", `action="promote-learner"`) != 1 {
+		t.Error("the promotion was not logged and counted")
+	}
+}
+
+func TestStandbyReplacesADeadLeader(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Args: []string{"--max-learners=2"}})
+	reader := addLearner(t, c, "--learner-role=read-only")
+	standby := addLearner(t, c, "--learner-role=standby", "--learner-replace-after=3s")
+	_, err := standby.API.Range(t.Context(), &pb.RangeRequest{Key: []byte("key")})
+	wantError(t, err, notForLearner)
+	dead := c.Leader(t)
+	dead.Kill(t)
+	waitVoters(t, c.Others(dead, reader)...)
+
+	dead.Launch(t)
+	if dead.ExitCode(t); !dead.Log().Contains("permanently removed") {
+		t.Errorf("the replaced voter did not learn of its removal:\n%s", dead.Log().Ending())
+	}
+	for _, via := range c.Others(dead, reader) {
+		waitRefusal(t, via, reader, readOnlyRefusal)
+	}
+	reader.Kill(t)
+	waitRefusal(t, standby, reader, notInSync)
+}
+
+func TestWithAnEtcdVoter(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd},
+		Args: []string{"--max-learners=2", "--strict-reconfig-check=false"}})
+	troupe, dead, etcd := c.Members[0], c.Members[1], c.Members[2]
+	reader := addLearner(t, c, "--learner-role=read-only")
+	standby := addLearner(t, c, "--learner-role=standby", "--learner-replace-after=3s")
+	c.MoveLeader(t, troupe)
+	waitRefusal(t, troupe, reader, readOnlyRefusal) // proves that the two are connected
+	c.MoveLeader(t, etcd)
+	clustertest.Retry(t, "a linearizable read", func(ctx context.Context) error {
+		_, err := reader.API.Range(ctx, &pb.RangeRequest{Key: []byte("key")})
+		return err
+	})
+	waitRefusal(t, troupe, reader, readOnlyRefusal)
+
+	dead.Kill(t)
+	clustertest.Retry(t, "the replacement", func(context.Context) error {
+		if standby.Status(t).IsLearner {
+			c.MoveLeader(t, troupe) // an etcd leader replaces nobody
+			return fmt.Errorf("%s is a learner", standby)
+		}
+		return nil
+	})
+	etcd.Kill(t)
+	etcd.Start(t) // reads the marked removal from its WAL
+	waitVoters(t, troupe, etcd, standby)
+	c.MoveLeader(t, troupe)
+	waitRefusal(t, etcd, reader, notInSync)
+}

@@ -1,0 +1,149 @@
+package raftactor
+
+import (
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/promotion"
+)
+
+// learnerRig is three voters and a standby, member 4.
+type learnerRig struct {
+	*clusterRig
+	leader, follower, victim, learner *rigMember
+}
+
+func newLearnerRig(t *testing.T, seed uint64) *learnerRig {
+	r := &learnerRig{clusterRig: newClusterRig(t, seed)}
+	r.configure = func(cfg *Config) {
+		cfg.Joining = cfg.Meta.Member == 4
+		cfg.AskLearner = func(_ proto.Member, answer func(proto.LearnerPolicy)) {
+			answer(proto.LearnerPolicy{Role: proto.LearnerStandby, Delay: 3 * time.Second})
+		}
+	}
+	r.restart(r.members...)
+	r.leader, r.follower, r.victim = r.roles()
+	r.learner = &rigMember{rig: r.clusterRig, id: 4, disk: disktest.New(seed)}
+	r.members = append(r.members, r.learner)
+	r.change(AddMember, proto.Member{ID: 4, IsLearner: true, PeerURLs: []string{"http://127.0.0.1:4"}})
+	r.learner.start()
+	for _, m := range r.members {
+		name := &membershippb.ClusterMemberAttrSetRequest{Member_ID: uint64(m.id),
+			MemberAttributes: &membershippb.Attributes{Name: m.id.String()}}
+		r.check(r.leader.client.ProposeTo(&etcdserverpb.InternalRaftRequest{ClusterMemberAttrSet: name}, r.mustSucceed()))
+	}
+	r.wantAfterAWhile(3, 1)
+	return r
+}
+
+func (r *learnerRig) mustSucceed() actors.Reply[*proto.Result] {
+	return actors.ReplyTo(func(_ *proto.Result, err error) {
+		if err != nil {
+			r.t.Error(err)
+		}
+	})
+}
+
+func (r *learnerRig) change(verb MemberVerb, m proto.Member) {
+	r.check(r.leader.client.ChangeMembersTo(verb, m, r.mustSucceed()))
+	r.settle()
+}
+
+func (r *learnerRig) restart(members ...*rigMember) {
+	for _, m := range members {
+		m.crash()
+		m.start()
+	}
+}
+
+func (r *learnerRig) wantAfterAWhile(voters, nonVoters int) {
+	r.t.Helper()
+	for range 150 {
+		r.tick()
+	}
+	if m := r.follower.state.Membership; learners(m) != nonVoters || len(m.Members) != voters+nonVoters {
+		r.t.Fatalf("got %+v, want %d voters and %d learners", m.Members, voters, nonVoters)
+	}
+}
+
+func TestStandby_BetweenRemovalAndPromotion(t *testing.T) {
+	for name, event := range map[string]func(*learnerRig){
+		"nothing":           func(*learnerRig) {},
+		"the voter returns": func(r *learnerRig) { r.victim.start() },
+		"all restart":       func(r *learnerRig) { r.restart(r.leader, r.follower, r.learner) },
+		"the leader changes": func(r *learnerRig) {
+			r.check(r.leader.client.MoveLeaderTo(r.follower.id, actors.NewReply[struct{}]()))
+			if r.settle(); !r.follower.client.Status().IsLeader() {
+				r.t.Fatal("the leader has not changed")
+			}
+		},
+		"the standby dies": func(r *learnerRig) {
+			r.learner.crash()
+			r.leader.put(1)
+			if r.wantAfterAWhile(2, 1); len(r.acked) != 1 {
+				r.t.Fatal("the quorum is lost")
+			}
+			r.learner.start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(3) {
+				r := newLearnerRig(t, seed)
+				r.victim.crash()
+				r.until("the removal", func() bool { return isRemoved(r.leader.state.Membership, r.victim.id) })
+				if learners(r.leader.state.Membership) != 1 {
+					t.Fatal("the standby was promoted first")
+				}
+				event(r)
+				r.wantAfterAWhile(3, 0)
+			}
+		})
+	}
+}
+
+func TestStandby_IgnoresAnOperatorsRemoval(t *testing.T) {
+	r := newLearnerRig(t, 1)
+	r.victim.crash()
+	r.change(RemoveMember, proto.Member{ID: r.victim.id})
+	r.wantAfterAWhile(2, 1)
+}
+
+func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
+	entries := []*raftpb.Entry{confEntry(t, 5, confChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
+		confEntry(t, 6, confChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
+	for applied, want := range map[proto.Index]proto.Index{4: 0, 5: 5, 6: 0} {
+		c := core{cfg: coreConfig{appliedAtStart: applied}}
+		if c.recoverVacancy(entries); c.changes.vacancy != want {
+			t.Errorf("applied %d: vacancy at %d, want %d", applied, c.changes.vacancy, want)
+		}
+	}
+}
+
+func TestLearner_ADecisionIsNotProposedOnAnotherMembership(t *testing.T) {
+	c := withLearner(t, false).core
+	last := c.log.last()
+	c.proposeDecision(promotion.Decision{Action: promotion.RemoveDead, Member: 2}, discard{})
+	c.members = clone(c.members)
+	if c.advance(); c.log.last() != last || len(c.changes.waiting) != 0 {
+		t.Error("the decision was not dropped")
+	}
+}
+
+func TestLearner_TheSoleVoterDoesNotReadBehindIt(t *testing.T) {
+	s := withLearner(t, false)
+	s.turn(t, "propose a")
+	s.core.handle(&persisted{upTo: s.core.appends.last})
+	if s.core.advance(); s.core.view.readable {
+		t.Error("reads may miss a committed write that the learner already serves")
+	}
+	if s.turn(t, "published 4"); !s.core.view.readable {
+		t.Error("reads need a round although everything is published")
+	}
+}
