@@ -91,7 +91,6 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		healthTicks:     cfg.ticks(healthyTime),
 		learnersMax:     max(0, cfg.MaxLearners),
 		priority:        cfg.PriorityRequest,
-		readOnlyLearner: cfg.ReadOnlyLearner,
 		noPreVote:       cfg.NoPreVote,
 		fastFailover:    !cfg.NoFastFailover && !cfg.NoPreVote,
 		patient:         cfg.Patient,

@@ -57,8 +57,6 @@ type Config struct {
 	MaxLearners int
 	// AskLearner tells the leader a learner's role. Without it no learner is promoted automatically.
 	AskLearner AskLearner
-	// ReadOnlyLearner makes this member, while it is a learner, report no leader when the leader is silent.
-	ReadOnlyLearner bool
 	// PriorityRequest is etcd's feature gate: requests to revoke a lease are still taken when others are refused because
 	// apply is behind, up to twice as far.
 	PriorityRequest bool

@@ -38,8 +38,6 @@ type coreConfig struct {
 	hasTransport bool
 	// learnersMax is --max-learners.
 	learnersMax int
-	// readOnlyLearner is Config.ReadOnlyLearner.
-	readOnlyLearner bool
 	// noPreVote leaves out the question before an election; patient lets the only voter wait for an election timeout.
 	noPreVote, patient bool
 	// fastFailover begins an election as soon as the leader is reported down.
@@ -85,8 +83,6 @@ type core struct {
 	failover  failover
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered []*propose
-	// leaderHeardAt is the tick of the last append or heartbeat received.
-	leaderHeardAt int
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
 	steppedBytes int64
 
@@ -188,7 +184,6 @@ func (c *core) handle(m message) {
 	case *read:
 		c.onRead(m)
 	case *receive:
-		c.noteLeaderContact(m.message)
 		c.onReceive(m.message)
 	case *unreachable:
 		c.node.ReportUnreachable(uint64(m.id))
@@ -241,7 +236,6 @@ func (c *core) advance() []effect {
 		// Not in the tick itself: the disk's answer may stand behind it in the same turn, when this process was late.
 		c.ticked = false
 		c.watchDisk()
-		c.forgetSilentLeader()
 	}
 	c.campaignAtStart()
 	c.stepProposals()
