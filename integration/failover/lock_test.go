@@ -44,7 +44,7 @@ func TestLock_NeverHasTwoOwners(t *testing.T) {
 func lockRound(t *testing.T) (counts bool) {
 	c := clustertest.Start(t, clustertest.Options{Partitions: true})
 	waitConnected(t, c)
-	old := c.Leader(t)
+	old := c.Others(c.Leader(t))[0] // it becomes the leader just before the fault
 	holderClient, contenderClient := old.Client(t), c.Others(old)[0].Client(t)
 	var contender *concurrency.Mutex
 	var lease clientv3.LeaseID
@@ -73,9 +73,11 @@ func lockRound(t *testing.T) (counts bool) {
 			}
 		}
 	})
-	// The old leader steps down at a periodic check of its quorum. The earlier in that period the fault comes, the
-	// longer it could go on renewing.
-	time.Sleep(10 * callPause)
+	// A leader checks its quorum once per election timeout, counted from its election. A fault early in that period
+	// leaves it in office the longest.
+	c.MoveLeader(t, old)
+	writeThrough(t, old)
+	time.Sleep(3 * callPause) // let it answer some renewals
 	c.Refuse(old)
 	refused := time.Now()
 	clients.Wait()
