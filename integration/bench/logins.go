@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -69,10 +70,10 @@ func floodLogins(t *trial, length time.Duration) error {
 	began := time.Now()
 	client := func(ctx context.Context, conn *grpc.ClientConn, _ int) error {
 		for time.Since(began) < length {
-			switch _, err := logIn(ctx, pb.NewAuthClient(conn), userMany); status.Code(err) {
-			case codes.OK:
+			switch _, err := logIn(ctx, pb.NewAuthClient(conn), userMany); {
+			case err == nil:
 				accepted.Add(1)
-			case codes.ResourceExhausted, codes.Unavailable:
+			case status.Code(err) == codes.Unavailable, strings.Contains(err.Error(), "too many requests"):
 				rejected.Add(1)
 				time.Sleep(loadRetry)
 			default:
