@@ -2,6 +2,7 @@ package raftactor
 
 import (
 	"encoding/binary"
+	"slices"
 )
 
 // reads are the linearizable reads that wait for an index, and the one round that is out.
@@ -10,7 +11,8 @@ import (
 // next one. A read must never be answered by a round that started before the read did: the index of that round may be
 // older than a write that the reader has already seen acknowledged.
 //
-// A round asked again has a new id, and the answer to the old one is ignored. A round is void when the term or the
+// A retry has a new ID. The answer to any attempt completes the round, because all of them began after its reads;
+// otherwise a round trip longer than the retry interval would never complete one. A round is void when the term or the
 // leader changes: raft may have lost it without a word. Its reads then join the next one.
 type reads struct {
 	waiting []*read
@@ -18,6 +20,8 @@ type reads struct {
 	out   []*read
 	id    uint64
 	asked int
+	// attempts are all IDs of that round. The request timeout bounds their number.
+	attempts []uint64
 }
 
 // outstanding reports whether a round is out.
@@ -29,19 +33,19 @@ func (r *reads) count() int { return len(r.waiting) + len(r.out) }
 // start begins a round with id for all that wait and gives its context. Nothing may be out.
 func (r *reads) start(id uint64, now int) []byte {
 	r.out, r.waiting = r.waiting, nil
-	r.id, r.asked = id, now
-	return roundContext(id)
+	r.attempts = r.attempts[:0]
+	return r.again(id, now)
 }
 
 // again asks the round that is out under a new id.
 func (r *reads) again(id uint64, now int) []byte {
-	r.id, r.asked = id, now
+	r.id, r.asked, r.attempts = id, now, append(r.attempts, id)
 	return roundContext(id)
 }
 
 // finish gives the reads of the round with that context; nil when it is not the one that is out.
 func (r *reads) finish(context []byte) []*read {
-	if r.id == 0 || len(context) != 8 || binary.BigEndian.Uint64(context) != r.id {
+	if r.id == 0 || len(context) != 8 || !slices.Contains(r.attempts, binary.BigEndian.Uint64(context)) {
 		return nil
 	}
 	done := r.out

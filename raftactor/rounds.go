@@ -42,12 +42,13 @@ func (c *core) startRound() {
 	}
 }
 
-// retryRound asks again when the answer is late: the question, or the answer, may be lost.
+// retryRound asks again when the answer is late: the question, or the answer, may be lost. It waits at most an
+// election timeout, so that one lost message does not look like a lost quorum.
 func (c *core) retryRound() {
 	if !c.reads.outstanding() || !c.mayRead() {
 		return
 	}
-	if c.now-c.reads.asked >= max(1, c.cfg.requestTicks/readRetryPart) {
+	if c.now-c.reads.asked >= max(1, min(c.cfg.requestTicks/readRetryPart, c.cfg.electionTicks)) {
 		c.node.ReadIndex(c.reads.again(c.cfg.nextID(), c.now))
 	}
 }
