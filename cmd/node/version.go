@@ -1,7 +1,9 @@
 package node
 
+import "troupe/cmd/internal/version"
+
 // Version is troupe's own version.
-const Version = "0.1.0"
+const Version = version.Number
 
 // CompatibleVersion is the etcd version whose behaviour this version has. Clients turn features on by it, so it is what
 // Status and /version report.
