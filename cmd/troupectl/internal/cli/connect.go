@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc/connectivity"
+
+	"troupe/cmd/clientconfig"
+)
+
+// Client connects to all endpoints and uses those that have a quorum. ctx limits only the connecting. The caller
+// closes the client.
+func (e *Env) Client(ctx context.Context) (*clientv3.Client, error) {
+	return e.connect(ctx, clientconfig.HealthChecked(e.endpoints...))
+}
+
+// AnyMember is like Client, but also uses members without a quorum.
+func (e *Env) AnyMember(ctx context.Context) (*clientv3.Client, error) {
+	return e.connect(ctx, clientv3.Config{Endpoints: e.endpoints})
+}
+
+// Member connects to one endpoint, with or without a quorum. It fails at once if the connection is refused. ctx
+// limits only the connecting. The caller closes the client.
+func (e *Env) Member(ctx context.Context, endpoint string) (*clientv3.Client, error) {
+	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}})
+	if err != nil {
+		return nil, err
+	}
+	found := e.Probe(ctx, endpoint)
+	if !found.Reachable || found.NoQuorum && found.needsLogin && e.user != "" {
+		return nil, found
+	}
+	if found.NoQuorum && !found.needsLogin {
+		config.Username, config.Password = "", ""
+	}
+	client, err := open(ctx, config, e.commandTimeout)
+	if refusedByLearner(err) {
+		if config.Token, err = e.loginAtVoter(ctx); err == nil {
+			config.Username, config.Password = "", ""
+			client, err = open(ctx, config, e.commandTimeout)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", Text(endpoint), err)
+	}
+	return client, nil
+}
+
+func (e *Env) loginAtVoter(ctx context.Context) (string, error) {
+	response, err := Call(ctx, e, e.Client,
+		func(ctx context.Context, c *clientv3.Client) (*clientv3.AuthenticateResponse, error) {
+			return c.Authenticate(ctx, e.user, e.password)
+		})
+	if err != nil {
+		return "", err
+	}
+	return response.Token, nil
+}
+
+// Connector is Env.Client or Env.AnyMember.
+type Connector func(context.Context) (*clientv3.Client, error)
+
+// Call connects and makes one request within --command-timeout. If there is no answer, the error says why.
+func Call[T any](ctx context.Context, e *Env, connect Connector,
+	request func(context.Context, *clientv3.Client) (T, error),
+) (response T, err error) {
+	client, err := connect(ctx)
+	if err != nil {
+		return response, err
+	}
+	defer client.Close()
+	limited, cancel := e.Timeout(ctx)
+	defer cancel()
+	response, err = request(limited, client)
+	if Unavailable(err) {
+		err = e.Explain(ctx, fmt.Sprintf("no response (%v); a change may still take effect", plain(err)))
+	}
+	return response, err
+}
+
+// connect waits --dial-timeout for a connection. If a member is there but not serving, an election may be under way,
+// so it waits --command-timeout more.
+func (e *Env) connect(ctx context.Context, config clientv3.Config) (*clientv3.Client, error) {
+	config, err := e.configure(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	var found diagnosis
+	for _, timeout := range []time.Duration{e.dialTimeout, e.commandTimeout} {
+		client, err := open(ctx, config, timeout)
+		if !Unavailable(err) {
+			return client, err
+		}
+		found = e.diagnose(ctx)
+		if !slices.ContainsFunc(found, func(f *Finding) bool { return f.Reachable || f.silent }) {
+			break
+		}
+	}
+	return nil, found.explain("no endpoint is available")
+}
+
+// configure applies the global flags.
+func (e *Env) configure(ctx context.Context, config clientv3.Config) (clientv3.Config, error) {
+	first, err := e.checkEndpoint(config.Endpoints[0])
+	if err != nil {
+		return config, err
+	}
+	// clientv3 would silently apply the first endpoint's scheme to all.
+	if slices.ContainsFunc(config.Endpoints, func(other string) bool { return e.plaintext(other) == first.secure }) {
+		return config, errors.New("--endpoints mixes TLS and plaintext; use the same scheme for all")
+	}
+	if first.secure {
+		if config.TLS, err = e.tlsConfig(); err != nil {
+			return config, err
+		}
+	}
+	if err := e.AskPassword(ctx); err != nil {
+		return config, err
+	}
+	if config.Token = e.token; e.user != "" {
+		config.Username, config.Password = e.user, e.password
+	}
+	config.DialKeepAliveTime, config.DialKeepAliveTimeout = e.keepaliveTime, e.keepaliveTimeout
+	config.MaxCallSendMsgSize, config.MaxCallRecvMsgSize = e.sendBytesMax, e.receiveBytesMax
+	if config.Logger = zap.NewNop(); e.debug {
+		config.Logger, err = zap.NewDevelopment(zap.AddStacktrace(zap.FatalLevel))
+	}
+	return config, err
+}
+
+// open returns a client that is connected and logged in.
+func open(ctx context.Context, config clientv3.Config, timeout time.Duration) (*clientv3.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// clientv3 uses one context for both the login and the client's lifetime.
+	lifetime, abort := context.WithCancel(context.Background())
+	detach := context.AfterFunc(ctx, abort)
+	config.Context = lifetime
+	client, err := clientv3.New(config)
+	if err == nil {
+		conn := client.ActiveConnection()
+		for state := conn.GetState(); state != connectivity.Ready && ctx.Err() == nil; state = conn.GetState() {
+			conn.Connect()
+			conn.WaitForStateChange(ctx, state)
+		}
+	}
+	if !detach() || ctx.Err() != nil {
+		if err == nil {
+			client.Close()
+		}
+		return nil, ctx.Err()
+	}
+	return client, err
+}

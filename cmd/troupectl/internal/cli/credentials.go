@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+)
+
+var errNoPassword = errors.New("--user needs a password; set ETCDCTL_PASSWORD, or type it at the prompt in a terminal")
+
+func (e *Env) wantsTLS() bool {
+	return e.caFile+e.certFile+e.keyFile != "" || e.skipVerify || !e.insecureTransport
+}
+
+// TLS returns the configuration that the TLS flags describe, or nil if none is set.
+func (e *Env) TLS() (*tls.Config, error) {
+	if !e.wantsTLS() {
+		return nil, nil
+	}
+	config, err := e.tlsConfig()
+	return config.Clone(), err
+}
+
+func (e *Env) loadTLS() (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: e.skipVerify}
+	if !e.insecureDiscovery {
+		config.ServerName = e.srvDomain // the host names come from DNS, which is not authenticated
+	}
+	if e.caFile != "" {
+		pem, err := os.ReadFile(e.caFile)
+		if err != nil {
+			return nil, fmt.Errorf("--cacert: %w", err)
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("--cacert: %s contains no PEM certificate", e.caFile)
+		}
+	}
+	if (e.certFile == "") != (e.keyFile == "") {
+		return nil, errors.New("--cert and --key must be given together")
+	}
+	if e.certFile != "" {
+		pair, err := tls.LoadX509KeyPair(e.certFile, e.keyFile)
+		if err != nil {
+			return nil, fmt.Errorf("--cert and --key: %w", err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+		// Send it even if the member asks for another CA, so that the member's log says what is wrong with it.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	return config, nil
+}
+
+// parseCredentials splits name:password. With a separate password, the name may contain a colon.
+func (e *Env) parseCredentials() error {
+	if e.user != "" && e.token != "" {
+		return errors.New("use either --user or --auth-jwt-token, not both")
+	}
+	name, password, joined := strings.Cut(e.user, ":")
+	if joined && (e.password == "" || e.flags.Changed("user") != e.flags.Changed("password")) {
+		if e.user = name; !e.flags.Changed("password") {
+			e.password = password
+		}
+	}
+	if e.user == "" && (joined || e.flags.Changed("password")) {
+		return errors.New("a password needs a user name; use --user NAME")
+	}
+	return nil
+}
+
+// AskPassword prompts for the password if it is missing, at most once. Connecting does so too; a command calls it
+// before it takes over the terminal.
+func (e *Env) AskPassword(ctx context.Context) error {
+	e.prompt.Do(func() {
+		if e.user == "" || e.password != "" {
+			return
+		}
+		if !e.completing {
+			e.password, e.promptErr = readPassword(ctx)
+		}
+		if e.password == "" && e.promptErr == nil {
+			e.promptErr = errNoPassword
+		}
+	})
+	return e.promptErr
+}
+
+// readPassword uses the controlling terminal, because standard input and output may carry data.
+func readPassword(ctx context.Context) (string, error) {
+	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
+	if err != nil {
+		return "", errNoPassword
+	}
+	defer tty.Close()
+	fd := int(tty.Fd())
+	before, err := term.MakeRaw(fd) // echo is off before the prompt appears
+	if err != nil {
+		return "", errNoPassword
+	}
+	defer func() { _ = term.Restore(fd, before) }()
+	password, err := Interruptible(ctx, func() (string, error) {
+		return term.NewTerminal(tty, "").ReadPassword("Password: ")
+	})
+	if err != nil { // Ctrl-C, Ctrl-D or a signal
+		fmt.Fprint(tty, "\r\n")
+		return "", errInterrupted
+	}
+	return password, nil
+}
+
+// Interruptible runs a read that cannot be canceled, and abandons it when ctx ends.
+func Interruptible(ctx context.Context, read func() (string, error)) (string, error) {
+	var text string
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		text, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return text, err
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const learnerAdvice = "this member is a learner; name a voting member in --endpoints"
+
+var errInterrupted = errors.New("interrupted")
+
+// remedies is keyed by part of an error's text, because a canceled watch carries only that.
+var remedies = []struct{ cause, remedy string }{
+	{"user name is empty", "authentication is enabled; log in with --user"},
+	{"authentication failed", "check --user and the password"},
+	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user"},
+	{"etcdserver: permission denied", `use another --user, or grant access with "etcdctl role grant-permission"`},
+	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
+	{"is a future revision", `"troupectl status" shows the current revision`},
+	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
+	{"corrupt cluster", `"troupectl doctor" names the damaged member`},
+	{"request is too large", "store less, or raise --max-request-bytes on the members"},
+	{"larger than max", "request less, or raise --max-request-bytes or --max-recv-bytes"},
+	{"lease not found", `it may have expired; "etcdctl lease grant" creates one`},
+	{"member not found", `"troupectl member list" shows the IDs`},
+	{"unhealthy cluster", "the change could cost the quorum; retry once all members have been connected for 5 seconds"},
+	{"not enough started members", `start or remove the members that "troupectl member list" shows as unstarted`},
+	{"in sync with leader", "start the learner, let it catch up, and try again"},
+	{"not supported for learner", learnerAdvice},
+	{": context deadline exceeded", `raise --command-timeout, or check the members with "troupectl status"`},
+}
+
+// Execute runs the command line, reports any error with its remedy, and returns the exit status.
+func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
+	err := root.ExecuteContext(ctx)
+	if err == nil {
+		return 0
+	}
+	if ctx.Err() != nil {
+		err = errInterrupted
+	}
+	message := strings.TrimSpace(strings.ReplaceAll(plain(err).Error(), "\t", "  "))
+	for _, r := range remedies {
+		if strings.Contains(message, r.cause) {
+			message += "\n  " + r.remedy
+			break
+		}
+	}
+	fmt.Fprintln(e.Err, "Error:", Lines(message))
+	return 1
+}
+
+// plain converts a gRPC status from a member to clientv3's error, which has no "rpc error" prefix.
+func plain(err error) error { return rpctypes.Error(err) }
+
+// Unavailable reports whether a request failed for lack of a connection, a leader or time.
+func Unavailable(err error) bool {
+	code := status.Code(err)
+	if refusal, ok := errors.AsType[rpctypes.EtcdError](plain(err)); ok {
+		if errors.Is(refusal, rpctypes.ErrUnhealthy) {
+			return false // a membership change was refused
+		}
+		code = refusal.Code()
+	}
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
+}
+
+func refusedByLearner(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "not supported for learner")
+}
+
+// flagError removes the value from a mistyped flag, since it may be a password.
+func flagError(cmd *cobra.Command, err error) error {
+	message, _, _ := strings.Cut(err.Error(), " in -")
+	if strings.HasPrefix(message, "bad flag syntax") {
+		message, _, _ = strings.Cut(message, "=")
+	}
+	return fmt.Errorf("%s\n  see \"%s --help\"; arguments that begin with - go after --", message, cmd.CommandPath())
+}
+
+// Args accepts between least and most arguments. It does not repeat them, since a stray one may be a password.
+func Args(least, most int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most {
+			return fmt.Errorf("wrong number of arguments\n  usage: %s", cmd.UseLine())
+		}
+		return nil
+	}
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"golang.org/x/term"
+)
+
+// JSON reports whether the user asked for -w json.
+func (e *Env) JSON() bool { return e.format == "json" }
+
+// Tabular reports whether the user asked for -w table.
+func (e *Env) Tabular() bool { return e.format == "table" }
+
+// Hex reports whether the user asked for --hex.
+func (e *Env) Hex() bool { return e.hex }
+
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w io.Writer) bool {
+	file, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+// Print writes value as one line of JSON with -w json, and otherwise calls text. It returns any write error.
+func Print[T any](e *Env, value T, text func(io.Writer)) error {
+	out := bufio.NewWriter(e.Out)
+	if !e.JSON() {
+		text(out)
+		return out.Flush()
+	}
+	encoded, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	for _, r := range string(encoded) {
+		if !e.terminal || unicode.IsGraphic(r) {
+			_, _ = out.WriteRune(r) // Flush reports the error
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) { // encoding/json leaves DEL, C1 and bidi controls as they are
+			fmt.Fprintf(out, `\u%04x`, unit)
+		}
+	}
+	fmt.Fprintln(out)
+	return out.Flush()
+}
+
+// Text makes s safe for a terminal: control characters, line breaks and invalid UTF-8 become Go escapes.
+func Text(s string) string {
+	var safe strings.Builder
+	for s != "" {
+		r, size := utf8.DecodeRuneInString(s)
+		if unicode.IsGraphic(r) && r != utf8.RuneError {
+			safe.WriteRune(r)
+		} else {
+			safe.WriteString(strings.Trim(strconv.Quote(s[:size]), `"`))
+		}
+		s = s[size:]
+	}
+	return safe.String()
+}
+
+// Lines is like Text, but keeps line breaks.
+func Lines(s string) string {
+	lines := strings.Split(s, "\n")
+	for i := range lines {
+		lines[i] = Text(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Data returns s unchanged if the output is a pipe or a file, and Text(s) if it is a terminal.
+func (e *Env) Data(s string) string {
+	if e.terminal {
+		return Text(s)
+	}
+	return s
+}
+
+// Table writes rows in aligned columns, with every cell escaped.
+func Table(w io.Writer, rows [][]string) {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		cells := make([]string, len(row))
+		for i := range row {
+			cells[i] = Text(row[i])
+		}
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	_ = table.Flush() // Print reports write errors
+}
+
+// Size formats a number of bytes in binary units.
+func Size(bytes int64) string {
+	if bytes < 1024 {
+		return fmt.Sprintf("%d B", bytes)
+	}
+	size, unit := float64(bytes)/1024, 0
+	for ; size >= 1024; unit++ {
+		size /= 1024
+	}
+	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// probeTimeoutMin leaves time for a diagnosis when --dial-timeout is very short.
+const probeTimeoutMin = 2 * time.Second
+
+// Finding is the state of an endpoint. As an error, it names the problem and the remedy.
+type Finding struct {
+	// Reachable means that a member answered.
+	Reachable bool
+	// NoQuorum means that the member has no leader, or cannot reach a majority.
+	NoQuorum bool
+
+	endpoint, text     string
+	silent, needsLogin bool
+}
+
+func (f *Finding) Error() string { return Text(f.endpoint + ": " + f.text) }
+
+// Probe examines an endpoint without logging in. It is needed because clientv3 retries until its deadline, and then
+// reports only the deadline.
+func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
+	f := &Finding{endpoint: endpoint}
+	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}})
+	var client *clientv3.Client
+	if err == nil {
+		client, err = clientv3.New(clientv3.Config{
+			Endpoints: config.Endpoints, TLS: config.TLS, Logger: zap.NewNop(), MaxUnaryRetries: 1,
+		})
+	}
+	if err != nil {
+		f.text = err.Error()
+		return f
+	}
+	defer client.Close()
+	// The caller's deadline has often just passed.
+	ctx, cancel := context.WithTimeout(withoutDeadline(ctx), max(e.dialTimeout, probeTimeoutMin))
+	defer cancel()
+	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
+	response, err := maintenance.Status(ctx, &pb.StatusRequest{})
+	if f.Reachable = err == nil || strings.Contains(err.Error(), "etcdserver:") || anonymous(err); f.Reachable {
+		_, errLeader := maintenance.Status(clientv3.WithRequireLeader(ctx), &pb.StatusRequest{})
+		f.NoQuorum = errors.Is(plain(errLeader), rpctypes.ErrNoLeader) ||
+			errLeader != nil && err == nil && response.Leader == 0
+	}
+	f.needsLogin, f.silent = anonymous(err), status.Code(err) == codes.DeadlineExceeded
+	const noQuorum = "no quorum; start or reconnect a majority of the members"
+	switch {
+	case f.NoQuorum && f.needsLogin:
+		f.text = noQuorum + " (logging in needs a quorum too, a client certificate does not)"
+	case f.NoQuorum:
+		f.text = noQuorum + ` ("status" and "get --consistency=s" still work)`
+	case response.GetIsLearner():
+		f.text = learnerAdvice
+	case f.Reachable:
+		f.text = `reachable; try again, raise --command-timeout, or run "troupectl doctor"`
+	case f.silent:
+		f.text = "no answer; the member is starting, stalled or behind a firewall (--dial-timeout waits longer)"
+	default:
+		f.text = connectionAdvice(status.Convert(err).Message(), config.TLS != nil)
+	}
+	return f
+}
+
+// anonymous matches the text, because etcd reports this error with different codes and prefixes.
+func anonymous(err error) bool {
+	return err != nil && strings.HasSuffix(err.Error(), "user name is empty")
+}
+
+// withoutDeadline revives a context whose deadline has passed.
+func withoutDeadline(ctx context.Context) context.Context {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return context.WithoutCancel(ctx)
+	}
+	return ctx
+}
+
+// connectionAdvice explains a failed connection. gRPC passes on only the text of the cause.
+func connectionAdvice(cause string, secure bool) string {
+	has := func(part string) bool { return strings.Contains(cause, part) }
+	from := func(part string) string { return strings.TrimRight(cause[strings.Index(cause, part):], `"`) }
+	switch {
+	case has("connection refused"), has("no such file"):
+		return `nobody is listening; check --endpoints, or start a cluster with "troupe dev"`
+	case has("dial "):
+		return from("dial ") + "; check --endpoints"
+	case has("does not look like a TLS handshake"), has("HTTP response to HTTPS"), has("handshake failed: EOF"):
+		return "the port does not speak TLS; use an http:// endpoint"
+	case has("unknown authority"):
+		return "its certificate is signed by an unknown authority; pass the cluster's CA with --cacert"
+	case has("x509: certificate has expired"):
+		return from("x509: ") + "; renew the member's certificate, or check the clock"
+	case has("x509: "):
+		return from("x509: ") + "; use an address that the certificate names, or reissue it"
+	case has("remote error: "):
+		return from("remote error: ") + "; pass a client certificate that the member trusts with --cert and --key"
+	case secure:
+		return "the connection was closed; check that this is a client port with TLS, and that it accepts --cert and --key"
+	}
+	return "not a plaintext client port; if the member uses TLS, use https:// and --cacert"
+}
+
+type diagnosis []*Finding
+
+func (e *Env) diagnose(ctx context.Context) diagnosis {
+	found := make(diagnosis, len(e.endpoints))
+	var probes sync.WaitGroup
+	for i, endpoint := range e.endpoints {
+		probes.Go(func() { found[i] = e.Probe(ctx, endpoint) })
+	}
+	probes.Wait()
+	return found
+}
+
+// Explain returns an error that consists of summary and the state of each endpoint.
+func (e *Env) Explain(ctx context.Context, summary string) error {
+	return e.diagnose(ctx).explain(summary)
+}
+
+func (d diagnosis) explain(summary string) error {
+	for _, f := range d {
+		summary += "\n  " + f.Error()
+	}
+	return errors.New(summary)
+}

@@ -1,0 +1,54 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// clusterFlag adds --cluster. The function it returns lists the endpoints to ask.
+func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) ([]string, error) {
+	all := cmd.Flags().Bool("cluster", false, "ask every started member at its first advertised client URL")
+	return func(ctx context.Context) ([]string, error) {
+		if !*all {
+			return e.Endpoints(), e.AskPassword(ctx)
+		}
+		list, err := cli.Call(ctx, e, e.AnyMember,
+			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberListResponse, error) {
+				return c.MemberList(ctx, clientv3.WithSerializable())
+			})
+		if err != nil {
+			return nil, err
+		}
+		slices.SortFunc(list.Members, func(a, b *pb.Member) int { return cmp.Compare(a.Name, b.Name) })
+		var endpoints []string
+		for _, m := range list.Members {
+			if len(m.ClientURLs) > 0 {
+				endpoints = append(endpoints, m.ClientURLs[0])
+			}
+		}
+		if len(endpoints) == 0 { // the cluster has never had a quorum
+			return e.Endpoints(), nil
+		}
+		return endpoints, nil
+	}
+}
+
+// forEach asks all endpoints concurrently and joins their errors.
+func forEach(endpoints []string, ask func(i int) error) error {
+	failures := make([]error, len(endpoints))
+	var running sync.WaitGroup
+	for i := range endpoints {
+		running.Go(func() { failures[i] = ask(i) })
+	}
+	running.Wait()
+	return errors.Join(failures...)
+}

@@ -1,0 +1,141 @@
+// Package inspect implements status, keyspace and clients, which describe members and need no quorum.
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// memberStatus extends the JSON of "etcdctl endpoint status", which has Endpoint and Status.
+type memberStatus struct {
+	Endpoint string
+	Status   *pb.StatusResponse `json:",omitempty"`
+	Name     string             `json:",omitempty"`
+	ID       string             `json:",omitempty"`
+	Role     string             `json:",omitempty"`
+	Quorum   bool
+	Error    string `json:",omitempty"`
+
+	members []*pb.Member
+}
+
+// Status returns the status command.
+func Status(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show each endpoint's role, revision, size and alarms",
+		Args: cli.Args(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	chosen := clusterFlag(e, cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		endpoints, err := chosen(cmd.Context())
+		if err != nil {
+			return err
+		}
+		members := make([]memberStatus, len(endpoints))
+		failed := forEach(endpoints, func(i int) error {
+			members[i].Endpoint = endpoints[i]
+			err := members[i].fetch(cmd.Context(), e)
+			if err != nil {
+				members[i].Error = err.Error()
+			}
+			return err
+		})
+		nameMembers(members)
+		return errors.Join(cli.Print(e, members, func(w io.Writer) { printStatus(w, members) }), failed)
+	}
+	return cmd
+}
+
+func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
+	client, err := e.Member(ctx, m.Endpoint)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := e.Timeout(ctx)
+	defer cancel()
+	if m.Status, err = pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{}); err != nil {
+		return fmt.Errorf("%s: %w", cli.Text(m.Endpoint), rpctypes.Error(err))
+	}
+	id := m.Status.Header.GetMemberId()
+	m.ID = strconv.FormatUint(id, 16)
+	switch {
+	case m.Status.IsLearner:
+		m.Role = "learner"
+	case m.Status.Leader == id:
+		m.Role = "leader"
+	default:
+		m.Role = "follower"
+	}
+	// A partitioned member can go on naming a leader.
+	m.Quorum = m.Status.Leader != 0 && !e.Probe(ctx, m.Endpoint).NoQuorum
+	if m.Status.IsLearner {
+		return nil // it refuses MemberList; see nameMembers
+	}
+	if list, err := client.MemberList(ctx, clientv3.WithSerializable()); err == nil {
+		m.members = list.Members
+	}
+	return nil
+}
+
+// nameMembers takes the names from all member lists, so that learners and members that are down have one too.
+func nameMembers(members []memberStatus) {
+	for _, source := range members {
+		for _, listed := range source.members {
+			id := strconv.FormatUint(listed.ID, 16)
+			for i, m := range members {
+				advertised := func(u string) bool { return u == m.Endpoint || strings.HasSuffix(u, "://"+m.Endpoint) }
+				if listed.Name != "" && (m.ID == id || m.ID == "" && slices.ContainsFunc(listed.ClientURLs, advertised)) {
+					members[i].ID, members[i].Name = id, listed.Name
+				}
+			}
+		}
+	}
+}
+
+func printStatus(w io.Writer, members []memberStatus) {
+	if !slices.ContainsFunc(members, func(m memberStatus) bool { return m.Status != nil }) {
+		return
+	}
+	rows := [][]string{{"NAME", "ROLE", "ENDPOINT", "ID", "VERSION", "TERM", "REVISION", "SIZE", "IN USE", "STATE"}}
+	for _, m := range members {
+		row := []string{cmp.Or(m.Name, "-"), cmp.Or(m.Role, "-"), m.Endpoint, cmp.Or(m.ID, "-")}
+		if s := m.Status; s == nil {
+			row = append(row, "-", "-", "-", "-", "-", "unavailable")
+		} else {
+			row = append(row, s.Version, fmt.Sprint(s.RaftTerm), fmt.Sprint(s.Header.GetRevision()),
+				cli.Size(s.DbSize), cli.Size(s.DbSizeInUse), m.state())
+		}
+		rows = append(rows, row)
+	}
+	cli.Table(w, rows)
+}
+
+func (m *memberStatus) state() string {
+	var problems []string
+	if !m.Quorum {
+		problems = append(problems, "no quorum")
+	}
+	for _, problem := range m.Status.Errors {
+		if _, alarm, ok := strings.Cut(problem, "alarm:"); ok {
+			problem = "alarm " + strings.TrimSpace(alarm)
+		}
+		if problem != rpctypes.ErrNoLeader.Error() && !slices.Contains(problems, problem) {
+			problems = append(problems, problem)
+		}
+	}
+	return cmp.Or(strings.Join(problems, ", "), "ok")
+}

@@ -1,0 +1,75 @@
+// Package kv implements put, get, del and watch, with etcdctl's flags and output.
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// unbounded is both the lowest key and the range end that means "no end".
+const unbounded = "\x00"
+
+// selection holds the flags that turn a key into a range.
+type selection struct{ prefix, fromKey bool }
+
+func (s *selection) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.prefix, "prefix", false, "all keys that begin with KEY")
+	cmd.Flags().BoolVar(&s.fromKey, "from-key", false, "KEY and all keys that sort after it")
+}
+
+// bounds interprets the arguments KEY [END].
+func (s *selection) bounds(args []string) (key, end string, err error) {
+	key, open := args[0], s.prefix || s.fromKey
+	switch {
+	case s.prefix && s.fromKey, open && len(args) > 1:
+		return "", "", errors.New("use only one of END, --prefix and --from-key")
+	case key == "" && open:
+		return unbounded, unbounded, nil
+	case key == "":
+		return "", "", errors.New(`the key is empty; "" --prefix selects all keys`)
+	case s.prefix:
+		end = clientv3.GetPrefixRangeEnd(key)
+	case s.fromKey:
+		end = unbounded
+	case len(args) > 1:
+		end = args[1]
+	}
+	return key, end, nil
+}
+
+// options collects the options of a request.
+type options []clientv3.OpOption
+
+func (o *options) addIf(wanted bool, option clientv3.OpOption) {
+	if wanted {
+		*o = append(*o, option)
+	}
+}
+
+// printPairs writes each key and each value on a line of its own. It skips nil pairs.
+func printPairs(e *cli.Env, w io.Writer, pairs ...*mvccpb.KeyValue) {
+	for _, pair := range pairs {
+		if pair != nil {
+			printBytes(e, w, pair.Key)
+			printBytes(e, w, pair.Value)
+		}
+	}
+}
+
+func printBytes(e *cli.Env, w io.Writer, data []byte) {
+	if !e.Hex() {
+		fmt.Fprintln(w, e.Data(string(data)))
+		return
+	}
+	for _, b := range data {
+		fmt.Fprintf(w, `\x%02x`, b)
+	}
+	fmt.Fprintln(w)
+}

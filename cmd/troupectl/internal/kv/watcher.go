@@ -1,0 +1,147 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+const (
+	resumeDelay = 250 * time.Millisecond
+	// progressInterval is how often a watch asks for its revision. Otherwise the watch of a quiet key would resume
+	// from its last event, which may have been compacted long ago.
+	progressInterval = time.Second
+)
+
+var errStaleToken = errors.New("the login has expired")
+
+// watcher keeps one watch going across members. It uses the gRPC stream directly, because clientv3's watcher drops the
+// reason for a cancellation, and buffers without bound while the output is blocked.
+type watcher struct {
+	env     *cli.Env
+	client  *clientv3.Client
+	request *pb.WatchCreateRequest // its StartRevision is the first revision not yet delivered
+	deliver func(*pb.WatchResponse) error
+
+	established, interrupted bool
+}
+
+// run watches until ctx ends or the watch cannot continue. Once established, it outlasts an outage of any length.
+func (w *watcher) run(ctx context.Context) error {
+	starting, cancel := w.env.Timeout(ctx)
+	defer cancel()
+	for {
+		err := w.follow(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case !resumable(err):
+			return err
+		case !w.established && starting.Err() != nil:
+			return w.env.Explain(ctx, "cannot start the watch")
+		case w.established && !w.interrupted:
+			w.interrupted = true
+			fmt.Fprintln(w.env.Err, "watch: the member stopped or lost its quorum; reconnecting")
+		}
+		time.Sleep(resumeDelay)
+	}
+}
+
+func resumable(err error) bool {
+	code := status.Code(err)
+	return cli.Unavailable(err) || code == codes.Canceled || code == codes.Internal ||
+		errors.Is(err, io.EOF) || errors.Is(err, errStaleToken) ||
+		errors.Is(err, rpctypes.ErrGRPCNotSupportedForLearner) ||
+		errors.Is(rpctypes.Error(err), rpctypes.ErrTooManyRequests)
+}
+
+// follow reads one stream until it fails. clientv3 logs in again for each stream.
+func (w *watcher) follow(ctx context.Context) error {
+	// Without WithRequireLeader, a partitioned member would keep the stream open and send nothing.
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+	defer cancel()
+	stream, err := pb.NewWatchClient(w.client.ActiveConnection()).Watch(ctx,
+		grpc.MaxCallRecvMsgSize(w.env.ResponseBytesMax()))
+	if err != nil {
+		return err
+	}
+	create := &pb.WatchRequest_CreateRequest{CreateRequest: w.request}
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the cause of a failure
+	go requestProgress(ctx, stream)
+	for {
+		response, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		if err := w.handle(response); err != nil {
+			return err
+		}
+	}
+}
+
+func requestProgress(ctx context.Context, stream pb.Watch_WatchClient) {
+	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(progressInterval):
+			if stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
+				return
+			}
+		}
+	}
+}
+
+func (w *watcher) handle(r *pb.WatchResponse) error {
+	next := &w.request.StartRevision
+	switch {
+	case r.CompactRevision != 0:
+		return fmt.Errorf("revision %d has been compacted; the oldest available is %d", *next, r.CompactRevision)
+	case r.Canceled:
+		return w.cancellation(r.CancelReason)
+	case r.Created:
+		if *next == 0 {
+			*next = r.Header.GetRevision() + 1
+		}
+		if w.interrupted {
+			fmt.Fprintf(w.env.Err, "watch: resumed at revision %d\n", *next)
+		}
+		w.established, w.interrupted = true, false
+		return nil
+	case len(r.Events) > 0: // a response holds whole revisions
+		*next = r.Events[len(r.Events)-1].Kv.GetModRevision() + 1
+	default:
+		*next = max(*next, r.Header.GetRevision()+1) // this member may lag behind the previous one
+		if r.WatchId == clientv3.InvalidWatchID {
+			return nil // the reply to requestProgress
+		}
+	}
+	return w.deliver(r)
+}
+
+func (w *watcher) cancellation(reason string) error {
+	if _, description, wrapped := strings.Cut(reason, " desc = "); wrapped {
+		reason = description
+	}
+	stale := reason == rpctypes.ErrInvalidAuthToken.Error() || reason == rpctypes.ErrAuthOldRevision.Error()
+	switch {
+	case stale && w.client.Username != "":
+		return errStaleToken
+	case w.established:
+		return fmt.Errorf("the watch was canceled (continue with --rev=%d): %s", w.request.StartRevision, reason)
+	}
+	return fmt.Errorf("the watch was refused: %s", reason)
+}

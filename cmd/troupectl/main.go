@@ -1,0 +1,33 @@
+// Command troupectl is the command-line client for troupe and etcd clusters.
+package main
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/internal/version"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/inspect"
+	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/member"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	root := &cobra.Command{
+		Use: "troupectl", Version: version.String(),
+		Long: "troupectl reads, writes, inspects and backs up a troupe or etcd cluster.\n\n" +
+			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.\n" +
+			"Use etcdctl for transactions, leases, locks, users and roles.",
+	}
+	e := cli.New(root)
+	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e))
+	root.AddCommand(member.Command(e))
+	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
+	os.Exit(e.Execute(ctx, root))
+}
