@@ -36,6 +36,10 @@ func checkBoltPages(path string, bothMetas bool) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	return checkOpenBoltPages(f, bothMetas)
+}
+
+func checkOpenBoltPages(f *os.File, bothMetas bool) error {
 	stat, err := f.Stat()
 	if err != nil {
 		return err

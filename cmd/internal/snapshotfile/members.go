@@ -1,0 +1,72 @@
+package snapshotfile
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+const lookupTimeout = 15 * time.Second
+
+// members returns the new cluster and this member's identity in it. The IDs are hashes of the URLs as etcd's parser
+// normalizes them.
+func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, self raftactor.LogMeta, err error) {
+	cluster, err := types.NewURLsMap(o.InitialCluster)
+	if err != nil {
+		return nil, self, fmt.Errorf("--initial-cluster=%q is not a list of name=url: %w", o.InitialCluster, err)
+	}
+	own, ok := cluster[o.Name]
+	if !ok {
+		return nil, self, fmt.Errorf("--name=%q is not in --initial-cluster=%q", o.Name, o.InitialCluster)
+	}
+	if urls := cluster.URLs(); len(slices.Compact(slices.Clone(urls))) != len(urls) {
+		return nil, self, fmt.Errorf("--initial-cluster=%q has a duplicate URL", o.InitialCluster)
+	}
+	advertised, err := types.NewURLs(strings.Split(o.PeerURLs, ","))
+	if err != nil {
+		return nil, self, fmt.Errorf("--initial-advertise-peer-urls: %w", err)
+	}
+	if !containsAll(ctx, own, advertised) || !containsAll(ctx, advertised, own) {
+		return nil, self, fmt.Errorf("--initial-advertise-peer-urls=%s differs from %s=%s in --initial-cluster",
+			advertised, o.Name, own)
+	}
+	for _, name := range slices.Sorted(maps.Keys(cluster)) {
+		urls := cluster[name].StringSlice()
+		members = append(members, proto.Member{ID: raftactor.NewMemberID(urls, o.Token), Name: name, PeerURLs: urls})
+	}
+	self.Member, self.Cluster = raftactor.NewMemberID(own.StringSlice(), o.Token), raftactor.NewClusterID(members)
+	return members, self, nil
+}
+
+// containsAll resolves host names only for URLs that differ as text.
+func containsAll(ctx context.Context, list, wanted types.URLs) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	for _, w := range wanted {
+		if !slices.Contains(list.StringSlice(), w.String()) &&
+			!slices.ContainsFunc(list, func(u url.URL) bool { return sameEndpoint(ctx, u, w) }) {
+			return false
+		}
+	}
+	return true
+}
+
+func sameEndpoint(ctx context.Context, a, b url.URL) bool {
+	if a.Scheme != b.Scheme || a.Port() != b.Port() {
+		return false
+	}
+	// A host that does not resolve matches nothing.
+	first, _ := net.DefaultResolver.LookupHost(ctx, a.Hostname())
+	second, _ := net.DefaultResolver.LookupHost(ctx, b.Hostname())
+	return slices.ContainsFunc(first, func(address string) bool { return slices.Contains(second, address) })
+}

@@ -1,0 +1,125 @@
+// Package snapshotfile writes, verifies and restores backups in etcd's format: a bbolt database followed by its
+// SHA-256. All of it streams, and nothing gets its final name before it is complete and synced.
+package snapshotfile
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"troupe/raftactor/disk"
+	"troupe/storeactor"
+)
+
+const (
+	// sectorBytes divides the size of every database, so the remainder shows whether a checksum follows.
+	sectorBytes = 512
+	bufferBytes = 1 << 20
+)
+
+// ErrNoChecksum means that a file does not end with a checksum.
+var ErrNoChecksum = errors.New("the file does not end with a checksum: it is truncated, or not a snapshot")
+
+// Progress is told how many bytes of a pass over a file are done. It may be nil.
+type Progress func(done, total int64)
+
+// Info describes a backup.
+type Info struct {
+	Bytes int64 `json:"bytes"`
+	// SHA256 is the checksum of the database; empty if it was not checked.
+	SHA256         string   `json:"sha256,omitempty"`
+	Revision       int64    `json:"revision"`
+	Leases         int      `json:"leases"`
+	AuthEnabled    bool     `json:"auth_enabled"`
+	ClusterVersion string   `json:"cluster_version"`
+	Alarms         []string `json:"alarms,omitempty"`
+}
+
+func (i *Info) describe(db storeactor.DatabaseInfo) {
+	i.Revision, i.Leases = int64(db.Revision), db.Leases
+	i.AuthEnabled, i.ClusterVersion = db.AuthEnabled, db.Membership.ClusterVersion
+	for _, alarm := range db.Alarms {
+		i.Alarms = append(i.Alarms, alarm.Type.String())
+	}
+}
+
+// Verify checks the checksum, the page structure and the records of a backup.
+func Verify(ctx context.Context, path string, skipHash bool, progress Progress) (Info, error) {
+	info, err := extract(ctx, io.Discard, path, skipHash, progress)
+	if err != nil {
+		return info, err
+	}
+	db, err := storeactor.InspectDatabase(path)
+	if err != nil {
+		return info, err
+	}
+	info.describe(db)
+	return info, nil
+}
+
+// VerifyChecksum checks only the checksum. Unlike Verify it does not map the file: a page fault on a stalled disk
+// would block the garbage collector, and with it the whole process.
+func VerifyChecksum(ctx context.Context, path string, progress Progress) error {
+	_, err := extract(ctx, io.Discard, path, false, progress)
+	return err
+}
+
+// extract copies the database in a backup to w and compares its checksum.
+func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progress Progress) (info Info, err error) {
+	f, err := disk.ReadOnly().Open(path)
+	if err != nil {
+		return info, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if f.Lock() != nil {
+		return info, errors.New("the file is in use by a running member: stop it, or use `troupectl snapshot save`")
+	}
+	if info.Bytes, err = f.Size(); err != nil {
+		return info, err
+	}
+	size := info.Bytes
+	if size%sectorBytes == sha256.Size {
+		size -= sha256.Size
+	} else if !skipHash {
+		return info, ErrNoChecksum
+	}
+	sum, err := Copy(ctx, w, f, size, progress)
+	if err != nil || skipHash {
+		return info, err
+	}
+	stored := make([]byte, sha256.Size)
+	if _, err := f.ReadAt(stored, size); err != nil {
+		return info, err
+	}
+	if !bytes.Equal(sum, stored) {
+		return info, errors.New("the checksum does not match: the file was altered or truncated")
+	}
+	info.SHA256 = hex.EncodeToString(sum)
+	return info, nil
+}
+
+// Copy copies a database of the given size to w and returns the checksum that follows it in a backup.
+func Copy(ctx context.Context, w io.Writer, from io.ReaderAt, size int64, progress Progress) ([]byte, error) {
+	sum, buffer := sha256.New(), make([]byte, min(size, bufferBytes))
+	for done := int64(0); done < size; {
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		chunk := buffer[:min(bufferBytes, size-done)]
+		if n, err := from.ReadAt(chunk, done); n < len(chunk) {
+			return nil, fmt.Errorf("read at offset %d: %w", done, err)
+		}
+		sum.Write(chunk)
+		if _, err := w.Write(chunk); err != nil {
+			return nil, err
+		}
+		if done += int64(len(chunk)); progress != nil {
+			progress(done, size)
+		}
+	}
+	return sum.Sum(nil), nil
+}

@@ -1,0 +1,75 @@
+package snapshotfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+	"troupe/storeactor"
+)
+
+// RestoreOptions are the flags of `etcdutl snapshot restore`.
+type RestoreOptions struct {
+	Name, InitialCluster, PeerURLs, Token string
+	// DataDir defaults to NAME.etcd and WALDir to member/wal in it. Both must be empty or absent.
+	DataDir, WALDir string
+	SkipHashCheck   bool
+	// BumpRevision, if positive, is added to the revision, which is then marked as compacted.
+	BumpRevision uint64
+}
+
+// Restored describes a new data directory.
+type Restored struct {
+	Snapshot  Info   `json:"snapshot"`
+	DataDir   string `json:"data_dir"`
+	WALDir    string `json:"wal_dir"`
+	MemberID  string `json:"member_id"`
+	ClusterID string `json:"cluster_id"`
+	Revision  int64  `json:"revision"`
+}
+
+// Restore creates the data directory of one member of a new cluster. After a failure nothing of it is left.
+func Restore(ctx context.Context, path string, o RestoreOptions, progress Progress) (r Restored, err error) {
+	members, self, err := o.members(ctx)
+	if err != nil {
+		return r, err
+	}
+	s, err := newStaging(cmp.Or(o.DataDir, o.Name+".etcd"), o.WALDir)
+	if err != nil {
+		return r, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.discard())
+		}
+	}()
+	if err := s.create(); err != nil {
+		return r, err
+	}
+	r = Restored{DataDir: s.dataDir, WALDir: s.walDir, MemberID: self.Member.String(), ClusterID: self.Cluster.String()}
+	database := filepath.Join(s.snap(), "db")
+	err = Write(ctx, database, func(w io.Writer) (err error) {
+		r.Snapshot, err = extract(ctx, w, path, o.SkipHashCheck, progress)
+		return err
+	}, nil)
+	if err != nil {
+		return r, err
+	}
+	start, writes, err := raftactor.CreateRestoredLog(disk.OS(), s.wal(), s.snap(), self, members)
+	if err != nil {
+		return r, fmt.Errorf("create the WAL: %w", err)
+	}
+	position := storeactor.SnapshotInfo{Index: start.Index, Term: start.Term}
+	db, err := storeactor.ResetDatabase(database, position, writes, o.BumpRevision)
+	if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+		return r, err
+	}
+	r.Snapshot.describe(db)
+	r.Revision = r.Snapshot.Revision + int64(o.BumpRevision)
+	return r, s.commit()
+}

@@ -1,0 +1,63 @@
+package snapshotfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+)
+
+// syncBytes bounds the unsynced data, which would otherwise delay the fsync of a WAL on the same disk.
+const syncBytes = 8 << 20
+
+// Write creates or replaces path atomically, with mode 0600. fill writes to the temporary file .NAME.NUMBER.part in the
+// same directory, which is synced and passed to check, if that is not nil. After a failure it is removed.
+func Write(ctx context.Context, path string, fill func(io.Writer) error, check func(temporary string) error) error {
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s exists and is not a regular file", path)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.part")
+	if err != nil {
+		return err
+	}
+	if err = fill(&syncingWriter{file: f}); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil && check != nil {
+		err = check(f.Name())
+	}
+	if err == nil {
+		err = context.Cause(ctx)
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return syncDir(filepath.Dir(path))
+}
+
+type syncingWriter struct {
+	file     *os.File
+	unsynced int
+}
+
+func (w *syncingWriter) Write(b []byte) (int, error) {
+	n, err := w.file.Write(b)
+	if w.unsynced += n; err != nil || w.unsynced < syncBytes {
+		return n, err
+	}
+	w.unsynced = 0
+	return n, w.file.Sync()
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

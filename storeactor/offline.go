@@ -1,0 +1,152 @@
+package storeactor
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+
+	"go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
+
+	"troupe/proto"
+)
+
+// bumpedRevisionMax leaves half of all revisions for the writes after a restore.
+const bumpedRevisionMax = math.MaxInt64 / 2
+
+// DatabaseInfo describes a database that passed its checks.
+type DatabaseInfo struct {
+	SnapshotInfo
+	// Revision is the revision at which a member would start.
+	Revision proto.Revision
+	Leases   int
+	Alarms   []Alarm
+	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
+	TornHeader bool
+}
+
+// InspectDatabase is InspectSnapshot for a backup or the database of a stopped member.
+func InspectDatabase(path string) (DatabaseInfo, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return DatabaseInfo{}, err
+	}
+	return inspectDatabase(f)
+}
+
+// Inspect runs the checks of InspectDatabase on the copy. It must not run concurrently with Close.
+func (s *Snapshot) Inspect() (DatabaseInfo, error) {
+	f, ok := s.scratch.(interface{ Fd() uintptr })
+	if !ok {
+		return DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
+	}
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return DatabaseInfo{}, err
+	}
+	return inspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
+}
+
+// inspectDatabase checks f and closes it.
+func inspectDatabase(f *os.File) (info DatabaseInfo, err error) {
+	defer f.Close()
+	// A bad sector under a mapped page raises SIGBUS.
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("%w: %v", ErrFileDamaged, reason)
+		}
+	}()
+	if err := checkOpenBoltPages(f, false); err != nil {
+		return info, err
+	}
+	_, metas := newestBoltMeta(f, math.MaxInt64)
+	db, err := openBolt(f.Name(), &bbolt.Options{
+		ReadOnly: true, Timeout: fileLockWait,
+		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil },
+	})
+	if err != nil {
+		return info, describeOpenError(f.Name(), err)
+	}
+	file := &boltFile{openViews: newOpenViews(), generation: &boltGeneration{db: db}, path: f.Name()}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if err := db.View(checkBuckets); err != nil {
+		return info, err
+	}
+	info, err = readDatabaseInfo(file)
+	info.TornHeader = metas < 2
+	return info, err
+}
+
+func readDatabaseInfo(file File) (info DatabaseInfo, err error) {
+	view, err := file.View()
+	if err != nil {
+		return info, err
+	}
+	defer view.Release()
+	r := &Restored{View: view}
+	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {
+		return info, err
+	}
+	info = DatabaseInfo{Revision: max(r.Scheduled, r.Finished, 1), Leases: len(r.Leases), Alarms: r.Alarms}
+	if info.SnapshotInfo, err = readSnapshotInfo(view); err != nil {
+		return info, err
+	}
+	err = r.each(proto.BucketKey, func(key, value []byte) error {
+		record, ok := parseKeyRecord(key, value)
+		if !ok || record.damaged {
+			return errors.New("not a revision of a key")
+		}
+		info.Revision = max(info.Revision, record.version.Main)
+		return nil
+	})
+	return info, err
+}
+
+// ResetDatabase checks the copy of a backup at path and makes it the database of a new cluster: members replace the
+// old membership, and start is its position in the new WAL. A positive bump is added to the revision, which is then
+// marked as compacted. It returns what the backup held.
+func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite, bump uint64) (DatabaseInfo, error) {
+	info, err := InspectDatabase(path)
+	if err != nil {
+		return info, err
+	}
+	number := func(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+	writes := append([]proto.BucketWrite{
+		{Bucket: proto.BucketMeta, Key: metaConsistentIndex, Value: number(uint64(start.Index))},
+		{Bucket: proto.BucketMeta, Key: metaTerm, Value: number(uint64(start.Term))},
+	}, members...)
+	if bump > uint64(max(0, bumpedRevisionMax-info.Revision)) {
+		return info, fmt.Errorf("revision %d plus %d exceeds the limit of %d", info.Revision, bump, bumpedRevisionMax)
+	}
+	if bump > 0 {
+		revision := appendVersionKey(nil, proto.Version{Main: info.Revision + proto.Revision(bump)})
+		writes = append(writes,
+			proto.BucketWrite{Bucket: proto.BucketKey, Key: revision, Value: []byte{}},
+			proto.BucketWrite{Bucket: proto.BucketMeta, Key: metaScheduled, Value: revision})
+	}
+	db, err := openBolt(path, &bbolt.Options{Timeout: fileLockWait, NoFreelistSync: true})
+	if err != nil {
+		return info, describeOpenError(path, err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		for _, name := range []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved} {
+			if err := tx.DeleteBucket([]byte(name)); err != nil {
+				return err
+			}
+			if _, err := tx.CreateBucket([]byte(name)); err != nil {
+				return err
+			}
+		}
+		for _, w := range writes {
+			if err := tx.Bucket([]byte(w.Bucket)).Put(w.Key, w.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return info, errors.Join(err, db.Close())
+}
