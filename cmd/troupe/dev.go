@@ -56,6 +56,7 @@ func devFlagSet(c *dev.Config) *flag.FlagSet {
 	fs.IntVar(&c.Members, "members", 3, fmt.Sprintf("Number of members, from 1 to %d.", dev.MembersMax))
 	fs.IntVar(&c.BasePort, "base-port", 2379, "First port. Each member takes the next two: client, then peer.")
 	fs.StringVar(&c.DataDir, "data-dir", "troupe-dev.etcd", "Directory for the members' data and log files.")
+	fs.StringVar(&c.Restore, "restore", "", "Backup file to start from. The data directory must be empty or absent.")
 	return fs
 }
 

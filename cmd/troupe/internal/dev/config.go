@@ -25,6 +25,8 @@ type Config struct {
 	BasePort int
 	// DataDir holds a data directory and a log file for each member.
 	DataDir string
+	// Restore is the path of a backup to start from, or empty.
+	Restore string
 	// MemberFlags are passed to every member.
 	MemberFlags []string
 }
@@ -49,17 +51,21 @@ func (c Config) address(offset int) string { return fmt.Sprintf("127.0.0.1:%d", 
 func (c Config) clientURL(i int) string    { return "http://" + c.address(2*i) }
 func (c Config) peerURL(i int) string      { return "http://" + c.address(2*i+1) }
 
-// Flags returns the command line of member i, counted from 0.
-func (c Config) Flags(i int) []string {
+func (c Config) initialCluster() string {
 	peers := make([]string, c.Members)
 	for j := range peers {
 		peers[j] = memberName(j) + "=" + c.peerURL(j)
 	}
+	return strings.Join(peers, ",")
+}
+
+// Flags returns the command line of member i, counted from 0.
+func (c Config) Flags(i int) []string {
 	return slices.Concat([]string{
 		"--name=" + memberName(i), "--data-dir=" + filepath.Join(c.DataDir, memberName(i)),
 		"--listen-client-urls=" + c.clientURL(i), "--advertise-client-urls=" + c.clientURL(i),
 		"--listen-peer-urls=" + c.peerURL(i), "--initial-advertise-peer-urls=" + c.peerURL(i),
-		"--initial-cluster=" + strings.Join(peers, ","),
+		"--initial-cluster=" + c.initialCluster(),
 	}, c.MemberFlags)
 }
 

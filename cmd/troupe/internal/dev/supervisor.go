@@ -37,6 +37,11 @@ func Run(ctx context.Context, c Config, environ []string, out io.Writer) error {
 	if err := c.checkPorts(); err != nil {
 		return err
 	}
+	if c.Restore != "" {
+		if err := c.restore(ctx, out); err != nil {
+			return fmt.Errorf("--restore=%s: %w", c.Restore, err)
+		}
+	}
 	if err := c.prepareDataDir(); err != nil {
 		return fmt.Errorf("--data-dir=%s: %w", c.DataDir, err)
 	}
