@@ -113,3 +113,7 @@ ci:
 # rolling restarts under clientv3 load, with etcd's failures for comparison
 restarts count="30":
     go test -count=1 -v -timeout 30m ./integration/restarts -run Rolling -restarts {{count}} -restarts.etcd
+
+# peak memory of saving and restoring a large backup (Linux; needs four times the size on disk)
+backup-memory megabytes="2000":
+    go test -count=1 -v -timeout 30m ./integration/backup -run Memory -backup.megabytes {{megabytes}}

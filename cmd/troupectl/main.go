@@ -11,9 +11,11 @@ import (
 
 	"troupe/cmd/internal/version"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/inspect"
 	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/member"
+	"troupe/cmd/troupectl/internal/snapshot"
 )
 
 func main() {
@@ -29,5 +31,6 @@ func main() {
 	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e))
 	root.AddCommand(member.Command(e))
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
+	root.AddCommand(snapshot.Command(e), data.Command(e))
 	os.Exit(e.Execute(ctx, root))
 }

@@ -1,0 +1,93 @@
+package data
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"troupe/proto"
+)
+
+// remedies lists the ways to recover, by how much they save.
+func (v *verifier) remedies() (all []remedy) {
+	if v.wal != nil && v.db != nil && !v.inconsistent {
+		return []remedy{{"Nothing is lost: a start does not need these files. Set them aside.", setAside(v.expendable...)}}
+	}
+	if v.wal != nil && v.db == nil && v.wal.Start.Index == 0 {
+		all = append(all, remedy{
+			"The WAL holds the whole history. Start troupe without the database, and it rebuilds it.",
+			setAside(append(v.expendable, v.dbPath)...),
+		})
+	}
+	id, name, urls := v.identity()
+	if v.mayHavePeers() {
+		commands := append([]string{"troupectl member remove " + id}, setAside(v.dir)...)
+		if !strings.HasPrefix(v.walDir, v.dir+"/") {
+			commands = append(commands, setAside(v.walDir)...)
+		}
+		all = append(all, remedy{
+			"If other members have a quorum, nothing is lost. Replace this one, and start it with the settings that " +
+				"`member add` prints.",
+			append(commands, "troupectl member add "+quote(name)+" --peer-urls "+quote(strings.Join(urls, ","))),
+		})
+	}
+	flags := fmt.Sprintf("--data-dir %s --name %s --initial-cluster %s --initial-advertise-peer-urls %s "+
+		"--initial-cluster-token recovered --bump-revision 1000000000 --mark-compacted", quote(v.dir+".new"), quote(name),
+		quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")))
+	if v.db != nil {
+		all = append(all, remedy{
+			fmt.Sprintf("The database saves everything up to revision %d. Unless a backup or another member is newer, "+
+				"make a new cluster from it.", v.db.Revision),
+			[]string{"troupectl snapshot restore " + quote(v.dbPath) + " --skip-hash-check " + flags},
+		})
+	}
+	return append(all, remedy{
+		"Make a new cluster from a backup. Later writes are lost.", []string{"troupectl snapshot restore BACKUP " + flags},
+	})
+}
+
+func (v *verifier) mayHavePeers() bool {
+	return v.db == nil || v.inconsistent || len(v.db.Membership.Members) != 1
+}
+
+// identity describes this member, with placeholders for what the damage hides.
+func (v *verifier) identity() (id, name string, peerURLs []string) {
+	id = "MEMBER_ID"
+	if v.wal != nil {
+		id = v.wal.Meta.Member.String()
+	}
+	var self *proto.Member
+	switch {
+	case v.db != nil && v.wal != nil:
+		self = v.db.Membership.Member(v.wal.Meta.Member)
+	case !v.mayHavePeers():
+		self = &v.db.Membership.Members[0]
+	}
+	if self == nil {
+		return id, "NAME", []string{"PEER_URL"}
+	}
+	return id, cmp.Or(self.Name, "NAME"), self.PeerURLs
+}
+
+// setAside returns the commands that rename those paths that exist.
+func setAside(paths ...string) []string {
+	commands := []string{}
+	for _, path := range paths {
+		if _, err := os.Lstat(path); err == nil {
+			commands = append(commands, "mv "+quote(path)+" "+quote(strings.TrimSuffix(path, "/")+".broken"))
+		}
+	}
+	return commands
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:=,@+-]+$`)
+
+// quote makes s one word for a shell.
+func quote(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

@@ -1,0 +1,54 @@
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+func restoreCommand(e *cli.Env) *cobra.Command {
+	var o snapshotfile.RestoreOptions
+	var markCompacted bool
+	cmd := &cobra.Command{
+		Use: "restore FILE", Short: "Create a member's data directory from a backup", Args: cli.Args(1, 1),
+		Long: "Creates the data directory of one member of a new cluster. Run it for every member with the same file,\n" +
+			"--initial-cluster, --initial-cluster-token and --bump-revision. The flags are those of etcdutl.\n" +
+			"For a development cluster, use `troupe dev --restore FILE`.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if markCompacted != (o.BumpRevision > 0) {
+				return errors.New("--mark-compacted and a positive --bump-revision must be used together")
+			}
+			bar := newProgressBar(e.Err)
+			r, err := snapshotfile.Restore(cmd.Context(), args[0], o, bar.phase("Restoring"))
+			bar.clear()
+			if err != nil {
+				return fmt.Errorf("%s was not restored: %w", args[0], withHint(err))
+			}
+			return cli.Print(e, r, func(w io.Writer) {
+				fmt.Fprintf(w, "Restored %s (%s) into %s\n", cli.Text(args[0]), summary(r.Snapshot), cli.Text(r.DataDir))
+				fmt.Fprintf(w, "Member %s of cluster %s will start at revision %d\n", r.MemberID, r.ClusterID, r.Revision)
+				if len(r.Snapshot.Alarms) > 0 {
+					fmt.Fprintln(w, "The alarms block writes until you run `etcdctl alarm disarm`")
+				}
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Name, "name", "default", "Name of this member")
+	f.StringVar(&o.DataDir, "data-dir", "", "Data directory to create; must be empty or absent (default NAME.etcd)")
+	f.StringVar(&o.WALDir, "wal-dir", "", "Separate WAL directory; must be empty or absent")
+	f.StringVar(&o.InitialCluster, "initial-cluster", "default=http://localhost:2380", "All members, as name=peer-url,...")
+	f.StringVar(&o.PeerURLs, "initial-advertise-peer-urls", "http://localhost:2380", "Peer URLs of this member")
+	f.StringVar(&o.Token, "initial-cluster-token", "etcd-cluster", "Part of the new IDs; a new one keeps old members out")
+	f.BoolVar(&o.SkipHashCheck, "skip-hash-check", false, skipHashUsage)
+	f.Uint64Var(&o.BumpRevision, "bump-revision", 0, "Add this to the revision, so that clients never see it go back")
+	f.BoolVar(&markCompacted, "mark-compacted", false, "Compact at the bumped revision, so that old watches are canceled")
+	f.Uint64("initial-memory-map-size", 0, "No effect; accepted for scripts written for etcdutl")
+	f.Duration("timeout", 0, "No effect; accepted for scripts written for etcdutl")
+	return cmd
+}

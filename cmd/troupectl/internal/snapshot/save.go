@@ -1,0 +1,129 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+const (
+	// firstChunkTimeout is long because troupe copies its database before it sends anything.
+	firstChunkTimeout = 15 * time.Minute
+	nextChunkTimeout  = time.Minute
+	downloadTimeout   = 24 * time.Hour
+)
+
+func saveCommand(e *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "save FILE", Short: "Download and verify a backup", Args: cli.Args(1, 1),
+		Long: "Downloads a backup from the first endpoint that has a quorum. A single endpoint is used even without one.\n" +
+			"FILE is replaced only by a complete, verified backup. --command-timeout limits the download only if set.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == "" || args[0] == "-" {
+				return errors.New("name a file: a backup on standard output could not be verified")
+			}
+			r, err := save(cmd.Context(), e, args[0])
+			if err != nil {
+				return fmt.Errorf("%s was not saved: %w", args[0], err)
+			}
+			return cli.Print(e, r, func(w io.Writer) {
+				fmt.Fprintf(w, "Snapshot saved at %s: %s\n", cli.Text(r.Path), summary(r.Info))
+			})
+		},
+	}
+}
+
+func save(ctx context.Context, e *cli.Env, path string) (report, error) {
+	client, endpoint, err := chooseMember(ctx, e)
+	if err != nil {
+		return report{}, err
+	}
+	defer client.Close()
+	r, bar := report{Path: path, Endpoint: endpoint}, newProgressBar(e.Err)
+	defer bar.clear()
+	bar.show("Waiting for the member to prepare the snapshot")
+	err = snapshotfile.Write(ctx, path, func(w io.Writer) error {
+		ctx, cancel := e.TimeoutOr(ctx, downloadTimeout)
+		defer cancel()
+		return download(ctx, client, w, bar.phase("Saving"))
+	}, func(temporary string) (err error) {
+		r.Info, err = snapshotfile.Verify(ctx, temporary, false, bar.phase("Verifying"))
+		return err
+	})
+	return r, err
+}
+
+func chooseMember(ctx context.Context, e *cli.Env) (*clientv3.Client, string, error) {
+	failures := []error{errors.New("no endpoint is usable")}
+	for _, endpoint := range e.Endpoints() {
+		client, err := e.Member(ctx, endpoint)
+		if err == nil {
+			if err = catchUp(ctx, e, client); err == nil {
+				return client, endpoint, nil
+			}
+			client.Close()
+			err = fmt.Errorf("%s: %w", endpoint, err)
+		}
+		if ctx.Err() != nil {
+			return nil, "", context.Cause(ctx)
+		}
+		failures = append(failures, err)
+	}
+	return nil, "", errors.Join(failures...)
+}
+
+// catchUp makes a linearizable call, after which the member's snapshot holds every acknowledged write.
+func catchUp(ctx context.Context, e *cli.Env, client *clientv3.Client) error {
+	call, cancel := e.Timeout(ctx)
+	defer cancel()
+	cluster := pb.NewClusterClient(client.ActiveConnection())
+	if _, err := cluster.MemberList(call, &pb.MemberListRequest{}); err != nil {
+		return rpctypes.Error(err)
+	}
+	_, err := cluster.MemberList(call, &pb.MemberListRequest{Linearizable: true})
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if len(e.Endpoints()) > 1 {
+		return fmt.Errorf("no quorum (to save its data anyway, name only this endpoint): %w", rpctypes.Error(err))
+	}
+	fmt.Fprintln(e.Err, "Warning: the member has no quorum, so the backup may lack recent writes")
+	return nil
+}
+
+func download(ctx context.Context, client *clientv3.Client, w io.Writer, progress snapshotfile.Progress) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(firstChunkTimeout, func() { cancel(errors.New("the download has stalled")) })
+	defer stalled.Stop()
+	stream, err := pb.NewMaintenanceClient(client.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})
+	if err != nil {
+		return rpctypes.Error(err)
+	}
+	for done := int64(0); ; {
+		chunk, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("after %d bytes: %w", done, cmp.Or(context.Cause(ctx), rpctypes.Error(err)))
+		}
+		stalled.Reset(nextChunkTimeout)
+		if _, err := w.Write(chunk.Blob); err != nil {
+			return err
+		}
+		done += int64(len(chunk.Blob))
+		progress(done, done+int64(chunk.RemainingBytes))
+	}
+}
