@@ -116,6 +116,8 @@ type Config struct {
 	CompactionSleep      time.Duration
 	// UnsafeNoFsync skips every fsync. Only for tests: a crash loses acknowledged writes.
 	UnsafeNoFsync bool
+	// Backup configures scheduled backups.
+	Backup BackupConfig
 
 	// MaxTxnOps bounds the operations of one transaction; MaxRequestBytes bounds one encoded request.
 	MaxTxnOps       int
@@ -212,6 +214,7 @@ func Default() Config {
 		InitialClusterToken:   "etcd-cluster",
 		TLSMinVersion:         "TLS1.2",
 		Discovery:             defaultDiscovery(),
+		Backup:                defaultBackup(),
 		Heartbeat:             heartbeatDefault,
 		Election:              electionDefault,
 		ElectionTickAdvance:   true,
@@ -311,7 +314,7 @@ func (c *Config) Validate() error {
 	}
 	_, err := c.retention()
 	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.validateTLS(),
-		c.validateLearner())
+		c.validateLearner(), c.validateBackup())
 }
 
 func (c *Config) validateLimits() error {

@@ -75,6 +75,7 @@ func (t *Troupe) run(ctx context.Context, ready func()) error {
 	go t.peerVersions.run(running, t)
 	go t.tls.client.Watch(running)
 	go t.tls.peer.Watch(running)
+	beginBackups := t.scheduleBackups(running)
 	joined := make(chan error, 1)
 	go func() { joined <- t.prepare(running) }()
 	for {
@@ -86,6 +87,7 @@ func (t *Troupe) run(ctx context.Context, ready func()) error {
 			t.Store.AdoptAlarm(t.Meta.Member)
 			t.warnOfUnusedRole()
 			ready()
+			beginBackups()
 			go t.runHashChecks(running)
 		case err := <-t.failed:
 			return err

@@ -33,6 +33,7 @@ var flagGroups = []flagGroup{
 	{"TLS for clients and peers", sharedTLSFlags},
 	{"Authentication and audit", authFlags},
 	{"Storage", storageFlags},
+	{"Scheduled backups", backupFlags},
 	{"Requests and clients", limitFlags},
 	{"Plain HTTP", httpFlags},
 	{"Monitoring", monitoringFlags},
