@@ -86,6 +86,9 @@ func (s *Server) monitorQuorum() {
 				s.setQuorumLost(true) // first, so that clients that check health reconnect elsewhere
 				s.quorum.shed(unconfirmed)
 			}
+			if s.cfg.HideLearner {
+				s.refreshHealth() // nothing announces a promotion
+			}
 			unconfirmed++
 			if !asking {
 				asking = true
@@ -133,10 +136,15 @@ func (s *Server) setQuorumLost(lost bool) {
 		return
 	}
 	if lost {
-		s.cfg.Log.Warn().Msg("lost contact with the quorum; reporting NOT_SERVING and ending streams that need a leader")
+		s.cfg.Log.Warn().Bool("disk-stalled", s.cfg.Raft.Status().DiskStalledTicks > 0).
+			Msg("lost contact with the quorum; reporting NOT_SERVING and ending streams that need a leader")
 	} else {
 		s.cfg.Log.Info().Msg("regained contact with the quorum")
 	}
+	s.refreshHealth()
+}
+
+func (s *Server) refreshHealth() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.showHealth()

@@ -67,6 +67,8 @@ type Config struct {
 	LearnerByDefault bool
 	// ReadOnlyLearner makes this member serve all reads and watches while it is a learner.
 	ReadOnlyLearner bool
+	// HideLearner makes the health service report NOT_SERVING while this member is a learner.
+	HideLearner bool
 
 	// RequestBytesMax and TxnOpsMax are --max-request-bytes and --max-txn-ops.
 	RequestBytesMax, TxnOpsMax int

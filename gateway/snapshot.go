@@ -95,7 +95,8 @@ func (s *Server) defragmenting(change int) {
 // showHealth tells the health service how the member is. The caller holds mu, so that what is told last is true.
 func (s *Server) showHealth() {
 	now := healthpb.HealthCheckResponse_NOT_SERVING
-	if s.isReady.Load() && s.defragments == 0 && !s.quorum.lost.Load() {
+	hidden := s.cfg.HideLearner && s.cfg.Raft.Status().Learner
+	if s.isReady.Load() && s.defragments == 0 && !s.quorum.lost.Load() && !hidden {
 		now = healthpb.HealthCheckResponse_SERVING
 	}
 	s.health.SetServingStatus("", now) // nothing after Drain

@@ -39,6 +39,11 @@ func (l LearnerConfig) policy() proto.LearnerPolicy {
 
 func (l LearnerConfig) readOnly() bool { return l.Role == proto.LearnerReadOnly }
 
+// awaitsPromotion reports whether the leader promotes this role by itself, so that clients list the member beforehand.
+func (l LearnerConfig) awaitsPromotion() bool {
+	return l.Role == proto.LearnerAuto || l.Role == proto.LearnerStandby
+}
+
 // staysLearner reports whether the role is meant for a member that does not vote in a healthy cluster.
 func (l LearnerConfig) staysLearner() bool { return l.readOnly() || l.Role == proto.LearnerStandby }
 
