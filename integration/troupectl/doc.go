@@ -1,0 +1,2 @@
+// Package troupectl tests the troupectl program against troupe and etcd, and compares it with etcdctl.
+package troupectl

@@ -1,0 +1,106 @@
+package troupectl
+
+import (
+	"strings"
+	"testing"
+
+	"troupe/integration/harness"
+	"troupe/integration/testpki"
+)
+
+func TestBadInput(t *testing.T) {
+	t.Parallel()
+	address := harness.FreeAddress(t)
+	c := troupectl(t, address)
+	for line, want := range map[string]string{
+		"gte": "Did you mean", "get": "usage:", "watch": "usage:", "watch -- echo": "usage:", "member lst": "one of list",
+		"del a b --prefix": "only one of", "put a": "standard input is empty", "put a -1": "go after --",
+		"put a b --lease x": "hexadecimal", "put a b --ignore-value": "no VALUE", "get a --order up": "ASCEND",
+		"get a --sort-by age": "MODIFY", "get a --consistency x": "serializable", "get a --limit -1": "negative",
+		"watch a --rev -1": "negative", "get a -w yaml": "json", "get a --command-timeout 0": "positive",
+		"member add a": "--peer-urls", "member remove m1": "member list", "keyspace --depth 0": "1 to 16",
+		"get a --endpoints=": "empty", "get a --endpoints 127.0.0.1": "HOST:PORT", "get a --cert x": "together",
+		"get a --cacert doc.go": "no PEM", "get a --cacert missing": "no such file", "get a --password secret": "--user",
+		"get a -user=root:secret": "--help", "get a ---user=root:secret": "--help", "get a --usr=root:secret": "--usr",
+		"status --user root secret": "usage:", "get a --user root:secret --auth-jwt-token secret": "not both",
+
+		"get a --endpoints http://root:secret@" + address:      "use --user",
+		"get a --endpoints https://" + address + "," + address: "same scheme",
+	} {
+		c.fails(t, want, strings.Fields(line)...)
+	}
+	c.with("ETCDCTL_DIAL_TIMEOUT=soon").fails(t, "ETCDCTL_DIAL_TIMEOUT", "status")
+	for _, line := range []string{"get a", "watch a", "put a b --user root:secret", "status", "keyspace", "clients"} {
+		c.diagnoses(t, address+": nobody is listening", strings.Fields(line)...)
+	}
+	p := c.start(t, "get", "a", "--user=root")
+	equal(t, p.exitCode(), 1)
+	must(t, p.err.has("ETCDCTL_PASSWORD"))
+	c.stdin = strings.Repeat("x", 3<<20)
+	c.fails(t, "--max-request-bytes", "put", "a")
+}
+
+func TestTLS(t *testing.T) {
+	onBoth(t, func(t *testing.T, kind harness.Kind) {
+		s := harness.Start(t, harness.Options{Kind: kind, CA: testpki.NewCA("ca")})
+		c, files := troupectl(t, s.Endpoint()), s.ClientCerts
+		ca, identity := "ETCDCTL_CACERT="+files.CA, []string{"ETCDCTL_CERT=" + files.Cert, "ETCDCTL_KEY=" + files.Key}
+		equal(t, c.ok(t, append(files.ClientFlags(), "put", "a", "1")...), "OK\n")
+		equal(t, c.with(identity...).ok(t, "get", "a", "--insecure-skip-tls-verify"), "a\n1\n")
+		trusted := c.with(ca).with(identity...)
+		matches(t, trusted.ok(t, "status", "--cluster"), `leader +https://`)
+		if kind == harness.Troupe {
+			matches(t, trusted.ok(t, "keyspace", "-wjson"), `"keys":1`)
+		} else {
+			trusted.fails(t, "the member is etcd", "keyspace")
+		}
+		c.diagnoses(t, "use https://", "get", "a")
+		c.with(identity...).fails(t, "with --cacert", "status")
+		c.with(ca).fails(t, "--cert and --key", "status")
+		trusted.fails(t, "TLS", "status", "--endpoints", single(t, kind).Endpoint())
+	})
+}
+
+func enableAuth(t *testing.T, s *harness.Server) {
+	for _, line := range []string{
+		"user add root:secret", "user grant-role root root", "role add app", "role grant-permission app readwrite a",
+		"user add app:secret:2", "user grant-role app app", "auth enable",
+	} {
+		etcdctl(t, s.URL).ok(t, strings.Fields(line)...)
+	}
+}
+
+func TestAuth(t *testing.T) {
+	onBoth(t, func(t *testing.T, kind harness.Kind) {
+		s := single(t, kind)
+		enableAuth(t, s)
+		c := troupectl(t, s.URL)
+		app, root := c.with("ETCDCTL_USER=app:secret:2"), c.with("ETCDCTL_USER=root", "ETCDCTL_PASSWORD=secret")
+		app.ok(t, "put", "a", "1")
+		matches(t, root.ok(t, "status"), "leader")
+		root.fails(t, "permission denied", "get", "b", "--user=app:secret:2")
+		c.fails(t, "log in with --user", "get", "a")
+		c.fails(t, "check --user and the password", "get", "a", "--user=app:wrong-secret")
+		c.fails(t, "get a new one", "watch", "a", "--auth-jwt-token=secret.1")
+		app.fails(t, "permission denied", "watch", "b")
+		equal(t, c.ok(t, "__complete", "get", "--user=root", ""), ":4\n")
+		login, err := s.Client(t).Authenticate(harness.Context(t, patience), "root", "secret")
+		must(t, err)
+		equal(t, c.ok(t, "get", "a", "--auth-jwt-token", login.Token), "a\n1\n")
+
+		watch := app.start(t, "watch", "a", "--rev=1")
+		watch.out.await(t, "1\n")
+		s.Kill(t)
+		s.Start(t)
+		app.ok(t, "put", "a", "2")
+		watch.out.await(t, "PUT\na\n1\nPUT\na\n2\n")
+		if kind == harness.Etcd {
+			return // it has no debug pages, and does not cancel running watches
+		}
+		app.fails(t, "root role", "clients")
+		matches(t, root.ok(t, "clients", "-wjson"), `"watch_streams"`)
+		etcdctl(t, s.URL).ok(t, "--user=root:secret", "role", "revoke-permission", "app", "a")
+		equal(t, watch.exitCode(), 1)
+		matches(t, watch.err.String(), `--rev=4.*permission denied`)
+	})
+}
