@@ -35,6 +35,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	}
 	seams = seams.withDefaults(&cfg)
 	countLostLines(seams)
+	seams.Registry.MustRegister(settingsGauge(&cfg))
 	t, err := assemble(ctx, cfg, seams)
 	if err != nil {
 		return errors.Join(ignoreEnd(ctx, err), sockets.close())

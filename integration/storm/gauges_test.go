@@ -24,6 +24,7 @@ var standingGauges = map[string]string{
 	"etcd_network_known_peers":            "a fact",
 	"go_info":                             "a fact",
 	"os_fd_limit":                         "a fact",
+	"troupe_setting_info":                 "a fact",
 	"troupe_version":                      "a fact",
 	"*_bound":                             "a fact",
 	"troupe_gateway_open_bound":           "a fact",
