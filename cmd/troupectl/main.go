@@ -12,10 +12,12 @@ import (
 	"troupe/cmd/internal/version"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/data"
+	"troupe/cmd/troupectl/internal/doctor"
 	"troupe/cmd/troupectl/internal/inspect"
 	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/member"
 	"troupe/cmd/troupectl/internal/snapshot"
+	"troupe/cmd/troupectl/internal/top"
 )
 
 func main() {
@@ -32,5 +34,6 @@ func main() {
 	root.AddCommand(member.Command(e))
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
 	root.AddCommand(snapshot.Command(e), data.Command(e))
+	root.AddCommand(doctor.Command(e), top.Command(e))
 	os.Exit(e.Execute(ctx, root))
 }

@@ -1,0 +1,99 @@
+package doctor
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// handshakes reads the certificates that a member presents on its TLS ports.
+func (p *probe) handshakes(ctx context.Context) {
+	for _, url := range slices.Concat(p.Endpoints, p.PeerURLs) {
+		if address, ok := strings.CutPrefix(url, "https://"); ok {
+			ctx, cancel := p.env.Timeout(ctx)
+			p.certificates = append(p.certificates, presented(ctx, url, strings.TrimSuffix(address, "/")))
+			cancel()
+		} else if strings.HasPrefix(url, "unixs:") {
+			p.certificates = append(p.certificates, certificate{source: url, err: "not a TCP address"})
+		}
+	}
+}
+
+// presented trusts no CA, so the handshake ends at the server's certificate and needs no credentials.
+func presented(ctx context.Context, source, address string) certificate {
+	dialer := tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return earliest(source, untrusted.UnverifiedCertificates)
+	}
+	return certificate{source: source, err: fmt.Sprint(err)}
+}
+
+func certificateFile(path string) certificate {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return certificate{source: path, err: err.Error()}
+	}
+	var chain []*x509.Certificate
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			chain = append(chain, c)
+		}
+	}
+	return earliest(path, chain)
+}
+
+func earliest(source string, chain []*x509.Certificate) certificate {
+	if len(chain) == 0 {
+		return certificate{source: source, err: "no certificate"}
+	}
+	first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	return certificate{source: source, expires: first.NotAfter}
+}
+
+func (j *judgement) certificates() {
+	j.check.Status = notApplicable
+	for _, c := range j.ownCertificates {
+		j.expiry(nil, c)
+	}
+	for _, m := range j.members {
+		for _, c := range m.certificates {
+			j.expiry(m, c)
+		}
+		if len(m.certificates) > 0 {
+			j.skip(m, "the expiry of its CA files and outgoing certificates is not visible")
+		}
+		for _, s := range m.metrics["troupe_tls_certificate_expiry_timestamp_seconds"].GetMetric() {
+			j.expiry(m, certificate{source: "--" + label(s, "flag"), expires: time.Unix(int64(value(s)), 0)})
+		}
+		for _, s := range m.metrics["troupe_tls_reload_failing"].GetMetric() {
+			if value(s) > 0 {
+				j.find(warning, m, "cannot reload --"+label(s, "flag"),
+					"Repair the file before the next restart. The member's log has the reason.")
+			}
+		}
+	}
+}
+
+func (j *judgement) expiry(m *member, c certificate) {
+	j.check.Status = passed
+	const fix = "Issue a new certificate and replace the files. Members reload them without a restart."
+	switch date := c.expires.UTC().Format(time.RFC3339); {
+	case c.err != "":
+		j.skip(m, c.source+": "+c.err)
+	case c.expires.Before(j.now):
+		j.find(critical, m, fmt.Sprintf("a certificate of %s expired at %s", c.source, date), fix)
+	case c.expires.Sub(j.now) < j.limits.certificate:
+		j.find(warning, m, fmt.Sprintf("a certificate of %s expires at %s", c.source, date), fix)
+	}
+}

@@ -1,0 +1,164 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+// probe collects the facts of one member.
+type probe struct {
+	*member
+	env    *cli.Env
+	client *clientv3.Client // nil unless the member answered its first Status call
+}
+
+func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
+	var f facts
+	listed, err := roster.Find(ctx, e, e.Endpoints())
+	if errors.Is(err, roster.ErrSeveralClusters) {
+		return f, err
+	} else if err != nil {
+		f.listError, listed = err.Error(), roster.Bare(e)
+	}
+	var probes []*probe
+	for _, entry := range listed {
+		m := &member{Member: entry}
+		f.members, probes = append(f.members, m), append(probes, &probe{member: m, env: e})
+	}
+	defer roster.Each(probes, func(_ int, p *probe) { p.close() })
+	roster.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
+	pause(ctx, o.sample)
+	roster.Each(probes, func(_ int, p *probe) {
+		if p.earlier = p.sample; p.answers() {
+			p.sample = p.look(ctx, p.statusError)
+		}
+		p.read(ctx)
+		if !p.isTroupe() {
+			p.handshakes(ctx)
+		}
+	})
+	collectHashes(ctx, probes, o.hashTimeout)
+	f.now = time.Now()
+	return f, ctx.Err()
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// connect takes the first sample, at the first endpoint where the member answers.
+func (p *probe) connect(ctx context.Context) {
+	p.statusError = "it has never started"
+	for _, p.endpoint = range p.Endpoints {
+		var err error
+		p.client, err = p.env.Member(ctx, p.endpoint)
+		if p.sample = p.look(ctx, roster.Reason(err)); p.statusError != "" {
+			p.close()
+		}
+		if p.answers() {
+			return
+		}
+	}
+}
+
+func (p *probe) close() {
+	if p.client != nil {
+		_ = p.client.Close()
+		p.client = nil
+	}
+}
+
+// look takes a sample. clientError says why there is no client.
+func (p *probe) look(ctx context.Context, clientError string) sample {
+	s := sample{statusError: clientError}
+	var err error
+	if p.client != nil {
+		s.state, err = p.status(ctx)
+		s.statusError = roster.Reason(err)
+	}
+	if s.metrics, err = p.scrape(ctx); err != nil {
+		s.metrics, s.metricsError = nil, err.Error()
+	} else if s.state == nil {
+		s.state = s.metrics.state()
+	} else {
+		s.state.quota = cmp.Or(s.state.quota, s.metrics.state().quota) // older etcd versions report none
+	}
+	return s
+}
+
+// alarmText matches an alarm among the errors of a status. The Alarm call needs a quorum, and on etcd is a raft entry.
+var alarmText = regexp.MustCompile(`^(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)`)
+
+func (p *probe) status(ctx context.Context) (*state, error) {
+	ctx, cancel := p.env.Timeout(ctx)
+	defer cancel()
+	r, err := pb.NewMaintenanceClient(p.client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	id := r.GetHeader().GetMemberId()
+	if err := p.identify(roster.Hex(id)); err != nil {
+		return nil, err
+	}
+	s := &state{version: r.Version, hasLeader: r.Leader != 0, isLeader: r.Leader == id, committed: r.RaftIndex,
+		applied: r.RaftAppliedIndex, revision: r.GetHeader().GetRevision(), size: r.DbSize, inUse: r.DbSizeInUse,
+		quota: r.DbSizeQuota}
+	for _, text := range r.Errors {
+		if match := alarmText.FindStringSubmatch(text); match != nil {
+			owner, _ := strconv.ParseUint(match[1], 10, 64) // 0 is omitted
+			s.alarms = append(s.alarms, alarm{roster.Hex(owner), match[2]})
+		}
+	}
+	return s, nil
+}
+
+func (p *probe) scrape(ctx context.Context) (metrics, error) {
+	page, err := p.env.Get(ctx, p.endpoint, "/metrics")
+	if err != nil {
+		return nil, err
+	}
+	m, err := parseMetrics(page)
+	if err != nil {
+		return nil, err
+	}
+	if p.PeerURLs == nil { // a bare endpoint
+		p.Learner = m.number("etcd_server_is_learner") == 1
+	}
+	return m, p.identify(label(m.first("etcd_server_id"), "server_id"))
+}
+
+// identify rejects the answer of another member, as a load balancer or a wrong advertised URL yields.
+func (p *probe) identify(id string) error {
+	if id == "" {
+		return fmt.Errorf("%s is not a member", p.endpoint)
+	}
+	if p.ID = cmp.Or(p.ID, id); id != p.ID {
+		return fmt.Errorf("another member, %s, answers at %s", id, p.endpoint)
+	}
+	return nil
+}
+
+// read makes a linearizable read that needs no permission on any key.
+func (p *probe) read(ctx context.Context) {
+	if !p.serves() {
+		return
+	}
+	ctx, cancel := p.env.Timeout(ctx)
+	defer cancel()
+	_, err := pb.NewClusterClient(p.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+	p.readError = roster.Reason(err)
+}

@@ -1,0 +1,98 @@
+// Package doctor implements troupectl doctor. collect reads facts from all members without changing anything, and
+// judge, a pure function, turns them into findings with fixes.
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+type options struct {
+	limits
+	sample, hashTimeout time.Duration
+	strict              bool
+}
+
+// Command returns the doctor command.
+func Command(e *cli.Env) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Check all members for problems and print the fixes",
+		Long: "Finds all members from any endpoint and checks quorum, lag, hashes, alarms, quota, disks, peer links,\n" +
+			"configuration, versions, certificates and backups. It changes nothing, and exits with 1 on any finding.",
+		Args:              cli.Args(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd, e, o) },
+	}
+	f := cmd.Flags()
+	f.Uint64Var(&o.lag, "max-lag", 1000, "raft entries that a member may be behind")
+	f.UintVar(&o.quotaPercent, "max-quota-percent", 80, "share of the quota at which a database is reported")
+	f.DurationVar(&o.fsync, "max-fsync", 32*time.Millisecond, "limit for the 99th percentile of WAL fsyncs")
+	f.DurationVar(&o.peerLatency, "max-peer-latency", 50*time.Millisecond, "limit for the median peer round trip")
+	f.DurationVar(&o.certificate, "min-cert-validity", 30*24*time.Hour, "report certificates that expire sooner")
+	f.DurationVar(&o.sample, "sample", time.Second, "time between the two samples of each member")
+	f.DurationVar(&o.hashTimeout, "hash-timeout", time.Minute,
+		"time for comparing hashes, which reads each whole database; 0 skips it")
+	f.BoolVar(&o.strict, "strict", false, "also fail if a check is incomplete")
+	return cmd
+}
+
+func run(cmd *cobra.Command, e *cli.Env, o options) error {
+	if min(o.fsync, o.peerLatency, o.certificate, o.sample, o.hashTimeout) < 0 {
+		return errors.New("durations must not be negative")
+	}
+	if o.quotaPercent < 1 || o.quotaPercent > 100 {
+		return errors.New("--max-quota-percent must be between 1 and 100")
+	}
+	if err := e.AskPassword(cmd.Context()); err != nil {
+		return err
+	}
+	f, err := collect(cmd.Context(), e, o)
+	if err != nil {
+		return err
+	}
+	f.flags = connectionFlags(cmd)
+	for _, name := range []string{"cert", "cacert"} {
+		if path := cmd.Flag(name).Value.String(); path != "" {
+			f.ownCertificates = append(f.ownCertificates, certificateFile(path))
+		}
+	}
+	r := judge(f, o.limits)
+	if err := cli.Print(e, r, r.write); err != nil {
+		return err
+	}
+	if names := r.checksWith(failed); len(names) > 0 {
+		return fmt.Errorf("failed checks: %s", strings.Join(names, ", "))
+	}
+	if names := r.checksWith(incomplete); o.strict && len(names) > 0 {
+		return fmt.Errorf("incomplete checks: %s", strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// connectionFlags returns the TLS flags and the user name, unless the environment has them. It omits the password.
+func connectionFlags(cmd *cobra.Command) (flags []string) {
+	for _, name := range []string{"cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport", "user"} {
+		flag := cmd.Flag(name)
+		if flag == nil || !flag.Changed {
+			continue
+		}
+		value := flag.Value.String()
+		if value == os.Getenv("ETCDCTL_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))) {
+			continue
+		}
+		if name == "user" {
+			value, _, _ = strings.Cut(value, ":")
+		}
+		flags = append(flags, "--"+name+"="+value)
+	}
+	return flags
+}

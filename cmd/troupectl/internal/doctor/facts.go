@@ -1,0 +1,119 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+// facts are the input of judge.
+type facts struct {
+	now     time.Time
+	members []*member
+	// listError says why there is no member list. The members are the configured endpoints then.
+	listError string
+	// ownCertificates are those of --cert and --cacert.
+	ownCertificates []certificate
+	// flags are the connection flags that printed commands need.
+	flags []string
+}
+
+// member holds the facts about one member.
+type member struct {
+	roster.Member
+	endpoint string
+	// sample was taken at least --sample after earlier.
+	sample
+	earlier sample
+	// readError says why a voter that knows a leader failed a linearizable read.
+	readError string
+	hash      hash
+	// certificates come from handshakes with a member that does not publish their expiry.
+	certificates []certificate
+}
+
+// sample is one look at a member. If the Status call fails, state is derived from the metrics.
+type sample struct {
+	state                     *state // nil if both failed
+	metrics                   metrics
+	statusError, metricsError string
+}
+
+type state struct {
+	version             string
+	hasLeader, isLeader bool
+	committed, applied  uint64
+	revision            int64
+	size, inUse         int64
+	quota               int64 // 0 if unknown, negative if there is none
+	alarms              []alarm
+}
+
+type alarm struct{ member, kind string }
+
+// hash is a HashKV result. All members without an error have the same revision and compact revision.
+type hash struct {
+	value               uint32
+	revision, compacted int64
+	err                 string
+}
+
+type certificate struct {
+	source  string
+	expires time.Time
+	err     string
+}
+
+func (m *member) voter() bool    { return !m.Learner }
+func (m *member) answers() bool  { return m.state != nil }
+func (m *member) follows() bool  { return m.answers() && m.state.hasLeader }
+func (m *member) leads() bool    { return m.answers() && m.state.isLeader }
+func (m *member) hashed() bool   { return m.hash.err == "" }
+func (m *member) isTroupe() bool { return m.metrics["troupe_version"] != nil }
+
+// serves reports whether the member is a voter whose linearizable read succeeded.
+func (m *member) serves() bool {
+	return m.voter() && m.follows() && m.statusError == "" && m.readError == ""
+}
+
+func filter(members []*member, keep func(*member) bool) []*member {
+	return slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !keep(m) })
+}
+
+func names(members []*member) string {
+	var all []string
+	for _, m := range members {
+		all = append(all, m.Name)
+	}
+	return strings.Join(all, ", ")
+}
+
+// group is the members that share a value.
+type group struct {
+	value   string
+	members []*member
+}
+
+// groupBy returns the largest group first. It leaves out members whose value is empty.
+func groupBy(members []*member, value func(*member) string) (groups []group) {
+	for _, m := range members {
+		v := value(m)
+		if i := slices.IndexFunc(groups, func(g group) bool { return g.value == v }); i >= 0 {
+			groups[i].members = append(groups[i].members, m)
+		} else if v != "" {
+			groups = append(groups, group{v, []*member{m}})
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b group) int { return len(b.members) - len(a.members) })
+	return groups
+}
+
+func describe(groups []group) string {
+	var parts []string
+	for _, g := range groups {
+		parts = append(parts, g.value+" on "+names(g.members))
+	}
+	return strings.Join(parts, "; ")
+}

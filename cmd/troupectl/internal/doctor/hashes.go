@@ -1,0 +1,176 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+const (
+	// hashRounds bounds the attempts to hash all members between two compactions.
+	hashRounds = 6
+	hashPause  = 50 * time.Millisecond
+
+	otherCompaction = "it has compacted to another revision than the others"
+)
+
+// collectHashes keeps the round in which most members were comparable.
+func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) {
+	var asked []*probe
+	for _, p := range probes {
+		switch {
+		case timeout == 0:
+			p.hash.err = "--hash-timeout is 0"
+		case p.statusError != "":
+			p.hash.err = p.statusError
+		default:
+			asked = append(asked, p)
+		}
+	}
+	if len(asked) < 2 {
+		roster.Each(asked, func(_ int, p *probe) { p.hash.err = "no other member to compare with" })
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	best := -1
+	for round := range hashRounds {
+		revision, hashes := commonRevision(ctx, asked, round), make([]hash, len(asked))
+		roster.Each(asked, func(i int, p *probe) { hashes[i] = p.hashAt(ctx, revision) })
+		if n := keepComparable(hashes); n > best {
+			best = n
+			for i, p := range asked {
+				p.hash = hashes[i]
+			}
+		}
+		if !slices.ContainsFunc(hashes, hash.transient) {
+			return
+		}
+		pause(ctx, hashPause)
+	}
+}
+
+// commonRevision is the lowest current revision. Every other round it is the median instead, because the revision of a
+// member that is far behind may be compacted on the others.
+func commonRevision(ctx context.Context, probes []*probe, round int) int64 {
+	revisions := make([]int64, len(probes))
+	roster.Each(probes, func(i int, p *probe) {
+		revisions[i] = p.state.revision
+		if s, err := p.status(ctx); err == nil {
+			revisions[i] = s.revision
+		}
+	})
+	slices.Sort(revisions)
+	if round%2 == 1 {
+		return revisions[len(revisions)/2]
+	}
+	return revisions[0]
+}
+
+func (p *probe) hashAt(ctx context.Context, revision int64) hash {
+	r, err := pb.NewMaintenanceClient(p.client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+	if err == nil {
+		err = p.identify(roster.Hex(r.GetHeader().GetMemberId()))
+	}
+	if err != nil {
+		return hash{err: roster.Reason(err)}
+	}
+	return hash{value: r.Hash, revision: revision, compacted: max(r.CompactRevision, 0)}
+}
+
+func (h hash) transient() bool {
+	return h.err == otherCompaction || strings.Contains(h.err, "required revision")
+}
+
+// keepComparable counts the hashes with the most common compact revision, and marks the others as failed.
+func keepComparable(hashes []hash) int {
+	counts, most := map[int64]int{}, int64(0)
+	for _, h := range hashes {
+		if h.err == "" {
+			if counts[h.compacted]++; counts[h.compacted] > counts[most] {
+				most = h.compacted
+			}
+		}
+	}
+	for i, h := range hashes {
+		if h.err == "" && h.compacted != most {
+			hashes[i].err = otherCompaction
+		}
+	}
+	return counts[most]
+}
+
+func (f facts) hashGroups() []group {
+	return groupBy(filter(f.members, (*member).hashed), func(m *member) string { return fmt.Sprint(m.hash.value) })
+}
+
+func (j *judgement) hashes() {
+	if len(j.members) == 1 && j.listError == "" {
+		j.check.Status = notApplicable
+		return
+	}
+	hashed := filter(j.members, (*member).hashed)
+	for _, m := range j.answering() {
+		if !m.hashed() {
+			j.skip(m, m.hash.err)
+		} else if len(hashed) == 1 {
+			j.skip(m, "no other member to compare with")
+		}
+	}
+	groups := j.hashGroups()
+	if len(groups) < 2 {
+		j.revisions()
+		return
+	}
+	problem := fmt.Sprintf("the data differs at revision %d: hash %s", hashed[0].hash.revision, describe(groups))
+	for _, g := range groups {
+		good := filter(g.members, (*member).serves)
+		if j.listError != "" || len(good) < j.majority() {
+			continue
+		}
+		for i, m := range filter(hashed, func(m *member) bool { return !slices.Contains(g.members, m) }) {
+			if i > 0 {
+				j.find(critical, m, problem, "Replace one member at a time, then run doctor again.")
+				continue
+			}
+			j.find(critical, m, problem, "A majority disagrees with it. Replace it, start it with an empty data directory "+
+				"and the settings that the second command prints, and promote it if it was a voter.",
+				j.replace(m, good[0])...)
+		}
+		return
+	}
+	j.undecided(problem, groups)
+}
+
+// revisions finds a member that has lost its latest writes, which the hashes at a common revision do not cover. A
+// status is not atomic, so only members that were idle between the samples count.
+func (j *judgement) revisions() {
+	idle := groupBy(filter(j.members, (*member).serves), func(m *member) string {
+		if was := m.earlier.state; was.applied != m.state.committed || was.revision != m.state.revision {
+			return ""
+		}
+		return strconv.FormatUint(m.state.applied, 10)
+	})
+	for _, g := range idle {
+		if groups := groupBy(g.members, func(m *member) string { return fmt.Sprint(m.state.revision) }); len(groups) > 1 {
+			j.undecided(fmt.Sprintf("the data differs at raft index %s: revision %s", g.value, describe(groups)), groups)
+		}
+	}
+}
+
+func (j *judgement) undecided(problem string, groups []group) {
+	var saves []string
+	for _, g := range groups {
+		m := g.members[0]
+		saves = append(saves, j.command(m, "troupectl", "snapshot", "save", "member-"+m.ID+".db"))
+	}
+	j.find(critical, nil, problem, "It is not known which side is right, so remove nobody. Save each side, start any "+
+		"missing voters, and run doctor again or compare the data.", saves...)
+}

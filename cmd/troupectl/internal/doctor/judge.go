@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// limits are the thresholds of the checks.
+type limits struct {
+	lag                             uint64
+	quotaPercent                    uint
+	fsync, peerLatency, certificate time.Duration
+}
+
+// judgement is the state of judge.
+type judgement struct {
+	facts
+	limits limits
+	report report
+	check  check // the one in progress
+}
+
+// judge is a pure function: it does no I/O and reads no clock.
+func judge(f facts, l limits) report {
+	j := &judgement{facts: f, limits: l, report: report{Findings: []finding{}}}
+	for _, m := range f.members {
+		j.report.Members = append(j.report.Members, summarize(m))
+	}
+	for _, c := range []struct {
+		name string
+		run  func()
+	}{
+		{"members", j.reachability}, {"quorum", j.quorum}, {"lag", j.lag}, {"hash", j.hashes}, {"alarms", j.alarms},
+		{"quota", j.quota}, {"disk", j.disk}, {"peers", j.peers}, {"configuration", j.configuration},
+		{"version", j.versions}, {"certificates", j.certificates}, {"backups", j.backups},
+	} {
+		j.check = check{Name: c.name, Status: passed}
+		before := len(j.report.Findings)
+		if f.listError != "" {
+			j.skip(nil, "no member list, so only the given endpoints were examined")
+		}
+		c.run()
+		if len(j.report.Findings) > before {
+			j.check.Status = failed
+		} else if len(j.check.Skipped) > 0 {
+			j.check.Status = incomplete
+		}
+		j.report.Checks = append(j.report.Checks, j.check)
+	}
+	slices.SortStableFunc(j.report.Findings, func(a, b finding) int { return cmp.Compare(a.Severity, b.Severity) })
+	return j.report
+}
+
+// find records a finding about a member, or about the cluster if m is nil.
+func (j *judgement) find(s severity, m *member, problem, fix string, commands ...string) {
+	f := finding{Check: j.check.Name, Severity: s, Problem: problem, Fix: fix, Commands: commands}
+	if m != nil {
+		f.Member = m.Name
+	}
+	j.report.Findings = append(j.report.Findings, f)
+}
+
+// skip records what the current check could not examine.
+func (j *judgement) skip(m *member, reason string) {
+	if m != nil {
+		reason = m.Name + ": " + reason
+	}
+	j.check.Skipped = append(j.check.Skipped, reason)
+}
+
+// answering returns the members that have a state, and skips the others.
+func (j *judgement) answering() []*member {
+	return filter(j.members, func(m *member) bool {
+		if !m.answers() {
+			j.skip(m, "no answer")
+		}
+		return m.answers()
+	})
+}
+
+// scraped returns the members that have metrics, and skips the others.
+func (j *judgement) scraped() []*member {
+	return filter(j.answering(), func(m *member) bool {
+		if m.metrics == nil {
+			j.skip(m, "no metrics: "+m.metricsError)
+		}
+		return m.metrics != nil
+	})
+}

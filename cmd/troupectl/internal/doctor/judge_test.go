@@ -1,0 +1,158 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+var testLimits = limits{lag: 1000, quotaPercent: 80, fsync: 32 * time.Millisecond,
+	peerLatency: 50 * time.Millisecond, certificate: time.Hour}
+
+const fsyncs, roundTrips = "etcd_disk_wal_fsync_duration_seconds", "etcd_network_peer_round_trip_time_seconds"
+
+// publish replaces the metrics that the page names.
+func (s *sample) publish(t *testing.T, page string) {
+	t.Helper()
+	parsed, err := parseMetrics([]byte(page + "\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	merged := metrics{}
+	maps.Copy(merged, s.metrics)
+	maps.Copy(merged, parsed)
+	s.metrics = merged
+}
+
+// histogram has a series for each of five peers.
+func histogram(name string, slow, total int) string {
+	page := "# TYPE " + name + " histogram\n"
+	for i := range 5 {
+		page += fmt.Sprintf("%s_bucket{To=\"a%d\",le=\"0.064\"} %d\n%[1]s_count{To=\"a%[2]d\"} %[4]d\n",
+			name, i, total-slow, total)
+	}
+	return page
+}
+
+// cluster returns n voters, of which the first leads and only the first up are running.
+func cluster(t *testing.T, n, up int) facts {
+	t.Helper()
+	f := facts{now: time.Unix(1000, 0)}
+	page := histogram(fsyncs, 2, 10) + histogram(roundTrips, 1, 10) + "troupe_version{version=\"1\"} 1\n" +
+		settingInfo + "{flag=\"max-learners\",value=\"1\"} 1\n"
+	for i := range up {
+		page += fmt.Sprintf("%s{Remote=\"a%d\"} 1\n", activePeers, i)
+	}
+	for i := range n {
+		m := &member{Member: roster.Member{ID: fmt.Sprint("a", i), Name: fmt.Sprint("m", i)}, endpoint: fmt.Sprint("e", i)}
+		if f.members = append(f.members, m); i >= up {
+			m.statusError, m.hash.err = "refused", "refused"
+			continue
+		}
+		m.state = &state{version: "3.7.3", hasLeader: up > n/2, isLeader: i == 0 && up > n/2, committed: 5000,
+			applied: 5000, revision: 70, size: 10, quota: 100}
+		m.publish(t, page)
+		m.earlier = sample{state: new(*m.state), metrics: m.metrics}
+	}
+	return f
+}
+
+func text(r report) string {
+	var out strings.Builder
+	r.write(&out)
+	return out.String()
+}
+
+func TestJudge(t *testing.T) {
+	publish := func(page string) func(*member) { return func(m *member) { m.publish(t, page) } }
+	both := []alarm{{"a0", "CORRUPT"}, {"a0", "NOSPACE"}}
+	for _, c := range []struct {
+		change              func(*member)
+		failed, want, never string
+	}{
+		{func(*member) {}, "", "No problems", "not checked"},
+		{func(m *member) { m.state.committed, m.state.applied = 9000, 9000 }, "", "No problems", "behind"},
+		{func(m *member) { m.state.applied = 10 }, "lag", "4990 entries", "remove"},
+		{func(m *member) { m.sample, m.hash.err = sample{}, "x" }, "members", "connected to its peers", "remove"},
+		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
+		{func(m *member) { m.metrics = nil }, "", "not checked [disk, peers, version, backups]", "WARNING"},
+		{func(m *member) { m.state.size = 80 }, "quota", "compaction --physical 70", "disarm"},
+		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm", "remove"},
+		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "remove a2", "etcdctl"},
+		{func(m *member) { m.state.alarms, m.hash.err = both, "x" }, "alarms", "Keep the alarm", "etcdctl"},
+		{func(m *member) { m.state.revision, m.earlier.state.revision = 9, 9 }, "hash", "9 on m2", "member remove"},
+		{func(m *member) { m.state.quota = 200 }, "configuration", "largest", "=100"},
+		{func(m *member) { m.Name, m.hash.value = "\x1b[2J\n", 1 }, "hash", "member add a2", "\x1b"},
+		{func(m *member) { m.PeerURLs, m.hash.value = []string{"\x1b"}, 1 }, "hash", "    # ", "\x1b"},
+		{func(m *member) { m.state.isLeader = true; m.publish(t, histogram(fsyncs, 5, 15)) },
+			"disk", "=e2 etcdctl move-leader a0", "just now"},
+		{publish(histogram(fsyncs, 12, 110)), "disk", "10 of 100 WAL fsyncs just now", "move-leader"},
+		{publish(histogram(roundTrips, 6, 10)), "peers", "round trips to m0, m1", "CRITICAL"},
+		{publish("troupe_raft_log_full 1"), "disk", "is full", "defrag"},
+		{publish(`troupe_version{version="2"} 1`), "version", "troupe 2 on m2", "CRITICAL"},
+		{publish(`troupe_tls_reload_failing{flag="cert-file"} 1`), "certificates", "reload --cert-file", "CRITICAL"},
+		{publish(`troupe_tls_certificate_expiry_timestamp_seconds{flag="f"} 999`), "certificates", "expired", "WARNING"},
+		{publish("troupe_backup_interval_seconds 60\ntroupe_backup_age_seconds 200"), "backups", "overdue", "failed"},
+	} {
+		f := cluster(t, 3, 3)
+		c.change(f.members[2])
+		r := judge(f, testLimits)
+		if out := text(r); strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) ||
+			strings.Contains(out, c.never) {
+			t.Errorf("want failed checks %q with %q and without %q:\n%s", c.failed, c.want, c.never, out)
+		}
+	}
+}
+
+// Covers every split of up to five members into two hashes, with any number of them down, with and without a learner.
+func TestJudge_RemovalsLeaveAMajorityThatAgrees(t *testing.T) {
+	removals := 0
+	for n := 2; n <= 5; n++ {
+		for up := range n + 1 {
+			for bits := range 2 << up {
+				f := cluster(t, n, up)
+				f.members[1].Learner = bits&1 == 1
+				votes, voters := [2]int{}, n-bits&1
+				for i, m := range f.members[:up] {
+					if m.hash.value = uint32(bits >> (i + 1) & 1); !m.Learner {
+						votes[m.hash.value]++
+					}
+				}
+				out := text(judge(f, testLimits))
+				for i, m := range f.members {
+					if !strings.Contains(out, "member remove "+m.ID) || up > n/2 && i >= up && min(votes[0], votes[1]) == 0 {
+						continue
+					}
+					if removals++; i >= up || 2*votes[1-m.hash.value] <= voters {
+						t.Fatalf("unsafe removal of %s:\n%s", m.Name, out)
+					}
+				}
+			}
+		}
+	}
+	if removals == 0 {
+		t.Error("no removal was ever advised")
+	}
+}
+
+func TestHashesOfDifferentCompactionsAreNotCompared(t *testing.T) {
+	hashes := []hash{{value: 1, compacted: 5}, {value: 2, compacted: 9}, {err: "denied"}, {value: 2, compacted: 9}}
+	if n := keepComparable(hashes); n != 2 || !hashes[0].transient() || slices.ContainsFunc(hashes[1:], hash.transient) {
+		t.Errorf("%d comparable in %v", n, hashes)
+	}
+}
+
+func TestQuote(t *testing.T) {
+	for _, word := range []string{"", "a b", "it's", "$(echo x)`echo y`", `\"*~#;`, "http://[::1]:2379", "a\n"} {
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '<%s>' "+quote(word)).Output()
+		if err != nil || string(out) != "<"+word+">" {
+			t.Errorf("%q became %q: %v", word, out, err)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const activePeers = "etcd_network_active_peers"
+
+func (f facts) majority() int { return len(filter(f.members, (*member).voter))/2 + 1 }
+
+// server returns a voter that commands can be sent to, or nil if there is no proof of a quorum.
+func (f facts) server() *member {
+	if i := slices.IndexFunc(f.members, (*member).serves); i >= 0 {
+		return f.members[i]
+	}
+	return nil
+}
+
+// link reports whether any member that has a leader is connected to m, and whether one of them could tell.
+func (f facts) link(m *member) (connected, known bool) {
+	for _, peer := range f.members {
+		if peer != m && peer.follows() && peer.metrics != nil {
+			known = true
+			connected = connected || value(peer.metrics.find(activePeers, "Remote", m.ID)) > 0
+		}
+	}
+	return connected, known
+}
+
+func (j *judgement) reachability() {
+	if j.listError != "" {
+		j.find(critical, nil, j.listError, "Check the TLS flags and credentials, and give a running voter in --endpoints. "+
+			"A password login needs a quorum; a client certificate does not.")
+	}
+	server := j.server()
+	for _, m := range j.members {
+		switch connected, known := j.link(m); {
+		case j.listError != "":
+		case !m.answers() && connected:
+			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
+				"Check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
+		case !m.answers() && known && server != nil && len(j.hashGroups()) < 2:
+			j.find(warning, m, "is down: "+m.statusError, "Start it. Only if it is lost for good, remove it:",
+				j.command(server, "troupectl", "member", "remove", m.ID))
+		case !m.answers():
+			j.find(warning, m, "does not answer: "+m.statusError, "Start it, or restore the route to it.")
+		case !m.follows() && server != nil:
+			j.find(warning, m, "has no leader, although the cluster has one",
+				"Restore the traffic between its peers and "+strings.Join(m.PeerURLs, ", ")+".")
+		case m.statusError != "" && m.Learner: // learners refuse logins
+			j.skip(m, m.statusError)
+		case m.statusError != "":
+			j.find(warning, m, "is running but refuses clients: "+m.statusError,
+				"A member needs a quorum to finish starting and for logins. If there is one, read its log.")
+		case m.readError != "" && server != nil:
+			j.find(warning, m, "fails linearizable reads: "+m.readError,
+				"Look for a stalled disk or a stuck actor.", j.command(m, "troupectl", "top"))
+		}
+	}
+}
+
+func (j *judgement) quorum() {
+	const restore = "Start or reconnect the missing voters; nothing is lost then. Only if they are gone for good, " +
+		"follow Lost quorum in docs/clustering.md."
+	voters := filter(j.members, (*member).voter)
+	if j.listError != "" {
+		if up := filter(voters, (*member).answers); len(up) > 0 && !slices.ContainsFunc(up, (*member).follows) {
+			j.find(critical, nil, "no quorum: no leader is known to "+names(up), restore)
+		}
+		return
+	}
+	if j.server() == nil {
+		j.find(critical, nil, fmt.Sprintf("no quorum: no voter completes a linearizable read; %d of %d answer, %d must "+
+			"reach each other", len(filter(voters, (*member).answers)), len(voters), j.majority()), restore)
+		return
+	}
+	missing := filter(voters, func(m *member) bool {
+		if m.answers() {
+			return !m.follows() || m.readError != ""
+		}
+		connected, known := j.link(m)
+		if connected || !known {
+			j.skip(m, "no answer")
+		}
+		return known && !connected
+	})
+	working := len(voters) - len(missing)
+	if working > j.majority() || len(voters) == 1 {
+		return
+	}
+	fix := "Add a third voter; see Grow in docs/clustering.md."
+	if len(missing) > 0 {
+		fix = "Bring back " + names(missing) + " before you stop any other member."
+	}
+	j.find(warning, nil, fmt.Sprintf("no margin: %d of %d voters work, and one more failure stops the cluster",
+		working, len(voters)), fix)
+}
+
+// lag compares with the commit index of the earlier sample, so writes during the examination do not count.
+func (j *judgement) lag() {
+	var committed uint64
+	members := j.answering()
+	for _, m := range members {
+		committed = max(committed, m.earlier.state.committed)
+	}
+	for _, m := range members {
+		if behind := committed - min(committed, m.state.applied); behind > j.limits.lag {
+			j.find(warning, m, fmt.Sprintf("is %d entries behind", behind),
+				"A member that has just started catches up by itself. Otherwise check its disk and its link to the leader.")
+		}
+	}
+}
+
+func (j *judgement) peers() {
+	if len(j.members) == 1 {
+		j.check.Status = notApplicable
+	}
+	for _, m := range j.scraped() {
+		var cut, distant []*member
+		for _, peer := range filter(j.members, func(p *member) bool { return p.ID != m.ID && p.answers() }) {
+			slow, total := slower(m.metrics.find("etcd_network_peer_round_trip_time_seconds", "To", peer.ID),
+				j.limits.peerLatency)
+			switch {
+			case value(m.metrics.find(activePeers, "Remote", peer.ID)) == 0:
+				cut = append(cut, peer)
+			case total == 0:
+				j.skip(m, "no round trip to "+peer.Name+" has been measured yet")
+			case 2*slow > total:
+				distant = append(distant, peer)
+			}
+		}
+		if len(cut) > 0 {
+			j.find(warning, m, "is not connected to "+names(cut),
+				"Check the firewall, the peer URLs and the peer certificates. Its log has the reason.")
+		}
+		if len(distant) > 0 {
+			j.find(warning, m, fmt.Sprintf("most round trips to %s took over %s", names(distant), j.limits.peerLatency),
+				"Check the network and CPU load. If the distance is intended, give all members a --heartbeat-interval "+
+					"of one round trip and an --election-timeout of ten, and raise --max-peer-latency.")
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// severity sorts the worst first.
+type severity string
+
+const (
+	critical severity = "critical"
+	warning  severity = "warning"
+)
+
+type outcome string
+
+const (
+	passed        outcome = "passed"
+	failed        outcome = "failed"
+	incomplete    outcome = "incomplete"
+	notApplicable outcome = "not applicable"
+)
+
+type report struct {
+	Members  []summary `json:"members"`
+	Checks   []check   `json:"checks"`
+	Findings []finding `json:"findings"`
+}
+
+type summary struct {
+	Name     string `json:"name"`
+	ID       string `json:"id"`
+	Endpoint string `json:"endpoint"`
+	Role     string `json:"role"`
+	Version  string `json:"version"`
+}
+
+type check struct {
+	Name    string   `json:"name"`
+	Status  outcome  `json:"status"`
+	Skipped []string `json:"skipped,omitempty"`
+}
+
+type finding struct {
+	Check    string   `json:"check"`
+	Severity severity `json:"severity"`
+	Member   string   `json:"member,omitempty"`
+	Problem  string   `json:"problem"`
+	Fix      string   `json:"fix"`
+	Commands []string `json:"commands,omitempty"`
+}
+
+func summarize(m *member) summary {
+	s := summary{Name: m.Name, ID: m.ID, Endpoint: m.endpoint, Role: "unreachable"}
+	switch {
+	case !m.answers():
+		return s
+	case m.Learner:
+		s.Role = "learner"
+	case m.leads():
+		s.Role = "leader"
+	case m.follows():
+		s.Role = "follower"
+	default:
+		s.Role = "no leader"
+	}
+	s.Version = m.release()
+	return s
+}
+
+func (r report) checksWith(status outcome) (names []string) {
+	for _, c := range r.Checks {
+		if c.Status == status {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+func (r report) write(w io.Writer) {
+	rows := [][]string{{"MEMBER", "ID", "ENDPOINT", "ROLE", "VERSION"}}
+	for _, m := range r.Members {
+		rows = append(rows, []string{m.Name, m.ID, m.Endpoint, m.Role, m.Version})
+	}
+	cli.Table(w, rows)
+	for _, f := range r.Findings {
+		_, _ = fmt.Fprintf(w, "\n%s [%s] %s: %s\n  %s\n", strings.ToUpper(string(f.Severity)), f.Check,
+			cli.Text(cmp.Or(f.Member, "cluster")), cli.Text(f.Problem), cli.Text(f.Fix))
+		for _, command := range f.Commands {
+			if unprintable(command) { // escaping would change what the shell does with it
+				command = "# " + strconv.Quote(command)
+			}
+			_, _ = fmt.Fprintln(w, "    "+command)
+		}
+	}
+	_, _ = fmt.Fprintln(w)
+	var reasons []string
+	checks := map[string][]string{}
+	for _, c := range r.Checks {
+		for _, reason := range c.Skipped {
+			if checks[reason] == nil {
+				reasons = append(reasons, reason)
+			}
+			checks[reason] = append(checks[reason], c.Name)
+		}
+	}
+	for _, reason := range reasons {
+		_, _ = fmt.Fprintf(w, "not checked [%s] %s\n", strings.Join(checks[reason], ", "), cli.Text(reason))
+	}
+	for _, status := range []outcome{notApplicable, passed} {
+		if names := r.checksWith(status); len(names) > 0 {
+			_, _ = fmt.Fprintf(w, "%s: %s\n", status, strings.Join(names, ", "))
+		}
+	}
+	if len(r.Findings) == 0 {
+		_, _ = fmt.Fprintln(w, "No problems found.")
+	}
+}

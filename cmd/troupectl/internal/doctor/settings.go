@@ -1,0 +1,81 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const settingInfo = "troupe_setting_info"
+
+// settings returns the known values of the flags that should be equal on all members.
+func (m *member) settings() map[string]string {
+	settings := map[string]string{}
+	for _, s := range m.metrics[settingInfo].GetMetric() {
+		settings[label(s, "flag")] = label(s, "value")
+	}
+	if m.state.quota != 0 {
+		settings["quota-backend-bytes"] = strconv.FormatInt(max(m.state.quota, -1), 10)
+	}
+	if s := m.metrics.find("etcd_server_feature_enabled", "name", "LeaseCheckpoint"); s != nil {
+		settings["feature-gates=LeaseCheckpoint"] = strconv.FormatBool(value(s) > 0)
+	}
+	return settings
+}
+
+func (j *judgement) configuration() {
+	members, flags := j.answering(), map[string]string{}
+	for _, m := range members {
+		if m.metrics[settingInfo] == nil && len(j.members) > 1 {
+			j.skip(m, "its timeouts, limits, token type and compaction settings are not visible")
+		}
+		maps.Copy(flags, m.settings())
+	}
+	for _, flag := range slices.Sorted(maps.Keys(flags)) {
+		groups := groupBy(members, func(m *member) string { return m.settings()[flag] })
+		if len(groups) < 2 {
+			continue
+		}
+		fix := "Choose one value, and restart the other members with it, one at a time."
+		switch most := groups[0]; {
+		case flag == "quota-backend-bytes": // the most common one may be below the size of the data
+			fix = "Restart the members that have a smaller quota with the largest one, one at a time."
+		case flag != "auth-token" && 2*len(most.members) > len(j.members): // a token's options are not published
+			others := filter(members, func(m *member) bool {
+				v := m.settings()[flag]
+				return v != "" && v != most.value
+			})
+			fix = fmt.Sprintf("Restart %s with %s, one member at a time.", names(others), quote("--"+flag+"="+most.value))
+		}
+		j.find(warning, nil, fmt.Sprintf("--%s differs: %s", flag, describe(groups)), fix)
+	}
+}
+
+// release names the program and its version. Without metrics, only the API version is known.
+func (m *member) release() string {
+	switch {
+	case m.isTroupe():
+		return "troupe " + label(m.metrics.first("troupe_version"), "version")
+	case m.metrics != nil:
+		return "etcd " + m.state.version
+	}
+	return "API " + m.state.version
+}
+
+// versions accepts one release of troupe beside one release of etcd with the same minor API version.
+func (j *judgement) versions() {
+	members := filter(j.members, (*member).answers)
+	differ := len(groupBy(members, func(m *member) string {
+		parts := strings.Split(m.state.version, ".")
+		return strings.Join(parts[:min(2, len(parts))], ".")
+	})) > 1
+	for _, program := range groupBy(j.scraped(), func(m *member) string { return strconv.FormatBool(m.isTroupe()) }) {
+		differ = differ || len(groupBy(program.members, (*member).release)) > 1
+	}
+	if differ {
+		j.find(warning, nil, "the versions differ: "+describe(groupBy(members, (*member).release)),
+			"Finish the upgrade, one member at a time.")
+	}
+}

@@ -1,0 +1,44 @@
+package doctor
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// quote returns s as one word of a POSIX shell.
+func quote(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'"'"'`) + "'"
+}
+
+func unprintable(s string) bool {
+	return strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
+}
+
+// command returns a shell command addressed to a member. The endpoint is a variable, because etcdctl rejects a flag
+// whose variable is also set.
+func (f facts) command(at *member, program string, args ...string) string {
+	words := []string{"ETCDCTL_ENDPOINTS=" + quote(at.endpoint), program}
+	for _, arg := range slices.Concat(f.flags, args) {
+		words = append(words, quote(arg))
+	}
+	return strings.Join(words, " ")
+}
+
+// replace returns the commands that remove m and add it again as a learner.
+func (f facts) replace(m, via *member) []string {
+	name := m.Name
+	if unprintable(name) || strings.HasPrefix(name, "-") {
+		name = m.ID
+	}
+	return []string{
+		f.command(via, "troupectl", "member", "remove", m.ID),
+		f.command(via, "troupectl", "member", "add", name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")),
+	}
+}

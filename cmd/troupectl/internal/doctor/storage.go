@@ -1,0 +1,181 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+const (
+	// recentFsyncsMin is how many fsyncs between the samples are enough to ignore the earlier ones.
+	recentFsyncsMin = 20
+	// slowFsyncsMin keeps one or two outliers from being a finding.
+	slowFsyncsMin = 3
+
+	reclaimAdvice = "Compact, which discards all history, and defragment. If that frees too little, delete keys " +
+		"(see troupectl keyspace) or raise --quota-backend-bytes."
+)
+
+// alarmed returns the IDs that have an alarm, according to the member that has applied most.
+func (f facts) alarmed(kind string) (ids []string) {
+	newest := &state{}
+	for _, m := range filter(f.members, (*member).answers) {
+		if m.state.applied >= newest.applied {
+			newest = m.state
+		}
+	}
+	for _, a := range newest.alarms {
+		if a.kind == kind {
+			ids = append(ids, a.member)
+		}
+	}
+	return ids
+}
+
+func (f facts) named(ids []string) string {
+	var members []*member
+	for _, id := range ids {
+		m := &member{}
+		m.Name = id
+		if i := slices.IndexFunc(f.members, func(m *member) bool { return m.ID == id }); i >= 0 {
+			m = f.members[i]
+		}
+		members = append(members, m)
+	}
+	return names(members)
+}
+
+// diverged reports whether the hash check, which runs earlier, had a finding.
+func (j *judgement) diverged() bool {
+	return slices.ContainsFunc(j.report.Findings, func(f finding) bool { return f.Check == "hash" })
+}
+
+func (j *judgement) alarms() {
+	server := j.server()
+	if server == nil {
+		j.skip(nil, "no voter confirmed that the alarms are current")
+	}
+	if ids := j.alarmed("CORRUPT"); len(ids) > 0 {
+		problem := "CORRUPT is raised for " + j.named(ids) + ", so writes are refused"
+		unverified := slices.ContainsFunc(j.members, func(m *member) bool {
+			return !m.hashed() && (m.voter() || slices.Contains(ids, m.ID))
+		})
+		if server == nil || unverified || j.diverged() {
+			j.find(critical, nil, problem, "Keep the alarm until the hash check passes on all members. Check a single "+
+				"member with troupectl data verify.")
+		} else {
+			j.find(critical, nil, problem, "The hashes agree now, so clear the alarm.",
+				j.command(server, "etcdctl", "alarm", "disarm"))
+		}
+	}
+	if ids := j.alarmed("NOSPACE"); len(ids) > 0 {
+		fix, commands := j.reclaim(j.members)
+		if len(commands) > 0 {
+			commands = append(commands, j.command(server, "etcdctl", "alarm", "disarm"))
+		}
+		j.find(critical, nil, "NOSPACE is raised for "+j.named(ids)+", so puts are refused", fix, commands...)
+	}
+}
+
+// reclaim returns the commands that shrink the members' databases. There are none while corruption is suspected: a
+// compaction destroys the evidence, and disarming NOSPACE clears CORRUPT too.
+func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
+	server := j.server()
+	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
+		return "Resolve the other critical findings first, then run doctor again.", nil
+	}
+	const patient = "ETCDCTL_COMMAND_TIMEOUT=10m "
+	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
+		commands = append(commands,
+			patient+j.command(server, "etcdctl", "compaction", "--physical", strconv.FormatInt(now, 10)))
+	}
+	for _, leader := range []bool{false, true} {
+		for _, m := range filter(members, func(m *member) bool { return m.serves() && m.leads() == leader }) {
+			commands = append(commands, patient+j.command(m, "etcdctl", "defrag"))
+		}
+	}
+	return reclaimAdvice, commands
+}
+
+func (j *judgement) quota() {
+	full := filter(j.answering(), func(m *member) bool {
+		if m.state.quota == 0 {
+			j.skip(m, "it does not report its quota")
+		}
+		return m.state.quota > 0 && 100*m.state.size/m.state.quota >= int64(j.limits.quotaPercent)
+	})
+	if len(full) == 0 {
+		return
+	}
+	fix, commands := j.reclaim(full)
+	if len(j.alarmed("NOSPACE")) > 0 {
+		fix, commands = "See the NOSPACE alarm.", nil
+	}
+	j.find(warning, nil, "the database is near its quota: "+describe(groupBy(full, func(m *member) string {
+		s := m.state
+		return fmt.Sprintf("%d%% (%d%% in use)", 100*s.size/s.quota, 100*s.inUse/s.quota)
+	})), fix, commands...)
+}
+
+// slowFsyncs describes a 99th percentile above the limit. It is empty if there is none.
+func (m *member) slowFsyncs(limit time.Duration) (problem string, measured bool) {
+	const name = "etcd_disk_wal_fsync_duration_seconds"
+	slow, total := slower(m.metrics.first(name), limit)
+	period := "since its start"
+	if s, t := slower(m.earlier.metrics.first(name), limit); t > 0 && total >= t+recentFsyncsMin && slow >= s {
+		slow, total, period = slow-s, total-t, "just now"
+	}
+	if slow >= slowFsyncsMin && 100*slow > total {
+		problem = fmt.Sprintf("%d of %d WAL fsyncs %s took over %s", slow, total, period, limit)
+	}
+	return problem, total > 0
+}
+
+func (j *judgement) disk() {
+	fast := filter(j.members, func(m *member) bool {
+		problem, measured := m.slowFsyncs(j.limits.fsync)
+		return m.serves() && measured && problem == "" && !m.diskFull()
+	})
+	for _, m := range j.scraped() {
+		if m.diskFull() {
+			j.find(critical, m, "its disk is full", "Free space on the volumes of --data-dir and --wal-dir. "+
+				"Writes then resume by themselves.")
+		}
+		const fix = "Put its --wal-dir on a faster or less busy disk."
+		switch problem, measured := m.slowFsyncs(j.limits.fsync); {
+		case !measured:
+			j.skip(m, "no fsync has been measured yet")
+		case problem != "" && m.leads() && len(fast) > 0 && !j.diverged():
+			j.find(warning, m, problem, fix+" Until then, let "+fast[0].Name+" lead.",
+				j.command(m, "etcdctl", "move-leader", fast[0].ID))
+		case problem != "":
+			j.find(warning, m, problem, fix)
+		}
+	}
+}
+
+func (m *member) diskFull() bool {
+	return m.metrics.number("troupe_store_disk_full")+m.metrics.number("troupe_raft_log_full") > 0
+}
+
+func (j *judgement) backups() {
+	j.check.Status = notApplicable
+	for _, m := range j.scraped() {
+		interval := m.metrics.number("troupe_backup_interval_seconds")
+		if interval == 0 {
+			continue
+		}
+		j.check.Status = passed
+		age, problem := m.metrics.number("troupe_backup_age_seconds"), "its latest scheduled backup failed"
+		if m.metrics.number("troupe_backup_failing") == 0 {
+			if age <= 2*interval+time.Minute.Seconds() {
+				continue
+			}
+			problem = "its scheduled backup is overdue"
+		}
+		j.find(warning, m, fmt.Sprintf("%s; none has succeeded for %s", problem, time.Duration(age)*time.Second),
+			"Check the space and permissions of its --backup-dir; its log has the reason. Take a backup now:",
+			j.command(m, "troupectl", "snapshot", "save", j.now.UTC().Format("backup-20060102-150405-")+m.ID+".db"))
+	}
+}

@@ -1,0 +1,112 @@
+// Package roster finds the members of a cluster from any of its endpoints, without needing a quorum.
+package roster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/status"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// ErrSeveralClusters means that the endpoints report different cluster IDs.
+var ErrSeveralClusters = errors.New("the endpoints belong to different clusters")
+
+// Member is an entry of the member list, or a bare endpoint if there is no list.
+type Member struct {
+	// ID is hexadecimal, and empty for a bare endpoint.
+	ID string
+	// Name is the ID of a member that has never started.
+	Name     string
+	Learner  bool
+	PeerURLs []string
+	// Endpoints are the addresses to try, in order. Another member may answer there, so callers compare the ID.
+	Endpoints []string
+}
+
+// Hex formats a member ID.
+func Hex(id uint64) string { return strconv.FormatUint(id, 16) }
+
+// Reason returns the text of an error without gRPC's prefix.
+func Reason(err error) string {
+	if found, ok := errors.AsType[*cli.Finding](err); ok {
+		cause, _, _ := strings.Cut(found.Error(), "; check --endpoints") // a listed member's address is not the user's
+		return cause
+	}
+	return status.Convert(err).Message()
+}
+
+// Each calls do for all items concurrently and waits.
+func Each[T any](items []T, do func(int, T)) {
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { do(i, item) })
+	}
+	wg.Wait()
+}
+
+// Bare returns the configured endpoints as members.
+func Bare(e *cli.Env) (members []Member) {
+	for _, endpoint := range slices.Compact(slices.Sorted(slices.Values(e.Endpoints()))) {
+		members = append(members, Member{Name: endpoint, Endpoints: []string{endpoint}})
+	}
+	return members
+}
+
+// Find asks all endpoints and returns the member list with the highest raft term, sorted by name.
+func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error) {
+	lists, failures := make([]*pb.MemberListResponse, len(endpoints)), make([]string, len(endpoints))
+	Each(endpoints, func(i int, endpoint string) {
+		var err error
+		if lists[i], err = list(ctx, e, endpoint); err != nil {
+			failures[i] = endpoint + ": " + strings.TrimPrefix(Reason(err), endpoint+": ")
+		}
+	})
+	var newest *pb.MemberListResponse
+	for i, l := range lists {
+		switch h, known := l.GetHeader(), newest.GetHeader(); {
+		case h == nil:
+		case known != nil && h.ClusterId != known.ClusterId:
+			return nil, fmt.Errorf("%w: %s to %x, %s to %x", ErrSeveralClusters,
+				endpoints[slices.Index(lists, newest)], known.ClusterId, endpoints[i], h.ClusterId)
+		case known == nil || h.RaftTerm > known.RaftTerm:
+			newest = l
+		}
+	}
+	if newest == nil {
+		return nil, fmt.Errorf("cannot list the members: %s", strings.Join(failures, "; "))
+	}
+	var members []Member
+	for _, m := range newest.Members {
+		urls := slices.Sorted(slices.Values(m.ClientURLs))
+		slices.Reverse(urls) // https before http
+		for i, l := range lists {
+			if l.GetHeader().GetMemberId() == m.ID && !slices.Contains(urls, endpoints[i]) {
+				urls = append(urls, endpoints[i]) // a tunnel may be the only way to this member
+			}
+		}
+		members = append(members, Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
+			PeerURLs: m.PeerURLs, Endpoints: urls})
+	}
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	return members, nil
+}
+
+func list(ctx context.Context, e *cli.Env, endpoint string) (*pb.MemberListResponse, error) {
+	client, err := e.Member(ctx, endpoint)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = client.Close() }()
+	ctx, cancel := e.Timeout(ctx)
+	defer cancel()
+	return pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+}

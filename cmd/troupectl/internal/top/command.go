@@ -1,0 +1,80 @@
+// Package top implements troupectl top. It reads /debug/actors rather than the Introspect service, because HTTP Basic
+// authentication works without a quorum and a gRPC login does not.
+package top
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+// intervalMin is just above the time for which a member reuses its sample.
+const intervalMin = 500 * time.Millisecond
+
+type viewer struct {
+	env      *cli.Env
+	kind     string
+	interval time.Duration
+	once     bool
+}
+
+// Command returns the top command.
+func Command(e *cli.Env) *cobra.Command {
+	v := &viewer{env: e}
+	cmd := &cobra.Command{
+		Use:   "top",
+		Short: "Show the mailboxes of all members, live",
+		Long: "Shows the actors of all members, stuck or fullest first. Press q to quit.\n" +
+			"Prints one frame if the output is not a terminal, or is JSON.",
+		Args:              cli.Args(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return v.run(cmd.Context()) },
+	}
+	cmd.Flags().StringVar(&v.kind, "kind", "", "show one kind of actor, such as watch/stream")
+	cmd.Flags().DurationVar(&v.interval, "interval", time.Second, "time between updates")
+	cmd.Flags().BoolVar(&v.once, "once", false, "print one frame, also in a terminal")
+	return cmd
+}
+
+func (v *viewer) run(ctx context.Context) error {
+	if v.interval < intervalMin {
+		return fmt.Errorf("--interval must be at least %s", intervalMin)
+	}
+	if err := v.env.AskPassword(ctx); err != nil {
+		return err
+	}
+	var f frame
+	members, err := roster.Find(ctx, v.env, v.env.Endpoints())
+	if errors.Is(err, roster.ErrSeveralClusters) {
+		return err
+	} else if err != nil {
+		f.Warning, members = err.Error(), roster.Bare(v.env)
+	}
+	f.setMembers(members)
+	if out, ok := v.env.Out.(*os.File); ok && cli.IsTerminal(out) && os.Getenv("TERM") != "dumb" &&
+		!v.once && !v.env.JSON() {
+		return v.live(ctx, out, f)
+	}
+	roster.Each(f.Members, func(i int, m member) { f.Members[i] = v.fetch(ctx, m) })
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	f.rank()
+	err = cli.Print(v.env, f, func(w io.Writer) {
+		_, _ = fmt.Fprintln(w, strings.Join(slices.Concat(f.memberLines(), f.actorLines()), "\n"))
+	})
+	if err == nil && !slices.ContainsFunc(f.Members, func(m member) bool { return m.State == stateUp }) {
+		return errors.New("no member shows its mailboxes")
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package top
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+// page is the part of /debug/actors that top shows.
+type page struct {
+	Member struct {
+		ID     string
+		Leader bool
+	}
+	Health struct{ Summary string }
+	Actors []actor
+}
+
+// fetch returns the member with fresh data, from the first of its endpoints that answers.
+func (v *viewer) fetch(ctx context.Context, old member) member {
+	m := old.blank(stateUnreachable, "it has never started")
+	for i, endpoint := range old.entry.Endpoints {
+		if m = v.fetchAt(ctx, old, endpoint); m.State != stateUnreachable {
+			all := old.entry.Endpoints
+			m.entry.Endpoints = append(all[i:len(all):len(all)], all[:i]...) // start here next time
+			break
+		}
+	}
+	m.fetched = time.Now()
+	return m
+}
+
+func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) member {
+	body, err := v.env.Get(ctx, endpoint, "/debug/actors?format=json&kind="+url.QueryEscape(v.kind))
+	if refused, ok := errors.AsType[*cli.HTTPError](err); ok {
+		if refused.Status == http.StatusNotFound && (old.State == stateEtcd || v.isEtcd(ctx, endpoint)) {
+			return old.blank(stateEtcd, "etcd has no mailboxes")
+		}
+		return old.blank(stateHidden, err.Error())
+	} else if err != nil {
+		return old.blank(stateUnreachable, roster.Reason(err))
+	}
+	var p page
+	if err := json.Unmarshal(body, &p); err != nil || p.Member.ID == "" {
+		return old.blank(stateUnreachable, endpoint+" is not a member")
+	}
+	if old.ID != "" && p.Member.ID != old.ID {
+		return old.blank(stateUnreachable, "another member, "+p.Member.ID+", answers at "+endpoint)
+	}
+	m := old.blank(stateUp, p.Health.Summary)
+	m.Leader, m.actors = p.Member.Leader, p.Actors
+	return m
+}
+
+// isEtcd tells etcd from a troupe member whose debug pages are on another port.
+func (v *viewer) isEtcd(ctx context.Context, endpoint string) bool {
+	metrics, _ := v.env.Get(ctx, endpoint, "/metrics") // without them it is not known to be etcd
+	return bytes.Contains(metrics, []byte("\netcd_server_version")) && !bytes.Contains(metrics, []byte("\ntroupe_version"))
+}

@@ -1,0 +1,183 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+type state string
+
+const (
+	stateConnecting  state = "connecting"
+	stateUp          state = "up"
+	stateEtcd        state = "etcd"
+	stateHidden      state = "no access"
+	stateUnreachable state = "unreachable"
+)
+
+const (
+	barWidth  = 5
+	nameWidth = 24
+)
+
+// frame is one view of the cluster.
+type frame struct {
+	Warning string   `json:"warning,omitempty"`
+	Members []member `json:"members"`
+	Actors  []actor  `json:"actors"`
+}
+
+type member struct {
+	Name   string `json:"name"`
+	ID     string `json:"id"`
+	State  state  `json:"state"`
+	Leader bool   `json:"leader,omitempty"`
+	Detail string `json:"detail"`
+
+	entry   roster.Member
+	actors  []actor
+	fetched time.Time
+}
+
+type actor struct {
+	Member      string   `json:"member"`
+	Name        string   `json:"name"`
+	Kind        string   `json:"kind"`
+	Condition   string   `json:"condition"`
+	Fill        float64  `json:"fill"`
+	BusySeconds float64  `json:"busy_seconds"`
+	BusyWith    string   `json:"busy_with"`
+	Rate        *float64 `json:"handled_per_second"`
+	Lanes       []lane   `json:"lanes"`
+}
+
+type lane struct {
+	Lane     string  `json:"lane"`
+	Policy   string  `json:"policy"`
+	Depth    int64   `json:"depth"`
+	Bound    int64   `json:"bound"`
+	Fill     float64 `json:"fill"`
+	Rejected uint64  `json:"rejected"`
+	Dropped  uint64  `json:"dropped"`
+	Resynced uint64  `json:"resynced"`
+}
+
+// blank returns the member without any fetched data.
+func (m member) blank(s state, detail string) member {
+	return member{Name: m.entry.Name, ID: m.entry.ID, State: s, Detail: detail, entry: m.entry}
+}
+
+// key identifies a member with its attributes, so that one that has changed counts as new.
+func (m member) key() string {
+	return fmt.Sprintf("%s %q %t %q", m.ID, m.Name, m.entry.Learner, slices.Sorted(slices.Values(m.entry.Endpoints)))
+}
+
+func (f *frame) index(m member) int {
+	return slices.IndexFunc(f.Members, func(other member) bool { return other.key() == m.key() })
+}
+
+// setMembers replaces the list, and keeps the data of the members that stay.
+func (f *frame) setMembers(entries []roster.Member) {
+	var members []member
+	for _, entry := range entries {
+		m := member{entry: entry}.blank(stateConnecting, "")
+		if i := f.index(m); i >= 0 {
+			m = f.Members[i]
+		}
+		members = append(members, m)
+	}
+	f.Members = members
+}
+
+func (a actor) urgency() int { return slices.Index([]string{"strained", "full", "stuck"}, a.Condition) }
+
+// activity is the order of magnitude of the message rate, so that rows do not swap places in every frame.
+func (a actor) activity() float64 {
+	if a.Rate == nil {
+		return 0
+	}
+	return math.Round(math.Log10(1 + *a.Rate))
+}
+
+// rank merges the members' actors, worst first.
+func (f *frame) rank() {
+	f.Actors = []actor{}
+	for _, m := range f.Members {
+		for _, a := range m.actors {
+			a.Member = m.Name
+			f.Actors = append(f.Actors, a)
+		}
+	}
+	slices.SortStableFunc(f.Actors, func(a, b actor) int {
+		return cmp.Or(b.urgency()-a.urgency(), cmp.Compare(b.Fill, a.Fill), cmp.Compare(b.activity(), a.activity()),
+			cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// memberLines ends with an empty line.
+func (f *frame) memberLines() []string {
+	var rows [][]string
+	for _, m := range f.Members {
+		role := string(m.State)
+		if m.Leader {
+			role = "leader"
+		} else if m.State == stateUp && m.entry.Learner {
+			role = "learner"
+		}
+		rows = append(rows, []string{shorten(m.Name), role, m.Detail})
+	}
+	lines := table(rows)
+	if f.Warning != "" {
+		lines = append(lines, cli.Text(f.Warning))
+	}
+	return append(lines, "")
+}
+
+// actorLines returns a heading and one line for each actor.
+func (f *frame) actorLines() []string {
+	rows := [][]string{{"MEMBER", "STATE   ", "FILL", "QUEUED   ", "MSG/S", "OVER", "BUSY", "ACTOR"}}
+	for _, a := range f.Actors {
+		var fullest lane
+		var overflowed uint64
+		for _, l := range a.Lanes {
+			if overflowed += l.Rejected + l.Dropped + l.Resynced; l.Fill >= fullest.Fill {
+				fullest = l
+			}
+		}
+		rate, busy, name := "-", "-", a.Name
+		if a.Rate != nil {
+			rate = fmt.Sprintf("%.0f", *a.Rate)
+		}
+		if a.BusySeconds >= 0.1 {
+			busy, name = fmt.Sprintf("%.1fs", a.BusySeconds), name+" ("+a.BusyWith+")"
+		}
+		n := int(math.Round(barWidth * min(max(a.Fill, 0), 1)))
+		fill := fmt.Sprintf("%s%s %3.0f%%", strings.Repeat("#", n), strings.Repeat(".", barWidth-n), 100*a.Fill)
+		rows = append(rows, []string{shorten(a.Member), a.Condition, fill,
+			fmt.Sprintf("%d/%d", fullest.Depth, fullest.Bound), rate, fmt.Sprint(overflowed), busy, name})
+	}
+	return table(rows)
+}
+
+// shorten cuts the middle of a long name, because the members' names usually differ at one end.
+func shorten(name string) string {
+	r := []rune(cli.Text(name))
+	if len(r) <= nameWidth {
+		return string(r)
+	}
+	return string(r[:nameWidth/2]) + "~" + string(r[len(r)-nameWidth/2+1:])
+}
+
+// table escapes and aligns the cells.
+func table(rows [][]string) []string {
+	var text strings.Builder
+	cli.Table(&text, rows)
+	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
+}

@@ -1,0 +1,94 @@
+package top
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+const (
+	// redrawInterval also sets how soon a resize is noticed.
+	redrawInterval = 100 * time.Millisecond
+	// listInterval is long because, with a password, each listing is a login.
+	listInterval = 30 * time.Second
+	// overdue is how long after the interval a member's data is still shown.
+	overdue = 3 * time.Second
+)
+
+// live redraws until the user quits. Each member has at most one request in flight, and none delays another.
+func (v *viewer) live(ctx context.Context, out *os.File, f frame) error {
+	ctx, quit := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
+	defer quit()
+	s, err := openScreen(v.env.In, out, quit)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	results, lists, inFlight := make(chan member), make(chan []roster.Member), map[string]bool{}
+	go v.relist(ctx, lists)
+	for redraw := time.Tick(redrawInterval); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case members := <-lists:
+			f.Warning = ""
+			f.setMembers(members)
+		case m := <-results:
+			delete(inFlight, m.key())
+			if i := f.index(m); i >= 0 {
+				f.Members[i] = m
+			}
+		case now := <-redraw:
+			for i, m := range f.Members {
+				switch age := now.Sub(m.fetched); {
+				case !inFlight[m.key()] && age >= v.interval:
+					inFlight[m.key()] = true
+					go func() { send(ctx, results, v.fetch(ctx, m)) }()
+				case m.State == stateUp && age > v.interval+overdue:
+					f.Members[i] = m.blank(stateUnreachable, "no answer since "+m.fetched.Format(time.TimeOnly))
+				}
+			}
+			f.rank()
+			title := fmt.Sprintf("troupectl top  %s  every %s  q quits", now.Format(time.TimeOnly), v.interval)
+			if err := s.draw(title, &f); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// relist follows membership changes, also after the members in --endpoints have left.
+func (v *viewer) relist(ctx context.Context, lists chan<- []roster.Member) {
+	var known []string
+	for tick := time.Tick(listInterval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		members, err := roster.Find(ctx, v.env, v.env.Endpoints())
+		if err != nil {
+			if members, err = roster.Find(ctx, v.env, known); err != nil {
+				continue
+			}
+		}
+		known = nil
+		for _, m := range members {
+			known = slices.Concat(known, m.Endpoints)
+		}
+		send(ctx, lists, members)
+	}
+}
+
+func send[T member | []roster.Member](ctx context.Context, to chan<- T, value T) {
+	select {
+	case to <- value:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,100 @@
+package top
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+)
+
+const (
+	// enterScreen selects the alternate screen, hides the cursor, and turns off wrapping, which wide characters cause.
+	enterScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l"
+	leaveScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
+
+	bold, reverse, red, yellow, reset = "\x1b[1m", "\x1b[7m", "\x1b[31m", "\x1b[33m", "\x1b[m"
+
+	quitKeys = "qQ\x03\x04\x1c" // with Ctrl-C, Ctrl-D and Ctrl-\
+)
+
+// screen owns the terminal until close.
+type screen struct {
+	out     *os.File
+	restore func()
+	shown   string
+}
+
+// openScreen calls quit when a quit key is pressed. If in is not a terminal, only signals end the program.
+func openScreen(in io.Reader, out *os.File, quit func()) (*screen, error) {
+	s := &screen{out: out, restore: func() {}}
+	if keys, ok := in.(*os.File); ok && term.IsTerminal(int(keys.Fd())) {
+		fd := int(keys.Fd())
+		before, err := term.MakeRaw(fd)
+		if err != nil {
+			return nil, err
+		}
+		s.restore = func() { _ = term.Restore(fd, before) }
+		go func() { // the read cannot be canceled, and ends with the process
+			defer quit()
+			for typed := make([]byte, 64); ; {
+				// Function keys send escape sequences, which may contain a Q.
+				if n, err := keys.Read(typed); err != nil || typed[0] != '\x1b' && bytes.ContainsAny(typed[:n], quitKeys) {
+					return
+				}
+			}
+		}()
+	}
+	_, _ = out.WriteString(enterScreen) // draw reports a broken terminal
+	return s, nil
+}
+
+func (s *screen) close() {
+	_, _ = s.out.WriteString(leaveScreen)
+	s.restore()
+}
+
+func (s *screen) draw(title string, f *frame) error {
+	width, height, err := term.GetSize(int(s.out.Fd()))
+	if err != nil || width <= 0 || height <= 0 {
+		width, height = 80, 24
+	}
+	text := paint(title, f, width, height, os.Getenv("NO_COLOR") == "")
+	if text == s.shown {
+		return nil
+	}
+	s.shown = text
+	_, err = s.out.WriteString(text)
+	return err
+}
+
+// paint returns the output that overwrites every row of the screen.
+func paint(title string, f *frame, width, height int, color bool) string {
+	lines, styles := append([]string{title}, f.memberLines()...), map[int]string{0: bold}
+	heading := len(lines)
+	lines = append(lines, f.actorLines()...)
+	lines[heading], styles[heading] = fmt.Sprintf("%-*s", width, lines[heading]), reverse
+	if color {
+		for i, m := range f.Members {
+			if m.State == stateUnreachable || strings.HasPrefix(m.Detail, "unhealthy") {
+				styles[1+i] = red
+			}
+		}
+		for i, a := range f.Actors {
+			styles[heading+1+i] = [...]string{"", yellow, red, red}[a.urgency()+1]
+		}
+	}
+	if hidden := len(lines) - height + 1; hidden > 1 && height > heading+2 {
+		lines[height-1], styles[height-1] = fmt.Sprintf("... %d more", hidden), ""
+	}
+	var out strings.Builder
+	for row := range height {
+		fmt.Fprintf(&out, "\x1b[%dH\x1b[K", row+1)
+		if row < len(lines) {
+			fmt.Fprintf(&out, "%s%.*s%s", styles[row], width, lines[row], reset)
+		}
+	}
+	return out.String()
+}
