@@ -117,3 +117,8 @@ restarts count="30":
 # peak memory of saving and restoring a large backup (Linux; needs four times the size on disk)
 backup-memory megabytes="2000":
     go test -count=1 -v -timeout 30m ./integration/backup -run Memory -backup.megabytes {{megabytes}}
+
+# simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
+sim-cluster *args:
+    seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
+    go test -count=1 -v -timeout 60m ./integration/sim/cluster -run Seeds -sim.seed=$seed -sim.runs=$runs -sim.log=$log

@@ -403,9 +403,9 @@ func TestShelf_IsBounded(t *testing.T) {
 // when nothing came before, and together what came meanwhile. A question does not wait for the rest.
 func TestGroup_TellsManyWatchersTogether(t *testing.T) {
 	m, step, clock, b := newModel(), actorstest.NewStepper(1), actorstest.NewManualClock(), boundsDefault
-	b.restPerDelivery = time.Duration(runtime.GOMAXPROCS(0)) * time.Millisecond
-	c, err := Spawn(actors.NewSystem(actors.Config{Name: "room", Clock: clock, Dispatcher: step}),
-		Config{History: m, bounds: &b})
+	sys := actors.NewSystem(actors.Config{Name: "room", Clock: clock, Dispatcher: step})
+	b.restPerDelivery = time.Duration(sys.Processors()) * time.Millisecond
+	c, err := Spawn(sys, Config{History: m, bounds: &b})
 	if err != nil {
 		t.Fatal(err)
 	}

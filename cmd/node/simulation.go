@@ -17,6 +17,8 @@ type Simulation struct {
 	Members  []proto.Member
 	// Transport replaces the peer transport. It delivers to Troupe.Raft.
 	Transport raftactor.Transport
+	// AskLearner replaces the request for a peer's Troupe.LearnerPolicy.
+	AskLearner raftactor.AskLearner
 	// Expelled is called in raft's turn when the member must exit. It must not wait.
 	Expelled func(error)
 	// InspectSnapshot replaces storeactor.InspectSnapshot for a file on Seams.Disk.
@@ -43,6 +45,7 @@ func (t *Troupe) planner(ctx context.Context, seams Seams) planner {
 func (s *Simulation) raftConfig(l *links, cfg raftactor.Config) raftactor.Config {
 	if s != nil {
 		cfg.Peers, cfg.Expelled, cfg.Bind, cfg.Database = s.Transport, s.Expelled, l.bind, s.database(cfg.Database)
+		cfg.AskLearner = s.AskLearner
 	}
 	return cfg
 }

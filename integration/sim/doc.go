@@ -1,6 +1,6 @@
 // Package sim runs a whole one-member troupe (raft, log, apply, store, backend, watches, leases; no gateway) through
 // many lives on one goroutine, in virtual time, on a disk that loses what was not synced. It has no code outside its
-// tests.
+// tests. Package cluster, below this one, simulates three and five members.
 //
 // A seed decides everything: how the actors' turns interleave, what the clients propose, when the machine stops, and
 // what is left on the disk then. Clients put, delete, compact, grant and watch; each life ends in a crash, at a random

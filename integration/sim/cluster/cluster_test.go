@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"flag"
+	"maps"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"testing/cryptotest"
+
+	"troupe/actors"
+	"troupe/actors/actorstest"
+)
+
+const runsDefault = 150
+
+var (
+	firstSeed = flag.Uint64("sim.seed", 1, "the first seed")
+	runs      = flag.Uint64("sim.runs", runsDefault, "the number of seeds")
+	verbose   = flag.Bool("sim.log", false, "print faults, messages, entries and the members' logs")
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // the live heap is a few megabytes
+	// The first actor system draws an ID from crypto/rand, which must not shift the first seed's election timeouts.
+	actors.NewSystem(actors.Config{Dispatcher: actorstest.NewStepper(0)})
+	m.Run()
+}
+
+// simulate runs one seed. Raft's election timeouts come from crypto/rand, so runs cannot be parallel.
+func simulate(t *testing.T, seed uint64, bug mutation) *world {
+	cryptotest.SetGlobalRandom(t, seed)
+	w := newWorld(seed, bug)
+	w.run()
+	return w
+}
+
+func mustPass(t *testing.T, seed uint64) *world {
+	t.Helper()
+	w := simulate(t, seed, none)
+	if w.failure != nil {
+		t.Errorf("seed %d: %v\nreplay: go test ./integration/sim/cluster -run Seeds -sim.seed=%d -sim.runs=1 -sim.log",
+			seed, w.failure, seed)
+	}
+	return w
+}
+
+// coverage lists what the seeds together must have exercised.
+var coverage = []string{
+	"3 members", "5 members", "message lost", "message duplicated", "message overtaken", "proposal returned",
+	"partition", "one-way partition", "pause", "disk stall", "process exit", "power loss", "power loss everywhere",
+	"crash between disk operations", "clean stop", "leadership transfer", "true report", "false report to all",
+	"false report to some", "living leader replaced", "member added", "member removed",
+	"manual learner promoted", "auto learner promoted", "standby learner promoted",
+	"snapshot installed", "snapshot cut short", "exit during an install", "install finished by a start",
+	"write acknowledged", "write refused", "write denied", "write with unknown outcome", "read", "auth change",
+	"lease renewed", "lease expired", "lock acquired", "watch event", "watch progress", "watch compacted",
+	"lease holder stranded", "hash compared", "history linearized by search",
+}
+
+func TestSeeds(t *testing.T) {
+	total := map[string]int{}
+	for i := range *runs {
+		for event, n := range mustPass(t, *firstSeed+i).count {
+			total[event] += n
+		}
+	}
+	for _, event := range slices.Sorted(maps.Keys(total)) {
+		t.Logf("%8d %s", total[event], event)
+	}
+	for _, event := range coverage {
+		if *runs >= runsDefault && total[event] == 0 {
+			t.Errorf("no seed exercised %q", event)
+		}
+	}
+}
+
+func TestReplayDoesNotDependOnProcessors(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for i := range max(1, *runs/15) {
+		seed := *firstSeed + i
+		runtime.GOMAXPROCS(1)
+		a := simulate(t, seed, none)
+		runtime.GOMAXPROCS(8)
+		b := simulate(t, seed, none)
+		if a.trace.Sum64() != b.trace.Sum64() || a.steps != b.steps || !maps.Equal(a.count, b.count) {
+			t.Errorf("seed %d: trace %x in %d steps, then %x in %d", seed, a.trace.Sum64(), a.steps, b.trace.Sum64(), b.steps)
+		}
+	}
+}

@@ -1,0 +1,244 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash"
+	"hash/fnv"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors/actorstest"
+	"troupe/cmd/node"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+	"troupe/raftactor/disktest"
+	"troupe/storeactor"
+)
+
+// faultsPerRun come one and a half election timeouts apart on average.
+const faultsPerRun = 7
+
+// world is one run: the cluster, its clients, and what the checkers know.
+type world struct {
+	scheduler
+	bug               mutation
+	cfg               node.Config
+	learner           node.LearnerConfig // of the spare member
+	latency, syncTime time.Duration
+	// One message in glitchOdds is lost, one duplicated, and one delayed.
+	glitchOdds int
+
+	founders []proto.Member
+	members  []*member // the founders and a spare, by ID
+	links    [membersMax][membersMax]link
+	// faulty is set while faults are injected and clients work.
+	faulty bool
+
+	log            []*entry // by index
+	configurations []*proto.Membership
+	applied        map[uint64]*entry // by request ID
+	refused        map[uint64]error
+	leaders        map[proto.Term]*member
+	highestTerm    proto.Term
+	leases         []*lease
+	operations     []*operation
+	logicalTime    int64
+
+	failure *violation // the first one ends the run
+	count   map[string]int
+	trace   hash.Hash64
+	scratch []byte
+}
+
+type violation struct {
+	invariant invariant
+	at        time.Duration
+	detail    string
+}
+
+func (v *violation) String() string {
+	return fmt.Sprintf("%q violated at %v: %s", v.invariant, v.at, v.detail)
+}
+
+func newWorld(seed uint64, bug mutation) *world {
+	clock := actorstest.NewManualClock()
+	w := &world{
+		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, 0xc1)), clock: clock, began: clock.Now()},
+		bug:       bug, count: map[string]int{}, trace: fnv.New64a(),
+		log:     []*entry{{model: model{revision: 1, compacted: -1, authRevision: 1, hasRole: map[string]bool{}}}},
+		applied: map[uint64]*entry{}, refused: map[uint64]error{}, leaders: map[proto.Term]*member{},
+	}
+	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }
+	w.configure()
+	size := 3
+	if w.oneIn(3) {
+		size = 5
+	}
+	w.count[fmt.Sprintf("%d members", size)]++
+	for id := 1; id <= size+1; id++ {
+		m := &member{joiner: id > size, disk: disktest.New(w.random.Uint64()), watchFrom: 1}
+		m.ID, m.Name, m.PeerURLs = proto.MemberID(id), fmt.Sprint("m", id), []string{fmt.Sprint("http://127.0.0.1:", id)}
+		m.database = storeactor.NewModelFile(m.databaseOptions())
+		m.disk.SetSegmentBytes(4096)
+		if bug == ackBeforeFsync {
+			m.disk.Break(disk.Append)
+		}
+		if w.members = append(w.members, m); !m.joiner {
+			w.founders = append(w.founders, m.Member)
+		}
+	}
+	w.configurations = []*proto.Membership{{Members: w.founders}}
+	return w
+}
+
+// configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs a snapshot.
+func (w *world) configure() {
+	w.latency, w.syncTime, w.glitchOdds = w.upTo(15*time.Millisecond), w.upTo(15*time.Millisecond), 15<<w.random.IntN(6)
+	w.cfg = node.Default()
+	c := &w.cfg
+	c.DataDir, c.MaxWALs, c.MaxSnapshots = dataDir, 2, 2
+	c.Election = time.Duration(5+w.random.IntN(6)) * c.Heartbeat
+	c.SnapshotCount, c.CatchUpEntries = uint64(5+w.random.IntN(40)), uint64(1+w.random.IntN(8))
+	c.BatchInterval, c.CompactionBatchLimit = w.upTo(500*time.Millisecond), 2+w.random.IntN(20)
+	c.WatchProgressInterval = time.Second
+	c.PreVote, c.FastFailover, c.StrictReconfigCheck = !w.oneIn(10), !w.oneIn(10), w.oneIn(4)
+	w.learner = []node.LearnerConfig{
+		{Role: proto.LearnerManual},
+		{Role: proto.LearnerAuto, PromoteAfter: c.Election},
+		{Role: proto.LearnerStandby, ReplaceAfter: 2 * c.Election},
+	}[w.random.IntN(3)]
+}
+
+// scenario is the main task of a run.
+func (w *world) scenario() {
+	for _, m := range w.members[:len(w.founders)] {
+		w.start(m)
+	}
+	w.requireOfAll("the new cluster serves", func(*process) bool { return true })
+	if w.oneIn(2) {
+		w.setUpAuth()
+	}
+	w.faulty = true
+	for _, user := range users {
+		w.spawn(nil, func() { w.registerClient(user) })
+	}
+	w.spawn(nil, w.lockClient)
+	w.spawn(nil, w.lockClient)
+	w.spawn(nil, w.administrator)
+	if w.oneIn(2) || w.learner.Role == proto.LearnerStandby {
+		w.spawn(nil, w.replaceMember)
+	}
+	for range faultsPerRun {
+		w.sleep(w.upTo(3 * w.cfg.Election))
+		w.injectFault()
+	}
+	w.sleep(w.upTo(2 * w.cfg.Election))
+	w.heal()
+	w.checkRecovery()
+	w.checkHistory()
+}
+
+func (w *world) run() {
+	defer w.close()
+	done := false
+	w.spawn(nil, func() {
+		w.scenario()
+		done = true
+	})
+	for !done && w.failure == nil {
+		if w.step(); w.steps > stepsMax {
+			w.fail(liveness, "the run does not end%s", w.describe())
+		}
+	}
+}
+
+func (w *world) fail(broken invariant, format string, args ...any) {
+	if w.failure == nil && !w.ended {
+		w.failure = &violation{broken, w.now(), fmt.Sprintf(format, args...)}
+	}
+}
+
+// tick advances logical time, which also orders what happens at the same virtual time.
+func (w *world) tick() int64 {
+	w.logicalTime++
+	return w.logicalTime
+}
+
+// processes returns the latest process of each member that has been started and is not retired.
+func (w *world) processes() []*process {
+	all := make([]*process, 0, membersMax)
+	for _, m := range w.members {
+		if m.process != nil && !m.retired {
+			all = append(all, m.process)
+		}
+	}
+	return all
+}
+
+func (w *world) anyProcess() *process {
+	all := w.processes()
+	return all[w.random.IntN(len(all))]
+}
+
+// leader returns the process of the member that was elected last.
+func (w *world) leader() *process { return w.leaders[w.highestTerm].process }
+
+func (p *process) leads() bool { return p.serving && p.troupe.Raft.Status().IsLeader() }
+
+func (w *world) describe() string {
+	var text strings.Builder
+	for _, p := range w.processes() {
+		fmt.Fprintf(&text, "\n%s: dead %t, serving %t, watch from %d", p.Name, p.dead, p.serving, p.watchFrom)
+		if p.troupe != nil {
+			fmt.Fprintf(&text, ", %+v", *p.troupe.Raft.Status())
+		}
+		for _, c := range p.calls {
+			fmt.Fprintf(&text, ", unanswered %s", c.name)
+		}
+	}
+	return text.String()
+}
+
+// note counts and logs an event at a member.
+func (w *world) note(event string, m *member) {
+	w.count[event]++
+	w.logf("%s: %s", m.Name, event)
+}
+
+func (w *world) traceMessage(m *raftpb.Message) {
+	w.scratch = w.scratch[:0]
+	for _, n := range [...]uint64{
+		uint64(w.steps), uint64(w.now()), uint64(m.GetType()), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetIndex(),
+	} {
+		w.scratch = binary.AppendUvarint(w.scratch, n)
+	}
+	w.trace.Write(w.scratch)
+	if *verbose {
+		w.logf("m%d > m%d %v term %d index %d commit %d entries %d reject %t", m.GetFrom(), m.GetTo(), m.GetType(),
+			m.GetTerm(), m.GetIndex(), m.GetCommit(), len(m.GetEntries()), m.GetReject())
+	}
+}
+
+func (w *world) logf(format string, args ...any) {
+	if *verbose && !w.ended {
+		fmt.Printf("%9.4f %s\n", w.now().Seconds(), fmt.Sprintf(format, args...))
+	}
+}
+
+func (w *world) logger(name string) zerolog.Logger {
+	if !*verbose {
+		return zerolog.Nop()
+	}
+	return zerolog.New(os.Stdout).With().Str("member", name).Logger().Hook(
+		zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) {
+			if w.ended {
+				e.Discard()
+			}
+		}))
+}
