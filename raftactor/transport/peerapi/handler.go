@@ -49,6 +49,9 @@ func NewHandler(cluster proto.ClusterID, m Member) http.Handler {
 	if l, ok := m.(Learner); ok {
 		mux.handle(http.MethodGet, pathLearner, learnerHandler(l))
 	}
+	if r, ok := m.(Reporter); ok {
+		mux.handle(http.MethodGet, pathStatus, statusHandler(r))
+	}
 	return mux
 }
 

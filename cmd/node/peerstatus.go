@@ -1,0 +1,26 @@
+package node
+
+import (
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+// Status implements peerapi.Reporter. It reads published state only.
+func (m localMember) Status() peerapi.Status {
+	raft, state := m.t.Raft.Status(), m.t.Store.State()
+	s := peerapi.Status{
+		ID: m.t.Meta.Member, Versions: m.Versions(), LearnerRole: m.t.LearnerPolicy().Role,
+		Leads: raft.Leader == raft.Member, Follows: raft.Leader != 0 && raft.Leader != raft.Member,
+		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
+		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: m.t.cfg.quota(),
+		Links: map[proto.MemberID]bool{},
+	}
+	if members := m.Membership(); members != nil && m.t.transport != nil {
+		for _, peer := range members.Members {
+			if peer.ID != s.ID {
+				_, s.Links[peer.ID] = m.t.transport.Reached(peer.ID)
+			}
+		}
+	}
+	return s
+}
