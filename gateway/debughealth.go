@@ -63,7 +63,7 @@ func (s *Server) healthView() healthView {
 	problem(s.spaceIsShort(), "disk full")
 	problem(s.cfg.Raft.Status().DiskStalledTicks > 0, "disk stalled")
 	problem(h.Quorum != quorumOK, "no answer from a quorum")
-	problem(state.AuthEnabled, "authentication is enabled but not supported")
+	problem(state.AuthEnabled && s.cfg.Auth == nil, "authentication is enabled but not supported")
 	h.Healthy = len(h.Problems) == 0
 	h.Summary = h.line()
 	return h
