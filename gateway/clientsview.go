@@ -293,7 +293,7 @@ func (s *Server) serveClients(w http.ResponseWriter, r *http.Request) {
 	case formJSON:
 		serveJSON(w, p)
 	case formHTML:
-		servePage(w, clientsPage, p)
+		s.servePage(w, clientsPage, p)
 	default:
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		writeClients(w, p)

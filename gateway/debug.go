@@ -59,6 +59,9 @@ func (s *Server) registerMetrics(mux *http.ServeMux) {
 
 // registerDebug adds the debug pages. own says that the port is theirs alone.
 func (s *Server) registerDebug(mux *http.ServeMux, own bool) {
+	mux.Handle("/debug", onlyGet(http.HandlerFunc(s.serveIndex)))
+	mux.Handle("/debug/{$}", onlyGet(http.HandlerFunc(s.serveIndex)))
+	mux.Handle("/debug/cluster", onlyGet(http.HandlerFunc(s.serveCluster)))
 	mux.Handle("/debug/actors", onlyGet(http.HandlerFunc(s.serveActors)))
 	mux.Handle("/debug/clients", onlyGet(http.HandlerFunc(s.serveClients)))
 	mux.Handle("/debug/keyspace", onlyGet(http.HandlerFunc(s.serveKeyspace)))
@@ -124,7 +127,7 @@ func (s *Server) serveActors(w http.ResponseWriter, r *http.Request) {
 	case formJSON:
 		serveJSON(w, v)
 	case formHTML:
-		servePage(w, actorsPage, v)
+		s.servePage(w, actorsPage, v)
 	default:
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		writeActors(w, v)

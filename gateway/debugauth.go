@@ -22,7 +22,7 @@ import (
 var publicRoutes = []string{"health", "livez", "readyz", "metrics", "version", "v3"}
 
 // linkableRoutes are cheap and change nothing, so other sites may link to them.
-var linkableRoutes = []string{"/{$}", "/debug/actors", "/debug/clients"}
+var linkableRoutes = []string{"/{$}", "/debug", "/debug/{$}", "/debug/cluster", "/debug/actors", "/debug/clients"}
 
 // restrict requires the root role for all routes of mux but the public ones, while authentication is enabled.
 func (s *Server) restrict(mux *http.ServeMux) http.Handler {

@@ -3,41 +3,65 @@ package gateway
 import (
 	"bytes"
 	"crypto/rand"
-	_ "embed" // the pages
+	"embed"
 	"fmt"
 	"html/template"
 	"net/http"
 	"strings"
+
+	"troupe/gateway/internal/clusterview"
 )
 
-// The pages are one file each, with style and script inside: whoever debugs a member may have no way to the internet.
+// Each page is one response with style and script inside: whoever debugs a member may have no way to the internet.
 var (
-	//go:embed debugactors.html
-	actorsHTML string
-	//go:embed debugclients.html
-	clientsHTML string
+	//go:embed debug*.html
+	pageFiles embed.FS
 
-	actorsPage  = parsePage("actors", actorsHTML)
-	clientsPage = parsePage("clients", clientsHTML)
+	indexPage    = parsePage("Debug", "debugindex.html")
+	clusterPage  = parsePage("Cluster", "debugcluster.html")
+	actorsPage   = parsePage("Actors", "debugactors.html")
+	clientsPage  = parsePage("Clients", "debugclients.html")
+	keyspacePage = parsePage("Keyspace", "debugkeyspace.html")
 )
 
 // page is what a template gets.
 type page struct {
 	// Nonce lets exactly this answer's script and style run.
 	Nonce string
-	View  any
+	// Title selects the entry of the navigation. Member is this member's printable name.
+	Title, Member string
+	View          any
 }
 
-func parsePage(name, text string) *template.Template {
-	return template.Must(template.New(name).Funcs(template.FuncMap{
-		"spell": spell, "rate": perSecond, "size": spellBytes, "message": messageName,
-	}).Parse(text))
+type pageTemplate struct {
+	*template.Template
+	title string
+}
+
+func parsePage(title, file string) pageTemplate {
+	return pageTemplate{template.Must(template.New(file).Funcs(template.FuncMap{
+		"spell": spell, "rate": perSecond, "size": spellBytes, "message": messageName, "alarms": alarmList,
+		"quota": quotaSuffix, "navigation": func() []pageLink { return navigation },
+	}).ParseFS(pageFiles, file, "debuglayout.html")), title}
+}
+
+// quotaSuffix follows the size of a database.
+func quotaSuffix(quota int64) string {
+	if quota < 0 {
+		return ", no quota"
+	}
+	return " of " + spellBytes(quota)
 }
 
 // servePage writes a page that may load nothing and run nothing but what it brings along. All names in it are escaped
 // by the template, and by the script, which only ever sets text.
-func servePage(w http.ResponseWriter, t *template.Template, view any) {
-	p := page{Nonce: rand.Text(), View: view}
+func (s *Server) servePage(w http.ResponseWriter, t pageTemplate, view any) {
+	p := page{Nonce: rand.Text(), Title: t.title, Member: s.cfg.Member.String(), View: view}
+	if members := s.cfg.Store.State().Membership; members != nil {
+		if m := members.Member(s.cfg.Member); m != nil {
+			p.Member = clusterview.Name(m)
+		}
+	}
 	var body bytes.Buffer
 	if err := t.Execute(&body, &p); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

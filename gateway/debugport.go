@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
+	"troupe/gateway/internal/clusterview"
 	"troupe/gateway/internal/conn"
 )
 
@@ -18,13 +19,15 @@ type debugPort struct {
 	// clients is what /debug/clients shows, watchers whose the watch streams are.
 	clients  clientsLook
 	watchers watchers
+	// cluster is what /debug/cluster shows, on any port. It is nil without Config.Peers.
+	cluster *clusterview.Sampler
 	// limit bounds the connections, apart from those of the client ports: when these are flooded one wants to look.
 	limit conn.Limit
 }
 
 func newDebugPort(s *Server) *debugPort {
 	p := &debugPort{server: s, grpc: grpc.NewServer(append(s.options(), grpc.WaitForHandlers(true))...),
-		pages: s.httpServer(s.debugMux())}
+		pages: s.httpServer(s.debugMux()), cluster: s.newClusterSampler()}
 	p.limit = conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.logIdleEvicted,
 		Rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "troupe_debug_connections_rejected_total",
 			Help: "Connections refused on --debug-listen-urls."})}

@@ -140,7 +140,7 @@ func base64Asked(text string) ([]byte, error) {
 	return base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(text, "="))
 }
 
-// serveKeyspace shows which prefixes of keys take the space, as a plain table or, with ?format=json, as JSON.
+// serveKeyspace shows which prefixes of keys take the space, as text, HTML or JSON.
 func (s *Server) serveKeyspace(w http.ResponseWriter, r *http.Request) {
 	q, err := keyspaceAsked(r)
 	if err != nil {
@@ -157,13 +157,16 @@ func (s *Server) serveKeyspace(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	if formOf(r) == formJSON {
+	switch formOf(r) {
+	case formJSON:
 		serveJSON(w, viewKeyspace(report))
-		return
+	case formHTML:
+		s.servePage(w, keyspacePage, viewKeyspacePage(q, report))
+	default:
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		writeKeyspace(w, report)
 	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	writeKeyspace(w, report)
 }
 
 // keyspaceView is a report as JSON; TestKeyspace_JSONAndMessageAreTheSame compares it with the message.

@@ -19,6 +19,7 @@ import (
 	"troupe/actors"
 	"troupe/gateway/internal/conn"
 	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
 )
 
 // Actors is what the debug page and the metrics need of the actor system. *actors.System satisfies it.
@@ -58,6 +59,9 @@ type Config struct {
 	CertAuth bool
 	// Audit gets writes, auth changes, logins and denials. It may be nil.
 	Audit Auditor
+	// Peers asks other members for their status, and Reporter has this member's. /debug/cluster needs both.
+	Peers    *peerapi.Client
+	Reporter peerapi.Reporter
 	// Registry collects the metrics of the whole member; it is served at /metrics.
 	Registry *prometheus.Registry
 	// Log must not block: a slow log would be a slow request.

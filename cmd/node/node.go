@@ -144,6 +144,7 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment, Crowded: crowded,
 		LearnerByDefault: c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
+		Peers: t.peers, Reporter: localMember{t, peerApplyWait},
 		ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",

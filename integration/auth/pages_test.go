@@ -30,6 +30,9 @@ var pageCases = map[string]struct {
 
 	"/readyz/disk":         {anyone, "", troupePage},
 	"/readyz/space":        {anyone, "", troupePage},
+	"/debug":               {rootOnly, "", troupePage},
+	"/debug/":              {rootOnly, "", troupePage},
+	"/debug/cluster":       {rootOnly, "", troupePage},
 	"/debug/actors":        {rootOnly, "", troupePage},
 	"/debug/clients":       {rootOnly, "", troupePage},
 	"/debug/keyspace":      {rootOnly, "", troupePage},

@@ -1,0 +1,138 @@
+// Package clusterview collects what /debug/cluster shows. It asks every member for its status and combines the answers.
+// It needs no quorum, and reports as unknown what no answer says.
+package clusterview
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+const (
+	// sampleLifetime is the least time between the end of a sample and the start of the next.
+	sampleLifetime = time.Second
+	// askTimeout bounds the wait for a member's status, and again for its metrics.
+	askTimeout = 1500 * time.Millisecond
+	// membersMax bounds the members that are asked and shown, urlsMax the URLs of each.
+	membersMax = 32
+	urlsMax    = 4
+)
+
+// Health is the local member's view of the cluster.
+type Health struct {
+	// Quorum says that a majority has just confirmed Leader.
+	Quorum bool
+	Leader proto.MemberID
+	// Alarms are the types of alarm that each member has raised.
+	Alarms map[proto.MemberID][]string
+}
+
+// Source is what a Sampler needs of the local member.
+type Source struct {
+	Cluster proto.ClusterID
+	Peers   *peerapi.Client
+	Local   peerapi.Reporter
+	// Membership may return nil while the member starts.
+	Membership func() *proto.Membership
+	// Health may wait for a bounded time.
+	Health func() Health
+}
+
+// Sampler shares samples between callers, so that the load on the peers does not depend on their number.
+type Sampler struct {
+	source   Source
+	lifetime context.Context
+
+	mu      sync.Mutex // held while sampling
+	last    *View
+	expires time.Time
+}
+
+// NewSampler returns a Sampler whose requests end with ctx. Nothing of a viewer's request reaches the peers.
+func NewSampler(ctx context.Context, source Source) *Sampler {
+	return &Sampler{source: source, lifetime: ctx}
+}
+
+// View returns a recent sample, which the caller must not change.
+func (s *Sampler) View() *View {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !time.Now().Before(s.expires) {
+		s.last = s.source.sample(s.lifetime)
+		s.expires = time.Now().Add(sampleLifetime)
+	}
+	return s.last
+}
+
+// answer is the result of asking one member. A reachable member has an error if its status is incomplete.
+type answer struct {
+	member    proto.Member
+	status    peerapi.Status
+	reachable bool
+	err       error
+}
+
+func (s *Source) sample(ctx context.Context) *View {
+	local := s.Local.Status()
+	v := &View{Time: time.Now(), ClusterID: s.Cluster.String(), MemberID: local.ID.String()}
+	var answers []*answer
+	var asking sync.WaitGroup
+	if membership := s.Membership(); membership != nil {
+		for i, m := range membership.Members {
+			if !m.IsLearner {
+				v.Voters++
+			}
+			switch {
+			case m.ID == local.ID:
+				answers = append(answers, &answer{member: m, status: local, reachable: true})
+			case i >= membersMax:
+				v.Omitted++
+			default:
+				a := &answer{member: m}
+				answers = append(answers, a)
+				asking.Go(func() { s.ask(ctx, a) })
+			}
+		}
+	}
+	health := s.Health()
+	asking.Wait()
+	v.combine(answers, health)
+	return v
+}
+
+func (s *Source) ask(ctx context.Context, a *answer) {
+	a.status, a.err = tryURLs(ctx, a.member.PeerURLs, func(ctx context.Context, url string) (peerapi.Status, error) {
+		return s.Peers.Status(ctx, url, s.Cluster, a.member.ID)
+	})
+	a.reachable = a.err == nil
+	if !a.reachable || a.status.ID != 0 {
+		return
+	}
+	versions := a.status.Versions
+	a.status, a.err = tryURLs(ctx, a.member.ClientURLs, func(ctx context.Context, url string) (peerapi.Status, error) {
+		return s.Peers.StatusFromMetrics(ctx, url, a.member.ID)
+	})
+	a.status.Versions = versions
+}
+
+// tryURLs returns the first answer or the last error. Each URL gets an equal share of the time.
+func tryURLs(ctx context.Context, urls []string, ask func(context.Context, string) (peerapi.Status, error)) (
+	status peerapi.Status, err error) {
+	urls, err = urls[:min(len(urls), urlsMax)], errors.New("no URL is known")
+	for _, url := range urls {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout/time.Duration(len(urls)))
+		status, err = ask(ctx, url)
+		cancel()
+		if err == nil {
+			return status, nil
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = errors.New(url + " did not answer in time")
+		}
+	}
+	return peerapi.Status{}, err
+}

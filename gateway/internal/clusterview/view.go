@@ -1,0 +1,213 @@
+package clusterview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/proto"
+)
+
+// View is the cluster as one member sees it. All its strings are printable and of bounded length.
+type View struct {
+	Time      time.Time `json:"time"`
+	ClusterID string    `json:"cluster_id"`
+	MemberID  string    `json:"member_id"`
+	Healthy   bool      `json:"healthy"`
+	// Problems has the most serious one first.
+	Problems        []string `json:"problems"`
+	Quorum          bool     `json:"quorum"`
+	Voters          int      `json:"voters"`
+	VotersReachable int      `json:"voters_reachable"`
+	// Members is sorted by name. Omitted counts those beyond the limit.
+	Members []Member `json:"members"`
+	Omitted int      `json:"members_omitted"`
+}
+
+// Member is one member of a View. Nil means unknown.
+type Member struct {
+	ID string `json:"id"`
+	// Name is the ID until the member has started.
+	Name      string   `json:"name"`
+	PeerURLs  []string `json:"peer_urls"`
+	Reachable bool     `json:"reachable"`
+	// Error says why values are unknown.
+	Error string `json:"error"`
+	// Role is leader, follower, learner, or voter if it is not known to lead or follow.
+	Role        string  `json:"role"`
+	LearnerRole *string `json:"learner_role"`
+	Version     *string `json:"version"`
+
+	Term    *proto.Term  `json:"term"`
+	Applied *proto.Index `json:"applied_index"`
+	// Lag is the number of entries that the leader has committed and this member has not applied.
+	Lag         *proto.Index `json:"lag_entries"`
+	DBSize      *int64       `json:"db_size"`
+	DBSizeInUse *int64       `json:"db_size_in_use"`
+	Quota       *int64       `json:"quota"`
+	Alarms      []string     `json:"alarms"`
+	Links       []Link       `json:"links"`
+}
+
+// Link is a member's connection to a peer, by its own report.
+type Link struct {
+	ID    string    `json:"id"`
+	Name  string    `json:"name"`
+	State LinkState `json:"state"`
+}
+
+// LinkState is up, down or unknown.
+type LinkState string
+
+const (
+	linkUp      LinkState = "up"
+	linkDown    LinkState = "down"
+	linkUnknown LinkState = "unknown"
+)
+
+// lagMax is the lag above which a member counts as a problem. Members answer at slightly different times, so a busy
+// cluster always shows some.
+const lagMax = 5000
+
+// QuorumLine describes the quorum and its margin.
+func (v *View) QuorumLine() string {
+	state := "No quorum here"
+	if v.Quorum {
+		state = "Quorum confirmed"
+	}
+	return fmt.Sprintf("%s: %d of %d voters reachable, %d needed", state, v.VotersReachable, v.Voters, v.Voters/2+1)
+}
+
+func (v *View) combine(answers []*answer, health Health) {
+	slices.SortStableFunc(answers, func(a, b *answer) int { return cmp.Compare(a.member.Name, b.member.Name) })
+	v.Quorum, v.Members = health.Quorum, []Member{}
+	var commit proto.Index // without a quorum, the real leader may be far ahead
+	for _, a := range answers {
+		if health.Quorum && a.member.ID == health.Leader {
+			commit = a.status.Commit
+		}
+	}
+	for _, a := range answers {
+		m := a.describe(health)
+		m.Links = a.links(answers)
+		if commit != 0 && m.Applied != nil {
+			m.Lag = new(commit - min(commit, *m.Applied))
+		}
+		if a.reachable && !a.member.IsLearner {
+			v.VotersReachable++
+		}
+		v.Members = append(v.Members, m)
+	}
+	v.Problems = v.problems(health)
+	v.Healthy = len(v.Problems) == 0
+}
+
+func (a *answer) describe(health Health) Member {
+	s := a.status
+	m := Member{ID: a.member.ID.String(), Name: Name(&a.member), PeerURLs: []string{}, Reachable: a.reachable,
+		Term: known(s.Term), Applied: known(s.Applied), DBSize: known(s.DBSize), DBSizeInUse: known(s.DBSizeInUse),
+		Quota: known(s.Quota), Alarms: health.Alarms[a.member.ID]}
+	if m.Alarms == nil && health.Quorum {
+		m.Alarms = []string{}
+	}
+	for _, url := range a.member.PeerURLs[:min(len(a.member.PeerURLs), urlsMax)] {
+		m.PeerURLs = append(m.PeerURLs, printable(url, textRunesMax))
+	}
+	if a.err != nil {
+		m.Error = printable(a.err.Error(), textRunesMax)
+	}
+	switch {
+	case a.member.IsLearner:
+		m.Role, m.LearnerRole = "learner", known(printable(string(s.LearnerRole), nameRunesMax))
+	case s.Leads, s.ID == 0 && health.Quorum && health.Leader == a.member.ID:
+		m.Role = "leader"
+	case s.Follows:
+		m.Role = "follower"
+	default:
+		m.Role = "voter"
+	}
+	switch {
+	case s.Versions.Troupe != "":
+		m.Version = new("troupe " + printable(s.Versions.Troupe, nameRunesMax))
+	case s.Versions.Server != "":
+		m.Version = new("etcd " + printable(s.Versions.Server, nameRunesMax))
+	}
+	return m
+}
+
+func (a *answer) links(all []*answer) []Link {
+	links := []Link{}
+	for _, peer := range all {
+		if peer == a {
+			continue
+		}
+		link := Link{peer.member.ID.String(), Name(&peer.member), linkUnknown}
+		if up, reported := a.status.Links[peer.member.ID]; up {
+			link.State = linkUp
+		} else if reported {
+			link.State = linkDown
+		}
+		links = append(links, link)
+	}
+	return links
+}
+
+// known returns nil for the zero value.
+func known[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}
+
+// between combines what the two ends of a link report. The local member's failed request counts too, because the
+// transport takes seconds to notice silence.
+func (v *View) between(a, b *Member) LinkState {
+	if a.ID == v.MemberID && !b.Reachable || b.ID == v.MemberID && !a.Reachable {
+		return linkDown
+	}
+	for _, state := range []LinkState{linkDown, linkUp} {
+		if slices.Contains(a.Links, Link{b.ID, b.Name, state}) || slices.Contains(b.Links, Link{a.ID, a.Name, state}) {
+			return state
+		}
+	}
+	return linkUnknown
+}
+
+func (v *View) problems(health Health) []string {
+	var unreachable, alarms, others []string
+	for i := range v.Members {
+		m := &v.Members[i]
+		if !m.Reachable {
+			unreachable = append(unreachable, m.Name)
+			continue
+		}
+		for _, peer := range v.Members[i+1:] {
+			if peer.Reachable && v.between(m, &peer) == linkDown {
+				others = append(others, fmt.Sprintf("The link between %s and %s is down", m.Name, peer.Name))
+			}
+		}
+		if m.Lag != nil && *m.Lag > lagMax {
+			others = append(others, fmt.Sprintf("%s is %d entries behind", m.Name, *m.Lag))
+		}
+	}
+	for _, raised := range health.Alarms { // includes those of removed members
+		for _, alarm := range raised {
+			alarms = append(alarms, "Alarm "+alarm+" is raised")
+		}
+	}
+	slices.Sort(alarms)
+	problems := []string{}
+	switch names := strings.Join(unreachable, ", "); {
+	case !v.Quorum && names != "":
+		problems = append(problems, "No quorum: cut off from "+names)
+	case !v.Quorum:
+		problems = append(problems, "No quorum")
+	case names != "":
+		problems = append(problems, "Cannot reach "+names)
+	}
+	return append(append(problems, slices.Compact(alarms)...), others...)
+}
