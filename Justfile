@@ -122,3 +122,11 @@ backup-memory megabytes="2000":
 sim-cluster *args:
     seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
     go test -count=1 -v -timeout 60m ./integration/sim/cluster -run Seeds -sim.seed=$seed -sim.runs=$runs -sim.log=$log
+
+# archives, Debian packages and container images in dist/: just release, just release linux/amd64
+release *platforms:
+    cmd/packaging/release {{platforms}}
+
+# install what `just release` built, and run three members from each form (Linux; the .deb needs root)
+release-test:
+    go test -count=1 -v -timeout 30m ./integration/release -release.dir="$(realpath "${RELEASE_DIR:-dist}")"
