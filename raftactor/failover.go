@@ -36,6 +36,10 @@ type failover struct {
 	until, next int
 	// turn identifies the timer that counts.
 	turn int
+	// stagger is this member's delay behind the first in rank.
+	stagger int
+	// supported is the member that this one has yielded to until its own next turn, or 0.
+	supported uint64
 	// orphans are the proposals that were forwarded to the lost leader.
 	orphans []*propose
 }
@@ -82,13 +86,12 @@ func (c *core) onPeerDown(id proto.MemberID) {
 		}
 	}
 	c.emit(noteFailover{id})
-	rank := 0
 	for _, voter := range c.conf.GetVoters() {
 		if other := proto.MemberID(voter); other < c.cfg.member && other != id && !c.gone(other) {
-			rank++
+			f.stagger += failoverStagger
 		}
 	}
-	c.campaignAfter(failoverFirstDelay + rank*failoverStagger)
+	c.campaignAfter(failoverFirstDelay + f.stagger)
 }
 
 func (c *core) campaignAfter(delay int) {
@@ -107,20 +110,29 @@ func (c *core) failingOver() bool {
 
 // onCampaignTurn campaigns, and again when all others have had their turn: a pre-vote that came early got no answer.
 func (c *core) onCampaignTurn(turn int) {
-	if turn != c.failover.turn || !c.failingOver() || c.isLearner() {
+	if turn != c.failover.turn || !c.failingOver() {
 		return
 	}
-	if !c.stalled() {
+	c.failover.supported = 0
+	if !c.stalled() && !c.isLearner() {
 		_ = c.node.Campaign() // a local message has no error
 	}
 	c.campaignAfter(max(1, len(c.conf.GetVoters())-1) * failoverStagger)
 }
 
-// admitPreVote keeps two campaigns of a failover apart. This member yields to one that it would vote for. If both are
-// under way with equal logs, the lower ID wins.
+// admitPreVote keeps two campaigns of a failover apart. Raft grants any number of pre-votes, and two winners would split
+// the real vote, so this member supports one campaign at a time and gives up its own for it. If both are under way with
+// equal logs, the lower ID wins.
 func (c *core) admitPreVote(m *raftpb.Message) bool {
 	if !c.failingOver() {
 		return true
+	}
+	f := &c.failover
+	switch {
+	case m.GetType() == raftpb.MsgPreVoteResp:
+		return f.supported == 0
+	case f.supported != 0:
+		return f.supported == m.GetFrom()
 	}
 	last := c.log.last()
 	switch order := cmp.Or(cmp.Compare(proto.Term(m.GetLogTerm()), c.termAt(proto.Index(last))),
@@ -129,7 +141,8 @@ func (c *core) admitPreVote(m *raftpb.Message) bool {
 		c.node.BasicStatus().RaftState == raft.StatePreCandidate:
 		return false
 	case order >= 0:
-		c.campaignAfter(failoverYield)
+		f.supported = m.GetFrom()
+		c.campaignAfter(failoverYield + f.stagger)
 	}
 	return true
 }

@@ -45,6 +45,27 @@ func TestFailover_ElectsWhoeverHasTheLog(t *testing.T) {
 	}
 }
 
+func TestFailover_SupportsOneCampaignAtATime(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, a, b := r.roles()
+	granted := map[proto.MemberID]bool{}
+	r.lose = func(m *raftpb.Message) bool {
+		if m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject() {
+			granted[proto.MemberID(m.GetTo())] = true
+		}
+		return true
+	}
+	a.client.ReportDown(leader.id)
+	term := uint64(a.client.Status().Term)
+	for _, from := range []*rigMember{b, leader} {
+		a.client.Receive(&raftpb.Message{Type: raftpb.MsgPreVote.Enum(), From: new(uint64(from.id)), To: new(uint64(a.id)),
+			Term: new(term + 1), LogTerm: &term, Index: new(uint64(1000))})
+	}
+	if r.settle(); len(granted) != 1 || !granted[b.id] {
+		t.Errorf("granted to %v, want only %v", granted, b.id)
+	}
+}
+
 func TestFailover_OneMistakenFollowerChangesNothing(t *testing.T) {
 	r := newClusterRig(t, 1)
 	leader, a, b := r.roles()

@@ -32,7 +32,7 @@ func (c *core) onReceive(m *raftpb.Message) {
 			return // it answers entries that this member never sent
 		}
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.electionTicks)
-	case raftpb.MsgPreVote:
+	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
 		if !c.admitPreVote(m) {
 			return
 		}
