@@ -1,0 +1,153 @@
+# For `promtool test rules`. Each alert must fire for the instance "bad" and not for "good". One sample per minute.
+rule_files: [../../../docs/deploy/alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_actor_busy_age_seconds{job="troupe",instance="good",kind="raft"}', values: 1x40}
+      - {series: 'troupe_actor_busy_age_seconds{job="troupe",instance="bad",kind="raft"}', values: 0+60x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeActorStuck",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_actor_mailbox_rejected_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 0x26 500x13}
+      - {series: 'troupe_actor_mailbox_rejected_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMailboxRejecting",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_actor_mailbox_dropped_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 5x40}
+      - {series: 'troupe_actor_mailbox_dropped_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMailboxDropping",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="good",kind="raft",lane="normal",le="0.25"}', values: 0+100x40}
+      - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="bad",kind="raft",lane="normal",le="0.25"}', values: 0x40}
+      - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="good",kind="raft",lane="normal",le="1"}', values: 0+100x40}
+      - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="bad",kind="raft",lane="normal",le="1"}', values: 0+100x40}
+      - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="good",kind="raft",lane="normal",le="+Inf"}', values: 0+100x40}
+      - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="bad",kind="raft",lane="normal",le="+Inf"}', values: 0+100x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMailboxSlow",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_actor_feed_resyncs_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 5x40}
+      - {series: 'troupe_actor_feed_resyncs_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeWatchesResyncing",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_actor_restarts_total{job="troupe",instance="good",kind="raft"}', values: 5x40}
+      - {series: 'troupe_actor_restarts_total{job="troupe",instance="bad",kind="raft"}', values: 0+10x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeActorRestarted",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_gateway_rejected_total{job="troupe",instance="good"}', values: 5x40}
+      - {series: 'troupe_gateway_rejected_total{job="troupe",instance="bad"}', values: 0+10x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeGatewayRejecting",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="good"}', values: 1x28 0 0 1x9}
+      - {series: 'up{job="troupe",instance="bad"}', values: 0x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMemberDown",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="troupe",instance="good"}', values: 1x29 0 1x9}
+      - {series: 'etcd_server_has_leader{job="troupe",instance="bad"}', values: 0x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeNoLeader",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'etcd_server_leader_changes_seen_total{job="troupe",instance="good"}', values: 1x20 2 3 4x17}
+      - {series: 'etcd_server_leader_changes_seen_total{job="troupe",instance="bad"}', values: 0+1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeFrequentElections",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'etcd_debugging_server_alarms{job="troupe",instance="good",alarm_type="NOSPACE"}', values: 0x40}
+      - {series: 'etcd_debugging_server_alarms{job="troupe",instance="bad",alarm_type="NOSPACE"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeAlarm",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_store_disk_full{job="troupe",instance="good"}', values: 0x40}
+      - {series: 'troupe_store_disk_full{job="troupe",instance="bad"}', values: 0x40}
+      - {series: 'troupe_raft_log_full{job="troupe",instance="good"}', values: 0x40}
+      - {series: 'troupe_raft_log_full{job="troupe",instance="bad"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeDiskFull",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="troupe",instance="good"}', values: 79x40}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="troupe",instance="bad"}', values: 81x40}
+      - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="good"}', values: 100x40}
+      - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="bad"}', values: 100x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeQuotaNearlyFull",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="good",le="0.128"}', values: 0+100x40}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="bad",le="0.128"}', values: 0x40}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="good",le="0.512"}', values: 0+100x40}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="bad",le="0.512"}', values: 0+100x40}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="good",le="+Inf"}', values: 0+100x40}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="bad",le="+Inf"}', values: 0+100x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeSlowFsync",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_tls_certificate_expiry_timestamp_seconds{job="troupe",instance="good",flag="cert-file"}', values: 1296000x40}
+      - {series: 'troupe_tls_certificate_expiry_timestamp_seconds{job="troupe",instance="bad",flag="cert-file"}', values: 1123200x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeCertificateExpiring",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_backup_failures_total{job="troupe",instance="good"}', values: 5x40}
+      - {series: 'troupe_backup_failures_total{job="troupe",instance="bad"}', values: 0+10x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeBackupFailing",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_backup_age_seconds{job="troupe",instance="good"}', values: 4000x40}
+      - {series: 'troupe_backup_age_seconds{job="troupe",instance="bad"}', values: 7000+60x40}
+      - {series: 'troupe_backup_interval_seconds{job="troupe",instance="good"}', values: 3600x40}
+      - {series: 'troupe_backup_interval_seconds{job="troupe",instance="bad"}', values: 3600x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeBackupOld",instance="bad"}', value: 1}]
