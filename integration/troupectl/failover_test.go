@@ -68,11 +68,10 @@ func TestWatchFailover(t *testing.T) {
 		alone.diagnoses(t, "no quorum", "watch", "k1")
 		equal(t, alone.ok(t, "get", "k1", "--consistency=s"), "k1\n\n")
 		matches(t, alone.ok(t, "status", "--cluster"), isolated.Name+` .* no quorum\n`)
-		if kind == harness.Troupe {
-			for range 6 {
-				equal(t, all.ok(t, "get", "k20"), "k20\n\n")
-			}
+		for range 6 {
+			equal(t, all.ok(t, "get", "k20"), "k20\n\n")
 		}
+		alone.diagnoses(t, "no quorum", "del", "k1")
 		cluster.Heal()
 
 		killed := watchedLeader()

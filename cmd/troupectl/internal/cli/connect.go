@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
 	"troupe/cmd/clientconfig"
@@ -17,7 +19,21 @@ import (
 // Client connects to all endpoints and uses those that have a quorum. ctx limits only the connecting. The caller
 // closes the client.
 func (e *Env) Client(ctx context.Context) (*clientv3.Client, error) {
-	return e.connect(ctx, clientconfig.HealthChecked(e.endpoints...))
+	config := clientconfig.HealthChecked(e.endpoints...)
+	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(skipLeaderless))
+	return e.connect(ctx, config)
+}
+
+// skipLeaderless moves a request to the next endpoint while members have no leader. Health checks are not enough,
+// because a partitioned etcd member passes them. Writes are safe to repeat: they are refused before they are proposed.
+func skipLeaderless(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	for ctx = clientv3.WithRequireLeader(ctx); ; time.Sleep(50 * time.Millisecond) {
+		if err := invoke(ctx, method, request, reply, conn, opts...); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
+			return err // includes the end of ctx
+		}
+	}
 }
 
 // AnyMember is like Client, but also uses members without a quorum.
@@ -79,7 +95,7 @@ func Call[T any](ctx context.Context, e *Env, connect Connector,
 	defer cancel()
 	response, err = request(limited, client)
 	if Unavailable(err) {
-		err = e.Explain(ctx, fmt.Sprintf("no response (%v); a change may still take effect", plain(err)))
+		err = e.Explain(ctx, fmt.Sprintf("no response (%v); if this was a write, it may still take effect", plain(err)))
 	}
 	return response, err
 }
