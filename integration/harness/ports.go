@@ -29,13 +29,15 @@ type port struct {
 }
 
 // reservePort finds a port that nobody listens on and nobody else has reserved.
-func reservePort() (*port, error) {
+func reservePort() (*port, error) { return reservePortIn(portFirst, portLast) }
+
+func reservePortIn(first, last int) (*port, error) {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("troupe-ports-%d", os.Getuid()))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	for range portTriesMax {
-		number := portFirst + rand.IntN(portLast-portFirst+1)
+	for range min(portTriesMax, last-first+1) {
+		number := first + rand.IntN(last-first+1)
 		lock, err := os.OpenFile(filepath.Join(dir, fmt.Sprint(number)), os.O_CREATE|os.O_RDWR, 0o644)
 		if err != nil {
 			return nil, err

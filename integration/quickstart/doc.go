@@ -1,0 +1,2 @@
+// Package quickstart runs the README's quick start.
+package quickstart
