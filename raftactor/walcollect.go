@@ -147,7 +147,9 @@ func (c *logCollector) entry(entry *raftpb.Entry) error {
 		return errEntryCommitted
 	}
 	if !c.started && index <= c.floor {
-		return nil // it overwrote entries of a segment that is gone; the snapshot that let that go is still to come
+		// A new leader overwrote entries of a purged segment. The log is complete from here on, so a snapshot record
+		// below the index in the first segment's name can start it.
+		c.floor, c.chain = index-1, entryChain{base: index - 1}
 	}
 	err := c.chain.add(entry)
 	if c.ahead == nil || c.ahead.passed {
