@@ -20,13 +20,13 @@ func (f facts) server() *member {
 
 // link reports whether any member that has a leader is connected to m, and whether one of them could tell.
 func (f facts) link(m *member) (connected, known bool) {
-	for _, peer := range f.members {
-		if peer != m && peer.follows() && peer.metrics != nil {
-			known = true
-			connected = connected || value(peer.metrics.find(activePeers, "Remote", m.ID)) > 0
-		}
+	peers := filter(f.members, func(p *member) bool { return p != m && p.follows() && p.metrics != nil })
+	if troupes := filter(peers, (*member).isTroupe); len(troupes) > 0 {
+		peers = troupes // etcd can report a frozen peer as active
 	}
-	return connected, known
+	return slices.ContainsFunc(peers, func(p *member) bool {
+		return value(p.metrics.find(activePeers, "Remote", m.ID)) > 0
+	}), len(peers) > 0
 }
 
 func (j *judgement) reachability() {
@@ -40,7 +40,7 @@ func (j *judgement) reachability() {
 		case j.listError != "":
 		case !m.answers() && connected:
 			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
-				"Check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
+				"If it is not hung, check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
 		case !m.answers() && known && server != nil && len(j.hashGroups()) < 2:
 			j.find(warning, m, "is down: "+m.statusError, "Start it. Only if it is lost for good, remove it:",
 				j.command(server, "troupectl", "member", "remove", m.ID))

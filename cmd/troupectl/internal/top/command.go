@@ -63,7 +63,7 @@ func (v *viewer) run(ctx context.Context) error {
 	f.setMembers(members)
 	if out, ok := v.env.Out.(*os.File); ok && cli.IsTerminal(out) && os.Getenv("TERM") != "dumb" &&
 		!v.once && !v.env.JSON() {
-		return v.live(ctx, out, f)
+		return v.live(ctx, out, f, members)
 	}
 	roster.Each(f.Members, func(i int, m member) { f.Members[i] = v.fetch(ctx, m) })
 	if ctx.Err() != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -22,7 +21,7 @@ const (
 )
 
 // live redraws until the user quits. Each member has at most one request in flight, and none delays another.
-func (v *viewer) live(ctx context.Context, out *os.File, f frame) error {
+func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster.Member) error {
 	ctx, quit := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
 	defer quit()
 	s, err := openScreen(v.env.In, out, quit)
@@ -31,7 +30,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame) error {
 	}
 	defer s.close()
 	results, lists, inFlight := make(chan member), make(chan []roster.Member), map[string]bool{}
-	go v.relist(ctx, lists)
+	go v.relist(ctx, known, lists)
 	for redraw := time.Tick(redrawInterval); ; {
 		select {
 		case <-ctx.Done():
@@ -64,8 +63,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame) error {
 }
 
 // relist follows membership changes, also after the members in --endpoints have left.
-func (v *viewer) relist(ctx context.Context, lists chan<- []roster.Member) {
-	var known []string
+func (v *viewer) relist(ctx context.Context, known []roster.Member, lists chan<- []roster.Member) {
 	for tick := time.Tick(listInterval); ; {
 		select {
 		case <-ctx.Done():
@@ -73,16 +71,13 @@ func (v *viewer) relist(ctx context.Context, lists chan<- []roster.Member) {
 		case <-tick:
 		}
 		members, err := roster.Find(ctx, v.env, v.env.Endpoints())
-		if err != nil {
-			if members, err = roster.Find(ctx, v.env, known); err != nil {
-				continue
-			}
+		for i := 0; err != nil && i < len(known); i++ {
+			members, err = roster.Find(ctx, v.env, known[i].Endpoints)
 		}
-		known = nil
-		for _, m := range members {
-			known = slices.Concat(known, m.Endpoints)
+		if err == nil {
+			known = members
+			send(ctx, lists, members)
 		}
-		send(ctx, lists, members)
 	}
 }
 
