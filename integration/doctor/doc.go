@@ -1,0 +1,2 @@
+// Package doctor tests troupectl doctor and troupectl top against real clusters with staged problems.
+package doctor
