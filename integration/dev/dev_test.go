@@ -25,8 +25,8 @@ func TestDev_SurvivesAKilledMemberAndKeepsItsData(t *testing.T) {
 			t.Errorf("%s: status %d", url, status)
 		}
 	}
-	try := strings.Fields(c.await(`Try: +etcdctl (.*)`)[1])
-	if out := harness.Run(t, harness.Command{Program: harness.Peer(t, "etcdctl"), Args: try}); out.Code != 0 {
+	try := strings.Fields(c.await(`Try: +troupectl (.*)`)[1])
+	if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: try}); out.Code != 0 {
 		t.Errorf("the suggested command: %+v", out)
 	}
 	log, err := os.ReadFile(c.await(`(?m)^m2 .* (\S+\.log)$`)[1])

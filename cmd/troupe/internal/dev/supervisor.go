@@ -146,7 +146,7 @@ func (s *supervisor) announce() {
 	_ = table.Flush() // nobody is left to tell if the output is closed
 	fmt.Fprintf(s.out, `
 Debug page: %s/debug/actors
-Try:        etcdctl --endpoints=%s endpoint status -w table
+Try:        troupectl --endpoints=%s status
 
 The cluster is ready. Ctrl-C stops it and keeps the data.
 `, endpoints[0], strings.Join(endpoints, ","))
