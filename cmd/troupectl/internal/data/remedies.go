@@ -13,7 +13,7 @@ import (
 // remedies lists the ways to recover, by how much they save.
 func (v *verifier) remedies() (all []remedy) {
 	if v.wal != nil && v.db != nil && !v.inconsistent {
-		return []remedy{{"Nothing is lost: a start does not need these files. Set them aside.", setAside(v.expendable...)}}
+		return []remedy{{"Nothing is lost: troupe starts without these files. Set them aside.", setAside(v.expendable...)}}
 	}
 	if v.wal != nil && v.db == nil && v.wal.Start.Index == 0 {
 		all = append(all, remedy{

@@ -1,0 +1,75 @@
+package backup
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+func overwrite(t *testing.T, path string, offset int, content []byte) {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	must(t, err)
+	defer f.Close()
+	_, err = f.WriteAt(content, int64(offset))
+	must(t, err)
+}
+
+// verifyData also requires that the check changes nothing.
+func verifyData(t *testing.T, dir string) harness.Output {
+	before := listing(t, dir)
+	out := troupectl(t, "data", "verify", dir, "-wjson")
+	equal(t, "files", listing(t, dir), before)
+	return out
+}
+
+// repair expects damage and runs the first remedy as printed.
+func repair(t *testing.T, dir, damage string) {
+	t.Helper()
+	out := verifyData(t, dir)
+	fails(t, out, damage)
+	succeeds(t, shell(t, strings.Join(decode(t, out.Stdout).Remedies[0].Commands, "\n")))
+}
+
+func TestDataVerify(t *testing.T) {
+	t.Parallel()
+	fails(t, verifyData(t, t.TempDir()), "not the data directory")
+	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
+		t.Run(kind.String(), func(t *testing.T) {
+			t.Parallel()
+			s := harness.Start(t, harness.Options{Kind: kind, Dir: t.TempDir() + "/it's data"})
+			put(t, s, "key")
+			fails(t, troupectl(t, "data", "verify", s.Dir), "in use")
+			s.Kill(t)
+			succeeds(t, verifyData(t, s.Dir))
+
+			segment := glob(t, s.Dir+"/member/wal/*.wal")[0]
+			overwrite(t, segment, 1<<20, []byte("a later sector of an unfinished write"))
+			equal(t, "torn tail noted", strings.Contains(succeeds(t, verifyData(t, s.Dir)), "torn"), true)
+
+			must(t, os.Truncate(s.Dir+"/member/snap/db", 9000))
+			repair(t, s.Dir, `"database","status":"damaged"`)
+			s.UseKind(t, harness.Troupe)
+			s.Start(t)
+			wantKey(t, s, "key")
+			s.Terminate(t)
+
+			overwrite(t, segment, bytes.Index(read(t, segment), []byte(value)), []byte("X"))
+			repair(t, s.Dir, "the checksum does not match")
+			old := s.Dir
+			s.Dir += ".new"
+			overwrite(t, glob(t, s.Dir+"/member/snap/*.snap")[0], 100, []byte{0xff})
+			repair(t, s.Dir, `"snap","status":"damaged"`)
+			succeeds(t, verifyData(t, s.Dir))
+			s.UseKind(t, kind)
+			s.Start(t)
+			wantKey(t, s, "key")
+			s.Kill(t)
+
+			fails(t, troupectl(t, "data", "verify", old, "--wal-dir", s.Dir+"/member/wal"), "another cluster")
+			fails(t, troupectl(t, "data", "verify", s.Dir, "--wal-dir", t.TempDir()), "holds no WAL")
+		})
+	}
+}

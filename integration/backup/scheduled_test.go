@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+func await(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	harness.Eventually(t, timeout, what, func() error {
+		if !condition() {
+			return os.ErrDeadlineExceeded
+		}
+		return nil
+	})
+}
+
+func awaitBackups(t *testing.T, s *harness.Server, n int) {
+	t.Helper()
+	await(t, "backups", func() bool {
+		return strings.Count(strings.Join(s.Log().Lines(), "\n"), "saved a scheduled backup") >= n
+	})
+}
+
+func TestScheduled_SharedDirectoryAndLostQuorum(t *testing.T) {
+	t.Parallel()
+	dir, file := t.TempDir()+"/backups", t.TempDir()+"/backup.db"
+	c := clustertest.Start(t, clustertest.Options{
+		Env: []string{"TROUPE_BACKUP_DIR=" + dir, "TROUPE_BACKUP_INTERVAL=1s", "ETCD_BACKUP_KEEP=1"},
+	})
+	for _, m := range c.Members {
+		awaitBackups(t, m.Server, 2)
+	}
+	last := c.Leader(t)
+	others := c.Others(last)
+	others[0].Kill(t)
+	out := troupectl(t, "snapshot", "save", file, "-wjson", "--command-timeout=1m", "--endpoints",
+		others[0].URL+","+last.URL)
+	equal(t, "endpoint", decode(t, succeeds(t, out)).Endpoint, last.URL)
+	others[1].Kill(t)
+	before := last.Metric(t, "troupe_backup_failures_total")
+	await(t, "a failure", func() bool { return last.Metric(t, "troupe_backup_failures_total") > before })
+	equal(t, "backups", len(glob(t, dir+"/"+last.Name+"-*.db")), 1)
+	for _, m := range c.Members {
+		succeeds(t, troupectl(t, "snapshot", "verify", glob(t, dir+"/"+m.Name+"-*.db")[0]))
+	}
+	out = troupectl(t, "snapshot", "save", file, "--endpoints", last.URL)
+	succeeds(t, out)
+	equal(t, "warning", strings.Contains(out.Stderr, "no quorum"), true)
+}
+
+func TestScheduled_RestartLossAndRestore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	m := c.Members[0]
+	put(t, m.Server, "key")
+	m.Terminate(t)
+	config := t.TempDir() + "/troupe.yaml"
+	must(t, os.WriteFile(config, fmt.Appendf(nil, "{name: %s, data-dir: %q, listen-client-urls: %q, listen-peer-urls: %q,"+
+		" backup-dir: %q, backup-interval: 876000h, backup-keep: 1}", m.Name, m.Dir, m.URL, m.PeerURL, dir), 0o600))
+	m.SetArgs("--config-file", config)
+	m.Start(t)
+	awaitBackups(t, m.Server, 1)
+	m.Terminate(t)
+	listing(t, dir)
+
+	first := glob(t, dir+"/*")[0]
+	good := dir + "/" + m.Name + "-20000101T000000Z" + first[strings.LastIndex(first, "Z-rev")+1:]
+	must(t, os.Rename(first, good))
+	m.Start(t)
+	await(t, "the old backup's age", func() bool { return m.Metric(t, "troupe_backup_age_seconds") > 1e8 })
+	m.Terminate(t)
+
+	// The same flags make a new cluster with the same IDs, and it passes the old one's revision.
+	must(t, os.RemoveAll(m.Dir))
+	m.SetArgs("--backup-dir", dir, "--backup-interval=1s", "--backup-keep=1")
+	m.Start(t)
+	put(t, m.Server, "other")
+	awaitBackups(t, m.Server, 3)
+	m.Terminate(t)
+
+	s := harness.New(t, harness.Options{})
+	succeeds(t, etcdutl(t, restoreArgs(good, s)...))
+	s.Start(t)
+	wantKey(t, s, "key")
+}
+
+func TestScheduled_TroubleDoesNotReachTheMember(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir() + "/backups"
+	must(t, os.WriteFile(dir, nil, 0o600))
+	s := harness.Start(t, harness.Options{Args: []string{"--backup-dir", dir, "--backup-interval=1s"}})
+	await(t, "a failure", func() bool { return s.Log().Contains("not a directory") })
+	must(t, os.Remove(dir))
+	awaitBackups(t, s, 1)
+	s.Terminate(t)
+
+	// Opening a FIFO blocks the scheduler in a system call, as a dead disk does.
+	must(t, os.Remove(s.Dir+"/member/backup-series"))
+	must(t, syscall.Mkfifo(s.Dir+"/member/backup-series", 0o600))
+	s.Start(t)
+	put(t, s, "key")
+	s.Terminate(t)
+
+	for reason, args := range map[string][]string{
+		"need --backup-dir": {"--backup-keep=3"},
+		"at least 1s":       {"--backup-dir", dir, "--backup-interval=0s"},
+		"negative":          {"--backup-dir", dir, "--backup-keep=-1"},
+		"must be outside":   {"--backup-dir", s.Dir + "/backups"},
+	} {
+		s.SetArgs(args...)
+		must(t, s.Launch())
+		fails(t, harness.Output{Code: s.ExitCode(t), Stderr: s.Log().Ending()}, reason)
+	}
+}

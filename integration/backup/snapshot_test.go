@@ -1,0 +1,196 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// A backup passes through both servers and both sets of tools. Each restore must move the revision forward, cancel old
+// watches (etcd#16028), and keep leased keys (etcd#7192) and users.
+func TestT37_RoundTrip(t *testing.T) {
+	t.Parallel()
+	const root = "--user=root:secret"
+	s, ctx := harness.Start(t, harness.Options{Args: []string{"--bcrypt-cost=4"}}), harness.Context(t, 5*timeout)
+	client, file := s.Client(t), t.TempDir()+"/backup.db"
+	lease, err := client.Grant(ctx, 3600)
+	must(t, err)
+	_, err = client.Put(ctx, "leased", value, clientv3.WithLease(lease.ID))
+	must(t, err)
+	revision := put(t, s, "plain")
+	s.MustCtl(t, "user", "add", "root:secret")
+	s.MustCtl(t, "auth", "enable")
+	fails(t, troupectl(t, "snapshot", "save", file, "--endpoints", s.URL), "--user")
+	for _, step := range []struct {
+		etcdctlSaves bool
+		restore      func(*testing.T, ...string) harness.Output
+		server       harness.Kind
+	}{{false, troupectl, harness.Etcd}, {false, etcdutl, harness.Troupe}, {true, troupectl, harness.Troupe}} {
+		if step.etcdctlSaves {
+			s.MustCtl(t, root, "snapshot", "save", file)
+		} else {
+			succeeds(t, troupectl(t, root, "snapshot", "save", file, "--endpoints", s.URL))
+		}
+		equal(t, "saved revision", decode(t, succeeds(t, troupectl(t, "snapshot", "verify", file, "-wjson"))).Revision,
+			revision)
+		s.Kill(t)
+		wal := "--wal-dir=" + t.TempDir() + "/wal"
+		s = harness.New(t, harness.Options{Kind: step.server, Args: []string{wal}})
+		succeeds(t, step.restore(t, restoreArgs(file, s, wal, "--bump-revision=1000", "--mark-compacted")...))
+		listing(t, s.Dir)
+		succeeds(t, troupectl(t, "data", "verify", s.Dir, wal))
+		s.Start(t)
+		fails(t, s.Ctl(t, "get", "plain"), "user name is empty")
+		wantKey(t, s, "plain", root)
+		client, err = clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, Username: "root", Password: "secret"})
+		must(t, err)
+		watched := <-client.Watch(ctx, "plain", clientv3.WithRev(revision+1))
+		equal(t, "old watch", watched.Err(), rpctypes.ErrCompacted)
+		left, err := client.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
+		must(t, err)
+		equal(t, "leased keys", fmt.Sprintf("%s", left.Keys), "[leased]")
+		revision += 1000
+		equal(t, "restored revision", left.Revision, revision)
+		client.Close()
+	}
+}
+
+// savedBackup returns a backup with the key "key", and the server that it came from.
+func savedBackup(t *testing.T) (string, *harness.Server) {
+	s, dir := harness.Start(t, harness.Options{}), t.TempDir()
+	put(t, s, "key")
+	out := troupectl(t, "snapshot", "save", dir+"/backup.db", "--endpoints", s.URL)
+	succeeds(t, out)
+	equal(t, "progress without a terminal", out.Stderr, "")
+	equal(t, "files", strings.Count(listing(t, dir), "\n"), 1)
+	return dir + "/backup.db", s
+}
+
+func TestMembersRestoredByEitherToolFormOneCluster(t *testing.T) {
+	t.Parallel()
+	file, _ := savedBackup(t)
+	c := clustertest.New(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Etcd, harness.Troupe}})
+	hashes := map[int64]bool{}
+	for i, tool := range []func(*testing.T, ...string) harness.Output{troupectl, troupectl, etcdutl} {
+		m := c.Members[i]
+		succeeds(t, tool(t, restoreArgs(file, m.Server, "--name", m.Name, "--initial-cluster", c.InitialCluster(),
+			"--initial-cluster-token=new", "--bump-revision=7", "--mark-compacted")...))
+		hashes[decode(t, succeeds(t, etcdutl(t, "snapshot", "status", m.Dir+"/member/snap/db", "-wjson"))).Hash] = true
+	}
+	equal(t, "different databases", len(hashes), 1)
+	c.Start(t)
+	c.Converge(t)
+	wantKey(t, c.Members[1].Server, "key")
+}
+
+func TestT37_RefusalsLeaveNothing(t *testing.T) {
+	t.Parallel()
+	file, s := savedBackup(t)
+	good, bad, target := read(t, file), t.TempDir()+"/bad.db", t.TempDir()
+	restore := []string{"snapshot", "restore", "--data-dir", target + "/a/data", "--wal-dir", target + "/a/wal"}
+	noPages := slices.Clone(good[:len(good)-sha256.Size])
+	clear(noPages[2*os.Getpagesize():])
+	sum := sha256.Sum256(noPages)
+	for reason, contents := range map[string][][]byte{
+		"does not match": {bytes.Replace(good, []byte("payload"), []byte("Payload"), 1), good[:len(good)-4096]},
+		"truncated":      {nil, good[:len(good)-1], good[:len(good)-sha256.Size]},
+		"damaged":        {append(noPages, sum[:]...)},
+	} {
+		for _, content := range contents {
+			must(t, os.WriteFile(bad, content, 0o600))
+			fails(t, troupectl(t, "snapshot", "verify", bad), reason)
+			fails(t, troupectl(t, append(restore, bad)...), reason)
+		}
+	}
+	for reason, args := range map[string][]string{
+		"used together":     {file, "--bump-revision=1"},
+		"exceeds the limit": {file, "--bump-revision=18446744073709551615", "--mark-compacted"},
+		"is not in":         {file, "--name=other"},
+		"duplicate":         {file, "--initial-cluster=default=http://127.0.0.1:1,b=http://127.0.0.1:1"},
+		"differs":           {file, "--initial-cluster=default=http://127.0.0.1:1"},
+		"is not empty":      {file, "--data-dir", s.Dir},
+		`.wal"`:             {file, "--wal-dir", s.Dir + "/member/wal"},
+		"in use":            {s.Dir + "/member/snap/db", "--skip-hash-check"},
+		"not a regular":     {target},
+	} {
+		fails(t, troupectl(t, append(restore, args...)...), reason)
+	}
+	// A file size limit stands in for a full disk: for the database, the WAL and a download.
+	fails(t, shell(t, `ulimit -f 8; troupectl "$@"`, append(restore, file)...), "too large")
+	fails(t, shell(t, `ulimit -f 8000; troupectl "$@"`, append(restore, file)...), "create the WAL")
+	fails(t, shell(t, `ulimit -f 8; troupectl snapshot save "$@"`, target+"/b.db", "--endpoints", s.URL), "too large")
+	equal(t, "left behind", listing(t, target), "")
+}
+
+// brokenMember sends the beginning of a snapshot and then calls end.
+type brokenMember struct {
+	pb.UnimplementedMaintenanceServer
+	pb.UnimplementedClusterServer
+	end func(context.Context) error
+}
+
+func (brokenMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	return &pb.StatusResponse{}, nil
+}
+
+func (brokenMember) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	return &pb.MemberListResponse{}, nil
+}
+
+func (m brokenMember) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
+	err := stream.Send(&pb.SnapshotResponse{Blob: make([]byte, 4096+sha256.Size), RemainingBytes: 4096})
+	return errors.Join(err, m.end(stream.Context()))
+}
+
+func TestT37_BrokenDownloadKeepsTheOldFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/backup.db", []byte("old"), 0o600))
+	before := listing(t, dir)
+	for _, reason := range []string{"does not match", "Unavailable", "interrupted"} {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		must(t, err)
+		program := harness.TroupeCtlPath(t)
+		cmd := exec.CommandContext(harness.Context(t, timeout), program, "snapshot", "save", dir+"/backup.db",
+			"--dial-timeout=30s", "--endpoints", listener.Addr().String())
+		var stderr strings.Builder
+		cmd.Stderr, cmd.Env = &stderr, []string{}
+		must(t, cmd.Start())
+		server := grpc.NewServer()
+		member := brokenMember{end: func(ctx context.Context) error {
+			switch reason {
+			case "Unavailable":
+				go server.Stop()
+			case "interrupted":
+				cmd.Process.Signal(os.Interrupt)
+			default:
+				return nil
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		pb.RegisterMaintenanceServer(server, member)
+		pb.RegisterClusterServer(server, member)
+		go func() { _ = server.Serve(listener) }()
+		_ = cmd.Wait() // the exit code is checked below
+		server.Stop()
+		fails(t, harness.Output{Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}, reason)
+		equal(t, "files", listing(t, dir), before)
+	}
+}
