@@ -120,9 +120,9 @@ func (c *core) onCampaignTurn(turn int) {
 	c.campaignAfter(max(1, len(c.conf.GetVoters())-1) * failoverStagger)
 }
 
-// admitPreVote keeps two campaigns of a failover apart. Raft grants any number of pre-votes, and two winners would split
-// the real vote, so this member supports one campaign at a time and gives up its own for it. If both are under way with
-// equal logs, the lower ID wins.
+// admitPreVote keeps two campaigns of a failover apart. Raft grants any number of pre-votes, and two winners would
+// split the real vote, so this member supports one campaign at a time and gives up its own for it. If both are under
+// way with equal logs, the lower ID wins.
 func (c *core) admitPreVote(m *raftpb.Message) bool {
 	if !c.failingOver() {
 		return true

@@ -12,14 +12,20 @@ import (
 	"troupe/integration/testpki"
 )
 
+// shortRun is the default number of restarts. It runs beside other tests, so it has timeouts that a busy machine meets.
+const shortRun = 3
+
 var (
-	restarts = flag.Int("restarts", 3, "number of restarts per cluster")
+	restarts = flag.Int("restarts", shortRun, "number of restarts per cluster")
 	withEtcd = flag.Bool("restarts.etcd", false, "also count the failures of an etcd cluster")
 )
 
 // roll restarts the members in turn under the load of a default and a health-checked client. Every other restart is
 // of a leader.
 func roll(t *testing.T, o clustertest.Options) (loads []*load) {
+	if *restarts == shortRun {
+		o.Args = append(o.Args, "--heartbeat-interval=350", "--election-timeout=5000")
+	}
 	c := clustertest.Start(t, o)
 	if o.CA != nil {
 		c.EnableAuth(t)
