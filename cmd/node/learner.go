@@ -19,13 +19,8 @@ func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
 	return m.t.Meta.Member, m.t.LearnerPolicy()
 }
 
-// learnerAsker asks learners over the peer port, unless peers has its own way, as a simulated network may.
-func (t *Troupe) learnerAsker(peers raftactor.Peers) raftactor.AskLearner {
-	if own, ok := peers.(interface {
-		AskLearner(proto.Member, func(proto.LearnerPolicy))
-	}); ok {
-		return own.AskLearner
-	}
+// learnerAsker asks learners over the peer port.
+func (t *Troupe) learnerAsker() raftactor.AskLearner {
 	if t.transport == nil {
 		return nil
 	}

@@ -166,7 +166,7 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport, Expelled: t.fail,
-		AskLearner:   t.learnerAsker(t.transport),
+		AskLearner:   t.learnerAsker(),
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
 		Logger:       t.log, Metrics: t.Registry,
 		Bind: func(c *raftactor.Client) {

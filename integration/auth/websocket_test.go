@@ -35,7 +35,7 @@ func (c caller) watchOverWebsocket(t *testing.T, header string) string {
 	default:
 		options.HTTPHeader.Set(header, c.token)
 	}
-	socket, _, err := websocket.Dial(ctx, c.server.URL+"/v3/watch", options) //nolint:bodyclose // the socket owns it
+	socket, _, err := websocket.Dial(ctx, c.server.URL+"/v3/watch", options)
 	must(t, err)
 	defer func() { _ = socket.CloseNow() }()
 	must(t, socket.Write(ctx, websocket.MessageText, []byte(expand(`{"create_request":{"key":'/a/k'}}`))))

@@ -271,7 +271,7 @@ func TestAuth_Browsers(t *testing.T) {
 		{websocket.DialOptions{HTTPHeader: http.Header{"Cookie": {"token=" + token}, "Origin": {s.URL}}}, false},
 		{websocket.DialOptions{HTTPHeader: http.Header{"Cookie": {"token=" + token}, "Origin": {"null"}}}, true},
 	} {
-		socket, _, err := websocket.Dial(ctx, s.URL+"/v3/watch", &c.options) //nolint:bodyclose // Dial closes it
+		socket, _, err := websocket.Dial(ctx, s.URL+"/v3/watch", &c.options)
 		if err != nil {
 			t.Fatal(err)
 		}
