@@ -86,7 +86,7 @@ func (a *leaseActor) handle(m message) {
 	case ticked: // Handle has advanced the time
 	case changed:
 		a.count(m.changes)
-		a.core.change(m.changes)
+		a.change(m)
 	case reload:
 		if a.core.primary() {
 			a.core.reload(a.table())
@@ -121,6 +121,18 @@ func (a *leaseActor) handle(m message) {
 		}
 	default:
 		actors.Must(false, "lease got a message of unknown kind %T", m)
+	}
+}
+
+// change passes a notice on, unless it waited in the mailbox while this member became primary. Then the table that was
+// read includes it, and granting its leases anew would drop the election timeout that they were given.
+func (a *leaseActor) change(m changed) {
+	if a.cfg.Status == nil || m.term == a.core.term {
+		a.core.change(m.changes)
+		return
+	}
+	for _, c := range m.changes {
+		a.learn(c.Lease.ID)
 	}
 }
 

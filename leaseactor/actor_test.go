@@ -84,6 +84,27 @@ func TestRenew_AsksAfterAPause(t *testing.T) {
 	wantAnswer(t, second, 0, ErrNotPrimary)
 }
 
+func TestNewLeader_KeepsTheExtraElectionTimeout(t *testing.T) {
+	for _, renewed := range []bool{false, true} {
+		m := newModel()
+		c, step, _ := steppedClient(t, m, func(cfg *Config) { cfg.ElectionTimeout = 10 * time.Second })
+		m.status.LeaderTerm = 0
+		m.grant(proto.Lease{ID: 1, TTL: 60}) // its notice waits in the mailbox
+		m.status.LeaderTerm = 2
+		if renewed {
+			ask(t, c, 1)
+		}
+		left := actors.NewReply[Remaining]()
+		if err := c.ref.Tell(actors.Normal, &remaining{1, left}); err != nil {
+			t.Fatal(err)
+		}
+		step.Run(1000)
+		if got, err, _ := left.Poll(); err != nil || got.Seconds != 69 {
+			t.Errorf("renewed %t: %+v, %v", renewed, got, err)
+		}
+	}
+}
+
 // TestRenew_AsksWhileTheDiskStalls is the same for a disk that does not answer.
 func TestRenew_AsksWhileTheDiskStalls(t *testing.T) {
 	m := newModel()

@@ -143,9 +143,14 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 // Changed tells what a batch did to the lease table. It is for the store's turn, after its state was published and
 // before the batch's waiters are answered, and never waits. The slice is shared from then on.
 func (c *Client) Changed(changes []proto.LeaseChange) {
-	if len(changes) > 0 {
-		_ = c.ref.Tell(actors.Control, changed{changes}) // resync never refuses; a stopped actor needs no notice
+	if len(changes) == 0 {
+		return
 	}
+	m := changed{changes: changes}
+	if c.cfg.Status != nil {
+		m.term = c.cfg.Status().LeaderTerm
+	}
+	_ = c.ref.Tell(actors.Control, m) // resync never refuses; a stopped actor needs no notice
 }
 
 // Reload says that a snapshot has replaced the lease table. It never waits.

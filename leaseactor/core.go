@@ -438,12 +438,10 @@ func (c *core) left(id proto.LeaseID, reply actors.Reply[Remaining], fresh bool)
 	}
 }
 
-// extend gives a lease its full time. That may be less than it had as a new leader's.
+// extend gives a lease at least its full time. It keeps what a new leader has added, because the deposed leader may
+// still answer a later renewal.
 func (c *core) extend(l *lease) {
-	l.expiry = c.expiryAfter(l.ttl)
-	if l.expiry < l.timer.at {
-		c.wheel.arm(&l.timer, l.expiry)
-	}
+	l.expiry = max(l.expiry, c.expiryAfter(l.ttl))
 	c.clearCheckpoint(l)
 }
 

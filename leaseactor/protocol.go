@@ -14,7 +14,11 @@ type message interface{ leaseMessage() }
 type ticked struct{}
 
 // changed is what a batch did to the lease table. Told in the store's turn, before the answers of the batch leave.
-type changed struct{ changes []proto.LeaseChange }
+type changed struct {
+	changes []proto.LeaseChange
+	// term is the one in which this member led when the batch was applied, or 0.
+	term proto.Term
+}
 
 // Size counts the changes.
 func (m changed) Size() int { return 64 + 32*len(m.changes) }
