@@ -81,7 +81,11 @@ func (p *promoter) tick(now time.Time, count int) {
 		p.ask(*p.core.members.Member(q.Member), func(policy proto.LearnerPolicy) { p.tell(&learnerAnswered{q, policy}) })
 	}
 	if d.Action != "" {
-		describeDecision(p.log.Info(), d).Msg("proposing an automatic membership change")
+		line := p.log.Info
+		if d.Action == promotion.RemoveDead {
+			line = p.log.Warn // it cannot be undone
+		}
+		describeDecision(line(), d).Msg("proposing an automatic membership change")
 		p.core.proposeDecision(d, actors.ReplyTo(func(_ *proto.Result, err error) { p.tell(&decisionEnded{d, err}) }))
 	}
 }
