@@ -10,7 +10,7 @@ import (
 	"troupe/storeactor"
 )
 
-var statusLearnerReadOnly = status.Error(codes.FailedPrecondition, raftactor.ErrLearnerReadOnly.Error())
+var statusLearnerReadOnly = status.Error(codes.FailedPrecondition, "etcdserver: "+raftactor.ErrLearnerReadOnly.Error())
 
 // learnerServes reports whether this member answers a unary request while it is a learner.
 func (s *Server) learnerServes(in protobuf.Message) bool {
