@@ -24,6 +24,7 @@ const (
 
 // outcomes lists, for each code block, what the screen and dev.log must show before the reader moves on.
 var outcomes = [][]string{
+	{`cluster is ready`},
 	{`m\d +leader`, `OK\nPUT\ngreeting\nhello\n`},
 	{`^(watch: .*\n)*greeting\nhello\n`, `PUT\ngreeting\nstill here\n`, `is down: signal: killed`},
 	{`backup\.db(?s:.*)greeting\nstill here\n`, `cluster is ready`},
@@ -45,6 +46,14 @@ func TestQuickStart(t *testing.T) {
 	if events := strings.Count(sh.read("screen"), "PUT\n"); events != 2 {
 		t.Errorf("the watch printed %d events, want 2", events)
 	}
+}
+
+func TestQuickStartReturnsIfDevFails(t *testing.T) {
+	harness.TroupeOnly(t, "troupe dev")
+	base := harness.FreePorts(t, ports)
+	sh := startShell(t, base)
+	must(t, os.WriteFile(filepath.Join(sh.dir, "troupe-dev.etcd"), nil, 0o600))
+	sh.enter(t, readBlocks(t, base)[0], "not a directory")
 }
 
 // readBlocks returns the quick start's code, with the ports moved to base.
