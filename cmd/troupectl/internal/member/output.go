@@ -92,9 +92,14 @@ func printAdded(w io.Writer, name string, r *clientv3.MemberAddResponse) {
 		}
 	}
 	fmt.Fprintf(w, `
-ETCD_NAME=%q
-ETCD_INITIAL_CLUSTER=%q
-ETCD_INITIAL_ADVERTISE_PEER_URLS=%q
+ETCD_NAME=%s
+ETCD_INITIAL_CLUSTER=%s
+ETCD_INITIAL_ADVERTISE_PEER_URLS=%s
 ETCD_INITIAL_CLUSTER_STATE="existing"
-`, name, strings.Join(cluster, ","), strings.Join(r.Member.GetPeerURLs(), ","))
+`, quote(name), quote(strings.Join(cluster, ",")), quote(strings.Join(r.Member.GetPeerURLs(), ",")))
+}
+
+// quote uses double quotes like etcdctl, but also escapes what a shell would expand between them.
+func quote(s string) string {
+	return strings.NewReplacer("$", `\$`, "`", "\\`").Replace(strconv.Quote(s))
 }
