@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,6 +47,9 @@ func saveCommand(e *cli.Env) *cobra.Command {
 }
 
 func save(ctx context.Context, e *cli.Env, path string) (report, error) {
+	if isMemberDatabase(path) {
+		return report{}, errors.New("it is a member's database; to load a backup, use `troupectl snapshot restore`")
+	}
 	client, endpoint, err := chooseMember(ctx, e)
 	if err != nil {
 		return report{}, err
@@ -62,6 +67,14 @@ func save(ctx context.Context, e *cli.Env, path string) (report, error) {
 		return err
 	})
 	return r, err
+}
+
+// isMemberDatabase reports whether path is the database in a data directory. A running member would not notice that it
+// was replaced, and would keep writing to the deleted file.
+func isMemberDatabase(path string) bool {
+	target, targetErr := os.Stat(path)
+	database, err := os.Stat(filepath.Dir(path) + "/../../member/snap/db")
+	return targetErr == nil && err == nil && os.SameFile(target, database)
 }
 
 func chooseMember(ctx context.Context, e *cli.Env) (*clientv3.Client, string, error) {
