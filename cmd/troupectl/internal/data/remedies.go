@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"regexp"
@@ -33,18 +34,21 @@ func (v *verifier) remedies() (all []remedy) {
 			append(commands, "troupectl member add "+quote(name)+" --peer-urls "+quote(strings.Join(urls, ","))),
 		})
 	}
+	// With the token of an earlier recovery, the new cluster would get the IDs of the damaged one.
+	token := "recovered-" + rand.Text()[:8]
 	flags := fmt.Sprintf("--data-dir %s --name %s --initial-cluster %s --initial-advertise-peer-urls %s "+
-		"--initial-cluster-token recovered --bump-revision 1000000000 --mark-compacted", quote(v.dir+".new"), quote(name),
-		quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")))
+		"--initial-cluster-token %s --bump-revision 1000000000 --mark-compacted", quote(v.dir+".new"), quote(name),
+		quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")), token)
 	if v.db != nil {
 		all = append(all, remedy{
 			fmt.Sprintf("The database saves everything up to revision %d. Unless a backup or another member is newer, "+
-				"make a new cluster from it.", v.db.Revision),
+				"stop all members and make a new cluster from it.", v.db.Revision),
 			[]string{"troupectl snapshot restore " + quote(v.dbPath) + " --skip-hash-check " + flags},
 		})
 	}
 	return append(all, remedy{
-		"Make a new cluster from a backup. Later writes are lost.", []string{"troupectl snapshot restore BACKUP " + flags},
+		"Stop all members and make a new cluster from a backup. Later writes are lost.",
+		[]string{"troupectl snapshot restore BACKUP " + flags},
 	})
 }
 

@@ -76,6 +76,17 @@ func TestConsistency(t *testing.T) {
 	wantReport(t, good, true, "member remove 1")
 }
 
+func TestEachRecoveryGetsANewToken(t *testing.T) {
+	v := &verifier{dir: t.TempDir()}
+	restore := func() string {
+		all := v.remedies()
+		return all[len(all)-1].Commands[0]
+	}
+	if first := restore(); first == restore() {
+		t.Errorf("printed twice: %s", first)
+	}
+}
+
 func TestOldSegmentsAreExpendable(t *testing.T) {
 	dir, segments := newDirectory(t, 12)
 	must(t, os.Truncate(segments[0], 700))
