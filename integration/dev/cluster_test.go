@@ -102,6 +102,12 @@ func (c *cluster) start(program []string, args ...string) {
 		if c.t.Failed() {
 			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group may be gone
 		}
+		_ = cmd.Process.Signal(syscall.SIGTERM) // most tests have stopped it themselves
+		select {
+		case <-exited:
+		case <-time.After(patience):
+			c.t.Error("the cluster did not stop")
+		}
 	})
 	c.cmd, c.exited, c.pids = cmd, exited, nil
 	table := c.await(`(?s).*The cluster is ready`)[0]
