@@ -69,6 +69,9 @@ type keyspaceWalk struct {
 func (w *keyspaceWalk) piece(v *View, most int) (done bool, err error) {
 	done = true
 	v.visit(w.keys, func(e *keyEntry) bool {
+		if len(e.key) == 0 { // the marker of a restore with --bump-revision, which no client can read
+			return true
+		}
 		if string(e.key) != string(w.keys.From) {
 			w.keys.From, w.after = e.key, proto.Version{}
 		}
