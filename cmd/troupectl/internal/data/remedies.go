@@ -11,6 +11,8 @@ import (
 	"troupe/proto"
 )
 
+const unknownName = "NAME"
+
 // remedies lists the ways to recover, by how much they save.
 func (v *verifier) remedies() (all []remedy) {
 	if v.wal != nil && v.db != nil && !v.inconsistent {
@@ -28,9 +30,13 @@ func (v *verifier) remedies() (all []remedy) {
 		if !strings.HasPrefix(v.walDir, v.dir+"/") {
 			commands = append(commands, setAside(v.walDir)...)
 		}
+		advice := "If other members have a quorum, nothing is lost. Replace this one, and start it with the settings " +
+			"that `member add` prints."
+		if name == unknownName {
+			advice += " First look up the values in capitals with `troupectl member list`."
+		}
 		all = append(all, remedy{
-			"If other members have a quorum, nothing is lost. Replace this one, and start it with the settings that " +
-				"`member add` prints.",
+			advice,
 			append(commands, "troupectl member add "+quote(name)+" --peer-urls "+quote(strings.Join(urls, ","))),
 		})
 	}
@@ -70,9 +76,9 @@ func (v *verifier) identity() (id, name string, peerURLs []string) {
 		self = &v.db.Membership.Members[0]
 	}
 	if self == nil {
-		return id, "NAME", []string{"PEER_URL"}
+		return id, unknownName, []string{"PEER_URL"}
 	}
-	return id, cmp.Or(self.Name, "NAME"), self.PeerURLs
+	return id, cmp.Or(self.Name, unknownName), self.PeerURLs
 }
 
 // setAside returns the commands that rename those paths that exist.

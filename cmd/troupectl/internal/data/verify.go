@@ -56,6 +56,10 @@ func verify(dir, walDir string) (*report, error) {
 	if err := v.record(partDatabase, err); err != nil {
 		return nil, err
 	}
+	if _, err := os.Stat(v.walDir); walDir == "" && errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s has no WAL directory: if the member runs with --wal-dir, pass it here too; "+
+			"if the WAL is lost, pass --wal-dir %s to see what can be saved", dir, quote(v.walDir))
+	}
 	if err := cmp.Or(v.record(partWAL, v.checkWAL()), v.checkSnapFiles()); err != nil {
 		return nil, err
 	}
@@ -122,7 +126,7 @@ func (v *verifier) checkWAL() (err error) {
 		return fmt.Errorf("%s at offset %d: %s", later.after, damage.Offset, damage.Reason)
 	}
 	if errors.Is(err, raftactor.ErrLogMissing) {
-		return fmt.Errorf("%s holds no WAL; if the member runs with --wal-dir, pass it here too", v.walDir)
+		return fmt.Errorf("%s holds no WAL; before you repair anything, check that --wal-dir is the member's", v.walDir)
 	}
 	if err != nil {
 		return err

@@ -74,6 +74,23 @@ func TestConsistency(t *testing.T) {
 	must(t, os.Rename(good+"/member/snap/db", behind+"/member/snap/000000000000000a.snap.db"))
 	wantReport(t, behind, false, "finishes installing")
 	wantReport(t, good, true, "member remove 1")
+	wantReport(t, good, true, "troupectl member list")
+}
+
+func TestForgottenWALDirIsNotDamage(t *testing.T) {
+	dir, _ := newDirectory(t, 12)
+	inside, outside := dir+"/member/wal", t.TempDir()+"/wal"
+	must(t, os.Rename(inside, outside))
+	if r, err := verify(dir, ""); err == nil || !strings.Contains(err.Error(), "--wal-dir "+quote(inside)) {
+		t.Fatalf("report %+v, error %v", r, err)
+	}
+	for walDir, damaged := range map[string]bool{outside: false, inside: true} {
+		r, err := verify(dir, walDir)
+		must(t, err)
+		if r.Damaged != damaged {
+			t.Errorf("--wal-dir %s: %+v", walDir, r)
+		}
+	}
 }
 
 func TestEachRecoveryGetsANewToken(t *testing.T) {
