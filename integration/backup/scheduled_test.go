@@ -40,8 +40,7 @@ func TestScheduled_SharedDirectoryAndLostQuorum(t *testing.T) {
 	last := c.Leader(t)
 	others := c.Others(last)
 	others[0].Kill(t)
-	out := troupectl(t, "snapshot", "save", file, "-wjson", "--command-timeout=1m", "--endpoints",
-		others[0].URL+","+last.URL)
+	out := troupectl(t, "snapshot", "save", file, "-wjson", "--endpoints", others[0].URL+","+last.URL)
 	equal(t, "endpoint", decode(t, succeeds(t, out)).Endpoint, last.URL)
 	others[1].Kill(t)
 	before := last.Metric(t, "troupe_backup_failures_total")

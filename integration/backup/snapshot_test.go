@@ -58,6 +58,10 @@ func TestT37_RoundTrip(t *testing.T) {
 		s.Start(t)
 		fails(t, s.Ctl(t, "get", "plain"), "user name is empty")
 		wantKey(t, s, "plain", root)
+		if step.server == harness.Troupe {
+			report := decode(t, succeeds(t, troupectl(t, root, "keyspace", "-wjson", "--endpoints", s.URL)))
+			equal(t, "keys without the bump's marker", report.Total.Keys, 2)
+		}
 		client, err = clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, Username: "root", Password: "secret"})
 		must(t, err)
 		watched := <-client.Watch(ctx, "plain", clientv3.WithRev(revision+1))
@@ -168,9 +172,9 @@ func TestT37_BrokenDownloadKeepsTheOldFile(t *testing.T) {
 		must(t, err)
 		program := harness.TroupeCtlPath(t)
 		cmd := exec.CommandContext(harness.Context(t, timeout), program, "snapshot", "save", dir+"/backup.db",
-			"--dial-timeout=30s", "--endpoints", listener.Addr().String())
+			"--endpoints", listener.Addr().String())
 		var stderr strings.Builder
-		cmd.Stderr, cmd.Env = &stderr, []string{}
+		cmd.Stderr, cmd.Env = &stderr, patient
 		must(t, cmd.Start())
 		server := grpc.NewServer()
 		member := brokenMember{end: func(ctx context.Context) error {

@@ -15,6 +15,9 @@ import (
 
 const timeout = time.Minute
 
+// patient replaces troupectl's default timeouts, which are too short for a busy machine.
+var patient = []string{"ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m"}
+
 // value fills several pages and is easy to find in a file.
 var value = strings.Repeat("payload ", 2000)
 
@@ -33,7 +36,7 @@ func equal[T comparable](t *testing.T, what string, got, want T) {
 }
 
 func troupectl(t *testing.T, args ...string) harness.Output {
-	return harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args})
+	return harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args, Env: patient})
 }
 
 func etcdutl(t *testing.T, args ...string) harness.Output {
@@ -43,7 +46,7 @@ func etcdutl(t *testing.T, args ...string) harness.Output {
 // shell runs a script in which troupectl is the program under test.
 func shell(t *testing.T, script string, args ...string) harness.Output {
 	return harness.Run(t, harness.Command{
-		Program: "sh", Env: []string{"CTL=" + harness.TroupeCtlPath(t)},
+		Program: "sh", Env: append([]string{"CTL=" + harness.TroupeCtlPath(t)}, patient...),
 		Args: append([]string{"-ec", `troupectl() { "$CTL" "$@"; }; ` + script, "sh"}, args...),
 	})
 }
@@ -67,6 +70,7 @@ func fails(t *testing.T, out harness.Output, reason string) {
 type result struct {
 	Revision, Hash int64
 	Endpoint       string
+	Total          struct{ Keys int }
 	Remedies       []struct{ Commands []string }
 }
 

@@ -116,7 +116,10 @@ func TestPages_HostileNamesStayText(t *testing.T) {
 	client, ctx := m.Client(t), harness.Context(t, limit)
 	key := "<xmp>&#\x1b\u202e\xff/+?/"
 	for _, k := range []string{key + "inner/k", strings.Repeat("W", 3000) + "/k", "/registry/pods/web", "plain"} {
-		succeeds(client.Put(ctx, k, "v"))(t)
+		clustertest.Retry(t, "put", func(ctx context.Context) error { // an election may interrupt it
+			_, err := client.Put(ctx, k, "v")
+			return err
+		})
 	}
 	client.Watch(ctx, key)
 	check := func(page, text string) {

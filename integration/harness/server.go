@@ -347,7 +347,13 @@ func (s *Server) Signal(sig syscall.Signal) { s.signal(sig) }
 func (s *Server) Freeze(t testing.TB) {
 	t.Helper()
 	s.signal(syscall.SIGSTOP)
-	Eventually(t, readyTimeout, "the process stands still", func() error { return frozen(s.cmd.Process.Pid) })
+	AwaitStopped(t, s.cmd.Process.Pid)
+}
+
+// AwaitStopped waits until SIGSTOP has stopped every thread of a process. It waits only on Linux.
+func AwaitStopped(t testing.TB, pid int) {
+	t.Helper()
+	Eventually(t, readyTimeout, "the process stands still", func() error { return frozen(pid) })
 }
 
 // Thaw lets a process go on that Freeze has stopped.

@@ -97,6 +97,7 @@ func TestWatchReportsCompactionDuringAnOutage(t *testing.T) {
 		watch := c.start(t, "watch", "a", "--rev=1")
 		watch.out.await(t, "1\n")
 		watch.Process.Signal(syscall.SIGSTOP)
+		harness.AwaitStopped(t, watch.Process.Pid)
 		s.Kill(t)
 		s.Start(t)
 		c.ok(t, "put", "a", "2")
