@@ -17,7 +17,8 @@ data-dir: /var/lib/troupe/data
 #initial-cluster: m1=http://192.0.2.1:2380,m2=http://192.0.2.2:2380,m3=http://192.0.2.3:2380
 #initial-cluster-token: my-cluster
 
-# "existing" joins a running cluster after `troupectl member add`.
+# "existing" joins a running cluster after `troupectl member add`. Copy the values that it prints into this file:
+# ETCD_NAME is name, ETCD_INITIAL_CLUSTER is initial-cluster, and so on.
 #initial-cluster-state: new
 
 # TLS. Without it, anyone who can reach the ports can read and change all data. Change the URLs above to https, and

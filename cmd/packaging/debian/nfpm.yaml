@@ -22,6 +22,8 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/troupe/copyright}
   - {src: THIRD-PARTY-LICENSES, dst: /usr/share/doc/troupe/THIRD-PARTY-LICENSES}
   - {src: README.md, dst: /usr/share/doc/troupe/README.md}
+  - {src: ARCHITECTURE.md, dst: /usr/share/doc/troupe/ARCHITECTURE.md}
+  - {src: CONTRIBUTING.md, dst: /usr/share/doc/troupe/CONTRIBUTING.md}
   - {src: docs/, dst: /usr/share/doc/troupe/docs}
 scripts:
   postinstall: debian/postinst
