@@ -74,6 +74,9 @@ func holdLoad(t *testing.T, c *clustertest.Cluster, duration time.Duration) {
 	if got := fastFailovers(t, c.Members); got != 0 {
 		t.Errorf("%d fast failovers, want none", got)
 	}
+	if t.Failed() {
+		t.FailNow() // the load ended early
+	}
 	t.Logf("no election in %v and %d raft entries, of which %d were puts of %d bytes",
 		duration, c.Leader(t).Status(t).RaftIndex-before.RaftIndex, puts, valueBytes)
 	load.Check(t)
