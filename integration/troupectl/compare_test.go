@@ -61,9 +61,11 @@ func TestOutputEqualsEtcdctl(t *testing.T) {
 }
 
 func compareMembers(t *testing.T, ours, theirs tool) {
-	first, second := "--peer-urls=http://"+harness.FreeAddress(t), "--peer-urls=http://"+harness.FreeAddress(t)
+	second := "--peer-urls=http://" + harness.FreeAddress(t)
 	change := func(c tool) string {
-		out := c.ok(t, "member", "add", "new", "--learner", first)
+		// etcd derives the ID from the URL and the current second, and refuses one that was removed.
+		first := "http://" + harness.FreeAddress(t)
+		out := strings.ReplaceAll(c.ok(t, "member", "add", "new", "--learner", "--peer-urls="+first), first, "URL")
 		id := strings.Fields(out)[1]
 		out += c.ok(t, "member", "update", id, second)
 		for _, line := range []string{"member list", "member list -wjson", "member list -wjson --hex"} {
