@@ -103,6 +103,7 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 		"-nodes 0":         {scale: 1},
 		"speed table only": {nodes: 3, scale: 1, scenario: "a"},
 		"troupe or etcd":   {nodes: 1, scale: 1, only: "both"},
+		"with -baseline":   {nodes: 1, scale: 1, baseline: "old", out: "page.md"},
 		"positive":         {nodes: 1},
 	} {
 		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {
@@ -112,7 +113,7 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 }
 
 func TestTable_ShowsMedianSpreadAndRatio(t *testing.T) {
-	r := newResults([]row{{name: "a", title: "load a"}})
+	r := newResults([]row{{name: "a", title: "load a"}}, harness.Etcd)
 	for _, rate := range []float64{10, 30, 20} {
 		r.add("a", harness.Troupe, sample{rate: rate})
 		r.add("a", harness.Etcd, sample{rate: rate / 2})
@@ -159,6 +160,7 @@ func TestScenarioTable_JudgesTargetsAndShowsFailures(t *testing.T) {
 		{key: "longest", title: "longest", target: aboveBefore("longest", "before", 100)},
 	}}
 	p := plan{scenarios: []scenario{s}, kinds: []harness.Kind{harness.Troupe, harness.Etcd}, scale: 1, rounds: 2}
+	p.reference = harness.Etcd
 	result := &played{
 		values: map[string]map[harness.Kind][]values{"x": {
 			harness.Troupe: {

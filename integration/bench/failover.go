@@ -79,7 +79,7 @@ func playFailover(t *trial) error {
 		kinds := f.mixed
 		if kinds == nil {
 			kinds = slices.Repeat([]harness.Kind{t.server.Kind}, 3)
-		} else if t.server.Kind == harness.Etcd {
+		} else if t.server.Kind != harness.Troupe {
 			all = measured[killKey]
 		}
 		for want := t.count(f.samples, 1); len(all) < want; {

@@ -11,6 +11,7 @@
 //	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
 //	go run ./integration/bench -scenario auth                the cost of tokens, and puts during a flood of logins
 //	go run ./integration/bench -scenario failover            from the failure of a leader to the next write
+//	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put the table into that file
 //
 // The speed table uses the loads of etcd's own benchmark tool. In each round both servers start on empty directories
@@ -31,6 +32,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -53,6 +56,7 @@ const (
 // options are the flags.
 type options struct {
 	rows, scenario, only, profiles, out, pgo string
+	binary, baseline                         string
 	rounds, nodes                            int
 	scale                                    float64
 	list, readers, tls                       bool
@@ -67,7 +71,9 @@ func parseOptions() options {
 	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on the load")
-	flag.StringVar(&o.only, "only", "", "troupe or etcd: measure this one only")
+	flag.StringVar(&o.only, "only", "", "troupe, etcd or baseline: measure this one only")
+	flag.StringVar(&o.binary, "binary", "", "troupe binary to measure; empty: build one from this source tree")
+	flag.StringVar(&o.baseline, "baseline", "", "another troupe binary to measure in etcd's place")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
 	flag.StringVar(&o.out, "out", "", "markdown file whose table is replaced by this run's")
 	flag.StringVar(&o.pgo, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
@@ -86,7 +92,9 @@ func (o options) validate() error {
 	case o.tls && (o.scenario != "" || o.pgo != ""):
 		return errors.New("-tls applies to the speed table only")
 	case len(o.kinds()) == 0:
-		return fmt.Errorf("-only %s: must be troupe or etcd", o.only)
+		return fmt.Errorf("-only %s: must be troupe or %s", o.only, o.reference())
+	case o.baseline != "" && o.out != "":
+		return errors.New("-out records comparisons with etcd and cannot be combined with -baseline")
 	case o.rounds < 0 || o.scale <= 0:
 		return errors.New("-rounds and -scale must be positive")
 	}
@@ -124,6 +132,11 @@ func run() error {
 	if err := o.validate(); err != nil {
 		return err
 	}
+	if err := errors.Join(
+		useBinary("TROUPE_TEST_BINARY", o.binary), useBinary("TROUPE_BASELINE_BINARY", o.baseline),
+	); err != nil {
+		return err
+	}
 	switch {
 	case o.readers:
 		return serveReaders(os.Stdin, os.Stdout)
@@ -145,6 +158,21 @@ func run() error {
 	}
 }
 
+// useBinary passes a binary, if one is given, to the harness. Servers start in another working directory.
+func useBinary(variable, path string) error {
+	if path == "" {
+		return nil
+	}
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return err
+	}
+	if _, err := exec.LookPath(path); err != nil {
+		return err
+	}
+	return os.Setenv(variable, path)
+}
+
 func runRows(o options) error {
 	rows, err := chooseRows(o.tableRows(), o.rows)
 	if err != nil {
@@ -154,7 +182,7 @@ func runRows(o options) error {
 	if o.tls {
 		rounds = cmp.Or(o.rounds, tlsRoundsDefault)
 	}
-	results := newResults(rows)
+	results := newResults(rows, o.reference())
 	for round := range rounds {
 		if err := runRound(round, rows, o, results); err != nil {
 			return fmt.Errorf("round %d: %w", round+1, err)
@@ -171,9 +199,17 @@ func runRows(o options) error {
 	return nil
 }
 
+// reference returns the server that troupe is compared with.
+func (o options) reference() harness.Kind {
+	if o.baseline != "" {
+		return harness.Baseline
+	}
+	return harness.Etcd
+}
+
 // kinds gives the servers that are wanted.
 func (o options) kinds() []harness.Kind {
-	all := []harness.Kind{harness.Troupe, harness.Etcd}
+	all := []harness.Kind{harness.Troupe, o.reference()}
 	return slices.DeleteFunc(all, func(k harness.Kind) bool { return o.only != "" && k.String() != o.only })
 }
 
@@ -186,6 +222,7 @@ func runScenarios(o options) error {
 	}
 	p := plan{
 		scenarios: scenarios, kinds: o.kinds(), scale: o.scale, rounds: cmp.Or(o.rounds, 1), profiles: o.profiles,
+		reference: o.reference(),
 	}
 	result, err := p.play()
 	table := p.table(result)

@@ -118,6 +118,7 @@ func chooseScenarios(letters string) ([]scenario, error) {
 type plan struct {
 	scenarios []scenario
 	kinds     []harness.Kind
+	reference harness.Kind
 	scale     float64
 	rounds    int
 	profiles  string

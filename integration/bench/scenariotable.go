@@ -14,7 +14,7 @@ func (p plan) table(result *played) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d CPUs, %s, %s/%s; scale %g, rounds: %d.\n\n",
 		runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH, p.scale, p.rounds)
-	b.WriteString("| scenario | troupe | etcd | ratio | target | |\n|---|---|---|---|---|---|\n")
+	fmt.Fprintf(&b, "| scenario | troupe | %s | ratio | target | |\n|---|---|---|---|---|---|\n", p.reference)
 	for _, s := range p.scenarios {
 		fmt.Fprintf(&b, "| **(%s) %s** | | | | | |\n", s.letter, s.title)
 		for _, kind := range p.kinds {
@@ -24,8 +24,11 @@ func (p plan) table(result *played) string {
 			}
 		}
 		troupe := medians(s, result.values[s.letter][harness.Troupe])
-		etcd := medians(s, result.values[s.letter][harness.Etcd])
+		etcd := medians(s, result.values[s.letter][p.reference])
 		for _, f := range s.figures {
+			if f.target.needsEtcd && (etcd == nil || p.reference != harness.Etcd) {
+				f.target.met = nil
+			}
 			b.WriteString(f.line(troupe, etcd))
 		}
 	}

@@ -15,12 +15,13 @@ import (
 
 // results holds every sample of a run.
 type results struct {
-	rows    []row
-	samples map[string]map[harness.Kind][]sample
+	reference harness.Kind
+	rows      []row
+	samples   map[string]map[harness.Kind][]sample
 }
 
-func newResults(rows []row) *results {
-	return &results{rows: rows, samples: map[string]map[harness.Kind][]sample{}}
+func newResults(rows []row, reference harness.Kind) *results {
+	return &results{reference: reference, rows: rows, samples: map[string]map[harness.Kind][]sample{}}
 }
 
 func (r *results) add(row string, kind harness.Kind, s sample) {
@@ -61,7 +62,7 @@ func (r *results) table(rounds int) string {
 	}
 	b.WriteString(" target of the ratio |\n|---|---|" + strings.Repeat("---|", len(columns)+1) + "\n")
 	for _, row := range r.rows {
-		for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
+		for _, kind := range []harness.Kind{harness.Troupe, r.reference} {
 			fmt.Fprintf(&b, "| %s | %s |", row.title, kind)
 			for _, c := range columns {
 				low, median, high := spread(r.samples[row.name][kind], c.value)
@@ -84,13 +85,13 @@ func (r *results) ratioLine(row row) string {
 	var judged []string
 	for _, c := range columns {
 		_, troupe, _ := spread(r.samples[row.name][harness.Troupe], c.value)
-		_, etcd, _ := spread(r.samples[row.name][harness.Etcd], c.value)
+		_, etcd, _ := spread(r.samples[row.name][r.reference], c.value)
 		if etcd == 0 {
 			line += " - |"
 			continue
 		}
 		line += fmt.Sprintf(" **%.2f** |", troupe/etcd)
-		if bound, ok := row.targets[c.head]; ok {
+		if bound, ok := row.targets[c.head]; ok && r.reference == harness.Etcd {
 			judged = append(judged, fmt.Sprintf("%s at most %.2f: %s", c.head, bound, metWord(troupe/etcd <= bound)))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -20,6 +21,8 @@ const (
 	// Etcd36 is the official server of the minor version before, built from integration/peers/bench: what a downgrade
 	// leads to.
 	Etcd36
+	// Baseline is another build of troupe to compare with. TROUPE_BASELINE_BINARY is its path.
+	Baseline
 )
 
 // String is the name used in messages and directory names.
@@ -29,12 +32,17 @@ func (k Kind) String() string {
 		return "etcd"
 	case Etcd36:
 		return "etcd-3.6"
+	case Baseline:
+		return "baseline"
 	}
 	return "troupe"
 }
 
 // BinaryPath gives the program of a kind, built when necessary.
 func BinaryPath(k Kind) (string, error) {
+	if k == Baseline {
+		return exec.LookPath(os.Getenv("TROUPE_BASELINE_BINARY"))
+	}
 	if k != Troupe {
 		return PeerPath(k.String())
 	}
