@@ -107,7 +107,7 @@ func TestAuth_DamagedRecordsAreRefused(t *testing.T) {
 		snapshot, err := s.PeerSnapshot(s.ctx)
 		noError(t, err)
 		content, err := io.ReadAll(snapshot)
-		noError(t, errors.Join(err, snapshot.Close(), os.WriteFile(s.path+".received", content, fileMode)))
+		noError(t, errors.Join(err, snapshot.Close(), os.WriteFile(s.path+".received", content, 0o600)))
 		_, inspected := InspectSnapshot(s.path + ".received")
 		_, restored := Restore(fileWith(t, damage), 0)
 		for _, err := range []error{inspected, restored} {

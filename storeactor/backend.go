@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // backend is the shell of the actor that owns the file. Nobody else writes it. It does these things, in one order:
@@ -340,11 +341,11 @@ func (b *backend) setView(view FileView) {
 func (b *backend) endOldViews(now time.Time) {
 	kept := b.replaced[:0]
 	for _, r := range b.replaced {
-		v, endable := r.view.(endableView)
+		v, endable := r.view.(dbfile.Revocable)
 		switch {
-		case !endable || v.ended():
+		case !endable || v.Ended():
 		case now.Sub(r.since) > viewAgeMax:
-			v.cutOff()
+			v.Revoke()
 			b.metrics.viewsCutOff.Inc()
 			b.cfg.Logger.Warn().Str("age", now.Sub(r.since).String()).Msg("a read handle on an old commit was cut off")
 		default:

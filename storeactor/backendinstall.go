@@ -2,17 +2,12 @@ package storeactor
 
 import (
 	"errors"
+	"fmt"
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
-
-// installableFile is a File that can be replaced by a received snapshot.
-type installableFile interface {
-	// install renames the database at path, whose consistent index must be index, over this one. Open read handles keep
-	// seeing the old database. No write transaction or copy may be in progress.
-	install(path string, index proto.Index) error
-}
 
 // errSuperseded ends the defragmentation of a database that is about to be replaced. No caller sees it.
 var errSuperseded = errors.New("storeactor: the database is being replaced by a snapshot")
@@ -62,7 +57,8 @@ func (b *backend) dropOldWork() {
 
 // switchDatabase makes the snapshot the database and reads it as a start does.
 func (b *backend) switchDatabase(m *installRequest) (*Restored, error) {
-	if err := b.cfg.File.(installableFile).install(m.Path, m.Index); err != nil {
+	check := func(received File) error { return checkConsistentIndex(received, m.Index) }
+	if err := b.cfg.File.(dbfile.Installer).Install(m.Path, check); err != nil {
 		return nil, err
 	}
 	r, err := Restore(b.cfg.File, m.cacheBytes)
@@ -82,4 +78,17 @@ func (b *backend) switchDatabase(m *installRequest) (*Restored, error) {
 	b.foundSpace()
 	b.tellStatus(FileStatus{})
 	return r, nil
+}
+
+func checkConsistentIndex(file File, index proto.Index) error {
+	view, err := file.View()
+	if err != nil {
+		return err
+	}
+	defer view.Release()
+	info, err := readSnapshotInfo(view)
+	if err == nil && info.Index != index {
+		return fmt.Errorf("the database is at index %d, the snapshot at index %d", info.Index, index)
+	}
+	return err
 }

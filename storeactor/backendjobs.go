@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // compactionRecords are the two compaction records of the meta bucket, -1 when there is none; a compaction at 0 is
@@ -274,6 +275,6 @@ func (j *hashJob) run() {
 }
 
 func (b *backend) viewEnded() bool {
-	v, endable := b.view.(endableView)
-	return endable && v.ended()
+	v, endable := b.view.(dbfile.Revocable)
+	return endable && v.Ended()
 }

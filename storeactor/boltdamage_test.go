@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 func explainsDamage(err error, path string) bool {
@@ -48,6 +49,24 @@ func TestBoltFile_AZeroedPageIsExplainedAndLeftAlone(t *testing.T) {
 	}
 }
 
+func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
+	f := openTestFile(t, BoltOptions{NoSync: true})
+	putRecords(t, f.Begin, 1)
+	if _, err := Restore(f, 0); !explainsDamage(err, f.(*boltfile.File).Path()) {
+		t.Error(err)
+	}
+}
+
+func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
+	f := openTestFile(t, BoltOptions{NoSync: true})
+	putRecords(t, f.Begin, 1)
+	noError(t, f.Close())
+	_, err := InspectSnapshot(f.(*boltfile.File).Path())
+	if !errors.Is(err, ErrFileDamaged) || !strings.Contains(err.Error(), "move-leader") {
+		t.Error(err)
+	}
+}
+
 // putRecords commits n records of 1,000 bytes to the key bucket. They are not valid revisions.
 func putRecords(t *testing.T, begin func() (FileWrite, error), n int) {
 	t.Helper()
@@ -58,22 +77,4 @@ func putRecords(t *testing.T, begin func() (FileWrite, error), n int) {
 	}
 	_, err = w.Commit()
 	noError(t, err)
-}
-
-func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
-	f := openTestFile(t, BoltOptions{NoSync: true})
-	putRecords(t, f.Begin, 1)
-	if _, err := Restore(f, 0); !explainsDamage(err, f.(*boltFile).path) {
-		t.Error(err)
-	}
-}
-
-func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
-	f := openTestFile(t, BoltOptions{NoSync: true})
-	putRecords(t, f.Begin, 1)
-	noError(t, f.Close())
-	_, err := InspectSnapshot(f.(*boltFile).path)
-	if !errors.Is(err, ErrFileDamaged) || !strings.Contains(err.Error(), "move-leader") {
-		t.Error(err)
-	}
 }

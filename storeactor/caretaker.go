@@ -343,7 +343,7 @@ func newCareMetrics(registry prometheus.Registerer, quota int64, state func() *S
 				return 0
 			}
 			s := state()
-			return float64(s.Sizes.totalAfter(s.Unwritten)) / float64(quota)
+			return float64(totalAfter(s.Sizes, s.Unwritten)) / float64(quota)
 		})
 	for _, c := range []prometheus.Collector{m.compactions, m.compactionsFailed, m.disarmed, m.warning, used} {
 		if err := registry.Register(c); err != nil {

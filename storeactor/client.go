@@ -14,6 +14,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // Config is what a store needs. File, Restored and Log must be set.
@@ -96,7 +97,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	sayReady(cfg.Logger, m.membership, backend.status().StorageVersion)
 	c := &Client{backend: backend, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
-	_, c.installable = cfg.File.(installableFile)
+	_, c.installable = cfg.File.(dbfile.Installer)
 	if err := c.spawn(sys, &cfg, m, link); err != nil {
 		_ = backend.stop(context.Background())
 		return nil, err

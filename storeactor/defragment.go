@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // copier is the pure core of a defragmentation: it brings a copy up to what a handle sees, in rounds. Between two
@@ -41,7 +42,7 @@ func (c *copier) round(view FileView, deleted [][]byte) error {
 			return err
 		}
 	}
-	for _, name := range buckets {
+	for _, name := range dbfile.Buckets {
 		copyBucket := c.compareBucket
 		if name == proto.BucketKey {
 			copyBucket = c.appendBucket

@@ -3,7 +3,6 @@ package storeactor
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -205,30 +204,5 @@ func TestBackend_DefragmentationMakesTheSpaceItself(t *testing.T) {
 	}
 	if err := handle.stop(t.Context()); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// TestDescribeWriteError_OnlyWhatChangedNothingIsTriedAgain: a sync that fails is fatal, whatever it says.
-func TestDescribeWriteError_OnlyWhatChangedNothingIsTriedAgain(t *testing.T) {
-	at := func(op string, err error) error { return &os.PathError{Op: op, Path: "db", Err: err} }
-	asText := func(what string, err error) error { return errors.New(what + ": " + err.Error()) }
-	for name, c := range map[string]struct {
-		err  error
-		full bool
-	}{
-		"write":          {at("write", syscall.ENOSPC), true},
-		"quota":          {at("write", syscall.EDQUOT), true},
-		"wrapped":        {fmt.Errorf("commit: %w", at("truncate", syscall.ENOSPC)), true},
-		"longer file":    {asText("file resize error", at("truncate", syscall.ENOSPC)), true},
-		"sync":           {at("sync", syscall.ENOSPC), false},
-		"fdatasync":      {syscall.ENOSPC, false},
-		"sync as text":   {asText("file sync error", at("sync", syscall.ENOSPC)), false},
-		"broken disk":    {at("write", syscall.EIO), false},
-		"nothing at all": {nil, false},
-	} {
-		got := describeWriteError(c.err)
-		if errors.Is(got, ErrDiskFull) != c.full || (got == nil) != (c.err == nil) {
-			t.Errorf("%s: %v", name, got)
-		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // openTestFile opens a bbolt file in a directory of its own, with a small address space that all but one test stay
@@ -32,7 +33,7 @@ func openTestFile(t testing.TB, options BoltOptions) File {
 // dump gives all records of a view as text, for comparisons.
 func dump(view FileView) (string, error) {
 	var out bytes.Buffer
-	for _, name := range buckets {
+	for _, name := range dbfile.Buckets {
 		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
 			fmt.Fprintf(&out, "%s %x=%x\n", name, key, value)
 			return true
@@ -231,79 +232,6 @@ func (p *filePair) check(rt *rapid.T) {
 	}
 }
 
-// TestBoltFile_SecondProcessIsRefusedAtOnce: the lock is answered, not waited for.
-func TestBoltFile_SecondProcessIsRefusedAtOnce(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "db")
-	f, err := OpenBoltFile(path, BoltOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := OpenBoltFile(path, BoltOptions{}); !errors.Is(err, ErrFileLocked) {
-		t.Fatalf("second open: %v", err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	f, err = OpenBoltFile(path, BoltOptions{})
-	if err != nil {
-		t.Fatalf("open after close: %v", err)
-	}
-	_ = f.Close()
-}
-
-// TestBoltFile_DamageIsAnErrorNotACrash cuts and overwrites a file in every way that a header can show.
-func TestBoltFile_DamageIsAnErrorNotACrash(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "db")
-	f, err := OpenBoltFile(path, BoltOptions{AddressBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w, err := f.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 100 {
-		if err := w.Put(proto.BucketKey, fmt.Appendf(nil, "key%03d", i), make([]byte, 5000)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := w.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	total := f.Sizes().Total
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cases := map[string][]byte{
-		"one byte":            whole[:1],
-		"less than a page":    whole[:1000],
-		"header only":         whole[:8192],
-		"one page missing":    whole[:total-4096],
-		"one byte missing":    whole[:total-1],
-		"no database at all":  bytes.Repeat([]byte("garbage "), 4096),
-		"both headers zeroed": append(make([]byte, 8192), whole[8192:]...),
-	}
-	for name, content := range cases {
-		t.Run(name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "db")
-			if err := os.WriteFile(path, content, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			f, err := OpenBoltFile(path, BoltOptions{AddressBytes: 1 << 20})
-			if err == nil {
-				_ = f.Close()
-			}
-			if !errors.Is(err, ErrFileDamaged) {
-				t.Fatalf("opened with %v", err)
-			}
-		})
-	}
-}
-
 // TestBoltFile_OneHandleForManyReaders shares one read transaction among goroutines while commits and the end of the
 // handle race with them; run with -race.
 func TestBoltFile_OneHandleForManyReaders(t *testing.T) {
@@ -376,59 +304,5 @@ func readUntilCutOff(t *testing.T, view FileView, want string) {
 		if err == nil && n != 10 {
 			t.Errorf("scanned %d records", n)
 		}
-	}
-}
-
-// TestBoltFile_GrowsBeyondItsAddressSpace: NeedsRemap says so before a commit would wait for the readers, and the
-// commit goes through although somebody holds a handle all the time and others open new ones, as store and its readers
-// do.
-func TestBoltFile_GrowsBeyondItsAddressSpace(t *testing.T) {
-	f := openTestFile(t, BoltOptions{AddressBytes: 32 << 20, NoSync: true})
-	stop := make(chan struct{})
-	var reader sync.WaitGroup
-	reader.Go(func() { holdHandles(t, f, stop) })
-	remaps := 0
-	for i := range 40 {
-		value := make([]byte, 2<<20)
-		if f.NeedsRemap(int64(len(value))) {
-			f.PrepareRemap()
-			remaps++
-		}
-		w, err := f.Begin()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := w.Put(proto.BucketKey, fmt.Appendf(nil, "key%03d", i), value); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Commit(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	close(stop)
-	reader.Wait()
-	if remaps == 0 || remaps == 40 {
-		t.Fatalf("mapped again %d times", remaps)
-	}
-}
-
-// holdHandles keeps a handle until it is cut off, and takes the next one at once.
-func holdHandles(t *testing.T, f File, stop chan struct{}) {
-	for {
-		view, err := f.View()
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		for err == nil {
-			select {
-			case <-stop:
-				view.Release()
-				return
-			default:
-				_, _, err = view.Append(nil, proto.BucketKey, []byte("key001"))
-			}
-		}
-		view.Release()
 	}
 }

@@ -1,28 +1,9 @@
 package storeactor
 
-import (
-	"os"
-	"time"
-)
+import "time"
 
 // Limits of the file and its owner, with the reason for each.
 const (
-	// fileMode lets only the member's user read the data, as etcd does.
-	fileMode = os.FileMode(0o600)
-	// fileLockWait is how long a start waits for the lock of a process that is just ending; bbolt tries every 50 ms. A
-	// member that waits longer looks as if it hung.
-	fileLockWait = 500 * time.Millisecond
-	// fileAddressMin is the address space reserved for the file: etcd's 10 GiB, far above the default quota of 2 GiB.
-	fileAddressMin = int64(10) << 30
-	// fileAddressUnlimited is reserved when no quota ends the growth.
-	fileAddressUnlimited = int64(256) << 30
-	// fileCommitSlack is what a commit may need besides its data: pages of the paths to what it changes.
-	fileCommitSlack = int64(16) << 20
-	// quotaAllowanceMax limits the unused pages that the quota does not count: one step by which bbolt extends a file.
-	quotaAllowanceMax = int64(16) << 20
-	// revisionFillPercent is how full a page of the key bucket gets before it is split; revisions are only appended.
-	revisionFillPercent = 0.9
-
 	// checkpointIntervalDefault is how long an applied write may stay out of the file: etcd's 100 ms.
 	checkpointIntervalDefault = 100 * time.Millisecond
 	// checkpointWritesDefault is how many writes may stay out of it: etcd's 10,000.
@@ -60,10 +41,6 @@ const (
 	// hashesStoredMax is how many hashes of finished compactions are kept for HashKV: etcd's 10.
 	hashesStoredMax = 10
 
-	// copyPattern and scratchPattern are the names of files in the making; RemoveLeftovers knows their beginnings, which
-	// are etcd's.
-	copyPattern    = "db.tmp.*"
-	scratchPattern = "tmp.snapshot.*"
 	// copyBatchBytes and copyBatchRecords bound one write transaction of a defragmentation, and so its memory.
 	copyBatchBytes   = 4 << 20
 	copyBatchRecords = 10_000
@@ -101,9 +78,6 @@ const (
 	// diskFullBytesExtra is how much more than its credit the store executes while the disk is full: what may be proposed
 	// and not applied when the first commit fails. Proposals are refused from then on.
 	diskFullBytesExtra = backendBytesOutstandingMax
-
-	// scanGateRecords is how many records a scan reads before it looks whether its handle was cut off.
-	scanGateRecords = 256
 
 	// viewAgeMax is how long a read handle may live after a newer commit replaced it. Every page freed since then stays in
 	// the file while it is open, so a reader that stalls would let the file grow without end.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // castagnoli is the polynomial of etcd's hashes.
@@ -72,7 +73,7 @@ func hashKeyValues(view FileView, rule hashRule) (uint32, error) {
 // order, without the three meta records that differ between equal members.
 func hashWholeFile(view FileView) (uint32, error) {
 	sum := uint32(0)
-	for _, name := range buckets {
+	for _, name := range dbfile.Buckets {
 		sum = crc32.Update(sum, castagnoli, []byte(name))
 		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
 			if name == proto.BucketMeta && metaOutsideHash(key) {

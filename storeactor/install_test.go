@@ -299,7 +299,6 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 		if _, err := hash.reply.Wait(s.ctx); !errors.Is(err, actors.ErrStopped) {
 			t.Errorf("the waiting hash: %v", err)
 		}
-		s.file.(*boltFile).closing.Wait()
 		openBoltStore(t, s.path, Config{}, nil).mustEqual(leader)
 	}
 }

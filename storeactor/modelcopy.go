@@ -15,9 +15,9 @@ type modelCopy struct {
 
 // Copy implements File.
 func (f *ModelFile) Copy() (FileCopy, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	if f.txs.Closed {
 		return nil, ErrFileClosed
 	}
 	return &modelCopy{ModelFile: NewModelFile(f.options), of: f}, nil
@@ -35,12 +35,12 @@ func (c *modelCopy) Become() (renamed bool, err error) {
 	if err := c.of.step(ModelBeforeCopy); err != nil {
 		return false, err
 	}
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
-	if c.of.closed {
+	c.of.txs.Lock()
+	defer c.of.txs.Unlock()
+	if c.of.txs.Closed {
 		return false, ErrFileClosed
 	}
-	actors.Must(!c.of.writing && len(c.open) == 0, "the model was replaced in the middle of something")
+	actors.Must(!c.of.txs.Writing && c.OpenViews() == 0, "the model was replaced in the middle of something")
 	was, is := c.of.last(), c.last()
 	actors.Must(bytes.Equal(was.image(), is.image()), "a copy with other records than the file:\n%s\nthe file:\n%s",
 		is.image(), was.image())

@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // ModelStep names a moment inside a commit of the model, for crashes between every pair of writes.
@@ -38,8 +39,8 @@ type ModelOptions struct {
 // ModelFile is File in memory. Its commits are persistent trees, so that every handle keeps the one it was opened on,
 // and the model knows which of them a crash may forget.
 type ModelFile struct {
-	*openViews // its lock guards the rest too
-	options    ModelOptions
+	txs     *dbfile.Tracker // its lock guards the rest too
+	options ModelOptions
 
 	durable  *modelCommit   // the last commit that no crash can lose
 	unsynced []*modelCommit // newer ones, oldest first
@@ -65,8 +66,8 @@ func modelPairLess(a, b modelPair) bool { return bytes.Compare(a.key, b.key) < 0
 
 // NewModelFile makes an empty model with all its buckets.
 func NewModelFile(options ModelOptions) *ModelFile {
-	first := &modelCommit{buckets: make(map[proto.Bucket]*btree.BTreeG[modelPair], len(buckets))}
-	for _, name := range buckets {
+	first := &modelCommit{buckets: make(map[proto.Bucket]*btree.BTreeG[modelPair], len(dbfile.Buckets))}
+	for _, name := range dbfile.Buckets {
 		first.buckets[name] = btree.NewBTreeGOptions(modelPairLess, btree.Options{NoLocks: true})
 	}
 	return openModel(first, options)
@@ -74,16 +75,16 @@ func NewModelFile(options ModelOptions) *ModelFile {
 
 func openModel(durable *modelCommit, options ModelOptions) *ModelFile {
 	opened := &modelCommit{buckets: durable.buckets, bytes: durable.bytes} // nobody reads what it gave up
-	return &ModelFile{openViews: newOpenViews(), options: options, durable: opened, highest: opened.bytes}
+	return &ModelFile{txs: dbfile.NewTracker(), options: options, durable: opened, highest: opened.bytes}
 }
 
 // Crash ends this model as a crash of the machine does, and gives the one that a new start finds: the durable commits
 // and the first `keep` of those that were not synced, where keep is asked with their number. The old model answers
 // ErrFileClosed from then on.
 func (f *ModelFile) Crash(keep func(unsynced int) int) *ModelFile {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	f.txs.Closed = true
 	survivor := f.durable
 	if n := len(f.unsynced); n > 0 {
 		kept := keep(n)
@@ -98,9 +99,9 @@ func (f *ModelFile) Crash(keep func(unsynced int) int) *ModelFile {
 // Kill ends this model as the end of the process does, and gives the one that a new start finds: all commits, of which
 // a later crash may still forget those that were not synced.
 func (f *ModelFile) Kill() *ModelFile {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	f.txs.Closed = true
 	next := openModel(f.durable, f.options)
 	next.unsynced = append(next.unsynced, f.unsynced...)
 	next.highest = max(next.highest, next.last().bytes)
@@ -109,9 +110,9 @@ func (f *ModelFile) Kill() *ModelFile {
 
 // Reopen closes this model cleanly, and gives the one that a new start finds: all commits.
 func (f *ModelFile) Reopen() *ModelFile {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	f.txs.Closed = true
 	return openModel(f.last(), f.options)
 }
 
@@ -124,8 +125,8 @@ func (f *ModelFile) last() *modelCommit {
 
 // Sizes implements File. The model counts keys and values; its high-water mark plays the part of bbolt's.
 func (f *ModelFile) Sizes() FileSizes {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.txs.Lock()
+	defer f.txs.Unlock()
 	pending := f.last().pending()
 	return FileSizes{Total: f.highest, InUse: f.last().bytes + pending, Pending: pending}
 }
@@ -137,21 +138,21 @@ func (f *ModelFile) NeedsRemap(bytes int64) bool {
 
 // Close implements File.
 func (f *ModelFile) Close() error {
-	f.mu.Lock()
-	actors.Must(!f.writing || f.closed, "model closed inside a write transaction")
-	f.closed = true
-	f.mu.Unlock()
+	f.txs.Lock()
+	actors.Must(!f.txs.Writing || f.txs.Closed, "model closed inside a write transaction")
+	f.txs.Closed = true
+	f.txs.Unlock()
 	f.CutOff()
 	return nil
 }
 
 // Begin implements File.
 func (f *ModelFile) Begin() (FileWrite, error) {
-	if err := f.beginWrite(); err != nil {
+	if err := f.txs.BeginWrite(); err != nil {
 		return nil, err
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.txs.Lock()
+	defer f.txs.Unlock()
 	last := f.last()
 	w := &modelWrite{file: f, next: &modelCommit{buckets: make(map[proto.Bucket]*btree.BTreeG[modelPair])}}
 	w.next.bytes, w.next.givenUpBefore = last.bytes, last.givenUp
@@ -214,27 +215,27 @@ func (w *modelWrite) Commit() (CommitStats, error) {
 	if err := f.step(ModelBeforeWrite); err != nil {
 		return CommitStats{}, f.ended(err)
 	}
-	f.mu.Lock()
-	if f.closed {
-		f.mu.Unlock()
+	f.txs.Lock()
+	if f.txs.Closed {
+		f.txs.Unlock()
 		return CommitStats{}, f.ended(ErrFileClosed)
 	}
 	f.unsynced = append(f.unsynced, w.next)
 	f.highest = max(f.highest, w.next.bytes+w.next.pending())
-	f.mu.Unlock()
+	f.txs.Unlock()
 	if err := f.step(ModelBeforeSync); err != nil {
 		return CommitStats{}, f.ended(err)
 	}
 	if !f.options.NoSync {
-		f.mu.Lock()
+		f.txs.Lock()
 		f.durable, f.unsynced = w.next, nil
-		f.mu.Unlock()
+		f.txs.Unlock()
 	}
 	return CommitStats{}, f.ended(f.step(ModelAfterSync))
 }
 
 // Rollback implements FileWrite.
-func (w *modelWrite) Rollback() { w.file.endWrite() }
+func (w *modelWrite) Rollback() { w.file.txs.EndWrite() }
 
 func (f *ModelFile) step(s ModelStep) error {
 	if f.options.AtStep == nil {
@@ -245,6 +246,6 @@ func (f *ModelFile) step(s ModelStep) error {
 
 // ended ends the write transaction with an error, or nil.
 func (f *ModelFile) ended(err error) error {
-	f.endWrite()
+	f.txs.EndWrite()
 	return err
 }

@@ -50,18 +50,18 @@ type installableModel struct {
 	take func(path string) (*ModelFile, error)
 }
 
-// install implements installableFile.
-func (f *installableModel) install(path string, index proto.Index) error {
+// Install implements dbfile.Installer.
+func (f *installableModel) Install(path string, check func(File) error) error {
 	received, err := f.take(path)
 	if err != nil {
 		return err
 	}
-	if err := checkConsistentIndex(received, index); err != nil {
+	if err := check(received); err != nil {
 		return err
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	if f.txs.Closed {
 		return ErrFileClosed
 	}
 	f.durable, f.unsynced, f.highest = received.last(), nil, received.highest

@@ -6,18 +6,19 @@ import (
 	"io"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // modelView is FileView over one commit of the model.
 type modelView struct {
-	gate   viewGate
+	dbfile.Gate
 	commit *modelCommit
 }
 
 // View implements File.
 func (f *ModelFile) View() (FileView, error) {
 	v := &modelView{}
-	err := f.enter(&v.gate, func() error {
+	err := f.txs.OpenView(&v.Gate, func() error {
 		v.commit = f.last()
 		return nil
 	}, func() {})
@@ -27,18 +28,21 @@ func (f *ModelFile) View() (FileView, error) {
 	return v, nil
 }
 
-// Retain implements FileView.
-func (v *modelView) Retain() bool { return v.gate.retain() }
+// OpenViews implements File.
+func (f *ModelFile) OpenViews() int { return f.txs.OpenViews() }
 
-// Release implements FileView.
-func (v *modelView) Release() { v.gate.release() }
+// CutOff implements File.
+func (f *ModelFile) CutOff() { f.txs.CutOff() }
+
+// PrepareRemap implements File.
+func (f *ModelFile) PrepareRemap() { f.txs.PrepareRemap() }
 
 // Append implements FileView.
 func (v *modelView) Append(to []byte, bucket proto.Bucket, key []byte) ([]byte, bool, error) {
-	if !v.gate.enter() {
+	if !v.Enter() {
 		return to, false, ErrViewCutOff
 	}
-	defer v.gate.leave()
+	defer v.Leave()
 	tree := v.commit.buckets[bucket]
 	if tree == nil {
 		return to, false, nil
@@ -55,17 +59,17 @@ func (v *modelView) ValueSize(bucket proto.Bucket, key []byte) (int, bool, error
 
 // Scan implements FileView.
 func (v *modelView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
-	if !v.gate.enter() {
+	if !v.Enter() {
 		return ErrViewCutOff
 	}
-	defer v.gate.leave()
+	defer v.Leave()
 	tree := v.commit.buckets[bucket]
 	if tree == nil {
 		return nil
 	}
 	cutOff := false
 	tree.Ascend(modelPair{key: from}, func(pair modelPair) bool {
-		if v.gate.ended() {
+		if v.Ended() {
 			cutOff = true
 			return false
 		}
@@ -80,29 +84,18 @@ func (v *modelView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value
 	return nil
 }
 
-// cutOff implements endableView.
-func (v *modelView) cutOff() { v.gate.shut() }
-
-// ended implements endableView.
-func (v *modelView) ended() bool { return v.gate.ended() }
-
-// Size implements wholeView.
+// Size implements dbfile.Copyable.
 func (v *modelView) Size() int64 { return int64(len(v.commit.image())) }
 
-// WriteTo implements wholeView: the model's file is a text with all records.
+// WriteTo implements dbfile.Copyable: the model's file is a text with all records.
 func (v *modelView) WriteTo(w io.Writer) (int64, error) {
-	if !v.gate.enter() {
-		return 0, ErrViewCutOff
-	}
-	defer v.gate.leave()
-	n, err := (&gatedWriter{gate: &v.gate, to: w}).Write(v.commit.image())
-	return int64(n), err
+	return v.Copy(w, bytes.NewReader(v.commit.image()).WriteTo)
 }
 
 // image is what the model has instead of the bytes of a file.
 func (c *modelCommit) image() []byte {
 	var out []byte
-	for _, name := range buckets {
+	for _, name := range dbfile.Buckets {
 		c.buckets[name].Scan(func(pair modelPair) bool {
 			out = fmt.Appendf(out, "%s %x=%x\n", name, pair.key, pair.value)
 			return true

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime/debug"
 
-	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // bumpedRevisionMax leaves half of all revisions for the writes after a restore.
@@ -52,41 +51,15 @@ func (s *Snapshot) Inspect() (DatabaseInfo, error) {
 
 // inspectDatabase checks f and closes it.
 func inspectDatabase(f *os.File) (info DatabaseInfo, err error) {
-	defer f.Close()
-	// A bad sector under a mapped page raises SIGBUS.
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if reason := recover(); reason != nil {
-			err = fmt.Errorf("%w: %v", ErrFileDamaged, reason)
-		}
-	}()
-	if err := checkOpenBoltPages(f, false); err != nil {
-		return info, err
-	}
-	_, metas := newestBoltMeta(f, math.MaxInt64)
-	db, err := openBolt(f.Name(), &bbolt.Options{
-		ReadOnly: true, Timeout: fileLockWait,
-		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil },
+	err = boltfile.Inspect(f, func(view FileView, tornHeader bool) (err error) {
+		info, err = readDatabaseInfo(view)
+		info.TornHeader = tornHeader
+		return err
 	})
-	if err != nil {
-		return info, describeOpenError(f.Name(), err)
-	}
-	file := &boltFile{openViews: newOpenViews(), generation: &boltGeneration{db: db}, path: f.Name()}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if err := db.View(checkBuckets); err != nil {
-		return info, err
-	}
-	info, err = readDatabaseInfo(file)
-	info.TornHeader = metas < 2
 	return info, err
 }
 
-func readDatabaseInfo(file File) (info DatabaseInfo, err error) {
-	view, err := file.View()
-	if err != nil {
-		return info, err
-	}
-	defer view.Release()
+func readDatabaseInfo(view FileView) (info DatabaseInfo, err error) {
 	r := &Restored{View: view}
 	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {
 		return info, err
@@ -128,25 +101,5 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 			proto.BucketWrite{Bucket: proto.BucketKey, Key: revision, Value: []byte{}},
 			proto.BucketWrite{Bucket: proto.BucketMeta, Key: metaScheduled, Value: revision})
 	}
-	db, err := openBolt(path, &bbolt.Options{Timeout: fileLockWait, NoFreelistSync: true})
-	if err != nil {
-		return info, describeOpenError(path, err)
-	}
-	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved} {
-			if err := tx.DeleteBucket([]byte(name)); err != nil {
-				return err
-			}
-			if _, err := tx.CreateBucket([]byte(name)); err != nil {
-				return err
-			}
-		}
-		for _, w := range writes {
-			if err := tx.Bucket([]byte(w.Bucket)).Put(w.Key, w.Value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return info, errors.Join(err, db.Close())
+	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
 }

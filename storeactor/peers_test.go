@@ -18,6 +18,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // peersDirectory is where the real etcd and its tools are; the tests that need them are skipped without.
@@ -345,7 +346,7 @@ func checkDump(t *testing.T, bin, path string, r *Restored) {
 		return string(out)
 	}
 	names := strings.Fields(dump("list-bucket", path))
-	if len(names) != len(buckets) {
+	if len(names) != len(dbfile.Buckets) {
 		t.Errorf("etcd-dump-db lists the buckets %q", names)
 	}
 	meta := dump("iterate-bucket", path, "meta", "--decode")

@@ -81,7 +81,7 @@ func TestInspectSnapshot_RefusesBadFiles(t *testing.T) {
 		"bad confState":  bytes.ReplaceAll(good, []byte(`{"voters"`), []byte(`["voters"`)),
 		"bad record":     bytes.ReplaceAll(good, []byte("\x03new"), []byte("\x7fnew")),
 	} {
-		noError(t, os.WriteFile(path, content, fileMode))
+		noError(t, os.WriteFile(path, content, 0o600))
 		if _, err := InspectSnapshot(path); !errors.Is(err, ErrFileDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -97,7 +97,7 @@ func TestInspectSnapshot_RefusesBadFiles(t *testing.T) {
 // Whatever passes the inspection must be safe to open and restore.
 func TestInspectSnapshot_SurvivesDamagedPages(t *testing.T) {
 	path, good := sampleSnapshot(t)
-	db, err := bbolt.Open(path, fileMode, nil) // stores a freelist, as offline tools do
+	db, err := bbolt.Open(path, 0o600, nil) // stores a freelist, as offline tools do
 	noError(t, err)
 	noError(t, db.Close())
 	_, err = InspectSnapshot(path)
@@ -110,7 +110,7 @@ func TestInspectSnapshot_SurvivesDamagedPages(t *testing.T) {
 		content := bytes.Clone([][]byte{good, withFreelist}[i%2])
 		content[random.IntN(len(good)/page)*page+random.IntN(16<<random.IntN(7))] ^= 1 << random.IntN(8)
 		noError(t, os.Remove(path))
-		noError(t, os.WriteFile(path, content, fileMode))
+		noError(t, os.WriteFile(path, content, 0o600))
 		_, err := InspectSnapshot(path)
 		if errors.Is(err, ErrFileDamaged) {
 			refused++
@@ -138,32 +138,5 @@ func TestPeers_ASnapshotOfEtcdIsInstalled(t *testing.T) {
 	got, err := s.HashKV(s.ctx, 0)
 	if want := e.hash(0); err != nil || got != want || len(info.Membership.Members) != 1 {
 		t.Errorf("hash %+v (%v), etcd's %+v; members %v", got, err, want, info.Membership.Members)
-	}
-}
-
-// A false alarm would keep a follower from ever catching up.
-func TestInspectSnapshot_AcceptsEveryTreeThatBboltWrites(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "db")
-	file, err := OpenBoltFile(path, BoltOptions{NoSync: true})
-	noError(t, err)
-	defer func() { noError(t, file.Close()) }()
-	random := rand.New(rand.NewPCG(3, 4))
-	for range 100 {
-		w, err := file.Begin()
-		noError(t, err)
-		for range 1 + random.IntN(3) {
-			from, remove := random.IntN(1000), random.IntN(2) == 0
-			for i := range random.IntN(2 << random.IntN(11)) {
-				key := append([]byte(big(uint64(from+i)%1000)), make([]byte, 400)...) // long keys make a deep tree
-				if remove {
-					noError(t, w.Delete(proto.BucketKey, key))
-				} else {
-					noError(t, w.Put(proto.BucketKey, key, make([]byte, random.IntN(2<<random.IntN(13)))))
-				}
-			}
-		}
-		_, err = w.Commit()
-		noError(t, err)
-		noError(t, checkBoltPages(path, true))
 	}
 }

@@ -11,25 +11,6 @@ import (
 	"troupe/proto"
 )
 
-// FileView is one counted read handle on the file behind the store. It sees exactly what the checkpoint it was opened
-// after had committed, and goes on seeing that until its last holder releases it or the file's owner cuts it off.
-type FileView interface {
-	// Append appends a copy of the stored value to the slice and gives the longer slice. found is false, and the slice
-	// unchanged, when the bucket does not hold the key. ErrViewCutOff says that the handle was cut off: the caller has
-	// to begin again with a newer published state.
-	Append(to []byte, bucket proto.Bucket, key []byte) (out []byte, found bool, err error)
-	// ValueSize gives the length of the stored value without reading it. found is false when the bucket does not hold the
-	// key. Errors as of Append.
-	ValueSize(bucket proto.Bucket, key []byte) (size int, found bool, err error)
-	// Scan calls f for every stored pair with from <= key < to, in order, until f gives false. A nil `to` means "to the
-	// end". The slices belong to the file and are valid during the call of f only: f copies what it keeps.
-	Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error
-	// Retain counts one holder more. It gives false when the last holder has released already: then nothing was counted.
-	Retain() bool
-	// Release counts one holder less. The last one closes the handle.
-	Release()
-}
-
 // backendWrite is everything one applied batch changes in the file: it is committed as a whole and in order, together
 // with the index of its last entry. Sent by store to backend after publishing; never dropped, never reordered; the
 // store keeps the sum of `bytes` under backendBytesOutstandingMax. Immutable once sent.

@@ -2,19 +2,8 @@ package storeactor
 
 import pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-// Projected is the size that the quota is compared with, given the bytes that are applied but not yet written: the size
-// the database will have, less an allowance for pages that hold no data.
-//
-// The allowance exists because bbolt copies on write: every commit, even a compaction's, may grow the file by an amount
-// that depends on timing. Without it a compaction could leave an almost empty database at its quota. It is at most a
-// quarter of the file and at most 16 MiB, so that the quota still limits the disk space.
-func (s FileSizes) Projected(unwritten int64) int64 {
-	allowance := min(s.Total/4, quotaAllowanceMax)
-	return max(s.InUse-s.Pending+unwritten, s.totalAfter(unwritten)-allowance)
-}
-
 // totalAfter estimates Total once the unwritten bytes are committed. They go into free pages first.
-func (s FileSizes) totalAfter(unwritten int64) int64 { return max(s.Total, s.InUse+unwritten) }
+func totalAfter(s FileSizes, unwritten int64) int64 { return max(s.Total, s.InUse+unwritten) }
 
 // QuotaCost estimates how many bytes a request adds to the file: PutCost, TxnCost, LeaseCost, otherwise 0. The estimate
 // is etcd's. A NOSPACE alarm refuses exactly the requests of positive cost.

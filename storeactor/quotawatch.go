@@ -53,7 +53,7 @@ func (w *quotaWatch) look(now time.Duration, f quotaFacts) quotaStep {
 	if w.quota <= 0 {
 		return quotaNothing
 	}
-	low, projected := w.ofQuota(quotaLowPercent), f.sizes.totalAfter(f.unwritten)
+	low, projected := w.ofQuota(quotaLowPercent), totalAfter(f.sizes, f.unwritten)
 	switch {
 	case !w.high && projected >= w.ofQuota(quotaHighPercent):
 		w.high = true

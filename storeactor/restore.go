@@ -17,6 +17,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // Restore reads everything a start needs out of the file, written by us or by etcd 3.5 or later, in bounded memory
@@ -34,8 +35,8 @@ func Restore(file File, cacheBytes int64) (*Restored, error) {
 	r := &Restored{View: view, Sizes: file.Sizes()}
 	if err := r.read(cacheBytes); err != nil {
 		view.Release()
-		if f, ok := file.(*boltFile); ok {
-			err = withRecoveryAdvice(fmt.Errorf("read %s: %w", f.path, err))
+		if f, ok := file.(*boltfile.File); ok {
+			err = boltfile.WithRecoveryAdvice(fmt.Errorf("read %s: %w", f.Path(), err))
 		}
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // Snapshot is a copy of the whole file, as etcd and its tools open it, in a file without a name: who reads it, however
@@ -162,7 +163,7 @@ func (j *snapshotJob) run() {
 
 // copy makes the snapshot. On an error nothing of it is left, except its place among those that are open.
 func (j *snapshotJob) copy() (*Snapshot, error) {
-	whole, ok := j.view.(wholeView)
+	whole, ok := j.view.(dbfile.Copyable)
 	actors.Must(ok, "a handle of %T cannot be copied", j.view)
 	var info SnapshotInfo
 	if j.request.forPeer {

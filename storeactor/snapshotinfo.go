@@ -3,10 +3,10 @@ package storeactor
 import (
 	"errors"
 	"fmt"
-
-	"go.etcd.io/bbolt"
+	"os"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // SnapshotInfo is what a database says about itself.
@@ -32,38 +32,22 @@ func InspectSnapshot(path string) (SnapshotInfo, error) {
 }
 
 func inspectSnapshot(path string) (info SnapshotInfo, err error) {
-	if err := checkBoltPages(path, true); err != nil {
-		return info, err
-	}
-	db, err := openBolt(path, &bbolt.Options{ReadOnly: true, Timeout: fileLockWait, MmapFlags: boltMmapFlags})
+	f, err := os.Open(path)
 	if err != nil {
 		return info, err
 	}
-	file := &boltFile{openViews: newOpenViews(), generation: &boltGeneration{db: db}, path: path}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if err := db.View(checkBuckets); err != nil {
-		return info, err
-	}
-	view, err := file.View()
-	if err != nil {
-		return info, err
-	}
-	defer view.Release()
-	r := &Restored{View: view}
-	err = errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords(), r.each(proto.BucketKey, checkKeyRecord))
-	if err != nil {
-		return info, err
-	}
-	return readSnapshotInfo(view)
-}
-
-func checkBuckets(tx *bbolt.Tx) error {
-	for _, name := range buckets {
-		if tx.Bucket([]byte(name)) == nil {
-			return fmt.Errorf("%w: bucket %s is missing", ErrFileDamaged, name)
+	err = boltfile.Inspect(f, func(view FileView, tornHeader bool) error {
+		if tornHeader {
+			return fmt.Errorf("%w: one of the two bbolt headers is invalid", ErrFileDamaged)
 		}
-	}
-	return nil
+		r := &Restored{View: view}
+		err := errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords(), r.each(proto.BucketKey, checkKeyRecord))
+		if err == nil {
+			info, err = readSnapshotInfo(view)
+		}
+		return err
+	})
+	return info, err
 }
 
 func checkKeyRecord(key, value []byte) error {

@@ -1,4 +1,4 @@
-package storeactor
+package boltfile
 
 import (
 	"errors"
@@ -14,14 +14,30 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
-// BoltOptions says how OpenBoltFile opens a file. The zero value is right for a member with the default quota.
-type BoltOptions struct {
+const (
+	// fileMode lets only the member's user read the data, as etcd does.
+	fileMode = os.FileMode(0o600)
+	// lockWaitDefault is long enough for a process that is exiting, and short enough not to look like a hang.
+	lockWaitDefault = 500 * time.Millisecond
+	// addressMin is the least address space reserved: etcd's 10 GiB, far above the default quota of 2 GiB.
+	addressMin = int64(10) << 30
+	// addressUnlimited is reserved when there is no quota.
+	addressUnlimited = int64(256) << 30
+	// commitSlack covers the branch pages that a commit rewrites besides its data.
+	commitSlack = int64(16) << 20
+	// revisionFillPercent is how full a page of the key bucket gets before it is split.
+	revisionFillPercent = 0.9
+)
+
+// Options configures Open. The zero value suits a member with the default quota.
+type Options struct {
 	// QuotaBytes is the configured quota; 0 is the default one, negative is none. The address space reserved for the file
 	// follows from it.
 	QuotaBytes int64
-	// LockWait is how long to wait for another process's lock; 0 is fileLockWait.
+	// LockWait is how long to wait for another process's lock; 0 is 500 ms.
 	LockWait time.Duration
 	// NoSync leaves out every fsync. For mutation tests only: a crash of the machine then loses commits.
 	NoSync bool
@@ -31,60 +47,57 @@ type BoltOptions struct {
 	Locked bool
 	// AddressBytes replaces the reserved address space. For tests of a file that outgrows it.
 	AddressBytes int64
-	// AtCopyStep, if not nil, is called at each moment at which a copy takes the place of the file. An error makes the
+	// AtCopyStep, if not nil, is called at each step of replacing the database with a copy. An error makes the
 	// copy fail there. For tests of crashes and of full disks.
-	AtCopyStep func(CopyStep) error
+	AtCopyStep func(dbfile.CopyStep) error
 	// OpenFile replaces os.OpenFile. For tests of disks that fail.
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
 }
 
-// boltFile is File over one bbolt database in etcd's schema.
-//
-// A read transaction of bbolt may be used by many goroutines at once: everything it reads (its copy of the meta page,
-// the mapped pages, the bucket headers that point into them) stays unchanged while it is open, a read-only bucket
-// caches nothing, and its statistics are atomic. What is not safe is to use one while it is being rolled back; boltView
-// counts who is inside and rolls back when the last one has left.
-type boltFile struct {
-	*openViews
+// File is an open bbolt database. It implements dbfile.File and dbfile.Installer.
+type File struct {
+	txs *dbfile.Tracker
 	// generation is the database under the path. A defragmentation replaces it, under the lock and while nothing is
 	// being written; so View reads it under the lock and the owner without.
-	generation *boltGeneration
-	options    BoltOptions
+	generation *generation
+	options    Options
 	path       string
 	address    int64 // bytes of address space reserved at open; grows only by a commit that maps again
-	sizes      atomic.Pointer[FileSizes]
-	closing    sync.WaitGroup // databases that were replaced and whose handles are not all given back
+	sizes      atomic.Pointer[dbfile.FileSizes]
+	closing    sync.WaitGroup // databases that were replaced and whose views are not all released
 }
 
-// OpenBoltFile opens the file at path, makes it with all its buckets when it does not exist, and takes its lock. It
-// answers ErrFileLocked within a second when another process holds the lock, and ErrFileDamaged when the file is not a
-// bbolt database, is truncated or has a damaged page. Such a file is not written to.
-func OpenBoltFile(path string, options BoltOptions) (File, error) {
+// Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
+// holds the lock, and dbfile.ErrDamaged, without writing, if the file is not a valid bbolt database.
+func Open(path string, options Options) (*File, error) {
 	if err := checkBeforeOpen(path, options); err != nil {
-		return nil, withRecoveryAdvice(err)
+		return nil, WithRecoveryAdvice(err)
 	}
-	return openBoltFile(path, options)
+	return openUnchecked(path, options)
 }
 
 // checkBeforeOpen finds the damage that would crash bbolt when it opens a database for writing. A read-only open looks
 // only at the meta pages, and its lock keeps another process from writing during the check.
-func checkBeforeOpen(path string, options BoltOptions) error {
+func checkBeforeOpen(path string, options Options) error {
 	if info, err := os.Stat(path); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil
 	}
-	if err := checkBoltFile(path); err != nil {
+	if err := checkHeader(path); err != nil {
 		return err
 	}
 	db, err := openBolt(path, &bbolt.Options{ReadOnly: true, Timeout: options.lockWait()})
 	if err == nil {
-		err = errors.Join(checkBoltPages(path, false), db.Close())
+		err = errors.Join(checkPages(path), db.Close())
 	}
 	return describeOpenError(path, err)
 }
 
-// withRecoveryAdvice tells the operator what to do about ErrFileDamaged. Other errors pass unchanged.
-func withRecoveryAdvice(err error) error {
-	if !errors.Is(err, ErrFileDamaged) {
+// Path returns the path of the database.
+func (f *File) Path() string { return f.path }
+
+// WithRecoveryAdvice tells the operator what to do about dbfile.ErrDamaged. Other errors pass unchanged.
+func WithRecoveryAdvice(err error) error {
+	if !errors.Is(err, dbfile.ErrDamaged) {
 		return err
 	}
 	return fmt.Errorf("%w; to recover, move the data directory aside, then remove this member and add it again if the "+
@@ -96,23 +109,23 @@ func describeOpenError(path string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return fmt.Errorf("%w: %s (is another member running on this data directory?)", ErrFileLocked, path)
+		return fmt.Errorf("%w: %s (is another member running on this data directory?)", dbfile.ErrLocked, path)
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum),
 		errors.Is(err, bolterrors.ErrVersionMismatch), errors.Is(err, errBoltScan):
-		return fmt.Errorf("%w: %s: %w", ErrFileDamaged, path, err)
+		return fmt.Errorf("%w: %s: %w", dbfile.ErrDamaged, path, err)
 	}
 	return fmt.Errorf("open %s: %w", path, err)
 }
 
-func (o BoltOptions) lockWait() time.Duration {
+func (o Options) lockWait() time.Duration {
 	if o.LockWait <= 0 {
-		return fileLockWait
+		return lockWaitDefault
 	}
 	return o.LockWait
 }
 
-// openBoltFile opens a file that is new or looks sound.
-func openBoltFile(path string, options BoltOptions) (*boltFile, error) {
+// openUnchecked opens a database that is new or has been checked.
+func openUnchecked(path string, options Options) (*File, error) {
 	address := mappedBytes(addressBytes(path, options))
 	freelist := bbolt.FreelistMapType
 	if options.ArrayFreelist {
@@ -124,15 +137,15 @@ func openBoltFile(path string, options BoltOptions) (*boltFile, error) {
 		FreelistType:    freelist,
 		Mlock:           options.Locked,
 		InitialMmapSize: int(address),
-		MmapFlags:       boltMmapFlags,
+		MmapFlags:       mmapFlags,
 		NoSync:          options.NoSync,
 		OpenFile:        options.OpenFile,
 	})
 	if err != nil {
 		return nil, describeOpenError(path, err)
 	}
-	f := &boltFile{
-		openViews: newOpenViews(), generation: &boltGeneration{db: db}, options: options, path: path, address: address,
+	f := &File{
+		txs: dbfile.NewTracker(), generation: &generation{db: db}, options: options, path: path, address: address,
 	}
 	if err := f.createBuckets(); err != nil {
 		_ = db.Close()
@@ -141,8 +154,7 @@ func openBoltFile(path string, options BoltOptions) (*boltFile, error) {
 	return f, nil
 }
 
-// errBoltScan is what openBolt makes of a panic inside bbolt: it panics when it finds an unreachable or doubled page
-// while it rebuilds the list of free pages.
+// errBoltScan replaces bbolt's panic on an unreachable or duplicate page while it rebuilds the freelist.
 var errBoltScan = errors.New("the pages of the file do not form a tree")
 
 func openBolt(path string, options *bbolt.Options) (db *bbolt.DB, err error) {
@@ -156,13 +168,13 @@ func openBolt(path string, options *bbolt.Options) (db *bbolt.DB, err error) {
 
 // addressBytes is how much address space to reserve. Growing beyond it makes a commit wait for all readers, so it is
 // generous: address space costs nothing until it is touched.
-func addressBytes(path string, options BoltOptions) int64 {
+func addressBytes(path string, options Options) int64 {
 	if options.AddressBytes > 0 {
 		return options.AddressBytes
 	}
-	address := fileAddressMin
+	address := addressMin
 	if options.QuotaBytes < 0 {
-		address = fileAddressUnlimited
+		address = addressUnlimited
 	}
 	if quota := options.QuotaBytes + options.QuotaBytes/4; quota > address {
 		address = quota
@@ -173,7 +185,7 @@ func addressBytes(path string, options BoltOptions) int64 {
 	return address
 }
 
-// mappedBytes is how much bbolt maps when asked for so much: powers of two up to 1 GiB, then whole GiB.
+// mappedBytes rounds a mapping size up as bbolt does: to a power of two up to 1 GiB, then to whole GiB.
 func mappedBytes(size int64) int64 {
 	for mapped := int64(32 << 10); mapped <= 1<<30; mapped *= 2 {
 		if size <= mapped {
@@ -183,12 +195,11 @@ func mappedBytes(size int64) int64 {
 	return (size + 1<<30 - 1) >> 30 << 30
 }
 
-// createBuckets makes what is missing, in one commit that is skipped when nothing is. A new file's name is made durable
-// with its directory.
-func (f *boltFile) createBuckets() error {
+// createBuckets creates the missing buckets, if any, and then syncs the directory, since the file may be new.
+func (f *File) createBuckets() error {
 	missing := false
 	err := f.generation.db.View(func(tx *bbolt.Tx) error {
-		for _, name := range buckets {
+		for _, name := range dbfile.Buckets {
 			missing = missing || tx.Bucket([]byte(name)) == nil
 		}
 		f.storeSizes(tx.Size())
@@ -198,7 +209,7 @@ func (f *boltFile) createBuckets() error {
 		return err
 	}
 	err = f.generation.db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range buckets {
+		for _, name := range dbfile.Buckets {
 			if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {
 				return err
 			}
@@ -222,38 +233,38 @@ func syncDirectory(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// measure takes the sizes of the last commit.
-func (f *boltFile) measure() error {
+// measure records the sizes of the last commit.
+func (f *File) measure() error {
 	return f.generation.db.View(func(tx *bbolt.Tx) error {
 		f.storeSizes(tx.Size())
 		return nil
 	})
 }
 
-func (f *boltFile) storeSizes(total int64) {
+func (f *File) storeSizes(total int64) {
 	db := f.generation.db
 	stats, page := db.Stats(), int64(db.Info().PageSize)
-	f.sizes.Store(&FileSizes{
+	f.sizes.Store(&dbfile.FileSizes{
 		Total: total, InUse: total - int64(stats.FreePageN)*page, Pending: int64(stats.PendingPageN) * page,
 	})
 }
 
-// Sizes implements File.
-func (f *boltFile) Sizes() FileSizes { return *f.sizes.Load() }
+// Sizes implements dbfile.File.
+func (f *File) Sizes() dbfile.FileSizes { return *f.sizes.Load() }
 
-// NeedsRemap implements File. Every put may copy its path from the root and split pages at a fill of one half, so the
-// bytes are counted three times, and a chunk for the paths is added.
-func (f *boltFile) NeedsRemap(bytes int64) bool {
-	return f.Sizes().Total+3*bytes+fileCommitSlack > f.address
+// NeedsRemap implements dbfile.File. Every put may copy its path from the root and split pages when half full, so the
+// bytes count three times, plus commitSlack.
+func (f *File) NeedsRemap(bytes int64) bool {
+	return f.Sizes().Total+3*bytes+commitSlack > f.address
 }
 
-// Close implements File.
-func (f *boltFile) Close() error {
-	f.mu.Lock()
-	actors.Must(!f.writing, "file %s closed inside a write transaction", f.path)
-	wasClosed, last := f.closed, f.generation
-	f.closed = true
-	f.mu.Unlock()
+// Close implements dbfile.File.
+func (f *File) Close() error {
+	f.txs.Lock()
+	actors.Must(!f.txs.Writing, "file %s closed inside a write transaction", f.path)
+	wasClosed, last := f.txs.Closed, f.generation
+	f.txs.Closed = true
+	f.txs.Unlock()
 	if wasClosed {
 		return nil
 	}
@@ -262,26 +273,26 @@ func (f *boltFile) Close() error {
 	return last.db.Close()
 }
 
-// Begin implements File.
-func (f *boltFile) Begin() (FileWrite, error) {
-	if err := f.beginWrite(); err != nil {
+// Begin implements dbfile.File.
+func (f *File) Begin() (dbfile.FileWrite, error) {
+	if err := f.txs.BeginWrite(); err != nil {
 		return nil, err
 	}
 	tx, err := f.generation.db.Begin(true)
 	if err != nil {
-		f.endWrite()
+		f.txs.EndWrite()
 		return nil, fmt.Errorf("begin a write transaction on %s: %w", f.path, err)
 	}
-	return &boltWrite{file: f, tx: tx}, nil
+	return &writeTx{file: f, tx: tx}, nil
 }
 
-// boltWrite is FileWrite over bbolt.
-type boltWrite struct {
-	file *boltFile
+// writeTx is dbfile.FileWrite over bbolt.
+type writeTx struct {
+	file *File
 	tx   *bbolt.Tx
 }
 
-func (w *boltWrite) bucket(name proto.Bucket) *bbolt.Bucket {
+func (w *writeTx) bucket(name proto.Bucket) *bbolt.Bucket {
 	b := w.tx.Bucket([]byte(name))
 	if b == nil {
 		actors.Must(false, "file %s has no bucket %s", w.file.path, name)
@@ -289,8 +300,8 @@ func (w *boltWrite) bucket(name proto.Bucket) *bbolt.Bucket {
 	return b
 }
 
-// Put implements FileWrite.
-func (w *boltWrite) Put(bucket proto.Bucket, key, value []byte) error {
+// Put implements dbfile.FileWrite.
+func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
 	b := w.bucket(bucket)
 	if bucket == proto.BucketKey {
 		// Revisions only grow: pages at the right edge are never split again, so they may be filled.
@@ -302,33 +313,33 @@ func (w *boltWrite) Put(bucket proto.Bucket, key, value []byte) error {
 	return nil
 }
 
-// Delete implements FileWrite.
-func (w *boltWrite) Delete(bucket proto.Bucket, key []byte) error {
+// Delete implements dbfile.FileWrite.
+func (w *writeTx) Delete(bucket proto.Bucket, key []byte) error {
 	if err := w.bucket(bucket).Delete(key); err != nil {
 		return fmt.Errorf("delete %x from bucket %s: %w", key, bucket, err)
 	}
 	return nil
 }
 
-// Commit implements FileWrite.
-func (w *boltWrite) Commit() (CommitStats, error) {
+// Commit implements dbfile.FileWrite.
+func (w *writeTx) Commit() (dbfile.CommitStats, error) {
 	start := time.Now()
 	db := w.file.generation.db
 	before := db.Stats().TxStats
 	err := w.tx.Commit()
-	w.file.endWrite()
+	w.file.txs.EndWrite()
 	if err != nil {
-		return CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, describeWriteError(err))
+		return dbfile.CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, describeWriteError(err))
 	}
 	after := db.Stats().TxStats
-	stats := CommitStats{
+	stats := dbfile.CommitStats{
 		Total:     time.Since(start),
 		Rebalance: after.GetRebalanceTime() - before.GetRebalanceTime(),
 		Spill:     after.GetSpillTime() - before.GetSpillTime(),
 		Write:     after.GetWriteTime() - before.GetWriteTime(),
 	}
 	if err := w.file.measure(); err != nil {
-		return CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, err)
+		return dbfile.CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, err)
 	}
 	// A commit that had to map the file again did so in steps of bbolt's choice; the bound moves with it.
 	if total := w.file.Sizes().Total; total >= w.file.address {
@@ -337,8 +348,8 @@ func (w *boltWrite) Commit() (CommitStats, error) {
 	return stats, nil
 }
 
-// Rollback implements FileWrite.
-func (w *boltWrite) Rollback() {
+// Rollback implements dbfile.FileWrite.
+func (w *writeTx) Rollback() {
 	_ = w.tx.Rollback()
-	w.file.endWrite()
+	w.file.txs.EndWrite()
 }

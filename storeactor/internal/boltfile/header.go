@@ -1,4 +1,4 @@
-package storeactor
+package boltfile
 
 import (
 	"encoding/binary"
@@ -7,6 +7,8 @@ import (
 	"hash/fnv"
 	"io"
 	"os"
+
+	"troupe/storeactor/internal/dbfile"
 )
 
 // Layout of a bbolt meta page (go.etcd.io/bbolt, internal/common: a 16-byte page header, then the meta record). Both
@@ -20,9 +22,9 @@ const (
 	boltChecksumFrom = 56
 )
 
-// checkBoltFile refuses a file that is shorter than its own header says. Without it bbolt would map the missing part
+// checkHeader refuses a file that is shorter than its own header says. Without it bbolt would map the missing part
 // and the process would die of a bus error at the first page that is not there, without a word about the file.
-func checkBoltFile(path string) error {
+func checkHeader(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -40,10 +42,10 @@ func checkBoltFile(path string) error {
 	}
 	meta, valid := newestBoltMeta(f, info.Size())
 	if valid == 0 {
-		return fmt.Errorf("%w: %s: no valid header page in a file of %d bytes", ErrFileDamaged, path, info.Size())
+		return fmt.Errorf("%w: %s: no valid header page in a file of %d bytes", dbfile.ErrDamaged, path, info.Size())
 	}
 	if needed := int64(meta.pages) * meta.pageSize; info.Size() < needed {
-		return fmt.Errorf("%w: %s: %d bytes long, its header says %d", ErrFileDamaged, path, info.Size(), needed)
+		return fmt.Errorf("%w: %s: %d bytes long, its header says %d", dbfile.ErrDamaged, path, info.Size(), needed)
 	}
 	return nil
 }

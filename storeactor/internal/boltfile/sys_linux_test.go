@@ -1,4 +1,4 @@
-package storeactor
+package boltfile
 
 import (
 	"fmt"
@@ -18,14 +18,14 @@ func lockedBytes(t *testing.T) (n int64) {
 	return n << 10
 }
 
-func TestBoltFile_StaysLockedInMemoryAfterDefragmentation(t *testing.T) {
+func TestFile_StaysLockedInMemoryAfterDefragmentation(t *testing.T) {
 	probe := make([]byte, 4<<20)
 	err := syscall.Mlock(probe)
 	shown := lockedBytes(t)
 	if _ = syscall.Munlock(probe); err != nil || shown == 0 {
 		t.Skipf("locked memory is not available or not reported: %v", err)
 	}
-	f, err := OpenBoltFile(filepath.Join(t.TempDir(), "db"), BoltOptions{Locked: true, AddressBytes: 64 << 10})
+	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{Locked: true, AddressBytes: 64 << 10})
 	noError(t, err)
 	t.Cleanup(func() { noError(t, f.Close()) })
 	copied, err := f.Copy()

@@ -1,4 +1,4 @@
-package storeactor
+package boltfile
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"os"
 
 	"go.etcd.io/bbolt"
+
+	"troupe/storeactor/internal/dbfile"
 )
 
 // Layout of bbolt's pages. A page header holds id (8 bytes), type (2), element count (2) and overflow pages (4).
@@ -27,29 +29,29 @@ const (
 	boltDepthMax = 64
 )
 
-// checkBoltPages verifies the page structure of a bbolt file, checking all bounds. bbolt's own check trusts the offsets
+// checkPages verifies the page structure of a bbolt file, checking all bounds. bbolt's own check trusts the offsets
 // in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
-// A crash may tear one meta page of a member's database; a snapshot must have both.
-func checkBoltPages(path string, bothMetas bool) (err error) {
+// One valid meta page is enough, because a crash may tear the other.
+func checkPages(path string) (err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	return checkOpenBoltPages(f, bothMetas)
+	return checkOpenPages(f)
 }
 
-func checkOpenBoltPages(f *os.File, bothMetas bool) error {
+func checkOpenPages(f *os.File) error {
 	stat, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	meta, valid := newestBoltMeta(f, stat.Size())
-	if valid == 0 || bothMetas && valid < 2 {
-		return fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", ErrFileDamaged, stat.Size())
+	if valid == 0 {
+		return fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, stat.Size())
 	}
 	if have := uint64(stat.Size() / meta.pageSize); have < meta.pages {
-		return fmt.Errorf("%w: truncated after %d of %d pages", ErrFileDamaged, have, meta.pages)
+		return fmt.Errorf("%w: truncated after %d of %d pages", dbfile.ErrDamaged, have, meta.pages)
 	}
 	c := &pageChecker{file: f, meta: meta, seen: make([]byte, meta.pages/8+1)}
 	var unmap func()
@@ -96,7 +98,7 @@ type boltElement struct {
 }
 
 func damagedPage(id uint64, problem string) error {
-	return fmt.Errorf("%w: page %d %s", ErrFileDamaged, id, problem)
+	return fmt.Errorf("%w: page %d %s", dbfile.ErrDamaged, id, problem)
 }
 
 // claim records the one permitted use of a page.

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package storeactor
-
-import "os"
-
-// syncData makes the data of a file durable.
-func syncData(file *os.File) error { return file.Sync() }

@@ -1,0 +1,11 @@
+// Package boltfile implements dbfile.File on bbolt, in etcd's on-disk format. It knows the bucket names, but not what
+// the records mean. It adds three things to bbolt:
+//
+//   - Validation. bbolt trusts its pages and crashes on a damaged one, so they are checked before a database is opened
+//     (header.go, pages.go).
+//   - Shared, revocable read transactions, so that a stalled reader cannot pin pages or block a remap (view.go).
+//   - Online replacement. A defragmented copy or a received snapshot is renamed over the database while open views
+//     finish on the old one (copy.go, install.go).
+//
+// Open opens a member's database. Inspect and Rewrite work on files that no member has open.
+package boltfile

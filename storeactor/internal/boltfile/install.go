@@ -1,0 +1,30 @@
+package boltfile
+
+import (
+	"errors"
+	"os"
+
+	"troupe/storeactor/internal/dbfile"
+)
+
+// Install implements dbfile.Installer. The snapshot is opened, and thereby locked, before the rename, so that no other
+// process ever finds the database unlocked.
+func (f *File) Install(path string, check func(dbfile.File) error) error {
+	if _, err := os.Stat(path); err != nil { // bbolt would create it
+		return err
+	}
+	if err := checkHeader(path); err != nil {
+		return err
+	}
+	received, err := openUnchecked(path, f.options)
+	if err != nil {
+		return err
+	}
+	if err := check(received); err != nil {
+		return errors.Join(err, received.Close())
+	}
+	if _, err := (&replacement{File: received, of: f}).Become(); err != nil {
+		return errors.Join(err, received.Close())
+	}
+	return nil
+}

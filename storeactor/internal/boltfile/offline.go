@@ -1,0 +1,83 @@
+package boltfile
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+
+	"go.etcd.io/bbolt"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// Inspect checks the pages and buckets of the database in f, calls read with a view of it, and closes f. It writes
+// nothing. tornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
+func Inspect(f *os.File, read func(view dbfile.FileView, tornHeader bool) error) (err error) {
+	defer f.Close()
+	// A bad sector under a mapped page raises SIGBUS.
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("%w: %v", dbfile.ErrDamaged, reason)
+		}
+	}()
+	if err := checkOpenPages(f); err != nil {
+		return err
+	}
+	_, metas := newestBoltMeta(f, math.MaxInt64)
+	db, err := openBolt(f.Name(), &bbolt.Options{
+		ReadOnly: true, Timeout: lockWaitDefault, MmapFlags: mmapFlags,
+		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil },
+	})
+	if err != nil {
+		return describeOpenError(f.Name(), err)
+	}
+	file := &File{txs: dbfile.NewTracker(), generation: &generation{db: db}, path: f.Name()}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if err := db.View(checkBuckets); err != nil {
+		return err
+	}
+	view, err := file.View()
+	if err != nil {
+		return err
+	}
+	defer view.Release()
+	return read(view, metas < 2)
+}
+
+func checkBuckets(tx *bbolt.Tx) error {
+	for _, name := range dbfile.Buckets {
+		if tx.Bucket([]byte(name)) == nil {
+			return fmt.Errorf("%w: bucket %s is missing", dbfile.ErrDamaged, name)
+		}
+	}
+	return nil
+}
+
+// Rewrite empties some buckets and then stores records, in one commit. The database must have passed Inspect.
+func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) error {
+	db, err := openBolt(path, &bbolt.Options{Timeout: lockWaitDefault, NoFreelistSync: true})
+	if err != nil {
+		return describeOpenError(path, err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		for _, name := range empty {
+			if err := tx.DeleteBucket([]byte(name)); err != nil {
+				return err
+			}
+			if _, err := tx.CreateBucket([]byte(name)); err != nil {
+				return err
+			}
+		}
+		for _, w := range puts {
+			if err := tx.Bucket([]byte(w.Bucket)).Put(w.Key, w.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return errors.Join(err, db.Close())
+}

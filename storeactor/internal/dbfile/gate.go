@@ -1,0 +1,125 @@
+package dbfile
+
+import (
+	"cmp"
+	"io"
+	"sync/atomic"
+
+	"troupe/actors"
+)
+
+// Gate controls the lifetime of one view, which embeds it. With a reference count alone, a stalled reader would pin
+// old pages forever. A gate can also be revoked: no new call enters, and the last one to leave closes the transaction,
+// so no reader touches unmapped memory.
+type Gate struct {
+	// references counts the owners: those who must call Release.
+	references atomic.Int64
+	// inside counts the calls in progress, plus gateShut once the gate is shut.
+	inside atomic.Int64
+	// close is called once, when the gate is shut and nobody is inside.
+	close func()
+}
+
+// gateShut is far above any number of goroutines.
+const gateShut = int64(1) << 62
+
+func (g *Gate) open(close func()) {
+	g.close = close
+	g.references.Store(1)
+}
+
+// Retain implements FileView.
+func (g *Gate) Retain() bool {
+	for {
+		n := g.references.Load()
+		if n == 0 {
+			return false
+		}
+		if g.references.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
+// Release implements FileView.
+func (g *Gate) Release() {
+	n := g.references.Add(-1)
+	actors.Must(n >= 0, "a file handle was released more often than retained")
+	if n == 0 {
+		g.Revoke()
+	}
+}
+
+// Enter starts a call, unless the view has ended. On success the caller must call Leave.
+func (g *Gate) Enter() bool {
+	if g.inside.Add(1) < gateShut {
+		return true
+	}
+	g.Leave()
+	return false
+}
+
+// Leave ends a call.
+func (g *Gate) Leave() {
+	if g.inside.Add(-1) == gateShut {
+		g.closeOnce()
+	}
+}
+
+// Revoke implements Revocable. It is idempotent.
+func (g *Gate) Revoke() {
+	for {
+		n := g.inside.Load()
+		if n >= gateShut {
+			return
+		}
+		if g.inside.CompareAndSwap(n, n|gateShut) {
+			if n == 0 {
+				g.closeOnce()
+			}
+			return
+		}
+	}
+}
+
+// Ended implements Revocable.
+func (g *Gate) Ended() bool { return g.inside.Load() >= gateShut }
+
+// closeOnce closes what is behind the gate. A late enter that found the gate shut passes through gateShut again on its
+// way out, so the count is moved where it cannot return from.
+func (g *Gate) closeOnce() {
+	if g.inside.CompareAndSwap(gateShut, gateShut+gateShut/2) {
+		g.close()
+	}
+}
+
+// Copy runs a long copy to w as one call through the gate, and interrupts it when the view is revoked.
+func (g *Gate) Copy(w io.Writer, writeTo func(io.Writer) (int64, error)) (int64, error) {
+	if !g.Enter() {
+		return 0, ErrViewCutOff
+	}
+	defer g.Leave()
+	gated := &gatedWriter{gate: g, to: w}
+	n, err := writeTo(gated)
+	return n, cmp.Or(gated.err, err)
+}
+
+// gatedWriter fails once its view has ended. It keeps the first error, because bbolt passes some on only as text.
+type gatedWriter struct {
+	gate *Gate
+	to   io.Writer
+	err  error
+}
+
+// Write implements io.Writer.
+func (w *gatedWriter) Write(b []byte) (n int, err error) {
+	if w.gate.Ended() {
+		err = ErrViewCutOff
+	} else {
+		n, err = w.to.Write(b)
+	}
+	if err != nil && w.err == nil {
+		w.err = err
+	}
+	return n, err
+}
