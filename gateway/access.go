@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"troupe/gateway/internal/jsonapi"
 )
 
 // anyone in a list of hosts or origins allows all.
@@ -155,7 +157,7 @@ func (s *Server) refuseCommonNames(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && r.TLS.VerifiedChains[0][0].Subject.CommonName != "" &&
-			strings.HasPrefix(r.URL.Path, jsonPrefix) && s.guard.policy() != nil {
+			strings.HasPrefix(r.URL.Path, jsonapi.Prefix) && s.guard.policy() != nil {
 			http.Error(w, commonNameRefusal, http.StatusBadRequest)
 			return
 		}

@@ -25,6 +25,9 @@ type answerPace struct {
 // answerPaceDefault is in force on every port but that for other members.
 var answerPaceDefault = answerPace{answer: answerWriteMax, stream: streamWriteMax, rate: answerRateMin}
 
+// pacedWriteBytes is how much is written under one deadline.
+const pacedWriteBytes = 64 << 10
+
 // pacedWriter is an http.ResponseWriter of which each write has a deadline.
 type pacedWriter struct {
 	http.ResponseWriter
@@ -46,7 +49,7 @@ func (w *pacedWriter) Write(p []byte) (written int, err error) {
 	defer w.suspend()
 	for {
 		w.extend()
-		n, err := w.ResponseWriter.Write(p[written:min(written+jsonWriteBytes, len(p))])
+		n, err := w.ResponseWriter.Write(p[written:min(written+pacedWriteBytes, len(p))])
 		written += n
 		w.written += int64(n)
 		if err != nil || written == len(p) {

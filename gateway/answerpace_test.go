@@ -16,7 +16,9 @@ import (
 
 // newImpatientEdge is a ready edge whose clients must read at once.
 func newImpatientEdge(t *testing.T) *edge {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.pace.answer, s.pace.stream = time.Second/2, time.Second/2 })
+	e := newBoundedEdge(t, nil, func(s *Server) {
+		s.pace.answer, s.pace.stream, s.json.WriteTimeout = time.Second/2, time.Second/2, time.Second/2
+	})
 	e.SetReady()
 	return e
 }

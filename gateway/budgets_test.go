@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	protobuf "google.golang.org/protobuf/proto"
 
@@ -47,8 +48,17 @@ func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
 
 // resetStream is a call that its client cancels just as the response is queued. grpc-go never frees that response.
 type resetStream struct {
-	*localUnary
-	cancel context.CancelFunc
+	grpc.ServerStream
+	ctx     context.Context
+	cancel  context.CancelFunc
+	codec   *codec
+	request []byte
+}
+
+func (s resetStream) Context() context.Context { return s.ctx }
+
+func (s resetStream) RecvMsg(m any) error {
+	return s.codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(s.request)}, m)
 }
 
 func (s resetStream) SendMsg(any) error {
@@ -67,8 +77,8 @@ func TestBudgets_AResponseLostToACancellationLeaksNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(within(t))
-		stream := resetStream{&localUnary{ctx: ctx, local: &localConn{server: e.Server}, request: request}, cancel}
-		_ = e.local.methods[method].Handler(nil, stream)
+		stream := resetStream{ctx: ctx, cancel: cancel, codec: e.wire, request: request}
+		_ = e.methods[method].Handler(nil, stream)
 		if n := e.answers.numbers(); n.highWater == 0 || n.inUse != 0 {
 			t.Errorf("%s: %+v", method, n)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"troupe/actors"
+	"troupe/gateway/internal/jsonapi"
 )
 
 // clientMux serves HTTP/1.1 on the client port: health, metrics, the JSON gateway and, unless they have a port of their
@@ -31,9 +32,9 @@ func (s *Server) clientMux() (http.Handler, error) {
 		if s.json, err = newJSONGateway(s); err != nil {
 			return nil, err
 		}
-		mux.Handle(jsonPrefix, s.json)
+		mux.Handle(jsonapi.Prefix, s.json)
 	}
-	return rewriteOld(s.access.guardHost(s.refuseCommonNames(s.access.allowOrigins(s.restrict(mux))))), nil
+	return jsonapi.RewriteBeta(s.access.guardHost(s.refuseCommonNames(s.access.allowOrigins(s.restrict(mux))))), nil
 }
 
 // metricsMux serves HTTP/1.1 on a metrics port, which more may reach than the others: metrics and health, nothing else.

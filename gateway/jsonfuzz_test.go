@@ -52,7 +52,7 @@ func FuzzJSON(f *testing.F) {
 		}
 		bytes, _ := e.answers.inFlight()
 		inside := slices.ContainsFunc(e.gates.all(), func(g *gate) bool { return g.inside() != 0 })
-		if n := e.json.bodyBytes.Load(); n != 0 || bytes != 0 || inside {
+		if n := e.jsonBodyBytes.Load(); n != 0 || bytes != 0 || inside {
 			t.Errorf("%s %q: %d bytes of bodies and %d of answers are left, calls %v", at, body, n, bytes, inside)
 		}
 	})

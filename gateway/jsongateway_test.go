@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/gateway/internal/jsonapi"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -80,18 +81,18 @@ func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
 
 // However many send however much, what is read and not decoded is bounded; small requests pass all the same.
 func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.bodyBytesMax = 64 << 10 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 64 << 10 })
 	e.SetReady()
 	large := `{"key":"` + strings.Repeat("A", 50<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
-	eventually(t, "the body is read", func() bool { return e.json.bodyBytes.Load() == int64(len(large)) })
+	eventually(t, "the body is read", func() bool { return e.jsonBodyBytes.Load() == int64(len(large)) })
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 	hoarder.Close()
-	eventually(t, "the bytes are given back", func() bool { return e.json.bodyBytes.Load() == 0 })
+	eventually(t, "the bytes are given back", func() bool { return e.jsonBodyBytes.Load() == 0 })
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusOK, `"header"`)
-	if n := e.json.bodyBytes.Load(); n != 0 {
+	if n := e.jsonBodyBytes.Load(); n != 0 {
 		t.Errorf("%d bytes are left", n)
 	}
 }
@@ -99,7 +100,7 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 // An object of two bytes makes a message of many: what is decoded counts, not only what is read.
 func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	const objects = 3000
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.bodyBytesMax = 3 * objects / 2 * jsonObjectBytes })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
 	e.SetReady()
 	put := func(n int) string { return `{"key":"aw==","nothing":[{}` + strings.Repeat(`,{}`, n-1) + `]}` }
 	wantJSON(t, e, "/v3/kv/put", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
@@ -107,7 +108,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	waiting, letGo := slowPut(e)
 	hoarder := openJSON(t, e, "/v3/kv/put", put(objects), len(put(objects)))
 	<-waiting
-	if n := e.json.bodyBytes.Load(); n < objects*jsonObjectBytes {
+	if n := e.jsonBodyBytes.Load(); n < objects*jsonapi.ObjectBytes {
 		t.Errorf("%d bytes are counted", n)
 	}
 	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
@@ -120,11 +121,11 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	if answer.StatusCode != http.StatusOK {
 		t.Errorf("the put: %s", answer.Status)
 	}
-	eventually(t, "the bytes are given back", func() bool { return e.json.bodyBytes.Load() == 0 })
+	eventually(t, "the bytes are given back", func() bool { return e.jsonBodyBytes.Load() == 0 })
 }
 
 func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.bodyTimeout = 50 * time.Millisecond })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 50 * time.Millisecond })
 	e.SetReady()
 	answer, err := io.ReadAll(openJSON(t, e, "/v3/kv/put", `{"key":`, 100))
 	if err != nil || !bytes.Contains(answer, []byte("504 Gateway Timeout")) ||
@@ -136,7 +137,7 @@ func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
 
 // A call that never says what it wants must not hold its connection for good; one that has may be silent.
 func TestJSON_AFirstMessageThatNeverComesIsNotWaitedFor(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.bodyTimeout = 500 * time.Millisecond })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 500 * time.Millisecond })
 	e.SetReady()
 	create := `{"create_request":{"key":"aw=="}}`
 	watch := openJSON(t, e, "/v3/watch", create, len(create)+100)
@@ -205,9 +206,9 @@ func TestJSON_AConnectionWhoseBodyNobodyReadsAnyMoreIsClosed(t *testing.T) {
 }
 
 func TestJSON_ABodyThatIsTooLargeIsReadUpToABound(t *testing.T) {
-	e := newBoundedEdge(t, func(c *Config) { c.RequestBytesMax = 1024 }, func(s *Server) { s.json.discardedMax = 1 << 20 })
+	e := newBoundedEdge(t, func(c *Config) { c.RequestBytesMax = 1024 }, func(s *Server) { s.json.DiscardBytesMax = 1 << 20 })
 	e.SetReady()
-	most := jsonBodyFactor * (1024 + grpcOverheadBytes)
+	most := jsonapi.BodyFactor * (1024 + grpcOverheadBytes)
 	wantJSON(t, e, "/v3/kv/put", `{"key":"`+strings.Repeat("A", most)+`"}`, http.StatusTooManyRequests, "larger than max")
 	c := openJSON(t, e, "/v3/kv/put", `{"key":"`, 1<<40)
 	sent, err := io.Copy(c, neverEnding{})
@@ -246,9 +247,9 @@ func TestJSON_LargeAnswersCountUntilTheyAreRead(t *testing.T) {
 	}
 	reader := openJSON(t, e, "/v3/kv/range", aRange, len(aRange))
 	quitter := openJSON(t, e, "/v3/kv/range", aRange, len(aRange))
-	eventually(t, "both answers are in flight", func() bool { return inUse() >= 2*jsonAnswerWeight*size })
+	eventually(t, "both answers are in flight", func() bool { return inUse() >= 2*jsonapi.ResponseWeight*size })
 	quitter.Close()
-	eventually(t, "one is given back", func() bool { return inUse() < 2*size*jsonAnswerWeight })
+	eventually(t, "one is given back", func() bool { return inUse() < 2*size*jsonapi.ResponseWeight })
 	answer, err := http.ReadResponse(bufio.NewReader(reader), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -279,7 +280,7 @@ func TestJSON_AWatchThatIsNotReadTakesOneResponse(t *testing.T) {
 	}()
 	eventually(t, "the client holds it up", func() bool {
 		inUse, _ := e.answers.inFlight()
-		return len(stream.frames) > 4 && inUse > jsonAnswerWeight*int64(len(event))/2
+		return len(stream.frames) > 4 && inUse > jsonapi.ResponseWeight*int64(len(event))/2
 	})
 	reader.Close()
 	<-stream.closed

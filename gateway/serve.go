@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/jsonapi"
 )
 
 // Handshaker secures accepted connections.
@@ -90,7 +91,7 @@ func (s *Server) newPort(l net.Listener, cfg conn.PortConfig) *conn.Port {
 // and scrapers, so that a burst of the former does not evict the latter. A JSON client beyond its limit is admitted as
 // plain HTTP, so that it gets an error response (jsongateway.go).
 func (s *Server) admitClient(c *conn.Conn, hello conn.Hello) bool {
-	isJSON := strings.HasPrefix(hello.Path, jsonPrefix) || strings.HasPrefix(hello.Path, jsonPrefixOld)
+	isJSON := strings.HasPrefix(hello.Path, jsonapi.Prefix) || strings.HasPrefix(hello.Path, jsonapi.BetaPrefix)
 	switch {
 	case hello.GRPC:
 		return s.admitConn(c, &s.gates.grpc, false)

@@ -18,6 +18,7 @@ import (
 
 	"troupe/actors"
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/jsonapi"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -180,12 +181,14 @@ type Server struct {
 	access *access
 	pace   answerPace
 
-	grpc   *grpc.Server
-	wire   *codec
-	local  *localConn
-	json   *jsonGateway // nil with Config.NoJSON
-	health *health.Server
-	client *http.Server
+	jsonBodyBytes atomic.Int64
+
+	grpc    *grpc.Server
+	wire    *codec
+	methods map[string]grpc.StreamDesc
+	json    *jsonapi.Handler // nil with Config.NoJSON
+	health  *health.Server
+	client  *http.Server
 	// scrape serves the metrics ports, debug the debug ports.
 	scrape *http.Server
 	peer   *http.Server
@@ -273,7 +276,7 @@ func New(cfg Config) (*Server, error) {
 	s.background.Go(func() { s.closeStalled(cfg.stallCheck) })
 	s.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	s.wire = &codec{sent: s.metrics.sent, received: s.metrics.received, chunks: s.chunks}
-	s.local = &localConn{server: s, methods: make(map[string]grpc.StreamDesc)}
+	s.methods = make(map[string]grpc.StreamDesc)
 	s.grpc = grpc.NewServer(s.options()...)
 	s.pictures = newPictures(s)
 	s.registerServices()

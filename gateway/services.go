@@ -50,7 +50,7 @@ func (s *Server) register(name string, methods []grpc.MethodDesc, streams ...grp
 	}
 	for i := range streams {
 		desc := &streams[i]
-		s.local.methods["/"+name+"/"+desc.StreamName] = *desc
+		s.methods["/"+name+"/"+desc.StreamName] = *desc
 		desc.Handler = answeredPlainly(desc.Handler)
 	}
 	s.grpc.RegisterService(&grpc.ServiceDesc{

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/gateway/internal/jsonapi"
 	"troupe/proto"
 )
 
@@ -22,7 +23,7 @@ func (s *Server) watch(stream *stream) error {
 	defer s.debug.watchers.note(stream.ctx, watches)()
 	go s.readWatchRequests(stream, watches)
 	var lent account = watchAccount{watches}
-	local := jsonCallOf(stream.ctx) != nil // which enters them in the ledger
+	local := jsonapi.IsCall(stream.ctx) // which enters them in the ledger
 	// One answer serves the whole stream: it is encoded when send returns.
 	var out answer
 	var frame WatchFrame

@@ -1,0 +1,134 @@
+package jsonapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	protobuf "google.golang.org/protobuf/proto"
+)
+
+// body reads the messages of a request, bounds each and reserves its memory. One goroutine reads.
+type body struct {
+	call    *call
+	from    io.Reader
+	decoder *json.Decoder
+	// read is how many bytes were read, decoded the offset at which the last whole message ended.
+	read, decoded int64
+	reserved      int64
+
+	reading  sync.Mutex  // held during Read
+	complete atomic.Bool // the client has sent everything
+	failed   atomic.Pointer[error]
+}
+
+// fail records what is wrong with the body, and returns the first such error.
+func (b *body) fail(err error) error {
+	b.failed.CompareAndSwap(nil, &err)
+	return b.failure()
+}
+
+func (b *body) failure() error {
+	if err := b.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Read implements io.Reader. An error of the connection ends the call.
+func (b *body) Read(p []byte) (int, error) {
+	b.reading.Lock()
+	defer b.reading.Unlock()
+	c, h := b.call, b.call.handler
+	limit := int64(BodyFactor * h.MessageBytesMax)
+	left := b.decoded + limit - b.read
+	switch {
+	case b.complete.Load():
+		return 0, io.EOF
+	case c.ctx.Err() != nil:
+		return 0, b.fail(statusOf(c.ctx))
+	case left <= 0:
+		return 0, b.fail(status.Errorf(codes.ResourceExhausted,
+			"grpc: received message larger than max (more than %d bytes of JSON vs. %d)", limit, h.MessageBytesMax))
+	}
+	n, err := b.from.Read(p[:min(int64(len(p)), left, readBytes)])
+	switch {
+	case errors.Is(err, io.EOF):
+		b.complete.Store(true)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		awaited := "body"
+		if c.route.ClientStreams {
+			awaited = "first message"
+		}
+		c.end(b.fail(status.Errorf(codes.DeadlineExceeded, "etcdserver: the %s of the request took longer than %v",
+			awaited, h.BodyTimeout)))
+	case err != nil:
+		c.end(errClientGone)
+	}
+	b.read += int64(n)
+	if refused := b.reserve(b.read - b.decoded); refused != nil {
+		return 0, refused
+	}
+	return n, err
+}
+
+// reserve raises the reservation to size.
+func (b *body) reserve(size int64) error {
+	if size > max(bodyBytesFree, b.reserved) {
+		if !b.call.client.ReserveBody(size) {
+			return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
+		}
+		b.reserved = size
+	}
+	return nil
+}
+
+func (b *body) release() {
+	b.call.client.ReserveBody(0)
+	b.reserved = 0
+}
+
+// next decodes the next message into m and returns its protobuf encoding, or io.EOF. The handler decodes that again,
+// because protobuf's Unmarshal decides what may enter the log.
+func (b *body) next(m protobuf.Message) ([]byte, error) {
+	if b.decoder == nil {
+		b.decoder = json.NewDecoder(b)
+	}
+	var text json.RawMessage
+	if err := b.decoder.Decode(&text); errors.Is(err, io.EOF) {
+		return nil, err
+	} else if err != nil {
+		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
+	}
+	// An empty object is two bytes of text, but a whole message in memory.
+	size := int64(len(text) + ObjectBytes*bytes.Count(text, []byte{'{'}))
+	if size > b.call.handler.BodyBytesMax {
+		return nil, b.fail(rpctypes.ErrGRPCRequestTooLarge)
+	}
+	if err := b.reserve(size); err != nil {
+		return nil, err
+	}
+	if err := format.UnmarshalOptions.Unmarshal(text, m); err != nil {
+		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
+	}
+	if b.decoded == 0 {
+		b.call.onFirstMessage()
+	}
+	b.decoded = b.decoder.InputOffset()
+	encoded, err := protobuf.Marshal(m)
+	if err != nil {
+		return nil, b.fail(status.Error(codes.Internal, err.Error()))
+	}
+	if limit := b.call.handler.MessageBytesMax; len(encoded) > limit {
+		return nil, b.fail(status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)",
+			len(encoded), limit))
+	}
+	return encoded, nil
+}

@@ -1,0 +1,132 @@
+package jsonapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// errClientGone ends a call whose client cannot be told anything.
+var errClientGone = status.Error(codes.Canceled, context.Canceled.Error())
+
+// call is one HTTP request or websocket.
+type call struct {
+	handler *Handler
+	route   route
+	client  Client
+	ctx     context.Context
+	// end ends the call with the status for the client.
+	end  context.CancelCauseFunc
+	body body
+	// onFirstMessage runs when the first message is decoded, onBodyRead when a call with one request has read its body.
+	onFirstMessage, onBodyRead func()
+	// reader is the goroutine that reads a stream of requests.
+	reader  sync.WaitGroup
+	watches watches
+}
+
+// serve runs the method and writes the response.
+func (c *call) serve(w http.ResponseWriter, r *http.Request) {
+	defer c.end(nil)
+	mux := c.handler.mux
+	ctx, err := runtime.AnnotateIncomingContext(c.ctx, mux, r, c.route.method)
+	s := &stream{call: c, ctx: ctx, w: w, release: func() {}}
+	if err == nil {
+		s.requests, err = c.readRequests(ctx)
+	}
+	if err == nil && c.route.ServerStreams {
+		c.client.Streaming()
+		w.Header().Set("Transfer-Encoding", "chunked")
+		s.finish(c.route.Handler(nil, s))
+		return
+	}
+	if err == nil {
+		err = c.route.Handler(nil, s)
+		defer s.release()
+	}
+	ctx = runtime.NewServerMetadataContext(c.ctx, runtime.ServerMetadata{})
+	if err != nil {
+		err = cmp.Or(c.body.failure(), err)
+		runtime.HTTPError(ctx, mux, format, w, r, &runtime.HTTPStatusError{HTTPStatus: c.errorHeader(w, err), Err: err})
+		return
+	}
+	runtime.ForwardResponseMessage(ctx, mux, format, w, r, s.response)
+}
+
+// readRequests returns the encoded requests. A single one is read at once, and stays reserved until the call ends.
+func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
+	switch {
+	case c.route.Handler == nil:
+		return nil, status.Errorf(codes.Unimplemented, "unknown method %s", c.route.method)
+	case c.route.ClientStreams:
+		requests := make(chan []byte)
+		c.reader.Go(func() { c.readStream(requests) })
+		return requests, nil
+	}
+	request, err := c.body.next(c.route.request.New().Interface())
+	if err != nil && !errors.Is(err, io.EOF) { // an empty body is an empty message
+		return nil, err
+	}
+	_, _ = io.Copy(io.Discard, &c.body)
+	if ctx.Err() != nil {
+		return nil, statusOf(ctx)
+	}
+	c.onBodyRead()
+	requests := make(chan []byte, 1)
+	requests <- request
+	close(requests)
+	return requests, nil
+}
+
+// readStream passes requests on until the body ends. To the handler, a bad message is the end of the body, so the
+// requests before it are answered before the client gets the error.
+func (c *call) readStream(requests chan<- []byte) {
+	defer close(requests)
+	for {
+		m := c.route.request.New().Interface()
+		request, err := c.body.next(m)
+		c.body.release()
+		if err != nil {
+			c.trackWatches(nil)
+			return
+		}
+		c.trackWatches(m)
+		select {
+		case requests <- request:
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}
+
+// errorHeader prepares the header of an error response and returns its HTTP status. Some overload errors have the code
+// Unknown, as in etcd, which would map to 500. They get 429 or 503, after which clients and proxies retry.
+func (c *call) errorHeader(w http.ResponseWriter, err error) int {
+	if c.route.ClientStreams && !c.body.complete.Load() {
+		w.Header().Set("Connection", "close") // nobody will read the rest
+	}
+	code := status.Code(err)
+	var known rpctypes.EtcdError
+	if code == codes.Unknown && errors.As(rpctypes.Error(err), &known) &&
+		(known.Code() == codes.ResourceExhausted || known.Code() == codes.Unavailable) {
+		code = known.Code()
+	}
+	return runtime.HTTPStatusFromCode(code)
+}
+
+// statusOf returns the status of a call whose context has ended.
+func statusOf(ctx context.Context) error {
+	cause := context.Cause(ctx)
+	if _, ok := status.FromError(cause); ok {
+		return cause
+	}
+	return status.FromContextError(ctx.Err()).Err()
+}

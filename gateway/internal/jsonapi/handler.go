@@ -1,0 +1,192 @@
+package jsonapi
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+)
+
+// Prefix begins every path. BetaPrefix is an older name for it.
+const (
+	Prefix     = "/v3/"
+	BetaPrefix = "/v3beta/"
+)
+
+// Codec converts between protobuf bytes and the values that handlers receive and send.
+type Codec interface {
+	// Unmarshal decodes a request.
+	Unmarshal(data mem.BufferSlice, request any) error
+	// MarshalReserved encodes a response, whose memory stays reserved until release is called. It may wait for that
+	// memory, and fail for lack of it, only if the call has had no effect or is a stream.
+	MarshalReserved(ctx context.Context, response any, stream bool) (data mem.BufferSlice, release func(), err error)
+}
+
+// Client is the server's account of one request and its connection.
+type Client interface {
+	// ReserveBody sets the memory reserved for the request body, or reports false. 0 releases it.
+	ReserveBody(bytes int64) bool
+	// Streaming says that the response has no end, so no deadline applies to the whole of it.
+	Streaming()
+	// Wrote says that the client has read more of the response.
+	Wrote(bytes int)
+	// CloseAfterResponse says that the connection cannot carry another request.
+	CloseAfterResponse()
+}
+
+// Config is what a Handler needs. All fields are required.
+type Config struct {
+	// Methods are the handlers by full name. A unary method is a stream of one message each way.
+	Methods map[string]grpc.StreamDesc
+	Codec   Codec
+	// Admit admits a request, or reports false at the connection limit.
+	Admit func(http.ResponseWriter, *http.Request) (Client, bool)
+	// OriginAllowed reports whether a request may open a websocket, TrustsCookies whether a cookie may authenticate it.
+	OriginAllowed, TrustsCookies func(*http.Request) bool
+	// Lifetime ends all calls and websockets.
+	Lifetime context.Context
+	// MessageBytesMax is the largest request that gRPC would receive.
+	MessageBytesMax int
+	// WriteTimeout bounds each write to a websocket.
+	WriteTimeout time.Duration
+}
+
+// Handler serves the paths under Prefix. Its fields may be changed before the first request.
+type Handler struct {
+	Config
+	// BodyTimeout bounds the wait for the body of a single request, and for the first message of a stream or websocket.
+	BodyTimeout time.Duration
+	// BodyBytesMax bounds the text of one message plus ObjectBytes for each object in it.
+	BodyBytesMax int64
+	// DiscardBytesMax is how much of a refused body is read, so that a client that is still sending gets the response.
+	DiscardBytesMax int64
+
+	mux    *runtime.ServeMux
+	routes map[string]route
+}
+
+// New returns a Handler.
+func New(cfg Config) (*Handler, error) {
+	h := &Handler{Config: cfg, BodyTimeout: bodyTimeoutDefault, BodyBytesMax: bodyBytesDefault,
+		DiscardBytesMax: discardBytesDefault, routes: newRoutes(cfg.Methods)}
+	// Grpc-Metadata-* headers become metadata, as in etcd. That grants nothing: gRPC clients may send any metadata too.
+	h.mux = runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, format),
+		runtime.WithLegacyHeaderMatching())
+	for path := range h.routes {
+		if err := h.mux.HandlePath(http.MethodPost, path, func(w http.ResponseWriter, r *http.Request, _ map[string]string) {
+			r.Context().Value(callKey{}).(*call).serve(w, r)
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return h, nil
+}
+
+type callKey struct{}
+
+// IsCall reports whether ctx belongs to a JSON call.
+func IsCall(ctx context.Context) bool { return ctx.Value(callKey{}) != nil }
+
+// ServeHTTP serves one call.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	request := r.Context()
+	client, ok := h.Admit(w, r)
+	if !ok {
+		w.Header().Set("Connection", "close")
+		runtime.HTTPError(request, h.mux, format, w, r, rpctypes.ErrGRPCRequestTooManyRequests)
+		return
+	}
+	defer client.ReserveBody(0)
+	c := &call{handler: h, route: h.routes[r.URL.Path], client: client, onFirstMessage: func() {}}
+	c.body = body{call: c, from: r.Body}
+	// net/http cancels a request when a read fails, before the reader learns why. So the call has its own context, and a
+	// read in progress gets to end it with the reason.
+	c.ctx, c.end = context.WithCancelCause(context.WithValue(context.WithoutCancel(request), callKey{}, c))
+	defer c.end(nil)
+	defer context.AfterFunc(request, func() {
+		if h.Lifetime.Err() == nil {
+			c.body.reading.Lock()
+			defer c.body.reading.Unlock()
+		}
+		c.end(context.Cause(request))
+	})()
+	r = r.WithContext(c.ctx)
+	r.Body = io.NopCloser(&c.body)
+	if isWebsocket(r) {
+		h.serveWebsocket(w, r, c)
+	} else {
+		h.servePlain(w, r, c)
+	}
+}
+
+// servePlain serves a request that is not a websocket.
+func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
+	control := http.NewResponseController(w)
+	readUntil := func(t time.Time) { _ = control.SetReadDeadline(t) }
+	readUntil(time.Now().Add(h.BodyTimeout))
+	c.onBodyRead = func() { readUntil(time.Time{}) }
+	if c.route.ClientStreams {
+		c.onFirstMessage = c.onBodyRead
+		_ = control.EnableFullDuplex() // or net/http reads the whole body before it responds
+	}
+	h.mux.ServeHTTP(stepWriter{w, c.client}, r)
+	switch {
+	case c.body.complete.Load():
+	case status.Code(c.body.failure()) == codes.ResourceExhausted:
+		// A client that is still sending when the connection closes would not see the response.
+		_ = control.Flush()
+		readUntil(time.Now().Add(h.BodyTimeout))
+		_, _ = io.CopyN(io.Discard, c.body.from, h.DiscardBytesMax)
+	case c.route.ClientStreams:
+		// Interrupt the reader. net/http would too, but would then wait for the rest of the body without a deadline.
+		past := time.Unix(1, 0)
+		readUntil(past)
+		defer readUntil(past) // the reader may have just lifted the deadline
+		if r.ProtoMajor == 1 {
+			c.client.CloseAfterResponse()
+		}
+	}
+	c.reader.Wait()
+}
+
+// stepWriter reports the progress of a large response, so that a slow client is not taken for a stalled one.
+type stepWriter struct {
+	http.ResponseWriter
+	client Client
+}
+
+// Unwrap serves http.ResponseController.
+func (w stepWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// Write implements io.Writer.
+func (w stepWriter) Write(p []byte) (int, error) {
+	return writeInSteps(w.ResponseWriter, p, w.client.Wrote)
+}
+
+func writeInSteps(w io.Writer, p []byte, wrote func(int)) (written int, err error) {
+	for written < len(p) && err == nil {
+		var n int
+		n, err = w.Write(p[written:min(written+writeBytes, len(p))])
+		written += n
+		wrote(n)
+	}
+	return written, err
+}
+
+// RewriteBeta replaces BetaPrefix with Prefix in the paths of requests.
+func RewriteBeta(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if rest, ok := strings.CutPrefix(r.URL.Path, BetaPrefix); ok {
+			r.URL.Path, r.URL.RawPath = Prefix+rest, ""
+		}
+		next.ServeHTTP(w, r)
+	})
+}

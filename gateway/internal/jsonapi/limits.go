@@ -1,0 +1,28 @@
+package jsonapi
+
+import "time"
+
+// JSON calls are also subject to all limits of gRPC calls.
+const (
+	// BodyFactor is how much larger than a gRPC message its JSON may be: base64 adds a third, names and spaces the rest.
+	BodyFactor = 2
+	// ObjectBytes is the memory of a nested message, however short its text: twice the largest in a transaction, because
+	// a request is decoded from JSON and then again by its handler.
+	ObjectBytes = 256
+	// ResponseWeight is the memory that a response takes for each byte of its protobuf encoding: it is decoded, and its
+	// text is up to three times as long.
+	ResponseWeight = 8
+	// bodyBytesFree is what a body may hold without a reservation, so that small requests pass when large ones have used
+	// up the budget. It is no more than the connection itself costs.
+	bodyBytesFree = 16 << 10
+	// bodyBytesDefault is the default of Handler.BodyBytesMax.
+	bodyBytesDefault = 128 << 20
+	// discardBytesDefault is the default of Handler.DiscardBytesMax.
+	discardBytesDefault = 64 << 20
+	// bodyTimeoutDefault lets the largest body arrive at 1 Mbit/s.
+	bodyTimeoutDefault = 40 * time.Second
+	// readBytes is how much of a body is read at a time.
+	readBytes = 32 << 10
+	// writeBytes is how much of a response is written at a time; each step shows that the client reads.
+	writeBytes = 64 << 10
+)

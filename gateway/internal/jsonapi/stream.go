@@ -1,0 +1,129 @@
+package jsonapi
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	protobuf "google.golang.org/protobuf/proto"
+)
+
+// stream is a call as its gRPC handler sees it.
+type stream struct {
+	call     *call
+	ctx      context.Context
+	requests <-chan []byte
+	// response is that of a unary call. It is written after the handler returns, so a slow client holds no call slot.
+	response protobuf.Message
+	release  func()
+
+	mu      sync.Mutex // a handler may leave a goroutine behind that still sends
+	w       http.ResponseWriter
+	started bool // the header is complete
+}
+
+// Context implements grpc.ServerStream.
+func (s *stream) Context() context.Context { return s.ctx }
+
+// SetHeader implements grpc.ServerStream. No handler sets metadata.
+func (s *stream) SetHeader(metadata.MD) error { return nil }
+
+// SendHeader implements grpc.ServerStream.
+func (s *stream) SendHeader(metadata.MD) error { return nil }
+
+// SetTrailer implements grpc.ServerStream.
+func (s *stream) SetTrailer(metadata.MD) {}
+
+// RecvMsg implements grpc.ServerStream.
+func (s *stream) RecvMsg(m any) error {
+	select {
+	case request, more := <-s.requests:
+		if !more {
+			return io.EOF
+		}
+		if err := s.call.handler.Codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, m); err != nil {
+			return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
+		}
+		return nil
+	case <-s.ctx.Done():
+		return statusOf(s.ctx)
+	}
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *stream) SendMsg(m any) error {
+	c := s.call
+	data, release, err := c.handler.Codec.MarshalReserved(s.ctx, m, c.route.ServerStreams)
+	if err != nil {
+		return err
+	}
+	response := c.route.response.New().Interface()
+	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	data.Free()
+	err = protobuf.Unmarshal(whole.ReadOnlyData(), response)
+	whole.Free()
+	if err != nil {
+		release()
+		return status.Error(codes.Internal, err.Error())
+	}
+	if !c.route.ServerStreams {
+		s.start()
+		s.response, s.release = response, release
+		return nil
+	}
+	defer release()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		return statusOf(s.ctx)
+	}
+	line, err := format.line("result", response)
+	if err != nil {
+		return status.Error(codes.Internal, err.Error())
+	}
+	s.start()
+	if _, err := s.w.Write(line); err != nil || http.NewResponseController(s.w).Flush() != nil {
+		c.end(errClientGone)
+		return errClientGone
+	}
+	c.trackWatches(response)
+	return nil
+}
+
+// start sets the header of a successful response, with the metadata that gRPC's transport would send.
+func (s *stream) start() {
+	if !s.started {
+		s.started = true
+		s.w.Header().Set("Content-Type", "application/json")
+		s.w.Header().Set("Grpc-Metadata-Content-Type", "application/grpc")
+	}
+}
+
+// finish ends a stream of responses whose handler returned err. An error is the last line.
+func (s *stream) finish(err error) {
+	switch {
+	case errors.Is(context.Cause(s.ctx), errWatchesOver), err == nil && s.ctx.Err() == nil:
+		err = s.call.body.failure()
+	case s.ctx.Err() != nil:
+		err = statusOf(s.ctx)
+	}
+	s.call.end(nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		return
+	}
+	if !s.started {
+		s.w.Header().Set("Content-Type", "application/json")
+		s.w.WriteHeader(s.call.errorHeader(s.w, err))
+	}
+	if line, err := format.line("error", status.Convert(err).Proto()); err == nil {
+		_, _ = s.w.Write(line)
+	}
+}
