@@ -11,6 +11,8 @@
 //	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
 //	go run ./integration/bench -scenario auth                the cost of tokens, and puts during a flood of logins
 //	go run ./integration/bench -scenario failover            from the failure of a leader to the next write
+//	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
+//	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put the table into that file
 //
@@ -28,14 +30,17 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"troupe/integration/harness"
 )
@@ -66,7 +71,7 @@ func parseOptions() options {
 	var o options
 	flag.StringVar(&o.rows, "rows", "", "rows of the speed table, separated by commas; empty: all")
 	flag.StringVar(&o.scenario, "scenario", "",
-		"scenarios instead of the table: letters, separated by commas, or all, snapshot, idle-tls, auth or failover")
+		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
 	flag.BoolVar(&o.tls, "tls", false, "the speed table with mutual TLS on the client and peer ports")
 	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
@@ -105,7 +110,7 @@ func (o options) validate() error {
 func (o options) place() place {
 	switch {
 	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName,
-		strings.HasPrefix(o.scenario, authName):
+		o.scenario == workloadsName, o.scenario == scaleName, strings.HasPrefix(o.scenario, authName):
 		return namedPlace(o.scenario)
 	case o.scenario != "":
 		return scenarioPlace
@@ -144,8 +149,8 @@ func run() error {
 		for _, r := range o.tableRows() {
 			fmt.Printf("%-16s %s\n", r.name, r.title)
 		}
-		named := append(authScenarios(), snapshotScenario(), idleTLSScenario(), failoverScenario())
-		for _, s := range append(allScenarios(), named...) {
+		named := append(authScenarios(), snapshotScenario(), idleTLSScenario(), failoverScenario(), scaleScenario())
+		for _, s := range slices.Concat(allScenarios(), workloadScenarios(), named) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}
 		return nil
@@ -224,7 +229,10 @@ func runScenarios(o options) error {
 		scenarios: scenarios, kinds: o.kinds(), scale: o.scale, rounds: cmp.Or(o.rounds, 1), profiles: o.profiles,
 		reference: o.reference(),
 	}
-	result, err := p.play()
+	// An interrupted trial still stops its servers and removes their data.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	result, err := p.play(ctx)
 	table := p.table(result)
 	fmt.Println(table)
 	if err == nil && o.out != "" {

@@ -26,7 +26,7 @@ type probe struct {
 
 // pace is how a probe sends.
 type pace struct {
-	clients, perSecond int
+	clients, perSecond int // perSecond 0 is a closed loop
 	// requests ends each client after so many requests besides the one that opens its connection; 0: when it is stopped.
 	requests int
 }
@@ -47,7 +47,10 @@ func startProbe(t *trial, at pace, prepare func(ctx context.Context, conn *grpc.
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
 	p := &probe{cancel: cancel, conns: conns}
-	beat := time.Second * time.Duration(at.clients) / time.Duration(at.perSecond)
+	var beat time.Duration
+	if at.perSecond > 0 {
+		beat = time.Second * time.Duration(at.clients) / time.Duration(at.perSecond)
+	}
 	for client := range at.clients {
 		// Requests outlive the stop of the probe: a cut one would be a made-up error.
 		send, err := prepare(t.ctx, conns[client], client)

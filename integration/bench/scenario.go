@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,10 @@ type scenario struct {
 	needsPprof bool
 	// needsTLS starts the server with mutual TLS.
 	needsTLS bool
+	// troupeOnly skips etcd, which would exhaust the machine's memory.
+	troupeOnly bool
+	// limit, if set, replaces trialLimit.
+	limit time.Duration
 	// args, if set, returns more server flags. It may write files to dir.
 	args func(dir string) ([]string, error)
 	// play runs the situation against the trial's server and reports each figure with trial.set.
@@ -70,15 +75,13 @@ func allScenarios() []scenario {
 		fanoutScenario(), leaseScenario(), millionScenario(), rangesScenario(),
 	}
 	for i := range all {
-		all[i].figures = append(all[i].figures, figure{
-			key: failedKey, title: "requests that failed meanwhile", target: atMost(failedKey, 0),
-		})
+		all[i].figures = append(all[i].figures, failedFigure)
 	}
 	return all
 }
 
-// chooseScenarios gives the scenarios with the letters, "all" for all of them. A scenario with a name has a table of
-// its own and runs alone.
+// chooseScenarios gives the scenarios with the letters, "all" for all of them. Workloads can be listed like letters.
+// Any other scenario with a name has a table of its own and runs alone.
 func chooseScenarios(letters string) ([]scenario, error) {
 	for _, s := range authScenarios() {
 		if s.letter == letters {
@@ -86,6 +89,10 @@ func chooseScenarios(letters string) ([]scenario, error) {
 		}
 	}
 	switch letters {
+	case workloadsName:
+		return workloadScenarios(), nil
+	case scaleName:
+		return []scenario{scaleScenario()}, nil
 	case authName:
 		return authScenarios(), nil
 	case failoverName:
@@ -99,6 +106,7 @@ func chooseScenarios(letters string) ([]scenario, error) {
 	if letters == "all" {
 		return all, nil
 	}
+	all = append(all, workloadScenarios()...)
 	var chosen []scenario
 	for _, letter := range strings.Split(letters, ",") {
 		found := false
@@ -108,7 +116,7 @@ func chooseScenarios(letters string) ([]scenario, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("no scenario %q; -list shows them, and one with a name runs alone", letter)
+			return nil, fmt.Errorf("no scenario %q; -list shows them, and only letters and workloads can be combined", letter)
 		}
 	}
 	return chosen, nil
@@ -132,7 +140,7 @@ type played struct {
 
 // play runs all rounds of all scenarios, the servers one after the other and in changing order. A scenario that fails
 // on a server is shown as failed, and the others are played all the same; the error then tells the number of failures.
-func (p plan) play() (*played, error) {
+func (p plan) play(ctx context.Context) (*played, error) {
 	result := &played{
 		values:   map[string]map[harness.Kind][]values{},
 		failures: map[string]map[harness.Kind]error{},
@@ -145,8 +153,14 @@ func (p plan) play() (*played, error) {
 			fmt.Fprintf(os.Stderr, "(%s) %s, round %d\n", s.letter, s.title, round+1)
 			for i := range p.kinds {
 				kind := p.kinds[(i+number+round)%len(p.kinds)]
+				if s.troupeOnly && kind == harness.Etcd {
+					continue
+				}
 				begin := time.Now()
-				v, err := p.trial(s, kind)
+				v, err := p.trial(ctx, s, kind)
+				if ctx.Err() != nil {
+					return result, context.Cause(ctx)
+				}
 				if err != nil {
 					failed++
 					result.failures[s.letter][kind] = err
@@ -174,7 +188,7 @@ func (s scenario) line(v values) string {
 }
 
 // trial plays a scenario on one server.
-func (p plan) trial(s scenario, kind harness.Kind) (values, error) {
+func (p plan) trial(ctx context.Context, s scenario, kind harness.Kind) (values, error) {
 	dir, err := os.MkdirTemp("", "troupe-bench-")
 	if err != nil {
 		return nil, err
@@ -202,7 +216,7 @@ func (p plan) trial(s scenario, kind harness.Kind) (values, error) {
 	if err := server.Run(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), trialLimit)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.limit, trialLimit))
 	defer cancel()
 	t := &trial{ctx: ctx, server: server, scale: p.scale, values: values{failedKey: 0}}
 	if p.profiles != "" {

@@ -37,7 +37,7 @@ func snapshotScenario() scenario {
 			{key: "saved", title: "until the new member has saved the snapshot, s", digits: 2},
 			{key: "time", title: "until the new member serves, s", digits: 2},
 			{key: "receiver", title: "new member's peak RSS, MiB"},
-			{key: failedKey, title: "requests that failed meanwhile", target: atMost(failedKey, 0)},
+			failedFigure,
 		},
 		play: playSnapshot,
 	}
@@ -45,7 +45,7 @@ func snapshotScenario() scenario {
 
 func playSnapshot(t *trial) error {
 	keys := t.count(snapshotKeys, 100)
-	key := func(i int) string { return fmt.Sprintf("snapshot/%08d", i) }
+	key := func(i int) string { return string(bulkKey(i)) }
 	if err := loadKeys(t, keys, key, make([]byte, snapshotValueBytes), nil); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func playSnapshot(t *trial) error {
 }
 
 // addLearner records the database size and adds the learner to the membership, without starting it.
-func addLearner(t *trial, learner *harness.Server) error {
+func addLearner(t *trial, learner *harness.Server, args ...string) error {
 	conn, err := t.server.Dial()
 	if err != nil {
 		return err
@@ -94,8 +94,8 @@ func addLearner(t *trial, learner *harness.Server) error {
 		return err
 	}
 	t.set("size", float64(status.DbSize)/megabyte)
-	learner.SetArgs("--name=learner", "--initial-cluster-state=existing",
-		"--initial-cluster=default="+t.server.PeerURL+",learner="+learner.PeerURL)
+	learner.SetArgs(append(args, "--name=learner", "--initial-cluster-state=existing",
+		"--initial-cluster=default="+t.server.PeerURL+",learner="+learner.PeerURL)...)
 	request := &pb.MemberAddRequest{PeerURLs: []string{learner.PeerURL}, IsLearner: true}
 	_, err = pb.NewClusterClient(conn).MemberAdd(t.ctx, request)
 	return err
@@ -164,7 +164,7 @@ func checkJoin(t *trial, learner *harness.Server, keys int) error {
 	}
 	defer conn.Close()
 	r, err := pb.NewKVClient(conn).Range(t.ctx, &pb.RangeRequest{
-		Key: []byte("snapshot/"), RangeEnd: []byte("snapshot0"), CountOnly: true, Serializable: true,
+		Key: []byte(bulkPrefix), RangeEnd: []byte(bulkEnd), CountOnly: true, Serializable: true,
 	})
 	if err != nil {
 		return err
