@@ -1,0 +1,57 @@
+package admission
+
+import "troupe/actors"
+
+// actor connects the core to the clock, the sockets and the waiting handlers.
+type actor struct {
+	gateway *Gateway
+	core    *core
+}
+
+// Start implements actors.Behavior.
+func (actor) Start(actors.Self[message]) error { return nil }
+
+// Stop implements actors.Behavior.
+func (a actor) Stop() { close(a.gateway.stopped) }
+
+// Handle implements actors.Behavior.
+func (a actor) Handle(self actors.Self[message], batch []message) {
+	for _, m := range batch {
+		if sendQueues, ok := m.(check); ok {
+			a.sample(sendQueues)
+		}
+	}
+	out := a.core.step(self.Now(), batch...)
+	for _, e := range out.evictions {
+		a.evict(e)
+	}
+	for _, answer := range out.answers {
+		answer.to <- answer.err
+	}
+	if out.arm {
+		self.After(checkInterval, check{})
+	}
+}
+
+func (a actor) sample(sendQueues check) {
+	for s := range a.core.sessions {
+		if s.Unsent() > 0 {
+			sendQueues[s] = s.client.Unsent()
+		}
+	}
+}
+
+func (a actor) evict(e eviction) {
+	g := a.gateway
+	if d := e.download; d != nil {
+		g.log.Warn().Str("remote", d.remote).Stringer("stalled", e.stalled).Int64("bound", g.Limits.Snapshots.Max).
+			Msg("client does not read its snapshot while another waits for its place, ending its download")
+		d.evict()
+		return
+	}
+	client := e.session.client
+	g.evicted.Inc()
+	g.warn().Stringer("remote", client.RemoteAddr()).Int64("bytes", e.session.Unsent()).Stringer("stalled", e.stalled).
+		Msg("client does not read its answers while others wait for their memory, closing its connection")
+	go func() { _ = client.Close() }() // it sends to this actor, and may wait for space in the mailbox
+}

@@ -1,0 +1,110 @@
+package admission
+
+import "sync/atomic"
+
+// Kind says what reserved memory is used for.
+type Kind uint8
+
+// The kinds before Response are requests.
+const (
+	Request  Kind = iota // a unary request
+	Control              // a Lease request, or a message on a stream
+	Txn                  // a transaction that is much larger decoded than encoded
+	JSONBody             // the body of an HTTP request
+	Response             // a response to a request
+	Watch                // watch events, which wait for memory without a time limit
+
+	kinds = Watch + 1
+)
+
+// kindNames label the kinds of requests in logs and metrics.
+var kindNames = [Response]string{"request_bytes", "control_bytes", "txn_bytes", "json_bytes"}
+
+// share is a part of the budget.
+type share uint8
+
+const (
+	requests  share = iota
+	responses       // up to budget.large
+	bulk            // larger responses
+	reserve         // for sessions that hold little of it, when requests or responses is full
+	shares
+)
+
+const (
+	// requestBytesMin keeps a very small budget from refusing ordinary writes.
+	requestBytesMin = 16 << 20
+	// reserveHeadroom is how many times its size a reservation must find free in the reserve. Large ones therefore
+	// leave space for smaller ones.
+	reserveHeadroom = 8
+)
+
+// budget holds the counters that the actor and the handlers share.
+type budget struct {
+	max [shares]int64
+	// large is the size above which a response is bulk, and allowance a session's part of the reserve.
+	large, allowance int64
+	// wake ticks the actor.
+	wake func()
+
+	used      [shares]atomic.Int64
+	byKind    [kinds]atomic.Int64
+	highWater atomic.Int64 // of responseBytes
+	// Only the actor writes these.
+	queued   [shares]atomic.Int64
+	draining atomic.Bool
+}
+
+// divide sets the shares. Of 1 GiB, requests get 128 MiB, which is twice what raft accepts; a response is bulk above
+// 4 MiB, more than a page of a Kubernetes list; and the allowance is 128 KiB.
+func (b *budget) divide(bytes int64) {
+	eighth := max(bytes/8, 1)
+	b.max = [shares]int64{requests: max(eighth, requestBytesMin), responses: 2 * eighth, bulk: 3 * eighth,
+		reserve: 2 * eighth}
+	b.large, b.allowance = bytes/256, bytes/8192
+}
+
+func (b *budget) shareOf(kind Kind, bytes int64) share {
+	switch {
+	case kind < Response:
+		return requests
+	case bytes > b.large:
+		return bulk
+	}
+	return responses
+}
+
+// fits reports whether a share, of which others use so much, grants a reservation.
+func (b *budget) fits(from share, others, bytes int64) bool {
+	if from == reserve {
+		return others+bytes*reserveHeadroom <= b.max[reserve]
+	}
+	return others < b.max[from]
+}
+
+// take grows a reservation within a share from own to bytes, if that fits.
+func (b *budget) take(from share, own, bytes int64) bool {
+	for {
+		used := b.used[from].Load()
+		if !b.fits(from, used-own, bytes) {
+			return false
+		}
+		if b.used[from].CompareAndSwap(used, used-own+bytes) {
+			return true
+		}
+	}
+}
+
+// count records a change in the usage of a kind.
+func (b *budget) count(kind Kind, change int64) {
+	b.byKind[kind].Add(change)
+	for now := b.responseBytes(); ; {
+		if high := b.highWater.Load(); now <= high || b.highWater.CompareAndSwap(high, now) {
+			return
+		}
+	}
+}
+
+func (b *budget) responseBytes() int64 { return b.byKind[Response].Load() + b.byKind[Watch].Load() }
+
+func (b *budget) waiting() int64 { return b.queued[responses].Load() + b.queued[bulk].Load() }

@@ -1,0 +1,20 @@
+// Package admission decides what clients may hold in the gateway: a memory budget, a queue for it, and a deadline for
+// whoever holds some. It also limits the number of calls and connections.
+//
+// # The budget
+//
+// Every large request and response has a Reservation. The budget is divided into shares, so that requests, responses
+// and very large responses cannot starve or deadlock each other. A share grants any reservation while it is not full,
+// so it is exceeded by at most one, and no response is too large to be served. The last share is a reserve, of which
+// each Session (one connection) gets a little when stalled clients have filled the others.
+//
+// # The actor
+//
+// While nobody is queued, handlers reserve and release on shared counters and the actor sleeps. A request that does
+// not fit is refused, because it is already in memory. A response that does not fit is queued by the actor, which
+// serves the session that holds least first. While memory is short, it also evicts clients that do not read.
+//
+// The actor publishes the length of a queue before it reads the counters, and a handler updates the counters before it
+// reads that length and ticks the actor, so no wake-up is lost. Ticks take no space in the mailbox; all other senders
+// wait for space. The decisions are made by core, which has no clock, goroutine or socket.
+package admission

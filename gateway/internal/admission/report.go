@@ -1,0 +1,108 @@
+package admission
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/rs/zerolog"
+
+	"troupe/gateway/internal/conn"
+)
+
+// Usage is the use of one limit.
+type Usage struct {
+	Name      string
+	Open, Max int64
+}
+
+// Usage lists the call limits, and the bytes of requests by kind, which share one bound.
+func (g *Gateway) Usage() (all []Usage) {
+	l := &g.Limits
+	for _, l := range []*Limit{&l.Requests, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots, &l.HTTP2} {
+		all = append(all, Usage{l.Name, l.Open(), l.Max})
+	}
+	for kind := range Response {
+		all = append(all, Usage{kindNames[kind], g.Used(kind), g.RequestBytesMax()})
+	}
+	return all
+}
+
+// Used returns the bytes reserved for a kind.
+func (g *Gateway) Used(kind Kind) int64 { return g.budget.byKind[kind].Load() }
+
+// RequestBytesMax returns the share of the budget for requests.
+func (g *Gateway) RequestBytesMax() int64 { return g.budget.max[requests] }
+
+// Stats describes the responses in the budget, including those of watches.
+type Stats struct {
+	ResponseBytes, HighWater int64
+	// Waiting is the length of the queue. Refused counts the reads that left it without memory.
+	Waiting, Refused int64
+}
+
+// Stats returns the current numbers.
+func (g *Gateway) Stats() Stats {
+	return Stats{g.budget.responseBytes(), g.budget.highWater.Load(), g.budget.waiting(), g.refused.Load()}
+}
+
+func (g *Gateway) registerMetrics(cfg Config) {
+	with := promauto.With(cfg.Registry)
+	g.rejected = with.NewCounterVec(prometheus.CounterOpts{Name: "troupe_gateway_rejected_total",
+		Help: "Calls and connections refused at a limit, by kind."}, []string{"kind"})
+	g.rejected.WithLabelValues(connectionCallsKind)
+	g.rejected.WithLabelValues(halfOpenKind)
+	g.evicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_gateway_stalled_connections_total",
+		Help: "Connections closed because their clients did not read while others waited for the memory."})
+	with.NewCounterFunc(prometheus.CounterOpts{Name: "troupe_gateway_answers_refused_total",
+		Help: "Reads refused or cancelled while waiting for memory."}, func() float64 { return float64(g.refused.Load()) })
+	gauge := func(name, help string, labels prometheus.Labels, value func() int64) {
+		with.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels},
+			func() float64 { return float64(value()) })
+	}
+	gauge("troupe_gateway_answer_bytes_in_flight", "Bytes reserved for unsent responses.", nil, g.budget.responseBytes)
+	gauge("troupe_gateway_answer_bytes_bound", "The gateway's memory budget.", nil, func() int64 { return cfg.Bytes })
+	gauge("troupe_gateway_answer_bytes_high_water", "The peak of troupe_gateway_answer_bytes_in_flight.", nil,
+		g.budget.highWater.Load)
+	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil, g.budget.waiting)
+	limit := func(kind string, open, bound func() int64) prometheus.Counter {
+		gauge("troupe_gateway_open", "Calls, connections and bytes in use, by kind.", prometheus.Labels{"kind": kind}, open)
+		gauge("troupe_gateway_open_bound", "The limit of troupe_gateway_open.", prometheus.Labels{"kind": kind}, bound)
+		return g.rejected.WithLabelValues(kind)
+	}
+	for i, u := range g.Usage() {
+		limit(u.Name, func() int64 { return g.Usage()[i].Open }, func() int64 { return g.Usage()[i].Max })
+	}
+	for _, l := range []*conn.Limit{&g.Limits.GRPC, &g.Limits.JSON, &g.Limits.HTTP, &g.Limits.Metrics} {
+		l.Rejected = limit(l.Name, l.Open, func() int64 { return l.Max })
+	}
+}
+
+func (g *Gateway) reject(kind string, bound int64) {
+	g.rejected.WithLabelValues(kind).Inc()
+	g.warnLimit(kind, bound).Msg("overloaded, refusing more; troupe_gateway_rejected_total counts them")
+}
+
+func (g *Gateway) warnLimit(kind string, bound int64) *zerolog.Event {
+	return g.warn().Str("kind", kind).Int64("bound", bound)
+}
+
+// warn starts a log line. After the first of each second it returns nil, which zerolog discards.
+func (g *Gateway) warn() *zerolog.Event {
+	if !g.logRate.Allow(1) {
+		return nil
+	}
+	return g.log.Warn()
+}
+
+// LogRate keeps clients from filling the log. The zero value is ready for use.
+type LogRate struct{ second, lines atomic.Int64 }
+
+// Allow reports whether another line may be written in this second.
+func (r *LogRate) Allow(perSecond int64) bool {
+	if second := time.Now().Unix(); r.second.Swap(second) != second {
+		r.lines.Store(0)
+	}
+	return r.lines.Add(1) <= perSecond
+}

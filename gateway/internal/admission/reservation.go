@@ -1,0 +1,124 @@
+package admission
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+)
+
+// Reservation is the memory of one request or response. It must not be copied after its first use.
+type Reservation struct {
+	session *Session
+	kind    Kind
+	// The session's lock guards these.
+	share share
+	bytes int64
+
+	progress progress
+}
+
+// Admit grows the reservation of a request to bytes. If it returns false, the request must be refused.
+func (r *Reservation) Admit(bytes int64) bool {
+	ok := r.grow(bytes, false)
+	if g := r.session.gateway; !ok {
+		g.reject(kindNames[r.kind], g.RequestBytesMax())
+	}
+	return ok
+}
+
+// grow makes the reservation at least bytes, if that fits. Only the head of a queue may pass those that are queued.
+func (r *Reservation) grow(bytes int64, head bool) bool {
+	s, b := r.session, &r.session.gateway.budget
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if bytes <= r.bytes {
+		return true
+	}
+	from := b.shareOf(r.kind, bytes)
+	// A response that has begun may go on, because it then ends sooner.
+	if (head || r.in(from) > 0 || b.queued[from].Load() == 0) && b.take(from, r.in(from), bytes) {
+		r.record(from, bytes)
+		return true
+	}
+	if (head || s.queued[from].Load() == 0) && s.mayUseReserve(from, r.in(reserve), bytes) &&
+		b.take(reserve, r.in(reserve), bytes) {
+		r.record(reserve, bytes)
+		return true
+	}
+	return false
+}
+
+// in returns how much of a share the reservation holds.
+func (r *Reservation) in(of share) int64 {
+	if r.share != of {
+		return 0
+	}
+	return r.bytes
+}
+
+// resize sets the size whether or not it fits. The caller holds the session's lock.
+func (r *Reservation) resize(bytes int64) {
+	b, to := &r.session.gateway.budget, r.share
+	if proper := b.shareOf(r.kind, bytes); r.bytes == 0 || proper == bulk {
+		to = proper
+	}
+	b.used[to].Add(bytes - r.in(to))
+	r.record(to, bytes)
+}
+
+// record completes a change that the share's counter already shows. The caller holds the session's lock.
+func (r *Reservation) record(to share, bytes int64) {
+	s, b := r.session, &r.session.gateway.budget
+	freed := bytes < r.bytes
+	if to != r.share && r.bytes > 0 {
+		b.used[r.share].Add(-r.bytes)
+		s.held[r.share].Add(-r.bytes)
+		freed = true
+	}
+	s.held[to].Add(bytes - r.in(to))
+	b.count(r.kind, bytes-r.bytes)
+	r.share, r.bytes = to, bytes
+	if freed && (b.waiting() > 0 || b.draining.Load()) {
+		b.wake()
+	}
+}
+
+// Progress records that the client has read a part of the response. It does nothing on nil.
+func (r *Reservation) Progress() {
+	if r != nil {
+		r.progress.moved.Store(true)
+		r.session.progress.moved.Store(true)
+	}
+}
+
+// Shrink releases up to bytes. It does nothing on a nil or zero Reservation.
+func (r *Reservation) Shrink(bytes int64) {
+	if r == nil || r.session == nil {
+		return
+	}
+	s := r.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.resize(max(r.bytes-bytes, 0))
+	if _, sending := s.unsent[r]; sending && r.bytes == 0 {
+		delete(s.unsent, r)
+		r.Progress()
+	}
+}
+
+// Release releases all that is left. It may be called more than once, and on a nil or zero Reservation.
+func (r *Reservation) Release() { r.Shrink(math.MaxInt64) }
+
+// progress tells for how long something has not moved, without making its writers read the clock.
+type progress struct {
+	moved atomic.Bool
+	since time.Time // only the actor uses it
+}
+
+// stalled returns the time since the first call after the last movement.
+func (p *progress) stalled(now time.Time) time.Duration {
+	if p.moved.Swap(false) || p.since.IsZero() {
+		p.since = now
+	}
+	return now.Sub(p.since)
+}

@@ -1,0 +1,116 @@
+package admission
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/grpc/peer"
+
+	"troupe/gateway/internal/conn"
+)
+
+// Client is the connection of a session. *conn.Conn implements it.
+type Client interface {
+	RemoteAddr() net.Addr
+	// Unsent returns the length of the kernel's send queue.
+	Unsent() int64
+	// Close must lead to Session.Closed.
+	Close() error
+}
+
+// Session is what one connection holds. It implements conn.Session.
+type Session struct {
+	gateway        *Gateway
+	client         Client
+	calls, streams atomic.Int64
+	held           [shares]atomic.Int64 // written under mu
+	queued         [shares]atomic.Int64 // written by the actor
+	progress       progress
+
+	mu     sync.Mutex
+	unsent map[*Reservation]struct{} // responses that wait for the client; nil once closed
+}
+
+// Open starts the session of a connection. The connection's conn.Session must be the result, or embed it.
+func (g *Gateway) Open(client Client) *Session {
+	s := g.newSession(client)
+	g.send(opened{s})
+	return s
+}
+
+func (g *Gateway) newSession(client Client) *Session {
+	return &Session{gateway: g, client: client, unsent: make(map[*Reservation]struct{})}
+}
+
+// Session returns the session of a call. Calls without a connection share one that is never evicted.
+func (g *Gateway) Session(call context.Context) *Session {
+	if p, ok := peer.FromContext(call); ok {
+		if c := conn.At(p.Addr); c != nil {
+			return c.Session.(interface{ self() *Session }).self()
+		}
+	}
+	return g.local
+}
+
+func (s *Session) self() *Session { return s }
+
+// Closed releases the unsent responses, because grpc-go does not free what is queued on a broken connection.
+func (s *Session) Closed() {
+	s.mu.Lock()
+	for r := range s.unsent {
+		r.resize(0)
+	}
+	s.unsent = nil
+	s.mu.Unlock()
+	s.gateway.send(closed{s})
+}
+
+// Reservation returns an empty reservation for a request.
+func (s *Session) Reservation(kind Kind) Reservation { return Reservation{session: s, kind: kind} }
+
+// mayUseReserve reports whether a reservation that holds own bytes of the reserve may grow there. One response may
+// exceed the allowance, so that a client that reads always gets its next one.
+func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
+	left := s.gateway.budget.allowance - (s.held[reserve].Load() - own)
+	return instead == responses && left > 0 || instead == requests && left >= bytes
+}
+
+// Enter counts a call against its limit and the connection's, from which Lease calls are exempt. It fails with
+// ErrTooManyCalls; otherwise the caller calls Leave.
+func (s *Session) Enter(limit *Limit) error {
+	limits := &s.gateway.Limits
+	if s.calls.Add(1) > limits.CallsPerConnection && limit != &limits.Leases {
+		s.gateway.reject(connectionCallsKind, limits.CallsPerConnection)
+	} else if limit.Enter() {
+		return nil
+	}
+	s.calls.Add(-1)
+	return ErrTooManyCalls
+}
+
+// Leave undoes Enter.
+func (s *Session) Leave(limit *Limit) {
+	limit.Leave()
+	s.calls.Add(-1)
+}
+
+// Calls returns the number of open calls, including streams.
+func (s *Session) Calls() int64 { return s.calls.Load() }
+
+// AddStreams changes the number of open streams.
+func (s *Session) AddStreams(change int64) { s.streams.Add(change) }
+
+// Streams returns the number of open streams.
+func (s *Session) Streams() int64 { return s.streams.Load() }
+
+// Unsent returns the bytes of the large responses that wait for the client.
+func (s *Session) Unsent() (bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for r := range s.unsent {
+		bytes += r.bytes
+	}
+	return bytes
+}
