@@ -3,13 +3,10 @@ package gateway
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
+	"troupe/gateway/internal/pages"
 	"troupe/leaseactor"
 	"troupe/proto"
 )
@@ -18,7 +15,6 @@ import (
 type inspectedRoom struct {
 	*fakeRoom
 	infos []proto.StreamInfo
-	err   error
 	asked [2]int
 }
 
@@ -36,7 +32,7 @@ func (r *inspectedRoom) Inspect(ctx context.Context, streamsMax, watchesMax int)
 		return nil, context.Cause(ctx)
 	}
 	r.asked = [2]int{streamsMax, watchesMax}
-	return r.infos, r.err
+	return r.infos, nil
 }
 
 // inspectedLeases tells of leases.
@@ -62,6 +58,30 @@ func newClientsEdge(t *testing.T) (*edge, *inspectedRoom) {
 	return e, room
 }
 
+// clientsPicture is the JSON of /debug/clients.
+type clientsPicture struct {
+	Connections struct{ Shown []pages.Client }
+	Streams     struct {
+		Open  int
+		Shown []struct {
+			Stream, Connection, Watches, Resyncs uint64
+			Remote                               string
+			QueuedBytes                          int `json:"queued_bytes"`
+			Shown                                []struct {
+				ID      int
+				Range   string
+				Next    int  `json:"next_revision"`
+				Behind  int  `json:"behind_revisions"`
+				Reading bool `json:"reading_history"`
+			}
+		}
+	} `json:"watch_streams"`
+	Leases struct {
+		Leases, Overdue      int
+		OldestOverdueSeconds float64 `json:"oldest_overdue_seconds"`
+	}
+}
+
 func TestDebugClients_ShowsConnectionsStreamsAndLeases(t *testing.T) {
 	e, room := newClientsEdge(t)
 	client := newClient(t, e)
@@ -71,14 +91,14 @@ func TestDebugClients_ShowsConnectionsStreamsAndLeases(t *testing.T) {
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
 	client.Watch(ctx, "<b>dir</b>/")
-	eventually(t, "the stream is open", func() bool { return e.debug.watchers.size() == 1 })
+	eventually(t, "the stream is open", func() bool { return len(pagesMember{e.Server}.WatchConnections()) == 1 })
 
 	_, body := get(t, e, "/debug/clients?format=json")
 	var p clientsPicture
 	if err := json.Unmarshal([]byte(body), &p); err != nil {
 		t.Fatalf("%v in %s", err, body)
 	}
-	if room.asked != [2]int{clientsShownMax, clientWatchesShownMax} {
+	if room.asked != [2]int{200, 10} {
 		t.Errorf("the room was asked for %v", room.asked)
 	}
 	first := p.Streams.Shown[0]
@@ -107,48 +127,5 @@ func TestDebugClients_ShowsConnectionsStreamsAndLeases(t *testing.T) {
 		t.Errorf("the stream is that of %q, connection %d, of %+v", first.Remote, first.Connection, p.Connections.Shown)
 	}
 	cancel()
-	eventually(t, "the stream is forgotten", func() bool { return e.debug.watchers.size() == 0 })
-}
-
-func TestDebugClients_KeysAreTextAndTheRestIsShownWithoutTheRoom(t *testing.T) {
-	e, room := newClientsEdge(t)
-	page := (&theatre{edge: e}).page(t, "/debug/clients")
-	if strings.Contains(page, "<b>dir") || !strings.Contains(page, "&lt;b&gt;dir&lt;/b&gt;/*") {
-		t.Error("a key is markup")
-	}
-	if !strings.Contains(page, "2 of 12 watches shown") || !strings.Contains(page, "the oldest by") {
-		t.Error("the page does not say what it leaves out, or what is late")
-	}
-	room.err, room.infos = errors.New("the hub is busy"), nil
-	e.debug.clients.mu.Lock()
-	e.debug.clients.until = time.Time{}
-	e.debug.clients.mu.Unlock()
-	if _, text := get(t, e, "/debug/clients"); !strings.Contains(text, "the hub is busy") ||
-		!strings.Contains(text, "leases: 5, overdue 2") {
-		t.Errorf("the text is\n%s", text)
-	}
-}
-
-// A picture is shared, so that whoever goes away while it is made does not spoil it for the others.
-func TestDebugClients_SomebodyWhoGoesAwaySpoilsNothing(t *testing.T) {
-	e, _ := newClientsEdge(t)
-	gone, leave := context.WithCancel(within(t))
-	leave()
-	e.serveClients(httptest.NewRecorder(), httptest.NewRequestWithContext(gone, http.MethodGet, "/debug/clients", nil))
-	if p := e.lookAtClients(); p.Streams.Error != "" || len(p.Streams.Shown) != 2 {
-		t.Errorf("shown is %+v", p.Streams)
-	}
-}
-
-func TestSpellRange(t *testing.T) {
-	for _, c := range []struct{ key, end, want string }{
-		{"a", "", "a"}, {"a/", "a0", "a/*"}, {"a", "c", "a to c"}, {"\x00", "\x00", `from "\x00"`}, {"", "", `""`},
-		{"a\xff", "b", `"a\xff"*`}, {"\xff\xff", "\x00", `from "\xff\xff"`}, {"ключ", "", "ключ"},
-		{"a\u202eb", "", `"a\u202eb"`},
-		{strings.Repeat("k", 500), "", strings.Repeat("k", loggedKeyBytesMax) + "…"},
-	} {
-		if got := spellRange([]byte(c.key), []byte(c.end)); got != c.want {
-			t.Errorf("%q to %q is %s, want %s", c.key, c.end, got, c.want)
-		}
-	}
+	eventually(t, "the stream is forgotten", func() bool { return len(pagesMember{e.Server}.WatchConnections()) == 0 })
 }

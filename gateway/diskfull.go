@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -44,14 +43,6 @@ func (g guardedRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVer
 // needsSpace reports whether a request makes the file grow, as the quota counts that.
 func needsSpace(r *pb.InternalRaftRequest) bool {
 	return storeactor.QuotaCost(r) > 0
-}
-
-// checkFileDisk is the part of the health check of the disks that looks at the database file.
-func (s *Server) checkFileDisk() error {
-	if s.fileDiskFull() {
-		return errors.New("the disk of the database file is full: writes are refused until there is space")
-	}
-	return nil
 }
 
 func (s *Server) fileDiskFull() bool {

@@ -444,8 +444,8 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
-// pages is a client that does not wait for ever.
-var pages = &http.Client{Timeout: testPatience}
+// httpClient is a client that does not wait for ever.
+var httpClient = &http.Client{Timeout: testPatience}
 
 // testPatience is how long a test waits for what must happen, on a slow machine with the race detector too.
 const testPatience = time.Minute

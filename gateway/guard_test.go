@@ -30,8 +30,8 @@ func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Watch.Full"}
 	// These act for the member itself, or for a debug page, which needs root.
 	exempt := map[string][]string{
-		"quota.go": {"Raft.Propose", "Store"}, "diskfull.go": {"Store"}, "health.go": {"Store.Range"},
-		"server.go": {"Raft"}, "keyspace.go": {"Store"}, "clientsview.go": {"Leases", "Watch"},
+		"quota.go": {"Raft.Propose", "Store"}, "diskfull.go": {"Store"},
+		"server.go": {"Raft"}, "pagesmember.go": {"Store.Range", "Store", "Leases", "Watch"},
 	}
 	port := regexp.MustCompile(`cfg\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)`)
 	files, _ := filepath.Glob("*.go")

@@ -25,7 +25,7 @@ func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 		Help: "Bytes of large JSON bodies and of what they are decoded to."},
 		func() float64 { return float64(s.jsonBodyBytes.Load()) }))
 	return jsonapi.New(jsonapi.Config{Methods: s.methods, Codec: jsonCodec{s.wire, s}, Admit: s.admitJSON,
-		OriginAllowed: s.access.sameOrigin, TrustsCookies: s.access.trustsCookies, Lifetime: s.pageLife,
+		OriginAllowed: s.access.SameOrigin, TrustsCookies: s.access.TrustsCookies, Lifetime: s.pageLife,
 		MessageBytesMax: s.receivedBytesMax(), WriteTimeout: streamWriteMax})
 }
 

@@ -60,9 +60,6 @@ const (
 	clientVersionsMax = 64
 	// clientVersionBytesMax bounds one such value.
 	clientVersionBytesMax = 64
-	// alarmsSeenMax bounds how many cleared alarms etcd_debugging_server_alarms goes on to show; a cluster has two alarms
-	// for each member.
-	alarmsSeenMax = 64
 	// crowdedCalls is how many unary calls at once are more than a few processors should work on (Config.Crowded).
 	crowdedCalls = 16
 	// connectionBufferBytes is the read and the write buffer of a gRPC connection: larger ones mean fewer system calls
@@ -90,17 +87,13 @@ const (
 	// panicLinesPerSecondMax bounds the log lines, with stack, about handlers that panicked: a client that has found a
 	// way to make one panic can do so as fast as it likes. The metric counts them all.
 	panicLinesPerSecondMax = 1
-	// healthLinesPerSecondMax bounds the lines about failed health probes, and acceptLinesPerSecondMax those about
-	// connections that could not be accepted.
-	healthLinesPerSecondMax = 1
+	// acceptLinesPerSecondMax bounds the lines about connections that could not be accepted.
 	acceptLinesPerSecondMax = 1
 	// loggedKeyBytesMax cuts keys in log lines, loggedOpsMax the compares and operations of a transaction, and
 	// loggedTxnDepthMax the transactions in it: a line stays below 64 KiB whatever a client sends.
 	loggedKeyBytesMax = 128
 	loggedOpsMax      = 5
 	loggedTxnDepthMax = 1
-	// healthTimeout bounds one health check; probes give up after a few seconds.
-	healthTimeout = 5 * time.Second
 	// transferWait is the shortest wait of a call that requires a leader: a transfer takes a round trip and two syncs.
 	transferWait = 200 * time.Millisecond
 	// leaderPoll is how often raft's status is read while waiting for a leader.
@@ -116,30 +109,9 @@ const (
 	sharedPieceBytesMin = 1 << 10
 	// pooledBytesMin is the size from which encoding uses pooled buffers; grpc-go does not pool smaller ones.
 	pooledBytesMin = 1 << 10
-	// pictureActorsPerKind is how many actors of one kind a picture of the troupe holds, pictureActorsShown how many of
-	// each a page shows unless asked for more, and pictureActorsMax how many an answer has at most: there are about ten
-	// kinds.
-	pictureActorsPerKind = 64
-	pictureActorsShown   = 8
-	pictureActorsMax     = 1024
-	// pictureAgeMin is for how long a picture is shown at least, however many look; pages and streams look once a second.
-	pictureAgeMin = 400 * time.Millisecond
-	// pictureRestFactor is how much longer a picture is shown than it took: at most a twentieth of one processor goes into
-	// pictures, however many actors there are.
-	pictureRestFactor = 19
-	// rateIntervalMax is the longest time over which a rate is given; over a longer one it would say little about now.
-	rateIntervalMax = 30 * time.Second
-	// introspectIntervalMin and introspectIntervalDefault are how often a stream of pictures may, and does, get one.
-	introspectIntervalMin     = 500 * time.Millisecond
-	introspectIntervalDefault = time.Second
-	// introspectStreamsMax bounds the streams of pictures: some dashboards, not a way to keep the member busy.
-	introspectStreamsMax = 64
 )
 
 func init() {
-	if introspectIntervalMin < pictureAgeMin || pictureActorsShown > pictureActorsPerKind {
-		panic("gateway: the limits of pictures contradict each other")
-	}
 	// gRPC tells when it has written a buffer only if it is larger than pooledBytesMin.
 	if answerBytesCounted <= pooledBytesMin || lentBytesMin < answerBytesCounted || pooledBytesMin >= chunkBytes ||
 		sharedPieceBytesMin < pooledBytesMin {

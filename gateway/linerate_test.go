@@ -37,7 +37,7 @@ func TestPages_FailedHealthProbesDoNotFillTheLog(t *testing.T) {
 		}
 	}
 	lines := strings.Count(e.log.String(), "serving /health false")
-	if seconds := int(time.Since(began).Seconds()) + 2; lines < 1 || lines > seconds*healthLinesPerSecondMax {
+	if seconds := int(time.Since(began).Seconds()) + 2; lines < 1 || lines > seconds {
 		t.Errorf("%d lines about 200 probes in at most %d s", lines, seconds)
 	}
 }
@@ -84,7 +84,7 @@ func TestListener_OutOfFilesIsSaidAndSurvived(t *testing.T) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- s.ServeClients(&outOfFiles{Listener: base, failures: 20}) }()
-	answer, err := pages.Get("http://" + base.Addr().String() + "/version")
+	answer, err := httpClient.Get("http://" + base.Addr().String() + "/version")
 	if err != nil {
 		t.Fatalf("/version after the failures: %v", err)
 	}

@@ -22,7 +22,7 @@ const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 // get fetches a page over HTTP/1.1.
 func get(t testing.TB, e *edge, path string) (code int, body string) {
 	t.Helper()
-	r, err := pages.Get("http://" + e.addr + path)
+	r, err := httpClient.Get("http://" + e.addr + path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func TestLogLevel_IsChangedOnADebugPortOnly(t *testing.T) {
 	level := &fakeLevel{"info"}
 	e := newReadyEdge(t, func(c *Config) { c.LogLevel = level })
 	client := "http://" + e.addr
-	own := httptest.NewServer(e.debugMux())
+	own := httptest.NewServer(e.debug.pages.Handler)
 	defer own.Close()
 	for _, c := range []struct {
 		url, method, body string
@@ -36,7 +36,7 @@ func TestLogLevel_IsChangedOnADebugPortOnly(t *testing.T) {
 		{client, http.MethodPut, "debug", http.StatusForbidden, "--debug-listen-urls"},
 		{own.URL, http.MethodPost, "debug", http.StatusMethodNotAllowed, ""},
 		{own.URL, http.MethodPut, "loud", http.StatusBadRequest, "unknown"},
-		{own.URL, http.MethodPut, strings.Repeat("x", 2*logLevelBytesMax), http.StatusBadRequest, "too large"},
+		{own.URL, http.MethodPut, strings.Repeat("x", 128), http.StatusBadRequest, "too large"},
 		{own.URL, http.MethodGet, "", http.StatusOK, "info"},
 		{own.URL, http.MethodPut, "debug\n", http.StatusOK, "debug"},
 		{client, http.MethodGet, "", http.StatusOK, "debug"},

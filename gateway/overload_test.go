@@ -229,7 +229,7 @@ func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
 	letGo := blockHealth(t, e)
 	held := say(t, e.addr, aHealthRequest)
 	eventually(t, "it has a place", func() bool { return e.gates.pages.Open() == 1 })
-	if r, err := pages.Get("http://" + e.addr + "/health"); err == nil {
+	if r, err := httpClient.Get("http://" + e.addr + "/health"); err == nil {
 		_ = r.Body.Close()
 		t.Errorf("a connection too many was served: %d", r.StatusCode)
 	}
@@ -241,7 +241,7 @@ func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _ = e.ServeMetrics(probes) }()
-	r, err := pages.Get("http://" + probes.Addr().String() + "/livez")
+	r, err := httpClient.Get("http://" + probes.Addr().String() + "/livez")
 	if err != nil {
 		t.Fatalf("a probe on the metrics port beside them: %v", err)
 	}

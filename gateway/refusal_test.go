@@ -81,7 +81,7 @@ func TestRefusal_AnAppliedJSONWriteIsAnsweredWhenTheBudgetIsFull(t *testing.T) {
 	value := base64.StdEncoding.EncodeToString(make([]byte, answerBytesCounted-20))
 	for range 2 {
 		body := fmt.Sprintf(`{"key":"aw==","value":%q,"prev_kv":true}`, value)
-		r, err := pages.Post("http://"+e.addr+"/v3/kv/put", "application/json", strings.NewReader(body))
+		r, err := httpClient.Post("http://"+e.addr+"/v3/kv/put", "application/json", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -99,7 +99,7 @@ func openWatch(t *testing.T, e *edge, key []byte) pb.Watch_WatchClient {
 
 // gateShown is what the debug page says is inside a gate.
 func gateShown(e *edge, name string) int64 {
-	_, g := e.edgeView()
+	g := pagesMember{e.Server}.Load()
 	for _, one := range g.Gates {
 		if one.Name == name {
 			return one.Open

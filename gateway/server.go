@@ -19,6 +19,7 @@ import (
 	"troupe/actors"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/jsonapi"
+	"troupe/gateway/internal/pages"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -175,10 +176,10 @@ type Server struct {
 	keyBytes   atomic.Int64
 	wholeReads chan struct{}
 	// These bound what clients can make the log say.
-	panicLines, healthLines, probeLines, acceptLines lineRate
+	panicLines, acceptLines lineRate
 
 	quorum quorumMonitor
-	access *access
+	access pages.Access
 	pace   answerPace
 
 	jsonBodyBytes atomic.Int64
@@ -193,11 +194,9 @@ type Server struct {
 	scrape *http.Server
 	peer   *http.Server
 	debug  *debugPort
-	// pictures is what the debug pages and Introspect show; introspectors counts the streams that follow.
-	pictures      *pictures
-	introspectors atomic.Int64
-	keyspace      keyspaceTurns
-	downloads     downloads
+	// site has the handlers of the probes, the metrics and the debug pages.
+	site      *pages.Pages
+	downloads downloads
 
 	// ready is closed by SetReady.
 	ready        chan struct{}
@@ -247,11 +246,10 @@ func New(cfg Config) (*Server, error) {
 		health:      health.NewServer(),
 		work:        newInFlight(),
 		pages:       newInFlight(),
-		access:      newAccess(cfg.Hosts, cfg.Origins),
+		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
 	}
 	s.chunks = newChunkPool()
 	s.keyBytes.Store(pieceKeyBytesFirst)
-	s.keyspace.turn = make(chan struct{}, 1)
 	s.wholeReads = make(chan struct{}, wholeReadsMax)
 	s.lifetime, s.endLife = context.WithCancel(context.Background())
 	s.streamLife, s.endStreams = context.WithCancel(s.lifetime)
@@ -271,17 +269,14 @@ func New(cfg Config) (*Server, error) {
 	s.versions.counters = s.metrics.clientRequests
 	s.slow.make(cfg.Log, cfg.SlowRequest, s.metrics)
 	s.panicLines.max = panicLinesPerSecondMax
-	s.healthLines.max, s.acceptLines.max = healthLinesPerSecondMax, acceptLinesPerSecondMax
-	s.probeLines.max = healthLinesPerSecondMax
+	s.acceptLines.max = acceptLinesPerSecondMax
 	s.background.Go(func() { s.closeStalled(cfg.stallCheck) })
 	s.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	s.wire = &codec{sent: s.metrics.sent, received: s.metrics.received, chunks: s.chunks}
 	s.methods = make(map[string]grpc.StreamDesc)
 	s.grpc = grpc.NewServer(s.options()...)
-	s.pictures = newPictures(s)
 	s.registerServices()
-	s.debug = newDebugPort(s)
-	s.scrape = s.httpServer(s.metricsMux())
+	s.setUpPages()
 	client, err := s.clientMux()
 	if err != nil {
 		return nil, err

@@ -32,9 +32,6 @@ func (s *Server) registerServices() {
 	s.registerLock()
 	s.registerElection()
 	s.registerHealth()
-	if !s.cfg.DebugElsewhere {
-		s.registerIntrospect(s.grpc)
-	}
 	s.register(serviceWatch, nil, s.streaming(rpcBidiStream, serviceWatch, "Watch", "watch", s.watch))
 }
 

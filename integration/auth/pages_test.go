@@ -106,11 +106,9 @@ func pathsInSource(t *testing.T) (paths []string) {
 	t.Helper()
 	root, err := harness.ModuleRoot()
 	must(t, err)
-	files, err := filepath.Glob(filepath.Join(root, "gateway", "*.go"))
-	must(t, err)
-	for _, name := range files {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
+	must(t, filepath.WalkDir(filepath.Join(root, "gateway"), func(name string, _ os.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return err
 		}
 		source, err := os.ReadFile(name)
 		must(t, err)
@@ -121,6 +119,7 @@ func pathsInSource(t *testing.T) (paths []string) {
 				paths = append(paths, match[1])
 			}
 		}
-	}
+		return nil
+	}))
 	return paths
 }

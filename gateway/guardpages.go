@@ -1,0 +1,98 @@
+package gateway
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"sync"
+	"time"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/proto"
+)
+
+const (
+	// basicLoginLifetime is how long a correct HTTP Basic password is remembered, basicLoginsMax for how many users.
+	basicLoginLifetime = 5 * time.Minute
+	basicLoginsMax     = 64
+)
+
+// pageGuard is the guard of the debug pages. A browser sends its HTTP Basic credentials with every poll, so a correct
+// password is remembered as a keyed digest. Roles are checked every time.
+type pageGuard struct {
+	guard *guard
+	key   []byte
+
+	mu     sync.Mutex
+	byUser map[string]basicLogin
+}
+
+type basicLogin struct {
+	digest []byte
+	// policy was published before the password was checked.
+	policy *authactor.Policy
+	at     time.Time
+}
+
+func newPageGuard(g *guard) *pageGuard {
+	return &pageGuard{guard: g, key: []byte(rand.Text()), byUser: make(map[string]basicLogin)}
+}
+
+func (l *pageGuard) Enabled() bool           { return l.guard.policy() != nil }
+func (l *pageGuard) IsDenial(err error) bool { return isDenial(err) }
+func (l *pageGuard) Record(r audit.Record)   { l.guard.record(r) }
+
+func (l *pageGuard) RequireRoot(ctx context.Context, operation string) error {
+	return l.guard.requireRoot(ctx, operation)
+}
+
+func (l *pageGuard) RequireRootLogin(ctx context.Context, route, name, password string) error {
+	g := l.guard
+	p := g.policy()
+	if p == nil {
+		return nil
+	}
+	mac := hmac.New(sha256.New, l.key)
+	mac.Write([]byte(password))
+	login := basicLogin{digest: mac.Sum(nil), policy: p, at: time.Now()}
+	if !l.known(name, login) {
+		_, err := g.cfg.Auth.CheckPassword(ctx, name, password)
+		record := audit.Record{Kind: audit.Login, Operation: route}
+		if p.User(name) != nil { // an unknown name may be a password in the wrong field
+			record.User = name
+		}
+		g.audit(ctx, record, err)
+		if errors.Is(err, authactor.ErrNoPassword) {
+			err = authactor.ErrAuthFailed
+		}
+		if err != nil {
+			return err
+		}
+		l.remember(name, login)
+		p = g.cfg.Auth.Policy()
+	}
+	who := proto.Identity{User: name, AuthRevision: p.Revision()}
+	err := p.CheckRoot(who)
+	g.auditDenial(ctx, who, route, err)
+	return err
+}
+
+func (l *pageGuard) known(name string, now basicLogin) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	earlier, ok := l.byUser[name]
+	return ok && now.at.Sub(earlier.at) < basicLoginLifetime && hmac.Equal(earlier.digest, now.digest) &&
+		now.policy.SameCredentials(earlier.policy, name)
+}
+
+func (l *pageGuard) remember(name string, login basicLogin) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.byUser) >= basicLoginsMax {
+		clear(l.byUser)
+	}
+	l.byUser[name] = login
+}

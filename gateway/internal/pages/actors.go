@@ -1,0 +1,102 @@
+package pages
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"text/tabwriter"
+
+	"troupe/actors"
+)
+
+const (
+	// A sample holds actorsPerKindMax actors of each kind. A view of all kinds shows actorsPerKindDefault of each.
+	actorsPerKindMax     = 64
+	actorsPerKindDefault = 8
+	// actorsShownMax is the default limit of all actors in a view.
+	actorsShownMax = 1024
+)
+
+func (p *Pages) serveActors(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	count := func(name string, otherwise int) int {
+		if n, err := strconv.Atoi(query.Get(name)); err == nil && n >= 0 {
+			return n
+		}
+		return otherwise
+	}
+	kind := query.Get("kind")
+	p.render(w, r, "Actors", p.selectActors(kind, count("top", defaultTop(kind)), count("limit", actorsShownMax)))
+}
+
+func defaultTop(kind string) int {
+	if kind != "" {
+		return actorsPerKindMax
+	}
+	return actorsPerKindDefault
+}
+
+// selectActors narrows a recent sample to one kind unless that is empty, top actors per kind and limit in total.
+func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
+	all := p.actors.get(p.sampleActors)
+	v := *all
+	v.Kinds, v.Actors = []kindView{}, []actorView{}
+	for _, k := range all.Kinds {
+		if kind == "" || kind == k.Kind {
+			v.Kinds = append(v.Kinds, k)
+		}
+	}
+	shown := map[string]int{}
+	for _, a := range all.Actors {
+		if (kind == "" || kind == a.Kind) && shown[a.Kind] < top && len(v.Actors) < limit {
+			shown[a.Kind]++
+			v.Actors = append(v.Actors, a)
+		}
+	}
+	return &v
+}
+
+// writeText writes the health line, a table with a line for each lane, and the kinds of which not all are shown.
+func (v *actorsView) writeText(w io.Writer) {
+	_, _ = fmt.Fprintln(w, v.Health.Summary)
+	width := len("actor")
+	for i := range v.Actors {
+		width = max(width, len(v.Actors[i].label()))
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	_, _ = fmt.Fprintf(table, "%-*s\tlane\tpolicy\tbusy\tdepth\tbound\thigh\tbytes\tbound\trejected\tdropped\tcoalesced\t"+
+		"resynced\twhispered\thandled\t/s\twait p50\tp99\twork p50\tp99\trestarts\tbusy with\t\n", width, "actor")
+	shown := map[string]int{}
+	for _, a := range v.Actors {
+		shown[a.Kind]++
+		for _, l := range a.Lanes {
+			_, _ = fmt.Fprintf(table,
+				"%-*s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t\n",
+				width, a.label(), l.Lane, l.Policy, formatSeconds(a.BusySeconds), l.Depth, l.Bound, l.HighWater, l.Bytes,
+				l.BytesBound, l.Rejected, l.Dropped, l.Coalesced, l.Resynced, l.Whispered, a.Handled, formatRate(a.Rate),
+				formatSeconds(l.Wait.P50), formatSeconds(l.Wait.P99), formatSeconds(a.Work.P50), formatSeconds(a.Work.P99),
+				a.Restarts, a.BusyWith)
+		}
+	}
+	_ = table.Flush()
+	for _, k := range v.Kinds {
+		if k.Actors <= shown[k.Kind] {
+			continue
+		}
+		depth, deepest := 0, 0
+		for j := range k.Lanes {
+			depth, deepest = depth+k.Lanes[j].Depth, max(deepest, k.Lanes[j].DepthMax)
+		}
+		_, _ = fmt.Fprintf(w, "%s: %d actors, %d shown; together depth %d, the deepest %d, %d full, %d busy, handled %d\n",
+			k.Kind, k.Actors, shown[k.Kind], depth, deepest, k.Full, k.Busy, k.Handled)
+	}
+}
+
+// label is the actor's name, with its condition unless that is calm.
+func (a *actorView) label() string {
+	if a.rank == actors.Calm {
+		return a.Name
+	}
+	return a.Name + " (" + a.Condition + ")"
+}

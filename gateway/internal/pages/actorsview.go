@@ -1,0 +1,150 @@
+package pages
+
+import (
+	"time"
+
+	"troupe/actors"
+	"troupe/gateway/internal/pages/health"
+)
+
+// actorsView is one immutable sample of /debug/actors. proto.IntrospectPicture must have all its JSON fields.
+type actorsView struct {
+	Health health.Summary `json:"health"`
+	// Time is when the sample was taken, PictureSeconds how long that took.
+	Time           time.Time `json:"time"`
+	PictureSeconds float64   `json:"picture_seconds"`
+	// IntervalSeconds is the period that rates cover. Without a recent earlier sample it is 0, and they are null.
+	IntervalSeconds float64 `json:"interval_seconds"`
+	// RecentSeconds is the period that recent quantiles cover, 0 in the first sample.
+	RecentSeconds float64    `json:"recent_seconds"`
+	Member        memberView `json:"member"`
+	Gateway       Load       `json:"gateway"`
+	Totals        totalsView `json:"totals"`
+	// Kinds are sorted by name.
+	Kinds []kindView `json:"kinds"`
+	// Actors has the worst few of each kind, the worst first.
+	Actors []actorView `json:"actors"`
+}
+
+// memberView says whose actors these are.
+type memberView struct {
+	ID        string `json:"id"`
+	ClusterID string `json:"cluster_id"`
+	Name      string `json:"name"`
+	Version   string `json:"version"`
+	Leader    bool   `json:"leader"`
+	Ready     bool   `json:"ready"`
+	Term      uint64 `json:"term"`
+	Revision  int64  `json:"revision"`
+	Applied   uint64 `json:"applied_index"`
+}
+
+// Load is the use of the gateway's memory budget and limits.
+type Load struct {
+	Connections      int     `json:"connections"`
+	HalfOpen         int     `json:"half_open_connections"`
+	Requests         int64   `json:"requests_in_flight"`
+	AnswerBytes      int64   `json:"answer_bytes"`
+	AnswerBytesBound int64   `json:"answer_bytes_bound"`
+	Gates            []Limit `json:"gates"`
+}
+
+// Limit is the use of one limit.
+type Limit struct {
+	Name  string `json:"name"`
+	Open  int64  `json:"open"`
+	Bound int64  `json:"bound"`
+}
+
+// totalsView counts the actors by condition. Full, Stuck and Strained count only sampled actors.
+type totalsView struct {
+	Actors   int `json:"actors"`
+	Full     int `json:"full"`
+	Stuck    int `json:"stuck"`
+	Strained int `json:"strained"`
+}
+
+// timesView is a distribution of durations, since the start and over the recent time, from powers of two: each quantile
+// is an upper bound, at most twice the true value.
+type timesView struct {
+	Count       uint64  `json:"count"`
+	P50         float64 `json:"p50_seconds"`
+	P99         float64 `json:"p99_seconds"`
+	RecentCount uint64  `json:"recent_count"`
+	RecentP50   float64 `json:"recent_p50_seconds"`
+	RecentP99   float64 `json:"recent_p99_seconds"`
+}
+
+// laneView is one lane of one actor, or the sums of the lanes of a kind.
+type laneView struct {
+	Lane       string  `json:"lane"`
+	Policy     string  `json:"policy"`
+	Depth      int     `json:"depth"`
+	Bound      int     `json:"bound"`
+	Bytes      int64   `json:"bytes"`
+	BytesBound int64   `json:"bytes_bound"`
+	Fill       float64 `json:"fill"`
+	HighWater  int     `json:"high_water"`
+	// The counters since the start, as in actors.LaneStats.
+	Admitted  uint64 `json:"admitted"`
+	Rejected  uint64 `json:"rejected"`
+	Dropped   uint64 `json:"dropped"`
+	Coalesced uint64 `json:"coalesced"`
+	Resynced  uint64 `json:"resynced"`
+	Whispered uint64 `json:"whispered"`
+	Aborted   uint64 `json:"aborted"`
+	// Overflowed is how many messages a second were rejected, dropped or replaced by a marker since the last sample.
+	Overflowed *float64  `json:"overflowed_per_second"`
+	Wait       timesView `json:"wait"`
+}
+
+// actorView is one actor.
+type actorView struct {
+	Name string `json:"name"`
+	Kind string `json:"kind"`
+	Room string `json:"room"`
+	// Condition is full, stuck, strained or calm; full also when messages were refused since the last sample.
+	Condition   string     `json:"condition"`
+	Fill        float64    `json:"fill"`
+	BusySeconds float64    `json:"busy_seconds"`
+	BusyWith    string     `json:"busy_with"`
+	Handled     uint64     `json:"handled"`
+	Rate        *float64   `json:"handled_per_second"`
+	Turns       uint64     `json:"turns"`
+	Ticks       int        `json:"ticks_waiting"`
+	Restarts    uint64     `json:"restarts"`
+	Retiring    bool       `json:"retiring"`
+	Pinned      bool       `json:"pinned"`
+	OnPanic     string     `json:"on_panic"`
+	Work        timesView  `json:"work"`
+	Lanes       []laneView `json:"lanes"`
+
+	rank actors.Condition
+}
+
+// kindView is the sum over the actors of one kind. Depth and bytes of its lanes are sums, bounds those of one mailbox,
+// and Fill that of the fullest.
+type kindView struct {
+	Kind      string `json:"kind"`
+	Room      string `json:"room"`
+	Condition string `json:"condition"`
+	Actors    int    `json:"actors"`
+	Busy      int    `json:"busy"`
+	Full      int    `json:"full"`
+	// BusySeconds and BusyWith are those of the oldest turn.
+	BusySeconds float64        `json:"busy_seconds"`
+	BusyWith    string         `json:"busy_with"`
+	Handled     uint64         `json:"handled"`
+	Rate        *float64       `json:"handled_per_second"`
+	Turns       uint64         `json:"turns"`
+	Restarts    uint64         `json:"restarts"`
+	Work        timesView      `json:"work"`
+	Lanes       []kindLaneView `json:"lanes"`
+}
+
+// kindLaneView adds what waits in the fullest mailbox of the kind.
+type kindLaneView struct {
+	laneView
+	DepthMax int   `json:"depth_max"`
+	BytesMax int64 `json:"bytes_max"`
+}

@@ -1,0 +1,130 @@
+package pages
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+)
+
+const (
+	// rootCheckInterval is how soon a running debug request notices that its caller is no longer root.
+	rootCheckInterval = time.Second
+	// rootCheckTimeout bounds the wait for a password check, or for the entry of a token.
+	rootCheckTimeout = 30 * time.Second
+)
+
+// Guard decides who may use the debug pages, and audits its denials.
+type Guard interface {
+	// Enabled reports whether authentication is enabled.
+	Enabled() bool
+	// RequireRoot checks the token or certificate in the context of a gRPC call.
+	RequireRoot(ctx context.Context, operation string) error
+	// RequireRootLogin checks a user name and password.
+	RequireRootLogin(ctx context.Context, operation, name, password string) error
+	// IsDenial tells an error that refuses the caller from a timeout or a shutdown.
+	IsDenial(err error) bool
+	// Record writes to the audit log.
+	Record(audit.Record)
+}
+
+// publicRoutes are the first path segments that need no root. The guard checks each call under /v3/.
+var publicRoutes = []string{"health", "livez", "readyz", "metrics", "version", "v3"}
+
+// linkableRoutes are cheap and change nothing, so other sites may link to them.
+var linkableRoutes = []string{"/{$}", "/debug", "/debug/{$}", "/debug/cluster", "/debug/actors", "/debug/clients"}
+
+// Restrict requires the root role for all routes of mux but the public ones, while authentication is enabled.
+func (p *Pages) Restrict(mux *http.ServeMux) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, route := mux.Handler(r) // empty if there is none
+		first, _, _ := strings.Cut(strings.TrimPrefix(route, "/"), "/")
+		if route == "" || slices.Contains(publicRoutes, first) {
+			mux.ServeHTTP(w, r)
+			return
+		}
+		if p.cfg.Guard.Enabled() && isCrossOrigin(r) && !slices.Contains(linkableRoutes, route) {
+			const reason = "this page cannot be requested from another site"
+			p.cfg.Guard.Record(audit.Record{Kind: audit.Denial, Remote: r.RemoteAddr, Operation: route, Error: reason})
+			http.Error(w, reason, http.StatusForbidden)
+			return
+		}
+		ctx, stop, err := whilePermitted(r.Context(), func(ctx context.Context) error {
+			if name, password, ok := r.BasicAuth(); ok {
+				return p.cfg.Guard.RequireRootLogin(ctx, route, name, password)
+			}
+			return p.cfg.Guard.RequireRoot(withCredentials(ctx, r), route)
+		})
+		if err != nil {
+			p.refuse(w, r, err)
+			return
+		}
+		defer stop()
+		w.Header().Set("Cache-Control", "no-store")
+		mux.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// whilePermitted runs check now, and then periodically until stop is called. A later failure cancels the context.
+func whilePermitted(parent context.Context, check func(context.Context) error) (
+	ctx context.Context, stop func(), err error) {
+	ctx, cancel := context.WithCancelCause(parent)
+	bounded := func() error {
+		ctx, cancel := context.WithTimeout(ctx, rootCheckTimeout)
+		defer cancel()
+		return check(ctx)
+	}
+	if err := bounded(); err != nil {
+		cancel(err)
+		return nil, nil, err
+	}
+	go func() {
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(rootCheckInterval):
+				if err := bounded(); err != nil {
+					cancel(err)
+				}
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }, nil
+}
+
+// withCredentials puts the token and certificate of an HTTP request where a gRPC call has them.
+func withCredentials(ctx context.Context, r *http.Request) context.Context {
+	if token := r.Header.Get("Authorization"); token != "" {
+		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(rpctypes.TokenFieldNameSwagger, token))
+	}
+	if remote, ok := peer.FromContext(ctx); ok && r.TLS != nil {
+		ctx = peer.NewContext(ctx, &peer.Peer{Addr: remote.Addr, AuthInfo: credentials.TLSInfo{State: *r.TLS}})
+	}
+	return ctx
+}
+
+// refuse answers a failed root check. A browser never gets 403, after which it would not ask for another user.
+func (p *Pages) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	code := http.StatusServiceUnavailable
+	switch {
+	case errors.Is(err, authactor.ErrPermissionDenied) && !isBrowser(r):
+		code = http.StatusForbidden
+	case p.cfg.Guard.IsDenial(err), errors.Is(err, authactor.ErrAuthFailed):
+		code = http.StatusUnauthorized
+		w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
+	case errors.Is(err, authactor.ErrTooManyLogins):
+		code = http.StatusTooManyRequests
+	}
+	http.Error(w, "this page needs a user with the root role: "+status.Convert(p.cfg.Status(err)).Message(), code)
+}

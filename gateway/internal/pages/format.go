@@ -1,0 +1,92 @@
+package pages
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"troupe/gateway/internal/pages/health"
+)
+
+// keyBytesShownMax is the length at which a key is cut.
+const keyBytesShownMax = 128
+
+// formatSeconds rounds a duration for display. Zero is a dash.
+func formatSeconds(seconds float64) string {
+	if seconds <= 0 {
+		return "-"
+	}
+	d := time.Duration(seconds * float64(time.Second))
+	switch {
+	case d >= time.Minute:
+		d = d.Round(time.Second)
+	case d >= time.Second:
+		d = d.Round(10 * time.Millisecond)
+	case d >= time.Millisecond:
+		d = d.Round(10 * time.Microsecond)
+	default:
+		d = d.Round(cmp.Or(d/100, 1))
+	}
+	return d.String()
+}
+
+// formatRate returns a dash for an unknown rate.
+func formatRate(rate *float64) string {
+	if rate == nil {
+		return "-"
+	}
+	return strconv.FormatFloat(*rate, 'f', 0, 64)
+}
+
+// quotaSuffix follows the size of a database.
+func quotaSuffix(quota int64) string {
+	if quota < 0 {
+		return ", no quota"
+	}
+	return " of " + health.FormatBytes(quota)
+}
+
+// formatRange formats a key range. Keys may hold any bytes.
+func formatRange(key, end []byte) string {
+	switch {
+	case len(end) == 0:
+		return formatKey(key)
+	case string(end) == "\x00":
+		return "from " + formatKey(key)
+	case bytes.Equal(end, prefixEnd(key)):
+		return formatKey(key) + "*"
+	default:
+		return formatKey(key) + " to " + formatKey(end)
+	}
+}
+
+// prefixEnd is the end of the range of all keys with that prefix.
+func prefixEnd(key []byte) []byte {
+	end := slices.Clone(key)
+	for i := len(end) - 1; i >= 0; i-- {
+		if end[i] < 0xff {
+			end[i]++
+			return end[:i+1]
+		}
+	}
+	return []byte{0}
+}
+
+func formatKey(key []byte) string {
+	if len(key) > keyBytesShownMax {
+		return printable(key[:keyBytesShownMax]) + "…"
+	}
+	return printable(key)
+}
+
+// printable returns printable text as it is, and anything else quoted and escaped.
+func printable(b []byte) string {
+	if len(b) == 0 || !utf8.Valid(b) || bytes.ContainsFunc(b, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return strconv.QuoteToASCII(string(b))
+	}
+	return string(b)
+}

@@ -1,0 +1,44 @@
+package health
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
+)
+
+// Member is the member whose health is checked.
+type Member interface {
+	// State never waits.
+	State() State
+	// Read reads one key as a client would. The text of its error goes into the response.
+	Read(ctx context.Context, linearizable bool) error
+	// ReadIndex waits until a majority has confirmed the leader.
+	ReadIndex(ctx context.Context) (proto.Index, error)
+}
+
+// State is a member's published state. What it points to is immutable.
+type State struct {
+	Raft *proto.RaftStatus
+	// Membership may be nil while the member starts.
+	Membership *proto.Membership
+	Alarms     []*pb.AlarmMember
+	Applied    proto.Index
+	Revision   proto.Revision
+	// Quota is negative if there is none.
+	DBSize, Quota int64
+
+	Ready, Stopping, QuotaReached, DatabaseDiskFull bool
+	// ReadOnlyLearner says that the member serves reads while it is a learner.
+	ReadOnlyLearner bool
+	// AuthUnsupported says that the cluster requires authentication and the server was built without it.
+	AuthUnsupported bool
+}
+
+func (s State) alarmed(kind pb.AlarmType) bool {
+	return slices.ContainsFunc(s.Alarms, func(a *pb.AlarmMember) bool { return a.Alarm == kind })
+}
+
+func (s State) diskFull() bool { return s.Raft.LogFull || s.DatabaseDiskFull }

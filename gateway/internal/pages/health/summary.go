@@ -1,0 +1,97 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/proto"
+)
+
+// quorumTimeout is how long Quorum waits for a majority.
+const quorumTimeout = 500 * time.Millisecond
+
+// QuorumOK is the result of Quorum when a majority has answered.
+const QuorumOK = "ok"
+
+// Quorum asks for a read index, which a majority must confirm. Knowing a leader is not enough: a learner never
+// campaigns, so it remembers a leader that is long gone.
+func Quorum(m Member) string {
+	if m.State().Raft.Leader == 0 {
+		return "no leader"
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), quorumTimeout)
+	defer cancel()
+	if _, err := m.ReadIndex(ctx); err != nil {
+		return "unconfirmed"
+	}
+	return QuorumOK
+}
+
+// Summary says whether a member can serve reads and writes, and why not.
+type Summary struct {
+	Healthy bool `json:"healthy"`
+	// Summary is the other fields as one line of text.
+	Summary  string   `json:"summary"`
+	Problems []string `json:"problems"`
+	// Alarms are the types of alarm that any member has raised.
+	Alarms []string `json:"alarms"`
+	Quorum string   `json:"quorum"`
+	Voters int64    `json:"voters"`
+	DBSize int64    `json:"db_size"`
+	// Quota is negative if there is none.
+	Quota int64 `json:"quota"`
+}
+
+// Summarize checks the quorum and describes the member.
+func Summarize(m Member) Summary {
+	quorum, s := Quorum(m), m.State()
+	h := Summary{Alarms: []string{}, Quorum: quorum, DBSize: s.DBSize, Quota: s.Quota}
+	for _, a := range s.Alarms {
+		if name := a.Alarm.String(); !slices.Contains(h.Alarms, name) {
+			h.Alarms = append(h.Alarms, name)
+		}
+	}
+	for _, member := range cmp.Or(s.Membership, new(proto.Membership)).Members {
+		if !member.IsLearner {
+			h.Voters++
+		}
+	}
+	h.Problems = slices.DeleteFunc([]string{
+		when(!s.Ready, "starting"),
+		when(s.Stopping, "stopping"),
+		when(len(h.Alarms) > 0, "puts are refused"),
+		when(s.QuotaReached, "quota reached"),
+		when(s.diskFull(), "disk full"),
+		when(s.Raft.DiskStalledTicks > 0, "disk stalled"),
+		when(quorum != QuorumOK, "no answer from a quorum"),
+		when(s.AuthUnsupported, "authentication is enabled but not supported"),
+	}, func(problem string) bool { return problem == "" })
+	h.Healthy = len(h.Problems) == 0
+
+	verdict := cmp.Or(when(h.Healthy, "healthy"), "unhealthy: "+strings.Join(h.Problems, ", "))
+	quorum += when(h.Voters > 0, fmt.Sprintf(" (needs %d of %d voters)", h.Voters/2+1, h.Voters))
+	quota := ", no quota"
+	if h.Quota > 0 {
+		quota = fmt.Sprintf(" of %s quota (%d%%)", FormatBytes(h.Quota), 100*h.DBSize/h.Quota)
+	}
+	h.Summary = fmt.Sprintf("%s | alarms: %s | quorum: %s | database: %s%s", verdict,
+		cmp.Or(strings.Join(h.Alarms, ", "), "none"), quorum, FormatBytes(h.DBSize), quota)
+	return h
+}
+
+// FormatBytes formats a size with a binary unit.
+func FormatBytes(n int64) string {
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	value, unit := float64(n), 0
+	for value >= 1024 && unit < len(units)-1 {
+		value, unit = value/1024, unit+1
+	}
+	if unit == 0 || value >= 100 {
+		return fmt.Sprintf("%.0f %s", value, units[unit])
+	}
+	return fmt.Sprintf("%.1f %s", value, units[unit])
+}

@@ -1,0 +1,134 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+const (
+	serviceIntrospect = "troupe.introspect.v1.Introspect"
+	// introspectIntervalMin is the shortest interval of Watch. It exceeds the lifetime of a cheap sample.
+	introspectIntervalMin = sampleLifetimeMin + 100*time.Millisecond
+	// introspectStreamsMax bounds the Watch calls: enough for some dashboards.
+	introspectStreamsMax = 64
+)
+
+// RegisterIntrospect adds the service of proto/introspect.proto. It answers even while the member starts or drains, and
+// is not counted in etcd's grpc_server_* metrics. Closing end ends its streams.
+func (p *Pages) RegisterIntrospect(server *grpc.Server, end <-chan struct{}) {
+	watch := p.rootMethod("Watch", func(ctx context.Context, stream grpc.ServerStream) error {
+		return p.introspectWatch(ctx, stream, end)
+	})
+	watch.ServerStreams = true
+	server.RegisterService(&grpc.ServiceDesc{ServiceName: serviceIntrospect, Metadata: "troupe/proto/introspect.proto",
+		Streams: []grpc.StreamDesc{p.rootMethod("Get", p.introspectGet), p.rootMethod("Keyspace", p.introspectKeyspace),
+			watch}}, nil)
+}
+
+// rootMethod describes a method that runs for as long as its caller is root.
+func (p *Pages) rootMethod(name string, run func(context.Context, grpc.ServerStream) error) grpc.StreamDesc {
+	operation := "Introspect." + name
+	return grpc.StreamDesc{StreamName: name, Handler: func(_ any, stream grpc.ServerStream) (err error) {
+		defer func() {
+			if reason := recover(); reason != nil {
+				err = p.cfg.Panicked(operation, fmt.Sprint(reason))
+			}
+		}()
+		ctx, stop, err := whilePermitted(stream.Context(), func(ctx context.Context) error {
+			return p.cfg.Guard.RequireRoot(ctx, operation)
+		})
+		if err == nil {
+			defer stop()
+			if err = run(ctx, stream); err == nil {
+				return nil
+			}
+			err = cmp.Or(context.Cause(ctx), err)
+		}
+		return p.cfg.Status(err)
+	}}
+}
+
+func (p *Pages) introspectGet(ctx context.Context, stream grpc.ServerStream) error {
+	in := new(proto.IntrospectRequest)
+	if err := stream.RecvMsg(in); err != nil {
+		return err
+	}
+	return p.sendActors(ctx, stream, in)
+}
+
+// introspectWatch sends each sample before it takes the next, so a client that does not read holds only one.
+func (p *Pages) introspectWatch(ctx context.Context, stream grpc.ServerStream, end <-chan struct{}) error {
+	defer p.streams.Add(-1)
+	if p.streams.Add(1) > introspectStreamsMax {
+		return status.Errorf(codes.ResourceExhausted, "troupe: %d streams of pictures are open already, use Get",
+			introspectStreamsMax)
+	}
+	in := new(proto.IntrospectRequest)
+	if err := stream.RecvMsg(in); err != nil {
+		return err
+	}
+	interval := time.Second
+	if seconds := in.GetIntervalSeconds(); seconds > 0 { // false for NaN
+		interval = max(introspectIntervalMin, time.Duration(min(seconds, time.Hour.Seconds())*float64(time.Second)))
+	}
+	for tick := time.Tick(interval); ; {
+		if err := p.sendActors(ctx, stream, in); err != nil {
+			return err
+		}
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-end:
+			return status.Error(codes.Unavailable, "troupe: the member stops")
+		}
+	}
+}
+
+// sendActors makes the message from the JSON form, so the two cannot differ.
+func (p *Pages) sendActors(ctx context.Context, stream grpc.ServerStream, in *proto.IntrospectRequest) error {
+	top := cmp.Or(max(int(in.GetTop()), 0), defaultTop(in.GetKind()))
+	text, err := json.Marshal(p.selectActors(in.GetKind(), top, actorsShownMax))
+	out := new(proto.IntrospectPicture)
+	// The caller may have lost root while its request was awaited.
+	if err := cmp.Or(err, protojson.Unmarshal(text, out), ctx.Err()); err != nil {
+		return err
+	}
+	return stream.SendMsg(out)
+}
+
+func (p *Pages) introspectKeyspace(ctx context.Context, stream grpc.ServerStream) error {
+	in := new(proto.KeyspaceRequest)
+	if err := stream.RecvMsg(in); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.lifetime, cancel)()
+	v, err := p.scan(ctx, storeactor.KeyspaceQuery{Depth: int(in.Depth), Top: int(in.Top), Within: in.Within})
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	message := func(u useView) *proto.KeyspacePrefix {
+		return &proto.KeyspacePrefix{Prefix: u.Raw, Cut: u.Cut, Keys: u.Keys, LiveBytes: u.LiveBytes,
+			Revisions: u.Revisions, Bytes: u.Bytes}
+	}
+	out := &proto.KeyspaceReport{Depth: v.Depth, TookSeconds: v.TookSeconds, FromRevision: v.FromRevision,
+		ThroughRevision: v.ThroughRevision, CompactRevision: v.CompactRevision, DbSize: v.DbSize, Quota: v.Quota,
+		DbSizeInUse: v.DbSizeInUse, Others: message(v.Others), OtherPrefixes: v.OtherPrefixes, Total: message(v.Total)}
+	for _, u := range v.Prefixes {
+		out.Prefixes = append(out.Prefixes, message(u))
+	}
+	return stream.SendMsg(out)
+}

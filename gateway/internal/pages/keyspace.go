@@ -1,0 +1,195 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"troupe/gateway/internal/pages/health"
+	"troupe/storeactor"
+)
+
+const (
+	keyspaceDepthDefault = 2
+	keyspaceTopDefault   = 50
+	// keyspaceWaitersMax bounds the requests that wait for the running scan.
+	keyspaceWaitersMax = 8
+)
+
+// keyspaceView shows which key prefixes take the space.
+type keyspaceView struct {
+	Depth           int32     `json:"depth"`
+	TookSeconds     float64   `json:"took_seconds"`
+	FromRevision    int64     `json:"from_revision"`
+	ThroughRevision int64     `json:"through_revision"`
+	CompactRevision int64     `json:"compact_revision"`
+	DbSize          int64     `json:"db_size"`
+	DbSizeInUse     int64     `json:"db_size_in_use"`
+	Quota           int64     `json:"quota"`
+	Prefixes        []useView `json:"prefixes"`
+	Others          useView   `json:"others"`
+	OtherPrefixes   int64     `json:"other_prefixes"`
+	Total           useView   `json:"total"`
+
+	query storeactor.KeyspaceQuery
+}
+
+// useView has the prefix twice: as it is printed, which is ambiguous when it has escapes or quotes in it, and its
+// bytes, which encoding/json writes as base64.
+type useView struct {
+	Prefix    string `json:"prefix"`
+	Raw       []byte `json:"prefix_base64"`
+	Cut       bool   `json:"cut"`
+	Keys      int64  `json:"keys"`
+	LiveBytes int64  `json:"live_bytes"`
+	Revisions int64  `json:"revisions"`
+	Bytes     int64  `json:"bytes"`
+}
+
+func (p *Pages) serveKeyspace(w http.ResponseWriter, r *http.Request) {
+	q, err := parseKeyspaceQuery(r.URL.Query())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	switch v, err := p.scan(r.Context(), q); {
+	case err == nil:
+		p.render(w, r, "Keyspace", v)
+	case errors.Is(err, p.cfg.TooManyScans):
+		http.Error(w, err.Error(), http.StatusTooManyRequests)
+	default:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	}
+}
+
+func parseKeyspaceQuery(query url.Values) (q storeactor.KeyspaceQuery, err error) {
+	q.Within = []byte(query.Get("within"))
+	if text := query.Get("within_base64"); text != "" {
+		if len(q.Within) > 0 {
+			return q, errors.New("within= and within_base64=: give one of them")
+		}
+		// Accept both alphabets, padded or not. A space is a '+' that the client did not escape.
+		standard := strings.NewReplacer(" ", "+", "-", "+", "_", "/").Replace(strings.TrimRight(text, "="))
+		if q.Within, err = base64.RawStdEncoding.Strict().DecodeString(standard); err != nil {
+			return q, fmt.Errorf("within_base64=%.20q: give base64, such as prefix_base64 in the JSON: %w", text, err)
+		}
+	}
+	number := func(name string, most int) int {
+		text := query.Get(name)
+		n, invalid := strconv.Atoi(text)
+		if text != "" && (invalid != nil || n < 1 || n > most) {
+			err = cmp.Or(err, fmt.Errorf("%s=%.20q: give a number from 1 to %d", name, text, most))
+		}
+		return n
+	}
+	q.Depth, q.Top = number("depth", storeactor.KeyspaceDepthMax), number("top", storeactor.KeyspaceTopMax)
+	return q, err
+}
+
+// scan runs one query at a time, so that all together use a quarter of a core. Zeroes in the query mean the defaults.
+func (p *Pages) scan(ctx context.Context, q storeactor.KeyspaceQuery) (*keyspaceView, error) {
+	defer p.scans.Add(-1)
+	if p.scans.Add(1) > 1+keyspaceWaitersMax {
+		return nil, p.cfg.TooManyScans
+	}
+	select {
+	case p.scanning <- struct{}{}:
+		defer func() { <-p.scanning }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	q.Depth = min(cmp.Or(max(q.Depth, 0), keyspaceDepthDefault), storeactor.KeyspaceDepthMax)
+	q.Top = min(cmp.Or(max(q.Top, 0), keyspaceTopDefault), storeactor.KeyspaceTopMax)
+	began := time.Now()
+	k, err := p.cfg.Member.Keyspace(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	v := &keyspaceView{query: q, Depth: int32(q.Depth), TookSeconds: time.Since(began).Seconds(),
+		FromRevision: int64(k.From), ThroughRevision: int64(k.Through), CompactRevision: int64(k.Compacted),
+		DbSize: k.Sizes.Total, DbSizeInUse: k.Sizes.InUse, Quota: p.cfg.Member.State().Quota, Prefixes: []useView{},
+		Others: viewUse(k.Others), OtherPrefixes: k.OtherPrefixes, Total: viewUse(k.Total)}
+	for _, u := range k.Prefixes {
+		v.Prefixes = append(v.Prefixes, viewUse(u))
+	}
+	return v, nil
+}
+
+func viewUse(u storeactor.PrefixUse) useView {
+	v := useView{Raw: append([]byte{}, u.Prefix...), Cut: u.Cut, Keys: u.Keys, LiveBytes: u.LiveBytes,
+		Revisions: u.Revisions, Bytes: u.Bytes}
+	if len(u.Prefix) > 0 {
+		v.Prefix = printable(u.Prefix)
+	}
+	return v
+}
+
+// keyspaceRow is a row of the text and HTML tables. Label is set if it stands for no single prefix.
+type keyspaceRow struct {
+	Use     useView
+	Percent float64
+	Label   string
+}
+
+func (v *keyspaceView) row(u useView, label string) keyspaceRow {
+	return keyspaceRow{u, 100 * float64(u.Bytes) / float64(max(v.Total.Bytes, 1)), label}
+}
+
+// Rows returns all rows but the total.
+func (v *keyspaceView) Rows() (rows []keyspaceRow) {
+	for _, u := range v.Prefixes {
+		label := ""
+		if len(u.Raw) == 0 {
+			label = "keys without a /"
+		}
+		rows = append(rows, v.row(u, label))
+	}
+	if v.OtherPrefixes > 0 {
+		rows = append(rows, v.row(v.Others, fmt.Sprint(v.OtherPrefixes, " other prefixes")))
+	}
+	return rows
+}
+
+// Within returns the prefix that the scan was limited to.
+func (v *keyspaceView) Within() []byte { return v.query.Within }
+
+// Link returns the relative URL of a scan that is step levels deeper, or "" beyond the limits of the depth.
+func (v *keyspaceView) Link(within []byte, step int) string {
+	depth := v.query.Depth + step
+	if depth < 1 || depth > storeactor.KeyspaceDepthMax {
+		return ""
+	}
+	return fmt.Sprintf("?depth=%d&top=%d&within_base64=%s", depth, v.query.Top,
+		base64.RawURLEncoding.EncodeToString(within))
+}
+
+func (v *keyspaceView) writeText(w io.Writer) {
+	quota := "none"
+	if v.Quota > 0 {
+		quota = health.FormatBytes(v.Quota)
+	}
+	_, _ = fmt.Fprintf(w, "database %s, in use %s, quota %s; compacted at %d; revisions %d to %d, in %s\n"+
+		"bytes are those of the records in the file; what a row has above its live bytes a compaction can free\n\n",
+		health.FormatBytes(v.DbSize), health.FormatBytes(v.DbSizeInUse), quota, v.CompactRevision, v.FromRevision,
+		v.ThroughRevision, formatSeconds(v.TookSeconds))
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	_, _ = fmt.Fprintln(table, "bytes\tshare\tlive bytes\tkeys\trevisions\t  prefix")
+	for _, r := range append(v.Rows(), v.row(v.Total, "all")) {
+		u, name := r.Use, cmp.Or(r.Use.Prefix, "("+r.Label+")")
+		if u.Cut {
+			name += "…"
+		}
+		_, _ = fmt.Fprintf(table, "%d\t%.1f %%\t%d\t%d\t%d\t  %s\n", u.Bytes, r.Percent, u.LiveBytes, u.Keys, u.Revisions,
+			name)
+	}
+	_ = table.Flush()
+}

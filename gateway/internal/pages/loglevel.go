@@ -1,0 +1,55 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// LogLevel reads and changes the level of the server log.
+type LogLevel interface {
+	Level() string
+	SetLevel(name string) error
+}
+
+// logLevelBytesMax bounds the body of a PUT.
+const logLevelBytesMax = 64
+
+// serveLogLevel returns the level. A PUT first sets it to the name in the body.
+func (p *Pages) serveLogLevel(changeable bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodGet:
+		case r.Method != http.MethodPut:
+			w.Header().Set("Allow", "GET, PUT")
+			http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+			return
+		case !changeable:
+			http.Error(w, "the log level is changed on a debug port only (--debug-listen-urls)", http.StatusForbidden)
+			return
+		default:
+			if err := p.setLogLevel(w, r); err != nil {
+				http.Error(w, err.Error(), http.StatusBadRequest)
+				return
+			}
+		}
+		_, _ = fmt.Fprintln(w, p.cfg.LogLevel.Level())
+	}
+}
+
+func (p *Pages) setLogLevel(w http.ResponseWriter, r *http.Request) error {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, logLevelBytesMax))
+	if err := cmp.Or(err, context.Cause(r.Context())); err != nil { // the caller may have lost root meanwhile
+		return err
+	}
+	before := p.cfg.LogLevel.Level()
+	if err := p.cfg.LogLevel.SetLevel(strings.TrimSpace(string(body))); err != nil {
+		return err
+	}
+	p.cfg.Log.Warn().Str("before", before).Str("now", p.cfg.LogLevel.Level()).Str("client", r.RemoteAddr).
+		Msg("the log level was changed")
+	return nil
+}

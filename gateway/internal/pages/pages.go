@@ -1,0 +1,121 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/gateway/internal/clusterview"
+	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/pages/health"
+	"troupe/leaseactor"
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+	"troupe/storeactor"
+)
+
+// Member is the member that the pages describe.
+type Member interface {
+	health.Member
+	// Actors returns the sums per kind of actor, and at most perKind actors of each.
+	Actors(perKind int) *actors.Picture
+	// Load returns the use of the gateway's limits.
+	Load() Load
+	// Clients lists at most limit connections, the busiest first.
+	Clients(limit int) []Client
+	// WatchStreams describes at most streamsMax streams with at most watchesMax watches each, the furthest behind first.
+	WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
+	// WatchConnections maps the number of every open watch stream to its connection, which may be nil.
+	WatchConnections() map[uint64]*conn.Conn
+	// Leases never waits.
+	Leases() leaseactor.Inspection
+	// Keyspace scans the keys.
+	Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
+}
+
+// Config is what the pages need of the server.
+type Config struct {
+	ID        proto.MemberID
+	ClusterID proto.ClusterID
+	Version   string
+	Member    Member
+	Guard     Guard
+	Registry  *prometheus.Registry
+	Log       zerolog.Logger
+	// Peers and Reporter are optional, but /debug/cluster needs both.
+	Peers    *peerapi.Client
+	Reporter peerapi.Reporter
+	// LogLevel enables /debug/loglevel, and Profiling /debug/pprof.
+	LogLevel  LogLevel
+	Profiling bool
+
+	// Status converts an error to its gRPC status. Panicked records the panic of a handler and returns its status.
+	Status   func(error) error
+	Panicked func(method, reason string) error
+	// TooManyScans is the error of a keyspace request that finds the queue full.
+	TooManyScans error
+}
+
+// Pages has the state that the pages of all ports share.
+type Pages struct {
+	cfg      Config
+	lifetime context.Context
+	probes   map[string]http.HandlerFunc
+
+	cluster *clusterview.Sampler // nil without Config.Peers
+	clients cache[clientsView]
+	actors  cache[actorsView]
+	history history // guarded by the lock of actors
+
+	scanning       chan struct{} // holds a token while a keyspace scan runs
+	scans, streams atomic.Int64  // running and queued scans; Introspect.Watch calls
+}
+
+// New registers the metrics of the probes. Work that several viewers share ends with ctx, not with their requests.
+func New(ctx context.Context, cfg Config) *Pages {
+	p := &Pages{cfg: cfg, lifetime: ctx, probes: health.Routes(cfg.Member, cfg.Registry, cfg.Log),
+		scanning: make(chan struct{}, 1)}
+	if cfg.Peers != nil && cfg.Reporter != nil {
+		p.cluster = clusterview.NewSampler(ctx, clusterview.Source{Cluster: cfg.ClusterID, Peers: cfg.Peers,
+			Local: cfg.Reporter, Health: p.clusterHealth,
+			Membership: func() *proto.Membership { return cfg.Member.State().Membership }})
+	}
+	return p
+}
+
+// self returns this member's entry in the membership. Until there is one, it has only the ID.
+func (p *Pages) self() *proto.Member {
+	members := cmp.Or(p.cfg.Member.State().Membership, new(proto.Membership))
+	return cmp.Or(members.Member(p.cfg.ID), &proto.Member{ID: p.cfg.ID})
+}
+
+// A sample is reused for sampleLifetimeFactor times as long as it took, and at least for sampleLifetimeMin. So sampling
+// uses at most 5 % of a core, whatever the number of viewers.
+const (
+	sampleLifetimeMin    = 400 * time.Millisecond
+	sampleLifetimeFactor = 19
+)
+
+// cache shares an immutable sample between viewers.
+type cache[V actorsView | clientsView] struct {
+	mu      sync.Mutex // held while sampling
+	view    *V
+	expires time.Time
+}
+
+func (c *cache[V]) get(sample func() (view *V, cost time.Duration)) *V {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !time.Now().Before(c.expires) {
+		view, cost := sample()
+		c.view, c.expires = view, time.Now().Add(max(sampleLifetimeMin, sampleLifetimeFactor*cost))
+	}
+	return c.view
+}

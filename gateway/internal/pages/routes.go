@@ -1,0 +1,86 @@
+package pages
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/pprof"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+// RegisterMetrics adds /metrics and the health probes.
+func (p *Pages) RegisterMetrics(mux *http.ServeMux) {
+	mux.Handle("/metrics", promhttp.InstrumentMetricHandler(p.cfg.Registry,
+		promhttp.HandlerFor(p.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})))
+	for path, probe := range p.probes {
+		mux.Handle(path, onlyGet(probe))
+	}
+}
+
+// RegisterDebug adds the debug pages. Serve mux through Restrict. Only a debug port may change the log level.
+func (p *Pages) RegisterDebug(mux *http.ServeMux, debugPort bool) {
+	index := indexView{append(slices.Clone(navigation), pageLink{"/debug/vars", "Variables", "Process variables as JSON"})}
+	serveIndex := onlyGet(func(w http.ResponseWriter, r *http.Request) { p.render(w, r, "Debug", index) })
+	mux.Handle("/debug", serveIndex)
+	mux.Handle("/debug/{$}", serveIndex)
+	mux.Handle("/debug/cluster", onlyGet(p.serveCluster))
+	mux.Handle("/debug/actors", onlyGet(p.serveActors))
+	mux.Handle("/debug/clients", onlyGet(p.serveClients))
+	mux.Handle("/debug/keyspace", onlyGet(p.serveKeyspace))
+	mux.HandleFunc("/debug/vars", serveVars)
+	if debugPort {
+		mux.Handle("/{$}", http.RedirectHandler("/debug/actors", http.StatusFound))
+	}
+	if p.cfg.LogLevel != nil {
+		index.Pages = append(index.Pages, pageLink{"/debug/loglevel", "Log level", "The level of the server log"})
+		mux.Handle("/debug/loglevel", p.serveLogLevel(debugPort))
+	}
+	if p.cfg.Profiling {
+		index.Pages = append(index.Pages, pageLink{"/debug/pprof/", "Profiles", "CPU, heap and goroutine profiles"})
+		mux.HandleFunc("/debug/pprof/", pprof.Index)
+		mux.HandleFunc("/debug/pprof/cmdline", serveCmdline)
+		mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	}
+}
+
+// onlyGet refuses other methods as etcd does.
+func onlyGet(next http.HandlerFunc) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			w.Header().Set("Allow", http.MethodGet)
+			http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// pageLink is an entry of the index.
+type pageLink struct {
+	Path        string `json:"path"`
+	Title       string `json:"title"`
+	Description string `json:"description"`
+}
+
+// navigation lists the pages that have an HTML form.
+var navigation = []pageLink{
+	{"/debug/cluster", "Cluster", "Every member's role, version, lag, links, size and alarms"},
+	{"/debug/actors", "Actors", "This member's health and mailboxes"},
+	{"/debug/clients", "Clients", "Connections, watches and leases"},
+	{"/debug/keyspace", "Keyspace", "Space by key prefix; scans all keys"},
+}
+
+// indexView lists the debug routes that are enabled.
+type indexView struct {
+	Pages []pageLink `json:"pages"`
+}
+
+func (v indexView) writeText(w io.Writer) {
+	for _, l := range v.Pages {
+		_, _ = fmt.Fprintf(w, "%-17s%s\n", l.Path, l.Description)
+	}
+}

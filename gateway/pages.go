@@ -1,0 +1,113 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"google.golang.org/grpc"
+
+	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/jsonapi"
+	"troupe/gateway/internal/pages"
+	"troupe/gateway/internal/pages/facts"
+	"troupe/storeactor"
+)
+
+// LogLevel is how the level of the log is read and changed while the process runs. Its methods may be called by any
+// goroutine.
+type LogLevel interface {
+	// Level is the name of the level.
+	Level() string
+	// SetLevel changes it; an unknown name is an error that lists the known ones, and changes nothing.
+	SetLevel(name string) error
+}
+
+// Keyspaces is what the report on the keys needs of the store; a Store without it has none.
+type Keyspaces interface {
+	// Keyspace adds up which prefixes take the space, in the caller's goroutine, without holding anybody up.
+	Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
+}
+
+// debugConnectionsMax bounds the connections of all debug ports.
+const debugConnectionsMax = 256
+
+// debugPort serves the debug pages and Introspect on --debug-listen-urls, which stay open while the member drains.
+type debugPort struct {
+	grpc  *grpc.Server
+	pages *http.Server
+	// limit is separate from those of the client ports, so that a flood of clients does not lock operators out.
+	limit    conn.Limit
+	watchers watchers
+}
+
+// setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.
+func (s *Server) setUpPages() {
+	c, m := &s.cfg, pagesMember{s}
+	facts.Register(c.Registry, facts.Config{ID: c.Member, ServerVersion: c.Versions.Server,
+		TroupeVersion: c.Versions.Troupe, Features: c.Features, State: m.State, DescriptorLimit: descriptorLimit})
+	s.site = pages.New(s.pageLife, pages.Config{ID: c.Member, ClusterID: c.Cluster, Version: c.Versions.Troupe,
+		Member: m, Guard: newPageGuard(s.guard), Registry: c.Registry, Log: c.Log, Peers: c.Peers, Reporter: c.Reporter,
+		LogLevel: c.LogLevel, Profiling: c.Profiling, Status: wireError, TooManyScans: ErrTooManyReports,
+		Panicked: func(method, reason string) error { return s.panicked(method, reason) }})
+
+	debugMux, metricsMux := http.NewServeMux(), http.NewServeMux()
+	s.site.RegisterDebug(debugMux, true)
+	s.site.RegisterMetrics(metricsMux)
+	s.scrape = s.httpServer(s.site.Restrict(metricsMux))
+	s.debug = &debugPort{grpc: grpc.NewServer(append(s.options(), grpc.WaitForHandlers(true))...),
+		pages: s.httpServer(s.access.GuardHost(s.site.Restrict(debugMux))),
+		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.logIdleEvicted,
+			Rejected: promauto.With(c.Registry).NewCounter(prometheus.CounterOpts{
+				Name: "troupe_debug_connections_rejected_total", Help: "Connections refused on --debug-listen-urls."})}}
+	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())
+	if !c.DebugElsewhere {
+		s.site.RegisterIntrospect(s.grpc, s.streamLife.Done())
+	}
+}
+
+// cut closes the ports and all their connections and waits for the calls.
+func (p *debugPort) cut() {
+	p.grpc.Stop()
+	_ = p.pages.Close()
+}
+
+// clientMux serves HTTP/1.1 on the client port: health, metrics, the JSON gateway and, unless they have a port of their
+// own, the debug pages.
+func (s *Server) clientMux() (http.Handler, error) {
+	mux := http.NewServeMux()
+	s.site.RegisterMetrics(mux)
+	mux.Handle("/version", s.versionHandler())
+	if !s.cfg.DebugElsewhere {
+		s.site.RegisterDebug(mux, false)
+	}
+	if !s.cfg.NoJSON {
+		var err error
+		if s.json, err = newJSONGateway(s); err != nil {
+			return nil, err
+		}
+		mux.Handle(jsonapi.Prefix, s.json)
+	}
+	return jsonapi.RewriteBeta(s.access.GuardHost(s.refuseCommonNames(s.access.AllowOrigins(s.site.Restrict(mux))))), nil
+}
+
+// commonNameRefusal is etcd's response, which clients such as APISIX match.
+const commonNameRefusal = "CommonName of client sending a request against gateway will be ignored and not used as " +
+	"expected"
+
+// refuseCommonNames rejects JSON calls whose certificate would name a user over gRPC.
+func (s *Server) refuseCommonNames(next http.Handler) http.Handler {
+	if !s.cfg.CertAuth || s.cfg.NoJSON {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && r.TLS.VerifiedChains[0][0].Subject.CommonName != "" &&
+			strings.HasPrefix(r.URL.Path, jsonapi.Prefix) && s.guard.policy() != nil {
+			http.Error(w, commonNameRefusal, http.StatusBadRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

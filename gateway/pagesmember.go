@@ -1,0 +1,153 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"troupe/actors"
+	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/pages"
+	"troupe/gateway/internal/pages/health"
+	"troupe/leaseactor"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// pagesMember implements pages.Member. It bypasses the guard: probes reveal no key, and the debug pages need root.
+type pagesMember struct{ s *Server }
+
+func (m pagesMember) State() health.State {
+	s := m.s
+	state, quota := s.cfg.Store.State(), s.cfg.quotaBytes()
+	return health.State{Raft: s.cfg.Raft.Status(), Membership: state.Membership, Alarms: state.Alarms,
+		Applied: state.Applied, Revision: state.Revision, DBSize: state.Sizes.Total, Quota: quota,
+		Ready: s.isReady.Load(), Stopping: s.stopping.Load(), DatabaseDiskFull: s.fileDiskFull(),
+		QuotaReached:    quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= quota,
+		ReadOnlyLearner: s.cfg.ReadOnlyLearner, AuthUnsupported: state.AuthEnabled && s.cfg.Auth == nil}
+}
+
+func (m pagesMember) ReadIndex(ctx context.Context) (proto.Index, error) {
+	return m.s.cfg.Raft.ReadIndex(ctx)
+}
+
+// Read reads the first key, and counts as a client's read in the metrics.
+func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
+	s := m.s
+	defer func(began time.Time) {
+		took := time.Since(began)
+		s.metrics.requests.observe(kindRange, took, err == nil)
+		s.cfg.Store.NoteRead(took)
+	}(time.Now())
+	if linearizable {
+		if err := s.linearize(ctx); err != nil {
+			if errors.Is(err, context.DeadlineExceeded) {
+				err = raftactor.ErrTimeout // the probe's deadline is shorter than a request's, and means the same
+			}
+			return errors.New(status.Convert(wireError(err)).Message())
+		}
+	}
+	began := time.Now()
+	result, err := s.cfg.Store.Range(ctx,
+		&pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Limit: 1, KeysOnly: true, Serializable: true})
+	s.metrics.observeRange(time.Since(began), err)
+	if err == nil {
+		release(result)
+	}
+	return err
+}
+
+func (m pagesMember) Actors(perKind int) *actors.Picture {
+	if m.s.cfg.Actors == nil {
+		return &actors.Picture{At: time.Now()}
+	}
+	return m.s.cfg.Actors.Picture(perKind)
+}
+
+func (m pagesMember) Load() pages.Load {
+	s := m.s
+	g := pages.Load{Connections: s.conns.size(), Requests: s.work.count.Load(), AnswerBytesBound: s.cfg.AnswerBytesMax}
+	g.AnswerBytes, _ = s.answers.inFlight()
+	for _, one := range s.gates.all() {
+		g.Gates = append(g.Gates, pages.Limit{Name: one.name, Open: one.inside(), Bound: one.max})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for port := range s.clientPorts {
+		g.HalfOpen += port.Pending()
+	}
+	return g
+}
+
+func (m pagesMember) Clients(limit int) []pages.Client {
+	clients := []pages.Client{}
+	for _, c := range m.s.Clients(limit) {
+		v := pages.Client{ID: c.ID, Remote: c.Remote, AgeSeconds: time.Since(c.Since).Seconds(), Protocol: c.Protocol,
+			Calls: c.Calls, Streams: c.Streams, AnswerBytes: c.BytesInFlight, Leases: []string{}}
+		for _, id := range c.Leases {
+			v.Leases = append(v.Leases, strconv.FormatInt(int64(id), 16))
+		}
+		clients = append(clients, v)
+	}
+	return clients
+}
+
+func (m pagesMember) Leases() leaseactor.Inspection {
+	if leases, ok := m.s.cfg.Leases.(interface{ Inspect() leaseactor.Inspection }); ok {
+		return leases.Inspect()
+	}
+	return leaseactor.Inspection{}
+}
+
+func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
+	if store, ok := m.s.cfg.Store.(Keyspaces); ok {
+		return store.Keyspace(ctx, q)
+	}
+	return storeactor.Keyspace{}, ErrNotImplemented
+}
+
+func (m pagesMember) WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
+	if watch, ok := m.s.cfg.Watch.(watchInspector); ok {
+		return watch.Inspect(ctx, streamsMax, watchesMax)
+	}
+	return nil, errors.New("the watch room of this member does not describe its streams")
+}
+
+// watchInspector is a Watch that can describe its streams.
+type watchInspector interface {
+	Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
+}
+
+// Inspect implements watchInspector.
+func (r watchRoom) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
+	return r.client.Inspect(ctx, streamsMax, watchesMax)
+}
+
+func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
+	connections := map[uint64]*conn.Conn{}
+	for number, c := range m.s.debug.watchers.Range {
+		connections[number.(uint64)] = c.(*conn.Conn)
+	}
+	return connections
+}
+
+// watchers maps the number of each open watch stream to its *conn.Conn.
+type watchers struct{ sync.Map }
+
+// note adds a stream, if it has a number, until remove is called.
+func (w *watchers) note(ctx context.Context, stream WatchStream) (remove func()) {
+	numbered, hasNumber := stream.(interface{ Number() uint64 })
+	remote, hasPeer := peer.FromContext(ctx)
+	if !hasNumber || !hasPeer {
+		return func() {}
+	}
+	w.Store(numbered.Number(), conn.At(remote.Addr))
+	return func() { w.Delete(numbered.Number()) }
+}
