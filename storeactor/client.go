@@ -146,7 +146,7 @@ func newMachine(cfg *Config) *machine {
 	m := &machine{
 		reader: reader{
 			tree: r.Keys.tree, dead: r.Keys.dead, cache: r.Keys.cache, file: r.View,
-			revision: r.revision(), compacted: max(r.Finished, r.Scheduled),
+			revision: r.revision(), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: r.revision()},
 		},
 		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,

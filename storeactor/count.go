@@ -1,13 +1,17 @@
 package storeactor
 
-import "sort"
+import (
+	"sort"
+
+	"troupe/proto"
+)
 
 // The number of keys in a range, without a walk over them.
 //
 // The API counts all keys of a range, whatever the limit: a client that reads a million keys in pages would have the
 // whole rest counted for each page. The tree knows the position of every entry, so the entries between two keys are a
-// subtraction; those of deleted keys, which wait in the index for a compaction, are known by a tree of their own. Only
-// the newest revision can be counted so. What an older one saw is found by walking.
+// subtraction; those of deleted keys, which wait in the index for a compaction, are known by a tree of their own. That
+// gives the newest revision's count, and the countLog leads from it to recent ones. Older revisions are walked.
 
 // bury enters an entry that is dead, in the place of an older one of the same key.
 func (m *machine) bury(e *keyEntry) {
@@ -43,6 +47,11 @@ func (r *reader) living(keys KeyRange) int64 {
 	return entriesOf(r.tree, keys) - entriesOf(r.dead, keys)
 }
 
+// livingAt counts the keys of the range at a revision that the countLog reaches.
+func (r *reader) livingAt(keys KeyRange, at proto.Revision) int64 {
+	return r.living(keys) - r.counts.growth(keys, at)
+}
+
 // entriesOf counts the entries of a tree in a range of more than one key.
 func entriesOf(t *keyTree, keys KeyRange) int64 {
 	end := t.Len()
@@ -62,14 +71,14 @@ func position(t *keyTree, key []byte) int {
 
 // counting decides when a walk that goes on only to count ends early.
 type counting struct {
-	newest bool // the range is read at the newest revision
+	recent bool // the countLog reaches the revision that is read
 	walked int
-	cut    bool // the walk has ended early: the count is living
+	cut    bool // the walk has ended early: the count is livingAt
 }
 
 // goOn reports whether to walk on for the count: so much walking costs no more than two positions.
 func (c *counting) goOn() bool {
 	c.walked++
-	c.cut = c.newest && c.walked > countWalkMax
+	c.cut = c.recent && c.walked > countWalkMax
 	return !c.cut
 }

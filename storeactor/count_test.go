@@ -3,6 +3,7 @@ package storeactor
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -167,4 +168,44 @@ func BenchmarkCount_FirstPageOfAMillion(b *testing.B) {
 		}
 		result.giveBack()
 	}
+}
+
+// Every revision is counted as a walk counts it: in the count log, behind it, in a state published before the log was
+// trimmed, and before a restart.
+func TestCount_EveryRevisionMatchesAWalk(t *testing.T) {
+	const keys = 3 * countWalkMax
+	random := rand.New(rand.NewPCG(7, 3))
+	key := func(i int) string { return countKey(i) + strings.Repeat("k", 500) }
+	check := func(r *reader) {
+		t.Helper()
+		for _, at := range []proto.Revision{
+			r.revision, r.counts.since, max(1, r.counts.since-1), 1 + proto.Revision(random.Int64N(int64(r.revision))),
+		} {
+			q := &pb.RangeRequest{Key: []byte(key(random.IntN(100))), RangeEnd: []byte(key(keys - random.IntN(100))),
+				Revision: int64(at), CountOnly: random.IntN(2) == 0, KeysOnly: true, Limit: 3}
+			want := walkedCount(r, NewKeyRange(q.Key, q.RangeEnd), at)
+			if got, err := r.ranged(q, r.revision); err != nil || got.count != want {
+				t.Fatalf("at %d of %d: %d keys, %v; want %d", at, r.revision, got.count, err, want)
+			}
+		}
+	}
+	r := newRig(t)
+	for range 60 {
+		earlier := newView(r.m.state())
+		for range 100 {
+			r.put(key(random.IntN(keys)), "v")
+		}
+		r.delete(key(random.IntN(keys)))
+		from := random.IntN(keys)
+		r.must(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{
+			Key: []byte(key(from)), RangeEnd: []byte(key(from + random.IntN(120))),
+		}})
+		check(&r.m.reader)
+		check(&earlier.reader)
+	}
+	if l := r.m.counts; l.since <= 1 || l.since == r.m.revision || l.bytes > countLogBytesMax {
+		t.Errorf("the log has %d bytes since revision %d of %d; want it trimmed", l.bytes, l.since, r.m.revision)
+	}
+	r.restart()
+	check(&r.m.reader)
 }

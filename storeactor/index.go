@@ -26,6 +26,7 @@ func newKeyTree() *keyTree {
 type reader struct {
 	tree   *keyTree
 	dead   *keyTree // the entries of it that are not alive, as of the same state
+	counts countLog
 	recent recent
 	cache  *valueCache
 	file   FileView

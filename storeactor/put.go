@@ -66,6 +66,9 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 		m.keys++
 		m.unbury(e)
 	}
+	if !e.alive() {
+		m.counts.add(e.key, v.Main, +1)
+	}
 	if event.Created = kv.create == v.Main; !event.Created {
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 	}
@@ -119,6 +122,9 @@ func (w *writing) delete(e *keyEntry, detached proto.LeaseID) {
 
 // record hands one change to the file, to readers and to watchers.
 func (m *machine) record(v proto.Version, tombstone bool, stored []byte, event proto.Event) {
+	if tombstone {
+		m.counts.add(event.Key, v.Main, -1)
+	}
 	m.recent.append(v, tombstone, stored)
 	m.out.events = append(m.out.events, event)
 	m.out.put(proto.BucketKey, m.out.versionKey(v, tombstone), stored)

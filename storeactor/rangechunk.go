@@ -56,7 +56,7 @@ func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.counted(NewKeyRange(q.Key, q.RangeEnd).startingAt(from), at, at == v.revision).count, nil
+	return v.counted(NewKeyRange(q.Key, q.RangeEnd).startingAt(from), at).count, nil
 }
 
 // startingAt is the part of the range at or behind a key inside it; nil is the whole range.

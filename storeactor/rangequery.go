@@ -28,12 +28,12 @@ func (r *reader) ranged(q *pb.RangeRequest, current proto.Revision) (rangeResult
 	}
 	keys := NewKeyRange(q.Key, q.RangeEnd)
 	if q.CountOnly {
-		return r.counted(keys, at, at == current), nil
+		return r.counted(keys, at), nil
 	}
 	if defaultOrder(q) && !filtersRevisions(q) {
-		return r.inKeyOrder(q, keys, at, at == current)
+		return r.inKeyOrder(q, keys, at)
 	}
-	return r.filteredAndSorted(q, keys, at, at == current)
+	return r.filteredAndSorted(q, keys, at)
 }
 
 // readRevision gives the revision to read at: 0 and below mean the current one.
@@ -50,10 +50,10 @@ func (r *reader) readRevision(wanted, current proto.Revision) (proto.Revision, e
 	return wanted, nil
 }
 
-// counted counts the keys of a range at a revision; newest says that it is the newest the caller may see.
-func (r *reader) counted(keys KeyRange, at proto.Revision, newest bool) rangeResult {
+// counted counts the keys of a range at a revision.
+func (r *reader) counted(keys KeyRange, at proto.Revision) rangeResult {
 	var result rangeResult
-	count := counting{newest: newest}
+	count := counting{recent: at >= r.counts.since}
 	r.visit(keys, func(e *keyEntry) bool {
 		if _, ok := e.get(at); ok {
 			result.count++
@@ -61,7 +61,7 @@ func (r *reader) counted(keys KeyRange, at proto.Revision, newest bool) rangeRes
 		return count.goOn()
 	})
 	if count.cut {
-		result.count = r.living(keys)
+		result.count = r.livingAt(keys, at)
 	}
 	return result
 }
@@ -86,10 +86,10 @@ func filtersRevisions(q *pb.RangeRequest) bool {
 }
 
 // inKeyOrder is the common case: one walk over the index, values spliced as they are met.
-func (r *reader) inKeyOrder(q *pb.RangeRequest, keys KeyRange, at proto.Revision, newest bool) (rangeResult, error) {
+func (r *reader) inKeyOrder(q *pb.RangeRequest, keys KeyRange, at proto.Revision) (rangeResult, error) {
 	var result rangeResult
 	var failed error
-	count := counting{newest: newest}
+	count := counting{recent: at >= r.counts.since}
 	limit := q.Limit
 	if limit <= 0 {
 		limit = math.MaxInt64
@@ -116,7 +116,7 @@ func (r *reader) inKeyOrder(q *pb.RangeRequest, keys KeyRange, at proto.Revision
 		return true
 	})
 	if count.cut {
-		result.count = r.living(keys)
+		result.count = r.livingAt(keys, at)
 	}
 	return result, failed
 }
@@ -180,10 +180,9 @@ func (r *reader) shown(q *pb.RangeRequest, e *keyEntry, f found) ([]byte, error)
 
 // filteredAndSorted is the general case: the visible keys are collected, filtered, sorted and cut, and values are
 // read only for what is left, except to sort by them.
-func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys KeyRange, at proto.Revision, newest bool) (rangeResult,
-	error) {
+func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys KeyRange, at proto.Revision) (rangeResult, error) {
 	var result rangeResult
-	count := counting{newest: newest}
+	count := counting{recent: at >= r.counts.since}
 	var items []rangeItem
 	pushed := limitPushed(q) && q.Limit > 0
 	r.visit(keys, func(e *keyEntry) bool {
@@ -197,7 +196,7 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys KeyRange, at proto.R
 		return true
 	})
 	if count.cut {
-		result.count = r.living(keys)
+		result.count = r.livingAt(keys, at)
 	}
 	items = filterItems(q, items)
 	if err := r.sortItems(q, items); err != nil {

@@ -38,6 +38,7 @@ type State struct {
 
 	tree   *keyTree
 	dead   *keyTree
+	counts countLog
 	recent recent
 	leases leaseView
 	cache  *valueCache

@@ -29,7 +29,7 @@ func newView(s *State) *View {
 // show makes the view one of that state.
 func (v *View) show(s *State) {
 	*v = View{state: s, reader: reader{
-		tree: s.tree, dead: s.dead, recent: s.recent, cache: s.cache, file: s.file,
+		tree: s.tree, dead: s.dead, counts: s.counts, recent: s.recent, cache: s.cache, file: s.file,
 		revision: s.Revision, compacted: s.Compacted,
 	}}
 }
