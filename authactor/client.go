@@ -132,9 +132,6 @@ func (c *Client) LoginsApplied(logins []proto.Login) {
 // PolicyChanged lets the actor free revoked tokens and earlier policies. It never blocks.
 func (c *Client) PolicyChanged() { c.workers[0].ref.Tick() }
 
-// Busy reports whether bcrypt occupies a processor.
-func (c *Client) Busy() bool { return c.pending() > 0 }
-
 // Stop ends the actors. Waiting logins fail with actors.ErrStopped. A computation that outlasts ctx finishes on its own
 // and loses nothing, so it is no error.
 func (c *Client) Stop(ctx context.Context) error {

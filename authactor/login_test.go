@@ -105,15 +105,15 @@ func TestActor_Flood(t *testing.T) {
 	submit(t.Context(), loginLane, "patient")
 	m.login("alice", "pw", ErrTooManyLogins)
 	submit(t.Context(), hashLane, "hash")
-	if len(ran) != 0 || m.reads != 0 || !m.Busy() {
-		t.Fatalf("ran %q, %d read rounds, busy %t", ran, m.reads, m.Busy())
+	if len(ran) != 0 || m.reads != 0 || m.pending() == 0 {
+		t.Fatalf("ran %q, %d read rounds, busy %t", ran, m.reads, m.pending() > 0)
 	}
 	leave()
 	m.steps.Run(10_000)
 	last := submit(t.Context(), loginLane, "last")
 	check(t, m.Stop(t.Context()), nil)
-	if !slices.Equal(ran, []string{"hash", "patient"}) || m.Busy() {
-		t.Errorf("ran %q, busy %t", ran, m.Busy())
+	if !slices.Equal(ran, []string{"hash", "patient"}) || m.pending() > 0 {
+		t.Errorf("ran %q, busy %t", ran, m.pending() > 0)
 	}
 	_, err, _ := last.Poll()
 	check(t, err, actors.ErrStopped)

@@ -4,18 +4,18 @@ import (
 	"bytes"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/rs/zerolog"
 )
 
 func TestGCPercent_HighForASmallHeapAndGosDefaultForALargeOne(t *testing.T) {
-	cases := map[uint64]int{0: gcPercentMax, 1 << 20: gcPercentMax, 16 << 20: 600, 1 << 30: gcPercentMin}
+	cases := map[uint64]int{0: gcPercentMax, 1 << 20: gcPercentMax, 16 << 20: 200, 1 << 30: gcPercentMin}
 	for live, want := range cases {
 		if got := gcPercent(live); got != want {
 			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
@@ -31,59 +31,28 @@ func TestGCPercent_HighForASmallHeapAndGosDefaultForALargeOne(t *testing.T) {
 	}
 }
 
-func TestContainerLimit_SmallestOfTheGroupsAndTheirParents(t *testing.T) {
-	const none = "9223372036854771712\n" // what version 1 says without a limit
-	cases := map[string]struct {
-		files      map[string]string
-		want       int64
-		wantSource string
+func oneGigabyte() (uint64, error) { return 1e9, nil }
+
+func TestTuneMemory_FollowsTheContainerLimit(t *testing.T) {
+	keepSettings(t)
+	t.Setenv("GOMEMLIMIT", "")
+	t.Setenv("GOGC", "100")
+	for _, c := range []struct {
+		container memlimit.Provider
+		want      int64
+		logged    string
 	}{
-		"no control groups": {},
-		"version 2, in a container": {
-			files: map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n"},
-			want:  512 << 20, wantSource: "/sys/fs/cgroup/memory.max"},
-		"version 2, no limit": {
-			files: map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n"}},
-		"version 2, a unit below a slice with the limit": {
-			files: map[string]string{"proc/self/cgroup": "0::/system.slice/store.service\n",
-				"sys/fs/cgroup/system.slice/memory.max":               "1073741824\n",
-				"sys/fs/cgroup/system.slice/store.service/memory.max": "max\n"},
-			want: 1 << 30, wantSource: "/sys/fs/cgroup/system.slice/memory.max"},
-		"version 2, the own group has less": {
-			files: map[string]string{"proc/self/cgroup": "0::/pods/one\n", "sys/fs/cgroup/pods/memory.max": "1073741824\n",
-				"sys/fs/cgroup/pods/one/memory.max": "268435456\n"},
-			want: 256 << 20, wantSource: "/sys/fs/cgroup/pods/one/memory.max"},
-		"version 1, with the host's path": {
-			files: map[string]string{"proc/self/cgroup": "5:cpu,cpuacct:/docker/abc\n4:hugetlb,memory:/docker/abc\n",
-				"sys/fs/cgroup/memory/memory.limit_in_bytes": "268435456\n"},
-			want: 256 << 20, wantSource: "/sys/fs/cgroup/memory/memory.limit_in_bytes"},
-		"version 1, nested": {
-			files: map[string]string{"proc/self/cgroup": "4:memory:/a/b\n0::/elsewhere\n",
-				"sys/fs/cgroup/memory/memory.limit_in_bytes":     none,
-				"sys/fs/cgroup/memory/a/b/memory.limit_in_bytes": "134217728\n"},
-			want: 128 << 20, wantSource: "/sys/fs/cgroup/memory/a/b/memory.limit_in_bytes"},
-		"version 1, no limit": {
-			files: map[string]string{"proc/self/cgroup": "4:memory:/\n",
-				"sys/fs/cgroup/memory/memory.limit_in_bytes": none}},
-		"nonsense": {
-			files: map[string]string{"proc/self/cgroup": "\n::\n0::../../etc\nx", "sys/fs/cgroup/memory.max": "-1\n"}},
-	}
-	for name, c := range cases {
-		t.Run(name, func(t *testing.T) {
-			root := t.TempDir()
-			for file, text := range c.files {
-				path := filepath.Join(root, file)
-				if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-					t.Fatal(err)
-				}
-				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if limit, source := containerLimit(root); limit != c.want || source != c.wantSource {
-				t.Errorf("%d from %q, want %d from %q", limit, source, c.want, c.wantSource)
-			}
-		})
+		{oneGigabyte, 9e8, `"container-limit":1000000000`},
+		{func() (uint64, error) { return 0, memlimit.ErrNoLimit }, math.MaxInt64, `"info","gc-percent"`},
+		{func() (uint64, error) { return 0, os.ErrPermission }, math.MaxInt64, "permission denied"},
+	} {
+		debug.SetMemoryLimit(math.MaxInt64)
+		var out bytes.Buffer
+		log := zerolog.New(&out)
+		tuneMemory(&log, c.container)
+		if got := debug.SetMemoryLimit(-1); got != c.want || !strings.Contains(out.String(), c.logged) {
+			t.Errorf("limit %d, log %s; want %d and %s", got, &out, c.want, c.logged)
+		}
 	}
 }
 
@@ -105,7 +74,7 @@ func TestTuneMemory_TheOperatorsSettingsWinAndAreSaidOnce(t *testing.T) {
 	debug.SetGCPercent(70)
 	var out bytes.Buffer
 	log := zerolog.New(&out)
-	tuneMemory(&log)
+	tuneMemory(&log, oneGigabyte)
 	if limit := debug.SetMemoryLimit(-1); limit != 3<<30 {
 		t.Errorf("the limit is %d", limit)
 	}
@@ -131,7 +100,7 @@ func TestTuneMemory_ThePercentageFallsAsTheHeapGrows(t *testing.T) {
 	t.Setenv("GOGC", "")
 	debug.SetMemoryLimit(math.MaxInt64)
 	log := zerolog.Nop()
-	tuneMemory(&log)
+	tuneMemory(&log, oneGigabyte)
 	ballast = make([]byte, 2*heapSlackBytes)
 	defer func() { ballast = nil }()
 	for end := time.Now().Add(30 * time.Second); ; {

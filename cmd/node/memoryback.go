@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"syscall"
 	"time"
 )
 
@@ -22,9 +23,9 @@ const (
 	memoryLook      = 2 * time.Second
 	memoryCalmAfter = 30 * time.Second
 	memoryCalmLoad  = 0.2
-	// memoryExcessMin and memoryExcessShare are how much more than the live heap is worth a collection: two thirds of what
-	// the collector lets a small heap grow by, and a quarter of a large one.
-	memoryExcessMin   = heapSlackBytes * 2 / 3
+	// memoryExcessMin and memoryExcessShare are how much more than the live heap is worth a collection: 64 MiB, or a
+	// quarter of a large heap.
+	memoryExcessMin   = 64 << 20
 	memoryExcessShare = 4
 	// memoryGrowthMin is how much more must have come together since the last time: what fragmentation holds cannot be
 	// given back, and is not tried for again and again.
@@ -126,4 +127,13 @@ func (m *memoryMeter) read() heldMemory {
 	}
 	m.at, m.cpu = now, cpu
 	return h
+}
+
+// processCPU is the CPU time the process has used; 0 where it cannot be known, which looks like no load.
+func processCPU() time.Duration {
+	var u syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
+		return 0
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

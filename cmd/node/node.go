@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/cmd/node/internal/certs"
@@ -20,7 +21,7 @@ import (
 func Run(ctx context.Context, cfg Config, seams Seams) error {
 	logConfiguration(seams.Log, &cfg)
 	tuneTimers(&seams.Log)
-	tuneMemory(&seams.Log)
+	tuneMemory(&seams.Log, memlimit.FromCgroup)
 	tuning, endTuning := context.WithCancel(context.Background())
 	defer endTuning()
 	giveMemoryBack(tuning)
@@ -40,12 +41,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	if err != nil {
 		return errors.Join(ignoreEnd(ctx, err), sockets.close())
 	}
-	together := newCrowd()
-	// With other voters a heartbeat must never wait for a processor, so the member keeps all of them. Nor must a
-	// request wait for bcrypt.
-	needsAll := func() bool { return t.Store.Tidying() || t.hasOtherVoters() || t.Auth.Busy() }
-	tuneProcessors(tuning, needsAll, t.Watch.Delivering, together)
-	edge, err := newGateway(t, seams.LogLevel, together.note)
+	edge, err := newGateway(t, seams.LogLevel)
 	if err != nil {
 		return errors.Join(err, t.Stop(context.Background()), sockets.close())
 	}
@@ -126,7 +122,7 @@ func ignoreEnd(ctx context.Context, err error) error {
 }
 
 // newGateway puts the gateway in front of the actors.
-func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Server, error) {
+func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 	c := &t.cfg
 	return gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
@@ -142,8 +138,8 @@ func newGateway(t *Troupe, level gateway.LogLevel, crowded func()) (*gateway.Ser
 		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof, LogLevel: level,
 		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
-		StopServingOnDefragment: c.StopServingOnDefragment, Crowded: crowded,
-		LearnerByDefault: c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
+		StopServingOnDefragment: c.StopServingOnDefragment,
+		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
 		Peers: t.peers, Reporter: localMember{t, peerApplyWait},
 		ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
 		// A member that joins does not know the voters yet.
