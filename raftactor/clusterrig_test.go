@@ -308,7 +308,7 @@ func (m *rigMember) noReceivedFiles() {
 	names, err := m.disk.List(rigSnapDir)
 	m.rig.check(err)
 	for _, name := range names {
-		if name != "db" && !bytes.HasSuffix([]byte(name), []byte(snapSuffix)) {
+		if name != "db" && !bytes.HasSuffix([]byte(name), []byte(".snap")) {
 			m.rig.t.Fatalf("member %v has left %s behind", m.id, name)
 		}
 	}

@@ -165,5 +165,5 @@ func (cfg *Config) room() logRoom {
 	if cfg.Log == nil {
 		return logRoom{}
 	}
-	return cfg.Log.room(false)
+	return logRoomOf(cfg.Log, false)
 }

@@ -1,6 +1,10 @@
 package raftactor
 
-import "errors"
+import (
+	"errors"
+
+	"troupe/raftactor/internal/wal"
+)
 
 // Errors that proposals and reads are answered with. The texts are etcd's, without the parts that only a status code
 // carries; the gateway's table turns them into codes.
@@ -32,7 +36,7 @@ var (
 	ErrDiskStalled = errors.New("etcdserver: the disk of this member is stalled, request refused")
 	// ErrNoSpace says that the disk of the log is full and the room that is left is kept for what must go on without
 	// space: leases, elections, and what frees space. Nothing was proposed. Also wrapped by a start that cannot write.
-	ErrNoSpace = errors.New("etcdserver: no space left on the disk of the log, request refused")
+	ErrNoSpace = wal.ErrNoSpace
 	// ErrInvalidRequest is wrapped by the reason why a request must not enter the log: a member could fail to decode
 	// it, and an entry that cannot be decoded stops every member at every start.
 	ErrInvalidRequest = errors.New("etcdserver: invalid request")

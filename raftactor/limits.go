@@ -1,6 +1,10 @@
 package raftactor
 
-import "time"
+import (
+	"time"
+
+	"troupe/raftactor/internal/wal"
+)
 
 // Limits of the raft and apply actors. Those of the files are in limits_log.go.
 const (
@@ -59,7 +63,7 @@ const (
 	// inboxPeerBytesMax bounds the leader's entries in the control lane; one message may pass it.
 	inboxPeerBytesMax = 2 * bytesInFlightMax
 	// inboxControlBytesMax bounds the control lane in bytes. A peer's largest message must leave room for completions.
-	inboxControlBytesMax = 64<<20 + inboxPeerBytesMax + recordBytesMax
+	inboxControlBytesMax = 64<<20 + inboxPeerBytesMax + wal.RecordBytesMax
 	// proposalsCrowd is from how many unanswered proposals on waiting for more before a turn is worth while.
 	proposalsCrowd = 4
 	// inboxMessagesMax bounds the normal lane: reads and proposals, forwarded ones too.
@@ -87,7 +91,7 @@ const (
 	logBytesBacklogMax = 256 << 20
 	// logBytesMax bounds the applied entries kept in memory for slow followers, whatever their number. One that is
 	// further behind gets a snapshot.
-	logBytesMax = 64 << 20
+	logBytesMax = wal.AppliedBytesMax
 	// logBytesAlone is the same for a member that is alone: a member that joins later gets a snapshot in any case.
 	logBytesAlone = 8 << 20
 

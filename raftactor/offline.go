@@ -2,34 +2,11 @@ package raftactor
 
 import (
 	"errors"
-	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
 )
-
-// InspectLog reads a WAL as OpenLogBehind does, but writes nothing: Repaired means that a start would cut off its tail.
-func InspectLog(d Disk, dir string, applied proto.Index) (*Recovered, error) {
-	segments, err := listSegments(d, dir)
-	if err != nil {
-		return nil, err
-	}
-	if len(segments) == 0 {
-		return nil, fmt.Errorf("%w: %s", ErrLogMissing, dir)
-	}
-	if err := openSegments(d, dir, segments); err != nil {
-		return nil, err
-	}
-	reader := logReader{dir: dir, collect: newLogCollector(segments[0].first)}
-	reader.collect.applied = applied
-	r, err := reader.read(segments)
-	if err := errors.Join(err, closeSegments(segments)); err != nil {
-		return nil, err
-	}
-	r.Repaired = reader.torn
-	return r, nil
-}
 
 // CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup: the bootstrap entries
 // of the new cluster, covered by a snapshot so that later members receive the database. It returns that snapshot and

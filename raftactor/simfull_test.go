@@ -56,12 +56,12 @@ func (s *sim) fillBeforeStart() {
 		return
 	}
 	s.disk.SetSpace(-1)
-	segments, err := listSegments(s.disk, "/member/wal")
+	segments, err := listSegments(s.disk)
 	if err != nil || len(segments) == 0 || s.random.IntN(2) == 0 {
 		return
 	}
 	// A crash in the middle of a cut leaves a last segment without the space that a start needs.
-	tail, err := s.disk.ReadFile(path.Join("/member/wal", segments[len(segments)-1].name()))
+	tail, err := s.disk.ReadFile(path.Join("/member/wal", segments[len(segments)-1]))
 	if err != nil || int64(len(tail)) < s.disk.SegmentBytes() {
 		return
 	}

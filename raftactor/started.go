@@ -2,7 +2,6 @@ package raftactor
 
 import (
 	"encoding/json"
-	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
@@ -53,18 +52,4 @@ func nameIn(e *raftpb.Entry) (proto.MemberID, string) {
 		}
 	}
 	return 0, ""
-}
-
-// AddedBy reports whether the log shows that its own member was in the cluster at index. It is false for a member that
-// joined later and is still replaying what happened before.
-func (r *Recovered) AddedBy(index proto.Index) bool {
-	self := uint64(r.Meta.Member)
-	if conf := r.Start.ConfState; slices.Contains(conf.GetVoters(), self) || slices.Contains(conf.GetLearners(), self) {
-		return r.Start.Index <= index
-	}
-	return slices.ContainsFunc(r.Entries, func(e *raftpb.Entry) bool {
-		var cc raftpb.ConfChange
-		return isConfChange(e) && e.GetIndex() <= uint64(index) && pb.Unmarshal(e.GetData(), &cc) == nil &&
-			cc.GetNodeId() == self
-	})
 }

@@ -11,6 +11,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/wal"
 )
 
 // contextBytesMax bounds the context of a vote, heartbeat or read round. Members send at most 16 bytes.
@@ -70,7 +71,7 @@ func validateEnvelope(m *raftpb.Message, self proto.MemberID) error {
 
 // validateAppend checks that the entries continue the log at the place that the message names.
 func validateAppend(m *raftpb.Message) error {
-	if bytes := entriesBytes(m.GetEntries()); bytes > recordBytesMax {
+	if bytes := entriesBytes(m.GetEntries()); bytes > wal.RecordBytesMax {
 		return fmt.Errorf("its entries take %d bytes", bytes)
 	}
 	index, term := m.GetIndex(), m.GetLogTerm()

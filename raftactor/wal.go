@@ -12,6 +12,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/internal/wal"
 )
 
 // walName is the wal actor's place in the tree.
@@ -35,7 +36,9 @@ type walConfig struct {
 	segmentsKept, snapFilesKept int
 	// metrics may be nil.
 	metrics *LogMetrics
-	logger  zerolog.Logger
+	// meter is set by spawnWAL if there are metrics.
+	meter  *logMeter
+	logger zerolog.Logger
 	// order has the next segment prepared beside the actor; nil: the log does it itself when it needs one.
 	order func(spareOrder)
 }
@@ -64,13 +67,14 @@ func spawnWAL(sys *actors.System, cfg walConfig) (walClient, error) {
 		cfg.snapFilesKept = snapFilesKept
 	}
 	if cfg.metrics != nil {
-		cfg.log.meter = &logMeter{metrics: cfg.metrics, now: sys.Clock().Now}
+		cfg.meter = &logMeter{metrics: cfg.metrics, now: sys.Clock().Now}
+		cfg.log.SetMeter(cfg.meter)
 	}
 	spares, err := spawnSpares(sys, cfg.disk)
 	if err != nil {
 		return walClient{}, fmt.Errorf("raftactor: %w", err)
 	}
-	cfg.log.supplied = true
+	cfg.log.UseSpares(true)
 	cfg.order = func(o spareOrder) {
 		// The helper stops after the actor, or beside it when a stalled disk has used up the time of a shutdown.
 		err := spares.Tell(actors.Normal, o)
@@ -81,12 +85,12 @@ func spawnWAL(sys *actors.System, cfg walConfig) (walClient, error) {
 		Policy: walPolicy,
 		Pinned: true,
 		Behavior: func() actors.Behavior[walMessage] {
-			commit := proto.Index(cfg.log.state.commit)
+			commit := cfg.log.Commit()
 			return &walActor{cfg: cfg, core: walCore{written: commit, synced: commit}}
 		},
 	})
 	if err != nil {
-		cfg.log.supplied = false
+		cfg.log.UseSpares(false)
 		return walClient{}, errors.Join(fmt.Errorf("raftactor: %w", err), spares.Stop(context.Background()))
 	}
 	return walClient{ref, spares}, nil
@@ -164,7 +168,7 @@ func (a *walActor) write(e writeLog) {
 	actors.Must(err == nil, "wal append: %v", err)
 	switch {
 	case e.confirming:
-		err = log.sync(disk.Confirm)
+		err = log.SyncAt(disk.Confirm)
 	case e.sync:
 		err = log.Sync()
 	default:
@@ -177,7 +181,7 @@ func (a *walActor) write(e writeLog) {
 // a start needs stays as it is.
 func (a *walActor) storeSnapshot(e storeSnapshot) {
 	record := e.snapshot.record
-	saved := a.cfg.log.meter.startSnapSave()
+	saved := a.cfg.meter.startSnapSave()
 	err := a.saveSnapFile(e.snapshot)
 	if disk.Full(err) && a.freeSpace() {
 		err = a.saveSnapFile(e.snapshot)
@@ -187,7 +191,7 @@ func (a *walActor) storeSnapshot(e storeSnapshot) {
 		return
 	}
 	actors.Must(err == nil, "the disk of the snapshot files failed: %v", err)
-	err = a.cfg.log.appendSnapshot(record, e.snapshot.hardState)
+	err = a.cfg.log.AppendSnapshotWithState(record, e.snapshot.hardState)
 	actors.Must(err == nil, "the log's disk failed: %v", err)
 	saved()
 	a.snapFails = false
@@ -197,14 +201,15 @@ func (a *walActor) storeSnapshot(e storeSnapshot) {
 
 // saveSnapFile writes the .snap file.
 func (a *walActor) saveSnapFile(s *walSnapshot) error {
-	encoded := a.cfg.log.meter.startSnapMarshal()
-	frame, err := encodeSnapFile(s.file())
+	encoded := a.cfg.meter.startSnapMarshal()
+	frame, err := wal.EncodeSnapFile(s.file())
 	if err != nil {
 		return err
 	}
 	encoded()
-	done := a.cfg.log.meter.startSnapSync()
-	if err := writeSnapFile(a.cfg.disk, a.cfg.snapDir, snapFileName(s.record.Term, s.record.Index), frame); err != nil {
+	done := a.cfg.meter.startSnapSync()
+	name := wal.SnapFileName(s.record.Term, s.record.Index)
+	if err := wal.WriteSnapFile(a.cfg.disk, a.cfg.snapDir, name, frame); err != nil {
 		return err
 	}
 	done()
@@ -216,7 +221,7 @@ func (a *walActor) saveSnapFile(s *walSnapshot) error {
 func (a *walActor) snapshotFailed(s *walSnapshot, cause error) {
 	index := s.record.Index
 	actors.Must(s.hardState == nil, "no room for the file of the leader's snapshot at %d: %v", index, cause)
-	err := a.cfg.log.sync(disk.SnapRecord)
+	err := a.cfg.log.SyncAt(disk.SnapRecord)
 	actors.Must(err == nil, "the log's disk failed: %v", err)
 	if !a.snapFails {
 		a.cfg.logger.Warn().Err(cause).Uint64("snapshot-index", uint64(index)).
@@ -235,11 +240,11 @@ func (a *walActor) purge(upTo proto.Index) {
 		if a.spares.full() {
 			keep = 1 // nobody needs those that are released; their space is what is missing
 		}
-		before := len(a.cfg.log.released)
+		before := a.cfg.log.Released()
 		if err := a.cfg.log.Purge(keep); err != nil {
 			a.cfg.logger.Warn().Err(err).Msg("old segments could not be deleted")
 		}
-		if len(a.cfg.log.released) < before {
+		if a.cfg.log.Released() < before {
 			a.spares.again()
 		}
 	}

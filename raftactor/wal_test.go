@@ -240,7 +240,7 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 			t.Fatalf("saved %v", f.owner.snapshots)
 		}
 	}
-	segments, err := listSegments(f.disk, crashWALDir)
+	segments, err := listSegments(f.disk)
 	if err != nil || len(segments) != segmentsKept {
 		t.Errorf("%d segments are left (%v)", len(segments), err)
 	}
@@ -270,13 +270,13 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 		if full {
 			d.SetSpace(0)
 		}
-		log, _, err := OpenLog(d, readDir)
+		log, _, err := OpenLog(d, crashWALDir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		stepper, owner := actorstest.NewStepper(seed), &completions{}
 		client, err := spawnWAL(actors.NewSystem(actors.Config{Name: "wal", Dispatcher: stepper, Log: zerolog.Nop()}),
-			walConfig{log: log, disk: d, snapDir: readDir, owner: owner, logger: zerolog.Nop()})
+			walConfig{log: log, disk: d, snapDir: crashWALDir, owner: owner, logger: zerolog.Nop()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/wal"
 )
 
 // The property: whatever a crash leaves, the member starts, and what it starts from is a prefix of what was written
@@ -183,11 +184,11 @@ func (c *crashRun) open() error {
 
 // readTail gives name and content of the last segment.
 func (c *crashRun) readTail() (string, []byte, error) {
-	segments, err := listSegments(c.disk, crashWALDir)
+	segments, err := listSegments(c.disk)
 	if err != nil {
 		return "", nil, err
 	}
-	name := path.Join(crashWALDir, segments[len(segments)-1].name())
+	name := path.Join(crashWALDir, segments[len(segments)-1])
 	content, err := c.disk.ReadFile(name)
 	return name, content, err
 }
@@ -195,7 +196,7 @@ func (c *crashRun) readTail() (string, []byte, error) {
 // checkBroken looks for the copies that repairs made.
 func (c *crashRun) checkBroken() error {
 	for name, want := range c.broken {
-		have, err := c.disk.ReadFile(name + brokenSuffix)
+		have, err := c.disk.ReadFile(name + ".broken")
 		if err != nil {
 			return fmt.Errorf("the copy of the torn %s: %w", name, err)
 		}
@@ -230,7 +231,7 @@ func (c *crashRun) check(r *Recovered) error {
 		return fmt.Errorf("snapshot %d was saved, the log starts at %d", c.saved, r.Start.Index)
 	}
 	if r.Start.Index > 0 {
-		s, err := ReadSnapFile(c.disk, path.Join(crashSnapDir, snapFileName(r.Start.Term, r.Start.Index)))
+		s, err := ReadSnapFile(c.disk, path.Join(crashSnapDir, wal.SnapFileName(r.Start.Term, r.Start.Index)))
 		if err != nil {
 			return fmt.Errorf("the record at %d has no file: %w", r.Start.Index, err)
 		}
@@ -320,7 +321,7 @@ func passedBy(after []logged, index proto.Index) bool {
 }
 
 func (c *crashRun) spawn(log *Log) {
-	commit := proto.Index(log.state.commit)
+	commit := log.Commit()
 	c.runEnds, c.snapEnds = map[uint64]int{}, nil
 	c.actor = &walActor{
 		cfg: walConfig{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/wal"
 )
 
 // The crash simulation on a disk that fills up and is freed. Here the test plays raft's part of the contract too: it
@@ -50,7 +51,7 @@ func (c *crashRun) supply(log *Log) {
 	}
 	s := c.space
 	s.orders, s.spares, s.retries, s.room = nil, nil, nil, logRoom{}
-	log.supplied = true
+	log.UseSpares(true)
 	c.actor.cfg.order = func(o spareOrder) { s.orders = append(s.orders, o) }
 	c.actor.after = func(_ time.Duration, m walMessage) { s.retries = append(s.retries, m.(*walRetry)) }
 	c.takeRoom(c.actor.room())
@@ -115,7 +116,7 @@ func (c *crashRun) deliveries() []walMessage {
 	if len(s.orders) > 0 && c.random.IntN(3) > 0 {
 		o := s.orders[0]
 		s.orders = s.orders[1:]
-		file, err := prepareSegment(c.disk, o.path, o.bytes)
+		file, err := wal.PrepareSegment(c.disk, o.path, o.bytes)
 		if err == nil {
 			s.counts.ready++
 		}

@@ -6,6 +6,7 @@ import (
 
 	"troupe/actors"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/internal/wal"
 )
 
 // spareKeeper decides when the next segment is ordered and what its failure means. It does no I/O and has no clock. At
@@ -91,7 +92,7 @@ func (a *spareActor) Handle(_ actors.Self[spareMessage], batch []spareMessage) {
 	for _, m := range batch {
 		switch m := m.(type) {
 		case spareOrder:
-			file, err := prepareSegment(a.disk, m.path, m.bytes)
+			file, err := wal.PrepareSegment(a.disk, m.path, m.bytes)
 			a.deliver(spareDelivery{to: m.to, answer: &walSpare{
 				disk: a.disk, path: m.path, generation: m.generation, file: file, err: err,
 			}})
@@ -130,11 +131,11 @@ func spawnSpares(sys *actors.System, d Disk) (actors.Ref[spareMessage], error) {
 // mindSpare orders the next segment when it is time.
 func (a *walActor) mindSpare() {
 	log := a.cfg.log
-	if a.cfg.order == nil || !a.spares.due() || !log.wantsSpare() {
+	if a.cfg.order == nil || !a.spares.due() || !log.WantsSpare() {
 		return
 	}
 	a.cfg.order(spareOrder{
-		path: log.sparePath(), bytes: log.segmentBytes, generation: a.spares.order(), to: a.ref,
+		path: log.SparePath(), bytes: log.SegmentBytes(), generation: a.spares.order(), to: a.ref,
 	})
 }
 
@@ -142,9 +143,9 @@ func (a *walActor) mindSpare() {
 // log whose segment is nearly used up would refuse requests as overload, whether the disk is full or not.
 func (a *walActor) firstSpare() {
 	log := a.cfg.log
-	for a.spares.due() && log.wantsSpare() {
-		m := &walSpare{disk: a.cfg.disk, path: log.sparePath(), generation: a.spares.order()}
-		m.file, m.err = prepareSegment(m.disk, m.path, log.segmentBytes)
+	for a.spares.due() && log.WantsSpare() {
+		m := &walSpare{disk: a.cfg.disk, path: log.SparePath(), generation: a.spares.order()}
+		m.file, m.err = wal.PrepareSegment(m.disk, m.path, log.SegmentBytes())
 		a.onSpare(m)
 	}
 }
@@ -156,7 +157,7 @@ func (a *walActor) onSpare(m *walSpare) {
 		return
 	}
 	if m.err == nil {
-		a.cfg.log.takeSpare(m.file)
+		a.cfg.log.SetSpare(m.file)
 		if a.spares.delivered() {
 			a.cfg.logger.Info().Msg("the disk of the log has space again")
 		}
@@ -172,7 +173,8 @@ func (a *walActor) onSpare(m *walSpare) {
 		if !disk.Full(m.err) {
 			what = "the next segment of the log cannot be prepared"
 		}
-		a.cfg.logger.Warn().Err(m.err).Int64("room-bytes", a.cfg.log.room(true).bytes).Str("wal-dir", a.cfg.log.dir).
+		a.cfg.logger.Warn().Err(m.err).Int64("room-bytes", logRoomOf(a.cfg.log, true).bytes).
+			Str("wal-dir", a.cfg.log.Dir()).
 			Msg(what + ", writes go on until the present segment is used up")
 	}
 	a.after(delay, &walRetry{a.spares.generation})
@@ -190,14 +192,14 @@ func (a *walActor) onRetry(m *walRetry) {
 // segments keeps all.
 func (a *walActor) freeSpace() bool {
 	log := a.cfg.log
-	before := len(log.released)
+	before := log.Released()
 	if before == 0 || a.cfg.segmentsKept < 0 {
 		return false
 	}
-	if err := log.Purge(len(log.segments)); err != nil {
+	if err := log.Purge(0); err != nil {
 		a.cfg.logger.Warn().Err(err).Msg("old segments could not be deleted")
 	}
-	freed := before - len(log.released)
+	freed := before - log.Released()
 	if freed > 0 {
 		a.cfg.logger.Warn().Int("segments", freed).
 			Msg("the disk of the log is full, segments that no start needs were deleted")
@@ -219,4 +221,4 @@ func (a *walActor) tellPersisted(seq uint64) {
 	a.cfg.owner.persisted(seq, a.told)
 }
 
-func (a *walActor) room() logRoom { return a.cfg.log.room(a.spares.full()) }
+func (a *walActor) room() logRoom { return logRoomOf(a.cfg.log, a.spares.full()) }

@@ -15,6 +15,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/wal"
 )
 
 // busyDisk notes whether a file is made or space reserved while an actor that must not wait for that has its turn.
@@ -67,7 +68,7 @@ func newHandWAL(t *testing.T, segment int64) *handWAL {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log.supplied = true
+	log.UseSpares(true)
 	w.actor = &walActor{
 		cfg: walConfig{log: log, disk: w.disk, snapDir: crashSnapDir, owner: w.owner, segmentsKept: 5, snapFilesKept: 5,
 			logger: zerolog.New(&w.log), order: func(o spareOrder) { w.orders = append(w.orders, o) }},
@@ -94,7 +95,7 @@ func (w *handWAL) write(size int) {
 func (w *handWAL) deliver() {
 	w.t.Helper()
 	o := w.orders[len(w.orders)-1]
-	file, err := prepareSegment(w.disk, o.path, o.bytes)
+	file, err := wal.PrepareSegment(w.disk, o.path, o.bytes)
 	w.turn(&walSpare{disk: w.disk, path: o.path, generation: o.generation, file: file, err: err})
 }
 
@@ -109,7 +110,7 @@ func (w *handWAL) snapshot() {
 
 func (w *handWAL) segments() int {
 	w.t.Helper()
-	segments, err := listSegments(w.disk, crashWALDir)
+	segments, err := listSegments(w.disk)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -175,7 +176,7 @@ func TestWAL_AFullDiskIsSaidOnceAndTriedAgain(t *testing.T) {
 	}
 	w.disk.SetSpace(-1)
 	w.deliver()
-	if w.owner.room.full || w.actor.cfg.log.spare == nil {
+	if w.owner.room.full || w.actor.cfg.log.WantsSpare() {
 		t.Errorf("with space raft was told %+v", w.owner.room)
 	}
 	for _, line := range []string{"the disk of the log is full", "has space again"} {
@@ -222,7 +223,7 @@ func TestWAL_WhatNobodyNeedsMakesRoom(t *testing.T) {
 	}
 	w.deliver() // fails, deletes two released segments, and orders again
 	w.deliver()
-	if w.owner.room.full || w.actor.cfg.log.spare == nil || w.segments() != 1 {
+	if w.owner.room.full || w.actor.cfg.log.WantsSpare() || w.segments() != 1 {
 		t.Fatalf("%d segments, room %+v", w.segments(), w.owner.room)
 	}
 	if n := w.lines("segments that no start needs were deleted"); n != 1 {

@@ -66,8 +66,8 @@ type logMeter struct {
 
 func nothing() {}
 
-// startWrite begins a write of that many bytes; the result ends it.
-func (m *logMeter) startWrite(bytes int) func() {
+// StartWrite begins a write of that many bytes; the result ends it.
+func (m *logMeter) StartWrite(bytes int) func() {
 	if m == nil {
 		return nothing
 	}
@@ -75,8 +75,8 @@ func (m *logMeter) startWrite(bytes int) func() {
 	return m.start(m.metrics.write)
 }
 
-// startSync begins a sync of the log.
-func (m *logMeter) startSync() func() {
+// StartSync begins a sync of the log.
+func (m *logMeter) StartSync() func() {
 	if m == nil {
 		return nothing
 	}

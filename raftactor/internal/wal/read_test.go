@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"bytes"
@@ -38,7 +38,7 @@ func makeSample(t testing.TB) *sampleLog {
 	t.Helper()
 	d := disktest.New(1)
 	d.SetSegmentBytes(sampleSegmentBytes)
-	log, err := CreateLog(d, readDir, readMeta)
+	log, err := Create(d, readDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func (s *sampleLog) isPrefix(r *Recovered) error {
 }
 
 // Whatever bit flips in a record that is not the last one: the start is refused, with the place and the reason.
-func TestOpenLog_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
+func TestOpen_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
 	s := makeSample(t)
 	for i, name := range s.names {
 		end := int64(len(s.files[name]))
@@ -123,24 +123,24 @@ func TestOpenLog_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
 		for bit := range end * 8 {
 			content := bytes.Clone(s.files[name])
 			content[bit/8] ^= 1 << (bit % 8)
-			_, _, err := OpenLog(s.disk(t, name, content), readDir)
+			_, _, err := Open(s.disk(t, name, content), readDir, 0)
 			var damage *LogDamage
-			if !errors.As(err, &damage) || !errors.Is(err, ErrLogDamaged) || damage.File == "" || damage.Reason == "" {
+			if !errors.As(err, &damage) || !errors.Is(err, ErrDamaged) || damage.File == "" || damage.Reason == "" {
 				t.Fatalf("%s, byte %d, bit %d: %v", name, bit/8, bit%8, err)
 			}
 		}
 	}
 }
 
-// A flip in the last record, or in the zeros behind it, is refused or cut off, and never changes what comes before.
-func TestOpenLog_NeverMakesUpAnythingFromAFlippedBitAtTheEnd(t *testing.T) {
+// A flip in the last record, or in the zeros after it, is refused or cut off, and never changes what comes before.
+func TestOpen_NeverMakesUpAnythingFromAFlippedBitAtTheEnd(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[len(s.names)-1]
 	for bit := s.finalStart * 8; bit < int64(len(s.files[name]))*8; bit++ {
 		content := bytes.Clone(s.files[name])
 		content[bit/8] ^= 1 << (bit % 8)
-		log, r, err := OpenLog(s.disk(t, name, content), readDir)
-		if errors.Is(err, ErrLogDamaged) {
+		log, r, err := Open(s.disk(t, name, content), readDir, 0)
+		if errors.Is(err, ErrDamaged) {
 			continue
 		}
 		if err != nil {
@@ -158,14 +158,13 @@ func TestOpenLog_NeverMakesUpAnythingFromAFlippedBitAtTheEnd(t *testing.T) {
 	}
 }
 
-// However short the last segment is: a prefix, or a refusal when not even its head is there. A log that is shorter
-// than the file's index is refused at the start.
-func TestOpenLog_ReadsAnyShorterLastSegment(t *testing.T) {
+// However short the last segment is: a prefix, or a refusal when not even its head is there.
+func TestOpen_ReadsAnyShorterLastSegment(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[len(s.names)-1]
 	for size := range s.finalEnd {
-		log, r, err := OpenLog(s.disk(t, name, s.files[name][:size]), readDir)
-		if errors.Is(err, ErrLogDamaged) && size < 64 {
+		log, r, err := Open(s.disk(t, name, s.files[name][:size]), readDir, 0)
+		if errors.Is(err, ErrDamaged) && size < 64 {
 			continue // the head is two records
 		}
 		if err != nil {
@@ -174,12 +173,6 @@ func TestOpenLog_ReadsAnyShorterLastSegment(t *testing.T) {
 		if err := s.isPrefix(r); err != nil {
 			t.Fatalf("size %d: %v", size, err)
 		}
-		if err := checkRecovered(r, r.Last(), testMembership(1)); err != nil {
-			t.Fatalf("size %d: %v", size, err)
-		}
-		if err := checkRecovered(r, r.Last()+1, testMembership(1)); !errors.Is(err, ErrFileAheadOfLog) {
-			t.Fatalf("size %d: the file is ahead, and it says %v", size, err)
-		}
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -187,11 +180,11 @@ func TestOpenLog_ReadsAnyShorterLastSegment(t *testing.T) {
 }
 
 // A segment in the middle that is shorter, or missing, is not a torn tail.
-func TestOpenLog_RefusesAShorterSegmentInTheMiddle(t *testing.T) {
+func TestOpen_RefusesAShorterSegmentInTheMiddle(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[1]
 	for size := range int64(len(s.files[name])) {
-		if _, _, err := OpenLog(s.disk(t, name, s.files[name][:size]), readDir); !errors.Is(err, ErrLogDamaged) {
+		if _, _, err := Open(s.disk(t, name, s.files[name][:size]), readDir, 0); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("size %d: %v", size, err)
 		}
 	}
@@ -199,13 +192,13 @@ func TestOpenLog_RefusesAShorterSegmentInTheMiddle(t *testing.T) {
 	if err := d.Remove(path.Join(readDir, name)); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := OpenLog(d, readDir); !errors.Is(err, ErrLogDamaged) {
+	if _, _, err := Open(d, readDir, 0); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("without a segment: %v", err)
 	}
 }
 
-// A torn tail is copied, cut off and zeroed, and the log goes on behind the last good record.
-func TestOpenLog_RepairsATornTail(t *testing.T) {
+// A torn tail is copied, cut off and zeroed, and the log goes on after the last valid record.
+func TestOpen_RepairsATornTail(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[len(s.names)-1]
 	content := bytes.Clone(s.files[name])
@@ -215,7 +208,7 @@ func TestOpenLog_RepairsATornTail(t *testing.T) {
 	e.entry(logEntry(9, 24, bytes.Repeat([]byte{7}, 3*sectorBytes)))
 	copy(content[s.finalEnd:torn], e.buf)
 	d := s.disk(t, name, content)
-	log, r, err := OpenLog(d, readDir)
+	log, r, err := Open(d, readDir, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +229,7 @@ func TestOpenLog_RepairsATornTail(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, r, err = OpenLog(d, readDir)
+	log, r, err = Open(d, readDir, 0)
 	if err != nil || r.Repaired || r.Last() != 24 {
 		t.Fatalf("after the repair: %v, %+v", err, r)
 	}
@@ -245,7 +238,7 @@ func TestOpenLog_RepairsATornTail(t *testing.T) {
 	}
 }
 
-func TestOpenLog_RefusesWhatNoWriterWrites(t *testing.T) {
+func TestOpen_RefusesWhatNoWriterWrites(t *testing.T) {
 	conf := &raftpb.ConfState{Voters: []uint64{1}}
 	entry := func(term, index uint64) func(*recordEncoder) {
 		return func(e *recordEncoder) { e.entry(logEntry(term, index, []byte("x"))) }
@@ -297,27 +290,27 @@ func TestOpenLog_RefusesWhatNoWriterWrites(t *testing.T) {
 			if err := d.WriteFile(path.Join(readDir, first.name()), append(e.buf, make([]byte, 4096)...)); err != nil {
 				t.Fatal(err)
 			}
-			_, _, err := OpenLog(d, readDir)
-			if !errors.Is(err, ErrLogDamaged) || !strings.Contains(err.Error(), test.reason) {
+			_, _, err := Open(d, readDir, 0)
+			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), test.reason) {
 				t.Errorf("got %v, want %q", err, test.reason)
 			}
 		})
 	}
 }
 
-func TestOpenLog_TellsApartMissingAndLocked(t *testing.T) {
+func TestOpen_TellsApartMissingAndLocked(t *testing.T) {
 	d := disktest.New(1)
-	if _, _, err := OpenLog(d, readDir); !errors.Is(err, ErrLogMissing) {
+	if _, _, err := Open(d, readDir, 0); !errors.Is(err, ErrMissing) {
 		t.Errorf("no directory: %v", err)
 	}
-	log, err := CreateLog(d, readDir, readMeta)
+	log, err := Create(d, readDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := OpenLog(d, readDir); !errors.Is(err, ErrLogLocked) {
+	if _, _, err := Open(d, readDir, 0); !errors.Is(err, disk.ErrLocked) {
 		t.Errorf("in use: %v", err)
 	}
-	if _, err := CreateLog(d, readDir, readMeta); !errors.Is(err, ErrLogExists) {
+	if _, err := Create(d, readDir, readMeta); !errors.Is(err, ErrExists) {
 		t.Errorf("created twice: %v", err)
 	}
 	if err := log.Close(); err != nil {
@@ -326,7 +319,7 @@ func TestOpenLog_TellsApartMissingAndLocked(t *testing.T) {
 	if err := d.WriteFile("/member/lost+found", nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := CreateLog(d, "/member", readMeta); !errors.Is(err, ErrLogDirNotEmpty) {
+	if _, err := Create(d, "/member", readMeta); !errors.Is(err, ErrDirNotEmpty) {
 		t.Errorf("foreign files: %v", err)
 	}
 }
@@ -334,11 +327,11 @@ func TestOpenLog_TellsApartMissingAndLocked(t *testing.T) {
 // The lock of a real file keeps out a second open file, whoever has it.
 func TestOSDisk_LocksSegments(t *testing.T) {
 	dir := path.Join(t.TempDir(), "a", "wal")
-	log, err := CreateLog(OSDisk(), dir, readMeta)
+	log, err := Create(disk.OS(), dir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := OpenLog(OSDisk(), dir); !errors.Is(err, ErrLogLocked) {
+	if _, _, err := Open(disk.OS(), dir, 0); !errors.Is(err, disk.ErrLocked) {
 		t.Errorf("in use: %v", err)
 	}
 	size, err := log.tail().file.Size()
@@ -348,7 +341,7 @@ func TestOSDisk_LocksSegments(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, r, err := OpenLog(OSDisk(), dir)
+	log, r, err := Open(disk.OS(), dir, 0)
 	if err != nil || r.Repaired || r.Last() != 0 {
 		t.Fatalf("%v, %+v", err, r)
 	}
@@ -373,9 +366,9 @@ func FuzzOpenLog(f *testing.F) {
 			content[bit/8] ^= 1 << (bit % 8)
 		}
 		d := s.disk(t, name, content)
-		log, r, err := OpenLog(d, readDir)
+		log, r, err := Open(d, readDir, 0)
 		if err != nil {
-			if !errors.Is(err, ErrLogDamaged) {
+			if !errors.Is(err, ErrDamaged) {
 				t.Fatal(err)
 			}
 			return
@@ -386,7 +379,7 @@ func FuzzOpenLog(f *testing.F) {
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
-		again, r2, err := OpenLog(d, readDir)
+		again, r2, err := Open(d, readDir, 0)
 		if err != nil || r2.Repaired || r2.Last() != r.Last() {
 			t.Fatalf("a second start reads something else: %v", err)
 		}
@@ -410,7 +403,7 @@ func TestLog_FailsForEverAfterADiskError(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d := disktest.New(1)
-			log, err := CreateLog(d, readDir, readMeta)
+			log, err := Create(d, readDir, readMeta)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -442,7 +435,7 @@ func TestLog_FailsForEverAfterADiskError(t *testing.T) {
 			_ = log.Close()
 			d.Crash(3)
 			d.SetSpace(-1)
-			_, r, err := OpenLog(d, readDir)
+			_, r, err := Open(d, readDir, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -451,4 +444,12 @@ func TestLog_FailsForEverAfterADiskError(t *testing.T) {
 			}
 		})
 	}
+}
+
+func logEntry(term, index uint64, data []byte) *raftpb.Entry {
+	return &raftpb.Entry{Term: &term, Index: &index, Data: data}
+}
+
+func logState(term, vote, commit uint64) *raftpb.HardState {
+	return &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}
 }

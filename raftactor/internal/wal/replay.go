@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"errors"
@@ -10,58 +10,56 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// logCollector makes of a log's records, in order, what a member starts from. It does no I/O.
+// logCollector replays a log's records into a Recovered. It does no I/O.
 //
-// It keeps the chain of entries behind the newest snapshot record that is known to be valid. A record made by this
-// member is at or below the commit index before it, hence valid at once, and the entries up to it are dropped, so
-// that memory does not grow with the log. A record of a snapshot that came from the leader is ahead of the commit
-// index: it becomes valid when a later hard state reaches it, and then all entries before it are void. If the log
-// ends before that, the crash came in between, nobody was told of the record or of what follows, and the reader cuts
-// the log off before it: left there, the records of the next life could not be told from those that belong behind it.
+// It keeps the entries after the newest valid snapshot record. The record of a local snapshot is at or below the commit
+// index and valid at once. The record of a leader's snapshot is ahead of the commit index: it becomes valid, and
+// replaces all earlier entries, when a later hard state commits it. If the log ends before that, the record was never
+// acknowledged and is truncated. Otherwise the next run's records could be mistaken for its continuation.
 //
-// The checksum does not cover the type of a record, so the collector also refuses what no raft writes: a term or
-// commit index that goes back, an entry at or below the commit index, a commit index beyond the last entry.
+// The checksum does not cover a record's type, so the collector also rejects what raft never writes: a decreasing term
+// or commit index, an entry at or below the commit index, and a commit index beyond the last entry.
 type logCollector struct {
 	start   SnapshotRecord
 	started bool
-	// floor is the index before the first that the first segment was to hold. Segments before it may have been purged,
-	// and with them the entries behind older snapshot records, so those cannot start this log any more.
+	// floor is the index before the oldest segment's first entry. Snapshot records below it are unusable, because the
+	// entries that follow them may have been purged.
 	floor proto.Index
 	chain entryChain
 	// ahead is a record from the leader that is not valid yet, with the entries that may follow it.
 	ahead *aheadSnapshot
 	state *raftpb.HardState
-	// applied is what the file behind the store holds: committed entries up to it may be left out.
+	// applied is the database's consistent index. Committed entries up to it may be omitted.
 	applied proto.Index
 }
 
 type aheadSnapshot struct {
 	record SnapshotRecord
 	// place is where the record lies; before is the chain as it was there.
-	place  recordPlace
+	place  recordPos
 	before entryChain
 	chain  entryChain
-	// gap is set when an entry fitted only behind the record: then the record must become valid.
+	// gap is set when an entry fitted only after the record: then the record must become valid.
 	gap error
-	// passed is set when the log went on behind the entries before the record: an etcd restarted without the snapshot.
+	// passed is set when the log went on after the entries before the record: an etcd restarted without the snapshot.
 	// The record still counts once the commit index reaches it, but voids nothing.
 	passed bool
 }
 
-// recordPlace is a place in the log: a segment by its place in the run, an offset, and the checksum before it.
-type recordPlace struct {
+// recordPos locates a record: the segment's position in the list, the offset, and the checksum before it.
+type recordPos struct {
 	segment int
 	offset  int64
 	crc     uint32
 }
 
-// entryChain is a run of entries behind a known place.
+// entryChain is a run of consecutive entries.
 type entryChain struct {
 	// base is index and term of what comes before the first entry. The term is 0 while it is not known.
 	base     proto.Index
 	baseTerm uint64
 	entries  []*raftpb.Entry
-	// bytes is what the entries count for.
+	// bytes is the sum of EntryBytes.
 	bytes uint64
 }
 
@@ -97,22 +95,22 @@ func (c *entryChain) add(entry *raftpb.Entry) error {
 		return errEntryTerm
 	}
 	for _, gone := range c.entries[keep:] {
-		c.bytes -= entryBytes(gone)
+		c.bytes -= EntryBytes(gone)
 	}
 	c.entries = append(c.entries[:keep], entry)
-	c.bytes += entryBytes(entry)
+	c.bytes += EntryBytes(entry)
 	return nil
 }
 
-// shed forgets the oldest entries up to the index while their bytes are above the bound, all at once down to half of
-// it, so that the copy is paid seldom.
+// shed drops the oldest entries, up to upTo at most, once they exceed bytesMax. It goes down to half of that to
+// amortize the copy.
 func (c *entryChain) shed(upTo proto.Index, bytesMax uint64) {
 	if c.bytes <= bytesMax {
 		return
 	}
 	n := 0
 	for ; n < len(c.entries) && c.bytes > bytesMax/2 && c.base+proto.Index(n) < upTo; n++ {
-		c.bytes -= entryBytes(c.entries[n])
+		c.bytes -= EntryBytes(c.entries[n])
 		c.baseTerm = c.entries[n].GetTerm()
 	}
 	c.entries = slices.Clone(c.entries[n:])
@@ -126,7 +124,7 @@ func (c *entryChain) drop(r SnapshotRecord) {
 	} else if r.Index > c.base {
 		n := r.Index - c.base
 		for _, gone := range c.entries[:n] {
-			c.bytes -= entryBytes(gone)
+			c.bytes -= EntryBytes(gone)
 		}
 		clear(c.entries[:n])
 		c.entries = c.entries[n:]
@@ -188,13 +186,13 @@ func (c *logCollector) hardState(hs *raftpb.HardState) error {
 	}
 	c.state = hs
 	if c.ahead == nil && c.started {
-		c.chain.shed(min(c.applied, commit), logBytesMax)
+		c.chain.shed(min(c.applied, commit), AppliedBytesMax)
 	}
 	return nil
 }
 
 // snapshot takes the next snapshot record.
-func (c *logCollector) snapshot(r SnapshotRecord, place recordPlace) error {
+func (c *logCollector) snapshot(r SnapshotRecord, place recordPos) error {
 	if r.Index > c.commit() {
 		before := c.chain
 		before.entries = slices.Clone(before.entries)
@@ -208,29 +206,29 @@ func (c *logCollector) snapshot(r SnapshotRecord, place recordPlace) error {
 		return nil
 	}
 	if r.Index < c.chain.base && r.Index <= min(c.applied, c.commit()) && c.started {
-		c.start = r // the entries behind it were left out; the file holds them
+		c.start = r // the entries after it were left out; the database holds them
 		return nil
 	}
 	if r.Index < c.chain.base {
-		return nil // the entries behind it are gone; see floor
+		return nil // the entries after it are gone; see floor
 	}
 	c.start, c.started = r, true
 	c.chain.drop(r)
 	return nil
 }
 
-// cutAt gives the place of a record at the end of the log that never became valid, if there is one in that segment,
-// and forgets the record and all behind it.
-func (c *logCollector) cutAt(segment int) (recordPlace, bool) {
+// cutAt returns the position of a trailing snapshot record in that segment that never became valid, if there is one,
+// and discards the record and everything after it.
+func (c *logCollector) cutAt(segment int) (recordPos, bool) {
 	if c.ahead == nil || c.ahead.passed || c.ahead.place.segment != segment {
-		return recordPlace{}, false
+		return recordPos{}, false
 	}
 	place := c.ahead.place
 	c.chain, c.ahead = c.ahead.before, nil
 	return place, true
 }
 
-// finish gives what was recovered; where the log ends without what a start needs, the reason.
+// finish returns the recovered state, or the reason why the log is incomplete.
 func (c *logCollector) finish() (*Recovered, error) {
 	if c.ahead != nil && c.ahead.gap != nil {
 		return nil, c.ahead.gap

@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"testing"
@@ -29,7 +29,7 @@ func feed(t *testing.T, first proto.Index, steps []collectorStep) (*Recovered, b
 			err = c.hardState(logState(term, 1, s.commit))
 		default:
 			record := SnapshotRecord{Index: s.snapshot, Term: 1, ConfState: &raftpb.ConfState{}}
-			err = c.snapshot(record, recordPlace{offset: int64(i)})
+			err = c.snapshot(record, recordPos{offset: int64(i)})
 		}
 		if err != nil {
 			return nil, false, err
@@ -83,12 +83,12 @@ func TestLogCollector_SnapshotRecords(t *testing.T) {
 	}
 }
 
-// A log of large entries that the file holds already is not read into memory whole; what the file lacks is.
+// A log of large entries that the database holds already is not read into memory whole; what the file lacks is.
 func TestLogCollector_LeavesOutOldEntriesThatTheFileHolds(t *testing.T) {
 	const entries, applied, size = 300, 250, 1 << 20
 	c := newLogCollector(0)
 	c.applied = applied
-	if err := c.snapshot(SnapshotRecord{ConfState: &raftpb.ConfState{}}, recordPlace{}); err != nil {
+	if err := c.snapshot(SnapshotRecord{ConfState: &raftpb.ConfState{}}, recordPos{}); err != nil {
 		t.Fatal(err)
 	}
 	data := make([]byte, size)
@@ -101,7 +101,7 @@ func TestLogCollector_LeavesOutOldEntriesThatTheFileHolds(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 100 { // a snapshot record below what was left out is no reason to begin again
-			if err := c.snapshot(SnapshotRecord{Index: 20, Term: 3, ConfState: &raftpb.ConfState{}}, recordPlace{}); err != nil {
+			if err := c.snapshot(SnapshotRecord{Index: 20, Term: 3, ConfState: &raftpb.ConfState{}}, recordPos{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -111,7 +111,7 @@ func TestLogCollector_LeavesOutOldEntriesThatTheFileHolds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if most > logBytesMax+(entries-applied+1)*(size+entryOverheadBytes) {
+	if most > AppliedBytesMax+(entries-applied+1)*(size+EntryOverheadBytes) {
 		t.Errorf("held up to %d bytes", most)
 	}
 	if r.Start.Index != 20 || r.Last() != entries || r.After > applied || r.AfterTerm != 3 {

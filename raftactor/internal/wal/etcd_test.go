@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"context"
@@ -18,9 +18,10 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/disk"
 )
 
-// peer gives the path of one of etcd's programs, which the integration tests build once.
+// peer returns the path of one of etcd's programs, which the integration tests build once.
 func peer(t *testing.T, name string) string {
 	t.Helper()
 	dir := os.Getenv("TROUPE_PEERS_DIR")
@@ -52,11 +53,11 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 	program := peer(t, "etcd-dump-logs")
 	dir := t.TempDir()
 	member := filepath.Join(dir, "member")
-	d, snaps := OSDisk(), filepath.Join(member, "snap")
+	d, snaps := disk.OS(), filepath.Join(member, "snap")
 	if err := d.MakeDir(snaps); err != nil {
 		t.Fatal(err)
 	}
-	log, err := CreateLog(d, filepath.Join(member, "wal"), LogMeta{Member: 0xabc, Cluster: 0xdef})
+	log, err := Create(d, filepath.Join(member, "wal"), LogMeta{Member: 0xabc, Cluster: 0xdef})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,14 +76,13 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		if index == snapshotAt {
-			s := &walSnapshot{
-				record: SnapshotRecord{Index: snapshotAt, Term: 2, ConfState: &raftpb.ConfState{Voters: []uint64{0xabc}}},
-				data:   []byte("{}"),
-			}
-			if err := SaveSnapFile(d, snaps, s.file()); err != nil {
+			s := testSnapshot(2, snapshotAt)
+			record := SnapshotRecord{Index: snapshotAt, Term: 2, ConfState: &raftpb.ConfState{Voters: []uint64{0xabc}}}
+			s.Data, s.Metadata.ConfState = []byte("{}"), record.ConfState
+			if err := SaveSnapFile(d, snaps, s); err != nil {
 				t.Fatal(err)
 			}
-			if err := log.AppendSnapshot(s.record); err != nil {
+			if err := log.AppendSnapshot(record); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -114,7 +114,7 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 
 func last(out []byte) string { return string(out[max(0, len(out)-2000):]) }
 
-// OpenLog reads what a real etcd left behind when it was killed: every acknowledged put is there.
+// Open reads what a real etcd left behind when it was killed: every acknowledged put is there.
 func TestLog_ReadsTheLogOfAKilledEtcd(t *testing.T) {
 	server, client := peer(t, "etcd"), peer(t, "etcdctl")
 	for _, signal := range []os.Signal{syscall.SIGKILL, syscall.SIGTERM} {
@@ -149,7 +149,7 @@ func TestLog_ReadsTheLogOfAKilledEtcd(t *testing.T) {
 
 func checkEtcdLog(t *testing.T, member string, puts int) {
 	t.Helper()
-	log, r, err := OpenLog(OSDisk(), filepath.Join(member, "wal"))
+	log, r, err := Open(disk.OS(), filepath.Join(member, "wal"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func checkEtcdLog(t *testing.T, member string, puts int) {
 		t.Errorf("metadata %+v, hard state %v", r.Meta, r.HardState)
 	}
 	if r.Start.Index > 0 {
-		s, err := LoadSnapFile(OSDisk(), filepath.Join(member, "snap"))
+		s, err := LoadSnapFile(disk.OS(), filepath.Join(member, "snap"))
 		if err != nil || proto.Index(s.GetMetadata().GetIndex()) != r.Start.Index {
 			t.Errorf("the record is at %d, the file at %v (%v)", r.Start.Index, s.GetMetadata(), err)
 		}

@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ func spareLog(t *testing.T, segment int64) (*disktest.Disk, *Log) {
 	t.Helper()
 	d := disktest.New(1)
 	d.SetSegmentBytes(segment)
-	log, err := CreateLog(d, readDir, readMeta)
+	log, err := Create(d, readDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,16 +30,16 @@ func spareLog(t *testing.T, segment int64) (*disktest.Disk, *Log) {
 // supplySpare gives the log its next segment.
 func supplySpare(t *testing.T, d *disktest.Disk, log *Log) {
 	t.Helper()
-	file, err := prepareSegment(d, log.sparePath(), log.segmentBytes)
+	file, err := PrepareSegment(d, log.SparePath(), log.segmentBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	log.takeSpare(file)
+	log.SetSpare(file)
 }
 
-// What room promises is kept on a disk without a free byte, however the bytes are cut into appends and entries, to the
+// What Space promises is kept on a disk without a free byte, however the bytes are cut into appends and entries, to the
 // last one. Only what is longer than promised may fail.
-func TestLogRoom_WhatItPromisesFitsOnAFullDisk(t *testing.T) {
+func TestSpace_WhatItPromisesFitsOnAFullDisk(t *testing.T) {
 	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		d, log := spareLog(t, 4096<<random.IntN(3))
@@ -67,25 +67,25 @@ func TestLogRoom_WhatItPromisesFitsOnAFullDisk(t *testing.T) {
 			supplySpare(t, d, log)
 		}
 		d.SetSpace(0)
-		for left := log.room(true).bytes; ; {
+		for left := log.Space().Free; ; {
 			size, entries, state := random.IntN(int(left)+1), random.IntN(3), random.IntN(2) == 0
-			cost := int64(entries*(size+entryOverheadBytes)) + entryOverheadBytes
+			cost := int64(entries*(size+EntryOverheadBytes)) + EntryOverheadBytes
 			if cost > left {
-				if left < 4*entryOverheadBytes && random.IntN(8) == 0 {
+				if left < 4*EntryOverheadBytes && random.IntN(8) == 0 {
 					break
 				}
 				continue
 			}
 			write(size, entries, state)
 			left -= cost
-			if now := log.room(true).bytes; now < left {
+			if now := log.Space().Free; now < left {
 				t.Fatalf("seed %d: %d bytes were left, %d are", seed, left, now)
 			}
 		}
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
-		_, r, err := OpenLog(d, readDir)
+		_, r, err := Open(d, readDir, 0)
 		if err != nil || uint64(r.Last()) != index {
 			t.Fatalf("seed %d: reopened to %d of %d, %v", seed, r.Last(), index, err)
 		}
@@ -102,19 +102,18 @@ func TestEntryBytes_IsNotLessThanTheFrame(t *testing.T) {
 			Data: make([]byte, size),
 		}
 		e.entry(entry)
-		if got := uint64(len(e.buf)); got > entryBytes(entry) {
-			t.Errorf("%d bytes of data take %d, counted as %d", size, got, entryBytes(entry))
+		if got := uint64(len(e.buf)); got > EntryBytes(entry) {
+			t.Errorf("%d bytes of data take %d, counted as %d", size, got, EntryBytes(entry))
 		}
 	}
 	var e recordEncoder
 	e.hardState(1<<64-1, 1<<64-1, 1<<64-1)
-	if len(e.buf) > entryOverheadBytes {
+	if len(e.buf) > EntryOverheadBytes {
 		t.Errorf("a hard state takes %d bytes", len(e.buf))
 	}
 }
 
-// The head of a segment, and what is kept for raft, are within their bounds.
-func TestLog_HeadAndReserveAreWithinTheirBounds(t *testing.T) {
+func TestLog_HeadIsWithinItsBound(t *testing.T) {
 	d, log := spareLog(t, segmentBytes)
 	log.meta = LogMeta{Member: 1<<64 - 1, Cluster: 1<<64 - 1}.encode()
 	log.encoder.crc = 1<<32 - 1
@@ -131,19 +130,12 @@ func TestLog_HeadAndReserveAreWithinTheirBounds(t *testing.T) {
 	if log.offset > segmentHeadBytesMax {
 		t.Errorf("the head takes %d bytes", log.offset)
 	}
-	room := log.room(true)
-	if starts := room.kept(useOwn) / (4 * entryOverheadBytes); starts < 2000 {
-		t.Errorf("the last part of the reserve is enough for %d starts", starts)
-	}
-	if room.kept(useClient) <= room.kept(useFreeing) || room.kept(useFreeing) <= room.kept(useOwn) {
-		t.Errorf("the parts of the reserve are not in order: %+v", room)
-	}
 }
 
 // At most one spare is made, and a clean stop leaves none; what a killed process leaves is gone after the next start.
 func TestLog_SparesDoNotPileUp(t *testing.T) {
 	d, log := spareLog(t, 4096)
-	if log.wantsSpare() {
+	if log.WantsSpare() {
 		t.Error("a fresh segment asks for the next one")
 	}
 	if err := log.Append(nil, []*raftpb.Entry{logEntry(1, 1, make([]byte, 1500))}); err != nil {
@@ -152,15 +144,15 @@ func TestLog_SparesDoNotPileUp(t *testing.T) {
 	if err := log.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	if !log.wantsSpare() {
+	if !log.WantsSpare() {
 		t.Error("no spare is wanted a third into the segment")
 	}
 	supplySpare(t, d, log)
-	if log.wantsSpare() {
+	if log.WantsSpare() {
 		t.Error("a second spare is wanted")
 	}
 	d.Kill()
-	log, _, err := OpenLog(d, readDir)
+	log, _, err := Open(d, readDir, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +196,7 @@ func TestLog_StartsOnAFullDiskIfTheLastSegmentHasRoom(t *testing.T) {
 				}
 			}
 			d.SetSpace(test.space)
-			log, _, err := OpenLog(d, readDir)
+			log, _, err := Open(d, readDir, 0)
 			if test.refused {
 				if !errors.Is(err, ErrNoSpace) || !disk.Full(err) || !strings.Contains(err.Error(), readDir) {
 					t.Errorf("got %v", err)

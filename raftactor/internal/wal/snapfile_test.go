@@ -1,8 +1,9 @@
-package raftactor
+package wal
 
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"testing"
@@ -15,18 +16,18 @@ import (
 	"troupe/raftactor/disktest"
 )
 
+const snapDir = "/member/snap"
+
 func testSnapshot(term proto.Term, index proto.Index) *raftpb.Snapshot {
-	s := walSnapshot{
-		record: SnapshotRecord{Index: index, Term: term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}},
-		data:   snapData(index),
-	}
-	return s.file()
+	return &raftpb.Snapshot{Data: fmt.Appendf(nil, "state at %d", index), Metadata: &raftpb.SnapshotMetadata{
+		Index: new(uint64(index)), Term: new(uint64(term)), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
+	}}
 }
 
 func newSnapDisk(t *testing.T) *disktest.Disk {
 	t.Helper()
 	d := disktest.New(1)
-	if err := d.MakeDir(crashSnapDir); err != nil {
+	if err := d.MakeDir(snapDir); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -34,15 +35,15 @@ func newSnapDisk(t *testing.T) *disktest.Disk {
 
 func TestSnapFiles_TheNewestWholeOneIsLoadedAndBrokenOnesAreSetAside(t *testing.T) {
 	d := newSnapDisk(t)
-	if _, err := LoadSnapFile(d, crashSnapDir); !errors.Is(err, ErrNoSnapshotFile) {
+	if _, err := LoadSnapFile(d, snapDir); !errors.Is(err, ErrNoSnapshotFile) {
 		t.Errorf("an empty directory: %v", err)
 	}
 	for index := range proto.Index(3) {
-		if err := SaveSnapFile(d, crashSnapDir, testSnapshot(2, 10+index)); err != nil {
+		if err := SaveSnapFile(d, snapDir, testSnapshot(2, 10+index)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	newest := path.Join(crashSnapDir, snapFileName(2, 12))
+	newest := path.Join(snapDir, SnapFileName(2, 12))
 	content, err := d.ReadFile(newest)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +54,7 @@ func TestSnapFiles_TheNewestWholeOneIsLoadedAndBrokenOnesAreSetAside(t *testing.
 		if err := d.WriteFile(newest, damaged); err != nil {
 			t.Fatal(err)
 		}
-		s, err := LoadSnapFile(d, crashSnapDir)
+		s, err := LoadSnapFile(d, snapDir)
 		if err == nil && protobuf.Equal(s, testSnapshot(2, 12)) {
 			continue // a bit that means nothing, above the 32 of the checksum
 		}
@@ -69,20 +70,20 @@ func TestSnapFiles_TheNewestWholeOneIsLoadedAndBrokenOnesAreSetAside(t *testing.
 func TestSnapFiles_PurgeKeepsTheNewest(t *testing.T) {
 	d := newSnapDisk(t)
 	for index := range proto.Index(7) {
-		if err := SaveSnapFile(d, crashSnapDir, testSnapshot(1+proto.Term(index)/4, index+1)); err != nil {
+		if err := SaveSnapFile(d, snapDir, testSnapshot(1+proto.Term(index)/4, index+1)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, name := range []string{"db", "tmp-0000000000000001-0000000000000009.snap"} {
-		if err := d.WriteFile(path.Join(crashSnapDir, name), []byte("x")); err != nil {
+		if err := d.WriteFile(path.Join(snapDir, name), []byte("x")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := PurgeSnapFiles(d, crashSnapDir, 3); err != nil {
+	if err := PurgeSnapFiles(d, snapDir, 3); err != nil {
 		t.Fatal(err)
 	}
-	names, err := d.List(crashSnapDir)
-	want := []string{snapFileName(2, 5), snapFileName(2, 6), snapFileName(2, 7), "db"}
+	names, err := d.List(snapDir)
+	want := []string{SnapFileName(2, 5), SnapFileName(2, 6), SnapFileName(2, 7), "db"}
 	if err != nil || !slices.Equal(names, want) {
 		t.Errorf("left %v (%v)", names, err)
 	}
@@ -92,12 +93,12 @@ func TestSaveSnapFile_AnErrorLeavesNoSnapshotFile(t *testing.T) {
 	for _, point := range []disk.Point{disk.SnapFile, disk.SnapDir} {
 		d := newSnapDisk(t)
 		d.FailSync(point, 1)
-		if err := SaveSnapFile(d, crashSnapDir, testSnapshot(1, 1)); err == nil {
+		if err := SaveSnapFile(d, snapDir, testSnapshot(1, 1)); err == nil {
 			t.Fatalf("%s: no error", point)
 		}
 		for seed := range uint64(20) {
 			d.Crash(seed)
-			if s, err := LoadSnapFile(d, crashSnapDir); err == nil && s.GetMetadata().GetIndex() != 1 {
+			if s, err := LoadSnapFile(d, snapDir); err == nil && s.GetMetadata().GetIndex() != 1 {
 				t.Errorf("%s: a file that is none: %v", point, s)
 			}
 		}

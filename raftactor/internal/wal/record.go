@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"encoding/binary"
@@ -13,11 +13,6 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// A frame of the log is a length word, a record, and padding to 8 bytes. The word is little endian: its low 56 bits
-// are the size of the record, its top byte is 0, or 0x80 plus the number of padding bytes. A record is a WALRecord of
-// proto/wal.proto: type, checksum, data, always in this order. The checksum is CRC32-C over the data of all records so
-// far, through all segments. The format is etcd's.
-
 // recordType is the type field of a record; the numbers are those of wal.proto.
 type recordType uint64
 
@@ -29,7 +24,7 @@ const (
 	recordSnapshot = recordType(proto.WALRecordType_WAL_RECORD_SNAPSHOT)
 )
 
-// String gives the type's name for messages.
+// String returns the type's name for messages.
 func (t recordType) String() string {
 	switch t {
 	case recordMetadata:
@@ -62,17 +57,17 @@ const (
 // crcTable is Castagnoli's polynomial: the one processors have an instruction for.
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
-// recordEncoder appends frames to one buffer that is used again and again. Each byte of an entry's data is copied once
-// and summed once; nothing else is allocated.
+// recordEncoder appends frames to a reused buffer. It copies and checksums an entry's data once and allocates nothing
+// else.
 type recordEncoder struct {
 	buf []byte
 	crc uint32
-	// scratch is for what is summed before it can be appended; on the stack it would escape into the checksum's code.
+	// scratch holds bytes that are checksummed before they are appended. A local array would escape to the heap.
 	scratch [entryHeaderMax]byte
 }
 
-// begin appends the length word and the record's header for data of that many bytes, and gives what end needs. crc
-// must already include the data. size < 0 means a record without data.
+// begin appends the length word and the record header for size bytes of data, or for no data if size < 0. It returns
+// the padding to pass to end. e.crc must already cover the data.
 func (e *recordEncoder) begin(t recordType, size int) (pad int) {
 	record := 2 + 1 + protowire.SizeVarint(uint64(e.crc))
 	if size >= 0 {
@@ -110,8 +105,7 @@ func (e *recordEncoder) record(t recordType, data []byte) {
 // chain appends the checksum record that opens a segment.
 func (e *recordEncoder) chain() { e.end(e.begin(recordCRC, -1)) }
 
-// entry appends an entry. Its fields go out as they are set: a writer of 3.7 leaves out the type of a normal entry,
-// one of 3.6 writes it.
+// entry appends an entry with exactly the fields that are set: etcd 3.7 omits the type of a normal entry, 3.6 does not.
 func (e *recordEncoder) entry(entry *raftpb.Entry) {
 	head := e.scratch[:0]
 	if entry.Type != nil {
@@ -180,8 +174,7 @@ var (
 	errChecksum     = errors.New("the checksum does not match")
 )
 
-// frameSizes splits a length word into the sizes of record and padding, in bytes. Every bit of the word is checked: a
-// writer has no choice in it.
+// frameSizes splits a length word into the sizes of record and padding, and validates every bit of it.
 func frameSizes(word uint64) (record int64, pad int64, err error) {
 	record = int64(word & frameSizeMask)
 	pad = -record & (frameAlignment - 1)
@@ -189,13 +182,13 @@ func frameSizes(word uint64) (record int64, pad int64, err error) {
 	if pad == 0 && top != 0 || pad != 0 && top != framePadMark|byte(pad) {
 		return 0, 0, errFrameWord
 	}
-	if record == 0 || record > recordBytesMax {
+	if record == 0 || record > RecordBytesMax {
 		return 0, 0, errFrameWord
 	}
 	return record, pad, nil
 }
 
-// rawRecord is a record before its data is understood.
+// rawRecord is a record whose data is not decoded yet.
 type rawRecord struct {
 	kind    recordType
 	crc     uint32
@@ -204,9 +197,8 @@ type rawRecord struct {
 	hasData bool
 }
 
-// parseHeader reads the header of a record of size bytes from what is there of it. It is strict: the fields come in
-// one order, and the length of the data must be what is left. This redundancy tells a flipped bit in the length word
-// from a record that was torn.
+// parseHeader parses the header of a record of size bytes from its prefix b. The fields must be in order and the data
+// must fill the rest. This redundancy distinguishes a flipped bit in the length word from a torn record.
 func parseHeader(b []byte, size int64) (r rawRecord, header int, err error) {
 	if len(b) < 4 || b[0] != recordTagType || b[1] > recordTypeMax || b[2] != recordTagCRC {
 		return r, 0, errRecordHeader

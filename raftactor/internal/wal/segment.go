@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"errors"
@@ -23,13 +23,13 @@ const (
 type segment struct {
 	// number counts the segments of the log from 0.
 	number uint64
-	// first is the index of the first entry the segment was to hold.
+	// first was the next entry index when the segment was created.
 	first proto.Index
 	// file is open, and locked, while the segment may be needed; nil once it was released.
 	file disk.File
 }
 
-// name gives the file name: both numbers in hex, so that names sort as the segments do.
+// name returns the file name: both numbers in hex, so that names sort as the segments do.
 func (s *segment) name() string {
 	return fmt.Sprintf("%0*x-%0*x%s", segmentNameDigits, s.number, segmentNameDigits, uint64(s.first), segmentSuffix)
 }
@@ -56,10 +56,9 @@ func parseSegmentName(name string) (s segment, ok bool) {
 // one while the last may not have been renamed yet; a left-over is overwritten.
 func nextSegmentTemporary(number uint64) string { return strconv.FormatUint(number%2, 10) + ".tmp" }
 
-// listSegments gives the segments of a directory in order: those of the last unbroken run. A gap below it is what a
-// purge leaves behind whose removals reached the disk out of order; whether the run is enough is decided by what is
-// in it. A missing directory has no segments.
-func listSegments(d Disk, dir string) ([]segment, error) {
+// listSegments returns the last run of consecutively numbered segments, or none for a missing directory. A crash during
+// Purge can leave older segments before a gap. Replay decides whether the run is sufficient.
+func listSegments(d disk.Disk, dir string) ([]segment, error) {
 	names, err := d.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -81,15 +80,14 @@ func listSegments(d Disk, dir string) ([]segment, error) {
 	return run, nil
 }
 
-// LogExists reports whether dir holds a log: at least one segment. A directory that holds none does not belong to a
-// member yet.
-func LogExists(d Disk, dir string) (bool, error) {
+// Exists reports whether dir holds at least one segment.
+func Exists(d disk.Disk, dir string) (bool, error) {
 	segments, err := listSegments(d, dir)
 	return len(segments) > 0, err
 }
 
-// openSegments opens and locks all of them, so that nothing is read, let alone repaired, that another process writes.
-func openSegments(d Disk, dir string, segments []segment) error {
+// openSegments opens and locks every segment, so that no other process writes during reading or repair.
+func openSegments(d disk.Disk, dir string, segments []segment) error {
 	for i := range segments {
 		name := path.Join(dir, segments[i].name())
 		file, err := d.Open(name)
@@ -104,7 +102,7 @@ func openSegments(d Disk, dir string, segments []segment) error {
 	return nil
 }
 
-// closeSegments gives the locks back.
+// closeSegments closes and thereby unlocks the segments.
 func closeSegments(segments []segment) error {
 	var first error
 	for i := range segments {
@@ -117,4 +115,18 @@ func closeSegments(segments []segment) error {
 		segments[i].file = nil
 	}
 	return first
+}
+
+// segmentSizer lets a simulated disk choose small segments, so that crash tests cover many cuts quickly.
+type segmentSizer interface {
+	// SegmentBytes is the size at which a segment is cut, in bytes.
+	SegmentBytes() int64
+}
+
+// segmentBytesOf returns the segment size to use on d.
+func segmentBytesOf(d disk.Disk) int64 {
+	if s, ok := d.(segmentSizer); ok {
+		return s.SegmentBytes()
+	}
+	return segmentBytes
 }

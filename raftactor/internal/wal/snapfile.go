@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"errors"
@@ -19,12 +19,12 @@ import (
 
 const (
 	snapSuffix = ".snap"
-	// snapTemporaryPrefix is what etcd's start, as ours, removes as left over.
+	// snapTemporaryPrefix marks unfinished files. etcd also deletes files with this prefix at startup.
 	snapTemporaryPrefix = "tmp"
 )
 
-// snapFileName gives the name of the file for a snapshot: term and index, so that names sort by age.
-func snapFileName(term proto.Term, index proto.Index) string {
+// SnapFileName returns the name of the file for a snapshot: term and index, so that names sort by age.
+func SnapFileName(term proto.Term, index proto.Index) string {
 	return fmt.Sprintf("%016x-%016x%s", uint64(term), uint64(index), snapSuffix)
 }
 
@@ -42,20 +42,19 @@ func parseSnapFileName(name string) (term proto.Term, index proto.Index, ok bool
 	return proto.Term(t), proto.Index(i), true
 }
 
-// SaveSnapFile writes a snapshot into dir in etcd's format, and makes file and name durable. The file gets its name
-// last, so a .snap file is never half written. An existing file of the same term and index is replaced. An error for
-// which disk.Full holds leaves nothing behind and harms nothing: it may be tried again.
-func SaveSnapFile(d Disk, dir string, s *raftpb.Snapshot) error {
-	frame, err := encodeSnapFile(s)
+// SaveSnapFile writes a .snap file atomically and durably, replacing one of the same term and index. It may be retried
+// after an error for which disk.Full holds.
+func SaveSnapFile(d disk.Disk, dir string, s *raftpb.Snapshot) error {
+	frame, err := EncodeSnapFile(s)
 	if err != nil {
 		return err
 	}
 	meta := s.GetMetadata()
-	return writeSnapFile(d, dir, snapFileName(proto.Term(meta.GetTerm()), proto.Index(meta.GetIndex())), frame)
+	return WriteSnapFile(d, dir, SnapFileName(proto.Term(meta.GetTerm()), proto.Index(meta.GetIndex())), frame)
 }
 
-// encodeSnapFile makes the content of a .snap file.
-func encodeSnapFile(s *raftpb.Snapshot) ([]byte, error) {
+// EncodeSnapFile returns the content of a .snap file. It is the first half of SaveSnapFile.
+func EncodeSnapFile(s *raftpb.Snapshot) ([]byte, error) {
 	data, err := protobuf.Marshal(s)
 	if err != nil {
 		return nil, fmt.Errorf("encode a snapshot: %w", err)
@@ -68,8 +67,8 @@ func encodeSnapFile(s *raftpb.Snapshot) ([]byte, error) {
 	return frame, nil
 }
 
-// writeSnapFile makes content and name durable.
-func writeSnapFile(d Disk, dir, name string, frame []byte) error {
+// WriteSnapFile stores the result of EncodeSnapFile. It is the second half of SaveSnapFile.
+func WriteSnapFile(d disk.Disk, dir, name string, frame []byte) error {
 	temporary := path.Join(dir, snapTemporaryPrefix+"-"+name)
 	err := writeSynced(d, temporary, frame)
 	if err == nil {
@@ -82,7 +81,7 @@ func writeSnapFile(d Disk, dir, name string, frame []byte) error {
 	return d.SyncDir(dir, disk.SnapDir)
 }
 
-func writeSynced(d Disk, name string, data []byte) error {
+func writeSynced(d disk.Disk, name string, data []byte) error {
 	file, err := d.Create(name)
 	if err != nil {
 		return err
@@ -95,7 +94,7 @@ func writeSynced(d Disk, name string, data []byte) error {
 }
 
 // ReadSnapFile reads one snapshot file. ErrSnapshotFileDamaged when its checksum fails or it cannot be decoded.
-func ReadSnapFile(d Disk, name string) (*raftpb.Snapshot, error) {
+func ReadSnapFile(d disk.Disk, name string) (*raftpb.Snapshot, error) {
 	file, err := d.Open(name)
 	if err != nil {
 		return nil, err
@@ -123,8 +122,8 @@ func ReadSnapFile(d Disk, name string) (*raftpb.Snapshot, error) {
 	return s, nil
 }
 
-// ListSnapFiles gives the names of the snapshot files in dir, newest first.
-func ListSnapFiles(d Disk, dir string) ([]string, error) {
+// ListSnapFiles returns the names of the snapshot files in dir, newest first.
+func ListSnapFiles(d disk.Disk, dir string) ([]string, error) {
 	names, err := d.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -141,9 +140,9 @@ func ListSnapFiles(d Disk, dir string) ([]string, error) {
 	return names, nil
 }
 
-// LoadSnapFile reads the newest snapshot file that is whole. Damaged ones on the way get the suffix .broken, so that
-// nobody takes them for snapshots again. ErrNoSnapshotFile when none is left.
-func LoadSnapFile(d Disk, dir string) (*raftpb.Snapshot, error) {
+// LoadSnapFile reads the newest intact .snap file, or returns ErrNoSnapshotFile. It renames newer, corrupt files to
+// NAME.broken.
+func LoadSnapFile(d disk.Disk, dir string) (*raftpb.Snapshot, error) {
 	names, err := ListSnapFiles(d, dir)
 	if err != nil {
 		return nil, err
@@ -165,8 +164,8 @@ func LoadSnapFile(d Disk, dir string) (*raftpb.Snapshot, error) {
 }
 
 // PurgeSnapFiles deletes all but the newest keep snapshot files, and what an interrupted SaveSnapFile left behind. It
-// must not run beside SaveSnapFile. The removals are not synced: a file that comes back is deleted by the next purge.
-func PurgeSnapFiles(d Disk, dir string, keep int) error {
+// must not run during SaveSnapFile. The removals are not synced: a file that comes back is deleted by the next purge.
+func PurgeSnapFiles(d disk.Disk, dir string, keep int) error {
 	names, err := d.List(dir)
 	if err != nil {
 		return fmt.Errorf("list snapshot files: %w", err)

@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"errors"
@@ -11,9 +11,9 @@ import (
 
 // A segment is named after the entry that was next when it was cut. If a new leader then overwrites the uncommitted
 // tail, the oldest segment that a purge leaves can have a higher index in its name than the last snapshot.
-func TestOpenLog_SnapshotBelowTheNameOfTheOldestSegment(t *testing.T) {
+func TestOpen_SnapshotBelowTheNameOfTheOldestSegment(t *testing.T) {
 	d := disktest.New(1)
-	log, err := CreateLog(d, "/wal", LogMeta{Member: 1, Cluster: 1})
+	log, err := Create(d, "/wal", LogMeta{Member: 1, Cluster: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestOpenLog_SnapshotBelowTheNameOfTheOldestSegment(t *testing.T) {
 	if segments, err := listSegments(d, "/wal"); err != nil || segments[0].first != 21 {
 		t.Fatalf("segments %+v (%v), want the oldest to be named after entry 21", segments, err)
 	}
-	_, r, err := OpenLog(d, "/wal")
+	_, r, err := Open(d, "/wal", 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"encoding/binary"
@@ -9,13 +9,12 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// segmentScanner reads the frames of one segment, and judges what it finds where a frame should be.
+// segmentScanner reads the frames of one segment. It classifies anything else as the end (preallocated zeros), a torn
+// write (in the last segment only) or corruption.
 //
-// Three things can be there. The end: zeros, as they were preallocated. Damage: something no writer wrote. And, in the
-// last segment only, a tear: what a crash leaves of a write that nobody was told of. A disk writes sectors, each as a
-// whole but in any order, so a torn record shows sectors that are still zero, or ends with the file. A length word is
-// 8 bytes at a multiple of 8 and can therefore not be torn itself: a word that no writer makes is damage, and so is a
-// word that contradicts the record behind it, unless that part of the record is one of the missing sectors.
+// A disk writes sectors atomically but in any order, so a torn record has all-zero sectors or ends with the file. The
+// aligned length word cannot be torn. An invalid word is therefore corruption, as is one that contradicts the record
+// header, unless the header lies in a missing sector.
 type segmentScanner struct {
 	file disk.File
 	path string
@@ -23,7 +22,7 @@ type segmentScanner struct {
 	size int64
 	// last is true for the last segment of the log.
 	last bool
-	// offset is where the next frame begins: behind the last good record.
+	// offset is where the next frame begins: after the last valid record.
 	offset int64
 
 	window   []byte // bytes of the file from windowAt on
@@ -47,12 +46,12 @@ func newSegmentScanner(file disk.File, path string, last bool) (*segmentScanner,
 	return &segmentScanner{file: file, path: path, size: size, last: last}, nil
 }
 
-// damage makes the refusal for the current offset.
+// damage returns a LogDamage at the current offset.
 func (s *segmentScanner) damage(format string, args ...any) error {
 	return &LogDamage{File: s.path, Offset: s.offset, Reason: fmt.Sprintf(format, args...)}
 }
 
-// bytes gives length bytes of the file from offset on; they must exist. The slice is valid until the next call.
+// bytes returns length bytes of the file from offset on; they must exist. The slice is valid until the next call.
 func (s *segmentScanner) bytes(offset, length int64) ([]byte, error) {
 	if offset < s.windowAt || offset+length > s.windowAt+int64(len(s.window)) {
 		want := min(max(length, readWindowBytes), s.size-offset)
@@ -76,7 +75,7 @@ func (s *segmentScanner) bytes(offset, length int64) ([]byte, error) {
 func (s *segmentScanner) next() (r rawRecord, frame int64, v verdict, err error) {
 	left := s.size - s.offset
 	if left < frameWordBytes {
-		v, err = s.judgeRest(left)
+		v, err = s.classifyRest(left)
 		return r, 0, v, err
 	}
 	head, err := s.bytes(s.offset, frameWordBytes)
@@ -85,7 +84,7 @@ func (s *segmentScanner) next() (r rawRecord, frame int64, v verdict, err error)
 	}
 	word := binary.LittleEndian.Uint64(head)
 	if word == 0 {
-		v, err = s.judgeZeroWord()
+		v, err = s.classifyZeroWord()
 		return r, 0, v, err
 	}
 	size, pad, err := frameSizes(word)
@@ -94,7 +93,7 @@ func (s *segmentScanner) next() (r rawRecord, frame int64, v verdict, err error)
 	}
 	frame = frameWordBytes + size + pad
 	if frame > left {
-		v, err = s.judgeShort(size, left-frameWordBytes)
+		v, err = s.classifyShort(size, left-frameWordBytes)
 		return r, 0, v, err
 	}
 	record, err := s.bytes(s.offset+frameWordBytes, size+pad)
@@ -103,17 +102,17 @@ func (s *segmentScanner) next() (r rawRecord, frame int64, v verdict, err error)
 	}
 	r, err = parseRecord(record, size)
 	if err != nil {
-		v, err = s.judgeBad(record[:size], err)
+		v, err = s.classifyBad(record[:size], err)
 		return r, 0, v, err
 	}
 	return r, frame, frameFound, nil
 }
 
-// advance moves behind a good record.
+// advance moves after a valid record.
 func (s *segmentScanner) advance(frame int64) { s.offset += frame }
 
-// judgeRest judges fewer bytes than a length word has.
-func (s *segmentScanner) judgeRest(left int64) (verdict, error) {
+// classifyRest classifies fewer bytes than a length word has.
+func (s *segmentScanner) classifyRest(left int64) (verdict, error) {
 	rest, err := s.bytes(s.offset, left)
 	switch {
 	case err != nil:
@@ -126,9 +125,9 @@ func (s *segmentScanner) judgeRest(left int64) (verdict, error) {
 	return 0, s.damage("the segment ends in the middle of a length word")
 }
 
-// judgeZeroWord judges a word of zeros: the end, unless something follows. In the last segment that may be a write
+// classifyZeroWord classifies a zero word: the end, unless something follows. In the last segment that may be a write
 // whose first sectors are missing, but then the rest of this sector is missing too.
-func (s *segmentScanner) judgeZeroWord() (verdict, error) {
+func (s *segmentScanner) classifyZeroWord() (verdict, error) {
 	sector := min(s.offset-s.offset%sectorBytes+sectorBytes, s.size)
 	zero, err := s.zeros(s.offset, sector)
 	if err != nil {
@@ -165,8 +164,8 @@ func (s *segmentScanner) zeros(from, to int64) (bool, error) {
 	return true, nil
 }
 
-// judgeShort judges a frame that goes on beyond the end of the file.
-func (s *segmentScanner) judgeShort(size, left int64) (verdict, error) {
+// classifyShort classifies a frame that goes on beyond the end of the file.
+func (s *segmentScanner) classifyShort(size, left int64) (verdict, error) {
 	if !s.last {
 		return 0, s.damage("the record goes on beyond the end of the segment")
 	}
@@ -182,8 +181,8 @@ func (s *segmentScanner) judgeShort(size, left int64) (verdict, error) {
 	return 0, s.damage("the record goes on beyond the end of the file, and %v", err)
 }
 
-// judgeBad judges a record that is all there but wrong.
-func (s *segmentScanner) judgeBad(record []byte, cause error) (verdict, error) {
+// classifyBad classifies a complete but invalid record.
+func (s *segmentScanner) classifyBad(record []byte, cause error) (verdict, error) {
 	if s.last && hasLostSector(record, s.offset+frameWordBytes) {
 		head := record[:min(len(record), recordHeaderMax)]
 		_, _, err := parseHeader(head, int64(len(record)))

@@ -1,4 +1,4 @@
-package raftactor
+package wal
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ type LogMeta struct {
 	Cluster proto.ClusterID
 }
 
-// SnapshotRecord says that the state up to Index is durable outside the log.
+// SnapshotRecord means that the state up to Index is durable outside the log.
 type SnapshotRecord struct {
 	Index proto.Index
 	Term  proto.Term
@@ -27,35 +27,31 @@ type SnapshotRecord struct {
 	ConfState *raftpb.ConfState
 }
 
-// Log is the open log: etcd's write-ahead log, segments of a fixed size that are preallocated, chained by checksum and
-// locked against other processes.
+// Log is a WAL that is open for appending. It is not safe for concurrent use.
 //
-// Appends gather in a buffer; Flush writes them with one write, Sync makes them durable too. Nothing is durable before
-// Sync. A record that does not fit into what is left of a segment begins the next one, so that all that is written goes
-// into space that was reserved before. After an error from any method but Release and Purge the log must not be used
-// again: what is on disk is unknown until the next OpenLog, and an fsync that is repeated after a failure may report
-// success for pages that are lost.
+// Append buffers records, Flush writes them with one system call, and Sync makes them durable. A record that does not
+// fit into the current segment starts the next, so that writes go to preallocated space.
 //
-// It belongs to one goroutine.
+// An error from any method but Release and Purge is permanent: the contents of the disk are unknown until the next
+// Open, and a repeated fsync may report success for lost pages.
 type Log struct {
-	disk         Disk
+	disk         disk.Disk
 	dir          string
 	meta         []byte // data of the metadata record
 	segmentBytes int64
 
 	// segments may still be needed; the last one is written. All are open and locked.
 	segments []segment
-	// released are no longer needed but still on disk. They are closed, so that etcd's purge may have them too.
+	// released are closed and unlocked, and stay on disk until Purge.
 	released []segment
 
 	// spare is the next segment, prepared ahead of need; nil when there is none.
 	spare disk.File
-	// supplied is set when someone brings spares; then a segment without one goes on past its size, and cut never has to
-	// reserve space itself.
+	// supplied is set by UseSpares.
 	supplied bool
 
 	encoder recordEncoder
-	// offset is where the next write goes in the last segment, reserved up to where there is space for it.
+	// offset is the write position in the last segment; reserved is its preallocated size.
 	offset, reserved int64
 	// last is the index of the last entry appended.
 	last proto.Index
@@ -63,9 +59,9 @@ type Log struct {
 	state stateFields
 	// unsynced is set while bytes were written that no sync has covered.
 	unsynced bool
-	// failed is the error after which nothing works any more.
+	// failed is the permanent error, if any.
 	failed error
-	meter  *logMeter
+	meter  Meter
 }
 
 // stateFields is a hard state by value.
@@ -75,10 +71,9 @@ func (s *stateFields) set(hs *raftpb.HardState) {
 	*s = stateFields{term: hs.GetTerm(), vote: hs.GetVote(), commit: hs.GetCommit()}
 }
 
-// CreateLog makes the log of a new member in dir, which must not exist or be empty. It holds checksum, metadata, and a
-// snapshot record for index 0. Everything is durable when it returns; before, a crash leaves nothing that LogExists
-// takes for a log, because the log is built in a temporary directory beside and then renamed.
-func CreateLog(d Disk, dir string, meta LogMeta) (*Log, error) {
+// Create creates a durable, empty log in dir, which must be missing or empty. It builds the log in a sibling directory
+// and renames that, so a crash leaves either a complete log or none.
+func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	if err := prepareLogDir(d, dir); err != nil {
 		return nil, err
 	}
@@ -89,7 +84,10 @@ func CreateLog(d Disk, dir string, meta LogMeta) (*Log, error) {
 	if err := d.MakeDir(temporary); err != nil {
 		return nil, fmt.Errorf("make the directory of the log: %w", err)
 	}
-	l := &Log{disk: d, dir: dir, meta: meta.encode(), segmentBytes: segmentBytesOf(d), segments: make([]segment, 1)}
+	l := &Log{
+		disk: d, dir: dir, meta: meta.encode(), segmentBytes: segmentBytesOf(d), segments: make([]segment, 1),
+		meter: noMeter{},
+	}
 	if err := l.build(temporary); err != nil {
 		return nil, errors.Join(err, closeSegments(l.segments))
 	}
@@ -97,13 +95,13 @@ func CreateLog(d Disk, dir string, meta LogMeta) (*Log, error) {
 }
 
 // prepareLogDir makes sure that the finished log can be renamed to dir.
-func prepareLogDir(d Disk, dir string) error {
-	exists, err := LogExists(d, dir)
+func prepareLogDir(d disk.Disk, dir string) error {
+	exists, err := Exists(d, dir)
 	if err != nil {
 		return err
 	}
 	if exists {
-		return fmt.Errorf("%w: %s", ErrLogExists, dir)
+		return fmt.Errorf("%w: %s", ErrExists, dir)
 	}
 	if err := d.MakeDir(path.Dir(dir)); err != nil {
 		return fmt.Errorf("make the parent of the log: %w", err)
@@ -116,7 +114,7 @@ func prepareLogDir(d Disk, dir string) error {
 		return fmt.Errorf("list the directory of the log: %w", err)
 	}
 	if len(names) > 0 {
-		return fmt.Errorf("%w: %s", ErrLogDirNotEmpty, dir)
+		return fmt.Errorf("%w: %s", ErrDirNotEmpty, dir)
 	}
 	if err := d.Remove(dir); err != nil {
 		return fmt.Errorf("remove the empty directory of the log: %w", err)
@@ -133,7 +131,7 @@ func (l *Log) build(temporary string) (err error) {
 		return err
 	}
 	tail := l.tail()
-	if tail.file, err = prepareSegment(l.disk, path.Join(temporary, tail.name()), l.segmentBytes); err != nil {
+	if tail.file, err = PrepareSegment(l.disk, path.Join(temporary, tail.name()), l.segmentBytes); err != nil {
 		return err
 	}
 	if err := l.fillSegment(tail, disk.CreateFile); err != nil {
@@ -181,7 +179,7 @@ func (l *Log) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
 		if index == 0 || index > l.last+1 {
 			return l.fail(fmt.Errorf("raftactor: entry %d appended behind entry %d", index, l.last))
 		}
-		if err := l.makeRoom(int64(entryBytes(entry))); err != nil {
+		if err := l.ensureSpace(int64(EntryBytes(entry))); err != nil {
 			return err
 		}
 		l.encoder.entry(entry)
@@ -190,7 +188,7 @@ func (l *Log) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
 	if hs == nil || hs.GetTerm() == 0 && hs.GetVote() == 0 && hs.GetCommit() == 0 {
 		return nil
 	}
-	if err := l.makeRoom(entryOverheadBytes); err != nil {
+	if err := l.ensureSpace(EntryOverheadBytes); err != nil {
 		return err
 	}
 	l.state.set(hs)
@@ -198,9 +196,9 @@ func (l *Log) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
 	return nil
 }
 
-// makeRoom begins the next segment when a record of at most that many bytes would not fit into this one. What is
+// ensureSpace begins the next segment when a record of at most that many bytes would not fit into this one. What is
 // buffered is written to this one.
-func (l *Log) makeRoom(bytes int64) error {
+func (l *Log) ensureSpace(bytes int64) error {
 	if l.offset+int64(len(l.encoder.buf))+bytes <= l.reserved || !l.mayCut() {
 		return nil
 	}
@@ -213,7 +211,7 @@ func (l *Log) makeRoom(bytes int64) error {
 	return l.cut()
 }
 
-// mayCut reports whether the next segment can begin without a search for space, or if nobody else looks for it.
+// mayCut reports whether a spare is ready or the log creates its own segments.
 func (l *Log) mayCut() bool { return l.spare != nil || !l.supplied }
 
 // Flush writes what is buffered, with one write, and cuts the segment when that passed its size.
@@ -232,7 +230,7 @@ func (l *Log) Flush() error {
 		}
 		l.reserved = end
 	}
-	done := l.meter.startWrite(len(l.encoder.buf))
+	done := l.meter.StartWrite(len(l.encoder.buf))
 	if _, err := l.tail().file.WriteAt(l.encoder.buf, l.offset); err != nil {
 		return l.fail(fmt.Errorf("write the log: %w", err))
 	}
@@ -250,16 +248,17 @@ func (l *Log) Flush() error {
 }
 
 // Sync makes everything appended so far durable.
-func (l *Log) Sync() error { return l.sync(disk.Append) }
+func (l *Log) Sync() error { return l.SyncAt(disk.Append) }
 
-func (l *Log) sync(point disk.Point) error {
+// SyncAt is Sync with the reason that is passed to the disk.
+func (l *Log) SyncAt(point disk.Point) error {
 	if err := l.Flush(); err != nil {
 		return err
 	}
 	if !l.unsynced {
 		return nil
 	}
-	done := l.meter.startSync()
+	done := l.meter.StartSync()
 	if err := l.tail().file.Sync(point); err != nil {
 		return l.fail(err)
 	}
@@ -270,19 +269,19 @@ func (l *Log) sync(point disk.Point) error {
 
 // AppendSnapshot records that the state up to r.Index is durable elsewhere, and syncs. r.Index must be at or below the
 // commit index of the last hard state, else the record does not count at the next start.
-func (l *Log) AppendSnapshot(r SnapshotRecord) error { return l.appendSnapshot(r, nil) }
+func (l *Log) AppendSnapshot(r SnapshotRecord) error { return l.AppendSnapshotWithState(r, nil) }
 
-// appendSnapshot writes the record and, right behind it, a hard state. A record ahead of the last entry is that of a
-// snapshot from the leader: the log goes on behind it.
-func (l *Log) appendSnapshot(r SnapshotRecord, hs *raftpb.HardState) error {
+// AppendSnapshotWithState is AppendSnapshot followed by a hard state, which may be nil, under the same sync. A snapshot
+// from the leader needs one that commits r.Index; the log then continues after that index.
+func (l *Log) AppendSnapshotWithState(r SnapshotRecord, hs *raftpb.HardState) error {
 	if l.failed != nil {
 		return l.failed
 	}
 	if r.Index > 0 && r.ConfState == nil {
 		return l.fail(errSnapshotFields)
 	}
-	// Room for both: the head of a new segment between them would hold an older hard state, which voids the record.
-	if err := l.makeRoom(int64(2*entryOverheadBytes + protobuf.Size(r.ConfState))); err != nil {
+	// Space for both: the head of a new segment between them would hold an older hard state, which voids the record.
+	if err := l.ensureSpace(int64(2*EntryOverheadBytes + protobuf.Size(r.ConfState))); err != nil {
 		return err
 	}
 	if err := l.encoder.snapshot(r); err != nil {
@@ -292,18 +291,17 @@ func (l *Log) appendSnapshot(r SnapshotRecord, hs *raftpb.HardState) error {
 	if err := l.Append(hs, nil); err != nil {
 		return err
 	}
-	return l.sync(disk.SnapRecord)
+	return l.SyncAt(disk.SnapRecord)
 }
 
-// cut ends the last segment and starts the next, all of what is buffered being written. The order makes every crash in
-// between harmless: the old segment is whole and durable before the next exists, and the next one's head is durable
-// before it gets a segment's name, so only the end of the last segment can ever be torn.
+// cut ends the last segment and starts the next. The buffer must be empty. The old segment is synced first, and the new
+// one is synced before it is renamed, so a crash can tear only the tail of the last segment.
 func (l *Log) cut() error {
 	tail := l.tail()
 	if err := tail.file.Truncate(l.offset); err != nil {
 		return l.fail(fmt.Errorf("end a segment: %w", err))
 	}
-	done := l.meter.startSync()
+	done := l.meter.StartSync()
 	if err := tail.file.Sync(disk.CutTail); err != nil {
 		return l.fail(err)
 	}
@@ -333,10 +331,10 @@ func (l *Log) cut() error {
 	return nil
 }
 
-// nextFile gives the next segment its file: the spare, or one that is prepared now.
+// nextFile assigns the spare to the next segment, or prepares a file now.
 func (l *Log) nextFile(next *segment, temporary string) (err error) {
 	if next.file, l.spare = l.spare, nil; next.file == nil {
-		next.file, err = prepareSegment(l.disk, temporary, l.segmentBytes)
+		next.file, err = PrepareSegment(l.disk, temporary, l.segmentBytes)
 	}
 	return err
 }
@@ -347,8 +345,7 @@ func (l *Log) fail(err error) error {
 	return err
 }
 
-// Release gives up the segments that a start at the snapshot record for upTo does not read. That record must be
-// durable. The segment that holds the entry behind upTo, and all after it, stay.
+// Release closes the segments that are not needed to recover from the snapshot record at upTo, which must be durable.
 func (l *Log) Release(upTo proto.Index) error {
 	keep := 0
 	for i := range l.segments {
@@ -362,9 +359,8 @@ func (l *Log) Release(upTo proto.Index) error {
 	return err
 }
 
-// Purge deletes released segments, oldest first, while the log has more than keep. It stops at the first error, which
-// harms nothing: the next purge tries again. The removals are not synced: segments that come back after a crash, also
-// with a gap between them, are older than what a start needs.
+// Purge deletes released segments, oldest first, while the log has more than keep segments. It may be retried after an
+// error. Deletions are not synced: recovery does not need the segments that reappear after a crash.
 func (l *Log) Purge(keep int) error {
 	for len(l.released) > 0 && len(l.released)+len(l.segments) > keep {
 		if err := l.disk.Remove(path.Join(l.dir, l.released[0].name())); err != nil {
@@ -378,8 +374,16 @@ func (l *Log) Purge(keep int) error {
 // Last is the index of the last entry appended, durable or not.
 func (l *Log) Last() proto.Index { return l.last }
 
-// Close makes durable what was appended, and gives up the locks and the spare. After a failure it only gives up the
-// locks.
+// Commit returns the commit index of the last hard state appended, durable or not.
+func (l *Log) Commit() proto.Index { return proto.Index(l.state.commit) }
+
+// Released returns the number of released segments that Purge has not deleted yet.
+func (l *Log) Released() int { return len(l.released) }
+
+// Dir returns the log's directory.
+func (l *Log) Dir() string { return l.dir }
+
+// Close syncs the log, deletes the spare and unlocks the segments. After a permanent error it only unlocks them.
 func (l *Log) Close() error {
 	var err error
 	if l.failed == nil {
@@ -393,5 +397,5 @@ func (l *Log) Close() error {
 	return err
 }
 
-// errLogClosed is what a closed log answers; using it is a mistake of the caller.
+// errLogClosed is returned by any use after Close.
 var errLogClosed = errors.New("raftactor: the log is closed")

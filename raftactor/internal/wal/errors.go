@@ -1,0 +1,44 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Errors of opening, creating and reading files. Package raftactor exports the same values.
+var (
+	// ErrNoSpace means that the disk has no space for more records.
+	ErrNoSpace = errors.New("etcdserver: no space left on the disk of the log, request refused")
+	// ErrDamaged means that the log is corrupt in a way that no crash explains. A LogDamage always wraps it.
+	ErrDamaged = errors.New("raftactor: the log is damaged")
+	// ErrMissing means that the directory holds no segment.
+	ErrMissing = errors.New("raftactor: no log in the directory")
+	// ErrExists means that Create was called for a directory that already holds a log.
+	ErrExists = errors.New("raftactor: the directory already holds a log")
+	// ErrDirNotEmpty means that Create was called for a directory with foreign files in it, which the rename of
+	// the finished log would have to delete.
+	ErrDirNotEmpty = errors.New("raftactor: the directory of the log holds other files")
+	// ErrNoSnapshotFile means that no readable .snap file was found.
+	ErrNoSnapshotFile = errors.New("raftactor: no snapshot file")
+	// ErrSnapshotFileDamaged means that a .snap file fails its checksum or cannot be decoded.
+	ErrSnapshotFileDamaged = errors.New("raftactor: the snapshot file is damaged")
+)
+
+// LogDamage describes a corruption. It wraps ErrDamaged.
+type LogDamage struct {
+	// File is the path of the segment.
+	File string
+	// Offset is the position of the record in the file, in bytes.
+	Offset int64
+	// Reason says what is wrong there.
+	Reason string
+}
+
+// Error names the place, the reason and what an operator can do.
+func (d *LogDamage) Error() string {
+	return fmt.Sprintf("%v: file %s, offset %d: %s; restore this member from a snapshot, or remove it from the cluster "+
+		"and add it again with an empty data directory", ErrDamaged, d.File, d.Offset, d.Reason)
+}
+
+// Unwrap makes errors.Is(err, ErrDamaged) true.
+func (d *LogDamage) Unwrap() error { return ErrDamaged }

@@ -1,0 +1,32 @@
+package wal
+
+import "go.etcd.io/raft/v3/raftpb"
+
+const (
+	// RecordBytesMax bounds one record. It is etcd's limit for a raft message, and far below the length that a flipped
+	// high bit produces.
+	RecordBytesMax = 512 << 20
+	// EntryOverheadBytes bounds what an entry takes beyond its data, on disk and in memory. A hard state fits in it too.
+	EntryOverheadBytes = 96
+	// AppliedBytesMax bounds the already applied entries that Open returns for the sake of slow followers.
+	AppliedBytesMax = 64 << 20
+
+	// segmentBytes is the preallocated size of a segment, the same as etcd's.
+	segmentBytes = 64_000_000
+	// segmentHeadBytesMax bounds the records that every segment begins with: checksum, metadata, hard state.
+	segmentHeadBytesMax = 256
+	// A spare is wanted once 1/spareAtPart of a segment is used. An idle member thus occupies only one segment, and a
+	// busy one has three quarters of a segment to prepare the next.
+	spareAtPart = 4
+	// Space.Reserve is 1/logReservePart of a segment, 4 MB. Its last quarter lasts for thousands of elections.
+	logReservePart = 16
+	// sectorBytes is the unit that a disk writes atomically. A torn record lacks at least one sector.
+	sectorBytes = 512
+	// writeBufferBytesKept is the largest write buffer that is reused, so that one huge batch does not pin its memory.
+	writeBufferBytesKept = 8 << 20
+	// readWindowBytes is the size of the read buffer. It grows for a longer record.
+	readWindowBytes = 1 << 20
+)
+
+// EntryBytes returns an upper bound of the space that an entry takes.
+func EntryBytes(e *raftpb.Entry) uint64 { return uint64(len(e.Data)) + EntryOverheadBytes }

@@ -1,0 +1,250 @@
+package wal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+
+	"go.etcd.io/raft/v3/raftpb"
+	protobuf "google.golang.org/protobuf/proto"
+)
+
+// Recovered is what Open read.
+type Recovered struct {
+	Meta LogMeta
+	// Start is the last valid snapshot record: its index is at or below HardState's commit.
+	Start SnapshotRecord
+	// HardState is the last one in the log, nil if there is none.
+	HardState *raftpb.HardState
+	// Entries follow After without a gap. They belong to the caller.
+	Entries []*raftpb.Entry
+	// After and AfterTerm identify the entry before Entries. That is Start, unless applied entries were omitted.
+	After     proto.Index
+	AfterTerm proto.Term
+	// Repaired means that a torn tail, or the record of an incompletely installed snapshot, was truncated.
+	Repaired bool
+	// Uncopied means that the disk was too full for the .broken copy.
+	Uncopied bool
+}
+
+// Last returns the index of the last entry, or After if there is none.
+func (r *Recovered) Last() proto.Index { return r.After + proto.Index(len(r.Entries)) }
+
+// AddedBy reports whether the log shows that its own member was in the cluster at index. It is false for a member that
+// joined later and is still replaying what happened before.
+func (r *Recovered) AddedBy(index proto.Index) bool {
+	self := uint64(r.Meta.Member)
+	if conf := r.Start.ConfState; slices.Contains(conf.GetVoters(), self) || slices.Contains(conf.GetLearners(), self) {
+		return r.Start.Index <= index
+	}
+	return slices.ContainsFunc(r.Entries, func(e *raftpb.Entry) bool {
+		var cc raftpb.ConfChange
+		return e.GetType() == raftpb.EntryConfChange && e.GetIndex() <= uint64(index) &&
+			protobuf.Unmarshal(e.GetData(), &cc) == nil && cc.GetNodeId() == self
+	})
+}
+
+// Open locks and reads the log in dir and opens it for appending. It truncates a torn tail, after copying the segment
+// to a .broken file. It returns a LogDamage for corruption, disk.ErrLocked if another process has the log open, and
+// ErrMissing if there is none.
+//
+// applied is the database's consistent index. Only the newest committed entries up to it are returned, at most
+// AppliedBytesMax of them, so that a restart needs no more memory than the run before it.
+//
+// Everything returned is durable. A killed process may have left unsynced records in the page cache, so Open syncs the
+// last segment, the directory and its parent.
+func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
+	log, recovered, err := load(d, dir, applied)
+	if err != nil {
+		return nil, nil, err
+	}
+	if recovered.Uncopied, err = log.resume(recovered.Repaired); err == nil {
+		err = log.Release(recovered.Start.Index)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, closeSegments(log.segments))
+	}
+	return log, recovered, nil
+}
+
+// Inspect reads a log as Open does, but writes nothing: Repaired means that Open would truncate its tail.
+func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
+	log, recovered, err := load(d, dir, applied)
+	if err != nil {
+		return nil, err
+	}
+	if err := closeSegments(log.segments); err != nil {
+		return nil, err
+	}
+	return recovered, nil
+}
+
+// load locks and reads all segments without changing them. The log is positioned after the last valid record.
+func load(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
+	segments, err := listSegments(d, dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(segments) == 0 {
+		return nil, nil, fmt.Errorf("%w: %s", ErrMissing, dir)
+	}
+	if err := openSegments(d, dir, segments); err != nil {
+		return nil, nil, err
+	}
+	reader := logReader{dir: dir, collect: newLogCollector(segments[0].first)}
+	reader.collect.applied = applied
+	recovered, err := reader.read(segments)
+	if err != nil {
+		return nil, nil, errors.Join(err, closeSegments(segments))
+	}
+	recovered.Repaired = reader.torn
+	log := &Log{
+		disk: d, dir: dir, meta: reader.meta, segmentBytes: segmentBytesOf(d), segments: segments, meter: noMeter{},
+		offset: reader.end, last: recovered.Last(), encoder: recordEncoder{crc: reader.crc},
+	}
+	log.state.set(recovered.HardState)
+	return log, recovered, nil
+}
+
+// logReader reads all segments in order.
+type logReader struct {
+	dir     string
+	collect logCollector
+	crc     uint32
+	meta    []byte // data of the metadata records, nil before the first
+	// segment is the position of the current segment in the list.
+	segment int
+	// end is the offset in the last segment after the last valid record.
+	end int64
+	// torn means that the last segment must be truncated at end.
+	torn bool
+}
+
+func (l *logReader) read(segments []segment) (*Recovered, error) {
+	var scanner *segmentScanner
+	for i := range segments {
+		var err error
+		name := path.Join(l.dir, segments[i].name())
+		scanner, err = newSegmentScanner(segments[i].file, name, i == len(segments)-1)
+		if err != nil {
+			return nil, err
+		}
+		l.segment = i
+		if err := l.readSegment(scanner); err != nil {
+			return nil, err
+		}
+	}
+	l.end = scanner.offset
+	if place, ok := l.collect.cutAt(l.segment); ok {
+		l.end, l.crc, l.torn = place.offset, place.crc, true
+	}
+	recovered, err := l.collect.finish()
+	if err != nil {
+		return nil, scanner.damage("%v", err)
+	}
+	if recovered.Meta, err = decodeMeta(l.meta); err != nil {
+		return nil, scanner.damage("%v", err)
+	}
+	return recovered, nil
+}
+
+// readSegment reads one segment to its end.
+func (l *logReader) readSegment(s *segmentScanner) error {
+	for count := 0; ; count++ {
+		raw, frame, v, err := s.next()
+		if err != nil {
+			return err
+		}
+		if v != frameFound {
+			// A segment gets its name after its head was synced, so the head cannot be missing.
+			if count < 2 {
+				return s.damage("the segment's head is missing")
+			}
+			l.torn = v == tornTail
+			return nil
+		}
+		place := recordPos{segment: l.segment, offset: s.offset, crc: l.crc}
+		if err := l.checkSum(raw, count == 0); err != nil {
+			v, err := s.classifyBad(raw.whole, err)
+			if err != nil {
+				return err
+			}
+			l.torn = v == tornTail
+			return s.headless(count)
+		}
+		if err := l.take(raw, count, place); err != nil {
+			return s.damage("%s record: %v", raw.kind, err)
+		}
+		s.advance(frame)
+	}
+}
+
+// headless reports corruption if the segment lacks a valid checksum or metadata record.
+func (s *segmentScanner) headless(records int) error {
+	if records < 2 {
+		return s.damage("the segment's head is damaged")
+	}
+	return nil
+}
+
+// checkSum verifies the running checksum. The oldest segment supplies its initial value.
+func (l *logReader) checkSum(raw rawRecord, head bool) error {
+	if head {
+		if raw.kind != recordCRC || raw.hasData {
+			return errRecordHeader
+		}
+		if l.segment == 0 {
+			l.crc = raw.crc
+		}
+	}
+	sum := crc32.Update(l.crc, crcTable, raw.data)
+	if sum != raw.crc {
+		return errChecksum
+	}
+	l.crc = sum
+	return nil
+}
+
+// take decodes a record and passes it to the collector. count is its position in the segment.
+func (l *logReader) take(raw rawRecord, count int, place recordPos) error {
+	if (raw.kind == recordCRC) != (count == 0) || (raw.kind == recordMetadata) != (count == 1) {
+		return errors.New("the record is out of place")
+	}
+	switch raw.kind {
+	case recordCRC:
+		return nil
+	case recordMetadata:
+		if l.meta == nil {
+			l.meta = append([]byte{}, raw.data...)
+		}
+		if !bytes.Equal(l.meta, raw.data) {
+			return errors.New("the segments belong to different members")
+		}
+		return nil
+	case recordEntry:
+		entry, err := decodeEntry(raw.data)
+		if err != nil {
+			return err
+		}
+		return l.collect.entry(entry)
+	case recordState:
+		hs, err := decodeHardState(raw.data)
+		if err != nil {
+			return err
+		}
+		return l.collect.hardState(hs)
+	case recordSnapshot:
+		record, err := decodeSnapshotRecord(raw.data)
+		if err != nil {
+			return err
+		}
+		return l.collect.snapshot(record, place)
+	}
+	return errors.New("the type is none that a writer writes")
+}

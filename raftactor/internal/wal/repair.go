@@ -1,0 +1,107 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"troupe/raftactor/disk"
+)
+
+// resume prepares the last segment for appending and syncs everything that was read. uncopied means that a torn tail
+// was truncated without a copy.
+func (l *Log) resume(torn bool) (uncopied bool, err error) {
+	for number := range uint64(2) {
+		// A segment that was prepared and never named; not worth 64 MB.
+		left := path.Join(l.dir, nextSegmentTemporary(number))
+		if err := l.disk.RemoveAll(left); err != nil {
+			return false, fmt.Errorf("remove an unfinished segment: %w", err)
+		}
+	}
+	if torn {
+		if uncopied, err = l.repairTail(); err != nil {
+			return false, err
+		}
+	}
+	if err := l.reserveTail(); err != nil {
+		return false, err
+	}
+	if err := l.tail().file.Sync(disk.Open); err != nil {
+		return false, err
+	}
+	if err := l.disk.SyncDir(l.dir, disk.OpenDir); err != nil {
+		return false, err
+	}
+	return uncopied, l.disk.SyncDir(path.Dir(l.dir), disk.OpenParent)
+}
+
+// repairTail copies the last segment and truncates its torn tail. The tail was never acknowledged, so the
+// copy is skipped on a full disk.
+func (l *Log) repairTail() (uncopied bool, err error) {
+	tail := l.tail()
+	name := path.Join(l.dir, tail.name())
+	size, err := tail.file.Size()
+	if err != nil {
+		return false, fmt.Errorf("size of %s: %w", name, err)
+	}
+	err = copyFile(l.disk, tail.file, name+brokenSuffix, size)
+	if disk.Full(err) {
+		uncopied, err = true, l.disk.RemoveAll(name+brokenSuffix)
+	}
+	if err != nil {
+		return false, fmt.Errorf("keep a copy of the torn segment: %w", err)
+	}
+	if err := tail.file.Truncate(l.offset); err != nil {
+		return false, fmt.Errorf("cut off the torn tail: %w", err)
+	}
+	return uncopied, nil
+}
+
+// reserveTail preallocates the rest of the last segment, in case it was copied or truncated. On a full disk it settles
+// for the reserve.
+func (l *Log) reserveTail() error {
+	l.reserved = max(l.segmentBytes, l.offset)
+	err := l.tail().file.Preallocate(l.reserved)
+	if disk.Full(err) {
+		l.reserved = l.offset + max(l.segmentBytes/logReservePart, segmentHeadBytesMax)
+		err = l.tail().file.Preallocate(l.reserved)
+	}
+	if disk.Full(err) {
+		return fmt.Errorf("%w: the log has no room for what a start must write: free %d bytes on the disk of %s (%w)",
+			ErrNoSpace, l.segmentBytes, l.dir, err)
+	}
+	if err != nil {
+		return fmt.Errorf("preallocate: %w", err)
+	}
+	return nil
+}
+
+// copyFile copies the first size bytes of a file to a new one and syncs it.
+func copyFile(d disk.Disk, from disk.File, to string, size int64) error {
+	file, err := d.Create(to)
+	if err != nil {
+		return err
+	}
+	err = copyBytes(from, file, size)
+	if err == nil {
+		err = file.Sync(disk.Broken)
+	}
+	return errors.Join(err, file.Close())
+}
+
+func copyBytes(from, to disk.File, size int64) error {
+	buf := make([]byte, min(size, readWindowBytes))
+	for offset := int64(0); offset < size; {
+		part := buf[:min(int64(len(buf)), size-offset)]
+		if n, err := from.ReadAt(part, offset); n < len(part) {
+			return err
+		}
+		if !allZero(part) {
+			if _, err := to.WriteAt(part, offset); err != nil {
+				return err
+			}
+		}
+		offset += int64(len(part))
+	}
+	return to.Truncate(size)
+}

@@ -1,0 +1,83 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+// PrepareSegment creates, locks and preallocates a segment file, and removes it on error. It may run concurrently with
+// the methods of a Log.
+func PrepareSegment(d disk.Disk, name string, bytes int64) (disk.File, error) {
+	file, err := d.Create(name)
+	if err != nil {
+		return nil, fmt.Errorf("create a segment: %w", err)
+	}
+	if err = file.Lock(); err == nil {
+		err = file.Preallocate(bytes)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("prepare a segment: %w", err), file.Close(), d.Remove(name))
+	}
+	return file, nil
+}
+
+// UseSpares sets whether the caller supplies new segments through SetSpare. If so, the log never creates one during an
+// append: without a spare, the current segment grows past its size.
+func (l *Log) UseSpares(on bool) { l.supplied = on }
+
+// SegmentBytes returns the size to preallocate for a spare.
+func (l *Log) SegmentBytes() int64 { return l.segmentBytes }
+
+// WantsSpare reports whether it is time to prepare the next segment.
+func (l *Log) WantsSpare() bool {
+	return l.spare == nil && l.failed == nil && l.offset*spareAtPart >= l.segmentBytes
+}
+
+// SparePath is the name of the next segment's file until it is in use.
+func (l *Log) SparePath() string { return path.Join(l.dir, nextSegmentTemporary(l.tail().number+1)) }
+
+// SetSpare makes a file from PrepareSegment, under SparePath, the next segment.
+func (l *Log) SetSpare(file disk.File) { l.spare = file }
+
+// dropSpare deletes the spare. It holds nothing, and the next start would delete it.
+func (l *Log) dropSpare() {
+	if l.spare == nil {
+		return
+	}
+	_ = l.spare.Close()
+	_ = l.disk.Remove(l.SparePath())
+	l.spare = nil
+}
+
+// Space describes the preallocated space of a log. Sizes are in bytes, with entries counted as by EntryBytes.
+type Space struct {
+	// Free can still be appended even if the disk is full.
+	Free int64
+	// Reserve is how much of Free the caller should hold back for elections and for requests that free space.
+	Reserve int64
+	// PerSegment is the capacity of an empty segment.
+	PerSegment int64
+	// ReleaseAt is the lowest index at which Release would release a segment, or 0 if there is none.
+	ReleaseAt proto.Index
+}
+
+// Space returns the space left after everything appended so far.
+func (l *Log) Space() Space {
+	s := Space{
+		Free:       l.reserved - l.offset - int64(len(l.encoder.buf)),
+		Reserve:    l.segmentBytes / logReservePart,
+		PerSegment: l.segmentBytes - segmentHeadBytesMax,
+	}
+	if l.spare != nil {
+		// Not the sum: an entry that does not fit into the current segment leaves the rest of it unused.
+		s.Free = max(s.Free, s.PerSegment)
+	}
+	if len(l.segments) > 1 {
+		s.ReleaseAt = l.segments[1].first
+	}
+	return s
+}

@@ -1,0 +1,76 @@
+package raftactor
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+	"troupe/raftactor/internal/wal"
+)
+
+// The WAL and .snap files, for use before the actors start and by offline tools. Package internal/wal has the formats.
+type (
+	// Log is an open WAL. It is not safe for concurrent use.
+	Log = wal.Log
+	// LogMeta identifies the member and cluster that a WAL belongs to.
+	LogMeta = wal.LogMeta
+	// SnapshotRecord states that everything up to its index is durable outside the WAL.
+	SnapshotRecord = wal.SnapshotRecord
+	// Recovered is the state read from a WAL.
+	Recovered = wal.Recovered
+	// LogDamage reports the file, offset and kind of a corruption. It wraps ErrLogDamaged.
+	LogDamage = wal.LogDamage
+)
+
+// Errors of the WAL and .snap files. They prevent a start and never reach a client.
+var (
+	// ErrLogLocked means that another process has the WAL open.
+	ErrLogLocked = disk.ErrLocked
+	// ErrLogDamaged means that the WAL is corrupt in a way that no crash explains.
+	ErrLogDamaged = wal.ErrDamaged
+	// ErrLogMissing means that the directory holds no segment.
+	ErrLogMissing = wal.ErrMissing
+	// ErrLogExists means that CreateLog found a WAL in the directory.
+	ErrLogExists = wal.ErrExists
+	// ErrLogDirNotEmpty means that CreateLog found other files in the directory.
+	ErrLogDirNotEmpty = wal.ErrDirNotEmpty
+	// ErrNoSnapshotFile means that no readable .snap file was found.
+	ErrNoSnapshotFile = wal.ErrNoSnapshotFile
+	// ErrSnapshotFileDamaged means that a .snap file fails its checksum or cannot be decoded.
+	ErrSnapshotFileDamaged = wal.ErrSnapshotFileDamaged
+)
+
+// LogExists reports whether dir holds at least one WAL segment.
+func LogExists(d Disk, dir string) (bool, error) { return wal.Exists(d, dir) }
+
+// CreateLog atomically creates the WAL of a new member in dir, which must be missing or empty.
+func CreateLog(d Disk, dir string, meta LogMeta) (*Log, error) { return wal.Create(d, dir, meta) }
+
+// OpenLog is OpenLogBehind for an empty database.
+func OpenLog(d Disk, dir string) (*Log, *Recovered, error) { return wal.Open(d, dir, 0) }
+
+// OpenLogBehind reads a WAL, repairs a torn tail and opens it for appending. Everything it returns is durable. To
+// bound memory it may omit old committed entries up to applied, the database's consistent index.
+func OpenLogBehind(d Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
+	return wal.Open(d, dir, applied)
+}
+
+// InspectLog reads a WAL as OpenLogBehind does, but writes nothing: Repaired means that a start would cut off its tail.
+func InspectLog(d Disk, dir string, applied proto.Index) (*Recovered, error) {
+	return wal.Inspect(d, dir, applied)
+}
+
+// SaveSnapFile writes a .snap file atomically and durably. It may be retried after an error for which disk.Full holds.
+func SaveSnapFile(d Disk, dir string, s *raftpb.Snapshot) error { return wal.SaveSnapFile(d, dir, s) }
+
+// ReadSnapFile reads one .snap file. It returns ErrSnapshotFileDamaged for a corrupt one.
+func ReadSnapFile(d Disk, name string) (*raftpb.Snapshot, error) { return wal.ReadSnapFile(d, name) }
+
+// ListSnapFiles returns the names of the .snap files in dir, newest first.
+func ListSnapFiles(d Disk, dir string) ([]string, error) { return wal.ListSnapFiles(d, dir) }
+
+// LoadSnapFile reads the newest intact .snap file, or returns ErrNoSnapshotFile. It renames newer, corrupt ones.
+func LoadSnapFile(d Disk, dir string) (*raftpb.Snapshot, error) { return wal.LoadSnapFile(d, dir) }
+
+// PurgeSnapFiles deletes all but the newest keep .snap files. It must not run concurrently with SaveSnapFile.
+func PurgeSnapFiles(d Disk, dir string, keep int) error { return wal.PurgeSnapFiles(d, dir, keep) }
