@@ -38,6 +38,20 @@ const protoactor = "github.com/asynkron/protoactor-go"
 // rooms are the packages of the actors. They import actors, proto and outside libraries.
 var rooms = []string{"raftactor", "storeactor", "watchactor", "leaseactor", "authactor"}
 
+// gatewayLayers orders the gateway's packages. Each imports only its own sub-packages and lower layers.
+var gatewayLayers = [][]string{{"conn", "clusterview"}, {"admission"}, {"api"}, {"pages", "jsonapi"}}
+
+// gatewayLayer returns the package under gateway/internal that holds p, and its layer. One that is not listed is the
+// lowest, and package gateway the highest.
+func gatewayLayer(p string) (name string, layer int) {
+	rest, internal := strings.CutPrefix(p, "gateway/internal/")
+	if !internal {
+		return "", len(gatewayLayers)
+	}
+	name, _, _ = strings.Cut(rest, "/")
+	return name, slices.IndexFunc(gatewayLayers, func(names []string) bool { return slices.Contains(names, name) })
+}
+
 // protoactorBanned are names of the library that are broken or break our rules, with what to use instead.
 var protoactorBanned = map[string]string{
 	"NewFuture":                     "put an actors.Reply into the message",
@@ -204,7 +218,11 @@ func checkImport(file, imported string) string {
 	}
 	ours := strings.TrimPrefix(strings.TrimPrefix(imported, module), "/")
 	own := within(ours, room)
+	from, fromLayer := gatewayLayer(file)
+	to, toLayer := gatewayLayer(ours)
 	switch {
+	case room == "gateway" && own && from != to && toLayer >= fromLayer:
+		return fmt.Sprintf("imports %s, which is not lower in gatewayLayers: let package gateway pass it in", imported)
 	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto"):
 		return fmt.Sprintf("imports %s; a room imports only actors and proto: declare the small interface you need here "+
 			"and let cmd/node pass the other room's client in", imported)
@@ -411,6 +429,9 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"imports", "gateway/a.go", imports("troupe/cmd/node"), "cmd assembles the others"},
 		{"imports", "integration/a_test.go", imports("troupe/cmd/node"), ""},
 		{"imports", "cmd/node/a.go", imports("troupe/integration"), "integration holds tests only"},
+		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/pages/health"), ""},
+		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/jsonapi"), "not lower"},
+		{"imports", "gateway/internal/conn/a.go", imports("troupe/gateway"), "not lower"},
 		{"imports", "gateway/a.go", "package", "does not parse"},
 		{
 			"protoactor", "actors/a.go", imports(protoactor+"/actor") + "var _ = actor.NewFuture\n",
