@@ -36,7 +36,7 @@ func TestPages_AClientThatNeverReadsItsAnswersIsCutOff(t *testing.T) {
 		t.Errorf("it has asked %d thousand times and waits: %v", asked, err)
 	}
 	eventually(t, "the place and the handler are free", func() bool {
-		return e.gates.pages.Open() == 0 && e.conns.size() == 0 && e.pages.count.Load() == 0
+		return e.admission.Limits.HTTP.Open() == 0 && e.conns.size() == 0 && e.admission.Pages.Count() == 0
 	})
 }
 

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/actors"
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 )
 
@@ -37,13 +39,39 @@ func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
 		if status.Code(err) != codes.Internal || len(e.room.proposed()) > 0 {
 			t.Fatalf("%s: %v, %d proposals", method, err, len(e.room.proposed()))
 		}
-		eventually(t, "the call ends", func() bool { return e.gates.requests.inside()+e.gates.streams.inside() == 0 })
-		for _, g := range []*gate{&e.gates.requestBytes, &e.gates.controlBytes, &e.gates.txns} {
-			if g.inside() != 0 {
-				t.Errorf("%s leaves %d in %s", method, g.inside(), g.name)
+		eventually(t, "the call ends", func() bool {
+			return e.admission.Limits.Requests.Open()+e.admission.Limits.Streams.Open() == 0
+		})
+		for _, u := range e.admission.Usage() {
+			if u.Open != 0 {
+				t.Errorf("%s leaves %d in %s", method, u.Open, u.Name)
 			}
 		}
 	}
+}
+
+// fillRequests reserves all but left bytes of the requests' share, as another client.
+func fillRequests(t *testing.T, e *edge, left int64) (release func()) {
+	t.Helper()
+	r := e.admission.Session(t.Context()).Reservation(admission.Control)
+	if !r.Admit(e.admission.RequestBytesMax() - left) {
+		t.Fatal("the share is already full")
+	}
+	return r.Release
+}
+
+// reserved returns the reservation of a response.
+func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
+	credit := g.Credit(context.Background(), admission.Response)
+	return credit.Take(bytes)
+}
+
+// smallBudget leaves no reserve for counted requests, and makes responses above 4 KiB bulk.
+func smallBudget(c *Config) { c.AnswerBytesMax = 1 << 20 }
+
+// useClock runs the gateway actor by a clock.
+func useClock(c *Config, clock actors.Clock) {
+	c.Actors = actors.NewSystem(actors.Config{Clock: clock})
 }
 
 // resetStream is a call that its client cancels just as the response is queued. grpc-go never frees that response.
@@ -79,7 +107,7 @@ func TestBudgets_AResponseLostToACancellationLeaksNothing(t *testing.T) {
 		ctx, cancel := context.WithCancel(within(t))
 		stream := resetStream{ctx: ctx, cancel: cancel, codec: e.wire, request: request}
 		_ = e.methods[method].Handler(nil, stream)
-		if n := e.answers.numbers(); n.highWater == 0 || n.inUse != 0 {
+		if n := e.admission.Stats(); n.HighWater == 0 || n.ResponseBytes != 0 {
 			t.Errorf("%s: %+v", method, n)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 // The silent ones make room, one for each new connection, and it is counted and said.
 func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
+	const kind = "half_open_connection"
 	e := newReadyEdge(t, nil)
 	for range conn.PendingMax + 3 {
 		say(t, e.addr, "")
@@ -21,8 +22,8 @@ func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
 	}
 	eventually(t, "they are counted", func() bool {
 		_, page := get(t, e, "/metrics")
-		return strings.Contains(page, fmt.Sprintf("troupe_gateway_rejected_total{kind=%q} ", halfOpenKind)) &&
-			!strings.Contains(page, fmt.Sprintf("troupe_gateway_rejected_total{kind=%q} 0\n", halfOpenKind))
+		return strings.Contains(page, fmt.Sprintf("troupe_gateway_rejected_total{kind=%q} ", kind)) &&
+			!strings.Contains(page, fmt.Sprintf("troupe_gateway_rejected_total{kind=%q} 0\n", kind))
 	})
 	if !strings.Contains(e.log.String(), "silent longest") {
 		t.Errorf("the log says nothing: %s", e.log)
@@ -32,7 +33,7 @@ func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
 // A burst of clients of the JSON gateway passes by the places of probes: their connections stay, though they are idle
 // and there is room for one only.
 func TestJSON_ABurstOfClientsLeavesIdleProbesAlone(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max = 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 1 })
 	e.SetReady()
 	probe := say(t, e.addr, "")
 	wantServed(t, probe, aHealthRequest)
@@ -40,7 +41,7 @@ func TestJSON_ABurstOfClientsLeavesIdleProbesAlone(t *testing.T) {
 		c := openJSON(t, e, "/v3/kv/range", aRange, len(aRange))
 		wantServed(t, c, "")
 	}
-	if n := e.gates.json.Open(); n != 20 {
+	if n := e.admission.Limits.JSON.Open(); n != 20 {
 		t.Errorf("%d have places of the gateway's", n)
 	}
 	wantServed(t, probe, aHealthRequest)

@@ -13,6 +13,9 @@ import (
 	"troupe/proto"
 )
 
+// leasesNotedMax bounds the leases that a connection is remembered to have renewed, for the debug page.
+const leasesNotedMax = 128
+
 // ClientInfo is what one connection of a client is doing, for the debug page.
 type ClientInfo struct {
 	// ID numbers the connections of this process in the order in which they were accepted, from 1.
@@ -40,7 +43,7 @@ func (s *Server) Clients(max int) []ClientInfo {
 			continue // half open, or another member's
 		}
 		infos = append(infos, ClientInfo{ID: c.ID, Remote: c.RemoteAddr().String(), Since: c.Since,
-			Protocol: c.protocol(), Calls: int(c.calls.Load()), Streams: int(c.streams.Load()), BytesInFlight: c.claimed()})
+			Protocol: c.protocol(), Calls: int(c.Calls()), Streams: int(c.Streams()), BytesInFlight: c.Session.Unsent()})
 	}
 	slices.SortFunc(infos, func(a, b ClientInfo) int {
 		return cmp.Or(cmp.Compare(b.BytesInFlight, a.BytesInFlight), cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.ID, b.ID))
@@ -100,16 +103,6 @@ func (c *connection) notedLeases() []proto.LeaseID {
 	}
 	slices.Sort(ids)
 	return ids
-}
-
-// claimed is how many bytes of large answers the connection has.
-func (c *connection) claimed() (bytes int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for held := range c.claims {
-		bytes += held.left.Load()
-	}
-	return bytes
 }
 
 // protocol is what the connection speaks, as far as it is known.

@@ -2,10 +2,7 @@ package gateway
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,6 +12,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 )
 
@@ -22,7 +20,7 @@ func newTestCodec() *codec {
 	counter := func(name string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name})
 	}
-	return &codec{sent: counter("sent"), received: counter("received"), chunks: newChunkPool()}
+	return &codec{sent: counter("sent"), received: counter("received")}
 }
 
 // cut splits bytes into pieces at drawn places.
@@ -37,6 +35,7 @@ func cut(t *rapid.T, b []byte) [][]byte {
 }
 
 func TestCodec_SplicedAnswerIsTheOfficialMessage(t *testing.T) {
+	g := newEdge(t, nil).admission
 	rapid.Check(t, func(t *rapid.T) {
 		c := newTestCodec()
 		body := &pb.RangeResponse{More: rapid.Bool().Draw(t, "more"), Count: rapid.Int64().Draw(t, "count")}
@@ -57,12 +56,8 @@ func TestCodec_SplicedAnswerIsTheOfficialMessage(t *testing.T) {
 			term:     proto.Term(rapid.Uint64().Draw(t, "term"))}
 		released := 0
 		a := &answer{header: h, body: proto.Body{Pieces: cut(t, encoded), Release: func() { released++ }}}
-		ledger := newLedger(1 << 30)
-		if size := int64(a.body.Len()); rapid.Bool().Draw(t, "entered") {
-			if err := ledger.enter(context.Background(), size); err != nil {
-				t.Fatal(err)
-			}
-			a.entered = newClaim(context.Background(), ledger, size)
+		if rapid.Bool().Draw(t, "entered") {
+			a.entered = reserved(g, a.len())
 		}
 		out, err := c.Marshal(a)
 		if err != nil {
@@ -81,7 +76,7 @@ func TestCodec_SplicedAnswerIsTheOfficialMessage(t *testing.T) {
 		if released != 1 {
 			t.Fatalf("the body was released %d times", released)
 		}
-		if inUse, _ := ledger.inFlight(); inUse != 0 {
+		if inUse := g.Stats().ResponseBytes; inUse != 0 {
 			t.Fatalf("%d bytes are still entered after the buffers were freed", inUse)
 		}
 	})
@@ -131,17 +126,19 @@ func TestCodec_WatchFrameIsTheOfficialMessage(t *testing.T) {
 
 // TestCodec_StreamsShareTheBytesOfALargeEvent: what gRPC holds for clients that do not read is not a copy for each.
 func TestCodec_StreamsShareTheBytesOfALargeEvent(t *testing.T) {
+	g := newEdge(t, nil).admission
 	c := newTestCodec()
-	event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, 2*chunkBytes)}}
+	event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, chunkBytes)}}
 	large := encode(t, &pb.WatchResponse{Events: []*mvccpb.Event{event}})
 	head, value := large[:100], large[100:]
 	frame := &WatchFrame{Revision: 5, Events: [][]byte{head, value}}
-	out, err := c.Marshal(&answer{frame: frame, body: proto.Body{Pieces: frame.Events}})
+	out, err := c.Marshal(&answer{frame: frame, body: proto.Body{Pieces: frame.Events}, entered: reserved(g, len(large))})
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer out.Free()
 	last := out[len(out)-1].ReadOnlyData()
-	if &last[0] != &value[0] || len(last) != len(value) || len(out) != 2 {
+	if &last[0] != &value[0] || len(last) != len(value) || len(out) != 3 {
 		t.Errorf("%d buffers, the last with %d bytes that are not the event's own", len(out), len(last))
 	}
 }
@@ -165,6 +162,7 @@ func TestCodec_OrdinaryMessagesOfAllSizes(t *testing.T) {
 // TestCodec_AnswersTakeLittleMoreMemoryThanTheirBytes: clients that do not read make the member hold what gRPC was
 // given. The sizes are those around the steps of gRPC's buffer pool, which jumps from 32 KiB to 1 MiB, and around ours.
 func TestCodec_AnswersTakeLittleMoreMemoryThanTheirBytes(t *testing.T) {
+	g := newEdge(t, nil).admission
 	c := newTestCodec()
 	held := func(v any) (total int) {
 		t.Helper()
@@ -179,7 +177,7 @@ func TestCodec_AnswersTakeLittleMoreMemoryThanTheirBytes(t *testing.T) {
 		return total
 	}
 	for _, size := range []int{
-		answerBytesCounted, 5000, 17 << 10, chunkBytes - 100, chunkBytes, chunkBytes + 100, 50_000, lentBytesMin, 300_000,
+		admission.CountedBytesMin, 5000, 17 << 10, chunkBytes - 100, chunkBytes, chunkBytes + 100, 50_000, 300_000,
 	} {
 		most := 2*size + 2*chunkBytes
 		body := func() proto.Body { // a small part of the chunk it was written to
@@ -188,15 +186,13 @@ func TestCodec_AnswersTakeLittleMoreMemoryThanTheirBytes(t *testing.T) {
 		if n := held(&answer{bare: []byte{}, body: body()}); n > most {
 			t.Errorf("an answer of %d bytes holds %d", size, n)
 		}
-		l := newLedger(1 << 20)
-		l.enterNow(int64(size))
-		lent := &answer{bare: []byte{}, body: body(), entered: newClaim(t.Context(), l, int64(size))}
+		lent := &answer{bare: []byte{}, body: body(), entered: reserved(g, size)}
 		released := 0
 		lent.body.Release = func() { released++ }
 		if n := held(lent); n > most {
 			t.Errorf("an entered answer of %d bytes holds %d", size, n)
 		}
-		if inUse, _ := l.inFlight(); inUse != 0 || released != 1 {
+		if inUse := g.Stats().ResponseBytes; inUse != 0 || released != 1 {
 			t.Errorf("%d of %d bytes are still entered, released %d times", inUse, size, released)
 		}
 		if n := held(&pb.SnapshotResponse{Blob: make([]byte, size)}); n > most {
@@ -237,67 +233,5 @@ func TestCodec_RequestDoesNotAliasTheBuffer(t *testing.T) {
 	clear(encoded)
 	if string(got.Key) != "key" || string(got.Value) != "value" {
 		t.Fatalf("the request changed with the buffer: %q %q", got.Key, got.Value)
-	}
-}
-
-func TestLedger_ReadersWaitInOrderAndLargeOnesGoAlone(t *testing.T) {
-	l := newLedger(100)
-	ctx := context.Background()
-	if err := l.enter(ctx, 1000); err != nil { // larger than the bound: admitted alone
-		t.Fatal(err)
-	}
-	order := make(chan int, 2)
-	for i, size := range []int64{60, 10} {
-		go func() {
-			if err := l.enter(ctx, size); err != nil {
-				t.Error(err)
-			}
-			order <- i
-		}()
-		eventually(t, "the reader waits", func() bool { _, waiting := l.inFlight(); return waiting == i+1 })
-	}
-	l.leave(1000)
-	<-order
-	<-order
-	if inUse, waiting := l.inFlight(); inUse != 70 || waiting != 0 {
-		t.Fatalf("in use %d, waiting %d", inUse, waiting)
-	}
-	// A small one does not overtake a large one that waits.
-	done := make(chan struct{})
-	go func() { _ = l.enter(ctx, 90); close(done) }()
-	eventually(t, "the large reader waits", func() bool { _, waiting := l.inFlight(); return waiting == 1 })
-	short, cancel := context.WithTimeout(ctx, time.Millisecond)
-	defer cancel()
-	if err := l.enter(short, 1); err == nil {
-		t.Fatal("a small reader overtook a large one")
-	}
-	l.leave(70)
-	<-done
-	l.leave(90)
-	if inUse, waiting := l.inFlight(); inUse != 0 || waiting != 0 {
-		t.Fatalf("in use %d, waiting %d", inUse, waiting)
-	}
-}
-
-func TestLedger_RefusesWhenTooManyWait(t *testing.T) {
-	l := newLedger(10)
-	l.waiting = 1
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	if err := l.enter(ctx, 10); err != nil {
-		t.Fatal(err)
-	}
-	gone := make(chan error, 1)
-	go func() { gone <- l.enter(ctx, 10) }()
-	eventually(t, "one waits", func() bool { _, waiting := l.inFlight(); return waiting == 1 })
-	if err := l.enter(ctx, 1); !errors.Is(err, ErrTooManyAnswers) {
-		t.Fatalf("got %v", err)
-	}
-	cancel()
-	if err := <-gone; !errors.Is(err, context.Canceled) {
-		t.Fatalf("got %v", err)
-	}
-	if _, waiting := l.inFlight(); waiting != 0 {
-		t.Fatal("a reader that gave up still waits")
 	}
 }

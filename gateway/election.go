@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 )
 
@@ -139,12 +140,11 @@ func (s *Server) leaderAnswer(ctx context.Context, revision int64, leader *mvccp
 		return nil, err
 	}
 	out := &answer{header: s.header(proto.Revision(revision)), body: proto.Body{Pieces: [][]byte{body}}}
-	if size := int64(len(body)); size >= answerBytesCounted {
-		if err := s.answers.enter(ctx, size); err != nil {
-			return nil, err
-		}
-		out.entered = newClaim(ctx, s.answers, size)
+	credit := s.admission.Credit(ctx, admission.Response)
+	if err := credit.Reserve(ctx, len(body)); err != nil {
+		return nil, err
 	}
+	out.entered = credit.Take(len(body))
 	return out, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"troupe/gateway/internal/admission"
 )
 
 // The gateway's own errors: what its checks and limits refuse. The texts are for logs; clients get the wire status of
@@ -23,9 +25,9 @@ var (
 	// ErrNotForLearner refuses what a learner does not serve.
 	ErrNotForLearner = errors.New("gateway: rpc not supported for learner")
 	// ErrTooManyAnswers refuses a read while too many large answers wait for memory.
-	ErrTooManyAnswers = errors.New("gateway: too many large answers in flight")
+	ErrTooManyAnswers = admission.ErrTooManyAnswers
 	// ErrTooManyCalls refuses a call while as many of its kind, or on its connection, are in flight as there may be.
-	ErrTooManyCalls = errors.New("gateway: too many calls in flight")
+	ErrTooManyCalls = admission.ErrTooManyCalls
 	// ErrNotReady refuses a request while too many wait for the member to become ready.
 	ErrNotReady = errors.New("gateway: member is not ready")
 	// ErrDraining ends requests and streams because the member stops.

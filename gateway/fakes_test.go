@@ -48,7 +48,6 @@ type fakeRoom struct {
 	reads     atomic.Int64
 	ids       atomic.Uint64
 	streams   chan *fakeStream
-	full      atomic.Bool // of what is sent to watches
 }
 
 func newFakeRoom() *fakeRoom {
@@ -288,7 +287,7 @@ func (f *fakeRoom) Open(owner *WatchOwner) (WatchStream, error) {
 	return s, nil
 }
 
-func (f *fakeRoom) Full() bool { return f.full.Load() }
+func (f *fakeRoom) Full() bool { return false }
 
 // fakeStream confirms what it is asked and sends what the test puts in.
 type fakeStream struct {
@@ -298,7 +297,6 @@ type fakeStream struct {
 	closed chan struct{}
 	once   sync.Once
 	owner  *WatchOwner
-	lent   atomic.Int64
 }
 
 func (s *fakeStream) Request(_ context.Context, r *pb.WatchRequest) error {
@@ -325,15 +323,9 @@ func (s *fakeStream) Next(ctx context.Context) (WatchFrame, error) {
 	}
 }
 
-func (s *fakeStream) Lend(bytes int) {
-	s.lent.Add(int64(bytes))
-	s.owner.Hold(bytes)
-}
+func (s *fakeStream) Lend(int) {}
 
-func (s *fakeStream) GiveBack(bytes int) {
-	s.lent.Add(int64(-bytes))
-	s.owner.LetGo(bytes)
-}
+func (s *fakeStream) GiveBack(int) {}
 
 func (s *fakeStream) Close() { s.once.Do(func() { close(s.closed) }) }
 
@@ -375,8 +367,7 @@ func (l *lockedBuffer) String() string {
 
 func testConfig(room *fakeRoom, log *lockedBuffer) Config {
 	return Config{Member: 7, Cluster: 5, Versions: Versions{Server: "3.7.3", Troupe: "0.1.0"},
-		Raft: room, Store: room, Watch: room, Leases: room, Registry: prometheus.NewRegistry(), Log: zerolog.New(log),
-		stallCheck: time.Hour}
+		Raft: room, Store: room, Watch: room, Leases: room, Registry: prometheus.NewRegistry(), Log: zerolog.New(log)}
 }
 
 // newEdge serves a gateway on a free port; configure may change its configuration.

@@ -1,18 +1,36 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 	"troupe/storeactor"
 )
 
-// A large answer is entered in the ledger before it exists. Executing the range first and asking for room afterwards
-// would bound nothing: fifty readers that wait would hold fifty whole answers. A range in the order of the keys is
-// therefore read in pieces, and whoever has to wait for room holds no piece while it waits.
+// A read that has to wait for memory discards what it has read and starts again: fifty waiting readers would otherwise
+// hold fifty whole responses. A range in key order is read in pieces, so that it finds out early.
+const (
+	// pieceBytes is how much of a range is read at a time, before memory is reserved for it.
+	pieceBytes = 1 << 20
+	// pieceKeysMin and pieceKeysMax bound the keys of a piece, whose size is only a guess from earlier ones.
+	pieceKeysMin, pieceKeysMax = 8, 2048
+	// pieceKeyBytesFirst is the cautious guess for a key with its value before anything has been read.
+	pieceKeyBytesFirst = 32 << 10
+	// unplannedBytesMax is the size from which it is worth counting the remaining keys to reserve the whole at once.
+	unplannedBytesMax = 4 << 20
+	// gatherTriesMax is how often a range starts again, because it was underestimated or a compaction passed it.
+	gatherTriesMax = 8
+	// wholeReadsMax bounds the concurrent reads that may be large and cannot be split. They need only a processor.
+	wholeReadsMax = 4
+	// fewGets is how many keys a transaction may read without counting as such a read.
+	fewGets = 8
+)
 
 // inPieces reports whether a range can be read in pieces with the answer it has as a whole.
 func inPieces(q *pb.RangeRequest) bool {
@@ -20,230 +38,104 @@ func inPieces(q *pb.RangeRequest) bool {
 		storeactor.CheckRangeStream(q) == nil
 }
 
-// gathering is one range that is read in pieces, all at one revision.
-type gathering struct {
-	server *Server
-	asked  *pb.RangeRequest
-	piece  *pb.RangeRequest // asked, at the revision of the first piece
-	// reserved is what it has in the ledger.
-	reserved int64
-	// weight is what each byte counts for there, 0 while it is not known.
-	weight int64
-	tries  int
-
-	// What has been read since the beginning:
-	bodies      []proto.Body
-	keys, bytes int64
-	revision    proto.Revision
-}
-
-// errNoRoom says that a range must wait until bytes of the ledger are free.
-type errNoRoom struct{ bytes int64 }
-
-func (errNoRoom) Error() string { return "gateway: no room for the answer now" }
-
 // gather answers a range for which inPieces holds. Errors: as of Store.RangeChunk; ErrTooManyAnswers.
 func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*answer, error) {
 	s.cfg.Store.NoteRange()
-	g := gathering{server: s, asked: q}
-	for {
-		out, err := g.read(ctx)
-		if err == nil {
+	credit := s.admission.Credit(ctx, admission.Response)
+	defer credit.Release()
+	for try := 0; ; try++ {
+		out, last := new(answer), try == gatherTriesMax
+		needed, err := s.readPieces(ctx, q, out, func(bytes int) bool { return credit.Try(bytes) || last })
+		if needed == 0 && err == nil {
+			out.entered = credit.Take(out.len())
 			return out, nil
 		}
-		g.drop()
-		var room errNoRoom
-		switch {
-		case errors.As(err, &room):
-			s.answers.leave(g.reserved)
-			g.reserved = 0
-			if err := s.answers.enter(ctx, room.bytes); err != nil {
-				return nil, err
-			}
-			g.reserved = room.bytes
-		case errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0 && g.tries < gatherTriesMax:
-			// The client asked for what is current, and a compaction has passed what was that.
-		default:
-			s.answers.leave(g.reserved)
-			return nil, err
+		out.release()
+		if errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0 && !last {
+			continue // the client asked for the current revision, and a compaction has passed it
 		}
-		g.tries++
-	}
-}
-
-// drop forgets what has been read.
-func (g *gathering) drop() {
-	for i := range g.bodies {
-		if release := g.bodies[i].Release; release != nil {
-			release()
+		if err == nil {
+			err = credit.Reserve(ctx, needed)
 		}
-	}
-	g.bodies, g.keys, g.bytes = nil, 0, 0
-}
-
-// read reads from the first key on. It fails with errNoRoom when there is no room for the whole.
-func (g *gathering) read(ctx context.Context) (*answer, error) {
-	q := g.asked
-	g.piece = &pb.RangeRequest{Key: q.Key, RangeEnd: q.RangeEnd, Revision: q.Revision, KeysOnly: q.KeysOnly,
-		Serializable: q.Serializable}
-	keyBytes := g.server.keyBytes.Load()
-	for from := []byte(nil); ; {
-		chunk, err := g.server.guard.rangeChunk(ctx, g.piece, from, g.next(keyBytes))
 		if err != nil {
 			return nil, err
+		}
+	}
+}
+
+// readPieces reads a range into out, at one revision. If reserve refuses, it returns the estimated size of the whole.
+func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *answer, reserve func(bytes int) bool) (
+	needed int, err error) {
+	piece := &pb.RangeRequest{Key: q.Key, RangeEnd: q.RangeEnd, Revision: q.Revision, KeysOnly: q.KeysOnly,
+		Serializable: q.Serializable}
+	limit, keyBytes := cmp.Or(max(q.Limit, 0), math.MaxInt64), s.keyBytes.Load()
+	var from []byte
+	var keys int64
+	for bytes, planned, done := 0, 0, false; !done; {
+		next := min(max(pieceBytes/keyBytes, pieceKeysMin), pieceKeysMax, limit-keys)
+		chunk, err := s.guard.rangeChunk(ctx, piece, from, next)
+		if err != nil {
+			return 0, err
 		}
 		if from == nil {
-			g.revision, g.piece.Revision = chunk.Result.Revision, int64(chunk.At)
+			out.header, out.body, piece.Revision = s.header(chunk.Result.Revision), chunk.Result.Body, int64(chunk.At)
+		} else {
+			out.more = append(out.more, chunk.Result.Body)
 		}
-		g.bodies = append(g.bodies, chunk.Result.Body)
-		g.keys += chunk.Keys
-		g.bytes += int64(chunk.Result.Body.Len())
-		if g.keys > 0 {
-			keyBytes = max(g.bytes/g.keys, 1)
+		from, keys, bytes = chunk.Next, keys+chunk.Keys, bytes+chunk.Result.Body.Len()
+		keyBytes, done = int64(bytes)/max(keys, 1)+1, from == nil || keys >= limit
+		if !done && (bytes <= planned || bytes < unplannedBytesMax && reserve(bytes)) {
+			continue
 		}
-		full := q.Limit > 0 && g.keys >= q.Limit
-		if err := g.enter(ctx, &chunk, full); err != nil {
-			return nil, err
-		}
-		if full || chunk.Next == nil {
-			g.server.learnKeyBytes(g.keys, keyBytes)
-			return g.finish(ctx, chunk.Next)
-		}
-		from = chunk.Next
-	}
-}
-
-// next is how many keys the next piece has.
-func (g *gathering) next(keyBytes int64) int64 {
-	n := min(max(pieceBytes/keyBytes, pieceKeysMin), pieceKeysMax)
-	if g.asked.Limit > 0 {
-		return min(n, g.asked.Limit-g.keys)
-	}
-	return n
-}
-
-// enter makes sure that what has been read is in the ledger.
-func (g *gathering) enter(ctx context.Context, chunk *storeactor.RangeChunk, full bool) error {
-	if g.bytes < answerBytesCounted {
-		return nil
-	}
-	if g.weight == 0 {
-		g.weight = answerWeight(ctx)
-	}
-	if g.bytes*g.weight <= g.reserved {
-		return nil
-	}
-	wanted := g.bytes
-	if chunk.Next != nil && !full && g.bytes >= unplannedBytesMax {
-		estimate, err := g.estimate(ctx, chunk.Next)
-		if err != nil {
-			return err
-		}
-		wanted = estimate
-	}
-	more := wanted*g.weight - g.reserved
-	switch {
-	case g.server.answers.extend(g.reserved, more):
-	case g.tries < gatherTriesMax:
-		if wanted == g.bytes && chunk.Next != nil && !full {
-			estimate, err := g.estimate(ctx, chunk.Next)
-			if err != nil {
-				return err
+		if out.count == 0 { // the rest is counted once, for both the estimate and the response
+			if from != nil {
+				if out.count, err = s.guard.countFrom(ctx, piece, from); err != nil {
+					return 0, err
+				}
 			}
-			wanted = estimate
+			out.count += keys
 		}
-		return errNoRoom{wanted * g.weight}
-	default:
-		g.server.answers.enterNow(more) // it grows faster than it can be read: let it end
+		rest := (min(out.count, limit) - keys) * keyBytes
+		if planned = bytes + int(min(rest+rest/16, math.MaxInt32)); !reserve(planned) {
+			return planned, nil
+		}
 	}
-	g.reserved = wanted * g.weight
-	return nil
+	if old := s.keyBytes.Load(); keys >= pieceKeysMin {
+		s.keyBytes.Store(old + (keyBytes-old)/4) // losing an update to another reader does no harm
+	}
+	front := out.header.append(make([]byte, 0, headerBytesMax+rangeFieldsBytesMax))
+	out.bare = appendUint(appendBool(front, fieldRangeMore, from != nil), fieldRangeCount, uint64(out.count))
+	return 0, nil
 }
 
-// estimate is how large the whole answer will be, from what has been read and the number of keys left.
-func (g *gathering) estimate(ctx context.Context, from []byte) (int64, error) {
-	left, err := g.server.guard.countFrom(ctx, g.piece, from)
-	if err != nil {
-		return 0, err
+// readWhole answers a read whose size is known only afterwards. It waits for memory at most once.
+func (s *Server) readWhole(ctx context.Context, large bool, read func() (*proto.Result, error)) (*answer, error) {
+	once := func() (*proto.Result, error) {
+		if large {
+			if s.wholeReads.Acquire(ctx, 1) != nil {
+				return nil, context.Cause(ctx)
+			}
+			defer s.wholeReads.Release(1)
+		}
+		return read()
 	}
-	if g.asked.Limit > 0 {
-		left = min(left, g.asked.Limit-g.keys)
-	}
-	mean := g.bytes/max(g.keys, 1) + 1
-	return g.bytes + left*mean + left*mean/16 + pieceBytes, nil
-}
-
-// finish makes the answer; next is the key at which the limit ended it, or nil.
-func (g *gathering) finish(ctx context.Context, next []byte) (*answer, error) {
-	count := g.keys
-	if next != nil {
-		left, err := g.server.guard.countFrom(ctx, g.piece, next)
-		if err != nil {
+	credit := s.admission.Credit(ctx, admission.Response)
+	defer credit.Release()
+	result, err := once()
+	if err == nil && !credit.Try(result.Body.Len()) {
+		needed := result.Body.Len()
+		release(result)
+		if err := credit.Reserve(ctx, needed); err != nil {
 			return nil, err
 		}
-		count += left
+		result, err = once()
 	}
-	front := g.server.header(g.revision).append(make([]byte, 0, headerBytesMax+rangeFieldsBytesMax))
-	front = appendBool(front, fieldRangeMore, next != nil)
-	front = appendUint(front, fieldRangeCount, uint64(count))
-	out := &answer{header: header{revision: g.revision}, bare: front, body: g.bodies[0], more: g.bodies[1:], count: count}
-	if g.reserved > 0 {
-		g.server.answers.leave(g.reserved - g.bytes*g.weight)
-		out.entered = newClaim(ctx, g.server.answers, g.bytes*g.weight)
+	if err != nil {
+		return nil, err
 	}
+	out := s.answer(result)
+	out.entered = credit.Take(out.len())
 	return out, nil
-}
-
-// learnKeyBytes remembers how large keys and values are, for the first piece of the next range. Losing an update to
-// another reader does no harm.
-func (s *Server) learnKeyBytes(keys, keyBytes int64) {
-	if keys >= pieceKeysMin {
-		old := s.keyBytes.Load()
-		s.keyBytes.Store(max(old+(keyBytes-old)/4, 1))
-	}
-}
-
-// readEntered executes a read whose size is known only afterwards, and enters its answer. When there is no room, it
-// lets go of what it has read, waits, and reads again. The claim is nil for a small answer.
-func (s *Server) readEntered(ctx context.Context, read func() (*proto.Result, error)) (*proto.Result, *claim, error) {
-	reserved := int64(0)
-	for {
-		result, err := read()
-		if err != nil {
-			s.answers.leave(reserved)
-			return nil, nil, err
-		}
-		bytes := int64(result.Body.Len())
-		if bytes < answerBytesCounted {
-			s.answers.leave(reserved)
-			return result, nil, nil
-		}
-		bytes *= answerWeight(ctx)
-		if reserved > 0 && bytes > reserved {
-			s.answers.enterNow(bytes - reserved) // it has waited, and others wrote meanwhile
-			reserved = bytes
-		}
-		if reserved > 0 || s.answers.extend(0, bytes) {
-			s.answers.leave(max(reserved-bytes, 0))
-			return result, newClaim(ctx, s.answers, bytes), nil
-		}
-		release(result)
-		if err := s.answers.enter(ctx, bytes); err != nil {
-			return nil, nil, err
-		}
-		reserved = bytes
-	}
-}
-
-// whole runs a read of unknown size with one of the few places for such reads.
-func (s *Server) whole(ctx context.Context, read func() (*proto.Result, error)) (*proto.Result, error) {
-	select {
-	case s.wholeReads <- struct{}{}:
-		defer func() { <-s.wholeReads }()
-		return read()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
 }
 
 // readsMany reports whether a transaction that only reads may have a large answer.

@@ -126,7 +126,7 @@ func TestGather_PiecesAreTheWholeRange(t *testing.T) {
 	eventually(t, "everything is released", func() bool {
 		room.mu.Lock()
 		defer room.mu.Unlock()
-		return room.held == 0 && e.answers.numbers().inUse == 0
+		return room.held == 0 && e.admission.Stats().ResponseBytes == 0
 	})
 }
 
@@ -150,14 +150,14 @@ func TestGather_ManyReadersStayWithinTheBound(t *testing.T) {
 		})
 	}
 	wait.Wait()
-	eventually(t, "all bytes are back", func() bool { return e.answers.numbers().inUse == 0 })
-	if n := e.answers.numbers(); n.highWater > bound || n.highWater < bound/2 {
-		t.Errorf("%d bytes were in flight, the bound is %d", n.highWater, bound)
+	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	if n := e.admission.Stats(); n.HighWater > bound || n.HighWater < bound/2 {
+		t.Errorf("%d bytes were in flight, the bound is %d", n.HighWater, bound)
 	}
 	room.mu.Lock()
 	defer room.mu.Unlock()
-	// The piece that each is reading comes on top; the first ones are guessed twice as large as pieces should be.
-	if most := bound + readers*3*pieceBytes; room.held != 0 || room.heldMost > most {
+	// The piece that each is reading comes on top.
+	if most := bound + readers*3*pieceBytes/2; room.held != 0 || room.heldMost > most {
 		t.Errorf("%d bytes existed at a time, at most %d were expected; %d are left", room.heldMost, most, room.held)
 	}
 }
@@ -180,7 +180,7 @@ func TestGather_LargerThanTheBoundGoesAlone(t *testing.T) {
 
 // A read of the past that a compaction passes is refused; one of what is current begins again, but not for ever.
 func TestGather_CompactionThatPassesTheRange(t *testing.T) {
-	sizes := make([]int, 20)
+	sizes := make([]int, 40)
 	for i := range sizes {
 		sizes[i] = 200 << 10
 	}
@@ -199,12 +199,12 @@ func TestGather_CompactionThatPassesTheRange(t *testing.T) {
 	const compacted = "etcdserver: mvcc: required revision has been compacted"
 	wantStatus(t, ask(8, 1), codes.OutOfRange, compacted)
 	wantStatus(t, ask(0, 1000), codes.OutOfRange, compacted)
-	eventually(t, "all bytes are back", func() bool { return e.answers.numbers().inUse == 0 })
+	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 }
 
-func TestReadEntered_LetsGoWhileItWaits(t *testing.T) {
+func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = 1 << 20 })
-	e.answers.enterNow(1 << 20)
+	other := reserved(e.admission, 1<<20)
 	var mu sync.Mutex
 	held, reads := 0, 0
 	read := func() (*proto.Result, error) {
@@ -219,32 +219,32 @@ func TestReadEntered_LetsGoWhileItWaits(t *testing.T) {
 		}}}, nil
 	}
 	type outcome struct {
-		claim *claim
-		err   error
+		out *answer
+		err error
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		_, held, err := e.readEntered(within(t), read)
-		done <- outcome{held, err}
+		out, err := e.readWhole(within(t), false, read)
+		done <- outcome{out, err}
 	}()
-	eventually(t, "it waits", func() bool { return e.answers.numbers().waiting == 1 })
+	eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
 	mu.Lock()
 	if held != 0 || reads != 1 {
 		t.Errorf("%d answers are held while it waits, read %d times", held, reads)
 	}
 	mu.Unlock()
-	e.answers.leave(1 << 20)
+	other.Release()
 	got := <-done
-	if got.err != nil || e.answers.numbers().inUse != 512<<10 || reads != 2 {
-		t.Errorf("%v, %+v, read %d times", got.err, e.answers.numbers(), reads)
+	if got.err != nil || e.admission.Stats().ResponseBytes != 512<<10 || reads != 2 {
+		t.Errorf("%v, %+v, read %d times", got.err, e.admission.Stats(), reads)
 	}
-	got.claim.drop()
+	got.out.entered.Release()
 	broken := errors.New("broken")
 	fails := func() (*proto.Result, error) { return nil, broken }
-	if _, _, err := e.readEntered(within(t), fails); !errors.Is(err, broken) {
+	if _, err := e.readWhole(within(t), false, fails); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
-	if n := e.answers.numbers(); n.inUse != 0 {
+	if n := e.admission.Stats(); n.ResponseBytes != 0 {
 		t.Errorf("%+v", n)
 	}
 }
@@ -277,10 +277,10 @@ func TestWhole_ReadsOfUnknownSizeAreFewAtATime(t *testing.T) {
 	var wait sync.WaitGroup
 	for range wholeReadsMax + 1 {
 		wait.Go(func() {
-			_, _ = e.whole(context.Background(), func() (*proto.Result, error) {
+			_, _ = e.readWhole(context.Background(), true, func() (*proto.Result, error) {
 				running <- struct{}{}
 				<-letGo
-				return nil, nil
+				return new(proto.Result), nil
 			})
 		})
 	}
@@ -289,7 +289,7 @@ func TestWhole_ReadsOfUnknownSizeAreFewAtATime(t *testing.T) {
 	}
 	short, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := e.whole(short, nil); !errors.Is(err, context.Canceled) {
+	if _, err := e.readWhole(short, true, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("one too many: %v", err)
 	}
 	close(letGo)

@@ -41,8 +41,8 @@ func (s *Server) httpServer(handler http.Handler) *http.Server {
 // eviction, sets Request.TLS and puts deadlines on the response. A drain does not wait for pages: probes ask again.
 func (s *Server) page(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.pages.enter()
-		defer s.pages.leave()
+		s.admission.Pages.Enter()
+		defer s.admission.Pages.Leave()
 		if c := connectionOf(r.Context()); c != nil {
 			running := c.BeginRequest()
 			defer c.EndRequest()
@@ -57,12 +57,11 @@ func (s *Server) page(next http.Handler) http.Handler {
 				w = paced
 			}
 			if running > 1 { // the connection's slot covers one request
-				if !s.gates.multiplexed.enter() {
-					s.sayRejected(&s.gates.multiplexed)
+				if !s.admission.Limits.HTTP2.Enter() {
 					http.Error(w, "etcdserver: too many requests", http.StatusTooManyRequests)
 					return
 				}
-				defer s.gates.multiplexed.leave()
+				defer s.admission.Limits.HTTP2.Leave()
 			}
 		}
 		switch {

@@ -72,11 +72,13 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 		"answered by the JSON gateway":      aPost,
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max, s.gates.json.Max = bound, bound })
+			e := newBoundedEdge(t, nil, func(s *Server) {
+				s.admission.Limits.HTTP.Max, s.admission.Limits.JSON.Max = bound, bound
+			})
 			e.SetReady()
-			g, request := &e.gates.pages, aHealthRequest
+			g, request := &e.admission.Limits.HTTP, aHealthRequest
 			if said == aPost {
-				g, request = &e.gates.json, aPost
+				g, request = &e.admission.Limits.JSON, aPost
 			}
 			var held []net.Conn
 			for range bound {
@@ -104,19 +106,21 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 
 // A connection with a request under way is not closed for another, and has its turn again when it is answered.
 func TestOverload_BusyConnectionsAreNotClosedForNewOnes(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 2 })
 	e.SetReady()
 	letGo := blockHealth(t, e)
 	busy := say(t, e.addr, aHealthRequest)
-	eventually(t, "it is busy", func() bool { return e.gates.pages.Open() == 1 && e.gates.pages.Idle() == 0 })
+	eventually(t, "it is busy", func() bool {
+		return e.admission.Limits.HTTP.Open() == 1 && e.admission.Limits.HTTP.Idle() == 0
+	})
 	const aVersion = "GET /version HTTP/1.1\r\nHost: x\r\n\r\n"
 	for range 5 {
 		wantServed(t, dial(t, e), aVersion)
-		eventually(t, "it is idle", func() bool { return e.gates.pages.Idle() == 1 })
+		eventually(t, "it is idle", func() bool { return e.admission.Limits.HTTP.Idle() == 1 })
 	}
 	letGo()
 	wantServed(t, busy, "")
-	eventually(t, "both are idle", func() bool { return e.gates.pages.Idle() == 2 })
+	eventually(t, "both are idle", func() bool { return e.admission.Limits.HTTP.Idle() == 2 })
 	wantServed(t, busy, aVersion)
 }
 
@@ -128,5 +132,7 @@ func TestOverload_ClosedConnectionsAreForgotten(t *testing.T) {
 		wantServed(t, c, aHealthRequest)
 		_ = c.Close()
 	}
-	eventually(t, "none is left", func() bool { return e.gates.pages.Open() == 0 && e.gates.pages.Idle() == 0 })
+	eventually(t, "none is left", func() bool {
+		return e.admission.Limits.HTTP.Open() == 0 && e.admission.Limits.HTTP.Idle() == 0
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
-	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,6 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
 )
 
 // unary makes the descriptor of one unary method: find a place, read, count, admit, handle, map the error, look whether
@@ -26,20 +27,23 @@ func unary[T any, P interface {
 	protobuf.Message
 }, R any](s *Server, service, name string, handle func(context.Context, P) (R, error)) grpc.MethodDesc {
 	m := &unaryMethod{server: s, name: name, full: "/" + service + "/" + name,
-		counters: s.metrics.rpc.method(rpcUnary, service, name), gate: s.gates.of(rpcUnary, service, name)}
-	bytesGate := s.gates.inputGate(m.gate)
+		counters: s.metrics.rpc.method(rpcUnary, service, name)}
+	limit, kind := s.limitOf(rpcUnary, service, name), admission.Request
+	if service == serviceLease {
+		kind = admission.Control
+	}
 	return grpc.MethodDesc{MethodName: name, Handler: func(wire any, _ context.Context, _ func(any) error,
 		_ grpc.UnaryServerInterceptor) (any, error) {
 		stream := wire.(grpc.ServerStream)
 		ctx := stream.Context()
-		conn := connectionOf(ctx)
-		if err := s.enterCall(m.gate, conn); err != nil {
+		session := s.admission.Session(ctx)
+		if err := session.Enter(limit); err != nil {
 			return nil, m.counters.refused(wireError(err))
 		}
-		defer s.leaveCall(m.gate, conn)
+		defer session.Leave(limit)
 		r := new(request[T])
 		in := P(&r.message)
-		r.input = input{into: in, server: s, raw: bytesGate}
+		r.input = input{into: in, session: session, kind: kind, txnOpsMax: s.cfg.TxnOpsMax}
 		defer r.input.leave()
 		switch err := r.input.receive(stream); {
 		case err == nil:
@@ -64,8 +68,26 @@ func unary[T any, P interface {
 	}}
 }
 
+// limitOf returns the limit that the calls of a method count against.
+func (s *Server) limitOf(kind rpcKind, service, method string) *admission.Limit {
+	limits := &s.admission.Limits
+	switch {
+	case service == serviceLock && method == methodLock, service == serviceElection && method == methodCampaign:
+		return &limits.Turns
+	case service == serviceLease:
+		return &limits.Leases
+	case service == serviceKV, method == methodAuthenticate: // a flood of logins must not shut operators out
+		return &limits.Requests
+	case kind != rpcUnary:
+		return &limits.Streams
+	case service == serviceMaintenance || service == serviceCluster || service == serviceAuth:
+		return &limits.Operators
+	}
+	return &limits.Requests
+}
+
 func (s *Server) enterUnary() {
-	s.work.enter()
+	s.admission.Work.Enter()
 	if s.unary.Add(1) >= crowdedCalls && s.cfg.Crowded != nil {
 		s.cfg.Crowded()
 	}
@@ -73,7 +95,7 @@ func (s *Server) enterUnary() {
 
 func (s *Server) leaveUnary() {
 	s.unary.Add(-1)
-	s.work.leave()
+	s.admission.Work.Leave()
 }
 
 // unaryMethod is what is the same for all calls of one unary method.
@@ -81,7 +103,6 @@ type unaryMethod struct {
 	server     *Server
 	name, full string
 	counters   *rpcMethod
-	gate       *gate
 }
 
 // handle admits one call whose message has been read, and runs its handler. The error is as on the wire.
@@ -145,7 +166,7 @@ func (c *call) measure(s *Server, in protobuf.Message, out any) answerSize {
 // half-changed; the stack goes to the log, because it is a bug whatever the client sent.
 func (s *Server) panicked(name string, reason any) error {
 	s.metrics.panics.Inc()
-	if s.panicLines.allow(time.Now()) {
+	if s.panicLines.Allow(panicLinesPerSecondMax) {
 		s.cfg.Log.Error().Str("method", name).Str("reason", fmt.Sprint(reason)).Bytes("stack", debug.Stack()).
 			Msg("request handler panicked")
 	}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,20 +11,14 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/jsonapi"
-)
-
-const (
-	// jsonConnectionsMax bounds the connections that use the JSON gateway. A watch needs its own, which costs about 75 KiB.
-	jsonConnectionsMax = 8 << 10
-	// jsonDescriptorShare is the part of the file descriptors that they may have.
-	jsonDescriptorShare = 4
 )
 
 func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 	s.cfg.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "troupe_gateway_json_body_bytes",
 		Help: "Bytes of large JSON bodies and of what they are decoded to."},
-		func() float64 { return float64(s.jsonBodyBytes.Load()) }))
+		func() float64 { return float64(s.admission.Used(admission.JSONBody)) }))
 	return jsonapi.New(jsonapi.Config{Methods: s.methods, Codec: jsonCodec{s.wire, s}, Admit: s.admitJSON,
 		OriginAllowed: s.access.SameOrigin, TrustsCookies: s.access.TrustsCookies, Lifetime: s.pageLife,
 		MessageBytesMax: s.receivedBytesMax(), WriteTimeout: streamWriteMax})
@@ -33,27 +28,25 @@ func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 func (s *Server) receivedBytesMax() int { return s.cfg.RequestBytesMax + grpcOverheadBytes }
 
 func (s *Server) admitJSON(w http.ResponseWriter, r *http.Request) (jsonapi.Client, bool) {
-	c := &jsonClient{server: s, conn: connectionOf(r.Context())}
+	c := &jsonClient{conn: connectionOf(r.Context()),
+		body: s.admission.Session(r.Context()).Reservation(admission.JSONBody)}
 	c.paced, _ = w.(*pacedWriter)
-	return c, c.conn == nil || s.admitConn(c.conn.Conn, &s.gates.json, false)
+	return c, c.conn == nil || s.admission.AdmitConn(c.conn.Conn, &s.admission.Limits.JSON, false)
 }
 
 // jsonClient implements jsonapi.Client.
 type jsonClient struct {
-	server   *Server
 	conn     *connection  // may be nil
 	paced    *pacedWriter // may be nil
-	reserved int64
+	body     admission.Reservation
+	response atomic.Pointer[admission.Reservation] // the one being written
 }
 
 func (c *jsonClient) ReserveBody(bytes int64) bool {
-	s, more := c.server, bytes-c.reserved
-	if s.jsonBodyBytes.Add(more) > s.json.BodyBytesMax && more > 0 {
-		s.jsonBodyBytes.Add(-more)
-		return false
+	if bytes == 0 {
+		c.body.Release()
 	}
-	c.reserved = bytes
-	return true
+	return c.body.Admit(bytes)
 }
 
 func (c *jsonClient) Streaming() {
@@ -62,11 +55,7 @@ func (c *jsonClient) Streaming() {
 	}
 }
 
-func (c *jsonClient) Wrote(bytes int) {
-	if c.conn != nil {
-		c.conn.taken.Add(int64(bytes))
-	}
-}
+func (c *jsonClient) Wrote(int) { c.response.Load().Progress() }
 
 func (c *jsonClient) CloseAfterResponse() {
 	if c.conn != nil {
@@ -82,7 +71,7 @@ type jsonCodec struct {
 
 // MarshalReserved takes over the response's reservation, or makes one if it is large and has none.
 func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (mem.BufferSlice, func(), error) {
-	var held *claim
+	var held *admission.Reservation
 	switch m := m.(type) {
 	case *answer:
 		held, m.entered = m.entered, nil
@@ -91,26 +80,19 @@ func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (
 	}
 	data, err := c.Marshal(m)
 	if err != nil {
-		held.drop()
+		held.Release()
 		return nil, nil, status.Error(codes.Internal, err.Error())
 	}
-	if n := int64(data.Len()); held == nil && n >= answerBytesCounted {
-		n *= jsonapi.ResponseWeight
-		if !refusable {
-			c.server.answers.enterNow(n)
-		} else if err := c.server.answers.enter(ctx, n); err != nil {
-			data.Free()
-			return nil, nil, wireError(err)
+	if held == nil {
+		credit := c.server.admission.Credit(ctx, admission.Response)
+		if refusable {
+			if err := credit.Reserve(ctx, data.Len()); err != nil {
+				data.Free()
+				return nil, nil, wireError(err)
+			}
 		}
-		held = newClaim(ctx, c.server.answers, n)
+		held = credit.Take(data.Len())
 	}
-	return data, held.drop, nil
-}
-
-// answerWeight is what each byte of a large response counts for in the budget.
-func answerWeight(ctx context.Context) int64 {
-	if jsonapi.IsCall(ctx) {
-		return jsonapi.ResponseWeight
-	}
-	return 1
+	jsonapi.ClientOf(ctx).(*jsonClient).response.Store(held)
+	return data, held.Release, nil
 }

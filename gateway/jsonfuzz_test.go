@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"troupe/gateway/internal/admission"
 )
 
 // FuzzJSON sends arbitrary bodies to the JSON gateway. Each is answered, in JSON, and leaves nothing behind.
@@ -50,9 +52,9 @@ func FuzzJSON(f *testing.F) {
 				t.Fatalf("%s %q: the answer is no JSON: %v", at, body, err)
 			}
 		}
-		bytes, _ := e.answers.inFlight()
-		inside := slices.ContainsFunc(e.gates.all(), func(g *gate) bool { return g.inside() != 0 })
-		if n := e.jsonBodyBytes.Load(); n != 0 || bytes != 0 || inside {
+		bytes := e.admission.Stats().ResponseBytes
+		inside := slices.ContainsFunc(e.admission.Usage(), func(u admission.Usage) bool { return u.Open != 0 })
+		if n := e.admission.Used(admission.JSONBody); n != 0 || bytes != 0 || inside {
 			t.Errorf("%s %q: %d bytes of bodies and %d of answers are left, calls %v", at, body, n, bytes, inside)
 		}
 	})

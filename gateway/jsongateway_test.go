@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -59,40 +60,41 @@ const aRange = `{"key":"aw=="}`
 
 // Clients of the gateway leave the connections of probes alone.
 func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.json.Max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.JSON.Max = 2 })
 	e.SetReady()
 	first := openJSON(t, e, "/v3/watch", "{", 100)
 	openJSON(t, e, "/v3/watch", "{", 100)
-	eventually(t, "both are in", func() bool { return e.gates.json.Open() == 2 })
+	eventually(t, "both are in", func() bool { return e.admission.Limits.JSON.Open() == 2 })
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusTooManyRequests, tooManyRequests)
 	if code, _ := get(t, e, "/health"); code != http.StatusOK {
 		t.Errorf("/health: %d", code)
 	}
-	if n := testutil.ToFloat64(e.gates.json.Rejected); n != 1 {
+	if n := testutil.ToFloat64(e.admission.Limits.JSON.Rejected); n != 1 {
 		t.Errorf("%v are counted as rejected", n)
 	}
 	if got := e.Clients(10); len(got) < 2 || got[0].Protocol != "json" && got[1].Protocol != "json" {
 		t.Errorf("the clients are %+v", got)
 	}
 	first.Close()
-	eventually(t, "one is out", func() bool { return e.gates.json.Open() == 1 })
+	eventually(t, "one is out", func() bool { return e.admission.Limits.JSON.Open() == 1 })
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 }
 
 // However many send however much, what is read and not decoded is bounded; small requests pass all the same.
 func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 64 << 10 })
-	e.SetReady()
+	e := newReadyEdge(t, smallBudget)
+	release := fillRequests(t, e, 1)
 	large := `{"key":"` + strings.Repeat("A", 50<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
-	eventually(t, "the body is read", func() bool { return e.jsonBodyBytes.Load() == int64(len(large)) })
+	eventually(t, "the body is read", func() bool { return e.admission.Used(admission.JSONBody) == int64(len(large)) })
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 	hoarder.Close()
-	eventually(t, "the bytes are given back", func() bool { return e.jsonBodyBytes.Load() == 0 })
+	release()
+	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusOK, `"header"`)
-	if n := e.jsonBodyBytes.Load(); n != 0 {
+	if n := e.admission.Used(admission.JSONBody); n != 0 {
 		t.Errorf("%d bytes are left", n)
 	}
 }
@@ -102,13 +104,14 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	const objects = 3000
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
 	e.SetReady()
+	fillRequests(t, e, 1)
 	put := func(n int) string { return `{"key":"aw==","nothing":[{}` + strings.Repeat(`,{}`, n-1) + `]}` }
 	wantJSON(t, e, "/v3/kv/put", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
 	wantJSON(t, e, "/v3/watch", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
 	waiting, letGo := slowPut(e)
 	hoarder := openJSON(t, e, "/v3/kv/put", put(objects), len(put(objects)))
 	<-waiting
-	if n := e.jsonBodyBytes.Load(); n < objects*jsonapi.ObjectBytes {
+	if n := e.admission.Used(admission.JSONBody); n < objects*jsonapi.ObjectBytes {
 		t.Errorf("%d bytes are counted", n)
 	}
 	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
@@ -121,7 +124,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	if answer.StatusCode != http.StatusOK {
 		t.Errorf("the put: %s", answer.Status)
 	}
-	eventually(t, "the bytes are given back", func() bool { return e.jsonBodyBytes.Load() == 0 })
+	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
 }
 
 func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
@@ -168,7 +171,7 @@ func TestJSON_AFirstMessageThatNeverComesIsNotWaitedFor(t *testing.T) {
 		}
 		_ = socket.CloseNow()
 	}
-	eventually(t, "only the watch is left", func() bool { return e.gates.json.Open() == 1 })
+	eventually(t, "only the watch is left", func() bool { return e.admission.Limits.JSON.Open() == 1 })
 	_ = watch.Close()
 }
 
@@ -200,7 +203,7 @@ func TestJSON_AConnectionWhoseBodyNobodyReadsAnyMoreIsClosed(t *testing.T) {
 	if more, err := io.ReadAll(unread); err != nil || len(more) > 0 { // until the connection is closed
 		t.Errorf("%v, %s", err, more)
 	}
-	eventually(t, "the place is free", func() bool { return e.gates.json.Open() == 0 })
+	eventually(t, "the place is free", func() bool { return e.admission.Limits.JSON.Open() == 0 })
 	whole, _ := ended(len(create))
 	wantServed(t, whole, aHealthRequest)
 }
@@ -242,7 +245,7 @@ func TestJSON_LargeAnswersCountUntilTheyAreRead(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	largeRange(e, size)
 	inUse := func() int64 {
-		bytes, _ := e.answers.inFlight()
+		bytes := e.admission.Stats().ResponseBytes
 		return bytes
 	}
 	reader := openJSON(t, e, "/v3/kv/range", aRange, len(aRange))
@@ -279,14 +282,14 @@ func TestJSON_AWatchThatIsNotReadTakesOneResponse(t *testing.T) {
 		}
 	}()
 	eventually(t, "the client holds it up", func() bool {
-		inUse, _ := e.answers.inFlight()
+		inUse := e.admission.Stats().ResponseBytes
 		return len(stream.frames) > 4 && inUse > jsonapi.ResponseWeight*int64(len(event))/2
 	})
 	reader.Close()
 	<-stream.closed
 	eventually(t, "it is given back", func() bool {
-		inUse, _ := e.answers.inFlight()
-		return inUse == 0 && e.gates.streams.inside() == 0 && e.gates.json.Open() == 0
+		inUse := e.admission.Stats().ResponseBytes
+		return inUse == 0 && e.admission.Limits.Streams.Open() == 0 && e.admission.Limits.JSON.Open() == 0
 	})
 }
 
@@ -350,7 +353,7 @@ func encode(t *testing.T, m protobuf.Message) []byte {
 // The gateway's calls are calls like any other: they take places, and are counted. An overload is no fault of the
 // member's: the status of HTTP says so, whatever the code of gRPC is.
 func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.requests.max, s.gates.streams.max = 1, 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Requests.Max, s.admission.Limits.Streams.Max = 1, 1 })
 	e.SetReady()
 	letGo := blockReads(t, e)
 	ended := flood(t, e, 1)
@@ -361,10 +364,10 @@ func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 	create := `{"create_request":{"key":"aw=="}}`
 	watch := openJSON(t, e, "/v3/watch", create, len(create))
-	eventually(t, "the watch has its place", func() bool { return e.gates.streams.inside() == 1 })
+	eventually(t, "the watch has its place", func() bool { return e.admission.Limits.Streams.Open() == 1 })
 	wantJSON(t, e, "/v3/watch", create, http.StatusTooManyRequests, refused)
 	watch.Close()
-	eventually(t, "the place is free", func() bool { return e.gates.streams.inside() == 0 })
+	eventually(t, "the place is free", func() bool { return e.admission.Limits.Streams.Open() == 0 })
 	e.room.set(func() {
 		e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) {
 			return nil, raftactor.ErrTooManyRequests

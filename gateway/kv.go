@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -81,22 +82,6 @@ func (s *Server) readState(ctx context.Context, c *call, kind requestKind, seria
 	return out, err
 }
 
-// readWhole executes a read whose size is known only afterwards, with one of the few places for such reads if it may be
-// large.
-func (s *Server) readWhole(ctx context.Context, large bool, run func() (*proto.Result, error)) (*answer, error) {
-	once := run
-	if large {
-		once = func() (*proto.Result, error) { return s.whole(ctx, run) }
-	}
-	result, held, err := s.readEntered(ctx, once)
-	if err != nil {
-		return nil, err
-	}
-	out := s.answer(result)
-	out.entered = held
-	return out, nil
-}
-
 func (s *Server) rangeKeys(ctx context.Context, r *pb.RangeRequest) (any, error) {
 	if err := storeactor.CheckRange(r); err != nil {
 		return nil, err
@@ -151,11 +136,8 @@ func (s *Server) write(ctx context.Context, kind requestKind, r *pb.InternalRaft
 // responses, but does not wait for it.
 func (s *Server) countedAnswer(ctx context.Context, result *proto.Result) *answer {
 	out := s.answer(result)
-	if size := int64(out.body.Len()); size >= answerBytesCounted {
-		size *= answerWeight(ctx)
-		s.answers.enterNow(size)
-		out.entered = newClaim(ctx, s.answers, size)
-	}
+	credit := s.admission.Credit(ctx, admission.Response)
+	out.entered = credit.Take(out.len())
 	return out
 }
 

@@ -3,13 +3,17 @@ package gateway
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
+	"pgregory.net/rapid"
 
+	"troupe/actors/actorstest"
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 )
 
@@ -40,8 +44,9 @@ func blob(size, piece int) [][]byte {
 // with small pieces behind the last large one. It gives what was sent, and copies of it.
 func sendBlobs(s *fakeStream) (sent, frames []WatchFrame) {
 	for _, pieces := range [][][]byte{
-		blob(answerBytesCounted, 100), blob(3*chunkBytes, 100), blob(3*chunkBytes, chunkBytes), blob(5*chunkBytes, 5000),
-		blob(2*chunkBytes, sharedPieceBytesMin), append(blob(2*chunkBytes, 2*chunkBytes), blob(chunkBytes, 500)...),
+		blob(admission.CountedBytesMin, 100), blob(3*chunkBytes, 100), blob(3*chunkBytes, chunkBytes),
+		blob(5*chunkBytes, 5000),
+		blob(2*chunkBytes, pooledBytesMin), append(blob(2*chunkBytes, 2*chunkBytes), blob(chunkBytes, 500)...),
 		blob(1<<20, 1<<20),
 	} {
 		kept := make([][]byte, len(pieces))
@@ -55,30 +60,29 @@ func sendBlobs(s *fakeStream) (sent, frames []WatchFrame) {
 	return sent, frames
 }
 
-// What gRPC holds of watch responses is lent by their stream, until the client has taken it. Its bytes are those of
+// What gRPC holds of watch responses is reserved, until the client has taken it. Its bytes are those of
 // other streams, too, and stay as they are.
 func TestWatch_LendsWhatItsClientHasNotTaken(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	s, client, _ := deafWatch(t, e)
 	sent, frames := sendBlobs(s)
-	eventually(t, "something is lent", func() bool { return s.lent.Load() > chunkBytes })
+	eventually(t, "something is lent", func() bool { return e.admission.Used(admission.Watch) > chunkBytes })
 	for range frames {
 		if _, err := client.Recv(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "nothing is lent", func() bool { return s.lent.Load() == 0 })
+	eventually(t, "nothing is lent", func() bool { return e.admission.Used(admission.Watch) == 0 })
 	for i := range frames {
 		if !slices.EqualFunc(sent[i].Events, frames[i].Events, bytes.Equal) {
 			t.Errorf("the bytes of frame %d have changed", i)
 		}
 	}
-	if conns := e.conns.list(); len(conns) != 1 || conns[0].claimed() != 0 {
+	if conns := e.conns.list(); len(conns) != 1 || conns[0].Session.Unsent() != 0 {
 		t.Errorf("%d connections, the first has bytes left", len(conns))
 	}
 }
 
-// What the streams of one connection hold is bounded together.
 func TestWatch_StreamsOfAConnectionHaveOneOwner(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	first, _, conn := deafWatch(t, e)
@@ -96,165 +100,64 @@ func TestWatch_WhatWasLentComesBackWhenItsConnectionCloses(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	s, _, conn := deafWatch(t, e)
 	sendBlobs(s)
-	eventually(t, "the transport holds something", func() bool { return s.lent.Load() > chunkBytes })
+	eventually(t, "the transport holds something", func() bool { return e.admission.Used(admission.Watch) > chunkBytes })
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "everything is back", func() bool { return s.lent.Load() == 0 })
+	eventually(t, "everything is back", func() bool { return e.admission.Used(admission.Watch) == 0 })
 }
 
-// A client that does not read what its watches have been sent is cut off when that keeps others waiting, not before.
-func TestStalled_WatchesThatAreNotReadAreCutOffWhileAllHoldMuch(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	s, client, _ := deafWatch(t, e)
-	sendBlobs(s)
-	eventually(t, "the transport holds something", func() bool { return s.lent.Load() > chunkBytes })
-	for range 3 {
-		e.closeThoseStalled(answerStallMax)
-	}
-	if e.conns.size() != 1 {
-		t.Fatal("it was cut off though nobody waits")
-	}
-	e.room.full.Store(true)
-	eventually(t, "it is cut off", func() bool {
-		e.closeThoseStalled(answerStallMax / 2)
-		return s.lent.Load() == 0
-	})
-	for {
-		if _, err := client.Recv(); err != nil {
-			break
-		}
-	}
-}
-
-// What waits in the room for a client that takes nothing counts as well: gRPC may hold nothing that is large.
-func TestStalled_AClientThatTakesNothingSmallIsCutOffToo(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	e.room.full.Store(true)
-	_, client, _ := deafWatch(t, e)
-	conn := e.conns.list()[0]
-	conn.watches.Hold(1000)
-	for range 10 {
-		e.closeThoseStalled(answerStallMax - time.Second)
-		conn.watches.LetGo(1)
-	}
-	if !slices.Contains(e.conns.list(), conn) {
-		t.Fatal("a client that takes little was cut off")
-	}
-	e.closeThoseStalled(answerStallMax)
-	e.closeThoseStalled(answerStallMax)
-	if slices.Contains(e.conns.list(), conn) {
-		t.Fatal("it was not cut off")
-	}
-	if _, err := client.Recv(); err == nil {
-		t.Error("the stream goes on")
-	}
-}
-
-// A claim that makes no progress ends its connection, though its client reads other answers on it, and though gRPC may
-// have lost what it is for.
-func TestStalled_OneAnswerThatIsStuckIsCutOffThoughOthersAreRead(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	e.room.full.Store(true)
-	s, client, _ := deafWatch(t, e)
-	s.frames <- WatchFrame{Revision: 4, Created: true}
-	if _, err := client.Recv(); err != nil {
+func TestWatch_AStalledClientIsEvictedForOneThatReads(t *testing.T) {
+	clock := actorstest.NewManualClock()
+	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
+	frame := WatchFrame{Revision: 4, Events: blob(1<<20, 1<<20)}
+	stalled, stalledClient, _ := deafWatch(t, e)
+	stalled.frames <- frame
+	if _, err := stalledClient.Header(); err != nil {
 		t.Fatal(err)
 	}
-	conn := e.conns.list()[0]
-	const look, bytes = answerStallCheck, 1000
-	stuck := newClaimOn(conn, watchAccount{s}, bytes)
-	moving := newClaimOn(conn, watchAccount{s}, 2*bytes)
-	s.Lend(3 * bytes)
-	for passed := time.Duration(0); passed < answerStuckMax; passed += look {
-		e.closeThoseStalled(look)
-		moving.giveBack(1)
+	healthy, client, _ := deafWatch(t, e)
+	healthy.frames <- frame
+	eventually(t, "it is evicted", func() bool {
+		clock.Advance(time.Second)
+		return strings.Contains(e.log.String(), "client does not read its answers")
+	})
+	if _, err := client.Recv(); err != nil {
+		t.Errorf("the client that reads: %v", err)
 	}
-	if !slices.Contains(e.conns.list(), conn) {
-		t.Fatal("it was cut off too early")
+	if _, err := stalledClient.Recv(); err == nil {
+		t.Error("the stalled stream goes on")
 	}
-	e.closeThoseStalled(look)
-	if slices.Contains(e.conns.list(), conn) || stuck.left.Load() != 0 {
-		t.Fatal("it was not cut off")
-	}
-	if n := s.lent.Load(); n != 0 {
-		t.Errorf("%d bytes are still lent", n)
-	}
+	eventually(t, "everything is released", func() bool { return e.admission.Used(admission.Watch) == 0 })
 }
 
-// What a client takes slowly is given back bit by bit, and small pieces behind the last large one are counted, too.
-func TestCodec_WatchResponsesAreGivenBackBufferByBuffer(t *testing.T) {
-	for name, pieces := range map[string][][]byte{
-		"one large value":                 blob(1<<20, 1<<20),
-		"many small events":               blob(1<<20, 100),
-		"small ones behind the large one": append(blob(2*chunkBytes, 2*chunkBytes), blob(4*chunkBytes, 500)...),
-	} {
-		s := &fakeStream{owner: new(WatchOwner)}
-		frame := WatchFrame{Revision: 4, Events: pieces}
-		a := &answer{frame: &frame, body: proto.Body{Pieces: pieces}}
-		total := a.body.Len()
-		s.Lend(total)
-		a.entered = newClaimOn(nil, watchAccount{s}, int64(total))
-		out, err := newTestCodec().Marshal(a)
-		if err != nil {
-			t.Fatal(err)
+// A slow client is seen to read buffer by buffer, and the body stays reserved and intact until the last of them.
+func TestCodec_ABodyIsHeldUntilItIsWritten(t *testing.T) {
+	g := newEdge(t, nil).admission
+	rapid.Check(t, func(t *rapid.T) {
+		sizes := []int{0, 3, 600, pooledBytesMin, pooledBytesMin + 1, chunkBytes, chunkBytes + 1, 3*chunkBytes + 500}
+		pieces := blob(4<<10, 100)
+		for i, size := range rapid.SliceOfN(rapid.SampledFrom(sizes), 0, 20).Draw(t, "sizes") {
+			pieces = append(pieces, bytes.Repeat([]byte{byte(i + 1)}, size)[:size:size])
 		}
-		unwritten := out.Len()
-		for _, b := range out {
-			if b.Len() > 2*chunkBytes {
-				t.Fatalf("%s: a buffer of %d bytes", name, b.Len())
+		want := slices.Concat(pieces...)
+		reuse := func() {
+			for _, p := range pieces {
+				clear(p)
 			}
-			unwritten -= b.Len()
+		}
+		a := &answer{bare: []byte{}, body: proto.Body{Pieces: pieces, Release: reuse}, entered: reserved(g, len(want))}
+		var got []byte
+		for _, b := range a.splice() {
+			held, unwritten := int(g.Stats().ResponseBytes), len(want)-len(got)
+			if b.Len() > chunkBytes+pooledBytesMin || held < unwritten-pooledBytesMin {
+				t.Errorf("a buffer of %d bytes; %d are reserved for %d", b.Len(), held, unwritten)
+			}
+			got = append(got, b.ReadOnlyData()...)
 			b.Free()
-			// Up to 1 KiB and the prefix may not be told of.
-			if most := int64(unwritten + 2*chunkBytes); s.lent.Load() > most {
-				t.Fatalf("%s: %d bytes are lent though only %d are not written", name, s.lent.Load(), unwritten)
-			}
-			if least := int64(unwritten - 2*pooledBytesMin); s.lent.Load() < least {
-				t.Fatalf("%s: %d bytes are lent though %d are not written", name, s.lent.Load(), unwritten)
-			}
 		}
-		if n := s.lent.Load(); n != 0 {
-			t.Errorf("%s: %d bytes are left", name, n)
+		if left := g.Stats().ResponseBytes; left != 0 || !bytes.Equal(got, want) {
+			t.Fatalf("%d bytes stay reserved; intact: %v", left, bytes.Equal(got, want))
 		}
-	}
-}
-
-// What the system gets rid of may be of ordinary answers or of watch responses: it excuses the one kind only while the
-// other stands still.
-func TestStalled_WhatOneKindTakesDoesNotExcuseTheOther(t *testing.T) {
-	const look = answerStallCheck
-	for _, c := range []struct {
-		name           string
-		wanted         wantedRoom
-		watched, taken bool // what the client takes of either
-		stalls         bool
-	}{
-		{"answers, nothing else moves", wantedRoom{answers: true}, false, false, false},
-		{"answers, watches move", wantedRoom{answers: true}, true, false, true},
-		{"answers move", wantedRoom{answers: true}, true, true, false},
-		{"watches, nothing else moves", wantedRoom{watches: true}, false, false, false},
-		{"watches, answers move", wantedRoom{watches: true}, false, true, true},
-		{"watches move", wantedRoom{watches: true}, true, true, false},
-	} {
-		conn, _ := enteredConn(t)
-		l := newLedger(1 << 20)
-		l.enterNow(1000)
-		newClaimOn(conn, l, 1000)
-		conn.watches.Hold(1000)
-		var since time.Duration
-		for range 10 {
-			conn.unsentSeen = 1 << 30 // the system has got rid of much
-			if c.watched {
-				conn.watches.LetGo(1)
-			}
-			if c.taken {
-				conn.taken.Add(1)
-			}
-			_, since = conn.stalled(c.wanted, look)
-		}
-		if stalls := since >= answerStallMax; stalls != c.stalls {
-			t.Errorf("%s: stalled for %v", c.name, since)
-		}
-	}
+	})
 }

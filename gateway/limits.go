@@ -16,19 +16,12 @@ const (
 	// placeLeaseTTL is the time to live of the lease that a client gets for a lock or an election if it brings none;
 	// etcd's. Nobody renews it.
 	placeLeaseTTL = 60 * time.Second
-	// answerBytesInFlightDefault bounds the bytes of large answers that are encoded and not yet taken by the network,
-	// over all clients: beyond it readers wait. It holds a hundred 4 MiB lists, and is far below what etcd may use.
-	answerBytesInFlightDefault = 512 << 20
-	// answerBytesCounted is the size from which an answer is counted against that bound. gRPC queues whatever a client
-	// does not read, for as many calls as a connection may have, so that only what is as small as the call itself may go
-	// uncounted.
-	answerBytesCounted = 2 << 10
-	// lentBytesMin is the size from which gRPC gets an answer's own memory instead of a copy: that of the pieces in which
-	// the store writes answers.
-	lentBytesMin = 64 << 10
-	// answerWaitersMax bounds the readers that wait for that bound, in each class of answers; more are refused with "too
-	// many requests".
-	answerWaitersMax = 4096
+	// budgetBytesDefault is the memory for the requests and responses of all clients. Its shares are reached only under
+	// overload, and seldom together.
+	budgetBytesDefault = 1 << 30
+	// headerListBytesMax bounds the metadata of one call; tokens are the largest and have a few KiB. grpc-go's default is
+	// 16 MiB, which every stream of a connection could hold.
+	headerListBytesMax = 64 << 10
 	// readyWaitersMax bounds the requests that wait for the member to become ready; more are refused. etcd leaves them in
 	// the kernel's backlog, which is of this order.
 	readyWaitersMax = 4096
@@ -49,10 +42,8 @@ const (
 	answerWriteMax = 40 * time.Second
 	answerRateMin  = 128 << 10
 	streamWriteMax = 2 * time.Minute
-	// http2StreamsMax bounds the requests on one HTTP/2 connection that is not gRPC. http2RequestsMax bounds those of all
-	// such connections, not counting the first of each.
-	http2StreamsMax  = 250
-	http2RequestsMax = 4096
+	// http2StreamsMax bounds the requests on one HTTP/2 connection that is not gRPC.
+	http2StreamsMax = 250
 	// http2WindowBytes bounds the unread request bodies of such a connection, and http2FrameBytesMax its read buffer.
 	http2WindowBytes   = 256 << 10
 	http2FrameBytesMax = 16 << 10
@@ -102,19 +93,4 @@ const (
 	alarmListWait = 500 * time.Millisecond
 	// electionTimeoutDefault is etcd's.
 	electionTimeoutDefault = time.Second
-	// chunkBytes is the unit in which a large answer is encoded: gRPC frees each as soon as it is written.
-	chunkBytes = 32 << 10
-	// sharedPieceBytesMin is the size above which a piece of a watch response is shared and not copied: a buffer of its
-	// own costs gRPC about as much as copying so much.
-	sharedPieceBytesMin = 1 << 10
-	// pooledBytesMin is the size from which encoding uses pooled buffers; grpc-go does not pool smaller ones.
-	pooledBytesMin = 1 << 10
 )
-
-func init() {
-	// gRPC tells when it has written a buffer only if it is larger than pooledBytesMin.
-	if answerBytesCounted <= pooledBytesMin || lentBytesMin < answerBytesCounted || pooledBytesMin >= chunkBytes ||
-		sharedPieceBytesMin < pooledBytesMin {
-		panic("gateway: the encoding limits contradict each other")
-	}
-}

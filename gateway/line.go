@@ -297,7 +297,7 @@ func decoded(into protobuf.Message) func(out any, err error) error {
 			return err
 		}
 		if a, ok := out.(*answer); ok {
-			defer a.entered.drop()
+			defer a.entered.Release()
 			defer a.release()
 			return protobuf.Unmarshal(a.appendTo(a.prefix(nil)), into)
 		}

@@ -154,20 +154,20 @@ func (e *edge) watched(t *testing.T) *fakeStream {
 
 func (e lineEdge) nobodyWaits(t *testing.T) {
 	t.Helper()
-	eventually(t, "all places of waiting calls are given back", func() bool { return e.gates.turns.inside() == 0 })
+	eventually(t, "all places of waiting calls are given back", func() bool {
+		return e.admission.Limits.Turns.Open() == 0
+	})
 }
 
 var deletion = WatchFrame{Revision: 9, Events: [][]byte{{}}}
 
 func TestLine_CallsThatWaitTakeNoPlaceFromThoseThatRelease(t *testing.T) {
-	e := newLineEdge(t, func(s *Server) { s.gates.turns.max = 2 })
+	e := newLineEdge(t, func(s *Server) { s.admission.Limits.Turns.Max = 2 })
 	e.hold(t, 1)
 	first, second := e.lock(within(t), 2), e.lock(within(t), 3)
 	one, other := e.watched(t), e.watched(t)
 	wantStatus(t, <-e.lock(within(t), 4), codes.Unknown, "etcdserver: too many requests")
-	if got := testutil.ToFloat64(e.gates.turns.rejected); got != 1 {
-		t.Errorf("%v refusals counted", got)
-	}
+	wantPage(t, e.edge, "/metrics", `troupe_gateway_rejected_total{kind="turn"} 1`)
 	e.unlock(t, "l/1")
 	one.frames <- deletion
 	other.frames <- deletion

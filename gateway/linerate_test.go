@@ -9,23 +9,6 @@ import (
 	"time"
 )
 
-func TestLineRate_BoundsTheLinesOfASecond(t *testing.T) {
-	r := lineRate{max: 3}
-	second := time.Unix(1000, 0)
-	for round := range 3 {
-		allowed := 0
-		for i := range 100 {
-			if r.allow(second.Add(time.Duration(i) * time.Millisecond)) {
-				allowed++
-			}
-		}
-		if allowed != 3 {
-			t.Errorf("second %d: %d lines", round, allowed)
-		}
-		second = second.Add(time.Second)
-	}
-}
-
 // Anybody who reaches the port may ask for /health as often as they like.
 func TestPages_FailedHealthProbesDoNotFillTheLog(t *testing.T) {
 	e := newReadyEdge(t, nil)

@@ -12,9 +12,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
-	"troupe/gateway/internal/conn"
-	"troupe/gateway/internal/conn/conntest"
 )
 
 const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -113,12 +110,4 @@ func TestListener_DrainEndsHalfOpenConnections(t *testing.T) {
 			t.Errorf("connection %d is still open", i)
 		}
 	}
-}
-
-// enteredConn returns both ends of a tracked connection that no server reads.
-func enteredConn(t *testing.T) (*connection, net.Conn) {
-	t.Helper()
-	accepted, client := conntest.Pair(t)
-	set := conn.Set{NewSession: newConnection}
-	return set.Add(accepted).Session.(*connection), client
 }

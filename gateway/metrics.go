@@ -21,7 +21,6 @@ type metrics struct {
 	streamFailures *prometheus.CounterVec
 	slow           prometheus.Counter
 	suppressed     prometheus.Counter
-	stalled        prometheus.Counter
 	panics         prometheus.Counter
 }
 
@@ -30,7 +29,7 @@ func durationBuckets(start float64, count int) []float64 {
 	return prometheus.ExponentialBuckets(start, 2, count)
 }
 
-func newMetrics(cfg *Config, answers *ledger) *metrics {
+func newMetrics(cfg *Config) *metrics {
 	r := cfg.Registry
 	requests := cfg.RequestTimes
 	if requests == nil {
@@ -62,8 +61,6 @@ func newMetrics(cfg *Config, answers *ledger) *metrics {
 			"Requests that took longer than --warning-unary-request-duration."),
 		suppressed: counter("troupe_gateway_slow_lines_suppressed_total",
 			"Lines about slow requests that were left out of the log because there were too many."),
-		stalled: counter("troupe_gateway_stalled_connections_total",
-			"Connections closed because their clients did not read what they asked for while others waited for the memory."),
 		panics: counter("troupe_gateway_panics_total", "Requests whose handler panicked."),
 	}
 	m.ranges = prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -71,27 +68,7 @@ func newMetrics(cfg *Config, answers *ledger) *metrics {
 		Buckets: durationBuckets(0.0001, 20),
 	}, []string{"success"})
 	register(m.ranges)
-	registerAnswers(answers, register)
 	return m
-}
-
-// registerAnswers registers the gauges of the ledger.
-func registerAnswers(answers *ledger, register func(prometheus.Collector)) {
-	gauge := func(name, help string, value func(ledgerNumbers) float64) {
-		register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help},
-			func() float64 { return value(answers.numbers()) }))
-	}
-	gauge("troupe_gateway_answer_bytes_in_flight", "Bytes of large answers that are read and not yet written.",
-		func(n ledgerNumbers) float64 { return float64(n.inUse) })
-	gauge("troupe_gateway_answer_bytes_bound", "The bound of troupe_gateway_answer_bytes_in_flight.",
-		func(n ledgerNumbers) float64 { return float64(n.max) })
-	gauge("troupe_gateway_answer_bytes_high_water", "The most that troupe_gateway_answer_bytes_in_flight has been.",
-		func(n ledgerNumbers) float64 { return float64(n.highWater) })
-	gauge("troupe_gateway_answer_waiters", "Reads that wait for room among the answers in flight.",
-		func(n ledgerNumbers) float64 { return float64(n.waiting) })
-	register(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "troupe_gateway_answers_refused_total",
-		Help: "Reads that were refused, or left, because there was no room among the answers in flight."},
-		func() float64 { return float64(answers.numbers().refused) }))
 }
 
 // observeRange notes how long the execution of one range took.

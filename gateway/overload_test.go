@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"troupe/actors/actorstest"
 	"troupe/proto"
 )
 
@@ -50,7 +51,7 @@ func flood(t *testing.T, e *edge, n int) (ended func()) {
 			}
 		})
 	}
-	eventually(t, "the gets are in flight", func() bool { return e.gates.requests.inside() == int64(n) })
+	eventually(t, "the gets are in flight", func() bool { return e.admission.Limits.Requests.Open() == int64(n) })
 	return wait.Wait
 }
 
@@ -71,7 +72,7 @@ func wantPage(t *testing.T, e *edge, path string, lines ...string) {
 // However many reads and puts are in flight, leases are renewed, and operators and probes are answered.
 func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 	const bound = 8
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.requests.max = bound })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Requests.Max = bound })
 	e.SetReady()
 	letGo := blockReads(t, e)
 	ended := flood(t, e, bound)
@@ -111,14 +112,14 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 	}
 	wantPage(t, e, "/health")
 	// A call gives its place back behind its answer.
-	eventually(t, "only the renewals have a place", func() bool { return e.gates.leases.inside() == 1 })
+	eventually(t, "only the renewals have a place", func() bool { return e.admission.Limits.Leases.Open() == 1 })
 	wantPage(t, e, "/metrics", `troupe_gateway_open{kind="request"} 8`, `troupe_gateway_open_bound{kind="request"} 8`,
 		`troupe_gateway_rejected_total{kind="request"} 4`, `troupe_gateway_open{kind="lease_request"} 1`,
 		`grpc_server_handled_total{grpc_code="Unknown",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 3`,
 		`grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 3`)
 	letGo()
 	ended()
-	eventually(t, "all places are free again", func() bool { return e.gates.requests.inside() == 0 })
+	eventually(t, "all places are free again", func() bool { return e.admission.Limits.Requests.Open() == 0 })
 	if _, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("k")}); err != nil {
 		t.Errorf("a put after the flood: %v", err)
 	}
@@ -127,7 +128,7 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 // A bound on one connection keeps a client from the places of others, and from nothing that leases need.
 func TestOverload_OneConnectionCannotHaveAllPlaces(t *testing.T) {
 	const bound = 3
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.callsPerConnection = bound })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.CallsPerConnection = bound })
 	e.SetReady()
 	letGo := blockReads(t, e)
 	ended := flood(t, e, bound)
@@ -157,7 +158,7 @@ func dialGRPC(t *testing.T, e *edge) *grpc.ClientConn {
 }
 
 func TestOverload_WatchStreamsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.streams.max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Streams.Max = 2 })
 	e.SetReady()
 	var cancels []context.CancelFunc
 	open := func() (pb.Watch_WatchClient, error) {
@@ -184,7 +185,7 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 		t.Errorf("a put beside the streams: %v", err)
 	}
 	cancels[0]()
-	eventually(t, "a place is free", func() bool { return e.gates.streams.inside() == 1 })
+	eventually(t, "a place is free", func() bool { return e.admission.Limits.Streams.Open() == 1 })
 	if _, err := open(); err != nil {
 		t.Errorf("a stream after another has ended: %v", err)
 	}
@@ -192,7 +193,7 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 
 // Connections beyond the bound are closed and said, probes have connections of their own, and places come back.
 func TestOverload_ConnectionsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.grpc.Max = 2 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.GRPC.Max = 2 })
 	e.SetReady()
 	put := func(c *grpc.ClientConn) error {
 		_, err := pb.NewKVClient(c).Put(within(t), &pb.PutRequest{Key: []byte("k")})
@@ -217,18 +218,18 @@ func TestOverload_ConnectionsAreBounded(t *testing.T) {
 		t.Errorf("%d lines about the connections", n)
 	}
 	_ = second.Close()
-	eventually(t, "a place is free", func() bool { return e.gates.grpc.Open() == 1 })
+	eventually(t, "a place is free", func() bool { return e.admission.Limits.GRPC.Open() == 1 })
 	if err := put(dialGRPC(t, e)); err != nil {
 		t.Errorf("a put on a new connection: %v", err)
 	}
 }
 
 func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.pages.Max = 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 1 })
 	e.SetReady()
 	letGo := blockHealth(t, e)
 	held := say(t, e.addr, aHealthRequest)
-	eventually(t, "it has a place", func() bool { return e.gates.pages.Open() == 1 })
+	eventually(t, "it has a place", func() bool { return e.admission.Limits.HTTP.Open() == 1 })
 	if r, err := httpClient.Get("http://" + e.addr + "/health"); err == nil {
 		_ = r.Body.Close()
 		t.Errorf("a connection too many was served: %d", r.StatusCode)
@@ -250,7 +251,7 @@ func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
 	}
 	letGo()
 	_ = held.Close()
-	eventually(t, "the place is free", func() bool { return e.gates.pages.Open() == 0 })
+	eventually(t, "the place is free", func() bool { return e.admission.Limits.HTTP.Open() == 0 })
 	wantPage(t, e, "/health")
 }
 
@@ -299,7 +300,7 @@ func largeReads(e *edge, bytes int) {
 // A client that asks for large answers and reads none holds bounded memory, keeps others waiting, not renewals, and
 // gives all back when it leaves.
 func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
-	const size, bound = 4 << 20, 16 << 20
+	const size, bound = 4 << 20, 32 << 20 // three fill the share of bulk responses
 	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = bound })
 	largeReads(e, size)
 	deaf := dialGRPC(t, e)
@@ -314,10 +315,10 @@ func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
 		}
 	}
 	eventually(t, "the bound is reached and the rest waits", func() bool {
-		n := e.answers.numbers()
-		return n.inUse > bound-size-100 && n.waiting == 7
+		n := e.admission.Stats()
+		return n.ResponseBytes > 3*size && n.Waiting == 7
 	})
-	if clients := e.Clients(10); len(clients) == 0 || clients[0].BytesInFlight <= bound-size-100 {
+	if clients := e.Clients(10); len(clients) == 0 || clients[0].BytesInFlight <= 3*size {
 		t.Errorf("the client does not stand first: %+v", clients)
 	}
 	waits := make(chan error, 1)
@@ -326,7 +327,7 @@ func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
 			grpc.MaxCallRecvMsgSize(2*size))
 		waits <- err
 	}()
-	eventually(t, "another reader waits", func() bool { return e.answers.numbers().waiting == 8 })
+	eventually(t, "another reader waits", func() bool { return e.admission.Stats().Waiting == 8 })
 	if _, err := pb.NewLeaseClient(e.conn).LeaseGrant(within(t), &pb.LeaseGrantRequest{TTL: 60}); err != nil {
 		t.Errorf("grant: %v", err)
 	}
@@ -334,17 +335,17 @@ func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
 	if err := <-waits; err != nil {
 		t.Errorf("the reader that waited: %v", err)
 	}
-	eventually(t, "all bytes are back", func() bool { return e.answers.numbers().inUse == 0 })
-	if n := e.answers.numbers(); n.highWater > bound {
-		t.Errorf("%d bytes were in flight, the bound is %d", n.highWater, bound)
+	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	if n := e.admission.Stats(); n.HighWater > bound {
+		t.Errorf("%d bytes were in flight, the bound is %d", n.HighWater, bound)
 	}
 }
 
 // Without a disconnect, a client that reads nothing is closed when others have waited for long, who then get theirs.
 func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
 	const size = 4 << 20
-	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = size + size/2 })
-	e.room.full.Store(true) // which is nothing to a client without a watch
+	clock := actorstest.NewManualClock()
+	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
 	largeReads(e, size)
 	deaf := dialGRPC(t, e)
 	stream, err := deaf.NewStream(within(t), &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range",
@@ -359,11 +360,8 @@ func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitInFlight(t, e, size)
-	for range 3 {
-		e.closeThoseStalled(answerStallMax)
-	}
-	if e.answers.numbers().inUse == 0 {
-		t.Fatal("it was closed though nobody waits")
+	if _, armed := clock.Next(); armed {
+		t.Fatal("a timer runs though nobody waits")
 	}
 	waits := make(chan error, 1)
 	go func() {
@@ -371,146 +369,21 @@ func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
 		_, err := reading.Range(within(t), &pb.RangeRequest{Key: []byte("k")}, grpc.MaxCallRecvMsgSize(2*size))
 		waits <- err
 	}()
-	eventually(t, "another waits", func() bool { return e.answers.numbers().waiting == 1 })
-	e.closeThoseStalled(answerStallMax - time.Second)
-	if e.answers.numbers().waiting == 0 {
-		t.Fatal("it was closed too early")
-	}
-	e.closeThoseStalled(2 * time.Second)
+	eventually(t, "another waits", func() bool { return e.admission.Stats().Waiting == 1 })
+	eventually(t, "it is evicted", func() bool {
+		if strings.Contains(e.log.String(), "client does not read its answers") {
+			return true
+		}
+		if _, armed := clock.Next(); armed {
+			clock.Advance(3 * time.Second)
+		}
+		return false
+	})
 	if err := <-waits; err != nil {
 		t.Errorf("who waited for it gets %v", err)
 	}
-	eventually(t, "all bytes are back", func() bool { return e.answers.numbers().inUse == 0 })
-	if !strings.Contains(e.log.String(), "client does not read its answers") {
-		t.Error("the log does not say why")
-	}
-}
-
-// Lists whose clients do not read leave room for smaller answers, which do not stand behind them either; medium ones
-// leave room for small ones in the same way.
-func TestLedger_NoAnswerWaitsBehindLargerOnes(t *testing.T) {
-	const bound, small, medium = 512 << 20, 3 << 10, 100 << 10
-	for _, c := range []struct {
-		name       string
-		unread, of int64 // what fills the ledger for its class
-		passes     int64 // what then passes, until it has taken its share
-		share      int64
-	}{
-		{"small beside large", 100 << 20, 4, small, bound/mediumAnswersShare + bound/smallAnswersShare},
-		{"medium beside large", 100 << 20, 4, medium, bound / mediumAnswersShare},
-		{"small beside medium", 1 << 20, 480, small, bound / smallAnswersShare},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			l := newLedger(bound)
-			for range c.of {
-				if err := l.enter(t.Context(), c.unread); err != nil {
-					t.Fatal(err)
-				}
-			}
-			waits := make(chan error, 1)
-			go func() { waits <- l.enter(t.Context(), c.unread) }()
-			eventually(t, "one more waits", func() bool { return l.numbers().waiting == 1 })
-			if l.extend(0, c.unread) {
-				t.Fatal("it was passed by one of its class")
-			}
-			if err := l.enter(t.Context(), c.passes); err != nil {
-				t.Fatal(err)
-			}
-			taken := c.passes
-			for l.extend(0, c.passes) {
-				taken += c.passes
-			}
-			if most := l.numbers().inUse; taken < c.share-c.passes || most > bound {
-				t.Errorf("%d bytes passed, and %d of %d are taken", taken, most, bound)
-			}
-			l.leave(l.numbers().inUse)
-			if err := <-waits; err != nil {
-				t.Fatal(err)
-			}
-		})
-	}
-}
-
-// A list that is read in pieces grows; when it becomes a large answer it stands in line with the large ones.
-func TestLedger_AGrowingAnswerDoesNotOvertakeTheClassItComesTo(t *testing.T) {
-	const bound, list = 512 << 20, 100 << 20
-	l := newLedger(bound)
-	for range 3 {
-		if err := l.enter(t.Context(), list); err != nil {
-			t.Fatal(err)
-		}
-	}
-	waits := make(chan error, 1)
-	go func() { waits <- l.enter(t.Context(), 2*list) }()
-	eventually(t, "a larger one waits", func() bool { return l.numbers().waiting == 1 })
-	if !l.extend(0, 512<<10) || !l.extend(512<<10, 512<<10) {
-		t.Fatal("a medium answer stood behind a large one")
-	}
-	if l.extend(1<<20, 20<<20) {
-		t.Error("it has become a large one, ahead of the one that waits")
-	}
-	l.leave(1<<20 + list)
-	if err := <-waits; err != nil {
-		t.Fatal(err)
-	}
-	if !l.extend(0, 512<<10) || !l.extend(512<<10, 2<<20) {
-		t.Error("nobody waits, and it cannot grow")
-	}
-}
-
-// Each class has patience of its own: that small answers get room is no progress for a list.
-func TestLedger_PatienceEndsThoughSmallerOnesAreLetIn(t *testing.T) {
-	const bound = 512 << 20
-	l := newLedger(bound)
-	l.patience = 50 * time.Millisecond
-	l.enterNow(bound)
-	waits := make(chan error, 1)
-	go func() { waits <- l.enter(t.Context(), bound/8) }()
-	for ended := false; !ended; {
-		small := make(chan error, 1)
-		go func() { small <- l.enter(t.Context(), 3<<10) }()
-		eventually(t, "a small one waits, or has been refused", func() bool {
-			return l.numbers().waiting == 2-len(waits) || len(small) == 1
-		})
-		l.leave(4 << 10)
-		if err := <-small; err != nil && !errors.Is(err, ErrTooManyAnswers) {
-			t.Fatal(err)
-		}
-		l.enterNow(1 << 10)
-		ended = len(waits) == 1
-	}
-	if err := <-waits; !errors.Is(err, ErrTooManyAnswers) {
-		t.Fatal(err)
-	}
-}
-
-// An answer that is larger than what there is for its class needs no quiet moment: small ones may be about.
-func TestLedger_AVeryLargeAnswerIsLetInBesideSmallOnes(t *testing.T) {
-	const bound = 512 << 20
-	l := newLedger(bound)
-	for range 100 {
-		l.enterNow(3 << 10)
-	}
-	if err := l.enter(t.Context(), 2*bound); err != nil {
-		t.Fatal(err)
-	}
-	if l.extend(0, 1<<20) {
-		t.Error("another came beside it")
-	}
-}
-
-func TestLedger_PatienceEndsWhenNobodyIsLetIn(t *testing.T) {
-	l := newLedger(10)
-	l.patience = 20 * time.Millisecond
-	if err := l.enter(context.Background(), 10); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.enter(context.Background(), 1); !errors.Is(err, ErrTooManyAnswers) {
-		t.Fatalf("got %v", err)
-	}
-	if n := l.numbers(); n.refused != 1 || n.waiting != 0 {
-		t.Fatalf("%+v", n)
-	}
+	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	wantPage(t, e, "/metrics", "troupe_gateway_stalled_connections_total 1", `troupe_actor_instances{kind="gateway"} 1`)
 }
 
 func TestClients_ShowWhatEachConnectionDoes(t *testing.T) {

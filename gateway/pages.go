@@ -59,7 +59,7 @@ func (s *Server) setUpPages() {
 	s.scrape = s.httpServer(s.site.Restrict(metricsMux))
 	s.debug = &debugPort{grpc: grpc.NewServer(append(s.options(), grpc.WaitForHandlers(true))...),
 		pages: s.httpServer(s.access.GuardHost(s.site.Restrict(debugMux))),
-		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.logIdleEvicted,
+		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.admission.IdleEvicted,
 			Rejected: promauto.With(c.Registry).NewCounter(prometheus.CounterOpts{
 				Name: "troupe_debug_connections_rejected_total", Help: "Connections refused on --debug-listen-urls."})}}
 	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())

@@ -73,10 +73,11 @@ func (m pagesMember) Actors(perKind int) *actors.Picture {
 
 func (m pagesMember) Load() pages.Load {
 	s := m.s
-	g := pages.Load{Connections: s.conns.size(), Requests: s.work.count.Load(), AnswerBytesBound: s.cfg.AnswerBytesMax}
-	g.AnswerBytes, _ = s.answers.inFlight()
-	for _, one := range s.gates.all() {
-		g.Gates = append(g.Gates, pages.Limit{Name: one.name, Open: one.inside(), Bound: one.max})
+	g := pages.Load{Connections: s.conns.size(), Requests: s.admission.Work.Count(),
+		AnswerBytesBound: s.cfg.AnswerBytesMax}
+	g.AnswerBytes = s.admission.Stats().ResponseBytes
+	for _, one := range s.admission.Usage() {
+		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

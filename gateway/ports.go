@@ -106,7 +106,7 @@ type Leases interface {
 type Watch interface {
 	// Open starts a stream with no watches. What the streams of an owner hold is bounded together; nil is one of its own.
 	Open(owner *WatchOwner) (WatchStream, error)
-	// Full reports whether so much waits for clients of watches that those which do not read should be cut off.
+	// Full is not called: the gateway evicts clients by its own budget.
 	Full() bool
 }
 
@@ -118,8 +118,7 @@ type WatchStream interface {
 	Request(ctx context.Context, r *pb.WatchRequest) error
 	// Next waits for the next frame, or fails with the reason why the stream has ended.
 	Next(ctx context.Context) (WatchFrame, error)
-	// Lend says that the transport holds bytes of a frame, until GiveBack has said the same of them; from any goroutine,
-	// also after Close.
+	// Lend and GiveBack are not called: the gateway counts unsent frames in its own budget.
 	Lend(bytes int)
 	GiveBack(bytes int)
 	// Close ends the stream and all its watches.

@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -75,7 +76,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	var revision proto.Revision // the store's at the first chunk: clients watch from the one after it
 	for {
 		var chunk storeactor.RangeChunk
-		result, held, err := s.readEntered(ctx, func() (_ *proto.Result, err error) {
+		out, err := s.readWhole(ctx, false, func() (_ *proto.Result, err error) {
 			chunk, err = s.guard.rangeChunk(ctx, q, from, chunks.next())
 			return chunk.Result, err
 		})
@@ -84,14 +85,14 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 			return err
 		}
 		if from == nil {
-			revision, q.Revision = result.Revision, int64(chunk.At)
+			revision, q.Revision = out.header.revision, int64(chunk.At)
 		}
 		sent += chunk.Keys
 		if chunk.Next == nil || chunks.took(chunk.Keys, chunk.Bytes) {
-			return s.sendLast(stream, q, &chunk, sent, revision, held)
+			return s.sendLast(stream, q, &chunk, sent, revision, out.entered)
 		}
 		from = chunk.Next
-		if err := s.sendChunk(stream, nil, result.Body, held); err != nil {
+		if err := s.sendChunk(stream, nil, out.body, out.entered); err != nil {
 			return err
 		}
 	}
@@ -99,13 +100,13 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 
 // sendLast sends the last chunk, with what is known only now.
 func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.RangeChunk, sent int64,
-	revision proto.Revision, held *claim) error {
+	revision proto.Revision, held *admission.Reservation) error {
 	count := sent
 	if chunk.Next != nil {
 		rest, err := s.guard.countFrom(stream.call, q, chunk.Next)
 		if err != nil {
 			release(chunk.Result)
-			held.drop()
+			held.Release()
 			return err
 		}
 		count += rest
@@ -127,7 +128,7 @@ func (s *Server) sendCount(stream *stream, q *pb.RangeRequest) error {
 }
 
 // sendChunk sends one RangeStreamResponse: fields of a RangeResponse, then the body.
-func (s *Server) sendChunk(stream *stream, front []byte, body proto.Body, held *claim) error {
+func (s *Server) sendChunk(stream *stream, front []byte, body proto.Body, held *admission.Reservation) error {
 	size := body.Len()
 	prefix := protowire.AppendTag(make([]byte, 0, len(front)+headerBytesMax), fieldStreamRange, protowire.BytesType)
 	prefix = protowire.AppendVarint(prefix, uint64(len(front)+size))

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -74,11 +75,9 @@ func TestRefusal_ACampaignThatChangedItsValueIsNotRefused(t *testing.T) {
 
 // The body of this response is below the size from which responses are counted; with its header it is above.
 func TestRefusal_AnAppliedJSONWriteIsAnsweredWhenTheBudgetIsFull(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.answers.waiting = 0 })
-	e.SetReady()
-	e.answers.enterNow(e.answers.max)
-	defer e.answers.leave(e.answers.max)
-	value := base64.StdEncoding.EncodeToString(make([]byte, answerBytesCounted-20))
+	e := newReadyEdge(t, smallBudget)
+	defer reserved(e.admission, 1<<20).Release()
+	value := base64.StdEncoding.EncodeToString(make([]byte, admission.CountedBytesMin-20))
 	for range 2 {
 		body := fmt.Sprintf(`{"key":"aw==","value":%q,"prev_kv":true}`, value)
 		r, err := httpClient.Post("http://"+e.addr+"/v3/kv/put", "application/json", strings.NewReader(body))

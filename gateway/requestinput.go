@@ -3,33 +3,25 @@ package gateway
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
 )
 
-// input is the message of a call while it is received and until it is answered, with what it takes of the gates. The
-// number of calls bounds no memory: each may bring as much as --max-request-bytes allows. So the bytes of all of them
-// are counted together, from the moment when gRPC has one whole and before it is copied (codec.go); small ones go
-// uncounted, as they take no more than the call itself, and so pass when large ones have used everything up.
-//
-// What a client has sent of a message that is not whole is gRPC's: its flow control and the bounds of the calls are
-// over that.
-type input struct {
-	into   protobuf.Message
-	server *Server
-	raw    *gate
-	// held are the bytes in raw, decoded those in the gate of transactions (txninput.go).
-	held, decoded int64
-	refused       bool
-	received      bool
-}
+// requestBytesFree is the size up to which a request needs no reservation: it costs less than its call.
+const requestBytesFree = 4 << 10
 
-// inputGate gives the gate of the bytes of a method's messages. Renewals and the requests on watch streams are small;
-// what is not has a gate of its own, so that neither they nor a flood of puts can keep the other out.
-func (g *gates) inputGate(calls *gate) *gate {
-	if calls == &g.leases || calls == &g.streams {
-		return &g.controlBytes
-	}
-	return &g.requestBytes
+// input is a request with its reservation, which lasts from before it is decoded until it is answered. Incomplete
+// messages are bounded by gRPC's flow control and the call limits.
+type input struct {
+	into      protobuf.Message
+	session   *admission.Session
+	kind      admission.Kind
+	txnOpsMax int
+
+	reservation       admission.Reservation
+	refused, received bool
 }
 
 // receive reads the message of a call. It fails with ErrTooManyCalls, or as the stream does. The caller calls leave in
@@ -44,46 +36,30 @@ func (in *input) receive(stream grpc.ServerStream) error {
 	return nil
 }
 
-// enter makes room for a message of that many bytes, or notes that it is refused.
-func (in *input) enter(bytes int) (entered bool) {
+// decode decodes the request, or notes that it is refused.
+func (in *input) decode(data mem.BufferSlice) error {
 	if in.received {
-		return false // grpc-go decodes a surplus message into the same value, and then fails the call
+		return nil // grpc-go decodes a surplus message into the same value, and then fails the call
 	}
 	in.received = true
-	if bytes > requestBytesFree {
-		in.held, in.refused = in.server.enterBytes(in.raw, int64(bytes))
+	if size := data.Len(); size > requestBytesFree && !in.reserve(in.kind, int64(size)) {
+		return nil
 	}
+	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buffer.Free()
+	if txn, ok := in.into.(*pb.TxnRequest); ok {
+		return in.decodeTxn(buffer.ReadOnlyData(), txn)
+	}
+	return protobuf.Unmarshal(buffer.ReadOnlyData(), in.into)
+}
+
+// reserve replaces the reservation, or notes that the request is refused.
+func (in *input) reserve(kind admission.Kind, bytes int64) bool {
+	in.leave()
+	in.reservation = in.session.Reservation(kind)
+	in.refused = !in.reservation.Admit(bytes)
 	return !in.refused
 }
 
-// decode decodes the message, or notes that it is refused.
-func (in *input) decode(b []byte) error {
-	if txn, ok := in.into.(*pb.TxnRequest); ok {
-		return in.decodeTxn(b, txn)
-	}
-	return protobuf.Unmarshal(b, in.into)
-}
-
-// leave gives back what the message has in the gates.
-func (in *input) leave() {
-	if in.held > 0 {
-		in.raw.open.Add(-in.held)
-	}
-	if in.decoded > 0 {
-		in.server.gates.txns.open.Add(-in.decoded)
-	}
-	in.held, in.decoded = 0, 0
-}
-
-// enterBytes takes room in a gate of bytes, and gives how much to give back. What is larger than the whole is let in
-// when there is nothing else.
-func (s *Server) enterBytes(g *gate, bytes int64) (held int64, refused bool) {
-	held = min(bytes, g.max)
-	if g.open.Add(held) <= g.max {
-		return held, false
-	}
-	g.open.Add(-held)
-	g.rejected.Inc()
-	s.sayRejected(g)
-	return 0, true
-}
+// leave releases the reservation.
+func (in *input) leave() { in.reservation.Release() }

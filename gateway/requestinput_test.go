@@ -7,14 +7,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"troupe/gateway/internal/admission"
 )
 
 // The number of calls bounds no memory: what large requests hold until they are answered is bounded together. Beyond it
 // more are refused, and everything that is small passes.
 func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
-	const size = 40 << 10
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.requestBytes.max = 3 * size / 2 })
-	e.SetReady()
+	const size = 200 << 10
+	e := newReadyEdge(t, nil)
+	fillRequests(t, e, size)
 	letGo := blockReads(t, e)
 	kv, ctx, first := pb.NewKVClient(e.conn), within(t), make(chan error, 1)
 	go func() {
@@ -22,7 +24,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 			SortTarget: pb.RangeRequest_VALUE, SortOrder: pb.RangeRequest_ASCEND})
 		first <- err
 	}()
-	eventually(t, "the first is in flight", func() bool { return e.gates.requestBytes.inside() > size })
+	eventually(t, "the first is in flight", func() bool { return e.admission.Used(admission.Request) > size })
 
 	_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
@@ -38,32 +40,31 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	if _, err := healthpb.NewHealthClient(e.conn).Check(ctx, &healthpb.HealthCheckRequest{}); err != nil {
 		t.Errorf("gRPC health: %v", err)
 	}
-	openWatch(t, e, make([]byte, size)) // of another gate
+	openWatch(t, e, make([]byte, 40<<10)) // from the reserve
 	<-e.room.streams
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="request_bytes"} 2`,
-		`troupe_gateway_open_bound{kind="request_bytes"} 61440`)
-	if open := gateShown(e, "request_bytes"); open != e.gates.requestBytes.inside() {
+		`troupe_gateway_open_bound{kind="request_bytes"} 1.34217728e+08`)
+	if open := gateShown(e, "request_bytes"); open != e.admission.Used(admission.Request) {
 		t.Errorf("the debug page shows %d", open)
 	}
 	letGo()
 	if err := <-first; err != nil {
 		t.Errorf("the one that was admitted: %v", err)
 	}
-	eventually(t, "the room is given back", func() bool { return e.gates.requestBytes.inside() == 0 })
+	eventually(t, "the room is given back", func() bool { return e.admission.Used(admission.Request) == 0 })
 	if _, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)}); err != nil {
 		t.Errorf("a large put afterwards: %v", err)
 	}
 	if _, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 2*size)}); err != nil {
-		t.Errorf("one that is larger than the bound, and alone: %v", err)
+		t.Errorf("one that is larger than what is left: %v", err)
 	}
 }
 
-// Large messages on streams have a bound of their own, which they leave when they have been passed on.
+// Large messages on streams count until they have been passed on.
 func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
-	const size = 40 << 10
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.controlBytes.max = 3 * size / 2 })
-	e.SetReady()
-	e.gates.controlBytes.open.Add(size) // of somebody else
+	const size = 200 << 10
+	e := newReadyEdge(t, nil)
+	release := fillRequests(t, e, 0)
 	refused := openWatch(t, e, make([]byte, size))
 	<-e.room.streams
 	_, err := refused.Recv()
@@ -71,16 +72,16 @@ func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
 	openWatch(t, e, []byte("small"))
 	<-e.room.streams
 	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("a"),
-		Value: make([]byte, size)}); err != nil {
+		Value: make([]byte, 64<<10)}); err != nil {
 		t.Errorf("a large put: %v", err)
 	}
-	e.gates.controlBytes.open.Add(-size)
+	release()
 	passed := openWatch(t, e, make([]byte, size))
 	<-e.room.streams
 	if r, err := passed.Recv(); err != nil || !r.Created {
 		t.Errorf("a large one alone: %v, %v", r, err)
 	}
-	eventually(t, "the room is given back", func() bool { return e.gates.controlBytes.inside() == 0 })
+	eventually(t, "the room is given back", func() bool { return e.admission.Used(admission.Control) == 0 })
 }
 
 // openWatch opens a watch stream and creates a watch of a key.

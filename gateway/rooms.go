@@ -94,12 +94,20 @@ func (r watchRoom) OpenWith(owner *WatchOwner, access watchactor.Access) (WatchS
 // Full reports whether who does not read should be cut off.
 func (r watchRoom) Full() bool { return r.client.Full() }
 
-// watchStreamRoom takes all but Next from the stream as it is.
+// watchStreamRoom takes all but Next and NextWith from the stream as it is.
 type watchStreamRoom struct{ *watchactor.Stream }
 
 // Next waits for the next frame.
 func (r watchStreamRoom) Next(ctx context.Context) (WatchFrame, error) {
-	f, err := r.Stream.Next(ctx)
+	return watchFrame(r.Stream.Next(ctx))
+}
+
+// NextWith is Next under a memory budget.
+func (r watchStreamRoom) NextWith(ctx context.Context, credit watchactor.Credit) (WatchFrame, error) {
+	return watchFrame(r.Stream.NextWith(ctx, credit))
+}
+
+func watchFrame(f watchactor.Frame, err error) (WatchFrame, error) {
 	return WatchFrame{WatchID: f.WatchID, Revision: f.HeaderRevision, Created: f.Created, Canceled: f.Canceled,
 		CompactRevision: f.CompactRevision, CancelReason: f.CancelReason, Fragment: f.Fragment, Events: f.Events}, err
 }

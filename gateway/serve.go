@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"net"
 	"strings"
-	"time"
 
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/jsonapi"
@@ -54,12 +53,12 @@ func (s *Server) ServeClients(l net.Listener) error {
 
 // ServePages serves HTTP without gRPC (--listen-client-http-urls) until the listener fails or the server stops.
 func (s *Server) ServePages(l net.Listener) error {
-	return s.newPort(l, conn.PortConfig{HTTP: s.client, Accepted: s.admitTo(&s.gates.pages)}).Serve()
+	return s.newPort(l, conn.PortConfig{HTTP: s.client, Accepted: s.admitTo(&s.admission.Limits.HTTP)}).Serve()
 }
 
 // ServeMetrics serves metrics and health (--listen-metrics-urls) until the listener fails or the server stops.
 func (s *Server) ServeMetrics(l net.Listener) error {
-	return s.newPort(l, conn.PortConfig{HTTP: s.scrape, Accepted: s.admitTo(&s.gates.metrics)}).Serve()
+	return s.newPort(l, conn.PortConfig{HTTP: s.scrape, Accepted: s.admitTo(&s.admission.Limits.Metrics)}).Serve()
 }
 
 // ServeDebug serves the debug pages over HTTP and Introspect over gRPC on one listener until it fails or the server
@@ -77,9 +76,9 @@ func (s *Server) ServePeers(l net.Listener) error {
 
 // newPort adds logging to a port's configuration.
 func (s *Server) newPort(l net.Listener, cfg conn.PortConfig) *conn.Port {
-	cfg.Evicted = s.logPendingEvicted
+	cfg.Evicted = s.admission.PendingEvicted
 	cfg.Paused = func(err error) {
-		if s.acceptLines.allow(time.Now()) {
+		if s.acceptLines.Allow(acceptLinesPerSecondMax) {
 			s.cfg.Log.Warn().Err(err).Str("address", l.Addr().String()).
 				Msg("no connection can be accepted now, trying again; raise the limit of open files if that is why")
 		}
@@ -94,42 +93,15 @@ func (s *Server) admitClient(c *conn.Conn, hello conn.Hello) bool {
 	isJSON := strings.HasPrefix(hello.Path, jsonapi.Prefix) || strings.HasPrefix(hello.Path, jsonapi.BetaPrefix)
 	switch {
 	case hello.GRPC:
-		return s.admitConn(c, &s.gates.grpc, false)
-	case s.json != nil && isJSON && s.gates.json.Open() < s.gates.json.Max:
-		return s.admitConn(c, &s.gates.json, !hello.Complete)
+		return s.admission.AdmitConn(c, &s.admission.Limits.GRPC, false)
+	case s.json != nil && isJSON && s.admission.Limits.JSON.Open() < s.admission.Limits.JSON.Max:
+		return s.admission.AdmitConn(c, &s.admission.Limits.JSON, !hello.Complete)
 	default:
-		return s.admitConn(c, &s.gates.pages, !hello.Complete)
+		return s.admission.AdmitConn(c, &s.admission.Limits.HTTP, !hello.Complete)
 	}
 }
 
 // admitTo returns the admission check of a port whose connections all count against one limit.
 func (s *Server) admitTo(limit *conn.Limit) func(*conn.Conn) bool {
-	return func(c *conn.Conn) bool { return s.admitConn(c, limit, true) }
-}
-
-// admitConn takes a slot for a connection, or logs the refusal with etcd's message.
-func (s *Server) admitConn(c *conn.Conn, limit *conn.Limit, idle bool) bool {
-	ok := c.Admit(limit, idle)
-	if !ok && s.gates.lines.allow(time.Now()) {
-		s.cfg.Log.Warn().Str("kind", limit.Name).Int64("bound", limit.Max).
-			Str("remote-addr", c.RemoteAddr().String()).Str("error", "gateway: too many connections").
-			Msg("rejected connection on client endpoint")
-	}
-	return ok
-}
-
-func (s *Server) logPendingEvicted(c *conn.Conn) {
-	s.gates.halfOpen.Inc()
-	if s.gates.lines.allow(time.Now()) {
-		s.cfg.Log.Warn().Str("kind", halfOpenKind).Int("bound", conn.PendingMax).
-			Str("remote-addr", c.RemoteAddr().String()).
-			Msg("too many connections that say nothing, closing the one that has been silent longest for a new one")
-	}
-}
-
-func (s *Server) logIdleEvicted(limit *conn.Limit, c *conn.Conn) {
-	if s.gates.lines.allow(time.Now()) {
-		s.cfg.Log.Warn().Str("kind", limit.Name).Int64("bound", limit.Max).Str("remote-addr", c.RemoteAddr().String()).
-			Msg("as many connections as the bound allows, closing the one idle longest for a new one")
-	}
+	return func(c *conn.Conn) bool { return s.admission.AdmitConn(c, limit, true) }
 }

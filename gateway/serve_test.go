@@ -286,11 +286,11 @@ func TestServe_LargeAnswersAreCountedAndGivenBack(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	eventually(t, "all bytes are given back", func() bool { inUse, _ := e.answers.inFlight(); return inUse == 0 })
+	eventually(t, "all bytes are given back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 	left, leave := context.WithCancel(context.Background())
 	leave()
 	_, _ = kv.Range(left, &pb.RangeRequest{Key: []byte("big")})
-	eventually(t, "all bytes are given back", func() bool { inUse, _ := e.answers.inFlight(); return inUse == 0 })
+	eventually(t, "all bytes are given back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 }
 
 // A client that vanishes in the middle of an answer: gRPC forgets the buffers that were queued for it, and the bytes
@@ -320,12 +320,12 @@ func TestServe_LargeAnswerOfABrokenConnectionIsGivenBack(t *testing.T) {
 	if err := call.SendMsg(&pb.RangeRequest{Key: []byte("big")}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the answer is counted", func() bool { inUse, _ := e.answers.inFlight(); return inUse > 0 })
+	eventually(t, "the answer is counted", func() bool { return e.admission.Stats().ResponseBytes > 0 })
 	if err := call.CloseSend(); err != nil {
 		t.Fatal(err)
 	}
 	_ = (<-dialed).Close()
-	eventually(t, "all bytes are given back", func() bool { inUse, _ := e.answers.inFlight(); return inUse == 0 })
+	eventually(t, "all bytes are given back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 }
 
 func TestServe_PanickingHandlerIsAnAnswerAndTheServerLives(t *testing.T) {

@@ -11,12 +11,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
 	"troupe/actors"
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
@@ -82,7 +84,7 @@ type Config struct {
 	QuotaBytes int64
 	// ConcurrentStreamsMax is --max-concurrent-streams, per connection.
 	ConcurrentStreamsMax uint32
-	// AnswerBytesMax bounds the bytes of large answers in flight.
+	// AnswerBytesMax is the memory budget for large requests, responses and watch events in flight.
 	AnswerBytesMax int64
 	// KeepaliveMinTime, KeepaliveInterval and KeepaliveTimeout are the --grpc-keepalive flags.
 	KeepaliveMinTime, KeepaliveInterval, KeepaliveTimeout time.Duration
@@ -120,9 +122,6 @@ type Config struct {
 	// Hosts are the names in Host headers that the client and debug ports answer over HTTP (--host-whitelist), Origins
 	// those whose pages browsers let read the answers (--cors); empty lists, and those with "*", allow all.
 	Hosts, Origins []string
-
-	// stallCheck is for tests that look themselves; 0: answerStallCheck.
-	stallCheck time.Duration
 }
 
 func (c *Config) fillDefaults() error {
@@ -136,13 +135,12 @@ func (c *Config) fillDefaults() error {
 	setDefault(&c.RequestBytesMax, requestBytesDefault)
 	setDefault(&c.TxnOpsMax, txnOpsDefault)
 	setDefault(&c.ConcurrentStreamsMax, math.MaxUint32)
-	setDefault(&c.AnswerBytesMax, answerBytesInFlightDefault)
+	setDefault(&c.AnswerBytesMax, budgetBytesDefault)
 	setDefault(&c.KeepaliveMinTime, keepaliveMinTimeDefault)
 	setDefault(&c.KeepaliveInterval, keepaliveIntervalDefault)
 	setDefault(&c.KeepaliveTimeout, keepaliveTimeoutDefault)
 	setDefault(&c.SlowRequest, slowRequestDefault)
 	setDefault(&c.ElectionTimeout, electionTimeoutDefault)
-	setDefault(&c.stallCheck, answerStallCheck)
 	return nil
 }
 
@@ -163,26 +161,22 @@ func (c *Config) quotaBytes() int64 {
 
 // Server is the edge of one member. Make it with New, give it listeners, tell it when the member is ready, Stop it.
 type Server struct {
-	cfg      Config
-	metrics  *metrics
-	answers  *ledger
-	chunks   *chunkPool
-	guard    *guard
-	versions clientVersions
-	slow     slowLog
-	gates    gates
+	cfg       Config
+	metrics   *metrics
+	admission *admission.Gateway
+	guard     *guard
+	versions  clientVersions
+	slow      slowLog
 	// keyBytes is how large a key with its value has been lately, in large ranges; wholeReads are the places for reads
 	// that cannot be executed in pieces.
 	keyBytes   atomic.Int64
-	wholeReads chan struct{}
+	wholeReads *semaphore.Weighted
 	// These bound what clients can make the log say.
-	panicLines, acceptLines lineRate
+	panicLines, acceptLines admission.LogRate
 
 	quorum quorumMonitor
 	access pages.Access
 	pace   answerPace
-
-	jsonBodyBytes atomic.Int64
 
 	grpc    *grpc.Server
 	wire    *codec
@@ -195,8 +189,7 @@ type Server struct {
 	peer   *http.Server
 	debug  *debugPort
 	// site has the handlers of the probes, the metrics and the debug pages.
-	site      *pages.Pages
-	downloads downloads
+	site *pages.Pages
 
 	// ready is closed by SetReady.
 	ready        chan struct{}
@@ -213,12 +206,9 @@ type Server struct {
 	startHold chan struct{}
 	stopping  atomic.Bool
 
-	// conns is every connection, whatever it has said. work is what a stop waits for: the unary calls and streamed ranges
-	// that were admitted. pages are the HTTP requests, which are cut when pageLife ends.
+	// conns is every connection, whatever it has said. HTTP requests are cut when pageLife ends.
 	conns    connections
-	work     *inFlight
 	unary    atomic.Int64 // unary calls that are being worked on
-	pages    *inFlight
 	pageLife context.Context
 	endPages context.CancelFunc
 
@@ -237,42 +227,36 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.fillDefaults(); err != nil {
 		return nil, err
 	}
+	system, _ := cfg.Actors.(*actors.System)
+	admitter, err := admission.Start(admission.Config{System: system, Bytes: cfg.AnswerBytesMax,
+		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log})
+	if err != nil {
+		return nil, err
+	}
 	s := &Server{
 		cfg:         cfg,
-		answers:     newLedger(cfg.AnswerBytesMax),
+		admission:   admitter,
 		ready:       make(chan struct{}),
 		startHold:   make(chan struct{}),
 		clientPorts: make(map[*conn.Port]struct{}),
 		health:      health.NewServer(),
-		work:        newInFlight(),
-		pages:       newInFlight(),
 		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
 	}
-	s.chunks = newChunkPool()
 	s.keyBytes.Store(pieceKeyBytesFirst)
-	s.wholeReads = make(chan struct{}, wholeReadsMax)
+	s.wholeReads = semaphore.NewWeighted(wholeReadsMax)
 	s.lifetime, s.endLife = context.WithCancel(context.Background())
 	s.streamLife, s.endStreams = context.WithCancel(s.lifetime)
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
-	s.metrics = newMetrics(&s.cfg, s.answers)
-	s.gates.make(cfg.Registry)
-	s.downloads.gate, s.downloads.yieldAfter = &s.gates.snapshots, snapshotYieldAfter
-	s.downloads.now, s.downloads.yielded = time.Now, s.sayYielded
-	s.conns.NewSession, s.conns.UserTimeout = newConnection, cfg.KeepaliveTimeout
-	for _, limit := range s.gates.connectionLimits() {
-		limit.Evicting = s.logIdleEvicted
-	}
+	s.metrics = newMetrics(&s.cfg)
+	s.conns.NewSession, s.conns.UserTimeout = s.newConnection, cfg.KeepaliveTimeout
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
 	}
 	s.guard = newGuard(s)
 	s.versions.counters = s.metrics.clientRequests
 	s.slow.make(cfg.Log, cfg.SlowRequest, s.metrics)
-	s.panicLines.max = panicLinesPerSecondMax
-	s.acceptLines.max = acceptLinesPerSecondMax
-	s.background.Go(func() { s.closeStalled(cfg.stallCheck) })
 	s.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
-	s.wire = &codec{sent: s.metrics.sent, received: s.metrics.received, chunks: s.chunks}
+	s.wire = &codec{sent: s.metrics.sent, received: s.metrics.received}
 	s.methods = make(map[string]grpc.StreamDesc)
 	s.grpc = grpc.NewServer(s.options()...)
 	s.registerServices()

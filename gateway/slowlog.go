@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/grpclog"
 	"google.golang.org/grpc/peer"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
 )
 
 // slowLog writes the line "request stats" for requests over --warning-unary-request-duration: etcd's message and
@@ -24,13 +26,12 @@ type slowLog struct {
 	// suppressed counts the lines that were left out, leftOut those since the last line.
 	suppressed prometheus.Counter
 	leftOut    atomic.Int64
-	rate       lineRate
+	rate       admission.LogRate
 }
 
 // make prepares the log.
 func (l *slowLog) make(log zerolog.Logger, threshold time.Duration, m *metrics) {
 	l.log, l.threshold, l.counter, l.suppressed = log, threshold, m.slow, m.suppressed
-	l.rate.max = slowLinesPerSecondMax
 }
 
 // slowRequest is what is known of a slow request at its end.
@@ -55,7 +56,7 @@ type answerSize struct {
 func (l *slowLog) note(ctx context.Context, c *call, r *slowRequest) {
 	l.counter.Inc()
 	now := time.Now()
-	if !l.rate.allow(now) {
+	if !l.rate.Allow(slowLinesPerSecondMax) {
 		l.suppressed.Inc()
 		l.leftOut.Add(1)
 		return

@@ -139,7 +139,7 @@ func (s *Server) snapshot(stream *stream) error {
 	if err != nil {
 		return err
 	}
-	place, err := s.downloads.enter(stream.ctx, remoteOf(stream.ctx), stream.end)
+	place, err := s.admission.Download(stream.ctx, remoteOf(stream.ctx), func() { stream.end(errSnapshotYielded) })
 	if err != nil {
 		s.sayRefusedSnapshot(err)
 		return err
@@ -147,7 +147,7 @@ func (s *Server) snapshot(stream *stream) error {
 	sending := false
 	defer func() {
 		if !sending {
-			place.leave()
+			place.Close()
 		}
 	}()
 	copied, err := h.Snapshot(stream.ctx)
@@ -157,12 +157,12 @@ func (s *Server) snapshot(stream *stream) error {
 	}
 	started := time.Now()
 	s.cfg.Log.Info().Int64("total-bytes", copied.Size()).Msg("sending database snapshot to client")
-	place.move()
-	sender := &snapshotSender{stream: stream, from: copied, version: s.cfg.Store.StorageVersion(), moved: place.move}
+	place.Progress()
+	sender := &snapshotSender{stream: stream, from: copied, version: s.cfg.Store.StorageVersion(), moved: place.Progress}
 	done := make(chan error, 1)
 	sending = true
 	go func() {
-		defer place.leave() // after the copy is closed
+		defer place.Close() // after the copy is closed
 		defer func() {
 			if r := recover(); r != nil {
 				_ = copied.Close() // its place is one of few
@@ -188,8 +188,7 @@ func (s *Server) snapshot(stream *stream) error {
 // is noticed.
 func (s *Server) sayRefusedSnapshot(err error) {
 	if errors.Is(err, storeactor.ErrSnapshotsOpen) {
-		s.gates.snapshots.rejected.Inc()
-		s.sayRejected(&s.gates.snapshots)
+		s.admission.Limits.Snapshots.Reject()
 	}
 }
 

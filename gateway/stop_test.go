@@ -38,7 +38,8 @@ func stopInTime(t *testing.T, e *edge) {
 	if took := time.Since(began); took > stopTestMax {
 		t.Errorf("the stop took %v", took)
 	}
-	if conns, work, pages := e.conns.size(), e.work.count.Load(), e.pages.count.Load(); conns+int(work+pages) != 0 {
+	conns, work, pages := e.conns.size(), e.admission.Work.Count(), e.admission.Pages.Count()
+	if conns+int(work+pages) != 0 {
 		t.Errorf("left after the stop: %d connections, %d calls, %d pages", conns, work, pages)
 	}
 }
@@ -136,7 +137,7 @@ func TestStop_PagesThatTakeLongAreCutAndWaitedFor(t *testing.T) {
 			"Content-Length: 100\r\n\r\n"} {
 		say(t, e.addr, request)
 	}
-	eventually(t, "both run", func() bool { return e.pages.count.Load() == 2 })
+	eventually(t, "both run", func() bool { return e.admission.Pages.Count() == 2 })
 	stopInTime(t, e)
 }
 
@@ -234,7 +235,7 @@ func openCall(t *testing.T, e *edge, method string, request any) grpc.ClientStre
 func awaitInFlight(t *testing.T, e *edge, bytes int64) {
 	t.Helper()
 	eventually(t, "the answers are made", func() bool {
-		inUse, _ := e.answers.inFlight()
+		inUse := e.admission.Stats().ResponseBytes
 		return inUse >= bytes
 	})
 }
@@ -286,7 +287,7 @@ func TestStop_LargeAnswerThatNobodyReadsIsCutAtTheEnd(t *testing.T) {
 	if err := e.Stop(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
-	if bytes, _ := e.answers.inFlight(); bytes != 0 {
+	if bytes := e.admission.Stats().ResponseBytes; bytes != 0 {
 		t.Errorf("%d bytes are counted after the stop", bytes)
 	}
 }
@@ -348,56 +349,4 @@ func TestStop_LeavesNoGoroutineOfHalfOpenConnections(t *testing.T) {
 	if err := goleak.Find(before); err != nil {
 		t.Error(err)
 	}
-}
-
-// The first zero of a drain is the end, whatever enters afterwards only to find itself refused.
-func TestDrain_IdleComesWithTheLastAdmittedCall(t *testing.T) {
-	f := newInFlight()
-	f.enter()
-	f.leave()
-	if isClosed(f.whenIdle()) {
-		t.Fatal("idle before the drain")
-	}
-	f.enter()
-	f.drain()
-	if isClosed(f.whenIdle()) {
-		t.Fatal("idle with a call in flight")
-	}
-	f.leave()
-	<-f.whenIdle()
-	f.enter()
-	f.leave() // a late one closes nothing again
-	f.drain()
-}
-
-func TestDrain_LedgerTellsWhenItsLastAnswerIsWritten(t *testing.T) {
-	l := newLedger(100)
-	<-l.whenEmpty()
-	l.enterNow(150) // more than the bound
-	if err := l.enter(canceled(), 1); !errors.Is(err, context.Canceled) {
-		t.Fatalf("a reader was admitted beside it: %v", err)
-	}
-	empty := l.whenEmpty()
-	l.leave(50)
-	if isClosed(empty) {
-		t.Fatal("empty with 100 bytes in use")
-	}
-	l.leave(100)
-	<-empty
-	<-l.whenEmpty()
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
-func canceled() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
 }

@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
 )
 
 // Names of streaming APIs, as in the label of the stream failure metric.
@@ -37,21 +39,19 @@ type stream struct {
 // streaming makes the descriptor of a streaming method.
 func (s *Server) streaming(kind rpcKind, service, name, api string, handle func(*stream) error) grpc.StreamDesc {
 	counters := s.metrics.rpc.method(kind, service, name)
-	gate := s.gates.of(kind, service, name)
+	limit := s.limitOf(kind, service, name)
 	return grpc.StreamDesc{
 		StreamName:    name,
 		ServerStreams: true,
 		ClientStreams: kind == rpcBidiStream,
 		Handler: func(_ any, wire grpc.ServerStream) (err error) {
-			conn := connectionOf(wire.Context())
-			if err := s.enterCall(gate, conn); err != nil {
+			session := s.admission.Session(wire.Context())
+			if err := session.Enter(limit); err != nil {
 				return counters.refused(wireError(err))
 			}
-			defer s.leaveCall(gate, conn)
-			if conn != nil {
-				conn.streams.Add(1)
-				defer conn.streams.Add(-1)
-			}
+			defer session.Leave(limit)
+			session.AddStreams(1)
+			defer session.AddStreams(-1)
 			started := time.Now()
 			counters.started.Inc()
 			defer func() {
@@ -105,12 +105,12 @@ func (s *Server) serveStream(wire grpc.ServerStream, counters *rpcMethod, api st
 // admit makes a stream that answers one request, now that it has been read, work that the drain waits for instead of
 // ending it. The caller calls done when the answer is given. It fails with ErrDraining in a drain.
 func (s *stream) admit() (done func(), err error) {
-	s.server.work.enter()
+	s.server.admission.Work.Enter()
 	if !s.keep() {
-		s.server.work.leave()
+		s.server.admission.Work.Leave()
 		return nil, ErrDraining
 	}
-	return s.server.work.leave, nil
+	return s.server.admission.Work.Leave, nil
 }
 
 // receive reads one message. The error is io.EOF when the client has said all. It counts whatever comes of it, as send
@@ -119,7 +119,7 @@ func (s *stream) admit() (done func(), err error) {
 // The message before has been answered when it is called, or passed on to a room whose mailbox counts it.
 func (s *stream) receive(m protobuf.Message) error {
 	s.input.leave()
-	s.input = input{into: m, server: s.server, raw: &s.server.gates.controlBytes}
+	s.input = input{into: m, session: s.server.admission.Session(s.ctx), kind: admission.Control}
 	err := s.input.receive(s.ServerStream)
 	s.counters.received.Inc()
 	if err != nil && !errors.Is(err, io.EOF) && s.ctx.Err() == nil {
@@ -143,7 +143,7 @@ func (s *stream) send(m any) error {
 func sendMessage(stream grpc.ServerStream, m any) error {
 	err := stream.SendMsg(m)
 	if a, ok := m.(*answer); ok && a.entered != nil && (err != nil || stream.Context().Err() != nil) {
-		a.entered.drop()
+		a.entered.Release()
 	}
 	return err
 }

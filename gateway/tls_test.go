@@ -21,6 +21,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
+	"troupe/actors/actorstest"
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/conn/conntest"
 )
 
@@ -201,18 +203,18 @@ func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
 	unread := e.watched(t)
 	event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Value: make([]byte, 4<<20)}} // more than the client's window
 	unread.frames <- WatchFrame{Events: [][]byte{encode(t, &pb.WatchResponse{Events: []*mvccpb.Event{event}})}}
-	eventually(t, "one request has ended", func() bool { return e.pages.count.Load() <= 1 })
+	eventually(t, "one request has ended", func() bool { return e.admission.Pages.Count() <= 1 })
 	quiet.frames <- WatchFrame{Revision: 77}
 	if line, err := lines.ReadString('\n'); !strings.Contains(line, `"77"`) {
 		t.Errorf("%q, %v", line, err)
 	}
-	if open, idle := e.gates.json.Open(), e.gates.json.Idle(); open != 1 || idle != 0 {
+	if open, idle := e.admission.Limits.JSON.Open(), e.admission.Limits.JSON.Idle(); open != 1 || idle != 0 {
 		t.Errorf("%d connections, %d idle; want one that is busy", open, idle)
 	}
 }
 
 func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.multiplexed.max = 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP2.Max = 1 })
 	e.SetReady()
 	p := serveTLS(t, e.ServeClients, false)
 	client := p.http(t, "h2")
@@ -223,31 +225,32 @@ func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
 }
 
 func TestTLS_IdleAndSilentConnectionsAreEvicted(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.metrics.Max = 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Metrics.Max = 1 })
 	e.SetReady()
 	p := serveTLS(t, e.ServeMetrics, false)
 	silent := say(t, p.addr, "")
 	first := p.dial(t)
 	wantServed(t, first, aHealthRequest)
 	wantClosed(t, silent)
-	eventually(t, "it is idle", func() bool { return e.gates.metrics.Idle() == 1 })
+	eventually(t, "it is idle", func() bool { return e.admission.Limits.Metrics.Idle() == 1 })
 	wantServed(t, p.dial(t), aHealthRequest)
 	wantClosed(t, first)
 }
 
 func TestTLS_AStalledClientIsDisconnected(t *testing.T) {
-	e := newReadyEdge(t, nil)
+	clock := actorstest.NewManualClock()
+	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
 	p := serveTLS(t, e.ServeClients, false)
 	if _, err := pb.NewWatchClient(p.grpc(t)).Watch(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	s := e.watched(t)
 	s.frames <- WatchFrame{Revision: 4, Events: blob(20<<20, 1<<20)} // more than the client's largest window
-	eventually(t, "the response is queued", func() bool { return s.lent.Load() > 0 })
-	e.room.full.Store(true)
+	eventually(t, "the response is queued", func() bool { return e.admission.Used(admission.Watch) > 0 })
+	s.frames <- WatchFrame{Revision: 5, Events: blob(1<<20, 1<<20)} // which waits for memory
 	eventually(t, "the connection is closed and its memory released", func() bool {
-		e.closeThoseStalled(answerStallMax)
-		return e.conns.size() == 0 && s.lent.Load() == 0
+		clock.Advance(time.Minute)
+		return e.conns.size() == 0 && e.admission.Used(admission.Watch) == 0
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
 )
 
 // A transaction may be small on the wire and large in memory: an operation may be two bytes there and fifty times that
@@ -11,20 +13,28 @@ import (
 //
 //   - Of a list at the top that is longer than CheckTxn lets through, only as much is decoded as makes it be refused.
 //   - A nested transaction may come to the same number of operations and be legal. What all transactions in flight are
-//     decoded to is counted in a gate, and more is refused as too many requests.
+//     decoded to is reserved in the budget, and more is refused as too many requests.
 //
 // Other requests have no need of it. The lists of WatchCreateRequest, MemberAddRequest and MemberUpdateRequest hold
 // numbers and strings, not messages: 16 bytes at most for two of the wire. LeaseCheckpointRequest is not served.
 
+const (
+	// txnMessageBytes is the memory of the largest message within a transaction, with the pointers to it.
+	txnMessageBytes = 192
+	// txnBytesFree is what those messages may take without a reservation: enough for a flat transaction with the default
+	// --max-txn-ops and half as many comparisons.
+	txnBytesFree = 64 << 10
+	// txnDepthMax is the deepest nesting that protobuf decodes: ten thousand messages, two for each level.
+	txnDepthMax = 5000
+)
+
 // decodeTxn decodes a transaction, or notes that it is refused.
 func (in *input) decodeTxn(b []byte, into *pb.TxnRequest) error {
 	if int64(len(b))/2*txnMessageBytes > txnBytesFree { // a message is at least two bytes
-		w := &txnWalk{listMax: in.server.cfg.TxnOpsMax}
+		w := &txnWalk{listMax: in.txnOpsMax}
 		b = b[:w.walk(b)]
-		if bytes := w.messages * txnMessageBytes; bytes > txnBytesFree {
-			if in.decoded, in.refused = in.server.enterBytes(&in.server.gates.txns, bytes); in.refused {
-				return nil
-			}
+		if bytes := w.messages * txnMessageBytes; bytes > txnBytesFree && !in.reserve(admission.Txn, bytes+int64(len(b))) {
+			return nil
 		}
 	}
 	return protobuf.Unmarshal(b, into)

@@ -12,6 +12,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"troupe/gateway/internal/admission"
 	"troupe/storeactor"
 )
 
@@ -107,14 +108,13 @@ func nested(txn []byte) []byte {
 
 // A list of a million empty operations costs no more than the operations by which it is refused.
 func TestTxnInput_AMillionOperationsAreRefusedForNothing(t *testing.T) {
-	s := &Server{cfg: Config{TxnOpsMax: txnOpsDefault}}
 	for field := byte(txnCompareField); field <= txnFailureField; field++ {
 		wire := empties(field, 1<<20)
 		txn := new(pb.TxnRequest)
-		in := &input{into: txn, server: s}
+		in := &input{into: txn, txnOpsMax: txnOpsDefault}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := in.decode(wire)
+		err := in.decodeTxn(wire, txn)
 		runtime.ReadMemStats(&after)
 		if err != nil || in.refused || !errors.Is(storeactor.CheckTxn(txn, txnOpsDefault), storeactor.ErrTooManyOps) {
 			t.Errorf("list %d: %v, refused: %v", field, err, in.refused)
@@ -156,8 +156,7 @@ func TestTxnInput_CountsWhatItIsDecodedTo(t *testing.T) {
 
 // Nested transactions in flight are bounded together: more are refused, small ones pass, and all is given back.
 func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.gates.txns.max = 2 * txnBytesFree })
-	e.SetReady()
+	e := newReadyEdge(t, nil)
 	large, small := new(pb.TxnRequest), new(pb.TxnRequest)
 	if err := protobuf.Unmarshal(nested(bytes.Repeat(nested(nil), 120)), large); err != nil {
 		t.Fatal(err)
@@ -170,17 +169,18 @@ func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	kv := pb.NewKVClient(e.conn)
-	e.gates.txns.open.Add(1)
+	release := fillRequests(t, e, 0)
 	_, err := kv.Txn(within(t), large)
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := kv.Txn(within(t), small); err != nil {
 		t.Errorf("a small one: %v", err)
 	}
-	e.gates.txns.open.Add(-1)
-	if _, err := kv.Txn(within(t), large); err != nil { // larger than the bound, and alone
+	release()
+	fillRequests(t, e, 1)
+	if _, err := kv.Txn(within(t), large); err != nil { // larger than what is left
 		t.Errorf("a large one alone: %v", err)
 	}
-	eventually(t, "the room is given back", func() bool { return e.gates.txns.open.Load() == 0 })
+	eventually(t, "the room is given back", func() bool { return e.admission.Used(admission.Txn) == 0 })
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="txn_bytes"} 1`)
 	large.Success = make([]*pb.RequestOp, 100_000)
 	for i := range large.Success {

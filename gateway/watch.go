@@ -7,14 +7,14 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/gateway/internal/jsonapi"
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
+	"troupe/watchactor"
 )
 
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
 // actor behind WatchStream; nothing about watches is decided here.
 func (s *Server) watch(stream *stream) error {
-	conn := connectionOf(stream.ctx)
 	watches, err := s.guard.openWatch(stream.ctx)
 	if err != nil {
 		return err
@@ -22,13 +22,13 @@ func (s *Server) watch(stream *stream) error {
 	defer watches.Close()
 	defer s.debug.watchers.note(stream.ctx, watches)()
 	go s.readWatchRequests(stream, watches)
-	var lent account = watchAccount{watches}
-	local := jsonapi.IsCall(stream.ctx) // which enters them in the ledger
+	credit := s.admission.Credit(stream.ctx, admission.Watch)
+	defer credit.Release()
 	// One answer serves the whole stream: it is encoded when send returns.
 	var out answer
 	var frame WatchFrame
 	for {
-		frame, err = watches.Next(stream.ctx)
+		frame, err = nextFrame(stream.ctx, watches, &credit)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -36,16 +36,33 @@ func (s *Server) watch(stream *stream) error {
 			return watchEnd(stream.ctx, err)
 		}
 		out = answer{header: s.header(frame.Revision), frame: &frame, body: proto.Body{Pieces: frame.Events}}
-		if n := out.body.Len(); n >= answerBytesCounted && !local {
-			watches.Lend(n)
-			out.entered = newClaimOn(conn, lent, int64(n))
-		}
+		out.entered = credit.Take(out.len())
 		err := stream.send(&out)
 		out, frame = answer{}, WatchFrame{} // a stream that rests holds nothing
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
 	}
+}
+
+// creditedStream is a WatchStream that reserves memory before it builds a frame.
+type creditedStream interface {
+	NextWith(ctx context.Context, credit watchactor.Credit) (WatchFrame, error)
+}
+
+var _ creditedStream = watchStreamRoom{}
+
+// nextFrame waits for a frame and for its memory.
+func nextFrame(ctx context.Context, watches WatchStream, credit watchactor.Credit) (WatchFrame, error) {
+	if w, ok := watches.(creditedStream); ok {
+		return w.NextWith(ctx, credit)
+	}
+	frame, err := watches.Next(ctx)
+	if err != nil {
+		return frame, err
+	}
+	events := proto.Body{Pieces: frame.Events}
+	return frame, credit.Reserve(ctx, events.Len())
 }
 
 // halfCloser is a WatchStream whose Next returns io.EOF once CloseSend was called and no watch is left.

@@ -76,6 +76,6 @@ func TestWebsocket_ABadFrameIsAProtocolError(t *testing.T) {
 		})
 	}
 	eventually(t, "all places are free", func() bool {
-		return e.gates.json.Open() == 0 && e.gates.streams.inside() == 0
+		return e.admission.Limits.JSON.Open() == 0 && e.admission.Limits.Streams.Open() == 0
 	})
 }

@@ -1,11 +1,9 @@
 package gateway
 
 import (
-	"slices"
-
-	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 )
 
@@ -86,9 +84,8 @@ type answer struct {
 	more []proto.Body
 	// count is what a range found or a deletion deleted, where that is known without decoding; for the log.
 	count int64
-	// entered is what the bodies have in the ledger of answers in flight, or a watch response has been lent; nil for a
-	// small answer.
-	entered *claim
+	// entered is the reservation for the bodies; nil for a small answer.
+	entered *admission.Reservation
 }
 
 // len is the length of the bodies.
@@ -110,26 +107,6 @@ func (a *answer) release() {
 			release()
 		}
 	}
-}
-
-// lend gives gRPC the bodies themselves, behind the prefix; small ones it copies, because the memory behind them is
-// larger than they are, and a client that does not read would hold it.
-func (a *answer) lend(prefix []byte) mem.BufferSlice {
-	if n := a.len(); n < lentBytesMin {
-		own := a.appendTo(make([]byte, 0, n))
-		a.release()
-		a.body, a.more = proto.Body{Pieces: [][]byte{own}}, nil
-	}
-	n := len(a.body.Pieces) + 2
-	for i := range a.more {
-		n += len(a.more[i].Pieces) + 1
-	}
-	out := append(make(mem.BufferSlice, 0, n), mem.SliceBuffer(slices.Clone(prefix)))
-	out = a.entered.lend(out, a.body)
-	for _, body := range a.more {
-		out = a.entered.lend(out, body)
-	}
-	return out
 }
 
 // prefix appends everything in front of the body.

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+
+	"troupe/gateway/internal/admission"
 )
 
 // Prefix begins every path. BetaPrefix is an older name for it.
@@ -92,12 +94,12 @@ func New(cfg Config) (*Handler, error) {
 
 type callKey struct{}
 
-// IsCall reports whether ctx belongs to a JSON call.
-func IsCall(ctx context.Context) bool { return ctx.Value(callKey{}) != nil }
+// ClientOf returns the Client of the JSON call that ctx belongs to.
+func ClientOf(ctx context.Context) Client { return ctx.Value(callKey{}).(*call).client }
 
 // ServeHTTP serves one call.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	request := r.Context()
+	request := admission.WithWeight(r.Context(), ResponseWeight)
 	client, ok := h.Admit(w, r)
 	if !ok {
 		w.Header().Set("Connection", "close")
