@@ -33,8 +33,8 @@ func (m check) apply(c *core, now time.Time) {
 		if !open {
 			continue
 		}
-		if before-sendQueue >= sendQueueStep {
-			s.progress.moved.Store(true)
+		if before-sendQueue >= sendQueueStep && !s.progress.moved.Load() {
+			s.creditAll()
 		}
 		c.sessions[s], stalled[s] = sendQueue, s.progress.stalled(now)
 	}
@@ -55,6 +55,15 @@ func (m check) apply(c *core, now time.Time) {
 		}
 	}
 	c.expire(now)
+}
+
+// creditAll records progress for every unsent response: the client reads, but gRPC could not tell which of them.
+func (s *Session) creditAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for r := range s.unsent {
+		r.Progress()
+	}
 }
 
 // stuck returns, for each share, the longest time for which one of the session's unsent responses has not moved.

@@ -62,24 +62,25 @@ func (r *Reservation) resize(bytes int64) {
 	if proper := b.shareOf(r.kind, bytes); r.bytes == 0 || proper == bulk {
 		to = proper
 	}
-	b.used[to].Add(bytes - r.in(to))
+	b.used[to].Add(max(bytes-r.in(to), 0))
 	r.record(to, bytes)
 }
 
-// record completes a change that the share's counter already shows. The caller holds the session's lock.
+// record completes a change whose growth has been taken from the share. It frees memory last, so that the metrics never
+// show the next holder beside this one. The caller holds the session's lock.
 func (r *Reservation) record(to share, bytes int64) {
 	s, b := r.session, &r.session.gateway.budget
-	freed := bytes < r.bytes
-	if to != r.share && r.bytes > 0 {
-		b.used[r.share].Add(-r.bytes)
-		s.held[r.share].Add(-r.bytes)
-		freed = true
-	}
-	s.held[to].Add(bytes - r.in(to))
+	from, kept := r.share, min(r.in(to), bytes)
+	freed := r.bytes - kept
+	s.held[to].Add(bytes - kept)
 	b.count(r.kind, bytes-r.bytes)
 	r.share, r.bytes = to, bytes
-	if freed && (b.waiting() > 0 || b.draining.Load()) {
-		b.wake()
+	if freed > 0 {
+		s.held[from].Add(-freed)
+		b.used[from].Add(-freed)
+		if b.waiting() > 0 || b.draining.Load() {
+			b.wake()
+		}
 	}
 }
 

@@ -1,0 +1,126 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"troupe/actors"
+)
+
+func start(t *testing.T, system *actors.System) *Gateway {
+	t.Helper()
+	g, err := Start(Config{System: system, Bytes: mib})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Stop)
+	return g
+}
+
+// The fake clock moves only when everybody is blocked, so it moves if the timer has to make up for a lost wake-up.
+func TestGateway_NothingIsLostUnderAFullMailbox(t *testing.T) {
+	defer func(bound actors.Bound) { mailbox = bound }(mailbox)
+	mailbox.Messages = 2
+	synctest.Test(t, func(t *testing.T) {
+		g, began := start(t, nil), time.Now()
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		var clients sync.WaitGroup
+		for i := range 16 {
+			clients.Go(func() {
+				for round := range 200 {
+					ctx := []context.Context{t.Context(), t.Context(), ended}[(i+round)%3]
+					c := Credit{gateway: g, kind: Watch, session: g.Open(nil), weight: 1}
+					if err := c.Reserve(ctx, mib); err == nil {
+						c.Take(mib)
+					} else if !errors.Is(err, ctx.Err()) {
+						t.Error(err)
+					}
+					runtime.Gosched()
+					c.session.Closed()
+				}
+			})
+		}
+		clients.Wait()
+		if n := g.Stats(); n != (Stats{HighWater: mib}) || !time.Now().Equal(began) {
+			t.Errorf("%+v after %v", n, time.Since(began))
+		}
+	})
+}
+
+func TestGateway_TheFastPathNeedsNoActorAndNoAllocation(t *testing.T) {
+	g, ctx := newGateway(Config{Bytes: gib}), t.Context()
+	g.budget.wake = func() { t.Error("the actor was woken") }
+	request := g.local.Reservation(Request)
+	allocations := testing.AllocsPerRun(10, func() {
+		c := g.Credit(ctx, Response)
+		if g.local.Enter(&g.Limits.Requests) != nil || !request.Admit(mib) || c.Reserve(ctx, kib) != nil {
+			t.Error("refused")
+		}
+		c.Take(kib).Release()
+		request.Release()
+		g.local.Leave(&g.Limits.Requests)
+	})
+	c := g.Credit(WithWeight(ctx, 8), Watch)
+	if err := c.Reserve(ctx, mib); err != nil || allocations != 0 || g.Used(Watch) != 8*mib {
+		t.Errorf("%v; %v allocations; %d bytes reserved", err, allocations, g.Used(Watch))
+	}
+	if err := c.Reserve(ctx, 0); err != nil || g.Used(Watch) != 0 {
+		t.Errorf("%v; %d bytes left", err, g.Used(Watch))
+	}
+}
+
+func TestGateway_DrainWaitsForCallsAndTheirResponsesButNotForWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := start(t, nil)
+		events, credit := g.Credit(t.Context(), Watch), g.Credit(t.Context(), Response)
+		events.Take(mib)
+		g.Work.Enter()
+		drained := make(chan error, 1)
+		go func() { drained <- g.Drain(t.Context()) }()
+		var response *Reservation
+		for i, step := range []func(){
+			func() { response = credit.Take(mib) }, g.Work.Leave, func() { response.Shrink(kib) }, func() { response.Release() },
+		} {
+			if synctest.Wait(); len(drained) > 0 {
+				t.Fatalf("drained before step %d", i)
+			}
+			step()
+		}
+		if err := <-drained; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestGateway_ASecondOneGetsAPrivateSystemAndStopEndsItsWaits(t *testing.T) {
+	system := actors.NewSystem(actors.Config{})
+	start(t, system)
+	g := start(t, system)
+	if all := system.Snapshot(); len(all) != 1 || all[0].Name != "gateway" {
+		t.Errorf("actors: %+v", all)
+	}
+	c := g.Credit(t.Context(), Watch)
+	c.Take(mib)
+	go g.Stop()
+	if err := c.Reserve(t.Context(), mib); !errors.Is(err, actors.ErrStopped) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestLogRate_BoundsTheLinesOfASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var rate LogRate
+		for i := range 30 {
+			if allowed := rate.Allow(3); allowed != (i%10 < 3) {
+				t.Errorf("line %d: allowed %v", i, allowed)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+}
