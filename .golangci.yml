@@ -54,7 +54,7 @@ linters:
       - path: _test\.go
         linters: [funlen, unparam]
       # The table gives its own values, so that identity is what is tested; errors.Is would ask for less.
-      - path: gateway/errors_test\.go
+      - path: gateway/internal/rpcerr/errors_test\.go
         linters: [errorlint]
       # Callers of this library never close the body of the handshake's answer.
       - source: websocket\.Dial\(

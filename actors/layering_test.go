@@ -39,7 +39,10 @@ const protoactor = "github.com/asynkron/protoactor-go"
 var rooms = []string{"raftactor", "storeactor", "watchactor", "leaseactor", "authactor"}
 
 // gatewayLayers orders the gateway's packages. Each imports only its own sub-packages and lower layers.
-var gatewayLayers = [][]string{{"conn", "clusterview"}, {"admission"}, {"api"}, {"pages", "jsonapi"}}
+var gatewayLayers = [][]string{
+	{"conn", "clusterview", "backend"}, {"admission"}, {"rpcerr", "httpserver"}, {"wire", "telemetry"},
+	{"guard", "serving"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"},
+}
 
 // gatewayLayer returns the package under gateway/internal that holds p, and its layer. One that is not listed is the
 // lowest, and package gateway the highest.

@@ -17,7 +17,7 @@ import (
 // newImpatientEdge is a ready edge whose clients must read at once.
 func newImpatientEdge(t *testing.T) *edge {
 	e := newBoundedEdge(t, nil, func(s *Server) {
-		s.pace.answer, s.pace.stream, s.json.WriteTimeout = time.Second/2, time.Second/2, time.Second/2
+		s.http.Pace.Response, s.http.Pace.Stream, s.json.WriteTimeout = time.Second/2, time.Second/2, time.Second/2
 	})
 	e.SetReady()
 	return e

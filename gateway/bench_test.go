@@ -100,20 +100,3 @@ func processorTime(b *testing.B) time.Duration {
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
-
-// BenchmarkCodec_SpliceList encodes a list of 10,000 values of 256 bytes, the large range of the comparison with etcd.
-func BenchmarkCodec_SpliceList(b *testing.B) {
-	c := newTestCodec()
-	pieces := make([][]byte, 10000)
-	for i := range pieces {
-		pieces[i] = make([]byte, 300)
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		out, err := c.Marshal(&answer{header: header{5, 7, 9, 3}, body: proto.Body{Pieces: pieces}})
-		if err != nil {
-			b.Fatal(err)
-		}
-		out.Free()
-	}
-}

@@ -15,13 +15,14 @@ import (
 
 	"troupe/actors"
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/wire"
 	"troupe/proto"
 )
 
 func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
 	large := make([]byte, 100<<10)
 	nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{
-		Success: slices.Repeat([]*pb.RequestOp{putOp([]byte("k"), nil, 0)}, 5000)}}}
+		Success: slices.Repeat([]*pb.RequestOp{putOp([]byte("k"))}, 5000)}}}
 	for method, request := range map[string]protobuf.Message{
 		"/etcdserverpb.KV/Put":           &pb.PutRequest{Key: large},
 		"/etcdserverpb.KV/Txn":           &pb.TxnRequest{Success: []*pb.RequestOp{nested}},
@@ -79,7 +80,7 @@ type resetStream struct {
 	grpc.ServerStream
 	ctx     context.Context
 	cancel  context.CancelFunc
-	codec   *codec
+	codec   *wire.Codec
 	request []byte
 }
 
@@ -105,10 +106,25 @@ func TestBudgets_AResponseLostToACancellationLeaksNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(within(t))
-		stream := resetStream{ctx: ctx, cancel: cancel, codec: e.wire, request: request}
-		_ = e.methods[method].Handler(nil, stream)
+		stream := resetStream{ctx: ctx, cancel: cancel, codec: e.codec, request: request}
+		_ = e.api.Methods[method].Handler(nil, stream)
 		if n := e.admission.Stats(); n.HighWater == 0 || n.ResponseBytes != 0 {
 			t.Errorf("%s: %+v", method, n)
 		}
 	}
+}
+
+func putOp(key []byte) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
+}
+
+// invoke calls a handler with the caller's own context, and discards the response.
+func (e *edge) invoke(ctx context.Context, method string, in protobuf.Message) error {
+	request, err := protobuf.Marshal(in)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return e.api.Methods[method].Handler(nil, resetStream{ctx: ctx, cancel: cancel, codec: e.codec, request: request})
 }

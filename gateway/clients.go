@@ -3,11 +3,8 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 	"time"
-
-	"google.golang.org/grpc/peer"
 
 	"troupe/gateway/internal/conn"
 	"troupe/proto"
@@ -68,15 +65,7 @@ func noteLease(ctx context.Context, id proto.LeaseID) {
 
 // connectionOf gives the connection on which a call came, nil if it is none of ours.
 func connectionOf(ctx context.Context) *connection {
-	if p, ok := peer.FromContext(ctx); ok {
-		return connectionAt(p.Addr)
-	}
-	return nil
-}
-
-// connectionAt is the connection that has this address, nil for an address of another kind.
-func connectionAt(remote net.Addr) *connection {
-	if c := conn.At(remote); c != nil {
+	if c := conn.Of(ctx); c != nil {
 		return c.Session.(*connection)
 	}
 	return nil

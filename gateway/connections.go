@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/conn"
@@ -28,8 +27,6 @@ type connection struct {
 	*conn.Conn
 	*admission.Session
 
-	// spent says that the connection cannot be used for another request, because of this one not all was read.
-	spent   atomic.Bool
 	watches WatchOwner
 
 	mu     sync.Mutex

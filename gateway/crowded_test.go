@@ -25,16 +25,16 @@ func TestServer_TellsWhenManyCallsComeTogether(t *testing.T) {
 			}
 		}
 		start(crowdedCalls - 1)
-		eventually(t, "all are being worked on", func() bool { return e.unary.Load() == crowdedCalls-1 })
+		eventually(t, "all are being worked on", func() bool { return e.admission.Work.Count() == crowdedCalls-1 })
 		before := told.Load()
 		start(2)
-		eventually(t, "two more are being worked on", func() bool { return e.unary.Load() == crowdedCalls+1 })
+		eventually(t, "two more are being worked on", func() bool { return e.admission.Work.Count() == crowdedCalls+1 })
 		e.room.mu.Unlock()
 		if before != 2*round {
 			t.Errorf("told %d times before there are many, want %d", before, 2*round)
 		}
 		eventually(t, "told of each", func() bool { return told.Load() == 2*(round+1) })
 		calls.Wait()
-		eventually(t, "all have left", func() bool { return e.unary.Load() == 0 })
+		eventually(t, "all have left", func() bool { return e.admission.Work.Count() == 0 })
 	}
 }

@@ -14,26 +14,6 @@ import (
 	model "troupe/proto"
 )
 
-func TestParseTarget_ReadsVersionsAsEtcdDoes(t *testing.T) {
-	for text, want := range map[string]string{
-		"3.6": "3.6.0", "3.6.0": "3.6.0", "3.6.99": "3.6.0", "3.06": "3.6.0", "03.6.0": "3.6.0", "3.6.0-alpha": "3.6.0",
-		"3.6.0-alpha+x": "3.6.0", "3.6.0+meta": "3.6.0", "3.6.0-": "3.6.0", "3.6.0+": "3.6.0", "3.6.0-01": "3.6.0",
-		"3.6.0+a-b": "3.6.0", "3.6.0-a.b+c.d": "3.6.0", "3.6.9223372036854775807": "3.6.0", "2.1": "2.1.0",
-		"": "", "3": "", "v3.6": "", "3.6.0.0": "", "3.6.": "", ".3.6": "", " 3.6": "", "3.6 ": "", "3.6+meta": "",
-		"3.6-rc.1": "", "3.6.x": "", "-3.6.0": "", "3.-6.0": "", "3.6.-1": "", "+3.6.0": "", "99999999999999999999.6.0": "",
-		"3.6.9223372036854775808": "", "3.6.0-a_b": "", "3.6.0-é": "", "abc": "", "3,6": "", "0x3.6.0": "", "3_0.6.0": "",
-		"3.6\n": "", "3.6.0-a..b": "", "3.6.0-.": "", "3.6.0+a+b": "", "3.6.0+_": "", "3.6.0-a b": "", "3.6.0+..": "",
-	} {
-		got := ""
-		if v, ok := parseTarget(text); ok {
-			got = v.text()
-		}
-		if got != want {
-			t.Errorf("%q is %q, want %q", text, got, want)
-		}
-	}
-}
-
 // The order of the checks is what a client sees; the same table runs beside etcd in integration/downgrade.
 func TestDowngrade_ChecksInEtcdsOrderAndProposesOnlyThen(t *testing.T) {
 	const (

@@ -19,6 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/actors/actorstest"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/storeactor"
 )
 
 // dialNarrow gives a connection with windows of 64 KiB, which do not grow, and tells its address.
@@ -91,7 +93,7 @@ func TestSnapshot_ClientsThatNeverReadDoNotLockOutBackups(t *testing.T) {
 	newcomer, _ := begin()
 	first, err := newcomer.Recv()
 	for ; err != nil; first, err = newcomer.Recv() {
-		wantStatus(t, err, codes.ResourceExhausted, status.Convert(statusSnapshotsOpen).Message())
+		wantStatus(t, err, codes.ResourceExhausted, status.Convert(rpcerr.Status(storeactor.ErrSnapshotsOpen)).Message())
 		if refused++; refused == 20 {
 			t.Fatal("no newcomer is let in")
 		}

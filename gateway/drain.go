@@ -9,14 +9,12 @@ import (
 	"time"
 )
 
-func (s *Server) isDraining() bool { return s.lifetime.Err() != nil }
-
 // Drain refuses new connections and requests, and ends streams with an error that makes clients go elsewhere. Requests
 // that were admitted go on.
 func (s *Server) Drain() {
 	s.SetStopping()
 	s.mu.Lock()
-	s.endLife()
+	s.state.Drain()
 	ports := slices.Collect(maps.Keys(s.clientPorts))
 	s.mu.Unlock()
 	for _, port := range ports {

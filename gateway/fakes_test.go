@@ -451,3 +451,30 @@ func eventually(t testing.TB, what string, holds func() bool) {
 	}
 	t.Fatalf("did not happen: %s", what)
 }
+
+// counter returns the value of troupe_gateway_NAME_total.
+func (e *edge) counter(t *testing.T, name string) float64 {
+	t.Helper()
+	families, err := e.cfg.Registry.Gather()
+	for _, f := range families {
+		if f.GetName() == "troupe_gateway_"+name+"_total" {
+			return f.Metric[0].Counter.GetValue()
+		}
+	}
+	t.Fatalf("no counter %s: %v", name, err)
+	return 0
+}
+
+// Limits of the internal packages that these tests expect.
+const (
+	authAttemptsMax       = 4
+	chunkBytes            = 64 << 10
+	clientVersionsMax     = 64
+	crowdedCalls          = 16
+	phaseCount            = 6
+	pieceBytes            = 1 << 20
+	pooledBytesMin        = 1 << 10
+	requestBytesFree      = 4 << 10
+	slowLinesPerSecondMax = 10
+	snapshotPieceBytes    = 32 << 10
+)

@@ -29,7 +29,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add(b)
 	}
 	f.Add([]byte{0xff, 0xff, 0xff})
-	c := newTestCodec()
+	c := newEdge(f, nil).codec
 	f.Fuzz(func(t *testing.T, data []byte) {
 		decode := func(m protobuf.Message) bool {
 			return c.Unmarshal(mem.BufferSlice{mem.SliceBuffer(data)}, m) == nil

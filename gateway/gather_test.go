@@ -3,7 +3,6 @@ package gateway
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -200,98 +199,4 @@ func TestGather_CompactionThatPassesTheRange(t *testing.T) {
 	wantStatus(t, ask(8, 1), codes.OutOfRange, compacted)
 	wantStatus(t, ask(0, 1000), codes.OutOfRange, compacted)
 	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
-}
-
-func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = 1 << 20 })
-	other := reserved(e.admission, 1<<20)
-	var mu sync.Mutex
-	held, reads := 0, 0
-	read := func() (*proto.Result, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		held++
-		reads++
-		return &proto.Result{Body: proto.Body{Pieces: [][]byte{make([]byte, 512<<10)}, Release: func() {
-			mu.Lock()
-			defer mu.Unlock()
-			held--
-		}}}, nil
-	}
-	type outcome struct {
-		out *answer
-		err error
-	}
-	done := make(chan outcome, 1)
-	go func() {
-		out, err := e.readWhole(within(t), false, read)
-		done <- outcome{out, err}
-	}()
-	eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
-	mu.Lock()
-	if held != 0 || reads != 1 {
-		t.Errorf("%d answers are held while it waits, read %d times", held, reads)
-	}
-	mu.Unlock()
-	other.Release()
-	got := <-done
-	if got.err != nil || e.admission.Stats().ResponseBytes != 512<<10 || reads != 2 {
-		t.Errorf("%v, %+v, read %d times", got.err, e.admission.Stats(), reads)
-	}
-	got.out.entered.Release()
-	broken := errors.New("broken")
-	fails := func() (*proto.Result, error) { return nil, broken }
-	if _, err := e.readWhole(within(t), false, fails); !errors.Is(err, broken) {
-		t.Errorf("got %v", err)
-	}
-	if n := e.admission.Stats(); n.ResponseBytes != 0 {
-		t.Errorf("%+v", n)
-	}
-}
-
-func TestReadsMany_IsWhatMayBeLarge(t *testing.T) {
-	get := &pb.RangeRequest{Key: []byte("k")}
-	all := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
-	count := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z"), CountOnly: true}
-	for name, c := range map[string]struct {
-		read  *pb.RangeRequest
-		times int
-		many  bool
-	}{
-		"nothing": {get, 0, false}, "few keys": {get, fewGets, false}, "many keys": {get, fewGets + 1, true},
-		"a range": {all, 1, true}, "a count": {count, 1, false},
-	} {
-		var ops []*pb.RequestOp
-		for range c.times {
-			ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: c.read}})
-		}
-		if readsMany(&pb.TxnRequest{Success: ops}) != c.many || readsMany(&pb.TxnRequest{Failure: ops}) != c.many {
-			t.Errorf("%s: not %v", name, c.many)
-		}
-	}
-}
-
-func TestWhole_ReadsOfUnknownSizeAreFewAtATime(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	running, letGo := make(chan struct{}, wholeReadsMax+1), make(chan struct{})
-	var wait sync.WaitGroup
-	for range wholeReadsMax + 1 {
-		wait.Go(func() {
-			_, _ = e.readWhole(context.Background(), true, func() (*proto.Result, error) {
-				running <- struct{}{}
-				<-letGo
-				return new(proto.Result), nil
-			})
-		})
-	}
-	for range wholeReadsMax {
-		<-running
-	}
-	short, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := e.readWhole(short, true, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("one too many: %v", err)
-	}
-	close(letGo)
-	wait.Wait()
 }

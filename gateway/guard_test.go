@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -16,43 +15,43 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/metadata"
-	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 	"troupe/watchactor"
 )
 
+// Other internal packages get only backend.RaftInfo and StoreInfo. This checks what the compiler cannot: that they
+// neither ask for nor assert their way to more, and what this package does with the actors.
 func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	// These reveal no key and change nothing.
 	harmless := []string{"Raft.Status", "Raft.ReadIndex", "Raft.NextRequestID", "Store.State", "Store.WaitApplied",
-		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Watch.Full"}
-	// These act for the member itself, or for a debug page, which needs root.
+		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead"}
 	exempt := map[string][]string{
-		"quota.go": {"Raft.Propose", "Store"}, "diskfull.go": {"Store"},
-		"server.go": {"Raft"}, "pagesmember.go": {"Store.Range", "Store", "Leases", "Watch"},
+		"aliases.go":     {"Raft", "Store", "Watch", "Leases"},
+		"server.go":      {"Raft", "Store", "Watch", "Leases"},        // passes them on
+		"pagesmember.go": {"Store.Range", "Store", "Leases", "Watch"}, // probes, and debug pages, which need root
 	}
-	port := regexp.MustCompile(`cfg\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)`)
-	files, _ := filepath.Glob("*.go")
+	port := regexp.MustCompile(`(?:cfg|backend)\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)`)
 	seen := 0
-	for _, name := range files {
-		if strings.HasPrefix(name, "guard") || strings.HasSuffix(name, "_test.go") {
-			continue
+	err := filepath.WalkDir(".", func(name string, _ os.DirEntry, err error) error {
+		if err != nil || filepath.Dir(name) == filepath.Join("internal", "guard") || filepath.Ext(name) != ".go" ||
+			strings.HasSuffix(name, "_test.go") {
+			return err
 		}
 		source, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
 		for _, use := range port.FindAllStringSubmatch(string(source), -1) {
 			seen++
 			if !slices.Contains(harmless, use[1]) && !slices.Contains(exempt[name], use[1]) {
 				t.Errorf("%s uses %s without the guard", name, use[0])
 			}
 		}
-	}
-	if seen == 0 {
-		t.Error("found no use of any port")
+		return err
+	})
+	if err != nil || seen < 30 {
+		t.Errorf("found %d uses: %v", seen, err)
 	}
 }
 
@@ -65,6 +64,7 @@ type guardRig struct {
 	ann    context.Context
 	// behind runs when the member catches up.
 	behind func()
+	audit  func(audit.Record)
 }
 
 func (r *guardRig) Policy() *authactor.Policy { return r.policy.Load() }
@@ -103,7 +103,7 @@ func newGuardRig(t *testing.T) *guardRig {
 	r.apply(&pb.InternalRaftRequest{AuthEnable: &pb.AuthEnableRequest{}})
 	r.edge = newReadyEdge(t, func(cfg *Config) {
 		room := laggingRoom{cfg.Store.(*fakeRoom), r}
-		cfg.Auth, cfg.Store, cfg.Watch = r, room, room
+		cfg.Auth, cfg.Store, cfg.Watch, cfg.Audit = r, room, room, r
 	})
 	return r
 }
@@ -122,13 +122,12 @@ func (r *guardRig) grant() {
 }
 
 func (r *guardRig) put() error {
-	_, err := r.edge.put(r.ann, &pb.PutRequest{Key: []byte("k")})
-	return err
+	return r.edge.invoke(r.ann, "/etcdserverpb.KV/Put", &pb.PutRequest{Key: []byte("k")})
 }
 
 func TestGuard_DeniesAWriteOnlyAfterCatchingUp(t *testing.T) {
 	r := newGuardRig(t)
-	if err := r.put(); !errors.Is(err, authactor.ErrPermissionDenied) || len(r.edge.room.proposed()) != 0 {
+	if err := r.put(); !errors.Is(err, rpcerr.Status(authactor.ErrPermissionDenied)) || len(r.edge.room.proposed()) != 0 {
 		t.Fatalf("without a grant: %v, proposed %v", err, r.edge.room.proposed())
 	}
 	r.behind = r.grant
@@ -151,7 +150,7 @@ func TestGuard_ProposesAgainOnlyAfterAnOldAuthRevision(t *testing.T) {
 			r.grant()
 			return nil, refusal
 		}
-		if err := r.put(); !errors.Is(err, refusal) || len(r.edge.room.proposed()) != want {
+		if err := r.put(); !errors.Is(err, rpcerr.Status(refusal)) || len(r.edge.room.proposed()) != want {
 			t.Errorf("%v: got %v after %d proposals", refusal, err, len(r.edge.room.proposed()))
 		}
 	}
@@ -161,13 +160,14 @@ func TestGuard_WithholdsAReadThatARevocationOvertook(t *testing.T) {
 	r := newGuardRig(t)
 	r.grant()
 	request := &pb.RangeRequest{Key: []byte("k")}
-	if _, err := r.edge.rangeKeys(r.ann, request); err != nil {
+	if err := r.edge.invoke(r.ann, "/etcdserverpb.KV/Range", request); err != nil {
 		t.Fatal(err)
 	}
 	r.edge.room.rangeHook = func(*pb.RangeRequest) {
 		r.apply(&pb.InternalRaftRequest{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "ann"}})
 	}
-	if _, err := r.edge.rangeKeys(r.ann, request); !errors.Is(err, authactor.ErrPermissionDenied) {
+	err := r.edge.invoke(r.ann, "/etcdserverpb.KV/Range", request)
+	if !errors.Is(err, rpcerr.Status(authactor.ErrPermissionDenied)) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -183,49 +183,25 @@ func TestGuard_DeniedLockKeepsTheKeyOfAnEarlierCall(t *testing.T) {
 		return r.edge.room.result(&pb.TxnResponse{Responses: []*pb.ResponseOp{
 			{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}}}}), nil
 	}
-	_, err := r.edge.lock(r.ann, &proto.LockRequest{Name: []byte("l"), Lease: 7})
+	err := r.edge.invoke(r.ann, "/v3lockpb.Lock/Lock", &proto.LockRequest{Name: []byte("l"), Lease: 7})
 	if proposed := r.edge.room.proposed(); err == nil || len(proposed) != 1 {
 		t.Errorf("got %v after proposing %v", err, proposed)
 	}
 }
 
-type auditFunc func(audit.Record)
-
-func (f auditFunc) Record(r audit.Record) { f(r) }
+func (r *guardRig) Record(record audit.Record) {
+	if r.audit != nil {
+		r.audit(record)
+	}
+}
 
 func TestGuard_AuditsAccessToTheWholeDatabase(t *testing.T) {
 	r := newGuardRig(t)
 	var lines []string
-	r.edge.cfg.Audit = auditFunc(func(r audit.Record) { lines = append(lines, string(r.Kind)+" "+r.User) })
-	_, _ = r.edge.guard.housekeeping(r.ann, "Snapshot")
-	_, _ = r.edge.guard.housekeeping(metadata.NewIncomingContext(t.Context(), metadata.Pairs("token", "root")), "Snapshot")
+	r.audit = func(r audit.Record) { lines = append(lines, string(r.Kind)+" "+r.User) }
+	_, _ = r.edge.guard.Housekeeping(r.ann, "Snapshot")
+	_, _ = r.edge.guard.Housekeeping(metadata.NewIncomingContext(t.Context(), metadata.Pairs("token", "root")), "Snapshot")
 	if want := []string{"denial ann", "maintenance root"}; !slices.Equal(lines, want) {
 		t.Errorf("got %q, want %q", lines, want)
-	}
-}
-
-func TestGuard_AuditsTheBranchesThatRan(t *testing.T) {
-	put := func(key string) *pb.RequestOp { return putOp([]byte(key), nil, 0) }
-	nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{
-		Success: []*pb.RequestOp{put("inner then")}, Failure: []*pb.RequestOp{put("inner else")}}}}
-	request := &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp(&pb.RangeRequest{}), nested, put("then")},
-		Failure: []*pb.RequestOp{put("else")}}
-	header := &pb.ResponseHeader{Revision: 5}
-	done := &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: &pb.PutResponse{Header: header}}}
-	response, err := protobuf.Marshal(&pb.TxnResponse{Succeeded: true, Responses: []*pb.ResponseOp{
-		{Response: &pb.ResponseOp_ResponseRange{ResponseRange: &pb.RangeResponse{Header: header, Count: 3}}},
-		{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: &pb.TxnResponse{Header: header,
-			Responses: []*pb.ResponseOp{done}}}},
-		done,
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var keys []string
-	for _, target := range executedWrites(nil, request, bytes.NewReader(response)) {
-		keys = append(keys, string(target.Key))
-	}
-	if want := []string{"inner else", "then"}; !slices.Equal(keys, want) {
-		t.Errorf("got %q, want %q", keys, want)
 	}
 }

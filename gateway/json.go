@@ -12,32 +12,34 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/jsonapi"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/wire"
 )
 
 func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 	s.cfg.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "troupe_gateway_json_body_bytes",
 		Help: "Bytes of large JSON bodies and of what they are decoded to."},
 		func() float64 { return float64(s.admission.Used(admission.JSONBody)) }))
-	return jsonapi.New(jsonapi.Config{Methods: s.methods, Codec: jsonCodec{s.wire, s}, Admit: s.admitJSON,
+	return jsonapi.New(jsonapi.Config{Methods: s.api.Methods, Codec: jsonCodec{s.codec, s}, Admit: s.admitJSON,
 		OriginAllowed: s.access.SameOrigin, TrustsCookies: s.access.TrustsCookies, Lifetime: s.pageLife,
-		MessageBytesMax: s.receivedBytesMax(), WriteTimeout: streamWriteMax})
+		MessageBytesMax: s.receivedBytesMax(), WriteTimeout: s.http.Pace.Stream})
 }
 
 // receivedBytesMax is the largest message that a client may send.
 func (s *Server) receivedBytesMax() int { return s.cfg.RequestBytesMax + grpcOverheadBytes }
 
 func (s *Server) admitJSON(w http.ResponseWriter, r *http.Request) (jsonapi.Client, bool) {
-	c := &jsonClient{conn: connectionOf(r.Context()),
+	c := &jsonClient{w: w, conn: connectionOf(r.Context()),
 		body: s.admission.Session(r.Context()).Reservation(admission.JSONBody)}
-	c.paced, _ = w.(*pacedWriter)
 	return c, c.conn == nil || s.admission.AdmitConn(c.conn.Conn, &s.admission.Limits.JSON, false)
 }
 
 // jsonClient implements jsonapi.Client.
 type jsonClient struct {
-	conn     *connection  // may be nil
-	paced    *pacedWriter // may be nil
+	conn     *connection // may be nil
+	w        http.ResponseWriter
 	body     admission.Reservation
 	response atomic.Pointer[admission.Reservation] // the one being written
 }
@@ -49,23 +51,19 @@ func (c *jsonClient) ReserveBody(bytes int64) bool {
 	return c.body.Admit(bytes)
 }
 
-func (c *jsonClient) Streaming() {
-	if c.paced != nil {
-		c.paced.streams.Store(true)
-	}
-}
+func (c *jsonClient) Streaming() { httpserver.Streaming(c.w) }
 
 func (c *jsonClient) Wrote(int) { c.response.Load().Progress() }
 
 func (c *jsonClient) CloseAfterResponse() {
 	if c.conn != nil {
-		c.conn.spent.Store(true)
+		c.conn.Spent.Store(true)
 	}
 }
 
 // jsonCodec implements jsonapi.Codec.
 type jsonCodec struct {
-	*codec
+	*wire.Codec
 	server *Server
 }
 
@@ -73,8 +71,8 @@ type jsonCodec struct {
 func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (mem.BufferSlice, func(), error) {
 	var held *admission.Reservation
 	switch m := m.(type) {
-	case *answer:
-		held, m.entered = m.entered, nil
+	case *wire.Response:
+		held, m.Reservation = m.Reservation, nil
 	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // large reads that their handlers do not count
 		refusable = true
 	}
@@ -88,7 +86,7 @@ func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (
 		if refusable {
 			if err := credit.Reserve(ctx, data.Len()); err != nil {
 				data.Free()
-				return nil, nil, wireError(err)
+				return nil, nil, rpcerr.Status(err)
 			}
 		}
 		held = credit.Take(data.Len())

@@ -209,7 +209,8 @@ func TestJSON_AConnectionWhoseBodyNobodyReadsAnyMoreIsClosed(t *testing.T) {
 }
 
 func TestJSON_ABodyThatIsTooLargeIsReadUpToABound(t *testing.T) {
-	e := newBoundedEdge(t, func(c *Config) { c.RequestBytesMax = 1024 }, func(s *Server) { s.json.DiscardBytesMax = 1 << 20 })
+	e := newBoundedEdge(t, func(c *Config) { c.RequestBytesMax = 1024 },
+		func(s *Server) { s.json.DiscardBytesMax = 1 << 20 })
 	e.SetReady()
 	most := jsonapi.BodyFactor * (1024 + grpcOverheadBytes)
 	wantJSON(t, e, "/v3/kv/put", `{"key":"`+strings.Repeat("A", most)+`"}`, http.StatusTooManyRequests, "larger than max")

@@ -10,11 +10,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
-	"pgregory.net/rapid"
 
 	"troupe/actors/actorstest"
 	"troupe/gateway/internal/admission"
-	"troupe/proto"
 )
 
 // deafWatch opens a watch whose client has not begun to read.
@@ -129,35 +127,4 @@ func TestWatch_AStalledClientIsEvictedForOneThatReads(t *testing.T) {
 		t.Error("the stalled stream goes on")
 	}
 	eventually(t, "everything is released", func() bool { return e.admission.Used(admission.Watch) == 0 })
-}
-
-// A slow client is seen to read buffer by buffer, and the body stays reserved and intact until the last of them.
-func TestCodec_ABodyIsHeldUntilItIsWritten(t *testing.T) {
-	g := newEdge(t, nil).admission
-	rapid.Check(t, func(t *rapid.T) {
-		sizes := []int{0, 3, 600, pooledBytesMin, pooledBytesMin + 1, chunkBytes, chunkBytes + 1, 3*chunkBytes + 500}
-		pieces := blob(4<<10, 100)
-		for i, size := range rapid.SliceOfN(rapid.SampledFrom(sizes), 0, 20).Draw(t, "sizes") {
-			pieces = append(pieces, bytes.Repeat([]byte{byte(i + 1)}, size)[:size:size])
-		}
-		want := slices.Concat(pieces...)
-		reuse := func() {
-			for _, p := range pieces {
-				clear(p)
-			}
-		}
-		a := &answer{bare: []byte{}, body: proto.Body{Pieces: pieces, Release: reuse}, entered: reserved(g, len(want))}
-		var got []byte
-		for _, b := range a.splice() {
-			held, unwritten := int(g.Stats().ResponseBytes), len(want)-len(got)
-			if b.Len() > chunkBytes+pooledBytesMin || held < unwritten-pooledBytesMin {
-				t.Errorf("a buffer of %d bytes; %d are reserved for %d", b.Len(), held, unwritten)
-			}
-			got = append(got, b.ReadOnlyData()...)
-			b.Free()
-		}
-		if left := g.Stats().ResponseBytes; left != 0 || !bytes.Equal(got, want) {
-			t.Fatalf("%d bytes stay reserved; intact: %v", left, bytes.Equal(got, want))
-		}
-	})
 }

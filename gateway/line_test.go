@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
@@ -195,11 +193,11 @@ func TestLine_WaitingIsNotCountedAsWork(t *testing.T) {
 	ctx, cancel := context.WithCancel(within(t))
 	done := e.lock(ctx, 2)
 	e.watched(t)
-	eventually(t, "the call that waits is not counted", func() bool { return e.unary.Load() == 0 })
+	eventually(t, "the call that waits is not counted", func() bool { return e.api.Working() == 0 })
 	cancel()
 	wantStatus(t, <-done, codes.Canceled, "context canceled")
 	e.nobodyWaits(t)
-	eventually(t, "nor when it has ended", func() bool { return e.unary.Load() == 0 })
+	eventually(t, "nor when it has ended", func() bool { return e.api.Working() == 0 })
 }
 
 func TestLine_EndOfTheCallGivesThePlaceUp(t *testing.T) {
@@ -230,8 +228,8 @@ func TestLine_EndOfTheCallWhileThePlaceIsTakenGivesItUp(t *testing.T) {
 			return execute(r)
 		}
 	})
-	_, err := e.Server.lock(ctx, &proto.LockRequest{Name: []byte("l"), Lease: 2})
-	wantStatus(t, wireError(err), codes.Canceled, "context canceled")
+	err := e.invoke(ctx, "/v3lockpb.Lock/Lock", &proto.LockRequest{Name: []byte("l"), Lease: 2})
+	wantStatus(t, err, codes.Canceled, "context canceled")
 	if e.has("l/2") {
 		t.Error("the place is still taken")
 	}
@@ -242,7 +240,7 @@ func TestLine_EndOfACallForWhatIsHeldTakesItFromNobody(t *testing.T) {
 	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
 	campaign := &proto.CampaignRequest{Name: []byte("e"), Lease: 1, Value: []byte("a")}
-	if _, err := e.Server.campaign(within(t), campaign); err != nil {
+	if err := e.invoke(within(t), "/v3electionpb.Election/Campaign", campaign); err != nil {
 		t.Fatal(err)
 	}
 	leaving := func() context.Context { // a client that leaves when its transaction is executed
@@ -257,11 +255,11 @@ func TestLine_EndOfACallForWhatIsHeldTakesItFromNobody(t *testing.T) {
 		return ctx
 	}
 	for range 16 { // the answer may come all the same
-		_, _ = e.Server.lock(leaving(), &proto.LockRequest{Name: []byte("l"), Lease: 1})
+		_ = e.invoke(leaving(), "/v3lockpb.Lock/Lock", &proto.LockRequest{Name: []byte("l"), Lease: 1})
 	}
 	campaign.Value = []byte("b")
-	_, err := e.Server.campaign(leaving(), campaign)
-	wantStatus(t, wireError(err), codes.Canceled, "context canceled")
+	err := e.invoke(leaving(), "/v3electionpb.Election/Campaign", campaign)
+	wantStatus(t, err, codes.Canceled, "context canceled")
 	if !e.has("l/1") || !e.has("e/1") {
 		t.Errorf("held still: lock %v, lead %v", e.has("l/1"), e.has("e/1"))
 	}
@@ -345,25 +343,6 @@ func TestLine_FailedLookEndsTheWait(t *testing.T) {
 	watch.frames <- deletion
 	wantStatus(t, <-waiting, codes.Unknown, "no quorum")
 	e.nobodyWaits(t)
-}
-
-// Who waits for another client has not been served slowly.
-func TestCall_RestIsNotSlow(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	m := &unaryMethod{server: e.Server, counters: e.metrics.rpc.method(rpcUnary, serviceLock, methodLock)}
-	for _, rested := range []bool{true, false} {
-		c := new(call)
-		c.begin(within(t))
-		c.began -= time.Hour
-		c.last -= time.Hour
-		if rested {
-			c.rest()
-		}
-		m.end(c, &proto.LockRequest{}, answerSize{}, nil)
-		if got := testutil.ToFloat64(e.metrics.slow); (got == 0) != rested {
-			t.Errorf("rested %v: %v slow requests", rested, got)
-		}
-	}
 }
 
 // An observer that looks again, because its watch was interrupted, does not send the same twice.

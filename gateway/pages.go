@@ -10,9 +10,11 @@ import (
 	"google.golang.org/grpc"
 
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/facts"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/storeactor"
 )
 
@@ -39,8 +41,7 @@ type debugPort struct {
 	grpc  *grpc.Server
 	pages *http.Server
 	// limit is separate from those of the client ports, so that a flood of clients does not lock operators out.
-	limit    conn.Limit
-	watchers watchers
+	limit conn.Limit
 }
 
 // setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.
@@ -49,22 +50,22 @@ func (s *Server) setUpPages() {
 	facts.Register(c.Registry, facts.Config{ID: c.Member, ServerVersion: c.Versions.Server,
 		TroupeVersion: c.Versions.Troupe, Features: c.Features, State: m.State, DescriptorLimit: descriptorLimit})
 	s.site = pages.New(s.pageLife, pages.Config{ID: c.Member, ClusterID: c.Cluster, Version: c.Versions.Troupe,
-		Member: m, Guard: newPageGuard(s.guard), Registry: c.Registry, Log: c.Log, Peers: c.Peers, Reporter: c.Reporter,
-		LogLevel: c.LogLevel, Profiling: c.Profiling, Status: wireError, TooManyScans: ErrTooManyReports,
-		Panicked: func(method, reason string) error { return s.panicked(method, reason) }})
+		Member: m, Guard: guard.NewPages(s.guard), Registry: c.Registry, Log: c.Log, Peers: c.Peers, Reporter: c.Reporter,
+		LogLevel: c.LogLevel, Profiling: c.Profiling, Status: rpcerr.Status, TooManyScans: ErrTooManyReports,
+		Panicked: s.recorder.Panicked})
 
 	debugMux, metricsMux := http.NewServeMux(), http.NewServeMux()
 	s.site.RegisterDebug(debugMux, true)
 	s.site.RegisterMetrics(metricsMux)
-	s.scrape = s.httpServer(s.site.Restrict(metricsMux))
+	s.scrape = s.http.New(s.site.Restrict(metricsMux))
 	s.debug = &debugPort{grpc: grpc.NewServer(append(s.options(), grpc.WaitForHandlers(true))...),
-		pages: s.httpServer(s.access.GuardHost(s.site.Restrict(debugMux))),
+		pages: s.http.New(s.access.GuardHost(s.site.Restrict(debugMux))),
 		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.admission.IdleEvicted,
 			Rejected: promauto.With(c.Registry).NewCounter(prometheus.CounterOpts{
 				Name: "troupe_debug_connections_rejected_total", Help: "Connections refused on --debug-listen-urls."})}}
 	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())
 	if !c.DebugElsewhere {
-		s.site.RegisterIntrospect(s.grpc, s.streamLife.Done())
+		s.site.RegisterIntrospect(s.grpc, s.state.StreamLifetime.Done())
 	}
 }
 
@@ -104,7 +105,7 @@ func (s *Server) refuseCommonNames(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && r.TLS.VerifiedChains[0][0].Subject.CommonName != "" &&
-			strings.HasPrefix(r.URL.Path, jsonapi.Prefix) && s.guard.policy() != nil {
+			strings.HasPrefix(r.URL.Path, jsonapi.Prefix) && s.guard.Enabled() {
 			http.Error(w, commonNameRefusal, http.StatusBadRequest)
 			return
 		}

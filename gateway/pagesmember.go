@@ -12,9 +12,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/actors"
+	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/health"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -29,7 +31,7 @@ func (m pagesMember) State() health.State {
 	state, quota := s.cfg.Store.State(), s.cfg.quotaBytes()
 	return health.State{Raft: s.cfg.Raft.Status(), Membership: state.Membership, Alarms: state.Alarms,
 		Applied: state.Applied, Revision: state.Revision, DBSize: state.Sizes.Total, Quota: quota,
-		Ready: s.isReady.Load(), Stopping: s.stopping.Load(), DatabaseDiskFull: s.fileDiskFull(),
+		Ready: s.state.Ready(), Stopping: s.state.Stopping(), DatabaseDiskFull: s.guard.DiskFull(),
 		QuotaReached:    quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= quota,
 		ReadOnlyLearner: s.cfg.ReadOnlyLearner, AuthUnsupported: state.AuthEnabled && s.cfg.Auth == nil}
 }
@@ -43,23 +45,23 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 	s := m.s
 	defer func(began time.Time) {
 		took := time.Since(began)
-		s.metrics.requests.observe(kindRange, took, err == nil)
+		s.recorder.ObserveRead("Range", took, err)
 		s.cfg.Store.NoteRead(took)
 	}(time.Now())
 	if linearizable {
-		if err := s.linearize(ctx); err != nil {
+		if err := s.state.Linearize(ctx); err != nil {
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = raftactor.ErrTimeout // the probe's deadline is shorter than a request's, and means the same
 			}
-			return errors.New(status.Convert(wireError(err)).Message())
+			return errors.New(status.Convert(rpcerr.Status(err)).Message())
 		}
 	}
 	began := time.Now()
 	result, err := s.cfg.Store.Range(ctx,
 		&pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Limit: 1, KeysOnly: true, Serializable: true})
-	s.metrics.observeRange(time.Since(began), err)
+	s.recorder.ObserveRange(time.Since(began), err)
 	if err == nil {
-		release(result)
+		backend.Release(result)
 	}
 	return err
 }
@@ -133,7 +135,7 @@ func (r watchRoom) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]p
 
 func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
 	connections := map[uint64]*conn.Conn{}
-	for number, c := range m.s.debug.watchers.Range {
+	for number, c := range m.s.watchers.Range {
 		connections[number.(uint64)] = c.(*conn.Conn)
 	}
 	return connections

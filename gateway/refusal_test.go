@@ -53,7 +53,8 @@ func TestRefusal_ACampaignLeavesAnEarlierCandidacyAlone(t *testing.T) {
 	e.lock(within(t), 2)
 	e.watched(t)
 	e.refuseProposal(2) // the change of the value
-	_, err := e.campaign(within(t), &proto.CampaignRequest{Name: []byte("l"), Lease: 2, Value: []byte("new")})
+	err := e.invoke(within(t), "/v3electionpb.Election/Campaign",
+		&proto.CampaignRequest{Name: []byte("l"), Lease: 2, Value: []byte("new")})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if !e.has("l/2") {
 		t.Error("the refused call deleted the key")
@@ -66,7 +67,8 @@ func TestRefusal_ACampaignThatChangedItsValueIsNotRefused(t *testing.T) {
 	e.room.set(func() {
 		e.room.txnFn = func(*pb.TxnRequest) (*proto.Result, error) { return nil, ErrTooManyAnswers }
 	})
-	_, err := e.campaign(within(t), &proto.CampaignRequest{Name: []byte("l"), Lease: 1, Value: []byte("new")})
+	err := e.invoke(within(t), "/v3electionpb.Election/Campaign",
+		&proto.CampaignRequest{Name: []byte("l"), Lease: 1, Value: []byte("new")})
 	wantStatus(t, err, codes.Unknown, timedOut)
 	if !e.has("l/1") {
 		t.Error("the leader's key was deleted")

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -9,6 +10,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe/gateway/internal/admission"
+	"troupe/storeactor"
 )
 
 // The number of calls bounds no memory: what large requests hold until they are answered is bounded together. Beyond it
@@ -107,4 +109,41 @@ func gateShown(e *edge, name string) int64 {
 		}
 	}
 	return -1
+}
+
+// Nested transactions in flight are bounded together: more are refused, small ones pass, and all is given back.
+func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	large, small := new(pb.TxnRequest), new(pb.TxnRequest)
+	nested := func(ops []*pb.RequestOp) []*pb.RequestOp {
+		return []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: ops}}}}
+	}
+	large.Success = nested(slices.Repeat(nested(nil), 120))
+	for range 5 { // each within the bounds
+		large.Success = append(large.Success, large.Success[0])
+	}
+	small.Success = []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("k")}}}}
+	if err := storeactor.CheckTxn(large, txnOpsDefault); err != nil {
+		t.Fatal(err)
+	}
+	kv := pb.NewKVClient(e.conn)
+	release := fillRequests(t, e, 0)
+	_, err := kv.Txn(within(t), large)
+	wantStatus(t, err, codes.Unknown, tooManyRequests)
+	if _, err := kv.Txn(within(t), small); err != nil {
+		t.Errorf("a small one: %v", err)
+	}
+	release()
+	fillRequests(t, e, 1)
+	if _, err := kv.Txn(within(t), large); err != nil { // larger than what is left
+		t.Errorf("a large one alone: %v", err)
+	}
+	eventually(t, "the room is given back", func() bool { return e.admission.Used(admission.Txn) == 0 })
+	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="txn_bytes"} 1`)
+	large.Success = make([]*pb.RequestOp, 100_000)
+	for i := range large.Success {
+		large.Success[i] = new(pb.RequestOp)
+	}
+	_, err = kv.Txn(within(t), large)
+	wantStatus(t, err, codes.InvalidArgument, "etcdserver: too many operations in txn request")
 }

@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
+	"troupe/gateway/internal/backend"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -22,6 +23,9 @@ var (
 
 	_ Housekeeping = storeRoom{}
 	_ QuotaNotes   = storeRoom{}
+
+	_ backend.CreditedStream = watchStreamRoom{}
+	_ backend.HalfCloser     = watchStreamRoom{}
 )
 
 // StoreRoom is a storeactor.Client as a Store.
@@ -70,9 +74,6 @@ func (r storeRoom) Snapshot(ctx context.Context) (Snapshot, error) {
 	}
 	return copied, nil
 }
-
-// WatchOwner is what the watch streams of one connection hold together.
-type WatchOwner = watchactor.Owner
 
 // WatchRoom is a watchactor.Client as a Watch.
 func WatchRoom(c *watchactor.Client) Watch { return watchRoom{c} }

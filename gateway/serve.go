@@ -6,6 +6,8 @@ import (
 	"net"
 	"strings"
 
+	"github.com/rs/zerolog"
+
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/jsonapi"
 )
@@ -33,7 +35,7 @@ func (s *Server) ServeClients(l net.Listener) error {
 		cfg.HTTP = s.client
 	}
 	if s.cfg.HoldConnections {
-		cfg.Hold = s.startHold
+		cfg.Hold = s.state.Started
 	}
 	port := s.newPort(l, cfg)
 	s.mu.Lock()
@@ -44,7 +46,7 @@ func (s *Server) ServeClients(l net.Listener) error {
 		defer s.mu.Unlock()
 		delete(s.clientPorts, port)
 	}()
-	if s.isDraining() {
+	if s.state.Draining() {
 		port.Close()
 		return nil
 	}
@@ -78,7 +80,7 @@ func (s *Server) ServePeers(l net.Listener) error {
 func (s *Server) newPort(l net.Listener, cfg conn.PortConfig) *conn.Port {
 	cfg.Evicted = s.admission.PendingEvicted
 	cfg.Paused = func(err error) {
-		if s.acceptLines.Allow(acceptLinesPerSecondMax) {
+		if s.acceptLines.Sample(zerolog.WarnLevel) {
 			s.cfg.Log.Warn().Err(err).Str("address", l.Addr().String()).
 				Msg("no connection can be accepted now, trying again; raise the limit of open files if that is why")
 		}
@@ -88,7 +90,7 @@ func (s *Server) newPort(l net.Listener, cfg conn.PortConfig) *conn.Port {
 
 // admitClient takes a slot for a connection on a client port. The first request's path tells JSON clients from probes
 // and scrapers, so that a burst of the former does not evict the latter. A JSON client beyond its limit is admitted as
-// plain HTTP, so that it gets an error response (jsongateway.go).
+// plain HTTP, so that it gets an error response (json.go).
 func (s *Server) admitClient(c *conn.Conn, hello conn.Hello) bool {
 	isJSON := strings.HasPrefix(hello.Path, jsonapi.Prefix) || strings.HasPrefix(hello.Path, jsonapi.BetaPrefix)
 	switch {

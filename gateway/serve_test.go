@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -225,7 +224,7 @@ func TestServe_NothingIsServedBeforeReady(t *testing.T) {
 		_, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("k")})
 		answered <- err
 	}()
-	eventually(t, "the request waits", func() bool { return e.readyWaiters.Load() == 1 })
+	eventually(t, "the request waits", func() bool { return e.admission.Work.Count() == 1 })
 	check, err := healthpb.NewHealthClient(e.conn).Check(ctx, &healthpb.HealthCheckRequest{})
 	if err != nil || check.Status != healthpb.HealthCheckResponse_NOT_SERVING {
 		t.Fatalf("%v %v", check, err)
@@ -335,7 +334,7 @@ func TestServe_PanickingHandlerIsAnAnswerAndTheServerLives(t *testing.T) {
 	})
 	_, err := pb.NewKVClient(e.conn).Range(within(t), &pb.RangeRequest{Key: []byte("k")})
 	wantStatus(t, err, codes.Internal, "etcdserver: internal error")
-	if testutil.ToFloat64(e.metrics.panics) != 1 || !strings.Contains(e.log.String(), "boom") {
+	if e.counter(t, "panics") != 1 || !strings.Contains(e.log.String(), "boom") {
 		t.Error("the panic was neither counted nor logged")
 	}
 	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")}); err != nil {

@@ -3,25 +3,30 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/grpclog"
 	"google.golang.org/grpc/keepalive"
 
 	"troupe/actors"
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/api"
+	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/guard"
+	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
+	"troupe/gateway/internal/serving"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -99,7 +104,7 @@ type Config struct {
 	// RequestTimes is where requests are timed; nil: a new one, registered with Registry. The member's own proposals are
 	// timed by whoever makes them.
 	RequestTimes *RequestTimes
-	// Crowded is called for each unary call with which crowdedCalls or more are being worked on. It must not wait; nil:
+	// Crowded is called for each unary call with which 16 or more are being worked on. It must not wait; nil:
 	// nobody is told.
 	Crowded func()
 	// ExtensiveMetrics adds grpc_server_handling_seconds (--metrics=extensive).
@@ -129,7 +134,7 @@ func (c *Config) fillDefaults() error {
 	case c.Raft == nil, c.Store == nil, c.Watch == nil, c.Leases == nil, c.Registry == nil:
 		return fmt.Errorf("%w: Raft, Store, Watch, Leases and Registry are required", ErrBadConfig)
 	}
-	if _, ok := c.Watch.(guardedWatch); c.Auth != nil && !ok {
+	if _, ok := c.Watch.(backend.GuardedWatch); c.Auth != nil && !ok {
 		return fmt.Errorf("%w: Auth requires a Watch that checks permissions, such as WatchRoom's", ErrBadConfig)
 	}
 	setDefault(&c.RequestBytesMax, requestBytesDefault)
@@ -162,28 +167,18 @@ func (c *Config) quotaBytes() int64 {
 // Server is the edge of one member. Make it with New, give it listeners, tell it when the member is ready, Stop it.
 type Server struct {
 	cfg       Config
-	metrics   *metrics
 	admission *admission.Gateway
-	guard     *guard
-	versions  clientVersions
-	slow      slowLog
-	// keyBytes is how large a key with its value has been lately, in large ranges; wholeReads are the places for reads
-	// that cannot be executed in pieces.
-	keyBytes   atomic.Int64
-	wholeReads *semaphore.Weighted
-	// These bound what clients can make the log say.
-	panicLines, acceptLines admission.LogRate
+	recorder  *telemetry.Recorder
+	state     *serving.State
+	guard     *guard.Guard
+	api       *api.Server
+	codec     *wire.Codec
+	json      *jsonapi.Handler // nil with Config.NoJSON
+	access    pages.Access
+	http      httpserver.Factory
 
-	quorum quorumMonitor
-	access pages.Access
-	pace   answerPace
-
-	grpc    *grpc.Server
-	wire    *codec
-	methods map[string]grpc.StreamDesc
-	json    *jsonapi.Handler // nil with Config.NoJSON
-	health  *health.Server
-	client  *http.Server
+	grpc   *grpc.Server
+	client *http.Server
 	// scrape serves the metrics ports, debug the debug ports.
 	scrape *http.Server
 	peer   *http.Server
@@ -191,34 +186,19 @@ type Server struct {
 	// site has the handlers of the probes, the metrics and the debug pages.
 	site *pages.Pages
 
-	// ready is closed by SetReady.
-	ready        chan struct{}
-	readyOnce    sync.Once
-	readyWaiters atomic.Int64
-	isReady      atomic.Bool
-	// lifetime ends when the server drains. It is a context, so that a stream can hook its end without a goroutine.
-	lifetime context.Context
-	endLife  context.CancelFunc
-	// streamLife ends with GoAway or lifetime. It bounds the calls that never finish by themselves.
-	streamLife context.Context
-	endStreams context.CancelFunc
-	// startHold is closed when connections are no longer held (Config.HoldConnections).
-	startHold chan struct{}
-	stopping  atomic.Bool
-
-	// conns is every connection, whatever it has said. HTTP requests are cut when pageLife ends.
+	// conns are all connections. HTTP requests are cut when pageLife ends.
 	conns    connections
-	unary    atomic.Int64 // unary calls that are being worked on
+	watchers watchers
 	pageLife context.Context
 	endPages context.CancelFunc
+	// acceptLines limits the log lines about failed accepts.
+	acceptLines zerolog.BurstSampler
 
-	// background are the goroutines that end with lifetime.
+	// background are the goroutines that Stop waits for.
 	background sync.WaitGroup
 
 	mu          sync.Mutex
 	clientPorts map[*conn.Port]struct{}
-	// defragments are the defragmentations that were asked for and go on, counted with Config.StopServingOnDefragment.
-	defragments int
 }
 
 // New makes a server that serves nothing yet. It registers the gateway's metrics, the process's and the actors' with
@@ -233,43 +213,48 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{
-		cfg:         cfg,
-		admission:   admitter,
-		ready:       make(chan struct{}),
-		startHold:   make(chan struct{}),
-		clientPorts: make(map[*conn.Port]struct{}),
-		health:      health.NewServer(),
+	s := &Server{cfg: cfg, admission: admitter, clientPorts: make(map[*conn.Port]struct{}),
 		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
-	}
-	s.keyBytes.Store(pieceKeyBytesFirst)
-	s.wholeReads = semaphore.NewWeighted(wholeReadsMax)
-	s.lifetime, s.endLife = context.WithCancel(context.Background())
-	s.streamLife, s.endStreams = context.WithCancel(s.lifetime)
+		acceptLines: zerolog.BurstSampler{Burst: 1, Period: time.Second}}
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
-	s.metrics = newMetrics(&s.cfg)
+	s.http = httpserver.Factory{Admission: admitter, Lifetime: s.pageLife, Pace: httpserver.DefaultPace, Log: cfg.Log}
 	s.conns.NewSession, s.conns.UserTimeout = s.newConnection, cfg.KeepaliveTimeout
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
 	}
-	s.guard = newGuard(s)
-	s.versions.counters = s.metrics.clientRequests
-	s.slow.make(cfg.Log, cfg.SlowRequest, s.metrics)
-	s.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
-	s.wire = &codec{sent: s.metrics.sent, received: s.metrics.received}
-	s.methods = make(map[string]grpc.StreamDesc)
-	s.grpc = grpc.NewServer(s.options()...)
-	s.registerServices()
+	s.setUpAPI()
 	s.setUpPages()
 	client, err := s.clientMux()
 	if err != nil {
 		return nil, err
 	}
-	s.pace = answerPaceDefault
-	s.client = s.httpServer(client)
-	s.peer = s.httpServer(s.peerMux())
-	s.background.Go(s.monitorQuorum)
+	s.client = s.http.New(client)
+	s.peer = s.http.New(s.peerMux())
+	s.background.Go(s.state.MonitorQuorum)
 	return s, nil
+}
+
+// setUpAPI assembles the gRPC services.
+func (s *Server) setUpAPI() {
+	cfg := &s.cfg
+	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
+		Extensive: cfg.ExtensiveMetrics})
+	s.state = serving.New(serving.Config{Raft: cfg.Raft, Store: cfg.Store, Log: cfg.Log,
+		ElectionTimeout: cfg.ElectionTimeout, ProbeQuorum: cfg.ProbeQuorum, HideLearner: cfg.HideLearner})
+	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Watch: cfg.Watch,
+		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
+		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
+		Linearize: s.state.Linearize, Renewing: noteLease,
+		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
+	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
+		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
+		Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
+		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner,
+		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
+		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest})
+	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes}
+	s.grpc = grpc.NewServer(s.options()...)
+	s.api.Register(s.grpc)
 }
 
 // options are the options of the gRPC server. Buffers, workers and the shared write buffer belong together: measured,
@@ -277,7 +262,7 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(conn.Credentials()),
-		grpc.ForceServerCodecV2(s.wire),
+		grpc.ForceServerCodecV2(s.codec),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ReadBufferSize(connectionBufferBytes),
 		grpc.WriteBufferSize(connectionBufferBytes),
@@ -296,12 +281,8 @@ func (s *Server) options() []grpc.ServerOption {
 }
 
 // SetReady lets client requests in. Until then only health and debug pages are answered; requests wait.
-func (s *Server) SetReady() {
-	s.readyOnce.Do(func() {
-		s.isReady.Store(true)
-		close(s.ready)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.showHealth()
-	})
-}
+func (s *Server) SetReady() { s.state.SetReady() }
+
+// grpc-go logs to standard error on its own, for the whole process and mostly about single connections. The daemon's
+// log is JSON lines and nothing else, so that it is silenced here, before any server is made; what matters is counted.
+func init() { grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard)) }

@@ -7,10 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	protobuf "google.golang.org/protobuf/proto"
-	"pgregory.net/rapid"
 
 	"troupe/proto"
 )
@@ -98,7 +95,7 @@ func TestSlowLog_EachPhaseGetsItsTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			phases := awaitStats(t, e)["phases"].(map[string]any)
-			if len(phases) != int(phaseCount) {
+			if len(phases) != phaseCount {
 				t.Errorf("phases %v", phases)
 			}
 			for phase, text := range phases {
@@ -122,7 +119,7 @@ func TestSlowLog_WaitForAReadyMemberIsQueueing(t *testing.T) {
 		_, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")})
 		answered <- err
 	}()
-	eventually(t, "the put waits", func() bool { return e.readyWaiters.Load() == 1 })
+	eventually(t, "the put waits", func() bool { return e.admission.Work.Count() == 1 })
 	time.Sleep(delay) // this is the time that must be attributed
 	e.SetReady()
 	if err := <-answered; err != nil {
@@ -197,118 +194,14 @@ func TestSlowLog_IsSampled(t *testing.T) {
 	}
 	var lines, left int
 	eventually(t, "each request is a line or left out", func() bool { // a request is noted after its answer
-		lines, left = len(statsLines(t, e.log.String())), int(testutil.ToFloat64(e.metrics.suppressed))
+		lines, left = len(statsLines(t, e.log.String())), int(e.counter(t, "slow_lines_suppressed"))
 		return lines+left >= requests
 	})
-	if counted := testutil.ToFloat64(e.metrics.slow); lines+left != requests || counted != requests {
+	if counted := e.counter(t, "slow_requests"); lines+left != requests || counted != requests {
 		t.Errorf("%d lines and %d left out, %v counted, of %d requests", lines, left, counted, requests)
 	}
 	if seconds := int(time.Since(began).Seconds()) + 2; lines < 1 || lines > seconds*slowLinesPerSecondMax {
 		t.Errorf("%d lines in at most %d s", lines, seconds)
-	}
-	// The next line that gets through tells how many are missing.
-	e.slow.leftOut.Store(5)
-	eventually(t, "a line tells of those left out", func() bool {
-		_, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")})
-		return err == nil && strings.Contains(e.log.String(), `"suppressed":`)
-	})
-}
-
-const marker = "MARKER"
-
-// drawOp draws one operation whose values are markers.
-func drawOp(t *rapid.T, depth int) *pb.RequestOp {
-	key := rapid.SliceOfN(rapid.ByteRange(0, 64), 0, 300).Draw(t, "key") // without letters
-	switch rapid.IntRange(0, 2+min(1, depth)).Draw(t, "kind") {
-	case 0:
-		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key,
-			Value: []byte(marker)}}}
-	case 1:
-		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key, RangeEnd: key,
-			Limit: rapid.Int64().Draw(t, "limit")}}}
-	case 2:
-		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{
-			RequestDeleteRange: &pb.DeleteRangeRequest{Key: key, RangeEnd: key}}}
-	}
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: drawTxn(t, depth-1)}}
-}
-
-func drawTxn(t *rapid.T, depth int) *pb.TxnRequest {
-	r := &pb.TxnRequest{}
-	for range rapid.IntRange(0, 8).Draw(t, "compares") {
-		r.Compare = append(r.Compare, &pb.Compare{Key: []byte{1}, Target: pb.Compare_VALUE,
-			TargetUnion: &pb.Compare_Value{Value: []byte(marker)}})
-	}
-	for range rapid.IntRange(0, 8).Draw(t, "operations") {
-		r.Success = append(r.Success, drawOp(t, depth))
-		r.Failure = append(r.Failure, drawOp(t, depth))
-	}
-	return r
-}
-
-func TestDescribe_NoValueAndNoLongText(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		op := drawOp(t, 3)
-		var in protobuf.Message
-		switch r := op.Request.(type) {
-		case *pb.RequestOp_RequestPut:
-			in = r.RequestPut
-		case *pb.RequestOp_RequestRange:
-			in = r.RequestRange
-		case *pb.RequestOp_RequestDeleteRange:
-			in = r.RequestDeleteRange
-		case *pb.RequestOp_RequestTxn:
-			in = r.RequestTxn
-		}
-		content := describe(in).content
-		if strings.Contains(content, marker) {
-			t.Fatalf("a value is in the text: %s", content)
-		}
-		if len(content) > 64<<10 {
-			t.Fatalf("%d bytes", len(content))
-		}
-	})
-	for _, in := range []protobuf.Message{
-		&pb.AuthenticateRequest{Name: marker, Password: marker}, &pb.AuthUserAddRequest{Name: marker, Password: marker},
-		&pb.AuthUserChangePasswordRequest{Name: marker, Password: marker},
-	} {
-		if content := describe(in).content; content != "" {
-			t.Errorf("%T is described as %s", in, content)
-		}
-	}
-}
-
-func TestDescribe_PlacesInALine(t *testing.T) {
-	name := []byte(strings.Repeat("n", 4096))
-	cut := `name:"` + strings.Repeat("n", loggedKeyBytesMax) + `"...`
-	for in, want := range map[protobuf.Message]string{
-		&proto.LockRequest{Name: []byte("l"), Lease: 7}:                   `name:"l" lease:7`,
-		&proto.CampaignRequest{Name: []byte("e"), Value: []byte("value")}: `name:"e" value_size:5`,
-		&proto.LockRequest{Name: name}:                                    cut,
-	} {
-		if got := describe(in).content; got != want {
-			t.Errorf("%T is described as %s, want %s", in, got, want)
-		}
-	}
-}
-
-func TestDescribe_LargestTransactionIsShort(t *testing.T) {
-	key := []byte(strings.Repeat("\xff", 4096))
-	var txn *pb.TxnRequest
-	for range 5 {
-		next := &pb.TxnRequest{}
-		for range txnOpsDefault {
-			next.Compare = append(next.Compare, &pb.Compare{Key: key, RangeEnd: key})
-			op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
-			if txn != nil {
-				op = &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: txn}}
-			}
-			next.Success, next.Failure = append(next.Success, op), append(next.Failure, op)
-		}
-		txn = next
-	}
-	if n := len(describe(txn).content); n > 64<<10 {
-		t.Errorf("%d bytes", n)
 	}
 }
 

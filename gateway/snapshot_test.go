@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -149,32 +148,6 @@ func TestSnapshot_PanicGivesTheCopyBack(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	eventually(t, "the copy is closed", func() bool { return k.open.Load() == 0 })
-}
-
-// TestSnapshot_ClientThatReadsNothingIsEndedSomeDay: the watch over a sender ends it after the time, and not while it
-// moves, however slowly.
-func TestSnapshot_ClientThatReadsNothingIsEndedSomeDay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &snapshotSender{stream: &stream{ctx: t.Context()}}
-		ended := make(chan error, 1)
-		go func() { ended <- s.watch(make(chan error), snapshotStallMax, func() bool { return false }) }()
-		for range 20 {
-			s.sent.Add(1)
-			time.Sleep(snapshotStallMax - time.Second)
-			synctest.Wait()
-			if len(ended) > 0 {
-				t.Fatalf("ended while it moved: %v", <-ended)
-			}
-		}
-		time.Sleep(2 * snapshotStallMax)
-		synctest.Wait()
-		if len(ended) == 0 {
-			t.Fatal("not ended although nothing moves")
-		}
-		if err := <-ended; !errors.Is(err, errSnapshotStalled) {
-			t.Fatalf("ended by %v", err)
-		}
-	})
 }
 
 // TestSnapshot_IsGivenUpWhenWritesNeedItsSpace: a download that goes on while the disk is full ends, whatever its
@@ -324,24 +297,20 @@ func TestDefragment_HealthServesNotWhileAnyGoesOn(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			_, _ = e.Server.defragment(ctx, &pb.DefragmentRequest{})
+			_ = e.invoke(ctx, pb.Maintenance_Defragment_FullMethodName, &pb.DefragmentRequest{})
 		}()
 		<-k.entered
 		return func() { cancel(); <-done }
 	}
-	leaveFirst := begin()
 	e.SetReady()
+	leaveFirst := begin()
 	is(healthpb.HealthCheckResponse_NOT_SERVING)
 	leaveSecond := begin()
 	leaveFirst()
 	leaveSecond()
 	is(healthpb.HealthCheckResponse_NOT_SERVING)
 	k.ended <- struct{}{}
-	eventually(t, "one is over", func() bool {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		return e.defragments == 1
-	})
+	eventually(t, "one is over", func() bool { return e.state.AddDefragments(0) == 1 })
 	is(healthpb.HealthCheckResponse_NOT_SERVING)
 	k.ended <- struct{}{}
 	eventually(t, "health is SERVING", func() bool { return status() == healthpb.HealthCheckResponse_SERVING })

@@ -136,7 +136,7 @@ func TestTLS_PlainClientsNeedAlsoPlain(t *testing.T) {
 func TestTLS_HandlersSeeTheVerifiedCertificate(t *testing.T) {
 	states := make(chan *tls.ConnectionState, 3)
 	e := newBoundedEdge(t, nil, func(s *Server) {
-		s.client = s.httpServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { states <- r.TLS }))
+		s.client = s.http.New(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { states <- r.TLS }))
 		s.grpc.Stop()
 		s.grpc = grpc.NewServer(append(s.options(), grpc.InTapHandle(
 			func(ctx context.Context, _ *tap.Info) (context.Context, error) {
@@ -194,7 +194,7 @@ func (p tlsPort) watchJSON(t *testing.T, client *http.Client) *bufio.Reader {
 }
 
 func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.pace.stream = 2 * time.Second })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.http.Pace.Stream = 2 * time.Second })
 	e.SetReady()
 	p := serveTLS(t, e.ServeClients, false)
 	client := p.http(t, "h2")

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 )
 
 // opPut and the like make operations of a transaction.
@@ -147,8 +149,11 @@ func TestValidate_ClientVersionMustBeText(t *testing.T) { // T28
 func TestIntercept_ClientVersionsAreBounded(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	for i := range clientVersionsMax * 4 {
-		e.versions.counter(strings.Repeat("v", i%80)+string(rune('a'+i%26)), "unary").Inc()
-		e.versions.counter(strings.Repeat("v", i%80)+string(rune('a'+i%26)), "stream").Inc()
+		version := strings.Repeat("v", i%80) + string(rune('a'+i%26))
+		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("client-api-version", version))
+		if err := errors.Join(e.recorder.CountClient(ctx, "unary"), e.recorder.CountClient(ctx, "stream")); err != nil {
+			t.Fatal(err)
+		}
 	}
 	_, body := get(t, e, "/metrics")
 	n := strings.Count(body, "etcd_server_client_requests_total{")

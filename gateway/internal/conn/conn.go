@@ -2,12 +2,15 @@ package conn
 
 import (
 	"container/list"
+	"context"
 	"crypto/tls"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/grpc/peer"
 )
 
 // Conn is an accepted connection. Read and Write carry plaintext; only one goroutine may read at a time.
@@ -19,6 +22,8 @@ type Conn struct {
 	Since time.Time
 	// Session is the application's state.
 	Session Session
+	// Spent says that an HTTP/1.1 request was not read to its end, so the connection cannot carry another.
+	Spent atomic.Bool
 
 	set     *Set
 	addr    addr
@@ -43,6 +48,14 @@ type addr struct {
 func At(remote net.Addr) *Conn {
 	if a, ok := remote.(*addr); ok {
 		return a.conn
+	}
+	return nil
+}
+
+// Of returns the connection of a call, or nil.
+func Of(call context.Context) *Conn {
+	if p, ok := peer.FromContext(call); ok {
+		return At(p.Addr)
 	}
 	return nil
 }

@@ -1,0 +1,117 @@
+package api
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/coreos/go-semver/semver"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
+
+	"troupe/gateway/internal/rpcerr"
+)
+
+// downgrade checks, begins or cancels a downgrade of the cluster by one minor version. What follows from one that has
+// begun is the leader's to do (raftactor/versions.go), and then each member's own (storeactor/storageversion.go).
+func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
+	if err := s.cfg.Guard.RequireRoot(ctx, "Downgrade"); err != nil {
+		return nil, err
+	}
+	switch r.Action {
+	case pb.DowngradeRequest_VALIDATE:
+		_, version, err := s.checkDowngrade(ctx, r.Version)
+		return s.downgradeResponse(version, err)
+	case pb.DowngradeRequest_ENABLE:
+		target, version, err := s.checkDowngrade(ctx, r.Version)
+		if err != nil {
+			s.cfg.Log.Warn().Err(err).Str("target-version", r.Version).Msg("reject downgrade request")
+			return nil, err
+		}
+		return s.setDowngrade(ctx, version, &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: target.text()})
+	case pb.DowngradeRequest_CANCEL:
+		if err := s.cfg.State.Linearize(ctx); err != nil {
+			return nil, err
+		}
+		version, running := s.ClusterVersion()
+		if running == "" {
+			s.cfg.Log.Warn().Msg("there is no downgrade to cancel, the request is answered as if there had been one")
+			return s.downgradeResponse(version, nil)
+		}
+		return s.setDowngrade(ctx, version, &membershippb.DowngradeInfoSetRequest{})
+	}
+	return nil, rpcerr.ErrUnknownMethod
+}
+
+// setDowngrade begins or ends a downgrade through the log. version is the cluster's before it, for the response.
+func (s *Server) setDowngrade(ctx context.Context, version string, r *membershippb.DowngradeInfoSetRequest) (
+	*pb.DowngradeResponse, error) {
+	_, err := s.cfg.Guard.Propose(ctx, &pb.InternalRaftRequest{DowngradeInfoSet: r})
+	return s.downgradeResponse(version, err)
+}
+
+func (s *Server) downgradeResponse(version string, err error) (*pb.DowngradeResponse, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DowngradeResponse{
+		Header: s.pbHeader(s.cfg.Store.State().Revision), Version: shortVersion(version),
+	}, nil
+}
+
+// ClusterVersion returns the cluster version and the target of a running downgrade; each is empty when there is none.
+func (s *Server) ClusterVersion() (version, target string) {
+	if m := s.cfg.Store.State().Membership; m != nil {
+		return m.ClusterVersion, m.DowngradeTarget
+	}
+	return "", ""
+}
+
+// checkDowngrade refuses what cannot be the target of a downgrade now. The order of the checks is etcd's. It returns
+// the target and the cluster version.
+func (s *Server) checkDowngrade(ctx context.Context, text string) (target minorVersion, version string, err error) {
+	target, ok := parseTarget(text)
+	if !ok {
+		return target, "", rpcerr.ErrDowngradeFormat
+	}
+	if err := s.cfg.State.Linearize(ctx); err != nil {
+		return target, "", err
+	}
+	version, running := s.ClusterVersion()
+	now, known := parseTarget(version)
+	switch {
+	case !known:
+		return target, "", rpcerr.ErrClusterVersionUnknown
+	case target != minorVersion{now.major, now.minor - 1}:
+		return target, "", rpcerr.ErrDowngradeTarget
+	case running != "":
+		return target, "", rpcerr.ErrDowngradeRunning
+	}
+	return target, version, nil
+}
+
+// minorVersion is a version as far as compatibility goes.
+type minorVersion struct{ major, minor int64 }
+
+// text is the version as the log and the database have it.
+func (v minorVersion) text() string {
+	return strconv.FormatInt(v.major, 10) + "." + strconv.FormatInt(v.minor, 10) + ".0"
+}
+
+// parseTarget reads major.minor or a whole semantic version, with the library that etcd uses.
+func parseTarget(text string) (minorVersion, bool) {
+	for _, whole := range []string{text, text + ".0"} {
+		if v, err := semver.NewVersion(whole); err == nil {
+			return minorVersion{v.Major, v.Minor}, true
+		}
+	}
+	return minorVersion{}, false
+}
+
+// shortVersion returns "major.minor" of a version, and what is none as it is.
+func shortVersion(version string) string {
+	if parts := strings.SplitN(version, ".", 3); len(parts) == 3 {
+		return parts[0] + "." + parts[1]
+	}
+	return version
+}

@@ -1,0 +1,156 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// A read that has to wait for memory discards what it has read and starts again: fifty waiting readers would otherwise
+// hold fifty whole responses. A range in key order is read in pieces, so that it finds out early.
+const (
+	// pieceBytes is how much of a range is read at a time, before memory is reserved for it.
+	pieceBytes = 1 << 20
+	// pieceKeysMin and pieceKeysMax bound the keys of a piece, whose size is only a guess from earlier ones.
+	pieceKeysMin, pieceKeysMax = 8, 2048
+	// pieceKeyBytesFirst is the cautious guess for a key with its value before anything has been read.
+	pieceKeyBytesFirst = 32 << 10
+	// unplannedBytesMax is the size from which it is worth counting the remaining keys to reserve the whole at once.
+	unplannedBytesMax = 4 << 20
+	// gatherTriesMax is how often a range starts again, because it was underestimated or a compaction passed it.
+	gatherTriesMax = 8
+	// wholeReadsMax bounds the concurrent reads that may be large and cannot be split. They need only a processor.
+	wholeReadsMax = 4
+	// fewGets is how many keys a transaction may read without counting as such a read.
+	fewGets = 8
+)
+
+// inPieces reports whether a range can be read in pieces with the response it has as a whole.
+func inPieces(q *pb.RangeRequest) bool {
+	return len(q.RangeEnd) > 0 && !q.CountOnly && q.SortTarget == pb.RangeRequest_KEY &&
+		storeactor.CheckRangeStream(q) == nil
+}
+
+// gather answers a range for which inPieces holds. Errors: as of Store.RangeChunk; ErrTooManyAnswers.
+func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response, error) {
+	s.cfg.Store.NoteRange()
+	credit := s.cfg.Admission.Credit(ctx, admission.Response)
+	defer credit.Release()
+	for try := 0; ; try++ {
+		out, last := new(wire.Response), try == gatherTriesMax
+		needed, err := s.readPieces(ctx, q, out, func(bytes int) bool { return credit.Try(bytes) || last })
+		if needed == 0 && err == nil {
+			out.Reservation = credit.Take(out.Len())
+			return out, nil
+		}
+		out.Release()
+		if errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0 && !last {
+			continue // the client asked for the current revision, and a compaction has passed it
+		}
+		if err == nil {
+			err = credit.Reserve(ctx, needed)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// readPieces reads a range into out, at one revision. If reserve refuses, it returns the estimated size of the whole.
+func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.Response, reserve func(bytes int) bool) (
+	needed int, err error) {
+	piece := &pb.RangeRequest{Key: q.Key, RangeEnd: q.RangeEnd, Revision: q.Revision, KeysOnly: q.KeysOnly,
+		Serializable: q.Serializable}
+	limit, keyBytes := cmp.Or(max(q.Limit, 0), math.MaxInt64), s.keyBytes.Load()
+	var from []byte
+	var keys int64
+	for bytes, planned, done := 0, 0, false; !done; {
+		next := min(max(pieceBytes/keyBytes, pieceKeysMin), pieceKeysMax, limit-keys)
+		chunk, err := s.cfg.Guard.RangeChunk(ctx, piece, from, next)
+		if err != nil {
+			return 0, err
+		}
+		if from == nil {
+			out.Header, out.Body, piece.Revision = s.header(chunk.Result.Revision), chunk.Result.Body, int64(chunk.At)
+		} else {
+			out.More = append(out.More, chunk.Result.Body)
+		}
+		from, keys, bytes = chunk.Next, keys+chunk.Keys, bytes+chunk.Result.Body.Len()
+		keyBytes, done = int64(bytes)/max(keys, 1)+1, from == nil || keys >= limit
+		if !done && (bytes <= planned || bytes < unplannedBytesMax && reserve(bytes)) {
+			continue
+		}
+		if out.Count == 0 { // the rest is counted once, for both the estimate and the response
+			if from != nil {
+				if out.Count, err = s.cfg.Guard.CountFrom(ctx, piece, from); err != nil {
+					return 0, err
+				}
+			}
+			out.Count += keys
+		}
+		rest := (min(out.Count, limit) - keys) * keyBytes
+		if planned = bytes + int(min(rest+rest/16, math.MaxInt32)); !reserve(planned) {
+			return planned, nil
+		}
+	}
+	if old := s.keyBytes.Load(); keys >= pieceKeysMin {
+		s.keyBytes.Store(old + (keyBytes-old)/4) // losing an update to another reader does no harm
+	}
+	out.Prefix = out.Header.RangePrefix(from != nil, out.Count)
+	return 0, nil
+}
+
+// readWhole answers a read whose size is known only afterwards. It waits for memory at most once.
+func (s *Server) readWhole(ctx context.Context, large bool, read func() (*proto.Result, error)) (
+	*wire.Response, error) {
+	once := func() (*proto.Result, error) {
+		if large {
+			if s.wholeReads.Acquire(ctx, 1) != nil {
+				return nil, context.Cause(ctx)
+			}
+			defer s.wholeReads.Release(1)
+		}
+		return read()
+	}
+	credit := s.cfg.Admission.Credit(ctx, admission.Response)
+	defer credit.Release()
+	result, err := once()
+	if err == nil && !credit.Try(result.Body.Len()) {
+		needed := result.Body.Len()
+		backend.Release(result)
+		if err := credit.Reserve(ctx, needed); err != nil {
+			return nil, err
+		}
+		result, err = once()
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := s.response(result)
+	out.Reservation = credit.Take(out.Len())
+	return out, nil
+}
+
+// readsMany reports whether a transaction that only reads may have a large response.
+func readsMany(t *pb.TxnRequest) bool {
+	for _, ops := range [2][]*pb.RequestOp{t.Success, t.Failure} {
+		if len(ops) > fewGets {
+			return true
+		}
+		for _, op := range ops {
+			if r := op.GetRequestRange(); r != nil && len(r.RangeEnd) > 0 && !r.CountOnly {
+				return true
+			}
+		}
+	}
+	return false
+}

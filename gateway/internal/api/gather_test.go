@@ -1,0 +1,141 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/serving"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
+	e := newTestServer(t)
+	other := reserved(e.cfg.Admission, 1<<20)
+	var mu sync.Mutex
+	held, reads := 0, 0
+	read := func() (*proto.Result, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		held++
+		reads++
+		return &proto.Result{Body: proto.Body{Pieces: [][]byte{make([]byte, 512<<10)}, Release: func() {
+			mu.Lock()
+			defer mu.Unlock()
+			held--
+		}}}, nil
+	}
+	type outcome struct {
+		out *wire.Response
+		err error
+	}
+	done := make(chan outcome, 1)
+	go func() {
+		out, err := e.readWhole(t.Context(), false, read)
+		done <- outcome{out, err}
+	}()
+	for end := time.Now().Add(time.Minute); e.cfg.Admission.Stats().Waiting != 1; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the read does not wait")
+		}
+	}
+	mu.Lock()
+	if held != 0 || reads != 1 {
+		t.Errorf("%d answers are held while it waits, read %d times", held, reads)
+	}
+	mu.Unlock()
+	other.Release()
+	got := <-done
+	if got.err != nil || e.cfg.Admission.Stats().ResponseBytes != 512<<10 || reads != 2 {
+		t.Errorf("%v, %+v, read %d times", got.err, e.cfg.Admission.Stats(), reads)
+	}
+	got.out.Reservation.Release()
+	broken := errors.New("broken")
+	fails := func() (*proto.Result, error) { return nil, broken }
+	if _, err := e.readWhole(t.Context(), false, fails); !errors.Is(err, broken) {
+		t.Errorf("got %v", err)
+	}
+	if n := e.cfg.Admission.Stats(); n.ResponseBytes != 0 {
+		t.Errorf("%+v", n)
+	}
+}
+
+func TestWhole_ReadsOfUnknownSizeAreFewAtATime(t *testing.T) {
+	e := newTestServer(t)
+	running, letGo := make(chan struct{}, wholeReadsMax+1), make(chan struct{})
+	var wait sync.WaitGroup
+	for range wholeReadsMax + 1 {
+		wait.Go(func() {
+			_, _ = e.readWhole(context.Background(), true, func() (*proto.Result, error) {
+				running <- struct{}{}
+				<-letGo
+				return new(proto.Result), nil
+			})
+		})
+	}
+	for range wholeReadsMax {
+		<-running
+	}
+	short, cancel := context.WithCancel(context.Background())
+	cancel()
+	if _, err := e.readWhole(short, true, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("one too many: %v", err)
+	}
+	close(letGo)
+	wait.Wait()
+}
+
+func TestReadsMany_IsWhatMayBeLarge(t *testing.T) {
+	get := &pb.RangeRequest{Key: []byte("k")}
+	all := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
+	count := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z"), CountOnly: true}
+	for name, c := range map[string]struct {
+		read  *pb.RangeRequest
+		times int
+		many  bool
+	}{
+		"nothing": {get, 0, false}, "few keys": {get, fewGets, false}, "many keys": {get, fewGets + 1, true},
+		"a range": {all, 1, true}, "a count": {count, 1, false},
+	} {
+		var ops []*pb.RequestOp
+		for range c.times {
+			ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: c.read}})
+		}
+		if readsMany(&pb.TxnRequest{Success: ops}) != c.many || readsMany(&pb.TxnRequest{Failure: ops}) != c.many {
+			t.Errorf("%s: not %v", name, c.many)
+		}
+	}
+}
+
+func newAdmission(t *testing.T, budget int64) *admission.Gateway {
+	t.Helper()
+	g, err := admission.Start(admission.Config{Bytes: budget, Registry: prometheus.NewRegistry()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Stop)
+	return g
+}
+
+func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
+	credit := g.Credit(context.Background(), admission.Response)
+	return credit.Take(bytes)
+}
+
+type idleRaft struct{ backend.RaftInfo }
+
+func (idleRaft) Status() *proto.RaftStatus { return new(proto.RaftStatus) }
+
+func newTestServer(t *testing.T) *Server {
+	return New(Config{Raft: idleRaft{}, Admission: newAdmission(t, 1<<20), State: serving.New(serving.Config{}),
+		Recorder: telemetry.New(telemetry.Config{Registry: prometheus.NewRegistry()})})
+}

@@ -1,0 +1,149 @@
+package api
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// header makes a header at a revision.
+func (s *Server) header(revision proto.Revision) wire.Header {
+	return wire.Header{Cluster: s.cfg.Cluster, Member: s.cfg.Member, Revision: revision, Term: s.cfg.Raft.Status().Term}
+}
+
+// pbHeader is header for responses that are ordinary messages.
+func (s *Server) pbHeader(revision proto.Revision) *pb.ResponseHeader {
+	h := s.header(revision)
+	return &pb.ResponseHeader{ClusterId: uint64(h.Cluster), MemberId: uint64(h.Member),
+		Revision: int64(h.Revision), RaftTerm: uint64(h.Term)}
+}
+
+// response makes the response of a result.
+func (s *Server) response(r *proto.Result) *wire.Response {
+	return &wire.Response{Header: s.header(r.Revision), Body: r.Body}
+}
+
+// read runs a read against the published state, in the caller's goroutine, and times it.
+func (s *Server) read(ctx context.Context, label string, serializable bool,
+	run func(context.Context) (*wire.Response, error)) (out *wire.Response, err error) {
+	c := telemetry.CallOf(ctx)
+	c.Lap(telemetry.PhaseQueue)
+	before := c.Took()
+	if !serializable {
+		err = s.cfg.State.Linearize(ctx)
+	}
+	if err == nil {
+		out, err = run(ctx)
+		if took := c.Lap(telemetry.PhaseRead); label == "Range" {
+			s.cfg.Recorder.ObserveRange(took, err)
+		}
+	}
+	s.cfg.Recorder.ObserveRead(label, c.Took()-before, err)
+	s.cfg.Store.NoteRead(c.Took() - before)
+	return out, err
+}
+
+// Respond implements concurrency.Handlers.
+func (s *Server) Respond(ctx context.Context, revision proto.Revision, body []byte) (*wire.Response, error) {
+	return s.readWhole(ctx, false, func() (*proto.Result, error) {
+		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, nil
+	})
+}
+
+// Range reads a range.
+func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*wire.Response, error) {
+	if err := storeactor.CheckRange(r); err != nil {
+		return nil, err
+	}
+	return s.read(ctx, "Range", r.Serializable, func(ctx context.Context) (*wire.Response, error) {
+		if inPieces(r) {
+			return s.gather(ctx, r)
+		}
+		return s.readWhole(ctx, len(r.RangeEnd) > 0 && !r.CountOnly, func() (*proto.Result, error) {
+			return s.cfg.Guard.Range(ctx, r)
+		})
+	})
+}
+
+func (s *Server) put(ctx context.Context, r *pb.PutRequest) (*wire.Response, error) {
+	if err := storeactor.CheckPut(r); err != nil {
+		return nil, s.cfg.Guard.RefuseInvalid(ctx, storeactor.PutCost(r), err)
+	}
+	return s.write(ctx, &pb.InternalRaftRequest{Put: r})
+}
+
+// DeleteRange deletes a range.
+func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*wire.Response, error) {
+	if err := storeactor.CheckDeleteRange(r); err != nil {
+		return nil, err
+	}
+	return s.write(ctx, &pb.InternalRaftRequest{DeleteRange: r})
+}
+
+// Txn runs a transaction: through the log if it may write, else against the published state.
+func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, error) {
+	if err := storeactor.CheckTxn(r, s.cfg.TxnOpsMax); err != nil {
+		return nil, s.cfg.Guard.RefuseInvalid(ctx, storeactor.TxnCost(r), err)
+	}
+	if storeactor.TxnReadOnly(r) {
+		return s.read(ctx, "ReadonlyTxn", storeactor.TxnSerializable(r), func(ctx context.Context) (*wire.Response, error) {
+			return s.readWhole(ctx, readsMany(r), func() (*proto.Result, error) { return s.cfg.Guard.ReadTxn(ctx, r) })
+		})
+	}
+	return s.write(ctx, &pb.InternalRaftRequest{Txn: r})
+}
+
+// write proposes a request whose response is what apply made of it.
+func (s *Server) write(ctx context.Context, r *pb.InternalRaftRequest) (*wire.Response, error) {
+	result, err := s.cfg.Guard.Propose(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return s.countedResponse(ctx, result), nil
+}
+
+// countedResponse makes the response to a request that has had its effect. A large one counts against the budget of
+// responses, but does not wait for it.
+func (s *Server) countedResponse(ctx context.Context, result *proto.Result) *wire.Response {
+	out := s.response(result)
+	credit := s.cfg.Admission.Credit(ctx, admission.Response)
+	out.Reservation = credit.Take(out.Len())
+	return out
+}
+
+// compact answers when the compaction is decided, or, if the client asks, when its deletions are done.
+func (s *Server) compact(ctx context.Context, r *pb.CompactionRequest) (*wire.Response, error) {
+	result, err := s.cfg.Guard.Propose(ctx, &pb.InternalRaftRequest{Compaction: r})
+	if err != nil {
+		return nil, err
+	}
+	if r.Physical && result.Done != nil {
+		err := s.waitDone(ctx, result.Done)
+		telemetry.CallOf(ctx).Lap(telemetry.PhaseApplyWait)
+		if err != nil {
+			backend.Release(result)
+			return nil, err
+		}
+	}
+	return s.response(result), nil
+}
+
+// waitDone waits for work that goes on behind a response.
+func (s *Server) waitDone(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-s.cfg.State.Lifetime.Done():
+		return rpcerr.ErrDraining
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

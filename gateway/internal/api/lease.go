@@ -1,0 +1,144 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+// LeaseGrant grants a lease, choosing its id if the client did not. The time to live is apply's to check: a client
+// hears of a raised alarm first.
+func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*wire.Response, error) {
+	for r.ID == 0 {
+		r.ID = int64(uint64(s.cfg.Raft.NextRequestID()) & math.MaxInt64)
+	}
+	return s.write(ctx, &pb.InternalRaftRequest{LeaseGrant: r})
+}
+
+// LeaseRevoke revokes a lease and deletes its keys.
+func (s *Server) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*wire.Response, error) {
+	return s.write(ctx, &pb.InternalRaftRequest{LeaseRevoke: r})
+}
+
+// Field numbers of LeaseKeepAliveResponse.
+const (
+	fieldKeepAliveID  = 2
+	fieldKeepAliveTTL = 3
+)
+
+// leaseKeepAlive renews leases, one response per request, in order. The loop has a goroutine of its own, because a
+// blocked read ends only after the handler has returned.
+func (s *Server) leaseKeepAlive(stream *stream) error {
+	ended := make(chan error, 1)
+	go func() { ended <- s.renewLoop(stream) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-stream.ctx.Done():
+		return context.Cause(stream.ctx)
+	}
+}
+
+func (s *Server) renewLoop(stream *stream) (err error) {
+	defer s.cfg.Recorder.Recover("LeaseKeepAlive", &err)
+	defer stream.input.Release()
+	for {
+		in := new(pb.LeaseKeepAliveRequest)
+		if err := stream.receive(in); err != nil {
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			return err
+		}
+		// The header comes first: its revision must not be later than the renewal.
+		h := s.header(s.cfg.Store.State().Revision)
+		ttl, err := s.cfg.Guard.Renew(stream.ctx, proto.LeaseID(in.ID))
+		if err != nil {
+			if !errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
+				return err
+			}
+			ttl = 0 // an unknown lease is a response, not an error, and the stream goes on
+		}
+		body := make([]byte, 0, 2*(1+protowire.SizeVarint(math.MaxUint64)))
+		body = wire.AppendUint(body, fieldKeepAliveID, uint64(in.ID))
+		body = wire.AppendUint(body, fieldKeepAliveTTL, uint64(ttl))
+		if err := stream.send(&wire.Response{Header: h, Body: proto.Body{Pieces: [][]byte{body}}}); err != nil {
+			return err
+		}
+	}
+}
+
+// leaseTimeToLive tells how long a lease has still to live, and its keys. An unknown lease is TTL -1.
+func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (any, error) {
+	id := proto.LeaseID(r.ID)
+	remaining, granted, ok, err := s.cfg.Guard.Remaining(ctx, id)
+	if err == nil && ok && r.Keys {
+		err = s.cfg.State.Linearize(ctx) // the time is the leader's, but the keys come from this member, which may be behind
+	}
+	if err != nil && !errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
+		return nil, err
+	}
+	if !ok || err != nil {
+		return &pb.LeaseTimeToLiveResponse{Header: s.pbHeader(s.cfg.Store.State().Revision), ID: r.ID, TTL: -1}, nil
+	}
+	return s.readWhole(ctx, r.Keys, func() (*proto.Result, error) {
+		// The header comes first: a client that reads on from its revision must not miss keys attached meanwhile.
+		revision := s.cfg.Store.State().Revision
+		var keys [][]byte
+		if r.Keys {
+			if keys, err = s.cfg.Guard.LeaseKeys(ctx, id); err != nil {
+				return nil, err
+			}
+		}
+		body := timeToLive(r.ID, remaining, granted, keys)
+		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, nil
+	})
+}
+
+// Field numbers of LeaseTimeToLiveResponse.
+const (
+	fieldTimeToLiveID      = 2
+	fieldTimeToLiveTTL     = 3
+	fieldTimeToLiveGranted = 4
+	fieldTimeToLiveKeys    = 5
+)
+
+// timeToLive encodes a response behind its header. A lease may have a hundred thousand keys, so they are copied once,
+// from the published state, in the goroutine of who asks.
+func timeToLive(id, remaining, granted int64, keys [][]byte) []byte {
+	size := 3 * (1 + protowire.SizeVarint(math.MaxUint64))
+	for _, key := range keys {
+		size += 1 + protowire.SizeBytes(len(key))
+	}
+	body := wire.AppendUint(make([]byte, 0, size), fieldTimeToLiveID, uint64(id))
+	body = wire.AppendUint(body, fieldTimeToLiveTTL, uint64(remaining))
+	body = wire.AppendUint(body, fieldTimeToLiveGranted, uint64(granted))
+	for _, key := range keys {
+		body = protowire.AppendTag(body, fieldTimeToLiveKeys, protowire.BytesType)
+		body = protowire.AppendBytes(body, key)
+	}
+	return body
+}
+
+// leaseLeases lists the leases this member knows, those that end first at the front as far as it can tell.
+func (s *Server) leaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+	ids, err := s.cfg.Guard.ListLeases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.LeaseLeasesResponse{Header: s.pbHeader(s.cfg.Store.State().Revision),
+		Leases: make([]*pb.LeaseStatus, len(ids))}
+	for i, id := range ids {
+		out.Leases[i] = &pb.LeaseStatus{ID: int64(id)}
+	}
+	return out, nil
+}

@@ -1,0 +1,123 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+const (
+	// alarmListWait is how long listing the alarms waits for a linearizable read before it answers from local state.
+	alarmListWait = 500 * time.Millisecond
+)
+
+// alarm lists, raises or clears alarms. Listing is a read and does not go through the log, as etcd's does: it must work
+// when nothing can be written.
+func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
+	if _, ok := pb.AlarmType_name[int32(r.Alarm)]; !ok {
+		return nil, rpcerr.ErrUnknownAlarm
+	}
+	switch r.Action {
+	case pb.AlarmRequest_GET:
+		if err := s.refreshAlarms(ctx); err != nil {
+			return nil, err
+		}
+		state, err := s.cfg.Guard.State(ctx, "Alarm")
+		if err != nil {
+			return nil, err
+		}
+		out := &pb.AlarmResponse{Header: s.pbHeader(state.Revision)}
+		for _, a := range state.Alarms {
+			if r.Alarm == pb.AlarmType_NONE || r.Alarm == a.Alarm {
+				out.Alarms = append(out.Alarms, a)
+			}
+		}
+		return out, nil
+	case pb.AlarmRequest_ACTIVATE, pb.AlarmRequest_DEACTIVATE:
+		return s.write(ctx, &pb.InternalRaftRequest{Alarm: r})
+	}
+	return nil, rpcerr.ErrUnknownAlarm
+}
+
+// refreshAlarms waits until the alarms are current. Health checks list them, so a member that is merely overloaded
+// answers with what it has applied. One that knows no leader fails like any linearizable read.
+func (s *Server) refreshAlarms(ctx context.Context) error {
+	brief, cancel := context.WithTimeout(ctx, alarmListWait)
+	defer cancel()
+	index, err := s.cfg.Raft.ReadIndex(brief)
+	if err == nil {
+		err = s.cfg.Store.WaitApplied(brief, index)
+	}
+	telemetry.CallOf(ctx).Lap(telemetry.PhaseReadIndex)
+	if err != nil && s.cfg.Raft.Status().Leader == 0 {
+		return s.cfg.State.Linearize(ctx)
+	}
+	return nil
+}
+
+// status tells what this member knows of itself. It waits for nothing.
+func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+	state, err := s.cfg.Guard.State(ctx, "Status")
+	if err != nil {
+		return nil, err
+	}
+	raft := s.cfg.Raft.Status() // after the state, so that applied <= committed
+	out := &pb.StatusResponse{
+		Header:           s.pbHeader(state.Revision),
+		Version:          s.cfg.Version,
+		DbSize:           state.Sizes.Total,
+		DbSizeInUse:      state.Sizes.InUse,
+		DbSizeQuota:      s.cfg.QuotaBytes,
+		Leader:           uint64(raft.Leader),
+		RaftIndex:        uint64(raft.Commit),
+		RaftTerm:         uint64(raft.Term),
+		RaftAppliedIndex: uint64(state.Applied),
+		IsLearner:        raft.Learner,
+		StorageVersion:   s.cfg.Store.StorageVersion(),
+		DowngradeInfo:    &pb.DowngradeInfo{},
+	}
+	if m := state.Membership; m != nil && m.DowngradeTarget != "" {
+		out.DowngradeInfo.Enabled = true
+		out.DowngradeInfo.TargetVersion = m.DowngradeTarget
+	}
+	if raft.Leader == 0 {
+		out.Errors = append(out.Errors, rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader))
+	}
+	if s.cfg.Guard.DiskFull() {
+		out.Errors = append(out.Errors, storeactor.ErrDiskFull.Error())
+	}
+	for _, a := range state.Alarms {
+		out.Errors = append(out.Errors, alarmText(a))
+	}
+	return out, nil
+}
+
+// alarmText is how an alarm is written in text. A member id of zero, which a client may have chosen, is left out.
+func alarmText(a *pb.AlarmMember) string {
+	if a.MemberID == 0 {
+		return fmt.Sprintf("alarm:%s", a.Alarm)
+	}
+	return fmt.Sprintf("memberID:%d alarm:%s", a.MemberID, a.Alarm)
+}
+
+// hashKV hashes the history up to a revision, for comparing members.
+func (s *Server) hashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
+	hash, err := s.cfg.Guard.HashKV(ctx, proto.Revision(r.Revision))
+	if err != nil {
+		return nil, err
+	}
+	return &pb.HashKVResponse{
+		Header:          s.pbHeader(hash.Current),
+		Hash:            hash.Hash,
+		HashRevision:    int64(hash.Revision),
+		CompactRevision: int64(hash.Compacted),
+	}, nil
+}

@@ -1,0 +1,153 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
+)
+
+const (
+	// crowdedCalls is how many unary calls at once are more than a few processors should work on (Config.Crowded).
+	crowdedCalls = 16
+)
+
+// message is a pointer to the protobuf message T.
+type message[T any] interface {
+	*T
+	protobuf.Message
+}
+
+// method is what all calls of one method share.
+type method struct {
+	name, full string
+	counters   *telemetry.Method
+}
+
+// add registers a method. Each call holds a slot of the service's limit while serve runs.
+func (v service) add(kind telemetry.CallType, name string,
+	serve func(*method, grpc.ServerStream, *admission.Session) error) {
+	s := v.server
+	m := &method{name: name, full: "/" + v.name + "/" + name, counters: s.cfg.Recorder.Method(kind, v.name, name)}
+	s.Methods[m.full] = grpc.StreamDesc{StreamName: name,
+		ServerStreams: kind != telemetry.Unary, ClientStreams: kind == telemetry.BidiStream,
+		Handler: func(_ any, stream grpc.ServerStream) error {
+			session := s.cfg.Admission.Session(stream.Context())
+			if err := session.Enter(v.limit); err != nil {
+				return m.counters.Refused(rpcerr.Status(err))
+			}
+			defer session.Leave(v.limit)
+			return serve(m, stream, session)
+		}}
+}
+
+// unary registers a unary method. It is not a chain of interceptors, because each would cost an allocation.
+func unary[T any, P message[T], R any](v service, name string, handle func(context.Context, P) (R, error)) {
+	s, kind := v.server, admission.Request
+	if v.limit == &s.cfg.Admission.Limits.Leases {
+		kind = admission.Control
+	}
+	v.add(telemetry.Unary, name, func(m *method, stream grpc.ServerStream, session *admission.Session) error {
+		r := new(struct { // one allocation
+			call    telemetry.Call
+			input   wire.Request
+			message T
+		})
+		c, in := &r.call, P(&r.message)
+		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax}
+		defer r.input.Release()
+		if err := r.input.Receive(stream); errors.Is(err, rpcerr.ErrTooManyCalls) {
+			return m.counters.Refused(rpcerr.Status(err))
+		} else if err != nil {
+			return err
+		}
+		c.Begin(stream.Context())
+		s.cfg.Admission.Work.Enter()
+		defer s.cfg.Admission.Work.Leave()
+		out, err := s.runUnary(m, c, in, func() (any, error) { return handle(c, in) })
+		return s.finishUnary(m, c, stream, in, out, err)
+	})
+}
+
+// runUnary admits a decoded request and runs its handler.
+func (s *Server) runUnary(m *method, c *telemetry.Call, in protobuf.Message, handle func() (any, error)) (
+	out any, err error) {
+	defer s.cfg.Recorder.Recover(m.name, &err)
+	m.counters.Started.Inc()
+	m.counters.Received.Inc()
+	m.counters.Sent.Inc() // an error counts as sent, too
+	if s.cfg.Crowded != nil && s.Working() >= crowdedCalls {
+		s.cfg.Crowded()
+	}
+	if err := s.admit(c, "unary", func() bool { return s.learnerServes(in) }); err != nil {
+		return nil, err
+	}
+	return handle()
+}
+
+// finishUnary sends the response, which counts towards the call's duration, and records the call.
+func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStream, in protobuf.Message, out any,
+	err error) error {
+	outcome := telemetry.Outcome{Count: -1, Bytes: -1}
+	if err != nil {
+		outcome.Err = rpcerr.Status(err)
+	} else {
+		// Sending consumes the response. What is expensive is measured only if the call is slow already.
+		slow := c.Active() > s.cfg.SlowRequest
+		if a, spliced := out.(*wire.Response); spliced {
+			outcome.Revision, outcome.Bytes = int64(a.Header.Revision), wire.HeaderBytesMax+a.Len()
+			if slow {
+				outcome.Count = wire.KeyCount(in, a)
+			}
+		} else if slow {
+			outcome.Bytes = protobuf.Size(out.(protobuf.Message))
+		}
+		outcome.Err = wire.Send(stream, out)
+	}
+	c.End(outcome.Err)
+	m.counters.Finished(outcome.Err, c.Took())
+	if c.Active() > s.cfg.SlowRequest {
+		s.cfg.Recorder.Slow(c, m.full, in, outcome)
+	}
+	return outcome.Err
+}
+
+// admit waits until the member is ready, and decides whether it serves a call of kind "unary" or "stream" at all.
+func (s *Server) admit(ctx context.Context, kind string, learnerServes func() bool) error {
+	if err := s.cfg.State.AwaitReady(ctx); err != nil {
+		return err
+	}
+	raft := s.cfg.Raft.Status()
+	switch {
+	case !s.cfg.HasAuth && s.cfg.Store.State().AuthEnabled:
+		return rpcerr.ErrAuthEnabled
+	case raft.Learner && !learnerServes():
+		return rpcerr.ErrNotForLearner
+	}
+	if err := s.cfg.Recorder.CountClient(ctx, kind); err != nil {
+		return err
+	}
+	if !s.cfg.State.HasLeader(raft) && wantsLeader(ctx) {
+		return s.cfg.State.RequireLeader(ctx)
+	}
+	return nil
+}
+
+// wantsLeader reports whether the client asked to be refused without a leader.
+func wantsLeader(ctx context.Context) bool {
+	values := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
+	return len(values) > 0 && values[0] == rpctypes.MetadataHasLeader
+}
+
+// Working returns the number of running requests, without Lock and Campaign, which mostly wait for other clients.
+func (s *Server) Working() int64 {
+	return s.cfg.Admission.Work.Count() - s.cfg.Admission.Limits.Turns.Open()
+}

@@ -1,0 +1,167 @@
+package api
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/concurrency"
+	"troupe/gateway/internal/guard"
+	"troupe/gateway/internal/serving"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+// Config configures a Server. Settings without a comment are those of gateway.Config.
+type Config struct {
+	Member  proto.MemberID
+	Cluster proto.ClusterID
+	// Version is the etcd version that Status reports.
+	Version string
+
+	Raft      backend.RaftInfo
+	Store     backend.StoreInfo
+	Guard     *guard.Guard
+	State     *serving.State
+	Admission *admission.Gateway
+	Recorder  *telemetry.Recorder
+	Log       zerolog.Logger
+	// Watching is told of each client's watch stream, and its result of the stream's end.
+	Watching func(context.Context, backend.WatchStream) (ended func())
+	Crowded  func()
+
+	// HasAuth says that the guard can identify callers.
+	HasAuth bool
+
+	LearnerByDefault, ReadOnlyLearner, StopServingOnDefragment bool
+
+	RequestBytesMax, TxnOpsMax int
+	QuotaBytes                 int64
+	SlowRequest                time.Duration
+}
+
+// Server has the handlers of all services.
+type Server struct {
+	// Methods are the handlers by full name. All are described as streams, so that a unary one sends its own response.
+	// The generated descriptors would not accept a spliced response.
+	Methods map[string]grpc.StreamDesc
+
+	cfg Config
+	// keyBytes is the recent size of a key with its value in large ranges.
+	keyBytes atomic.Int64
+	// wholeReads bounds the large reads that cannot be split.
+	wholeReads *semaphore.Weighted
+}
+
+// New returns a Server and creates the metrics of its methods.
+func New(cfg Config) *Server {
+	s := &Server{cfg: cfg, Methods: make(map[string]grpc.StreamDesc), wholeReads: semaphore.NewWeighted(wholeReadsMax)}
+	s.keyBytes.Store(pieceKeyBytesFirst)
+	s.addServices(&cfg.Admission.Limits)
+	s.addAuth(&cfg.Admission.Limits)
+	return s
+}
+
+// Register adds all services, including health, to a gRPC server that uses wire.Codec.
+func (s *Server) Register(server *grpc.Server) {
+	services := make(map[string][]grpc.StreamDesc)
+	for full, desc := range s.Methods {
+		name, _, _ := strings.Cut(full[1:], "/")
+		desc.Handler = uncompressed(desc.Handler)
+		services[name] = append(services[name], desc)
+	}
+	for name, methods := range services {
+		server.RegisterService(&grpc.ServiceDesc{ServiceName: name, Streams: methods, Metadata: "rpc.proto"}, nil)
+	}
+	healthpb.RegisterHealthServer(server, s.health())
+}
+
+// service is a service's name with the limit that its calls count against.
+type service struct {
+	server *Server
+	name   string
+	limit  *admission.Limit
+}
+
+func (v service) under(limit *admission.Limit) service { return service{v.server, v.name, limit} }
+
+func (s *Server) addServices(limits *admission.Limits) {
+	kv := service{s, "etcdserverpb.KV", &limits.Requests}
+	unary(kv, "Range", s.Range)
+	unary(kv, "DeleteRange", s.DeleteRange)
+	unary(kv, "Txn", s.Txn)
+	unary(kv, "Put", s.put)
+	unary(kv, "Compact", s.compact)
+	serverStream(kv, "RangeStream", apiRange, s.rangeStream)
+
+	streaming(service{s, "etcdserverpb.Watch", &limits.Streams}, telemetry.BidiStream, "Watch", apiWatch, s.watch)
+
+	lease := service{s, "etcdserverpb.Lease", &limits.Leases}
+	unary(lease, "LeaseGrant", s.LeaseGrant)
+	unary(lease, "LeaseRevoke", s.LeaseRevoke)
+	unary(lease, "LeaseTimeToLive", s.leaseTimeToLive)
+	unary(lease, "LeaseLeases", s.leaseLeases)
+	streaming(lease, telemetry.BidiStream, "LeaseKeepAlive", apiKeepAlive, s.leaseKeepAlive)
+
+	cluster := service{s, "etcdserverpb.Cluster", &limits.Operators}
+	unary(cluster, "MemberAdd", s.memberAdd)
+	unary(cluster, "MemberRemove", s.memberRemove)
+	unary(cluster, "MemberUpdate", s.memberUpdate)
+	unary(cluster, "MemberPromote", s.memberPromote)
+	unary(cluster, "MemberList", s.memberList)
+
+	maintenance := service{s, "etcdserverpb.Maintenance", &limits.Operators}
+	unary(maintenance, "Alarm", s.alarm)
+	unary(maintenance, "Status", s.status)
+	unary(maintenance, "HashKV", s.hashKV)
+	unary(maintenance, "Hash", s.hash)
+	unary(maintenance, "Defragment", s.defragment)
+	unary(maintenance, "MoveLeader", s.moveLeader)
+	unary(maintenance, "Downgrade", s.downgrade)
+	serverStream(maintenance.under(&limits.Streams), "Snapshot", apiSnapshot, s.snapshot)
+
+	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log}
+	lock := service{s, "v3lockpb.Lock", &limits.Requests}
+	unary(lock.under(&limits.Turns), "Lock", c.Lock)
+	unary(lock, "Unlock", c.Unlock)
+
+	election := service{s, "v3electionpb.Election", &limits.Requests}
+	unary(election.under(&limits.Turns), "Campaign", c.Campaign)
+	unary(election, "Proclaim", c.Proclaim)
+	unary(election, "Leader", c.Leader)
+	unary(election, "Resign", c.Resign)
+	serverStream(election.under(&limits.Streams), "Observe", apiObserve, func(to *stream, r *proto.LeaderRequest) error {
+		return c.Observe(to.ctx, r, func(out *wire.Response) error { return to.send(out) })
+	})
+}
+
+func (s *Server) addAuth(limits *admission.Limits) {
+	auth := service{s, "etcdserverpb.Auth", &limits.Operators}
+	unary(auth.under(&limits.Requests), "Authenticate", s.authenticate) // a flood of logins must not lock operators out
+	authMethod[pb.AuthEnableRequest](auth, "AuthEnable", s.cfg.Guard.Propose)
+	authMethod[pb.AuthDisableRequest](auth, "AuthDisable", s.cfg.Guard.Propose)
+	authMethod[pb.AuthStatusRequest](auth, "AuthStatus", s.readAuth)
+	authMethod[pb.AuthUserAddRequest](auth, "UserAdd", s.userAdd)
+	authMethod[pb.AuthUserGetRequest](auth, "UserGet", s.readAuth)
+	authMethod[pb.AuthUserListRequest](auth, "UserList", s.readAuth)
+	authMethod[pb.AuthUserDeleteRequest](auth, "UserDelete", s.cfg.Guard.Propose)
+	authMethod[pb.AuthUserChangePasswordRequest](auth, "UserChangePassword", s.changePassword)
+	authMethod[pb.AuthUserGrantRoleRequest](auth, "UserGrantRole", s.cfg.Guard.Propose)
+	authMethod[pb.AuthUserRevokeRoleRequest](auth, "UserRevokeRole", s.cfg.Guard.Propose)
+	authMethod[pb.AuthRoleAddRequest](auth, "RoleAdd", s.cfg.Guard.Propose)
+	authMethod[pb.AuthRoleGetRequest](auth, "RoleGet", s.readAuth)
+	authMethod[pb.AuthRoleListRequest](auth, "RoleList", s.readAuth)
+	authMethod[pb.AuthRoleDeleteRequest](auth, "RoleDelete", s.cfg.Guard.Propose)
+	authMethod[pb.AuthRoleGrantPermissionRequest](auth, "RoleGrantPermission", s.cfg.Guard.Propose)
+	authMethod[pb.AuthRoleRevokePermissionRequest](auth, "RoleRevokePermission", s.cfg.Guard.Propose)
+}

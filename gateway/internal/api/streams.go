@@ -1,0 +1,129 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
+)
+
+// Names of streaming APIs, as in the label of the stream failure metric.
+const (
+	apiRange     = "range"
+	apiKeepAlive = "lease-keepalive"
+	apiWatch     = "watch"
+	apiSnapshot  = "snapshot"
+	apiObserve   = "election-observe"
+)
+
+// stream is one streaming call: it counts messages and knows why it ends.
+type stream struct {
+	grpc.ServerStream
+	ctx      context.Context
+	end      context.CancelCauseFunc
+	counters *telemetry.Method
+	server   *Server
+	api      string
+	// call, bytes and count are, for a stream that answers one request, its times, what it has sent, and what it found.
+	call  *telemetry.Call
+	bytes int
+	count int64
+	// input is the message that was received last. Only the goroutine that receives uses it, and leaves it at its end.
+	input wire.Request
+	// keep takes the stream out of those that the drain ends; false when the drain has begun.
+	keep func() bool
+}
+
+// streaming registers a streaming method.
+func streaming(v service, kind telemetry.CallType, name, api string, handle func(*stream) error) {
+	v.add(kind, name, func(m *method, raw grpc.ServerStream, session *admission.Session) error {
+		session.AddStreams(1)
+		defer session.AddStreams(-1)
+		began := time.Now()
+		m.counters.Started.Inc()
+		err := v.server.serveStream(raw, m, api, handle)
+		if err != nil {
+			err = rpcerr.Status(err)
+		}
+		m.counters.Finished(err, time.Since(began))
+		return err
+	})
+}
+
+// serverStream registers a method that answers one request with a stream.
+func serverStream[T any, P message[T]](v service, name, api string, handle func(*stream, P) error) {
+	streaming(v, telemetry.ServerStream, name, api, func(s *stream) error {
+		defer s.input.Release()
+		request := P(new(T))
+		if err := s.receive(request); err != nil {
+			return err
+		}
+		return handle(s, request)
+	})
+}
+
+// serveStream admits a stream and runs it until it ends or the member stops.
+func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handle func(*stream) error) (err error) {
+	defer s.cfg.Recorder.Recover(m.name, &err)
+	if err := s.admit(raw.Context(), "stream", func() bool { return s.learnerStreams(api) }); err != nil {
+		return err
+	}
+	ctx, end := context.WithCancelCause(raw.Context())
+	defer end(nil)
+	if api == apiKeepAlive {
+		defer s.cfg.State.EndWithoutQuorum(end)()
+	} else if wantsLeader(ctx) {
+		defer s.cfg.State.EndWithoutLeader(end)()
+	}
+	life := s.cfg.State.StreamLifetime
+	if api == apiRange || api == apiSnapshot {
+		life = s.cfg.State.Lifetime // these finish by themselves
+	}
+	keep := context.AfterFunc(life, func() { end(rpcerr.ErrDraining) })
+	defer keep()
+	return handle(&stream{ServerStream: raw, ctx: ctx, end: end, counters: m.counters, server: s, api: api, keep: keep})
+}
+
+// admit makes a stream that answers one request, now that it has been read, work that the drain waits for instead of
+// ending it. The caller calls done when the response is given. It fails with ErrDraining in a drain.
+func (s *stream) admit() (done func(), err error) {
+	s.server.cfg.Admission.Work.Enter()
+	if !s.keep() {
+		s.server.cfg.Admission.Work.Leave()
+		return nil, rpcerr.ErrDraining
+	}
+	return s.server.cfg.Admission.Work.Leave, nil
+}
+
+// receive reads one message. The error is io.EOF when the client has closed its side. It counts whatever comes of it,
+// as send does; so do those of etcd.
+//
+// The message before has been answered when it is called, or passed on to an actor whose mailbox counts it.
+func (s *stream) receive(m protobuf.Message) error {
+	s.input.Release()
+	s.input = wire.Request{Into: m, Session: s.server.cfg.Admission.Session(s.ctx), Kind: admission.Control}
+	err := s.input.Receive(s.ServerStream)
+	s.counters.Received.Inc()
+	if err != nil && !errors.Is(err, io.EOF) && s.ctx.Err() == nil {
+		s.server.cfg.Recorder.StreamFailures.WithLabelValues("receive", s.api).Inc()
+	}
+	return err
+}
+
+// send writes one message; it is encoded when send returns.
+func (s *stream) send(m any) error {
+	err := wire.Send(s.ServerStream, m)
+	s.counters.Sent.Inc()
+	if err != nil && s.ctx.Err() == nil {
+		s.server.cfg.Recorder.StreamFailures.WithLabelValues("send", s.api).Inc()
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+	"troupe/watchactor"
+)
+
+// watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
+// actor behind backend.WatchStream; nothing about watches is decided here.
+func (s *Server) watch(stream *stream) error {
+	watches, err := s.cfg.Guard.OpenWatch(stream.ctx)
+	if err != nil {
+		return err
+	}
+	defer watches.Close()
+	defer s.cfg.Watching(stream.ctx, watches)()
+	go func() {
+		if err := s.readWatchRequests(stream, watches); err != nil {
+			stream.end(err)
+		}
+	}()
+	credit := s.cfg.Admission.Credit(stream.ctx, admission.Watch)
+	defer credit.Release()
+	// One response serves the whole stream: it is encoded when send returns.
+	var out wire.Response
+	var frame backend.WatchFrame
+	for {
+		frame, err = nextFrame(stream.ctx, watches, &credit)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return watchEnd(stream.ctx, err)
+		}
+		out = wire.Response{Header: s.header(frame.Revision), Frame: &frame, Body: proto.Body{Pieces: frame.Events}}
+		out.Reservation = credit.Take(out.Len())
+		err := stream.send(&out)
+		out, frame = wire.Response{}, backend.WatchFrame{} // a stream that rests holds nothing
+		if err != nil {
+			return watchEnd(stream.ctx, err)
+		}
+	}
+}
+
+// nextFrame waits for a frame and for its memory.
+func nextFrame(ctx context.Context, watches backend.WatchStream, credit watchactor.Credit) (backend.WatchFrame, error) {
+	if w, ok := watches.(backend.CreditedStream); ok {
+		return w.NextWith(ctx, credit)
+	}
+	frame, err := watches.Next(ctx)
+	if err != nil {
+		return frame, err
+	}
+	events := proto.Body{Pieces: frame.Events}
+	return frame, credit.Reserve(ctx, events.Len())
+}
+
+// watchEnd is why a stream ended: what ended its context, if that did, else the error.
+func watchEnd(ctx context.Context, err error) error {
+	cause := context.Cause(ctx)
+	switch {
+	case cause == nil:
+		return err
+	case errors.Is(cause, context.Canceled):
+		return rpcerr.ErrWatchCanceled
+	default:
+		return cause
+	}
+}
+
+// readWatchRequests passes the client's requests on until the client has closed its side or the stream ends. A client
+// that closes its side still gets events, until its last watch has ended.
+func (s *Server) readWatchRequests(stream *stream, watches backend.WatchStream) (err error) {
+	defer s.cfg.Recorder.Recover("Watch", &err)
+	defer stream.input.Release()
+	for {
+		in := new(pb.WatchRequest)
+		err := stream.receive(in)
+		if errors.Is(err, io.EOF) {
+			if w, ok := watches.(backend.HalfCloser); ok {
+				_ = w.CloseSend(stream.ctx) // fails only if the stream has ended, which Next reports
+			}
+			return nil
+		}
+		if err == nil {
+			err = watches.Request(stream.ctx, in)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package concurrency
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/guard"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+// Campaign waits until the candidate is elected. A candidate whose lease stands already only changes its value.
+func (s *Service) Campaign(ctx context.Context, r *proto.CampaignRequest) (*proto.CampaignResponse, error) {
+	p, err := s.takePlace(ctx, r.Name, r.Lease, r.Value)
+	if err != nil {
+		return nil, rpcerr.WithoutCode(err)
+	}
+	if p.found != nil && !bytes.Equal(p.found.Value, r.Value) {
+		_, err = s.changeValue(ctx, p.key, p.created, r.Value, p.lease)
+		p.changed = err == nil
+	}
+	if err == nil {
+		_, err = s.awaitTurn(ctx, p)
+	}
+	if err != nil {
+		err = s.abandon(ctx, p, err)
+		if errors.Is(err, errPlaceLost) {
+			err = rpcerr.ErrCandidateExpired
+		}
+		return nil, rpcerr.WithoutCode(err)
+	}
+	return &proto.CampaignResponse{Header: ownHeader(p.header),
+		Leader: &proto.LeaderKey{Name: p.name, Key: p.key, Rev: p.created, Lease: int64(p.lease)}}, nil
+}
+
+// Proclaim changes the leader's value. A leader that names no lease gets one, as etcd has it.
+func (s *Service) Proclaim(ctx context.Context, r *proto.ProclaimRequest) (*proto.ProclaimResponse, error) {
+	leader := r.Leader
+	if leader == nil {
+		return nil, rpcerr.ErrLeaderMissing
+	}
+	lease, granted := proto.LeaseID(leader.Lease), leader.Lease == 0
+	if granted {
+		var err error
+		if lease, err = s.grantForPlace(ctx); err != nil {
+			return nil, rpcerr.WithoutCode(err)
+		}
+	}
+	header, err := s.changeValue(ctx, leader.Key, leader.Rev, r.Value, lease)
+	if err != nil {
+		if granted && errors.Is(err, rpcerr.ErrElectionNotLeader) {
+			s.revoke(ctx, lease)
+		}
+		return nil, rpcerr.WithoutCode(err)
+	}
+	return &proto.ProclaimResponse{Header: ownHeader(header)}, nil
+}
+
+// changeValue puts a value under a key if it is still the one that was created at a revision, else it fails with
+// ErrElectionNotLeader.
+func (s *Service) changeValue(ctx context.Context, key []byte, created int64, value []byte, lease proto.LeaseID) (
+	*pb.ResponseHeader, error) {
+	out := new(pb.TxnResponse)
+	err := decoded(out)(s.Handlers.Txn(ctx, &pb.TxnRequest{
+		Compare: []*pb.Compare{createdAt(key, created)},
+		Success: []*pb.RequestOp{putOp(key, value, lease)},
+	}))
+	if err != nil {
+		return nil, err
+	}
+	if !out.Succeeded {
+		return nil, rpcerr.ErrElectionNotLeader
+	}
+	return out.Header, nil
+}
+
+// Resign gives the lead up, or the place of a candidate. Who has lost it already need not.
+func (s *Service) Resign(ctx context.Context, r *proto.ResignRequest) (*proto.ResignResponse, error) {
+	if r.Leader == nil {
+		return nil, rpcerr.ErrLeaderMissing
+	}
+	out := new(pb.TxnResponse)
+	if err := decoded(out)(s.Handlers.Txn(ctx, guard.Removal(r.Leader.Key, r.Leader.Rev))); err != nil {
+		return nil, rpcerr.WithoutCode(err)
+	}
+	return &proto.ResignResponse{Header: ownHeader(out.Header)}, nil
+}
+
+// Leader returns the leader of an election.
+func (s *Service) Leader(ctx context.Context, r *proto.LeaderRequest) (*wire.Response, error) {
+	header, leader, err := s.firstInQueue(ctx, queueOf(r.Name))
+	switch {
+	case err != nil:
+		return nil, rpcerr.WithoutCode(err)
+	case leader == nil:
+		return nil, rpcerr.ErrElectionNoLeader
+	}
+	return s.leaderResponse(ctx, header.GetRevision(), leader)
+}
+
+// firstInQueue returns the key that was created first, nil if there is none.
+func (s *Service) firstInQueue(ctx context.Context, queue []byte) (*pb.ResponseHeader, *mvccpb.KeyValue, error) {
+	out := new(pb.RangeResponse)
+	err := decoded(out)(s.Handlers.Range(ctx, &pb.RangeRequest{Key: queue, RangeEnd: endOf(queue), Limit: 1,
+		SortOrder: pb.RangeRequest_ASCEND, SortTarget: pb.RangeRequest_CREATE}))
+	if err != nil || len(out.Kvs) == 0 {
+		return out.Header, nil, err
+	}
+	return out.Header, out.Kvs[0], nil
+}
+
+// fieldLeaderKV is the field of LeaderResponse behind its header.
+const fieldLeaderKV = 2
+
+// leaderResponse makes a LeaderResponse.
+func (s *Service) leaderResponse(ctx context.Context, revision int64, leader *mvccpb.KeyValue) (*wire.Response, error) {
+	body := protowire.AppendTag(nil, fieldLeaderKV, protowire.BytesType)
+	body = protowire.AppendVarint(body, uint64(protobuf.Size(leader)))
+	body, err := protobuf.MarshalOptions{}.MarshalAppend(body, leader)
+	if err != nil {
+		return nil, err
+	}
+	return s.Handlers.Respond(ctx, proto.Revision(revision), body)
+}
+
+// Observe sends the leader of an election, each of its values, and each leader after it.
+func (s *Service) Observe(ctx context.Context, r *proto.LeaderRequest, send func(*wire.Response) error) error {
+	o := &observer{service: s, ctx: ctx, deliver: send, queue: queueOf(r.Name)}
+	for {
+		err := o.term()
+		switch cause := context.Cause(ctx); {
+		case cause != nil:
+			return cause
+		case err != nil:
+			return rpcerr.WithoutCode(err)
+		}
+	}
+}
+
+// observer is one stream that observes an election.
+type observer struct {
+	service *Service
+	ctx     context.Context
+	deliver func(*wire.Response) error
+	queue   []byte
+	// sent is the modification revision of what was sent last. An interrupted watch makes it look at that again.
+	sent int64
+}
+
+// term observes until there may be another leader.
+func (o *observer) term() error {
+	header, leader, err := o.service.firstInQueue(o.ctx, o.queue)
+	revision := header.GetRevision()
+	if err == nil && leader == nil {
+		leader, err = o.first(revision + 1)
+		revision = leader.GetModRevision()
+	}
+	if err != nil || leader == nil {
+		return err
+	}
+	if err := o.send(revision, leader); err != nil {
+		return err
+	}
+	return o.follow(&pb.WatchCreateRequest{Key: leader.Key, StartRevision: revision + 1},
+		func(r *pb.WatchResponse) (more bool, err error) {
+			for _, e := range r.Events {
+				if e.Type == mvccpb.DELETE {
+					return false, nil
+				}
+				if err := o.send(e.Kv.ModRevision, e.Kv); err != nil {
+					return false, err
+				}
+			}
+			return true, nil
+		})
+}
+
+// first waits for the first key in an empty queue, from a revision on; nil when it may have been missed.
+func (o *observer) first(from int64) (first *mvccpb.KeyValue, err error) {
+	err = o.follow(&pb.WatchCreateRequest{Key: o.queue, RangeEnd: endOf(o.queue), StartRevision: from,
+		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NODELETE}},
+		func(r *pb.WatchResponse) (more bool, err error) {
+			first = r.Events[0].Kv
+			return false, nil
+		})
+	return first, err
+}
+
+// follow is Service.follow with the events decoded.
+func (o *observer) follow(r *pb.WatchCreateRequest, each func(*pb.WatchResponse) (more bool, err error)) error {
+	return o.service.follow(o.ctx, func(frame *backend.WatchFrame) (bool, error) {
+		out := new(pb.WatchResponse)
+		if err := protobuf.Unmarshal(bytes.Join(frame.Events, nil), out); err != nil {
+			return false, err
+		}
+		return each(out)
+	}, r)
+}
+
+// send reports a leader. The revision must be one at which it had that value; that of a watch response may be later.
+func (o *observer) send(revision int64, leader *mvccpb.KeyValue) error {
+	if leader.ModRevision == o.sent {
+		return nil
+	}
+	out, err := o.service.leaderResponse(o.ctx, revision, leader)
+	if err != nil {
+		return err
+	}
+	o.sent = leader.ModRevision
+	return o.deliver(out)
+}

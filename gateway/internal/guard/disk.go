@@ -1,0 +1,49 @@
+package guard
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/backend"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// Disk is a Raft that refuses requests which need space while the disk of the store's database is full. What needs
+// none goes on, because it may free some, until so much waits for the disk that the store would have to stop: then
+// reads would wait too. What is refused was not proposed, so a client may try again elsewhere or later; nothing has to
+// be cleared when space is back, unlike after the alarm NOSPACE, which would also stop members that have space.
+func Disk(raft backend.Raft, store interface{ FileStatus() storeactor.FileStatus }) backend.Raft {
+	return guardedRaft{Raft: raft, file: store}
+}
+
+type guardedRaft struct {
+	backend.Raft
+	file interface{ FileStatus() storeactor.FileStatus }
+}
+
+// Propose refuses with storeactor.ErrDiskFull, or proposes.
+func (g guardedRaft) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
+	status := g.file.FileStatus()
+	if status.Full() && (storeactor.QuotaCost(r) > 0 || status.Crowded() && r.Alarm == nil) {
+		return nil, storeactor.ErrDiskFull
+	}
+	return g.Raft.Propose(ctx, r)
+}
+
+// ChangeMembers is the same for a change of the members, which takes next to no space.
+func (g guardedRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
+	*proto.Membership, error) {
+	if status := g.file.FileStatus(); status.Full() && status.Crowded() {
+		return nil, storeactor.ErrDiskFull
+	}
+	return g.Raft.ChangeMembers(ctx, verb, m)
+}
+
+// DiskFull reports whether the disk of the database is full.
+func (g *Guard) DiskFull() bool {
+	h, ok := g.cfg.Store.(backend.Housekeeping)
+	return ok && h.FileStatus().Full()
+}

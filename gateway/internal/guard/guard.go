@@ -1,0 +1,264 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// Config configures a Guard. Fields without a comment are those of gateway.Config.
+type Config struct {
+	Member          proto.MemberID
+	Raft            backend.Raft
+	Store           backend.Store
+	Watch           backend.Watch
+	Leases          backend.Leases
+	Auth            backend.Auth
+	Audit           backend.Auditor
+	CertAuth        bool
+	ElectionTimeout time.Duration
+	RequestTimes    *telemetry.RequestTimes
+	Log             zerolog.Logger
+	// QuotaBytes is negative if there is no quota.
+	QuotaBytes int64
+	// Linearize waits until the member has applied everything that was acknowledged before.
+	Linearize func(context.Context) error
+	// WatchOwner returns the owner of a caller's watch streams.
+	WatchOwner func(context.Context) *backend.WatchOwner
+	// Renewing is told of each permitted lease renewal.
+	Renewing func(context.Context, proto.LeaseID)
+}
+
+// Guard is safe for concurrent use.
+type Guard struct {
+	cfg Config
+	// raft refuses what a full disk cannot take.
+	raft         backend.Raft
+	leases       proto.LeaseKeys
+	raisingAlarm atomic.Bool
+}
+
+// New returns a Guard.
+func New(cfg Config) *Guard {
+	g := &Guard{cfg: cfg, raft: cfg.Raft, leases: leaseKeysOf(cfg.Store)}
+	if h, ok := cfg.Store.(backend.Housekeeping); ok {
+		g.raft = Disk(g.raft, h)
+	}
+	return g
+}
+
+// Enabled reports whether authentication is enabled.
+func (g *Guard) Enabled() bool { return g.policy() != nil }
+
+// rule decides one request under a policy that has authentication enabled.
+type rule func(*authactor.Policy, proto.Identity) error
+
+func rootOnly(p *authactor.Policy, who proto.Identity) error { return p.CheckRoot(who) }
+
+func anyUser(_ *authactor.Policy, who proto.Identity) error {
+	if who.User == "" {
+		return authactor.ErrUserEmpty
+	}
+	return nil
+}
+
+// policy returns the published policy, or nil while authentication is disabled.
+func (g *Guard) policy() *authactor.Policy {
+	if g.cfg.Auth == nil {
+		return nil
+	}
+	if p := g.cfg.Auth.Policy(); p.Enabled() {
+		return p
+	}
+	return nil
+}
+
+// check identifies the caller and applies a rule.
+func (g *Guard) check(ctx context.Context, permitted rule) (proto.Identity, error) {
+	p := g.policy()
+	if p == nil {
+		return proto.Identity{}, nil
+	}
+	// Identifying may wait for entries. A caller and a policy of different auth revisions must not be combined.
+	for attempt := 1; ; attempt++ {
+		who, err := g.identify(ctx, p)
+		before := p
+		switch p = g.policy(); {
+		case p == nil:
+			return proto.Identity{}, nil
+		case err != nil:
+			return who, err
+		case p == before || attempt == authAttemptsMax:
+			if c, ok := ctx.(*telemetry.Call); ok {
+				c.User = who.User
+			}
+			return who, permitted(p, who)
+		}
+	}
+}
+
+// checkCurrent is check for requests that need a quorum anyway. Before a denial stands, the member catches up: the
+// grant may have been acknowledged by another member a moment ago.
+func (g *Guard) checkCurrent(ctx context.Context, permitted rule) (proto.Identity, error) {
+	who, err := g.check(ctx, permitted)
+	if !rpcerr.IsDenial(err) {
+		return who, err
+	}
+	if err := g.cfg.Linearize(ctx); err != nil {
+		return who, err
+	}
+	return g.check(ctx, permitted)
+}
+
+// require is check with a denial audited.
+func (g *Guard) require(ctx context.Context, operation string, permitted rule, target audit.Target) error {
+	who, err := g.check(ctx, permitted)
+	if err != nil {
+		g.auditDenial(ctx, who, operation, err, target)
+	}
+	return err
+}
+
+// RequireRoot refuses callers without the root role.
+func (g *Guard) RequireRoot(ctx context.Context, operation string) error {
+	return g.require(ctx, operation, rootOnly, audit.Target{})
+}
+
+// permitEntry makes the checks that apply will repeat, and those that only the proposing member makes.
+func (g *Guard) permitEntry(ctx context.Context, r *pb.InternalRaftRequest) (proto.Identity, error) {
+	who, err := g.checkCurrent(ctx, func(p *authactor.Policy, who proto.Identity) error {
+		switch {
+		case r.Put != nil, r.DeleteRange != nil, r.AuthStatus != nil, r.AuthUserGet != nil, r.AuthRoleGet != nil:
+		case r.Txn != nil, r.LeaseGrant != nil, r.LeaseRevoke != nil:
+			// They may name no key, and CheckEntry looks at nothing else.
+			if err := anyUser(p, who); err != nil {
+				return err
+			}
+		default:
+			return p.CheckRoot(who)
+		}
+		return p.CheckEntry(who, r, g.leases)
+	})
+	if err != nil && g.cfg.Audit != nil {
+		g.auditDenial(ctx, who, telemetry.KindOf(r), err, entryTargets(r)...)
+	}
+	return who, err
+}
+
+// Propose sends a client's request through raft. If apply refuses it only because the auth revision moved after it was
+// checked, it has had no effect, and is checked and proposed anew.
+func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
+	for attempt := 1; ; attempt++ {
+		who, err := g.permitEntry(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		if who.User != "" {
+			telemetry.CallOf(ctx).Lap(telemetry.PhasePermission)
+			r.Header = &pb.RequestHeader{Username: who.User, AuthRevision: who.AuthRevision}
+		}
+		result, err := g.submit(ctx, r)
+		if !errors.Is(err, authactor.ErrOldRevision) || attempt == authAttemptsMax {
+			g.auditEntry(ctx, who, r, result, err)
+			return result, err
+		}
+		r = protobuf.CloneOf(r)
+	}
+}
+
+// submit checks quota and disk space, proposes a permitted request and times it.
+func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
+	if err := g.checkQuota(ctx, storeactor.QuotaCost(r)); err != nil {
+		return nil, err
+	}
+	c := telemetry.CallOf(ctx)
+	c.Lap(telemetry.PhaseQueue)
+	result, err := g.raft.Propose(ctx, r)
+	g.cfg.RequestTimes.Proposed(r, c.Lap(telemetry.PhaseApplyWait), err)
+	return result, err
+}
+
+// Withdraw deletes the key that a failed Lock or Campaign was permitted to write. If the caller's token or permission
+// has ended since, the member does it as root: the key would block every waiter behind it.
+func (g *Guard) Withdraw(ctx context.Context, key []byte, created int64) error {
+	result, err := g.Propose(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created)})
+	for attempt := 0; rpcerr.IsDenial(err) && attempt < authAttemptsMax; attempt++ {
+		result, err = g.submit(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created),
+			Header: &pb.RequestHeader{Username: "root", AuthRevision: g.cfg.Auth.Policy().Revision()}})
+		g.audit(ctx, audit.Record{Kind: audit.Write, Operation: "Withdraw",
+			Targets: []audit.Target{{Op: "delete", Key: key}}}, err)
+	}
+	if err == nil {
+		backend.Release(result)
+	}
+	return err
+}
+
+// RefuseInvalid returns the error for an invalid write. As in etcd a full quota comes first, unless authentication is
+// enabled: then only a permitted request may raise the alarm.
+func (g *Guard) RefuseInvalid(ctx context.Context, cost int, invalid error) error {
+	if g.policy() == nil {
+		if err := g.checkQuota(ctx, cost); err != nil {
+			return err
+		}
+	}
+	return invalid
+}
+
+var memberOperations = map[raftactor.MemberVerb]string{
+	raftactor.AddMember: "MemberAdd", raftactor.RemoveMember: "MemberRemove",
+	raftactor.UpdateMember: "MemberUpdate", raftactor.PromoteMember: "MemberPromote",
+}
+
+// ChangeMembers changes the membership for root.
+func (g *Guard) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
+	after *proto.Membership, err error) {
+	err = g.administer(ctx, memberOperations[verb], m.ID, func() (err error) {
+		after, err = g.raft.ChangeMembers(ctx, verb, m)
+		return err
+	})
+	return after, err
+}
+
+// MoveLeader transfers leadership for root.
+func (g *Guard) MoveLeader(ctx context.Context, to proto.MemberID) error {
+	return g.administer(ctx, "MoveLeader", to, func() error { return g.raft.MoveLeader(ctx, to) })
+}
+
+// administer runs a change of the cluster for root, and audits it.
+func (g *Guard) administer(ctx context.Context, operation string, member proto.MemberID, change func() error) error {
+	target := audit.Target{Member: uint64(member)}
+	who, err := g.check(ctx, rootOnly)
+	if err != nil {
+		g.auditDenial(ctx, who, operation, err, target)
+		return err
+	}
+	err = change()
+	g.audit(ctx, audit.Record{Kind: audit.Write, User: who.User, Operation: operation,
+		Targets: []audit.Target{target}}, err)
+	return err
+}
+
+// Removal returns a transaction that deletes a key if it still has a creation revision.
+func Removal(key []byte, created int64) *pb.TxnRequest {
+	return &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
+			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: created}}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{
+			RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}},
+	}
+}

@@ -1,0 +1,95 @@
+package guard
+
+import (
+	"context"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/telemetry"
+	"troupe/proto"
+)
+
+// authAttemptsMax bounds how often one request is checked or proposed because the auth revision moved under it.
+const authAttemptsMax = 4
+
+// TokenOf returns the token of the call that ctx belongs to, or "".
+func TokenOf(ctx context.Context) string {
+	token, _ := tokenOf(ctx)
+	return token
+}
+
+func tokenOf(ctx context.Context) (token string, sent bool) {
+	for _, name := range [...]string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
+		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
+			return strings.TrimPrefix(values[0], "Bearer "), true
+		}
+	}
+	return "", false
+}
+
+// identify names the caller by its token or, without one, by its certificate. It may be anonymous.
+func (g *Guard) identify(ctx context.Context, p *authactor.Policy) (proto.Identity, error) {
+	if token, sent := tokenOf(ctx); sent {
+		return g.cfg.Auth.Identify(ctx, token)
+	}
+	return g.certificateIdentity(ctx, p), nil
+}
+
+func (g *Guard) certificateIdentity(ctx context.Context, p *authactor.Policy) proto.Identity {
+	if user := g.certificateUser(ctx); user != "" {
+		return proto.Identity{User: user, AuthRevision: p.Revision()}
+	}
+	return proto.Identity{}
+}
+
+// certificateUser returns the common name of the caller's verified certificate. A grpc-gateway in front of the member
+// marks its calls: its certificate says nothing about its clients.
+func (g *Guard) certificateUser(ctx context.Context) string {
+	remote, ok := peer.FromContext(ctx)
+	if !ok || !g.cfg.CertAuth || len(metadata.ValueFromIncomingContext(ctx, "grpcgateway-accept")) > 0 {
+		return ""
+	}
+	info, ok := remote.AuthInfo.(credentials.TLSInfo)
+	if !ok || len(info.State.VerifiedChains) == 0 {
+		return ""
+	}
+	return info.State.VerifiedChains[0][0].Subject.CommonName
+}
+
+// Login exchanges a password for a token.
+func (g *Guard) Login(ctx context.Context, name, password string) (string, proto.Revision, error) {
+	token, revision, err := g.cfg.Auth.Login(ctx, loginLog{g}, name, password)
+	if err != nil && g.cfg.Auth.Policy().User(name) == nil {
+		name = "" // it may be a password typed into the wrong field
+	}
+	g.audit(ctx, audit.Record{Kind: audit.Login, User: name, Operation: "Authenticate"}, err)
+	return token, revision, err
+}
+
+// loginLog is the authactor.Log of a client's login, whose password is its permission.
+type loginLog struct{ guard *Guard }
+
+// Linearize implements authactor.Log.
+func (l loginLog) Linearize(ctx context.Context) error { return l.guard.cfg.Linearize(ctx) }
+
+// Propose implements authactor.Log.
+func (l loginLog) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
+	return l.guard.submit(ctx, r)
+}
+
+// HashPassword hashes the new password of a request, unless the request would be denied: hashing is expensive.
+func (g *Guard) HashPassword(ctx context.Context, r *pb.InternalRaftRequest, password string) (
+	string, error) {
+	if _, err := g.permitEntry(ctx, r); err != nil {
+		return "", err
+	}
+	defer telemetry.CallOf(ctx).Lap(telemetry.PhasePermission)
+	return g.cfg.Auth.HashPassword(ctx, password)
+}

@@ -1,0 +1,83 @@
+package guard
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/backend"
+	"troupe/proto"
+)
+
+// listedKeys is a proto.LeaseKeys made of a function that lists them.
+type listedKeys func(proto.LeaseID) [][]byte
+
+// AttachedKeys implements proto.LeaseKeys.
+func (f listedKeys) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return slices.Values(f(id)) }
+
+func leaseKeysOf(store backend.Store) proto.LeaseKeys {
+	if keys, ok := store.(proto.LeaseKeys); ok {
+		return keys
+	}
+	return listedKeys(store.LeaseKeys)
+}
+
+// Renew needs permission to write every key of the lease.
+func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err error) {
+	err = g.require(ctx, "LeaseKeepAlive", func(p *authactor.Policy, who proto.Identity) error {
+		if err := anyUser(p, who); err != nil {
+			return err
+		}
+		return p.CheckLeaseWrite(who, id, g.leases)
+	}, audit.Target{Lease: int64(id)})
+	if err != nil {
+		return 0, err
+	}
+	g.cfg.Renewing(ctx, id)
+	return g.cfg.Leases.Renew(ctx, id)
+}
+
+// Remaining returns a lease's remaining and granted time to any user.
+func (g *Guard) Remaining(ctx context.Context, id proto.LeaseID) (seconds, granted int64, ok bool, err error) {
+	if err := g.require(ctx, "LeaseTimeToLive", anyUser, audit.Target{Lease: int64(id)}); err != nil {
+		return 0, 0, false, err
+	}
+	return g.cfg.Leases.Remaining(ctx, id)
+}
+
+// LeaseKeys checks the very list that it returns, so a key attached meanwhile cannot slip through.
+func (g *Guard) LeaseKeys(ctx context.Context, id proto.LeaseID) ([][]byte, error) {
+	keys := g.cfg.Store.LeaseKeys(id)
+	err := g.require(ctx, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
+		return p.CheckLeaseRead(who, id, listedKeys(func(proto.LeaseID) [][]byte { return keys }))
+	}, audit.Target{Lease: int64(id)})
+	if err != nil {
+		return nil, err
+	}
+	return keys, nil
+}
+
+// ListLeases needs permission to read every key of every lease.
+func (g *Guard) ListLeases(ctx context.Context) ([]proto.LeaseID, error) {
+	if err := g.require(ctx, "LeaseLeases", anyUser, audit.Target{}); err != nil {
+		return nil, err
+	}
+	ids, err := g.cfg.Leases.ByExpiry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = g.require(ctx, "LeaseLeases", func(p *authactor.Policy, who proto.Identity) error {
+		for _, id := range ids {
+			if err := p.CheckLeaseRead(who, id, g.leases); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, audit.Target{})
+	if err != nil {
+		return nil, err
+	}
+	return ids, nil
+}

@@ -1,0 +1,96 @@
+package guard
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"sync"
+	"time"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/proto"
+)
+
+const (
+	// basicLoginLifetime is how long a correct HTTP Basic password is remembered, basicLoginsMax for how many users.
+	basicLoginLifetime = 5 * time.Minute
+	basicLoginsMax     = 64
+)
+
+// Pages is the guard of the debug pages. A browser sends its HTTP Basic credentials with every poll, so a correct
+// password is remembered as a keyed digest. Roles are checked every time.
+type Pages struct {
+	*Guard
+	key []byte
+
+	mu     sync.Mutex
+	byUser map[string]basicLogin
+}
+
+type basicLogin struct {
+	digest []byte
+	// policy was published before the password was checked.
+	policy *authactor.Policy
+	at     time.Time
+}
+
+// NewPages returns the guard of the debug pages.
+func NewPages(g *Guard) *Pages {
+	return &Pages{Guard: g, key: []byte(rand.Text()), byUser: make(map[string]basicLogin)}
+}
+
+// IsDenial reports whether an error refuses the caller.
+func (l *Pages) IsDenial(err error) bool { return rpcerr.IsDenial(err) }
+
+// RequireRootLogin checks a password and refuses users without the root role.
+func (l *Pages) RequireRootLogin(ctx context.Context, route, name, password string) error {
+	g := l.Guard
+	p := g.policy()
+	if p == nil {
+		return nil
+	}
+	mac := hmac.New(sha256.New, l.key)
+	mac.Write([]byte(password))
+	login := basicLogin{digest: mac.Sum(nil), policy: p, at: time.Now()}
+	if !l.known(name, login) {
+		_, err := g.cfg.Auth.CheckPassword(ctx, name, password)
+		record := audit.Record{Kind: audit.Login, Operation: route}
+		if p.User(name) != nil { // an unknown name may be a password in the wrong field
+			record.User = name
+		}
+		g.audit(ctx, record, err)
+		if errors.Is(err, authactor.ErrNoPassword) {
+			err = authactor.ErrAuthFailed
+		}
+		if err != nil {
+			return err
+		}
+		l.remember(name, login)
+		p = g.cfg.Auth.Policy()
+	}
+	who := proto.Identity{User: name, AuthRevision: p.Revision()}
+	err := p.CheckRoot(who)
+	g.auditDenial(ctx, who, route, err)
+	return err
+}
+
+func (l *Pages) known(name string, now basicLogin) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	earlier, ok := l.byUser[name]
+	return ok && now.at.Sub(earlier.at) < basicLoginLifetime && hmac.Equal(earlier.digest, now.digest) &&
+		now.policy.SameCredentials(earlier.policy, name)
+}
+
+func (l *Pages) remember(name string, login basicLogin) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.byUser) >= basicLoginsMax {
+		clear(l.byUser)
+	}
+	l.byUser[name] = login
+}

@@ -1,0 +1,122 @@
+package guard
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// read runs a read if it is permitted. If the policy changes meanwhile it is checked again, so that nobody sees what
+// was written after their permission ended.
+func (g *Guard) read(permit func() error, run func() (*proto.Result, error)) (*proto.Result, error) {
+	before := g.policy()
+	if err := permit(); err != nil {
+		return nil, err
+	}
+	result, err := run()
+	if err == nil && g.policy() != before {
+		if err := permit(); err != nil {
+			backend.Release(result)
+			return nil, err
+		}
+	}
+	return result, err
+}
+
+func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
+	return g.require(ctx, "Range", func(p *authactor.Policy, who proto.Identity) error {
+		return p.CheckRead(who, r.Key, r.RangeEnd)
+	}, audit.Target{Key: r.Key, RangeEnd: r.RangeEnd})
+}
+
+// Range reads a range.
+func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, error) {
+	return g.read(func() error { return g.permitRange(ctx, r) },
+		func() (*proto.Result, error) { return g.cfg.Store.Range(ctx, r) })
+}
+
+// RangeChunk reads the next piece of a range.
+func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte, limit int64) (
+	storeactor.RangeChunk, error) {
+	var chunk storeactor.RangeChunk
+	_, err := g.read(func() error { return g.permitRange(ctx, r) }, func() (_ *proto.Result, err error) {
+		chunk, err = g.cfg.Store.RangeChunk(ctx, r, from, limit)
+		return chunk.Result, err
+	})
+	if err != nil {
+		return storeactor.RangeChunk{}, err
+	}
+	return chunk, nil
+}
+
+// CountFrom counts the rest of a range, at the revision of a chunk that was read before.
+func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) (int64, error) {
+	if err := g.permitRange(ctx, r); err != nil {
+		return 0, err
+	}
+	return g.cfg.Store.CountFrom(r, from)
+}
+
+// ReadTxn runs a read-only transaction.
+func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
+	return g.read(func() error {
+		who, err := g.check(ctx, func(p *authactor.Policy, who proto.Identity) error {
+			return p.CheckTxn(who, r, g.leases)
+		})
+		if err != nil && g.cfg.Audit != nil {
+			g.auditDenial(ctx, who, "Txn", err, txnTargets(nil, r)...)
+		}
+		return err
+	}, func() (*proto.Result, error) { return g.cfg.Store.Txn(ctx, r) })
+}
+
+// State returns members, alarms and sizes, which every user may see.
+func (g *Guard) State(ctx context.Context, operation string) (backend.State, error) {
+	if err := g.require(ctx, operation, anyUser, audit.Target{}); err != nil {
+		return backend.State{}, err
+	}
+	return g.cfg.Store.State(), nil
+}
+
+// HashKV hashes the history for root.
+func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (backend.HashKV, error) {
+	if err := g.RequireRoot(ctx, "HashKV"); err != nil {
+		return backend.HashKV{}, err
+	}
+	return g.cfg.Store.HashKV(ctx, revision)
+}
+
+// Housekeeping gives root access to the whole database, and audits that.
+func (g *Guard) Housekeeping(ctx context.Context, operation string) (backend.Housekeeping, error) {
+	who, err := g.check(ctx, rootOnly)
+	if err != nil {
+		g.auditDenial(ctx, who, operation, err)
+		return nil, err
+	}
+	g.audit(ctx, audit.Record{Kind: audit.Maintenance, User: who.User, Operation: operation}, nil)
+	h, ok := g.cfg.Store.(backend.Housekeeping)
+	if !ok {
+		return nil, rpcerr.ErrNotImplemented
+	}
+	return h, nil
+}
+
+// ReadAuth answers a question about users and roles from the published policy. It needs no entry, so anonymous calls
+// of AuthStatus do not grow the WAL.
+func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
+	return g.read(func() error {
+		_, err := g.permitEntry(ctx, r)
+		return err
+	}, func() (*proto.Result, error) {
+		state := g.cfg.Store.State()
+		outcome, err := g.cfg.Auth.Policy().Apply(state.Applied, r)
+		return &proto.Result{Revision: state.Revision, Body: proto.Body{Pieces: [][]byte{outcome.Response}}}, err
+	})
+}

@@ -1,0 +1,90 @@
+package guard
+
+import (
+	"context"
+	"sync/atomic"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/proto"
+)
+
+// OpenWatch starts a watch stream on behalf of the caller.
+func (g *Guard) OpenWatch(ctx context.Context) (backend.WatchStream, error) {
+	owner := g.cfg.WatchOwner(ctx)
+	if g.cfg.Auth == nil {
+		return g.cfg.Watch.Open(owner)
+	}
+	return g.cfg.Watch.(backend.GuardedWatch).OpenWith(owner, &watchAccess{guard: g, caller: ctx})
+}
+
+// watchAccess is the watchactor.Access of one stream. A new watch needs a valid token. A running one needs only its
+// user's permission: the client has no way to renew the token of an open stream.
+type watchAccess struct {
+	guard  *Guard
+	caller context.Context
+	// user is nil until a watch has been admitted with authentication enabled.
+	user atomic.Pointer[string]
+	// checked is the policy at the last call of Changed. Only the stream actor uses it.
+	checked *authactor.Policy
+}
+
+// Admit implements watchactor.Access.
+func (a *watchAccess) Admit(ctx context.Context, key, end []byte) string {
+	permitted := func(p *authactor.Policy, who proto.Identity) error { return checkWatch(p, who, key, end) }
+	who, err := a.guard.check(ctx, permitted)
+	if rpcerr.IsDenial(err) && a.catchUp(ctx) {
+		who, err = a.guard.check(ctx, permitted)
+	}
+	if err == nil && who.User != "" {
+		a.user.Store(&who.User)
+	}
+	return a.reason(who, key, end, err)
+}
+
+// catchUp gives a lagging member a moment to learn of a new grant. Watches need no quorum, so it may fail.
+func (a *watchAccess) catchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, a.guard.cfg.ElectionTimeout)
+	defer cancel()
+	return a.guard.cfg.Linearize(ctx) == nil
+}
+
+// Changed implements watchactor.Access.
+func (a *watchAccess) Changed() bool {
+	before := a.checked
+	a.checked = a.guard.policy()
+	return a.checked != before
+}
+
+// Refusal implements watchactor.Access.
+func (a *watchAccess) Refusal(key, end []byte) string {
+	p := a.guard.policy()
+	if p == nil {
+		return ""
+	}
+	var who proto.Identity
+	if user := a.user.Load(); user != nil {
+		who = proto.Identity{User: *user, AuthRevision: p.Revision()}
+	} else if _, ok := tokenOf(a.caller); !ok {
+		who = a.guard.certificateIdentity(a.caller, p)
+	}
+	return a.reason(who, key, end, checkWatch(p, who, key, end))
+}
+
+// reason audits a denial and returns its cancel reason. Clients compare that text to decide whether to log in again.
+func (a *watchAccess) reason(who proto.Identity, key, end []byte, err error) string {
+	if err == nil {
+		return ""
+	}
+	a.guard.auditDenial(a.caller, who, "Watch", err, audit.Target{Key: key, RangeEnd: end})
+	return rpcerr.Status(err).Error()
+}
+
+func checkWatch(p *authactor.Policy, who proto.Identity, key, end []byte) error {
+	if len(key) == 0 {
+		key = []byte{0} // a watch takes the empty key for the smallest one
+	}
+	return p.CheckRead(who, key, end)
+}

@@ -1,0 +1,100 @@
+package httpserver
+
+import (
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"troupe/gateway/internal/conn"
+)
+
+// Pace is how slowly a client may read. One that never reads would otherwise keep a handler, a connection slot and the
+// response for ever. A handler may take any time before it writes.
+type Pace struct {
+	// Response is the time for a whole response. One second is added for every Rate bytes written.
+	Response time.Duration
+	Rate     int64
+	// Stream is the time for each write of a response that has no end.
+	Stream time.Duration
+}
+
+// DefaultPace requires 1 Mbit/s, and lets the client of a stream stop in a debugger for a moment.
+var DefaultPace = Pace{Response: 40 * time.Second, Rate: 128 << 10, Stream: 2 * time.Minute}
+
+// Streaming marks a response as having no end.
+func Streaming(w http.ResponseWriter) {
+	if paced, ok := w.(*pacedWriter); ok {
+		paced.streams.Store(true)
+	}
+}
+
+// pacedWriteBytes is how much is written under one deadline.
+const pacedWriteBytes = 64 << 10
+
+// pacedWriter is an http.ResponseWriter of which each write has a deadline.
+type pacedWriter struct {
+	http.ResponseWriter
+	pace Pace
+	conn *conn.Conn
+	// http2 says that deadlines apply to the stream, because other requests share the connection.
+	http2 bool
+	// streams says that the response has no end.
+	streams atomic.Bool
+	began   time.Time // of the first write
+	written int64
+}
+
+// Unwrap is how http.ResponseController finds the rest of the writer.
+func (w *pacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// Write implements io.Writer.
+func (w *pacedWriter) Write(p []byte) (written int, err error) {
+	defer w.suspend()
+	for {
+		w.extend()
+		n, err := w.ResponseWriter.Write(p[written:min(written+pacedWriteBytes, len(p))])
+		written += n
+		w.written += int64(n)
+		if err != nil || written == len(p) {
+			return written, err
+		}
+	}
+}
+
+// Flush implements http.Flusher.
+func (w *pacedWriter) Flush() {
+	defer w.suspend()
+	w.extend()
+	_ = http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// extend sets the deadline for what is written next.
+func (w *pacedWriter) extend() {
+	now := time.Now()
+	if w.began.IsZero() {
+		w.began = now
+	}
+	deadline := w.began.Add(w.pace.Response + time.Duration(w.written)*time.Second/time.Duration(w.pace.Rate))
+	if w.streams.Load() {
+		deadline = now.Add(w.pace.Stream)
+	}
+	w.setDeadline(deadline)
+}
+
+// suspend lifts an HTTP/2 deadline between writes: it would reset the stream even if no write were waiting.
+func (w *pacedWriter) suspend() {
+	if w.http2 {
+		w.setDeadline(time.Time{})
+	}
+}
+
+func (w *pacedWriter) setDeadline(deadline time.Time) {
+	if w.http2 {
+		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(deadline)
+	} else {
+		_ = w.conn.SetWriteDeadline(deadline)
+	}
+}
+
+// finish sets the deadline for what the server has kept back of the response.
+func (w *pacedWriter) finish() { w.setDeadline(time.Now().Add(w.pace.Response)) }

@@ -1,0 +1,224 @@
+package serving
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+const (
+	// transferWait is the shortest wait of a call that requires a leader: a transfer takes a round trip and two syncs.
+	transferWait = 200 * time.Millisecond
+	// leaderPoll is how often raft's status is read while waiting for a leader.
+	leaderPoll = 10 * time.Millisecond
+)
+
+// The quorum monitor counts ticks, not elapsed time, so that a pause of this process does not look like a partition.
+const (
+	quorumTicksPerElection = 4
+	// quorumLostTicks without a confirmation mean that the quorum is lost. An election starts within two timeouts.
+	quorumLostTicks = 10
+	// leaderLostTicks end the watches that require a leader. clientv3 does not resume them, so they outlast a split vote.
+	leaderLostTicks = 14
+)
+
+// quorumMonitor decides whether this member is in contact with a quorum, and ends the streams that need one.
+type quorumMonitor struct {
+	lost    atomic.Bool
+	mu      sync.Mutex
+	streams map[*quorumStream]struct{}
+}
+
+// quorumStream is a stream that ends when the quorum has been unconfirmed for a number of ticks.
+type quorumStream struct {
+	end   context.CancelCauseFunc
+	after int
+	// spared is the number of ticks that it survives in any case.
+	spared int
+}
+
+// register adds a stream and returns the function that removes it.
+func (q *quorumMonitor) register(end context.CancelCauseFunc, after int) (remove func()) {
+	stream := &quorumStream{end: end, after: after}
+	if q.lost.Load() {
+		stream.spared = quorumTicksPerElection // paces a client that reconnects without a pause
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.streams == nil {
+		q.streams = make(map[*quorumStream]struct{})
+	}
+	q.streams[stream] = struct{}{}
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		delete(q.streams, stream)
+	}
+}
+
+func (q *quorumMonitor) shed(unconfirmed int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for stream := range q.streams {
+		if stream.spared > 0 {
+			stream.spared--
+		} else if unconfirmed >= stream.after {
+			stream.end(rpcerr.ErrNoLeader)
+		}
+	}
+}
+
+// MonitorQuorum runs until the server drains. It keeps at most one confirmation in flight.
+func (s *State) MonitorQuorum() {
+	ticker := time.NewTicker(max(s.cfg.ElectionTimeout/quorumTicksPerElection, time.Millisecond))
+	defer ticker.Stop()
+	s.awaitStart(ticker.C)
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	result := make(chan bool, 1)
+	for unconfirmed, asking := 0, false; ; {
+		select {
+		case <-s.Lifetime.Done():
+			return
+		case confirmed := <-result:
+			if asking = false; confirmed {
+				unconfirmed = 0
+				s.setQuorumLost(false)
+			}
+		case <-ticker.C:
+			if unconfirmed >= quorumLostTicks {
+				s.setQuorumLost(true) // first, so that clients that check health reconnect elsewhere
+				s.quorum.shed(unconfirmed)
+			}
+			if s.cfg.HideLearner {
+				s.refreshHealth() // nothing announces a promotion
+			}
+			unconfirmed++
+			if !asking {
+				asking = true
+				probes.Go(func() { result <- s.confirmQuorum() })
+			}
+		}
+	}
+}
+
+// awaitStart waits until the member is ready or drains. A member that finds no leader may never become ready, so it
+// releases the held connections: the health service and Introspect must be able to say so.
+func (s *State) awaitStart(ticks <-chan time.Time) {
+	release := sync.OnceFunc(func() { close(s.Started) })
+	defer release()
+	for leaderless := 0; ; {
+		select {
+		case <-s.ready:
+			return
+		case <-s.Lifetime.Done():
+			return
+		case <-ticks:
+		}
+		if s.cfg.Raft.Status().Leader != 0 {
+			leaderless = 0
+		} else if leaderless++; leaderless >= quorumLostTicks {
+			release()
+		}
+	}
+}
+
+// confirmQuorum makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does
+// a follower that hears it but cannot answer.
+func (s *State) confirmQuorum() bool {
+	if s.cfg.ProbeQuorum {
+		_, err := s.cfg.Raft.ReadIndex(s.Lifetime)
+		if !errors.Is(err, raftactor.ErrTooManyRequests) { // overload says nothing about the quorum
+			return err == nil
+		}
+	}
+	return s.cfg.Raft.Status().Leader != 0
+}
+
+func (s *State) setQuorumLost(lost bool) {
+	if s.quorum.lost.Swap(lost) == lost {
+		return
+	}
+	if lost {
+		s.cfg.Log.Warn().Bool("disk-stalled", s.cfg.Raft.Status().DiskStalledTicks > 0).
+			Msg("lost contact with the quorum; reporting NOT_SERVING and ending streams that need a leader")
+	} else {
+		s.cfg.Log.Info().Msg("regained contact with the quorum")
+	}
+	s.refreshHealth()
+}
+
+// RequireLeader returns ErrNoLeader for a call that asked for a leader when none can be reached. It waits through a
+// leadership transfer, which leaves every member without a leader for a moment.
+func (s *State) RequireLeader(ctx context.Context) error {
+	for began := time.Now(); ; {
+		known, lost := s.cfg.Raft.Status().Leader != 0, s.quorum.lost.Load()
+		var wait time.Duration
+		switch {
+		case known && !lost:
+			return nil
+		case known:
+			wait = transferWait // a partition may have just healed
+		case !lost:
+			wait = max(transferWait, s.cfg.ElectionTimeout)
+		}
+		if time.Since(began) >= wait {
+			return rpcerr.ErrNoLeader
+		}
+		select {
+		case <-time.After(leaderPoll):
+		case <-ctx.Done():
+			return rpcerr.ErrNoLeader
+		}
+	}
+}
+
+// readIndex times out early while the quorum is lost, so that clientv3 retries the read on its next endpoint. Refusing
+// at once would make clients spin, and use up their retries, when no member has a quorum.
+func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
+	if !s.quorum.lost.Load() {
+		return s.cfg.Raft.ReadIndex(ctx)
+	}
+	limited, cancel := context.WithTimeout(ctx, s.cfg.ElectionTimeout/2)
+	defer cancel()
+	index, err := s.cfg.Raft.ReadIndex(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = raftactor.ErrTimeout
+	}
+	return index, err
+}
+
+// Linearize waits until the published state holds everything that was acknowledged before the call.
+func (s *State) Linearize(ctx context.Context) error {
+	c := telemetry.CallOf(ctx)
+	index, err := s.readIndex(ctx)
+	c.Lap(telemetry.PhaseReadIndex)
+	if err != nil {
+		return err
+	}
+	err = s.cfg.Store.WaitApplied(ctx, index)
+	c.Lap(telemetry.PhaseApplyWait)
+	return err
+}
+
+// HasLeader reports whether a leader is known and the quorum is not lost.
+func (s *State) HasLeader(status *proto.RaftStatus) bool {
+	return status.Leader != 0 && !s.quorum.lost.Load()
+}
+
+// EndWithoutQuorum ends a stream as soon as the quorum is lost, until remove is called.
+func (s *State) EndWithoutQuorum(end context.CancelCauseFunc) (remove func()) {
+	return s.quorum.register(end, quorumLostTicks)
+}
+
+// EndWithoutLeader is EndWithoutQuorum one election timeout later, for streams that clients do not resume.
+func (s *State) EndWithoutLeader(end context.CancelCauseFunc) (remove func()) {
+	return s.quorum.register(end, leaderLostTicks)
+}

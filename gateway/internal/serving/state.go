@@ -1,0 +1,121 @@
+package serving
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
+)
+
+const (
+	// readyWaitersMax bounds the requests that wait for the member to become ready; more are refused. etcd leaves them in
+	// the kernel's backlog, which is of this order.
+	readyWaitersMax = 4096
+)
+
+// Config configures a State. The settings are those of gateway.Config.
+type Config struct {
+	Raft                     backend.RaftInfo
+	Store                    backend.StoreInfo
+	Log                      zerolog.Logger
+	ElectionTimeout          time.Duration
+	ProbeQuorum, HideLearner bool
+}
+
+// State is safe for concurrent use. Its exported fields are read-only.
+type State struct {
+	// Health is the gRPC health service.
+	Health *health.Server
+	// Lifetime ends with Drain. It is a context so that a stream can follow it without a goroutine.
+	Lifetime context.Context
+	Drain    context.CancelFunc
+	// StreamLifetime ends with EndStreams or Drain. It bounds the calls that never finish by themselves.
+	StreamLifetime context.Context
+	EndStreams     context.CancelFunc
+	// Started is closed when the member is ready, drains or finds no leader.
+	Started chan struct{}
+
+	cfg               Config
+	quorum            quorumMonitor
+	ready             chan struct{}
+	readyWaiters      atomic.Int64
+	isReady, stopping atomic.Bool
+	defragments       atomic.Int64
+	healthMu          sync.Mutex // makes the last update of Health the current one
+}
+
+// New returns the state of a starting member. The caller runs MonitorQuorum.
+func New(cfg Config) *State {
+	s := &State{cfg: cfg, Health: health.NewServer(), Started: make(chan struct{}), ready: make(chan struct{})}
+	s.Lifetime, s.Drain = context.WithCancel(context.Background())
+	s.StreamLifetime, s.EndStreams = context.WithCancel(s.Lifetime)
+	s.refreshHealth()
+	return s
+}
+
+// SetReady releases the calls that wait in AwaitReady.
+func (s *State) SetReady() {
+	if !s.isReady.Swap(true) {
+		s.refreshHealth()
+		close(s.ready)
+	}
+}
+
+// Ready reports whether SetReady was called.
+func (s *State) Ready() bool { return s.isReady.Load() }
+
+// SetStopping makes Health report NOT_SERVING for good.
+func (s *State) SetStopping() {
+	s.stopping.Store(true)
+	s.Health.Shutdown()
+}
+
+// Stopping reports whether SetStopping was called.
+func (s *State) Stopping() bool { return s.stopping.Load() }
+
+// Draining reports whether Drain was called.
+func (s *State) Draining() bool { return s.Lifetime.Err() != nil }
+
+// AwaitReady waits until the member is ready. It fails if too many calls wait or the member drains.
+func (s *State) AwaitReady(ctx context.Context) error {
+	if !s.Ready() {
+		defer s.readyWaiters.Add(-1)
+		if s.readyWaiters.Add(1) > readyWaitersMax {
+			return rpcerr.ErrNotReady
+		}
+		select {
+		case <-s.ready:
+		case <-s.Lifetime.Done():
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	if s.Draining() {
+		return rpcerr.ErrDraining
+	}
+	return nil
+}
+
+// AddDefragments changes and returns the number of defragmentations during which Health reports NOT_SERVING.
+func (s *State) AddDefragments(change int64) int64 {
+	defer s.refreshHealth()
+	return s.defragments.Add(change)
+}
+
+func (s *State) refreshHealth() {
+	s.healthMu.Lock()
+	defer s.healthMu.Unlock()
+	now := healthpb.HealthCheckResponse_NOT_SERVING
+	if s.Ready() && s.defragments.Load() == 0 && !s.quorum.lost.Load() &&
+		(!s.cfg.HideLearner || !s.cfg.Raft.Status().Learner) {
+		now = healthpb.HealthCheckResponse_SERVING
+	}
+	s.Health.SetServingStatus("", now)
+}

@@ -1,0 +1,114 @@
+package telemetry
+
+import (
+	"context"
+	"time"
+)
+
+// Phase is a part of a request's time, for the line about slow requests.
+type Phase int
+
+// The phases of a request, in their order. A request has the time 0 in those that it does not pass.
+const (
+	// PhaseQueue is the wait until the member serves it: for the member to be ready, and for the check of the quota.
+	PhaseQueue Phase = iota
+	// PhaseReadIndex is the question to the quorum which index a linearizable read must see.
+	PhaseReadIndex
+	// PhaseApplyWait is the wait until that index is applied or, for a write, until its entry is committed and applied.
+	PhaseApplyWait
+	// PhasePermission is the check of a write's caller, and the hashing of a new password.
+	PhasePermission
+	// PhaseRead is the execution of a read, with the wait for space when its response is large.
+	PhaseRead
+	// PhaseSend is the encoding of the response and handing it to the connection.
+	PhaseSend
+	phaseCount
+)
+
+var phaseNames = [phaseCount]string{"queue", "read_index", "apply_wait", "permission", "read", "send"}
+
+// clockStart is what monotonic reads; only differences of it count.
+var clockStart = time.Now()
+
+// monotonic is a clock that costs half of time.Now.
+func monotonic() time.Duration { return time.Since(clockStart) }
+
+// Call is one request in its handler: the context that the handler gets, which also knows how the time was spent. It is
+// part of the allocation that holds the request, so that it costs the hot path none.
+type Call struct {
+	context.Context
+	began, last time.Duration
+	spent       [phaseCount]time.Duration
+	// rested is the time that is no phase's.
+	rested time.Duration
+	// User is the caller, once the guard has identified it.
+	User string
+}
+
+// Begin starts the clock.
+func (c *Call) Begin(ctx context.Context) {
+	c.Context, c.began = ctx, monotonic()
+	c.last = c.began
+}
+
+// Lap counts the time since the last lap as spent in a phase, and returns it.
+func (c *Call) Lap(p Phase) time.Duration {
+	now := monotonic()
+	took := now - c.last
+	c.spent[p] += took
+	c.last = now
+	return took
+}
+
+// Rest counts the time since the last lap as the client's: it waits for other clients, which makes no request slow.
+func (c *Call) Rest() {
+	now := monotonic()
+	c.rested += now - c.last
+	c.last = now
+}
+
+// Outlive makes a call for a part of this one that goes on when the client leaves. The caller passes it to Join.
+func (c *Call) Outlive() *Call {
+	part := new(Call)
+	part.Begin(context.WithoutCancel(c.Context))
+	return part
+}
+
+// Join adds the times of a part.
+func (c *Call) Join(part *Call) {
+	for p, spent := range part.spent {
+		c.spent[p] += spent
+	}
+	c.last = part.last
+}
+
+// Took is the time from the beginning to the last lap.
+func (c *Call) Took() time.Duration { return c.last - c.began }
+
+// CallOf returns the call whose context this is. What is no call of a client's gets one whose times nobody reads.
+func CallOf(ctx context.Context) *Call {
+	if c, ok := ctx.(*Call); ok {
+		return c
+	}
+	c := new(Call)
+	c.Begin(ctx)
+	return c
+}
+
+// Active is Took without the time spent waiting for other clients.
+func (c *Call) Active() time.Duration { return c.Took() - c.rested }
+
+// Spent returns the time spent in a phase.
+func (c *Call) Spent(p Phase) time.Duration { return c.spent[p] }
+
+// End attributes the remaining time of a unary call.
+func (c *Call) End(err error) {
+	switch {
+	case c.last > c.began:
+		c.Lap(PhaseSend)
+	case err != nil:
+		c.Lap(PhaseQueue) // refused before it reached an actor
+	default:
+		c.Lap(PhaseRead) // its handler has no phases
+	}
+}

@@ -1,0 +1,172 @@
+package telemetry
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/rs/zerolog"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"troupe/gateway/internal/rpcerr"
+)
+
+const (
+	// clientVersionsMax bounds the values of the label client_api_version, which clients choose.
+	clientVersionsMax = 64
+	// clientVersionBytesMax bounds one such value.
+	clientVersionBytesMax = 64
+	// slowLinesPerSecondMax bounds the log lines about slow requests; when everything is slow, more would not help.
+	slowLinesPerSecondMax = 10
+	// panicLinesPerSecondMax bounds the log lines, with stack, about handlers that panicked: a client that has found a
+	// way to make one panic can do so as fast as it likes. The metric counts them all.
+	panicLinesPerSecondMax = 1
+	versionUnknown         = "unknown"
+)
+
+// Config configures a Recorder.
+type Config struct {
+	Registry prometheus.Registerer
+	Log      zerolog.Logger
+	// Requests is created and registered if it is nil.
+	Requests *RequestTimes
+	// Extensive adds grpc_server_handling_seconds.
+	Extensive bool
+}
+
+// Recorder keeps the metrics and logs of all calls.
+type Recorder struct {
+	Requests *RequestTimes
+	// SentBytes and ReceivedBytes count encoded messages.
+	SentBytes, ReceivedBytes prometheus.Counter
+	// StreamFailures has the labels direction and API.
+	StreamFailures *prometheus.CounterVec
+
+	rpc            *rpcMetrics
+	ranges         *prometheus.HistogramVec
+	rangeChildren  children[prometheus.Observer]
+	clients        *prometheus.CounterVec
+	clientChildren children[prometheus.Counter]
+	versions       sync.Map // the client versions that have a label value
+	versionCount   atomic.Int64
+
+	log                      zerolog.Logger
+	slow, suppressed, panics prometheus.Counter
+	// These are not passed to Logger.Sample, which would replace the sampler that implements the log level.
+	slowLines, panicLines zerolog.BurstSampler
+	leftOut               atomic.Int64 // lines suppressed since the last one
+}
+
+// New registers the metrics.
+func New(cfg Config) *Recorder {
+	if cfg.Requests == nil {
+		cfg.Requests, _ = NewRequestTimes(nil)
+		cfg.Registry.MustRegister(cfg.Requests.all)
+	}
+	f := factory{promauto.With(cfg.Registry)}
+	return &Recorder{
+		Requests: cfg.Requests, rpc: newRPCMetrics(f, cfg.Extensive), log: cfg.Log,
+		slowLines:  zerolog.BurstSampler{Burst: slowLinesPerSecondMax, Period: time.Second},
+		panicLines: zerolog.BurstSampler{Burst: panicLinesPerSecondMax, Period: time.Second},
+		SentBytes: f.counter("etcd_network_client_grpc_sent_bytes_total",
+			"The total number of bytes sent to grpc clients."),
+		ReceivedBytes: f.counter("etcd_network_client_grpc_received_bytes_total",
+			"The total number of bytes received from grpc clients."),
+		clients: f.counters("etcd_server_client_requests_total",
+			"The total number of client requests per client version.", "type", "client_api_version"),
+		StreamFailures: f.counters("etcd_network_server_stream_failures_total",
+			"The total number of stream failures from the local server.", "Type", "API"),
+		slow: f.counter("troupe_gateway_slow_requests_total",
+			"Requests that took longer than --warning-unary-request-duration."),
+		suppressed: f.counter("troupe_gateway_slow_lines_suppressed_total",
+			"Lines about slow requests that were left out of the log because there were too many."),
+		panics: f.counter("troupe_gateway_panics_total", "Requests whose handler panicked."),
+		ranges: f.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "etcd_server_range_duration_seconds", Help: "The latency distributions of txn.Range",
+			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 20)}, []string{"success"}),
+	}
+}
+
+type factory struct{ promauto.Factory }
+
+func (f factory) counter(name, help string) prometheus.Counter {
+	return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+}
+
+func (f factory) counters(name, help string, labels ...string) *prometheus.CounterVec {
+	return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+}
+
+// children caches the series of a metric with up to two labels, because Prometheus locks for each lookup. A series
+// appears at its first use, as in etcd.
+type children[T any] struct{ known sync.Map }
+
+func (c *children[T]) get(create func(...string) T, labels ...string) T {
+	var key [2]string
+	copy(key[:], labels)
+	child, ok := c.known.Load(key)
+	if !ok {
+		child, _ = c.known.LoadOrStore(key, create(slices.Clone(labels)...))
+	}
+	return child.(T)
+}
+
+// ObserveRead records a read of kind "Range" or "ReadonlyTxn", including its wait for the quorum.
+func (m *Recorder) ObserveRead(kind string, took time.Duration, err error) {
+	m.Requests.observe(kind, took, err == nil)
+}
+
+// ObserveRange records the execution of one range.
+func (m *Recorder) ObserveRange(took time.Duration, err error) {
+	m.rangeChildren.get(m.ranges.WithLabelValues, strconv.FormatBool(err == nil)).Observe(took.Seconds())
+}
+
+// CountClient counts a call of kind "unary" or "stream" by its client's version. Versions beyond the limits count as
+// unknown. One that is not UTF-8, which no label could carry, fails with ErrInvalidClientVersion.
+func (m *Recorder) CountClient(ctx context.Context, kind string) error {
+	version := versionUnknown
+	if values := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey); len(values) > 0 {
+		version = values[0]
+	}
+	switch _, known := m.versions.Load(version); {
+	case known:
+	case !utf8.ValidString(version):
+		return rpcerr.ErrInvalidClientVersion
+	case len(version) > clientVersionBytesMax || m.versionCount.Load() >= clientVersionsMax:
+		version = versionUnknown
+	default:
+		if _, raced := m.versions.LoadOrStore(version, true); !raced {
+			m.versionCount.Add(1)
+		}
+	}
+	m.clientChildren.get(m.clients.WithLabelValues, kind, version).Inc()
+	return nil
+}
+
+// Recover is deferred to turn a handler's panic into its error. Handlers own no state that could be left half-changed.
+func (m *Recorder) Recover(method string, err *error) {
+	if reason := recover(); reason != nil {
+		*err = m.Panicked(method, fmt.Sprint(reason))
+	}
+}
+
+// Panicked logs a recovered panic with its stack and returns the status for the client.
+func (m *Recorder) Panicked(method, reason string) error {
+	m.panics.Inc()
+	if m.panicLines.Sample(zerolog.ErrorLevel) {
+		m.log.Error().Str("method", method).Str("reason", reason).Bytes("stack", debug.Stack()).
+			Msg("request handler panicked")
+	}
+	return status.Error(codes.Internal, "etcdserver: internal error")
+}

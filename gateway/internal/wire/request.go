@@ -1,0 +1,66 @@
+package wire
+
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
+)
+
+// requestBytesFree is the size up to which a request needs no reservation: it costs less than its call.
+const requestBytesFree = 4 << 10
+
+// Request is a message with its reservation, which lasts from before it is decoded until it is answered. Incomplete
+// messages are bounded by gRPC's flow control and the call limits.
+type Request struct {
+	Into      protobuf.Message
+	Session   *admission.Session
+	Kind      admission.Kind
+	TxnOpsMax int
+
+	reservation       admission.Reservation
+	refused, received bool
+}
+
+// Receive reads the message of a call. It fails with ErrTooManyCalls, or as the stream does. The caller calls Release
+// in any case, when the call is over.
+func (in *Request) Receive(stream grpc.ServerStream) error {
+	if err := stream.RecvMsg(in); err != nil {
+		return err
+	}
+	if in.refused {
+		return rpcerr.ErrTooManyCalls
+	}
+	return nil
+}
+
+// decode decodes the request, or notes that it is refused.
+func (in *Request) decode(data mem.BufferSlice) error {
+	if in.received {
+		return nil // grpc-go decodes a surplus message into the same value, and then fails the call
+	}
+	in.received = true
+	if size := data.Len(); size > requestBytesFree && !in.reserve(in.Kind, int64(size)) {
+		return nil
+	}
+	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buffer.Free()
+	if txn, ok := in.Into.(*pb.TxnRequest); ok {
+		return in.decodeTxn(buffer.ReadOnlyData(), txn)
+	}
+	return protobuf.Unmarshal(buffer.ReadOnlyData(), in.Into)
+}
+
+// reserve replaces the reservation, or notes that the request is refused.
+func (in *Request) reserve(kind admission.Kind, bytes int64) bool {
+	in.Release()
+	in.reservation = in.Session.Reservation(kind)
+	in.refused = !in.reservation.Admit(bytes)
+	return !in.refused
+}
+
+// Release releases the reservation.
+func (in *Request) Release() { in.reservation.Release() }
