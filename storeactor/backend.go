@@ -54,11 +54,12 @@ type backend struct {
 	hashJobs []hashJob     // have their handle, wait for the worker
 	hashing  bool          // the worker runs
 
-	snapshots    []waitingSnapshot // wait for a commit
-	snapshotJobs []*snapshotJob    // have their handle, wait for the worker
-	snapshotting bool              // the worker runs
-	open         atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
-	openForPeers atomic.Int64      // snapshots that take a slot among peerSnapshotsMax
+	snapshots     []waitingSnapshot // wait for a commit
+	snapshotJobs  []*snapshotJob    // hold a transaction and have not been copied
+	snapshotting  bool              // the worker runs
+	snapshotTimer bool              // a snapshotsDue is on its way
+	open          atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
+	openForPeers  atomic.Int64      // snapshots that take a slot among peerSnapshotsMax
 
 	copying *defragmentation  // nil when none is under way
 	callers []*defragmentFile // wait for the next one
@@ -159,6 +160,8 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			b.deletionTimer = false
 		case hashDone:
 			b.hashing = false
+		case snapshotsDue:
+			b.snapshotTimer = false
 		case snapshotDone:
 			b.snapshotting = false
 		case *roundCopied:
@@ -208,9 +211,7 @@ func (b *backend) Stop() {
 	b.abandon.Store(true)
 	b.failSnapshots(actors.ErrStopped)
 	for _, j := range b.snapshotJobs {
-		j.view.Release()
-		j.leave()
-		j.request.fail(actors.ErrStopped)
+		j.finish(actors.ErrStopped)
 	}
 	if b.copying != nil {
 		b.callers = append(b.copying.callers, b.callers...)
@@ -264,7 +265,7 @@ func (b *backend) ask(index proto.Index) {
 	})
 }
 
-// tellSelf brings an answer into the backend's own mailbox. It cannot be full: the backend has two questions and five
+// tellSelf brings an answer into the backend's own mailbox. It cannot be full: the backend has two questions and six
 // timers out at most, and each worker one report.
 func tellSelf(ref actors.Ref[backendMessage], m backendMessage) {
 	err := ref.Tell(actors.Control, m)

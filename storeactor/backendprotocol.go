@@ -40,6 +40,9 @@ type hashDone struct{}
 // snapshotDone says that the snapshot worker has ended; it has answered already.
 type snapshotDone struct{}
 
+// snapshotsDue is the timer that checks the readers of streamed snapshots.
+type snapshotsDue struct{}
+
 // diskFullDue is the timer of the next try of a commit that found the disk full.
 type diskFullDue struct{}
 
@@ -60,6 +63,7 @@ func (checkpointDue) backendMessage()    {}
 func (deletionDue) backendMessage()      {}
 func (hashDone) backendMessage()         {}
 func (snapshotDone) backendMessage()     {}
+func (snapshotsDue) backendMessage()     {}
 func (*roundCopied) backendMessage()     {}
 func (diskFullDue) backendMessage()      {}
 func (viewsDue) backendMessage()         {}

@@ -364,6 +364,12 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	return c.snapshot(ctx, &snapshotFile{})
 }
 
+// StreamSnapshot is like Snapshot, but returns without copying the database. A copy is made in the background only if
+// the caller reads slowly, and its errors are returned by ReadAt. The result is not meant for Inspect.
+func (c *Client) StreamSnapshot(ctx context.Context) (*Snapshot, error) {
+	return c.snapshot(ctx, &snapshotFile{streamed: true})
+}
+
 func (c *Client) snapshot(ctx context.Context, m *snapshotFile) (*Snapshot, error) {
 	m.reply = actors.NewReply[*Snapshot]()
 	if err := c.ref.Tell(actors.Normal, m); err != nil {

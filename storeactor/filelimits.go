@@ -61,12 +61,16 @@ const (
 	defragmentationsWaitingMax = 64
 
 	// SnapshotsOpenMax bounds the snapshots that wait, are being made, or are being downloaded: each may take as much disk
-	// as the database. One is made at a time.
+	// as the database. One is copied at a time.
 	SnapshotsOpenMax = 4
 	// peerSnapshotsMax bounds the snapshots for followers in the same way: one for each follower in a cluster of five.
 	peerSnapshotsMax = 4
 	// snapshotBatchBytes is how much of a snapshot is copied between two rests.
 	snapshotBatchBytes = 8 << 20
+	// A streamed snapshot is copied to a file once its reader is snapshotGrace behind snapshotRateMin bytes per second.
+	// For a faster reader, a copy to a busy disk would not end the transaction much sooner.
+	snapshotRateMin = 32 << 20
+	snapshotGrace   = time.Second
 
 	// diskFullRetryMin and diskFullRetryMax bound the pause after which a commit that found the disk full is tried again;
 	// it doubles. A failed commit makes bbolt read all its pages, so trying costs something.
@@ -90,6 +94,6 @@ const (
 	// backendTurnMessagesMax and backendTurnBytesMax bound one turn, so that control messages are not kept waiting.
 	backendTurnMessagesMax = 4_096
 	backendTurnBytesMax    = 16 << 20
-	// backendControlMax bounds the control lane: two answers of the log, five timers and one report of each worker.
+	// backendControlMax bounds the control lane: two answers of the log, six timers and one report of each worker.
 	backendControlMax = 1_024
 )

@@ -214,15 +214,12 @@ func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 	work, held := holdJob(1)
 	s := newBoltStore(t, Config{Work: work})
 	s.do(putOf("old", 1))
-	copied := make(chan *PeerSnapshot, 1)
-	go func() {
-		snapshot, _ := s.PeerSnapshot(s.ctx)
-		copied <- snapshot
-	}()
-	job := receive(t, held)
+	snapshot, err := s.PeerSnapshot(s.ctx)
+	noError(t, err)
+	job := receive(t, held) // it is copied because nobody reads it
 	s.install(newLeader(t).snapshotFor(s))
 	job()
-	if in := s.save(receive(t, copied)); in.Index != 1 {
+	if in := s.save(snapshot); in.Index != 1 {
 		t.Errorf("the copy is at index %d", in.Index)
 	}
 }

@@ -84,12 +84,10 @@ func (v *modelView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value
 	return nil
 }
 
-// Size implements dbfile.Copyable.
-func (v *modelView) Size() int64 { return int64(len(v.commit.image())) }
-
-// WriteTo implements dbfile.Copyable: the model's file is a text with all records.
-func (v *modelView) WriteTo(w io.Writer) (int64, error) {
-	return v.Copy(w, bytes.NewReader(v.commit.image()).WriteTo)
+// Image implements dbfile.Copyable. The model's file is a text with all records.
+func (v *modelView) Image() (*io.SectionReader, error) {
+	image := v.commit.image()
+	return v.Guard(bytes.NewReader(image), int64(len(image))), nil
 }
 
 // image is what the model has instead of the bytes of a file.

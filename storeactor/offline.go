@@ -38,7 +38,9 @@ func InspectDatabase(path string) (DatabaseInfo, error) {
 
 // Inspect runs the checks of InspectDatabase on the copy. It must not run concurrently with Close.
 func (s *Snapshot) Inspect() (DatabaseInfo, error) {
+	s.mu.RLock()
 	f, ok := s.scratch.(interface{ Fd() uintptr })
+	s.mu.RUnlock()
 	if !ok {
 		return DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
 	}

@@ -2,13 +2,14 @@ package storeactor
 
 import (
 	"context"
+	"errors"
 	"io"
 )
 
-// PeerSnapshot is a copy of the database for a follower: raw bbolt pages, without the checksum that ends a backup. It
-// is read from an unlinked temporary file, so a slow follower costs disk space and nothing else. The caller closes it.
+// PeerSnapshot is the database for a follower: raw bbolt pages, without the checksum that ends a backup. The caller
+// closes it.
 type PeerSnapshot struct {
-	// Info was read in the transaction that was copied.
+	// Info was read in the transaction that is sent.
 	Info SnapshotInfo
 	// Size is the length in bytes.
 	Size int64
@@ -17,16 +18,23 @@ type PeerSnapshot struct {
 	copied *Snapshot
 }
 
-// Read implements io.Reader.
-func (s *PeerSnapshot) Read(b []byte) (int, error) { return s.reader.Read(b) }
+// Read implements io.Reader. It releases the snapshot at the end, so that nothing is held while the follower checks
+// it.
+func (s *PeerSnapshot) Read(b []byte) (int, error) {
+	n, err := s.reader.Read(b)
+	if errors.Is(err, io.EOF) {
+		_ = s.Close() // everything has been read
+	}
+	return n, err
+}
 
-// Close releases the disk space and the slot. It may be called more than once, and during a Read.
+// Close releases the snapshot and its slot. It may be called more than once, and during a Read.
 func (s *PeerSnapshot) Close() error { return s.copied.Close() }
 
-// PeerSnapshot copies the database once it holds everything published before the call. Four may be open at a time,
-// regardless of clients' backups. The context covers the copying, not the reading. Errors are those of Snapshot.
+// PeerSnapshot is StreamSnapshot for a follower. Four may be open at a time, regardless of clients' backups. The
+// context does not cover the reading.
 func (c *Client) PeerSnapshot(ctx context.Context) (*PeerSnapshot, error) {
-	s, err := c.snapshot(ctx, &snapshotFile{forPeer: true})
+	s, err := c.snapshot(ctx, &snapshotFile{forPeer: true, streamed: true})
 	if err != nil {
 		return nil, err
 	}

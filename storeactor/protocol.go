@@ -132,6 +132,8 @@ type snapshotFile struct {
 	reply actors.Reply[*Snapshot]
 	// forPeer marks a snapshot for a follower, as opposed to a backup.
 	forPeer bool
+	// streamed asks for the snapshot before it is copied.
+	streamed bool
 	// began is when it was admitted.
 	began time.Time
 	// claim is who has the right to the answer: claimOpen, claimAnswered or claimAbandoned.

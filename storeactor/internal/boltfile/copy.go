@@ -24,7 +24,8 @@ const (
 // generation is one of the successive databases under the path of a File. Once replaced, it is closed with its last
 // view.
 type generation struct {
-	db *bbolt.DB
+	db   *bbolt.DB
+	file *os.File // owned by db
 
 	mu    sync.Mutex
 	views int
@@ -49,14 +50,14 @@ func (g *generation) leave() {
 
 // retire closes the database as soon as no view is left, in a goroutine: unmapping a large mapping takes
 // milliseconds, and the last view may be released in an actor's turn.
-func (g *generation) retire(closing *sync.WaitGroup) {
+func (g *generation) retire(closing *sync.WaitGroup, r *reclaimer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	closing.Add(1)
 	g.retired = func() {
 		go func() {
 			defer closing.Done()
-			_ = g.db.Close()
+			_ = r.release(g.file, g.db.Close)
 		}()
 	}
 	g.end()
@@ -106,7 +107,7 @@ func (c *replacement) Flush() error {
 
 // Discard implements dbfile.FileCopy.
 func (c *replacement) Discard() error {
-	return errors.Join(c.Close(), os.Remove(c.path))
+	return errors.Join(os.Remove(c.path), c.of.reclaimer.release(c.generation.file, c.Close))
 }
 
 // Become implements dbfile.FileCopy. The rename is atomic, so a crash leaves either the old database or the new one.
@@ -147,7 +148,7 @@ func (f *File) replace(copied *File) {
 	old := f.generation
 	f.generation, f.address = copied.generation, copied.address
 	f.sizes.Store(copied.sizes.Load())
-	old.retire(&f.closing)
+	old.retire(&f.closing, &f.reclaimer)
 }
 
 func (f *File) atCopyStep(step dbfile.CopyStep) error {
@@ -166,18 +167,21 @@ func (f *File) Scratch() (dbfile.Scratch, error) {
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &scratch{File: file, noSync: f.options.NoSync}, nil
+	return &scratch{File: file, of: f}, nil
 }
 
 // scratch is an unlinked file. It implements dbfile.Scratch.
 type scratch struct {
 	*os.File
-	noSync bool
+	of *File
 }
+
+// Close implements dbfile.Scratch.
+func (s *scratch) Close() error { return s.of.reclaimer.release(s.File, s.File.Close) }
 
 // Flush implements dbfile.Scratch.
 func (s *scratch) Flush() error {
-	if s.noSync {
+	if s.of.options.NoSync {
 		return nil
 	}
 	return syncData(s.File)

@@ -4,8 +4,9 @@
 //   - Validation. bbolt trusts its pages and crashes on a damaged one, so they are checked before a database is opened
 //     (header.go, pages.go).
 //   - Shared, revocable read transactions, so that a stalled reader cannot pin pages or block a remap (view.go).
+//     A snapshot reads one as a complete file (image.go).
 //   - Online replacement. A defragmented copy or a received snapshot is renamed over the database while open views
-//     finish on the old one (copy.go, install.go).
+//     finish on the old one (copy.go, install.go), whose disk space is then freed gradually (reclaim.go).
 //
 // Open opens a member's database. Inspect and Rewrite work on files that no member has open.
 package boltfile

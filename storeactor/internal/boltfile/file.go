@@ -64,6 +64,7 @@ type File struct {
 	path       string
 	address    int64 // bytes of address space reserved at open; grows only by a commit that maps again
 	sizes      atomic.Pointer[dbfile.FileSizes]
+	reclaimer  reclaimer
 	closing    sync.WaitGroup // databases that were replaced and whose views are not all released
 }
 
@@ -131,6 +132,11 @@ func openUnchecked(path string, options Options) (*File, error) {
 	if options.ArrayFreelist {
 		freelist = bbolt.FreelistArrayType
 	}
+	openFile := options.OpenFile
+	if openFile == nil {
+		openFile = os.OpenFile
+	}
+	var file *os.File
 	db, err := openBolt(path, &bbolt.Options{
 		Timeout:         options.lockWait(),
 		NoFreelistSync:  true,
@@ -139,13 +145,17 @@ func openUnchecked(path string, options Options) (*File, error) {
 		InitialMmapSize: int(address),
 		MmapFlags:       mmapFlags,
 		NoSync:          options.NoSync,
-		OpenFile:        options.OpenFile,
+		OpenFile: func(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
+			file, err = openFile(path, flags, mode)
+			return file, err
+		},
 	})
 	if err != nil {
 		return nil, describeOpenError(path, err)
 	}
 	f := &File{
-		txs: dbfile.NewTracker(), generation: &generation{db: db}, options: options, path: path, address: address,
+		txs: dbfile.NewTracker(), generation: &generation{db: db, file: file},
+		options: options, path: path, address: address,
 	}
 	if err := f.createBuckets(); err != nil {
 		_ = db.Close()
@@ -270,6 +280,7 @@ func (f *File) Close() error {
 	}
 	f.CutOff()
 	f.closing.Wait()
+	f.reclaimer.stop()
 	return last.db.Close()
 }
 

@@ -35,7 +35,7 @@ func Inspect(f *os.File, read func(view dbfile.FileView, tornHeader bool) error)
 	if err != nil {
 		return describeOpenError(f.Name(), err)
 	}
-	file := &File{txs: dbfile.NewTracker(), generation: &generation{db: db}, path: f.Name()}
+	file := &File{txs: dbfile.NewTracker(), generation: &generation{db: db, file: f}, path: f.Name()}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	if err := db.View(checkBuckets); err != nil {
 		return err

@@ -1,8 +1,11 @@
 package boltfile
 
 import (
+	"fmt"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // mmapFlags asks the kernel to read the file ahead when it is mapped: a start walks all of it anyway, and bbolt
@@ -20,3 +23,28 @@ func mapForReading(f *os.File, size int64) (data []byte, unmap func()) {
 
 // syncData syncs the data of a file without its timestamps.
 func syncData(file *os.File) error { return syscall.Fdatasync(int(file.Fd())) }
+
+// isLastReference reports whether a file has no name left and nobody else has it open or mapped. The kernel grants a
+// write lease only to the sole user. Network and overlay file systems do not know all users, so only ext4 and XFS
+// are trusted.
+func isLastReference(f *os.File) bool {
+	var stat unix.Stat_t
+	var fs unix.Statfs_t
+	if unix.Fstat(int(f.Fd()), &stat) != nil || stat.Nlink != 0 || unix.Fstatfs(int(f.Fd()), &fs) != nil {
+		return false
+	}
+	if fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
+		return false
+	}
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}
+
+// reopen opens a file again, even if it is unlinked. Unlike a duplicate, the result shares nothing with f, so
+// isLastReference sees the duplicates and mappings of f.
+func reopen(f *os.File) (*os.File, error) {
+	return os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_RDWR, 0)
+}

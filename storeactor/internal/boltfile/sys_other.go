@@ -2,7 +2,10 @@
 
 package boltfile
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
 // mmapFlags is zero where the kernel has no read-ahead for mappings.
 const mmapFlags = 0
@@ -12,3 +15,9 @@ func mapForReading(*os.File, int64) (data []byte, unmap func()) { return nil, fu
 
 // syncData syncs the data of a file.
 func syncData(file *os.File) error { return file.Sync() }
+
+// isLastReference is false where the kernel cannot tell whether somebody else has a file open.
+func isLastReference(*os.File) bool { return false }
+
+// reopen is not needed without isLastReference.
+func reopen(*os.File) (*os.File, error) { return nil, errors.ErrUnsupported }

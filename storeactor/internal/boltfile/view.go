@@ -3,7 +3,7 @@ package boltfile
 import (
 	"bytes"
 	"fmt"
-	"io"
+	"os"
 
 	"go.etcd.io/bbolt"
 
@@ -19,7 +19,7 @@ const scanGateRecords = 256
 type view struct {
 	dbfile.Gate
 	tx      *bbolt.Tx
-	size    int64
+	file    *os.File
 	buckets map[proto.Bucket]*bbolt.Bucket // filled at open, only read afterwards
 }
 
@@ -33,7 +33,7 @@ func (f *File) View() (dbfile.FileView, error) {
 			return fmt.Errorf("begin a read transaction on %s: %w", f.path, err)
 		}
 		g.enter()
-		v.size = v.tx.Size()
+		v.file = g.file
 		for _, name := range dbfile.Buckets {
 			v.buckets[name] = v.tx.Bucket([]byte(name))
 		}
@@ -114,9 +114,3 @@ func (v *view) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []by
 	}
 	return nil
 }
-
-// Size implements dbfile.Copyable.
-func (v *view) Size() int64 { return v.size }
-
-// WriteTo implements dbfile.Copyable.
-func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Copy(w, v.tx.WriteTo) }

@@ -79,12 +79,10 @@ type Revocable interface {
 	Ended() bool
 }
 
-// Copyable is a view that can be written out as a complete database file.
+// Copyable is a view that can be read as a complete database file.
 type Copyable interface {
-	// Size returns the number of bytes that WriteTo writes.
-	Size() int64
-	// WriteTo writes the database. It returns ErrViewCutOff if the view is revoked meanwhile.
-	WriteTo(w io.Writer) (int64, error)
+	// Image returns the bytes of that file. Reads return ErrViewCutOff once the view has ended.
+	Image() (*io.SectionReader, error)
 }
 
 // FileWrite is the write transaction. It belongs to one goroutine and ends with Commit or Rollback.

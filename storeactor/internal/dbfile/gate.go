@@ -1,7 +1,6 @@
 package dbfile
 
 import (
-	"cmp"
 	"io"
 	"sync/atomic"
 
@@ -93,33 +92,20 @@ func (g *Gate) closeOnce() {
 	}
 }
 
-// Copy runs a long copy to w as one call through the gate, and interrupts it when the view is revoked.
-func (g *Gate) Copy(w io.Writer, writeTo func(io.Writer) (int64, error)) (int64, error) {
-	if !g.Enter() {
+// Guard returns a reader of the first size bytes of r, each of whose reads is a call through the gate.
+func (g *Gate) Guard(r io.ReaderAt, size int64) *io.SectionReader {
+	return io.NewSectionReader(gatedReader{g, r}, 0, size)
+}
+
+type gatedReader struct {
+	gate *Gate
+	from io.ReaderAt
+}
+
+func (r gatedReader) ReadAt(b []byte, offset int64) (int, error) {
+	if !r.gate.Enter() {
 		return 0, ErrViewCutOff
 	}
-	defer g.Leave()
-	gated := &gatedWriter{gate: g, to: w}
-	n, err := writeTo(gated)
-	return n, cmp.Or(gated.err, err)
-}
-
-// gatedWriter fails once its view has ended. It keeps the first error, because bbolt passes some on only as text.
-type gatedWriter struct {
-	gate *Gate
-	to   io.Writer
-	err  error
-}
-
-// Write implements io.Writer.
-func (w *gatedWriter) Write(b []byte) (n int, err error) {
-	if w.gate.Ended() {
-		err = ErrViewCutOff
-	} else {
-		n, err = w.to.Write(b)
-	}
-	if err != nil && w.err == nil {
-		w.err = err
-	}
-	return n, err
+	defer r.gate.Leave()
+	return r.from.ReadAt(b, offset)
 }

@@ -1,0 +1,92 @@
+package boltfile
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// largeFile returns a database that is large enough to be freed in steps.
+func largeFile(t *testing.T) *File {
+	f := openTestFile(t, Options{NoSync: true})
+	putRecords(t, f.Begin, 10)
+	noError(t, os.Truncate(f.path, 2*reclaimStepBytes+1))
+	return f
+}
+
+func replaceAndReclaim(t *testing.T, f *File) {
+	copied, err := f.Copy()
+	noError(t, err)
+	_, err = copied.Become()
+	noError(t, err)
+	f.closing.Wait()
+	f.reclaimer.running.Wait()
+}
+
+func TestReclaim_LeavesWhatOthersHold(t *testing.T) {
+	type reader func() ([]byte, error)
+	for name, hold := range map[string]func(*testing.T, string) reader{
+		"hard link": func(t *testing.T, path string) reader {
+			noError(t, os.Link(path, path+".link"))
+			return func() ([]byte, error) { return os.ReadFile(path + ".link") }
+		},
+		"descriptor": func(t *testing.T, path string) reader {
+			f, err := os.Open(path)
+			noError(t, err)
+			t.Cleanup(func() { f.Close() })
+			return func() ([]byte, error) { return io.ReadAll(f) }
+		},
+		"mapping": func(t *testing.T, path string) reader {
+			f, err := os.Open(path)
+			noError(t, err)
+			defer f.Close()
+			data, unmap := mapForReading(f, 2*reclaimStepBytes+1)
+			t.Cleanup(unmap)
+			return func() ([]byte, error) { return data, nil }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := largeFile(t)
+			want, err := os.ReadFile(f.path)
+			noError(t, err)
+			read := hold(t, f.path)
+			replaceAndReclaim(t, f)
+			if got, err := read(); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("the old database has changed: %d of %d bytes, %v", len(got), len(want), err)
+			}
+		})
+	}
+}
+
+func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
+	f := largeFile(t)
+	temporary, err := f.Scratch()
+	noError(t, err)
+	if !isLastReference(temporary.(*scratch).File) {
+		noError(t, temporary.Close())
+		t.Skip("this file system cannot tell who uses a file")
+	}
+	check := func(name string, file *os.File, release func()) {
+		noError(t, file.Truncate(2*reclaimStepBytes+1))
+		// O_PATH observes the inode without opening the file.
+		observer, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", file.Fd()), unix.O_PATH, 0)
+		noError(t, err)
+		defer observer.Close()
+		release()
+		f.reclaimer.running.Wait()
+		info, err := observer.Stat()
+		noError(t, err)
+		if info.Size() != 0 {
+			t.Errorf("%s: %d bytes were left to the last close", name, info.Size())
+		}
+	}
+	check("scratch", temporary.(*scratch).File, func() { noError(t, temporary.Close()) })
+	copied, err := f.Copy()
+	noError(t, err)
+	check("discarded copy", copied.(*replacement).generation.file, func() { noError(t, copied.Discard()) })
+	check("replaced database", f.generation.file, func() { replaceAndReclaim(t, f) })
+}
