@@ -158,7 +158,7 @@ func TestBackendFull_CopiesThatDoNotFitChangeNothing(t *testing.T) {
 		free := freeBytes(t, disk)
 		_, err := m.Defragment(ctx, &pb.DefragmentRequest{})
 		isFull("a defragmentation", err)
-		isFull("a snapshot", downloadSnapshot(ctx, m))
+		isFull("a stalled snapshot", stalledDownload(ctx, t, s))
 		if left := snapFiles(t, s); len(left) > 0 {
 			t.Errorf("left beside the database: %v", left)
 		}
@@ -191,6 +191,26 @@ func writeOut(t *testing.T, s *harness.Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// stalledDownload stops reading a snapshot until the server has ended its transaction, which requires a copy.
+func stalledDownload(ctx context.Context, t *testing.T, s *harness.Server) error {
+	t.Helper()
+	stream, err := pb.NewMaintenanceClient(s.Conn(t)).Snapshot(ctx, &pb.SnapshotRequest{})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	harness.Eventually(t, time.Minute, "the snapshot's transaction ends", func() error {
+		_, body := harness.Page(t, s.URL+"/metrics")
+		if !strings.Contains(body, "\netcd_mvcc_db_open_read_transactions 1\n") {
+			return errors.New("it is still open")
+		}
+		return nil
+	})
+	for err == nil {
+		_, err = stream.Recv()
+	}
+	return err
 }
 
 // downloadSnapshot reads a snapshot to its end.
