@@ -167,29 +167,35 @@ func (f *File) Scratch() (dbfile.Scratch, error) {
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &scratch{File: file, of: f}, nil
+	return &scratch{file: file, of: f}, nil
 }
 
 // scratch is an unlinked file. It implements dbfile.Scratch.
 type scratch struct {
-	*os.File
-	of *File
+	file *os.File
+	of   *File
 }
 
+// ReadAt implements dbfile.Scratch.
+func (s *scratch) ReadAt(b []byte, offset int64) (int, error) { return s.file.ReadAt(b, offset) }
+
+// Fd returns the descriptor, so that the contents can be inspected.
+func (s *scratch) Fd() uintptr { return s.file.Fd() }
+
 // Close implements dbfile.Scratch.
-func (s *scratch) Close() error { return s.of.reclaimer.release(s.File, s.File.Close) }
+func (s *scratch) Close() error { return s.of.reclaimer.release(s.file, s.file.Close) }
 
 // Flush implements dbfile.Scratch.
 func (s *scratch) Flush() error {
 	if s.of.options.NoSync {
 		return nil
 	}
-	return syncData(s.File)
+	return syncData(s.file)
 }
 
 // Write implements dbfile.Scratch.
 func (s *scratch) Write(b []byte) (int, error) {
-	n, err := s.File.Write(b)
+	n, err := s.file.Write(b)
 	return n, describeWriteError(err)
 }
 

@@ -8,7 +8,7 @@ import (
 
 const (
 	// reclaimStepBytes is how much disk space is freed at a time: a few milliseconds of the disk.
-	reclaimStepBytes = 8 << 20
+	reclaimStepBytes = 4 << 20
 	// reclaimFilesMax bounds the files that hold disk space while they shrink. Further ones are freed at once.
 	reclaimFilesMax = 4
 )
@@ -56,8 +56,8 @@ func (r *reclaimer) start(f *os.File, size int64) bool {
 	return true
 }
 
-// shrink truncates a file in steps, using the disk half of the time. Each step is synced, or a journal would merge
-// them into one commit.
+// shrink truncates a file in steps, using the disk a quarter of the time. Each step is synced, or a journal would
+// merge them into one commit.
 func (r *reclaimer) shrink(f *os.File, size int64) {
 	for size > 0 && !r.isStopped() {
 		size = max(0, size-reclaimStepBytes)
@@ -65,7 +65,7 @@ func (r *reclaimer) shrink(f *os.File, size int64) {
 		if f.Truncate(size) != nil || f.Sync() != nil {
 			return
 		}
-		time.Sleep(min(time.Since(start), 100*time.Millisecond))
+		time.Sleep(min(3*time.Since(start), 100*time.Millisecond))
 	}
 }
 

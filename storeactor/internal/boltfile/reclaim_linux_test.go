@@ -66,7 +66,7 @@ func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
 	f := largeFile(t)
 	temporary, err := f.Scratch()
 	noError(t, err)
-	if !isLastReference(temporary.(*scratch).File) {
+	if !isLastReference(temporary.(*scratch).file) {
 		noError(t, temporary.Close())
 		t.Skip("this file system cannot tell who uses a file")
 	}
@@ -84,7 +84,7 @@ func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
 			t.Errorf("%s: %d bytes were left to the last close", name, info.Size())
 		}
 	}
-	check("scratch", temporary.(*scratch).File, func() { noError(t, temporary.Close()) })
+	check("scratch", temporary.(*scratch).file, func() { noError(t, temporary.Close()) })
 	copied, err := f.Copy()
 	noError(t, err)
 	check("discarded copy", copied.(*replacement).generation.file, func() { noError(t, copied.Discard()) })
