@@ -45,6 +45,8 @@ func (b *box[M]) send(at Lane, m M, quiet bool) error {
 func (b *box[M]) admit(at Lane, m M, size int64, forced bool) verdict {
 	l, rule := b.at(at), b.rule(at)
 	switch rule.mode {
+	case modeRing:
+		return rejected
 	case modeCoalesce:
 		if b.coalesce(l, rule, m) {
 			return admitted

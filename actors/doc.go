@@ -19,9 +19,10 @@
 //	Block     Offer waits, Tell says ErrFull            handlers that feed a worker
 //	Drop      nothing; the message is gone and counted  peer messages, which raft sends again
 //	Coalesce  merged into the waiting one of its key    renewals of a lease
-//	Resync    one marker in the place of many           a watcher's events, which can be read again
+//	Resync    one marker in the place of many           event batches, which can be read again
 //	Batch     as Reject; a turn takes all that waits    the log writer's group commit
 //	Lanes     two of the above, Control before Normal
+//	Follow    nothing; a slow cursor falls off its ring  watch streams; see RingSet
 //
 // Storage comes from a pool shared by all mailboxes of a message type and goes back when a lane is empty, so that
 // waking up allocates nothing and sleeping costs nothing. An idle actor costs about 700 bytes, the library's part,

@@ -156,7 +156,11 @@ func (b *box[M]) tally(k *KindStats, now int64) urgency {
 		u.fill, u.depth = b.only.tally(k.lane(Normal), &b.policy.lanes[0])
 	} else {
 		u.fill, u.depth = b.only.tally(k.lane(Control), &b.policy.lanes[0])
-		fill, depth := b.normal.tally(k.lane(Normal), &b.policy.lanes[1])
+		normal, reader := b.shownNormal()
+		k.Handled += reader.Passed
+		u.handled += reader.Passed
+		k.lane(Normal).Resynced += reader.Resyncs
+		fill, depth := normal.tally(k.lane(Normal), &b.policy.lanes[1])
 		u.fill, u.depth = max(u.fill, fill), u.depth+depth
 	}
 	if busySince = b.busySince; busySince != 0 {

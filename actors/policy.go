@@ -23,10 +23,11 @@ const (
 	modeCoalesce
 	modeResync
 	modeBatch
+	modeRing
 )
 
 func (m mode) String() string {
-	return [...]string{"reject", "block", "drop", "coalesce", "resync", "batch"}[m]
+	return [...]string{"reject", "block", "drop", "coalesce", "resync", "batch", "ring"}[m]
 }
 
 // lanePolicy is the policy of one lane.
@@ -38,6 +39,7 @@ type lanePolicy[M any] struct {
 	indexes *sync.Pool // of keyIndex[M]; Coalesce only
 	lost    func(first M) M
 	more    func(marker, m M) M
+	reader  func() ReaderStats // Follow only
 }
 
 // policy is everything that all actors with the same Policy value share.

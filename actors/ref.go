@@ -78,6 +78,16 @@ func (r Ref[M]) Depth(lane Lane) int {
 	return int(r.b.at(lane).n)
 }
 
+// Bytes is the size of the messages that wait in the lane.
+func (r Ref[M]) Bytes(lane Lane) int64 {
+	if r.b == nil {
+		return 0
+	}
+	r.b.mu.Lock()
+	defer r.b.mu.Unlock()
+	return r.b.at(lane).bytes
+}
+
 // Valid is false for the zero Ref.
 func (r Ref[M]) Valid() bool { return r.b != nil }
 

@@ -14,6 +14,7 @@ type Stats struct {
 	// Lanes has one element, or two with Lanes: Control first.
 	Lanes []LaneStats
 	// Handled counts messages given to Handle, Turns its calls, Restarts the fresh behaviours after a panic.
+	// Under Follow, Handled includes the ring entries read.
 	Handled, Turns, Restarts uint64
 	// Ticks is the number of signals not taken yet.
 	Ticks int
@@ -39,7 +40,7 @@ type LaneStats struct {
 	// Admitted counts messages that got a place of their own (a resync marker too), Rejected those refused with ErrFull
 	// (each try of an Offer counts), Dropped those a Drop lane discarded, Coalesced those merged into a waiting one,
 	// Resynced those that went into a marker, Whispered those admitted that woke nobody, Aborted those admitted and then
-	// abandoned.
+	// abandoned. In a ring lane, Resynced counts how often a cursor fell off or reached a gap.
 	Admitted, Rejected, Dropped, Coalesced, Resynced, Whispered, Aborted uint64
 	// Wait holds the time from admission to the turn, of every 64th message.
 	Wait Histogram
@@ -116,9 +117,23 @@ func (b *box[M]) copyStats(s *Stats) (busySince int64, busyWith reflect.Type) {
 	}
 	b.only.stats(&s.Lanes[0])
 	if b.normal != nil {
-		b.normal.stats(&s.Lanes[1])
+		normal, reader := b.shownNormal()
+		normal.stats(&s.Lanes[1])
+		s.Handled += reader.Passed
+		s.Lanes[1].Resynced += reader.Resyncs
 	}
 	return b.busySince, reflect.TypeOf(b.busyWith)
+}
+
+// shownNormal returns a copy of the Normal lane for statistics. Under Follow it describes the reader. The mailbox lock
+// is held.
+func (b *box[M]) shownNormal() (lane[M], ReaderStats) {
+	stats := b.policy.lanes[1].reader
+	if stats == nil {
+		return *b.normal, ReaderStats{}
+	}
+	r := stats()
+	return lane[M]{n: int32(r.Depth), bytes: r.Bytes, highWater: int32(r.HighWater), admitted: r.Admitted}, r
 }
 
 // typeName names the message type of a turn; nil is a message of the actor's own type.
