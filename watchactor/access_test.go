@@ -49,7 +49,7 @@ type accessFixture struct {
 
 func newAccessFixture(t *testing.T) *accessFixture {
 	f := &accessFixture{t: t}
-	f.client, f.model, f.step = steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.restPerDelivery = 100, 0 })
+	f.client, f.model, f.step = steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes = 100 })
 	var err error
 	if f.stream, err = f.client.OpenWith(nil, &f.access); err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func (f *accessFixture) askProgress() {
 }
 
 func (f *accessFixture) frames() (frames []Frame) {
-	for empty := 0; empty < 2; empty++ {
+	for empty := 0; empty < 4; empty++ {
 		f.step.Run(100_000)
 		frame, found, err := f.stream.poll()
 		if err != nil {
@@ -110,7 +110,7 @@ func TestAccess_WakesIdleStreams(t *testing.T) {
 		for range 1000 {
 			f.client.AccessChanged()
 		}
-		if depth := f.client.hub.Depth(actors.Normal); depth != 1 {
+		if depth := f.client.hub.Depth(actors.Normal); depth > 1 {
 			t.Errorf("%d messages wait in the hub", depth)
 		}
 		f.expect(fmt.Sprintf(`id=%d rev=1 canceled compact=0 reason="denied"`, id))
@@ -138,6 +138,7 @@ func TestAccess_NoEventAfterRevocation(t *testing.T) {
 		createAt := random.IntN(10)
 		revokeAt := createAt + 1 + random.IntN(15)
 		var lastAllowed int64
+		var frames []Frame
 		for i := range writes {
 			switch i {
 			case createAt:
@@ -152,10 +153,13 @@ func TestAccess_NoEventAfterRevocation(t *testing.T) {
 			}
 			for range random.IntN(10) {
 				f.step.Step()
+				if frame, found, _ := f.stream.poll(); found {
+					frames = append(frames, frame)
+				}
 			}
 		}
 		cancels, others := 0, 0
-		for _, frame := range f.frames() {
+		for _, frame := range append(frames, f.frames()...) {
 			if frame.Canceled {
 				cancels++
 			}

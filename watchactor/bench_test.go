@@ -34,9 +34,7 @@ func BenchmarkPublish_ManyWatchers(b *testing.B) {
 
 func publish(b *testing.B, streams, watches int) {
 	ctx := context.Background()
-	restless := boundsDefault
-	restless.restPerDelivery = 0
-	c, err := Spawn(actors.NewSystem(actors.Config{Name: "bench"}), Config{History: flatHistory{}, bounds: &restless})
+	c, err := Spawn(actors.NewSystem(actors.Config{Name: "bench"}), Config{History: flatHistory{}})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -87,20 +85,15 @@ func publish(b *testing.B, streams, watches int) {
 
 // BenchmarkRoute_ManyRanges routes a put past 1,000 ranges that do not hold it and one that does.
 func BenchmarkRoute_ManyRanges(b *testing.B) {
-	core := newHubCore(1, groupsDefault, 0)
+	h := newHub(nil, nil)
 	for i := range 1000 {
-		core.step(join{
-			stream: streamAddress{id: 1}, watch: int64(i), from: 2, first: true,
-			keys: Range{Key: fmt.Sprintf("/registry/%04d/", i), End: fmt.Sprintf("/registry/%04d0", i)},
-		})
+		h.ranges.put(Range{Key: fmt.Sprintf("/registry/%04d/", i), End: fmt.Sprintf("/registry/%04d0", i)}, new(route))
 	}
-	m := newModel()
-	batch := m.batch([]op{put("/registry/0500/default/pod", "v")})
+	batch := newModel().batch([]op{put("/registry/0500/default/pod", "v")})
 	b.ReportAllocs()
 	for range b.N {
-		if len(core.step(published{batch})) != 1 {
-			b.Fatal("not routed to one group")
-		}
+		batch.Revision++
+		h.route(published{batch})
 	}
 }
 
@@ -110,6 +103,6 @@ func BenchmarkEncode(b *testing.B) {
 	events := m.txn(op{"k", make([]byte, 256)})
 	b.ReportAllocs()
 	for range b.N {
-		encodeRun(selection{events: events}, 0, noPrevious, 1<<20)
+		encodeRun(events, 0, noPrevious)
 	}
 }

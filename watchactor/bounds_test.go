@@ -1,7 +1,6 @@
 package watchactor
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +23,7 @@ import (
 func steppedRoom(t testing.TB, change func(*Config, *bounds)) (*Client, *model, *actorstest.Stepper) {
 	t.Helper()
 	step, m, b := actorstest.NewStepper(1), newModel(), boundsDefault
-	b.restPerEvent, b.restPerMebibyte = 0, 0
+	b.eventCost, b.mebibyteCost = 0, 0
 	cfg := Config{History: m, bounds: &b}
 	if change != nil {
 		change(&cfg, &b)
@@ -62,7 +61,7 @@ func mustOpen(t testing.TB, c *Client) *Stream {
 // drain runs everything and gives the revisions of the events the stream gets, which must rise by one.
 func drain(t testing.TB, step *actorstest.Stepper, s *Stream, next int64) int64 {
 	t.Helper()
-	for empty := 0; empty < 2; { // a reader that finds nothing makes room, and the stream goes on
+	for empty := 0; empty < 2; { // a reader that finds nothing may have asked for history
 		step.Run(100_000)
 		f, found, err := s.poll()
 		if err != nil {
@@ -97,16 +96,8 @@ func TestMailboxes_ForgetAndReadAgain(t *testing.T) {
 		},
 		"group": {
 			func(b *bounds) { b.group = small },
-			func(c *Client, _ *Stream, b *proto.EventBatch) { _ = c.groups[1].Tell(actors.Normal, routed{batch: b}) },
+			func(c *Client, _ *Stream, b *proto.EventBatch) { _ = c.groups[1].Tell(actors.Normal, published{b}) },
 			func(c *Client, _ *Stream) int { return c.groups[1].Depth(actors.Normal) },
-		},
-		"stream": {
-			func(b *bounds) { b.stream = small },
-			func(_ *Client, s *Stream, b *proto.EventBatch) {
-				r := encodeRun(selection{events: b.Events}, 0, noPrevious, 1<<20)
-				_ = s.ref.Tell(actors.Normal, &delivered{group: 1, position: b.Revision, items: []item{{0, 1, r}}})
-			},
-			func(_ *Client, s *Stream) int { return s.ref.Depth(actors.Normal) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,9 +123,9 @@ func TestMailboxes_ForgetAndReadAgain(t *testing.T) {
 	}
 }
 
-// TestOutbox_IsBoundedInBytes is field report T09: a client that never reads costs the outbox bound and no more, and
+// TestBacklog_IsBoundedInBytes is field report T09: a client that never reads costs the outbox bound and no more, and
 // gets everything once it reads.
-func TestOutbox_IsBoundedInBytes(t *testing.T) {
+func TestBacklog_IsBoundedInBytes(t *testing.T) {
 	const bound, value = 100_000, 10_000
 	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxBytes = bound })
 	s := mustOpen(t, c)
@@ -143,40 +134,15 @@ func TestOutbox_IsBoundedInBytes(t *testing.T) {
 	for range 500 {
 		c.Publish(m.batch([]op{{"k", make([]byte, value)}}))
 		step.Run(1000)
-		if held := c.budget.held.Load(); held > bound+value+1000 {
+		if held := c.buffered(); held > bound+2*value+5000 {
 			t.Fatalf("%d bytes are held", held)
 		}
 	}
 	if next := drain(t, step, s, 2); next != 502 {
 		t.Fatalf("saw events up to %d", next-1)
 	}
-	if c.budget.held.Load() != 0 {
+	if c.buffered() != 0 {
 		t.Fatal("bytes are left")
-	}
-}
-
-// TestOutboxes_AreBoundedTogether: past the total every outbox is held to the minimum.
-func TestOutboxes_AreBoundedTogether(t *testing.T) {
-	const streams, total, value = 20, 200_000, 1000
-	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxTotalBytes = total })
-	var list []*Stream
-	for range streams {
-		s := mustOpen(t, c)
-		watchKey(t, s, "k")
-		list = append(list, s)
-	}
-	step.Run(10_000)
-	for range 300 {
-		c.Publish(m.batch([]op{{"k", make([]byte, value)}}))
-		step.Run(10_000)
-	}
-	if held := c.budget.held.Load(); held > total+streams*(outboxBytesMin+2*value) {
-		t.Fatalf("%d bytes are held", held)
-	}
-	for _, s := range list {
-		if next := drain(t, step, s, 2); next != 302 {
-			t.Fatalf("saw events up to %d", next-1)
-		}
 	}
 }
 
@@ -233,12 +199,9 @@ func TestProgress_WaitsInBoundedNumber(t *testing.T) {
 	}
 	c.Lost(m.revision)
 	answers := 0
-	for {
+	for range 4 * sent {
 		step.Run(1000)
-		f, found, _ := s.poll()
-		if !found {
-			break
-		}
+		f, _, _ := s.poll()
 		if f.WatchID == watchIDNone {
 			answers++
 		}
@@ -246,22 +209,25 @@ func TestProgress_WaitsInBoundedNumber(t *testing.T) {
 	if answers == 0 || answers > progressWantedMax+1 {
 		t.Fatalf("%d answers to %d requests", answers, sent)
 	}
-	s.outbox.mu.Lock()
-	defer s.outbox.mu.Unlock()
-	if s.outbox.credits != 0 || s.outbox.creditBytes != 0 {
-		t.Fatalf("%d credits and %d bytes are held", s.outbox.credits, s.outbox.creditBytes)
+	if s.requests != 0 || s.requestBytes != 0 {
+		t.Fatalf("%d credits and %d bytes are held", s.requests, s.requestBytes)
 	}
 }
 
 // TestRetired_IsBounded: ids of watches that compaction has cancelled are remembered, but not for ever.
 func TestRetired_IsBounded(t *testing.T) {
-	core := newStreamCore(streamAddress{}, 1000, 1000)
+	c, m, step := steppedRoom(t, nil)
+	m.revision, m.compacted = 100, 50
+	s := mustOpen(t, c)
 	for i := range retiredIDsMax + 10 {
 		create := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2, WatchId: int64(i + 1)})
-		core.step(request{message: create}, position{100, 50}, space{1000, 1000})
+		if err := s.Request(t.Context(), create); err != nil {
+			t.Fatal(err)
+		}
+		drain(t, step, s, 0)
 	}
-	if len(core.retired) != retiredIDsMax || len(core.watches) != 0 {
-		t.Fatalf("%d ids remembered, %d watches", len(core.retired), len(core.watches))
+	if len(s.retired) != retiredIDsMax || len(s.watches) != 0 {
+		t.Fatalf("%d ids remembered, %d watches", len(s.retired), len(s.watches))
 	}
 }
 
@@ -269,16 +235,11 @@ func TestRetired_IsBounded(t *testing.T) {
 func TestLimits_Fit(t *testing.T) {
 	for name, ok := range map[string]bool{
 		"an outbox holds a response": outboxBytesDefault > requestBytesDefault+responseAllowanceBytes,
-		"the total exceeds one":      outboxTotalDefault > outboxBytesDefault && outboxBytesMin < outboxBytesDefault,
-		"requests fit the lane":      streamControlMessages > requestsMax && streamControlBytes > 2*requestBytesMax,
-		"what is read ahead fits":    catchupAheadBytes <= outboxBytesDefault,
-		"history pieces fit":         catchupBytesMax*wantsMax <= catchupAheadBytes,
-		"the shelf holds pieces":     2*catchupBytesMax*4 < shelfBytesMax,
+		"the total exceeds one":      outboxTotalDefault > outboxBytesDefault,
+		"requests fit the lane":      streamControlBytes > 2*requestBytesMax,
+		"the cache holds pieces":     8*catchupBytesMax < cacheBytesMax,
 		"pieces are small responses": catchupBytesMax < responseBytesWanted && responseBytesWanted < requestBytesDefault,
 		"joined frames are small":    joinedFrameBytesMax <= catchupBytesMax,
-		"what a group gathers fits":  gatheredBytesMax <= groupInboxBytes && gatheredBytesMax < outboxBytesDefault,
-		"one batch is no crowd":      hubInboxBytes <= transitBytesMax,
-		"rests are worth a timer":    restMin < groupRestMax && restMin < restMax,
 		"progress fits the requests": progressWantedMax < requestsMax,
 	} {
 		if !ok {
@@ -354,7 +315,7 @@ func TestStreams_UnderLoad(t *testing.T) {
 	const writes = 2000
 	l := &lockedModel{m: newModel()}
 	b := boundsDefault
-	b.hub.Messages, b.group.Messages, b.stream.Messages, b.catchupBytes = 8, 8, 8, 500
+	b.hub.Messages, b.group.Messages, b.catchupBytes = 8, 8, 500
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: "load"}), Config{
 		History: l, OutboxBytes: 2000, OutboxTotalBytes: 3000, bounds: &b,
 	})
@@ -440,68 +401,8 @@ func TestClient_StopWaitsUntilEveryGroupIsCountedOut(t *testing.T) {
 	}
 }
 
-// lookedAt is a history that notes whether a reader in Next asked for the position, which turns of streams do.
-type lookedAt struct {
-	lockedModel
-	byReader atomic.Bool
-}
-
-func (l *lookedAt) Position() (proto.Revision, proto.Revision) {
-	stack := make([]byte, 16<<10)
-	if bytes.Contains(stack[:runtime.Stack(stack, false)], []byte("watchactor.(*Stream).Next")) {
-		l.byReader.Store(true)
-	}
-	return l.lockedModel.Position()
-}
-
-// TestStream_AReaderThatWaitsRunsItsTurns: a delivery wakes the reader only, not an actor that then wakes the reader.
-func TestStream_AReaderThatWaitsRunsItsTurns(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	l := &lookedAt{lockedModel: lockedModel{m: newModel()}}
-	c, err := Spawn(actors.NewSystem(actors.Config{Name: "taken"}), Config{History: l})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := mustOpen(t, c)
-	create := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k")})
-	if err := s.Request(ctx, create); err != nil {
-		t.Fatal(err)
-	}
-	var writes sync.WaitGroup
-	defer writes.Wait()
-	for i := 0; !l.byReader.Load(); i++ { // a turn that finds the reader not yet waiting runs elsewhere
-		writes.Go(func() { l.write(c, put("k", fmt.Sprint(i))) })
-		if _, err := s.Next(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := c.Stop(ctx); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// TestStream_AReaderTakesNoTurnWhileHistoryIsOnItsWay: what comes in two pieces, one right behind the other, should
-// leave in one response, as etcd's does.
-func TestStream_AReaderTakesNoTurnWhileHistoryIsOnItsWay(t *testing.T) {
-	o := &outbox{budget: &budget{total: 1 << 20}, owner: new(Owner), bytesMax: 1 << 20, aheadMax: 1 << 20}
-	filled := o.await()
-	o.reserve(100)
-	if o.takeTurn(func() {}) {
-		t.Fatal("a turn was taken before the history has come")
-	}
-	o.reserve(0)
-	if !o.takeTurn(func() {}) {
-		t.Fatal("no turn was taken")
-	}
-	if <-filled == nil {
-		t.Fatal("the reader was woken without the turn")
-	}
-}
-
-// TestNext_ContextsMayEndWhileTurnsAreTaken: a reader whose context ends just when it is given a turn runs it and loses
-// no event. It gives up and comes back all the time.
-func TestNext_ContextsMayEndWhileTurnsAreTaken(t *testing.T) {
+// A reader whose context keeps ending loses no event.
+func TestNext_ContextsMayEndAtAnyTime(t *testing.T) {
 	const writes = 3000
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

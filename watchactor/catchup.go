@@ -1,110 +1,137 @@
 package watchactor
 
-import "slices"
+import (
+	"sync"
+	"sync/atomic"
+	"time"
 
-// space is how many bytes the outbox takes: of what groups tell, and of history, which waits until the client has read
-// most of what it has. Not positive: none now.
-type space struct{ bytes, ahead int }
+	"troupe/actors"
+	"troupe/proto"
+)
 
-// ask asks the reader of history for watches that are behind, as far as the client has room for the answers. Watches
-// take turns, so that one that is far behind does not keep the others waiting; nothing is read for a client that has no
-// room for it, so that the work is proportional to what is delivered.
-func (c *streamCore) ask() {
-	if c.progress.out {
-		return // history is ahead of the point in time the answer speaks of
+// catchupState is a stream's watches that are behind. They take turns, one piece of history at a time, and only when
+// the client is ready for a response.
+type catchupState struct {
+	queue []*watch
+	turn  bool          // history is next in this round
+	read  *historyRead  // for queue[0], while the caller of Next waits for it
+	busy  atomic.Bool   // a read or a pause is under way
+	cost  time.Duration // of what was sent since the last pause
+}
+
+func (c *catchupState) add(w *watch) {
+	if !w.queued {
+		w.queued = true
+		c.queue = append(c.queue, w)
 	}
-	for len(c.behind) > 0 {
-		w := c.behind[0]
-		switch {
-		case c.watches[w.id] != w || w.state != watchBehind:
-			c.dequeue()
-		case w.through > c.now.revision:
-			c.effects.retry = true
+}
+
+// pop removes the first watch. Its cursor reports it again if it is still behind after advancing.
+func (c *catchupState) pop() { shift(&c.queue).queued = false }
+
+// catchUp moves the first watch that is behind one step forward.
+func (s *Stream) catchUp(p *pull) {
+	c, w, read := s.client, s.catchup.queue[0], s.catchup.read
+	s.catchup.read = nil
+	position, behind := w.cursor.Position()
+	from := proto.Revision(position) + 1
+	revision, compacted := c.cfg.History.Position()
+	switch {
+	case s.progress.barrier != nil: // history would be ahead of the progress response
+	case !behind:
+		s.catchup.pop()
+	case read != nil && read.result != nil:
+		s.sendPiece(p, w, read.result, from, revision)
+	case from < compacted:
+		s.remove(w)
+		s.reportCompacted(w.id, compacted)
+	case read != nil: // history is unavailable for a moment
+		s.pause(catchupRetryDelay)
+	case p.covers(c.cfg.bounds.catchupBytes):
+		if cached := c.cache.find(w, from, compacted); cached != nil {
+			s.sendPiece(p, w, cached, from, revision)
 			return
-		case w.sent >= c.now.revision:
-			c.dequeue()
-			c.join(w)
-		case w.sent+1 < c.now.compacted:
-			c.dequeue()
-			c.compacted(w, c.now.compacted)
-		case c.reading == wantsMax || c.reading > 0 && c.room.ahead <= c.reading*c.pieceBytes:
-			return // an answer comes, and then the rest is asked for
-		case c.room.ahead <= 0:
-			c.effects.drain = true
-			return
-		default:
-			c.dequeue()
-			c.read(w)
+		}
+		s.catchup.busy.Store(true)
+		s.catchup.read = &historyRead{stream: s, watch: w, from: from}
+		if c.history.Tell(actors.Normal, s.catchup.read) != nil {
+			s.catchup.read = nil
+			s.pause(catchupRetryDelay)
 		}
 	}
 }
 
-// read asks for the next piece for one watch.
-func (c *streamCore) read(w *watch) {
-	w.state = watchReading
-	c.epoch++
-	w.epoch = c.epoch
-	c.reading++
-	c.place = w.sent
-	c.effects.wants = append(c.effects.wants, want{
-		watch: w.id, epoch: w.epoch, from: w.sent + 1, keys: w.keys, as: w.as,
-	})
-}
-
-func (c *streamCore) dequeue() {
-	c.behind[0].queued = false
-	c.behind[0] = nil
-	if c.behind = c.behind[1:]; len(c.behind) == 0 {
-		c.behind = nil
-	}
-}
-
-// refused takes back what the reader of history did not take. The effects are valid until the next step.
-func (c *streamCore) refused(list []want, now position, r space) *streamEffects {
-	list = slices.Clone(list) // it is part of the effects of the last step
-	c.begin(now, r)
-	c.reading -= len(list)
-	for i := range list {
-		if w := c.readingWatch(list[i].watch, list[i].epoch); w != nil {
-			c.fallBehind(w)
+// sendPiece sends one response from a piece of history, if it has events for the watch.
+func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision proto.Revision) {
+	c, f, through := s.client, Frame{HeaderRevision: revision}, history.through
+	var events span
+	if r := history.run; r != nil && from <= r.last {
+		if events = r.response(from-1, c.limit); events.last() < r.last {
+			through = events.last()
+		}
+		if f.add(events); f.bytes > responseBytesWanted && !p.covers(f.bytes) {
+			return // one revision, far larger than what was reserved for a piece
 		}
 	}
-	c.effects.retry = true
-	return &c.effects
+	s.catchup.pop()
+	c.metrics.historyServed.Inc()
+	if through == history.revision {
+		w.cursor.Rejoin()
+	}
+	if f.events == 0 {
+		w.cursor.Advance(int64(through))
+		return
+	}
+	s.sendEvents(p, w, f, events, through)
+	b := c.cfg.bounds
+	cost := time.Duration(f.events)*b.eventCost + time.Duration(f.bytes)*b.mebibyteCost>>20
+	if s.catchup.cost += cost / time.Duration(c.sys.Processors()); s.catchup.cost >= pauseMin {
+		s.pause(c.pacer.charge(c.sys.Clock().Now(), revision, s.catchup.cost))
+		s.catchup.cost = 0
+	}
 }
 
-// readingWatch gives the watch that waits for an answer to that want, nil if there is none any more.
-func (c *streamCore) readingWatch(id int64, e epoch) *watch {
-	if w := c.watches[id]; w != nil && w.epoch == e && w.state == watchReading {
-		return w
+// pause suspends the stream's reading of history. Its other watches continue.
+func (s *Stream) pause(d time.Duration) {
+	if d > 0 {
+		s.catchup.busy.Store(true)
+		s.client.sys.Clock().AfterFunc(d, s.resume)
 	}
-	return nil
 }
 
-// take takes pieces of history.
-func (c *streamCore) take(m *served) {
-	c.reading -= len(m.items)
-	for i := range m.items {
-		one := &m.items[i]
-		w := c.readingWatch(one.watch, one.epoch)
-		switch {
-		case one.err != nil:
-			c.effects.failed = one.err
-		case w == nil: // cancelled
-		case one.compacted != 0:
-			c.compacted(w, one.compacted)
-		case one.lost:
-			c.fallBehind(w)
-		default:
-			if one.run != nil {
-				c.send(w, one.run, one.at)
-			}
-			w.sent = max(w.sent, one.next-1)
-			if w.sent >= c.now.revision {
-				c.join(w)
-			} else {
-				c.fallBehind(w)
-			}
-		}
+// resume ends a read or a pause. It takes no lock.
+func (s *Stream) resume() {
+	s.catchup.busy.Store(false)
+	s.reader.Wake()
+}
+
+// pacer limits the rate at which all streams together send history while there are writes, so that catching up leaves
+// processor time for them. A stream pauses after it has sent, so a short catch-up never waits.
+type pacer struct {
+	mu       sync.Mutex
+	paid     time.Time // when the last pause ends
+	revision proto.Revision
+	written  time.Time // when revision was first seen
+}
+
+// charge returns how long a stream pauses after sending history of that cost.
+func (p *pacer) charge(now time.Time, revision proto.Revision, cost time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if revision > p.revision {
+		p.revision, p.written = revision, now
 	}
+	if now.Sub(p.written) > writesIdleAfter {
+		return 0
+	}
+	pause := min(max(p.paid.Sub(now), 0)+cost, pauseMax)
+	p.paid = now.Add(pause)
+	return pause
+}
+
+// Delivering reports whether so much history is being sent during writes that streams are pausing.
+func (c *Client) Delivering() bool {
+	c.pacer.mu.Lock()
+	defer c.pacer.mu.Unlock()
+	return c.pacer.paid.After(c.sys.Clock().Now())
 }

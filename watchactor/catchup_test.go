@@ -11,7 +11,6 @@ import (
 
 	"troupe/actors"
 	"troupe/actors/actorstest"
-	"troupe/proto"
 )
 
 // piecesOf is how many pieces of that many bytes a history of equal events makes when it is read from one end.
@@ -28,13 +27,11 @@ func piecesOf(m *model, bytes int) int {
 
 // follower reads a stream and counts the events of each watch, which must come with rising revisions.
 type follower struct {
-	t      testing.TB
-	stream *Stream
-	seen   map[int64]int
-	last   map[int64]int64
-	frames int
-	deaf   bool // what it takes stays in the transport
-	lent   int
+	t        testing.TB
+	stream   *Stream
+	seen     map[int64]int
+	last     map[int64]int64
+	canceled []Frame
 }
 
 func newFollower(t testing.TB, c *Client) *follower {
@@ -59,10 +56,8 @@ func (f *follower) read(most int) bool {
 		if !found {
 			return n > 0
 		}
-		f.frames++
-		if f.deaf && frame.bytes > 0 {
-			f.stream.Lend(frame.bytes)
-			f.lent += frame.bytes
+		if frame.Canceled {
+			f.canceled = append(f.canceled, frame)
 		}
 		for _, e := range eventsOf(&frame) {
 			if f.last[frame.WatchID] >= e.Kv.ModRevision {
@@ -129,20 +124,19 @@ func TestCatchUp_SharesWhatIsRead(t *testing.T) {
 	}
 }
 
-// TestCatchUp_SharesAmongOverlappingRanges: ranges that overlap, and starts that are near each other, come to one
-// place. What does not overlap is read by itself.
-func TestCatchUp_SharesAmongOverlappingRanges(t *testing.T) {
+// Watches that start near each other converge on the same pieces.
+func TestCatchUp_SharesAmongNearbyStarts(t *testing.T) {
 	const revisions, piece = 2000, 20_000
 	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes = piece })
 	for i := range revisions {
 		m.batch([]op{{string(rune('a' + i%20)), make([]byte, 100)}})
 	}
 	var list []*follower
-	for i, r := range [][2]string{{"a", "m"}, {"g", "z"}, {"a", "\x00"}, {"c", "d"}, {"a", "m"}, {"b", "z"}} {
+	for i := range 6 {
 		f := newFollower(t, c)
 		list = append(list, f)
 		f.watch(&etcdserverpb.WatchCreateRequest{
-			Key: []byte(r[0]), RangeEnd: []byte(r[1]), StartRevision: int64(2 + i), PrevKv: i%2 == 0,
+			Key: []byte("a"), RangeEnd: []byte("z"), StartRevision: int64(2 + i),
 		})
 	}
 	readAll(step, list)
@@ -150,15 +144,15 @@ func TestCatchUp_SharesAmongOverlappingRanges(t *testing.T) {
 		t.Errorf("the watch of everything saw %d events", list[2].seen[0])
 	}
 	if got, alone := testutil.ToFloat64(c.metrics.history), piecesOf(m, piece); got > 2*float64(alone) {
-		t.Errorf("%v pieces were read for 6 overlapping watches, one alone needs %d", got, alone)
+		t.Errorf("%v pieces were read for 6 watches, one alone needs %d", got, alone)
 	}
 }
 
 // TestCatchUp_ReadsNothingForClientsThatDoNotRead is field report T08: however far behind a watch is, what is read for
-// it is what its client takes, and a little ahead.
+// it is what its client takes.
 func TestCatchUp_ReadsNothingForClientsThatDoNotRead(t *testing.T) {
-	const revisions, piece, ahead = 5000, 2000, 8000
-	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.aheadBytes = piece, ahead })
+	const revisions, piece = 5000, 2000
+	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes = piece })
 	for range revisions {
 		m.batch([]op{{"k", make([]byte, 100)}})
 	}
@@ -167,17 +161,17 @@ func TestCatchUp_ReadsNothingForClientsThatDoNotRead(t *testing.T) {
 		f.watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2})
 	}
 	step.Run(1_000_000)
-	const most = (ahead/piece + wantsMax + 1) * piece
-	if got := testutil.ToFloat64(c.metrics.historyBytes); got > most {
+
+	if got := testutil.ToFloat64(c.metrics.historyBytes); got > 0 {
 		t.Fatalf("%v bytes were read for a client that takes nothing", got)
 	}
-	if held := c.budget.held.Load(); held > most {
+	if held := c.buffered(); held > 0 {
 		t.Fatalf("%d bytes are held", held)
 	}
 	before := testutil.ToFloat64(c.metrics.historyServed)
 	f.read(24) // the 20 answers and a few pieces
 	step.Run(1_000_000)
-	if got := testutil.ToFloat64(c.metrics.historyServed) - before; got > 24+ahead/piece {
+	if got := testutil.ToFloat64(c.metrics.historyServed) - before; got > 4 {
 		t.Fatalf("%v pieces were served to a client that took a few", got)
 	}
 }
@@ -207,6 +201,9 @@ func TestCatchUp_ManyWatchesOnOneStreamWithCompaction(t *testing.T) {
 		}
 	}
 	canceled := map[int64]bool{}
+	for _, frame := range f.canceled {
+		canceled[frame.WatchID] = int64(frame.CompactRevision) > f.last[frame.WatchID]+1
+	}
 	next := map[int64]int64{}
 	for id, last := range f.last {
 		next[id] = last + 1
@@ -247,7 +244,7 @@ func TestCatchUp_ManyWatchesOnOneStreamWithCompaction(t *testing.T) {
 	}
 }
 
-// TestCatchUp_AsksAgainWhenTheReaderIsFull: wants that the reader's mailbox refuses are asked again, and nothing is
+// TestCatchUp_AsksAgainWhenTheReaderIsFull: reads that the reader's mailbox refuses are asked again, and nothing is
 // lost.
 func TestCatchUp_AsksAgainWhenTheReaderIsFull(t *testing.T) {
 	m, step, clock, b := newModel(), actorstest.NewStepper(1), actorstest.NewManualClock(), boundsDefault
@@ -268,6 +265,9 @@ func TestCatchUp_AsksAgainWhenTheReaderIsFull(t *testing.T) {
 	for range 40 {
 		step.Run(1_000_000)
 		clock.Advance(catchupRetryDelay)
+		for _, f := range list {
+			f.read(10)
+		}
 	}
 	refused := 0
 	for _, s := range c.sys.Snapshot() {
@@ -285,55 +285,60 @@ func TestCatchUp_AsksAgainWhenTheReaderIsFull(t *testing.T) {
 	}
 }
 
-// TestCatchUp_WaitsForAProgressAnswer: a piece that comes while a question is out may speak of more than the answer
-// will; it comes behind the answer.
+// History may be ahead of a progress response that is under way, so it follows that response.
 func TestCatchUp_WaitsForAProgressAnswer(t *testing.T) {
-	m := newModel()
-	m.batch([]op{put("a", "1")}, []op{put("a", "2")})
-	core, now, space := newStreamCore(streamAddress{}, 1000, 1000), position{revision: 3}, space{1000, 1000}
-	create := func(r *etcdserverpb.WatchCreateRequest) *streamEffects {
-		return core.step(request{message: createRequest(r)}, now, space)
+	f := newAccessFixture(t)
+	f.model.batch([]op{put("a", "1")})
+	f.request(createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("b"), ProgressNotify: true}))
+	f.expect("id=0 rev=2 created")
+	untold := f.model.batch([]op{put("c", "1")})
+	f.request(createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("a"), StartRevision: 2}))
+	f.client.sys.Clock().(*actorstest.ManualClock).Advance(2 * progressIntervalDefault)
+	f.expect("id=1 rev=3 created")
+	f.client.Publish(untold)
+	f.client.Publish(f.model.batch([]op{put("c", "2")}))
+	f.expect("id=0 rev=3", "id=1 rev=4 PUT a@2")
+}
+
+func TestPacer_PausesOnlyDuringWrites(t *testing.T) {
+	var p pacer
+	now := time.Unix(1, 0)
+	for i := range 1000 {
+		want := min(time.Duration(i+1)*time.Millisecond, pauseMax)
+		if got := p.charge(now, 2, time.Millisecond); got != want {
+			t.Fatalf("stream %d pauses for %v, want %v", i, got, want)
+		}
 	}
-	create(&etcdserverpb.WatchCreateRequest{Key: []byte("b"), ProgressNotify: true})
-	core.step(admitted{1, 0, core.epoch}, now, space)
-	asked := create(&etcdserverpb.WatchCreateRequest{Key: []byte("a"), StartRevision: 2}).wants[0]
-	if e := core.step(progressDue{}, now, space); len(e.hub) != 1 {
-		t.Fatalf("asks the hub %v", e.hub)
+	now = now.Add(time.Second)
+	if got := p.charge(now, 2, time.Millisecond); got != 0 {
+		t.Errorf("a pause of %v without writes", got)
 	}
-	r := encodeRun(selection{events: m.events}, 0, noPrevious, 1000)
-	piece := &served{items: []servedItem{{watch: asked.watch, epoch: asked.epoch, run: r, next: 6, at: 5}}}
-	if e := core.step(piece, now, space); len(e.frames) != 0 {
-		t.Fatalf("sends %+v before the answer", e.frames)
-	}
-	e := core.step(probed{group: 1, at: 3, groups: 1}, now, space)
-	if len(e.frames) != 2 || e.frames[0].HeaderRevision != 3 || e.frames[1].HeaderRevision != 5 {
-		t.Fatalf("sends %+v", e.frames)
+	if got := p.charge(now, 3, time.Millisecond); got != time.Millisecond {
+		t.Errorf("a pause of %v after the others have ended", got)
 	}
 }
 
-// TestPace_RestsForWhatIsDeliveredWhileSomebodyWrites: the reader of history leaves the machine to writers, and takes
-// it when there are none.
-func TestPace_RestsForWhatIsDeliveredWhileSomebodyWrites(t *testing.T) {
-	p := pace{event: time.Microsecond, mebibyte: time.Millisecond}
-	var rested time.Duration
-	for r := range 100 {
-		p.see(proto.Revision(r + 1))
-		p.charge(100, 1<<20)
-		rest := p.rest()
-		if rest > 0 && rest < restMin || rest > restMax {
-			t.Fatalf("rests %v", rest)
+func TestCatchUp_LateWatcherWaitsForOnePiecePerStream(t *testing.T) {
+	const others = 100
+	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.cacheBytes = 1, 0 })
+	for range 10 * others {
+		m.batch([]op{put("k", "v")})
+	}
+	var list []*follower
+	for i := range others + 1 {
+		f := newFollower(t, c)
+		for j := range 5 {
+			f.watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: int64(2 + 5*i + j)})
 		}
-		rested += rest
+		list = append(list, f)
 	}
-	if want := 100 * (100*time.Microsecond + time.Millisecond); rested < want-restMin || rested > want {
-		t.Errorf("rested %v for what costs %v", rested, want)
+	for range 2 {
+		step.Run(100_000)
+		for _, f := range list {
+			f.read(10)
+		}
 	}
-	for range 2 * stillTurns {
-		p.see(p.revision)
-		p.charge(100, 1<<20)
-		rested = p.rest()
-	}
-	if rested != 0 {
-		t.Errorf("rests %v though nobody writes", rested)
+	if seen := list[others].seen[0]; seen != 1 || m.reads > others+1 {
+		t.Errorf("the last stream has %d events after %d reads", seen, m.reads)
 	}
 }

@@ -3,7 +3,7 @@ package watchactor
 import (
 	"encoding/binary"
 	"math/bits"
-	"sort"
+	"slices"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -25,10 +25,8 @@ type run struct {
 	marks  []eventMark
 	first  proto.Revision
 	last   proto.Revision
-	// whole and fragmented are the responses the run makes without and with the fragment option; nil when it fits into
-	// one.
-	whole      []response
-	fragmented []response
+	// header is the revision of the batch that the run was made of; 0 for history.
+	header proto.Revision
 }
 
 // eventMark ends one event: its revision and where it ends, in bytes from the start of the run.
@@ -37,39 +35,34 @@ type eventMark struct {
 	end      int
 }
 
-// selection is the events of a batch that concern a range: all of them, or those at the given positions, in order.
-type selection struct {
-	events []proto.Event
-	picks  []int32 // nil: all
-}
-
-func (s selection) len() int {
-	if s.picks == nil {
-		return len(s.events)
-	}
-	return len(s.picks)
-}
-
-func (s selection) at(i int) *proto.Event {
-	if s.picks == nil {
-		return &s.events[i]
-	}
-	return &s.events[s.picks[i]]
-}
-
 // previousOf finds the encoded previous value of an event, nil when there is none or it is gone.
 type previousOf func(e *proto.Event) []byte
 
-// encodeRun encodes the events that the variant keeps; nil when none is left. limit is the largest response in bytes.
-func encodeRun(s selection, v variant, previous previousOf, limit int) *run {
+// previousAfter finds previous values as a read of the revision before the event would: they are absent once that
+// revision is compacted, even if the value is still in memory.
+func previousAfter(compacted proto.Revision, history History) previousOf {
+	return func(e *proto.Event) []byte {
+		if e.Version.Main-1 < compacted {
+			return nil
+		}
+		if e.PreviousKeyValue != nil {
+			return e.PreviousKeyValue
+		}
+		if kv, ok := history.Value(e.Previous); ok {
+			return kv
+		}
+		return nil
+	}
+}
+
+// encodeRun encodes the events that the variant keeps; nil when none is left.
+func encodeRun(events []proto.Event, v variant, previous previousOf) *run {
 	e := encoder{variant: v}
-	e.measure(s, previous)
+	e.measure(events, previous)
 	if len(e.parts) == 0 {
 		return nil
 	}
-	r := e.encode()
-	r.divide(limit)
-	return r
+	return e.encode()
 }
 
 // encoder works in two passes, so that the copied bytes get one buffer of exactly their size: a buffer that grew would
@@ -87,10 +80,10 @@ type eventParts struct {
 	body     int // encoded length of the Event message
 }
 
-func (e *encoder) measure(s selection, previous previousOf) {
-	e.parts = make([]eventParts, 0, s.len())
-	for i := range s.len() {
-		ev := s.at(i)
+func (e *encoder) measure(events []proto.Event, previous previousOf) {
+	e.parts = make([]eventParts, 0, len(events))
+	for i := range events {
+		ev := &events[i]
 		if !e.variant.passes(ev) {
 			continue
 		}
@@ -185,29 +178,11 @@ func (b *splicer) finish() [][]byte {
 	return b.pieces
 }
 
-// since gives the part of the run from a revision on, nil when nothing is left. It copies no event.
-func (r *run) since(from proto.Revision, limit int) *run {
-	if from <= r.first {
-		return r
-	}
-	i := sort.Search(len(r.marks), func(i int) bool { return r.marks[i].revision >= from })
-	if i == len(r.marks) {
-		return nil
-	}
-	start := r.marks[i-1].end
-	part := &run{
-		pieces: r.cut(start, r.bytes), bytes: r.bytes - start,
-		marks: make([]eventMark, 0, len(r.marks)-i), first: r.marks[i].revision, last: r.last,
-	}
-	for _, m := range r.marks[i:] {
-		part.marks = append(part.marks, eventMark{m.revision, m.end - start})
-	}
-	part.divide(limit)
-	return part
-}
-
 // cut gives the bytes [from, to) of the run as pieces that share its memory.
 func (r *run) cut(from, to int) [][]byte {
+	if to-from == r.bytes {
+		return slices.Clip(r.pieces)
+	}
 	var pieces [][]byte
 	at := 0
 	for _, p := range r.pieces {

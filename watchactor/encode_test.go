@@ -31,7 +31,7 @@ func TestEncodeRun_DecodesToTheEvents(t *testing.T) {
 		}
 		v := variant(rapid.IntRange(0, variants-1).Draw(t, "variant"))
 		limit := rapid.IntRange(1, 40_000).Draw(t, "limit")
-		r := encodeRun(selection{events: events}, v, func(e *proto.Event) []byte { return e.PreviousKeyValue }, limit)
+		r := encodeRun(events, v, func(e *proto.Event) []byte { return e.PreviousKeyValue })
 		var want []proto.Event
 		for i := range events {
 			if v.passes(&events[i]) {
@@ -48,7 +48,7 @@ func TestEncodeRun_DecodesToTheEvents(t *testing.T) {
 		for len(want) > 0 && want[0].Version.Main < from {
 			want = want[1:]
 		}
-		checkRun(t, r.since(from, limit), v, want, limit)
+		checkRun(t, r, v, want, limit)
 	})
 }
 
@@ -56,16 +56,16 @@ func TestEncodeRun_DecodesToTheEvents(t *testing.T) {
 func checkRun(t *rapid.T, r *run, v variant, want []proto.Event, limit int) {
 	for _, fragment := range []bool{false, true} {
 		i, open := 0, false
-		r.responses(fragment, func(one response) {
-			got := eventsOf(&Frame{Events: one.pieces})
+		r.responses(want[0].Version.Main-1, limit, fragment, func(one Frame) {
+			got := eventsOf(&one)
 			if len(got) != one.events {
 				t.Fatalf("a response of %d events says %d", len(got), one.events)
 			}
 			if !open && i > 0 && want[i].Version.Main == want[i-1].Version.Main {
 				t.Fatalf("revision %d was divided without a mark", want[i].Version.Main)
 			}
-			open = one.fragment
-			if one.fragment && !fragment {
+			open = one.Fragment
+			if one.Fragment && !fragment {
 				t.Fatal("a fragment nobody asked for")
 			}
 			first := got[0].Kv.ModRevision
@@ -101,9 +101,9 @@ func TestEncodeRun_DividesBetweenRevisions(t *testing.T) {
 		}
 		events = append(events, m.txn(ops...)...)
 	}
-	r := encodeRun(selection{events: events}, 0, noPrevious, responseLimit(requestBytesDefault))
+	r := encodeRun(events, 0, noPrevious)
 	count := 0
-	r.responses(false, func(one response) {
+	r.responses(0, responseLimit(requestBytesDefault), false, func(one Frame) {
 		count++
 		if one.events != 12 || one.bytes > 1_300_000 {
 			t.Errorf("a response of %d events and %d bytes", one.events, one.bytes)
@@ -123,10 +123,10 @@ func TestEncodeRun_KeepsResponsesSmallWhereRevisionsAllow(t *testing.T) {
 		events = append(events, m.txn(op{"k", make([]byte, 50_000)})...)
 	}
 	events = append(events, m.txn(op{"a", make([]byte, 600_000)}, op{"b", make([]byte, 600_000)})...)
-	r := encodeRun(selection{events: events}, 0, noPrevious, responseLimit(requestBytesDefault))
+	r := encodeRun(events, 0, noPrevious)
 	for _, fragment := range []bool{false, true} {
 		total, last := 0, 0
-		r.responses(fragment, func(one response) {
+		r.responses(0, responseLimit(requestBytesDefault), fragment, func(one Frame) {
 			total, last = total+one.events, one.events
 			if one.bytes > responseBytesWanted && one.events != 2 {
 				t.Errorf("a response of %d events and %d bytes", one.events, one.bytes)
@@ -142,11 +142,28 @@ func TestEncodeRun_KeepsResponsesSmallWhereRevisionsAllow(t *testing.T) {
 func TestEncodeRun_CopiesNoLargeValue(t *testing.T) {
 	m := newModel()
 	events := m.txn(op{"k", make([]byte, 1<<20)})
-	r := encodeRun(selection{events: events}, 0, noPrevious, 1<<30)
+	r := encodeRun(events, 0, noPrevious)
 	for _, p := range r.pieces {
 		if len(p) == len(events[0].KeyValue) && &p[0] == &events[0].KeyValue[0] {
 			return
 		}
 	}
 	t.Fatal("the value was copied")
+}
+
+// responses divides the events after a revision as a stream does.
+func (r *run) responses(sent proto.Revision, limit int, fragment bool, visit func(Frame)) {
+	for sent < r.last {
+		events := r.response(sent, limit)
+		for sent = events.last(); events.run != nil; {
+			first, rest := events, span{}
+			if fragment {
+				first, rest = events.fragment(limit)
+			}
+			f := Frame{Fragment: rest.run != nil}
+			f.add(first)
+			visit(f)
+			events = rest
+		}
+	}
 }

@@ -1,12 +1,30 @@
 package watchactor
 
-// response is the events of one WatchResponse.
-type response struct {
-	pieces [][]byte
-	bytes  int
-	events int
-	// fragment marks every part of a divided revision but the last.
-	fragment bool
+import (
+	"sort"
+
+	"troupe/proto"
+)
+
+// Frame is one WatchResponse without its header. The gateway writes the header (cluster, member, term and
+// HeaderRevision) and the small fields, and puts Events behind them. A Frame belongs to the reader, but the bytes of
+// Events are shared with other streams and must not be changed.
+type Frame struct {
+	WatchID int64
+	// HeaderRevision is the revision of the header; 0 in a cancellation by compaction, as in etcd.
+	HeaderRevision  proto.Revision
+	Created         bool
+	Canceled        bool
+	CompactRevision proto.Revision
+	CancelReason    string
+	// Fragment says that more parts of the same revision follow.
+	Fragment bool
+	// Events are encoded `events` fields (number 11), tags included, to be laid end to end.
+	Events [][]byte
+
+	bytes   int  // of Events
+	events  int  // encoded in Events
+	control bool // the answer to a request
 }
 
 // responseLimit is the size a response must stay below, for servers that accept requests of that many bytes: what a
@@ -15,63 +33,64 @@ func responseLimit(requestBytesMax int) int {
 	return requestBytesMax + responseAllowanceBytes - responseOverheadBytes
 }
 
-// divide works out the responses of a run that does not fit into one. It always divides between revisions, where that
-// keeps responses near responseBytesWanted and below limit; within one only for watchers that asked for fragments, and
-// only what reaches limit, because a revision is one transaction and must arrive whole elsewhere, however large. It
-// runs where the run is made, before the run is shared.
-func (r *run) divide(limit int) {
-	wanted := min(limit, responseBytesWanted)
-	if r.bytes < wanted {
-		return
+// add appends events to the frame. It copies none, and allocates nothing for one whole run.
+func (f *Frame) add(s span) {
+	pieces := s.run.cut(s.run.offset(s.start), s.run.offset(s.end))
+	if f.Events == nil {
+		f.Events = pieces
+	} else {
+		f.Events = append(f.Events, pieces...)
 	}
-	start, from := 0, 0 // first event and first byte of the open response
-	for i := 0; i < len(r.marks); {
-		next := i + 1
-		for next < len(r.marks) && r.marks[next].revision == r.marks[i].revision {
-			next++
-		}
-		if r.marks[next-1].end-from >= wanted && i > start {
-			r.close(start, i, from, limit)
-			start, from = i, r.marks[i-1].end
-		}
-		i = next
-	}
-	r.close(start, len(r.marks), from, limit)
+	f.bytes += s.bytes()
+	f.events += s.end - s.start
+	f.HeaderRevision = max(f.HeaderRevision, s.run.header)
 }
 
-// close ends a response of the events [start, end) whose first byte is from.
-func (r *run) close(start, end, from, limit int) {
-	to := r.marks[end-1].end
-	whole := response{pieces: r.cut(from, to), bytes: to - from, events: end - start}
-	r.whole = append(r.whole, whole)
-	if whole.bytes < limit {
-		r.fragmented = append(r.fragmented, whole)
-		return
-	}
-	for i := start; i < end; {
-		next := i + 1
-		for next < end && r.marks[next].end-from < limit {
-			next++
-		}
-		to := r.marks[next-1].end
-		r.fragmented = append(r.fragmented, response{
-			pieces: r.cut(from, to), bytes: to - from, events: next - i, fragment: next < end,
-		})
-		from, i = to, next
-	}
+// span is the events [start, end) of a run.
+type span struct {
+	run        *run
+	start, end int
 }
 
-// responses calls f for each response of the run, in order.
-func (r *run) responses(fragment bool, f func(response)) {
-	list := r.whole
-	if fragment {
-		list = r.fragmented
+func (s span) bytes() int { return s.run.offset(s.end) - s.run.offset(s.start) }
+
+func (s span) last() proto.Revision { return s.run.marks[s.end-1].revision }
+
+// offset returns the first byte of an event.
+func (r *run) offset(event int) int {
+	if event == 0 {
+		return 0
 	}
-	if list == nil {
-		f(response{pieces: r.pieces, bytes: r.bytes, events: len(r.marks)})
-		return
+	return r.marks[event-1].end
+}
+
+// after returns the index of the first event after a revision.
+func (r *run) after(revision proto.Revision) int {
+	return sort.Search(len(r.marks), func(i int) bool { return r.marks[i].revision > revision })
+}
+
+// fitting returns the end of the longest span from start that is smaller than limit.
+func (r *run) fitting(start, limit int) int {
+	limit += r.offset(start)
+	return sort.Search(len(r.marks), func(i int) bool { return r.marks[i].end >= limit })
+}
+
+// response returns the events for the next response of a watch that was sent everything up to a revision below r.last.
+// These are whole revisions: as many as stay below limit and responseBytesWanted, and at least one.
+func (r *run) response(sent proto.Revision, limit int) span {
+	start := r.after(sent)
+	end := r.fitting(start, min(limit, responseBytesWanted))
+	if end < len(r.marks) {
+		end = r.after(max(r.marks[end].revision-1, r.marks[start].revision))
 	}
-	for _, one := range list {
-		f(one)
+	return span{r, start, end}
+}
+
+// fragment splits off as many events as stay below limit, and at least one. rest is zero if none is left.
+func (s span) fragment(limit int) (first, rest span) {
+	end := max(s.run.fitting(s.start, limit), s.start+1)
+	if end >= s.end {
+		return s, span{}
 	}
+	return span{s.run, s.start, end}, span{s.run, end, s.end}
 }

@@ -1,366 +1,265 @@
 package watchactor
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+
 	"troupe/actors"
 	"troupe/proto"
 )
 
-// groupKind says which batches a group is told of and how it finds the watches they concern.
-type groupKind uint8
-
-const (
-	// groupRange has the watches of one interval; the hub tells it which events are in it.
-	groupRange groupKind = iota
-	// groupPoints has all watches of single keys; it sees every batch and looks each key up.
-	groupPoints
-	// groupOverflow has the intervals that got no group of their own; it sees every batch.
-	groupOverflow
-)
-
-// groupSpec is what a group is made from.
-type groupSpec struct {
-	id   groupID
-	kind groupKind
-	keys Range // groupRange only
-	// at is the hub's revision when the group was made: the group has seen nothing up to there and misses nothing after.
-	at proto.Revision
+// hub routes batches to groups. It starts a group for its first watch and retires it after the last.
+type hub struct {
+	client    *Client
+	lastGroup *groupID       // survives a restart
+	revision  proto.Revision // everything up to here has been routed
+	groups    map[groupID]*route
+	ranges    matchIndex[*route]
+	// points has all watches of single keys, and rest the ranges beyond Config.Groups. Both receive every batch.
+	points, rest *route
+	streams      map[streamID]map[groupID]int // number of watches
+	barriers     []*barrier                   // ahead of revision
 }
 
-// name is the group's place in the tree of actors.
-func (s groupSpec) name() string {
-	switch s.kind {
-	case groupPoints:
-		return "watch/group/points"
-	case groupOverflow:
-		return "watch/group/overflow"
-	default:
-		return "watch/group/" + s.keys.name()
-	}
-}
-
-// hubEffect is one thing the hub's shell does, in the order given.
-type hubEffect interface{ hubEffect() }
-
-type (
-	// makeGroup spawns a group.
-	makeGroup struct{ spec groupSpec }
-	// tellGroup hands a message to a group.
-	tellGroup struct {
-		group   groupID
-		message groupMessage
-	}
-	// endGroup lets a group without watches end.
-	endGroup struct{ group groupID }
-	// failStream ends a stream with ErrRestarted.
-	failStream struct{ stream streamID }
-)
-
-func (makeGroup) hubEffect()  {}
-func (tellGroup) hubEffect()  {}
-func (endGroup) hubEffect()   {}
-func (failStream) hubEffect() {}
-
-// hubGroup is what the hub knows about a group.
-type hubGroup struct {
-	spec  groupSpec
-	users int     // watches, admitted or on their way
-	picks []int32 // of the batch being routed
-}
-
-// usage is how many watches of a stream use a group. Most streams use one group, so a short list beats a map.
-type usage struct {
-	group   *hubGroup
+// route is what the hub knows about a group.
+type route struct {
+	id      groupID
+	ref     actors.Ref[message]
+	keys    Range // zero for points and rest
 	watches int
+	events  []proto.Event // of the batch being routed
 }
 
-// hubCore routes batches to groups and keeps count of who uses which. It is pure: message in, effects out.
-type hubCore struct {
-	// revision is that of the last batch routed: every group has been told everything up to it.
-	revision proto.Revision
-	groups   map[groupID]*hubGroup
-	ranges   matchIndex[*hubGroup]
-	points   *hubGroup
-	overflow *hubGroup
-	// overflowUsers counts the watches of each interval in the overflow group, so that an interval stays where it is.
-	overflowUsers map[Range]int
-	streams       map[streamID][]usage
-	waiting       []askProgress
-	touched       []*hubGroup
-	groupsMax     int
-	lastGroup     groupID
-	effects       []hubEffect
-}
+// tell ignores errors: the policy never refuses, and a failed group reports itself.
+func (r *route) tell(m message) { _ = r.ref.Tell(actors.Normal, m) }
 
-func newHubCore(at proto.Revision, groupsMax int, lastGroup groupID) *hubCore {
-	return &hubCore{
-		revision: at, groupsMax: groupsMax, lastGroup: lastGroup,
-		groups: make(map[groupID]*hubGroup), streams: make(map[streamID][]usage), overflowUsers: make(map[Range]int),
+func newHub(c *Client, lastGroup *groupID) *hub {
+	return &hub{
+		client: c, lastGroup: lastGroup, groups: make(map[groupID]*route), streams: make(map[streamID]map[groupID]int),
 	}
 }
 
-// step handles one message and gives the effects, which are valid until the next step.
-func (c *hubCore) step(m hubMessage) []hubEffect {
-	clear(c.effects)
-	c.effects = c.effects[:0]
-	c.handle(m)
-	return c.effects
+// Start implements actors.Behavior.
+func (h *hub) Start(actors.Self[message]) error {
+	h.client.unwatched.Store(true)
+	return nil
 }
 
-func (c *hubCore) handle(m hubMessage) {
+// Handle implements actors.Behavior. While nobody watches, the store sends nothing. On waking, the hub first asks for
+// batches again and then reads the store's revision, so every batch is either history or sent to it.
+func (h *hub) Handle(_ actors.Self[message], batch []message) {
+	if len(h.groups) == 0 {
+		h.client.unwatched.Store(false)
+		h.revision = max(h.revision, h.client.revision())
+	}
+	for _, m := range batch {
+		h.handle(m)
+	}
+	h.barriers = slices.DeleteFunc(h.barriers, h.forward)
+	if len(h.groups) == 0 {
+		h.client.unwatched.Store(true)
+	}
+}
+
+// Stop implements actors.Behavior.
+func (h *hub) Stop() {
+	for _, g := range sortedValues(h.groups) {
+		g.ref.Retire()
+	}
+}
+
+func (h *hub) handle(m message) {
 	switch m := m.(type) {
 	case published:
-		c.route(m.batch)
-	case lostBatches:
-		c.lose(m)
-	case join:
-		c.join(m)
-	case leave:
-		c.leave(m)
-	case streamGone:
-		c.dropStream(m.stream)
-	case askProgress:
-		c.waiting = append(c.waiting, m)
-		c.answerProgress()
+		h.route(m)
+	case gap:
+		if m.last > h.revision {
+			m.first, h.revision = max(m.first, h.revision+1), m.last
+			for _, g := range sortedValues(h.groups) {
+				g.tell(m)
+			}
+		}
+	case subscribe:
+		h.subscribe(m.watch)
+	case unsubscribe:
+		h.unsubscribe(m)
+	case *barrier:
+		h.barriers = append(h.barriers, m)
 	case groupFailed:
-		c.failGroup(m.group)
+		h.failGroup(m.group)
 	case recheck:
-		c.emit(m)
-	case *replayHub:
+		for _, s := range h.client.listStreams() {
+			if s.access != nil {
+				s.getRef().Tick()
+			}
+		}
+	case *overflow:
 		for _, one := range m.messages {
-			c.handle(one)
+			h.handle(one)
 		}
 	default:
 		actors.Must(false, "hub got a message of unknown kind %T", m)
 	}
 }
 
-func (c *hubCore) emit(e hubEffect) { c.effects = append(c.effects, e) }
-
-func (c *hubCore) tell(g *hubGroup, m groupMessage) { c.emit(tellGroup{g.spec.id, m}) }
-
-// route hands a batch to every group with events in it. One that is not ahead of the hub is part of the state that the
-// hub has looked at after it was idle.
-func (c *hubCore) route(b *proto.EventBatch) {
-	if b.Revision <= c.revision {
-		return
+// route sends each group its events. They are copied, so that a mailbox pins no more than it counts.
+func (h *hub) route(b published) {
+	if b.Revision <= h.revision {
+		return // part of the state that the hub read on waking
 	}
-	if len(b.Events) > 0 {
-		if c.ranges.size() > 0 {
-			c.pick(b)
-		}
-		if c.points != nil {
-			c.tell(c.points, routed{batch: b})
-		}
-		if c.overflow != nil {
-			c.tell(c.overflow, routed{batch: b})
-		}
-	}
-	c.reach(b.Revision)
-}
-
-func (c *hubCore) pick(b *proto.EventBatch) {
+	h.revision = b.Revision
+	touched := make([]*route, 0, 8)
 	for i := range b.Events {
-		c.ranges.match(b.Events[i].Key, func(g *hubGroup) {
-			if g.picks == nil {
-				c.touched = append(c.touched, g)
+		h.ranges.match(b.Events[i].Key, func(g *route) {
+			if g.events == nil {
+				touched = append(touched, g)
 			}
-			g.picks = append(g.picks, int32(i))
+			g.events = append(g.events, b.Events[i])
 		})
 	}
-	for i, g := range c.touched {
-		c.tell(g, routed{batch: b, picks: g.picks})
-		g.picks = nil // the message owns it now
-		c.touched[i] = nil
+	for _, g := range touched {
+		g.tell(published{&proto.EventBatch{Events: g.events, Revision: b.Revision}})
+		g.events = nil
 	}
-	c.touched = c.touched[:0]
-}
-
-// reach moves the revision on and answers who waited for it.
-func (c *hubCore) reach(r proto.Revision) {
-	c.revision = max(c.revision, r)
-	if len(c.waiting) > 0 {
-		c.answerProgress()
+	for _, g := range [...]*route{h.points, h.rest} {
+		if g != nil && len(b.Events) > 0 {
+			g.tell(b)
+		}
 	}
 }
 
-// lose tells every group that it is behind. After a replaced state nobody knows what came first: it is whatever follows
-// the last batch.
-func (c *hubCore) lose(m lostBatches) {
-	m.first = max(m.first, c.revision+1)
-	m.through = max(m.through, c.revision)
-	for _, g := range c.sorted() {
-		c.tell(g, m)
+// forward sends a barrier to the groups of its stream, unless its revision has yet to be routed.
+func (h *hub) forward(b *barrier) bool {
+	groups := h.streams[b.stream.id]
+	if len(groups) > 0 && b.revision > h.revision {
+		return false
 	}
-	c.reach(m.through)
+	b.pending.Add(int32(len(groups)))
+	for _, id := range sortedKeys(groups) {
+		h.groups[id].tell(b)
+	}
+	b.pass()
+	return true
 }
 
-// answerProgress passes on the questions whose revision has been routed. A stream reads the store's published state,
-// which is ahead of the hub for a moment; an answer below what a client has seen there would be true and useless.
-func (c *hubCore) answerProgress() {
-	kept := c.waiting[:0]
-	for _, ask := range c.waiting {
-		switch uses := c.streams[ask.stream.id]; {
-		case len(uses) == 0: // the stream's watches have all gone meanwhile
-		case ask.through > c.revision:
-			kept = append(kept, ask)
-		default:
-			for _, u := range uses {
-				c.tell(u.group, probe{stream: ask.stream, at: c.revision, groups: len(uses)})
-			}
-		}
+func (h *hub) subscribe(w *watch) {
+	g := h.groupFor(w.keys)
+	g.watches++
+	w.group = g.id
+	if h.streams[w.stream] == nil {
+		h.streams[w.stream] = make(map[groupID]int)
 	}
-	clear(c.waiting[len(kept):])
-	c.waiting = kept
+	h.streams[w.stream][g.id]++
+	g.tell(subscribe{w})
 }
 
-// join finds or makes the group of a watch.
-func (c *hubCore) join(m join) {
-	g := c.groupOf(m.keys)
-	if m.first {
-		if g == nil {
-			g = c.newGroup(m.keys)
+// unsubscribe sends one message per group, so that the end of a large stream does not fill a mailbox.
+func (h *hub) unsubscribe(watches unsubscribe) {
+	byGroup := make(map[groupID]unsubscribe)
+	for _, w := range watches {
+		if h.groups[w.group] != nil { // else the group or an earlier hub has failed
+			byGroup[w.group] = append(byGroup[w.group], w)
+			h.release(w.stream, w.group, 1)
 		}
-		g.users++
-		if g.spec.kind == groupOverflow {
-			c.overflowUsers[m.keys]++
-		}
-		c.use(m.stream.id, g, 1)
 	}
-	if g != nil { // nil: the group failed, and the stream is being ended for it
-		c.tell(g, m)
-	}
-}
-
-func (c *hubCore) leave(m leave) {
-	g := c.groupOf(m.keys)
-	if g == nil {
-		return
-	}
-	c.tell(g, m)
-	if m.final && c.use(m.stream, g, -1) {
-		if g.spec.kind == groupOverflow {
-			if c.overflowUsers[m.keys]--; c.overflowUsers[m.keys] == 0 {
-				delete(c.overflowUsers, m.keys)
-			}
-		}
-		c.release(g, 1)
-	}
-}
-
-// use changes how many watches of the stream use the group, false if it uses none.
-func (c *hubCore) use(id streamID, g *hubGroup, change int) bool {
-	uses := c.streams[id]
-	for i := range uses {
-		if uses[i].group != g {
-			continue
-		}
-		if uses[i].watches += change; uses[i].watches == 0 {
-			uses[i] = uses[len(uses)-1]
-			uses[len(uses)-1] = usage{}
-			uses = uses[:len(uses)-1]
-		}
-		if len(uses) == 0 {
-			delete(c.streams, id)
+	for _, id := range sortedKeys(byGroup) {
+		g := h.groups[id]
+		if g.watches -= len(byGroup[id]); g.watches == 0 {
+			h.retire(g)
 		} else {
-			c.streams[id] = uses
+			g.tell(byGroup[id])
 		}
-		return true
-	}
-	if change > 0 {
-		c.streams[id] = append(uses, usage{g, change})
-	}
-	return change > 0
-}
-
-func (c *hubCore) dropStream(id streamID) {
-	uses := c.streams[id]
-	delete(c.streams, id)
-	for _, u := range uses {
-		if c.groups[u.group.spec.id] == nil {
-			continue // failed
-		}
-		c.tell(u.group, dropStream{id})
-		c.release(u.group, u.watches)
 	}
 }
 
-// release takes users off a group, which ends with the last.
-func (c *hubCore) release(g *hubGroup, users int) {
-	g.users -= users
-	actors.Must(g.users >= 0, "group %s has %d users", g.spec.name(), g.users)
-	if g.users == 0 {
-		c.forget(g)
-		c.emit(endGroup{g.spec.id})
+// release subtracts from a stream's watches in a group.
+func (h *hub) release(stream streamID, group groupID, watches int) {
+	groups := h.streams[stream]
+	if groups[group] -= watches; groups[group] == 0 {
+		delete(groups, group)
+	}
+	if len(groups) == 0 {
+		delete(h.streams, stream)
 	}
 }
 
-func (c *hubCore) forget(g *hubGroup) {
-	delete(c.groups, g.spec.id)
-	switch g.spec.kind {
-	case groupPoints:
-		c.points = nil
-	case groupOverflow:
-		c.overflow = nil
-		clear(c.overflowUsers)
+func (h *hub) retire(g *route) {
+	g.ref.Retire()
+	delete(h.groups, g.id)
+	switch g {
+	case h.points:
+		h.points = nil
+	case h.rest:
+		h.rest = nil
 	default:
-		c.ranges.remove(g.spec.keys)
+		h.ranges.remove(g.keys)
 	}
 }
 
-// failGroup ends every stream with a watch in a group that panicked. Their ends come back as streamGone.
-func (c *hubCore) failGroup(id groupID) {
-	g := c.groups[id]
-	if g == nil {
-		return // it ended before it failed
+// failGroup ends every stream with a watch in a group that has panicked.
+func (h *hub) failGroup(group groupID) {
+	if g := h.groups[group]; g != nil {
+		h.retire(g)
 	}
-	c.forget(g)
-	c.emit(endGroup{id}) // it has ended; this lets the shell forget it too
-	for _, stream := range sortedKeys(c.streams) {
-		for _, u := range c.streams[stream] {
-			if u.group == g {
-				c.emit(failStream{stream})
-				break
+	for _, id := range sortedKeys(h.streams) {
+		if watches := h.streams[id][group]; watches > 0 {
+			h.release(id, group, watches)
+			if s := h.client.stream(id); s != nil {
+				s.fail(ErrRestarted)
 			}
 		}
 	}
 }
 
-// groupOf finds the group that has, or would have, the watches of a range; nil if there is none yet.
-func (c *hubCore) groupOf(keys Range) *hubGroup {
-	if keys.Point() {
-		return c.points
-	}
-	if g, ok := c.ranges.get(keys); ok {
-		return g
-	}
-	if c.overflowUsers[keys] > 0 || c.ranges.size() >= c.groupsMax {
-		return c.overflow
-	}
-	return nil
-}
-
-func (c *hubCore) newGroup(keys Range) *hubGroup {
-	c.lastGroup++
-	g := &hubGroup{spec: groupSpec{id: c.lastGroup, at: c.revision}}
-	c.groups[g.spec.id] = g
+// groupFor finds or starts the group for a new watch.
+func (h *hub) groupFor(keys Range) *route {
+	g, found := h.ranges.get(keys)
 	switch {
+	case found:
 	case keys.Point():
-		g.spec.kind, c.points = groupPoints, g
-	case c.ranges.size() >= c.groupsMax:
-		g.spec.kind, c.overflow = groupOverflow, g
+		if h.points == nil {
+			h.points = h.spawn("points")
+		}
+		g = h.points
+	case h.ranges.size() >= h.client.cfg.Groups:
+		if h.rest == nil {
+			h.rest = h.spawn("overflow")
+		}
+		g = h.rest
 	default:
-		g.spec.keys = keys
-		c.ranges.put(keys, g)
+		g = h.spawn(keys.name())
+		g.keys = keys
+		h.ranges.put(keys, g)
 	}
-	c.emit(makeGroup{g.spec})
 	return g
 }
 
-// sorted gives the groups in a fixed order, so that a seeded run repeats.
-func (c *hubCore) sorted() []*hubGroup {
-	list := make([]*hubGroup, 0, len(c.groups))
-	for _, id := range sortedKeys(c.groups) {
-		list = append(list, c.groups[id])
+func (h *hub) spawn(name string) *route {
+	*h.lastGroup++
+	c, id, revision := h.client, *h.lastGroup, h.revision
+	spec := actors.Spec[message]{
+		Name: "watch/group/" + name, Kind: "watch/group", Policy: c.groupPolicy, OnPanic: actors.StopActor,
+		Behavior: func() actors.Behavior[message] { return &group{client: c, revision: revision} },
+		Stopped: func(err error) {
+			c.metrics.groups.Dec() // first, because Client.Stop waits only for those in c.groups
+			c.mu.Lock()
+			delete(c.groups, id)
+			c.mu.Unlock()
+			if err != nil {
+				c.tellHub(groupFailed{id})
+			}
+		},
 	}
-	return list
+	c.metrics.groups.Inc()
+	c.mu.Lock() // a group that ends at once is removed after it was added
+	defer c.mu.Unlock()
+	ref, err := actors.Spawn(c.sys, spec)
+	if errors.Is(err, actors.ErrNameTaken) { // by a predecessor that is still ending
+		spec.Name = fmt.Sprintf("%s~%d", spec.Name, id)
+		ref, err = actors.Spawn(c.sys, spec)
+	}
+	actors.Must(err == nil, "group %s cannot start: %v", name, err)
+	c.groups[id], h.groups[id] = ref, &route{id: id, ref: ref}
+	return h.groups[id]
 }

@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,19 +14,14 @@ import (
 // TestHub_ForgetsAGroupThatFailed: a hub that kept its address would go on being woken for every write when nobody
 // watches any more.
 func TestHub_ForgetsAGroupThatFailed(t *testing.T) {
-	c := newHubCore(1, 10, 0)
-	c.step(join{stream: streamAddress{id: 1}, keys: Range{Key: "a", End: "b"}, from: 2, first: true})
-	var ended, failed bool
-	for _, e := range c.step(groupFailed{1}) {
-		switch e := e.(type) {
-		case endGroup:
-			ended = ended || e.group == 1
-		case failStream:
-			failed = failed || e.stream == 1
-		}
-	}
-	if !ended || !failed {
-		t.Errorf("the group has ended: %v; its stream is ended: %v", ended, failed)
+	c, _, step := steppedRoom(t, nil)
+	s := mustOpen(t, c)
+	watchKey(t, s, "k")
+	step.Run(1000)
+	_ = c.groups[1].Tell(actors.Normal, nil)
+	step.Run(1000)
+	if !c.unwatched.Load() || !errors.Is(s.reason(), ErrRestarted) {
+		t.Errorf("the hub is idle: %v; the stream ended with %v", c.unwatched.Load(), s.reason())
 	}
 }
 
@@ -49,10 +45,9 @@ func TestCatchUp_AsksAgainWhenHistoryIsBusy(t *testing.T) {
 	if next := drain(t, step, s, 2); next != 2 || m.reads != 1 {
 		t.Fatalf("%d reads gave events up to %d", m.reads, next-1)
 	}
-	for range 2 {
-		clock.Advance(catchupRetryDelay)
-		step.Run(1000)
-	}
+	clock.Advance(catchupRetryDelay)
+	drain(t, step, s, 2)
+	clock.Advance(catchupRetryDelay)
 	if next := drain(t, step, s, 2); next != 5 || m.reads != 3 {
 		t.Fatalf("%d reads gave events up to %d", m.reads, next-1)
 	}

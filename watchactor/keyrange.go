@@ -32,31 +32,6 @@ func (r Range) Contains(key []byte) bool {
 	}
 }
 
-// covers reports whether every key of s lies in r.
-func (r Range) covers(s Range) bool {
-	if r.Point() {
-		return r == s
-	}
-	if s.Point() {
-		return s.Key >= r.Key && (r.End == rangeOpen || s.Key < r.End)
-	}
-	return s.Key >= r.Key && (r.End == rangeOpen || s.End != rangeOpen && s.End <= r.End)
-}
-
-// overlaps reports whether two intervals have keys in common. Neither may be a point.
-func (r Range) overlaps(s Range) bool {
-	return (r.End == rangeOpen || s.Key < r.End) && (s.End == rangeOpen || r.Key < s.End)
-}
-
-// union gives the interval of all keys of two intervals that overlap.
-func (r Range) union(s Range) Range {
-	u := Range{min(r.Key, s.Key), rangeOpen}
-	if r.End != rangeOpen && s.End != rangeOpen {
-		u.End = max(r.End, s.End)
-	}
-	return u
-}
-
 // empty reports whether the range can hold no key, for which a watch is refused.
 func (r Range) empty() bool {
 	return r.End != "" && r.End != rangeOpen && r.Key >= r.End

@@ -216,3 +216,18 @@ func (n *interval[T]) update() *interval[T] {
 	}
 	return n
 }
+
+// each calls f for every range, in a fixed order.
+func (x *matchIndex[T]) each(f func(T)) {
+	for _, v := range sortedValues(x.points) {
+		f(v)
+	}
+	x.root.each(f)
+}
+
+func (n *interval[T]) each(f func(T)) {
+	for ; n != nil; n = n.right {
+		n.left.each(f)
+		f(n.value)
+	}
+}

@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -157,7 +158,7 @@ func (r *room) breakActor(d *datadriven.TestData) {
 			return
 		}
 	case "stream":
-		_ = r.streams[number(r.t, d, "stream")].getRef().Tell(actors.Normal, nil)
+		_ = r.streams[number(r.t, d, "stream")].getRef().Tell(actors.Control, nil)
 	}
 }
 
@@ -201,7 +202,7 @@ func createOf(t *testing.T, d *datadriven.TestData) *etcdserverpb.WatchCreateReq
 // frames runs everything to rest and prints what the streams have.
 func (r *room) frames() string {
 	var b strings.Builder
-	for empty := 0; empty < 2; empty++ { // a reader that finds nothing makes room, and the stream goes on
+	for empty := 0; empty < 4; empty++ { // a reader that finds nothing may have asked for history or progress
 		r.step.Run(100_000)
 		for _, id := range sortedKeys(r.streams) {
 			if r.unread[id] {
@@ -287,4 +288,17 @@ func number(t *testing.T, d *datadriven.TestData, key string) int {
 	n := 1
 	d.MaybeScanArgs(t, key, &n)
 	return n
+}
+
+// poll returns the next frame if there is one.
+func (s *Stream) poll() (Frame, bool, error) { return s.pollWith(nil) }
+
+func (s *Stream) pollWith(credit Credit) (Frame, bool, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	f, err := s.NextWith(ctx, credit)
+	if errors.Is(err, context.Canceled) {
+		return f, false, nil
+	}
+	return f, err == nil, err
 }

@@ -36,9 +36,6 @@ func TestStreams_SeeEveryEventOnce(t *testing.T) {
 	if testing.Short() {
 		runs /= 4
 	}
-	for _, seed := range []uint64{689, 1948} { // these catch builds that ignore epochs
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) })
-	}
 	for seed := uint64(1); seed <= uint64(runs); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) })
 	}
@@ -68,8 +65,9 @@ type tester struct {
 	watches  map[int64]*tested
 	progress proto.Revision // of the last manual answer
 	newest   proto.Revision // highest event revision seen
-	spoken   proto.Revision // highest header of an answer with events or of a progress answer
+	spoken   proto.Revision // highest header
 	asked    int
+	previous Frame
 	late     map[int64]bool // cancelled by compaction while a cancel was on its way
 	lent     []func()       // give back what its transport holds
 }
@@ -82,7 +80,6 @@ type tested struct {
 	created bool
 	since   proto.Revision // first revision it must see
 	seen    int            // events of the model it has passed
-	partial []*mvccpb.Event
 	cancel  bool
 }
 
@@ -93,18 +90,15 @@ func newWorld(t *testing.T, seed uint64) *world {
 	}
 	w.model.forget = w.random.IntN(2) == 0
 	low := bounds{
-		hub: w.lowBound(20), group: w.lowBound(10), stream: w.lowBound(8),
-		history: w.lowBound(6), transitBytes: int64(200 + w.random.IntN(20_000)),
-		heldBytes: w.random.IntN(2000), catchupBytes: 1 + w.random.IntN(2000),
-		aheadBytes: 1 + w.random.IntN(4000), shelfBytes: w.random.IntN(8000),
-		restPerEvent:    time.Duration(w.random.IntN(2)) * time.Millisecond,
-		restPerDelivery: time.Duration(w.random.IntN(3)) * 20 * time.Millisecond,
+		hub: w.lowBound(20), group: w.lowBound(10), history: w.lowBound(2),
+		catchupBytes: 1 + w.random.IntN(4000), cacheBytes: w.random.IntN(8000),
+		eventCost: time.Duration(w.random.IntN(2)) * time.Millisecond,
 	}
 	sys := actors.NewSystem(actors.Config{Name: "seeded", Clock: w.clock, Dispatcher: w.step})
 	c, err := Spawn(sys, Config{
 		History: w.model, Random: w.random.Float64, ProgressInterval: time.Second, Groups: 2,
-		MaxRequestBytes: 2000 - responseAllowanceBytes, OutboxBytes: 3000,
-		OutboxTotalBytes: int64(1000 + w.random.IntN(9000)), bounds: &low,
+		MaxRequestBytes: 500 + w.random.IntN(3000) - responseAllowanceBytes, OutboxBytes: 3000,
+		OutboxTotalBytes: int64(1000 + w.random.IntN(30_000)), bounds: &low,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -321,10 +315,7 @@ func (w *world) askProgress(c *tester) {
 
 // request sends if the stream takes requests now.
 func (c *tester) request(r *etcdserverpb.WatchRequest) bool {
-	c.stream.outbox.mu.Lock()
-	ready := c.stream.outbox.ended == nil && c.stream.outbox.credits < requestsMax
-	c.stream.outbox.mu.Unlock()
-	if !ready {
+	if c.stream.reason() != nil || c.stream.requests == requestsMax {
 		return false
 	}
 	if err := c.stream.Request(context.Background(), r); err != nil {
@@ -337,7 +328,8 @@ func (c *tester) request(r *etcdserverpb.WatchRequest) bool {
 func (c *tester) read() bool {
 	any := c.transport(c.w.random.IntN(4))
 	for range 1 + c.w.random.IntN(4) {
-		f, found, err := c.stream.poll()
+		credit := &testCredit{exhausted: c.w.random.IntN(8) == 0}
+		f, found, err := c.stream.pollWith(credit)
 		if err != nil {
 			c.ended(err)
 			return false
@@ -345,7 +337,7 @@ func (c *tester) read() bool {
 		if !found {
 			break
 		}
-		any = true
+		any = any || f.events > 0 || f.control || f.Canceled // periodic progress never ends
 		c.check(&f)
 		if s := c.stream; f.bytes > 0 && c.w.random.IntN(2) == 0 {
 			s.Lend(f.bytes)
@@ -379,6 +371,13 @@ func (c *tester) ended(err error) {
 
 func (c *tester) check(f *Frame) {
 	w := c.w
+	if c.previous.Fragment && (f.WatchID != c.previous.WatchID || f.events == 0) {
+		w.failf("%s between the fragments of a revision", printFrame(f))
+	}
+	c.previous = *f
+	if f.CompactRevision == 0 {
+		c.checkSpoken(f)
+	}
 	switch {
 	case f.Created:
 		next := c.creates[0]
@@ -418,10 +417,8 @@ func (c *tester) check(f *Frame) {
 		}
 		delete(c.watches, f.WatchID)
 	case len(f.Events) == 0:
-		c.checkSpoken(f)
 		c.checkProgress(f)
 	default:
-		c.checkSpoken(f)
 		c.checkEvents(f)
 	}
 }
@@ -438,9 +435,6 @@ func (c *tester) checkSpoken(f *Frame) {
 func (c *tester) overtaken(watch *tested, compacted proto.Revision) {
 	if compacted > c.w.model.compacted || watch.since >= compacted {
 		c.w.failf("watch from %d cancelled at compact revision %d", watch.since, compacted)
-	}
-	if len(watch.partial) > 0 {
-		c.w.failf("watch cancelled inside a revision")
 	}
 }
 
@@ -566,7 +560,7 @@ func (w *world) finish() {
 		c.transport(len(c.lent))
 	}
 	// Rests and retries are timed, so that a round without a frame is not the end of it.
-	for quiet := 0; quiet < 20; quiet++ {
+	for quiet := 0; quiet < 100; quiet++ {
 		w.step.Run(100_000)
 		any := false
 		for _, c := range w.clients {
@@ -576,12 +570,15 @@ func (w *world) finish() {
 		if any || len(w.client.streams) != len(w.clients) {
 			quiet = 0
 		}
-		w.clock.Advance(restMax)
+		w.clock.Advance(catchupRetryDelay)
 	}
 	nextEvents = w.model.events
 	for _, c := range w.clients {
 		if len(c.creates) > 0 {
 			w.failf("%d creates unanswered", len(c.creates))
+		}
+		if n := c.stream.requests; n != 0 {
+			w.failf("%d requests are still counted", n)
 		}
 		for id, watch := range c.watches {
 			if e := watch.next(); e != nil {

@@ -8,8 +8,7 @@ import (
 )
 
 // sendLoop is how long the reader of a stream takes to send a frame. The names, types and buckets are etcd's
-// (flags-metrics.md 4.2); what it measures there is measured here: from a frame's leaving the outbox until its sender
-// comes back, without the wait for its turn (sendpace.go).
+// (flags-metrics.md 4.2); what it measures there is measured here: from the return of Next until its next call.
 type sendLoop struct{ stream, perEvent, control, progress *durations }
 
 func newSendLoop() sendLoop {

@@ -1,0 +1,166 @@
+package watchactor
+
+import (
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// watch is one watch of a stream. Its cursor's position is the revision up to which its events have been sent.
+type watch struct {
+	// These never change.
+	id       int64
+	stream   streamID
+	keys     Range
+	cursor   *actors.Cursor[*run, *watch]
+	start    proto.Revision // as requested; 0 means from now on
+	created  proto.Revision // the store's revision at the time
+	as       variant
+	fragment bool
+	notify   bool // wants periodic progress
+
+	// These belong to the stream.
+	quiet   bool // nothing was sent since the last progressDue
+	queued  bool // is in catchupState.queue
+	removed bool
+
+	group groupID // belongs to the hub
+}
+
+// handleHeld tries the held requests again, in order.
+func (s *Stream) handleHeld() {
+	held := s.held
+	s.held = nil
+	for _, m := range held {
+		s.handle(m)
+	}
+}
+
+// handle executes a request. It holds the request while a progress response has to precede its answer, and once this
+// round has had its share: answers go first, so a flood of them would starve events.
+func (s *Stream) handle(m request) {
+	if s.progress.barrier != nil || s.handled == requestsMax {
+		s.held = append(s.held, m)
+		return
+	}
+	s.handled++
+	s.closing = m.final
+	answered := false
+	switch r := m.message.GetRequestUnion().(type) {
+	case *etcdserverpb.WatchRequest_CreateRequest:
+		if answered = r.CreateRequest != nil; answered {
+			s.create(r.CreateRequest, m.refusal)
+		}
+	case *etcdserverpb.WatchRequest_CancelRequest:
+		answered = r.CancelRequest != nil && s.cancel(r.CancelRequest.WatchId)
+	case *etcdserverpb.WatchRequest_ProgressRequest:
+		answered = s.wantProgress()
+	}
+	s.release(0, m.bytes)
+	if !answered { // etcd would not answer either
+		s.release(1, 0)
+	}
+}
+
+// answer queues the response to a request.
+func (s *Stream) answer(f Frame) {
+	f.control = true
+	s.control = append(s.control, f)
+}
+
+// create opens a watch or refuses it. The order of the checks is etcd's.
+func (s *Stream) create(r *etcdserverpb.WatchCreateRequest, refusal string) {
+	revision, compacted := s.client.cfg.History.Position()
+	keys := rangeOf(r.Key, r.RangeEnd)
+	if refusal == "" {
+		refusal = s.refusal(keys) // the policy may have changed since Admit
+	}
+	switch {
+	case refusal != "":
+	case r.StartRevision < 0:
+		refusal = reasonCompacted
+	case keys.empty():
+		refusal = reasonEmptyRange
+	case r.WatchId != 0 && s.used(r.WatchId):
+		refusal = reasonDuplicateID
+	}
+	if refusal != "" {
+		s.answer(Frame{WatchID: watchIDNone, HeaderRevision: revision, Created: true, Canceled: true, CancelReason: refusal})
+		return
+	}
+	w := &watch{
+		id: r.WatchId, stream: s.id, keys: keys, as: variantOf(r), start: proto.Revision(r.StartRevision),
+		created: revision, fragment: r.Fragment, notify: r.ProgressNotify, quiet: true,
+	}
+	if w.id == 0 {
+		w.id = s.freeID()
+	}
+	s.answer(Frame{WatchID: w.id, HeaderRevision: revision, Created: true})
+	sent := revision
+	if w.start > 0 {
+		sent = w.start - 1
+	}
+	if sent+1 < compacted {
+		s.reportCompacted(w.id, compacted)
+		return
+	}
+	w.cursor = s.reader.NewCursor(w, int64(sent))
+	s.watches[w.id] = w
+	s.client.metrics.watches.Inc()
+	s.client.tellHub(subscribe{w})
+	if w.notify {
+		s.armProgress()
+	}
+}
+
+func (s *Stream) used(id int64) bool { return s.watches[id] != nil || slices.Contains(s.retired, id) }
+
+// freeID returns the next id, counting from 0 and skipping those in use.
+func (s *Stream) freeID() int64 {
+	for s.used(s.nextID) {
+		s.nextID++
+	}
+	s.nextID++
+	return s.nextID - 1
+}
+
+// cancel ends a watch at the client's request. It returns false if there is none with that id.
+func (s *Stream) cancel(id int64) bool {
+	if w := s.watches[id]; w != nil {
+		s.remove(w)
+	} else if i := slices.Index(s.retired, id); i >= 0 {
+		s.retired = slices.Delete(s.retired, i, i+1)
+	} else {
+		return false
+	}
+	s.answer(Frame{WatchID: id, HeaderRevision: s.client.revision(), Canceled: true})
+	return true
+}
+
+// reportCompacted tells the client that a watch's next events are gone. As in etcd, the response has no header revision
+// and no reason, and the id stays taken until the client cancels it. Unlike in etcd, it does not block progress.
+func (s *Stream) reportCompacted(id int64, at proto.Revision) {
+	if len(s.retired) == retiredIDsMax {
+		s.retired = slices.Delete(s.retired, 0, 1)
+	}
+	s.retired = append(s.retired, id)
+	s.control = append(s.control, Frame{WatchID: id, Canceled: true, CompactRevision: at})
+}
+
+// remove ends watches and drops their unsent events.
+func (s *Stream) remove(watches ...*watch) {
+	for _, w := range watches {
+		w.removed = true
+		w.cursor.Close()
+		delete(s.watches, w.id)
+	}
+	s.client.metrics.watches.Sub(float64(len(watches)))
+	s.client.tellHub(unsubscribe(watches))
+	if len(s.watches) == 0 {
+		s.release(s.progress.wanted, 0)
+		s.progress.wanted = 0
+	}
+}
