@@ -78,6 +78,9 @@ func (m pagesMember) Load() pages.Load {
 	g := pages.Load{Connections: s.conns.size(), Requests: s.admission.Work.Count(),
 		AnswerBytesBound: s.cfg.AnswerBytesMax}
 	g.AnswerBytes = s.admission.Stats().ResponseBytes
+	for _, share := range s.admission.Shares() {
+		g.Budget = append(g.Budget, pages.Share(share))
+	}
 	for _, one := range s.admission.Usage() {
 		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}

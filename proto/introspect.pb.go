@@ -432,6 +432,7 @@ type IntrospectGateway struct {
 	AnswerBytes         int64                  `protobuf:"varint,4,opt,name=answer_bytes,json=answerBytes,proto3" json:"answer_bytes,omitempty"`
 	AnswerBytesBound    int64                  `protobuf:"varint,5,opt,name=answer_bytes_bound,json=answerBytesBound,proto3" json:"answer_bytes_bound,omitempty"`
 	Gates               []*IntrospectGate      `protobuf:"bytes,6,rep,name=gates,proto3" json:"gates,omitempty"`
+	Budget              []*IntrospectShare     `protobuf:"bytes,7,rep,name=budget,proto3" json:"budget,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -508,6 +509,82 @@ func (x *IntrospectGateway) GetGates() []*IntrospectGate {
 	return nil
 }
 
+func (x *IntrospectGateway) GetBudget() []*IntrospectShare {
+	if x != nil {
+		return x.Budget
+	}
+	return nil
+}
+
+// IntrospectShare is one part of the gateway's memory budget, with the number of responses queued for it.
+type IntrospectShare struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bound         int64                  `protobuf:"varint,3,opt,name=bound,proto3" json:"bound,omitempty"`
+	Waiting       int64                  `protobuf:"varint,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IntrospectShare) Reset() {
+	*x = IntrospectShare{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IntrospectShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IntrospectShare) ProtoMessage() {}
+
+func (x *IntrospectShare) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IntrospectShare.ProtoReflect.Descriptor instead.
+func (*IntrospectShare) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *IntrospectShare) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *IntrospectShare) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *IntrospectShare) GetBound() int64 {
+	if x != nil {
+		return x.Bound
+	}
+	return 0
+}
+
+func (x *IntrospectShare) GetWaiting() int64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
 // IntrospectGate bounds what clients may have open of one kind; what finds no place is refused.
 type IntrospectGate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -520,7 +597,7 @@ type IntrospectGate struct {
 
 func (x *IntrospectGate) Reset() {
 	*x = IntrospectGate{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -532,7 +609,7 @@ func (x *IntrospectGate) String() string {
 func (*IntrospectGate) ProtoMessage() {}
 
 func (x *IntrospectGate) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -545,7 +622,7 @@ func (x *IntrospectGate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectGate.ProtoReflect.Descriptor instead.
 func (*IntrospectGate) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{5}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *IntrospectGate) GetName() string {
@@ -581,7 +658,7 @@ type IntrospectTotals struct {
 
 func (x *IntrospectTotals) Reset() {
 	*x = IntrospectTotals{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +670,7 @@ func (x *IntrospectTotals) String() string {
 func (*IntrospectTotals) ProtoMessage() {}
 
 func (x *IntrospectTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +683,7 @@ func (x *IntrospectTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectTotals.ProtoReflect.Descriptor instead.
 func (*IntrospectTotals) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{6}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *IntrospectTotals) GetActors() int64 {
@@ -652,7 +729,7 @@ type IntrospectTimes struct {
 
 func (x *IntrospectTimes) Reset() {
 	*x = IntrospectTimes{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +741,7 @@ func (x *IntrospectTimes) String() string {
 func (*IntrospectTimes) ProtoMessage() {}
 
 func (x *IntrospectTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +754,7 @@ func (x *IntrospectTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectTimes.ProtoReflect.Descriptor instead.
 func (*IntrospectTimes) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{7}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *IntrospectTimes) GetCount() uint64 {
@@ -751,7 +828,7 @@ type IntrospectLane struct {
 
 func (x *IntrospectLane) Reset() {
 	*x = IntrospectLane{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +840,7 @@ func (x *IntrospectLane) String() string {
 func (*IntrospectLane) ProtoMessage() {}
 
 func (x *IntrospectLane) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +853,7 @@ func (x *IntrospectLane) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectLane.ProtoReflect.Descriptor instead.
 func (*IntrospectLane) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{8}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IntrospectLane) GetLane() string {
@@ -938,7 +1015,7 @@ type IntrospectActor struct {
 
 func (x *IntrospectActor) Reset() {
 	*x = IntrospectActor{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1027,7 @@ func (x *IntrospectActor) String() string {
 func (*IntrospectActor) ProtoMessage() {}
 
 func (x *IntrospectActor) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1040,7 @@ func (x *IntrospectActor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectActor.ProtoReflect.Descriptor instead.
 func (*IntrospectActor) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{9}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IntrospectActor) GetName() string {
@@ -1107,7 +1184,7 @@ type IntrospectKind struct {
 
 func (x *IntrospectKind) Reset() {
 	*x = IntrospectKind{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1196,7 @@ func (x *IntrospectKind) String() string {
 func (*IntrospectKind) ProtoMessage() {}
 
 func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1209,7 @@ func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectKind.ProtoReflect.Descriptor instead.
 func (*IntrospectKind) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{10}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IntrospectKind) GetKind() string {
@@ -1250,7 +1327,7 @@ type KeyspaceRequest struct {
 
 func (x *KeyspaceRequest) Reset() {
 	*x = KeyspaceRequest{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1339,7 @@ func (x *KeyspaceRequest) String() string {
 func (*KeyspaceRequest) ProtoMessage() {}
 
 func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1352,7 @@ func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*KeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{11}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeyspaceRequest) GetDepth() int32 {
@@ -1319,7 +1396,7 @@ type KeyspacePrefix struct {
 
 func (x *KeyspacePrefix) Reset() {
 	*x = KeyspacePrefix{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1408,7 @@ func (x *KeyspacePrefix) String() string {
 func (*KeyspacePrefix) ProtoMessage() {}
 
 func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1421,7 @@ func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspacePrefix.ProtoReflect.Descriptor instead.
 func (*KeyspacePrefix) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeyspacePrefix) GetPrefix() []byte {
@@ -1414,7 +1491,7 @@ type KeyspaceReport struct {
 
 func (x *KeyspaceReport) Reset() {
 	*x = KeyspaceReport{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1503,7 @@ func (x *KeyspaceReport) String() string {
 func (*KeyspaceReport) ProtoMessage() {}
 
 func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1516,7 @@ func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceReport.ProtoReflect.Descriptor instead.
 func (*KeyspaceReport) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeyspaceReport) GetDepth() int32 {
@@ -1566,14 +1643,20 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x05ready\x18\x06 \x01(\bR\x05ready\x12\x12\n" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x1a\n" +
 	"\brevision\x18\b \x01(\x03R\brevision\x12#\n" +
-	"\rapplied_index\x18\t \x01(\x04R\fappliedIndex\"\xa4\x02\n" +
+	"\rapplied_index\x18\t \x01(\x04R\fappliedIndex\"\xe3\x02\n" +
 	"\x11IntrospectGateway\x12 \n" +
 	"\vconnections\x18\x01 \x01(\x03R\vconnections\x122\n" +
 	"\x15half_open_connections\x18\x02 \x01(\x03R\x13halfOpenConnections\x12,\n" +
 	"\x12requests_in_flight\x18\x03 \x01(\x03R\x10requestsInFlight\x12!\n" +
 	"\fanswer_bytes\x18\x04 \x01(\x03R\vanswerBytes\x12,\n" +
 	"\x12answer_bytes_bound\x18\x05 \x01(\x03R\x10answerBytesBound\x12:\n" +
-	"\x05gates\x18\x06 \x03(\v2$.troupe.introspect.v1.IntrospectGateR\x05gates\"N\n" +
+	"\x05gates\x18\x06 \x03(\v2$.troupe.introspect.v1.IntrospectGateR\x05gates\x12=\n" +
+	"\x06budget\x18\a \x03(\v2%.troupe.introspect.v1.IntrospectShareR\x06budget\"k\n" +
+	"\x0fIntrospectShare\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x14\n" +
+	"\x05bound\x18\x03 \x01(\x03R\x05bound\x12\x18\n" +
+	"\awaiting\x18\x04 \x01(\x03R\awaiting\"N\n" +
 	"\x0eIntrospectGate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\x03R\x04open\x12\x14\n" +
@@ -1697,50 +1780,52 @@ func file_troupe_proto_introspect_proto_rawDescGZIP() []byte {
 	return file_troupe_proto_introspect_proto_rawDescData
 }
 
-var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_troupe_proto_introspect_proto_goTypes = []any{
 	(*IntrospectRequest)(nil), // 0: troupe.introspect.v1.IntrospectRequest
 	(*IntrospectPicture)(nil), // 1: troupe.introspect.v1.IntrospectPicture
 	(*IntrospectHealth)(nil),  // 2: troupe.introspect.v1.IntrospectHealth
 	(*IntrospectMember)(nil),  // 3: troupe.introspect.v1.IntrospectMember
 	(*IntrospectGateway)(nil), // 4: troupe.introspect.v1.IntrospectGateway
-	(*IntrospectGate)(nil),    // 5: troupe.introspect.v1.IntrospectGate
-	(*IntrospectTotals)(nil),  // 6: troupe.introspect.v1.IntrospectTotals
-	(*IntrospectTimes)(nil),   // 7: troupe.introspect.v1.IntrospectTimes
-	(*IntrospectLane)(nil),    // 8: troupe.introspect.v1.IntrospectLane
-	(*IntrospectActor)(nil),   // 9: troupe.introspect.v1.IntrospectActor
-	(*IntrospectKind)(nil),    // 10: troupe.introspect.v1.IntrospectKind
-	(*KeyspaceRequest)(nil),   // 11: troupe.introspect.v1.KeyspaceRequest
-	(*KeyspacePrefix)(nil),    // 12: troupe.introspect.v1.KeyspacePrefix
-	(*KeyspaceReport)(nil),    // 13: troupe.introspect.v1.KeyspaceReport
+	(*IntrospectShare)(nil),   // 5: troupe.introspect.v1.IntrospectShare
+	(*IntrospectGate)(nil),    // 6: troupe.introspect.v1.IntrospectGate
+	(*IntrospectTotals)(nil),  // 7: troupe.introspect.v1.IntrospectTotals
+	(*IntrospectTimes)(nil),   // 8: troupe.introspect.v1.IntrospectTimes
+	(*IntrospectLane)(nil),    // 9: troupe.introspect.v1.IntrospectLane
+	(*IntrospectActor)(nil),   // 10: troupe.introspect.v1.IntrospectActor
+	(*IntrospectKind)(nil),    // 11: troupe.introspect.v1.IntrospectKind
+	(*KeyspaceRequest)(nil),   // 12: troupe.introspect.v1.KeyspaceRequest
+	(*KeyspacePrefix)(nil),    // 13: troupe.introspect.v1.KeyspacePrefix
+	(*KeyspaceReport)(nil),    // 14: troupe.introspect.v1.KeyspaceReport
 }
 var file_troupe_proto_introspect_proto_depIdxs = []int32{
 	3,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
 	4,  // 1: troupe.introspect.v1.IntrospectPicture.gateway:type_name -> troupe.introspect.v1.IntrospectGateway
-	6,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
-	10, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
-	9,  // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
+	7,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
+	11, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
+	10, // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
 	2,  // 5: troupe.introspect.v1.IntrospectPicture.health:type_name -> troupe.introspect.v1.IntrospectHealth
-	5,  // 6: troupe.introspect.v1.IntrospectGateway.gates:type_name -> troupe.introspect.v1.IntrospectGate
-	7,  // 7: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
-	7,  // 8: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	8,  // 9: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	7,  // 10: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	8,  // 11: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	12, // 12: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
-	12, // 13: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
-	12, // 14: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
-	0,  // 15: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
-	0,  // 16: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
-	11, // 17: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
-	1,  // 18: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
-	1,  // 19: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
-	13, // 20: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
-	18, // [18:21] is the sub-list for method output_type
-	15, // [15:18] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	6,  // 6: troupe.introspect.v1.IntrospectGateway.gates:type_name -> troupe.introspect.v1.IntrospectGate
+	5,  // 7: troupe.introspect.v1.IntrospectGateway.budget:type_name -> troupe.introspect.v1.IntrospectShare
+	8,  // 8: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
+	8,  // 9: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	9,  // 10: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	8,  // 11: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	9,  // 12: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	13, // 13: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
+	13, // 14: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
+	13, // 15: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
+	0,  // 16: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
+	0,  // 17: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
+	12, // 18: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
+	1,  // 19: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
+	1,  // 20: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
+	14, // 21: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
+	19, // [19:22] is the sub-list for method output_type
+	16, // [16:19] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_troupe_proto_introspect_proto_init() }
@@ -1748,16 +1833,16 @@ func file_troupe_proto_introspect_proto_init() {
 	if File_troupe_proto_introspect_proto != nil {
 		return
 	}
-	file_troupe_proto_introspect_proto_msgTypes[8].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[9].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[10].OneofWrappers = []any{}
+	file_troupe_proto_introspect_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_proto_introspect_proto_rawDesc), len(file_troupe_proto_introspect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -13,7 +13,7 @@ import (
 )
 
 // designed are the actors of the design's table that this version has.
-var designed = []string{"raft", "raft/wal", "raft/apply", "store", "backend", "watch/hub", "lease"}
+var designed = []string{"gateway", "raft", "raft/wal", "raft/apply", "store", "backend", "watch/hub", "lease"}
 
 // designedKinds are those of which there may be many.
 var designedKinds = []string{"watch/group", "watch/stream"}

@@ -36,7 +36,9 @@ type member struct {
 	sys  *actors.System
 }
 
-func startMember(t *testing.T) *member {
+func startMember(t *testing.T) *member { return startMemberWithBudget(t, 0) }
+
+func startMemberWithBudget(t *testing.T, budget int64) *member {
 	t.Helper()
 	m := &member{disk: &harness.StallingDisk{Disk: disk.OS()}}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -52,7 +54,7 @@ func startMember(t *testing.T) *member {
 		t.Fatal(err)
 	}
 	m.sys = troupe.System
-	edge, err := gateway.New(gateway.Config{Member: troupe.Meta.Member, Cluster: troupe.Meta.Cluster,
+	edge, err := gateway.New(gateway.Config{Member: troupe.Meta.Member, Cluster: troupe.Meta.Cluster, AnswerBytesMax: budget,
 		Versions: gateway.Versions{Server: node.CompatibleVersion, Troupe: node.Version},
 		Raft:     troupe.Raft, Store: gateway.StoreRoom(troupe.Store), Watch: gateway.WatchRoom(troupe.Watch),
 		Leases: troupe.Leases, Actors: troupe.System, Registry: prometheus.NewRegistry(), Log: zerolog.Nop()})

@@ -57,7 +57,7 @@ func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
 	return &v
 }
 
-// writeText writes the health line, a table with a line for each lane, and the kinds of which not all are shown.
+// writeText writes the health line, a table with a line for each lane, the kinds shown in part, and the budget.
 func (v *actorsView) writeText(w io.Writer) {
 	_, _ = fmt.Fprintln(w, v.Health.Summary)
 	width := len("actor")
@@ -91,6 +91,7 @@ func (v *actorsView) writeText(w io.Writer) {
 		_, _ = fmt.Fprintf(w, "%s: %d actors, %d shown; together depth %d, the deepest %d, %d full, %d busy, handled %d\n",
 			k.Kind, k.Actors, shown[k.Kind], depth, deepest, k.Full, k.Busy, k.Handled)
 	}
+	_, _ = fmt.Fprintln(w, v.Gateway.Budget)
 }
 
 // label is the actor's name, with its condition unless that is calm.

@@ -47,6 +47,18 @@ type Load struct {
 	AnswerBytes      int64   `json:"answer_bytes"`
 	AnswerBytesBound int64   `json:"answer_bytes_bound"`
 	Gates            []Limit `json:"gates"`
+	Budget           Budget  `json:"budget"`
+}
+
+// Budget is the gateway's memory budget.
+type Budget []Share
+
+// Share is one part of the budget, with the number of responses queued for it.
+type Share struct {
+	Name    string `json:"name"`
+	Bytes   int64  `json:"bytes"`
+	Bound   int64  `json:"bound"`
+	Waiting int64  `json:"waiting"`
 }
 
 // Limit is the use of one limit.

@@ -26,6 +26,7 @@ type clientsView struct {
 	Connections connectionsShown `json:"connections"`
 	Streams     streamsShown     `json:"watch_streams"`
 	Leases      leasesShown      `json:"leases"`
+	Budget      Budget           `json:"budget"`
 }
 
 type connectionsShown struct {
@@ -94,7 +95,7 @@ func (p *Pages) sampleClients() (*clientsView, time.Duration) {
 	load, l := m.Load(), m.Leases()
 	v.Connections = connectionsShown{load.Connections, load.HalfOpen, m.Clients(clientsShownMax)}
 	v.Leases = leasesShown{l.Leases, l.Overdue, l.Queued, l.RevokesInFlight, l.OldestOverdue.Seconds(), l.Waiting}
-	v.Streams = p.sampleStreams(v.Revision)
+	v.Streams, v.Budget = p.sampleStreams(v.Revision), load.Budget
 	return v, time.Since(v.Time)
 }
 
@@ -156,4 +157,5 @@ func (v *clientsView) writeText(w io.Writer) {
 	if v.Streams.Error != "" {
 		_, _ = fmt.Fprintf(w, "\nwatch streams: %s\n", v.Streams.Error)
 	}
+	_, _ = fmt.Fprintf(w, "\n%s\n", v.Budget)
 }

@@ -39,10 +39,12 @@ func (*fakeMember) Enabled() bool                                  { return fals
 func (*fakeMember) RequireRoot(context.Context, string) error      { return nil }
 func (*fakeMember) Read(context.Context, bool) error               { return nil }
 func (*fakeMember) ReadIndex(context.Context) (proto.Index, error) { return 1, nil }
-func (*fakeMember) Load() Load                                     { return Load{Gates: []Limit{{"request", 1, 2}}} }
-func (*fakeMember) Clients(int) []Client                           { return nil }
-func (*fakeMember) WatchConnections() map[uint64]*conn.Conn        { return nil }
-func (f *fakeMember) Actors(perKind int) *actors.Picture           { return f.picture(perKind) }
+func (*fakeMember) Load() Load {
+	return Load{Gates: []Limit{{"request", 1, 2}}, Budget: Budget{{"bulk", 2048, 1024, 3}}}
+}
+func (*fakeMember) Clients(int) []Client                    { return nil }
+func (*fakeMember) WatchConnections() map[uint64]*conn.Conn { return nil }
+func (f *fakeMember) Actors(perKind int) *actors.Picture    { return f.picture(perKind) }
 
 func (*fakeMember) Leases() leaseactor.Inspection {
 	return leaseactor.Inspection{Leases: 5, Overdue: 2, OldestOverdue: 3 * time.Second}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -89,4 +90,16 @@ func printable(b []byte) string {
 		return strconv.QuoteToASCII(string(b))
 	}
 	return string(b)
+}
+
+// String describes the budget in one line.
+func (b Budget) String() string {
+	parts := make([]string, len(b))
+	for i, s := range b {
+		parts[i] = s.Name + " " + health.FormatBytes(s.Bytes) + " of " + health.FormatBytes(s.Bound)
+		if s.Waiting > 0 {
+			parts[i] += ", " + strconv.FormatInt(s.Waiting, 10) + " waiting"
+		}
+	}
+	return "memory budget: " + strings.Join(parts, " | ")
 }
