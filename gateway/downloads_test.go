@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -133,4 +136,37 @@ func wantRest(t *testing.T, k *fakeKeeper, who string, stream pb.Maintenance_Sna
 	if !errors.Is(err, io.EOF) || len(got) != len(k.content)+32 || !bytes.HasPrefix(got, k.content) {
 		t.Errorf("the %s got %d bytes: %v", who, len(got), err)
 	}
+}
+
+// stalledWriter is an HTTP client that reads nothing until resume is closed.
+type stalledWriter struct {
+	*httptest.ResponseRecorder
+	stalled *atomic.Bool
+	resume  chan struct{}
+}
+
+func (w stalledWriter) Write(p []byte) (int, error) {
+	w.stalled.Store(true)
+	<-w.resume
+	return w.ResponseRecorder.Write(p)
+}
+
+func TestSnapshot_AnEndedJSONDownloadFreesItsCopyWhileAWriteIsBlocked(t *testing.T) {
+	k := &fakeKeeper{content: make([]byte, 1<<20), places: 1}
+	e := newReadyEdge(t, func(cfg *Config) {
+		k.fakeRoom = cfg.Store.(*fakeRoom)
+		cfg.Store = k
+	})
+	w := stalledWriter{httptest.NewRecorder(), new(atomic.Bool), make(chan struct{})}
+	var served sync.WaitGroup
+	defer served.Wait()
+	defer close(w.resume)
+	served.Go(func() {
+		e.json.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v3/maintenance/snapshot", nil))
+	})
+	eventually(t, "the write blocks", w.stalled.Load)
+	e.Drain()
+	eventually(t, "the copy and its slot are free", func() bool {
+		return e.admission.Limits.Snapshots.Open() == 0 && k.open.Load() == 0
+	})
 }

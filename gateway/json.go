@@ -22,7 +22,7 @@ func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 	s.cfg.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "troupe_gateway_json_body_bytes",
 		Help: "Bytes of large JSON bodies and of what they are decoded to."},
 		func() float64 { return float64(s.admission.Used(admission.JSONBody)) }))
-	return jsonapi.New(jsonapi.Config{Methods: s.api.Methods, Codec: jsonCodec{s.codec, s}, Admit: s.admitJSON,
+	return jsonapi.New(jsonapi.Config{Methods: s.api.Methods, Unmarshal: s.codec.Unmarshal, Admit: s.admitJSON,
 		OriginAllowed: s.access.SameOrigin, TrustsCookies: s.access.TrustsCookies, Lifetime: s.pageLife,
 		MessageBytesMax: s.receivedBytesMax(), WriteTimeout: s.http.Pace.Stream})
 }
@@ -31,13 +31,14 @@ func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 func (s *Server) receivedBytesMax() int { return s.cfg.RequestBytesMax + grpcOverheadBytes }
 
 func (s *Server) admitJSON(w http.ResponseWriter, r *http.Request) (jsonapi.Client, bool) {
-	c := &jsonClient{w: w, conn: connectionOf(r.Context()),
+	c := &jsonClient{server: s, w: w, conn: connectionOf(r.Context()),
 		body: s.admission.Session(r.Context()).Reservation(admission.JSONBody)}
 	return c, c.conn == nil || s.admission.AdmitConn(c.conn.Conn, &s.admission.Limits.JSON, false)
 }
 
 // jsonClient implements jsonapi.Client.
 type jsonClient struct {
+	server   *Server
 	conn     *connection // may be nil
 	w        http.ResponseWriter
 	body     admission.Reservation
@@ -53,7 +54,7 @@ func (c *jsonClient) ReserveBody(bytes int64) bool {
 
 func (c *jsonClient) Streaming() { httpserver.Streaming(c.w) }
 
-func (c *jsonClient) Wrote(int) { c.response.Load().Progress() }
+func (c *jsonClient) Wrote() { c.response.Load().Progress() }
 
 func (c *jsonClient) CloseAfterResponse() {
 	if c.conn != nil {
@@ -61,14 +62,8 @@ func (c *jsonClient) CloseAfterResponse() {
 	}
 }
 
-// jsonCodec implements jsonapi.Codec.
-type jsonCodec struct {
-	*wire.Codec
-	server *Server
-}
-
-// MarshalReserved takes over the response's reservation, or makes one if it is large and has none.
-func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (mem.BufferSlice, func(), error) {
+// Marshal takes over the response's reservation, or makes one if it is large and has none.
+func (c *jsonClient) Marshal(ctx context.Context, m any, refusable bool) (mem.BufferSlice, func(), error) {
 	var held *admission.Reservation
 	switch m := m.(type) {
 	case *wire.Response:
@@ -76,7 +71,7 @@ func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (
 	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // large reads that their handlers do not count
 		refusable = true
 	}
-	data, err := c.Marshal(m)
+	data, err := c.server.codec.Marshal(m)
 	if err != nil {
 		held.Release()
 		return nil, nil, status.Error(codes.Internal, err.Error())
@@ -91,6 +86,6 @@ func (c jsonCodec) MarshalReserved(ctx context.Context, m any, refusable bool) (
 		}
 		held = credit.Take(data.Len())
 	}
-	jsonapi.ClientOf(ctx).(*jsonClient).response.Store(held)
+	c.response.Store(held)
 	return data, held.Release, nil
 }

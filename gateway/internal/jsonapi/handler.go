@@ -23,23 +23,17 @@ const (
 	BetaPrefix = "/v3beta/"
 )
 
-// Codec converts between protobuf bytes and the values that handlers receive and send.
-type Codec interface {
-	// Unmarshal decodes a request.
-	Unmarshal(data mem.BufferSlice, request any) error
-	// MarshalReserved encodes a response, whose memory stays reserved until release is called. It may wait for that
-	// memory, and fail for lack of it, only if the call has had no effect or is a stream.
-	MarshalReserved(ctx context.Context, response any, stream bool) (data mem.BufferSlice, release func(), err error)
-}
-
 // Client is the server's account of one request and its connection.
 type Client interface {
 	// ReserveBody sets the memory reserved for the request body, or reports false. 0 releases it.
 	ReserveBody(bytes int64) bool
+	// Marshal encodes what a handler sends as protobuf. Its memory stays reserved until release is called. Marshal may
+	// wait for that memory, and fail for lack of it, only if the call has had no effect or is a stream.
+	Marshal(ctx context.Context, response any, stream bool) (data mem.BufferSlice, release func(), err error)
 	// Streaming says that the response has no end, so no deadline applies to the whole of it.
 	Streaming()
 	// Wrote says that the client has read more of the response.
-	Wrote(bytes int)
+	Wrote()
 	// CloseAfterResponse says that the connection cannot carry another request.
 	CloseAfterResponse()
 }
@@ -48,7 +42,8 @@ type Client interface {
 type Config struct {
 	// Methods are the handlers by full name. A unary method is a stream of one message each way.
 	Methods map[string]grpc.StreamDesc
-	Codec   Codec
+	// Unmarshal decodes a request into the value that its handler receives.
+	Unmarshal func(data mem.BufferSlice, request any) error
 	// Admit admits a request, or reports false at the connection limit.
 	Admit func(http.ResponseWriter, *http.Request) (Client, bool)
 	// OriginAllowed reports whether a request may open a websocket, TrustsCookies whether a cookie may authenticate it.
@@ -93,9 +88,6 @@ func New(cfg Config) (*Handler, error) {
 }
 
 type callKey struct{}
-
-// ClientOf returns the Client of the JSON call that ctx belongs to.
-func ClientOf(ctx context.Context) Client { return ctx.Value(callKey{}).(*call).client }
 
 // ServeHTTP serves one call.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -173,12 +165,12 @@ func (w stepWriter) Write(p []byte) (int, error) {
 	return writeInSteps(w.ResponseWriter, p, w.client.Wrote)
 }
 
-func writeInSteps(w io.Writer, p []byte, wrote func(int)) (written int, err error) {
+func writeInSteps(w io.Writer, p []byte, wrote func()) (written int, err error) {
 	for written < len(p) && err == nil {
 		var n int
 		n, err = w.Write(p[written:min(written+writeBytes, len(p))])
 		written += n
-		wrote(n)
+		wrote()
 	}
 	return written, err
 }

@@ -23,7 +23,7 @@ type stream struct {
 	response protobuf.Message
 	release  func()
 
-	mu      sync.Mutex // a handler may leave a goroutine behind that still sends
+	mu      sync.Mutex // a write may outlast the handler
 	w       http.ResponseWriter
 	started bool // the header is complete
 }
@@ -47,7 +47,7 @@ func (s *stream) RecvMsg(m any) error {
 		if !more {
 			return io.EOF
 		}
-		if err := s.call.handler.Codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, m); err != nil {
+		if err := s.call.handler.Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, m); err != nil {
 			return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
 		}
 		return nil
@@ -59,7 +59,7 @@ func (s *stream) RecvMsg(m any) error {
 // SendMsg implements grpc.ServerStream.
 func (s *stream) SendMsg(m any) error {
 	c := s.call
-	data, release, err := c.handler.Codec.MarshalReserved(s.ctx, m, c.route.ServerStreams)
+	data, release, err := c.client.Marshal(s.ctx, m, c.route.ServerStreams)
 	if err != nil {
 		return err
 	}
@@ -77,15 +77,33 @@ func (s *stream) SendMsg(m any) error {
 		s.response, s.release = response, release
 		return nil
 	}
-	defer release()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
-		return statusOf(s.ctx)
-	}
 	line, err := format.line("result", response)
 	if err != nil {
+		release()
 		return status.Error(codes.Internal, err.Error())
+	}
+	// A write to a stalled client outlasts the call, but the sender must not: it may hold a snapshot and its slot.
+	written := make(chan error, 1)
+	go func() {
+		err := s.write(line, response)
+		release()
+		written <- err
+	}()
+	select {
+	case err := <-written:
+		return err
+	case <-s.ctx.Done():
+		return statusOf(s.ctx)
+	}
+}
+
+// write writes one response of a stream, unless the call has ended.
+func (s *stream) write(line []byte, response protobuf.Message) error {
+	c := s.call
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return statusOf(c.ctx)
 	}
 	s.start()
 	if _, err := s.w.Write(line); err != nil || http.NewResponseController(s.w).Flush() != nil {

@@ -192,9 +192,9 @@ func (s *socket) Write(line []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if n, err := writeInSteps(message, bytes.TrimSuffix(line, []byte{'\n'}), func(n int) {
+	if n, err := writeInSteps(message, bytes.TrimSuffix(line, []byte{'\n'}), func() {
 		stalled.Reset(timeout)
-		s.call.client.Wrote(n)
+		s.call.client.Wrote()
 	}); err != nil {
 		return n, err
 	}
