@@ -14,7 +14,6 @@ import (
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/facts"
-	"troupe/gateway/internal/rpcerr"
 	"troupe/storeactor"
 )
 
@@ -51,8 +50,7 @@ func (s *Server) setUpPages() {
 		TroupeVersion: c.Versions.Troupe, Features: c.Features, State: m.State, DescriptorLimit: descriptorLimit})
 	s.site = pages.New(s.pageLife, pages.Config{ID: c.Member, ClusterID: c.Cluster, Version: c.Versions.Troupe,
 		Member: m, Guard: guard.NewPages(s.guard), Registry: c.Registry, Log: c.Log, Peers: c.Peers, Reporter: c.Reporter,
-		LogLevel: c.LogLevel, Profiling: c.Profiling, Status: rpcerr.Status, TooManyScans: ErrTooManyReports,
-		Panicked: s.recorder.Panicked})
+		LogLevel: c.LogLevel, Profiling: c.Profiling, Panicked: s.recorder.Panicked})
 
 	debugMux, metricsMux := http.NewServeMux(), http.NewServeMux()
 	s.site.RegisterDebug(debugMux, true)

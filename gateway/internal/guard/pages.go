@@ -11,7 +11,6 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 )
 
@@ -42,9 +41,6 @@ type basicLogin struct {
 func NewPages(g *Guard) *Pages {
 	return &Pages{Guard: g, key: []byte(rand.Text()), byUser: make(map[string]basicLogin)}
 }
-
-// IsDenial reports whether an error refuses the caller.
-func (l *Pages) IsDenial(err error) bool { return rpcerr.IsDenial(err) }
 
 // RequireRootLogin checks a password and refuses users without the root role.
 func (l *Pages) RequireRootLogin(ctx context.Context, route, name, password string) error {

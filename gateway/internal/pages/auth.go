@@ -16,6 +16,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/gateway/internal/rpcerr"
 )
 
 const (
@@ -33,8 +34,6 @@ type Guard interface {
 	RequireRoot(ctx context.Context, operation string) error
 	// RequireRootLogin checks a user name and password.
 	RequireRootLogin(ctx context.Context, operation, name, password string) error
-	// IsDenial tells an error that refuses the caller from a timeout or a shutdown.
-	IsDenial(err error) bool
 	// Record writes to the audit log.
 	Record(audit.Record)
 }
@@ -120,11 +119,11 @@ func (p *Pages) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	switch {
 	case errors.Is(err, authactor.ErrPermissionDenied) && !isBrowser(r):
 		code = http.StatusForbidden
-	case p.cfg.Guard.IsDenial(err), errors.Is(err, authactor.ErrAuthFailed):
+	case rpcerr.IsDenial(err), errors.Is(err, authactor.ErrAuthFailed):
 		code = http.StatusUnauthorized
 		w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 	case errors.Is(err, authactor.ErrTooManyLogins):
 		code = http.StatusTooManyRequests
 	}
-	http.Error(w, "this page needs a user with the root role: "+status.Convert(p.cfg.Status(err)).Message(), code)
+	http.Error(w, "this page needs a user with the root role: "+status.Convert(rpcerr.Status(err)).Message(), code)
 }

@@ -13,11 +13,10 @@ import (
 type anonymous struct{ Guard }
 
 func (anonymous) Enabled() bool                             { return true }
-func (anonymous) IsDenial(error) bool                       { return true }
 func (anonymous) RequireRoot(context.Context, string) error { return authactor.ErrUserEmpty }
 
 func TestRestrict_NewRoutesNeedRoot(t *testing.T) {
-	p := &Pages{cfg: Config{Guard: anonymous{}, Status: func(err error) error { return err }}}
+	p := &Pages{cfg: Config{Guard: anonymous{}}}
 	for route, want := range map[string]int{"/": 401, "/new": 401, "/healthy": 401, "/debug/v3": 401, "/health": 200} {
 		mux, response := http.NewServeMux(), httptest.NewRecorder()
 		mux.HandleFunc(route, func(http.ResponseWriter, *http.Request) {})

@@ -67,8 +67,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, m *fakeMember) *fixture {
 	t.Helper()
-	p := New(t.Context(), Config{ID: 7, Member: m, Guard: m, Registry: prometheus.NewRegistry(),
-		Status: func(err error) error { return err }})
+	p := New(t.Context(), Config{ID: 7, Member: m, Guard: m, Registry: prometheus.NewRegistry()})
 	mux, server := http.NewServeMux(), grpc.NewServer()
 	p.RegisterDebug(mux, false)
 	p.RegisterIntrospect(server, nil)

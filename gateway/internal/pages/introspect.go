@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -55,7 +56,7 @@ func (p *Pages) rootMethod(name string, run func(context.Context, grpc.ServerStr
 			}
 			err = cmp.Or(context.Cause(ctx), err)
 		}
-		return p.cfg.Status(err)
+		return rpcerr.Status(err)
 	}}
 }
 

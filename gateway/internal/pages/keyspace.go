@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"troupe/gateway/internal/pages/health"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/storeactor"
 )
 
@@ -64,7 +65,7 @@ func (p *Pages) serveKeyspace(w http.ResponseWriter, r *http.Request) {
 	switch v, err := p.scan(r.Context(), q); {
 	case err == nil:
 		p.render(w, r, "Keyspace", v)
-	case errors.Is(err, p.cfg.TooManyScans):
+	case errors.Is(err, rpcerr.ErrTooManyReports):
 		http.Error(w, err.Error(), http.StatusTooManyRequests)
 	default:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -99,7 +100,7 @@ func parseKeyspaceQuery(query url.Values) (q storeactor.KeyspaceQuery, err error
 func (p *Pages) scan(ctx context.Context, q storeactor.KeyspaceQuery) (*keyspaceView, error) {
 	defer p.scans.Add(-1)
 	if p.scans.Add(1) > 1+keyspaceWaitersMax {
-		return nil, p.cfg.TooManyScans
+		return nil, rpcerr.ErrTooManyReports
 	}
 	select {
 	case p.scanning <- struct{}{}:

@@ -55,12 +55,8 @@ type Config struct {
 	// LogLevel enables /debug/loglevel, and Profiling /debug/pprof.
 	LogLevel  LogLevel
 	Profiling bool
-
-	// Status converts an error to its gRPC status. Panicked records the panic of a handler and returns its status.
-	Status   func(error) error
+	// Panicked records the panic of a handler and returns its gRPC status.
 	Panicked func(method, reason string) error
-	// TooManyScans is the error of a keyspace request that finds the queue full.
-	TooManyScans error
 }
 
 // Pages has the state that the pages of all ports share.
