@@ -85,6 +85,16 @@ func busySystem(t *testing.T) *actors.System {
 	return sys
 }
 
+func TestDebugActors_ListsEveryReleasedLimit(t *testing.T) {
+	_, body := get(t, newReadyEdge(t, nil), "/debug/actors?format=json")
+	for name := range strings.FieldsSeq(`request operator_request lease_request turn stream snapshot grpc_connection
+		json_connection http_connection metrics_connection request_bytes control_bytes txn_bytes`) {
+		if !strings.Contains(body, `{"name":"`+name+`","open":`) {
+			t.Errorf("no gate %s in %s", name, body)
+		}
+	}
+}
+
 func TestDebugActors_WithoutAnActorSystem(t *testing.T) {
 	empty := newReadyEdge(t, nil)
 	if _, body := get(t, empty, "/debug/actors?format=json"); !strings.Contains(body, `"actors":[]`) {

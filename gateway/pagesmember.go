@@ -81,6 +81,10 @@ func (m pagesMember) Load() pages.Load {
 	for _, share := range s.admission.Shares() {
 		g.Budget = append(g.Budget, pages.Share(share))
 	}
+	limits := &s.admission.Limits
+	for _, l := range []*conn.Limit{&limits.GRPC, &limits.JSON, &limits.HTTP, &limits.Metrics} {
+		g.Gates = append(g.Gates, pages.Limit{Name: l.Name, Open: l.Open(), Bound: l.Max})
+	}
 	for _, one := range s.admission.Usage() {
 		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}
