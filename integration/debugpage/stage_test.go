@@ -54,10 +54,11 @@ func startMemberWithBudget(t *testing.T, budget int64) *member {
 		t.Fatal(err)
 	}
 	m.sys = troupe.System
-	edge, err := gateway.New(gateway.Config{Member: troupe.Meta.Member, Cluster: troupe.Meta.Cluster, AnswerBytesMax: budget,
+	edge, err := gateway.New(gateway.Config{Member: troupe.Meta.Member, Cluster: troupe.Meta.Cluster,
 		Versions: gateway.Versions{Server: node.CompatibleVersion, Troupe: node.Version},
 		Raft:     troupe.Raft, Store: gateway.StoreRoom(troupe.Store), Watch: gateway.WatchRoom(troupe.Watch),
-		Leases: troupe.Leases, Actors: troupe.System, Registry: prometheus.NewRegistry(), Log: zerolog.Nop()})
+		Leases: troupe.Leases, Actors: troupe.System, Registry: prometheus.NewRegistry(), Log: zerolog.Nop(),
+		AnswerBytesMax: budget})
 	if err != nil {
 		t.Fatal(err)
 	}
