@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -48,7 +49,7 @@ type Gateway struct {
 	stopped chan struct{}
 
 	log      zerolog.Logger
-	logRate  LogRate
+	logRate  zerolog.BurstSampler
 	rejected *prometheus.CounterVec
 	evicted  prometheus.Counter
 	refused  atomic.Int64
@@ -67,6 +68,7 @@ func Start(cfg Config) (*Gateway, error) {
 
 func newGateway(cfg Config) *Gateway {
 	g := &Gateway{log: cfg.Log, stopped: make(chan struct{})}
+	g.logRate.Burst, g.logRate.Period = 1, time.Second
 	g.budget.divide(cfg.Bytes)
 	g.budget.wake = func() { g.ref.Tick() }
 	g.Work.budget, g.Pages.budget = &g.budget, &g.budget

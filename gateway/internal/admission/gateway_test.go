@@ -112,15 +112,3 @@ func TestGateway_ASecondOneGetsAPrivateSystemAndStopEndsItsWaits(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-func TestLogRate_BoundsTheLinesOfASecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var rate LogRate
-		for i := range 30 {
-			if allowed := rate.Allow(3); allowed != (i%10 < 3) {
-				t.Errorf("line %d: allowed %v", i, allowed)
-			}
-			time.Sleep(100 * time.Millisecond)
-		}
-	})
-}

@@ -1,9 +1,6 @@
 package admission
 
 import (
-	"sync/atomic"
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/rs/zerolog"
@@ -90,19 +87,8 @@ func (g *Gateway) warnLimit(kind string, bound int64) *zerolog.Event {
 
 // warn starts a log line. After the first of each second it returns nil, which zerolog discards.
 func (g *Gateway) warn() *zerolog.Event {
-	if !g.logRate.Allow(1) {
+	if !g.logRate.Sample(zerolog.WarnLevel) {
 		return nil
 	}
 	return g.log.Warn()
-}
-
-// LogRate keeps clients from filling the log. The zero value is ready for use.
-type LogRate struct{ second, lines atomic.Int64 }
-
-// Allow reports whether another line may be written in this second.
-func (r *LogRate) Allow(perSecond int64) bool {
-	if second := time.Now().Unix(); r.second.Swap(second) != second {
-		r.lines.Store(0)
-	}
-	return r.lines.Add(1) <= perSecond
 }
