@@ -81,7 +81,10 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 		t.Fatal(err)
 	}
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[place]bool{}
-	for _, o := range []options{{nodes: 1}, {nodes: 3}, {scenario: "all"}, {scenario: snapshotName}} {
+	for _, o := range []options{
+		{nodes: 1}, {nodes: 3}, {scenario: "all"}, {scenario: snapshotName},
+		{scenario: workloadsName}, {scenario: scaleName},
+	} {
 		at := o.place()
 		before, rest, _ := strings.Cut(string(manual), at.begin)
 		_, after, found := strings.Cut(rest, at.end)
@@ -104,6 +107,7 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 		"speed table only": {nodes: 3, scale: 1, scenario: "a"},
 		"troupe or etcd":   {nodes: 1, scale: 1, only: "both"},
 		"with -baseline":   {nodes: 1, scale: 1, baseline: "old", out: "page.md"},
+		"whole table":      {nodes: 1, scale: 1, scenario: "a,watch-lag", out: "page.md"},
 		"positive":         {nodes: 1},
 	} {
 		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {

@@ -100,6 +100,8 @@ func (o options) validate() error {
 		return fmt.Errorf("-only %s: must be troupe or %s", o.only, o.reference())
 	case o.baseline != "" && o.out != "":
 		return errors.New("-out records comparisons with etcd and cannot be combined with -baseline")
+	case o.out != "" && namesWorkload(o.scenario):
+		return errors.New("-out replaces the whole table of workloads: use -scenario workloads")
 	case o.rounds < 0 || o.scale <= 0:
 		return errors.New("-rounds and -scale must be positive")
 	}

@@ -1,6 +1,10 @@
 package main
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
 
 const (
 	// workloadsName selects all of workloadScenarios.
@@ -21,6 +25,11 @@ func workloadScenarios() []scenario {
 		largePutsScenario("large-puts-paced", "400 puts/s", pace{clients: 4, perSecond: 400, requests: 1000}),
 		afterDefragScenario(), downloadScenario(), smallRequestsScenario(), kubernetesScenario(),
 	}
+}
+
+// namesWorkload reports whether a -scenario list names an individual workload.
+func namesWorkload(list string) bool {
+	return slices.ContainsFunc(workloadScenarios(), func(s scenario) bool { return strings.Contains(list, s.letter) })
 }
 
 // measured runs work, with profiles if they are wanted, and records the server's peak RSS during it.
