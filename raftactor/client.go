@@ -38,6 +38,8 @@ type Client struct {
 	snapshots   *Snapshots
 	// invalidLog takes at most one line a second about invalid messages.
 	invalidLog zerolog.Logger
+	// invalidRate is separate because Logger.Sample would replace the sampler that implements the log level.
+	invalidRate *zerolog.BurstSampler
 }
 
 // Spawn starts the three actors. A new cluster's first entries are durable when it returns. The member then campaigns
@@ -64,7 +66,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		ids:             newRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries),
 		requestBytesMax: cfg.MaxRequestBytes,
 		priority:        cfg.PriorityRequest,
-		invalidLog:      cfg.Logger.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Second}),
+		invalidLog:      cfg.Logger,
+		invalidRate:     &zerolog.BurstSampler{Burst: 1, Period: time.Second},
 	}
 	c.view.Store(&view{status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {

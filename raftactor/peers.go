@@ -3,6 +3,7 @@ package raftactor
 import (
 	"time"
 
+	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
@@ -24,8 +25,10 @@ type Transport interface {
 // control lane, where clients cannot displace it, within a share that leaves room for the completions of wal and store.
 func (c *Client) Receive(m *raftpb.Message) {
 	if err := validateMessage(m, c.Status().Member); err != nil {
-		c.invalidLog.Warn().Err(err).Stringer("remote-peer-id", proto.MemberID(m.GetFrom())).
-			Stringer("message-type", m.GetType()).Msg("dropped an invalid raft message")
+		if c.invalidRate.Sample(zerolog.WarnLevel) {
+			c.invalidLog.Warn().Err(err).Stringer("remote-peer-id", proto.MemberID(m.GetFrom())).
+				Stringer("message-type", m.GetType()).Msg("dropped an invalid raft message")
+		}
 		return
 	}
 	r := &receive{m}
