@@ -20,6 +20,9 @@ const (
 	snapshotRetryTicksMax = 300
 	// segmentsKept is how many segments are kept after a snapshot, the live ones included: etcd's --max-wals default.
 	segmentsKept = 5
+	// purgeInterval is the pause between deletions of segments. One takes about 30 ms on a file system that discards
+	// freed blocks. This pace keeps up with over 200 MB/s of writes.
+	purgeInterval = 250 * time.Millisecond
 	// snapFilesKept is how many .snap files are kept: etcd's --max-snapshots default.
 	snapFilesKept = 5
 	// walInboxMessagesMax bounds what waits for the disk. raft keeps what does not fit, so this is not a limit on

@@ -112,6 +112,8 @@ type walActor struct {
 	told logRoom
 	// snapFails is set while snapshots find no room.
 	snapFails bool
+	// purgeScheduled is set while a walPurge is pending.
+	purgeScheduled bool
 }
 
 // Start is part of actors.Behavior.
@@ -139,6 +141,9 @@ func (a *walActor) Handle(_ actors.Self[walMessage], batch []walMessage) {
 			a.onSpare(e.spare)
 		case orderAgain:
 			a.onRetry(e.retry)
+		case purgeNext:
+			a.purgeScheduled = false
+			a.purgeSegments()
 		default:
 			actors.Must(false, "wal has no way to execute a %T", e)
 		}
@@ -236,22 +241,35 @@ func (a *walActor) purge(upTo proto.Index) {
 	if err := a.cfg.log.Release(upTo); err != nil {
 		a.cfg.logger.Warn().Err(err).Msg("a released segment could not be closed")
 	}
-	if keep := a.cfg.segmentsKept; keep > 0 {
-		if a.spares.full() {
-			keep = 1 // nobody needs those that are released; their space is what is missing
-		}
-		before := a.cfg.log.Released()
-		if err := a.cfg.log.Purge(keep); err != nil {
-			a.cfg.logger.Warn().Err(err).Msg("old segments could not be deleted")
-		}
-		if a.cfg.log.Released() < before {
-			a.spares.again()
-		}
+	if a.cfg.segmentsKept > 0 {
+		a.purgeSegments()
 	}
 	if keep := a.cfg.snapFilesKept; keep > 0 {
 		if err := PurgeSnapFiles(a.cfg.disk, a.cfg.snapDir, keep); err != nil {
 			a.cfg.logger.Warn().Err(err).Msg("old snapshot files could not be deleted")
 		}
+	}
+}
+
+// purgeSegments deletes one surplus segment and schedules the next, because each deletion delays appends. It deletes
+// all of them if the disk is full, or if snapshots release segments faster than the timer deletes them.
+func (a *walActor) purgeSegments() {
+	log, keep := a.cfg.log, a.cfg.segmentsKept
+	before := log.Segments()
+	switch {
+	case a.spares.full():
+		keep = 1
+	case !a.purgeScheduled:
+		keep = max(keep, before-1)
+	}
+	if err := log.Purge(keep); err != nil {
+		a.cfg.logger.Warn().Err(err).Msg("old segments could not be deleted")
+	} else if !a.purgeScheduled && log.Released() > 0 && log.Segments() > a.cfg.segmentsKept {
+		a.purgeScheduled = true
+		a.after(purgeInterval, walPurge{})
+	}
+	if log.Segments() < before {
+		a.spares.again()
 	}
 }
 

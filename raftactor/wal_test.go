@@ -214,8 +214,8 @@ func TestWAL_AFailedFsyncEndsTheProcess(t *testing.T) {
 }
 
 func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
-	stepper := actorstest.NewStepper(1)
-	f := spawnTestWAL(t, actors.Config{Name: "wal", Dispatcher: stepper})
+	stepper, clock := actorstest.NewStepper(1), actorstest.NewManualClock()
+	f := spawnTestWAL(t, actors.Config{Name: "wal", Dispatcher: stepper, Clock: clock})
 	f.disk.SetSegmentBytes(1 << 20)
 	seq := uint64(0)
 	for snapshot := range 12 {
@@ -235,6 +235,8 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 		if err := f.client.tell(m); err != nil {
 			t.Fatal(err)
 		}
+		stepper.Run(100)
+		clock.Advance(purgeInterval)
 		stepper.Run(100)
 		if len(f.owner.snapshots) != snapshot+1 {
 			t.Fatalf("saved %v", f.owner.snapshots)

@@ -37,6 +37,10 @@ type (
 	orderAgain struct{ retry *walRetry }
 )
 
+// purgeNext deletes the next surplus segment.
+type purgeNext struct{}
+
+func (purgeNext) walEffect()     {}
 func (takeSpare) walEffect()     {}
 func (orderAgain) walEffect()    {}
 func (writeLog) walEffect()      {}
@@ -79,6 +83,8 @@ func (c *walCore) plan(batch []walMessage) []walEffect {
 			c.effects = append(c.effects, takeSpare{m})
 		case *walRetry:
 			c.effects = append(c.effects, orderAgain{m})
+		case walPurge:
+			c.effects = append(c.effects, purgeNext{})
 		}
 	}
 	c.closeRun()

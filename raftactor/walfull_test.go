@@ -21,7 +21,7 @@ type crashSpace struct {
 	// orders wait for the helper, spares and retries for the actor's next turn.
 	orders  []spareOrder
 	spares  []*walSpare
-	retries []*walRetry
+	retries []walMessage
 	before  raftSide
 	counts  crashCounts
 }
@@ -47,13 +47,14 @@ func (c *crashRun) side() raftSide { return raftSide{c.term, c.vote, c.commit, c
 // supply gives the actor of a new life what spawnWAL would.
 func (c *crashRun) supply(log *Log) {
 	if c.space == nil {
+		c.actor.after = func(time.Duration, walMessage) {} // no timer fires, so snapshots do the purging
 		return
 	}
 	s := c.space
 	s.orders, s.spares, s.retries, s.room = nil, nil, nil, logRoom{}
 	log.UseSpares(true)
 	c.actor.cfg.order = func(o spareOrder) { s.orders = append(s.orders, o) }
-	c.actor.after = func(_ time.Duration, m walMessage) { s.retries = append(s.retries, m.(*walRetry)) }
+	c.actor.after = func(_ time.Duration, m walMessage) { s.retries = append(s.retries, m) }
 	c.takeRoom(c.actor.room())
 	s.before = c.side()
 }

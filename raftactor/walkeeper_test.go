@@ -255,6 +255,46 @@ func TestWAL_WhatNobodyNeedsMakesRoom(t *testing.T) {
 	}
 }
 
+func TestWAL_DeletesOneSegmentAtATime(t *testing.T) {
+	w := newHandWAL(t, 4096)
+	w.actor.cfg.log.UseSpares(false)
+	growTo := func(segments int) {
+		for i := 0; i < 100 && w.segments() < segments; i++ {
+			w.write(1000)
+		}
+	}
+	expect := func(segments, timers int) {
+		t.Helper()
+		if w.segments() != segments || len(w.delays) != timers {
+			t.Fatalf("%d segments and %d timers, want %d and %d", w.segments(), len(w.delays), segments, timers)
+		}
+	}
+	growTo(8)
+	w.snapshot()
+	expect(7, 1)
+	w.turn(walPurge{})
+	expect(6, 2)
+	w.turn(walPurge{})
+	expect(5, 2)
+
+	// A snapshot that overtakes the timer clears the backlog.
+	growTo(9)
+	w.snapshot()
+	expect(8, 3)
+	growTo(10)
+	w.snapshot()
+	expect(5, 3)
+
+	// Segments that are still needed stay, and need no timer.
+	growTo(11)
+	for segments := 10; segments > 7; segments-- {
+		w.turn(walPurge{})
+		expect(segments, 14-segments)
+	}
+	w.turn(walPurge{})
+	expect(7, 6)
+}
+
 // A snapshot whose file finds no room changes nothing, is said once, leaves no file behind, and works later.
 func TestWAL_ASnapshotWithoutRoomIsPutOff(t *testing.T) {
 	w := newHandWAL(t, 64<<10)

@@ -47,7 +47,7 @@ type walConfirm struct {
 //  1. the .snap file: written as a temporary file, synced, renamed, its directory synced;
 //  2. the snapshot record in the log, synced together with all before it (a hard state with commit >= record.Index is
 //     among it, else the record would not count after a restart);
-//  3. older segments and .snap files are released and purged;
+//  3. older segments and .snap files are released, and their deletion begins;
 //  4. walOwner.snapshotSaved.
 //
 // A crash between any two leaves a directory from which the member starts: the record is the only thing that moves the
@@ -75,6 +75,9 @@ type walSpare struct {
 // walRetry says that the time has come to order a segment again. Sent by the wal actor's own timer.
 type walRetry struct{ generation uint64 }
 
+// walPurge asks for the deletion of the next surplus segment. Sent by the wal actor's own timer.
+type walPurge struct{}
+
 // Abort deletes the file; nothing is in it.
 func (s *walSpare) Abort(error) {
 	if s.file != nil {
@@ -90,6 +93,7 @@ func (*walAppend) walMessage()   {}
 func (*walConfirm) walMessage()  {}
 func (*walSnapshot) walMessage() {}
 func (*walSpare) walMessage()    {}
+func (walPurge) walMessage()     {}
 func (*walRetry) walMessage()    {}
 
 // Size counts the entries' data and a fixed share per entry.
@@ -109,6 +113,9 @@ func (*walSpare) Size() int { return walMessageOverheadBytes }
 
 // Size is a fixed share.
 func (*walRetry) Size() int { return walMessageOverheadBytes }
+
+// Size is a fixed share.
+func (walPurge) Size() int { return walMessageOverheadBytes }
 
 // Size counts the data.
 func (s *walSnapshot) Size() int { return walMessageOverheadBytes + len(s.data) }

@@ -362,7 +362,7 @@ func (l *Log) Release(upTo proto.Index) error {
 // Purge deletes released segments, oldest first, while the log has more than keep segments. It may be retried after an
 // error. Deletions are not synced: recovery does not need the segments that reappear after a crash.
 func (l *Log) Purge(keep int) error {
-	for len(l.released) > 0 && len(l.released)+len(l.segments) > keep {
+	for len(l.released) > 0 && l.Segments() > keep {
 		if err := l.disk.Remove(path.Join(l.dir, l.released[0].name())); err != nil {
 			return fmt.Errorf("purge the log: %w", err)
 		}
@@ -379,6 +379,9 @@ func (l *Log) Commit() proto.Index { return proto.Index(l.state.commit) }
 
 // Released returns the number of released segments that Purge has not deleted yet.
 func (l *Log) Released() int { return len(l.released) }
+
+// Segments returns the number of segments on disk, released ones included.
+func (l *Log) Segments() int { return len(l.released) + len(l.segments) }
 
 // Dir returns the log's directory.
 func (l *Log) Dir() string { return l.dir }
