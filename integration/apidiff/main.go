@@ -1,0 +1,99 @@
+// Command apidiff prints the incompatible changes between the exported APIs of two copies of a module, and fails if
+// there are any.
+//
+// It differs from golang.org/x/exp/cmd/apidiff in one way: a type may move to another package if it leaves an alias.
+// Its fields and methods are compared all the same.
+//
+// Usage: apidiff OLD_DIR NEW_DIR
+package main
+
+import (
+	"fmt"
+	"go/types"
+	"log"
+	"os"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+func main() {
+	log.SetFlags(0)
+	log.SetPrefix("apidiff: ")
+	if len(os.Args) != 3 {
+		log.Fatal("usage: apidiff OLD_DIR NEW_DIR")
+	}
+	found, err := breaks(os.Args[1], os.Args[2])
+	if err != nil {
+		log.Fatal(err)
+	}
+	if len(found) > 0 {
+		log.Fatal("incompatible changes:\n", strings.Join(found, "\n"))
+	}
+}
+
+func breaks(oldDir, newDir string) ([]string, error) {
+	before, err := load(oldDir)
+	if err != nil {
+		return nil, err
+	}
+	after, err := load(newDir)
+	if err != nil {
+		return nil, err
+	}
+	if before.Path != after.Path {
+		return []string{fmt.Sprintf("module path: changed from %s to %s", before.Path, after.Path)}, nil
+	}
+	for _, old := range before.Packages {
+		for _, current := range after.Packages {
+			if old.Path() == current.Path() {
+				undoMoves(old, current)
+			}
+		}
+	}
+	var found []string
+	for _, change := range apidiff.ModuleChanges(before, after).Changes {
+		if !change.Compatible {
+			found = append(found, change.Message)
+		}
+	}
+	return found, nil
+}
+
+// load returns the public packages of the module in dir.
+func load(dir string) (*apidiff.Module, error) {
+	const mode = packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedModule
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
+	if err != nil {
+		return nil, fmt.Errorf("load %s: %w", dir, err)
+	}
+	if packages.PrintErrors(all) > 0 || len(all) == 0 {
+		return nil, fmt.Errorf("%s holds no module that compiles", dir)
+	}
+	module := &apidiff.Module{Path: all[0].Module.Path}
+	for _, p := range all {
+		if !strings.Contains(p.PkgPath+"/", "/internal/") {
+			module.Packages = append(module.Packages, p.Types)
+		}
+	}
+	return module, nil
+}
+
+// undoMoves gives each type that old declared, and that current only aliases, its old package and name back.
+// The library matches types by these, and looks only into the types of the package that it compares.
+func undoMoves(old, current *types.Package) {
+	for _, name := range old.Scope().Names() {
+		declared, ok := old.Scope().Lookup(name).(*types.TypeName)
+		if !ok || declared.IsAlias() || !declared.Exported() {
+			continue
+		}
+		alias, ok := current.Scope().Lookup(name).(*types.TypeName)
+		if !ok {
+			continue
+		}
+		if moved, ok := types.Unalias(alias.Type()).(*types.Named); ok && moved.Obj().Pkg() != current {
+			*moved.Obj() = *types.NewTypeName(alias.Pos(), current, name, moved)
+		}
+	}
+}

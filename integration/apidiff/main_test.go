@@ -1,0 +1,59 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+const (
+	declarations = "type T struct{ Field int }; func (T) Method() {}; type I interface{ Get() T }"
+	aliases      = `import "m/internal/moved"; type T = moved.T; type I = moved.I`
+)
+
+func module(t *testing.T, public, internal string) string {
+	t.Helper()
+	dir := t.TempDir()
+	err := os.CopyFS(dir, fstest.MapFS{
+		"go.mod":              {Data: []byte("module m\ngo 1.26\n")},
+		"a/a.go":              {Data: []byte("package a; " + public)},
+		"b/b.go":              {Data: []byte(`package b; import "m/a"; func Use(a.T) {}`)},
+		"internal/moved/m.go": {Data: []byte("package moved; " + internal)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestBreaks_MovedTypesAreStillCompared(t *testing.T) {
+	old := module(t, declarations, "")
+	for _, c := range []struct{ name, from, to, want string }{
+		{"moved", "", "", ""},
+		{"field added", "Field int", "Field, More int", ""},
+		{"field removed", "Field int", "", "Field: removed"},
+		{"field changed", "Field int", "Field string", "Field: changed"},
+		{"method removed", "Method()", "method()", "Method: removed"},
+		{"method changed", "Method()", "Method(int)", "Method: changed"},
+		{"interface widened", "Get() T", "Get() T; Set()", "Set: added"},
+		{"alias missing", "; type I = moved.I", "", "I: removed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			edit := strings.NewReplacer(c.from, c.to).Replace
+			found, err := breaks(old, module(t, edit(aliases), edit(declarations)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Join(found, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestBreaks_ModuleThatDoesNotCompileIsAnError(t *testing.T) {
+	if _, err := breaks(module(t, aliases, ""), module(t, declarations, "")); err == nil {
+		t.Error("got no error")
+	}
+}
