@@ -43,7 +43,7 @@ func KindOf(r *pb.InternalRaftRequest) string {
 // those of clients and those that the member makes itself. It is safe for concurrent use.
 type RequestTimes struct {
 	all      *prometheus.HistogramVec
-	children children[prometheus.Observer]
+	children *children[prometheus.Observer] // a pointer keeps the released type comparable
 }
 
 // NewRequestTimes makes it and registers it with r, which may be nil for nowhere.
@@ -52,7 +52,7 @@ func NewRequestTimes(r prometheus.Registerer) (*RequestTimes, error) {
 		Name:    "etcd_server_request_duration_seconds",
 		Help:    "Response latency distribution in seconds for each type.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
-	}, []string{"type", "success"})}
+	}, []string{"type", "success"}), children: new(children[prometheus.Observer])}
 	if r == nil {
 		return t, nil
 	}
