@@ -49,12 +49,14 @@ type Forwarder struct {
 	slots chan struct{}
 	// firstURL is the position of the peer URL that answered last, so that an unreachable one does not delay every call.
 	firstURL atomic.Int64
+	// warnings is separate from the logger, whose own sampler implements the log level.
+	warnings zerolog.BurstSampler
 }
 
 // New returns a Forwarder. It runs no goroutine between calls.
 func New(cfg Config) *Forwarder {
-	cfg.Log = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: warningPeriod})
-	return &Forwarder{cfg: cfg, slots: make(chan struct{}, cfg.CallsMax)}
+	return &Forwarder{cfg: cfg, slots: make(chan struct{}, cfg.CallsMax),
+		warnings: zerolog.BurstSampler{Burst: 1, Period: warningPeriod}}
 }
 
 // Do repeats a call until a leader has answered. After the timeout it returns raftactor.ErrNoLeader if no leader is
@@ -81,7 +83,9 @@ func (f *Forwarder) Do(ctx context.Context, call Call) error {
 	if leader == 0 {
 		return raftactor.ErrNoLeader
 	}
-	f.cfg.Log.Warn().Err(err).Stringer("leader", leader).Msg("a request forwarded to the leader timed out")
+	if f.warnings.Sample(zerolog.WarnLevel) {
+		f.cfg.Log.Warn().Err(err).Stringer("leader", leader).Msg("a request forwarded to the leader timed out")
+	}
 	return raftactor.ErrTimeout
 }
 

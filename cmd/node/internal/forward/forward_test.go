@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"troupe/proto"
 	"troupe/raftactor"
@@ -119,4 +122,23 @@ func TestDo_BoundsCallsAndEndsWithTheCaller(t *testing.T) {
 		cancel(raftactor.ErrStopped)
 		calls.Wait()
 	})
+}
+
+func TestDo_WarnsOncePerPeriodUnlessTheLoggerIsSilenced(t *testing.T) {
+	for want, level := range []zerolog.Sampler{zerolog.RandomSampler(0), nil} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			f, _ := newForwarder(2)
+			f.cfg.Log = zerolog.New(&log).Sample(level)
+			f = New(f.cfg)
+			for range 2 {
+				if err := f.Do(t.Context(), recorded(new([]string))); !errors.Is(err, raftactor.ErrTimeout) {
+					t.Fatal(err)
+				}
+			}
+			if got := strings.Count(log.String(), "timed out"); got != want {
+				t.Errorf("%d warnings, want %d", got, want)
+			}
+		})
+	}
 }
