@@ -46,14 +46,10 @@ func (s Self[M]) Listen(lane Lane, on bool) {
 	s.b.mu.Unlock()
 }
 
-// Crowded says whether many senders are at work at the same time, as an actor at the head of a chain can tell from what
-// it has not answered yet. While they are, the pinned actors of the system let others speak before their turns, which
-// makes their batches larger; with one sender at a time that would only cost another wake-up.
-func (s Self[M]) Crowded(on bool) {
-	if c := &s.b.sys.crowded; c.Load() != on {
-		c.Store(on)
-	}
-}
+// Crowded does nothing.
+//
+// Deprecated: scheduling takes no hint about the number of senders.
+func (Self[M]) Crowded(bool) {}
 
 // starting carries a first start to the goroutine that waits in Spawn.
 type starting[M any] struct {

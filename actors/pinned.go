@@ -2,9 +2,7 @@ package actors
 
 import (
 	"context"
-	"runtime"
 	"runtime/pprof"
-	"sync/atomic"
 )
 
 // Dispatcher decides where and when turns run. The default starts a goroutine per wake-up, which costs nothing while an
@@ -34,14 +32,13 @@ func (goroutines) Throughput() int      { return turnsPerRun }
 // LockOSThread would not help an actor that fsyncs (the scheduler hands its processor over anyway) and makes wake-ups
 // dearer.
 type pinned struct {
-	work    chan func()
-	crowded *atomic.Bool // the system's, see Self.Crowded
-	ended   bool         // owned by the goroutine
+	work  chan func()
+	ended bool // owned by the goroutine
 }
 
-func newPinned(labels context.Context, crowded *atomic.Bool) *pinned {
+func newPinned(labels context.Context) *pinned {
 	// One turn is outstanding at most, so a capacity of one never blocks the sender.
-	p := &pinned{work: make(chan func(), 1), crowded: crowded}
+	p := &pinned{work: make(chan func(), 1)}
 	go p.loop(labels)
 	return p
 }
@@ -57,11 +54,6 @@ func (p *pinned) loop(labels context.Context) {
 	}
 	for !p.ended {
 		turn := <-p.work
-		if p.crowded.Load() {
-			// The scheduler runs a goroutine that was just woken ahead of all others that can run. Stepping back lets those
-			// speak first that are about to speak to this actor: its turn finds a larger batch.
-			runtime.Gosched()
-		}
 		turn()
 	}
 }

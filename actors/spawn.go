@@ -50,7 +50,7 @@ func Spawn[M any](sys *System, spec Spec[M]) (Ref[M], error) {
 	d := sys.dispatcher
 	var own *pinned
 	if spec.Pinned && sys.labelled {
-		own = newPinned(b.kind.labels, &sys.crowded)
+		own = newPinned(b.kind.labels)
 		b.pinned = true
 		d = own
 	}

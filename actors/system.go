@@ -42,7 +42,6 @@ type System struct {
 	labelled   bool
 	fatal      func(actor string, reason any, stack []byte)
 	strays     atomic.Uint64
-	crowded    atomic.Bool // see Self.Crowded
 
 	guardian *supervisor
 	spawning sync.Mutex

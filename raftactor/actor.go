@@ -96,7 +96,6 @@ func (a *raftActor) Handle(self actors.Self[message], batch []message) {
 	a.metrics.count(&a.core.tally, a.core.proposals.count())
 	a.metrics.installing.Store(a.core.installing != nil)
 	a.core.tally = tally{}
-	self.Crowded(len(a.core.proposals.pending) >= proposalsCrowd)
 	a.listen(self, actors.Control, a.core.awaitsPublished())
 	a.listen(self, actors.Normal, !a.core.awaitsLog())
 }

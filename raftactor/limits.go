@@ -64,8 +64,6 @@ const (
 	inboxPeerBytesMax = 2 * bytesInFlightMax
 	// inboxControlBytesMax bounds the control lane in bytes. A peer's largest message must leave room for completions.
 	inboxControlBytesMax = 64<<20 + inboxPeerBytesMax + wal.RecordBytesMax
-	// proposalsCrowd is from how many unanswered proposals on waiting for more before a turn is worth while.
-	proposalsCrowd = 4
 	// inboxMessagesMax bounds the normal lane: reads and proposals, forwarded ones too.
 	inboxMessagesMax = 16_384
 	// inboxBytesMax bounds the normal lane in bytes.

@@ -56,7 +56,6 @@ var freeGauges = map[string]string{
 	"troupe_lease_revoke_window":                  "how many revocations may be in flight follows the disk",
 	"go_memstats_*":                               "memory goes back when the collector likes",
 	"go_gc_*":                                     "the collector's settings follow the heap",
-	"go_sched_gomaxprocs_threads":                 "the number of processors follows the load",
 	"go_threads":                                  "Go does not end threads",
 	"go_goroutines":                               "compared with an allowance",
 	"process_*":                                   "descriptors are compared by themselves, the rest is memory and time",
