@@ -81,6 +81,23 @@ func TestWatch_LendsWhatItsClientHasNotTaken(t *testing.T) {
 	}
 }
 
+func TestWatch_ARevisionIsReservedUntilItsLastFragment(t *testing.T) {
+	const revision = 50 << 20
+	e := newReadyEdge(t, nil)
+	s, client, _ := deafWatch(t, e)
+	send := func(frame WatchFrame, reserved int64) {
+		frame.Events = blob(chunkBytes, chunkBytes)
+		s.frames <- frame
+		if _, err := client.Recv(); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the reservation is right", func() bool { return e.admission.Used(admission.Watch) == reserved })
+	}
+	send(WatchFrame{Fragment: true, Pinned: revision}, revision)
+	send(WatchFrame{Fragment: true}, revision)
+	send(WatchFrame{}, 0)
+}
+
 func TestWatch_StreamsOfAConnectionHaveOneOwner(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	first, _, conn := deafWatch(t, e)

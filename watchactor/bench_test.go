@@ -3,6 +3,7 @@ package watchactor
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"testing"
 
@@ -93,7 +94,7 @@ func BenchmarkRoute_ManyRanges(b *testing.B) {
 	b.ReportAllocs()
 	for range b.N {
 		batch.Revision++
-		h.route(published{batch})
+		h.route(publishedOf(batch))
 	}
 }
 
@@ -103,6 +104,6 @@ func BenchmarkEncode(b *testing.B) {
 	events := m.txn(op{"k", make([]byte, 256)})
 	b.ReportAllocs()
 	for range b.N {
-		encodeRun(events, 0, noPrevious)
+		encodeRun(events, 0, noPrevious, math.MaxInt)
 	}
 }

@@ -96,7 +96,7 @@ func TestMailboxes_ForgetAndReadAgain(t *testing.T) {
 		},
 		"group": {
 			func(b *bounds) { b.group = small },
-			func(c *Client, _ *Stream, b *proto.EventBatch) { _ = c.groups[1].Tell(actors.Normal, published{b}) },
+			func(c *Client, _ *Stream, b *proto.EventBatch) { _ = c.groups[1].Tell(actors.Normal, publishedOf(b)) },
 			func(c *Client, _ *Stream) int { return c.groups[1].Depth(actors.Normal) },
 		},
 	} {

@@ -32,14 +32,15 @@ func (c *catchupState) pop() { shift(&c.queue).queued = false }
 // catchUp moves the first watch that is behind one step forward.
 func (s *Stream) catchUp(p *pull) {
 	c, w, read := s.client, s.catchup.queue[0], s.catchup.read
-	s.catchup.read = nil
+	s.catchup.read, s.catchup.turn = nil, false
 	position, behind := w.cursor.Position()
 	from := proto.Revision(position) + 1
 	revision, compacted := c.cfg.History.Position()
 	switch {
 	case s.progress.barrier != nil: // history would be ahead of the progress response
-	case !behind:
+	case !behind: // it has ended, and leaves its turn to the next
 		s.catchup.pop()
+		s.catchup.turn = len(s.catchup.queue) > 0
 	case read != nil && read.result != nil:
 		s.sendPiece(p, w, read.result, from, revision)
 	case from < compacted:
@@ -63,7 +64,7 @@ func (s *Stream) catchUp(p *pull) {
 
 // sendPiece sends one response from a piece of history, if it has events for the watch.
 func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision proto.Revision) {
-	c, f, through := s.client, Frame{HeaderRevision: revision}, history.through
+	c, f, through := s.client, Frame{HeaderRevision: max(revision, history.revision)}, history.through
 	var events span
 	if r := history.run; r != nil && from <= r.last {
 		if events = r.response(from-1, c.limit); events.last() < r.last {

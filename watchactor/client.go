@@ -168,7 +168,7 @@ func (c *Client) Publish(b *proto.EventBatch) {
 	if c.unwatched.Load() {
 		return
 	}
-	c.tellHub(published{b})
+	c.tellHub(publishedOf(b))
 }
 
 // Reset says that a snapshot has replaced the store's state, which is now at that revision. Every watch continues from

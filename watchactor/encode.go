@@ -55,10 +55,10 @@ func previousAfter(compacted proto.Revision, history History) previousOf {
 	}
 }
 
-// encodeRun encodes the events that the variant keeps; nil when none is left.
-func encodeRun(events []proto.Event, v variant, previous previousOf) *run {
+// encodeRun encodes the events that the variant keeps, up to the revision that reaches bytesMax; nil when none is left.
+func encodeRun(events []proto.Event, v variant, previous previousOf, bytesMax int) *run {
 	e := encoder{variant: v}
-	e.measure(events, previous)
+	e.measure(events, previous, bytesMax)
 	if len(e.parts) == 0 {
 		return nil
 	}
@@ -80,10 +80,13 @@ type eventParts struct {
 	body     int // encoded length of the Event message
 }
 
-func (e *encoder) measure(events []proto.Event, previous previousOf) {
+func (e *encoder) measure(events []proto.Event, previous previousOf, bytesMax int) {
 	e.parts = make([]eventParts, 0, len(events))
 	for i := range events {
 		ev := &events[i]
+		if e.copied+e.spliced >= bytesMax && ev.Version.Main > events[i-1].Version.Main {
+			break
+		}
 		if !e.variant.passes(ev) {
 			continue
 		}

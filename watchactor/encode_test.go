@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"bytes"
+	"math"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -31,7 +32,7 @@ func TestEncodeRun_DecodesToTheEvents(t *testing.T) {
 		}
 		v := variant(rapid.IntRange(0, variants-1).Draw(t, "variant"))
 		limit := rapid.IntRange(1, 40_000).Draw(t, "limit")
-		r := encodeRun(events, v, func(e *proto.Event) []byte { return e.PreviousKeyValue })
+		r := encodeRun(events, v, func(e *proto.Event) []byte { return e.PreviousKeyValue }, math.MaxInt)
 		var want []proto.Event
 		for i := range events {
 			if v.passes(&events[i]) {
@@ -101,7 +102,7 @@ func TestEncodeRun_DividesBetweenRevisions(t *testing.T) {
 		}
 		events = append(events, m.txn(ops...)...)
 	}
-	r := encodeRun(events, 0, noPrevious)
+	r := encodeRun(events, 0, noPrevious, math.MaxInt)
 	count := 0
 	r.responses(0, responseLimit(requestBytesDefault), false, func(one Frame) {
 		count++
@@ -123,7 +124,7 @@ func TestEncodeRun_KeepsResponsesSmallWhereRevisionsAllow(t *testing.T) {
 		events = append(events, m.txn(op{"k", make([]byte, 50_000)})...)
 	}
 	events = append(events, m.txn(op{"a", make([]byte, 600_000)}, op{"b", make([]byte, 600_000)})...)
-	r := encodeRun(events, 0, noPrevious)
+	r := encodeRun(events, 0, noPrevious, math.MaxInt)
 	for _, fragment := range []bool{false, true} {
 		total, last := 0, 0
 		r.responses(0, responseLimit(requestBytesDefault), fragment, func(one Frame) {
@@ -142,7 +143,7 @@ func TestEncodeRun_KeepsResponsesSmallWhereRevisionsAllow(t *testing.T) {
 func TestEncodeRun_CopiesNoLargeValue(t *testing.T) {
 	m := newModel()
 	events := m.txn(op{"k", make([]byte, 1<<20)})
-	r := encodeRun(events, 0, noPrevious)
+	r := encodeRun(events, 0, noPrevious, math.MaxInt)
 	for _, p := range r.pieces {
 		if len(p) == len(events[0].KeyValue) && &p[0] == &events[0].KeyValue[0] {
 			return

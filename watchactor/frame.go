@@ -21,6 +21,8 @@ type Frame struct {
 	Fragment bool
 	// Events are encoded `events` fields (number 11), tags included, to be laid end to end.
 	Events [][]byte
+	// Pinned is, in the first fragment of a revision, the size of all of them. The stream holds it until the last.
+	Pinned int
 
 	bytes   int  // of Events
 	events  int  // encoded in Events

@@ -1,6 +1,7 @@
 package watchactor
 
 import (
+	"math"
 	"slices"
 
 	"troupe/actors"
@@ -17,7 +18,8 @@ type group struct {
 // topic is a watched range.
 type topic struct {
 	feeds  []feed
-	events []proto.Event // of the batch being encoded
+	keys   Range
+	window window // in the batch being encoded
 }
 
 // feed is the ring for one variant of a topic.
@@ -69,7 +71,7 @@ func (g *group) Handle(self actors.Self[message], batch []message) {
 func (g *group) subscribe(w *watch) {
 	t, found := g.topics.get(w.keys)
 	if !found {
-		t = new(topic)
+		t = &topic{keys: w.keys}
 		g.topics.put(w.keys, t)
 	}
 	if t.find(w.as) < 0 {
@@ -92,31 +94,36 @@ func (g *group) unsubscribe(w *watch) {
 }
 
 func (g *group) publish(b published) {
-	g.revision = b.Revision
+	g.revision = b.revision
 	touched := make([]*topic, 0, 8)
-	for i := range b.Events {
-		g.topics.match(b.Events[i].Key, func(t *topic) {
-			if t.events == nil {
+	for i := range b.events {
+		g.topics.match(b.events[i].Key, func(t *topic) {
+			if t.window.add(i) {
 				touched = append(touched, t)
-			}
-			if len(t.events) == i { // every event so far matches, so none has to be copied
-				t.events = b.Events[: i+1 : i+1]
-			} else {
-				t.events = append(t.events, b.Events[i])
 			}
 		})
 	}
 	for _, t := range touched {
-		g.encode(t)
-		t.events = nil
+		events := b.events[t.window.start:t.window.end]
+		if int(t.window.matches) < len(events) {
+			own := make([]proto.Event, 0, t.window.matches)
+			for i := range events {
+				if t.keys.Contains(events[i].Key) {
+					own = append(own, events[i])
+				}
+			}
+			events = own
+		}
+		g.encode(t, events)
+		t.window = window{}
 	}
 }
 
 // encode appends a topic's events to its rings. Variants with equal results share one encoding.
-func (g *group) encode(t *topic) {
+func (g *group) encode(t *topic, events []proto.Event) {
 	var has contents
-	for i := range t.events {
-		has.add(&t.events[i])
+	for i := range events {
+		has.add(&events[i])
 	}
 	var runs [variants]*run
 	for _, f := range t.feeds {
@@ -125,7 +132,7 @@ func (g *group) encode(t *topic) {
 			continue
 		}
 		if runs[as] == nil {
-			runs[as] = encodeRun(t.events, as, previousAfter(0, g.client.cfg.History))
+			runs[as] = encodeRun(events, as, previousAfter(0, g.client.cfg.History), math.MaxInt)
 			runs[as].header = g.revision
 			g.client.metrics.encoded.Inc()
 		}

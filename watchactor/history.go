@@ -80,7 +80,11 @@ func (h *historyReader) read(m *historyRead) *piece {
 		bytes: len(w.keys.Key) + len(w.keys.End),
 	}
 	_, p.compacted = history.Position()
-	if p.run = encodeRun(events, w.as, previousAfter(p.compacted, history)); p.run != nil {
+	bytesMax := 2 * c.cfg.bounds.catchupBytes // Events does not count previous values
+	if p.run = encodeRun(events, w.as, previousAfter(p.compacted, history), bytesMax); p.run != nil {
+		if p.run.bytes >= bytesMax && p.run.last < events[len(events)-1].Version.Main {
+			p.through = p.run.last
+		}
 		p.bytes += p.run.bytes
 		c.metrics.encoded.Inc()
 	}

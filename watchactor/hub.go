@@ -28,7 +28,7 @@ type route struct {
 	ref     actors.Ref[message]
 	keys    Range // zero for points and rest
 	watches int
-	events  []proto.Event // of the batch being routed
+	window  window // in the batch being routed
 }
 
 // tell ignores errors: the policy never refuses, and a failed group reports itself.
@@ -103,27 +103,26 @@ func (h *hub) handle(m message) {
 	}
 }
 
-// route sends each group its events. They are copied, so that a mailbox pins no more than it counts.
+// route sends each group its part of a batch.
 func (h *hub) route(b published) {
-	if b.Revision <= h.revision {
+	if b.revision <= h.revision {
 		return // part of the state that the hub read on waking
 	}
-	h.revision = b.Revision
+	h.revision = b.revision
 	touched := make([]*route, 0, 8)
-	for i := range b.Events {
-		h.ranges.match(b.Events[i].Key, func(g *route) {
-			if g.events == nil {
+	for i := range b.events {
+		h.ranges.match(b.events[i].Key, func(g *route) {
+			if g.window.add(i) {
 				touched = append(touched, g)
 			}
-			g.events = append(g.events, b.Events[i])
 		})
 	}
 	for _, g := range touched {
-		g.tell(published{&proto.EventBatch{Events: g.events, Revision: b.Revision}})
-		g.events = nil
+		g.tell(published{b.events[g.window.start:g.window.end], b.revision, b.bytes})
+		g.window = window{}
 	}
 	for _, g := range [...]*route{h.points, h.rest} {
-		if g != nil && len(b.Events) > 0 {
+		if g != nil && len(b.events) > 0 {
 			g.tell(b)
 		}
 	}

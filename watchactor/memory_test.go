@@ -258,3 +258,71 @@ func TestIdleWatches_FitAMillionIntoAGibibyte(t *testing.T) {
 	}
 	runtime.KeepAlive(list)
 }
+
+// Deletions are small, but their previous values may not be.
+func TestCatchUp_PreviousValuesCountForAPiece(t *testing.T) {
+	const keys, value = 100, 100_000
+	c, m, step := steppedRoom(t, nil)
+	m.forget = true
+	for i := range keys {
+		m.batch([]op{{fmt.Sprint("k", i), make([]byte, value)}})
+	}
+	for i := range keys {
+		m.batch([]op{del(fmt.Sprint("k", i))})
+	}
+	f := newFollower(t, c)
+	f.watch(&etcdserverpb.WatchCreateRequest{
+		Key: []byte("k"), RangeEnd: []byte("l"), StartRevision: keys + 2, PrevKv: true,
+	})
+	readAll(step, []*follower{f})
+	if bytes := c.cache.pieces[0].bytes; bytes > 2*catchupBytesMax+value || f.seen[0] != keys {
+		t.Errorf("a piece has %d bytes, and %d events arrived", bytes, f.seen[0])
+	}
+}
+
+// Half of the ranges have their own group. They filter out all events, so only routing allocates.
+func TestRouting_CopiesNoEventsPerRange(t *testing.T) {
+	const ranges, events = 100, 5000
+	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.Groups = ranges / 2 })
+	f := newFollower(t, c)
+	for i := range ranges {
+		f.watch(&etcdserverpb.WatchCreateRequest{
+			Key: []byte("k"), RangeEnd: fmt.Append(nil, "l", i),
+			Filters: []etcdserverpb.WatchCreateRequest_FilterType{etcdserverpb.WatchCreateRequest_NOPUT},
+		})
+	}
+	readAll(step, []*follower{f})
+	ops := []op{put("a", "")}
+	for i := range events {
+		ops = append(ops, put(fmt.Sprint("k", i), ""))
+	}
+	batch := m.batch(ops)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	c.Publish(batch)
+	step.Run(100_000)
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 10*ranges*events {
+		t.Errorf("routing allocated %d bytes", bytes)
+	}
+}
+
+func TestRings_StalledStreamsDelayNoOther(t *testing.T) {
+	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxTotalBytes = 100_000 })
+	var list []*follower
+	for i := range 10 {
+		list = append(list, newFollower(t, c))
+		list[i].watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), RangeEnd: fmt.Append(nil, "l", i%2)})
+	}
+	readAll(step, list)
+	for i := range 20 {
+		c.Publish(m.batch([]op{{"k", make([]byte, 10_000)}}))
+		step.Run(1000)
+		if list[0].read(1); list[0].seen[0] != i+1 {
+			t.Fatalf("event %d is late", i)
+		}
+	}
+	if behind := c.rings.Stats().Behind; behind != len(list)-1 || m.reads != 0 {
+		t.Errorf("%d watches are behind, after %d reads of history", behind, m.reads)
+	}
+}

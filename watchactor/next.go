@@ -130,7 +130,7 @@ func (s *Stream) step(p *pull) bool {
 		s.fail(io.EOF)
 	case s.catchup.turn:
 		s.catchUp(p)
-		s.catchup.turn = p.need > 0
+		s.catchup.turn = s.catchup.turn || p.need > 0
 	case s.turn < len(s.round):
 		if s.readRing(p, s.round[s.turn]); p.need == 0 {
 			s.round[s.turn] = nil
@@ -203,20 +203,21 @@ func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto
 	s.header = max(s.header, f.HeaderRevision)
 	if w.fragment && f.bytes >= s.client.limit { // such a frame is one revision, and last is all of it
 		s.fragments, s.fragmentID = last, w.id
+		s.sendFragment(p)
+		p.frame.Pinned = f.bytes
 		return
 	}
 	f.WatchID = w.id
 	s.send(p, f)
 }
 
+// sendFragment reserves nothing: the caller holds memory for the whole revision, and must not wait for more.
 func (s *Stream) sendFragment(p *pull) {
 	first, rest := s.fragments.fragment(s.client.limit)
-	if p.covers(first.bytes()) {
-		f := Frame{WatchID: s.fragmentID, Fragment: rest.run != nil}
-		f.add(first)
-		s.fragments = rest
-		s.send(p, f)
-	}
+	f := Frame{WatchID: s.fragmentID, Fragment: rest.run != nil}
+	f.add(first)
+	s.fragments = rest
+	s.send(p, f)
 }
 
 // send completes the pull. The header of events never goes back, though another watch may be further ahead.

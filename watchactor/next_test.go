@@ -82,6 +82,20 @@ func TestCredit_IsNeededToReadHistory(t *testing.T) {
 	}
 }
 
+func TestCredit_IsReservedOnceForAllFragments(t *testing.T) {
+	f := watching(t)
+	f.request(createRequest(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("z"), Fragment: true}))
+	f.frames()
+	f.client.Publish(f.model.batch([]op{{"a", make([]byte, 1<<20)}, {"b", make([]byte, 1<<20)}}))
+	f.step.Run(1000)
+	var credit testCredit
+	first, _, _ := f.stream.pollWith(&credit)
+	last, found, _ := f.stream.pollWith(&credit)
+	if !found || first.Pinned != first.bytes+last.bytes || !slices.Equal(credit.calls, []int{first.Pinned}) {
+		t.Fatalf("reserved %v and pinned %d for %d and %d bytes", credit.calls, first.Pinned, first.bytes, last.bytes)
+	}
+}
+
 func TestNext_MergesOnlyWhatHasQueuedUp(t *testing.T) {
 	f := watching(t, "k")
 	f.write("k", 1)
@@ -157,4 +171,43 @@ func TestCloseSend_EndsTheStreamAfterItsLastWatch(t *testing.T) {
 	if _, _, err := f.stream.poll(); !last.Canceled || !errors.Is(err, io.EOF) {
 		t.Fatalf("%s, then %v", printFrame(&last), err)
 	}
+}
+
+// Another stream's read can add a newer piece to the cache just after this stream has read the store's revision.
+func TestCatchUp_HeaderCoversAPieceReadMeanwhile(t *testing.T) {
+	f := watching(t)
+	f.write("k", 1)
+	f.client.cfg.bounds.catchupBytes = catchupBytesMax
+	f.request(createRequest(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2}))
+	f.step.Run(1000)
+	f.model.race = func() {
+		f.model.race = nil
+		f.model.batch([]op{put("k", "v")})
+		(&historyReader{client: f.client}).read(&historyRead{watch: f.stream.watches[0], from: 2})
+	}
+	f.expect("id=0 rev=2 created", "id=0 rev=3 PUT k@2 PUT k@3")
+}
+
+func TestCatchUp_CancelledWatchesTakeNoTurn(t *testing.T) {
+	const cancelled = 100
+	f := watching(t, "live")
+	f.write("k", 1)
+	for range cancelled + 1 {
+		f.request(createRequest(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2}))
+	}
+	f.step.Run(10_000)
+	for range cancelled + 2 { // takes the responses, then queues the watches for history
+		_, _, _ = f.stream.poll()
+	}
+	for id := range int64(cancelled) {
+		cancel := &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id + 1}}
+		f.request(&pb.WatchRequest{RequestUnion: cancel})
+	}
+	for range cancelled + 5 {
+		f.write("live", 1)
+		if frame, _, _ := f.stream.poll(); frame.WatchID == cancelled+1 && frame.events > 0 {
+			return
+		}
+	}
+	t.Fatalf("%d watches still wait for history", len(f.stream.catchup.queue))
 }

@@ -18,8 +18,12 @@ type (
 type message interface{ message() }
 
 type (
-	// published is a batch of the store. The group of a single range receives only its own events.
-	published struct{ *proto.EventBatch }
+	// published is a batch of the store. The group of a single range receives only its window.
+	published struct {
+		events   []proto.Event
+		revision proto.Revision
+		bytes    int
+	}
 	// gap replaces the batches of the revisions first to last. first is 0 if only the hub knows it.
 	gap struct{ first, last proto.Revision }
 	// subscribe adds a new watch's cursor to the ring of its range and variant.
@@ -43,6 +47,24 @@ func (groupFailed) message() {}
 func (recheck) message()     {}
 func (*overflow) message()   {}
 
+func publishedOf(b *proto.EventBatch) published { return published{b.Events, b.Revision, b.Size()} }
+
+// Size is that of the whole batch, which any part of it pins.
+func (p published) Size() int { return p.bytes }
+
+// window is the part of a batch from the first to the last event of a range. Unlike a copy of those events, it takes
+// constant memory, however many ranges overlap.
+type window struct{ start, end, matches int32 }
+
+// add includes the event at an index, and reports whether it is the first.
+func (w *window) add(i int) bool {
+	if w.matches++; w.matches == 1 {
+		w.start = int32(i)
+	}
+	w.end = int32(i + 1)
+	return w.matches == 1
+}
+
 // gapPolicy drops the batches that do not fit, and keeps the rest: two messages per watch and a barrier per stream.
 func (c *Client) gapPolicy(b actors.Bound) actors.Policy[message] {
 	more := func(marker, m message) message {
@@ -57,10 +79,10 @@ func (c *Client) gapPolicy(b actors.Bound) actors.Policy[message] {
 
 func (o *overflow) add(m message) {
 	if p, ok := m.(published); ok {
-		if len(p.Events) == 0 {
+		if len(p.events) == 0 {
 			return
 		}
-		m = gap{p.Events[0].Version.Main, p.Revision}
+		m = gap{p.events[0].Version.Main, p.revision}
 	}
 	if next, ok := m.(gap); ok && len(o.messages) > 0 {
 		tail := &o.messages[len(o.messages)-1]

@@ -34,6 +34,8 @@ func (s *Server) watch(stream *stream) error {
 	// One response serves the whole stream: it is encoded when send returns.
 	var out wire.Response
 	var frame backend.WatchFrame
+	var pinned *admission.Reservation // for a revision that is being sent in fragments
+	defer func() { pinned.Release() }()
 	for {
 		frame, err = nextFrame(stream.ctx, watches, &credit)
 		if errors.Is(err, io.EOF) {
@@ -42,9 +44,16 @@ func (s *Server) watch(stream *stream) error {
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
+		if frame.Pinned > 0 {
+			pinned = credit.Take(frame.Pinned)
+		}
 		out = wire.Response{Header: s.header(frame.Revision), Frame: &frame, Body: proto.Body{Pieces: frame.Events}}
 		out.Reservation = credit.Take(out.Len())
 		err := stream.send(&out)
+		if pinned.Progress(); !frame.Fragment {
+			pinned.Release()
+			pinned = nil
+		}
 		out, frame = wire.Response{}, backend.WatchFrame{} // a stream that rests holds nothing
 		if err != nil {
 			return watchEnd(stream.ctx, err)

@@ -145,6 +145,8 @@ type WatchFrame struct {
 	Fragment bool
 	// Events holds the encoded events, each with its tag and length (field 11 of WatchResponse). Shared, read-only.
 	Events [][]byte
+	// Pinned is, in the first fragment of a revision, the size of all of them. The stream holds it until the last.
+	Pinned int
 }
 
 // WatchOwner is what the watch streams of one connection hold together.
