@@ -11,6 +11,8 @@ const (
 	reclaimStepBytes = 4 << 20
 	// reclaimFilesMax bounds the files that hold disk space while they shrink. Further ones are freed at once.
 	reclaimFilesMax = 4
+	// reclaimReserveBytes is the free space needed for a few WAL segments.
+	reclaimReserveBytes = 256 << 20
 )
 
 // reclaimer frees unlinked files gradually. The last close of a large file frees, and may discard, all its blocks in
@@ -26,7 +28,7 @@ type reclaimer struct {
 // the file alive while it shrinks in the background. A file that anybody else links to or has open is left intact.
 func (r *reclaimer) release(f *os.File, closeFile func() error) error {
 	info, err := f.Stat()
-	if err != nil || info.Size() <= reclaimStepBytes {
+	if err != nil || info.Size() <= reclaimStepBytes || lowOnSpace(f, info.Size()) {
 		return closeFile()
 	}
 	kept, err := reopen(f)
@@ -39,6 +41,9 @@ func (r *reclaimer) release(f *os.File, closeFile func() error) error {
 	return err
 }
 
+// lowOnSpace reports whether the WAL or the next copy of the database may need the size bytes that f holds.
+func lowOnSpace(f *os.File, size int64) bool { return availableBytes(f) < size+reclaimReserveBytes }
+
 func (r *reclaimer) start(f *os.File, size int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -48,7 +53,7 @@ func (r *reclaimer) start(f *os.File, size int64) bool {
 	r.files++
 	r.running.Go(func() {
 		r.shrink(f, size)
-		f.Close() // frees what an error or a stop has left
+		f.Close() // frees whatever is left
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.files--
@@ -59,7 +64,7 @@ func (r *reclaimer) start(f *os.File, size int64) bool {
 // shrink truncates a file in steps, using the disk a quarter of the time. Each step is synced, or a journal would
 // merge them into one commit.
 func (r *reclaimer) shrink(f *os.File, size int64) {
-	for size > 0 && !r.isStopped() {
+	for size > 0 && !r.isStopped() && !lowOnSpace(f, size) {
 		size = max(0, size-reclaimStepBytes)
 		start := time.Now()
 		if f.Truncate(size) != nil || f.Sync() != nil {

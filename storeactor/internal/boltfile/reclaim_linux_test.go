@@ -66,9 +66,9 @@ func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
 	f := largeFile(t)
 	temporary, err := f.Scratch()
 	noError(t, err)
-	if !isLastReference(temporary.(*scratch).file) {
+	if file := temporary.(*scratch).file; !isLastReference(file) || lowOnSpace(file, 1<<30) {
 		noError(t, temporary.Close())
-		t.Skip("this file system cannot tell who uses a file")
+		t.Skip("this file system is almost full or cannot tell who uses a file")
 	}
 	check := func(name string, file *os.File, release func()) {
 		noError(t, file.Truncate(2*reclaimStepBytes+1))
@@ -89,4 +89,32 @@ func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
 	noError(t, err)
 	check("discarded copy", copied.(*replacement).generation.file, func() { noError(t, copied.Discard()) })
 	check("replaced database", f.generation.file, func() { replaceAndReclaim(t, f) })
+}
+
+func TestReclaim_DoesNotHoldScarceSpace(t *testing.T) {
+	f := openTestFile(t, Options{NoSync: true})
+	temporary, err := f.Scratch()
+	noError(t, err)
+	file := temporary.(*scratch).file
+	defer file.Close()
+	var fs unix.Statfs_t
+	noError(t, unix.Fstatfs(int(file.Fd()), &fs))
+	size := int64(fs.Blocks * uint64(fs.Bsize))
+	if err := file.Truncate(size); err != nil {
+		t.Skipf("no sparse file can be as large as this file system: %v", err)
+	}
+
+	f.reclaimer.shrink(file, size)
+	info, err := file.Stat()
+	noError(t, err)
+	if info.Size() != size {
+		t.Errorf("%d bytes were freed in steps", size-info.Size())
+	}
+
+	noError(t, temporary.Close())
+	f.reclaimer.mu.Lock()
+	defer f.reclaimer.mu.Unlock()
+	if f.reclaimer.files != 0 {
+		t.Error("Close returned before the space was free")
+	}
 }

@@ -43,6 +43,15 @@ func isLastReference(f *os.File) bool {
 	return err == nil
 }
 
+// availableBytes returns the free space on the file system of f, or 0 if it is unknown.
+func availableBytes(f *os.File) int64 {
+	var fs unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &fs) != nil {
+		return 0
+	}
+	return int64(fs.Bavail * uint64(fs.Bsize))
+}
+
 // reopen opens a file again, even if it is unlinked. Unlike a duplicate, the result shares nothing with f, so
 // isLastReference sees the duplicates and mappings of f.
 func reopen(f *os.File) (*os.File, error) {

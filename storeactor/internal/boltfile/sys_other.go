@@ -19,5 +19,8 @@ func syncData(file *os.File) error { return file.Sync() }
 // isLastReference is false where the kernel cannot tell whether somebody else has a file open.
 func isLastReference(*os.File) bool { return false }
 
+// availableBytes is not needed without isLastReference.
+func availableBytes(*os.File) int64 { return 0 }
+
 // reopen is not needed without isLastReference.
 func reopen(*os.File) (*os.File, error) { return nil, errors.ErrUnsupported }
