@@ -2,7 +2,6 @@ package jsonapi
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -125,11 +124,10 @@ func (s *stream) start() {
 
 // finish ends a stream of responses whose handler returned err. An error is the last line.
 func (s *stream) finish(err error) {
-	switch {
-	case errors.Is(context.Cause(s.ctx), errWatchesOver), err == nil && s.ctx.Err() == nil:
-		err = s.call.body.failure()
-	case s.ctx.Err() != nil:
+	if s.ctx.Err() != nil {
 		err = statusOf(s.ctx)
+	} else if err == nil {
+		err = s.call.body.failure()
 	}
 	s.call.end(nil)
 	s.mu.Lock()
