@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
 )
 
 // body reads the messages of a request, bounds each and reserves its memory. One goroutine reads.
@@ -22,7 +24,7 @@ type body struct {
 	decoder *json.Decoder
 	// read is how many bytes were read, decoded the offset at which the last whole message ended.
 	read, decoded int64
-	reserved      int64
+	memory        admission.Reservation
 
 	reading  sync.Mutex  // held during Read
 	complete atomic.Bool // the client has sent everything
@@ -81,18 +83,10 @@ func (b *body) Read(p []byte) (int, error) {
 
 // reserve raises the reservation to size.
 func (b *body) reserve(size int64) error {
-	if size > max(bodyBytesFree, b.reserved) {
-		if !b.call.client.ReserveBody(size) {
-			return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
-		}
-		b.reserved = size
+	if size > bodyBytesFree && !b.memory.Admit(size) {
+		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
 	}
 	return nil
-}
-
-func (b *body) release() {
-	b.call.client.ReserveBody(0)
-	b.reserved = 0
 }
 
 // next decodes the next message into m and returns its protobuf encoding, or io.EOF. The handler decodes that again,

@@ -7,11 +7,14 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"troupe/gateway/internal/admission"
 )
 
 // errClientGone ends a call whose client cannot be told anything.
@@ -21,7 +24,6 @@ var errClientGone = status.Error(codes.Canceled, context.Canceled.Error())
 type call struct {
 	handler *Handler
 	route   route
-	client  Client
 	ctx     context.Context
 	// end ends the call with the status for the client.
 	end  context.CancelCauseFunc
@@ -31,26 +33,30 @@ type call struct {
 	// reader is the goroutine that reads a stream of requests.
 	reader  sync.WaitGroup
 	watches watches
+	// sending is the reservation of the response that is being written.
+	sending atomic.Pointer[admission.Reservation]
 }
+
+// wrote records that the client has read more of the response.
+func (c *call) wrote() { c.sending.Load().Progress() }
 
 // serve runs the method and writes the response.
 func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	defer c.end(nil)
 	mux := c.handler.mux
 	ctx, err := runtime.AnnotateIncomingContext(c.ctx, mux, r, c.route.method)
-	s := &stream{call: c, ctx: ctx, w: w, release: func() {}}
+	s := &stream{call: c, ctx: ctx, w: w}
 	if err == nil {
 		s.requests, err = c.readRequests(ctx)
 	}
 	if err == nil && c.route.ServerStreams {
-		c.client.Streaming()
 		w.Header().Set("Transfer-Encoding", "chunked")
 		s.finish(c.route.Handler(nil, s))
 		return
 	}
 	if err == nil {
 		err = c.route.Handler(nil, s)
-		defer s.release()
+		defer c.sending.Load().Release()
 	}
 	ctx = runtime.NewServerMetadataContext(c.ctx, runtime.ServerMetadata{})
 	if err != nil {
@@ -93,7 +99,7 @@ func (c *call) readStream(requests chan<- []byte) {
 	for {
 		m := c.route.request.New().Interface()
 		request, err := c.body.next(m)
-		c.body.release()
+		c.body.memory.Release()
 		if err != nil {
 			c.trackWatches(nil)
 			return

@@ -11,10 +11,12 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/httpserver"
+	"troupe/gateway/internal/wire"
 )
 
 // Prefix begins every path. BetaPrefix is an older name for it.
@@ -23,29 +25,12 @@ const (
 	BetaPrefix = "/v3beta/"
 )
 
-// Client is the server's account of one request and its connection.
-type Client interface {
-	// ReserveBody sets the memory reserved for the request body, or reports false. 0 releases it.
-	ReserveBody(bytes int64) bool
-	// Marshal encodes what a handler sends as protobuf. Its memory stays reserved until release is called. Marshal may
-	// wait for that memory, and fail for lack of it, only if the call has had no effect or is a stream.
-	Marshal(ctx context.Context, response any, stream bool) (data mem.BufferSlice, release func(), err error)
-	// Streaming says that the response has no end, so no deadline applies to the whole of it.
-	Streaming()
-	// Wrote says that the client has read more of the response.
-	Wrote()
-	// CloseAfterResponse says that the connection cannot carry another request.
-	CloseAfterResponse()
-}
-
 // Config is what a Handler needs. All fields are required.
 type Config struct {
 	// Methods are the handlers by full name. A unary method is a stream of one message each way.
-	Methods map[string]grpc.StreamDesc
-	// Unmarshal decodes a request into the value that its handler receives.
-	Unmarshal func(data mem.BufferSlice, request any) error
-	// Admit admits a request, or reports false at the connection limit.
-	Admit func(http.ResponseWriter, *http.Request) (Client, bool)
+	Methods   map[string]grpc.StreamDesc
+	Codec     *wire.Codec
+	Admission *admission.Gateway
 	// OriginAllowed reports whether a request may open a websocket, TrustsCookies whether a cookie may authenticate it.
 	OriginAllowed, TrustsCookies func(*http.Request) bool
 	// Lifetime ends all calls and websockets.
@@ -92,15 +77,14 @@ type callKey struct{}
 // ServeHTTP serves one call.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	request := admission.WithWeight(r.Context(), ResponseWeight)
-	client, ok := h.Admit(w, r)
-	if !ok {
+	if client := conn.Of(request); client != nil && !h.Admission.AdmitConn(client, &h.Admission.Limits.JSON, false) {
 		w.Header().Set("Connection", "close")
 		runtime.HTTPError(request, h.mux, format, w, r, rpctypes.ErrGRPCRequestTooManyRequests)
 		return
 	}
-	defer client.ReserveBody(0)
-	c := &call{handler: h, route: h.routes[r.URL.Path], client: client, onFirstMessage: func() {}}
-	c.body = body{call: c, from: r.Body}
+	c := &call{handler: h, route: h.routes[r.URL.Path], onFirstMessage: func() {}}
+	c.body = body{call: c, from: r.Body, memory: h.Admission.Session(request).Reservation(admission.JSONBody)}
+	defer c.body.memory.Release()
 	// net/http cancels a request when a read fails, before the reader learns why. So the call has its own context, and a
 	// read in progress gets to end it with the reason.
 	c.ctx, c.end = context.WithCancelCause(context.WithValue(context.WithoutCancel(request), callKey{}, c))
@@ -131,7 +115,10 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 		c.onFirstMessage = c.onBodyRead
 		_ = control.EnableFullDuplex() // or net/http reads the whole body before it responds
 	}
-	h.mux.ServeHTTP(stepWriter{w, c.client}, r)
+	if c.route.ServerStreams {
+		httpserver.Streaming(w)
+	}
+	h.mux.ServeHTTP(stepWriter{w, c}, r)
 	switch {
 	case c.body.complete.Load():
 	case status.Code(c.body.failure()) == codes.ResourceExhausted:
@@ -144,8 +131,8 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 		past := time.Unix(1, 0)
 		readUntil(past)
 		defer readUntil(past) // the reader may have just lifted the deadline
-		if r.ProtoMajor == 1 {
-			c.client.CloseAfterResponse()
+		if client := conn.Of(c.ctx); client != nil && r.ProtoMajor == 1 {
+			client.Spent.Store(true) // it cannot carry another request
 		}
 	}
 	c.reader.Wait()
@@ -154,7 +141,7 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 // stepWriter reports the progress of a large response, so that a slow client is not taken for a stalled one.
 type stepWriter struct {
 	http.ResponseWriter
-	client Client
+	call *call
 }
 
 // Unwrap serves http.ResponseController.
@@ -162,7 +149,7 @@ func (w stepWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // Write implements io.Writer.
 func (w stepWriter) Write(p []byte) (int, error) {
-	return writeInSteps(w.ResponseWriter, p, w.client.Wrote)
+	return writeInSteps(w.ResponseWriter, p, w.call.wrote)
 }
 
 func writeInSteps(w io.Writer, p []byte, wrote func()) (written int, err error) {

@@ -6,11 +6,16 @@ import (
 	"net/http"
 	"sync"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/wire"
 )
 
 // stream is a call as its gRPC handler sees it.
@@ -20,7 +25,6 @@ type stream struct {
 	requests <-chan []byte
 	// response is that of a unary call. It is written after the handler returns, so a slow client holds no call slot.
 	response protobuf.Message
-	release  func()
 
 	mu      sync.Mutex // a write may outlast the handler
 	w       http.ResponseWriter
@@ -46,7 +50,7 @@ func (s *stream) RecvMsg(m any) error {
 		if !more {
 			return io.EOF
 		}
-		if err := s.call.handler.Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, m); err != nil {
+		if err := s.call.handler.Codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, m); err != nil {
 			return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
 		}
 		return nil
@@ -58,34 +62,27 @@ func (s *stream) RecvMsg(m any) error {
 // SendMsg implements grpc.ServerStream.
 func (s *stream) SendMsg(m any) error {
 	c := s.call
-	data, release, err := c.client.Marshal(s.ctx, m, c.route.ServerStreams)
+	response, held, err := s.decode(m)
 	if err != nil {
+		held.Release()
 		return err
 	}
-	response := c.route.response.New().Interface()
-	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
-	data.Free()
-	err = protobuf.Unmarshal(whole.ReadOnlyData(), response)
-	whole.Free()
-	if err != nil {
-		release()
-		return status.Error(codes.Internal, err.Error())
-	}
+	c.sending.Store(held)
 	if !c.route.ServerStreams {
 		s.start()
-		s.response, s.release = response, release
+		s.response = response
 		return nil
 	}
 	line, err := format.line("result", response)
 	if err != nil {
-		release()
+		held.Release()
 		return status.Error(codes.Internal, err.Error())
 	}
 	// A write to a stalled client outlasts the call, but the sender must not: it may hold a snapshot and its slot.
 	written := make(chan error, 1)
 	go func() {
 		err := s.write(line, response)
-		release()
+		held.Release()
 		written <- err
 	}()
 	select {
@@ -94,6 +91,39 @@ func (s *stream) SendMsg(m any) error {
 	case <-s.ctx.Done():
 		return statusOf(s.ctx)
 	}
+}
+
+// decode turns what a handler sends into a message. It takes over the reservation, or makes one, which the caller
+// releases even after an error. It waits for memory only if the call has had no effect or is a stream.
+func (s *stream) decode(m any) (response protobuf.Message, held *admission.Reservation, err error) {
+	h, refusable := s.call.handler, s.call.route.ServerStreams
+	switch m := m.(type) {
+	case *wire.Response:
+		held, m.Reservation = m.Reservation, nil
+	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // large reads that their handlers do not count
+		refusable = true
+	}
+	data, err := h.Codec.Marshal(m)
+	if err != nil {
+		return nil, held, status.Error(codes.Internal, err.Error())
+	}
+	defer data.Free()
+	if held == nil {
+		credit := h.Admission.Credit(s.ctx, admission.Response)
+		if refusable {
+			if err := credit.Reserve(s.ctx, data.Len()); err != nil {
+				return nil, nil, rpcerr.Status(err)
+			}
+		}
+		held = credit.Take(data.Len())
+	}
+	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer whole.Free()
+	response = s.call.route.response.New().Interface()
+	if err := protobuf.Unmarshal(whole.ReadOnlyData(), response); err != nil {
+		return nil, held, status.Error(codes.Internal, err.Error())
+	}
+	return response, held, nil
 }
 
 // write writes one response of a stream, unless the call has ended.

@@ -83,7 +83,7 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 	}
 	h.mux.ServeHTTP(s, inner)
 	if !c.route.ClientStreams {
-		c.body.release() // closing waits for the client
+		c.body.memory.Release() // closing waits for the client
 	}
 	if s.broken.Load() {
 		_ = conn.Close(websocket.StatusProtocolError, "the frames are not those of RFC 6455")
@@ -194,7 +194,7 @@ func (s *socket) Write(line []byte) (int, error) {
 	}
 	if n, err := writeInSteps(message, bytes.TrimSuffix(line, []byte{'\n'}), func() {
 		stalled.Reset(timeout)
-		s.call.client.Wrote()
+		s.call.wrote()
 	}); err != nil {
 		return n, err
 	}
