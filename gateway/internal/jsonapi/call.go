@@ -61,7 +61,7 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	ctx = runtime.NewServerMetadataContext(c.ctx, runtime.ServerMetadata{})
 	if err != nil {
 		err = cmp.Or(c.body.failure(), err)
-		runtime.HTTPError(ctx, mux, format, w, r, &runtime.HTTPStatusError{HTTPStatus: c.errorHeader(w, err), Err: err})
+		runtime.HTTPError(ctx, mux, format, w, r, &runtime.HTTPStatusError{HTTPStatus: httpStatus(err), Err: err})
 		return
 	}
 	runtime.ForwardResponseMessage(ctx, mux, format, w, r, s.response)
@@ -113,12 +113,9 @@ func (c *call) readStream(requests chan<- []byte) {
 	}
 }
 
-// errorHeader prepares the header of an error response and returns its HTTP status. Some overload errors have the code
-// Unknown, as in etcd, which would map to 500. They get 429 or 503, after which clients and proxies retry.
-func (c *call) errorHeader(w http.ResponseWriter, err error) int {
-	if c.route.ClientStreams && !c.body.complete.Load() {
-		w.Header().Set("Connection", "close") // nobody will read the rest
-	}
+// httpStatus returns the HTTP status of an error. Some overload errors have the code Unknown, as in etcd, which would
+// map to 500. They get 429 or 503, after which clients and proxies retry.
+func httpStatus(err error) int {
 	code := status.Code(err)
 	var known rpctypes.EtcdError
 	if code == codes.Unknown && errors.As(rpctypes.Error(err), &known) &&

@@ -118,7 +118,7 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	if c.route.ServerStreams {
 		httpserver.Streaming(w)
 	}
-	h.mux.ServeHTTP(stepWriter{w, c}, r)
+	h.mux.ServeHTTP(stepWriter{w, c, r.ProtoMajor == 1}, r)
 	switch {
 	case c.body.complete.Load():
 	case status.Code(c.body.failure()) == codes.ResourceExhausted:
@@ -141,11 +141,21 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 // stepWriter reports the progress of a large response, so that a slow client is not taken for a stalled one.
 type stepWriter struct {
 	http.ResponseWriter
-	call *call
+	call  *call
+	http1 bool
 }
 
 // Unwrap serves http.ResponseController.
 func (w stepWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// WriteHeader announces that an HTTP/1.1 connection closes after an error, if nobody will read the rest of the body.
+// HTTP/2 only resets the stream: the header would end a connection that other requests share.
+func (w stepWriter) WriteHeader(code int) {
+	if w.http1 && code >= http.StatusBadRequest && w.call.route.ClientStreams && !w.call.body.complete.Load() {
+		w.Header().Set("Connection", "close")
+	}
+	w.ResponseWriter.WriteHeader(code)
+}
 
 // Write implements io.Writer.
 func (w stepWriter) Write(p []byte) (int, error) {

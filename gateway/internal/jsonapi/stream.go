@@ -167,7 +167,7 @@ func (s *stream) finish(err error) {
 	}
 	if !s.started {
 		s.w.Header().Set("Content-Type", "application/json")
-		s.w.WriteHeader(s.call.errorHeader(s.w, err))
+		s.w.WriteHeader(httpStatus(err))
 	}
 	if line, err := format.line("error", status.Convert(err).Proto()); err == nil {
 		_, _ = s.w.Write(line)
