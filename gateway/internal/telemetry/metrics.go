@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -53,13 +52,11 @@ type Recorder struct {
 	// StreamFailures has the labels direction and API.
 	StreamFailures *prometheus.CounterVec
 
-	rpc            *rpcMetrics
-	ranges         *prometheus.HistogramVec
-	rangeChildren  children[prometheus.Observer]
-	clients        *prometheus.CounterVec
-	clientChildren children[prometheus.Counter]
-	versions       sync.Map // the client versions that have a label value
-	versionCount   atomic.Int64
+	rpc          *rpcMetrics
+	ranges       *prometheus.HistogramVec
+	clients      *prometheus.CounterVec
+	versions     sync.Map // the client versions that have a label value
+	versionCount atomic.Int64
 
 	log                      zerolog.Logger
 	slow, suppressed, panics prometheus.Counter
@@ -108,20 +105,6 @@ func (f factory) counters(name, help string, labels ...string) *prometheus.Count
 	return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 }
 
-// children caches the series of a metric with up to two labels, because Prometheus locks for each lookup. A series
-// appears at its first use, as in etcd.
-type children[T any] struct{ known sync.Map }
-
-func (c *children[T]) get(create func(...string) T, labels ...string) T {
-	var key [2]string
-	copy(key[:], labels)
-	child, ok := c.known.Load(key)
-	if !ok {
-		child, _ = c.known.LoadOrStore(key, create(slices.Clone(labels)...))
-	}
-	return child.(T)
-}
-
 // ObserveRead records a read of kind "Range" or "ReadonlyTxn", including its wait for the quorum.
 func (m *Recorder) ObserveRead(kind string, took time.Duration, err error) {
 	m.Requests.observe(kind, took, err == nil)
@@ -129,7 +112,7 @@ func (m *Recorder) ObserveRead(kind string, took time.Duration, err error) {
 
 // ObserveRange records the execution of one range.
 func (m *Recorder) ObserveRange(took time.Duration, err error) {
-	m.rangeChildren.get(m.ranges.WithLabelValues, strconv.FormatBool(err == nil)).Observe(took.Seconds())
+	m.ranges.WithLabelValues(strconv.FormatBool(err == nil)).Observe(took.Seconds())
 }
 
 // CountClient counts a call of kind "unary" or "stream" by its client's version. Versions beyond the limits count as
@@ -150,7 +133,7 @@ func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 			m.versionCount.Add(1)
 		}
 	}
-	m.clientChildren.get(m.clients.WithLabelValues, kind, version).Inc()
+	m.clients.WithLabelValues(kind, version).Inc()
 	return nil
 }
 

@@ -42,8 +42,7 @@ func KindOf(r *pb.InternalRaftRequest) string {
 // RequestTimes is etcd_server_request_duration_seconds: how long reads took, and proposals until they were applied,
 // those of clients and those that the member makes itself. It is safe for concurrent use.
 type RequestTimes struct {
-	all      *prometheus.HistogramVec
-	children *children[prometheus.Observer] // a pointer keeps the released type comparable
+	all *prometheus.HistogramVec
 }
 
 // NewRequestTimes makes it and registers it with r, which may be nil for nowhere.
@@ -52,7 +51,7 @@ func NewRequestTimes(r prometheus.Registerer) (*RequestTimes, error) {
 		Name:    "etcd_server_request_duration_seconds",
 		Help:    "Response latency distribution in seconds for each type.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
-	}, []string{"type", "success"}), children: new(children[prometheus.Observer])}
+	}, []string{"type", "success"})}
 	if r == nil {
 		return t, nil
 	}
@@ -66,7 +65,7 @@ func (t *RequestTimes) Proposed(r *pb.InternalRaftRequest, took time.Duration, e
 }
 
 func (t *RequestTimes) observe(kind string, took time.Duration, success bool) {
-	t.children.get(t.all.WithLabelValues, kind, strconv.FormatBool(success)).Observe(took.Seconds())
+	t.all.WithLabelValues(kind, strconv.FormatBool(success)).Observe(took.Seconds())
 }
 
 // proposalFailures are what etcd calls no success of a proposal. What is refused for what it asks, or left by its
