@@ -3,12 +3,13 @@ package pages
 import (
 	"bytes"
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/gateway/internal/pages/health"
 )
@@ -58,23 +59,11 @@ func formatRange(key, end []byte) string {
 		return formatKey(key)
 	case string(end) == "\x00":
 		return "from " + formatKey(key)
-	case bytes.Equal(end, prefixEnd(key)):
+	case string(end) == clientv3.GetPrefixRangeEnd(string(key)):
 		return formatKey(key) + "*"
 	default:
 		return formatKey(key) + " to " + formatKey(end)
 	}
-}
-
-// prefixEnd is the end of the range of all keys with that prefix.
-func prefixEnd(key []byte) []byte {
-	end := slices.Clone(key)
-	for i := len(end) - 1; i >= 0; i-- {
-		if end[i] < 0xff {
-			end[i]++
-			return end[:i+1]
-		}
-	}
-	return []byte{0}
 }
 
 func formatKey(key []byte) string {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
@@ -41,11 +40,7 @@ func (p *Pages) RegisterIntrospect(server *grpc.Server, end <-chan struct{}) {
 func (p *Pages) rootMethod(name string, run func(context.Context, grpc.ServerStream) error) grpc.StreamDesc {
 	operation := "Introspect." + name
 	return grpc.StreamDesc{StreamName: name, Handler: func(_ any, stream grpc.ServerStream) (err error) {
-		defer func() {
-			if reason := recover(); reason != nil {
-				err = p.cfg.Panicked(operation, fmt.Sprint(reason))
-			}
-		}()
+		defer p.cfg.Recorder.Recover(operation, &err)
 		ctx, stop, err := whilePermitted(stream.Context(), func(ctx context.Context) error {
 			return p.cfg.Guard.RequireRoot(ctx, operation)
 		})

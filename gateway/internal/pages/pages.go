@@ -15,6 +15,7 @@ import (
 	"troupe/gateway/internal/clusterview"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages/health"
+	"troupe/gateway/internal/telemetry"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
@@ -55,8 +56,8 @@ type Config struct {
 	// LogLevel enables /debug/loglevel, and Profiling /debug/pprof.
 	LogLevel  LogLevel
 	Profiling bool
-	// Panicked records the panic of a handler and returns its gRPC status.
-	Panicked func(method, reason string) error
+	// Recorder records the panics of handlers.
+	Recorder *telemetry.Recorder
 }
 
 // Pages has the state that the pages of all ports share.

@@ -139,17 +139,14 @@ func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 
 // Recover is deferred to turn a handler's panic into its error. Handlers own no state that could be left half-changed.
 func (m *Recorder) Recover(method string, err *error) {
-	if reason := recover(); reason != nil {
-		*err = m.Panicked(method, fmt.Sprint(reason))
+	reason := recover()
+	if reason == nil {
+		return
 	}
-}
-
-// Panicked logs a recovered panic with its stack and returns the status for the client.
-func (m *Recorder) Panicked(method, reason string) error {
 	m.panics.Inc()
 	if m.panicLines.Sample(zerolog.ErrorLevel) {
-		m.log.Error().Str("method", method).Str("reason", reason).Bytes("stack", debug.Stack()).
+		m.log.Error().Str("method", method).Str("reason", fmt.Sprint(reason)).Bytes("stack", debug.Stack()).
 			Msg("request handler panicked")
 	}
-	return status.Error(codes.Internal, "etcdserver: internal error")
+	*err = status.Error(codes.Internal, "etcdserver: internal error")
 }
