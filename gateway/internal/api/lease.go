@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/protobuf/encoding/protowire"
+	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/wire"
@@ -28,12 +28,6 @@ func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*wire
 func (s *Server) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*wire.Response, error) {
 	return s.write(ctx, &pb.InternalRaftRequest{LeaseRevoke: r})
 }
-
-// Field numbers of LeaseKeepAliveResponse.
-const (
-	fieldKeepAliveID  = 2
-	fieldKeepAliveTTL = 3
-)
 
 // leaseKeepAlive renews leases, one response per request, in order. The loop has a goroutine of its own, because a
 // blocked read ends only after the handler has returned.
@@ -60,7 +54,7 @@ func (s *Server) renewLoop(stream *stream) (err error) {
 			return err
 		}
 		// The header comes first: its revision must not be later than the renewal.
-		h := s.header(s.cfg.Store.State().Revision)
+		h := s.pbHeader(s.cfg.Store.State().Revision)
 		ttl, err := s.cfg.Guard.Renew(stream.ctx, proto.LeaseID(in.ID))
 		if err != nil {
 			if !errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
@@ -68,10 +62,7 @@ func (s *Server) renewLoop(stream *stream) (err error) {
 			}
 			ttl = 0 // an unknown lease is a response, not an error, and the stream goes on
 		}
-		body := make([]byte, 0, 2*(1+protowire.SizeVarint(math.MaxUint64)))
-		body = wire.AppendUint(body, fieldKeepAliveID, uint64(in.ID))
-		body = wire.AppendUint(body, fieldKeepAliveTTL, uint64(ttl))
-		if err := stream.send(&wire.Response{Header: h, Body: proto.Body{Pieces: [][]byte{body}}}); err != nil {
+		if err := stream.send(&pb.LeaseKeepAliveResponse{Header: h, ID: in.ID, TTL: ttl}); err != nil {
 			return err
 		}
 	}
@@ -99,34 +90,9 @@ func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 				return nil, err
 			}
 		}
-		body := timeToLive(r.ID, remaining, granted, keys)
-		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, nil
+		body, err := protobuf.Marshal(&pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: remaining, GrantedTTL: granted, Keys: keys})
+		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, err
 	})
-}
-
-// Field numbers of LeaseTimeToLiveResponse.
-const (
-	fieldTimeToLiveID      = 2
-	fieldTimeToLiveTTL     = 3
-	fieldTimeToLiveGranted = 4
-	fieldTimeToLiveKeys    = 5
-)
-
-// timeToLive encodes a response behind its header. A lease may have a hundred thousand keys, so they are copied once,
-// from the published state, in the goroutine of who asks.
-func timeToLive(id, remaining, granted int64, keys [][]byte) []byte {
-	size := 3 * (1 + protowire.SizeVarint(math.MaxUint64))
-	for _, key := range keys {
-		size += 1 + protowire.SizeBytes(len(key))
-	}
-	body := wire.AppendUint(make([]byte, 0, size), fieldTimeToLiveID, uint64(id))
-	body = wire.AppendUint(body, fieldTimeToLiveTTL, uint64(remaining))
-	body = wire.AppendUint(body, fieldTimeToLiveGranted, uint64(granted))
-	for _, key := range keys {
-		body = protowire.AppendTag(body, fieldTimeToLiveKeys, protowire.BytesType)
-		body = protowire.AppendBytes(body, key)
-	}
-	return body
 }
 
 // leaseLeases lists the leases this member knows, those that end first at the front as far as it can tell.
