@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strconv"
 	"strings"
 
 	"github.com/coreos/go-semver/semver"
@@ -28,7 +27,7 @@ func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.Dow
 			s.cfg.Log.Warn().Err(err).Str("target-version", r.Version).Msg("reject downgrade request")
 			return nil, err
 		}
-		return s.setDowngrade(ctx, version, &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: target.text()})
+		return s.setDowngrade(ctx, version, &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: target.String()})
 	case pb.DowngradeRequest_CANCEL:
 		if err := s.cfg.State.Linearize(ctx); err != nil {
 			return nil, err
@@ -54,9 +53,10 @@ func (s *Server) downgradeResponse(version string, err error) (*pb.DowngradeResp
 	if err != nil {
 		return nil, err
 	}
-	return &pb.DowngradeResponse{
-		Header: s.pbHeader(s.cfg.Store.State().Revision), Version: shortVersion(version),
-	}, nil
+	if parts := strings.SplitN(version, ".", 3); len(parts) == 3 {
+		version = parts[0] + "." + parts[1]
+	}
+	return &pb.DowngradeResponse{Header: s.pbHeader(s.cfg.Store.State().Revision), Version: version}, nil
 }
 
 // ClusterVersion returns the cluster version and the target of a running downgrade; each is empty when there is none.
@@ -69,7 +69,7 @@ func (s *Server) ClusterVersion() (version, target string) {
 
 // checkDowngrade refuses what cannot be the target of a downgrade now. The order of the checks is etcd's. It returns
 // the target and the cluster version.
-func (s *Server) checkDowngrade(ctx context.Context, text string) (target minorVersion, version string, err error) {
+func (s *Server) checkDowngrade(ctx context.Context, text string) (target semver.Version, version string, err error) {
 	target, ok := parseTarget(text)
 	if !ok {
 		return target, "", rpcerr.ErrDowngradeFormat
@@ -82,7 +82,7 @@ func (s *Server) checkDowngrade(ctx context.Context, text string) (target minorV
 	switch {
 	case !known:
 		return target, "", rpcerr.ErrClusterVersionUnknown
-	case target != minorVersion{now.major, now.minor - 1}:
+	case target != semver.Version{Major: now.Major, Minor: now.Minor - 1}:
 		return target, "", rpcerr.ErrDowngradeTarget
 	case running != "":
 		return target, "", rpcerr.ErrDowngradeRunning
@@ -90,28 +90,12 @@ func (s *Server) checkDowngrade(ctx context.Context, text string) (target minorV
 	return target, version, nil
 }
 
-// minorVersion is a version as far as compatibility goes.
-type minorVersion struct{ major, minor int64 }
-
-// text is the version as the log and the database have it.
-func (v minorVersion) text() string {
-	return strconv.FormatInt(v.major, 10) + "." + strconv.FormatInt(v.minor, 10) + ".0"
-}
-
-// parseTarget reads major.minor or a whole semantic version, with the library that etcd uses.
-func parseTarget(text string) (minorVersion, bool) {
+// parseTarget reads major.minor or a whole semantic version, with the library that etcd uses, and keeps major.minor.
+func parseTarget(text string) (semver.Version, bool) {
 	for _, whole := range []string{text, text + ".0"} {
 		if v, err := semver.NewVersion(whole); err == nil {
-			return minorVersion{v.Major, v.Minor}, true
+			return semver.Version{Major: v.Major, Minor: v.Minor}, true
 		}
 	}
-	return minorVersion{}, false
-}
-
-// shortVersion returns "major.minor" of a version, and what is none as it is.
-func shortVersion(version string) string {
-	if parts := strings.SplitN(version, ".", 3); len(parts) == 3 {
-		return parts[0] + "." + parts[1]
-	}
-	return version
+	return semver.Version{}, false
 }

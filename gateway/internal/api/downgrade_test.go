@@ -14,7 +14,7 @@ func TestParseTarget_ReadsVersionsAsEtcdDoes(t *testing.T) {
 	} {
 		got := ""
 		if v, ok := parseTarget(text); ok {
-			got = v.text()
+			got = v.String()
 		}
 		if got != want {
 			t.Errorf("%q is %q, want %q", text, got, want)
