@@ -1,13 +1,15 @@
 package api
 
 import (
-	"time"
+	"cmp"
+	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
@@ -25,38 +27,26 @@ const (
 // last message has a header, `more` and `count`, as in etcd. Between chunks nothing is held: a client that does not
 // read pins no view, and a compaction that passes the revision ends the stream with that error.
 func (s *Server) rangeStream(stream *stream, q *pb.RangeRequest) error {
-	done, err := stream.admit()
-	if err != nil {
-		return err
+	// Now that the request has been read, a drain waits for the stream instead of ending it.
+	s.cfg.Admission.Work.Enter()
+	defer s.cfg.Admission.Work.Leave()
+	if !stream.keep() {
+		return rpcerr.ErrDraining
 	}
-	defer done()
 	if err := storeactor.CheckRange(q); err != nil {
 		return err
 	}
 	if err := storeactor.CheckRangeStream(q); err != nil {
 		return err
 	}
-	c := new(telemetry.Call)
-	c.Begin(stream.ctx)
+	c := telemetry.CallOf(stream.ctx)
 	stream.call = c
-	defer s.noteSlowStream(stream, q)
-	return s.sendRange(stream, q)
-}
-
-// noteSlowStream logs a streamed range that took the member long. The time in which the client had to take what was
-// sent is the client's.
-func (s *Server) noteSlowStream(stream *stream, q *pb.RangeRequest) {
-	c := stream.call
-	if c.Took()-c.Spent(telemetry.PhaseSend) > s.cfg.SlowRequest {
+	err := s.sendRange(stream, q)
+	if c.Took()-c.Spent(telemetry.PhaseSend) > s.cfg.SlowRequest { // a slow reader does not make the request slow
 		s.cfg.Recorder.Slow(c, pb.KV_RangeStream_FullMethodName, q,
 			telemetry.Outcome{Count: stream.count, Bytes: stream.bytes, Revision: q.Revision})
 	}
-}
-
-// noteChunk counts a chunk as etcd does, as a range of its own.
-func (s *Server) noteChunk(took time.Duration, err error) {
-	s.cfg.Store.NoteRange()
-	s.cfg.Recorder.ObserveRange(took, err)
+	return err
 }
 
 func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
@@ -69,16 +59,17 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	if q.CountOnly {
 		return s.sendCount(stream, q)
 	}
-	chunks := chunkSizes{limit: rangeStreamKeysFirst, bytesMax: s.cfg.RequestBytesMax, left: q.Limit}
+	limit, keys := cmp.Or(max(q.Limit, 0), math.MaxInt64), int64(rangeStreamKeysFirst)
 	sent, from := int64(0), []byte(nil)
 	var revision proto.Revision // the store's at the first chunk: clients watch from the one after it
 	for {
 		var chunk storeactor.RangeChunk
 		out, err := s.readWhole(ctx, false, func() (_ *proto.Result, err error) {
-			chunk, err = s.cfg.Guard.RangeChunk(ctx, q, from, chunks.next())
+			chunk, err = s.cfg.Guard.RangeChunk(ctx, q, from, min(keys, limit-sent))
 			return chunk.Result, err
 		})
-		s.noteChunk(stream.call.Lap(telemetry.PhaseRead), err)
+		s.cfg.Store.NoteRange() // as in etcd, each chunk counts as a range
+		s.cfg.Recorder.ObserveRange(ctx.Lap(telemetry.PhaseRead), err)
 		if err != nil {
 			return err
 		}
@@ -86,10 +77,16 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 			revision, q.Revision = out.Header.Revision, int64(chunk.At)
 		}
 		sent += chunk.Keys
-		if chunk.Next == nil || chunks.took(chunk.Keys, chunk.Bytes) {
+		if chunk.Next == nil || sent >= limit {
 			return s.sendLast(stream, q, &chunk, sent, revision, out.Reservation)
 		}
 		from = chunk.Next
+		switch { // twice as many keys while chunks are small, half as many when they are too large
+		case chunk.Bytes < s.cfg.RequestBytesMax/2:
+			keys *= 2
+		case chunk.Bytes > 2*s.cfg.RequestBytesMax:
+			keys = max(keys/2, 1)
+		}
 		if err := s.sendChunk(stream, nil, out.Body, out.Reservation); err != nil {
 			return err
 		}
@@ -133,34 +130,4 @@ func (s *Server) sendChunk(stream *stream, front []byte, body proto.Body, held *
 	stream.call.Lap(telemetry.PhaseSend)
 	stream.bytes += len(prefix) + size
 	return err
-}
-
-// chunkSizes decides how many keys the next chunk has: twice as many while chunks are small, half as many when they are
-// too large, and never more than the client's limit leaves.
-type chunkSizes struct {
-	limit    int64 // keys of the next chunk
-	bytesMax int
-	left     int64 // of the client's limit; 0 or less: no limit
-}
-
-func (c *chunkSizes) next() int64 {
-	if c.left > 0 {
-		return min(c.limit, c.left)
-	}
-	return c.limit
-}
-
-// took notes what a chunk was like and reports whether the client's limit is reached.
-func (c *chunkSizes) took(keys int64, bytes int) (done bool) {
-	switch {
-	case bytes < c.bytesMax/2:
-		c.limit *= 2
-	case bytes > 2*c.bytesMax:
-		c.limit = max(c.limit/2, 1)
-	}
-	if c.left <= 0 {
-		return false
-	}
-	c.left -= keys
-	return c.left <= 0
 }

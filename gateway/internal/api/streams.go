@@ -92,17 +92,6 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 	return handle(&stream{ServerStream: raw, ctx: ctx, end: end, counters: m.counters, server: s, api: api, keep: keep})
 }
 
-// admit makes a stream that answers one request, now that it has been read, work that the drain waits for instead of
-// ending it. The caller calls done when the response is given. It fails with ErrDraining in a drain.
-func (s *stream) admit() (done func(), err error) {
-	s.server.cfg.Admission.Work.Enter()
-	if !s.keep() {
-		s.server.cfg.Admission.Work.Leave()
-		return nil, rpcerr.ErrDraining
-	}
-	return s.server.cfg.Admission.Work.Leave, nil
-}
-
 // receive reads one message. The error is io.EOF when the client has closed its side. It counts whatever comes of it,
 // as send does; so do those of etcd.
 //
