@@ -3,6 +3,7 @@ package concurrency
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -58,9 +59,9 @@ func (s *Service) takePlace(ctx context.Context, name []byte, lease int64, value
 	if err == nil && !out.Succeeded {
 		p.found = out.Responses[0].GetResponseRange().Kvs[0]
 		p.created = p.found.CreateRevision
-		now, err := s.lookAhead(lasting, p, true)
+		_, ahead, err := s.lookAhead(lasting, p, true)
 		// After a failed look the caller may still hold the lock, and withdraw would delete its key as root.
-		p.held = err != nil && !errors.Is(err, errPlaceLost) || err == nil && len(now.ahead) == 0
+		p.held = err != nil && !errors.Is(err, errPlaceLost) || err == nil && len(ahead) == 0
 	}
 	telemetry.CallOf(ctx).Join(lasting)
 	if err != nil {
@@ -134,56 +135,49 @@ var errPlaceLost = errors.New("gateway: the place in the queue is lost")
 // get ahead of it any more. Later ones do, so that no turn is announced to a client whose lease has ended while this
 // member was cut off.
 func (s *Service) awaitTurn(ctx context.Context, p *place) (*pb.ResponseHeader, error) {
-	now, err := s.lookAhead(ctx, p, true)
-	if err != nil || len(now.ahead) == 0 {
-		return now.header, err
+	header, ahead, err := s.lookAhead(ctx, p, true)
+	if err != nil || len(ahead) == 0 {
+		return header, err
 	}
 	waiting, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(s.Lifetime, func() { end(rpcerr.ErrDraining) })()
-	for len(now.ahead) > 0 {
-		err := s.awaitDeletion(waiting, now.header.GetRevision(), now.ahead, p.key)
+	for len(ahead) > 0 {
+		err := s.awaitDeletion(waiting, header.GetRevision(), ahead, p.key)
 		telemetry.CallOf(ctx).Rest()
 		if err != nil {
 			return nil, err
 		}
-		if now, err = s.lookAhead(ctx, p, false); err != nil {
+		if header, ahead, err = s.lookAhead(ctx, p, false); err != nil {
 			return nil, err
 		}
 	}
-	return now.header, nil
-}
-
-// view is what a look along the queue has seen.
-type view struct {
-	header *pb.ResponseHeader
-	// ahead is the key just ahead, nil if there is none.
-	ahead []byte
+	return header, nil
 }
 
 // lookAhead looks at one revision whether the own key is still there, else it fails with errPlaceLost, and which one is
-// just ahead.
-func (s *Service) lookAhead(ctx context.Context, p *place, serializable bool) (view, error) {
+// just ahead, if any.
+func (s *Service) lookAhead(ctx context.Context, p *place, serializable bool) (
+	header *pb.ResponseHeader, ahead []byte, err error) {
 	queue := queueOf(p.name)
 	out := new(pb.TxnResponse)
-	err := decoded(out)(s.Handlers.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{
+	err = decoded(out)(s.Handlers.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{
 		rangeOp(&pb.RangeRequest{Key: p.key, KeysOnly: true, Serializable: serializable}),
 		rangeOp(&pb.RangeRequest{Key: queue, RangeEnd: endOf(queue), MaxCreateRevision: p.created - 1, Limit: 1,
 			SortOrder: pb.RangeRequest_DESCEND, SortTarget: pb.RangeRequest_CREATE, KeysOnly: true,
 			Serializable: serializable}),
 	}}))
 	if err != nil {
-		return view{}, err
+		return nil, nil, err
 	}
-	own, ahead := out.Responses[0].GetResponseRange().Kvs, out.Responses[1].GetResponseRange().Kvs
+	own, others := out.Responses[0].GetResponseRange().Kvs, out.Responses[1].GetResponseRange().Kvs
 	if len(own) == 0 || own[0].CreateRevision != p.created {
-		return view{}, errPlaceLost
+		return nil, nil, errPlaceLost
 	}
-	v := view{header: out.Header}
-	if len(ahead) > 0 {
-		v.ahead = ahead[0].Key
+	if len(others) > 0 {
+		ahead = others[0].Key
 	}
-	return v, nil
+	return out.Header, ahead, nil
 }
 
 // awaitDeletion waits until one of the keys has been deleted after a revision, or may have been.
@@ -239,14 +233,9 @@ func uninterrupted(err error) error {
 }
 
 // queueOf is the prefix of the keys of a queue, endOf the first key behind them.
-func queueOf(name []byte) []byte {
-	return append(append(make([]byte, 0, len(name)+queueKeyBytes), name...), '/')
-}
+func queueOf(name []byte) []byte { return slices.Concat(name, []byte{'/'}) }
 
-func endOf(queue []byte) []byte { return append(append([]byte(nil), queue[:len(queue)-1]...), '/'+1) }
-
-// queueKeyBytes is space for the slash, the sign and the lease.
-const queueKeyBytes = 2 + 16
+func endOf(queue []byte) []byte { return slices.Concat(queue[:len(queue)-1], []byte{'/' + 1}) }
 
 func createdAt(key []byte, revision int64) *pb.Compare {
 	return &pb.Compare{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
