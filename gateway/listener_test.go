@@ -47,11 +47,17 @@ func TestListener_GarbageIsRefusedAndTheServerLives(t *testing.T) {
 	for _, garbage := range []string{"\x00\x01\x02\x03\r\n\r\n", "PRI * HTTP/9.9\r\n\r\n",
 		"\x16\x03\x01\x02\x00\x01\r\n\r\n",
 		strings.Repeat("A", 200000) + "\r\n\r\n", "\r\n\r\n\r\nX\r\n\r\n"} {
-		c := dial(t, e)
-		_, _ = io.WriteString(c, garbage)
-		answer, _ := bufio.NewReader(c).ReadString('\n')
-		if answer != "" && !strings.HasPrefix(answer, "HTTP/1.1 4") && !strings.HasPrefix(answer, "HTTP/1.1 5") {
-			t.Errorf("%.20q: answered %q", garbage, answer)
+		// net/http looks at nothing until it has enough bytes to rule out the preface, or the input has ended.
+		long, short := dial(t, e), dial(t, e)
+		_, _ = io.WriteString(long, garbage+strings.Repeat("x", len(http2Preface)))
+		_, _ = io.WriteString(short, garbage)
+		_ = short.(*net.TCPConn).CloseWrite()
+		for _, c := range []net.Conn{long, short} {
+			answer, err := bufio.NewReader(c).ReadString('\n')
+			closed := answer == "" && !errors.Is(err, os.ErrDeadlineExceeded)
+			if !closed && !strings.HasPrefix(answer, "HTTP/1.1 4") && !strings.HasPrefix(answer, "HTTP/1.1 5") {
+				t.Errorf("%.20q: answered %q, %v", garbage, answer, err)
+			}
 		}
 	}
 	// The preface and then nonsense: gRPC's transport must refuse it.
