@@ -17,8 +17,8 @@ func (a actor) Stop() { close(a.gateway.stopped) }
 // Handle implements actors.Behavior.
 func (a actor) Handle(self actors.Self[message], batch []message) {
 	for _, m := range batch {
-		if sendQueues, ok := m.(check); ok {
-			a.sample(sendQueues)
+		if outputs, ok := m.(check); ok {
+			a.sample(outputs)
 		}
 	}
 	out := a.core.step(self.Now(), batch...)
@@ -33,10 +33,10 @@ func (a actor) Handle(self actors.Self[message], batch []message) {
 	}
 }
 
-func (a actor) sample(sendQueues check) {
+func (a actor) sample(outputs check) {
 	for s := range a.core.sessions {
 		if s.Unsent() > 0 {
-			sendQueues[s] = s.client.Unsent()
+			outputs[s] = s.client.Output()
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 	requests  share = iota
 	responses       // up to budget.large
 	bulk            // larger responses
-	reserve         // for sessions that hold little of it, when requests or responses is full
+	reserve         // for sessions that hold little of it, when another share is full
 	shares
 )
 
@@ -50,6 +50,9 @@ type budget struct {
 	used      [shares]atomic.Int64
 	byKind    [kinds]atomic.Int64
 	highWater atomic.Int64 // of responseBytes
+	// overdrawn says that a response which could not wait has found its share at twice its size. Only eviction
+	// stops that growth. The next check clears it.
+	overdrawn [shares]atomic.Bool
 	// Only the actor writes these.
 	queued   [shares]atomic.Int64
 	draining atomic.Bool

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"troupe/gateway/internal/conn"
 )
 
 const (
@@ -41,8 +43,8 @@ type answer struct {
 // core is the state of the gateway actor.
 type core struct {
 	budget *budget
-	// sessions has the length of each session's kernel send queue at the last check.
-	sessions map[*Session]int64
+	// sessions has each session's output at the last check that saw it read.
+	sessions map[*Session]conn.Output
 	// queues has the waiters in order of arrival. An empty queue stays until the next check, as evidence of a shortage.
 	queues   map[queueKey]*list.List
 	arrivals uint64
@@ -62,7 +64,7 @@ type queueKey struct {
 }
 
 func newCore(b *budget, snapshots *Limit) *core {
-	return &core{budget: b, snapshots: snapshots, sessions: make(map[*Session]int64),
+	return &core{budget: b, snapshots: snapshots, sessions: make(map[*Session]conn.Output),
 		queues: make(map[queueKey]*list.List)}
 }
 
@@ -82,7 +84,7 @@ func (c *core) step(now time.Time, batch ...message) effects {
 		}
 		return done
 	})
-	if len(c.queues) > 0 && !c.armed {
+	if !c.armed && (len(c.queues) > 0 || c.budget.overdrawn[responses].Load() || c.budget.overdrawn[bulk].Load()) {
 		c.armed, c.out.arm = true, true
 	}
 	return c.out
@@ -185,14 +187,14 @@ func (m cancelled) apply(c *core, _ time.Time) {
 	}
 }
 
-// released is the tick: a counter has gone down.
+// released is the tick: a counter has gone down, or a share is overdrawn.
 type released struct{}
 
 func (released) apply(*core, time.Time) {}
 
 type opened struct{ session *Session }
 
-func (m opened) apply(c *core, _ time.Time) { c.sessions[m.session] = 0 }
+func (m opened) apply(c *core, _ time.Time) { c.sessions[m.session] = conn.Output{} }
 
 // closed ends a session. Its waiters are cancelled by their calls.
 type closed struct{ session *Session }

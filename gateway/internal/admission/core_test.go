@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"troupe/gateway/internal/conn"
 	"troupe/storeactor"
 )
 
@@ -21,12 +22,12 @@ const (
 // world drives a core without an actor. As in production, the core sees a release only if the budget ticks.
 type world struct {
 	*Gateway
-	core      *core
-	now       time.Time
-	ticked    bool
-	answers   map[reply]error
-	evicted   []eviction
-	sendQueue int64
+	core    *core
+	now     time.Time
+	ticked  bool
+	answers map[reply]error
+	evicted []eviction
+	output  conn.Output
 }
 
 func newWorld() *world {
@@ -85,7 +86,7 @@ func (w *world) pass(d time.Duration) {
 			m := check{}
 			for s := range w.core.sessions {
 				if s.Unsent() > 0 {
-					m[s] = w.sendQueue
+					m[s] = w.output
 				}
 			}
 			w.step(m)
@@ -96,6 +97,7 @@ func (w *world) pass(d time.Duration) {
 func TestCore_StalledClientsDoNotDelayAHealthyOne(t *testing.T) {
 	for _, c := range []struct{ connections, streams, bytes int }{
 		{6, 1500, 100 * kib}, {20, 200, 256 * kib}, {200, 20, 100 * kib}, {200, 5, mib}, {40, 2, 100 * mib}, {2, 1, 2 * gib},
+		{200, 5, 20 * mib},
 	} {
 		w := newWorld()
 		for range c.connections {
@@ -108,7 +110,7 @@ func TestCore_StalledClientsDoNotDelayAHealthyOne(t *testing.T) {
 			t.Fatalf("%v: memory is not short", c)
 		}
 		healthy := w.open()
-		for _, bytes := range []int{3 * kib, 100 * kib, 2 * mib} {
+		for _, bytes := range []int{3 * kib, 100 * kib, 2 * mib, 6 * mib} {
 			first, second := w.respond(healthy, Response, bytes), w.respond(healthy, Watch, bytes)
 			put := healthy.Reservation(Request)
 			if !w.granted(first.reply) || !put.Admit(64*kib) {
@@ -147,11 +149,11 @@ func TestCore_WhoHoldsLeastIsServedFirstWhateverTheSize(t *testing.T) {
 	heavy := w.open()
 	w.respond(heavy, Response, 300*mib)
 	previous := w.respond(w.open(), Response, 100*mib)
-	third, fourth := w.respond(heavy, Response, 100*mib), w.respond(heavy, Response, 5*mib)
+	third, fourth := w.respond(heavy, Response, 100*mib), w.respond(heavy, Response, 40*mib)
 	first, second := w.respond(w.open(), Response, 2*gib), w.respond(w.open(), Response, 100*mib)
 	growing := w.respond(w.open(), Response, mib)
 	for i, next := range []*waiter{first, second, third, fourth} {
-		if previous.reservation.Release(); growing.reservation.grow(5*mib, false) {
+		if previous.reservation.Release(); growing.reservation.grow(40*mib, false) {
 			t.Fatal("a growing response passed the queue")
 		}
 		if w.release(previous); !w.granted(next.reply) || w.Stats().Waiting != int64(3-i) {
@@ -203,17 +205,26 @@ func TestCore_Eviction(t *testing.T) {
 				w.respond(w.local, Watch, mib)
 			}
 		}, nothing, 0},
-		"only itself waits":   {func(w *world, r *Reservation) { w.respond(r.session, Watch, gib) }, nothing, stuckMax},
-		"reads slowly":        {another, func(_ *world, r *Reservation) { r.Progress() }, 0},
-		"reads from a socket": {another, func(w *world, _ *Reservation) { w.sendQueue -= sendQueueStep }, 0},
+		"only itself waits": {func(w *world, r *Reservation) { w.respond(r.session, Watch, gib) }, nothing, stuckMax},
+		"reads slowly":      {another, func(_ *world, r *Reservation) { r.Progress() }, 0},
+		"is frozen": {another, func(w *world, _ *Reservation) { w.output = conn.Output{Delivered: mib, Queued: mib} },
+			stallMax},
+		"reads many streams over a slow link": {another, func(w *world, _ *Reservation) {
+			w.output = conn.Output{Delivered: w.output.Delivered + readStep/2, Queued: backlogMin}
+		}, 0},
+		"reads small responses": {another, func(w *world, _ *Reservation) { w.output.Delivered += readStep }, stuckMax},
+		"goes on writing": {nothing, func(w *world, r *Reservation) {
+			c := Credit{gateway: w.Gateway, kind: Response, session: r.session, weight: 1}
+			c.Take(gib).Progress() // the window of a new stream takes the first bytes
+			w.release(&waiter{}) // delivers the tick
+		}, stallMax},
 		"reads other streams": {another, func(w *world, r *Reservation) {
-			w.sendQueue -= sendQueueStep
+			w.output = conn.Output{Delivered: w.output.Delivered + mib, Queued: mib - w.output.Queued} // in bursts
 			w.release(w.respond(r.session, Watch, 3*kib))
 		}, stuckMax},
 		"waits for the server": {another, func(_ *world, r *Reservation) { delete(r.session.unsent, r) }, 0},
 	} {
 		w := newWorld()
-		w.sendQueue = gib
 		unread := w.respond(w.open(), Response, gib).reservation
 		c.once(w, unread)
 		var after time.Duration

@@ -88,6 +88,11 @@ func (c *Credit) Take(bytes int) *Reservation {
 	} else {
 		s.unsent[r] = struct{}{}
 	}
+	b := &c.gateway.budget
+	if of := b.shareOf(c.kind, weighed); weighed > r.bytes && b.used[of].Load() >= 2*b.max[of] {
+		b.overdrawn[of].Store(true)
+		b.wake()
+	}
 	r.resize(weighed)
 	return r
 }

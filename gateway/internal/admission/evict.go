@@ -1,18 +1,23 @@
 package admission
 
-import "time"
+import (
+	"time"
+
+	"troupe/gateway/internal/conn"
+)
 
 const (
 	// checkInterval is how often clients are checked while memory is short.
 	checkInterval = 3 * time.Second
 	// stallMax is how long a client may read nothing while one that does read waits for its memory.
 	stallMax = 15 * time.Second
-	// stuckMax is how long a single response may stay unread while anybody waits for its memory. gRPC takes turns
-	// between streams and reports every 64 KiB, so it is enough for 30 streams at 16 KiB/s, or 2,000 at 1 MiB/s.
+	// stuckMax is how long a single response may stay unread while anybody waits for its memory.
 	stuckMax = 2 * time.Minute
-	// sendQueueStep is how much the kernel's send queue must shrink between checks to count as reading: 16 KiB/s. The
-	// queue holds megabytes, so gRPC may see nothing of a slow reader for longer than stallMax.
-	sendQueueStep = 48 << 10
+	// readStep is how much a socket must deliver to count as reading. Responses alone do not show a slow reader: the
+	// send queue holds megabytes, and gRPC spreads its writes over all streams.
+	readStep = 64 << 10
+	// backlogMin is the send queue from which the network is the bottleneck: one HTTP/2 frame.
+	backlogMin = 16 << 10
 )
 
 // eviction closes a session's connection, or ends a download.
@@ -22,32 +27,39 @@ type eviction struct {
 	stalled  time.Duration
 }
 
-// check is the timer's message. It has the length of the kernel's send queue for each session with unsent responses.
-type check map[*Session]int64
+// check is the timer's message. It has the output of each session with unsent responses.
+type check map[*Session]conn.Output
 
 func (m check) apply(c *core, now time.Time) {
 	c.armed = false
 	stalled := make(map[*Session]time.Duration, len(m))
-	for s, sendQueue := range m {
+	for s, output := range m {
 		before, open := c.sessions[s]
 		if !open {
 			continue
 		}
-		if before-sendQueue >= sendQueueStep && !s.progress.moved.Load() {
-			s.creditAll()
+		if output.Delivered-before.Delivered >= readStep {
+			c.sessions[s] = output
+			s.progress.moved.Store(true)
+			if min(before.Queued, output.Queued) >= backlogMin {
+				s.creditAll()
+			}
 		}
-		c.sessions[s], stalled[s] = sendQueue, s.progress.stalled(now)
+		stalled[s] = s.progress.stalled(now)
 	}
 	// short has the shares that anybody has waited for since the last check, urgent those that a reading client has.
-	var short, urgent [shares]bool
+	var short, urgent, overdrawn [shares]bool
+	for of := range shares {
+		overdrawn[of] = c.budget.overdrawn[of].Swap(false)
+	}
 	for key := range c.queues {
 		short[key.share] = true
 		urgent[key.share] = urgent[key.share] || stalled[key.session] == 0
 	}
-	short[reserve], urgent[reserve] = short[responses], urgent[responses]
+	short[reserve], urgent[reserve] = short[responses] || short[bulk], urgent[responses] || urgent[bulk]
 	for s, silent := range stalled {
 		for of, stuck := range s.stuck(now) {
-			if urgent[of] && min(silent, stuck) >= stallMax || short[of] && stuck >= stuckMax {
+			if stuck >= stallMax && (overdrawn[of] || urgent[of] && silent >= stallMax) || short[of] && stuck >= stuckMax {
 				c.out.evictions = append(c.out.evictions, eviction{session: s, stalled: stuck})
 				delete(c.sessions, s)
 				break
@@ -57,7 +69,7 @@ func (m check) apply(c *core, now time.Time) {
 	c.expire(now)
 }
 
-// creditAll records progress for every unsent response: the client reads, but gRPC could not tell which of them.
+// creditAll records progress for every unsent response: on a saturated connection, each may just await its turn.
 func (s *Session) creditAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

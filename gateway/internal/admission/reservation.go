@@ -59,7 +59,7 @@ func (r *Reservation) in(of share) int64 {
 // resize sets the size whether or not it fits. The caller holds the session's lock.
 func (r *Reservation) resize(bytes int64) {
 	b, to := &r.session.gateway.budget, r.share
-	if proper := b.shareOf(r.kind, bytes); r.bytes == 0 || proper == bulk {
+	if proper := b.shareOf(r.kind, bytes); r.bytes == 0 || proper == bulk && bytes > r.bytes {
 		to = proper
 	}
 	b.used[to].Add(max(bytes-r.in(to), 0))

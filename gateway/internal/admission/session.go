@@ -14,8 +14,7 @@ import (
 // Client is the connection of a session. *conn.Conn implements it.
 type Client interface {
 	RemoteAddr() net.Addr
-	// Unsent returns the length of the kernel's send queue.
-	Unsent() int64
+	Output() conn.Output
 	// Close must lead to Session.Closed.
 	Close() error
 }
@@ -74,7 +73,7 @@ func (s *Session) Reservation(kind Kind) Reservation { return Reservation{sessio
 // exceed the allowance, so that a client that reads always gets its next one.
 func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
 	left := s.gateway.budget.allowance - (s.held[reserve].Load() - own)
-	return instead == responses && left > 0 || instead == requests && left >= bytes
+	return left >= bytes || instead != requests && left > 0
 }
 
 // Enter counts a call against its limit and the connection's, from which Lease calls are exempt. It fails with

@@ -30,6 +30,7 @@ type Conn struct {
 	secure  atomic.Pointer[tlsStream] // nil without TLS, and during the handshake
 	replay  replay
 	timeout userTimeout
+	written atomic.Int64
 
 	mu       sync.Mutex // taken before a Limit's
 	closed   bool
@@ -91,7 +92,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (int, error) {
 	c.timeout.beginWrite()
 	defer c.timeout.endWrite()
-	return c.stream().Write(p)
+	n, err := c.stream().Write(p)
+	c.written.Add(int64(n))
+	return n, err
 }
 
 // Close implements net.Conn. It never waits for the client.
@@ -129,8 +132,19 @@ func (c *Conn) Linger() {
 	_ = c.Close()
 }
 
-// Unsent returns the number of bytes in the kernel's send queue, or 0 if that is not known.
-func (c *Conn) Unsent() int64 { return unsent(c.Conn) }
+// Output tells how far a client has read.
+type Output struct {
+	// Delivered counts the bytes that have left the kernel's send queue. It lags by a write in progress.
+	Delivered int64
+	// Queued is the length of that queue, or 0 if it is not known.
+	Queued int64
+}
+
+// Output returns the current numbers. It never waits.
+func (c *Conn) Output() Output {
+	written, queued := c.written.Load(), unsent(c.Conn)
+	return Output{Delivered: written - queued, Queued: queued}
+}
 
 // replay holds bytes that protocol detection has read and that the next reader must see.
 type replay []byte

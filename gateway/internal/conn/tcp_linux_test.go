@@ -10,8 +10,9 @@ import (
 	"troupe/gateway/internal/conn/conntest"
 )
 
-func TestUnsent_ShrinksWhenTheClientReads(t *testing.T) {
-	server, client := conntest.Pair(t)
+func TestOutput_FollowsWhatTheClientReads(t *testing.T) {
+	accepted, client := conntest.Pair(t)
+	server := newSet(t).Add(accepted)
 	written, full, block := 0, int64(0), make([]byte, 1<<20)
 	for try := 0; try < 100 && full == 0; try++ {
 		_ = server.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
@@ -19,14 +20,13 @@ func TestUnsent_ShrinksWhenTheClientReads(t *testing.T) {
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatal(err)
 		}
-		written, full = written+n, unsent(server)
+		written, full = written+n, server.Output().Queued
+	}
+	if full == 0 {
+		t.Fatal("nothing is queued")
 	}
 	if _, err := io.CopyN(io.Discard, client, int64(written)); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); unsent(server) >= full; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d of %d bytes are still unsent", unsent(server), full)
-		}
-	}
+	eventually(t, "all is delivered", func() bool { return server.Output() == Output{Delivered: int64(written)} })
 }

@@ -13,8 +13,8 @@ import (
 // requestBytesFree is the size up to which a request needs no reservation: it costs less than its call.
 const requestBytesFree = 4 << 10
 
-// Request is a message with its reservation, which lasts from before it is decoded until it is answered. Incomplete
-// messages are bounded by gRPC's flow control and the call limits.
+// Request is a message with its reservation, which lasts from before it is decoded until it is answered. gRPC does
+// not show a message before it is complete, so only the call limits bound those that are still arriving.
 type Request struct {
 	Into      protobuf.Message
 	Session   *admission.Session
