@@ -51,11 +51,11 @@ func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
 	}
 }
 
-// fillRequests reserves all but left bytes of the requests' share, as another client.
-func fillRequests(t *testing.T, e *edge, left int64) (release func()) {
+// fillRequests reserves all but left bytes of the share of a kind, as another client.
+func fillRequests(t *testing.T, e *edge, kind admission.Kind, left int64) (release func()) {
 	t.Helper()
-	r := e.admission.Session(t.Context()).Reservation(admission.Control)
-	if !r.Admit(e.admission.RequestBytesMax() - left) {
+	r := e.admission.Session(t.Context()).Reservation(kind)
+	if !r.Admit(e.admission.Bound(kind) - left) {
 		t.Fatal("the share is already full")
 	}
 	return r.Release

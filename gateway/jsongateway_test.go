@@ -83,10 +83,10 @@ func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
 // However many send however much, what is read and not decoded is bounded; small requests pass all the same.
 func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 	e := newReadyEdge(t, smallBudget)
-	release := fillRequests(t, e, 1)
-	large := `{"key":"` + strings.Repeat("A", 50<<10)
+	release := fillRequests(t, e, admission.JSONBody, 1)
+	filled, large := e.admission.Used(admission.JSONBody), `{"key":"`+strings.Repeat("A", 50<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
-	eventually(t, "the body is read", func() bool { return e.admission.Used(admission.JSONBody) == int64(len(large)) })
+	eventually(t, "the body is read", func() bool { return e.admission.Used(admission.JSONBody)-filled == int64(len(large)) })
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
@@ -104,14 +104,15 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	const objects = 3000
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
 	e.SetReady()
-	fillRequests(t, e, 1)
+	fillRequests(t, e, admission.JSONBody, 1)
+	filled := e.admission.Used(admission.JSONBody)
 	put := func(n int) string { return `{"key":"aw==","nothing":[{}` + strings.Repeat(`,{}`, n-1) + `]}` }
 	wantJSON(t, e, "/v3/kv/put", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
 	wantJSON(t, e, "/v3/watch", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
 	waiting, letGo := slowPut(e)
 	hoarder := openJSON(t, e, "/v3/kv/put", put(objects), len(put(objects)))
 	<-waiting
-	if n := e.admission.Used(admission.JSONBody); n < objects*jsonapi.ObjectBytes {
+	if n := e.admission.Used(admission.JSONBody) - filled; n < objects*jsonapi.ObjectBytes {
 		t.Errorf("%d bytes are counted", n)
 	}
 	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
@@ -124,7 +125,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	if answer.StatusCode != http.StatusOK {
 		t.Errorf("the put: %s", answer.Status)
 	}
-	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
+	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == filled })
 }
 
 func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {

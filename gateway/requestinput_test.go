@@ -18,7 +18,7 @@ import (
 func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
 	e := newReadyEdge(t, nil)
-	fillRequests(t, e, size)
+	fillRequests(t, e, admission.Txn, size)
 	letGo := blockReads(t, e)
 	kv, ctx, first := pb.NewKVClient(e.conn), within(t), make(chan error, 1)
 	go func() {
@@ -66,7 +66,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
 	e := newReadyEdge(t, nil)
-	release := fillRequests(t, e, 0)
+	release := fillRequests(t, e, admission.Control, 0)
 	refused := openWatch(t, e, make([]byte, size))
 	<-e.room.streams
 	_, err := refused.Recv()
@@ -127,14 +127,14 @@ func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	kv := pb.NewKVClient(e.conn)
-	release := fillRequests(t, e, 0)
+	release := fillRequests(t, e, admission.Request, 0)
 	_, err := kv.Txn(within(t), large)
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := kv.Txn(within(t), small); err != nil {
 		t.Errorf("a small one: %v", err)
 	}
 	release()
-	fillRequests(t, e, 1)
+	fillRequests(t, e, admission.Request, 1)
 	if _, err := kv.Txn(within(t), large); err != nil { // larger than what is left
 		t.Errorf("a large one alone: %v", err)
 	}

@@ -51,7 +51,7 @@ func (a actor) evict(e eviction) {
 	}
 	client := e.session.client
 	g.evicted.Inc()
-	g.warn().Stringer("remote", client.RemoteAddr()).Int64("bytes", e.session.Unsent()).Stringer("stalled", e.stalled).
+	g.log.Warn().Stringer("remote", client.RemoteAddr()).Int64("bytes", e.session.Unsent()).Stringer("stalled", e.stalled).
 		Msg("client does not read its answers while others wait for their memory, closing its connection")
 	go func() { _ = client.Close() }() // it sends to this actor, and may wait for space in the mailbox
 }

@@ -24,10 +24,12 @@ var kindNames = [Response]string{"request_bytes", "control_bytes", "txn_bytes", 
 type share uint8
 
 const (
-	requests  share = iota
-	responses       // up to budget.large
-	bulk            // larger responses
-	reserve         // for sessions that hold little of it, when another share is full
+	requests  share = iota // Request and Txn
+	control                // Control, apart because a client decides how long it is held
+	bodies                 // JSONBody, apart for the same reason
+	responses              // up to budget.large
+	bulk                   // larger responses
+	reserve                // for sessions that hold little of it, when another share is full
 	shares
 )
 
@@ -61,14 +63,20 @@ type budget struct {
 // divide sets the shares. Of 1 GiB, requests get 128 MiB, which is twice what raft accepts; a response is bulk above
 // 4 MiB, more than a page of a Kubernetes list; and the allowance is 128 KiB.
 func (b *budget) divide(bytes int64) {
-	eighth := max(bytes/8, 1)
-	b.max = [shares]int64{requests: max(eighth, requestBytesMin), responses: 2 * eighth, bulk: 3 * eighth,
-		reserve: 2 * eighth}
+	for of, parts := range [shares]int64{requests: 8, control: 1, bodies: 7, responses: 16, bulk: 16, reserve: 16} {
+		if b.max[of] = parts * max(bytes/64, 1); share(of) < responses {
+			b.max[of] = max(b.max[of], requestBytesMin)
+		}
+	}
 	b.large, b.allowance = bytes/256, bytes/8192
 }
 
 func (b *budget) shareOf(kind Kind, bytes int64) share {
 	switch {
+	case kind == Control:
+		return control
+	case kind == JSONBody:
+		return bodies
 	case kind < Response:
 		return requests
 	case bytes > b.large:

@@ -134,7 +134,7 @@ func TestCore_AFloodOfPutsIsBoundedAndShutsNobodyOut(t *testing.T) {
 	if used := w.Used(Request); used != 128*mib {
 		t.Errorf("the flood holds %d bytes", used)
 	}
-	if other := w.open().Reservation(Control); !other.Admit(64*kib) || other.Admit(mib) {
+	if other := w.open().Reservation(Request); !other.Admit(64*kib) || other.Admit(mib) {
 		t.Error("another client must get its allowance, and no more")
 	}
 	for _, bytes := range []int{2 * gib, 3 * kib} {
@@ -144,10 +144,34 @@ func TestCore_AFloodOfPutsIsBoundedAndShutsNobodyOut(t *testing.T) {
 	}
 }
 
+func TestCore_StreamsAndJSONBodiesDoNotTakeTheMemoryOfOtherRequests(t *testing.T) {
+	for _, held := range []Kind{Request, Control, JSONBody} {
+		w := newWorld()
+		if hoard := w.open().Reservation(held); !hoard.Admit(gib) {
+			t.Fatalf("%s: an empty share refuses", kindNames[held])
+		}
+		for _, kind := range []Kind{Request, Control, JSONBody} {
+			if r := w.open().Reservation(kind); r.Admit(mib) != (kind != held) {
+				t.Errorf("%s beside a full share of %s: admitted is %t", kindNames[kind], kindNames[held], kind == held)
+			}
+		}
+	}
+}
+
+func TestCore_TheSharesAddUpToTheBudget(t *testing.T) {
+	var sum int64
+	for _, share := range newWorld().Shares() {
+		sum += share.Bound
+	}
+	if sum != gib {
+		t.Errorf("the shares have %d bytes", sum)
+	}
+}
+
 func TestCore_WhoHoldsLeastIsServedFirstWhateverTheSize(t *testing.T) {
 	w := newWorld()
 	heavy := w.open()
-	w.respond(heavy, Response, 300*mib)
+	w.respond(heavy, Response, 172*mib)
 	previous := w.respond(w.open(), Response, 100*mib)
 	third, fourth := w.respond(heavy, Response, 100*mib), w.respond(heavy, Response, 40*mib)
 	first, second := w.respond(w.open(), Response, 2*gib), w.respond(w.open(), Response, 100*mib)
@@ -216,7 +240,7 @@ func TestCore_Eviction(t *testing.T) {
 		"goes on writing": {nothing, func(w *world, r *Reservation) {
 			c := Credit{gateway: w.Gateway, kind: Response, session: r.session, weight: 1}
 			c.Take(gib).Progress() // the window of a new stream takes the first bytes
-			w.release(&waiter{}) // delivers the tick
+			w.release(&waiter{})   // delivers the tick
 		}, stallMax},
 		"reads other streams": {another, func(w *world, r *Reservation) {
 			w.output = conn.Output{Delivered: w.output.Delivered + mib, Queued: mib - w.output.Queued} // in bursts

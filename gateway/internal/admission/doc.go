@@ -3,10 +3,10 @@
 //
 // # The budget
 //
-// Every large request and response has a Reservation. The budget is divided into shares, so that requests, responses
-// and very large responses cannot starve or deadlock each other. A share grants any reservation while it is not full,
-// so it is exceeded by at most one, and no response is too large to be served. The last share is a reserve, of which
-// each Session (one connection) gets a little when stalled clients have filled the others.
+// Every large request and response has a Reservation. The budget is divided into shares, so that calls, stream
+// messages, JSON bodies, responses and very large responses cannot starve or deadlock each other. A share grants any
+// reservation while it is not full, so it is exceeded by at most one, and no response is too large to be served. The
+// last share is a reserve, of which each Session (one connection) gets a little when others have filled a share.
 //
 // # The actor
 //

@@ -14,14 +14,14 @@ type Usage struct {
 	Open, Max int64
 }
 
-// Usage lists the call limits, and the bytes of requests by kind, which share one bound.
+// Usage lists the call limits, and the bytes of requests by kind.
 func (g *Gateway) Usage() (all []Usage) {
 	l := &g.Limits
 	for _, l := range []*Limit{&l.Requests, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots, &l.HTTP2} {
 		all = append(all, Usage{l.Name, l.Open(), l.Max})
 	}
 	for kind := range Response {
-		all = append(all, Usage{kindNames[kind], g.Used(kind), g.RequestBytesMax()})
+		all = append(all, Usage{kindNames[kind], g.Used(kind), g.Bound(kind)})
 	}
 	return all
 }
@@ -29,8 +29,8 @@ func (g *Gateway) Usage() (all []Usage) {
 // Used returns the bytes reserved for a kind.
 func (g *Gateway) Used(kind Kind) int64 { return g.budget.byKind[kind].Load() }
 
-// RequestBytesMax returns the share of the budget for requests.
-func (g *Gateway) RequestBytesMax() int64 { return g.budget.max[requests] }
+// Bound returns the size of the share from which a kind of request reserves.
+func (g *Gateway) Bound(kind Kind) int64 { return g.budget.max[g.budget.shareOf(kind, 0)] }
 
 // Stats describes the responses in the budget, including those of watches.
 type Stats struct {
@@ -81,14 +81,10 @@ func (g *Gateway) reject(kind string, bound int64) {
 	g.warnLimit(kind, bound).Msg("overloaded, refusing more; troupe_gateway_rejected_total counts them")
 }
 
+// warnLimit starts a log line. After the first of each second it returns nil, which zerolog discards.
 func (g *Gateway) warnLimit(kind string, bound int64) *zerolog.Event {
-	return g.warn().Str("kind", kind).Int64("bound", bound)
-}
-
-// warn starts a log line. After the first of each second it returns nil, which zerolog discards.
-func (g *Gateway) warn() *zerolog.Event {
 	if !g.logRate.Sample(zerolog.WarnLevel) {
 		return nil
 	}
-	return g.log.Warn()
+	return g.log.Warn().Str("kind", kind).Int64("bound", bound)
 }

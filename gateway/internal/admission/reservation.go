@@ -21,7 +21,7 @@ type Reservation struct {
 func (r *Reservation) Admit(bytes int64) bool {
 	ok := r.grow(bytes, false)
 	if g := r.session.gateway; !ok {
-		g.reject(kindNames[r.kind], g.RequestBytesMax())
+		g.reject(kindNames[r.kind], g.Bound(r.kind))
 	}
 	return ok
 }

@@ -73,7 +73,7 @@ func (s *Session) Reservation(kind Kind) Reservation { return Reservation{sessio
 // exceed the allowance, so that a client that reads always gets its next one.
 func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
 	left := s.gateway.budget.allowance - (s.held[reserve].Load() - own)
-	return left >= bytes || instead != requests && left > 0
+	return left >= bytes || instead >= responses && left > 0
 }
 
 // Enter counts a call against its limit and the connection's, from which Lease calls are exempt. It fails with

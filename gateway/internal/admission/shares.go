@@ -10,7 +10,9 @@ type Share struct {
 // Shares returns the use of the whole budget.
 func (g *Gateway) Shares() (all []Share) {
 	b := &g.budget
-	for i, name := range [shares]string{requests: "requests", responses: "responses", bulk: "bulk", reserve: "reserve"} {
+	names := [shares]string{requests: "requests", control: "control", bodies: "json", responses: "responses", bulk: "bulk",
+		reserve: "reserve"}
+	for i, name := range names {
 		all = append(all, Share{name, b.used[i].Load(), b.max[i], b.queued[i].Load()})
 	}
 	return all
