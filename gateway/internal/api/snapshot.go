@@ -225,9 +225,9 @@ func (s *snapshotSender) watch(done <-chan error, stall time.Duration, full func
 	}
 }
 
-// errSnapshotSpace ends a snapshot whose copy takes the space that writes need.
+// errSnapshotSpace ends a snapshot whose copy or transaction may take the space that writes need.
 var errSnapshotSpace = status.Error(codes.ResourceExhausted,
-	"etcdserver: the disk is full and the copy that was being downloaded has been given up for writes")
+	"etcdserver: the disk is full and the snapshot that was being downloaded has been given up for writes")
 
 // errSnapshotYielded ends a snapshot whose client reads nothing while another waits for its place.
 var errSnapshotYielded = status.Error(codes.Unavailable,

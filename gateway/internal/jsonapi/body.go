@@ -22,9 +22,13 @@ type body struct {
 	call    *call
 	from    io.Reader
 	decoder *json.Decoder
-	// read is how many bytes were read, decoded the offset at which the last whole message ended.
-	read, decoded int64
-	memory        admission.Reservation
+	// read is how many bytes were read, decoded the offset at which the last whole message ended, and start the one at
+	// which the decoder began.
+	read, decoded, start int64
+	unread               []byte // what an earlier decoder had read ahead
+	memory               admission.Reservation
+	// untimed says that a stream may be silent: it has sent a message, and is not in the middle of a large one.
+	untimed bool
 
 	reading  sync.Mutex  // held during Read
 	complete atomic.Bool // the client has sent everything
@@ -52,6 +56,10 @@ func (b *body) Read(p []byte) (int, error) {
 	limit := int64(BodyFactor * h.MessageBytesMax)
 	left := b.decoded + limit - b.read
 	switch {
+	case len(b.unread) > 0:
+		n := copy(p, b.unread)
+		b.unread = b.unread[n:]
+		return n, nil
 	case b.complete.Load():
 		return 0, io.EOF
 	case c.ctx.Err() != nil:
@@ -67,18 +75,29 @@ func (b *body) Read(p []byte) (int, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		awaited := "body"
 		if c.route.ClientStreams {
-			awaited = "first message"
+			awaited = b.awaited()
 		}
 		c.end(b.fail(status.Errorf(codes.DeadlineExceeded, "etcdserver: the %s of the request took longer than %v",
 			awaited, h.BodyTimeout)))
 	case err != nil:
 		c.end(errClientGone)
 	}
-	b.read += int64(n)
+	if b.read += int64(n); b.untimed && b.read-b.decoded > bodyBytesFree {
+		b.untimed = false
+		c.onLargeMessage()
+	}
 	if refused := b.reserve(b.read - b.decoded); refused != nil {
 		return 0, refused
 	}
 	return n, err
+}
+
+// awaited names the message of a stream that is being read.
+func (b *body) awaited() string {
+	if b.decoded == 0 {
+		return "first message"
+	}
+	return "next message"
 }
 
 // reserve raises the reservation to size.
@@ -112,10 +131,7 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 	if err := format.UnmarshalOptions.Unmarshal(text, m); err != nil {
 		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
 	}
-	if b.decoded == 0 {
-		b.call.onFirstMessage()
-	}
-	b.decoded = b.decoder.InputOffset()
+	b.advance()
 	encoded, err := protobuf.Marshal(m)
 	if err != nil {
 		return nil, b.fail(status.Error(codes.Internal, err.Error()))
@@ -125,4 +141,17 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 			len(encoded), limit))
 	}
 	return encoded, nil
+}
+
+// advance moves past a message. A decoder never shrinks its buffer, so it is dropped after a large one.
+func (b *body) advance() {
+	if !b.untimed {
+		b.untimed = b.call.route.ClientStreams
+		b.call.onMessage()
+	}
+	previous := b.decoded
+	if b.decoded = b.start + b.decoder.InputOffset(); b.decoded-previous > bodyBytesFree {
+		ahead, _ := io.ReadAll(b.decoder.Buffered()) // reads from memory
+		b.decoder, b.start, b.unread = nil, b.decoded, append(ahead, b.unread...)
+	}
 }

@@ -28,8 +28,9 @@ type call struct {
 	// end ends the call with the status for the client.
 	end  context.CancelCauseFunc
 	body body
-	// onFirstMessage runs when the first message is decoded, onBodyRead when a call with one request has read its body.
-	onFirstMessage, onBodyRead func()
+	// onMessage runs when a message with a deadline is decoded: the first, or one for which onLargeMessage has run.
+	// onBodyRead runs when a call with one request has read its body.
+	onMessage, onLargeMessage, onBodyRead func()
 	// reader is the goroutine that reads a stream of requests.
 	reader  sync.WaitGroup
 	watches watches
@@ -67,7 +68,7 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	runtime.ForwardResponseMessage(ctx, mux, format, w, r, s.response)
 }
 
-// readRequests returns the encoded requests. A single one is read at once, and stays reserved until the call ends.
+// readRequests returns the encoded requests. A single one is read at once.
 func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 	switch {
 	case c.route.Handler == nil:
@@ -86,6 +87,9 @@ func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 		return nil, statusOf(ctx)
 	}
 	c.onBodyRead()
+	if c.route.ServerStreams {
+		c.body.memory.Release() // the stream may last for ever, and its handler reserves what it keeps
+	}
 	requests := make(chan []byte, 1)
 	requests <- request
 	close(requests)
@@ -96,10 +100,10 @@ func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 // requests before it are answered before the client gets the error.
 func (c *call) readStream(requests chan<- []byte) {
 	defer close(requests)
+	defer c.body.memory.Release()
 	for {
 		m := c.route.request.New().Interface()
 		request, err := c.body.next(m)
-		c.body.memory.Release()
 		if err != nil {
 			c.trackWatches(nil)
 			return
@@ -107,6 +111,7 @@ func (c *call) readStream(requests chan<- []byte) {
 		c.trackWatches(m)
 		select {
 		case requests <- request:
+			c.body.memory.Release()
 		case <-c.ctx.Done():
 			return
 		}

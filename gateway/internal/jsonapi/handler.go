@@ -44,7 +44,8 @@ type Config struct {
 // Handler serves the paths under Prefix. Its fields may be changed before the first request.
 type Handler struct {
 	Config
-	// BodyTimeout bounds the wait for the body of a single request, and for the first message of a stream or websocket.
+	// BodyTimeout bounds the wait for the body of a single request, for the first message of a stream or websocket, and
+	// for the rest of a later message that holds a reservation.
 	BodyTimeout time.Duration
 	// BodyBytesMax bounds the text of one message plus ObjectBytes for each object in it.
 	BodyBytesMax int64
@@ -82,7 +83,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		runtime.HTTPError(request, h.mux, format, w, r, rpctypes.ErrGRPCRequestTooManyRequests)
 		return
 	}
-	c := &call{handler: h, route: h.routes[r.URL.Path], onFirstMessage: func() {}}
+	c := &call{handler: h, route: h.routes[r.URL.Path], onMessage: func() {}}
 	c.body = body{call: c, from: r.Body, memory: h.Admission.Session(request).Reservation(admission.JSONBody)}
 	defer c.body.memory.Release()
 	// net/http cancels a request when a read fails, before the reader learns why. So the call has its own context, and a
@@ -109,10 +110,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	control := http.NewResponseController(w)
 	readUntil := func(t time.Time) { _ = control.SetReadDeadline(t) }
-	readUntil(time.Now().Add(h.BodyTimeout))
+	startTimeout := func() { readUntil(time.Now().Add(h.BodyTimeout)) }
+	startTimeout()
 	c.onBodyRead = func() { readUntil(time.Time{}) }
 	if c.route.ClientStreams {
-		c.onFirstMessage = c.onBodyRead
+		c.onMessage, c.onLargeMessage = c.onBodyRead, startTimeout
 		_ = control.EnableFullDuplex() // or net/http reads the whole body before it responds
 	}
 	if c.route.ServerStreams {
@@ -124,13 +126,13 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	case status.Code(c.body.failure()) == codes.ResourceExhausted:
 		// A client that is still sending when the connection closes would not see the response.
 		_ = control.Flush()
-		readUntil(time.Now().Add(h.BodyTimeout))
+		startTimeout()
 		_, _ = io.CopyN(io.Discard, c.body.from, h.DiscardBytesMax)
 	case c.route.ClientStreams:
 		// Interrupt the reader. net/http would too, but would then wait for the rest of the body without a deadline.
 		past := time.Unix(1, 0)
 		readUntil(past)
-		defer readUntil(past) // the reader may have just lifted the deadline
+		defer readUntil(past) // the reader may have just moved the deadline
 		if client := conn.Of(c.ctx); client != nil && r.ProtoMajor == 1 {
 			client.Spent.Store(true) // it cannot carry another request
 		}

@@ -66,11 +66,12 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 	s.ctx, s.abort = context.WithCancel(h.Lifetime)
 	defer s.abort()
 	silent := time.AfterFunc(h.BodyTimeout, func() {
-		_ = conn.Close(websocket.StatusPolicyViolation, fmt.Sprintf("the first message took longer than %v", h.BodyTimeout))
+		_ = conn.Close(websocket.StatusPolicyViolation, fmt.Sprintf("a message took longer than %v", h.BodyTimeout))
 	})
 	defer silent.Stop()
 	c.body.from = s
-	c.onFirstMessage = func() {
+	c.onLargeMessage = func() { silent.Reset(h.BodyTimeout) }
+	c.onMessage = func() {
 		silent.Stop()
 		c.body.complete.Store(!c.route.ClientStreams)
 	}
