@@ -1,6 +1,7 @@
 package watchactor
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,9 @@ type catchupState struct {
 	read  *historyRead  // for queue[0], while the caller of Next waits for it
 	busy  atomic.Bool   // a read or a pause is under way
 	cost  time.Duration // of what was sent since the last pause
+	// backlog is the store's revision when the stream began to catch up, and 0 while no watch is behind. Later events
+	// are not paced: they would have been sent anyway, and pacing them could keep the stream behind for ever.
+	backlog proto.Revision
 }
 
 func (c *catchupState) add(w *watch) {
@@ -36,6 +40,7 @@ func (s *Stream) catchUp(p *pull) {
 	position, behind := w.cursor.Position()
 	from := proto.Revision(position) + 1
 	revision, compacted := c.cfg.History.Position()
+	s.catchup.backlog = cmp.Or(s.catchup.backlog, revision)
 	switch {
 	case s.progress.barrier != nil: // history would be ahead of the progress response
 	case !behind: // it has ended, and leaves its turn to the next
@@ -83,7 +88,9 @@ func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision pro
 		w.cursor.Advance(int64(through))
 		return
 	}
-	s.sendEvents(p, w, f, events, through)
+	if s.sendEvents(p, w, f, events, through); from > s.catchup.backlog {
+		return
+	}
 	b := c.cfg.bounds
 	cost := time.Duration(f.events)*b.eventCost + time.Duration(f.bytes)*b.mebibyteCost>>20
 	if s.catchup.cost += cost / time.Duration(c.sys.Processors()); s.catchup.cost >= pauseMin {

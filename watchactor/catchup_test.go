@@ -318,6 +318,34 @@ func TestPacer_PausesOnlyDuringWrites(t *testing.T) {
 	}
 }
 
+func TestCatchUp_EndsThoughWritesAreFasterThanItsPace(t *testing.T) {
+	const backlog, writesPerPause = 20, 3
+	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.eventCost = 1, time.Hour })
+	f := newFollower(t, c)
+	written := 0
+	write := func(n int) {
+		for range n {
+			c.Publish(m.batch([]op{put("k", "v")}))
+		}
+		written += n
+	}
+	write(backlog)
+	for id := range int64(2) { // the second watch shows that a later backlog is paced again
+		f.watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2})
+		pauses, pausesMax := 0, written
+		for readAll(step, []*follower{f}); f.seen[id] < written; readAll(step, []*follower{f}) {
+			if pauses++; pauses > pausesMax {
+				t.Fatalf("watch %d has %d of %d events after %d pauses", id, f.seen[id], written, pausesMax)
+			}
+			write(writesPerPause)
+			c.sys.Clock().(*actorstest.ManualClock).Advance(pauseMax)
+		}
+		if pauses < pausesMax-1 {
+			t.Errorf("watch %d paused %d times for %d events", id, pauses, pausesMax)
+		}
+	}
+}
+
 func TestCatchUp_LateWatcherWaitsForOnePiecePerStream(t *testing.T) {
 	const others = 100
 	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.cacheBytes = 1, 0 })

@@ -157,6 +157,9 @@ func (s *Stream) beginRound() bool {
 		s.finishProgress()
 		return true
 	}
+	if s.catchup.backlog > 0 && s.reader.Stats().Behind == 0 {
+		s.catchup.backlog = 0
+	}
 	s.catchup.turn = len(s.catchup.queue) > 0 && b == nil && !s.catchup.busy.Load()
 	return len(s.round) > 0 || s.catchup.turn || resumed
 }
