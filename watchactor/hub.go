@@ -103,7 +103,8 @@ func (h *hub) handle(m message) {
 	}
 }
 
-// route sends each group its part of a batch.
+// route sends each group its part of a batch. Groups encode at the same time, before the rings can evict anything, so
+// those whose parts the rings could not hold get a gap.
 func (h *hub) route(b published) {
 	if b.revision <= h.revision {
 		return // part of the state that the hub read on waking
@@ -117,8 +118,14 @@ func (h *hub) route(b published) {
 			}
 		})
 	}
+	space := h.client.cfg.OutboxTotalBytes
 	for _, g := range touched {
-		g.tell(published{b.events[g.window.start:g.window.end], b.revision, b.bytes})
+		if events := b.events[g.window.start:g.window.end]; space > 0 {
+			g.tell(published{events, b.revision, b.bytes})
+		} else {
+			g.tell(gap{events[0].Version.Main, b.revision})
+		}
+		space -= int64(b.bytes) * int64(g.window.matches) / int64(len(b.events))
 		g.window = window{}
 	}
 	for _, g := range [...]*route{h.points, h.rest} {

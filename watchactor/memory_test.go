@@ -326,3 +326,29 @@ func TestRings_StalledStreamsDelayNoOther(t *testing.T) {
 		t.Errorf("%d watches are behind, after %d reads of history", behind, m.reads)
 	}
 }
+
+func TestRouting_EncodesNoMoreOfABatchThanTheRingsHold(t *testing.T) {
+	const ranges, events, fitting = 50, 100, 4
+	var txns [][]op
+	for i := range events {
+		txns = append(txns, []op{{fmt.Sprint("k", i), make([]byte, 1000)}})
+	}
+	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxTotalBytes = fitting * events * 1000 })
+	var list []*follower
+	for i := range ranges {
+		list = append(list, newFollower(t, c))
+		list[i].watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), RangeEnd: fmt.Append(nil, "l", i)})
+	}
+	readAll(step, list)
+	c.Publish(m.batch(txns...))
+	step.Run(100_000)
+	if encoded := testutil.ToFloat64(c.metrics.encoded); encoded < 1 || encoded > fitting {
+		t.Errorf("the batch was encoded %v times before anybody read it", encoded)
+	}
+	readAll(step, list)
+	for _, f := range list {
+		if f.seen[0] != events {
+			t.Errorf("a stream got %d events", f.seen[0])
+		}
+	}
+}
