@@ -86,7 +86,9 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 	release := fillRequests(t, e, admission.JSONBody, 1)
 	filled, large := e.admission.Used(admission.JSONBody), `{"key":"`+strings.Repeat("A", 50<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
-	eventually(t, "the body is read", func() bool { return e.admission.Used(admission.JSONBody)-filled == int64(len(large)) })
+	eventually(t, "the body is read", func() bool {
+		return e.admission.Used(admission.JSONBody)-filled == int64(len(large))
+	})
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)

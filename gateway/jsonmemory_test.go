@@ -38,7 +38,7 @@ func TestJSON_AnUnfinishedLargeMessageEndsItsStream(t *testing.T) {
 	e.SetReady()
 	messages := renewal(1, 0) + renewal(2, 100<<10)[:50<<10]
 	plain := openJSON(t, e, "/v3/lease/keepalive", messages, 1<<20)
-	socket, _, err := websocket.Dial(within(t), "ws://"+e.addr+"/v3/lease/keepalive", nil) //nolint:bodyclose // no body
+	socket, _, err := websocket.Dial(within(t), "ws://"+e.addr+"/v3/lease/keepalive", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
