@@ -23,6 +23,7 @@ var standingGauges = map[string]string{
 	"etcd_server_quota_backend_bytes":     "a fact",
 	"etcd_network_known_peers":            "a fact",
 	"go_info":                             "a fact",
+	"go_sched_gomaxprocs_threads":         "a fact",
 	"os_fd_limit":                         "a fact",
 	"troupe_setting_info":                 "a fact",
 	"troupe_version":                      "a fact",
