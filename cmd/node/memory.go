@@ -15,10 +15,11 @@ import (
 // The collector's share of the work is largest while the live heap is small: with Go's default of 100 % a member that
 // holds 20 MB collects after every 20 MB of requests. So the percentage is chosen after each collection, such that
 // about heapSlackBytes may be allocated until the next one; a large heap falls back to Go's default, which keeps the
-// overhead at twice the live heap and no more. Three times the slack saves a cluster no measurable CPU.
+// overhead at twice the live heap and no more. More slack would take a small member above kubeadm's request of
+// 100 MiB, and saves a cluster no measurable CPU.
 // Where memory is scarce the container's limit makes the collector come sooner.
 const (
-	heapSlackBytes   = 32 << 20
+	heapSlackBytes   = 44 << 20
 	gcPercentMin     = 100
 	gcPercentMax     = 800
 	liveHeapMetric   = "/gc/heap/live:bytes"
