@@ -16,7 +16,7 @@ import (
 // The profile that the compiler optimises the daemon with (cmd/troupe/default.pgo) is taken from what this program
 // measures: the rows of the speed table, and the situations in which much is watched and read.
 const (
-	pgoScenarios = "a,e,h"
+	pgoScenarios = "a,e,h,kubernetes-mix"
 	pgoScale     = 0.3
 	// stringTableField is the field of a profile with all its strings (profile.proto of pprof).
 	stringTableField = 6
