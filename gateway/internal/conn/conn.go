@@ -24,6 +24,8 @@ type Conn struct {
 	Session Session
 	// Spent says that an HTTP/1.1 request was not read to its end, so the connection cannot carry another.
 	Spent atomic.Bool
+	// Uploading says that the current HTTP/1.1 request has a body, so the client may still be sending when it ends.
+	Uploading atomic.Bool
 
 	set     *Set
 	addr    addr
@@ -130,6 +132,18 @@ func (c *Conn) Linger() {
 		_, _ = io.CopyN(io.Discard, c.Conn, lingerBytesMax)
 	}
 	_ = c.Close()
+}
+
+// httpConn is a connection as the HTTP server sees it.
+type httpConn struct{ *Conn }
+
+// Close implements net.Conn. net/http closes at once after most last responses, even if the body is still arriving.
+func (c httpConn) Close() error {
+	if c.Uploading.Load() {
+		c.Linger()
+		return nil
+	}
+	return c.Conn.Close()
 }
 
 // Output tells how far a client has read.

@@ -31,7 +31,7 @@ const (
 	// evictionScanMax is how many idle connections are checked for one without unread input before a new one is refused.
 	evictionScanMax = 64
 	// lingerMax is how long a client that is still sending has to notice a close, and lingerBytesMax what it may send.
-	lingerMax      = time.Second
+	lingerMax      = 5 * time.Second
 	lingerBytesMax = 4 << 20
 	// yieldBytesMin is the size from which gRPC writes without yielding first; from yieldBytesMax a write is large enough.
 	yieldBytesMin = 1000

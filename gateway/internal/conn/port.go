@@ -138,7 +138,7 @@ func (p *Port) dispatch(c *Conn, hello Hello) bool {
 		}
 		return true
 	default:
-		return p.http.send(c)
+		return p.http.send(httpConn{c})
 	}
 }
 

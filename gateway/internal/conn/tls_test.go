@@ -19,7 +19,7 @@ func tlsPair(t *testing.T) (*Conn, *tls.Conn) {
 	p, dial := serveTLS(t)
 	client := dial()
 	send(t, client, request)
-	c := p.httpConns.next(t).(*Conn)
+	c := p.httpConns.next(t).(httpConn).Conn
 	expect(t, c, request)
 	return c, client
 }

@@ -58,7 +58,7 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 		ReadHeaderTimeout: httpHeaderTimeout,
 		IdleTimeout:       httpIdleTimeout,
 		MaxHeaderBytes:    httpHeaderBytesMax,
-		ConnState:         closeSpent,
+		ConnState:         endRequest,
 		ErrorLog:          quietLogger(f.Log),
 	}
 }
@@ -72,6 +72,7 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 		if c := conn.Of(r.Context()); c != nil {
 			running := c.BeginRequest()
 			defer c.EndRequest()
+			c.Uploading.Store(r.ProtoMajor == 1 && r.ContentLength != 0)
 			if state := c.TLS(); state != nil {
 				r = r.WithContext(r.Context()) // a copy
 				r.TLS = state
@@ -109,10 +110,15 @@ func refuseGRPC(w http.ResponseWriter) {
 	h.Set("Grpc-Message", "this connection serves HTTP only; gRPC needs its own connection to --listen-client-urls")
 }
 
-// closeSpent closes an HTTP/1.1 connection whose last request was answered but not read to its end. net/http would
-// keep it, and its slot, until the idle timeout. It runs in the connection's goroutine, after the response.
-func closeSpent(accepted net.Conn, state http.ConnState) {
-	if c := conn.At(accepted.RemoteAddr()); c != nil && state == http.StateIdle && c.Spent.Load() {
+// endRequest runs in the connection's goroutine when net/http keeps a connection after a response. It closes one whose
+// HTTP/1.1 request was not read to its end, which would otherwise hold its slot until the idle timeout.
+func endRequest(accepted net.Conn, state http.ConnState) {
+	c := conn.At(accepted.RemoteAddr())
+	if c == nil || state != http.StateIdle {
+		return
+	}
+	c.Uploading.Store(false)
+	if c.Spent.Load() {
 		c.Linger()
 	}
 }

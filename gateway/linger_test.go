@@ -1,0 +1,62 @@
+package gateway
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Most clients give up on a failed write without looking at the response, so a reset would hide the reason.
+func TestHTTP_AClientMayFinishItsBodyAfterAnEarlyResponse(t *testing.T) {
+	const restBytes = 1 << 20
+	for name, c := range map[string]struct {
+		request, header string
+		full            bool // no JSON connection is admitted
+		status          int
+	}{
+		"invalid JSON in a stream": {request: "/v3/watch HTTP/1.1", status: http.StatusBadRequest},
+		"the same in HTTP/1.0":     {request: "/v3/watch HTTP/1.0", status: http.StatusBadRequest},
+		"an unknown path":          {request: "/v3/nothing HTTP/1.1", status: http.StatusNotFound},
+		"too many connections":     {request: "/v3/kv/put HTTP/1.1", full: true, status: http.StatusTooManyRequests},
+		"invalid JSON in a last request": {request: "/v3/kv/put HTTP/1.1", header: "Connection: close\r\n",
+			status: http.StatusBadRequest},
+		"a page as the last request": {request: "/health HTTP/1.1", header: "Connection: close\r\n",
+			status: http.StatusMethodNotAllowed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newBoundedEdge(t, nil, func(s *Server) {
+				if c.full {
+					s.admission.Limits.JSON.Max = 0
+				}
+			})
+			e.SetReady()
+			client := say(t, e.addr, fmt.Sprintf("POST %s\r\nHost: x\r\n%sContent-Length: %d\r\n\r\n]",
+				c.request, c.header, 1+restBytes))
+			_ = client.SetDeadline(time.Now().Add(testPatience))
+			received, err := io.ReadAll(client)
+			if err != nil {
+				t.Fatal(err)
+			}
+			response, err := http.ReadResponse(bufio.NewReader(strings.NewReader(string(received))), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			if response.StatusCode != c.status {
+				t.Errorf("status %d, want %d", response.StatusCode, c.status)
+			}
+			piece := make([]byte, 16<<10)
+			for sent := 0; sent < restBytes; sent += len(piece) {
+				if _, err := client.Write(piece); err != nil {
+					t.Fatalf("after %d bytes: %v", sent, err)
+				}
+			}
+			_ = client.Close()
+			eventually(t, "the connection is closed", func() bool { return e.conns.Len() == 0 })
+		})
+	}
+}
