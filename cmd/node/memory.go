@@ -15,9 +15,8 @@ import (
 // The collector's share of the work is largest while the live heap is small: with Go's default of 100 % a member that
 // holds 20 MB collects after every 20 MB of requests. So the percentage is chosen after each collection, such that
 // about heapSlackBytes may be allocated until the next one; a large heap falls back to Go's default, which keeps the
-// overhead at twice the live heap and no more. More slack would take a small member above kubeadm's request of
-// 100 MiB, and saves a cluster no measurable CPU.
-// Where memory is scarce the container's limit makes the collector come sooner.
+// overhead at twice the live heap and no more. More slack would save CPU, but take a small member above kubeadm's
+// request of 100 MiB. Where memory is scarce the container's limit makes the collector come sooner.
 const (
 	heapSlackBytes   = 44 << 20
 	gcPercentMin     = 100
