@@ -28,7 +28,9 @@ type route struct {
 	ref     actors.Ref[message]
 	keys    Range // zero for points and rest
 	watches int
-	window  window // in the batch being routed
+	// withPrevious is how many of the watches ask for previous values.
+	withPrevious int
+	window       window // in the batch being routed
 }
 
 // tell ignores errors: the policy never refuses, and a failed group reports itself.
@@ -110,8 +112,9 @@ func (h *hub) route(b published) {
 		return // part of the state that the hub read on waking
 	}
 	h.revision = b.revision
-	touched := make([]*route, 0, 8)
+	touched, previousBytes := make([]*route, 0, 8), 0
 	for i := range b.events {
+		previousBytes += len(b.events[i].PreviousKeyValue)
 		h.ranges.match(b.events[i].Key, func(g *route) {
 			if g.window.add(i) {
 				touched = append(touched, g)
@@ -125,7 +128,11 @@ func (h *hub) route(b published) {
 		} else {
 			g.tell(gap{events[0].Version.Main, b.revision})
 		}
-		space -= int64(b.bytes) * int64(g.window.matches) / int64(len(b.events))
+		bytes := b.bytes
+		if g.withPrevious == 0 {
+			bytes -= previousBytes
+		}
+		space -= int64(bytes) * int64(g.window.matches) / int64(len(b.events))
 		g.window = window{}
 	}
 	for _, g := range [...]*route{h.points, h.rest} {
@@ -152,6 +159,9 @@ func (h *hub) forward(b *barrier) bool {
 func (h *hub) subscribe(w *watch) {
 	g := h.groupFor(w.keys)
 	g.watches++
+	if w.as&variantPrevious != 0 {
+		g.withPrevious++
+	}
 	w.group = g.id
 	if h.streams[w.stream] == nil {
 		h.streams[w.stream] = make(map[groupID]int)
@@ -164,7 +174,10 @@ func (h *hub) subscribe(w *watch) {
 func (h *hub) unsubscribe(watches unsubscribe) {
 	byGroup := make(map[groupID]unsubscribe)
 	for _, w := range watches {
-		if h.groups[w.group] != nil { // else the group or an earlier hub has failed
+		if g := h.groups[w.group]; g != nil { // else the group or an earlier hub has failed
+			if w.as&variantPrevious != 0 {
+				g.withPrevious--
+			}
 			byGroup[w.group] = append(byGroup[w.group], w)
 			h.release(w.stream, w.group, 1)
 		}

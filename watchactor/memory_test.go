@@ -352,3 +352,44 @@ func TestRouting_EncodesNoMoreOfABatchThanTheRingsHold(t *testing.T) {
 		}
 	}
 }
+
+// A watch that is sent to history is cancelled by a prompt compaction, so that must not happen without need.
+func TestRouting_PreviousValuesCountOnlyWhereTheyAreWatched(t *testing.T) {
+	const ranges, events, fitting = 20, 100, 4
+	var puts, deletes []op
+	for i := range events {
+		puts, deletes = append(puts, op{fmt.Sprint("k", i), make([]byte, 4000)}), append(deletes, del(fmt.Sprint("k", i)))
+	}
+	for name, c := range map[string]struct {
+		previous, cancel bool
+		least, most      float64
+	}{
+		"without prev_kv":           {least: ranges, most: ranges},
+		"with prev_kv":              {previous: true, least: 1, most: fitting},
+		"after prev_kv watches end": {previous: true, cancel: true, least: ranges, most: ranges},
+	} {
+		t.Run(name, func(t *testing.T) {
+			room, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxTotalBytes = fitting * events * 4000 })
+			room.Publish(m.batch(puts))
+			var list []*follower
+			for i := range ranges {
+				list = append(list, newFollower(t, room))
+				end := fmt.Append(nil, "l", i)
+				list[i].watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), RangeEnd: end, PrevKv: c.previous})
+				if c.cancel {
+					list[i].watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), RangeEnd: end})
+					first := &etcdserverpb.WatchRequest_CancelRequest{CancelRequest: &etcdserverpb.WatchCancelRequest{}}
+					if err := list[i].stream.Request(t.Context(), &etcdserverpb.WatchRequest{RequestUnion: first}); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			readAll(step, list)
+			room.Publish(m.batch(deletes))
+			step.Run(100_000)
+			if encoded := testutil.ToFloat64(room.metrics.encoded); encoded < c.least || encoded > c.most {
+				t.Errorf("the batch was encoded %v times, want %v to %v", encoded, c.least, c.most)
+			}
+		})
+	}
+}
