@@ -3,6 +3,8 @@ package gateway
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,8 +14,10 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/jsonapi"
 )
 
 // renewal is a keepalive request that is padded to about size bytes.
@@ -91,6 +95,53 @@ func TestJSON_AnIdleStreamDoesNotKeepItsLargestMessage(t *testing.T) {
 		}
 	}
 	eventually(t, "the buffers are freed", func() bool { return heap()-before < streams*size/2 })
+}
+
+// busyWatch has streams that take one request and no more.
+type busyWatch struct{ Watch }
+
+func (w busyWatch) Open(owner *WatchOwner) (WatchStream, error) {
+	s, err := w.Watch.Open(owner)
+	return busyStream{s}, err
+}
+
+type busyStream struct{ WatchStream }
+
+func (busyStream) Request(ctx context.Context, _ *pb.WatchRequest) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestJSON_AMessageThatWaitsHoldsOnlyItsEncoding(t *testing.T) {
+	e := newReadyEdge(t, func(c *Config) { c.Watch = busyWatch{c.Watch} })
+	create := &pb.WatchCreateRequest{Key: make([]byte, 30_000)}
+	encoded := encode(t, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	messages := fmt.Sprintf(`{"progress_request":{}}{"create_request":{"key":"%s"},"padding":"%s"}`,
+		base64.StdEncoding.EncodeToString(create.Key), strings.Repeat("{", 100<<10))
+	client := openJSON(t, e, "/v3/watch", messages, len(messages))
+	eventually(t, "it waits", func() bool { return e.admission.Used(admission.JSONBody) == int64(len(encoded)) })
+	_ = client.Close()
+	e.Drain()
+	eventually(t, "it is released", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
+}
+
+// White space that counted would end the stream here as too large, and after 16 KiB as too slow.
+func TestJSON_WhiteSpaceBetweenMessagesBelongsToNone(t *testing.T) {
+	e := newReadyEdge(t, func(c *Config) { c.RequestBytesMax = 1024 })
+	heartbeats := strings.Repeat("\r\n", jsonapi.BodyFactor*(1024+grpcOverheadBytes))
+	inner := `{"padding":"` + strings.Repeat(" ", 100<<10) + `","ID":3}`
+	lines := openRenewals(t, e, renewal(1, 0)+heartbeats+renewal(2, 0)+heartbeats+inner)
+	for id := 1; id <= 3; id++ {
+		if !lines.Scan() || !strings.Contains(lines.Text(), fmt.Sprintf(`"ID":"%d"`, id)) {
+			t.Fatalf("response %d: %q, %v", id, lines.Text(), lines.Err())
+		}
+	}
+}
+
+func TestJSON_WhiteSpaceInsideAMessageCounts(t *testing.T) {
+	e := newReadyEdge(t, func(c *Config) { c.RequestBytesMax = 1024 })
+	spaces := strings.Repeat(" ", jsonapi.BodyFactor*(1024+grpcOverheadBytes))
+	wantJSON(t, e, "/v3/lease/keepalive", renewal(1, 0)+`{`+spaces+`"ID":2}`, http.StatusOK, "larger than max")
 }
 
 func TestJSON_AStreamOfResponsesDoesNotHoldItsBody(t *testing.T) {

@@ -60,3 +60,15 @@ func TestHTTP_AClientMayFinishItsBodyAfterAnEarlyResponse(t *testing.T) {
 		})
 	}
 }
+
+func TestHTTP_AConnectionWhoseBodyWasReadIsClosedAtOnce(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	client := say(t, e.addr, "POST /v3/kv/range HTTP/1.0\r\nContent-Length: 14\r\n\r\n"+aRange)
+	_ = client.SetDeadline(time.Now().Add(testPatience))
+	if received, err := io.ReadAll(client); err != nil || !strings.Contains(string(received), "200 OK") {
+		t.Fatalf("%v, %s", err, received)
+	}
+	if open := e.conns.Len(); open != 0 {
+		t.Errorf("%d connections are open", open)
+	}
+}

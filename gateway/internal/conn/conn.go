@@ -24,7 +24,7 @@ type Conn struct {
 	Session Session
 	// Spent says that an HTTP/1.1 request was not read to its end, so the connection cannot carry another.
 	Spent atomic.Bool
-	// Uploading says that the current HTTP/1.1 request has a body, so the client may still be sending when it ends.
+	// Uploading says that the current HTTP/1.1 request has a body, of which a part may be still to come.
 	Uploading atomic.Bool
 
 	set     *Set

@@ -25,8 +25,10 @@ type body struct {
 	// read is how many bytes were read, decoded the offset at which the last whole message ended, and start the one at
 	// which the decoder began.
 	read, decoded, start int64
+	text                 int64  // the offset after the last byte that is not white space
 	unread               []byte // what an earlier decoder had read ahead
 	memory               admission.Reservation
+	reserved             int64 // the size of memory
 	// untimed says that a stream may be silent: it has sent a message, and is not in the middle of a large one.
 	untimed bool
 
@@ -82,6 +84,11 @@ func (b *body) Read(p []byte) (int, error) {
 	case err != nil:
 		c.end(errClientGone)
 	}
+	if text := len(bytes.TrimRight(p[:n], " \t\r\n")); text > 0 {
+		b.text = b.read + int64(text)
+	} else if b.untimed && b.text <= b.decoded {
+		return 0, err // a heartbeat between messages belongs to none
+	}
 	if b.read += int64(n); b.untimed && b.read-b.decoded > bodyBytesFree {
 		b.untimed = false
 		c.onLargeMessage()
@@ -102,10 +109,22 @@ func (b *body) awaited() string {
 
 // reserve raises the reservation to size.
 func (b *body) reserve(size int64) error {
-	if size > bodyBytesFree && !b.memory.Admit(size) {
+	if size <= max(bodyBytesFree, b.reserved) {
+		return nil
+	}
+	if !b.memory.Admit(size) {
 		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
 	}
+	b.reserved = size
 	return nil
+}
+
+// keep lowers the reservation to size.
+func (b *body) keep(size int64) {
+	if size < b.reserved {
+		b.memory.Shrink(b.reserved - size)
+		b.reserved = size
+	}
 }
 
 // next decodes the next message into m and returns its protobuf encoding, or io.EOF. The handler decodes that again,

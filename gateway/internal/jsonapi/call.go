@@ -109,9 +109,10 @@ func (c *call) readStream(requests chan<- []byte) {
 			return
 		}
 		c.trackWatches(m)
+		c.body.keep(int64(len(request))) // the handler of a stalled client may not take it for minutes
 		select {
 		case requests <- request:
-			c.body.memory.Release()
+			c.body.keep(0)
 		case <-c.ctx.Done():
 			return
 		}

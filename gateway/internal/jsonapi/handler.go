@@ -121,8 +121,11 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 		httpserver.Streaming(w)
 	}
 	h.mux.ServeHTTP(stepWriter{w, c, r.ProtoMajor == 1}, r)
-	switch {
+	switch client := conn.Of(c.ctx); {
 	case c.body.complete.Load():
+		if client != nil {
+			client.Uploading.Store(false)
+		}
 	case status.Code(c.body.failure()) == codes.ResourceExhausted:
 		// A client that is still sending when the connection closes would not see the response.
 		_ = control.Flush()
@@ -133,7 +136,7 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 		past := time.Unix(1, 0)
 		readUntil(past)
 		defer readUntil(past) // the reader may have just moved the deadline
-		if client := conn.Of(c.ctx); client != nil && r.ProtoMajor == 1 {
+		if client != nil && r.ProtoMajor == 1 {
 			client.Spent.Store(true) // it cannot carry another request
 		}
 	}
