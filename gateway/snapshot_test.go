@@ -190,6 +190,7 @@ func TestMaintenance_ErrorsOfTheFileSayWhatIsWrong(t *testing.T) {
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("snapshot: %v", err)
 	}
+	eventually(t, "the actor frees the slot", func() bool { return e.admission.Limits.Snapshots.Open() == 0 })
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="snapshot"} 1`,
 		`troupe_gateway_open{kind="snapshot"} 0`)
 	if !strings.Contains(e.log.String(), `"kind":"snapshot"`) {
