@@ -356,10 +356,9 @@ func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
 	if err := stream.SendMsg(&pb.RangeRequest{Key: []byte("k")}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := stream.Header(); err != nil { // a late first write would look like a client that reads
-		t.Fatal(err)
-	}
 	awaitInFlight(t, e, size)
+	// A late write or a delayed TCP acknowledgement would look like a client that reads.
+	eventually(t, "the client's window is full", func() bool { return e.conns.list()[0].Output().Delivered >= 64<<10 })
 	if _, armed := clock.Next(); armed {
 		t.Fatal("a timer runs though nobody waits")
 	}
