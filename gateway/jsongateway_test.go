@@ -18,6 +18,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/conn/conntest"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -217,11 +218,24 @@ func TestJSON_ABodyThatIsTooLargeIsReadUpToABound(t *testing.T) {
 	e.SetReady()
 	most := jsonapi.BodyFactor * (1024 + grpcOverheadBytes)
 	wantJSON(t, e, "/v3/kv/put", `{"key":"`+strings.Repeat("A", most)+`"}`, http.StatusTooManyRequests, "larger than max")
-	c := openJSON(t, e, "/v3/kv/put", `{"key":"`, 1<<40)
+	l := conntest.Listen(t)
+	go func() { _ = e.ServeClients(fixedBufferListener{l}) }()
+	c := openJSON(t, &edge{addr: l.Addr().String()}, "/v3/kv/put", `{"key":"`, 1<<40)
 	sent, err := io.Copy(c, neverEnding{})
 	if err == nil || sent > 16<<20 {
 		t.Errorf("it took %d bytes: %v", sent, err)
 	}
+}
+
+// fixedBufferListener keeps the kernel from growing receive buffers, which it does up to 32 MiB, depending on timing.
+type fixedBufferListener struct{ net.Listener }
+
+func (l fixedBufferListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return c, c.(*net.TCPConn).SetReadBuffer(256 << 10)
 }
 
 // neverEnding is a text without an end.
