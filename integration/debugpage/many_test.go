@@ -65,10 +65,14 @@ func TestPage_ThousandsOfStreamsAreOneBox(t *testing.T) {
 	if len(text) > 64<<10 {
 		t.Errorf("the picture has %d bytes", len(text))
 	}
-	clients := fetch(t, s.URL+"/debug/clients?format=json")
-	if !strings.Contains(clients, `"open":2000`) || strings.Count(clients, `"stream":`) != 200 {
-		t.Errorf("%d streams are listed in %.300s", strings.Count(clients, `"stream":`), clients)
-	}
+	// The gateway registers a stream after its actor has started.
+	harness.Eventually(t, limit, "the page of clients counts all streams", func() error {
+		clients := fetch(t, s.URL+"/debug/clients?format=json")
+		if listed := strings.Count(clients, `"stream":`); !strings.Contains(clients, `"open":2000`) || listed != 200 {
+			return fmt.Errorf("%d streams are listed in %.300s", listed, clients)
+		}
+		return nil
+	})
 	if more := strings.Count(fetch(t, s.URL+"/metrics"), "\nactor_"); more > series+100 {
 		t.Errorf("%d series of actors, before there were clients %d", more, series)
 	}
