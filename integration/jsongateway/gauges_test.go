@@ -40,7 +40,8 @@ func settledGauges(t *testing.T, s *harness.Server) (now string) {
 	t.Helper()
 	harness.Eventually(t, limit, "the member is at rest", func() error {
 		now = held(t, s)
-		if !strings.Contains(now, `troupe_gateway_open{kind="json_connection"} 0`) {
+		if !strings.Contains(now, `troupe_gateway_open{kind="json_connection"} 0`) ||
+			!strings.Contains(now, `troupe_gateway_open{kind="http_connection"} 1`+"\n") { // that of this scrape
 			return fmt.Errorf("%s", now)
 		}
 		return nil

@@ -90,7 +90,8 @@ func TestStream_WatchesAnswerAsEtcdsDo(t *testing.T) {
 	}
 	p.same(t, request{method: http.MethodGet, path: "/v3/watch", body: create(``)})
 	late := post("/v3/watch", create(``))
-	late.headers = []string{"Grpc-Timeout: 200m"}
+	// The status is 200 only if the watch is created before the deadline.
+	late.headers = []string{"Grpc-Timeout: 3S"}
 	for _, s := range p.servers() { // etcd's text is one of two
 		if got := ask(t, s, late); got.status != http.StatusOK || !strings.Contains(got.body, `{"error":{"code":4,`) {
 			t.Errorf("%s: a watch with a deadline: %+v", s.Kind, got)
