@@ -219,11 +219,15 @@ func TestDebugPort_ConnectionsAreBounded(t *testing.T) {
 		open = append(open, dial())
 	}
 	eventually(t, "all are accepted", func() bool { return e.debug.limit.Open() == debugConnectionsMax })
-	late := dial()
-	_ = late.SetReadDeadline(time.Now().Add(testPatience))
-	if n, err := late.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
-		t.Errorf("one connection too many read %d bytes, %v", n, err)
+	dial()
+	eventually(t, "the limit evicts one", func() bool { return strings.Contains(e.log.String(), "debug_connection") })
+	_ = open[0].SetReadDeadline(time.Now().Add(testPatience))
+	if n, err := open[0].Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
+		t.Errorf("the oldest connection read %d bytes, %v", n, err)
 	}
-	_ = open[0].Close()
+	if n := e.debug.limit.Open(); n > debugConnectionsMax {
+		t.Errorf("%d connections are open", n)
+	}
+	_ = open[1].Close()
 	eventually(t, "there is room again", func() bool { return e.debug.limit.Open() < debugConnectionsMax })
 }
