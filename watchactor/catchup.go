@@ -1,7 +1,6 @@
 package watchactor
 
 import (
-	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,15 @@ type catchupState struct {
 	// backlog is the store's revision when the stream began to catch up, and 0 while no watch is behind. Later events
 	// are not paced: they would have been sent anyway, and pacing them could keep the stream behind for ever.
 	backlog proto.Revision
+	stepped time.Time // when the stream last took a step
+}
+
+// step notes that the stream takes a step. After a stall it begins anew, so that what has piled up meanwhile is paced.
+func (c *catchupState) step(now time.Time, revision proto.Revision) {
+	if c.backlog == 0 || now.Sub(c.stepped) >= catchupStallMin {
+		c.backlog = revision
+	}
+	c.stepped = now
 }
 
 func (c *catchupState) add(w *watch) {
@@ -40,7 +48,7 @@ func (s *Stream) catchUp(p *pull) {
 	position, behind := w.cursor.Position()
 	from := proto.Revision(position) + 1
 	revision, compacted := c.cfg.History.Position()
-	s.catchup.backlog = cmp.Or(s.catchup.backlog, revision)
+	s.catchup.step(c.sys.Clock().Now(), revision)
 	switch {
 	case s.progress.barrier != nil: // history would be ahead of the progress response
 	case !behind: // it has ended, and leaves its turn to the next

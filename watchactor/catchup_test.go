@@ -346,6 +346,32 @@ func TestCatchUp_EndsThoughWritesAreFasterThanItsPace(t *testing.T) {
 	}
 }
 
+func TestCatchUp_PacesWhatPilesUpDuringAStall(t *testing.T) {
+	const backlog, duringStall = 2, 20
+	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.eventCost = 1, time.Hour })
+	clock, f := c.sys.Clock().(*actorstest.ManualClock), newFollower(t, c)
+	write := func(key string, n int) {
+		for range n {
+			c.Publish(m.batch([]op{put(key, "v")}))
+		}
+	}
+	write("k", backlog)
+	f.watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2})
+	readAll(step, []*follower{f})
+	if f.seen[0] != 1 {
+		t.Fatalf("%d events before the first pause", f.seen[0])
+	}
+	write("k", duringStall)
+	clock.Advance(catchupStallMin)
+	for want := 2; want <= backlog+duringStall; want++ {
+		if readAll(step, []*follower{f}); f.seen[0] != want {
+			t.Fatalf("%d events after %d pauses", f.seen[0], want-1)
+		}
+		write("other", 1)
+		clock.Advance(pauseMax)
+	}
+}
+
 func TestCatchUp_LateWatcherWaitsForOnePiecePerStream(t *testing.T) {
 	const others = 100
 	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.cacheBytes = 1, 0 })

@@ -79,6 +79,8 @@ const (
 	pauseMax = 250 * time.Millisecond
 	// writesIdleAfter is the time without a write after which history is sent at full speed.
 	writesIdleAfter = 100 * time.Millisecond
+	// catchupStallMin is the time without a step after which a stream that catches up counts as having stalled.
+	catchupStallMin = 5 * time.Second
 	// historyInboxMessages and historyInboxBytes bound what streams ask of the reader of history before it takes it.
 	// Beyond it they ask again after a pause.
 	historyInboxMessages = 1 << 16
