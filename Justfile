@@ -54,37 +54,37 @@ differential *args:
     minutes=1; seed=0; es=0; steps=4000; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; \
     seed=*) seed=${a#seed=};; entries-seed=*) es=${a#entries-seed=};; entries-steps=*) steps=${a#entries-steps=};; \
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
-    go test -count=1 -v -timeout 0 ./integration/differential -differential.minutes=$minutes -differential.seed=$seed; \
-    go test -count=1 -v ./integration/entries -entries.fresh -entries.seed=$es -entries.steps=$steps
+    go test -count=1 -v -timeout 0 ./integration/api/differential -differential.minutes=$minutes -differential.seed=$seed; \
+    go test -count=1 -v ./integration/api/entries -entries.fresh -entries.seed=$es -entries.steps=$steps
 
 # everything that clients do at once, then the look for what is left behind: just storm minutes=30
 storm *args:
     minutes=1; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; esac; done; \
-    go test -count=1 -v -timeout $((minutes * 4 + 10))m ./integration/storm -storm.minutes=$minutes
+    go test -count=1 -v -timeout $((minutes * 4 + 10))m ./integration/campaign/storm -storm.minutes=$minutes
 
 # clusters under load through kills, pauses and partitions: just chaos minutes=20 seed=17
 chaos *args:
     minutes=20; seed=; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; seed=*) seed=${a#seed=};; \
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
-    go test -count=1 -v -timeout 0 ./integration/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
+    go test -count=1 -v -timeout 0 ./integration/campaign/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
 
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
-    rounds={{rounds}}; go test -count=1 -v -timeout 0 ./integration/failover -run Lock -failover.rounds=${rounds#rounds=}
+    rounds={{rounds}}; go test -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
 
 # seven members, and three far apart, under load without an election: just stability minutes=5 puts=200
 stability *args:
     flags=(-failover.minutes=5); for a in {{args}}; do flags+=("-failover.$a"); done; \
-    go test -count=1 -v -timeout 0 -parallel 3 ./integration/failover -run Stability "${flags[@]}"
+    go test -count=1 -v -timeout 0 -parallel 3 ./integration/cluster/failover -run Stability "${flags[@]}"
 
 # kubeadm, kube-apiserver and kubectl on three members, in private namespaces (Linux): just kubernetes objects=300
 kubernetes *args:
     flags=(); for a in {{args}}; do flags+=("-kubernetes.$a"); done; \
-    go test -tags kubernetes -count=1 -v -timeout 30m ./integration/kubernetes "${flags[@]}"
+    go test -tags kubernetes -count=1 -v -timeout 30m ./integration/campaign/kubernetes "${flags[@]}"
 
 # kill -9 under load, the long form
 durability rounds="100":
-    go test -count=1 -v -timeout 30m ./integration/durability -durability.rounds={{rounds}}
+    go test -count=1 -v -timeout 30m ./integration/storage/durability -durability.rounds={{rounds}}
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
@@ -112,11 +112,11 @@ ci:
 
 # rolling restarts under clientv3 load, with etcd's failures for comparison
 restarts count="30":
-    go test -count=1 -v -timeout 30m ./integration/restarts -run Rolling -restarts {{count}} -restarts.etcd
+    go test -count=1 -v -timeout 30m ./integration/cluster/restarts -run Rolling -restarts {{count}} -restarts.etcd
 
 # peak memory of saving and restoring a large backup (Linux; needs four times the size on disk)
 backup-memory megabytes="2000":
-    go test -count=1 -v -timeout 30m ./integration/backup -run Memory -backup.megabytes {{megabytes}}
+    go test -count=1 -v -timeout 30m ./integration/storage/backup -run Memory -backup.megabytes {{megabytes}}
 
 # simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
 sim-cluster *args:
@@ -129,4 +129,4 @@ release *platforms:
 
 # install what `just release` built, and run three members from each form (Linux; the .deb needs root)
 release-test:
-    go test -count=1 -v -timeout 30m ./integration/release -release.dir="$(realpath "${RELEASE_DIR:-dist}")"
+    go test -count=1 -v -timeout 30m ./integration/release/packaging -release.dir="$(realpath "${RELEASE_DIR:-dist}")"

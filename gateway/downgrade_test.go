@@ -14,7 +14,7 @@ import (
 	model "troupe/proto"
 )
 
-// The order of the checks is what a client sees; the same table runs beside etcd in integration/downgrade.
+// The order of the checks is what a client sees; the same table runs beside etcd in integration/storage/downgrade.
 func TestDowngrade_ChecksInEtcdsOrderAndProposesOnlyThen(t *testing.T) {
 	const (
 		format  = "etcdserver: wrong downgrade target version format"

@@ -1,0 +1,150 @@
+package packaging
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"sigs.k8s.io/yaml"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+	"troupe/integration/testpki"
+)
+
+const (
+	alertsFile     = "../../../docs/deploy/alerts.yaml"
+	alertTestsFile = "testdata/alerts_test.yaml"
+)
+
+// query is a PromQL expression and the template that displays its labels.
+type query struct{ name, expr, template string }
+
+func alertQueries(t *testing.T) (queries []query) {
+	var file struct {
+		Groups []struct {
+			Rules []struct {
+				Alert, Expr string
+				Annotations struct{ Summary string }
+			}
+		}
+	}
+	must(t, yaml.Unmarshal([]byte(read(t, alertsFile)), &file))
+	for _, group := range file.Groups {
+		for _, r := range group.Rules {
+			queries = append(queries, query{r.Alert, r.Expr, r.Annotations.Summary})
+		}
+	}
+	if len(queries) == 0 {
+		t.Fatal("no alerts")
+	}
+	return queries
+}
+
+func dashboardQueries(t *testing.T) (queries []query) {
+	var file struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr, LegendFormat string }
+		}
+	}
+	must(t, json.Unmarshal([]byte(read(t, "../../../docs/deploy/dashboard.json")), &file))
+	for _, panel := range file.Panels {
+		for _, target := range panel.Targets {
+			queries = append(queries, query{panel.Title, target.Expr, target.LegendFormat})
+		}
+	}
+	if len(queries) == 0 {
+		t.Fatal("no panels")
+	}
+	return queries
+}
+
+var (
+	metricName    = regexp.MustCompile(`(\w+)\{|\b((?:troupe|etcd|grpc_server|process)_\w+)`)
+	labelMatcher  = regexp.MustCompile(`(\w+)[=!]~?"([^"]*)"`)
+	templateLabel = regexp.MustCompile(`\{\{(?: \$labels\.)?(\w+)`)
+)
+
+// check reports the first metric, label or label value of the query that is missing from a scrape.
+func (q query) check(scrape string) error {
+	needles := []string{""}
+	for _, m := range templateLabel.FindAllStringSubmatch(q.template, -1) {
+		needles = append(needles, m[1]+"=")
+	}
+	for _, m := range labelMatcher.FindAllStringSubmatch(q.expr, -1) {
+		for value := range strings.SplitSeq(m[2], "|") {
+			needles = append(needles, fmt.Sprintf("%s=%q", m[1], value))
+		}
+	}
+	for _, m := range metricName.FindAllStringSubmatch(q.expr, -1) {
+		name := m[1] + m[2]
+		if name == "up" || strings.HasPrefix(name, "process_") && runtime.GOOS != "linux" {
+			continue
+		}
+		for _, needle := range needles {
+			if strings.HasPrefix(needle, "job=") || strings.HasPrefix(needle, "instance=") {
+				continue // Prometheus adds these
+			}
+			if !regexp.MustCompile(`\n` + name + `[ {](.*,)?` + regexp.QuoteMeta(needle)).MatchString(scrape) {
+				return fmt.Errorf("%s: %s{%s} is not exported", q.name, name, needle)
+			}
+		}
+	}
+	return nil
+}
+
+func TestMonitoring_MetricsAreExported(t *testing.T) {
+	// Some metrics exist only with peers, TLS, backups or an alarm.
+	cluster := clustertest.Start(t, clustertest.Options{})
+	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"), Args: []string{"--backup-dir", t.TempDir()}})
+	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, timeout),
+		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
+	must(t, err)
+	queries := append(alertQueries(t), dashboardQueries(t)...)
+	harness.Eventually(t, timeout, "all metrics are exported", func() (err error) {
+		_, single := s.Page(t, "/metrics")
+		_, member := cluster.Members[0].Page(t, "/metrics")
+		for _, q := range queries {
+			err = errors.Join(err, q.check(single+member))
+		}
+		return err
+	})
+	_, scrape := s.Page(t, "/metrics")
+	for _, q := range []query{
+		{expr: "troupe_actor_mailbox"},
+		{expr: `troupe_actor_instances{kind=~"raft|absent"}`},
+		{expr: "troupe_actor_instances", template: "{{ $labels.lane }}"},
+	} {
+		if q.check(scrape) == nil {
+			t.Errorf("the check accepts %v", q)
+		}
+	}
+}
+
+func TestMonitoring_Promtool(t *testing.T) {
+	skipWithout(t, "promtool")
+	run(t, "promtool", "check", "rules", alertsFile)
+	run(t, "promtool", "test", "rules", alertTestsFile)
+	for _, q := range alertQueries(t) {
+		if !strings.Contains(read(t, alertTestsFile), fmt.Sprintf("alertname=%q", q.name)) {
+			t.Errorf("%s has no case in %s", q.name, alertTestsFile)
+		}
+	}
+
+	// promtool parses the dashboard's queries when they are written as recording rules.
+	rules := "groups:\n- name: dashboard\n  rules:\n"
+	for i, q := range dashboardQueries(t) {
+		rules += fmt.Sprintf("  - {record: query%d, expr: %q}\n", i, strings.ReplaceAll(q.expr, "$__rate_interval", "1m"))
+	}
+	path := filepath.Join(t.TempDir(), "dashboard.yaml")
+	must(t, os.WriteFile(path, []byte(rules), 0o600))
+	run(t, "promtool", "check", "rules", path)
+}

@@ -1,0 +1,157 @@
+package quickstart
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"troupe/integration/harness"
+)
+
+const (
+	patience    = 3 * time.Minute
+	defaultPort = 2379
+	ports       = 6
+)
+
+// outcomes lists, for each code block, what the screen and dev.log must show before the reader moves on.
+var outcomes = [][]string{
+	{`cluster is ready`},
+	{`m\d +leader`, `OK\nPUT\ngreeting\nhello\n`},
+	{`^(watch: .*\n)*greeting\nhello\n`, `PUT\ngreeting\nstill here\n`, `is down: signal: killed`},
+	{`backup\.db(?s:.*)greeting\nstill here\n`, `cluster is ready`},
+}
+
+// TestQuickStart types the code blocks into one shell. Only ports and timeouts differ from what a reader gets.
+func TestQuickStart(t *testing.T) {
+	harness.TroupeOnly(t, "troupe dev")
+	base := harness.FreePorts(t, ports)
+	blocks := readBlocks(t, base)
+	if len(blocks) != len(outcomes) {
+		t.Fatalf("the quick start has %d code blocks, but there are outcomes for %d", len(blocks), len(outcomes))
+	}
+	sh := startShell(t, base)
+	for i, block := range blocks {
+		sh.enter(t, block, outcomes[i]...)
+	}
+	sh.enter(t, "kill $DEV; wait $DEV", "All members have stopped")
+	if events := strings.Count(sh.read("screen"), "PUT\n"); events != 2 {
+		t.Errorf("the watch printed %d events, want 2", events)
+	}
+}
+
+func TestQuickStartReturnsIfDevFails(t *testing.T) {
+	harness.TroupeOnly(t, "troupe dev")
+	base := harness.FreePorts(t, ports)
+	sh := startShell(t, base)
+	must(t, os.WriteFile(filepath.Join(sh.dir, "troupe-dev.etcd"), nil, 0o600))
+	sh.enter(t, readBlocks(t, base)[0], "not a directory")
+}
+
+// readBlocks returns the quick start's code, with the ports moved to base.
+func readBlocks(t *testing.T, base int) (blocks []string) {
+	readme, err := os.ReadFile("../../../README.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(readme), "\n## Quick start\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var moves []string
+	for i := range ports {
+		moves = append(moves, fmt.Sprint(":", defaultPort+i), fmt.Sprint(":", base+i))
+	}
+	section = strings.NewReplacer(moves...).Replace(section)
+	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// install returns a directory with both programs. troupe is a wrapper that moves the ports, and lengthens the
+// election timeout so that a stalled machine does not change leaders in the middle of a put.
+func install(t *testing.T, base int) string {
+	dir := t.TempDir()
+	troupe, err := harness.BinaryPath(harness.Troupe)
+	must(t, err)
+	wrapper := fmt.Sprintf("#!/bin/sh\nexec %q \"$@\" --base-port=%d -- --election-timeout=5000\n", troupe, base)
+	must(t, os.WriteFile(filepath.Join(dir, "troupe"), []byte(wrapper), 0o755))
+	must(t, os.Symlink(harness.TroupeCtlPath(t), filepath.Join(dir, "troupectl")))
+	return dir
+}
+
+type shell struct {
+	dir      string
+	keyboard io.WriteCloser
+	exited   chan struct{}
+}
+
+func startShell(t *testing.T, base int) *shell {
+	sh := &shell{dir: t.TempDir(), exited: make(chan struct{})}
+	screen, err := os.OpenFile(filepath.Join(sh.dir, "screen"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	must(t, err)
+	defer screen.Close()
+	cmd := exec.Command("sh", "-eu")
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = sh.dir, screen, screen, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Env = []string{
+		"PATH=" + install(t, base) + ":" + os.Getenv("PATH"),
+		fmt.Sprint("ETCDCTL_ENDPOINTS=127.0.0.1:", base), "ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m",
+	}
+	sh.keyboard, err = cmd.StdinPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	// However the shell ends, it stops its own process group, which holds its background jobs.
+	fmt.Fprintln(sh.keyboard, `trap exit TERM; trap 'trap "" TERM; kill 0; wait' EXIT`)
+	go func() {
+		_ = cmd.Wait() // enter reports an early exit
+		close(sh.exited)
+	}()
+	t.Cleanup(func() {
+		cmd.Process.Signal(syscall.SIGTERM)
+		sh.keyboard.Close()
+		<-sh.exited
+		t.Logf("screen:\n%s\ndev.log:\n%s", sh.read("screen"), sh.read("dev.log"))
+	})
+	return sh
+}
+
+func (sh *shell) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(sh.dir, name)) // it may not exist yet
+	return string(text)
+}
+
+// enter types commands, and waits until they have succeeded and their output matches all patterns.
+func (sh *shell) enter(t *testing.T, commands string, patterns ...string) {
+	t.Helper()
+	seen := len(sh.read("screen"))
+	must(t, os.RemoveAll(filepath.Join(sh.dir, "finished")))
+	fmt.Fprintf(sh.keyboard, "%s\necho >finished\n", commands)
+	harness.Eventually(t, patience, commands, func() error {
+		select {
+		case <-sh.exited:
+			t.Fatalf("a command failed in:\n%s", commands)
+		default:
+		}
+		if sh.read("finished") == "" {
+			return errors.New("still running")
+		}
+		for _, pattern := range patterns {
+			if !regexp.MustCompile(pattern).MatchString(sh.read("screen")[seen:] + sh.read("dev.log")) {
+				return fmt.Errorf("nothing matches %s", pattern)
+			}
+		}
+		return nil
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
