@@ -190,7 +190,12 @@ func checkImports(s source) (findings []string) {
 	if broken != "" {
 		return []string{broken}
 	}
+	// Such a test compares a package's files with those of real etcd, which the harness builds.
+	compat := strings.HasSuffix(s.path, "_test.go") && strings.HasPrefix(s.text, "//go:build compat\n")
 	for _, p := range imports {
+		if compat && p == module+"/integration/harness" {
+			continue
+		}
 		if f := checkImport(s.path, p); f != "" {
 			findings = append(findings, f)
 		}

@@ -1,8 +1,6 @@
 package harness
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,28 +51,7 @@ var troupePath = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("TROUPE_TEST_BINARY"); path != "" {
 		return path, nil
 	}
-	root, err := ModuleRoot()
-	if err != nil {
-		return "", err
-	}
-	cache, err := cacheDir()
-	if err != nil {
-		return "", err
-	}
-	// One place per source tree; go build leaves the file alone when it is current.
-	sum := sha256.Sum256([]byte(root))
-	// Profile-guided optimization recompiles every dependency. The benchmark needs it; tests do not.
-	pgo := "auto"
-	if testing.Testing() {
-		pgo = "off"
-	}
-	dir := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]), "pgo-"+pgo)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "troupe")
-	err = withFileLock(path+".lock", func() error { return goBuild(root, path, "./cmd/troupe", "-pgo="+pgo) })
-	return path, err
+	return buildCommand("troupe")
 })
 
 // EtcdStandsIn reports whether etcd runs in the place of troupe, which proves the tests themselves.

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -50,6 +48,9 @@ func Peer(t testing.TB, name string) string {
 // PeerPath gives the path of one of etcd's programs: etcd, etcd-3.6, etcdctl, etcdutl, benchmark, etcd-dump-logs,
 // etcd-dump-db. The first call builds them all when the cache lacks them.
 func PeerPath(name string) (string, error) {
+	if testing.Testing() && !peersAllowed {
+		return "", errors.New("a test that runs etcd or its tools belongs in a file with //go:build compat")
+	}
 	dir, err := peersDir()
 	if err != nil {
 		return "", err
@@ -109,26 +110,11 @@ func buildPeers(root, dir string) error {
 	}
 	defer func() { _ = os.RemoveAll(part) }()
 	for _, p := range peerTools {
-		if err := goBuild(filepath.Join(root, p.module), filepath.Join(part, p.name), p.path); err != nil {
+		if err := releaseBuild.goBuild(filepath.Join(root, p.module), filepath.Join(part, p.name), p.path); err != nil {
 			return err
 		}
 	}
 	return os.Rename(part, dir)
-}
-
-// goBuild builds one package of the module in dir. CGO is off, as in a production build.
-func goBuild(dir, output, pkg string, flags ...string) error {
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", output}, flags, []string{pkg})...)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
-	if os.Getenv("GOFLAGS") == "" {
-		cmd.Env = append(cmd.Env, "GOFLAGS=-buildvcs=false")
-	}
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("go build %s: %w\n%s", pkg, err, out)
-	}
-	return nil
 }
 
 // ModuleRoot finds the directory of troupe's go.mod at or above the working directory.

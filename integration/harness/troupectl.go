@@ -1,10 +1,6 @@
 package harness
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 )
@@ -19,19 +15,4 @@ func TroupeCtlPath(t testing.TB) string {
 	return path
 }
 
-var troupeCtlPath = sync.OnceValues(func() (string, error) {
-	root, err := ModuleRoot()
-	if err != nil {
-		return "", err
-	}
-	cache, err := cacheDir()
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.Sum256([]byte(root))
-	path := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]), "troupectl")
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return "", err
-	}
-	return path, withFileLock(path+".lock", func() error { return goBuild(root, path, "./cmd/troupectl") })
-})
+var troupeCtlPath = sync.OnceValues(func() (string, error) { return buildCommand("troupectl") })

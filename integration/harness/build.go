@@ -1,0 +1,85 @@
+package harness
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// buildMode is one way of compiling the programs that the harness runs.
+type buildMode struct {
+	name       string
+	flags, env []string
+}
+
+var (
+	// releaseBuild is for what the benchmark measures.
+	releaseBuild = buildMode{name: "release", env: []string{"CGO_ENABLED=0"}}
+	// testBuild reuses what go test has compiled. Turning cgo off or the profile on would compile every dependency again.
+	testBuild = buildMode{name: "test", flags: []string{"-pgo=off", "-ldflags=-w"}}
+)
+
+// buildCommand builds a program of this source tree's cmd folder, and returns its path.
+func buildCommand(name string) (string, error) {
+	root, err := ModuleRoot()
+	if err != nil {
+		return "", err
+	}
+	cache, err := cacheDir()
+	if err != nil {
+		return "", err
+	}
+	if err := dependOnSources(root); err != nil {
+		return "", err
+	}
+	mode := releaseBuild
+	if testing.Testing() {
+		mode = testBuild
+	}
+	// One place per source tree; go build leaves the file alone when it is current.
+	sum := sha256.Sum256([]byte(root))
+	path := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]), mode.name, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return "", err
+	}
+	return path, withFileLock(path+".lock", func() error { return mode.goBuild(root, path, "./cmd/"+name) })
+}
+
+// dependOnSources lists the product's directories. go test reuses a result until a file or directory that the test
+// process opened changes, and does not see what a child process compiles.
+func dependOnSources(root string) error {
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case path == root:
+			return err
+		case err != nil:
+			return fs.SkipDir // removed meanwhile, or unreadable and so no source
+		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") ||
+			slices.Contains([]string{"integration", "docs", "dist", "testdata"}, entry.Name())):
+			return fs.SkipDir
+		}
+		return nil
+	})
+}
+
+// goBuild builds one package of the module in dir.
+func (m buildMode) goBuild(dir, output, pkg string) error {
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", output}, m.flags, []string{pkg})...)
+	cmd.Dir = dir
+	cmd.Env = slices.Concat(os.Environ(), m.env, []string{"GOWORK=off"})
+	if os.Getenv("GOFLAGS") == "" {
+		cmd.Env = append(cmd.Env, "GOFLAGS=-buildvcs=false")
+	}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("go build %s: %w\n%s", pkg, err, out)
+	}
+	return nil
+}
