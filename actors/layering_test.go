@@ -101,6 +101,7 @@ var rules = map[string]rule{
 	"name":       checkName,
 	"marks":      checkMarks,
 	"headings":   checkHeadings,
+	"tier":       checkTier,
 }
 
 // TestLayering enforces who may import whom, and the sizes that keep the code readable, for the whole module.
@@ -408,6 +409,21 @@ func checkHeadings(s source) []string {
 	return nil
 }
 
+// testConstraints are the build constraints of the test files that some tier or recipe runs.
+var testConstraints = []string{"compat", "long", "kubernetes", "unix", "race", "!race"}
+
+// checkTier finds test files that nothing would run. .ci/tier selects files by the exact text of their constraint.
+func checkTier(s source) []string {
+	head, _, _ := strings.Cut(s.text, "\npackage ")
+	_, constraint, found := strings.Cut(head, "//go:build ")
+	constraint, _, _ = strings.Cut(constraint, "\n")
+	if !strings.HasSuffix(s.path, "_test.go") || !found || slices.Contains(testConstraints, constraint) {
+		return nil
+	}
+	return []string{fmt.Sprintf("no tier runs //go:build %s: use one of %q, and the file's name for a platform",
+		constraint, testConstraints)}
+}
+
 // TestLayering_FindsEveryBreach proves that each rule can fail, and that it lets through what is allowed.
 func TestLayering_FindsEveryBreach(t *testing.T) {
 	imports := func(paths ...string) string {
@@ -464,6 +480,11 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"marks", "a.go", "// TO" + "DO: later", "without an issue"},
 		{"marks", "a.go", "// TO" + "DO(#12): later", ""},
 		{"headings", "a.md", "# One\n\n# Two\n", "has 2 first-level"},
+		{"tier", "a_test.go", "//go:build compat\n\npackage x\n", ""},
+		{"tier", "a_test.go", "//go:build compact\n\npackage x\n", "no tier runs"},
+		{"tier", "a_test.go", "//go:build compat && linux\n\npackage x\n", "no tier runs"},
+		{"imports", "storeactor/a_test.go", "//go:build compat\n\n" + imports("troupe/integration/harness"), ""},
+		{"imports", "storeactor/a_test.go", imports("troupe/integration/harness"), "declare the small interface"},
 		{"headings", "a.md", "text\n", "has 0 first-level"},
 		{"headings", "a.md", "# One\n" + fence + "\n# not one\n" + fence + "\n## Two\n", ""},
 	} {
