@@ -1,3 +1,3 @@
-// Package migration tests live migration between etcd and troupe, one member at a time under load, and the upgrade of
-// a data directory written by troupe's single-member release. testdata/README.md describes that directory.
+// Package migration tests live migration between etcd and troupe, one member at a time under load. The tests run etcd,
+// so they need the build tag compat. Package upgrade tests the data of earlier troupe releases.
 package migration

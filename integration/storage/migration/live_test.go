@@ -1,3 +1,5 @@
+//go:build compat
+
 package migration
 
 import (
@@ -38,7 +40,6 @@ func TestMigration(t *testing.T) {
 	scenarios.Go(func() { t.Run("remove and add"+suffix, func(t *testing.T) { removeAndAdd(t, ca) }) })
 	scenarios.Go(func() { t.Run("swap binaries"+suffix, func(t *testing.T) { swapBinaries(t, ca) }) })
 	scenarios.Go(func() { t.Run("from etcd 3.6", fromEtcd36) })
-	scenarios.Go(func() { t.Run("old data directory", growOldDataDirectory) })
 	scenarios.Wait()
 }
 
@@ -176,5 +177,12 @@ func (g *migration) waitVersion(want string) {
 			}
 			return nil
 		})
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

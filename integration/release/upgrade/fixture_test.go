@@ -1,8 +1,6 @@
-package migration
+package upgrade
 
 import (
-	"archive/zip"
-	"bytes"
 	"encoding/binary"
 	"flag"
 	"fmt"
@@ -17,18 +15,25 @@ import (
 	"troupe/integration/harness"
 )
 
-var regenerate = flag.Bool("fixture.write", false, "regenerate testdata with the binary in TROUPE_TEST_BINARY")
+var regenerate = flag.Bool("fixture.write", false, "regenerate c285bf6.zip with the binary in TROUPE_TEST_BINARY")
 
 func TestFixture_HasASnapshotAndAWALAheadOfTheDatabase(t *testing.T) {
 	if *regenerate {
 		writeFixture(t)
 	}
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
-	unpackFixture(t, dir)
+	unpack(t, fixtureArchive, dir)
+	requireCrashImage(t, dir, fixtureContents)
+}
+
+// requireCrashImage requires a snapshot in dir, and a database that is behind the revision in the listing.
+func requireCrashImage(t *testing.T, dir, listing string) {
+	t.Helper()
 	if snapshots, err := filepath.Glob(filepath.Join(dir, "member/snap/*.snap")); len(snapshots) == 0 {
 		t.Errorf("no snapshot file (error: %v)", err)
 	}
-	text, err := os.ReadFile(fixtureContents)
+	text, err := os.ReadFile(listing)
 	must(t, err)
 	var cluster, acknowledged uint64
 	_, err = fmt.Sscanf(string(text), "cluster %x revision %d", &cluster, &acknowledged)
@@ -70,17 +75,7 @@ func writeFixture(t *testing.T) {
 	harness.CopyDir(t, m.Dir, image)
 	m.Thaw()
 	must(t, os.WriteFile(fixtureContents, []byte(contents(t, m)), 0o644))
-
-	spares, err := filepath.Glob(filepath.Join(image, "member/wal/*.tmp"))
-	must(t, err)
-	for _, spare := range spares {
-		must(t, os.Remove(spare))
-	}
-	var packed bytes.Buffer
-	archive := zip.NewWriter(&packed)
-	must(t, archive.AddFS(os.DirFS(image)))
-	must(t, archive.Close())
-	must(t, os.WriteFile(fixtureArchive, packed.Bytes(), 0o644))
+	pack(t, image, fixtureArchive)
 }
 
 // writeKeys grants a lease, and creates, overwrites and deletes keys.

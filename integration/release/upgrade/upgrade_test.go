@@ -1,7 +1,6 @@
-package migration
+package upgrade
 
 import (
-	"archive/zip"
 	"bytes"
 	"cmp"
 	"context"
@@ -20,12 +19,14 @@ import (
 const (
 	fixtureArchive  = "testdata/c285bf6.zip"
 	fixtureContents = "testdata/c285bf6.txt"
+	leaseTTL        = 3600
 )
 
-func growOldDataDirectory(t *testing.T) {
+func TestSingleMember_OpensAndGrowsIntoACluster(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	first := c.Members[0]
-	unpackFixture(t, first.Dir)
+	unpack(t, fixtureArchive, first.Dir)
 	c.Start(t)
 	requireFixtureContents(t, first)
 
@@ -46,14 +47,6 @@ func growOldDataDirectory(t *testing.T) {
 	load.Progress(t, 5)
 	first.Start(t)
 	load.Check(t)
-}
-
-func unpackFixture(t *testing.T, dir string) {
-	archive, err := zip.OpenReader(fixtureArchive)
-	must(t, err)
-	must(t, os.Mkdir(dir, 0o700))
-	must(t, os.CopyFS(dir, archive))
-	must(t, archive.Close())
 }
 
 func requireFixtureContents(t *testing.T, m *clustertest.Member) {
@@ -92,12 +85,25 @@ func contents(t *testing.T, m *clustertest.Member) string {
 			slices.SortFunc(r.Keys, bytes.Compare)
 			fmt.Fprintf(&out, "lease %d TTL %d keys %q\n", r.ID, r.GrantedTTL, r.Keys)
 		}
-		return nil
+		return listHashes(ctx, m, &out)
 	})
-	for _, h := range m.Hashes(t) {
-		fmt.Fprintf(&out, "%+v\n", h)
-	}
 	return out.String()
+}
+
+// listHashes differs from Member.Hashes in that it works with authentication.
+func listHashes(ctx context.Context, m *clustertest.Member, out *strings.Builder) error {
+	now, err := m.API.HashKV(ctx, &pb.HashKVRequest{})
+	if err != nil {
+		return err
+	}
+	for revision := max(now.CompactRevision+1, 1); revision <= now.HashRevision; revision++ {
+		r, err := m.API.HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "%+v\n", harness.Hash{Revision: r.HashRevision, Compacted: r.CompactRevision, Hash: r.Hash})
+	}
+	return nil
 }
 
 func must(t *testing.T, err error) {

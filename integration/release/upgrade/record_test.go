@@ -1,0 +1,126 @@
+package upgrade
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+var record = flag.String("upgrade.write", "", "write testdata/`release` with the binary in TROUPE_TEST_BINARY")
+
+// The other cluster tests are parallel, so they start after this one has written the folder.
+func TestFixture_EachReleaseIsComplete(t *testing.T) {
+	if *record != "" {
+		writeCluster(t, filepath.Join("testdata", *record))
+	}
+	entries, err := os.ReadDir("testdata")
+	must(t, err)
+	for _, entry := range entries {
+		if !entry.IsDir() {
+			continue
+		}
+		for _, name := range []string{clusterArchive, clusterListing, backupListing} {
+			_, err := os.Stat(filepath.Join("testdata", entry.Name(), name))
+			must(t, err)
+		}
+	}
+}
+
+func writeCluster(t *testing.T, release string) {
+	if os.Getenv("TROUPE_TEST_BINARY") == "" {
+		t.Fatal("set TROUPE_TEST_BINARY; see testdata/README.md")
+	}
+	must(t, os.MkdirAll(release, 0o755))
+	root, ctx := t.TempDir(), harness.Context(t, 5*clustertest.Timeout)
+	c := newCluster(t, root)
+	restart(t, c, "--snapshot-count=20")
+	m := c.Members[0]
+	writeKeys(t, m, 1)
+	writeKeys(t, m, 2)
+	_, err := m.API.Compact(ctx, &pb.CompactionRequest{Revision: 30, Physical: true})
+	must(t, err)
+	writeUsers(t, m)
+	c.EnableAuth(t)
+
+	must(t, os.Mkdir(filepath.Join(root, backupDir), 0o700))
+	restart(t, c, backupArgs(time.Second)...)
+	must(t, os.WriteFile(filepath.Join(release, backupListing), []byte(backupContents(t, m)), 0o644))
+	harness.Eventually(t, clustertest.Timeout, "each member has deleted its first backup", func() error {
+		for _, m := range c.Members {
+			if list := listBackups(t, root, m.Name); len(list) != backupsKept || list[0].number == 1 {
+				return fmt.Errorf("%s has %v", m, list)
+			}
+		}
+		return nil
+	})
+
+	// The writes from here on are in no backup, and those to keys reach only the WAL.
+	restart(t, c, "--backend-batch-interval=1h")
+	_, err = m.API.UserAdd(ctx, &pb.AuthUserAddRequest{Name: "carol", Options: &authpb.UserAddOptions{NoPassword: true}})
+	must(t, err)
+	writeKeys(t, m, 3)
+	_, err = m.API.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: 1})
+	must(t, err)
+	for _, m := range c.Members {
+		clustertest.Retry(t, m.String()+" catches up", func(ctx context.Context) error {
+			_, err := m.API.Range(ctx, &pb.RangeRequest{Key: []byte("key")})
+			return err
+		})
+	}
+	for _, m := range c.Members {
+		m.Freeze(t)
+	}
+	image := t.TempDir()
+	for _, name := range []string{"m1", "m2", "m3", backupDir} {
+		harness.CopyDir(t, filepath.Join(root, name), filepath.Join(image, name))
+	}
+	for _, m := range c.Members {
+		m.Thaw()
+	}
+	must(t, os.WriteFile(filepath.Join(release, clusterListing), []byte(clusterContents(t, m)), 0o644))
+	pack(t, image, filepath.Join(release, clusterArchive))
+}
+
+// restart stops the running members and starts all with the given flags. The lowest bcrypt cost keeps logins fast.
+func restart(t *testing.T, c *clustertest.Cluster, args ...string) {
+	for _, m := range c.Live(t) {
+		m.Terminate(t)
+	}
+	setArgs(c, c.Members, append(args, "--bcrypt-cost=4")...)
+	c.Start(t)
+}
+
+// writeUsers creates the users that requireAccess expects.
+func writeUsers(t *testing.T, m *clustertest.Member) {
+	ctx := harness.Context(t, clustertest.Timeout)
+	check := func(_ any, err error) { t.Helper(); must(t, err) }
+	keys, afterKeys := []byte("key/"), []byte("key0")
+	for _, u := range []struct {
+		name, password, role string
+		permissions          []*authpb.Permission
+	}{
+		{"alice", "alice-password", "writer", []*authpb.Permission{
+			{PermType: authpb.Permission_READWRITE, Key: keys, RangeEnd: afterKeys}}},
+		{"bob", "replaced-password", "reader", []*authpb.Permission{
+			{PermType: authpb.Permission_READ, Key: keys, RangeEnd: afterKeys},
+			{PermType: authpb.Permission_READ, Key: []byte("leased/2")}}},
+	} {
+		check(m.API.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: u.role}))
+		for _, p := range u.permissions {
+			check(m.API.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: u.role, Perm: p}))
+		}
+		check(m.API.UserAdd(ctx, &pb.AuthUserAddRequest{Name: u.name, Password: u.password}))
+		check(m.API.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: u.name, Role: u.role}))
+	}
+	check(m.API.UserChangePassword(ctx, &pb.AuthUserChangePasswordRequest{Name: "bob", Password: "bob-password"}))
+}
