@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -13,7 +14,7 @@ import (
 	"troupe/integration/harness"
 )
 
-var write = flag.Bool("promises.write", false, "record the baselines from TROUPE_TEST_BINARY")
+var write = flag.String("promises.write", "", "record testdata/`release` from TROUPE_TEST_BINARY")
 
 const patience = time.Minute
 
@@ -24,30 +25,44 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func baseline(t *testing.T, name string) []string {
+// baselines returns the lines of each release's file of that name, by path. Older releases may lack the file.
+func baselines(t *testing.T, name string) map[string][]string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata", name))
-	must(t, err)
-	return strings.Split(strings.TrimSpace(string(text)), "\n")
+	paths, err := filepath.Glob(filepath.Join("testdata", "*", name))
+	if len(paths) == 0 {
+		t.Fatalf("no release in testdata has %s (error: %v)", name, err)
+	}
+	all := map[string][]string{}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		must(t, err)
+		all[path] = strings.Split(strings.TrimSpace(string(text)), "\n")
+	}
+	return all
 }
 
-// compare returns an error that lists the lines of a baseline that were not found. With -promises.write it replaces
-// the baseline first.
+// compare returns an error that lists the lines of any release's baseline that were not found. With -promises.write it
+// records that release's baseline first.
 func compare(t *testing.T, name string, found []string) error {
 	t.Helper()
 	slices.Sort(found)
 	found = slices.Compact(found)
-	if *write {
+	if *write != "" {
 		if os.Getenv("TROUPE_TEST_BINARY") == "" {
 			t.Fatal("set TROUPE_TEST_BINARY; see testdata/README.md")
 		}
-		must(t, os.WriteFile(filepath.Join("testdata", name), []byte(strings.Join(found, "\n")+"\n"), 0o644))
+		dir := filepath.Join("testdata", *write)
+		must(t, os.MkdirAll(dir, 0o755))
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(found, "\n")+"\n"), 0o644))
 	}
-	missing := slices.DeleteFunc(baseline(t, name), func(line string) bool { return slices.Contains(found, line) })
-	if len(missing) > 0 {
-		return fmt.Errorf("removed or changed since the release (testdata/%s):\n%s", name, strings.Join(missing, "\n"))
+	var broken []error
+	for path, lines := range baselines(t, name) {
+		missing := slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(found, line) })
+		if len(missing) > 0 {
+			broken = append(broken, fmt.Errorf("removed or changed since %s:\n%s", path, strings.Join(missing, "\n")))
+		}
 	}
-	return nil
+	return errors.Join(broken...)
 }
 
 func start(t *testing.T, args ...string) *harness.Server {

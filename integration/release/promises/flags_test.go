@@ -11,8 +11,18 @@ import (
 var featureGate = regexp.MustCompile(`^ +(\w+) \(\w+, default (\w+)\)$`)
 
 func TestFlags_KeepNamesAndDefaults(t *testing.T) {
+	t.Parallel()
+	must(t, compare(t, "flags.txt", flagsInHelp(t, "--help")))
+}
+
+func TestDevFlags_KeepNamesAndDefaults(t *testing.T) {
+	t.Parallel()
+	must(t, compare(t, "dev-flags.txt", flagsInHelp(t, "dev", "--help")))
+}
+
+func flagsInHelp(t *testing.T, args ...string) []string {
 	harness.TroupeOnly(t, "the baselines are troupe's")
-	help := harness.Program(t, harness.Troupe, nil, "--help")
+	help := harness.Program(t, harness.Troupe, nil, args...)
 	var found []string
 	for section := range strings.SplitSeq(help.Stdout+help.Stderr, "\n\n") {
 		if strings.HasPrefix(section, "Not provided") {
@@ -28,5 +38,5 @@ func TestFlags_KeepNamesAndDefaults(t *testing.T) {
 			}
 		}
 	}
-	must(t, compare(t, "flags.txt", found))
+	return found
 }

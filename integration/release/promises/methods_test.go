@@ -18,6 +18,7 @@ import (
 // The daemon has no reflection service, so the test calls every method that it knows of. The request does not
 // decode, so that no call blocks or changes anything.
 func TestMethods_AreStillServed(t *testing.T) {
+	t.Parallel()
 	conn, ctx := start(t).Conn(t), harness.Context(t, patience)
 	truncated := &emptypb.Empty{}
 	truncated.ProtoReflect().SetUnknown([]byte{0xff})

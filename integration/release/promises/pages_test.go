@@ -37,21 +37,30 @@ func startInUse(t *testing.T) *harness.Server {
 }
 
 func TestJSONFields_KeepNamesAndTypes(t *testing.T) {
+	t.Parallel()
 	s := startInUse(t)
 	pages := map[string]string{"/debug/actors": s.URL, "/debug/clients": s.URL, "/debug/keyspace": s.URL,
 		"/health": s.URL, "/version": s.URL, "/members": s.PeerURL}
 	harness.Eventually(t, patience, "the released JSON fields", func() error {
-		var found []string
-		for path, port := range pages {
-			_, body := harness.Page(t, port+path+"?format=json")
-			var page json.RawMessage
-			if err := json.Unmarshal([]byte(body), &page); err != nil {
-				return fmt.Errorf("%s: %w", path, err)
-			}
-			found = append(found, fields(t, path+" ", page)...)
+		found, err := pageFields(t, pages)
+		if err != nil {
+			return err
 		}
 		return compare(t, "fields.txt", found)
 	})
+}
+
+// pageFields lists the fields of JSON pages, which are given as a map from the path to the port's URL.
+func pageFields(t *testing.T, pages map[string]string) (found []string, err error) {
+	for path, port := range pages {
+		_, body := harness.Page(t, port+path+"?format=json")
+		var page json.RawMessage
+		if err := json.Unmarshal([]byte(body), &page); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		found = append(found, fields(t, path+" ", page)...)
+	}
+	return found, nil
 }
 
 // fields lists the path and type of every leaf of a JSON value.
@@ -63,6 +72,9 @@ func fields(t *testing.T, path string, value json.RawMessage) []string {
 		var object map[string]json.RawMessage
 		must(t, json.Unmarshal(value, &object))
 		for name, field := range object {
+			if strings.Trim(name, "0123456789") == "" {
+				name = "ID" // the object is a map by member ID
+			}
 			found = append(found, fields(t, path+"."+name, field)...)
 		}
 	case '[':
@@ -88,6 +100,7 @@ var (
 )
 
 func TestMetrics_KeepNamesTypesAndLabels(t *testing.T) {
+	t.Parallel()
 	s := startInUse(t)
 	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, patience),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: pb.AlarmType_NOSPACE})
@@ -96,21 +109,26 @@ func TestMetrics_KeepNamesTypesAndLabels(t *testing.T) {
 		t.Fatal("promoted a member that does not exist")
 	}
 	harness.Eventually(t, patience, "the released metrics", func() error {
-		_, page := s.Page(t, "/metrics")
-		var found []string
-		var family string
-		for line := range strings.SplitSeq(page, "\n") {
-			if platformMetric.MatchString(line) {
-				continue
-			}
-			if nameAndType, ok := strings.CutPrefix(line, "# TYPE "); ok {
-				family = nameAndType
-				found = append(found, family)
-			}
-			for _, label := range labelName.FindAllStringSubmatch(line, -1) {
-				found = append(found, family+" {"+label[1]+"}")
-			}
-		}
-		return compare(t, "metrics.txt", found)
+		return compare(t, "metrics.txt", metrics(t, s))
 	})
+}
+
+// metrics lists the name and type of each metric, and the names of its labels.
+func metrics(t *testing.T, s *harness.Server) []string {
+	_, page := s.Page(t, "/metrics")
+	var found []string
+	var family string
+	for line := range strings.SplitSeq(page, "\n") {
+		if platformMetric.MatchString(line) {
+			continue
+		}
+		if nameAndType, ok := strings.CutPrefix(line, "# TYPE "); ok {
+			family = nameAndType
+			found = append(found, family)
+		}
+		for _, label := range labelName.FindAllStringSubmatch(line, -1) {
+			found = append(found, family+" {"+label[1]+"}")
+		}
+	}
+	return found
 }

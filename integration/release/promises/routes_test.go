@@ -3,6 +3,7 @@ package promises
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,12 +13,13 @@ import (
 // Each line of the baseline is a port, a method, a path and the status. POST and PUT send a body that does not parse,
 // so that no call blocks or changes anything.
 func TestRoutes_KeepTheirStatus(t *testing.T) {
+	t.Parallel()
 	ports := map[string]string{"metrics": "http://" + harness.FreeAddress(t), "debug": "http://" + harness.FreeAddress(t)}
 	s := start(t, "--enable-pprof", "--listen-metrics-urls="+ports["metrics"])
 	ports["client"], ports["peer"] = s.URL, s.PeerURL
 	start(t, "--enable-pprof", "--debug-listen-urls="+ports["debug"]) // a debug port takes routes off the client port
 	var found []string
-	for _, line := range baseline(t, "routes.txt") {
+	for _, line := range knownRoutes(t) {
 		var port, method, path string
 		_, err := fmt.Sscan(line, &port, &method, &path)
 		must(t, err)
@@ -38,4 +40,13 @@ func TestRoutes_KeepTheirStatus(t *testing.T) {
 		found = append(found, fmt.Sprintf("%s %s %s %d", port, method, path, response.StatusCode))
 	}
 	must(t, compare(t, "routes.txt", found))
+}
+
+// knownRoutes returns the lines of all releases, without repeats.
+func knownRoutes(t *testing.T) (lines []string) {
+	for _, release := range baselines(t, "routes.txt") {
+		lines = append(lines, release...)
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
 }
