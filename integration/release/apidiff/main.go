@@ -1,10 +1,10 @@
-// Command apidiff prints the incompatible changes between the exported APIs of two copies of a module, and fails if
-// there are any.
+// Command apidiff prints the incompatible changes from the exported API of each old copy of a module to that of the
+// new one, and fails if there are any.
 //
 // It differs from golang.org/x/exp/cmd/apidiff in one way: a type may move to another package if it leaves an alias.
 // Its fields and methods are compared all the same.
 //
-// Usage: apidiff OLD_DIR NEW_DIR
+// Usage: apidiff OLD_DIR... NEW_DIR
 package main
 
 import (
@@ -18,18 +18,29 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
+// versionRaised begins the report about the one constant whose value changes with each release.
+const versionRaised = "./cmd/node.Version: value changed from "
+
 func main() {
 	log.SetFlags(0)
 	log.SetPrefix("apidiff: ")
-	if len(os.Args) != 3 {
-		log.Fatal("usage: apidiff OLD_DIR NEW_DIR")
+	if len(os.Args) < 3 {
+		log.Fatal("usage: apidiff OLD_DIR... NEW_DIR")
 	}
-	found, err := breaks(os.Args[1], os.Args[2])
-	if err != nil {
-		log.Fatal(err)
+	last, failed := len(os.Args)-1, false
+	for _, old := range os.Args[1:last] {
+		// Each comparison loads the new copy afresh, because undoMoves changes its types.
+		found, err := breaks(old, os.Args[last])
+		if err != nil {
+			log.Fatal(err)
+		}
+		if len(found) > 0 {
+			log.Print("incompatible changes since ", old, ":\n", strings.Join(found, "\n"))
+			failed = true
+		}
 	}
-	if len(found) > 0 {
-		log.Fatal("incompatible changes:\n", strings.Join(found, "\n"))
+	if failed {
+		os.Exit(1)
 	}
 }
 
@@ -54,7 +65,7 @@ func breaks(oldDir, newDir string) ([]string, error) {
 	}
 	var found []string
 	for _, change := range apidiff.ModuleChanges(before, after).Changes {
-		if !change.Compatible {
+		if !change.Compatible && !strings.HasPrefix(change.Message, versionRaised) {
 			found = append(found, change.Message)
 		}
 	}

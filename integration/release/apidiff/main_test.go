@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -55,5 +56,20 @@ func TestBreaks_MovedTypesAreStillCompared(t *testing.T) {
 func TestBreaks_ModuleThatDoesNotCompileIsAnError(t *testing.T) {
 	if _, err := breaks(module(t, aliases, ""), module(t, declarations, "")); err == nil {
 		t.Error("got no error")
+	}
+}
+
+func TestBreaks_OnlyTheVersionMayChangeItsValue(t *testing.T) {
+	withConstants := func(value string) string {
+		dir := module(t, declarations, "")
+		source := fmt.Sprintf("package node; const Version, Other = %q, %[1]q", value)
+		if err := os.CopyFS(dir, fstest.MapFS{"cmd/node/node.go": {Data: []byte(source)}}); err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	found, err := breaks(withConstants("1"), withConstants("2"))
+	if err != nil || len(found) != 1 || !strings.Contains(found[0], "Other: value changed") {
+		t.Errorf("got %q and error %v, want only the change of Other", found, err)
 	}
 }
