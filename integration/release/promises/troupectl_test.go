@@ -98,8 +98,7 @@ func (o *jsonOutput) run(code int, command string, args ...string) json.RawMessa
 
 func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
 	t.Parallel()
-	// The database takes more than 1 % of this quota, which gives doctor a finding about a member.
-	c := startCluster(t, 1, clustertest.Options{Args: []string{"--quota-backend-bytes=1000000"}})
+	c := startCluster(t, 1, clustertest.Options{})
 	m := c.Members[0]
 	o := &jsonOutput{t: t, endpoint: m.URL}
 	o.keys(m)
@@ -109,7 +108,7 @@ func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
 	o.run(0, "status")
 	o.run(0, "keyspace")
 	o.run(0, "clients")
-	o.run(1, "doctor", "--sample=100ms", "--hash-timeout=0", "--max-quota-percent=1")
+	o.run(1, "doctor", "--sample=100ms")
 	o.run(0, "top", "--interval=500ms")
 	o.endpoint = harness.FreeAddress(t) // nobody listens there
 	o.run(1, "status", "--dial-timeout=100ms", "--command-timeout=100ms")
@@ -139,6 +138,7 @@ func (o *jsonOutput) members(c *clustertest.Cluster) {
 	for _, format := range []string{"", " --hex"} {
 		o.run(0, "member add"+format, "new", "--learner", "--peer-urls=http://"+harness.FreeAddress(o.t))
 		o.run(0, "member list"+format)
+		o.run(1, "doctor", "--sample=100ms") // a member that never started is a finding, and skips checks
 		list, err := c.Members[0].Client(o.t).MemberList(harness.Context(o.t, patience))
 		must(o.t, err)
 		for _, m := range list.Members {
