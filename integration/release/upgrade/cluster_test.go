@@ -178,7 +178,8 @@ func requireAccess(t *testing.T, m *clustertest.Member) {
 		{"bob", "bob-password", "key/absent", true, denied},
 		{"bob", "replaced-password", "key/5", false, rpctypes.ErrGRPCAuthFailed},
 	} {
-		clustertest.Retry(t, fmt.Sprintf("access %+v", c), func(ctx context.Context) error {
+		what := fmt.Sprintf("%q with password %q on %s (write: %t) at %s", c.user, c.password, c.key, c.write, m)
+		clustertest.Retry(t, what, func(ctx context.Context) error {
 			ctx, err := logIn(ctx, m, c.user, c.password)
 			if err == nil && c.write {
 				_, err = m.API.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(c.key)})
@@ -189,7 +190,7 @@ func requireAccess(t *testing.T, m *clustertest.Member) {
 			case errors.Is(err, c.want):
 				return nil
 			case err == nil, errors.Is(err, denied), errors.Is(err, rpctypes.ErrGRPCAuthFailed):
-				t.Fatalf("access %+v on %s: got %v", c, m, err)
+				t.Fatalf("%s: got %v, want %v", what, err, c.want)
 			}
 			return err // no verdict, as during an election
 		})
