@@ -107,42 +107,6 @@ func (h *history) change(r *rand.Rand, w *backendWrite, v proto.Version, alive m
 	w.batch = append(w.batch, proto.BucketWrite{Bucket: proto.BucketKey, Key: record.stored, Value: record.value})
 }
 
-// dropRecreations leaves out changes of a key that follow another one in the same revision: etcd loses a value that was
-// created so in the compacted revision, which is the one listed difference.
-func (h *history) dropRecreations() {
-	seen := map[string]bool{}
-	dropped := map[string]bool{}
-	kept := h.records[:0]
-	alive := map[string]bool{}
-	for _, record := range h.records {
-		id := fmt.Sprint(record.key, record.version.Main)
-		if seen[id] || record.tombstone && !alive[record.key] {
-			dropped[string(record.stored)] = true
-			continue
-		}
-		seen[id] = true
-		alive[record.key] = !record.tombstone
-		record.replaced = 0
-		for i := len(kept) - 1; i >= 0; i-- {
-			if kept[i].key == record.key {
-				kept[i].replaced = record.version.Main
-				break
-			}
-		}
-		kept = append(kept, record)
-	}
-	h.records = kept
-	for _, step := range h.steps {
-		batch := step.write.batch[:0]
-		for _, w := range step.write.batch {
-			if w.Bucket != proto.BucketKey || !dropped[string(w.Key)] {
-				batch = append(batch, w)
-			}
-		}
-		step.write.batch = batch
-	}
-}
-
 // at gives the step of an index; index 0 is the empty store.
 func (h *history) at(index proto.Index) historyStep {
 	if index == 0 {

@@ -1,15 +1,13 @@
+//go:build compat
+
 package storeactor
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,85 +15,35 @@ import (
 	"time"
 
 	"troupe/actors"
+	"troupe/integration/harness"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
-// peersDirectory is where the real etcd and its tools are; the tests that need them are skipped without.
-func peersDirectory(t *testing.T) string {
+// runPeer runs one of etcd's tools, which must succeed, and returns its standard output.
+func runPeer(t *testing.T, name, stdin string, args ...string) string {
 	t.Helper()
-	dir := os.Getenv("TROUPE_PEERS_DIR")
-	if dir == "" {
-		t.Skip("TROUPE_PEERS_DIR is not set")
+	out := harness.Run(t, harness.Command{Program: harness.Peer(t, name), Args: args, Stdin: stdin})
+	if out.Code != 0 {
+		t.Fatalf("%s %q: exit code %d: %s%s", name, args, out.Code, out.Stdout, out.Stderr)
 	}
-	return dir
+	return out.Stdout
 }
 
-// realEtcd is one etcd process on free ports.
+// realEtcd is one etcd process.
 type realEtcd struct {
-	t        *testing.T
-	bin      string
-	data     string
-	endpoint string
-	process  *exec.Cmd
+	*harness.Server
+	t *testing.T
 }
 
-func freeURL(t *testing.T) string {
+func startEtcd(t *testing.T) *realEtcd {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
-}
-
-func startEtcd(t *testing.T, bin string) *realEtcd {
-	t.Helper()
-	e := &realEtcd{t: t, bin: bin, data: filepath.Join(t.TempDir(), "etcd"), endpoint: freeURL(t)}
-	peer := freeURL(t)
-	e.process = exec.Command(filepath.Join(bin, "etcd"), "--data-dir", e.data, "--log-level", "error",
-		"--listen-client-urls", e.endpoint, "--advertise-client-urls", e.endpoint,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
-	if err := e.process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(e.kill)
-	deadline := time.Now().Add(20 * time.Second)
-	for {
-		if _, err := e.try("", "endpoint", "health"); err == nil {
-			return e
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("etcd does not become healthy")
-		}
-	}
-}
-
-func (e *realEtcd) kill() {
-	_ = e.process.Process.Kill()
-	_, _ = e.process.Process.Wait()
-}
-
-func (e *realEtcd) try(stdin string, args ...string) (string, error) {
-	c := exec.Command(filepath.Join(e.bin, "etcdctl"), append([]string{"--endpoints", e.endpoint}, args...)...)
-	c.Stdin = strings.NewReader(stdin)
-	var stderr bytes.Buffer
-	c.Stderr = &stderr
-	out, err := c.Output()
-	if err != nil {
-		err = fmt.Errorf("etcdctl %q: %w: %s", args, err, stderr.Bytes())
-	}
-	return string(out), err
+	return &realEtcd{Server: harness.Start(t, harness.Options{Kind: harness.Etcd}), t: t}
 }
 
 func (e *realEtcd) ctl(stdin string, args ...string) string {
 	e.t.Helper()
-	out, err := e.try(stdin, args...)
-	if err != nil {
-		e.t.Fatal(err)
-	}
-	return out
+	return runPeer(e.t, "etcdctl", stdin, append([]string{"--endpoints", e.URL, "--command-timeout", "1m"}, args...)...)
 }
 
 func (e *realEtcd) hash(rev proto.Revision) HashResult {
@@ -168,21 +116,20 @@ func (e *realEtcd) work(seed uint64, n int) proto.Revision {
 // TestPeers_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes kills a working etcd, restores its file and compares HashKV at
 // every revision that is left: ours, the live etcd's, and etcdutl's over the file.
 func TestPeers_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes(t *testing.T) {
-	bin := peersDirectory(t)
 	for seed := range uint64(3) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareWithEtcd(t, bin, seed) })
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareWithEtcd(t, seed) })
 	}
 }
 
-func compareWithEtcd(t *testing.T, bin string, seed uint64) {
-	e := startEtcd(t, bin)
+func compareWithEtcd(t *testing.T, seed uint64) {
+	e := startEtcd(t)
 	compacted := e.work(seed, 40)
 	live := map[proto.Revision]HashResult{}
-	for rev := compacted + 1; rev <= e.hash(0).Revision; rev++ {
+	for rev := e.hash(0).Revision; rev > compacted; rev-- {
 		live[rev] = e.hash(rev)
 	}
-	e.kill()
-	path := filepath.Join(e.data, "member", "snap", "db")
+	e.Kill(t)
+	path := filepath.Join(e.Dir, "member", "snap", "db")
 	file, err := OpenBoltFile(path, BoltOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -196,10 +143,13 @@ func compareWithEtcd(t *testing.T, bin string, seed uint64) {
 		t.Fatalf("restored %+v", r)
 	}
 	if m := r.Membership; len(m.Members) != 1 || m.Members[0].Name != "default" || m.ClusterVersion != "3.7.0" ||
-		m.Members[0].ClientURLs[0] != e.endpoint {
+		m.Members[0].ClientURLs[0] != e.URL {
 		t.Fatalf("restored membership %+v", m)
 	}
 	state := &State{Revision: r.Keys.revision, Compacted: r.Finished, tree: r.Keys.tree}
+	if len(live) == 0 || state.Revision != compacted+proto.Revision(len(live)) {
+		t.Fatalf("restored revision %d; etcd had %d revisions after %d", state.Revision, len(live), compacted)
+	}
 	t.Logf("index %d, revision %d, compacted %d, %d leases, %d hashes",
 		r.Index, state.Revision, compacted, len(r.Leases), len(live))
 	ours := map[proto.Revision]uint32{}
@@ -216,37 +166,23 @@ func compareWithEtcd(t *testing.T, bin string, seed uint64) {
 	if err := file.Close(); err != nil {
 		t.Fatal(err)
 	}
-	compareWithEtcdutl(t, bin, path, ours)
+	compareWithEtcdutl(t, path, ours)
 }
 
 // compareWithEtcdutl compares hashes with etcdutl's over the same file.
-func compareWithEtcdutl(t *testing.T, bin, path string, ours map[proto.Revision]uint32) {
+func compareWithEtcdutl(t *testing.T, path string, ours map[proto.Revision]uint32) {
 	t.Helper()
 	for rev, want := range ours {
 		if rev <= 0 {
 			continue
 		}
-		out, err := exec.Command(filepath.Join(bin, "etcdutl"), "hashkv", path, "--rev", fmt.Sprint(rev)).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		fields := strings.Split(strings.TrimSpace(string(out)), ", ")
-		if got, _ := strconv.ParseUint(fields[0], 10, 32); uint32(got) != want {
+		out := runPeer(t, "etcdutl", "", "hashkv", path, "--rev", fmt.Sprint(rev))
+		fields := strings.Split(strings.TrimSpace(out), ", ")
+		if got, err := strconv.ParseUint(fields[0], 10, 32); err != nil || uint32(got) != want {
 			t.Errorf("revision %d: ours %d, etcdutl says %s", rev, want, out)
 		}
 	}
 }
-
-// realStore lets a backend work on a real file with goroutines: a log that confirms everything, a store that gives the
-// handles back.
-type realStore struct {
-	compacted chan proto.Revision
-}
-
-func (realStore) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
-func (realStore) diskFull()                                     {}
-func (realStore) checkpointed(c *checkpointed)                  { c.view.Release() }
-func (s realStore) compactedPhysically(c *compactedPhysically)  { s.compacted <- c.revision }
 
 // writeHistory brings a history through a backend into the file, with all its compactions done.
 func writeHistory(t *testing.T, file File, h *history) {
@@ -302,7 +238,6 @@ func writeHistory(t *testing.T, file File, h *history) {
 // TestPeers_EtcdsToolsReadWhatWeWrite writes histories through a backend and lets etcdutl and etcd-dump-db read the
 // file.
 func TestPeers_EtcdsToolsReadWhatWeWrite(t *testing.T) {
-	bin := peersDirectory(t)
 	for _, c := range []struct{ seed, entries int }{
 		{0, 80}, {1, 80}, {2, 80},
 		{149, 10}, {394, 10}, {1131, 10}, // a hash for which no key has a version to keep
@@ -331,20 +266,14 @@ func TestPeers_EtcdsToolsReadWhatWeWrite(t *testing.T) {
 		for rev := max(last.compacted, 1); rev <= last.revision; rev++ {
 			ours[rev] = h.wantHash(r.Index, rev)
 		}
-		compareWithEtcdutl(t, bin, path, ours)
-		checkDump(t, bin, path, r)
+		compareWithEtcdutl(t, path, ours)
+		checkDump(t, path, r)
 	}
 }
 
-func checkDump(t *testing.T, bin, path string, r *Restored) {
+func checkDump(t *testing.T, path string, r *Restored) {
 	t.Helper()
-	dump := func(args ...string) string {
-		out, err := exec.Command(filepath.Join(bin, "etcd-dump-db"), args...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("etcd-dump-db %q: %v: %s", args, err, out)
-		}
-		return string(out)
-	}
+	dump := func(args ...string) string { return runPeer(t, "etcd-dump-db", "", args...) }
 	names := strings.Fields(dump("list-bucket", path))
 	if len(names) != len(dbfile.Buckets) {
 		t.Errorf("etcd-dump-db lists the buckets %q", names)
@@ -357,5 +286,55 @@ func checkDump(t *testing.T, bin, path string, r *Restored) {
 		if !strings.Contains(meta, want) {
 			t.Errorf("etcd-dump-db shows\n%swithout %s", meta, want)
 		}
+	}
+}
+
+// dropRecreations leaves out changes of a key that follow another one in the same revision: etcd loses a value that was
+// created so in the compacted revision, which is the one listed difference.
+func (h *history) dropRecreations() {
+	seen := map[string]bool{}
+	dropped := map[string]bool{}
+	kept := h.records[:0]
+	alive := map[string]bool{}
+	for _, record := range h.records {
+		id := fmt.Sprint(record.key, record.version.Main)
+		if seen[id] || record.tombstone && !alive[record.key] {
+			dropped[string(record.stored)] = true
+			continue
+		}
+		seen[id] = true
+		alive[record.key] = !record.tombstone
+		record.replaced = 0
+		for i := len(kept) - 1; i >= 0; i-- {
+			if kept[i].key == record.key {
+				kept[i].replaced = record.version.Main
+				break
+			}
+		}
+		kept = append(kept, record)
+	}
+	h.records = kept
+	for _, step := range h.steps {
+		batch := step.write.batch[:0]
+		for _, w := range step.write.batch {
+			if w.Bucket != proto.BucketKey || !dropped[string(w.Key)] {
+				batch = append(batch, w)
+			}
+		}
+		step.write.batch = batch
+	}
+}
+
+func TestPeers_ASnapshotOfEtcdIsInstalled(t *testing.T) {
+	e, s := startEtcd(t), newBoltStore(t, Config{})
+	e.work(1, 20)
+	path := s.path + ".received"
+	e.ctl("", "snapshot", "save", path)
+	info, err := InspectSnapshot(path)
+	noError(t, err)
+	s.install(&proto.Install{Index: info.Index, Term: info.Term, Path: path, Membership: info.Membership})
+	got, err := s.HashKV(s.ctx, 0)
+	if want := e.hash(0); err != nil || got != want || len(info.Membership.Members) != 1 {
+		t.Errorf("hash %+v (%v), etcd's %+v; members %v", got, err, want, info.Membership.Members)
 	}
 }

@@ -126,17 +126,3 @@ func TestInspectSnapshot_SurvivesDamagedPages(t *testing.T) {
 		t.Errorf("only %d of %d damaged files were refused", refused, rounds)
 	}
 }
-
-func TestPeers_ASnapshotOfEtcdIsInstalled(t *testing.T) {
-	e, s := startEtcd(t, peersDirectory(t)), newBoltStore(t, Config{})
-	e.work(1, 20)
-	path := s.path + ".received"
-	e.ctl("", "snapshot", "save", path)
-	info, err := InspectSnapshot(path)
-	noError(t, err)
-	s.install(&proto.Install{Index: info.Index, Term: info.Term, Path: path, Membership: info.Membership})
-	got, err := s.HashKV(s.ctx, 0)
-	if want := e.hash(0); err != nil || got != want || len(info.Membership.Members) != 1 {
-		t.Errorf("hash %+v (%v), etcd's %+v; members %v", got, err, want, info.Membership.Members)
-	}
-}

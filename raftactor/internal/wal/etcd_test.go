@@ -1,11 +1,10 @@
+//go:build compat
+
 package wal
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -17,23 +16,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/integration/harness"
 	"troupe/proto"
 	"troupe/raftactor/disk"
 )
-
-// peer returns the path of one of etcd's programs, which the integration tests build once.
-func peer(t *testing.T, name string) string {
-	t.Helper()
-	dir := os.Getenv("TROUPE_PEERS_DIR")
-	if dir == "" {
-		t.Skipf("TROUPE_PEERS_DIR is not set: it names the directory with %s", name)
-	}
-	program := filepath.Join(dir, name)
-	if _, err := os.Stat(program); err != nil {
-		t.Skipf("%s is not there: %v", name, err)
-	}
-	return program
-}
 
 // putEntry is an entry as a member proposes it.
 func putEntry(t *testing.T, term, index uint64, key string, value []byte) *raftpb.Entry {
@@ -50,7 +36,7 @@ func putEntry(t *testing.T, term, index uint64, key string, value []byte) *raftp
 
 // etcd-dump-logs reads a data directory that we wrote: several segments, a snapshot record and its file, a cut tail.
 func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
-	program := peer(t, "etcd-dump-logs")
+	program := harness.Peer(t, "etcd-dump-logs")
 	dir := t.TempDir()
 	member := filepath.Join(dir, "member")
 	d, snaps := disk.OS(), filepath.Join(member, "snap")
@@ -93,7 +79,8 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 	if names, _ := filepath.Glob(filepath.Join(member, "wal", "*.wal")); len(names) != 2 {
 		t.Fatalf("%d segments, want 2", len(names))
 	}
-	out, err := exec.Command(program, dir).CombinedOutput()
+	ctx := harness.Context(t, time.Minute)
+	out, err := exec.CommandContext(ctx, program, dir).CombinedOutput()
 	if err != nil {
 		t.Fatalf("etcd-dump-logs: %v\n%s", err, last(out))
 	}
@@ -106,7 +93,7 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 			t.Errorf("the output has no %q\n%s", want, text[:min(len(text), 600)])
 		}
 	}
-	out, err = exec.Command(program, "--start-index=62", dir).CombinedOutput()
+	out, err = exec.CommandContext(ctx, program, "--start-index=62", dir).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "key-63\"") {
 		t.Errorf("from the first segment on: %v\n%s", err, last(out))
 	}
@@ -116,33 +103,19 @@ func last(out []byte) string { return string(out[max(0, len(out)-2000):]) }
 
 // Open reads what a real etcd left behind when it was killed: every acknowledged put is there.
 func TestLog_ReadsTheLogOfAKilledEtcd(t *testing.T) {
-	server, client := peer(t, "etcd"), peer(t, "etcdctl")
-	for _, signal := range []os.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		t.Run(signal.String(), func(t *testing.T) {
-			dir := t.TempDir()
-			urls := []string{freeURL(t), freeURL(t)}
-			cmd := exec.Command(server, "--data-dir", dir, "--listen-client-urls", urls[0], "--advertise-client-urls", urls[0],
-				"--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1],
-				"--initial-cluster", "default="+urls[1], "--log-level", "error", "--snapshot-count", "10")
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = cmd.Process.Kill() }()
+			server := harness.Start(t, harness.Options{Kind: harness.Etcd, Args: []string{"--snapshot-count", "10"}})
 			const puts = 25
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
+			client, ctx := server.Client(t), harness.Context(t, time.Minute)
 			for i := range puts {
-				put := exec.CommandContext(ctx, client, "--endpoints", urls[0], "--dial-timeout", "30s", "--command-timeout", "30s",
-					"put", fmt.Sprintf("key-%d", i), strings.Repeat("v", 400))
-				if out, err := put.CombinedOutput(); err != nil {
-					t.Fatalf("put: %v\n%s", err, out)
+				if _, err := client.Put(ctx, fmt.Sprintf("key-%d", i), strings.Repeat("v", 400)); err != nil {
+					t.Fatal(err)
 				}
 			}
-			if err := cmd.Process.Signal(signal); err != nil {
-				t.Fatal(err)
-			}
-			_ = cmd.Wait()
-			checkEtcdLog(t, filepath.Join(dir, "member"), puts)
+			server.Signal(signal)
+			server.ExitCode(t)
+			checkEtcdLog(t, filepath.Join(server.Dir, "member"), puts)
 		})
 	}
 }
@@ -178,14 +151,4 @@ func checkEtcdLog(t *testing.T, member string, puts int) {
 	if err := errors.Join(log.Append(nil, ours), log.Sync()); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func freeURL(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
 }
