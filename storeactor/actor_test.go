@@ -248,7 +248,7 @@ func TestStore_StopAnswersEverybody(t *testing.T) {
 	for range sent {
 		s.apply(s.batch(&answered, putOf("a", 4<<20)))
 	}
-	if err := s.client.Stop(context.Background()); err != nil {
+	if err := s.client.Stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if answered != sent {
@@ -257,13 +257,13 @@ func TestStore_StopAnswersEverybody(t *testing.T) {
 	if err := s.client.Apply(s.batch(&answered, putOf("a", 1))); !errors.Is(err, actors.ErrStopped) {
 		t.Fatalf("after the end: %v", err)
 	}
-	if err := s.client.WaitApplied(context.Background(), 1000); !errors.Is(err, ErrStopped) {
+	if err := s.client.WaitApplied(testContext(t), 1000); !errors.Is(err, ErrStopped) {
 		t.Fatalf("waiting after the end: %v", err)
 	}
-	if err := s.client.WaitApplied(context.Background(), 1); err != nil {
+	if err := s.client.WaitApplied(testContext(t), 1); err != nil {
 		t.Fatalf("waiting for what is applied: %v", err)
 	}
-	if _, err := s.client.HashKV(context.Background(), 0); !errors.Is(err, actors.ErrStopped) {
+	if _, err := s.client.HashKV(testContext(t), 0); !errors.Is(err, actors.ErrStopped) {
 		t.Fatalf("hash after the end: %v", err)
 	}
 }
@@ -340,7 +340,7 @@ func TestWaitApplied_WakesAtThePublish(t *testing.T) {
 	s := newStage(t)
 	answered := 0
 	done := make(chan error, 2)
-	go func() { done <- s.client.WaitApplied(context.Background(), 2) }()
+	go func() { done <- s.client.WaitApplied(testContext(t), 2) }()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	why := errors.New("given up")
 	go func() { done <- s.client.WaitApplied(ctx, 99) }()
@@ -356,11 +356,11 @@ func TestWaitApplied_WakesAtThePublish(t *testing.T) {
 	}
 	s.apply(s.batch(&answered, putOf("a", 1)))
 	s.run()
-	if err := <-done; err != nil {
+	if err := receive(t, done); err != nil {
 		t.Fatal(err)
 	}
 	cancel(why)
-	if err := <-done; !errors.Is(err, why) {
+	if err := receive(t, done); !errors.Is(err, why) {
 		t.Fatal(err)
 	}
 	if n := s.client.out.waiters.waiting.Load(); n != 0 || len(s.client.out.waiters.queue) != 0 {

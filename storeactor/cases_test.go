@@ -131,7 +131,8 @@ func TestTxn_WithoutWaiterChangesTheSame(t *testing.T) {
 	a, b := newRig(t), newRig(t)
 	for _, r := range []*rig{a, b} {
 		r.put("b", "1")
-		_, _ = r.run(request, r == a)
+		_, err := r.run(request, r == a)
+		noError(t, err)
 		r.checkpoint()
 	}
 	if a.m.revision != b.m.revision || !slices.Equal(a.stored(), b.stored()) {

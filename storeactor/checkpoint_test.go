@@ -1,7 +1,6 @@
 package storeactor
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -144,7 +143,7 @@ func emptyHash(reply actors.Reply[HashResult]) *hashRequest {
 	return &hashRequest{state: &State{Revision: 1, Compacted: -1, tree: newKeyTree()}, reply: reply}
 }
 
-func receive[T any](t *testing.T, from chan T) T {
+func receive[T any](t *testing.T, from <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-from:
@@ -185,7 +184,7 @@ func TestBackend_StopReportsWhatTheLogRefused(t *testing.T) {
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
 	handle.write(&backendWrite{index: 1, term: 1, batch: make([]proto.BucketWrite, 0)})
 	stopped := make(chan error, 1)
-	go func() { stopped <- handle.stop(context.Background()) }()
+	go func() { stopped <- handle.stop(testContext(t)) }()
 	refused := errors.New("the log is closed")
 	receive(t, log.questions)(refused)
 	if err := receive(t, stopped); !errors.Is(err, refused) {
@@ -216,17 +215,17 @@ func TestBackend_HashQueueIsBounded(t *testing.T) {
 		replies = append(replies, reply)
 	}
 	for i := hashesWaitingMax; i < len(replies); i++ {
-		if _, err := replies[i].Wait(t.Context()); !errors.Is(err, ErrHashesWaiting) {
+		if _, err := replies[i].Wait(testContext(t)); !errors.Is(err, ErrHashesWaiting) {
 			t.Fatalf("request %d: %v", i, err)
 		}
 	}
 	receive(t, log.questions)(nil)
 	for i := range hashesWaitingMax {
-		if _, err := replies[i].Wait(t.Context()); err != nil {
+		if _, err := replies[i].Wait(testContext(t)); err != nil {
 			t.Fatalf("request %d: %v", i, err)
 		}
 	}
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -254,7 +253,7 @@ func TestBackend_HandleHeldTooLongIsCutOff(t *testing.T) {
 	for _, v := range []FileView{first, second, third} {
 		v.Release()
 	}
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -301,7 +300,7 @@ func TestBackend_FullMailboxIsABrokenInvariant(t *testing.T) {
 	}()
 	close(goOn)
 	receive(t, log.questions)(nil)
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -360,7 +359,7 @@ func TestBackend_LargeValuesAreCommittedBeforeTheInterval(t *testing.T) {
 			question(nil)
 		}
 	}()
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	close(log.questions)

@@ -2,7 +2,6 @@ package storeactor
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -29,11 +28,11 @@ func compactAfter(t *testing.T, c *Client, puts ...*pb.InternalRaftRequest) {
 	if err := c.Apply(b); err != nil {
 		t.Fatal(err)
 	}
-	result, err := answer.Wait(t.Context())
+	result, err := answer.Wait(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-result.Done
+	receive(t, result.Done)
 }
 
 // TestCompaction_LogLineHasTheFieldsThatAreWaitedFor: scripts wait for `finished scheduled compaction` and read etcd's
@@ -53,7 +52,7 @@ func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	compactAfter(t, c, putOf("a", 1), putOf("a", 1))
-	if err := c.Stop(context.Background()); err != nil { // after it nobody writes to the buffer
+	if err := c.Stop(testContext(t)); err != nil { // after it nobody writes to the buffer
 		t.Fatal(err)
 	}
 	for line := range bytes.Lines(out.Bytes()) {
@@ -89,7 +88,7 @@ func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = c.Stop(context.Background()) }()
+	defer func() { _ = c.Stop(testContext(t)) }()
 	const values, valueBytes = 40, 64 << 10
 	put := &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a"), Value: make([]byte, valueBytes)}}
 	compactAfter(t, c, slices.Repeat([]*pb.InternalRaftRequest{put}, values)...)

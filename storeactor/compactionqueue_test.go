@@ -1,7 +1,6 @@
 package storeactor
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -49,20 +48,16 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, answer := range answers {
-		result, err := answer.Wait(t.Context())
+		result, err := answer.Wait(testContext(t))
 		if err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-result.Done:
-		case <-t.Context().Done():
-			t.Fatal("a compaction is never done")
-		}
+		receive(t, result.Done)
 	}
 	if compacted := c.State().Compacted; compacted != puts {
 		t.Errorf("compacted through %d, want %d", compacted, puts)
 	}
-	if err := c.Stop(context.Background()); err != nil { // after it nobody writes to the text
+	if err := c.Stop(testContext(t)); err != nil { // after it nobody writes to the text
 		t.Fatal(err)
 	}
 	if n := strings.Count(out.String(), `"finished scheduled compaction"`); n != compactionsQueuedMax {

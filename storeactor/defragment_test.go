@@ -1,7 +1,6 @@
 package storeactor
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -311,7 +310,7 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 	for range defragmentationsWaitingMax - 1 {
 		waiting = append(waiting, ask())
 	}
-	if _, err := ask().Wait(t.Context()); !errors.Is(err, ErrDefragmentationsWaiting) {
+	if _, err := ask().Wait(testContext(t)); !errors.Is(err, ErrDefragmentationsWaiting) {
 		t.Fatalf("one more than the bound: %v", err)
 	}
 	finish := func(round func()) {
@@ -320,7 +319,7 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 		receive(t, log.views).Release()
 	}
 	finish(begun)
-	if _, err := first.Wait(t.Context()); err != nil {
+	if _, err := first.Wait(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	next := receive(t, jobs)
@@ -329,11 +328,11 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 	}
 	finish(next)
 	for _, reply := range waiting {
-		if _, err := reply.Wait(t.Context()); err != nil {
+		if _, err := reply.Wait(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if len(jobs) > 0 {
@@ -389,14 +388,14 @@ func TestBackend_DefragmentationThatFailsLeavesNothing(t *testing.T) {
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
 	m := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(m)
-	if _, err := m.reply.Wait(t.Context()); !errors.Is(err, broken) || !strings.Contains(err.Error(), "as it was") {
+	if _, err := m.reply.Wait(testContext(t)); !errors.Is(err, broken) || !strings.Contains(err.Error(), "as it was") {
 		t.Fatalf("answer: %v", err)
 	}
 	if beside := filesBeside(t, path); len(beside) > 0 {
 		t.Errorf("left beside the file: %v", beside)
 	}
 	commitEmpty(t, handle, log, 1).Release()
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -423,7 +422,7 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 	handle.defragment(m)
 	receive(t, resting)
 	stopped := make(chan error, 1)
-	go func() { stopped <- handle.stop(context.Background()) }()
+	go func() { stopped <- handle.stop(testContext(t)) }()
 	var late []actors.Reply[struct{}]
 	waitUntil(t, "the backend turns callers away", func() bool {
 		m := &defragmentFile{reply: actors.NewReply[struct{}]()}
@@ -438,7 +437,7 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 	if err := receive(t, stopped); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.reply.Wait(t.Context()); !errors.Is(err, actors.ErrStopped) {
+	if _, err := m.reply.Wait(testContext(t)); !errors.Is(err, actors.ErrStopped) {
 		t.Errorf("the caller got %v", err)
 	}
 	if beside := filesBeside(t, path); len(beside) > 0 {
@@ -459,13 +458,13 @@ func TestBackend_SnapshotsAreBoundedAndGivenBack(t *testing.T) {
 	}
 	var open []*Snapshot
 	for range SnapshotsOpenMax {
-		s, err := ask().reply.Wait(t.Context())
+		s, err := ask().reply.Wait(testContext(t))
 		if err != nil {
 			t.Fatal(err)
 		}
 		open = append(open, s)
 	}
-	if _, err := ask().reply.Wait(t.Context()); !errors.Is(err, ErrSnapshotsOpen) {
+	if _, err := ask().reply.Wait(testContext(t)); !errors.Is(err, ErrSnapshotsOpen) {
 		t.Fatalf("one more than the bound: %v", err)
 	}
 	commitEmpty(t, handle, log, 1).Release() // an open snapshot holds nothing but disk
@@ -485,15 +484,15 @@ func TestBackend_SnapshotsAreBoundedAndGivenBack(t *testing.T) {
 		gone := &snapshotFile{reply: actors.NewReply[*Snapshot]()}
 		gone.abandon()
 		handle.snapshot(gone)
-		if _, err := gone.reply.Wait(t.Context()); !errors.Is(err, errSnapshotAbandoned) {
+		if _, err := gone.reply.Wait(testContext(t)); !errors.Is(err, errSnapshotAbandoned) {
 			t.Fatalf("a caller that has gone got %v", err)
 		}
 	}
-	s, err := ask().reply.Wait(t.Context())
+	s, err := ask().reply.Wait(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.Close(), handle.stop(t.Context())); err != nil {
+	if err := errors.Join(s.Close(), handle.stop(testContext(t))); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -70,12 +70,12 @@ func TestBackend_FullDiskIsWaitedFor(t *testing.T) {
 	}
 	reply := actors.NewReply[HashResult]()
 	handle.hash(emptyHash(reply))
-	if _, err := reply.Wait(t.Context()); !errors.Is(err, ErrDiskFull) {
+	if _, err := reply.Wait(testContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a hash while the disk is full: %v", err)
 	}
 	snapshot := &snapshotFile{reply: actors.NewReply[*Snapshot]()}
 	handle.snapshot(snapshot)
-	if _, err := snapshot.reply.Wait(t.Context()); !errors.Is(err, ErrDiskFull) {
+	if _, err := snapshot.reply.Wait(testContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a snapshot while the disk is full: %v", err)
 	}
 	if s := handle.status(); !s.Full() || s.Crowded() || s.Backlog != 100 {
@@ -104,7 +104,7 @@ func TestBackend_FullDiskIsWaitedFor(t *testing.T) {
 	}
 	receive(t, log.questions)(nil)
 	receive(t, log.views).Release()
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	view, err := disk.View()
@@ -135,7 +135,7 @@ func TestBackend_StopDoesNotWaitForAFullDisk(t *testing.T) {
 	handle.write(testWrite(1, 0, 100))
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
 	receive(t, log.questions)(nil)
-	if err := handle.stop(t.Context()); !errors.Is(err, ErrDiskFull) {
+	if err := handle.stop(testContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("stop: %v", err)
 	}
 }
@@ -162,7 +162,7 @@ func TestBackend_FullDiskTakesNoHandleAway(t *testing.T) {
 	fresh.Release()
 	copied := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(copied)
-	if _, err := copied.reply.Wait(t.Context()); !errors.Is(err, ErrDiskFull) {
+	if _, err := copied.reply.Wait(testContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a copy that does not fit: %v", err)
 	}
 	disk.full.Store(false)
@@ -170,7 +170,7 @@ func TestBackend_FullDiskTakesNoHandleAway(t *testing.T) {
 		clock.Advance(diskFullRetryMax)
 		return !handle.status().Full()
 	})
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	for len(log.views) > 0 {
@@ -189,20 +189,20 @@ func TestBackend_DefragmentationMakesTheSpaceItself(t *testing.T) {
 	waitUntil(t, "the disk is full", func() bool { return handle.status().Full() })
 	failed := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(failed)
-	if _, err := failed.reply.Wait(t.Context()); err != nil && !errors.Is(err, ErrDiskFull) {
+	if _, err := failed.reply.Wait(testContext(t)); err != nil && !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("a copy that does not fit: %v", err)
 	}
 	disk.full.Store(false)
 	made := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(made)
-	if _, err := made.reply.Wait(t.Context()); err != nil {
+	if _, err := made.reply.Wait(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	waitUntil(t, "there is space", func() bool { return !handle.status().Full() })
 	for range 2 { // that of the new file, and that of the commit that waited
 		receive(t, log.views).Release()
 	}
-	if err := handle.stop(t.Context()); err != nil {
+	if err := handle.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -192,7 +192,7 @@ func TestKeyspace_EndsWithItsCaller(t *testing.T) {
 	if _, err := s.client.Keyspace(ctx, KeyspaceQuery{Depth: 2, Top: 5}); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the caller left: %v", err)
 	}
-	report, err := s.client.Keyspace(context.Background(), KeyspaceQuery{})
+	report, err := s.client.Keyspace(testContext(t), KeyspaceQuery{})
 	if err != nil || report.Total.Keys != 2*keyspacePieceVersions || report.Through != s.client.State().Revision {
 		t.Errorf("%+v, %v", report.Total, err)
 	}

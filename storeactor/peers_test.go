@@ -3,18 +3,14 @@
 package storeactor
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"troupe/actors"
 	"troupe/integration/harness"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
@@ -181,57 +177,6 @@ func compareWithEtcdutl(t *testing.T, path string, ours map[proto.Revision]uint3
 		if got, err := strconv.ParseUint(fields[0], 10, 32); err != nil || uint32(got) != want {
 			t.Errorf("revision %d: ours %d, etcdutl says %s", rev, want, out)
 		}
-	}
-}
-
-// writeHistory brings a history through a backend into the file, with all its compactions done.
-func writeHistory(t *testing.T, file File, h *history) {
-	t.Helper()
-	store := realStore{compacted: make(chan proto.Revision, len(h.steps))}
-	sys := actors.NewSystem(actors.Config{Name: "test"})
-	handle, err := spawnBackend(sys, backendConfig{
-		File: file, Log: store, Store: store, Revision: 1, CompactionBatch: 3, CompactionPending: 1,
-		CompactionPause: time.Microsecond,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	compactions := 0
-	var hashes []actors.Reply[HashResult]
-	for i := range h.steps {
-		h.steps[i].write.membership = &proto.Membership{ClusterVersion: "3.7.0"}
-		handle.write(h.steps[i].write)
-		if h.steps[i].compact {
-			handle.compact(&compactFile{revision: h.steps[i].compacted, keep: h.keep(h.steps[i].compacted)})
-			compactions++
-		}
-		if i%5 == 0 {
-			reply := actors.NewReply[HashResult]()
-			handle.hash(&hashRequest{state: h.state(proto.Index(i + 1)), reply: reply})
-			hashes = append(hashes, reply)
-		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for range compactions {
-		select {
-		case <-store.compacted:
-		case <-ctx.Done():
-			t.Fatal("a compaction does not end")
-		}
-	}
-	for i, reply := range hashes {
-		got, err := reply.Wait(ctx)
-		index := proto.Index(5*i + 1)
-		if errors.Is(err, ErrHashesWaiting) {
-			continue
-		}
-		if want := h.wantHash(index, h.at(index).revision); err != nil || got.Hash != want {
-			t.Errorf("hash at index %d is %d (%v), want %d", index, got.Hash, err, want)
-		}
-	}
-	if err := handle.stop(ctx); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -59,7 +59,7 @@ func TestStreamSnapshot_AStalledReaderLosesItsTransaction(t *testing.T) {
 			log, handle := startStill(t, clock, file, func(reason any) { t.Error(reason) })
 			m := &snapshotFile{streamed: true, reply: actors.NewReply[*Snapshot]()}
 			handle.snapshot(m)
-			s, err := m.reply.Wait(t.Context())
+			s, err := m.reply.Wait(testContext(t))
 			noError(t, err)
 			opened <- s
 			commitEmpty(t, handle, log, 1).Release()
@@ -76,7 +76,7 @@ func TestStreamSnapshot_AStalledReaderLosesItsTransaction(t *testing.T) {
 			if c.want == nil && dumpFile(t, openCopy(t, s)) != want {
 				t.Error("the copy has other records")
 			}
-			noError(t, errors.Join(s.Close(), handle.stop(t.Context())))
+			noError(t, errors.Join(s.Close(), handle.stop(testContext(t))))
 		})
 	}
 }

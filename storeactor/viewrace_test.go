@@ -69,18 +69,20 @@ func raceViews(t *testing.T, file File) {
 			request = compactAt(c.State().Revision)
 		}
 		b := &proto.Batch{Commands: []proto.Command{{Index: proto.Index(i), Term: 1, Request: request}}, Bytes: 4000}
-		for c.Apply(b) != nil {
-			t.Error("a batch was refused")
+		if err := c.Apply(b); err != nil {
+			t.Errorf("batch %d was refused: %v", i, err)
+			break
 		}
 		if i%20 == 0 {
-			if err := c.WaitApplied(context.Background(), proto.Index(i)); err != nil {
+			if err := c.WaitApplied(testContext(t), proto.Index(i)); err != nil {
 				t.Error(err)
+				break
 			}
 		}
 	}
 	stop.Store(true)
 	readers.Wait()
-	if err := c.Stop(context.Background()); err != nil {
+	if err := c.Stop(testContext(t)); err != nil {
 		t.Error(err)
 	}
 	if n := file.OpenViews(); n > 1 {
@@ -218,7 +220,7 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 	if answered != 2 {
 		t.Fatal("the store did not get past the handle that was cut off")
 	}
-	if result, err := s.client.Range(context.Background(), q); err != nil || result.Body.Len() == 0 {
+	if result, err := s.client.Range(testContext(t), q); err != nil || result.Body.Len() == 0 {
 		t.Fatal(result, err)
 	}
 }

@@ -18,9 +18,10 @@ func TestWaiters_EachIsWokenByItsIndexAndNoEarlier(t *testing.T) {
 	const count, last = 2000, 100
 	random := rand.New(rand.NewPCG(1, 1))
 	var group sync.WaitGroup
+	deadline := testContext(t)
 	for i := range count {
 		index := proto.Index(1 + random.IntN(last))
-		ctx, giveUp := context.WithCancel(context.Background())
+		ctx, giveUp := context.WithCancel(deadline)
 		if i%5 == 0 {
 			giveUp()
 		}
@@ -47,10 +48,12 @@ func TestWaiters_APublishLooksOnlyAtThoseItWakes(t *testing.T) {
 	var w waiters
 	var group sync.WaitGroup
 	never := func() bool { return false }
+	ctx := testContext(t)
 	for _, index := range []proto.Index{70, 10, 90, 30, 50} {
-		group.Go(func() { _ = w.wait(context.Background(), index, never) })
+		group.Go(func() { _ = w.wait(ctx, index, never) })
 	}
 	for queued := 0; queued < 5; {
+		noError(t, ctx.Err())
 		w.mu.Lock()
 		queued = len(w.queue)
 		w.mu.Unlock()
@@ -63,7 +66,8 @@ func TestWaiters_APublishLooksOnlyAtThoseItWakes(t *testing.T) {
 	w.mu.Unlock()
 	w.stop()
 	group.Wait()
-	if err := w.wait(context.Background(), 1, never); !errors.Is(err, ErrStopped) {
+	noError(t, ctx.Err()) // the stop has woken them, not the deadline
+	if err := w.wait(ctx, 1, never); !errors.Is(err, ErrStopped) {
 		t.Errorf("after the stop: %v", err)
 	}
 }

@@ -62,14 +62,26 @@ func TestReclaim_LeavesWhatOthersHold(t *testing.T) {
 	}
 }
 
+// skipWithoutReclaim asks the kernel itself, so that a fault in the reclaimer cannot cause a skip.
+func skipWithoutReclaim(t *testing.T) {
+	t.Helper()
+	probe, err := os.CreateTemp(t.TempDir(), "probe")
+	noError(t, err)
+	defer probe.Close()
+	var fs unix.Statfs_t
+	noError(t, unix.Fstatfs(int(probe.Fd()), &fs))
+	_, err = unix.FcntlInt(probe.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
+	known := fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC
+	if err != nil || !known || fs.Bavail*uint64(fs.Bsize) < 1<<30+reclaimReserveBytes {
+		t.Skip("this file system is almost full or cannot tell who uses a file")
+	}
+}
+
 func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
+	skipWithoutReclaim(t)
 	f := largeFile(t)
 	temporary, err := f.Scratch()
 	noError(t, err)
-	if file := temporary.(*scratch).file; !isLastReference(file) || lowOnSpace(file, 1<<30) {
-		noError(t, temporary.Close())
-		t.Skip("this file system is almost full or cannot tell who uses a file")
-	}
 	check := func(name string, file *os.File, release func()) {
 		noError(t, file.Truncate(2*reclaimStepBytes+1))
 		// O_PATH observes the inode without opening the file.
