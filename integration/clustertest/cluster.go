@@ -65,6 +65,23 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
+// Grow is Start for a cluster with a long election timeout. It starts one member and adds the others, because only a
+// sole voter becomes leader without waiting for that timeout. It turns --strict-reconfig-check off.
+func Grow(t testing.TB, o Options) *Cluster {
+	t.Helper()
+	kinds := o.Kinds
+	if len(kinds) == 0 {
+		kinds = Of(3, harness.Troupe)
+	}
+	o.Kinds, o.Args = kinds[:1], slices.Concat(o.Args, []string{"--strict-reconfig-check=false"})
+	c := Start(t, o)
+	for _, kind := range kinds[1:] {
+		c.Add(t, kind)
+	}
+	c.Leader(t)
+	return c
+}
+
 // New prepares a cluster without starting it, so that a test can set each member's flags, environment or data.
 func New(t testing.TB, o Options) *Cluster {
 	t.Helper()
