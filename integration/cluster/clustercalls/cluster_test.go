@@ -2,8 +2,10 @@ package clustercalls
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
@@ -14,11 +16,7 @@ import (
 	"troupe/integration/harness"
 )
 
-// steady keeps a busy machine from causing elections, for tests whose calls must succeed at the first attempt.
-const steady = "--election-timeout=4000"
-
-// mixed has a follower of the other kind whoever leads.
-var mixed = []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}
+func TestMain(m *testing.M) { harness.Main(m) }
 
 func within(t *testing.T) context.Context { return harness.Context(t, clustertest.Timeout) }
 
@@ -33,13 +31,6 @@ func wantStatus(t *testing.T, what string, got, want error) {
 	t.Helper()
 	if status.Convert(got).String() != status.Convert(want).String() {
 		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
-}
-
-func waitLog(t *testing.T, m *clustertest.Member, text string) {
-	t.Helper()
-	if !m.Log().Wait(within(t), text) {
-		t.Fatalf("%s did not log %q", m, text)
 	}
 }
 
@@ -93,4 +84,17 @@ func rewrite(t *testing.T, m *clustertest.Member, bucket string, change func(val
 		return nil
 	}))
 	must(t, db.Close())
+}
+
+// waitKeys waits until a number of keys have a prefix that ends with a slash.
+func waitKeys(t *testing.T, m *clustertest.Member, prefix string, want int64) {
+	t.Helper()
+	clustertest.Retry(t, "count the keys in "+prefix, func(ctx context.Context) error {
+		r, err := m.API.Range(ctx, &pb.RangeRequest{Key: []byte(prefix),
+			RangeEnd: []byte(strings.TrimSuffix(prefix, "/") + "0")})
+		if err == nil && r.Count != want {
+			err = fmt.Errorf("%d keys, want %d", r.Count, want)
+		}
+		return err
+	})
 }

@@ -27,29 +27,6 @@ func wantRenewal(t *testing.T, m *clustertest.Member, id, want int64) {
 	}
 }
 
-// leasesAcrossMembers changes a lease on one member and looks at it on another at once, for every pair.
-func leasesAcrossMembers(t *testing.T, c *clustertest.Cluster) {
-	for _, writer := range c.Members {
-		for _, reader := range c.Others(writer) {
-			for range 5 {
-				id := grant(t, writer, 600)
-				wantRenewal(t, reader, id, 600)
-				put(t, writer, "leased", id)
-				if r := timeToLive(t, reader, id); r.TTL <= 0 || r.GrantedTTL != 600 || len(r.Keys) != 1 ||
-					string(r.Keys[0]) != "leased" || r.Header.MemberId != reader.ID {
-					t.Fatalf("granted on %s, seen on %s as %v", writer, reader, r)
-				}
-				_, err := writer.API.LeaseRevoke(within(t), &pb.LeaseRevokeRequest{ID: id})
-				must(t, err)
-				if r := timeToLive(t, reader, id); r.TTL != -1 {
-					t.Fatalf("revoked on %s, seen on %s as %v", writer, reader, r)
-				}
-				wantRenewal(t, reader, id, 0)
-			}
-		}
-	}
-}
-
 func TestT49_FrozenLeaderLosesNoLease(t *testing.T) {
 	t.Parallel()
 	const ttl = 6

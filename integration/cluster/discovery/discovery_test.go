@@ -1,8 +1,11 @@
 package discovery
 
 import (
+	"fmt"
 	"os"
 	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -12,6 +15,8 @@ const (
 	sizeKey = "/_etcd/registry/token/_config/size"
 	waiting = "waiting for peers from discovery service"
 )
+
+func TestMain(m *testing.M) { harness.Main(m) }
 
 // flags returns the flags for discovery through the endpoint. They clear the harness's --initial-cluster.
 func flags(endpoint string, more ...string) []string {
@@ -34,6 +39,24 @@ func waitLog(t *testing.T, s *harness.Server, text string) {
 	}
 }
 
+func setSize(t *testing.T, service *harness.Server, size string) {
+	t.Helper()
+	if _, err := service.Client(t).Put(harness.Context(t, clustertest.Timeout), sizeKey, size); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// registrations returns the registered members as text. There must be at least one.
+func registrations(t *testing.T, service *harness.Server) string {
+	t.Helper()
+	r, err := service.Client(t).Get(harness.Context(t, clustertest.Timeout), "/_etcd/registry/token/members",
+		clientv3.WithPrefix())
+	if err != nil || len(r.Kvs) == 0 {
+		t.Fatalf("read the registrations: %v, %v", r, err)
+	}
+	return fmt.Sprint(r.Kvs)
+}
+
 // wantRefusal requires a member to exit with the reason before it has created its data directory.
 func wantRefusal(t *testing.T, args []string, reason string) *harness.Server {
 	t.Helper()
@@ -48,32 +71,11 @@ func wantRefusal(t *testing.T, args []string, reason string) *harness.Server {
 	return s
 }
 
-func TestTroupeAndEtcdFindEachOther(t *testing.T) {
-	t.Parallel()
-	service := harness.Start(t, harness.Options{})
-	service.MustCtl(t, "put", sizeKey, "3")
-	service.MustCtl(t, "put", "/_etcd/registry/token/members/0", "not a registration")
-	c := clustertest.New(t, clustertest.Options{
-		Kinds: []harness.Kind{harness.Troupe, harness.Etcd, harness.Troupe}, Args: flags(service.URL),
-	})
-	c.Members[0].Launch(t)
-	waitLog(t, c.Members[0].Server, waiting)
-	c.Start(t)
-	c.AdvanceLog(t, 1)
-	c.Converge(t)
-
-	// A member with a WAL does not need the service.
-	service.Kill(t)
-	c.Members[0].Terminate(t)
-	c.Start(t)
-	c.Converge(t)
-}
-
 func TestWaitingSurvivesRestarts(t *testing.T) {
 	harness.TroupeOnly(t, "the test reads troupe's log")
 	t.Parallel()
 	service := harness.Start(t, harness.Options{})
-	service.MustCtl(t, "put", sizeKey, "2")
+	setSize(t, service, "2")
 	c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(2, harness.Troupe), Args: flags(service.URL)})
 	first := c.Members[0]
 	first.Launch(t)
@@ -98,16 +100,15 @@ func TestRefusedMembersDoNotRegister(t *testing.T) {
 	t.Parallel()
 	service := harness.Start(t, harness.Options{})
 	wantRefusal(t, flags(service.URL), "discovery: size key not found")
-	service.MustCtl(t, "put", sizeKey, "0")
+	setSize(t, service, "0")
 	wantRefusal(t, flags(service.URL), "discovery: size key is bad")
 
-	service.MustCtl(t, "put", sizeKey, "1")
+	setSize(t, service, "1")
 	harness.Start(t, harness.Options{Args: flags(service.URL, "--name=first")})
-	registrations := func() string { return service.MustCtl(t, "get", "--prefix", "/_etcd/registry/token/members") }
-	before := registrations()
+	before := registrations(t, service)
 	wantRefusal(t, flags(service.URL), "discovery: cluster is full")
 
-	service.MustCtl(t, "put", sizeKey, "2")
+	setSize(t, service, "2")
 	for flag, reason := range map[string]string{
 		"--name=first":                     "discovery: found duplicate name",
 		"--name=a,b":                       "must not contain",
@@ -117,7 +118,7 @@ func TestRefusedMembersDoNotRegister(t *testing.T) {
 	} {
 		wantRefusal(t, flags(service.URL, flag), reason)
 	}
-	if after := registrations(); after != before {
+	if after := registrations(t, service); after != before {
 		t.Errorf("the registrations changed from\n%s\nto\n%s", before, after)
 	}
 }

@@ -11,16 +11,13 @@ import (
 	"troupe/integration/harness"
 )
 
-// startUntimed starts a cluster with the longest election timeout, 50 s, so that a slow machine causes no election. It
-// grows from one member because only a sole voter becomes leader without waiting for that timeout.
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// startUntimed starts a cluster with the longest election timeout, 50 s, so that a slow machine causes no election.
 func startUntimed(t *testing.T, size int, o clustertest.Options) *clustertest.Cluster {
 	t.Helper()
-	o.Kinds = clustertest.Of(1, harness.Troupe)
-	o.Args = []string{"--election-timeout=50000", "--strict-reconfig-check=false"}
-	c := clustertest.Start(t, o)
-	for range size - 1 {
-		c.Add(t, harness.Troupe)
-	}
+	o.Kinds, o.Args = clustertest.Of(size, harness.Troupe), []string{"--election-timeout=50000"}
+	c := clustertest.Grow(t, o)
 	waitConnected(t, c)
 	return c
 }

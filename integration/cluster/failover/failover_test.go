@@ -60,17 +60,21 @@ func TestKilledLeader_IsLeftToTheTimer(t *testing.T) {
 	for name, o := range map[string]clustertest.Options{
 		"fast failover off": {Args: shortTimeout("--fast-failover=false")},
 		"pre-vote off":      {Args: shortTimeout("--pre-vote=false")},
-		"etcd leads":        {Args: shortTimeout(), Kinds: []harness.Kind{harness.Etcd, harness.Troupe, harness.Troupe}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := clustertest.Start(t, o)
-			waitConnected(t, c)
-			c.MoveLeader(t, c.Members[0])
-			c.Members[0].Kill(t)
-			requireTimedElection(t, c, "SIGKILL")
+			killFirstAsLeader(t, o)
 		})
 	}
+}
+
+// killFirstAsLeader lets the first member lead, kills it, and requires that only the timer replaces it.
+func killFirstAsLeader(t *testing.T, o clustertest.Options) {
+	c := clustertest.Start(t, o)
+	waitConnected(t, c)
+	c.MoveLeader(t, c.Members[0])
+	c.Members[0].Kill(t)
+	requireTimedElection(t, c, "SIGKILL")
 }
 
 func TestLeaderThatRefusesNoConnection_IsLeftToTheTimer(t *testing.T) {

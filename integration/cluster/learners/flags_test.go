@@ -10,6 +10,7 @@ import (
 )
 
 func TestContradictoryFlags(t *testing.T) {
+	t.Parallel()
 	config := filepath.Join(t.TempDir(), "troupe.yaml")
 	must(t, os.WriteFile(config, []byte("learner-role: standby\nlearner-replace-after: 1s\n"), 0o600))
 	for flags, want := range map[string]string{

@@ -13,6 +13,8 @@ import (
 	"troupe/integration/harness"
 )
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -90,7 +92,7 @@ func TestStandbyReplacesADeadLeader(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Options{Args: []string{"--max-learners=2"}})
 	reader := addLearner(t, c, "--learner-role=read-only")
 	standby := addLearner(t, c, "--learner-role=standby", "--learner-replace-after=3s")
-	_, err := standby.API.Range(t.Context(), &pb.RangeRequest{Key: []byte("key")})
+	_, err := standby.API.Range(harness.Context(t, clustertest.Timeout), &pb.RangeRequest{Key: []byte("key")})
 	wantError(t, err, notForLearner)
 	dead := c.Leader(t)
 	dead.Kill(t)
@@ -105,35 +107,4 @@ func TestStandbyReplacesADeadLeader(t *testing.T) {
 	}
 	reader.Kill(t)
 	waitRefusal(t, standby, reader, notInSync)
-}
-
-func TestWithAnEtcdVoter(t *testing.T) {
-	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd},
-		Args: []string{"--max-learners=2", "--strict-reconfig-check=false"}})
-	troupe, dead, etcd := c.Members[0], c.Members[1], c.Members[2]
-	reader := addLearner(t, c, "--learner-role=read-only")
-	standby := addLearner(t, c, "--learner-role=standby", "--learner-replace-after=3s")
-	c.MoveLeader(t, troupe)
-	waitRefusal(t, troupe, reader, readOnlyRefusal) // proves that the two are connected
-	c.MoveLeader(t, etcd)
-	clustertest.Retry(t, "a linearizable read", func(ctx context.Context) error {
-		_, err := reader.API.Range(ctx, &pb.RangeRequest{Key: []byte("key")})
-		return err
-	})
-	waitRefusal(t, troupe, reader, readOnlyRefusal)
-
-	dead.Kill(t)
-	clustertest.Retry(t, "the replacement", func(context.Context) error {
-		if standby.Status(t).IsLearner {
-			c.MoveLeader(t, troupe) // an etcd leader replaces nobody
-			return fmt.Errorf("%s is a learner", standby)
-		}
-		return nil
-	})
-	etcd.Kill(t)
-	etcd.Start(t) // reads the marked removal from its WAL
-	waitVoters(t, troupe, etcd, standby)
-	c.MoveLeader(t, troupe)
-	waitRefusal(t, etcd, reader, notInSync)
 }

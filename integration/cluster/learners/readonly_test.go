@@ -29,7 +29,7 @@ func waitRefusal(t *testing.T, via, learner *clustertest.Member, text string) {
 	clustertest.Retry(t, "a refusal by "+via.String(), func(ctx context.Context) error {
 		_, err := via.API.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: learner.ID})
 		if err == nil {
-			return errors.New("the learner was promoted")
+			t.Fatalf("%s promoted %s", via, learner)
 		}
 		if strings.Contains(err.Error(), text) {
 			return nil
@@ -47,12 +47,19 @@ func login(t *testing.T, m *clustertest.Member, user, password string) *clientv3
 	return c
 }
 
-func TestReadOnlyWithAuthAndTLS(t *testing.T) {
-	t.Parallel()
+// startSecured starts a voter and a read-only learner with TLS and authentication.
+func startSecured(t *testing.T) (voter, learner *clustertest.Member) {
+	t.Helper()
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), CA: testpki.NewCA("ca"),
 		Args: []string{"--bcrypt-cost=4"}})
-	voter, learner := c.Members[0], addLearner(t, c, "--learner-role=read-only")
+	voter, learner = c.Members[0], addLearner(t, c, "--learner-role=read-only")
 	c.EnableAuth(t)
+	return voter, learner
+}
+
+func TestReadOnlyWithAuthAndTLS(t *testing.T) {
+	t.Parallel()
+	voter, learner := startSecured(t)
 	writer := login(t, voter, "root", clustertest.RootPassword)
 	reader := login(t, learner, "root", clustertest.RootPassword)
 	ctx := harness.Context(t, clustertest.Timeout)
@@ -62,12 +69,6 @@ func TestReadOnlyWithAuthAndTLS(t *testing.T) {
 	must(t, err)
 	_, err = login(t, learner, "guest", "secret").Get(ctx, "key")
 	wantError(t, err, "permission denied")
-	t.Run("etcdctl", func(t *testing.T) {
-		for _, command := range []string{"get key", "endpoint health", "endpoint hashkv", "member list", "defrag"} {
-			learner.MustCtl(t, strings.Fields(command+" --dial-timeout=60s --command-timeout=60s --user=root:"+
-				clustertest.RootPassword)...)
-		}
-	})
 	_, err = writer.MemberPromote(ctx, learner.ID)
 	wantError(t, err, readOnlyRefusal)
 

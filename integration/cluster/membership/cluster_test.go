@@ -15,6 +15,8 @@ import (
 // noStrictCheck saves the 5 s for which peers must have been connected before the membership may change.
 const noStrictCheck = "--strict-reconfig-check=false"
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 func start(t *testing.T, size int, args ...string) *clustertest.Cluster {
 	t.Helper()
 	return clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(size, harness.Troupe), Args: args})

@@ -22,6 +22,7 @@ func TestBadInputOnThePeerPortHarmsNobody(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Options{})
 	load := c.StartWorkload(t, 1)
 	for _, m := range c.Members {
+		ctx := harness.Context(t, clustertest.Timeout)
 		from, status := c.Others(m)[0], m.Status(t)
 		encode := func(message *raftpb.Message) []byte {
 			message.From, message.To = &from.ID, &m.ID
@@ -31,7 +32,7 @@ func TestBadInputOnThePeerPortHarmsNobody(t *testing.T) {
 		}
 		post := func(path string, cluster uint64, body []byte, want int) {
 			t.Helper()
-			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, m.PeerURL+path, bytes.NewReader(body))
+			r, err := http.NewRequestWithContext(ctx, http.MethodPost, m.PeerURL+path, bytes.NewReader(body))
 			check(t, err)
 			r.Close = true
 			r.Header = http.Header{"X-Server-From": {fmt.Sprintf("%x", from.ID)}, "X-Server-Version": {"3.7.3"},
@@ -50,7 +51,7 @@ func TestBadInputOnThePeerPortHarmsNobody(t *testing.T) {
 		post("/raft", cluster, poison, http.StatusNoContent)
 		post("/raft/snapshot", cluster, garbage, http.StatusBadRequest)
 
-		backup, err := m.Client(t).SnapshotWithVersion(t.Context())
+		backup, err := m.Client(t).SnapshotWithVersion(ctx)
 		check(t, err)
 		database, err := io.ReadAll(backup.Snapshot)
 		check(t, err)

@@ -57,8 +57,13 @@ func startWithDisks(t *testing.T, election time.Duration) (members []*diskMember
 		m.stop = sync.OnceFunc(func() {
 			m.disk.Set(false)
 			cancel()
-			if err := <-ended; err != nil {
-				t.Error(err)
+			select {
+			case err := <-ended:
+				if err != nil {
+					t.Error(err)
+				}
+			case <-time.After(clustertest.Timeout):
+				t.Errorf("%s did not stop", m)
 			}
 		})
 		t.Cleanup(m.stop)

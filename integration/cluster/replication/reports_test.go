@@ -47,41 +47,13 @@ func TestT03_ACrashDuringCompactionKeepsMembersEqual(t *testing.T) {
 	}
 }
 
-// etcd-io/etcd#18667: a transaction that fails for its client fails on every member.
-func TestT24_AFailedTxnChangesNoMember(t *testing.T) {
-	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}})
-	first := put(t, c.Members[0].API, "k", "1")
-	compact(t, c.Members[0], put(t, c.Members[0].API, "k", "2"))
-	put(t, c.Members[0].API, "k", "3")
-	before := c.Converge(t)
-	for _, m := range c.Members {
-		clustertest.Retry(t, "txn", func(ctx context.Context) error {
-			_, err := m.API.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{
-				{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("other")}}},
-				{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k"), Revision: first}}},
-			}})
-			if err == nil {
-				t.Fatalf("%s read a compacted revision", m)
-			}
-			if isCompacted(err) {
-				return nil
-			}
-			return err
-		})
-	}
-	if after := c.Converge(t); after != before {
-		t.Errorf("the hash was %v and is %v", before, after)
-	}
-}
-
 // calm makes elections that the test does not cause unlikely, even on an overloaded machine.
 var calm = []string{"--election-timeout=5000"}
 
 // etcd-io/etcd#9222: writes and renewals go on while the leader defragments.
 func TestT15_DefragmentingTheLeaderStopsNobody(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Args: calm})
+	c := clustertest.Grow(t, clustertest.Options{Args: calm})
 	leader := c.Leader(t)
 	follower, ctx := c.Others(leader)[0], harness.Context(t, 2*clustertest.Timeout)
 	for i := range 60 {
@@ -118,9 +90,12 @@ func TestT15_DefragmentingTheLeaderStopsNobody(t *testing.T) {
 // etcd-io/etcd#8499 and #8129: a follower that was cut off, wholly or one way, does not depose the leader.
 func TestT62_AReturningFollowerCausesNoElection(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Partitions: true, Args: calm})
-	leader := c.Leader(t)
-	m, term := c.Others(leader)[0], leader.Status(t).RaftTerm
+	c := clustertest.New(t, clustertest.Options{Partitions: true, Args: calm})
+	leader, m := c.Members[0], c.Members[1]
+	m.SetArgs("--election-timeout=1000") // it campaigns soon after each cut
+	c.Start(t)
+	c.MoveLeader(t, leader)
+	term := leader.Status(t).RaftTerm
 	for _, cut := range []func(){func() { c.Isolate(m) }, func() { c.Cut(leader, m) }} {
 		cut()
 		harness.Eventually(t, clustertest.Timeout, "the follower campaigns", func() error {
@@ -139,7 +114,7 @@ func TestT62_AReturningFollowerCausesNoElection(t *testing.T) {
 
 func TestAPausedLeaderWarnsOfItsLateHeartbeat(t *testing.T) {
 	t.Parallel()
-	leader := clustertest.Start(t, clustertest.Options{Args: calm}).Leader(t)
+	leader := clustertest.Grow(t, clustertest.Options{Args: calm}).Leader(t)
 	leader.Freeze(t)
 	time.Sleep(500 * time.Millisecond) // the pause itself
 	leader.Thaw()

@@ -16,6 +16,8 @@ import (
 
 var shortLog = []string{"--snapshot-catchup-entries=10"}
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -93,8 +95,9 @@ func isolate(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {
 // etcd-io/etcd#20221 and #15271.
 func TestT04_T05_WatchesContinueAcrossASnapshot(t *testing.T) {
 	t.Parallel()
+	// A cut is noticed after the read timeout.
 	c := clustertest.Start(t, clustertest.Options{Partitions: true,
-		Args: append([]string{"--watch-progress-notify-interval=100ms"}, shortLog...)})
+		Args: append([]string{"--watch-progress-notify-interval=100ms", "--raft-read-timeout=2s"}, shortLog...)})
 	m, other := c.Members[0], c.Members[1]
 	now := put(t, m.API, "k", "v")
 	current, future := watchAll(t, m, now+1), watchAll(t, m, now+50)

@@ -21,6 +21,8 @@ const (
 	pause   = 10 * time.Millisecond
 )
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

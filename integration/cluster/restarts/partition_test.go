@@ -45,9 +45,13 @@ func pin(t *testing.T, c *clustertest.Cluster, cfg clientv3.Config) pinnedClient
 	must(t, err)
 	p.renewals, err = p.KeepAlive(ctx, lease.ID)
 	must(t, err)
-	<-p.renewals
+	if <-p.renewals == nil {
+		t.Fatal("the lease was never renewed")
+	}
 	p.watch = p.Watch(clientv3.WithRequireLeader(ctx), "unused", clientv3.WithCreatedNotify())
-	<-p.watch
+	if response := <-p.watch; !response.Created {
+		t.Fatalf("the watch was not created: %v", response.Err())
+	}
 	p.SetEndpoints(endpoints(c)...)
 	return p
 }
@@ -73,19 +77,24 @@ func (p pinnedClient) wantMoved(t *testing.T, from *clustertest.Member) {
 func TestT55_V14_ClientsLeaveAMemberWithoutQuorum(t *testing.T) {
 	harness.TroupeOnly(t, "etcd's health service ignores partitions")
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Partitions: true})
+	type member = *clustertest.Member
+	isolate := func(c *clustertest.Cluster, m, _ member) { c.Isolate(m) }
 	for _, partition := range []struct {
 		name  string
 		leads bool
-		cut   func(m, leader *clustertest.Member)
+		cut   func(c *clustertest.Cluster, m, leader member)
 	}{
-		{"isolated follower", false, func(m, _ *clustertest.Member) { c.Isolate(m) }},
-		{"follower cut from the leader", false, func(m, leader *clustertest.Member) { c.Cut(m, leader); c.Cut(leader, m) }},
-		{"follower that only hears the leader", false, c.Cut},
-		{"isolated leader", true, func(m, _ *clustertest.Member) { c.Isolate(m) }},
+		{"isolated follower", false, isolate},
+		{"follower cut from the leader", false, func(c *clustertest.Cluster, m, leader member) {
+			c.Cut(m, leader)
+			c.Cut(leader, m)
+		}},
+		{"follower that only hears the leader", false, (*clustertest.Cluster).Cut},
+		{"isolated leader", true, isolate},
 	} {
 		t.Run(partition.name, func(t *testing.T) {
-			defer c.Heal()
+			t.Parallel()
+			c := clustertest.Start(t, clustertest.Options{Partitions: true})
 			leader := c.Leader(t)
 			m := leader
 			if !partition.leads {
@@ -93,7 +102,7 @@ func TestT55_V14_ClientsLeaveAMemberWithoutQuorum(t *testing.T) {
 			}
 			plain := pin(t, c, clientv3.Config{Endpoints: []string{m.URL}})
 			checked := pin(t, c, clientconfig.HealthChecked(m.URL))
-			partition.cut(m, leader)
+			partition.cut(c, m, leader)
 			began := time.Now()
 			awaitHealth(t, false, m)
 			t.Log("NOT_SERVING after", time.Since(began))

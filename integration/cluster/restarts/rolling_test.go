@@ -15,18 +15,18 @@ import (
 // shortRun is the default number of restarts. It runs beside other tests, so it has timeouts that a busy machine meets.
 const shortRun = 3
 
-var (
-	restarts = flag.Int("restarts", shortRun, "number of restarts per cluster")
-	withEtcd = flag.Bool("restarts.etcd", false, "also count the failures of an etcd cluster")
-)
+var restarts = flag.Int("restarts", shortRun, "number of restarts per cluster")
 
 // roll restarts the members in turn under the load of a default and a health-checked client. Every other restart is
 // of a leader.
 func roll(t *testing.T, o clustertest.Options) (loads []*load) {
+	start := clustertest.Start
 	if *restarts == shortRun {
+		t.Parallel()
+		start = clustertest.Grow
 		o.Args = append(o.Args, "--heartbeat-interval=350", "--election-timeout=5000")
 	}
-	c := clustertest.Start(t, o)
+	c := start(t, o)
 	if o.CA != nil {
 		c.EnableAuth(t)
 	}
@@ -71,8 +71,5 @@ func TestRollingRestart_FailsNoRequest(t *testing.T) {
 				l.check(t)
 			}
 		})
-	}
-	if *withEtcd {
-		t.Run("etcd", func(t *testing.T) { roll(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Etcd)}) })
 	}
 }

@@ -1,3 +1,5 @@
+//go:build compat
+
 package clustercalls
 
 import (
@@ -12,6 +14,13 @@ import (
 
 	"troupe/integration/clustertest"
 )
+
+func waitLog(t *testing.T, m *clustertest.Member, text string) {
+	t.Helper()
+	if !m.Log().Wait(within(t), text) {
+		t.Fatalf("%s did not log %q", m, text)
+	}
+}
 
 // corrupt stops a member and alters a value in its database.
 func corrupt(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {

@@ -1,3 +1,5 @@
+//go:build compat
+
 package clustercalls
 
 import (
@@ -7,8 +9,8 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -22,6 +24,12 @@ import (
 	"troupe/integration/harness"
 	"troupe/proto"
 )
+
+// steady keeps a busy machine from causing elections, for tests whose calls must succeed at the first attempt.
+const steady = "--election-timeout=4000"
+
+// mixed has a follower of the other kind whoever leads.
+var mixed = []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}
 
 // rpc is a call and what a voter answers.
 type rpc struct {
@@ -84,7 +92,7 @@ func call(ctx context.Context, conn *grpc.ClientConn, method string, request, re
 
 func TestMixedCluster(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Kinds: mixed, Args: []string{steady, "--strict-reconfig-check=false"}})
+	c := clustertest.Grow(t, clustertest.Options{Kinds: mixed, Args: []string{steady}})
 	troupe, etcd := c.Members[0], c.Members[2]
 	for _, pair := range [][2]*clustertest.Member{{troupe, etcd}, {etcd, troupe}} {
 		leader, follower := pair[0], pair[1]
@@ -152,17 +160,27 @@ func locksAndElections(t *testing.T, c *clustertest.Cluster) {
 	}
 }
 
-// waitKeys waits until a number of keys have a prefix that ends with a slash.
-func waitKeys(t *testing.T, m *clustertest.Member, prefix string, want int64) {
-	t.Helper()
-	clustertest.Retry(t, "count the keys in "+prefix, func(ctx context.Context) error {
-		r, err := m.API.Range(ctx, &pb.RangeRequest{Key: []byte(prefix),
-			RangeEnd: []byte(strings.TrimSuffix(prefix, "/") + "0")})
-		if err == nil && r.Count != want {
-			err = fmt.Errorf("%d keys, want %d", r.Count, want)
+// leasesAcrossMembers changes a lease on one member and looks at it on another at once, for every pair.
+func leasesAcrossMembers(t *testing.T, c *clustertest.Cluster) {
+	for _, writer := range c.Members {
+		for _, reader := range c.Others(writer) {
+			for range 5 {
+				id := grant(t, writer, 600)
+				wantRenewal(t, reader, id, 600)
+				put(t, writer, "leased", id)
+				if r := timeToLive(t, reader, id); r.TTL <= 0 || r.GrantedTTL != 600 || len(r.Keys) != 1 ||
+					string(r.Keys[0]) != "leased" || r.Header.MemberId != reader.ID {
+					t.Fatalf("granted on %s, seen on %s as %v", writer, reader, r)
+				}
+				_, err := writer.API.LeaseRevoke(within(t), &pb.LeaseRevokeRequest{ID: id})
+				must(t, err)
+				if r := timeToLive(t, reader, id); r.TTL != -1 {
+					t.Fatalf("revoked on %s, seen on %s as %v", writer, reader, r)
+				}
+				wantRenewal(t, reader, id, 0)
+			}
 		}
-		return err
-	})
+	}
 }
 
 func learnerAndPromotion(t *testing.T, c *clustertest.Cluster, leader, follower *clustertest.Member) {
@@ -206,14 +224,27 @@ func learnerAndPromotion(t *testing.T, c *clustertest.Cluster, leader, follower 
 func localReadsUnderLoad(t *testing.T, m *clustertest.Member) {
 	ctx := within(t)
 	var writers sync.WaitGroup
+	var written atomic.Int64
 	defer writers.Wait()
 	for range 1000 {
 		writers.Go(func() {
 			for range 5 {
-				_, _ = m.API.Put(ctx, &pb.PutRequest{Key: []byte("load")}) // may be refused as too many
+				switch _, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte("load")}); {
+				case err == nil:
+					written.Add(1)
+				case !errors.Is(err, rpctypes.ErrGRPCRequestTooManyRequests):
+					t.Errorf("put: %v", err)
+					return
+				}
 			}
 		})
 	}
+	harness.Eventually(t, clustertest.Timeout, "the load runs", func() error {
+		if written.Load() == 0 {
+			return errors.New("no put has succeeded")
+		}
+		return nil
+	})
 	for range 20 {
 		_, err := m.API.Alarm(ctx, &pb.AlarmRequest{})
 		must(t, err)

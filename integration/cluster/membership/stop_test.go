@@ -1,7 +1,6 @@
-package members
+package membership
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -19,14 +18,18 @@ import (
 const manyChanges = 100
 
 // changeAtOnce asks for many changes at a time, and gives their errors.
-func changeAtOnce(ctx context.Context, s *harness.Server, cluster pb.ClusterClient, begun func()) []error {
-	errs := make([]error, manyChanges)
+func changeAtOnce(t *testing.T, s *harness.Server, cluster pb.ClusterClient, begun func()) []error {
+	urls := make([]string, manyChanges/3+1)
+	for i := range urls {
+		urls[i] = absentURL(t)
+	}
+	ctx, errs := harness.Context(t, limit), make([]error, manyChanges)
 	var wait sync.WaitGroup
 	for i := range errs {
 		wait.Go(func() {
 			switch i % 3 {
 			case 0:
-				add := &pb.MemberAddRequest{PeerURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", 1000+i)}, IsLearner: true}
+				add := &pb.MemberAddRequest{PeerURLs: []string{urls[i/3]}, IsLearner: true}
 				_, errs[i] = cluster.MemberAdd(ctx, add)
 			case 1:
 				_, errs[i] = cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: uint64(i)})
@@ -45,10 +48,11 @@ func changeAtOnce(ctx context.Context, s *harness.Server, cluster pb.ClusterClie
 // of them may be under way.
 func TestMembers_ChangesAtATimeAreAllAnswered(t *testing.T) {
 	harness.TroupeOnly(t, "etcd lets all but one wait for ever")
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--max-learners=200"}})
 	conn := s.Conn(t)
 	added, refused := 0, map[string]int{}
-	for _, err := range changeAtOnce(harness.Context(t, limit), s, pb.NewClusterClient(conn), func() {}) {
+	for _, err := range changeAtOnce(t, s, pb.NewClusterClient(conn), func() {}) {
 		if err == nil {
 			added++
 			continue
@@ -73,10 +77,11 @@ func TestMembers_ChangesAtATimeAreAllAnswered(t *testing.T) {
 // A member that stops answers the changes that wait, also when it has no quorum and none of them could ever be decided.
 func TestMembers_WhoeverWaitsIsAnsweredWhenTheMemberStops(t *testing.T) {
 	harness.TroupeOnly(t, "etcd cuts them off")
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--max-learners=200"}})
 	conn := s.Conn(t)
 	cluster := pb.NewClusterClient(conn)
-	voter := &pb.MemberAddRequest{PeerURLs: []string{voterURL}}
+	voter := &pb.MemberAddRequest{PeerURLs: []string{absentURL(t)}}
 	if _, err := cluster.MemberAdd(harness.Context(t, limit), voter); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +93,7 @@ func TestMembers_WhoeverWaitsIsAnsweredWhenTheMemberStops(t *testing.T) {
 		return nil
 	})
 	begin := time.Now()
-	errs := changeAtOnce(harness.Context(t, limit), s, cluster, func() {
+	errs := changeAtOnce(t, s, cluster, func() {
 		harness.Eventually(t, limit, "changes wait", func() error {
 			if n := openOperators(t, s); n == 0 {
 				return fmt.Errorf("none waits")

@@ -1,0 +1,56 @@
+//go:build compat
+
+package learners
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+func TestWithAnEtcdVoter(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd},
+		Args: []string{"--max-learners=2", "--strict-reconfig-check=false"}})
+	troupe, dead, etcd := c.Members[0], c.Members[1], c.Members[2]
+	reader := addLearner(t, c, "--learner-role=read-only")
+	standby := addLearner(t, c, "--learner-role=standby", "--learner-replace-after=3s")
+	c.MoveLeader(t, troupe)
+	waitRefusal(t, troupe, reader, readOnlyRefusal) // proves that the two are connected
+	c.MoveLeader(t, etcd)
+	clustertest.Retry(t, "a linearizable read", func(ctx context.Context) error {
+		_, err := reader.API.Range(ctx, &pb.RangeRequest{Key: []byte("key")})
+		return err
+	})
+	waitRefusal(t, troupe, reader, readOnlyRefusal)
+
+	dead.Kill(t)
+	clustertest.Retry(t, "the replacement", func(context.Context) error {
+		if standby.Status(t).IsLearner {
+			c.MoveLeader(t, troupe) // an etcd leader replaces nobody
+			return fmt.Errorf("%s is a learner", standby)
+		}
+		return nil
+	})
+	etcd.Kill(t)
+	etcd.Start(t) // reads the marked removal from its WAL
+	waitVoters(t, troupe, etcd, standby)
+	c.MoveLeader(t, troupe)
+	waitRefusal(t, etcd, reader, notInSync)
+}
+
+func TestReadOnlyServesEtcdctl(t *testing.T) {
+	t.Parallel()
+	voter, learner := startSecured(t)
+	waitVoters(t, voter) // writes the key
+	for _, command := range []string{"get key", "endpoint health", "endpoint hashkv", "member list", "defrag"} {
+		learner.MustCtl(t, strings.Fields(command+" --dial-timeout=60s --command-timeout=60s --user=root:"+
+			clustertest.RootPassword)...)
+	}
+}
