@@ -1,3 +1,5 @@
+//go:build long
+
 package chaos
 
 import (
@@ -14,10 +16,17 @@ import (
 var (
 	minutes = flag.Float64("chaos.minutes", 0, "repeat the faults for at least this many minutes")
 	seed    = flag.Uint64("chaos.seed", 1, "seed of the fault schedule and the workload")
+	// No assertion depends on it: a short timeout on a busy machine only adds elections.
+	election = flag.Duration("chaos.election", time.Second, "election timeout; pauses and other waits follow it")
 )
 
 // Short faults are repaired from the raft log; a member that misses entriesForSnapshot entries needs a snapshot.
-var serverArgs = []string{"--snapshot-count=50", "--snapshot-catchup-entries=100"}
+func serverArgs() []string {
+	return []string{"--snapshot-count=50", "--snapshot-catchup-entries=100",
+		fmt.Sprint("--election-timeout=", election.Milliseconds()),
+		fmt.Sprint("--heartbeat-interval=", election.Milliseconds()/10),
+		fmt.Sprint("--raft-read-timeout=", 5**election)}
+}
 
 const entriesForSnapshot = 300
 
@@ -27,7 +36,7 @@ func TestChaos(t *testing.T) {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Options{
-				Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs, Partitions: true,
+				Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true,
 			})
 			r := &run{Cluster: c, t: t, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, uint64(size)))}
 			end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))

@@ -1,3 +1,5 @@
+//go:build long
+
 package chaos
 
 import (
@@ -9,6 +11,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -68,7 +72,12 @@ func (r *run) killDuringMaintenance() {
 	r.load.Compact(r.t)
 	var call sync.WaitGroup
 	ctx := harness.Context(r.t, clustertest.Timeout)
-	call.Go(func() { _, _ = m.API.Defragment(ctx, &pb.DefragmentRequest{}) }) // the kill may interrupt it
+	call.Go(func() {
+		// The kill may interrupt it.
+		if _, err := m.API.Defragment(ctx, &pb.DefragmentRequest{}); err != nil && status.Code(err) != codes.Unavailable {
+			r.t.Errorf("defragment %s: %v", m, err)
+		}
+	})
 	r.hold(0, 20*time.Millisecond)
 	m.Kill(r.t)
 	call.Wait()
@@ -106,7 +115,7 @@ func (r *run) pauseLeader() {
 func (r *run) pauseEach() {
 	for _, i := range r.random.Perm(len(r.Members)) {
 		r.Members[i].Freeze(r.t)
-		r.hold(500*time.Millisecond, 3*time.Second)
+		r.hold(*election/2, 3**election)
 		r.Members[i].Thaw()
 	}
 }
@@ -172,7 +181,7 @@ func (r *run) cutOneWay(group []*clustertest.Member, d direction) {
 			}
 		}
 	}
-	r.hold(500*time.Millisecond, 2*time.Second)
+	r.hold(*election/2, 2**election)
 	r.majorityServes(group)
 	r.Heal()
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package storm
 
 import (
@@ -58,7 +60,7 @@ const (
 
 func stormKey(r *rand.Rand) []byte { return fmt.Appendf(nil, "%s%03d", stormPrefix, r.IntN(stormKeys)) }
 
-func source(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, rand.Uint64())) }
+func source(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
 // write puts, deletes and runs transactions.
 func write(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {

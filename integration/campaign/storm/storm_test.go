@@ -1,3 +1,5 @@
+//go:build long
+
 package storm
 
 import (
@@ -6,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -18,10 +21,13 @@ import (
 	"troupe/integration/harness"
 )
 
-var minutes = flag.Int("storm.minutes", 0, "length of the storm in minutes; 0: the short form")
+var (
+	minutes   = flag.Int("storm.minutes", 0, "length of the storm in minutes; 0: the short form")
+	stormSeed = flag.Uint64("storm.seed", 1, "seed of the clients' choices")
+)
 
 const (
-	// firstStorm makes the member create what it keeps; shortStorm is what continuous integration runs.
+	// firstStorm makes the member create what it keeps; shortStorm is the short form.
 	firstStorm = 2 * time.Second
 	shortStorm = 8 * time.Second
 	// patience is how much longer a storm goes on if something has not happened yet.
@@ -36,7 +42,9 @@ const (
 func TestStorm_LeavesNothingBehind(t *testing.T) {
 	harness.TroupeOnly(t, "what must be zero is told by troupe's own gauges")
 	s := harness.Start(t, harness.Options{Args: []string{"--enable-pprof"}})
-	rage(t, s, firstStorm)
+	t.Logf("seed %d", *stormSeed)
+	seeds := source(*stormSeed)
+	rage(t, s, seeds, firstStorm)
 	base := awaitCalm(t, s, nil)
 	t.Logf("the base: %d goroutines, %d actors, %d open descriptors", base.goroutines, len(base.actors),
 		len(base.descriptors))
@@ -45,7 +53,7 @@ func TestStorm_LeavesNothingBehind(t *testing.T) {
 		rounds, length = *minutes, roundStorm
 	}
 	for round := range rounds {
-		done := rage(t, s, length)
+		done := rage(t, s, seeds, length)
 		after := awaitCalm(t, s, base)
 		t.Logf("storm %d: %v; after it %d goroutines, %d actors, %d open descriptors, %.0f MiB resident", round+1, done.count,
 			after.goroutines, len(after.actors), len(after.descriptors),
@@ -143,17 +151,18 @@ func explained(err error) bool {
 
 // rage lets all mischief loose for a while, and on a slow machine until all of it has happened; it ends it, and gives
 // the tally.
-func rage(t *testing.T, s *harness.Server, length time.Duration) *tally {
+func rage(t *testing.T, s *harness.Server, seeds *rand.Rand, length time.Duration) *tally {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), length+patience)
 	defer cancel()
 	c := &tally{storm: ctx, count: map[string]int{}}
 	var group sync.WaitGroup
 	for _, m := range allMischief {
-		for seed := range m.clients {
+		for range m.clients {
+			own := source(seeds.Uint64())
 			group.Go(func() {
 				for ctx.Err() == nil {
-					if err := m.act(ctx, s, c, uint64(seed)); err != nil {
+					if err := m.act(ctx, s, c, own.Uint64()); err != nil {
 						c.ok(m.name, err)
 					}
 				}
