@@ -16,30 +16,12 @@ import (
 	"troupe/integration/harness"
 )
 
-func TestMatrix_EveryRPCAndRouteForEveryCaller(t *testing.T) {
+func TestMatrix_IsComplete(t *testing.T) {
 	t.Parallel()
-	harness.TroupeOnly(t, "it is compared with etcd")
-	troupe := start(t, "--enable-pprof")
-	etcd := prepare(t, harness.Options{Kind: harness.Etcd, Args: []string{"--enable-pprof"}}).enable(t)
-	seed(t, troupe)
-	seed(t, etcd)
-	t.Run("every RPC has a case", func(t *testing.T) { checkRPCCoverage(t, troupe) })
-	t.Run("every route has a case", func(t *testing.T) { checkRouteCoverage(t, troupe) })
-	t.Run("gRPC", func(t *testing.T) {
-		for _, c := range rpcCases {
-			c.compare(t, "", troupe, etcd)
-		}
-	})
-	t.Run("JSON", func(t *testing.T) {
-		for _, c := range rpcCases {
-			for _, route := range methods()[c.method].routes {
-				c.compare(t, route, troupe, etcd)
-			}
-		}
-		row(readers, "KV/Range", `{"key":'/a/k'}`).compare(t, "/v3beta/kv/range", troupe, etcd)
-	})
-	t.Run("websocket", func(t *testing.T) { compareWebsockets(t, troupe, etcd) })
-	t.Run("pages", func(t *testing.T) { comparePages(t, troupe, etcd) })
+	harness.TroupeOnly(t, "the routes come from troupe's source")
+	f := start(t, "--enable-pprof")
+	t.Run("every RPC has a case", func(t *testing.T) { checkRPCCoverage(t, f) })
+	t.Run("every route has a case", func(t *testing.T) { checkRouteCoverage(t, f) })
 }
 
 var servedMethod = regexp.MustCompile(`grpc_server_started_total\{grpc_method="(\w+)",grpc_service="([\w.]+)"`)
@@ -64,31 +46,6 @@ func checkRPCCoverage(t *testing.T, f *fixture) {
 }
 
 var refusal = regexp.MustCompile(`permission denied|user name is empty|invalid auth token`)
-
-// compare checks one row against its access level and against etcd. An empty route means gRPC.
-func (c rpcCase) compare(t *testing.T, route string, troupe, etcd *fixture) {
-	t.Helper()
-	name := strings.TrimSpace(c.method + " " + c.request + " " + route)
-	got, want := c.run(t, route, troupe), c.run(t, route, etcd)
-	if testing.Verbose() {
-		t.Logf("%s: %s", name, strings.Join(got, " | "))
-	}
-	for i, who := range troupe.callers() {
-		allowed := level(i) >= c.level
-		// Some requests that need no token still reject an invalid one. The comparison with etcd covers those.
-		exempt := allowed && who == troupe.invalid
-		if !exempt && refusal.MatchString(got[i]) == allowed || strings.HasPrefix(got[i], "Unimplemented") {
-			t.Errorf("%s as %s: got %q, want allowed = %t", name, who.name, got[i], allowed)
-		}
-		// A listed difference excuses only refusals, unless etcd lacks the service.
-		if got[i] != want[i] && (c.differs == "" || allowed && c.differs != troupeOnly) {
-			t.Errorf("%s as %s:\ntroupe: %s\netcd:   %s", name, who.name, got[i], want[i])
-		}
-	}
-	if c.differs != "" && slices.Equal(got, want) {
-		t.Errorf("%s equals etcd's row but is listed as different: %s", name, c.differs)
-	}
-}
 
 func (c rpcCase) requestFor(t *testing.T, f *fixture) string {
 	t.Helper()

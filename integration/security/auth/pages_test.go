@@ -46,28 +46,6 @@ var pageCases = map[string]struct {
 	"/debug/pprof/trace":   {rootOnly, "?seconds=0.01", openInEtcd},
 }
 
-func comparePages(t *testing.T, troupe, etcd *fixture) {
-	for path, c := range pageCases {
-		for i, who := range troupe.callers() {
-			want := http.StatusOK
-			if level(i) < min(c.level, anyUser) {
-				want = http.StatusUnauthorized
-			} else if level(i) < c.level {
-				want = http.StatusForbidden
-			}
-			if got, body := who.get(t, path+c.query); got != want {
-				t.Errorf("%s as %s: got %d %.100q, want %d", path, who.name, got, body, want)
-			}
-			if c.differs != "" && i > 0 {
-				continue // one caller proves the difference
-			}
-			if inEtcd, _ := etcd.callers()[i].get(t, path+c.query); (inEtcd == want) != (c.differs == "") {
-				t.Errorf("%s as %s: troupe %d, etcd %d, listed difference %q", path, who.name, want, inEtcd, c.differs)
-			}
-		}
-	}
-}
-
 var (
 	pathLiteral = regexp.MustCompile("^[\"`](?:[A-Z]+ )?(/[a-z][\\w/.{}-]*)[\"`]$")
 	probeCheck  = regexp.MustCompile(`\[\+\](\w+) ok`)

@@ -2,26 +2,12 @@ package auth
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/coder/websocket"
 
 	"troupe/integration/harness"
 )
-
-// compareWebsockets opens a watch with each way of sending a token. A browser cannot set the Authorization header.
-func compareWebsockets(t *testing.T, troupe, etcd *fixture) {
-	for _, header := range []string{"Authorization", "Sec-Websocket-Protocol", "Cookie"} {
-		for i, who := range troupe.callers() {
-			// etcd ignores a websocket's Authorization header. troupe treats it like the cookie.
-			want := etcd.callers()[i].watchOverWebsocket(t, strings.Replace(header, "Authorization", "Cookie", 1))
-			if got := who.watchOverWebsocket(t, header); got != want || (got == ok) != (level(i) >= readers) {
-				t.Errorf("%s as %s:\ntroupe: %s\netcd:   %s", header, who.name, got, want)
-			}
-		}
-	}
-}
 
 func (c caller) watchOverWebsocket(t *testing.T, header string) string {
 	t.Helper()

@@ -33,12 +33,6 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func onBoth(t *testing.T, name string, test func(*testing.T, harness.Kind)) {
-	for _, kind := range []harness.Kind{harness.Etcd, harness.Troupe} {
-		t.Run(kind.String()+" "+name, func(t *testing.T) { test(t, kind) })
-	}
-}
-
 func write(t *testing.T, leaf *testpki.Leaf, trusted ...*testpki.CA) testpki.Files {
 	t.Helper()
 	files, err := leaf.Write(t.TempDir(), trusted...)

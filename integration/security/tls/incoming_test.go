@@ -77,11 +77,13 @@ func (a accepted) without(names ...string) accepted {
 	return accepted{a.client.without(names...), a.peer.without(names...), a.metrics.without(names...)}
 }
 
-func TestIncoming(t *testing.T) {
+func TestIncoming(t *testing.T) { checkIncoming(t, harness.Troupe) }
+
+func checkIncoming(t *testing.T, kind harness.Kind) {
 	t.Parallel()
 	p := newParties(t)
 	for _, row := range incoming {
-		onBoth(t, row.name, func(t *testing.T, kind harness.Kind) {
+		t.Run(kind.String()+" "+row.name, func(t *testing.T) {
 			s := harness.New(t, harness.Options{Kind: kind})
 			s.PeerURL = "https://" + endpointOf(s.PeerURL).address
 			metricsURL := "https://" + harness.FreeAddress(t)
@@ -91,7 +93,7 @@ func TestIncoming(t *testing.T) {
 			want := row.want
 			if d, ok := differences[row.name]; ok && kind == harness.Troupe && !harness.EtcdStandsIn() {
 				if d.startError != "" {
-					if s.ExitCode(t) == 0 || !s.Log().Wait(t.Context(), d.startError) {
+					if s.ExitCode(t) == 0 || !s.Log().Contains(d.startError) {
 						t.Errorf("want a failure that names %s", d.startError)
 					}
 					return

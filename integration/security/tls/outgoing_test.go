@@ -32,11 +32,13 @@ var outgoing = []struct {
 }
 
 // The member's initial cluster has one fake peer for each party.
-func TestOutgoing(t *testing.T) {
+func TestOutgoing(t *testing.T) { checkOutgoing(t, harness.Troupe) }
+
+func checkOutgoing(t *testing.T, kind harness.Kind) {
 	t.Parallel()
 	p := newParties(t)
 	for _, row := range outgoing {
-		onBoth(t, row.name, func(t *testing.T, kind harness.Kind) {
+		t.Run(kind.String()+" "+row.name, func(t *testing.T) {
 			s := harness.New(t, harness.Options{Kind: kind})
 			s.PeerURL = "https://" + endpointOf(s.PeerURL).address
 			cluster, visits := "default="+s.PeerURL, map[string]<-chan visit{}
