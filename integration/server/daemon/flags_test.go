@@ -16,6 +16,7 @@ import (
 const limit = 30 * time.Second
 
 func TestDaemon_VersionPrintsTheLineThatToolsParse(t *testing.T) {
+	t.Parallel()
 	out := harness.Program(t, harness.Troupe, nil, "--version")
 	if out.Code != 0 || !strings.Contains("\n"+out.Stdout, "\netcd Version: 3.7.") {
 		t.Errorf("--version: code %d, output:\n%s%s", out.Code, out.Stdout, out.Stderr)
@@ -23,6 +24,7 @@ func TestDaemon_VersionPrintsTheLineThatToolsParse(t *testing.T) {
 }
 
 func TestDaemon_HelpExitsWithZero(t *testing.T) {
+	t.Parallel()
 	for _, flag := range []string{"-h", "--help"} {
 		if out := harness.Program(t, harness.Troupe, nil, flag); out.Code != 0 || len(out.Stdout+out.Stderr) < 200 {
 			t.Errorf("%s: code %d, output:\n%s%s", flag, out.Code, out.Stdout, out.Stderr)
@@ -31,6 +33,7 @@ func TestDaemon_HelpExitsWithZero(t *testing.T) {
 }
 
 func TestDaemon_UnknownFlagNamesTheNearestKnownOne(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd prints its usage")
 	for wrong, right := range map[string]string{
 		"--listen-client-url=http://127.0.0.1:1": "listen-client-urls", "--datadir=x": "data-dir",
@@ -59,6 +62,7 @@ func TestDaemon_WrongCommandLinesAreRefused(t *testing.T) {
 }
 
 func TestDaemon_FlagSpellings(t *testing.T) {
+	t.Parallel()
 	for name, flags := range map[string][]string{
 		"one dash":       {"-snapshot-count", "5000"},
 		"equals sign":    {"--snapshot-count=5000"},
@@ -81,6 +85,7 @@ func environment(s *harness.Server, prefix string) (env []string) {
 }
 
 func TestDaemon_EnvironmentSetsFlags(t *testing.T) {
+	t.Parallel()
 	for _, prefix := range []string{"ETCD_", "TROUPE_"} {
 		t.Run(prefix, func(t *testing.T) {
 			if prefix == "TROUPE_" {
@@ -98,6 +103,7 @@ func TestDaemon_EnvironmentSetsFlags(t *testing.T) {
 }
 
 func TestDaemon_VariableShadowedByFlagIsRefused(t *testing.T) {
+	t.Parallel()
 	out := harness.Program(t, harness.Troupe, []string{"ETCD_NAME=a"}, "--name", "b", "--data-dir", t.TempDir())
 	if out.Code == 0 || !strings.Contains(out.Stdout+out.Stderr, "shadowed by corresponding command-line flag") {
 		t.Errorf("code %d, output %s%s", out.Code, out.Stdout, out.Stderr)
@@ -105,6 +111,7 @@ func TestDaemon_VariableShadowedByFlagIsRefused(t *testing.T) {
 }
 
 func TestDaemon_ConfigFileReplacesFlags(t *testing.T) {
+	t.Parallel()
 	s := harness.New(t, harness.Options{NoFlags: true})
 	flags, text := s.Flags(), "name: default\nsnapshot-count: 5000\n"
 	for i := 0; i < len(flags); i += 2 {
@@ -120,6 +127,7 @@ func TestDaemon_ConfigFileReplacesFlags(t *testing.T) {
 }
 
 func TestDaemon_UnreadableConfigFileIsRefused(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	for _, text := range []string{"name: [", "heartbeat-interval: soon\n"} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -136,6 +144,7 @@ func TestDaemon_UnreadableConfigFileIsRefused(t *testing.T) {
 
 // Another default would start an empty store beside the real one.
 func TestDaemon_DefaultDirectoryIsEtcds(t *testing.T) {
+	t.Parallel()
 	s := harness.New(t, harness.Options{Dir: filepath.Join(t.TempDir(), "default.etcd"), NoFlags: true})
 	s.SetArgs(s.Flags()[2:]...)
 	s.Start(t)
@@ -155,6 +164,7 @@ func TestDaemon_DefaultDirectoryIsEtcds(t *testing.T) {
 }
 
 func TestDaemon_RestartWithTheSameFlagsRecovers(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--initial-cluster-state=new"}})
 	client := s.Client(t)
 	if _, err := client.Put(harness.Context(t, limit), "kept", "yes"); err != nil {

@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +21,7 @@ import (
 )
 
 func TestDaemon_SecondStartOnALiveDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd waits for the lock without end")
 	s := harness.Start(t, harness.Options{})
 	second := harness.New(t, harness.Options{Dir: s.Dir})
@@ -42,6 +45,7 @@ func TestDaemon_SecondStartOnALiveDirectoryIsRefused(t *testing.T) {
 }
 
 func TestDaemon_SecondStartOnALivePortIsRefused(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	second := harness.New(t, harness.Options{})
 	second.SetArgs("--listen-client-urls", s.URL)
@@ -82,6 +86,7 @@ func TestDaemon_SigtermWhenIdleExitsWithZeroSoon(t *testing.T) {
 
 // Requests under way when SIGTERM comes are answered, and what was answered is there afterwards.
 func TestDaemon_SigtermUnderLoadLosesNothing(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	kv := pb.NewKVClient(s.Conn(t)) // not the official client: that would wait for the server's return
@@ -130,6 +135,7 @@ func TestDaemon_StoppedProcessGoesOnAfterwards(t *testing.T) {
 }
 
 func TestDaemon_NotifiesSystemdWhenItServes(t *testing.T) {
+	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
@@ -156,6 +162,7 @@ func TestDaemon_NotifiesSystemdWhenItServes(t *testing.T) {
 
 // A server that cannot serve must not say that it does.
 func TestDaemon_FailedStartNotifiesNobody(t *testing.T) {
+	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
@@ -169,30 +176,30 @@ func TestDaemon_FailedStartNotifiesNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ExitCode(t)
-	if err := conn.SetReadDeadline(time.Now().Add(time.Millisecond)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
+		t.Fatal(err)
+	}
+	const marker = "the end" // arrives after everything that the server has sent
+	if _, err := conn.WriteTo([]byte(marker), conn.LocalAddr()); err != nil {
 		t.Fatal(err)
 	}
 	buffer := make([]byte, 4096)
-	if n, err := conn.Read(buffer); err == nil && strings.Contains(string(buffer[:n]), "READY=1") {
-		t.Errorf("notified %q", buffer[:n])
-	} else if err != nil && !errors.Is(err, errTimeout(err)) {
-		t.Errorf("notification socket: %v", err)
+	for message := ""; message != marker; {
+		n, err := conn.Read(buffer)
+		if err != nil {
+			t.Fatalf("notification socket: %v", err)
+		}
+		if message = string(buffer[:n]); strings.Contains(message, "READY=1") {
+			t.Errorf("notified %q", message)
+		}
 	}
 	if s.Log().Contains(harness.ReadyMessage) {
 		t.Errorf("said %q", harness.ReadyMessage)
 	}
 }
 
-// errTimeout gives err itself when it is a timeout.
-func errTimeout(err error) error {
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
-		return err
-	}
-	return nil
-}
-
 func TestDaemon_EveryLogLineIsOneJSONObject(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	harness.Serves(t, s)
 	if err := s.Client(t).Close(); err != nil {
@@ -231,8 +238,10 @@ func TestDaemon_EveryLogLineIsOneJSONObject(t *testing.T) {
 func TestDaemon_BlockedLogPipeDoesNotStopService(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd waits for whoever reads its log")
+	debug := "http://" + harness.FreeAddress(t)
 	s := harness.Start(t, harness.Options{
-		Args:      []string{"--log-level=debug", "--warning-unary-request-duration=1ns", "--unsafe-no-fsync"},
+		Args: []string{"--log-level=debug", "--warning-unary-request-duration=1ns", "--unsafe-no-fsync",
+			"--debug-listen-urls", debug},
 		SmallPipe: true,
 	})
 	client := s.Client(t)
@@ -240,8 +249,11 @@ func TestDaemon_BlockedLogPipeDoesNotStopService(t *testing.T) {
 	resume := s.Log().Stall()
 	defer resume()
 	before := s.Log().Bytes()
-	// Slow requests are logged a few times a second: long enough to fill what pipe and reader hold three times.
-	for begin := time.Now(); time.Since(begin) < 8*time.Second; {
+	// Each change of the level logs a line of over 100 bytes, without a rate limit. This fills pipe and reader 3 times.
+	for range 3 * 2 * harness.SmallPipeBytes / 100 {
+		setLogLevel(t, debug, "debug")
+	}
+	for range 100 { // the first ones are logged as slow
 		if _, err := client.Put(ctx, strings.Repeat("k", 100), "v"); err != nil {
 			t.Fatalf("put while nobody reads the log: %v", err)
 		}
@@ -251,21 +263,49 @@ func TestDaemon_BlockedLogPipeDoesNotStopService(t *testing.T) {
 		if n := s.Log().Bytes() - before; n < 2*harness.SmallPipeBytes {
 			return fmt.Errorf("%d bytes were logged, less than pipe and reader hold, so nothing was blocked", n)
 		}
+		if !s.Log().Contains("etcdserverpb.KV/Put") {
+			return errors.New("no put was logged")
+		}
 		return nil
 	})
 	harness.Serves(t, s)
 }
 
+func setLogLevel(t *testing.T, debugURL, level string) {
+	t.Helper()
+	request, err := http.NewRequestWithContext(harness.Context(t, limit), http.MethodPut, debugURL+"/debug/loglevel",
+		strings.NewReader(level))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	if body, err := io.ReadAll(r.Body); err != nil || r.StatusCode != http.StatusOK {
+		t.Fatalf("set the log level: %s %s, %v", r.Status, body, err)
+	}
+}
+
 // Go's monitor thread is the one that matters, and no code of the program ever runs on it.
 func TestDaemon_EveryThreadSleepsWithCoarseTimers(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd leaves its timers alone")
 	if own, err := os.ReadFile("/proc/self/timerslack_ns"); err != nil || string(own) != "50000\n" {
 		t.Skipf("the timer slack of this test is %q, %v; what is not the default the daemon keeps", own, err)
 	}
 	s := harness.Start(t, harness.Options{})
-	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", s.Pid()))
+	pid := s.Pid()
+	if builtWithCgo(t) { // such a daemon cannot reach all its threads
+		if !s.Log().Contains(`"not-coarsened":"` + syscall.ENOTSUP.Error()) {
+			t.Error("the daemon does not log that it has tried to set the timer slack")
+		}
+		pid = startTimerCodeWithoutCgo(t)
+	}
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
-		t.Skipf("no list of threads here: %v", err)
+		t.Fatal(err)
 	}
 	seen := 0
 	for _, thread := range threads {

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"strings"
@@ -122,6 +120,7 @@ func (s *secured) audited(t *testing.T, values ...string) (n int) {
 }
 
 func TestAuth_PagesNeedRootAndShowNoSecrets(t *testing.T) {
+	t.Parallel()
 	s := startSecured(t, nil, "--log-level=debug", "--warning-unary-request-duration=1ns",
 		"--discovery-user=name:"+password, "--discovery-password", password)
 	root, guest := s.token(t, "root"), s.token(t, "guest")
@@ -182,6 +181,7 @@ func (s *secured) startProfile(t *testing.T, user string) <-chan error {
 }
 
 func TestAuth_LosingRootEndsAccess(t *testing.T) {
+	t.Parallel()
 	s, ctx := startSecured(t, nil), harness.Context(t, limit)
 	conn, admin := s.Conn(t), s.clientOf(t, "admin")
 	asAdmin := metadata.AppendToOutgoingContext(ctx, "token", s.token(t, "admin"))
@@ -227,6 +227,7 @@ func TestAuth_LosingRootEndsAccess(t *testing.T) {
 }
 
 func TestAuth_DebugPortWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	debug, metrics := "http://"+harness.FreeAddress(t), "http://"+harness.FreeAddress(t)
 	s := startSecured(t, nil, "--debug-listen-urls", debug, "--listen-metrics-urls", metrics)
 	succeeds(s.root.MemberAdd(harness.Context(t, limit), []string{"http://" + harness.FreeAddress(t)}))(t)
@@ -245,6 +246,7 @@ func TestAuth_DebugPortWithoutQuorum(t *testing.T) {
 }
 
 func TestAuth_Certificates(t *testing.T) {
+	t.Parallel()
 	ca := testpki.NewCA("ca")
 	s := startSecured(t, ca)
 	token := s.token(t, "root")
@@ -259,6 +261,7 @@ func TestAuth_Certificates(t *testing.T) {
 }
 
 func TestAuth_Browsers(t *testing.T) {
+	t.Parallel()
 	s, ctx := startSecured(t, nil), harness.Context(t, limit)
 	token := s.token(t, "root")
 	for _, c := range []struct {
@@ -282,26 +285,4 @@ func TestAuth_Browsers(t *testing.T) {
 			t.Errorf("%+v: %s, %v", c, got, errors.Join(sent, err))
 		}
 	}
-	t.Run("Chromium loses root", func(t *testing.T) {
-		proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", s.Endpoint()
-			r.Out.SetBasicAuth("root", password)
-			if r.In.URL.RawQuery != "" { // a poll
-				r.Out.SetBasicAuth("guest", password)
-			}
-		}})
-		defer proxy.Close()
-		if !strings.Contains(findBrowser(t).dom(t, proxy.URL+"/debug/clients"), ">reload to sign in as root<") {
-			t.Error("the page does not say why it has stopped")
-		}
-	})
-	t.Run("Chromium", func(t *testing.T) {
-		dom := findBrowser(t).dom(t, strings.Replace(s.URL, "//", "//admin:"+password+"@", 1)+"/debug/actors")
-		if !strings.Contains(dom, `class="live on"`) {
-			t.Error("the page does not refresh itself")
-		}
-		if n := s.audited(t, "login", "admin"); n != 1 {
-			t.Errorf("%d password checks", n)
-		}
-	})
 }

@@ -1,3 +1,5 @@
+//go:build compat
+
 package debugpage
 
 import (
@@ -15,9 +17,6 @@ import (
 	"testing"
 	"time"
 )
-
-// limit covers a browser's start on a slow, busy machine.
-const limit = 2 * time.Minute
 
 // pageTime is how long a page lives, by its own clock, before it is looked at: a few polls.
 const pageTime = 3500 * time.Millisecond

@@ -1,3 +1,5 @@
+//go:build compat
+
 package debugpage
 
 import (
@@ -14,6 +16,7 @@ import (
 )
 
 func TestPages_ShowTheQueueForMemory(t *testing.T) {
+	t.Parallel()
 	b, m, ctx := findBrowser(t), startMemberWithBudget(t, 8<<20), harness.Context(t, 3*limit)
 	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(m.url, "http://"),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStaticStreamWindowSize(64<<10))

@@ -1,5 +1,5 @@
-// Package debugpage looks at the debug pages with a real browser: a headless Chromium opens them on a running member
-// under load. Tests are skipped, with a message, where there is no Chromium (.ci/run installs one).
+// Package debugpage tests the debug pages of a running member. With -tags compat, a headless Chromium opens them under
+// load. Those tests are skipped, with a message, where there is no Chromium (.ci/run installs one).
 //
 // Environment:
 //

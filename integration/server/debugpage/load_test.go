@@ -1,3 +1,5 @@
+//go:build compat
+
 package debugpage
 
 import (
@@ -11,6 +13,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/harness"
 )
 
 // load keeps a member busy with everything: puts, reads, watches and leases, from several connections.
@@ -29,6 +33,7 @@ func startLoad(t *testing.T, dial func(testing.TB) *clientv3.Client) *load {
 	l := &load{stop: stop}
 	for i := range 3 {
 		client := dial(t)
+		t.Cleanup(l.end) // before the client closes
 		name := fmt.Sprintf("service/web-%d", i)
 		for j := range 4 {
 			l.wait.Go(func() { l.write(ctx, client, fmt.Sprintf("%s/%d", name, j)) })
@@ -39,13 +44,16 @@ func startLoad(t *testing.T, dial func(testing.TB) *clientv3.Client) *load {
 		}
 		events := client.Watch(ctx, "service/", clientv3.WithPrefix())
 		l.wait.Go(func() { drain(events) })
-		if lease, err := client.Grant(ctx, 60); err == nil {
-			if alive, err := client.KeepAlive(ctx, lease.ID); err == nil {
-				l.wait.Go(func() { drain(alive) })
-			}
-		}
+		lease := succeeds(client.Grant(harness.Context(t, limit), 60))(t)
+		alive := succeeds(client.KeepAlive(ctx, lease.ID))(t)
+		l.wait.Go(func() { drain(alive) })
 	}
-	t.Cleanup(l.end)
+	harness.Eventually(t, limit, "the load runs", func() error {
+		if l.puts.Load() == 0 {
+			return errors.New("no put has succeeded")
+		}
+		return nil
+	})
 	return l
 }
 

@@ -1,7 +1,6 @@
 package debugpage
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -15,11 +14,12 @@ import (
 // TestPage_ThousandsOfStreamsAreOneBox: what is shown does not grow with the number of clients, and neither does the
 // number of metrics.
 func TestPage_ThousandsOfStreamsAreOneBox(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no actors")
 	s := harness.Start(t, harness.Options{})
 	const connections, each = 10, 200
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ctx := harness.Context(t, 3*limit)
+	series := 0 // with one stream: a kind of actor has series from its first instance on
 	for i := range connections {
 		watches := pb.NewWatchClient(s.Conn(t))
 		for j := range each {
@@ -32,10 +32,13 @@ func TestPage_ThousandsOfStreamsAreOneBox(t *testing.T) {
 				CreateRequest: request}}); err != nil {
 				t.Fatal(err)
 			}
+			if i+j == 0 {
+				succeeds(stream.Recv())(t)
+				series = strings.Count(fetch(t, s.URL+"/metrics"), "\ntroupe_actor_")
+			}
 		}
 	}
 	page := s.URL + "/debug/actors?format=json"
-	series := strings.Count(fetch(t, s.URL+"/metrics"), "\nactor_")
 	var text string
 	harness.Eventually(t, limit, "all streams are there", func() error {
 		text = fetch(t, page)
@@ -73,7 +76,7 @@ func TestPage_ThousandsOfStreamsAreOneBox(t *testing.T) {
 		}
 		return nil
 	})
-	if more := strings.Count(fetch(t, s.URL+"/metrics"), "\nactor_"); more > series+100 {
-		t.Errorf("%d series of actors, before there were clients %d", more, series)
+	if more := strings.Count(fetch(t, s.URL+"/metrics"), "\ntroupe_actor_"); series == 0 || more > series+100 {
+		t.Errorf("%d series of actors, with one stream %d", more, series)
 	}
 }

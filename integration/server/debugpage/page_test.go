@@ -1,9 +1,9 @@
+//go:build compat
+
 package debugpage
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -12,13 +12,11 @@ import (
 	"troupe/integration/harness"
 )
 
-// designed are the actors of the design's table that this version has.
-var designed = []string{"gateway", "raft", "raft/wal", "raft/apply", "store", "backend", "watch/hub", "lease"}
-
 // designedKinds are those of which there may be many.
 var designedKinds = []string{"watch/group", "watch/stream"}
 
 func TestPage_ShowsEveryActorOfTheDesignAndItsNumbersMove(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no actors")
 	b := findBrowser(t)
 	s := harness.Start(t, harness.Options{})
@@ -69,6 +67,7 @@ func TestPage_ShowsEveryActorOfTheDesignAndItsNumbersMove(t *testing.T) {
 
 // TestPage_ClientsAreShownWithWhatTheyWatch opens the other page.
 func TestPage_ClientsAreShownWithWhatTheyWatch(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no such page")
 	b := findBrowser(t)
 	s := harness.Start(t, harness.Options{})
@@ -87,23 +86,4 @@ func TestPage_ClientsAreShownWithWhatTheyWatch(t *testing.T) {
 		}
 	}
 	b.shoot(t, page, "clients-desktop", 1360, 760)
-}
-
-// fetch reads a page without a browser.
-func fetch(t *testing.T, page string) string {
-	t.Helper()
-	request, err := http.NewRequestWithContext(harness.Context(t, limit), http.MethodGet, page, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Body.Close()
-	text, err := io.ReadAll(r.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }

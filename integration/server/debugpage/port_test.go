@@ -16,6 +16,7 @@ import (
 
 // TestPort_DebugPagesCanBeTakenFromTheClientPort: --debug-listen-urls has them all and the client port none.
 func TestPort_DebugPagesCanBeTakenFromTheClientPort(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no --debug-listen-urls")
 	s := startWithDebugPort(t)
 	status := func(url string) int {

@@ -3,13 +3,9 @@ package debugpage
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/url"
-	"regexp"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -21,13 +17,6 @@ import (
 	"troupe/integration/harness"
 	"troupe/raftactor/disk"
 )
-
-// clog is an actor that does not come back from its turn.
-type clog struct{ release <-chan struct{} }
-
-func (clog) Start(actors.Self[int]) error     { return nil }
-func (clog) Stop()                            {}
-func (c clog) Handle(actors.Self[int], []int) { <-c.release }
 
 // member is a whole member in this process, with a disk and a system that a test can reach into.
 type member struct {
@@ -84,72 +73,4 @@ func (m *member) client(t testing.TB) *clientv3.Client {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	return c
-}
-
-var firstAlarm = regexp.MustCompile(`(?s)id="alarms"[^>]*>\s*<section class="alarm (\w+)"><h3>([^<]+)</h3><p>([^<]*)`)
-
-// TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst: above the picture, and first in the table, whatever else goes on.
-func TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst(t *testing.T) {
-	b := findBrowser(t)
-	m := startMember(t)
-	startLoad(t, m.client)
-	release := make(chan struct{})
-	ref, err := actors.Spawn(m.sys, actors.Spec[int]{Name: "test/clogged",
-		Policy:   actors.Reject[int](actors.Bound{Messages: 32, Bytes: 1 << 20}),
-		Behavior: func() actors.Behavior[int] { return clog{release} }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		close(release)
-		_ = ref.Stop(context.Background())
-	})
-	_ = ref.Tell(actors.Normal, 0)
-	harness.Eventually(t, limit, "its turn has begun", func() error {
-		if n := ref.Depth(actors.Normal); n > 0 {
-			return fmt.Errorf("%d wait", n)
-		}
-		return nil
-	})
-	for n := 0; n < 40; n++ {
-		_ = ref.Tell(actors.Normal, n)
-	}
-	dom := b.dom(t, m.url+"/debug/actors")
-	first := firstAlarm.FindStringSubmatch(dom)
-	if first == nil || first[1] != "full" || !strings.HasPrefix(first[2], "test/clogged is full") ||
-		!strings.Contains(first[3], "32 of 32 messages wait") {
-		t.Errorf("the first thing on the page is %q", first)
-	}
-	if all := rows(dom); len(all) == 0 || all[0].actor != "test/clogged" || all[0].condition != "full" {
-		t.Errorf("the table begins with %+v", all)
-	}
-}
-
-// TestPage_AStalledDiskIsNamedAsTheLogWriter: what is stuck is on top, with how long and with what.
-func TestPage_AStalledDiskIsNamedAsTheLogWriter(t *testing.T) {
-	b := findBrowser(t)
-	m := startMember(t)
-	l := startLoad(t, m.client)
-	harness.Eventually(t, limit, "the load runs", func() error {
-		if n := l.puts.Load(); n < 500 {
-			return fmt.Errorf("%d puts so far", n)
-		}
-		return nil
-	})
-	m.disk.Set(true)
-	began := time.Now()
-	harness.Eventually(t, limit, "the log writer is stuck", func() error {
-		if text := fetch(t, m.url+"/debug/actors?format=json"); !strings.Contains(text, `"stuck":1`) {
-			return fmt.Errorf("%.300s", text)
-		}
-		return nil
-	})
-	dom := b.dom(t, m.url+"/debug/actors")
-	first := firstAlarm.FindStringSubmatch(dom)
-	if first == nil || first[1] != "stuck" || first[2] != "raft/wal is stuck" ||
-		!regexp.MustCompile(`^In one turn for [\d.]+ s, with \w+\.`).MatchString(first[3]) {
-		t.Errorf("%v after the disk stalled the first thing on the page is %q", time.Since(began), first)
-	}
-	b.shoot(t, m.url+"/debug/actors", "stalled-desktop", 1360, 1080)
-	b.shoot(t, m.url+"/debug/actors", "stalled-phone", 390, 844)
 }

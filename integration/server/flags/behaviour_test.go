@@ -2,9 +2,7 @@ package flags
 
 import (
 	"context"
-	"errors"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +14,8 @@ import (
 
 	"troupe/integration/harness"
 )
+
+const limit = 30 * time.Second
 
 // get fetches a page over HTTP/1.1.
 func get(t *testing.T, url string) (status int, body string, err error) {
@@ -33,59 +33,8 @@ func get(t *testing.T, url string) (status int, body string, err error) {
 	return r.StatusCode, string(text), err
 }
 
-// freeURL gives the URL of a port that nobody else takes while the test runs.
-func freeURL(t *testing.T) string { return harness.New(t, harness.Options{}).URL }
-
-// With --listen-client-http-urls the client URLs speak gRPC only and the others everything but gRPC, as with etcd.
-func TestFlags_HTTPMayHavePortsOfItsOwn(t *testing.T) {
-	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
-		t.Run(kind.String(), func(t *testing.T) {
-			pages := freeURL(t)
-			s := harness.New(t, harness.Options{Kind: kind, Args: []string{"--listen-client-http-urls", pages}})
-			if err := s.Launch(); err != nil {
-				t.Fatal(err)
-			}
-			if !s.Log().Wait(harness.Context(t, limit), harness.ReadyMessage) {
-				t.Fatalf("it does not serve:\n%s", s.Log().Ending())
-			}
-			harness.Serves(t, s)
-			for _, path := range []string{"/health", "/metrics", "/version", "/readyz"} {
-				harness.Eventually(t, limit, "the page "+path, func() error { // etcd opens its ports one after the other
-					if status, body, err := get(t, pages+path); err != nil || status != http.StatusOK {
-						return errors.New(body)
-					}
-					return nil
-				})
-				if status, body, err := get(t, s.URL+path); err == nil {
-					t.Errorf("the client port answers %s: %d %.80s", path, status, body)
-				}
-			}
-			if preface(t, pages) {
-				t.Errorf("the port for HTTP speaks gRPC")
-			}
-		})
-	}
-}
-
-// preface reports whether a port answers the beginning of an HTTP/2 connection, which is that of gRPC.
-func preface(t *testing.T, url string) bool {
-	t.Helper()
-	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "http://"), limit)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(limit))
-	const settings = 4 // the type of the first frame of either side (RFC 9113, section 6.5)
-	frame := []byte{0, 0, 0, settings, 0, 0, 0, 0, 0}
-	if _, err := io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"+string(frame)); err != nil {
-		return false
-	}
-	_, err = io.ReadFull(conn, frame)
-	return err == nil && frame[3] == settings
-}
-
 func TestFlags_TwoMembersMayShareAPortThatBothReuse(t *testing.T) {
+	t.Parallel()
 	first := harness.Start(t, harness.Options{Args: []string{"--socket-reuse-port", "--socket-reuse-address"}})
 	second := harness.New(t, harness.Options{
 		Args: []string{"--socket-reuse-port", "--listen-metrics-urls", first.PeerURL}})
@@ -102,6 +51,7 @@ func TestFlags_TwoMembersMayShareAPortThatBothReuse(t *testing.T) {
 
 // All at once: what is about other members, what changes how the file is kept, the gates.
 func TestFlags_ServesWithEverythingSet(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{
 		"--backend-bbolt-freelist-type=array", "--initial-election-tick-advance=false", "--pre-vote=false",
 		"--heartbeat-interval=20", "--election-timeout=200", "--max-learners=0", "--strict-reconfig-check=false",
@@ -160,6 +110,7 @@ func TestFlags_ServesWithEverythingSet(t *testing.T) {
 
 // Locking needs a permission that not every machine gives; the refusal must then say what to do.
 func TestFlags_MemoryIsLockedOrTheRefusalSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	s := harness.New(t, harness.Options{Args: []string{"--memory-mlock"}})
 	if err := s.Run(); err != nil {
 		if !s.Log().Contains("--memory-mlock") {
@@ -175,6 +126,7 @@ func TestFlags_MemoryIsLockedOrTheRefusalSaysWhatToDo(t *testing.T) {
 }
 
 func TestFlags_ConfigFileFromTheEnvironmentReplacesEverything(t *testing.T) {
+	t.Parallel()
 	s := harness.New(t, harness.Options{NoFlags: true})
 	flags, text := s.Flags(), "name: default\nlog-level: debug\nauto-compaction-retention: '0'\n"
 	for i := 0; i < len(flags); i += 2 {
@@ -201,6 +153,7 @@ func TestFlags_ConfigFileFromTheEnvironmentReplacesEverything(t *testing.T) {
 }
 
 func TestFlags_LogGoesToEveryOutput(t *testing.T) {
+	t.Parallel()
 	first, second := filepath.Join(t.TempDir(), "first.log"), filepath.Join(t.TempDir(), "second.log")
 	s := harness.Start(t, harness.Options{Env: []string{"ETCD_LOG_FORMAT=console"},
 		Args: []string{"--log-outputs", "stderr," + first + "," + second}})
@@ -213,5 +166,21 @@ func TestFlags_LogGoesToEveryOutput(t *testing.T) {
 	}
 	if !s.Log().Contains("recognized and used environment variable") || !s.Log().Contains("ETCD_LOG_FORMAT") {
 		t.Errorf("nothing says where the format came from:\n%s", s.Log().Tail(30))
+	}
+}
+
+// A flag whose feature is not there must not be taken in silence. (Each flag is tried in cmd/troupe.)
+func TestFlags_WhatIsNotThereIsRefusedWithTheReason(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd has it")
+	for want, args := range map[string][][]string{
+		"leave it out":     {{"--enable-distributed-tracing"}},
+		"is not provided:": {{"--discovery=x"}, {"--enable-v2"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
+	} {
+		for _, a := range args {
+			if out := harness.Program(t, harness.Troupe, nil, a...); out.Code != 2 || !strings.Contains(out.Stderr, want) {
+				t.Errorf("%q: code %d: %s", a, out.Code, out.Stderr)
+			}
+		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build compat
+
 package flags
 
 import (
@@ -9,8 +11,6 @@ import (
 
 	"troupe/integration/harness"
 )
-
-const limit = 30 * time.Second
 
 // What troupe says about a flag of etcd.
 const (
@@ -62,6 +62,7 @@ var defaultsSpeltOtherwise = map[string]string{
 // Every flag in etcd's help is implemented, or refused with anything but its default, or not provided with a reason. A
 // flag that a new etcd has and nobody has thought about fails here.
 func TestFlags_EveryFlagOfEtcdIsAccountedFor(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "the test compares two help texts")
 	etcd, troupe := helpOf(t, harness.Etcd), helpOf(t, harness.Troupe)
 	if len(etcd) < 100 {
@@ -88,21 +89,6 @@ func TestFlags_EveryFlagOfEtcdIsAccountedFor(t *testing.T) {
 	for name := range defaultsSpeltOtherwise {
 		if etcd[name].value == "" || sameDefault(troupe[name].value, etcd[name].value) {
 			t.Errorf("--%s is excepted in vain", name)
-		}
-	}
-}
-
-// A flag whose feature is not there must not be taken in silence. (Each flag is tried in cmd/troupe.)
-func TestFlags_WhatIsNotThereIsRefusedWithTheReason(t *testing.T) {
-	harness.TroupeOnly(t, "etcd has it")
-	for want, args := range map[string][][]string{
-		"leave it out":     {{"--enable-distributed-tracing"}},
-		"is not provided:": {{"--discovery=x"}, {"--enable-v2"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
-	} {
-		for _, a := range args {
-			if out := harness.Program(t, harness.Troupe, nil, a...); out.Code != 2 || !strings.Contains(out.Stderr, want) {
-				t.Errorf("%q: code %d: %s", a, out.Code, out.Stderr)
-			}
 		}
 	}
 }

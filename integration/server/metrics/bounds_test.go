@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +16,7 @@ import (
 // TestMetrics_ClientsCannotMakeSeries: whatever clients send, the page stays as long as it is, but for a bounded number
 // of client versions, and stays readable.
 func TestMetrics_ClientsCannotMakeSeries(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd makes a series for each version that a client says it is")
 	const (
 		strangers = 300
@@ -26,7 +26,9 @@ func TestMetrics_ClientsCannotMakeSeries(t *testing.T) {
 		othersMax = 100
 	)
 	s := harness.Start(t, harness.Options{})
-	s.MustCtl(t, "get", "a")
+	if _, err := s.Client(t).Get(harness.Context(t, limit), "a"); err != nil {
+		t.Fatal(err)
+	}
 	before := scrape(t, s)
 	ctx := harness.Context(t, 4*limit)
 	conn := s.Conn(t)
@@ -51,9 +53,7 @@ func TestMetrics_ClientsCannotMakeSeries(t *testing.T) {
 			continue
 		}
 		for _, path := range []string{"/readyz/", "/livez/", "/metrics/", "/health/", "/"} {
-			if r, err := http.Get(fmt.Sprint(s.URL, path, i)); err == nil {
-				r.Body.Close()
-			}
+			s.Page(t, fmt.Sprint(path, i))
 		}
 	}
 	after := scrape(t, s)
@@ -72,6 +72,7 @@ func TestMetrics_ClientsCannotMakeSeries(t *testing.T) {
 
 // TestMetrics_ScrapeStaysSmallWithThousandsOfStreams: every stream and every watched range has an actor, none a series.
 func TestMetrics_ScrapeStaysSmallWithThousandsOfStreams(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "its actors are counted")
 	const streams, connections, looks = 4000, 8, 10
 	s := harness.Start(t, harness.Options{})
@@ -79,7 +80,7 @@ func TestMetrics_ScrapeStaysSmallWithThousandsOfStreams(t *testing.T) {
 		var group sync.WaitGroup
 		for c := range connections {
 			watch := pb.NewWatchClient(s.Conn(t))
-			ctx := t.Context()
+			ctx := harness.Context(t, 10*limit)
 			group.Go(func() {
 				for i := from + c; i < to; i += connections {
 					stream, err := watch.Watch(ctx)

@@ -1,3 +1,5 @@
+//go:build compat
+
 package metrics
 
 import (
@@ -31,6 +33,7 @@ func settled(t *testing.T, d *traffic) page {
 }
 
 func TestMetrics_EveryMetricOfEtcdsIsThereAndCountsTheSame(t *testing.T) {
+	t.Parallel()
 	onTroupe, onEtcd := both(t, "--metrics", "extensive", "--warning-apply-duration", "1h")
 	troupe, etcd := settled(t, onTroupe), settled(t, onEtcd)
 	for name, kind := range etcd.types {

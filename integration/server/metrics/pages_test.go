@@ -1,3 +1,5 @@
+//go:build compat
+
 package metrics
 
 import (
@@ -23,6 +25,7 @@ var accepted = []string{
 // TestMetrics_FormsAndPortsAreEtcds: content type, compression and status, on each port, whatever is asked for, and the
 // times of calls only with --metrics=extensive.
 func TestMetrics_FormsAndPortsAreEtcds(t *testing.T) {
+	t.Parallel()
 	type server struct{ client, metrics, peer string }
 	var servers [2]server
 	for i, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {

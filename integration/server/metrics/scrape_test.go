@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -146,4 +147,15 @@ func (p page) sum(name string, want ...string) float64 {
 		}
 	}
 	return total
+}
+
+// awaitClusterVersion waits for the last entry of a first start, which may be applied after the server is ready.
+func awaitClusterVersion(t *testing.T, s *harness.Server) {
+	t.Helper()
+	harness.Eventually(t, limit, "the cluster version is set", func() error {
+		if scrape(t, s).sum("etcd_cluster_version", "cluster_version=3.7") != 1 {
+			return errors.New("it is not 3.7")
+		}
+		return nil
+	})
 }

@@ -1,3 +1,5 @@
+//go:build compat
+
 package metrics
 
 import (
@@ -47,17 +49,6 @@ func drive(t *testing.T, s *harness.Server) *traffic {
 	d.asJSON()
 	d.probes()
 	return d
-}
-
-// awaitClusterVersion waits for the last entry of a first start, which may be applied after the server is ready.
-func awaitClusterVersion(t *testing.T, s *harness.Server) {
-	t.Helper()
-	harness.Eventually(t, limit, "the cluster version is set", func() error {
-		if scrape(t, s).sum("etcd_cluster_version", "cluster_version=3.7") != 1 {
-			return errors.New("it is not 3.7")
-		}
-		return nil
-	})
 }
 
 // must ends the test on an error, and fails it when a request that should be refused is not.
