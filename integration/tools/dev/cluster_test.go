@@ -130,11 +130,11 @@ func (c *cluster) await(pattern string) (match []string) {
 	return match
 }
 
-// awaitCtl waits, through an election if there is one, until etcdctl prints the text.
+// awaitCtl waits, through an election if there is one, until troupectl prints the text.
 func (c *cluster) awaitCtl(member int, want string, args ...string) {
 	c.t.Helper()
-	command := harness.Command{Program: harness.Peer(c.t, "etcdctl"), Args: append(args, "--endpoints", c.url(member))}
-	harness.Eventually(c.t, patience, "etcdctl prints "+want, func() error {
+	command := harness.Command{Program: harness.TroupeCtlPath(c.t), Args: append(args, "--endpoints", c.url(member))}
+	harness.Eventually(c.t, patience, "troupectl prints "+want, func() error {
 		if out := harness.Run(c.t, command); !strings.Contains(out.Stdout, want) {
 			return fmt.Errorf("%+v", out)
 		}

@@ -15,6 +15,7 @@ import (
 )
 
 func TestDev_SurvivesAKilledMemberAndKeepsItsData(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.start(binary(t), "--", "--enable-pprof")
 	if len(c.pids) != 3 {
@@ -57,6 +58,7 @@ func TestDev_SurvivesAKilledMemberAndKeepsItsData(t *testing.T) {
 }
 
 func TestDev_LeavesNoMemberWhenKilled(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.start(binary(t))
 	c.signal(c.pids[2], syscall.SIGSTOP)
@@ -65,6 +67,7 @@ func TestDev_LeavesNoMemberWhenKilled(t *testing.T) {
 }
 
 func TestDev_StopsWhenGoRunIsTerminated(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	binary(t) // fills the build cache, so that the wait below does not include compiling
 	c.start([]string{"go", "run", "-pgo=off", "troupe/cmd/troupe"}, "--members=1")
@@ -76,6 +79,7 @@ func TestDev_StopsWhenGoRunIsTerminated(t *testing.T) {
 }
 
 func TestDev_RefusesBadInputBeforeWritingAnything(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	for args, want := range map[string]string{
 		"--members=0":          "must be from 1 to 9",
@@ -103,6 +107,7 @@ func TestDev_RefusesBadInputBeforeWritingAnything(t *testing.T) {
 }
 
 func TestDev_ExplainsAnUnusableDataDirectory(t *testing.T) {
+	t.Parallel()
 	for file, want := range map[string]string{
 		"cluster.json": "cluster.json is damaged",
 		"member":       "data directory of a single member",
@@ -121,6 +126,7 @@ func TestDev_ExplainsAnUnusableDataDirectory(t *testing.T) {
 }
 
 func TestDev_IsInTheHelp(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "the dev sub-command")
 	for args, want := range map[string]string{"--help": "troupe dev", "dev --help": "--base-port 2379"} {
 		out := harness.Program(t, harness.Troupe, nil, strings.Fields(args)...)

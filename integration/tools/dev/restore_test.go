@@ -7,9 +7,14 @@ import (
 )
 
 func TestDev_RestoresOnlyIntoAnEmptyDirectory(t *testing.T) {
+	t.Parallel()
 	s, dir := harness.Start(t, harness.Options{}), t.TempDir()
-	s.MustCtl(t, "put", "key", "saved")
-	s.MustCtl(t, "snapshot", "save", dir+"/backup.db")
+	for _, args := range [][]string{{"put", "key", "saved"}, {"snapshot", "save", dir + "/backup.db"}} {
+		args = append(args, "--endpoints", s.URL, "--dial-timeout=1m", "--command-timeout=1m")
+		if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
+			t.Fatalf("troupectl %q: %+v", args, out)
+		}
+	}
 	c := newCluster(t)
 	c.refuses(1, "no such file", "--restore", dir+"/missing.db")
 	c.refuses(1, "is not empty", "--restore", dir+"/backup.db", "--data-dir", dir)

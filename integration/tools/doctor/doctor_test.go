@@ -1,13 +1,17 @@
+//go:build compat
+
 package doctor
 
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +24,9 @@ import (
 )
 
 var mixed = []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}
+
+// impatient is for clusters in which some calls cannot be answered.
+var impatient = []string{"--dial-timeout=2s", "--command-timeout=2s"}
 
 func TestCorruption(t *testing.T) {
 	c := newCluster(t, clustertest.Options{})
@@ -87,16 +94,25 @@ func TestCorruption(t *testing.T) {
 func churn(t *testing.T, m *clustertest.Member) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
+	var compacted atomic.Bool
 	writer.Go(func() {
 		for i, next := 0, 0; ctx.Err() == nil; i++ {
 			if r, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte("churn")}); err == nil && i >= next {
 				next = i + i/2 + 5
-				_, _ = m.API.Compact(ctx, &pb.CompactionRequest{Revision: r.Header.Revision})
+				if _, err := m.API.Compact(ctx, &pb.CompactionRequest{Revision: r.Header.Revision}); err == nil {
+					compacted.Store(true)
+				}
 			} else if i%3 == 0 {
 				_, _ = m.API.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("churn")})
 			}
 			time.Sleep(2 * time.Millisecond)
 		}
+	})
+	harness.Eventually(t, clustertest.Timeout, "the load runs", func() error {
+		if !compacted.Load() {
+			return errors.New("no compaction has succeeded")
+		}
+		return nil
 	})
 	return func() { cancel(); writer.Wait() }
 }
@@ -205,4 +221,21 @@ func TestHealthyUnderWritesAndCompactions(t *testing.T) {
 
 	c.Members[1].Freeze(t)
 	o.finds("members "+c.Members[1].Name+": is down", impatient...)
+}
+
+func put(t *testing.T, m *clustertest.Member, value string) {
+	t.Helper()
+	clustertest.Retry(t, "put", func(ctx context.Context) error {
+		_, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte("key"), Value: []byte(value)})
+		return err
+	})
+}
+
+func contains(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("no %q in:\n%s", part, text)
+		}
+	}
 }

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
@@ -19,9 +16,6 @@ import (
 // lenient makes the findings independent of the machine's speed.
 var lenient = []string{"--max-fsync=1h", "--max-peer-latency=1h", "--max-lag=1000000", "--sample=10ms",
 	"--dial-timeout=30s", "--command-timeout=30s"}
-
-// impatient is for clusters in which some calls cannot be answered.
-var impatient = []string{"--dial-timeout=2s", "--command-timeout=2s"}
 
 type finding struct {
 	Check, Member, Problem, Fix string
@@ -104,8 +98,12 @@ func (o operator) apply(f finding) (dir string) {
 		o.t.Fatalf("no commands in %+v", f)
 	}
 	dir = o.t.TempDir()
-	env := append([]string{"DIR=" + dir, "ETCDCTL_DIAL_TIMEOUT=30s", "ETCDCTL_COMMAND_TIMEOUT=30s",
-		"PATH=" + filepath.Dir(harness.TroupeCtlPath(o.t)) + ":" + filepath.Dir(harness.Peer(o.t, "etcdctl"))}, o.env...)
+	path := filepath.Dir(harness.TroupeCtlPath(o.t))
+	if strings.Contains(strings.Join(f.Commands, " "), "etcdctl ") {
+		path += ":" + filepath.Dir(harness.Peer(o.t, "etcdctl"))
+	}
+	env := append([]string{"DIR=" + dir, "ETCDCTL_DIAL_TIMEOUT=30s", "ETCDCTL_COMMAND_TIMEOUT=30s", "PATH=" + path},
+		o.env...)
 	for _, command := range f.Commands {
 		harness.Eventually(o.t, clustertest.Timeout, command, func() error {
 			out := harness.Run(o.t, harness.Command{Program: "/bin/sh", Env: env,
@@ -130,26 +128,9 @@ func newCluster(t *testing.T, o clustertest.Options) *clustertest.Cluster {
 	return clustertest.New(t, o)
 }
 
-func put(t *testing.T, m *clustertest.Member, value string) {
-	t.Helper()
-	clustertest.Retry(t, "put", func(ctx context.Context) error {
-		_, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte("key"), Value: []byte(value)})
-		return err
-	})
-}
-
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func contains(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			t.Errorf("no %q in:\n%s", part, text)
-		}
 	}
 }

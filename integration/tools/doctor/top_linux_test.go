@@ -1,3 +1,5 @@
+//go:build compat
+
 package doctor
 
 import (
@@ -43,8 +45,8 @@ func startTop(t *testing.T, endpoint string) *terminal {
 	t.Cleanup(func() { _, _ = p.keyboard.Close(), p.tty.Close() })
 	p.before = p.mode()
 	p.resize(200, 100)
-	p.cmd = exec.CommandContext(t.Context(), harness.TroupeCtlPath(t), "top", "--interval=500ms",
-		"--endpoints", endpoint, "--dial-timeout=30s", "--command-timeout=30s")
+	p.cmd = exec.CommandContext(harness.Context(t, 5*clustertest.Timeout), harness.TroupeCtlPath(t), "top",
+		"--interval=500ms", "--endpoints", endpoint, "--dial-timeout=30s", "--command-timeout=30s")
 	p.cmd.Env, p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = []string{"TERM=xterm"}, p.tty, p.tty, p.tty
 	must(t, p.cmd.Start())
 	go func() { _, _ = io.Copy(p, p.keyboard) }()

@@ -32,6 +32,7 @@ var outcomes = [][]string{
 
 // TestQuickStart types the code blocks into one shell. Only ports and timeouts differ from what a reader gets.
 func TestQuickStart(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "troupe dev")
 	base := harness.FreePorts(t, ports)
 	blocks := readBlocks(t, base)
@@ -49,6 +50,7 @@ func TestQuickStart(t *testing.T) {
 }
 
 func TestQuickStartReturnsIfDevFails(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "troupe dev")
 	base := harness.FreePorts(t, ports)
 	sh := startShell(t, base)
@@ -114,7 +116,11 @@ func startShell(t *testing.T, base int) *shell {
 	t.Cleanup(func() {
 		cmd.Process.Signal(syscall.SIGTERM)
 		sh.keyboard.Close()
-		<-sh.exited
+		select {
+		case <-sh.exited:
+		case <-time.After(patience):
+			t.Errorf("the shell's jobs did not stop; killing them: %v", syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
+		}
 		t.Logf("screen:\n%s\ndev.log:\n%s", sh.read("screen"), sh.read("dev.log"))
 	})
 	return sh

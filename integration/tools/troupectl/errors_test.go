@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 	"troupe/integration/testpki"
 )
@@ -40,67 +43,76 @@ func TestBadInput(t *testing.T) {
 	c.fails(t, "--max-request-bytes", "put", "a")
 }
 
-func TestTLS(t *testing.T) {
-	onBoth(t, func(t *testing.T, kind harness.Kind) {
-		s := harness.Start(t, harness.Options{Kind: kind, CA: testpki.NewCA("ca")})
-		c, files := troupectl(t, s.Endpoint()), s.ClientCerts
-		ca, identity := "ETCDCTL_CACERT="+files.CA, []string{"ETCDCTL_CERT=" + files.Cert, "ETCDCTL_KEY=" + files.Key}
-		equal(t, c.ok(t, append(files.ClientFlags(), "put", "a", "1")...), "OK\n")
-		equal(t, c.with(identity...).ok(t, "get", "a", "--insecure-skip-tls-verify"), "a\n1\n")
-		trusted := c.with(ca).with(identity...)
-		matches(t, trusted.ok(t, "status", "--cluster"), `leader +https://`)
-		if kind == harness.Troupe {
-			matches(t, trusted.ok(t, "keyspace", "-wjson"), `"keys":1`)
-		} else {
-			trusted.fails(t, "the member is etcd", "keyspace")
-		}
-		c.diagnoses(t, "use https://", "get", "a")
-		c.with(identity...).fails(t, "with --cacert", "status")
-		c.with(ca).fails(t, "--cert and --key", "status")
-		trusted.fails(t, "TLS", "status", "--endpoints", single(t, kind).Endpoint())
-	})
+func TestTLS(t *testing.T) { checkTLS(t, harness.Troupe) }
+
+func checkTLS(t *testing.T, kind harness.Kind) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Kind: kind, CA: testpki.NewCA("ca")})
+	c, files := troupectl(t, s.Endpoint()), s.ClientCerts
+	ca, identity := "ETCDCTL_CACERT="+files.CA, []string{"ETCDCTL_CERT=" + files.Cert, "ETCDCTL_KEY=" + files.Key}
+	equal(t, c.ok(t, append(files.ClientFlags(), "put", "a", "1")...), "OK\n")
+	equal(t, c.with(identity...).ok(t, "get", "a", "--insecure-skip-tls-verify"), "a\n1\n")
+	trusted := c.with(ca).with(identity...)
+	matches(t, trusted.ok(t, "status", "--cluster"), `leader +https://`)
+	if kind == harness.Troupe {
+		matches(t, trusted.ok(t, "keyspace", "-wjson"), `"keys":1`)
+	} else {
+		trusted.fails(t, "the member is etcd", "keyspace")
+	}
+	c.diagnoses(t, "use https://", "get", "a")
+	c.with(identity...).fails(t, "with --cacert", "status")
+	c.with(ca).fails(t, "--cert and --key", "status")
+	trusted.fails(t, "TLS", "status", "--endpoints", single(t, kind).Endpoint())
 }
 
 func enableAuth(t *testing.T, s *harness.Server) {
-	for _, line := range []string{
-		"user add root:secret", "user grant-role root root", "role add app", "role grant-permission app readwrite a",
-		"user add app:secret:2", "user grant-role app app", "auth enable",
-	} {
-		etcdctl(t, s.URL).ok(t, strings.Fields(line)...)
-	}
+	c, ctx := s.Client(t), harness.Context(t, patience)
+	done := func(_ any, err error) { must(t, err) }
+	done(c.UserAdd(ctx, "root", "secret"))
+	done(c.UserGrantRole(ctx, "root", "root"))
+	done(c.RoleAdd(ctx, "app"))
+	done(c.RoleGrantPermission(ctx, "app", "a", "", clientv3.PermissionType(clientv3.PermReadWrite)))
+	done(c.UserAdd(ctx, "app", "secret:2"))
+	done(c.UserGrantRole(ctx, "app", "app"))
+	done(c.AuthEnable(ctx))
 }
 
-func TestAuth(t *testing.T) {
-	onBoth(t, func(t *testing.T, kind harness.Kind) {
-		s := single(t, kind)
-		enableAuth(t, s)
-		c := troupectl(t, s.URL)
-		app, root := c.with("ETCDCTL_USER=app:secret:2"), c.with("ETCDCTL_USER=root", "ETCDCTL_PASSWORD=secret")
-		app.ok(t, "put", "a", "1")
-		matches(t, root.ok(t, "status"), "leader")
-		root.fails(t, "permission denied", "get", "b", "--user=app:secret:2")
-		c.fails(t, "log in with --user", "get", "a")
-		c.fails(t, "check --user and the password", "get", "a", "--user=app:wrong-secret")
-		c.fails(t, "get a new one", "watch", "a", "--auth-jwt-token=secret.1")
-		app.fails(t, "permission denied", "watch", "b")
-		equal(t, c.ok(t, "__complete", "get", "--user=root", ""), ":4\n")
-		login, err := s.Client(t).Authenticate(harness.Context(t, patience), "root", "secret")
-		must(t, err)
-		equal(t, c.ok(t, "get", "a", "--auth-jwt-token", login.Token), "a\n1\n")
+func TestAuth(t *testing.T) { checkAuth(t, harness.Troupe) }
 
-		watch := app.start(t, "watch", "a", "--rev=1")
-		watch.out.await(t, "1\n")
-		s.Kill(t)
-		s.Start(t)
-		app.ok(t, "put", "a", "2")
-		watch.out.await(t, "PUT\na\n1\nPUT\na\n2\n")
-		if kind == harness.Etcd {
-			return // it has no debug pages, and does not cancel running watches
-		}
-		app.fails(t, "root role", "clients")
-		matches(t, root.ok(t, "clients", "-wjson"), `"watch_streams"`)
-		etcdctl(t, s.URL).ok(t, "--user=root:secret", "role", "revoke-permission", "app", "a")
-		equal(t, watch.exitCode(), 1)
-		matches(t, watch.err.String(), `--rev=4.*permission denied`)
-	})
+func checkAuth(t *testing.T, kind harness.Kind) {
+	t.Parallel()
+	s := single(t, kind)
+	enableAuth(t, s)
+	c := troupectl(t, s.URL)
+	app, root := c.with("ETCDCTL_USER=app:secret:2"), c.with("ETCDCTL_USER=root", "ETCDCTL_PASSWORD=secret")
+	app.ok(t, "put", "a", "1")
+	matches(t, root.ok(t, "status"), "leader")
+	root.fails(t, "permission denied", "get", "b", "--user=app:secret:2")
+	c.fails(t, "log in with --user", "get", "a")
+	c.fails(t, "check --user and the password", "get", "a", "--user=app:wrong-secret")
+	c.fails(t, "get a new one", "watch", "a", "--auth-jwt-token=secret.1")
+	app.fails(t, "permission denied", "watch", "b")
+	equal(t, c.ok(t, "__complete", "get", "--user=root", ""), ":4\n")
+	login, err := s.Client(t).Authenticate(harness.Context(t, patience), "root", "secret")
+	must(t, err)
+	equal(t, c.ok(t, "get", "a", "--auth-jwt-token", login.Token), "a\n1\n")
+
+	watch := app.start(t, "watch", "a", "--rev=1")
+	watch.out.await(t, "1\n")
+	s.Kill(t)
+	s.Start(t)
+	app.ok(t, "put", "a", "2")
+	watch.out.await(t, "PUT\na\n1\nPUT\na\n2\n")
+	if kind == harness.Etcd {
+		return // it has no debug pages, and does not cancel running watches
+	}
+	app.fails(t, "root role", "clients")
+	matches(t, root.ok(t, "clients", "-wjson"), `"watch_streams"`)
+	client, ctx := s.Client(t), harness.Context(t, patience)
+	login, err = client.Authenticate(ctx, "root", "secret")
+	must(t, err)
+	_, err = client.RoleRevokePermission(clustertest.WithToken(ctx, login.Token), "app", "a", "")
+	must(t, err)
+	equal(t, watch.exitCode(), 1)
+	matches(t, watch.err.String(), `--rev=4.*permission denied`)
 }

@@ -29,12 +29,6 @@ func troupectl(t *testing.T, endpoints ...string) tool {
 	}}
 }
 
-func etcdctl(t *testing.T, endpoints ...string) tool {
-	c := troupectl(t, endpoints...)
-	c.path = harness.Peer(t, "etcdctl")
-	return c
-}
-
 func (c tool) with(env ...string) tool {
 	c.env = slices.Concat(c.env, env)
 	return c
@@ -138,16 +132,6 @@ func (c tool) start(t *testing.T, args ...string) *process {
 func (p *process) exitCode() int {
 	_ = p.Wait() // the state tells
 	return p.ProcessState.ExitCode()
-}
-
-func onBoth(t *testing.T, test func(*testing.T, harness.Kind)) {
-	t.Parallel()
-	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
-		t.Run(kind.String(), func(t *testing.T) {
-			t.Parallel()
-			test(t, kind)
-		})
-	}
 }
 
 func single(t *testing.T, kind harness.Kind) *harness.Server {
