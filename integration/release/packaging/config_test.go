@@ -28,6 +28,7 @@ func uncomment(t *testing.T, config string, i int, client string, peers []string
 }
 
 func TestConfig_ExamplesFormACluster(t *testing.T) {
+	t.Parallel()
 	ca := testpki.NewCA("ca")
 	var members []*harness.Server
 	var peers []string

@@ -1,3 +1,4 @@
-// Package packaging tests what is shipped: the files under docs/deploy, the packaged configuration and, with
-// -release.dir, the output of cmd/packaging/release.
+// Package packaging tests what is shipped: the files under docs/deploy and the packaged configuration. With
+// -tags compat it also runs promtool. With -tags compat,long and -release.dir it installs the output of
+// cmd/packaging/release.
 package packaging

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -19,10 +17,7 @@ import (
 	"troupe/integration/testpki"
 )
 
-const (
-	alertsFile     = "../../../docs/deploy/alerts.yaml"
-	alertTestsFile = "testdata/alerts_test.yaml"
-)
+const alertsFile = "../../../docs/deploy/alerts.yaml"
 
 // query is a PromQL expression and the template that displays its labels.
 type query struct{ name, expr, template string }
@@ -102,6 +97,7 @@ func (q query) check(scrape string) error {
 }
 
 func TestMonitoring_MetricsAreExported(t *testing.T) {
+	t.Parallel()
 	// Some metrics exist only with peers, TLS, backups or an alarm.
 	cluster := clustertest.Start(t, clustertest.Options{})
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"), Args: []string{"--backup-dir", t.TempDir()}})
@@ -127,24 +123,4 @@ func TestMonitoring_MetricsAreExported(t *testing.T) {
 			t.Errorf("the check accepts %v", q)
 		}
 	}
-}
-
-func TestMonitoring_Promtool(t *testing.T) {
-	skipWithout(t, "promtool")
-	run(t, "promtool", "check", "rules", alertsFile)
-	run(t, "promtool", "test", "rules", alertTestsFile)
-	for _, q := range alertQueries(t) {
-		if !strings.Contains(read(t, alertTestsFile), fmt.Sprintf("alertname=%q", q.name)) {
-			t.Errorf("%s has no case in %s", q.name, alertTestsFile)
-		}
-	}
-
-	// promtool parses the dashboard's queries when they are written as recording rules.
-	rules := "groups:\n- name: dashboard\n  rules:\n"
-	for i, q := range dashboardQueries(t) {
-		rules += fmt.Sprintf("  - {record: query%d, expr: %q}\n", i, strings.ReplaceAll(q.expr, "$__rate_interval", "1m"))
-	}
-	path := filepath.Join(t.TempDir(), "dashboard.yaml")
-	must(t, os.WriteFile(path, []byte(rules), 0o600))
-	run(t, "promtool", "check", "rules", path)
 }

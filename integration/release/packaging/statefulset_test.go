@@ -61,6 +61,7 @@ func (p pod) await(t *testing.T, probe probe, status int) {
 }
 
 func TestStatefulSet_RunsOnLoopback(t *testing.T) {
+	t.Parallel()
 	var set struct {
 		Spec struct {
 			Replicas    int
@@ -104,11 +105,14 @@ func TestStatefulSet_RunsOnLoopback(t *testing.T) {
 	for _, p := range pods {
 		p.await(t, c.ReadinessProbe, http.StatusOK)
 	}
-	pods[0].MustCtl(t, "--command-timeout=1m", "put", "greeting", "hello")
+	_, err := pods[0].Client(t).Put(harness.Context(t, timeout), "greeting", "hello")
+	must(t, err)
 	pods[2].Terminate(t)
 	pods[2].Start(t)
 	pods[2].await(t, c.ReadinessProbe, http.StatusOK)
-	contains(t, pods[2].MustCtl(t, "--command-timeout=1m", "get", "greeting"), "hello")
+	r, err := pods[2].Client(t).Get(harness.Context(t, timeout), "greeting")
+	must(t, err)
+	contains(t, fmt.Sprint(r.Kvs), "hello")
 }
 
 func requireLoopback(t *testing.T, settings string) {
