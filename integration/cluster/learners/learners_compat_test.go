@@ -48,7 +48,8 @@ func TestWithAnEtcdVoter(t *testing.T) {
 func TestReadOnlyServesEtcdctl(t *testing.T) {
 	t.Parallel()
 	voter, learner := startSecured(t)
-	waitVoters(t, voter) // writes the key
+	_, err := login(t, voter, "root", clustertest.RootPassword).Put(harness.Context(t, clustertest.Timeout), "key", "v")
+	must(t, err)
 	for _, command := range []string{"get key", "endpoint health", "endpoint hashkv", "member list", "defrag"} {
 		learner.MustCtl(t, strings.Fields(command+" --dial-timeout=60s --command-timeout=60s --user=root:"+
 			clustertest.RootPassword)...)
