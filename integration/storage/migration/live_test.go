@@ -38,30 +38,44 @@ func TestMigration(t *testing.T) {
 		suffix, ca = "", nil
 	}
 	scenarios.Go(func() { t.Run("remove and add"+suffix, func(t *testing.T) { removeAndAdd(t, ca) }) })
+	scenarios.Go(func() { t.Run("back by remove and add"+suffix, func(t *testing.T) { removeAndAddBack(t, ca) }) })
 	scenarios.Go(func() { t.Run("swap binaries"+suffix, func(t *testing.T) { swapBinaries(t, ca) }) })
 	scenarios.Go(func() { t.Run("from etcd 3.6", fromEtcd36) })
 	scenarios.Wait()
 }
 
+// Each replacement waits until the members have been connected for 5 s, so each direction has its own cluster.
 func removeAndAdd(t *testing.T, ca *testpki.CA) {
 	g := begin(t, harness.Etcd, ca)
-	g.AdvanceLog(t, entriesForSnapshot)
-	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
-		for i, old := range slices.Clone(g.Members) {
-			// The first newcomer can get its snapshot only from the other kind. The second joins as a learner.
-			var m *clustertest.Member
-			g.Remove(t, old)
-			if i == 1 {
-				m = g.AddLearner(t, kind)
-				g.Promote(t, m)
-			} else {
-				m = g.Add(t, kind)
-			}
-			m.WaitSnapshots(t, 1)
-			g.checkStage()
-		}
-	}
+	g.replaceAll(harness.Troupe)
 	g.load.Check(t)
+}
+
+func removeAndAddBack(t *testing.T, ca *testpki.CA) {
+	g := begin(t, harness.Etcd, ca)
+	for _, m := range g.Members {
+		m.Swap(t, harness.Troupe)
+	}
+	g.replaceAll(harness.Etcd)
+	g.load.Check(t)
+}
+
+// replaceAll removes the members in turn and adds one of the given kind for each. The first newcomer can get its
+// snapshot only from the other kind. The second joins as a learner.
+func (g *migration) replaceAll(kind harness.Kind) {
+	g.AdvanceLog(g.t, entriesForSnapshot)
+	for i, old := range slices.Clone(g.Members) {
+		var m *clustertest.Member
+		g.Remove(g.t, old)
+		if i == 1 {
+			m = g.AddLearner(g.t, kind)
+			g.Promote(g.t, m)
+		} else {
+			m = g.Add(g.t, kind)
+		}
+		m.WaitSnapshots(g.t, 1)
+		g.checkStage()
+	}
 }
 
 func swapBinaries(t *testing.T, ca *testpki.CA) {
