@@ -6,9 +6,13 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
 
 	"troupe/integration/harness"
 )
@@ -16,14 +20,20 @@ import (
 // T16 (etcd-io/etcd#14382): entries that change no key move the applied index too, so a server whose log was cut after
 // nothing but such entries starts again.
 func TestRestart_AfterEntriesThatChangeNoKey(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--snapshot-count=5", "--snapshot-catchup-entries=2"}})
 	for round := range 3 {
-		for range 5 {
-			s.MustCtl(t, "endpoint", "health")
+		a := newAPI(t, s)
+		for range 5 { // the calls of etcdctl endpoint health
+			a.get("health", 0)
+			if _, err := pb.NewMaintenanceClient(a.conn).Alarm(a.ctx, &pb.AlarmRequest{}); err != nil {
+				t.Fatalf("list alarms: %v", err)
+			}
 		}
 		for n := range 7 { // refused entries, and leases, are such entries too
-			s.Ctl(t, "lease", "revoke", fmt.Sprint(900+n))
-			s.MustCtl(t, "lease", "grant", "1000")
+			_, err := a.lease().LeaseRevoke(a.ctx, &pb.LeaseRevokeRequest{ID: int64(900 + n)})
+			a.wantCode("revoke", err, codes.NotFound, "etcdserver: requested lease not found")
+			a.grant(0, 1000)
 		}
 		s.Kill(t)
 		s.Start(t)
@@ -36,6 +46,7 @@ func TestRestart_AfterEntriesThatChangeNoKey(t *testing.T) {
 // T27 (etcd-io/etcd#14370): what was acknowledged is on the disk. A kill cannot take back what the kernel has, so the
 // second half counts the flushes: each write of a lone client waits for one of its own.
 func TestPut_IsAcknowledgedOnlyAfterItsFlush(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	for round := range 8 {
 		a := newAPI(t, s)
@@ -58,10 +69,13 @@ func TestPut_IsAcknowledgedOnlyAfterItsFlush(t *testing.T) {
 	}
 }
 
+// web is an HTTP client that gives up on a server that does not answer.
+var web = &http.Client{Timeout: limit}
+
 // metric reads one value from the metrics page.
 func metric(t *testing.T, s *harness.Server, name string) float64 {
 	t.Helper()
-	r, err := http.Get(s.URL + "/metrics")
+	r, err := web.Get(s.URL + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,9 +126,12 @@ func TestMemory_LargeValuesDoNotPileUpInTheLog(t *testing.T) {
 // memory reads a field of the process's status, in bytes. Mapped pages of the file are not counted in RssAnon.
 func memory(t *testing.T, s *harness.Server, field string) int64 {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has a process status")
+	}
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid()))
 	if err != nil {
-		t.Skipf("no process status here: %v", err)
+		t.Fatal(err)
 	}
 	for _, line := range strings.Split(string(text), "\n") {
 		if rest, ok := strings.CutPrefix(line, field+":"); ok {
@@ -125,6 +142,6 @@ func memory(t *testing.T, s *harness.Server, field string) int64 {
 			return kilobytes << 10
 		}
 	}
-	t.Skipf("no %s in the process status", field)
+	t.Fatalf("no %s in the process status", field)
 	return 0
 }

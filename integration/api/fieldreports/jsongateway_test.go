@@ -27,12 +27,13 @@ func nothingWatched(t *testing.T, s *harness.Server) {
 
 // T68 (etcd#19509): JSON that is none, on /v3/watch, made the server panic.
 func TestJSONGateway_InvalidJSONOnAWatchIsAnsweredAndLeaksNothing(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd answers nothing")
 	s := harness.Start(t, harness.Options{})
 	for range 20 {
 		for _, body := range []string{`{`, `{bad`, `]`, `"x"`, `{"create_request":5}`, `{"create_request":{"key":"!"}}`,
 			strings.Repeat("[", 20_000), strings.Repeat(`{"a":`, 20_000), "\x00\xff", createWatch("k")[:20]} {
-			answer, err := http.Post(s.URL+"/v3/watch", "application/json", strings.NewReader(body))
+			answer, err := web.Post(s.URL+"/v3/watch", "application/json", strings.NewReader(body))
 			if err != nil {
 				t.Fatalf("%.30q: %v", body, err)
 			}
@@ -42,7 +43,7 @@ func TestJSONGateway_InvalidJSONOnAWatchIsAnsweredAndLeaksNothing(t *testing.T) 
 			}
 		}
 	}
-	http.DefaultClient.CloseIdleConnections()
+	web.CloseIdleConnections()
 	if !s.Running() {
 		t.Fatalf("the server has died:\n%s", s.Log().Tail(20))
 	}
@@ -51,6 +52,7 @@ func TestJSONGateway_InvalidJSONOnAWatchIsAnsweredAndLeaksNothing(t *testing.T) 
 
 // T68 (etcd#12333): a cancellation over the gateway was never answered, and connections piled up.
 func TestJSONGateway_CancellationIsAnswered(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd answers nothing while the client may still send")
 	s := harness.Start(t, harness.Options{})
 	watch := s.Converse(t, "/v3/watch")
@@ -81,12 +83,13 @@ func TestJSONGateway_CancellationIsAnswered(t *testing.T) {
 
 // T68 (etcd#8237): of the messages of a streamed keepalive only the first counted.
 func TestJSONGateway_EveryRenewalOfAStreamCounts(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd reads the whole body before it answers")
 	s := harness.Start(t, harness.Options{})
 	alive := s.Converse(t, "/v3/lease/keepalive")
 	for i := 1; i <= 3; i++ {
 		id := fmt.Sprintf(`"ID":"%d"`, 100+i)
-		answer, err := http.Post(s.URL+"/v3/lease/grant", "", strings.NewReader(`{"TTL":"1000",`+id+`}`))
+		answer, err := web.Post(s.URL+"/v3/lease/grant", "", strings.NewReader(`{"TTL":"1000",`+id+`}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,6 +103,7 @@ func TestJSONGateway_EveryRenewalOfAStreamCounts(t *testing.T) {
 
 // T68: whoever closes the request has no watch any more, whether his body is at its end or not.
 func TestJSONGateway_ClosingTheRequestFreesTheWatch(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	for _, ended := range []bool{true, false} {
 		var open []*harness.Conversation

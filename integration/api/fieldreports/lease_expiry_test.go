@@ -57,6 +57,7 @@ type writing struct {
 	stop      chan struct{}
 	done      chan error
 	revisions []int64
+	newest    atomic.Int64 // the last of revisions, for readers while it writes
 }
 
 func (a *api) beginWriting(key string) *writing {
@@ -75,9 +76,21 @@ func (a *api) beginWriting(key string) *writing {
 				return
 			}
 			w.revisions = append(w.revisions, r.Header.Revision)
+			w.newest.Store(r.Header.Revision)
 		}
 	}()
 	return w
+}
+
+// pass waits for a write above a revision.
+func (w *writing) pass(t *testing.T, revision int64) {
+	t.Helper()
+	harness.Eventually(t, limit, fmt.Sprint("a write above revision ", revision), func() error {
+		if newest := w.newest.Load(); newest <= revision {
+			return fmt.Errorf("the newest is at %d", newest)
+		}
+		return nil
+	})
 }
 
 // end stops writing.
@@ -106,6 +119,7 @@ func TestLease_MassExpiryLetsWritesGoOn(t *testing.T) {
 	s := harness.Start(t, harness.Options{})
 	newAPI(t, s).grantMass()
 	s.Kill(t)
+	t.Parallel() // only now: the grants must end within the time to live, and a stopped server expires nothing
 	s.Start(t)
 	a := newAPI(t, s)
 	a.grant(1_000_000, 60)
@@ -116,6 +130,7 @@ func TestLease_MassExpiryLetsWritesGoOn(t *testing.T) {
 		Key: []byte("mass/"), RangeEnd: []byte("mass0"),
 		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT},
 	})
+	a.awaitLastSecond(1) // load before that would only burn CPU
 	var renewed atomic.Int64
 	renewals := a.beginRenewing(1_000_000, &renewed)
 	var writers [8]*writing
@@ -167,6 +182,17 @@ func TestLease_MassExpiryLetsWritesGoOn(t *testing.T) {
 	awaitMetric(t, s, "troupe_lease_tracked", "shows the one that is left", func(n float64) bool { return n == 1 })
 }
 
+// awaitLastSecond waits until a lease has less than a second left.
+func (a *api) awaitLastSecond(id int64) {
+	a.t.Helper()
+	harness.Eventually(a.t, limit, "the lease is about to expire", func() error {
+		if left := a.remaining(id).TTL; left > 0 {
+			return fmt.Errorf("%d s are left", left)
+		}
+		return nil
+	})
+}
+
 // beginRenewing renews a lease over and over until the answer is closed.
 func (a *api) beginRenewing(id int64, renewed *atomic.Int64) (stop chan struct{}) {
 	a.t.Helper()
@@ -206,6 +232,7 @@ func (a *api) count(from, to string) int64 {
 // T52 (etcd-io/etcd#12105, kubernetes/kubernetes#110210): the keys of one lease, however many, go in one revision, in
 // order, while others write.
 func TestLease_ManyKeysOfOneLeaseGoInOneRevision(t *testing.T) {
+	t.Parallel()
 	const keys, together = 20_000, 100
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
@@ -229,6 +256,7 @@ func TestLease_ManyKeysOfOneLeaseGoInOneRevision(t *testing.T) {
 	deletions := a.watch(&pb.WatchCreateRequest{Key: []byte("big/"), RangeEnd: []byte("big0")})
 	a.receive(deletions)
 	writes := a.beginWriting("other")
+	writes.pass(t, 0)
 	revoked, err := a.lease().LeaseRevoke(a.ctx, &pb.LeaseRevokeRequest{ID: 7})
 	if err != nil {
 		t.Fatal(err)
@@ -242,6 +270,7 @@ func TestLease_ManyKeysOfOneLeaseGoInOneRevision(t *testing.T) {
 			seen++
 		}
 	}
+	writes.pass(t, revoked.Header.Revision)
 	writes.end(t)
 	if n := a.count("big/", "big0"); n != 0 {
 		t.Errorf("%d keys are left", n)

@@ -34,6 +34,7 @@ func (a *api) remaining(id int64) *pb.LeaseTimeToLiveResponse {
 
 // T53 (etcd-io/etcd#5172, #5197): one unknown lease does not end the stream that keeps the others alive.
 func TestLease_KeepAliveOfAnUnknownLeaseKeepsTheStream(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	a.grant(7, 100)
 	stream, err := a.lease().LeaseKeepAlive(a.ctx)
@@ -77,6 +78,7 @@ func TestLease_ExpiredLeaseIsGoneFromEveryAnswer(t *testing.T) {
 
 // T53 (etcd-io/etcd#9374): nanoseconds in the place of seconds are noticed.
 func TestLease_TTLInNanosecondsIsRefused(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	_, err := a.lease().LeaseGrant(a.ctx, &pb.LeaseGrantRequest{ID: 1, TTL: int64(24 * time.Hour)})
 	a.wantCode("24 h in nanoseconds", err, codes.OutOfRange, "etcdserver: too large lease TTL")
@@ -84,6 +86,7 @@ func TestLease_TTLInNanosecondsIsRefused(t *testing.T) {
 
 // T53 (etcd-io/etcd#14758): a put without a lease takes the key from its lease, in memory and in the file.
 func TestLease_PutWithoutLeaseDetachesTheKey(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	a.grant(7, 1000)

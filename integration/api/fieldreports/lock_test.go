@@ -67,6 +67,7 @@ func TestLock_WaiterWhoseLeaseHasExpiredGetsAnError(t *testing.T) {
 
 // T54 (shubhamranjan/dotnet-etcd#321): a lock without a lease holds for 60 s, and nobody renews it.
 func TestLock_WithoutALeaseHoldsForSixtySeconds(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	held, err := a.lock("lock", 0)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -147,6 +148,7 @@ func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
 // T57: a list that is streamed while others write and compact is the list at its revision, and streams that are
 // abandoned in the middle leave nothing behind.
 func TestRange_StreamedListsAreTheListAndAbandonedOnesCostNothing(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "the official server of this version needs a flag for RangeStream, and has no such gauge")
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
@@ -222,6 +224,53 @@ func abandon(t *testing.T, ctx context.Context, conn *grpc.ClientConn, revision 
 	}
 }
 
+const floodReaders, floodWriters = 4, 60
+
+// flood is clients that list and put without a pause. It counts the requests that were served.
+type flood struct {
+	lists, puts atomic.Int64
+	cancel      context.CancelFunc
+	clients     sync.WaitGroup
+}
+
+// beginFlood starts a flood. A request that fails before its end fails the test.
+func (a *api) beginFlood() *flood {
+	ctx, cancel := context.WithCancel(a.ctx)
+	f := &flood{cancel: cancel}
+	repeat := func(served *atomic.Int64, request func() error) {
+		err := request()
+		for ; err == nil; err = request() {
+			served.Add(1)
+		}
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			a.t.Errorf("a request of the flood: %v", err)
+		}
+	}
+	list := func() error {
+		r, err := a.kv.Range(ctx, listRange(0))
+		if err == nil && len(r.Kvs) != listKeys {
+			err = fmt.Errorf("a list of %d keys", len(r.Kvs))
+		}
+		return err
+	}
+	put := func() error {
+		_, err := a.kv.Put(ctx, &pb.PutRequest{Key: []byte("flood"), Value: make([]byte, 1000)})
+		return err
+	}
+	for range floodReaders {
+		f.clients.Go(func() { repeat(&f.lists, list) })
+	}
+	for range floodWriters {
+		f.clients.Go(func() { repeat(&f.puts, put) })
+	}
+	return f
+}
+
+func (f *flood) end() {
+	f.cancel()
+	f.clients.Wait()
+}
+
 // A flood of reads and writes does not keep clients from renewing, nor probes from being answered. The limit is far
 // above what either takes on any machine and far below the lease's time to live; what is kept out waits for ever.
 func TestRange_FloodLeavesRenewalsAndProbesAlone(t *testing.T) {
@@ -229,21 +278,8 @@ func TestRange_FloodLeavesRenewalsAndProbesAlone(t *testing.T) {
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	fillList(a)
-	ctx, cancel := context.WithCancel(a.ctx)
-	var flood sync.WaitGroup
-	for i := range 64 {
-		flood.Go(func() {
-			for ctx.Err() == nil {
-				if i%16 == 0 {
-					_, _ = a.kv.Range(ctx, listRange(0))
-				} else {
-					_, _ = a.kv.Put(ctx, &pb.PutRequest{Key: []byte("flood"), Value: make([]byte, 1000)})
-				}
-			}
-		})
-	}
-	defer flood.Wait()
-	defer cancel()
+	load := a.beginFlood()
+	defer load.end()
 	conn := s.Conn(t)
 	granted, err := pb.NewLeaseClient(conn).LeaseGrant(a.ctx, &pb.LeaseGrantRequest{TTL: 60})
 	if err != nil {
@@ -253,7 +289,15 @@ func TestRange_FloodLeavesRenewalsAndProbesAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 20 {
+	harness.Eventually(t, limit, "the flood is served", func() error {
+		if lists, puts := load.lists.Load(), load.puts.Load(); !t.Failed() && (lists == 0 || puts == 0) {
+			return fmt.Errorf("%d lists and %d puts", lists, puts)
+		}
+		return nil
+	})
+	// The probes go on until the flood has been served as many more requests as it has clients of each kind.
+	lists, puts := load.lists.Load()+floodReaders, load.puts.Load()+floodWriters
+	for round := 0; !t.Failed() && (round < 20 || load.lists.Load() < lists || load.puts.Load() < puts); round++ {
 		began := time.Now()
 		if err := renewals.Send(&pb.LeaseKeepAliveRequest{ID: granted.ID}); err != nil {
 			t.Fatal(err)

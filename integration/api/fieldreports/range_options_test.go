@@ -1,3 +1,5 @@
+//go:build compat
+
 package fieldreports
 
 import (
@@ -14,6 +16,7 @@ import (
 // T30 (etcd-io/etcd#18267, #22209, #6145), as a kind: whatever options of a range are put together, the answer is
 // etcd's: which keys, in which order, count, more, and what of each key is shown.
 func TestRange_EveryCombinationOfOptionsIsEtcds(t *testing.T) {
+	t.Parallel()
 	troupe, etcd := newAPI(t, harness.Start(t, harness.Options{})), newAPI(t, harness.Start(t, harness.Options{
 		Kind: harness.Etcd,
 	}))

@@ -13,6 +13,7 @@ import (
 
 // T26 (etcd-io/etcd#6633, #5074): what a compaction leaves readable, and what not, before and after a restart.
 func TestCompaction_TheCompactedRevisionStaysReadable(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	a.put("foo", "1") // 2
@@ -52,6 +53,7 @@ func TestCompaction_TheCompactedRevisionStaysReadable(t *testing.T) {
 
 // T30 (etcd-io/etcd#18267, #6145, #22209): count, more, filters and keys_only are etcd 3.7.3's, odd ones included.
 func TestRange_CountMoreFiltersAndKeysOnlyAreEtcds(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	if _, err := pb.NewLeaseClient(a.conn).LeaseGrant(a.ctx, &pb.LeaseGrantRequest{ID: 5, TTL: 1000}); err != nil {
 		t.Fatal(err)
@@ -100,6 +102,7 @@ func TestRange_CountMoreFiltersAndKeysOnlyAreEtcds(t *testing.T) {
 // T28 (etcd-io/etcd#13554, #13553): values that no enum has are refused or ignored, and nobody dies of them. What else
 // is wrong on purpose is in package badinput.
 func TestRequests_UnknownEnumValuesDoNoHarm(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	a.put("a", "1")

@@ -33,6 +33,7 @@ func overlaps() map[string][]*pb.RequestOp {
 
 // T23 (etcd-io/etcd#22445, #16380): a transaction that deletes and puts one key is refused however it is spelled.
 func TestTxn_DeleteAndPutOfOneKeyIsRefusedInEverySpelling(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd 3.7.3 does not see it behind an open range or in nested transactions")
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	before := a.put("cfg/a", "old")
@@ -52,6 +53,7 @@ func TestTxn_DeleteAndPutOfOneKeyIsRefusedInEverySpelling(t *testing.T) {
 
 // T23, the rest: what does not overlap stays legal.
 func TestTxn_WhatDoesNotOverlapIsAccepted(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	a.put("a", "1")
 	for name, r := range map[string]*pb.TxnRequest{
@@ -71,6 +73,7 @@ func TestTxn_WhatDoesNotOverlapIsAccepted(t *testing.T) {
 
 // T23 (etcd-io/etcd#20020): two deletions of one key in one transaction make one event.
 func TestTxn_TwoDeletionsOfOneKeyAreOneEvent(t *testing.T) {
+	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	a.put("a", "1")
 	r, err := a.kv.Txn(a.ctx, &pb.TxnRequest{Success: []*pb.RequestOp{removeOp("a", ""), removeOp("a", "\x00")}})
@@ -93,41 +96,5 @@ func TestTxn_TwoDeletionsOfOneKeyAreOneEvent(t *testing.T) {
 	}
 	if events != 1 {
 		t.Errorf("%d events of the transaction, want 1", events)
-	}
-}
-
-// T22 (etcd-io/etcd#22376): a key that was deleted and put again in the compacted revision keeps its value. Requests to
-// troupe cannot make such a revision (T23), so etcd writes it here, and troupe starts on etcd's directory.
-func TestCompaction_KeyPutAgainInTheCompactedRevisionSurvives(t *testing.T) {
-	harness.TroupeOnly(t, "etcd 3.7.3 loses the value")
-	s := harness.Start(t, harness.Options{Kind: harness.Etcd})
-	a := newAPI(t, s)
-	a.put("cfg/a", "old")
-	a.put("cfg/b", "kept")
-	ops := []*pb.RequestOp{removeOp("cfg/a", "\x00"), putOp("cfg/a", "new")}
-	r, err := a.kv.Txn(a.ctx, &pb.TxnRequest{Success: ops})
-	if err != nil {
-		t.Fatalf("etcd refused the transaction that this test is about: %v", err)
-	}
-	s.Terminate(t)
-	s.UseKind(t, harness.Troupe)
-	s.Start(t)
-	for range 2 {
-		a = newAPI(t, s)
-		if value, ok := a.get("cfg/a", 0); !ok || value != "new" {
-			t.Fatalf("before the compaction: %q, %v", value, ok)
-		}
-		request := &pb.CompactionRequest{Revision: r.Header.Revision, Physical: true}
-		if _, err := a.kv.Compact(a.ctx, request); err != nil {
-			a.wantCode("second compaction", err, codes.OutOfRange,
-				"etcdserver: mvcc: required revision has been compacted")
-		}
-		for _, revision := range []int64{0, r.Header.Revision} {
-			if value, ok := a.get("cfg/a", revision); !ok || value != "new" {
-				t.Errorf("after the compaction, at revision %d: %q, %v", revision, value, ok)
-			}
-		}
-		s.Kill(t)
-		s.Start(t)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"troupe/integration/harness"
 )
@@ -20,6 +23,7 @@ func progress() *pb.WatchRequest {
 
 // T01 (etcd-io/etcd#15220): a progress answer promises that every event up to its revision was delivered.
 func TestWatch_ProgressAnswerNeverOvertakesEvents(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	const writes = 3000
@@ -73,10 +77,14 @@ func TestWatch_ProgressAnswerNeverOvertakesEvents(t *testing.T) {
 		t.Fatalf("progress request: %v", err)
 	}
 	t.Logf("%d progress answers among %d events", answers, events)
+	if answers == 0 {
+		t.Error("no progress request was answered: the test proves nothing")
+	}
 }
 
 // T01, the other half: a fresh watch of a key that nobody writes gets an answer too.
 func TestWatch_QuietFreshWatchGetsItsProgressAnswer(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	revision := a.put("other", "1")
@@ -112,6 +120,7 @@ func TestWatch_QuietFreshWatchGetsItsProgressAnswer(t *testing.T) {
 
 // T02 (etcd-io/etcd#18089): compaction at a deletion's revision keeps that deletion for watches.
 func TestWatch_DeletionAtTheCompactedRevisionIsStillShown(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	first := a.put("k", "v")
@@ -137,6 +146,7 @@ func TestWatch_DeletionAtTheCompactedRevisionIsStillShown(t *testing.T) {
 
 // T03 (etcd-io/etcd#19179): the same deletion survives a crash in the middle of the compaction.
 func TestCompaction_CrashInTheMiddleLosesNoDeletion(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{
 		Args: []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=5ms"},
 	})
@@ -152,6 +162,9 @@ func TestCompaction_CrashInTheMiddleLosesNoDeletion(t *testing.T) {
 		time.AfterFunc(time.Duration(round*round)*time.Millisecond, func() { s.Signal(syscall.SIGKILL) })
 		// The compaction may be answered or not: the kill comes at any moment.
 		_, err := a.kv.Compact(a.ctx, &pb.CompactionRequest{Revision: gone, Physical: true})
+		if code := status.Code(err); code != codes.OK && code != codes.Unavailable {
+			t.Errorf("round %d: the compaction was refused: %v", round, err)
+		}
 		s.ExitCode(t)
 		s.Start(t)
 		a = newAPI(t, s)
@@ -166,6 +179,7 @@ func TestCompaction_CrashInTheMiddleLosesNoDeletion(t *testing.T) {
 
 // T12 (etcd-io/etcd#6819): a watch of an empty range is refused, and its cancellation or end harms nobody.
 func TestWatch_EmptyRangeIsRefusedAndTheServerStaysUp(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	for range 3 {
@@ -180,8 +194,12 @@ func TestWatch_EmptyRangeIsRefusedAndTheServerStaysUp(t *testing.T) {
 			t.Errorf("close: %v", err)
 		}
 	}
-	for _, args := range [][]string{{"watch", "key", "key", "--rev=1"}, {"watch", "key", "a", "--rev=1"}} {
-		s.Ctl(t, args...)
+	for _, end := range []string{"key", "a"} { // as etcdctl watch does: the client leaves after the refusal
+		client := s.Client(t)
+		if r := <-client.Watch(a.ctx, "key", clientv3.WithRange(end), clientv3.WithRev(1)); !r.Canceled {
+			t.Errorf("clientv3's watch of [key, %s): %+v", end, r)
+		}
+		client.Close()
 	}
 	// The empty key means the first one: with "\0" as end, everything.
 	stream := a.watch(&pb.WatchCreateRequest{Key: []byte{}, RangeEnd: []byte{0}, StartRevision: 1})
