@@ -1,3 +1,5 @@
+//go:build compat
+
 package differential
 
 import (
@@ -26,6 +28,7 @@ const (
 
 // Odd seeds use simple tokens, even seeds JWTs.
 func TestAuth_RandomCallersGetTheSameAnswersFromBoth(t *testing.T) {
+	t.Parallel()
 	if *scriptFlag != "" {
 		t.Skip("one script was asked for")
 	}

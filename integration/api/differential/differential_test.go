@@ -1,3 +1,5 @@
+//go:build compat
+
 package differential
 
 import (
@@ -14,44 +16,45 @@ import (
 )
 
 var (
-	minutesFlag = flag.Float64("differential.minutes", 0, "run new scripts for so long; 0 runs fixed ones for a minute")
+	minutesFlag = flag.Float64("differential.minutes", 0, "run new scripts for so long; 0 runs fixed ones")
+	seedsFlag   = flag.Uint64("differential.seeds", 60, "how many random scripts to run, at least")
 	seedFlag    = flag.Uint64("differential.seed", 0, "run the script of this one seed on fresh servers")
 	scriptFlag  = flag.String("differential.script", "", "run this script on fresh servers")
 )
 
-// shortRun is how long random scripts run in the normal tests.
-const shortRun = time.Minute
+// setFlag sets a flag until the test ends.
+func setFlag(t *testing.T, name, value string) {
+	t.Helper()
+	before := flag.Lookup(name).Value.String()
+	t.Cleanup(func() { _ = flag.Set(name, before) })
+	if err := flag.Set(name, value); err != nil {
+		t.Fatal(err)
+	}
+}
 
 func TestDifferential_RandomScriptsGetTheSameAnswersFromBoth(t *testing.T) {
+	t.Parallel()
 	if *scriptFlag != "" {
 		t.Skip("one script was asked for")
 	}
 	for name, value := range map[string]string{
 		"rapid.checks": "1", "rapid.steps": "50", "rapid.nofailfile": "true", "rapid.shrinktime": "20s",
 	} {
-		before := flag.Lookup(name).Value.String()
-		t.Cleanup(func() { _ = flag.Set(name, before) })
-		if err := flag.Set(name, value); err != nil {
-			t.Fatal(err)
-		}
+		setFlag(t, name, value)
 	}
 	w := newWorld(t)
 	defer w.stop()
 	defer w.report()
 	w.replace() // building and starting the servers does not count
-	end := time.Now().Add(max(shortRun, time.Duration(*minutesFlag*float64(time.Minute))))
-	first := uint64(1) // what the normal tests look at does not depend on when they run
-	if *minutesFlag > 0 {
-		first = uint64(time.Now().UnixNano())
+	first, count, end := uint64(1), *seedsFlag, time.Time{}
+	if *seedFlag != 0 {
+		first, count = *seedFlag, 1
+	} else if *minutesFlag > 0 {
+		first, end = uint64(time.Now().UnixNano()), time.Now().Add(time.Duration(*minutesFlag*float64(time.Minute)))
 	}
-	for seed := first; time.Now().Before(end); seed++ {
-		if *seedFlag != 0 {
-			seed, end = *seedFlag, time.Now()
-		}
+	for seed := first; seed-first < count || time.Now().Before(end); seed++ {
 		t.Logf("seed %d", seed)
-		if err := flag.Set("rapid.seed", fmt.Sprint(seed)); err != nil {
-			t.Fatal(err)
-		}
+		setFlag(t, "rapid.seed", fmt.Sprint(seed))
 		rapid.Check(t, func(rt *rapid.T) {
 			w.begin()
 			var d *difference
@@ -132,6 +135,7 @@ func (w *world) finish() *difference {
 }
 
 func TestDifferential_KeptScriptsGetTheSameAnswersFromBoth(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)
@@ -141,10 +145,11 @@ func TestDifferential_KeptScriptsGetTheSameAnswersFromBoth(t *testing.T) {
 	} else if *seedFlag != 0 {
 		t.Skip("one seed was asked for")
 	}
-	w := newWorld(t)
-	defer w.stop()
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			t.Parallel() // several wait for seconds, for a lease or for etcd to look at its version
+			w := newWorld(t)
+			defer w.stop()
 			script, err := readScript(file)
 			if err != nil {
 				t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build compat
+
 package differential
 
 import (
@@ -45,13 +47,14 @@ const (
 
 // side is one of the two servers, with what a script has open on it.
 type side struct {
-	server    *harness.Server
-	conn      *grpc.ClientConn
-	members   []uint64 // the ids that scripts call 1, 2, 3: the server's own, and those added, in order
-	watches   [streamsMax]*watchStream
-	recorder  *watchStream // sees all events of the script
-	keepAlive grpc.BidiStreamingClient[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]
-	tokens    map[string]string // the last one issued to each user
+	server       *harness.Server
+	conn         *grpc.ClientConn
+	members      []uint64 // the ids that scripts call 1, 2, 3: the server's own, and those added, in order
+	watches      [streamsMax]*watchStream
+	recorder     *watchStream // sees all events of the script
+	keepAlive    grpc.BidiStreamingClient[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]
+	endKeepAlive context.CancelFunc
+	tokens       map[string]string // the last one issued to each user
 }
 
 // world runs scripts on both servers.
@@ -559,12 +562,15 @@ func (s *side) rangeStream(ctx context.Context, request *pb.RangeRequest) (proto
 // renew sends one request on the stream of the script.
 func (s *side) renew(request *pb.LeaseKeepAliveRequest) (proto.Message, error) {
 	if s.keepAlive == nil {
-		stream, err := pb.NewLeaseClient(s.conn).LeaseKeepAlive(context.Background())
+		ctx, cancel := context.WithCancel(context.Background())
+		stream, err := pb.NewLeaseClient(s.conn).LeaseKeepAlive(ctx)
 		if err != nil {
+			cancel()
 			return nil, err
 		}
-		s.keepAlive = stream
+		s.keepAlive, s.endKeepAlive = stream, cancel
 	}
+	defer time.AfterFunc(callLimit, s.endKeepAlive).Stop() // the stream outlives the call, so it has no deadline
 	err := s.keepAlive.Send(request)
 	var reply *pb.LeaseKeepAliveResponse
 	if err == nil {
