@@ -1,3 +1,5 @@
+//go:build compat
+
 package entries
 
 import (
@@ -31,6 +33,7 @@ func must(t *testing.T, err error) {
 
 // The entries are written straight into the WAL, because a proposing member refuses most of what apply must refuse too.
 func TestEntries_SameWALWithAuthGivesSameBuckets(t *testing.T) {
+	t.Parallel()
 	t.Run("etcd", func(t *testing.T) {
 		compareReplays(t, harness.Etcd, authGenerator{newGenerator(cmp.Or(*seedFlag, 1)), true})
 	})
@@ -40,9 +43,11 @@ func TestEntries_SameWALWithAuthGivesSameBuckets(t *testing.T) {
 }
 
 func compareReplays(t *testing.T, kind harness.Kind, g authGenerator) {
+	t.Parallel()
+	steps := cmp.Or(*stepsFlag, entriesShort)
 	s := harness.Start(t, harness.Options{Kind: kind})
 	s.Terminate(t)
-	appendCommitted(t, s.Dir, g.entries(t, *stepsFlag))
+	appendCommitted(t, s.Dir, g.entries(t, steps))
 	copied := filepath.Join(t.TempDir(), "copy")
 	harness.CopyDir(t, s.Dir, copied)
 	want := replay(t, s)
@@ -55,7 +60,7 @@ func compareReplays(t *testing.T, kind harness.Kind, g authGenerator) {
 			t.Fatalf("line %d:\ntroupe: %s\netcd:   %s", i, got[i], want[i])
 		}
 	}
-	if len(got) != len(want) || len(want) < *stepsFlag/10 {
+	if len(got) != len(want) || len(want) < steps/10 {
 		t.Errorf("%d lines from troupe, %d from etcd", len(got), len(want))
 	}
 	if log := s.Log(); !log.Contains("took too long") || log.Contains(tokenSecret) || log.Contains("QkI=") {

@@ -1,6 +1,9 @@
+//go:build compat
+
 package entries
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -20,13 +23,17 @@ import (
 var (
 	seedFlag  = flag.Uint64("entries.seed", 0, "replay this one seed; 0 runs fixed seeds")
 	freshFlag = flag.Bool("entries.fresh", false, "with fixed seeds, run a new one too")
-	stepsFlag = flag.Int("entries.steps", 4000, "requests per seed")
+	stepsFlag = flag.Int("entries.steps", 0, "requests per seed; 0 runs the short form")
 )
+
+// The short form sends so many requests per seed, and writes so many entries into a WAL, which is much cheaper.
+const requestsShort, entriesShort = 1000, 4000
 
 // scriptShown is how many requests before a difference are printed; the seed gives the rest.
 const scriptShown = 12
 
 func TestEntries_SameRequestsGiveSameAnswersAndSameHashesAsOnEtcd(t *testing.T) {
+	t.Parallel()
 	seeds := []uint64{1, 2, 3}
 	if *freshFlag {
 		seeds = append(seeds, uint64(time.Now().UnixNano()))
@@ -35,7 +42,10 @@ func TestEntries_SameRequestsGiveSameAnswersAndSameHashesAsOnEtcd(t *testing.T) 
 		seeds = []uint64{*seedFlag}
 	}
 	for _, seed := range seeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed, *stepsFlag) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			runSeed(t, seed, cmp.Or(*stepsFlag, requestsShort))
+		})
 	}
 }
 
@@ -61,6 +71,7 @@ func runSeed(t *testing.T, seed uint64, steps int) {
 			p.troupe.Kill(t)
 			p.troupe.Start(t)
 			p.troupeConn = p.troupe.Conn(t)
+			p.generator.forgotten = p.generator.compactions
 		}
 		if !p.step(ctx) {
 			t.Fatalf("seed %d, step %d (repeat with -entries.seed=%d -entries.steps=%d):\n%s",

@@ -1,8 +1,11 @@
+//go:build compat
+
 package entries
 
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,6 +19,8 @@ type generator struct {
 	compact  int64
 	leases   []int64
 	granted  int64
+	// compactions are the revisions of all compactions, forgotten those before troupe's restart.
+	compactions, forgotten []int64
 }
 
 func newGenerator(seed uint64) *generator {
@@ -114,10 +119,12 @@ func (g *generator) pastRevision() int64 {
 	}
 }
 
-// hashRevision avoids the compacted revision, where etcd's answer depends on how far its compaction has come.
+// hashRevision avoids the compacted revision, where etcd's answer depends on how far its compaction has come. It
+// also avoids compactions before troupe's restart: a server answers with their hashes from memory, even for revision 0,
+// and etcd was not restarted.
 func (g *generator) hashRevision() int64 {
 	rev := g.pastRevision()
-	if rev == g.compact || rev == 0 && g.revision == g.compact {
+	if rev == g.compact || rev == 0 && g.revision == g.compact || slices.Contains(g.forgotten, rev) {
 		return g.compact + 1
 	}
 	return rev
@@ -220,5 +227,6 @@ func (g *generator) observe(request any, a answer) {
 		g.leases = append(g.leases, r.ID)
 	case *pb.CompactionRequest:
 		g.compact = r.Revision
+		g.compactions = append(g.compactions, r.Revision)
 	}
 }
