@@ -1,3 +1,5 @@
+//go:build compat
+
 package badinput
 
 import (
@@ -20,6 +22,7 @@ func authCall(name string, request proto.Message) badRequest {
 }
 
 func TestBadInput_AuthRequests(t *testing.T) {
+	t.Parallel()
 	grant := func(name string, p *authpb.Permission) badRequest {
 		return authCall(name, &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: p})
 	}

@@ -1,3 +1,5 @@
+//go:build compat
+
 package badinput
 
 import (
@@ -110,6 +112,7 @@ func badRequests() []badRequest {
 }
 
 func TestBadInput_RequestsGetEtcdsErrorsAndLeaveNoTrace(t *testing.T) {
+	t.Parallel()
 	etcd := harness.Start(t, harness.Options{Kind: harness.Etcd})
 	surviving(t, func(s *harness.Server) {
 		got, want := s.Conn(t), etcd.Conn(t)
@@ -137,6 +140,7 @@ func sameError(t *testing.T, troupe, etcd *grpc.ClientConn, bad badRequest) {
 
 // badCreates are requests on a watch stream that are wrong; the stream, the server and other watches must go on.
 func TestBadInput_WatchRequests(t *testing.T) {
+	t.Parallel()
 	create := func(r *pb.WatchCreateRequest) *pb.WatchRequest {
 		return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}}
 	}

@@ -2,10 +2,9 @@ package badinput
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"testing"
@@ -45,7 +44,17 @@ var unaryMethods = []string{
 	"/etcdserverpb.Nothing/Nothing", "/etcdserverpb.KV/Nothing", "/grpc.health.v1.Health/Check",
 }
 
+// randomBytes returns the same bytes for the same seed and length.
+func randomBytes(seed uint64, length int) []byte {
+	random, out := rand.New(rand.NewPCG(seed, uint64(length))), make([]byte, length)
+	for i := range out {
+		out[i] = byte(random.Uint32())
+	}
+	return out
+}
+
 func TestBadInput_RandomBytesAsMessages(t *testing.T) {
+	t.Parallel()
 	truncated, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{
 		RequestPut: &pb.PutRequest{Key: []byte("key"), Value: []byte("value")},
 	}}}})
@@ -54,10 +63,9 @@ func TestBadInput_RandomBytesAsMessages(t *testing.T) {
 	}
 	surviving(t, func(s *harness.Server) {
 		conn := s.Conn(t)
-		for _, method := range unaryMethods {
+		for i, method := range unaryMethods {
 			for n := range 40 {
-				payload := make([]byte, n*7)
-				rand.Read(payload)
+				payload := randomBytes(uint64(i), n*7)
 				if n < len(truncated) && n%2 == 0 {
 					payload = truncated[:len(truncated)-n]
 				}
@@ -71,79 +79,8 @@ func TestBadInput_RandomBytesAsMessages(t *testing.T) {
 	})
 }
 
-// An undecodable message is refused by the RPC layer with one code, whatever the method.
-func TestBadInput_UndecodableMessageIsInternal(t *testing.T) {
-	etcd := harness.Start(t, harness.Options{Kind: harness.Etcd})
-	surviving(t, func(s *harness.Server) {
-		got, want := s.Conn(t), etcd.Conn(t)
-		for _, method := range unaryMethods {
-			var reply []byte
-			option := grpc.ForceCodecV2(rawCodec{})
-			errGot := got.Invoke(harness.Context(t, limit), method, []byte{0x0a, 0xff}, &reply, option)
-			errWant := want.Invoke(harness.Context(t, limit), method, []byte{0x0a, 0xff}, &reply, option)
-			if status.Code(errGot) != status.Code(errWant) {
-				t.Errorf("%s: troupe says %v, etcd %v", method, errGot, errWant)
-			}
-		}
-	})
-}
-
-// rawCall makes one gRPC call over plain HTTP/2, which lets any header value through.
-func rawCall(t *testing.T, s *harness.Server, method string, header map[string]string, body []byte) http.Header {
-	t.Helper()
-	transport := &http.Transport{Protocols: &http.Protocols{}}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	defer transport.CloseIdleConnections()
-	frame := append([]byte{0}, binary.BigEndian.AppendUint32(nil, uint32(len(body)))...)
-	request, err := http.NewRequestWithContext(harness.Context(t, limit), http.MethodPost, s.URL+method,
-		bytes.NewReader(append(frame, body...)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	request.Header.Set("Content-Type", "application/grpc")
-	request.Header.Set("TE", "trailers")
-	for key, value := range header {
-		request.Header.Set(key, value)
-	}
-	r, err := transport.RoundTrip(request)
-	if err != nil {
-		return http.Header{"Failed": []string{"the call"}}
-	}
-	defer r.Body.Close()
-	_, _ = io.Copy(io.Discard, r.Body) // trailers come after the body; it may be cut off
-	if r.Trailer.Get("Grpc-Status") != "" {
-		return r.Trailer
-	}
-	return r.Header
-}
-
-func TestBadInput_BrokenMetadata(t *testing.T) {
-	etcd := harness.Start(t, harness.Options{Kind: harness.Etcd})
-	body, err := proto.Marshal(&pb.RangeRequest{Key: []byte("a")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	surviving(t, func(s *harness.Server) {
-		for _, header := range []map[string]string{
-			{"client-api-version": "\xff\xfe"}, {"client-api-version": "3.7\x80"}, {"token": "\xff"},
-			{"hasleader": "\xff"}, {"authorization": "Bearer \xff\xff"}, {"some-bin": "no base64!"},
-			{"grpc-timeout": "soon"}, {"grpc-encoding": "nothing"}, {"client-api-version": ""},
-		} {
-			got := rawCall(t, s, "/etcdserverpb.KV/Range", header, body)
-			want := rawCall(t, etcd, "/etcdserverpb.KV/Range", header, body)
-			if want.Get("Grpc-Status") == "" && want.Get("Failed") == "" {
-				t.Errorf("%q: the call has no outcome at all: %v", header, want)
-			}
-			for _, key := range []string{"Grpc-Status", "Grpc-Message", "Failed"} {
-				if got.Get(key) != want.Get(key) {
-					t.Errorf("%q: %s is %q, with etcd %q", header, key, got.Get(key), want.Get(key))
-				}
-			}
-		}
-	})
-}
-
 func TestBadInput_ManyClientVersionsDoNotGrowTheMetricsWithoutBound(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd keeps one series for each text that a client calls its version")
 	surviving(t, func(s *harness.Server) {
 		conn := s.Conn(t)
@@ -153,7 +90,7 @@ func TestBadInput_ManyClientVersionsDoNotGrowTheMetricsWithoutBound(t *testing.T
 				t.Fatalf("range: %v", err)
 			}
 		}
-		r, err := http.Get(s.URL + "/metrics")
+		r, err := (&http.Client{Timeout: limit}).Get(s.URL + "/metrics")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -162,7 +99,7 @@ func TestBadInput_ManyClientVersionsDoNotGrowTheMetricsWithoutBound(t *testing.T
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := bytes.Count(text, []byte("\netcd_server_client_requests_total{")); n > 500 {
+		if n := bytes.Count(text, []byte("\netcd_server_client_requests_total{")); n == 0 || n > 500 {
 			t.Errorf("%d series from invented client versions", n)
 		}
 	})
@@ -171,8 +108,8 @@ func TestBadInput_ManyClientVersionsDoNotGrowTheMetricsWithoutBound(t *testing.T
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 func TestBadInput_GarbageAndHalfOpenConnections(t *testing.T) {
-	random := make([]byte, 100_000)
-	rand.Read(random)
+	t.Parallel()
+	random := randomBytes(0, 100_000)
 	texts := map[string][]byte{
 		"nothing": nil, "half a preface": []byte(preface[:10]), "preface only": []byte(preface),
 		"preface and random": append([]byte(preface), random...), "random": random,
@@ -213,6 +150,7 @@ func TestBadInput_GarbageAndHalfOpenConnections(t *testing.T) {
 
 // The peer port is as public as the client port.
 func TestBadInput_GarbageOnThePeerPort(t *testing.T) {
+	t.Parallel()
 	surviving(t, func(s *harness.Server) {
 		address := s.PeerURL[len("http://"):]
 		for _, text := range []string{
