@@ -21,7 +21,8 @@ const limit = time.Minute
 // session makes a client and a session of its own, as a process of its own would.
 func session(t *testing.T, s *harness.Server, ttl int) *concurrency.Session {
 	t.Helper()
-	made, err := concurrency.NewSession(s.Client(t), concurrency.WithTTL(ttl))
+	made, err := concurrency.NewSession(s.Client(t), concurrency.WithTTL(ttl),
+		concurrency.WithContext(harness.Context(t, 2*limit)))
 	if err != nil {
 		t.Fatalf("session: %v", err)
 	}
@@ -29,6 +30,7 @@ func session(t *testing.T, s *harness.Server, ttl int) *concurrency.Session {
 }
 
 func TestConcurrency_LockHasOneHolderAtATime(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	const holders, turns = 6, 10
@@ -64,6 +66,7 @@ func TestConcurrency_LockHasOneHolderAtATime(t *testing.T) {
 }
 
 func TestConcurrency_LockPassesOnWhenItsHolderDies(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	dying := session(t, s, 3)
@@ -81,6 +84,7 @@ func TestConcurrency_LockPassesOnWhenItsHolderDies(t *testing.T) {
 }
 
 func TestConcurrency_ElectionHandsOverAndObserversSeeIt(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	first := concurrency.NewElection(session(t, s, 30), "election/")
@@ -129,6 +133,7 @@ func TestConcurrency_ElectionHandsOverAndObserversSeeIt(t *testing.T) {
 
 // Money moved by concurrent transactions is neither made nor lost: reads and the write of one are one revision.
 func TestConcurrency_TransactionalMemoryKeepsTheSum(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	const accounts, workers, moves, each = 5, 6, 30, 1000
@@ -146,7 +151,8 @@ func TestConcurrency_TransactionalMemoryKeepsTheSum(t *testing.T) {
 			for n := range moves {
 				from, to := name((worker+n)%accounts), name((worker+2*n+1)%accounts)
 				level := concurrency.WithIsolation(levels[n%2])
-				if _, err := concurrency.NewSTM(client, move(from, to, n%7), level); err != nil {
+				_, err := concurrency.NewSTM(client, move(from, to, n%7), level, concurrency.WithAbortContext(ctx))
+				if err != nil {
 					t.Errorf("transaction: %v", err)
 				}
 			}

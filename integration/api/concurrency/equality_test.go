@@ -1,3 +1,5 @@
+//go:build compat
+
 package concurrency
 
 import (
@@ -6,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -40,7 +43,7 @@ func (n *transcript) note(what, name string, answer protobuf.Message, err error)
 		}
 		line += fmt.Sprint(answer)
 	}
-	r, err := n.client.Get(n.t.Context(), name, clientv3.WithPrefix())
+	r, err := n.client.Get(harness.Context(n.t, limit), name, clientv3.WithPrefix())
 	if err != nil {
 		n.t.Fatalf("get: %v", err)
 	}
@@ -77,6 +80,7 @@ func run(t *testing.T, script func(ctx context.Context, n *transcript)) {
 }
 
 func TestLockService_AnswersAsEtcdDoes(t *testing.T) {
+	t.Parallel()
 	run(t, func(ctx context.Context, n *transcript) {
 		lockScript(ctx, n)
 		lockWaitScript(ctx, n)
@@ -160,6 +164,7 @@ func lockWaitScript(ctx context.Context, n *transcript) {
 }
 
 func TestElectionService_AnswersAsEtcdDoes(t *testing.T) {
+	t.Parallel()
 	run(t, func(ctx context.Context, n *transcript) {
 		electionScript(ctx, n)
 		foreignLeaderScript(ctx, n)
@@ -297,4 +302,30 @@ func observeScript(ctx context.Context, n *transcript) {
 	expect("an interregnum", seen)
 	leave()
 	noted[*proto.LeaderResponse](n, "end of the observation", "o")(nil, <-ended)
+}
+
+// While there is no space a place is refused like any other write, and those in line go on.
+func TestLockService_NoSpaceRefusesPlacesAndLetsThoseInLineGoOn(t *testing.T) {
+	t.Parallel()
+	run(t, func(ctx context.Context, n *transcript) {
+		n.grant(ctx, 1, 600)
+		n.grant(ctx, 2, 600)
+		held, err := n.lock(ctx, "l", 1)
+		if err != nil {
+			n.t.Fatalf("lock: %v", err)
+		}
+		lock := waiting(func() (*proto.LockResponse, error) { return n.lock(ctx, "l", 2) })
+		n.inLine(ctx, "l", 2)
+		_, err = pb.NewMaintenanceClient(n.conn).Alarm(ctx, &pb.AlarmRequest{
+			Action: pb.AlarmRequest_ACTIVATE, MemberID: 30, Alarm: pb.AlarmType_NOSPACE})
+		if err != nil {
+			n.t.Fatalf("alarm: %v", err)
+		}
+		noted[*proto.LockResponse](n, "lock beyond the quota", "m")(n.lock(ctx, "m", 1))
+		noted[*proto.CampaignResponse](n, "campaign beyond the quota", "m")(n.campaign(ctx, "m", 1, "v"))
+		noted[*proto.LockResponse](n, "lock under a lease of the server's", "m")(n.lock(ctx, "m", 0))
+		noted[*proto.UnlockResponse](n, "unlock", "l")(n.unlock(ctx, held.Key))
+		answer, err := await(n.t, lock)
+		noted[*proto.LockResponse](n, "lock that waited", "l")(answer, err)
+	})
 }

@@ -16,6 +16,7 @@ import (
 // Holders through the client library and through the service exclude each other on one name, and get their turns in
 // the order in which they have come.
 func TestMixed_OneLockForLibraryAndService(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	service := servicesOf(t, s)
@@ -78,6 +79,7 @@ func serviceLock(ctx context.Context, s *services, lease int64) (lock, unlock st
 }
 
 func TestMixed_TurnsComeInOrder(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	service := servicesOf(t, s)
@@ -117,6 +119,7 @@ func TestMixed_TurnsComeInOrder(t *testing.T) {
 
 // Leaders through the library and through the service follow each other, and each side observes the other's.
 func TestMixed_OneElectionForLibraryAndService(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
 	service := servicesOf(t, s)

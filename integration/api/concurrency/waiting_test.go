@@ -1,14 +1,12 @@
 package concurrency
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,7 +18,7 @@ import (
 // gauge reads one line of /metrics.
 func gauge(t *testing.T, s *harness.Server, name string) string {
 	t.Helper()
-	r, err := http.Get(s.URL + "/metrics")
+	r, err := (&http.Client{Timeout: limit}).Get(s.URL + "/metrics")
 	if err != nil {
 		t.Fatalf("metrics: %v", err)
 	}
@@ -56,9 +54,22 @@ const (
 	watchersCount = "etcd_debugging_mvcc_watcher_total"
 )
 
+// observed waits for the next response of an observer.
+func observed(t *testing.T, seen <-chan *proto.LeaderResponse) *proto.LeaderResponse {
+	t.Helper()
+	select {
+	case r := <-seen:
+		return r
+	case <-harness.Context(t, limit).Done():
+		t.Fatal("nothing was observed")
+		return nil
+	}
+}
+
 // Calls that wait are counted, and leave nothing behind when their client disconnects: no place in the line, no watch,
 // no counted call. The holder keeps the lock.
 func TestLockService_DisconnectFreesWhatWaits(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "these gauges")
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, 2*limit)
@@ -90,6 +101,7 @@ func TestLockService_DisconnectFreesWhatWaits(t *testing.T) {
 // A stop ends what waits with an error that sends clients elsewhere, and gives the places up: who is not told that it
 // has the lock must not get it after the restart.
 func TestLockService_StopFreesWhatWaits(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "the answer while it stops")
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, 2*limit)
@@ -107,7 +119,7 @@ func TestLockService_StopFreesWhatWaits(t *testing.T) {
 	lock := waiting(func() (*proto.LockResponse, error) { return c.lock(ctx, "l", 2) })
 	campaign := waiting(func() (*proto.CampaignResponse, error) { return c.campaign(ctx, "e", 3, "w") })
 	seen, ended := c.observe(ctx, "e")
-	if r := <-seen; string(r.Kv.GetValue()) != "v" {
+	if r := observed(t, seen); string(r.Kv.GetValue()) != "v" {
 		t.Fatalf("observed %v", r)
 	}
 	gaugesReach(t, s, turnsOpen, "2", watchStreams, "3")
@@ -130,6 +142,7 @@ func TestLockService_StopFreesWhatWaits(t *testing.T) {
 
 // Who has lost its place will never get a turn, and is told at once, also while the holder stays.
 func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd waits for the holder first, and then elects a candidate that has no key")
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, 2*limit)
@@ -164,6 +177,7 @@ func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
 
 // Waiting survives what the store does meanwhile: compactions pass the revisions from which the calls watch.
 func TestLockService_WaitsThroughCompactions(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, 2*limit)
 	c := servicesOf(t, s)
@@ -188,7 +202,7 @@ func TestLockService_WaitsThroughCompactions(t *testing.T) {
 	if _, err := c.campaign(ctx, "e", 1, "v"); err != nil {
 		t.Fatalf("campaign: %v", err)
 	}
-	if r := <-seen; string(r.Kv.GetValue()) != "v" {
+	if r := observed(t, seen); string(r.Kv.GetValue()) != "v" {
 		t.Errorf("observed %v", r)
 	}
 	if _, err := c.unlock(ctx, held.Key); err != nil {
@@ -197,29 +211,4 @@ func TestLockService_WaitsThroughCompactions(t *testing.T) {
 	if got, err := await(t, lock); err != nil || string(got.Key) != "l/2" {
 		t.Errorf("lock: %v, %v", got, err)
 	}
-}
-
-// While there is no space a place is refused like any other write, and those in line go on.
-func TestLockService_NoSpaceRefusesPlacesAndLetsThoseInLineGoOn(t *testing.T) {
-	run(t, func(ctx context.Context, n *transcript) {
-		n.grant(ctx, 1, 600)
-		n.grant(ctx, 2, 600)
-		held, err := n.lock(ctx, "l", 1)
-		if err != nil {
-			n.t.Fatalf("lock: %v", err)
-		}
-		lock := waiting(func() (*proto.LockResponse, error) { return n.lock(ctx, "l", 2) })
-		n.inLine(ctx, "l", 2)
-		_, err = pb.NewMaintenanceClient(n.conn).Alarm(ctx, &pb.AlarmRequest{
-			Action: pb.AlarmRequest_ACTIVATE, MemberID: 30, Alarm: pb.AlarmType_NOSPACE})
-		if err != nil {
-			n.t.Fatalf("alarm: %v", err)
-		}
-		noted[*proto.LockResponse](n, "lock beyond the quota", "m")(n.lock(ctx, "m", 1))
-		noted[*proto.CampaignResponse](n, "campaign beyond the quota", "m")(n.campaign(ctx, "m", 1, "v"))
-		noted[*proto.LockResponse](n, "lock under a lease of the server's", "m")(n.lock(ctx, "m", 0))
-		noted[*proto.UnlockResponse](n, "unlock", "l")(n.unlock(ctx, held.Key))
-		answer, err := await(n.t, lock)
-		noted[*proto.LockResponse](n, "lock that waited", "l")(answer, err)
-	})
 }
