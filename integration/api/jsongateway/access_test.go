@@ -1,3 +1,5 @@
+//go:build compat
+
 package jsongateway
 
 import (
@@ -19,6 +21,7 @@ func (p pair) sameButText(t *testing.T, r request) {
 }
 
 func TestAccess_OnlyWhitelistedHostsAreAnswered(t *testing.T) {
+	t.Parallel()
 	p := start(t, "--host-whitelist=localhost,good.example,127.0.0.1", "--enable-pprof")
 	for _, host := range []string{"localhost", "localhost:1234", "good.example:99", "GOOD.example", "evil.example",
 		"evil.example:99", "[::1]:2379", "127.0.0.1:2379", "a:b:c"} {
@@ -48,6 +51,7 @@ func TestAccess_OnlyWhitelistedHostsAreAnswered(t *testing.T) {
 }
 
 func TestAccess_OnlyListedOriginsMayReadAnswers(t *testing.T) {
+	t.Parallel()
 	p := start(t, "--cors=http://a.example:8080,https://b.example:9443,http://c.example:80")
 	for _, origin := range []string{"http://a.example:8080", "https://b.example:9443", "http://evil.example",
 		"http://a.example", "https://a.example:8080", "null", "http://c.example:80", ""} {
@@ -70,6 +74,7 @@ func TestAccess_OnlyListedOriginsMayReadAnswers(t *testing.T) {
 }
 
 func TestAccess_AllOriginsAndHostsByDefault(t *testing.T) {
+	t.Parallel()
 	p := start(t)
 	for _, headers := range [][]string{nil, {"Origin: http://a.example"}, {"Host: whatever.example"}} {
 		for _, path := range []string{"/health", "/nothing", "/v3/kv/range"} {
@@ -80,15 +85,16 @@ func TestAccess_AllOriginsAndHostsByDefault(t *testing.T) {
 }
 
 func TestAccess_FlagsThatEtcdRefusesAreRefused(t *testing.T) {
+	t.Parallel()
 	for _, arg := range []string{"--cors=foo", "--cors=", "--cors=http://a.example", "--cors=http://a:1/path",
 		"--cors=*,http://a:1", "--enable-grpc-gateway=maybe"} {
 		for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
-			binary, err := harness.BinaryPath(kind)
-			if err != nil {
+			// With a directory and ports of its own, the server has no other reason to fail.
+			s := harness.New(t, harness.Options{Kind: kind, Args: []string{arg}})
+			if err := s.Launch(); err != nil {
 				t.Fatal(err)
 			}
-			out := harness.Run(t, harness.Command{Program: binary, Args: []string{arg}, Limit: limit})
-			if out.Code == 0 {
+			if s.ExitCode(t) == 0 {
 				t.Errorf("%s starts with %s", kind, arg)
 			}
 		}

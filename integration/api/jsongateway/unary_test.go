@@ -1,15 +1,13 @@
+//go:build compat
+
 package jsongateway
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 )
-
-// b64 is how JSON has bytes.
-func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
 // served is a path with a body.
 type served struct {
@@ -80,6 +78,7 @@ var everyPath = []served{
 }
 
 func TestUnary_EveryPathAnswersAsEtcdDoes(t *testing.T) {
+	t.Parallel()
 	p := start(t)
 	for _, call := range everyPath {
 		r := post(call.path, call.body)
@@ -166,7 +165,7 @@ func (p pair) metadata(t *testing.T) {
 func (p pair) http2(t *testing.T) {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
-	client := &http.Client{Transport: &http.Transport{Protocols: &protocols}}
+	client := &http.Client{Transport: &http.Transport{Protocols: &protocols}, Timeout: limit}
 	defer client.CloseIdleConnections()
 	var seen []string
 	for _, s := range p.servers() {
@@ -183,6 +182,7 @@ func (p pair) http2(t *testing.T) {
 }
 
 func TestUnary_WithoutTheGatewayItsPathsAreUnknown(t *testing.T) {
+	t.Parallel()
 	p := start(t, "--enable-grpc-gateway=false")
 	for _, r := range []request{post("/v3/kv/range", `{"key":"Zm9v"}`), post("/v3/nothing", ``), post("/v3beta/watch", ``),
 		{method: http.MethodGet, path: "/health"}} {

@@ -1,7 +1,6 @@
 package jsongateway
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -59,46 +58,9 @@ func ends(t *testing.T, socket *websocket.Conn) error {
 	return err
 }
 
-func TestWebsocket_AnswersAreEtcds(t *testing.T) {
-	p := start(t)
-	for _, s := range p.servers() {
-		history(t, s)
-	}
-	for _, one := range []struct {
-		path     string
-		answers  int
-		messages []string
-		options  *websocket.DialOptions
-	}{
-		{"/v3/watch", 4, []string{create(``), `{"cancel_request":{"watch_id":"0"}}`, create(`,"start_revision":"4"`)}, nil},
-		{"/v3beta/watch", 1, []string{create(``)}, nil},
-		{"/v3/watch?method=GET", 1, []string{create(``)}, nil},
-		{"/v3/watch", 1, []string{`{"create_request":`, `{"key":"` + b64("k") + `"}}`}, nil},
-		{"/v3/watch", 1, []string{create(``)}, &websocket.DialOptions{Subprotocols: []string{"Bearer", "token"}}},
-		{"/v3/watch", 1, []string{create(``)},
-			&websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"http://elsewhere.example"}}}},
-		{"/v3/lease/keepalive", 2, []string{`{"ID":1}`, `{"ID":2}`}, nil},
-		{"/v3/kv/range", 1, []string{`{bad}`}, nil},
-		{"/v3/nothing", 1, []string{`{}`}, nil},
-	} {
-		var got []string
-		for _, s := range p.servers() {
-			socket := dial(t, s, one.path, one.options)
-			got = append(got, socket.Subprotocol()+say(t, s, socket, one.answers, one.messages...))
-		}
-		if got[0] != got[1] {
-			t.Errorf("%s %v:\ntroupe: %s\netcd:   %s", one.path, one.messages, got[0], got[1])
-		}
-	}
-	upgrade := []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
-		"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="}
-	for _, path := range []string{"/v3alpha/watch", "/health", "/nothing"} {
-		p.same(t, request{method: http.MethodGet, path: path, headers: upgrade})
-	}
-}
-
 // etcd answers a single call over a websocket when the client closes it, when nobody reads the answer any more.
 func TestWebsocket_SingleCallsAreAnsweredAndTheSocketIsClosed(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd does not answer them")
 	s := harness.Start(t, harness.Options{})
 	put(t, s, "k", strings.Repeat("v", 1<<20))
@@ -145,6 +107,7 @@ func TestWebsocket_SingleCallsAreAnsweredAndTheSocketIsClosed(t *testing.T) {
 // A message may come in frames, the last of which may be empty, and with white space behind its JSON: nothing of it is
 // taken for the end of the client or for a second message.
 func TestWebsocket_TheRestOfAMessageInFramesEndsNoCall(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd does not answer single calls over a websocket")
 	s := harness.Start(t, harness.Options{})
 	body := `{"key":"` + b64("k") + `","value":"` + b64("v") + `"}`
@@ -173,6 +136,7 @@ func TestWebsocket_TheRestOfAMessageInFramesEndsNoCall(t *testing.T) {
 
 // Browsers let every page open websockets, so that --cors must be looked at by the server.
 func TestWebsocket_PagesOfOtherOriginsGetNone(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd does not look at the origin of a websocket")
 	s := harness.Start(t, harness.Options{Args: []string{"--cors=http://good.example:8080"}})
 	for origin, allowed := range map[string]bool{"http://good.example:8080": true, "http://evil.example": false,
@@ -192,6 +156,7 @@ func TestWebsocket_PagesOfOtherOriginsGetNone(t *testing.T) {
 
 // A client that is gone, however it went, has no watch left and no place in a line.
 func TestWebsocket_ClosingItFreesWhatItHad(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd counts in another way")
 	s := harness.Start(t, harness.Options{})
 	ask(t, s, post("/v3/lock/lock", `{"name":"`+b64("n")+`"}`))
@@ -200,9 +165,13 @@ func TestWebsocket_ClosingItFreesWhatItHad(t *testing.T) {
 		"closing":    func(c *websocket.Conn) { _ = c.Close(websocket.StatusGoingAway, "") },
 		"hanging up": func(c *websocket.Conn) { c.CloseNow() },
 		"a second message": func(c *websocket.Conn) {
-			_ = c.Write(context.Background(), websocket.MessageText, []byte(`{}{bad`))
+			ctx := harness.Context(t, limit)
+			_ = c.Write(ctx, websocket.MessageText, []byte(`{}{bad`))
 			for {
-				if _, _, err := c.Read(context.Background()); err != nil {
+				if _, _, err := c.Read(ctx); err != nil {
+					if ctx.Err() != nil {
+						t.Error("a second message does not end the call")
+					}
 					return
 				}
 			}
