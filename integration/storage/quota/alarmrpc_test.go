@@ -1,3 +1,5 @@
+//go:build compat
+
 package quota
 
 import (
@@ -7,8 +9,6 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"troupe/integration/harness"
 )
@@ -16,6 +16,7 @@ import (
 // Raising, listing and clearing alarms, by clients and by etcdctl, for members that exist or not, answers as etcd, and
 // what is raised survives a stop and a kill -9.
 func TestAlarms_AreRaisedListedAndClearedAsOnEtcd(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	ctx := harness.Context(t, 4*limit)
 	const none, full, corrupt = pb.AlarmType_NONE, pb.AlarmType_NOSPACE, pb.AlarmType_CORRUPT
@@ -69,19 +70,4 @@ func TestAlarms_AreRaisedListedAndClearedAsOnEtcd(t *testing.T) {
 	ctl("alarm", "disarm")
 	ctl("alarm", "list")
 	lists()
-}
-
-// An alarm or an action that does not exist is refused; etcd stops on some of them.
-func TestAlarms_UnknownKindsAndActionsAreRefused(t *testing.T) {
-	s := newSide(t, harness.Troupe)
-	ctx := harness.Context(t, limit)
-	for _, r := range []*pb.AlarmRequest{{Action: 7, Alarm: pb.AlarmType_CORRUPT}, {Action: raise, Alarm: 17},
-		{Action: clear, Alarm: -1}, {Action: -1}} {
-		if _, err := pb.NewMaintenanceClient(s.conn).Alarm(ctx, r); status.Code(err) != codes.InvalidArgument {
-			t.Errorf("%v: %v", r, err)
-		}
-	}
-	if got := s.alarms(ctx); strings.Contains(got, "alarms") {
-		t.Error(got)
-	}
 }

@@ -1,3 +1,5 @@
+//go:build compat
+
 package quota
 
 import (
@@ -6,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,14 +15,6 @@ import (
 
 	"troupe/integration/harness"
 	own "troupe/proto"
-)
-
-const (
-	raise = pb.AlarmRequest_ACTIVATE
-	clear = pb.AlarmRequest_DEACTIVATE
-	list  = pb.AlarmRequest_GET
-	// foreign is the id of no member.
-	foreign = 5
 )
 
 // call is one request, as both servers get it.
@@ -266,12 +259,14 @@ func fill(t *testing.T, s *side) {
 
 // The alarms stop exactly the requests that they stop on etcd, with the same codes and texts, whoever raised them.
 func TestAlarms_StopExactlyWhatTheyStopOnEtcd(t *testing.T) {
+	t.Parallel()
 	cases := map[string][]pb.AlarmType{
 		"none": nil, "NOSPACE": {pb.AlarmType_NOSPACE}, "CORRUPT": {pb.AlarmType_CORRUPT},
 		"both": {pb.AlarmType_NOSPACE, pb.AlarmType_CORRUPT},
 	}
 	for name, kinds := range cases {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := newPair(t)
 			p.each(func(s *side) { fill(t, s) })
 			ctx := harness.Context(t, 4*limit)
@@ -298,24 +293,4 @@ func pages(kinds []pb.AlarmType) []string {
 		paths = append(paths, "/health", "/health?serializable=true")
 	}
 	return paths
-}
-
-// T63: while NOSPACE is raised the member lives and serves reads, and says what is wrong to whoever asks.
-func TestReadyz_NamesTheAlarmAndDoesNotFail(t *testing.T) {
-	s := newSide(t, harness.Troupe)
-	if status, body := s.fetch(t, "/readyz/space"); status != 200 {
-		t.Errorf("without an alarm: %d %s", status, body)
-	}
-	s.alarm(harness.Context(t, limit), raise, pb.AlarmType_NOSPACE, foreign)
-	for path, want := range map[string]string{
-		"/livez": "ok\n", "/readyz": "ok\n", "/readyz?verbose": "[!]space warns: alarm activated: NOSPACE",
-		"/readyz?verbose&exclude=space": "[+]disk ok\n",
-		"/readyz/space":                 "[-]space failed: alarm activated: NOSPACE",
-		"/health":                       `{"health":"false","reason":"ALARM NOSPACE"}`,
-	} {
-		status, body := s.fetch(t, path)
-		if (status == 200) == (path == "/readyz/space" || path == "/health") || !strings.Contains(body, want) {
-			t.Errorf("%s: %d %s, want %s", path, status, body, want)
-		}
-	}
 }

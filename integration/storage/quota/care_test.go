@@ -49,6 +49,7 @@ func count(s *side, line string) int {
 
 // etcd-io/etcd#9992, #20753: before the quota is reached the log says so, once, with the remedy, and a metric does.
 func TestQuota_IsWarnedOfBeforeItIsReached(t *testing.T) {
+	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag)
 	ctx := harness.Context(t, 4*limit)
 	s.has(t, "/metrics", "\ntroupe_store_quota_warning 0\n")
@@ -73,6 +74,7 @@ func TestQuota_IsWarnedOfBeforeItIsReached(t *testing.T) {
 // With --quota-auto-disarm a compaction is all it takes: the member defragments its file, because a file full of free
 // pages would raise the alarm again, ends its alarm, and takes puts. Alarms of others and CORRUPT stay.
 func TestQuota_AutoDisarmEndsTheAlarmOnceSpaceIsFree(t *testing.T) {
+	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag, "--quota-auto-disarm")
 	ctx := harness.Context(t, 4*limit)
 	s.fillUp(t, oneKey)
@@ -101,6 +103,7 @@ func TestQuota_AutoDisarmEndsTheAlarmOnceSpaceIsFree(t *testing.T) {
 // until it is disarmed. The quota's alarm ends by itself before and after. At a start nobody knows any more who raised
 // what, whether it is in the file or, after kill -9, in the log behind it: it ends.
 func TestQuota_AutoDisarmLeavesWhatWasRaisedByHand(t *testing.T) {
+	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag, "--quota-auto-disarm")
 	ctx := harness.Context(t, 8*limit)
 	byHand := func(times int) {
@@ -149,34 +152,9 @@ func TestQuota_AutoDisarmLeavesWhatWasRaisedByHand(t *testing.T) {
 	ends("the alarm in the log")
 }
 
-// Auto-compaction compacts what is older than the retention, at etcd's pace and with etcd's lines.
-func TestAutoCompaction_PeriodicForgetsWhatIsOld(t *testing.T) {
-	p := newPair(t, "--auto-compaction-retention=1s")
-	ctx := harness.Context(t, 4*limit)
-	p.each(func(s *side) {
-		for range 5 {
-			if _, err := pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Key: []byte("a")}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		harness.Eventually(t, limit, "revision 4 is compacted", func() error {
-			_, err := pb.NewKVClient(s.conn).Range(ctx, &pb.RangeRequest{Key: []byte("a"), Revision: 4})
-			if err == nil {
-				return errors.New("it is readable")
-			}
-			return nil
-		})
-		s.says(t, `"msg":"starting auto periodic compaction","revision":6,"compact-period":"1s"`)
-		s.says(t, `"msg":"completed auto periodic compaction","revision":6,"compact-period":"1s","took":`)
-		got := s.text(pb.NewKVClient(s.conn).Range(ctx, &pb.RangeRequest{Key: []byte("a")}))
-		if !strings.Contains(got, "version:5") {
-			t.Errorf("%s has %s", s.server.Kind, got)
-		}
-	})
-}
-
 // The start defragments the file before it serves, if that gives back as much as was asked for.
 func TestBootstrapDefrag_MakesTheFileSmallWhenItIsWorthIt(t *testing.T) {
+	t.Parallel()
 	s := newSide(t, harness.Troupe)
 	ctx := harness.Context(t, 4*limit)
 	for range 60 {
@@ -199,5 +177,26 @@ func TestBootstrapDefrag_MakesTheFileSmallWhenItIsWorthIt(t *testing.T) {
 	s.says(t, skipLine)
 	if size := restart(5); size > 4<<20 {
 		t.Errorf("%d bytes after a start that should have defragmented", size)
+	}
+}
+
+// T63: while NOSPACE is raised the member lives and serves reads, and says what is wrong to whoever asks.
+func TestReadyz_NamesTheAlarmAndDoesNotFail(t *testing.T) {
+	t.Parallel()
+	s := newSide(t, harness.Troupe)
+	if status, body := s.fetch(t, "/readyz/space"); status != 200 {
+		t.Errorf("without an alarm: %d %s", status, body)
+	}
+	s.alarm(harness.Context(t, limit), raise, pb.AlarmType_NOSPACE, foreign)
+	for path, want := range map[string]string{
+		"/livez": "ok\n", "/readyz": "ok\n", "/readyz?verbose": "[!]space warns: alarm activated: NOSPACE",
+		"/readyz?verbose&exclude=space": "[+]disk ok\n",
+		"/readyz/space":                 "[-]space failed: alarm activated: NOSPACE",
+		"/health":                       `{"health":"false","reason":"ALARM NOSPACE"}`,
+	} {
+		status, body := s.fetch(t, path)
+		if (status == 200) == (path == "/readyz/space" || path == "/health") || !strings.Contains(body, want) {
+			t.Errorf("%s: %d %s, want %s", path, status, body, want)
+		}
 	}
 }

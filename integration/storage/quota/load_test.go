@@ -3,6 +3,7 @@ package quota
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -33,7 +34,12 @@ func TestAlarms_AreListedUnderAnyWriteLoad(t *testing.T) {
 		}
 		return nil
 	})
-	for range 20 {
+	// The questions go on until as many more writes as there are writers have been applied beside them.
+	until := s.status(t).Header.Revision + conns*perConn
+	for round := 0; round < 20 || s.status(t).Header.Revision < until; round++ {
+		if ctx.Err() != nil {
+			t.Fatal("the writes have stopped")
+		}
 		asked := harness.Context(t, limit)
 		if _, err := pb.NewMaintenanceClient(s.conn).Alarm(asked, &pb.AlarmRequest{}); err != nil {
 			t.Errorf("alarms: %v", err)
@@ -43,8 +49,9 @@ func TestAlarms_AreListedUnderAnyWriteLoad(t *testing.T) {
 		}
 		s.status(t)
 	}
-	if out := s.server.Ctl(t, "endpoint", "health", "--dial-timeout=30s", "--command-timeout=30s"); out.Code != 0 {
-		t.Errorf("etcdctl endpoint health: %s", out.Stderr)
+	s.reconnect(t) // a start-up check comes on a new connection
+	if got := s.checkHealth(harness.Context(t, limit)); strings.Contains(got, "alarms") {
+		t.Errorf("the member is not healthy: %s", got)
 	}
 }
 

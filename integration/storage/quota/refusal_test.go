@@ -7,13 +7,17 @@ import (
 	"sync"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"troupe/integration/harness"
 )
 
 func TestQuota_ARefusedWriteWasNotApplied(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd stores the write that crosses the quota and reports an error for it")
 	s := newSide(t, harness.Troupe, "--quota-backend-bytes=3000000")
 	ctx, client := harness.Context(t, 2*limit), s.server.Client(t)
@@ -45,4 +49,20 @@ func TestQuota_ARefusedWriteWasNotApplied(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// An alarm or an action that does not exist is refused; etcd stops on some of them.
+func TestAlarms_UnknownKindsAndActionsAreRefused(t *testing.T) {
+	t.Parallel()
+	s := newSide(t, harness.Troupe)
+	ctx := harness.Context(t, limit)
+	for _, r := range []*pb.AlarmRequest{{Action: 7, Alarm: pb.AlarmType_CORRUPT}, {Action: raise, Alarm: 17},
+		{Action: clear, Alarm: -1}, {Action: -1}} {
+		if _, err := pb.NewMaintenanceClient(s.conn).Alarm(ctx, r); status.Code(err) != codes.InvalidArgument {
+			t.Errorf("%v: %v", r, err)
+		}
+	}
+	if got := s.alarms(ctx); strings.Contains(got, "alarms") {
+		t.Error(got)
+	}
 }
