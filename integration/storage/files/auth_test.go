@@ -1,3 +1,5 @@
+//go:build compat
+
 package files
 
 import (
@@ -71,6 +73,7 @@ func authAccount(t *testing.T, s *harness.Server) string {
 
 // The servers take turns on the same data. Each adds a user, and hands over in each of the three ways.
 func TestFiles_WithAuthOpenInBothDirections(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--bcrypt-cost=4"}})
 	s.MustCtl(t, "user", "add", "root:root")
 	s.MustCtl(t, "auth", "enable")

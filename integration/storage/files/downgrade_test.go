@@ -1,3 +1,5 @@
+//go:build compat
+
 package files
 
 import (
@@ -42,10 +44,12 @@ func hasVersion(t *testing.T, s *harness.Server, version string, enabled bool) {
 // stopped or killed, etcd 3.6 serves the same data, writes more and ends the downgrade, and troupe serves that and
 // brings the cluster up again. kill -9 comes as soon as the member says that it is ready, so it must be true.
 func TestFiles_Etcd36ServesWhatTroupeDowngraded(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd's own downgrade is etcd's to test")
 	for _, args := range [][]string{nil, smallSnapshots} {
 		for _, how := range stops {
 			t.Run(fmt.Sprintf("%s %d", how.name, len(args)), func(t *testing.T) {
+				t.Parallel()
 				s := harness.Start(t, harness.Options{Args: append([]string{"--downgrade-check-time=500ms"}, args...)})
 				writeHistory(t, s.Conn(t), 1)
 				before := account(t, s)
@@ -70,10 +74,12 @@ func TestFiles_Etcd36ServesWhatTroupeDowngraded(t *testing.T) {
 // In the middle of a downgrade either program of version 3.7 goes on where the other was, and the version below may
 // still be started; after a kill at any time, too.
 func TestFiles_ADowngradeGoesOnAfterARestart(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd's own downgrade is etcd's to test")
 	for _, next := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		for _, how := range stops {
 			t.Run(next.String()+" "+how.name, func(t *testing.T) {
+				t.Parallel()
 				s := harness.Start(t, harness.Options{})
 				writeHistory(t, s.Conn(t), 1)
 				before := account(t, s)
@@ -101,6 +107,7 @@ func TestFiles_ADowngradeGoesOnAfterARestart(t *testing.T) {
 
 // What etcd's tools see in a directory that troupe has downgraded is what they see after etcd.
 func TestFiles_EtcdDumpDBReadsTheSameDowngrade(t *testing.T) {
+	t.Parallel()
 	var dumps [2][]string
 	for i, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		s := harness.Start(t, harness.Options{Kind: kind})

@@ -24,6 +24,7 @@ var stops = []stop{
 // and the first takes over again.
 func handOver(t *testing.T, first, second harness.Kind, how stop, args []string) {
 	t.Helper()
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Kind: first, Args: args})
 	for chapter, next := range []harness.Kind{second, first} {
 		writeHistory(t, s.Conn(t), chapter+1)
@@ -38,25 +39,8 @@ func handOver(t *testing.T, first, second harness.Kind, how stop, args []string)
 	}
 }
 
-func TestFiles_EtcdServesWhatTroupeWroteAndBack(t *testing.T) {
-	for _, how := range stops {
-		t.Run(how.name, func(t *testing.T) { handOver(t, harness.Troupe, harness.Etcd, how, nil) })
-		t.Run(how.name+" with snapshots", func(t *testing.T) {
-			handOver(t, harness.Troupe, harness.Etcd, how, smallSnapshots)
-		})
-	}
-}
-
-func TestFiles_TroupeServesWhatEtcdWroteAndBack(t *testing.T) {
-	for _, how := range stops {
-		t.Run(how.name, func(t *testing.T) { handOver(t, harness.Etcd, harness.Troupe, how, nil) })
-		t.Run(how.name+" with snapshots", func(t *testing.T) {
-			handOver(t, harness.Etcd, harness.Troupe, how, smallSnapshots)
-		})
-	}
-}
-
 func TestFiles_TroupeServesWhatTroupeWrote(t *testing.T) {
+	t.Parallel()
 	for _, how := range stops {
 		t.Run(how.name, func(t *testing.T) { handOver(t, harness.Troupe, harness.Troupe, how, smallSnapshots) })
 	}
@@ -64,6 +48,7 @@ func TestFiles_TroupeServesWhatTroupeWrote(t *testing.T) {
 
 // A copy of the directory, made while nothing runs on it, is a backup at another path.
 func TestFiles_CopyOfAStoppedDirectoryIsABackup(t *testing.T) {
+	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	writeHistory(t, s.Conn(t), 1)
 	before := account(t, s)

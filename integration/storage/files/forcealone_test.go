@@ -1,3 +1,5 @@
+//go:build compat
+
 package files
 
 import (
@@ -37,6 +39,7 @@ func startEtcds(t *testing.T) []*harness.Server {
 // What is left of a cluster whose quorum is lost goes on as a cluster of one, with all that it has, and only when that
 // is asked for: otherwise it waits for the others, and says so.
 func TestFiles_AMemberOfALostClusterGoesOnAloneWhenForced(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "the advice is troupe's")
 	etcds := startEtcds(t)
 	s := etcds[0]

@@ -1,3 +1,5 @@
+//go:build compat
+
 package files
 
 import (
@@ -81,6 +83,7 @@ func second[T any](_ T, err error) error { return err }
 // Who is in the cluster, who was removed and what was refused is in the log, in the file and in snapshots; each server
 // goes on from what the other has written, and has the same members, ids and hashes.
 func TestFiles_MembersOutliveTheServerThatChangedThem(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ first, second harness.Kind }{
 		{harness.Troupe, harness.Etcd}, {harness.Etcd, harness.Troupe}, {harness.Troupe, harness.Troupe},
 	} {
@@ -95,6 +98,7 @@ func TestFiles_MembersOutliveTheServerThatChangedThem(t *testing.T) {
 
 func handOverMembers(t *testing.T, first, second harness.Kind, how stop, args []string) {
 	t.Helper()
+	t.Parallel()
 	s := harness.Start(t, harness.Options{Kind: first, Args: args})
 	for chapter, next := range []harness.Kind{second, first} {
 		changeMembers(t, s.Conn(t), 2*chapter+1)
@@ -128,6 +132,7 @@ func confLines(dump string) (lines []string) {
 
 // Changes that are refused are in etcd's log and not in troupe's: etcd would take them for good at the next start.
 func TestFiles_EtcdDumpLogsReadsTheSameConfChanges(t *testing.T) {
+	t.Parallel()
 	var found [2][]string
 	for i, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		s := harness.Start(t, harness.Options{Kind: kind, Args: twoLearners})

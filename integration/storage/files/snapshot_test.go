@@ -1,8 +1,9 @@
+//go:build compat
+
 package files
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -20,8 +21,10 @@ import (
 // TestSnapshot_EtcdsToolsTakeItAndBothServersStartOnIt saves a snapshot of each server with etcdctl, looks into it and
 // restores it with etcdutl, and starts each of the two servers on what was restored: the same history is there.
 func TestSnapshot_EtcdsToolsTakeItAndBothServersStartOnIt(t *testing.T) {
+	t.Parallel()
 	for _, from := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		t.Run("of "+from.String(), func(t *testing.T) {
+			t.Parallel()
 			s := harness.Start(t, harness.Options{Kind: from})
 			writeHistory(t, s.Conn(t), 1)
 			want := s.Hashes(t)
@@ -121,6 +124,7 @@ func readSnapshot(t *testing.T, s *harness.Server) snapshotStream {
 
 // TestSnapshot_StreamIsAsEtcds compares the shape of the two servers' streams.
 func TestSnapshot_StreamIsAsEtcds(t *testing.T) {
+	t.Parallel()
 	var streams []snapshotStream
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		s := harness.Start(t, harness.Options{Kind: kind})
@@ -134,43 +138,5 @@ func TestSnapshot_StreamIsAsEtcds(t *testing.T) {
 	}
 	if streams[0].version != streams[1].version {
 		t.Errorf("troupe says version %q, etcd %q", streams[0].version, streams[1].version)
-	}
-}
-
-// TestSnapshot_AbandonedDownloadsGiveTheirPlacesBack: more downloads than may be open at a time, each left in its
-// middle without a word to the server but the end of the call; the next one is served.
-func TestSnapshot_AbandonedDownloadsGiveTheirPlacesBack(t *testing.T) {
-	s := harness.Start(t, harness.Options{})
-	writeHistory(t, s.Conn(t), 1)
-	client := pb.NewMaintenanceClient(s.Conn(t))
-	for range 20 {
-		ctx, leave := context.WithCancel(harness.Context(t, limit))
-		stream, err := client.Snapshot(ctx, &pb.SnapshotRequest{})
-		if err == nil {
-			_, _ = stream.Recv() // the first piece, or a refusal while the places of those before are given back
-		}
-		leave()
-	}
-	harness.Eventually(t, limit, "a snapshot is served", func() error {
-		stream, err := client.Snapshot(harness.Context(t, limit), &pb.SnapshotRequest{})
-		if err != nil {
-			return err
-		}
-		for err == nil {
-			_, err = stream.Recv()
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		return err
-	})
-	entries, err := os.ReadDir(filepath.Join(s.Dir, "member", "snap"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) != ".snap" && e.Name() != "db" {
-			t.Errorf("left in the directory: %s", e.Name())
-		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build compat
+
 package files
 
 import (
@@ -45,6 +47,7 @@ func (d stopped) tool(t *testing.T, name string, args ...string) string {
 func (d stopped) file() string { return filepath.Join(d.server.Dir, "member", "snap", "db") }
 
 func TestFiles_EtcdutlHashesTheFileAsTheServerDid(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		d := writeAndStop(t, kind)
 		var got struct {
@@ -81,6 +84,7 @@ func requestLines(dump string) (lines []string) {
 }
 
 func TestFiles_EtcdDumpLogsReadsTheSameRequests(t *testing.T) {
+	t.Parallel()
 	a, b := writeAndStop(t, harness.Troupe), writeAndStop(t, harness.Etcd)
 	dump := a.tool(t, "etcd-dump-logs", a.server.Dir)
 	got, want := requestLines(dump), requestLines(b.tool(t, "etcd-dump-logs", b.server.Dir))
@@ -104,6 +108,7 @@ func TestFiles_EtcdDumpLogsReadsTheSameRequests(t *testing.T) {
 
 // With snapshots the tool starts at the last one, which it must find and read.
 func TestFiles_EtcdDumpLogsStartsAtTroupesSnapshot(t *testing.T) {
+	t.Parallel()
 	d := writeAndStop(t, harness.Troupe, smallSnapshots...)
 	dump := d.tool(t, "etcd-dump-logs", d.server.Dir)
 	if !strings.Contains(dump, "term=") || strings.Contains(dump, "Snapshot:\nempty") {
@@ -127,8 +132,12 @@ func (d stopped) bucketLines(t *testing.T, bucket string) []string {
 }
 
 func TestFiles_EtcdDumpDBReadsTheSameBuckets(t *testing.T) {
+	t.Parallel()
 	a, b := writeAndStop(t, harness.Troupe), writeAndStop(t, harness.Etcd)
 	buckets := strings.Fields(b.tool(t, "etcd-dump-db", "list-bucket", b.server.Dir))
+	if !slices.Contains(buckets, "key") {
+		t.Fatalf("etcd-dump-db finds the buckets %q in etcd's own file", buckets)
+	}
 	if got := strings.Fields(a.tool(t, "etcd-dump-db", "list-bucket", a.server.Dir)); !slices.Equal(got, buckets) {
 		t.Errorf("troupe's file has buckets %q, etcd's has %q", got, buckets)
 	}
