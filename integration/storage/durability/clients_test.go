@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -22,6 +23,7 @@ type load struct {
 	ledger *ledger
 	server *harness.Server
 	round  int
+	killed atomic.Bool // from here on requests may fail
 
 	mu     sync.Mutex
 	errors []error // what must never happen; requests that fail with the server are not part of it
@@ -40,6 +42,9 @@ func (l *load) run(ctx context.Context) {
 			defer conn.Close()
 			random := rand.New(rand.NewPCG(uint64(l.round), uint64(client)))
 			for number := 0; l.request(ctx, conn, random, client, number); number++ {
+			}
+			if !l.killed.Load() {
+				l.fail(fmt.Errorf("a request of client %d failed before the kill", client))
 			}
 		})
 	}

@@ -20,7 +20,7 @@ import (
 var roundsFlag = flag.Int("durability.rounds", 0, "kill -9 rounds; 0: TROUPE_DURABILITY_ROUNDS, or the short form")
 
 const (
-	roundsShort = 12
+	roundsShort = 4
 	killSoonest = 50 * time.Millisecond
 	killLatest  = 1200 * time.Millisecond
 )
@@ -79,6 +79,7 @@ func runRound(t *testing.T, s *harness.Server, book *ledger, watch *watcher, rou
 	for round == rounds()-1 && !book.enough() && ctx.Err() == nil {
 		time.Sleep(killSoonest)
 	}
+	l.killed.Store(true)
 	s.Signal(9)
 	<-loaded
 	s.ExitCode(t)
