@@ -36,40 +36,40 @@ func repair(t *testing.T, dir, damage string) {
 func TestDataVerify(t *testing.T) {
 	t.Parallel()
 	fails(t, verifyData(t, t.TempDir()), "not the data directory")
-	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
-		t.Run(kind.String(), func(t *testing.T) {
-			t.Parallel()
-			s := harness.Start(t, harness.Options{Kind: kind, Dir: t.TempDir() + "/it's data"})
-			put(t, s, "key")
-			fails(t, troupectl(t, "data", "verify", s.Dir), "in use")
-			s.Kill(t)
-			succeeds(t, verifyData(t, s.Dir))
+	damageAndRepair(t, harness.Troupe)
+}
 
-			segment := glob(t, s.Dir+"/member/wal/*.wal")[0]
-			overwrite(t, segment, 1<<20, []byte("a later sector of an unfinished write"))
-			equal(t, "torn tail noted", strings.Contains(succeeds(t, verifyData(t, s.Dir)), "torn"), true)
+// damageAndRepair damages each part of a directory that a server of this kind wrote, and follows the remedies.
+func damageAndRepair(t *testing.T, kind harness.Kind) {
+	s := harness.Start(t, harness.Options{Kind: kind, Dir: t.TempDir() + "/it's data"})
+	put(t, s, "key")
+	fails(t, troupectl(t, "data", "verify", s.Dir), "in use")
+	s.Kill(t)
+	succeeds(t, verifyData(t, s.Dir))
 
-			must(t, os.Truncate(s.Dir+"/member/snap/db", 9000))
-			repair(t, s.Dir, `"database","status":"damaged"`)
-			s.UseKind(t, harness.Troupe)
-			s.Start(t)
-			wantKey(t, s, "key")
-			s.Terminate(t)
+	segment := glob(t, s.Dir+"/member/wal/*.wal")[0]
+	overwrite(t, segment, 1<<20, []byte("a later sector of an unfinished write"))
+	equal(t, "torn tail noted", strings.Contains(succeeds(t, verifyData(t, s.Dir)), "torn"), true)
 
-			overwrite(t, segment, bytes.Index(read(t, segment), []byte(value)), []byte("X"))
-			repair(t, s.Dir, "the checksum does not match")
-			old := s.Dir
-			s.Dir += ".new"
-			overwrite(t, glob(t, s.Dir+"/member/snap/*.snap")[0], 100, []byte{0xff})
-			repair(t, s.Dir, `"snap","status":"damaged"`)
-			succeeds(t, verifyData(t, s.Dir))
-			s.UseKind(t, kind)
-			s.Start(t)
-			wantKey(t, s, "key")
-			s.Kill(t)
+	must(t, os.Truncate(s.Dir+"/member/snap/db", 9000))
+	repair(t, s.Dir, `"database","status":"damaged"`)
+	s.UseKind(t, harness.Troupe)
+	s.Start(t)
+	wantKey(t, s, "key")
+	s.Terminate(t)
 
-			fails(t, troupectl(t, "data", "verify", old, "--wal-dir", s.Dir+"/member/wal"), "another cluster")
-			fails(t, troupectl(t, "data", "verify", s.Dir, "--wal-dir", t.TempDir()), "holds no WAL")
-		})
-	}
+	overwrite(t, segment, bytes.Index(read(t, segment), []byte(value)), []byte("X"))
+	repair(t, s.Dir, "the checksum does not match")
+	old := s.Dir
+	s.Dir += ".new"
+	overwrite(t, glob(t, s.Dir+"/member/snap/*.snap")[0], 100, []byte{0xff})
+	repair(t, s.Dir, `"snap","status":"damaged"`)
+	succeeds(t, verifyData(t, s.Dir))
+	s.UseKind(t, kind)
+	s.Start(t)
+	wantKey(t, s, "key")
+	s.Kill(t)
+
+	fails(t, troupectl(t, "data", "verify", old, "--wal-dir", s.Dir+"/member/wal"), "another cluster")
+	fails(t, troupectl(t, "data", "verify", s.Dir, "--wal-dir", t.TempDir()), "holds no WAL")
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package backup
 
 import (
@@ -14,7 +16,7 @@ import (
 	"troupe/integration/harness"
 )
 
-var megabytes = flag.Int64("backup.megabytes", 0, "database size for TestMemory; 0 skips it")
+var megabytes = flag.Int64("backup.megabytes", 400, "database size for TestMemory")
 
 // watchMemory samples a process's resident anonymous memory: heap with garbage, stacks and runtime, but not the page
 // cache behind a mapped database. The function it returns checks the peak.
@@ -44,9 +46,6 @@ func watchMemory(t *testing.T, what string, pid int) (check func()) {
 }
 
 func TestMemory(t *testing.T) {
-	if *megabytes == 0 {
-		t.Skip("needs -backup.megabytes")
-	}
 	const noQuota = "--quota-backend-bytes=-1"
 	s := harness.Start(t, harness.Options{Args: []string{noQuota, "--snapshot-count=50"}})
 	client, keys := s.Client(t), 0
@@ -55,7 +54,7 @@ func TestMemory(t *testing.T) {
 		for i := range 50 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprint("key-", keys+i), value))
 		}
-		_, err := client.Txn(t.Context()).Then(puts...).Commit()
+		_, err := client.Txn(harness.Context(t, timeout)).Then(puts...).Commit()
 		must(t, err)
 	}
 	t.Logf("%d keys with values of %d bytes", keys, len(value))
@@ -63,7 +62,7 @@ func TestMemory(t *testing.T) {
 	s.Start(t)
 	program, dir := harness.TroupeCtlPath(t), t.TempDir()
 	run := func(what string, args ...string) {
-		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd := exec.CommandContext(harness.Context(t, 10*timeout), program, args...)
 		cmd.Stdout, cmd.Stderr, cmd.Env = t.Output(), t.Output(), []string{}
 		must(t, cmd.Start())
 		defer watchMemory(t, what, cmd.Process.Pid)()

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -52,43 +51,6 @@ func TestScheduled_SharedDirectoryAndLostQuorum(t *testing.T) {
 	out = troupectl(t, "snapshot", "save", file, "--endpoints", last.URL)
 	succeeds(t, out)
 	equal(t, "warning", strings.Contains(out.Stderr, "no quorum"), true)
-}
-
-func TestScheduled_RestartLossAndRestore(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
-	m := c.Members[0]
-	put(t, m.Server, "key")
-	m.Terminate(t)
-	config := t.TempDir() + "/troupe.yaml"
-	must(t, os.WriteFile(config, fmt.Appendf(nil, "{name: %s, data-dir: %q, listen-client-urls: %q, listen-peer-urls: %q,"+
-		" backup-dir: %q, backup-interval: 876000h, backup-keep: 1}", m.Name, m.Dir, m.URL, m.PeerURL, dir), 0o600))
-	m.SetArgs("--config-file", config)
-	m.Start(t)
-	awaitBackups(t, m.Server, 1)
-	m.Terminate(t)
-	listing(t, dir)
-
-	first := glob(t, dir+"/*")[0]
-	good := dir + "/" + m.Name + "-20000101T000000Z" + first[strings.LastIndex(first, "Z-rev")+1:]
-	must(t, os.Rename(first, good))
-	m.Start(t)
-	await(t, "the old backup's age", func() bool { return m.Metric(t, "troupe_backup_age_seconds") > 1e8 })
-	m.Terminate(t)
-
-	// The same flags make a new cluster with the same IDs, and it passes the old one's revision.
-	must(t, os.RemoveAll(m.Dir))
-	m.SetArgs("--backup-dir", dir, "--backup-interval=1s", "--backup-keep=1")
-	m.Start(t)
-	put(t, m.Server, "other")
-	awaitBackups(t, m.Server, 3)
-	m.Terminate(t)
-
-	s := harness.New(t, harness.Options{})
-	succeeds(t, etcdutl(t, restoreArgs(good, s)...))
-	s.Start(t)
-	wantKey(t, s, "key")
 }
 
 func TestScheduled_TroubleDoesNotReachTheMember(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -14,66 +13,10 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
-
-// A backup passes through both servers and both sets of tools. Each restore must move the revision forward, cancel old
-// watches (etcd#16028), and keep leased keys (etcd#7192) and users.
-func TestT37_RoundTrip(t *testing.T) {
-	t.Parallel()
-	const root = "--user=root:secret"
-	s, ctx := harness.Start(t, harness.Options{Args: []string{"--bcrypt-cost=4"}}), harness.Context(t, 5*timeout)
-	client, file := s.Client(t), t.TempDir()+"/backup.db"
-	lease, err := client.Grant(ctx, 3600)
-	must(t, err)
-	_, err = client.Put(ctx, "leased", value, clientv3.WithLease(lease.ID))
-	must(t, err)
-	revision := put(t, s, "plain")
-	s.MustCtl(t, "user", "add", "root:secret")
-	s.MustCtl(t, "auth", "enable")
-	fails(t, troupectl(t, "snapshot", "save", file, "--endpoints", s.URL), "--user")
-	for _, step := range []struct {
-		etcdctlSaves bool
-		restore      func(*testing.T, ...string) harness.Output
-		server       harness.Kind
-	}{{false, troupectl, harness.Etcd}, {false, etcdutl, harness.Troupe}, {true, troupectl, harness.Troupe}} {
-		if step.etcdctlSaves {
-			s.MustCtl(t, root, "snapshot", "save", file)
-		} else {
-			succeeds(t, troupectl(t, root, "snapshot", "save", file, "--endpoints", s.URL))
-		}
-		equal(t, "saved revision", decode(t, succeeds(t, troupectl(t, "snapshot", "verify", file, "-wjson"))).Revision,
-			revision)
-		s.Kill(t)
-		wal := "--wal-dir=" + t.TempDir() + "/wal"
-		s = harness.New(t, harness.Options{Kind: step.server, Args: []string{wal}})
-		succeeds(t, step.restore(t, restoreArgs(file, s, wal, "--bump-revision=1000", "--mark-compacted")...))
-		listing(t, s.Dir)
-		succeeds(t, troupectl(t, "data", "verify", s.Dir, wal))
-		s.Start(t)
-		fails(t, s.Ctl(t, "get", "plain"), "user name is empty")
-		wantKey(t, s, "plain", root)
-		if step.server == harness.Troupe {
-			report := decode(t, succeeds(t, troupectl(t, root, "keyspace", "-wjson", "--endpoints", s.URL)))
-			equal(t, "keys without the bump's marker", report.Total.Keys, 2)
-		}
-		client, err = clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, Username: "root", Password: "secret"})
-		must(t, err)
-		watched := <-client.Watch(ctx, "plain", clientv3.WithRev(revision+1))
-		equal(t, "old watch", watched.Err(), rpctypes.ErrCompacted)
-		left, err := client.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
-		must(t, err)
-		equal(t, "leased keys", fmt.Sprintf("%s", left.Keys), "[leased]")
-		revision += 1000
-		equal(t, "restored revision", left.Revision, revision)
-		client.Close()
-	}
-}
 
 // savedBackup returns a backup with the key "key", and the server that it came from.
 func savedBackup(t *testing.T) (string, *harness.Server) {
@@ -84,23 +27,6 @@ func savedBackup(t *testing.T) (string, *harness.Server) {
 	equal(t, "progress without a terminal", out.Stderr, "")
 	equal(t, "files", strings.Count(listing(t, dir), "\n"), 1)
 	return dir + "/backup.db", s
-}
-
-func TestMembersRestoredByEitherToolFormOneCluster(t *testing.T) {
-	t.Parallel()
-	file, _ := savedBackup(t)
-	c := clustertest.New(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Etcd, harness.Troupe}})
-	hashes := map[int64]bool{}
-	for i, tool := range []func(*testing.T, ...string) harness.Output{troupectl, troupectl, etcdutl} {
-		m := c.Members[i]
-		succeeds(t, tool(t, restoreArgs(file, m.Server, "--name", m.Name, "--initial-cluster", c.InitialCluster(),
-			"--initial-cluster-token=new", "--bump-revision=7", "--mark-compacted")...))
-		hashes[decode(t, succeeds(t, etcdutl(t, "snapshot", "status", m.Dir+"/member/snap/db", "-wjson"))).Hash] = true
-	}
-	equal(t, "different databases", len(hashes), 1)
-	c.Start(t)
-	c.Converge(t)
-	wantKey(t, c.Members[1].Server, "key")
 }
 
 func TestT37_RefusalsLeaveNothing(t *testing.T) {

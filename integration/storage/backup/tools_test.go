@@ -39,10 +39,6 @@ func troupectl(t *testing.T, args ...string) harness.Output {
 	return harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args, Env: patient})
 }
 
-func etcdutl(t *testing.T, args ...string) harness.Output {
-	return harness.Run(t, harness.Command{Program: harness.Peer(t, "etcdutl"), Args: args})
-}
-
 // shell runs a script in which troupectl is the program under test.
 func shell(t *testing.T, script string, args ...string) harness.Output {
 	return harness.Run(t, harness.Command{
@@ -96,7 +92,8 @@ func put(t *testing.T, s *harness.Server, key string) (revision int64) {
 
 func wantKey(t *testing.T, s *harness.Server, key string, flags ...string) {
 	t.Helper()
-	equal(t, "has "+key, strings.Contains(s.MustCtl(t, append(flags, "get", key)...), value), true)
+	out := succeeds(t, troupectl(t, append(flags, "get", key, "--endpoints", s.URL)...))
+	equal(t, "has "+key, strings.Contains(out, value), true)
 }
 
 func read(t *testing.T, path string) []byte {

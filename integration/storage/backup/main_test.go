@@ -1,0 +1,9 @@
+package backup
+
+import (
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
