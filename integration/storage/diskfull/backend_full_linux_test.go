@@ -58,6 +58,7 @@ func snapFiles(t *testing.T, s *harness.Server) (left []string) {
 // the log has one line, a kill loses nothing although the file lacks what the log has, and all goes on by itself when
 // there is space.
 func TestBackendFull_WritesAreRefusedReadsGoOnNothingIsLost(t *testing.T) {
+	t.Parallel()
 	s, disk := startOnSmallDisk(t)
 	f := newFiller(t, s)
 	for range 8 {
@@ -137,6 +138,7 @@ func checkWithoutSpace(t *testing.T, s *harness.Server, f *filler) {
 // TestBackendFull_CopiesThatDoNotFitChangeNothing: a defragmentation and a snapshot for which there is no room, at
 // several amounts of what is left, say so, leave nothing on the disk and disturb no write; with room both are done.
 func TestBackendFull_CopiesThatDoNotFitChangeNothing(t *testing.T) {
+	t.Parallel()
 	s, disk := startOnSmallDisk(t)
 	f := newFiller(t, s)
 	for range 24 {

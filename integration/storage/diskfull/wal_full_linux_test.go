@@ -126,6 +126,7 @@ func watchAll(ctx context.Context, c *clientv3.Client) (events func() int) {
 
 // A log whose disk is full serves all that needs no space, refuses what does, and goes on by itself.
 func TestWAL_AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
+	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when the disk of its log is full")
 	mount := smallDisk(t, "size=200m")
 	s := harness.Start(t, harness.Options{Args: []string{"--wal-dir", mount + "/wal"}})
