@@ -3,7 +3,6 @@ package gateway
 import (
 	"bufio"
 	"io"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -45,12 +44,12 @@ func TestPages_AClientThatNeverReadsItsAnswersIsCutOff(t *testing.T) {
 func TestJSON_AStreamThatIsNotReadIsCutOffAndASilentOneIsNot(t *testing.T) {
 	e := newImpatientEdge(t)
 	create := `{"create_request":{"key":"aw=="}}`
-	quiet, err := http.Post("http://"+e.addr+"/v3/watch", "application/json", strings.NewReader(create))
+	quiet, err := httpClient.Post("http://"+e.addr+"/v3/watch", "application/json", strings.NewReader(create))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer quiet.Body.Close()
-	quietStream, lines := <-e.room.streams, bufio.NewReader(quiet.Body)
+	quietStream, lines := e.watched(t), bufio.NewReader(quiet.Body)
 	open := func() *websocket.Conn {
 		socket, _, err := websocket.Dial(within(t), "ws://"+e.addr+"/v3/watch", nil)
 		if err == nil {
@@ -63,15 +62,15 @@ func TestJSON_AStreamThatIsNotReadIsCutOffAndASilentOneIsNot(t *testing.T) {
 		return socket
 	}
 	socket := open()
-	socketStream := <-e.room.streams
+	socketStream := e.watched(t)
 	frameOf := func(value int) WatchFrame {
 		event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, value)}}
 		return WatchFrame{Revision: 5, Events: [][]byte{encode(t, &pb.WatchResponse{Events: []*mvccpb.Event{event}})}}
 	}
 	openJSON(t, e, "/v3/watch", create, len(create))
-	unread := []*fakeStream{<-e.room.streams}
+	unread := []*fakeStream{e.watched(t)}
 	open()
-	unread = append(unread, <-e.room.streams)
+	unread = append(unread, e.watched(t))
 	for _, stream := range unread {
 		go func() {
 			for range 16 {
@@ -81,7 +80,7 @@ func TestJSON_AStreamThatIsNotReadIsCutOffAndASilentOneIsNot(t *testing.T) {
 				}
 			}
 		}()
-		<-stream.closed // when the time of the others has long passed
+		receive(t, stream.closed) // when the time of the others has long passed
 	}
 	quietStream.frames <- frameOf(1)
 	socketStream.frames <- frameOf(1)

@@ -50,9 +50,13 @@ func TestCompression_OfRequestsOnly(t *testing.T) {
 	if n := came.Load(); n < size {
 		t.Errorf("an answer of %d zeros came in %d bytes", size, n)
 	}
-	_, err = kv.Put(within(t), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 64<<20)})
+	expanded := 64 << 20
+	if testing.Short() {
+		expanded = 4 << 20 // twice the limit
+	}
+	_, err = kv.Put(within(t), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, expanded)})
 	if status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("64 MiB in one compressed request: %v", err)
+		t.Errorf("%d bytes in one compressed request: %v", expanded, err)
 	}
 	renewals, err := pb.NewLeaseClient(conn).LeaseKeepAlive(within(t))
 	if err != nil {

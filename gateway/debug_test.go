@@ -81,7 +81,7 @@ func busySystem(t *testing.T) *actors.System {
 	if err := ref.Tell(actors.Normal, 1); err != nil {
 		t.Fatal(err)
 	}
-	<-busy.began
+	receive(t, busy.began)
 	return sys
 }
 
@@ -188,13 +188,14 @@ func TestDebugPort_TakesThePagesAndStaysOpenInADrain(t *testing.T) {
 	if err := moved.Stop(within(t)); err != nil {
 		t.Error(err)
 	}
-	if err := <-done; err != nil {
+	if err := receive(t, done); err != nil {
 		t.Errorf("the port ended with %v", err)
 	}
-	for err := error(nil); err == nil; {
+	for err = nil; err == nil; {
 		err = stream.RecvMsg(new(proto.IntrospectPicture))
 	}
-	if late, done := serve(moved.ServeDebug); <-done != nil {
+	wantCode(t, err, codes.Unavailable)
+	if late, done := serve(moved.ServeDebug); receive(t, done) != nil {
 		t.Errorf("a listener after the stop, %s, is not closed", late)
 	}
 }

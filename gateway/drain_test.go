@@ -36,7 +36,7 @@ func TestDrain_AdmittedRequestsAreAnsweredAndNewOnesRefused(t *testing.T) {
 		_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("k")})
 		answered <- err
 	}()
-	<-waiting
+	receive(t, waiting)
 	go func() { stopped <- e.Stop(ctx) }()
 	eventually(t, "no new connection", func() bool {
 		c, err := net.Dial("tcp", e.addr)
@@ -54,7 +54,7 @@ func TestDrain_AdmittedRequestsAreAnsweredAndNewOnesRefused(t *testing.T) {
 	if err := <-answered; err != nil {
 		t.Fatalf("the admitted request: %v", err)
 	}
-	if err := <-stopped; err != nil {
+	if err := receive(t, stopped); err != nil {
 		t.Fatal(err)
 	}
 	late, err := net.Listen("tcp", "127.0.0.1:0")
@@ -77,7 +77,7 @@ func TestDrain_RequestsThatDoNotEndAreCut(t *testing.T) {
 		_, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")})
 		answered <- err
 	}()
-	<-waiting
+	receive(t, waiting)
 	short, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
 	stopped := make(chan error, 1)
@@ -85,7 +85,7 @@ func TestDrain_RequestsThatDoNotEndAreCut(t *testing.T) {
 	err := <-answered // the client is told while the handler still hangs
 	wantCode(t, err, codes.Unavailable)
 	close(letGo)
-	if err := <-stopped; !errors.Is(err, context.DeadlineExceeded) {
+	if err := receive(t, stopped); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -96,13 +96,13 @@ func TestDrain_LeavesNoGoroutine(t *testing.T) {
 	func() {
 		e := newEdge(t, nil)
 		e.SetReady()
-		ctx, cancel := context.WithCancel(context.Background())
+		ctx, cancel := context.WithCancel(within(t))
 		defer cancel()
 		w, err := pb.NewWatchClient(e.conn).Watch(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-e.room.streams
+		e.watched(t)
 		keep, err := pb.NewLeaseClient(e.conn).LeaseKeepAlive(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -117,9 +117,8 @@ func TestDrain_LeavesNoGoroutine(t *testing.T) {
 		if err := e.Stop(within(t)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.Recv(); err == nil {
-			t.Fatal("the watch goes on")
-		}
+		_, err = w.Recv()
+		wantCode(t, err, codes.Unavailable)
 		_ = e.conn.Close()
 	}()
 	if err := goleak.Find(before); err != nil {

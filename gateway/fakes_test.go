@@ -406,7 +406,7 @@ func newBoundedEdge(t testing.TB, configure func(*Config), bound func(*Server)) 
 		if err := s.Stop(ctx); err != nil {
 			t.Error(err)
 		}
-		if err := <-served; err != nil {
+		if err := receive(t, served); err != nil {
 			t.Error(err)
 		}
 	})
@@ -450,6 +450,17 @@ func eventually(t testing.TB, what string, holds func() bool) {
 		}
 	}
 	t.Fatalf("did not happen: %s", what)
+}
+
+// receive waits for a value, or for the channel to be closed.
+func receive[T any](t testing.TB, from <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(testPatience):
+		t.Fatal("nothing was received in time")
+	}
+	return value
 }
 
 // counter returns the value of troupe_gateway_NAME_total.

@@ -24,7 +24,7 @@ func TestGoAway_ServesALateRequestAndEndsWatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-e.room.streams
+	e.watched(t)
 	gone := make(chan error, 1)
 	go func() {
 		e.GoAway(ctx)
@@ -39,7 +39,7 @@ func TestGoAway_ServesALateRequestAndEndsWatches(t *testing.T) {
 	if err := put.RecvMsg(new(pb.PutResponse)); err != nil {
 		t.Error(err)
 	}
-	if err := <-gone; err != nil {
+	if err := receive(t, gone); err != nil {
 		t.Errorf("GoAway outlasted its clients: %v", err)
 	}
 }

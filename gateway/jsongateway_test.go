@@ -114,7 +114,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	wantJSON(t, e, "/v3/watch", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
 	waiting, letGo := slowPut(e)
 	hoarder := openJSON(t, e, "/v3/kv/put", put(objects), len(put(objects)))
-	<-waiting
+	receive(t, waiting)
 	if n := e.admission.Used(admission.JSONBody) - filled; n < objects*jsonapi.ObjectBytes {
 		t.Errorf("%d bytes are counted", n)
 	}
@@ -132,6 +132,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 }
 
 func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
+	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 50 * time.Millisecond })
 	e.SetReady()
 	answer, err := io.ReadAll(openJSON(t, e, "/v3/kv/put", `{"key":`, 100))
@@ -144,16 +145,12 @@ func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
 
 // A call that never says what it wants must not hold its connection for good; one that has may be silent.
 func TestJSON_AFirstMessageThatNeverComesIsNotWaitedFor(t *testing.T) {
+	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 500 * time.Millisecond })
 	e.SetReady()
 	create := `{"create_request":{"key":"aw=="}}`
 	watch := openJSON(t, e, "/v3/watch", create, len(create)+100)
-	<-e.room.streams
-	go func() {
-		for range 3 { // the fake waits for them to be taken
-			<-e.room.streams
-		}
-	}()
+	e.watched(t)
 	for _, path := range []string{"/v3/watch", "/v3/lease/keepalive"} {
 		for _, begun := range []string{`{`, ``} {
 			answer, err := io.ReadAll(openJSON(t, e, path, begun, 100)) // until the connection is closed
@@ -181,12 +178,13 @@ func TestJSON_AFirstMessageThatNeverComesIsNotWaitedFor(t *testing.T) {
 
 // Of a stream that has ended while its client may go on, the connection is of no more use, and its place is free.
 func TestJSON_AConnectionWhoseBodyNobodyReadsAnyMoreIsClosed(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	create := `{"create_request":{"key":"aw=="}}`
 	ended := func(length int) (net.Conn, *bufio.Reader) {
 		c := openJSON(t, e, "/v3/watch", create, length)
 		_ = c.SetReadDeadline(time.Now().Add(testPatience))
-		stream := <-e.room.streams
+		stream := e.watched(t)
 		from := bufio.NewReader(c)
 		r, err := http.ReadResponse(from, nil)
 		if err != nil {
@@ -213,6 +211,7 @@ func TestJSON_AConnectionWhoseBodyNobodyReadsAnyMoreIsClosed(t *testing.T) {
 }
 
 func TestJSON_ABodyThatIsTooLargeIsReadUpToABound(t *testing.T) {
+	t.Parallel()
 	e := newBoundedEdge(t, func(c *Config) { c.RequestBytesMax = 1024 },
 		func(s *Server) { s.json.DiscardBytesMax = 1 << 20 })
 	e.SetReady()
@@ -287,7 +286,7 @@ func TestJSON_AWatchThatIsNotReadTakesOneResponse(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	body := `{"create_request":{"key":"aw=="}}`
 	reader := openJSON(t, e, "/v3/watch", body, len(body))
-	stream := <-e.room.streams
+	stream := e.watched(t)
 	event := make([]byte, 2<<20)
 	frame := WatchFrame{Revision: 5, Events: [][]byte{{15<<3 | 2, 0x80, 0x80, 0x80, 0x01}, event}}
 	stream.frames <- frame // field 15, which a client skips, takes no JSON
@@ -304,7 +303,7 @@ func TestJSON_AWatchThatIsNotReadTakesOneResponse(t *testing.T) {
 		return len(stream.frames) > 4 && inUse > jsonapi.ResponseWeight*int64(len(event))/2
 	})
 	reader.Close()
-	<-stream.closed
+	receive(t, stream.closed)
 	eventually(t, "it is given back", func() bool {
 		inUse := e.admission.Stats().ResponseBytes
 		return inUse == 0 && e.admission.Limits.Streams.Open() == 0 && e.admission.Limits.JSON.Open() == 0
@@ -333,6 +332,7 @@ func TestJSON_TheClientIsSeenAsItself(t *testing.T) {
 
 // A stop answers what was admitted and ends streams with the reason, be they of HTTP or of a websocket.
 func TestJSON_AStopAnswersAndEndsStreams(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	waiting, letGo := slowPut(e)
 	create := `{"create_request":{"key":"aw=="}}`
@@ -343,7 +343,7 @@ func TestJSON_AStopAnswersAndEndsStreams(t *testing.T) {
 	}
 	defer watching.Body.Close()
 	put := openJSON(t, e, "/v3/kv/put", aRange, len(aRange))
-	<-waiting
+	receive(t, waiting)
 	stopped := stopHolds(t, e)
 	if lines, err := io.ReadAll(watching.Body); err != nil ||
 		!bytes.Contains(lines, []byte(`"message":"etcdserver: server stopped"`)) {
@@ -353,7 +353,7 @@ func TestJSON_AStopAnswersAndEndsStreams(t *testing.T) {
 	if answer, err := io.ReadAll(put); err != nil || !bytes.Contains(answer, []byte("200 OK")) {
 		t.Errorf("the put: %v, %s", err, answer)
 	}
-	if err := <-stopped; err != nil {
+	if err := receive(t, stopped); err != nil {
 		t.Error(err)
 	}
 }

@@ -38,6 +38,7 @@ func openRenewals(t *testing.T, e *edge, messages string) *bufio.Scanner {
 }
 
 func TestJSON_AnUnfinishedLargeMessageEndsItsStream(t *testing.T) {
+	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = time.Second })
 	e.SetReady()
 	messages := renewal(1, 0) + renewal(2, 100<<10)[:50<<10]
@@ -80,7 +81,11 @@ func TestJSON_LargeAndSmallMessagesOfAStreamArriveInOrder(t *testing.T) {
 }
 
 func TestJSON_AnIdleStreamDoesNotKeepItsLargestMessage(t *testing.T) {
-	const streams, size = 16, 3 << 20
+	const size = 3 << 20
+	streams := int64(16)
+	if testing.Short() {
+		streams = 4
+	}
 	e, message := newReadyEdge(t, nil), renewal(1, size)
 	heap := func() int64 {
 		var stats runtime.MemStats
@@ -95,6 +100,7 @@ func TestJSON_AnIdleStreamDoesNotKeepItsLargestMessage(t *testing.T) {
 		}
 	}
 	eventually(t, "the buffers are freed", func() bool { return heap()-before < streams*size/2 })
+	runtime.KeepAlive(message) // it was counted in before
 }
 
 // busyWatch has streams that take one request and no more.

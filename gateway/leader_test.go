@@ -59,6 +59,7 @@ func (laggingStore) WaitApplied(ctx context.Context, _ proto.Index) error {
 }
 
 func TestAlarmList_AnswersUnderOverloadButNotWithoutALeader(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, func(c *Config) { c.Store = laggingStore{c.Store} })
 	e.room.set(func() { e.room.state.Alarms = []*pb.AlarmMember{{MemberID: 7, Alarm: pb.AlarmType_NOSPACE}} })
 	client := pb.NewMaintenanceClient(e.conn)

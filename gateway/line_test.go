@@ -208,7 +208,7 @@ func TestLine_EndOfTheCallGivesThePlaceUp(t *testing.T) {
 	watch := e.watched(t)
 	cancel()
 	wantStatus(t, <-waiting, codes.Canceled, "context canceled")
-	<-watch.closed
+	receive(t, watch.closed)
 	eventually(t, "the place is given up", func() bool { return !e.has("l/2") })
 	e.nobodyWaits(t)
 	if !e.has("l/1") {

@@ -56,6 +56,7 @@ func (l *outOfFiles) Accept() (net.Conn, error) {
 
 // A member without file descriptors must say so, stay, and serve again when there are some.
 func TestListener_OutOfFilesIsSaidAndSurvived(t *testing.T) {
+	t.Parallel()
 	log := &lockedBuffer{}
 	s, err := New(testConfig(newFakeRoom(), log))
 	if err != nil {
@@ -80,7 +81,7 @@ func TestListener_OutOfFilesIsSaidAndSurvived(t *testing.T) {
 	if err := s.Stop(within(t)); err != nil {
 		t.Error(err)
 	}
-	if err := <-served; err != nil {
+	if err := receive(t, served); err != nil {
 		t.Error(err)
 	}
 }

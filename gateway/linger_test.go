@@ -12,6 +12,7 @@ import (
 
 // Most clients give up on a failed write without looking at the response, so a reset would hide the reason.
 func TestHTTP_AClientMayFinishItsBodyAfterAnEarlyResponse(t *testing.T) {
+	t.Parallel()
 	const restBytes = 1 << 20
 	for name, c := range map[string]struct {
 		request, header string

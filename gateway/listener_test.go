@@ -43,6 +43,7 @@ func dial(t *testing.T, e *edge) net.Conn {
 }
 
 func TestListener_GarbageIsRefusedAndTheServerLives(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	for _, garbage := range []string{"\x00\x01\x02\x03\r\n\r\n", "PRI * HTTP/9.9\r\n\r\n",
 		"\x16\x03\x01\x02\x00\x01\r\n\r\n",

@@ -22,6 +22,7 @@ func (f *fakeLevel) SetLevel(name string) error {
 
 // The level of the log is shown wherever debug pages are, and changed on their own port only.
 func TestLogLevel_IsChangedOnADebugPortOnly(t *testing.T) {
+	t.Parallel()
 	level := &fakeLevel{"info"}
 	e := newReadyEdge(t, func(c *Config) { c.LogLevel = level })
 	client := "http://" + e.addr
@@ -45,7 +46,7 @@ func TestLogLevel_IsChangedOnADebugPortOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer, err := http.DefaultClient.Do(r)
+		answer, err := httpClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func TestPages_Health(t *testing.T) {
 	want("/readyz?verbose", 200, "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n"+
 		"[+]non_learner ok\n[+]disk ok\n[+]space ok\nok\n")
 	want("/readyz/nope", 404, "404 page not found\n")
-	post, err := http.Post("http://"+e.addr+"/health", "", nil)
+	post, err := httpClient.Post("http://"+e.addr+"/health", "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

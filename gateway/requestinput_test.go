@@ -43,7 +43,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 		t.Errorf("gRPC health: %v", err)
 	}
 	openWatch(t, e, make([]byte, 40<<10)) // from the reserve
-	<-e.room.streams
+	e.watched(t)
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="request_bytes"} 2`,
 		`troupe_gateway_open_bound{kind="request_bytes"} 1.34217728e+08`)
 	if open := gateShown(e, "request_bytes"); open != e.admission.Used(admission.Request) {
@@ -68,18 +68,18 @@ func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	release := fillRequests(t, e, admission.Control, 0)
 	refused := openWatch(t, e, make([]byte, size))
-	<-e.room.streams
+	e.watched(t)
 	_, err := refused.Recv()
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	openWatch(t, e, []byte("small"))
-	<-e.room.streams
+	e.watched(t)
 	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("a"),
 		Value: make([]byte, 64<<10)}); err != nil {
 		t.Errorf("a large put: %v", err)
 	}
 	release()
 	passed := openWatch(t, e, make([]byte, size))
-	<-e.room.streams
+	e.watched(t)
 	if r, err := passed.Recv(); err != nil || !r.Created {
 		t.Errorf("a large one alone: %v, %v", r, err)
 	}

@@ -173,7 +173,7 @@ func TestServe_WatchStream(t *testing.T) {
 	want(&pb.WatchResponse{Header: at(4), Created: true})
 	send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
 	want(&pb.WatchResponse{Header: at(5), WatchId: -1})
-	inner := <-e.room.streams
+	inner := e.watched(t)
 	event, _ := protobuf.Marshal(&mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("a")}})
 	piece := protowire.AppendBytes(protowire.AppendTag(nil, 11, protowire.BytesType), event)
 	inner.frames <- WatchFrame{WatchID: 0, Revision: 6, Events: [][]byte{piece, piece}}
@@ -192,7 +192,7 @@ func TestServe_WatchStream(t *testing.T) {
 	e.Drain()
 	_, err = w.Recv()
 	wantStatus(t, err, codes.Unavailable, "etcdserver: server stopped")
-	<-inner.closed
+	receive(t, inner.closed)
 }
 
 func TestServe_StreamsThatWantALeaderEndWithoutOne(t *testing.T) {
@@ -202,7 +202,7 @@ func TestServe_StreamsThatWantALeaderEndWithoutOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-e.room.streams
+	e.watched(t)
 	e.room.set(func() { e.room.status.Leader = 0 })
 	_, err = watching.Recv()
 	wantStatus(t, err, codes.Unavailable, "etcdserver: no leader")
@@ -273,7 +273,7 @@ func TestServe_LargeAnswersAreCountedAndGivenBack(t *testing.T) {
 	ctx := within(t)
 	for range cap(done) {
 		go func() {
-			r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("big")})
+			r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("big")}, grpc.MaxCallRecvMsgSize(2*len(value)))
 			if err == nil && len(r.Kvs[0].Value) != len(value) {
 				err = errors.New("a part is missing")
 			}
@@ -281,7 +281,7 @@ func TestServe_LargeAnswersAreCountedAndGivenBack(t *testing.T) {
 		}()
 	}
 	for range cap(done) {
-		if err := <-done; err != nil && status.Code(err) != codes.ResourceExhausted { // the plain client's limit is 4 MiB
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	}

@@ -91,8 +91,9 @@ func newKeeperEdge(t *testing.T, k *fakeKeeper) *edge {
 func TestSnapshot_ContentComesWholeForEverySize(t *testing.T) {
 	for _, size := range []int{1, snapshotPieceBytes - 1, snapshotPieceBytes, 3*snapshotPieceBytes + 17} {
 		k := &fakeKeeper{content: make([]byte, size)}
+		random := rand.New(rand.NewPCG(1, uint64(size)))
 		for i := range k.content {
-			k.content[i] = byte(rand.Int())
+			k.content[i] = byte(random.Int())
 		}
 		e := newKeeperEdge(t, k)
 		stream, err := pb.NewMaintenanceClient(e.conn).Snapshot(within(t), &pb.SnapshotRequest{})
@@ -153,6 +154,7 @@ func TestSnapshot_PanicGivesTheCopyBack(t *testing.T) {
 // TestSnapshot_IsGivenUpWhenWritesNeedItsSpace: a download that goes on while the disk is full ends, whatever its
 // client does, and its copy is closed.
 func TestSnapshot_IsGivenUpWhenWritesNeedItsSpace(t *testing.T) {
+	t.Parallel()
 	k := &fakeKeeper{content: make([]byte, 64<<20), disk: storeactor.FileStatus{FullSince: time.Now()}}
 	e := newKeeperEdge(t, k)
 	stream, err := pb.NewMaintenanceClient(e.conn).Snapshot(within(t), &pb.SnapshotRequest{})
@@ -218,7 +220,7 @@ func TestMaintenance_DrainDoesNotWaitForADefragmentation(t *testing.T) {
 		_, err := pb.NewMaintenanceClient(e.conn).Defragment(within(t), &pb.DefragmentRequest{})
 		answered <- err
 	}()
-	<-k.entered
+	receive(t, k.entered)
 	if err := e.Stop(within(t)); err != nil {
 		t.Error(err)
 	}
@@ -275,7 +277,7 @@ func TestGuardDisk_WhatNeedsNoSpaceGoesOn(t *testing.T) {
 // With StopServingOnDefragment the health service says NOT_SERVING until the last defragmentation is over, even if
 // whoever asked for it has left, and if the member becomes ready meanwhile.
 func TestDefragment_HealthServesNotWhileAnyGoesOn(t *testing.T) {
-	k := &fakeKeeper{entered: make(chan struct{}), ended: make(chan struct{})}
+	k := &fakeKeeper{entered: make(chan struct{}), ended: make(chan struct{}, 2)}
 	e := newBoundedEdge(t, func(cfg *Config) {
 		k.fakeRoom = cfg.Store.(*fakeRoom)
 		cfg.Store, cfg.StopServingOnDefragment = k, true
@@ -300,8 +302,8 @@ func TestDefragment_HealthServesNotWhileAnyGoesOn(t *testing.T) {
 			defer close(done)
 			_ = e.invoke(ctx, pb.Maintenance_Defragment_FullMethodName, &pb.DefragmentRequest{})
 		}()
-		<-k.entered
-		return func() { cancel(); <-done }
+		receive(t, k.entered)
+		return func() { cancel(); receive(t, done) }
 	}
 	e.SetReady()
 	leaveFirst := begin()

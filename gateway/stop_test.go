@@ -54,7 +54,7 @@ func serveAlso(t *testing.T, serve func(net.Listener) error) (addr string) {
 	served := make(chan error, 1)
 	go func() { served <- serve(l) }()
 	t.Cleanup(func() {
-		if err := <-served; err != nil {
+		if err := receive(t, served); err != nil {
 			t.Error(err)
 		}
 	})
@@ -69,6 +69,7 @@ func say(t *testing.T, addr, text string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
+	_ = c.SetDeadline(time.Now().Add(testPatience))
 	if _, err := io.WriteString(c, text); err != nil {
 		t.Fatal(err)
 	}
@@ -77,6 +78,7 @@ func say(t *testing.T, addr, text string) net.Conn {
 
 // Each of these once held the end of the process for 5 to 10 seconds.
 func TestStop_HalfOpenConnectionsDoNotHoldIt(t *testing.T) {
+	t.Parallel()
 	const half, body = "GET /version HTTP/1.1\r\nHost: x\r\n", " HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc"
 	for name, c := range map[string]struct{ port, text string }{
 		"client: silence":                           {"client", ""},
@@ -143,6 +145,7 @@ func TestStop_PagesThatTakeLongAreCutAndWaitedFor(t *testing.T) {
 
 // A client whose windows do not grow and who does not read blocks the stream's handler in a send.
 func TestStop_WatchStreamThatNobodyReadsDoesNotHoldIt(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	conn, err := grpc.NewClient(e.addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
@@ -153,7 +156,7 @@ func TestStop_WatchStreamThatNobodyReadsDoesNotHoldIt(t *testing.T) {
 	if _, err := pb.NewWatchClient(conn).Watch(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	stream := <-e.room.streams
+	stream := e.watched(t)
 	const frames, accepted = 10, 3 // what the window and gRPC's quota hold, and one that waits
 	for range frames {
 		stream.frames <- WatchFrame{Events: [][]byte{make([]byte, 64<<10)}}
@@ -167,6 +170,7 @@ func TestStop_WatchStreamThatNobodyReadsDoesNotHoldIt(t *testing.T) {
 
 // Calls that were opened and whose request never came are not admitted.
 func TestStop_CallsWithoutTheirRequestDoNotHoldIt(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	for _, method := range []string{"/etcdserverpb.KV/Put", "/etcdserverpb.KV/RangeStream"} {
 		if _, err := e.conn.NewStream(within(t), &grpc.StreamDesc{ServerStreams: true}, method); err != nil {
@@ -194,6 +198,7 @@ func stopHolds(t *testing.T, e *edge) (stopped <-chan error) {
 }
 
 func TestStop_AdmittedRequestIsAnsweredBesideHalfOpenConnections(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	waiting, letGo := slowPut(e)
 	say(t, e.addr, http2Preface)
@@ -203,13 +208,13 @@ func TestStop_AdmittedRequestIsAnsweredBesideHalfOpenConnections(t *testing.T) {
 		_, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")})
 		answered <- err
 	}()
-	<-waiting
+	receive(t, waiting)
 	stopped := stopHolds(t, e)
 	close(letGo)
 	if err := <-answered; err != nil {
 		t.Errorf("the admitted request: %v", err)
 	}
-	if err := <-stopped; err != nil {
+	if err := receive(t, stopped); err != nil {
 		t.Error(err)
 	}
 }
@@ -242,6 +247,7 @@ func awaitInFlight(t *testing.T, e *edge, bytes int64) {
 
 // A large answer is in flight until it is written, not until it is made, be it that of a read or of a write.
 func TestStop_LargeAnswerThatIsReadSlowlyArrives(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	large := func() (*proto.Result, error) {
 		// Field 15 with its length, which neither answer has: a client skips it.
@@ -267,7 +273,7 @@ func TestStop_LargeAnswerThatIsReadSlowlyArrives(t *testing.T) {
 	if err := write.RecvMsg(new(pb.PutResponse)); err != nil {
 		t.Error(err)
 	}
-	if err := <-stopped; err != nil {
+	if err := receive(t, stopped); err != nil {
 		t.Error(err)
 	}
 }
@@ -294,6 +300,7 @@ func TestStop_LargeAnswerThatNobodyReadsIsCutAtTheEnd(t *testing.T) {
 
 // A streamed range is one request with a long answer: the drain does not end it as it ends watches.
 func TestStop_StreamedRangeGoesOnToItsEnd(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	waiting, letGo := make(chan struct{}, 16), make(chan struct{})
 	e.room.set(func() {
@@ -305,7 +312,7 @@ func TestStop_StreamedRangeGoesOnToItsEnd(t *testing.T) {
 	})
 	call := openCall(t, e, "/etcdserverpb.KV/RangeStream",
 		&pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte{0}})
-	<-waiting
+	receive(t, waiting)
 	stopped := stopHolds(t, e)
 	close(letGo)
 	keys, last := 0, new(pb.RangeStreamResponse)
@@ -323,7 +330,7 @@ func TestStop_StreamedRangeGoesOnToItsEnd(t *testing.T) {
 	if keys != 100 || last.RangeResponse.Count != 100 {
 		t.Errorf("%d keys, the last message is %v", keys, last)
 	}
-	if err := <-stopped; err != nil {
+	if err := receive(t, stopped); err != nil {
 		t.Error(err)
 	}
 }

@@ -194,6 +194,7 @@ func (p tlsPort) watchJSON(t *testing.T, client *http.Client) *bufio.Reader {
 }
 
 func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
+	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.http.Pace.Stream = 2 * time.Second })
 	e.SetReady()
 	p := serveTLS(t, e.ServeClients, false)
@@ -255,6 +256,7 @@ func TestTLS_AStalledClientIsDisconnected(t *testing.T) {
 }
 
 func TestTLS_StopEndsStreamsAndHandshakesAndAnswersAdmittedCalls(t *testing.T) {
+	t.Parallel()
 	e := newReadyEdge(t, nil)
 	p, ctx := serveTLS(t, e.ServeClients, false), within(t)
 	handshake := say(t, p.addr, "\x16\x03\x01")

@@ -54,7 +54,7 @@ func TestGateway_NothingIsLostUnderAFullMailbox(t *testing.T) {
 }
 
 func TestGateway_TheFastPathNeedsNoActorAndNoAllocation(t *testing.T) {
-	g, ctx := newGateway(Config{Bytes: gib}), t.Context()
+	g, ctx := newGateway(Config{Bytes: gib}), within(t)
 	g.budget.wake = func() { t.Error("the actor was woken") }
 	request := g.local.Reservation(Request)
 	allocations := testing.AllocsPerRun(10, func() {
@@ -108,7 +108,14 @@ func TestGateway_ASecondOneGetsAPrivateSystemAndStopEndsItsWaits(t *testing.T) {
 	c := g.Credit(t.Context(), Watch)
 	c.Take(mib)
 	go g.Stop()
-	if err := c.Reserve(t.Context(), mib); !errors.Is(err, actors.ErrStopped) {
+	if err := c.Reserve(within(t), mib); !errors.Is(err, actors.ErrStopped) {
 		t.Errorf("got %v", err)
 	}
+}
+
+// within returns a context with a deadline, so that a call that is never answered fails its test.
+func within(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
 }

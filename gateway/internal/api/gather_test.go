@@ -38,9 +38,11 @@ func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 		out *wire.Response
 		err error
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
 	done := make(chan outcome, 1)
 	go func() {
-		out, err := e.readWhole(t.Context(), false, read)
+		out, err := e.readWhole(ctx, false, read)
 		done <- outcome{out, err}
 	}()
 	for end := time.Now().Add(time.Minute); e.cfg.Admission.Stats().Waiting != 1; time.Sleep(time.Millisecond) {
@@ -55,13 +57,16 @@ func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 	mu.Unlock()
 	other.Release()
 	got := <-done
-	if got.err != nil || e.cfg.Admission.Stats().ResponseBytes != 512<<10 || reads != 2 {
-		t.Errorf("%v, %+v, read %d times", got.err, e.cfg.Admission.Stats(), reads)
+	if got.err != nil {
+		t.Fatal(got.err)
+	}
+	if e.cfg.Admission.Stats().ResponseBytes != 512<<10 || reads != 2 {
+		t.Errorf("%+v, read %d times", e.cfg.Admission.Stats(), reads)
 	}
 	got.out.Reservation.Release()
 	broken := errors.New("broken")
 	fails := func() (*proto.Result, error) { return nil, broken }
-	if _, err := e.readWhole(t.Context(), false, fails); !errors.Is(err, broken) {
+	if _, err := e.readWhole(ctx, false, fails); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 	if n := e.cfg.Admission.Stats(); n.ResponseBytes != 0 {
@@ -72,18 +77,27 @@ func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 func TestWhole_ReadsOfUnknownSizeAreFewAtATime(t *testing.T) {
 	e := newTestServer(t)
 	running, letGo := make(chan struct{}, wholeReadsMax+1), make(chan struct{})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
 	var wait sync.WaitGroup
 	for range wholeReadsMax + 1 {
 		wait.Go(func() {
-			_, _ = e.readWhole(context.Background(), true, func() (*proto.Result, error) {
+			_, err := e.readWhole(ctx, true, func() (*proto.Result, error) {
 				running <- struct{}{}
 				<-letGo
 				return new(proto.Result), nil
 			})
+			if err != nil {
+				t.Error(err)
+			}
 		})
 	}
 	for range wholeReadsMax {
-		<-running
+		select {
+		case <-running:
+		case <-ctx.Done():
+			t.Error("a read within the limit does not run")
+		}
 	}
 	short, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -53,10 +53,11 @@ func serve(t *testing.T, l net.Listener) testPort {
 	p := testPort{grpcConns: make(queue, 100), httpConns: make(queue, 100), addr: l.Addr().String()}
 	p.Port = newSet(t).NewPort(l, PortConfig{GRPC: p.grpcConns, HTTP: p.httpConns})
 	p.pending.max = 2
-	ended := make(chan error)
+	ended := make(chan error, 1)
 	go func() { ended <- p.Serve() }()
 	t.Cleanup(func() {
 		p.Close()
+		eventually(t, "Serve returns", func() bool { return len(ended) > 0 })
 		if err := <-ended; err != nil || p.Pending() != 0 {
 			t.Errorf("%d pending after Close, %v", p.Pending(), err)
 		}
@@ -147,6 +148,7 @@ func TestDetect_TheFirstHTTP2RequestChoosesTheServer(t *testing.T) {
 }
 
 func TestDetect_WithoutARequestALPNChoosesTheServer(t *testing.T) {
+	t.Parallel()
 	certs := conntest.NewTLS(t)
 	for _, c := range []struct {
 		alpn  []string

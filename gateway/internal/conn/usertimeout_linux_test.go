@@ -33,6 +33,7 @@ func TestUserTimeout_IsLiftedWhileIdleAndSetByAWrite(t *testing.T) {
 }
 
 func TestUserTimeout_SparesAClientThatPausesReading(t *testing.T) {
+	t.Parallel()
 	const size = 32 << 20
 	set := newSet(t)
 	set.UserTimeout = 2 * time.Second
@@ -46,6 +47,7 @@ func TestUserTimeout_SparesAClientThatPausesReading(t *testing.T) {
 }
 
 func TestUserTimeout_DropsAClientThatAcknowledgesNothing(t *testing.T) {
+	t.Parallel()
 	set := newSet(t)
 	set.UserTimeout = 200 * time.Millisecond
 	accepted, client := conntest.Pair(t)
