@@ -58,7 +58,7 @@ func newAccessFixture(t *testing.T) *accessFixture {
 }
 
 func (f *accessFixture) request(r *pb.WatchRequest) {
-	if err := f.stream.Request(f.t.Context(), r); err != nil {
+	if err := f.stream.tryRequest(r); err != nil {
 		f.t.Fatal(err)
 	}
 }
@@ -133,7 +133,7 @@ func TestAccess_LastWatchRevokedDuringProgress(t *testing.T) {
 // The revocation lands at a random point of catching up, joining or a progress request, without AccessChanged.
 func TestAccess_NoEventAfterRevocation(t *testing.T) {
 	const writes = 30
-	for seed := range uint64(300) {
+	for seed := range uint64(scaled(300)) {
 		f, random := newAccessFixture(t), rand.New(rand.NewPCG(seed, 0))
 		createAt := random.IntN(10)
 		revokeAt := createAt + 1 + random.IntN(15)

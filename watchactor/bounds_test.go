@@ -44,7 +44,7 @@ func createRequest(r *etcdserverpb.WatchCreateRequest) *etcdserverpb.WatchReques
 func watchKey(t testing.TB, s *Stream, key string) {
 	t.Helper()
 	r := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte(key)})
-	if err := s.Request(context.Background(), r); err != nil {
+	if err := s.tryRequest(r); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -164,7 +164,7 @@ func TestRequests_WaitWhenAnswersAreNotRead(t *testing.T) {
 	if _, found, _ := s.poll(); !found {
 		t.Fatal("no answer")
 	}
-	if err := s.Request(context.Background(), full); err != nil {
+	if err := s.tryRequest(full); err != nil {
 		t.Fatal(err)
 	}
 	for range requestsMax {
@@ -174,7 +174,7 @@ func TestRequests_WaitWhenAnswersAreNotRead(t *testing.T) {
 		}
 	}
 	s.Close()
-	if err := s.Request(context.Background(), full); !errors.Is(err, ErrClosed) {
+	if err := s.tryRequest(full); !errors.Is(err, ErrClosed) {
 		t.Fatalf("request after close: %v", err)
 	}
 }
@@ -192,7 +192,7 @@ func TestProgress_WaitsInBoundedNumber(t *testing.T) {
 	}
 	const sent = 3 * progressWantedMax
 	for range sent {
-		if err := s.Request(context.Background(), progress); err != nil {
+		if err := s.tryRequest(progress); err != nil {
 			t.Fatal(err)
 		}
 		step.Run(1000)
@@ -221,7 +221,7 @@ func TestRetired_IsBounded(t *testing.T) {
 	s := mustOpen(t, c)
 	for i := range retiredIDsMax + 10 {
 		create := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2, WatchId: int64(i + 1)})
-		if err := s.Request(t.Context(), create); err != nil {
+		if err := s.tryRequest(create); err != nil {
 			t.Fatal(err)
 		}
 		drain(t, step, s, 0)
@@ -250,7 +250,7 @@ func TestLimits_Fit(t *testing.T) {
 
 // TestIdleWatch_CostsLittle measures what a watch of a single key costs while nothing happens.
 func TestIdleWatch_CostsLittle(t *testing.T) {
-	const watches = 50_000
+	watches := scaled(50_000)
 	c, _, step := steppedRoom(t, nil)
 	s := mustOpen(t, c)
 	before := heap()
@@ -262,7 +262,7 @@ func TestIdleWatch_CostsLittle(t *testing.T) {
 		}
 	}
 	step.Run(1000)
-	each := (heap() - before) / watches
+	each := (heap() - before) / int64(watches)
 	t.Logf("an idle watch costs %d bytes", each)
 	if each > 800 {
 		t.Fatalf("an idle watch costs %d bytes", each)

@@ -40,7 +40,7 @@ func newFollower(t testing.TB, c *Client) *follower {
 
 func (f *follower) watch(r *etcdserverpb.WatchCreateRequest) {
 	f.t.Helper()
-	if err := f.stream.Request(context.Background(), createRequest(r)); err != nil {
+	if err := f.stream.tryRequest(createRequest(r)); err != nil {
 		f.t.Fatal(err)
 	}
 }
@@ -86,7 +86,7 @@ func readAll(step *actorstest.Stepper, list []*follower) {
 // reading and encoding is that of one of them.
 func TestCatchUp_SharesWhatIsRead(t *testing.T) {
 	const revisions, piece = 500, 5000
-	for _, shape := range []struct{ streams, watches int }{{1, 1}, {10, 1}, {1, 10}, {20, 100}} {
+	for _, shape := range []struct{ streams, watches int }{{1, 1}, {10, 1}, {1, 10}, {20, scaled(100)}} {
 		t.Run(fmt.Sprintf("streams=%d/watches=%d", shape.streams, shape.watches), func(t *testing.T) {
 			c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes = piece })
 			for i := range revisions {
@@ -169,9 +169,14 @@ func TestCatchUp_ReadsNothingForClientsThatDoNotRead(t *testing.T) {
 		t.Fatalf("%d bytes are held", held)
 	}
 	before := testutil.ToFloat64(c.metrics.historyServed)
-	f.read(24) // the 20 answers and a few pieces
+	// The 20 answers, then four turns: the first may only ask for history.
+	f.read(20)
+	for range 4 {
+		step.Run(1_000_000)
+		f.read(1)
+	}
 	step.Run(1_000_000)
-	if got := testutil.ToFloat64(c.metrics.historyServed) - before; got > 4 {
+	if got := testutil.ToFloat64(c.metrics.historyServed) - before; got == 0 || got > 4 {
 		t.Fatalf("%v pieces were served to a client that took a few", got)
 	}
 }
@@ -180,7 +185,8 @@ func TestCatchUp_ReadsNothingForClientsThatDoNotRead(t *testing.T) {
 // stream, whose client stops reading while history is compacted. Each gets its whole sequence or a cancellation with
 // the compact revision.
 func TestCatchUp_ManyWatchesOnOneStreamWithCompaction(t *testing.T) {
-	const watches, writes = 500, 300
+	const writes = 300
+	watches := scaled(500)
 	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxBytes = 100_000 })
 	f := newFollower(t, c)
 	for i := range watches {
@@ -234,7 +240,7 @@ func TestCatchUp_ManyWatchesOnOneStreamWithCompaction(t *testing.T) {
 			}
 		}
 	}
-	for id := int64(1); id <= watches; id++ {
+	for id := int64(1); id <= int64(watches); id++ {
 		if !canceled[id] && next[id] != writes+2 {
 			t.Fatalf("watch %d stands at %d and was not cancelled", id, next[id])
 		}

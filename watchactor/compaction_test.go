@@ -13,7 +13,7 @@ func TestCompaction_DropsCachedPreviousValues(t *testing.T) {
 		deleted := func(start int64) string {
 			s := mustOpen(t, c)
 			create := &etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: start, PrevKv: true}
-			if err := s.Request(t.Context(), createRequest(create)); err != nil {
+			if err := s.tryRequest(createRequest(create)); err != nil {
 				t.Fatal(err)
 			}
 			for range 20 {

@@ -39,7 +39,7 @@ func TestCatchUp_AsksAgainWhenHistoryIsBusy(t *testing.T) {
 	m.busy = 2
 	s := mustOpen(t, c)
 	create := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2})
-	if err := s.Request(context.Background(), create); err != nil {
+	if err := s.tryRequest(create); err != nil {
 		t.Fatal(err)
 	}
 	if next := drain(t, step, s, 2); next != 2 || m.reads != 1 {

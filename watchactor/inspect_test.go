@@ -35,7 +35,7 @@ func TestInspect_ShowsTheFurthestBehindFirst(t *testing.T) {
 	}
 	for { // until the slow stream has its watches
 		infos, err := c.Inspect(ctx, 1, 10)
-		if err != nil {
+		if err := errors.Join(err, ctx.Err()); err != nil {
 			t.Fatal(err)
 		}
 		if len(infos) != 1 {
@@ -68,7 +68,7 @@ func TestInspect_NeedsNeitherATurnNorAReader(t *testing.T) {
 	step.Run(1000)
 	c.Publish(m.batch([]op{{"k", make([]byte, 500)}}))
 	step.Run(1000)
-	infos, err := c.Inspect(t.Context(), 1, 1)
+	infos, err := c.Inspect(within(t), 1, 1)
 	if err != nil || len(infos) != 1 || infos[0].QueuedBytes < 500 || infos[0].Shown[0].Next != 2 {
 		t.Fatalf("shows %+v, %v", infos, err)
 	}

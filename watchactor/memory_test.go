@@ -148,7 +148,7 @@ func (e *ending) ways() map[string]func(*follower) {
 			}
 			for id := range int64(20) {
 				r := &etcdserverpb.WatchRequest_CancelRequest{CancelRequest: &etcdserverpb.WatchCancelRequest{WatchId: id}}
-				if err := f.stream.Request(context.Background(), &etcdserverpb.WatchRequest{RequestUnion: r}); err != nil {
+				if err := f.stream.tryRequest(&etcdserverpb.WatchRequest{RequestUnion: r}); err != nil {
 					e.t.Fatal(err)
 				}
 			}
@@ -234,7 +234,7 @@ func actorsOf(c *Client) string {
 // TestIdleWatches_FitAMillionIntoAGibibyte measures what a watch of a single key costs while nothing happens, its share
 // of the stream included, when there are a hundred on each of many streams.
 func TestIdleWatches_FitAMillionIntoAGibibyte(t *testing.T) {
-	const streams, each = 300, 100
+	streams, each := scaled(300), 100
 	c, _, step := steppedRoom(t, nil)
 	before := heap()
 	list := make([]*Stream, streams)
@@ -251,7 +251,10 @@ func TestIdleWatches_FitAMillionIntoAGibibyte(t *testing.T) {
 		}
 	}
 	step.Run(1_000_000)
-	cost := (heap() - before) / (streams * each)
+	if n := testutil.ToFloat64(c.metrics.watches); int(n) != streams*each {
+		t.Fatalf("%v watches were created", n)
+	}
+	cost := (heap() - before) / int64(streams*each)
 	t.Logf("an idle watch costs %d bytes", cost)
 	if cost > 1000 {
 		t.Errorf("an idle watch costs %d bytes", cost)
@@ -379,7 +382,7 @@ func TestRouting_PreviousValuesCountOnlyWhereTheyAreWatched(t *testing.T) {
 				if c.cancel {
 					list[i].watch(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), RangeEnd: end})
 					first := &etcdserverpb.WatchRequest_CancelRequest{CancelRequest: &etcdserverpb.WatchCancelRequest{}}
-					if err := list[i].stream.Request(t.Context(), &etcdserverpb.WatchRequest{RequestUnion: first}); err != nil {
+					if err := list[i].stream.tryRequest(&etcdserverpb.WatchRequest{RequestUnion: first}); err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"testing"
 	"time"
@@ -83,6 +84,7 @@ func TestNext_EndsWithItsContext(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = c.Stop(context.Background()) })
 	s := mustOpen(t, c)
+	defer time.AfterFunc(time.Minute, s.Close).Stop() // ends a Next that ignores its context
 	for i := range 2000 {
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan struct{})
@@ -93,13 +95,13 @@ func TestNext_EndsWithItsContext(t *testing.T) {
 			cancel()
 			close(done)
 		}()
-		if _, err := s.Next(ctx); err == nil {
-			t.Fatal("a frame that nobody made")
+		if _, err := s.Next(ctx); !errors.Is(err, context.Canceled) {
+			t.Fatalf("after the end of the context: %v", err)
 		}
 		<-done
 	}
 	s.Close()
-	if _, err := s.Next(context.Background()); err == nil {
-		t.Fatal("a frame of a closed stream")
+	if _, err := s.Next(within(t)); !errors.Is(err, ErrClosed) {
+		t.Fatalf("after Close: %v", err)
 	}
 }

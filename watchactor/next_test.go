@@ -160,7 +160,7 @@ func TestNext_PanicEndsTheStream(t *testing.T) {
 
 func TestCloseSend_EndsTheStreamAfterItsLastWatch(t *testing.T) {
 	f := watching(t, "k")
-	if err := f.stream.CloseSend(t.Context()); err != nil {
+	if err := f.stream.CloseSend(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	f.write("k", 1)

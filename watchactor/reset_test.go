@@ -31,7 +31,7 @@ func (w *world) install() {
 
 // etcd-io/etcd#15271, #8411: the clients check every event, progress notification and cancellation against the model.
 func TestReset_WatchesSeeEveryEventOnce(t *testing.T) {
-	for seed := range uint64(*runsFlag) {
+	for seed := range uint64(scaled(*runsFlag)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed)
 			w.open()
@@ -75,7 +75,7 @@ func TestReset_WhatAWatchReceives(t *testing.T) {
 			}
 		}
 		request := func(r *etcdserverpb.WatchRequest) {
-			if err := s.Request(t.Context(), r); err != nil {
+			if err := s.tryRequest(r); err != nil {
 				t.Fatal(err)
 			}
 			read()
@@ -122,7 +122,7 @@ func TestReset_DropsCachedHistory(t *testing.T) {
 	reads := func() int {
 		s := mustOpen(t, c)
 		create := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2})
-		if err := s.Request(t.Context(), create); err != nil || drain(t, step, s, 2) != 3 {
+		if err := s.tryRequest(create); err != nil || drain(t, step, s, 2) != 3 {
 			t.Fatalf("the watch does not get its event: %v", err)
 		}
 		return m.reads

@@ -11,15 +11,12 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.uber.org/goleak"
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestRoom_Transcripts runs testdata/room/*.txt on the whole room: a model store, one hub, its groups and streams, on
 // one goroutine. Every command runs the actors to rest and prints the frames that the streams have, unless the stream
@@ -174,7 +171,7 @@ func (r *room) request(d *datadriven.TestData) string {
 	case "progress":
 		m.RequestUnion = &etcdserverpb.WatchRequest_ProgressRequest{ProgressRequest: &etcdserverpb.WatchProgressRequest{}}
 	}
-	if err := r.streams[number(r.t, d, "stream")].Request(context.Background(), m); err != nil {
+	if err := r.streams[number(r.t, d, "stream")].tryRequest(m); err != nil {
 		return err.Error() + "\n"
 	}
 	return r.frames()

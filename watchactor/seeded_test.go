@@ -32,10 +32,7 @@ func TestStreams_SeeEveryEventOnce(t *testing.T) {
 		newWorld(t, *seedFlag).run(400)
 		return
 	}
-	runs := *runsFlag
-	if testing.Short() {
-		runs /= 4
-	}
+	runs := scaled(*runsFlag)
 	for seed := uint64(1); seed <= uint64(runs); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) })
 	}
@@ -318,7 +315,7 @@ func (c *tester) request(r *etcdserverpb.WatchRequest) bool {
 	if c.stream.reason() != nil || c.stream.requests == requestsMax {
 		return false
 	}
-	if err := c.stream.Request(context.Background(), r); err != nil {
+	if err := c.stream.tryRequest(r); err != nil {
 		c.w.failf("request: %v", err)
 	}
 	return true

@@ -28,12 +28,14 @@ func TestHub_TheFirstWatchMissesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop := make(chan struct{})
+	writing, stop := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
 	writer.Go(func() {
 		for {
 			select {
-			case <-stop:
+			case <-writing.Done():
 				return
 			default:
 				store.put(c)
@@ -70,7 +72,7 @@ func TestHub_TheFirstWatchMissesNothing(t *testing.T) {
 		}
 		s.Close()
 	}
-	close(stop)
+	stop()
 	writer.Wait()
 	if err := c.Stop(ctx); err != nil {
 		t.Fatal(err)
