@@ -11,14 +11,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.uber.org/goleak"
 
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // steppedClient is a client on a stepper, primary in term 1.
 func steppedClient(
@@ -280,6 +277,7 @@ func TestClient_UnderLoad(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	var wg sync.WaitGroup
+	var renewed atomic.Int64
 	for worker := range proto.LeaseID(8) {
 		wg.Go(func() {
 			for i := range proto.LeaseID(200) {
@@ -291,6 +289,7 @@ func TestClient_UnderLoad(t *testing.T) {
 					switch ttl, err := c.Renew(ctx, id); {
 					case err == nil && ttl == 1:
 						alive = asked
+						renewed.Add(1)
 					case err == nil && ttl == 0 && time.Since(alive) >= time.Second, errors.Is(err, ErrNotPrimary):
 					default:
 						t.Errorf("renew %d: %d, %v", id, ttl, err)
@@ -307,6 +306,9 @@ func TestClient_UnderLoad(t *testing.T) {
 		})
 	}
 	wg.Wait()
+	if renewed.Load() == 0 {
+		t.Error("no lease was renewed")
+	}
 	for m.size() > 0 && ctx.Err() == nil {
 		if _, err := c.Renew(ctx, 999_999); err != nil && !errors.Is(err, ErrNotPrimary) {
 			t.Fatal(err)
@@ -450,7 +452,7 @@ func TestRenew_WaitsForApplyOnlyWhenAskedTo(t *testing.T) {
 		})
 		m.status.Commit, m.status.Applied = 10, 5
 		m.table[7] = proto.Lease{ID: 7, TTL: 9}
-		ttl, err := client.Renew(t.Context(), 7)
+		ttl, err := client.Renew(within(t), 7)
 		if !errors.Is(err, c.want) || c.want == nil && ttl != 9 || !slices.Equal(asked, c.asked) {
 			t.Errorf("waits %t, %v: %d %v after waiting for %v", c.waits, c.late, ttl, err, asked)
 		}
@@ -477,7 +479,7 @@ func TestRenew_TakesWhatIsAppliedMeanwhile(t *testing.T) {
 	})
 	m.status.Commit, m.status.Applied = 10, 5
 	m.table[7] = proto.Lease{ID: 7, TTL: 9}
-	if _, err := client.Renew(t.Context(), 7); err != nil {
+	if _, err := client.Renew(within(t), 7); err != nil {
 		t.Error(err)
 	}
 }

@@ -43,11 +43,11 @@ func TestClient_NeverDeniesACommittedGrant(t *testing.T) {
 			}
 		})
 		m.status.Commit = 7
-		if ttl, err := c.Renew(t.Context(), 7); !errors.Is(err, want) || err == nil && ttl != 9 {
+		if ttl, err := c.Renew(within(t), 7); !errors.Is(err, want) || err == nil && ttl != 9 {
 			t.Errorf("Renew = %d, %v; want error %v", ttl, err, want)
 		}
 		m.status.Commit = 8
-		if _, _, found, err := c.Remaining(t.Context(), 8); !errors.Is(err, want) || err == nil && !found {
+		if _, _, found, err := c.Remaining(within(t), 8); !errors.Is(err, want) || err == nil && !found {
 			t.Errorf("Remaining = %t, %v; want error %v", found, err, want)
 		}
 	}

@@ -99,6 +99,7 @@ func TestPace_WritesGoOn(t *testing.T) {
 		"very many":      {2 * ms, 30 * us, 24 * ms, 20_000 * ms, 200_000},
 	} {
 		t.Run(name, func(t *testing.T) {
+			one.leases = scaled(one.leases)
 			p := &pipeline{core: mass(one.leases), fixed: one.fixed, each: one.each, proposed: map[proto.LeaseID]int{}}
 			for len(p.core.leases) > 0 {
 				if p.turn(t); p.now > 3600*momentsPerSecond {

@@ -23,7 +23,7 @@ var (
 // Nobody who was told of a positive TTL may lose the lease to expiry before that time is over, every request is
 // answered once, and every lease that nobody renews ends.
 func TestLeases_KeepTheirPromises(t *testing.T) {
-	first, last := uint64(1), uint64(*runsFlag)
+	first, last := uint64(1), uint64(scaled(*runsFlag))
 	if *seedFlag != 0 {
 		first, last = *seedFlag, *seedFlag
 	}
