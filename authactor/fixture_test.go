@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/crypto/bcrypt"
@@ -105,7 +106,7 @@ func (m *testMember) disable() {
 
 func (m *testMember) login(name, password string, want error) string {
 	m.t.Helper()
-	token, _, err := m.Login(m.t.Context(), m, name, password)
+	token, _, err := m.Login(within(m.t), m, name, password)
 	check(m.t, err, want)
 	return token
 }
@@ -113,7 +114,7 @@ func (m *testMember) login(name, password string, want error) string {
 // accepts checks that a token stands for alice at the current auth revision.
 func (m *testMember) accepts(token string) {
 	m.t.Helper()
-	who, err := m.Identify(m.t.Context(), token)
+	who, err := m.Identify(within(m.t), token)
 	if want := (proto.Identity{User: "alice", AuthRevision: m.Policy().Revision()}); err != nil || who != want {
 		m.t.Fatalf("token %q: got %v, %v; want %v", token, who, err, want)
 	}
@@ -121,7 +122,14 @@ func (m *testMember) accepts(token string) {
 
 func (m *testMember) rejects(token string) {
 	m.t.Helper()
-	if who, err := m.Identify(m.t.Context(), token); !errors.Is(err, ErrInvalidToken) {
+	if who, err := m.Identify(within(m.t), token); !errors.Is(err, ErrInvalidToken) {
 		m.t.Fatalf("token %.200q: got %v, %v", token, who, err)
 	}
+}
+
+// within returns a context with a deadline, so that a call that is never answered fails its test.
+func within(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
 }

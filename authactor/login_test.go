@@ -28,7 +28,7 @@ func TestLogin_Refusals(t *testing.T) {
 		before := m.jobs()
 		m.reads = 0
 		m.login(name, "", want)
-		_, err := m.CheckPassword(t.Context(), name, "")
+		_, err := m.CheckPassword(within(t), name, "")
 		check(t, err, want)
 		if m.jobs()-before != 2 || m.reads != 1 {
 			t.Errorf("%q: %d jobs and %d read rounds", name, m.jobs()-before, m.reads)
@@ -79,12 +79,12 @@ func TestLogin_ConcurrentChanges(t *testing.T) {
 func TestHashPassword(t *testing.T) {
 	m := newTestMember(t, Config{})
 	longest := strings.Repeat("x", passwordBytesMax)
-	encoded, err := m.HashPassword(t.Context(), longest)
+	encoded, err := m.HashPassword(within(t), longest)
 	check(t, err, nil)
 	hash, err := base64.StdEncoding.DecodeString(encoded)
 	check(t, err, nil)
 	check(t, bcrypt.CompareHashAndPassword(hash, []byte(longest)), nil)
-	_, err = m.HashPassword(t.Context(), longest+"x")
+	_, err = m.HashPassword(within(t), longest+"x")
 	check(t, err, ErrPasswordTooLong)
 }
 
@@ -111,7 +111,7 @@ func TestActor_Flood(t *testing.T) {
 	leave()
 	m.steps.Run(10_000)
 	last := submit(t.Context(), loginLane, "last")
-	check(t, m.Stop(t.Context()), nil)
+	check(t, m.Stop(within(t)), nil)
 	if !slices.Equal(ran, []string{"hash", "patient"}) || m.pending() > 0 {
 		t.Errorf("ran %q, busy %t", ran, m.pending() > 0)
 	}

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -87,7 +88,7 @@ func TestLog_AppendsRotatesAndDrains(t *testing.T) {
 	steps.Run(100)
 	must(t, os.Rename(path, path+".1"))
 	l.Record(Record{Operation: "after"})
-	must(t, l.Stop(t.Context()))
+	must(t, l.Stop(within(t)))
 	for name, want := range map[string][]string{path + ".1": {"torn", "before"}, path: {"after"}} {
 		if text, err := os.ReadFile(name); err != nil || !slices.Equal(summarize(text), want) {
 			t.Errorf("%s: %q, %v", name, text, err)
@@ -106,7 +107,7 @@ func TestLog_CountsOverflow(t *testing.T) {
 	for range records { // the actor gets no turn, as with a stalled disk
 		l.Record(Record{Targets: []Target{{Key: bytes.Repeat([]byte("k"), keyBytesMax)}}})
 	}
-	must(t, l.Stop(t.Context()))
+	must(t, l.Stop(within(t)))
 	lines, written, lost := summarize(disk.data), int(testutil.ToFloat64(l.written)), int(testutil.ToFloat64(l.lost))
 	if written+lost != records || len(lines) != written+1 || !slices.Contains(lines, fmt.Sprint("lost ", lost)) {
 		t.Errorf("%d lines, %d written, %d lost", len(lines), written, lost)
@@ -123,8 +124,15 @@ func TestLog_RecoversFromAFullDisk(t *testing.T) {
 	}
 	disk.free = 1000
 	l.Record(Record{Operation: "d"})
-	must(t, l.Stop(t.Context()))
+	must(t, l.Stop(within(t)))
 	if !slices.Equal(summarize(disk.data), []string{"a", "torn", "lost 2", "d"}) {
 		t.Errorf("the log is\n%s", disk.data)
 	}
+}
+
+// within returns a context with a deadline, so that a call that is never answered fails its test.
+func within(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
 }
