@@ -50,8 +50,8 @@ func startWithAuth(t *testing.T, entries ...*pb.InternalRaftRequest) (member *Tr
 	member, err := Assemble(cfg, Seams{})
 	check(err)
 	t.Cleanup(func() { check(member.Stop(context.Background())) })
-	check(member.join(t.Context()))
-	hash, err := member.Auth.HashPassword(t.Context(), "pw")
+	check(member.join(within(t)))
+	hash, err := member.Auth.HashPassword(within(t), "pw")
 	check(err)
 	for _, r := range append(entries, []*pb.InternalRaftRequest{
 		{AuthUserAdd: &pb.AuthUserAddRequest{Name: "root", HashedPassword: hash}},
@@ -59,7 +59,7 @@ func startWithAuth(t *testing.T, entries ...*pb.InternalRaftRequest) (member *Tr
 		{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"}},
 		{AuthEnable: &pb.AuthEnableRequest{}},
 	}...) {
-		_, err := member.Raft.Propose(t.Context(), r)
+		_, err := member.Raft.Propose(within(t), r)
 		check(err)
 	}
 	log := struct {
@@ -68,7 +68,7 @@ func startWithAuth(t *testing.T, entries ...*pb.InternalRaftRequest) (member *Tr
 	}{localMember{t: member}, member.Raft}
 	tokens = map[string]string{}
 	for _, user := range []string{"root", "alice"} {
-		tokens[user], _, err = member.Auth.Login(t.Context(), log, user, "pw")
+		tokens[user], _, err = member.Auth.Login(within(t), log, user, "pw")
 		check(err)
 	}
 	return member, tokens
@@ -99,13 +99,20 @@ func TestForwardPromotion_LeaderChecksTheToken(t *testing.T) {
 		tokens["root"]: raftactor.ErrMemberNotFound, tokens["alice"]: authactor.ErrPermissionDenied,
 		"abcdefghijklmnop.999999": authactor.ErrInvalidToken, "": raftactor.ErrNotLeader,
 	} {
-		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("token", token))
+		ctx := metadata.NewIncomingContext(within(t), metadata.Pairs("token", token))
 		if _, err := follower.forwardPromotion(ctx, proto.Member{ID: 3}); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
-	_, err := follower.peers.Promote(t.Context(), leader.URL, 3)
+	_, err := follower.peers.Promote(within(t), leader.URL, 3)
 	if !errors.Is(promotionRefusal(err), authactor.ErrUserEmpty) {
 		t.Errorf("without a token: %v", err)
 	}
+}
+
+// within returns a context with a deadline, so that a call that is never answered fails its test.
+func within(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
 }

@@ -118,6 +118,9 @@ func TestRandomDamageIsReported(t *testing.T) {
 	dir, _ := newDirectory(t, 12)
 	files, err := filepath.Glob(dir + "/member/*/*")
 	must(t, err)
+	if len(files) < 3 {
+		t.Fatalf("want a database and several segments, got %q", files)
+	}
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, path := range files {
 		good, err := os.ReadFile(path)
