@@ -1,7 +1,6 @@
 package actors_test
 
 import (
-	"context"
 	"errors"
 	"testing"
 
@@ -54,7 +53,7 @@ func TestAwait_StepsASeededSystem(t *testing.T) {
 		if err := ref.Tell(actors.Normal, m); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := actors.Await(context.Background(), ref, m.reply); got != c.want || !errors.Is(err, c.err) {
+		if got, err := actors.Await(soon(t), ref, m.reply); got != c.want || !errors.Is(err, c.err) {
 			t.Errorf("never %v: got %d, %v", c.never, got, err)
 		}
 	}

@@ -33,6 +33,7 @@ func (k *taker) take(turn func()) bool {
 // wake tells the actor notes until a turn is taken, and gives the id of the last. A turn that is not quite over handles
 // the next note, too.
 func (k *taker) wake(t *testing.T, ref actors.Ref[*note], handled <-chan int) (turn func(), id int) {
+	deadline := soon(t)
 	for id = 2; ; id++ {
 		k.waits.Store(true)
 		tell(t, ref, actors.Normal, &note{id: id}, nil)
@@ -40,6 +41,8 @@ func (k *taker) wake(t *testing.T, ref actors.Ref[*note], handled <-chan int) (t
 		case turn = <-k.turns:
 			return turn, id
 		case <-handled:
+		case <-deadline.Done():
+			t.Fatal("no turn was taken")
 		}
 	}
 }
@@ -60,7 +63,7 @@ func TestTakeTurn_ATurnRunsWhereItWasTaken(t *testing.T) {
 		Behavior: reporting(handled),
 	})
 	tell(t, ref, actors.Normal, &note{id: 1}, nil)
-	if id := <-handled; id != 1 {
+	if id := actors.Receive(t, handled); id != 1 {
 		t.Fatalf("%d was handled first", id)
 	}
 	turn, id := k.wake(t, ref, handled)
@@ -101,7 +104,7 @@ func TestTakeTurn_APanicStopsTheActorNotTheTaker(t *testing.T) {
 	turn, _ := k.wake(t, ref, handled)
 	explodes.Store(true)
 	actors.RunTurn(turn)
-	if err := <-stopped; !errors.Is(err, actors.ErrPanicked) {
+	if err := actors.Receive(t, stopped); !errors.Is(err, actors.ErrPanicked) {
 		t.Errorf("the actor ended with %v", err)
 	}
 }

@@ -45,7 +45,7 @@ func TestPicture_WhoeverNeedsALookComesFirst(t *testing.T) {
 			close(held)
 			<-release
 		}}, nil)
-		<-held
+		actors.Receive(t, held)
 		for range waiting {
 			tell(t, refs[name], actors.Normal, &note{}, nil)
 		}

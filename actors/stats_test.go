@@ -28,7 +28,7 @@ func TestSnapshot_ShowsWhoIsStuckWithWhat(t *testing.T) {
 		<-release
 	}
 	tell(t, ref, actors.Normal, blocker, nil)
-	<-held
+	actors.Receive(t, held)
 	tell(t, ref, actors.Normal, asked(0, 2), nil)
 	clock.Advance(time.Minute)
 
@@ -209,7 +209,7 @@ func TestProfile_LabelsTurnsByKind(t *testing.T) {
 			<-release
 		}}
 		tell(t, ref, actors.Normal, n, nil)
-		<-held
+		actors.Receive(t, held)
 		var text strings.Builder
 		if err := pprof.Lookup("goroutine").WriteTo(&text, 1); err != nil {
 			t.Fatal(err)

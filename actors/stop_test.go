@@ -150,10 +150,7 @@ func stopOnce(t *testing.T, s *stage, seed uint64, how ending, policy actors.Pol
 
 // TestStop_UnderLoad does the same with real goroutines.
 func TestStop_UnderLoad(t *testing.T) {
-	rounds := 40
-	if testing.Short() {
-		rounds = 4
-	}
+	const rounds = 40 // also with -short: this is what the race detector is for
 	sys := actors.NewSystem(actors.Config{Name: "t"})
 	for name, policy := range stopPolicies(bound(16)) {
 		for _, pinned := range []bool{false, true} {
@@ -241,7 +238,7 @@ func TestStop_GivesUpWithItsContext(t *testing.T) {
 		<-release
 	}
 	tell(t, ref, actors.Normal, blocker, nil)
-	<-held
+	actors.Receive(t, held)
 	waiting := asked(0, 2)
 	tell(t, ref, actors.Normal, waiting, nil)
 	cause := errors.New("no patience")

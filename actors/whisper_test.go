@@ -54,7 +54,7 @@ func TestWhisper_WaitsForAWakeUpAndArrivesInOrder(t *testing.T) {
 		t.Fatalf("whispers woke the actor: %d turns, depth %d", len(s.turns), ref.Depth(Normal))
 	}
 	_ = ref.Tell(Normal, 10)
-	if got := <-s.turns; got != 11 {
+	if got := Receive(t, s.turns); got != 11 {
 		t.Errorf("the turn took %d messages, want all 11", got)
 	}
 }
@@ -64,7 +64,7 @@ func TestWhisper_EnoughOfThemWakeTheActor(t *testing.T) {
 	for n := range WhispersMax {
 		_ = ref.Whisper(Normal, n)
 	}
-	if got := <-s.turns; got != WhispersMax {
+	if got := Receive(t, s.turns); got != WhispersMax {
 		t.Errorf("the turn took %d messages, want %d", got, WhispersMax)
 	}
 }
@@ -72,7 +72,7 @@ func TestWhisper_EnoughOfThemWakeTheActor(t *testing.T) {
 func TestWhisper_IsATellForAnActorThatListens(t *testing.T) {
 	ref, s := spawnSleeper(t, true)
 	_ = ref.Whisper(Normal, 1)
-	if got := <-s.turns; got != 1 {
+	if got := Receive(t, s.turns); got != 1 {
 		t.Errorf("the turn took %d messages", got)
 	}
 }
@@ -125,7 +125,7 @@ func TestWhisper_AFullLaneWakesTheActor(t *testing.T) {
 				t.Fatal("the first whisper woke the actor")
 			}
 			_ = ref.Whisper(Normal, 250)
-			<-turns
+			Receive(t, turns)
 			if err := ref.Stop(context.Background()); err != nil {
 				t.Fatal(err)
 			}
@@ -184,7 +184,7 @@ func TestWhisper_EachLaneIsListenedToByItself(t *testing.T) {
 			t.Errorf("deaf to %s: a whisper there woke the actor", deaf)
 		}
 		_ = ref.Whisper(heard, 2)
-		if got := <-turns; got != 2 {
+		if got := Receive(t, turns); got != 2 {
 			t.Errorf("deaf to %s: the turn took %d messages, want both", deaf, got)
 		}
 		if err := ref.Stop(context.Background()); err != nil {
