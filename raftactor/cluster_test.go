@@ -24,7 +24,7 @@ func touches(m *rigMember) func(*raftpb.Message) bool {
 
 func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
 	installs, acked := 0, 0
-	for seed := range *clusterSeeds {
+	for seed := range shortened(*clusterSeeds, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newClusterRig(t, seed)
 			for range 400 {

@@ -94,7 +94,7 @@ func TestStandby_BetweenRemovalAndPromotion(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range shortened(3, 1) {
 				r := newLearnerRig(t, seed)
 				r.victim.crash()
 				r.until("the removal", func() bool { return isRemoved(r.leader.state.Membership, r.victim.id) })

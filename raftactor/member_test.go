@@ -166,6 +166,17 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
+// await is a channel receive that fails the test instead of hanging.
+func await[T any](t *testing.T, from <-chan T) (v T) {
+	t.Helper()
+	select {
+	case v = <-from:
+	case <-time.After(30 * time.Second):
+		t.Fatal("nothing was received in time")
+	}
+	return v
+}
+
 // eventually waits for a condition that nothing signals.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -231,11 +242,12 @@ func TestMember_StopUnderLoadAnswersEachOnce(t *testing.T) {
 	var mu sync.Mutex
 	acknowledged := []string{"first"}
 	unexpected := make(chan error, 100)
+	ctx := testContext(t) // no request may last until it ends: an answer must come
 	for w := range 50 {
 		wg.Go(func() {
 			for i := 0; ; i++ {
 				key := fmt.Sprintf("w%d-%d", w, i)
-				_, err := n.client.Propose(context.Background(), putRequest(key)) // no deadline: an answer must come
+				_, err := n.client.Propose(ctx, putRequest(key))
 				if err != nil {
 					if !errors.Is(err, ErrStopped) {
 						unexpected <- err
@@ -245,7 +257,7 @@ func TestMember_StopUnderLoadAnswersEachOnce(t *testing.T) {
 				mu.Lock()
 				acknowledged = append(acknowledged, key)
 				mu.Unlock()
-				if _, err := n.client.ReadIndex(context.Background()); err != nil {
+				if _, err := n.client.ReadIndex(ctx); err != nil {
 					return
 				}
 			}
@@ -254,6 +266,9 @@ func TestMember_StopUnderLoadAnswersEachOnce(t *testing.T) {
 	eventually(t, "some load", func() bool { _, last, _ := n.machine.snapshot(); return last > 500 })
 	n.stop(t)
 	wg.Wait()
+	if ctx.Err() != nil {
+		t.Error("a request was never answered")
+	}
 	close(unexpected)
 	for err := range unexpected {
 		t.Errorf("answered %v", err)
@@ -284,7 +299,7 @@ func TestMember_SnapshotMovesTheStart(t *testing.T) {
 	_, last, state := n.machine.snapshot()
 	confirmed := make(chan error, 1)
 	n.client.ConfirmCommit(last, func(err error) { confirmed <- err })
-	if err := <-confirmed; err != nil {
+	if err := await(t, confirmed); err != nil {
 		t.Fatal(err)
 	}
 	n.client.Checkpointed(last, 2, n.machine.conf, state)
@@ -329,7 +344,7 @@ func TestMember_ConfirmsCommitsDuringAndAfterStop(t *testing.T) {
 	ask := func(index proto.Index) error {
 		done := make(chan error, 1)
 		n.client.ConfirmCommit(index, func(err error) { done <- err })
-		return <-done
+		return await(t, done)
 	}
 	if err := ask(last); err != nil {
 		t.Fatal(err)
@@ -447,7 +462,7 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 	eventually(t, "a revocation in the log", func() bool { return n.client.Status().Commit > full || len(revoked) > 0 })
 	close(gate)
 	wg.Wait()
-	if err := <-revoked; err != nil {
+	if err := await(t, revoked); err != nil {
 		t.Errorf("the revocation: %v", err)
 	}
 	eventually(t, "room", func() bool { _, err := n.client.Propose(testContext(t), putRequest("y")); return err == nil })

@@ -1,7 +1,6 @@
 package raftactor
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -35,7 +34,7 @@ func TestCore_AMemberOnPaperDoesNotKeepTheLog(t *testing.T) {
 	}{{true, logBytesAlone}, {false, logBytesMax}} {
 		s := withLearner(t, c.peerless)
 		const size = 1 << 20
-		for i := range uint64(200) {
+		for i := range shortened(200, c.bytesMax/size+16) {
 			s.turn(t, fmt.Sprintf("propose p%d size=%d", i, size), "tick 1")
 			s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
 			s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
@@ -101,17 +100,17 @@ func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
 	n.machine.gate = gate
 	n.machine.mu.Unlock()
 	var wg sync.WaitGroup
+	ctx := testContext(t)
 	answers := make(chan error, 4*confChangesWaitingMax)
 	for i := range 2 * confChangesWaitingMax {
 		wg.Go(func() {
 			learner := proto.Member{ID: proto.MemberID(i + 1), PeerURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", i+1)},
 				IsLearner: true}
-			_, err := n.client.ChangeMembers(context.Background(), AddMember, learner)
+			_, err := n.client.ChangeMembers(ctx, AddMember, learner)
 			answers <- err
 		})
 	}
 	eventually(t, "some are refused", func() bool { return len(answers) >= confChangesWaitingMax-2 })
-	ctx := testContext(t)
 	wg.Go(func() { // the stop waits for what is applied, so the gate opens once the stop has begun
 		defer close(gate)
 		for ctx.Err() == nil && !errors.Is(n.client.MoveLeader(ctx, n.client.Status().Member), ErrStopped) {

@@ -162,7 +162,7 @@ func fullWAL(t *testing.T) {
 	eventually(t, "all in raft", func() bool { return n.client.ref.Depth(actors.Normal) == 0 })
 	wal.set(true, -1) // raft tries again at each turn, and ticks make turns
 	for range 20 {
-		if err := <-replies; err != nil {
+		if err := await(t, replies); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -203,7 +203,7 @@ func TestShell_ProposalsGatherWhileTheLogIsWritten(t *testing.T) {
 	seqs := wal.appends()
 	wal.owner.persisted(seqs[len(seqs)-1], logRoom{})
 	for range 21 {
-		if err := <-replies; err != nil {
+		if err := await(t, replies); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -242,7 +242,7 @@ func fullMailbox(t *testing.T) {
 	n.put(t, "a")
 	// A wal that does not return keeps the raft actor in its turn.
 	n.client.ConfirmCommit(1, func(error) {})
-	<-entered
+	await(t, entered)
 	answers := make(chan error, inboxMessagesMax+1)
 	refused := 0
 	for range inboxMessagesMax + 1 {
@@ -259,7 +259,7 @@ func fullMailbox(t *testing.T) {
 	}
 	close(gate)
 	for range inboxMessagesMax + 1 - refused {
-		if err := <-answers; err != nil {
+		if err := await(t, answers); err != nil {
 			t.Fatal(err)
 		}
 	}

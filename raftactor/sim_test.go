@@ -22,6 +22,15 @@ var (
 	simRuns = flag.Uint64("sim.runs", 150, "number of seeds of TestSim")
 )
 
+// shortened returns n, or at most short with -short. CI passes that with the race detector, which learns nothing from
+// more seeds on one goroutine.
+func shortened(n, short uint64) uint64 {
+	if testing.Short() {
+		return min(n, short)
+	}
+	return n
+}
+
 // TestSim_AcknowledgedSurvivesEveryCrash runs one member through many lives on a disk that loses what was not synced,
 // with the actors interleaved by a seed. What must hold: whatever was acknowledged is applied at the same index in
 // every later life; a read's index covers what was acknowledged before the read; the log always opens and the member
@@ -31,7 +40,7 @@ func TestSim_AcknowledgedSurvivesEveryCrash(t *testing.T) {
 		newSim(t, *simSeed).run()
 		return
 	}
-	for seed := range *simRuns {
+	for seed := range shortened(*simRuns, 15) {
 		newSim(t, seed+1).run()
 		if t.Failed() {
 			t.Fatalf("replay: go test ./raftactor -run TestSim -sim.seed=%d", seed+1)

@@ -22,7 +22,8 @@ type smallDisk struct {
 func TestSim_AFullDiskLosesNothing(t *testing.T) {
 	var all smallDisk
 	refused := 0
-	for seed := range min(*simRuns, 15) {
+	seeds := shortened(min(*simRuns, 15), 2)
+	for seed := range seeds {
 		s := newSim(t, seed+1)
 		s.small = &smallDisk{refused: map[string]bool{}}
 		s.disk.SetSegmentBytes(1 << 20)
@@ -37,7 +38,7 @@ func TestSim_AFullDiskLosesNothing(t *testing.T) {
 	}
 	t.Logf("%d acknowledged, %d refused, %d starts on a full disk, %d recoveries", all.acknowledged, refused, all.starts,
 		all.recoveries)
-	if min(all.starts, 2*all.recoveries, refused) < 10 && *simRuns >= 15 {
+	if least := min(all.starts, 2*all.recoveries, refused); least < 10 && seeds == 15 || least == 0 && seeds >= 2 {
 		t.Error("the disk was not full often enough to show anything")
 	}
 }

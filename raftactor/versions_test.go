@@ -187,7 +187,8 @@ func (w *versionsWorld) step() {
 // the versions are what they should be and everybody who waited has an answer.
 func TestVersions_AreProposedOnlyInTheTermOfTheDecision(t *testing.T) {
 	sets := 0
-	for seed := uint64(1); seed <= 100; seed++ {
+	seeds := shortened(100, 20)
+	for seed := uint64(1); seed <= seeds; seed++ {
 		w := newVersionsWorld(t, seed)
 		for range 100 {
 			w.step()
@@ -211,7 +212,7 @@ func TestVersions_AreProposedOnlyInTheTermOfTheDecision(t *testing.T) {
 		}
 		sets += w.sets
 	}
-	if sets < 100 {
+	if sets < int(seeds) {
 		t.Errorf("only %d versions were set", sets)
 	}
 }

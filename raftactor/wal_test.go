@@ -176,11 +176,11 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 	if err := f.client.stop(ctx); err != nil {
 		t.Fatal(err)
 	}
-	want := <-admitted
+	want := await(t, admitted)
 	if got, ordered := f.owner.last(); got != want || !ordered {
 		t.Errorf("persisted up to %d, %d were admitted, in order: %v", got, want, ordered)
 	}
-	if err := <-confirmed; !errors.Is(err, actors.ErrStopped) {
+	if err := await(t, confirmed); !errors.Is(err, actors.ErrStopped) {
 		t.Errorf("the confirmation nothing can give got %v", err)
 	}
 	f.disk.Crash(9)

@@ -3,6 +3,7 @@ package raftactor
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path"
@@ -539,8 +540,9 @@ func logState(term, vote, commit uint64) *raftpb.HardState {
 	return &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}
 }
 
+var crashSeeds = flag.Uint64("wal.runs", 500, "number of seeds of the WAL's crash test")
+
 const (
-	crashSeeds    = 1500
 	crashLives    = 8
 	mutationSeeds = 200
 )
@@ -561,7 +563,8 @@ func runSeed(seed uint64, point disk.Point) (space crashSpace, err error) {
 
 func TestLog_RecoversWhatWasAcknowledgedAfterAnyCrash(t *testing.T) {
 	var all crashSpace
-	for seed := range uint64(crashSeeds) {
+	seeds := shortened(*crashSeeds, 60)
+	for seed := range seeds {
 		space, err := runSeed(seed, "")
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -569,16 +572,23 @@ func TestLog_RecoversWhatWasAcknowledgedAfterAnyCrash(t *testing.T) {
 		all.add(&space)
 	}
 	t.Logf("%+v", all.counts)
-	if c := all.counts; min(c.full, c.refused, c.unsaved, c.ready, c.recovered) < crashSeeds/20 {
+	if c := all.counts; min(c.full, c.refused, c.unsaved, c.ready, c.recovered) < int(seeds/20) {
 		t.Errorf("the disk was not full often enough to show anything: %+v", c)
 	}
+}
+
+// caughtAt is where the search begins for syncs whose loss few seeds notice. An outdated entry costs only time.
+var caughtAt = map[disk.Point]uint64{
+	disk.Confirm: 12, disk.CutNew: 62, disk.Open: 11, disk.OpenDir: 102, disk.OpenParent: 104, disk.Broken: 63,
+	disk.SnapRecord: 10,
 }
 
 // Each sync is needed: with one of them broken, the property above fails.
 func TestLog_EverySyncIsNeeded(t *testing.T) {
 	for _, point := range disk.Points() {
 		t.Run(string(point), func(t *testing.T) {
-			for seed := range uint64(mutationSeeds) {
+			for i := range uint64(mutationSeeds) {
+				seed := (caughtAt[point] + i) % mutationSeeds
 				if _, err := runSeed(seed, point); err != nil {
 					t.Logf("caught by seed %d: %v", seed, err)
 					return

@@ -359,7 +359,7 @@ func TestSpares_NoAnswerIsLostOrLeftBehind(t *testing.T) {
 	if left("x.tmp") { // wal has not ordered it, so it has dropped what it got
 		t.Error("the answer was lost")
 	}
-	if err := f.client.ref.Stop(t.Context()); err != nil {
+	if err := f.client.ref.Stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	order("y.tmp")
@@ -367,7 +367,7 @@ func TestSpares_NoAnswerIsLostOrLeftBehind(t *testing.T) {
 	if left("y.tmp") || left("0.tmp") || left("1.tmp") {
 		t.Error("a file is left behind")
 	}
-	if err := f.client.stop(t.Context()); err != nil {
+	if err := f.client.stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -378,7 +378,7 @@ func TestWAL_AHelperThatHasEndedIsNotMissed(t *testing.T) {
 	stepper := actorstest.NewStepper(1)
 	f := spawnTestWAL(t, actors.Config{Name: "wal", Dispatcher: stepper})
 	stepper.Run(10)
-	if err := f.client.spares.Stop(t.Context()); err != nil {
+	if err := f.client.spares.Stop(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	const bytes = 400 << 10 // more than a quarter of a segment
@@ -393,7 +393,7 @@ func TestWAL_AHelperThatHasEndedIsNotMissed(t *testing.T) {
 	if seq, _ := f.owner.last(); seq != 4 {
 		t.Errorf("durable up to %d", seq)
 	}
-	if err := f.client.stop(t.Context()); err != nil {
+	if err := f.client.stop(testContext(t)); err != nil {
 		t.Error(err)
 	}
 }

@@ -370,10 +370,7 @@ func runBackendWorld(
 // writes of a commit among them: what a start finds is exactly one earlier commit, never newer than the log has
 // confirmed, never older than store and raft were told.
 func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
-	seeds := uint64(1000)
-	if testing.Short() {
-		seeds = 200
-	}
+	seeds := shortened(*backendRuns, 40)
 	stage := newBackendStage()
 	compactions, hashes := 0, 0
 	for seed := range seeds {
@@ -395,7 +392,7 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 // TestBackend_FullDiskLosesNothing adds a disk that is full now and then, for checkpoints, compactions and copies: the
 // rules are the same, and work goes on.
 func TestBackend_FullDiskLosesNothing(t *testing.T) {
-	const seeds = 200
+	seeds := int(shortened(200, 30))
 	stage := newBackendStage()
 	stage.fullOneIn = 4
 	compactions := 0

@@ -24,7 +24,7 @@ var (
 // machines in virtual time. Nothing that is to be kept is compacted, only the leader compacts, one at a time, and while
 // one member leads and proposals succeed the history does not grow beyond what is to be kept by much.
 func TestCaretaker_CompactsInTimeAndNeverTooMuch(t *testing.T) {
-	first, last := uint64(1), uint64(*careRuns)
+	first, last := uint64(1), shortened(uint64(*careRuns), 15)
 	if *careSeed != 0 {
 		first, last = *careSeed, *careSeed
 	}

@@ -2,6 +2,7 @@ package storeactor
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -35,6 +36,9 @@ func dump(view FileView) (string, error) {
 	var out bytes.Buffer
 	for _, name := range dbfile.Buckets {
 		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
+			if len(value) > 4096 { // formatting megabytes is slow under the race detector
+				value = fmt.Appendf(nil, "%d bytes, SHA-256 %x", len(value), sha256.Sum256(value))
+			}
 			fmt.Fprintf(&out, "%s %x=%x\n", name, key, value)
 			return true
 		})

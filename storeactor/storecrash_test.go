@@ -270,10 +270,7 @@ func (w *storeWorld) compareFile() error {
 // is missing, the revision never went down, deletions at the compacted revision and keys created again in it are there,
 // and in the end the file is compacted to the record.
 func TestStore_CrashesInTheMiddleOfEverything(t *testing.T) {
-	seeds := uint64(500)
-	if testing.Short() {
-		seeds = 100
-	}
+	seeds := shortened(500, 50)
 	stage := newBackendStage()
 	for seed := range seeds {
 		if err := runStoreWorld(t, stage, seed); err != nil {

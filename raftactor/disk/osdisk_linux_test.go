@@ -10,6 +10,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// skipWithoutFallocate asks the kernel itself, so that a fault in Preallocate cannot cause a skip.
+func skipWithoutFallocate(t *testing.T) {
+	t.Helper()
+	const size = 1 << 20
+	f, err := os.Create(filepath.Join(t.TempDir(), "probe"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	var stat unix.Stat_t
+	err = errors.Join(unix.Fallocate(int(f.Fd()), 0, 0, size), unix.Fstat(int(f.Fd()), &stat))
+	if err != nil || stat.Blocks*statBlockBytes < size {
+		t.Skipf("the file system reserves nothing: %d blocks, %v", stat.Blocks, err)
+	}
+}
+
 // A file of the right length may have holes, as a copy of a data directory has: they are filled, and nothing else
 // changes.
 func TestOSFile_PreallocateFillsHoles(t *testing.T) {
@@ -34,7 +50,8 @@ func TestOSFile_PreallocateFillsHoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if stat.Size != size || stat.Blocks*statBlockBytes < size {
-		t.Skipf("the file system reserves nothing: %d bytes, %d blocks", stat.Size, stat.Blocks)
+		skipWithoutFallocate(t)
+		t.Errorf("the holes were not filled: %d bytes, %d blocks", stat.Size, stat.Blocks)
 	}
 	content, err := os.ReadFile(name)
 	if err != nil || !bytes.HasPrefix(content, []byte("kept\x00")) || len(content) != size {
@@ -49,10 +66,13 @@ func TestOSFile_PreallocateSaysWhenTheDiskIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	err = f.Preallocate(1 << 50) // a pebibyte
-	if err == nil || errors.Is(err, unix.EFBIG) {
+	const pebibyte = 1 << 50
+	var fs unix.Statfs_t
+	err = unix.Statfs(t.TempDir(), &fs)
+	if err != nil || fs.Blocks == 0 || float64(fs.Bfree)*float64(fs.Bsize) >= pebibyte {
 		t.Skipf("the file system does not say how much it has: %v", err)
 	}
+	err = f.Preallocate(pebibyte)
 	if size, _ := f.Size(); !Full(err) || size > 0 {
 		t.Errorf("got %v, and the file has %d bytes", err, size)
 	}

@@ -62,6 +62,6 @@ func TestUnixSocketPeer(t *testing.T) {
 	b.know(a.self)
 	a.know(memberAt(2, "unix://peer:2380"))
 	a.waitReached(t, 2, true)
-	must(t, b.Stop(t.Context()))
+	must(t, b.Stop(testContext(t)))
 	must(t, <-served)
 }

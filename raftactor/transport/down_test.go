@@ -22,7 +22,7 @@ func TestDown_NeedsEveryURLToRefuse(t *testing.T) {
 	for other, want := range map[string]int{refusingURL(t): 1, closing: 0} {
 		a, b := startPair(t)
 		a.know(memberAt(2, refusingURL(t), other)) // the open streams stay
-		must(t, b.Stop(t.Context()))
+		must(t, b.Stop(testContext(t)))
 		p := a.peer(2)
 		eventually(t, "the streams end", p.disconnected)
 		p.suspect()

@@ -67,7 +67,7 @@ func TestQueuedMessagesLeaveBeforeClose(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*node){
 		"removal": func(n *node) { n.SetMembers(&proto.Membership{Removed: []proto.MemberID{2}}) },
-		"stop":    func(n *node) { must(t, n.Stop(t.Context())) },
+		"stop":    func(n *node) { must(t, n.Stop(testContext(t))) },
 	} {
 		a := startNode(t, 1)
 		a.flushTimeout = testTimeout
@@ -93,7 +93,7 @@ func TestRemovedMemberIsTold(t *testing.T) {
 	a, b := startPair(t)
 	a.SetMembers(&proto.Membership{Removed: []proto.MemberID{2}})
 	eventually(t, "Removed", func() bool { return b.removals.Load() > 0 })
-	must(t, b.Stop(t.Context()))
+	must(t, b.Stop(testContext(t)))
 	if a.removals.Load() != 0 || b.removals.Load() != 1 {
 		t.Fatalf("Removed was called %d and %d times, want 0 and 1", a.removals.Load(), b.removals.Load())
 	}

@@ -67,7 +67,7 @@ func TestSnapshotFailsBeforeTransfer(t *testing.T) {
 	a.know(b.self, memberAt(3, deadURL))
 	// Open fails for member 2, member 3 is not reached, and member 4 is unknown.
 	a.send(message(raftpb.MsgSnap, 1, 2), message(raftpb.MsgSnap, 1, 3), message(raftpb.MsgSnap, 1, 4))
-	must(t, a.Stop(t.Context()))
+	must(t, a.Stop(testContext(t)))
 	if got := a.outcomes.all(); !slices.Equal(got, []bool{false, false, false}) || a.store.opened.Load() != 1 {
 		t.Fatalf("outcomes %v after %d calls of Open, want three failures and one call", got, a.store.opened.Load())
 	}
@@ -80,7 +80,7 @@ func TestStopEndsSnapshotTransfer(t *testing.T) {
 		a.store.source, b.store.verdicts = strings.NewReader(""), make(chan error)
 		a.send(message(raftpb.MsgSnap, 1, 2))
 		b.store.saved.wait(t, 1)
-		must(t, []*node{a, b}[stopped].Stop(t.Context()))
+		must(t, []*node{a, b}[stopped].Stop(testContext(t)))
 		if a.outcomes.wait(t, 1)[0] {
 			t.Fatal("an interrupted snapshot was reported as delivered")
 		}

@@ -73,7 +73,7 @@ func (n *node) serveTLS(t *testing.T, h Handshaker, network, address string) str
 	must(t, err)
 	served := make(chan error, 1)
 	go func() { served <- n.ServeTLS(l, h, http.NotFoundHandler()) }()
-	t.Cleanup(func() { must(t, errors.Join(n.Stop(context.Background()), <-served, silent.Close())) })
+	t.Cleanup(func() { must(t, errors.Join(n.Stop(testContext(t)), <-served, silent.Close())) })
 	return l.Addr().String()
 }
 

@@ -33,7 +33,7 @@ func TestNew(t *testing.T) {
 	must(t, err)
 	single.SetMembers(&proto.Membership{Members: []proto.Member{memberAt(1, deadURL)}})
 	goleak.VerifyNone(t, running)
-	must(t, single.Stop(t.Context()))
+	must(t, single.Stop(testContext(t)))
 }
 
 func TestStreamsDeliverInOrder(t *testing.T) {
@@ -64,7 +64,7 @@ func TestStreamsDeliverInOrder(t *testing.T) {
 		eventually(t, name, func() bool { return a.metric(t, name) > 0 })
 	}
 	a.waitLog(t, "established TCP streaming connection with remote peer")
-	must(t, b.Stop(t.Context()))
+	must(t, b.Stop(testContext(t)))
 	a.waitReached(t, 2, false)
 	if a.metric(t, "active_peers") != 0 || a.metric(t, "disconnected_peers_total") != 1 {
 		t.Error("the metrics do not show the disconnection")

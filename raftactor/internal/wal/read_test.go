@@ -112,6 +112,14 @@ func (s *sampleLog) isPrefix(r *Recovered) error {
 	return nil
 }
 
+// bitStride is the distance between flipped bits. With -short it is odd, so that every position in a byte has its turn.
+func bitStride() int64 {
+	if testing.Short() {
+		return 17
+	}
+	return 1
+}
+
 // Whatever bit flips in a record that is not the last one: the start is refused, with the place and the reason.
 func TestOpen_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
 	s := makeSample(t)
@@ -120,7 +128,7 @@ func TestOpen_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
 		if i == len(s.names)-1 {
 			end = s.finalStart
 		}
-		for bit := range end * 8 {
+		for bit := int64(0); bit < end*8; bit += bitStride() {
 			content := bytes.Clone(s.files[name])
 			content[bit/8] ^= 1 << (bit % 8)
 			_, _, err := Open(s.disk(t, name, content), readDir, 0)
@@ -136,7 +144,7 @@ func TestOpen_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
 func TestOpen_NeverMakesUpAnythingFromAFlippedBitAtTheEnd(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[len(s.names)-1]
-	for bit := s.finalStart * 8; bit < int64(len(s.files[name]))*8; bit++ {
+	for bit := s.finalStart * 8; bit < int64(len(s.files[name]))*8; bit += bitStride() {
 		content := bytes.Clone(s.files[name])
 		content[bit/8] ^= 1 << (bit % 8)
 		log, r, err := Open(s.disk(t, name, content), readDir, 0)

@@ -40,7 +40,11 @@ func supplySpare(t *testing.T, d *disktest.Disk, log *Log) {
 // What Space promises is kept on a disk without a free byte, however the bytes are cut into appends and entries, to the
 // last one. Only what is longer than promised may fail.
 func TestSpace_WhatItPromisesFitsOnAFullDisk(t *testing.T) {
-	for seed := range uint64(2000) {
+	seeds := uint64(2000)
+	if testing.Short() {
+		seeds = 200
+	}
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 3))
 		d, log := spareLog(t, 4096<<random.IntN(3))
 		index := uint64(0)
