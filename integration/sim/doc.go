@@ -14,7 +14,7 @@
 //   - HashKV is the same at the same revision, however often the member was restarted
 //   - no lease ends before its time, and none that nobody renews stays
 //
-// Each test run takes a few hundred seeds. The long form, and the replay of one seed:
+// Each test run takes 100 seeds. The long form, and the replay of one seed:
 //
 //	go test ./integration/sim -run Lives -sim.seed=0 -sim.runs=5000
 //	go test ./integration/sim -run Lives -sim.seed=17 -sim.runs=1

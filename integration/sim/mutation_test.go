@@ -33,6 +33,12 @@ type yes struct{}
 // ConfirmCommit implements storeactor.CommitLog.
 func (yes) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
 
+// caughtAt is where the search begins for mutations that few seeds catch. An outdated entry costs only time.
+var caughtAt = map[string]uint64{
+	syncLabel(disk.CreateFile): 42, syncLabel(disk.OpenDir): 17, syncLabel(disk.SnapRecord): 56,
+	syncLabel(disk.CutNew): 56,
+}
+
 var errNotCaught = errors.New("not caught")
 
 // TestMutations_AreCaught leaves out one thing after the other that makes something durable, and requires that a
@@ -56,7 +62,8 @@ func TestMutations_AreCaught(t *testing.T) {
 	}
 	for name, b := range mutations {
 		t.Run(name, func(t *testing.T) {
-			for seed := uint64(1); seed <= seeds; seed++ {
+			for i := range uint64(seeds) {
+				seed := 1 + (max(caughtAt[name], 1)-1+i)%seeds
 				w := newWorld(seed, b)
 				if w.run(); w.failure != nil {
 					t.Logf("caught at seed %d: %v", seed, w.failure)

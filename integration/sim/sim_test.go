@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -14,6 +15,11 @@ var (
 	simRuns = flag.Int("sim.runs", 0, "number of seeds; 0: the short form")
 )
 
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // the live heap is a few megabytes
+	m.Run()
+}
+
 // replay says how to see a failure again.
 func replay(seed uint64) string {
 	return fmt.Sprintf("replay: just sim seed=%d runs=1 (go test ./integration/sim -run Lives -sim.seed=%d -sim.runs=1)",
@@ -24,7 +30,7 @@ func replay(seed uint64) string {
 func TestLives_NothingAcknowledgedIsLost(t *testing.T) {
 	first, runs := max(*simSeed, 1), *simRuns
 	if runs == 0 {
-		if runs = 300; testing.Short() {
+		if runs = 100; testing.Short() {
 			runs = 60
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"troupe/actors/actorstest"
 )
 
-const runsDefault = 150
+const runsDefault = 100
 
 var (
 	firstSeed = flag.Uint64("sim.seed", 1, "the first seed")

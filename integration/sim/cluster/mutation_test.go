@@ -25,6 +25,9 @@ const (
 	droppedAtResync mutation = "event dropped after an install"
 )
 
+// caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
+var caughtAt = map[mutation]uint64{staleReadIndex: 2, droppedAtResync: 3, deposedRenewal: 4, halfInstalled: 14}
+
 // TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
 func TestMutations(t *testing.T) {
 	for bug, checker := range map[mutation]invariant{
@@ -32,7 +35,8 @@ func TestMutations(t *testing.T) {
 		resentProposal: atMostOnce, halfInstalled: statesMatch, droppedAtResync: watchComplete,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
-			for seed := *firstSeed; seed < *firstSeed+200; seed++ {
+			for i := range uint64(200) {
+				seed := *firstSeed + (max(caughtAt[bug], 1)-1+i)%200
 				if f := simulate(t, seed, bug).failure; f != nil && f.invariant == checker {
 					t.Logf("seed %d: %.200s", seed, f)
 					mustPass(t, seed)
