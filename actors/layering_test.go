@@ -414,8 +414,8 @@ var testConstraints = []string{"compat", "long", "kubernetes", "unix", "race", "
 
 // checkTier finds test files that nothing would run. .ci/tier selects files by the exact text of their constraint.
 func checkTier(s source) []string {
-	head, _, _ := strings.Cut(s.text, "\npackage ")
-	_, constraint, found := strings.Cut(head, "//go:build ")
+	head, _, _ := strings.Cut("\n"+s.text, "\npackage ")
+	_, constraint, found := strings.Cut(head, "\n//go:build ")
 	constraint, _, _ = strings.Cut(constraint, "\n")
 	if !strings.HasSuffix(s.path, "_test.go") || !found || slices.Contains(testConstraints, constraint) {
 		return nil

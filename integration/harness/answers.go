@@ -61,7 +61,11 @@ func (s *Server) Page(t testing.TB, path string) (status int, body string) {
 
 func getPage(t testing.TB, client *http.Client, url string) (status int, body string) {
 	t.Helper()
-	r, err := client.Get(url)
+	request, err := http.NewRequestWithContext(Context(t, 2*readyTimeout), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := client.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

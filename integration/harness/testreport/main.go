@@ -4,8 +4,8 @@
 //
 //	go test -json ./... | go run ./integration/harness/testreport .ci/expected-skips
 //
-// Each line of the file holds a package, a test and the reason. A line also covers the test's subtests. Lines that start
-// with # are comments.
+// Each line of the file holds a package, a test and the reason. A line also covers the test's subtests. Lines that
+// start with # are comments.
 package main
 
 import (
