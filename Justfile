@@ -17,18 +17,34 @@ dev *args:
 # formatting, vet, layering, tidy modules; golangci-lint too if it is there
 check:
     @files=$(git ls-files '*.go' | xargs gofmt -l); [ -z "$files" ] || { echo "gofmt: $files"; exit 1; }
-    go vet ./...
+    go vet -pgo=off -tags compat,long,kubernetes ./...
     go test -count=1 -run Layering ./actors
     for module in . integration/peers integration/peers/bench; do (cd $module && go mod tidy -diff); done
     if command -v golangci-lint >/dev/null; then golangci-lint run; fi
 
-# unit tests and transcripts of the rooms; `just test ./...` for everything
-test packages=rooms:
-    go test {{packages}}
+# the default tier, which needs only Go: just test, just test ./raftactor/...
+test packages="./...":
+    go test -pgo=off -vet=off {{packages}}
+
+# the tier that needs etcd and its tools, Chromium, npm, curl or promtool
+compat:
+    bash .ci/tier compat -p 3
+
+# the tier of campaigns, with more seeds for the simulators and with the packages installed; about an hour
+long: release release-test
+    bash .ci/tier long -count=1 -timeout 0 -skip TestInstall_
+    RAPID_SEED=0 go test -pgo=off -count=1 {{rooms}} ./authactor/...
+    go test -count=1 ./raftactor -wal.runs=1500
+    go test -count=1 ./storeactor -backend.runs=1000 -rapid.seed=0
+    just sim runs=300
+    just sim-cluster
+    just differential
+    just durability 12
+    just stability
 
 # the race detector on the rooms
 race packages=rooms:
-    GORACE=halt_on_error=1 go test -race {{packages}}
+    GORACE=halt_on_error=1 go test -pgo=off -race {{packages}}
 
 # seeded runs: a whole member through crashes, watches, leases: just sim seed=17 runs=1; seed=0 walks through 1, 2, ...
 sim *args:
@@ -44,29 +60,25 @@ fuzz *args:
         go test "$dir" -list "^Fuzz" | grep '^Fuzz' | grep -E "$target" | while read -r name; do \
             echo "== $dir $name"; go test "$dir" -run '^$' -fuzz "^$name\$" -fuzztime "$time"; done; done
 
-# troupe beside the official etcd: its clients, tools, files and bad manners
-compat:
-    go test -count=1 ./integration/...
-
 # Also the same raft entries, longer: entries-seed=N entries-steps=M, where seed 0 takes fixed seeds and a new one.
 # the same random calls to troupe and etcd: just differential minutes=10, or seed=N
 differential *args:
     minutes=1; seed=0; es=0; steps=4000; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; \
     seed=*) seed=${a#seed=};; entries-seed=*) es=${a#entries-seed=};; entries-steps=*) steps=${a#entries-steps=};; \
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
-    go test -count=1 -v -timeout 0 ./integration/api/differential -differential.minutes=$minutes -differential.seed=$seed; \
-    go test -count=1 -v ./integration/api/entries -entries.fresh -entries.seed=$es -entries.steps=$steps
+    go test -tags compat -count=1 -v -timeout 0 ./integration/api/differential -differential.minutes=$minutes -differential.seed=$seed; \
+    go test -tags compat -count=1 -v ./integration/api/entries -entries.fresh -entries.seed=$es -entries.steps=$steps
 
 # everything that clients do at once, then the look for what is left behind: just storm minutes=30
 storm *args:
     minutes=1; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; esac; done; \
-    go test -count=1 -v -timeout $((minutes * 4 + 10))m ./integration/campaign/storm -storm.minutes=$minutes
+    go test -tags long -count=1 -v -timeout $((minutes * 4 + 10))m ./integration/campaign/storm -storm.minutes=$minutes
 
 # clusters under load through kills, pauses and partitions: just chaos minutes=20 seed=17
 chaos *args:
     minutes=20; seed=; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; seed=*) seed=${a#seed=};; \
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
-    go test -count=1 -v -timeout 0 ./integration/campaign/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
+    go test -tags long -count=1 -v -timeout 0 ./integration/campaign/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
 
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
@@ -99,7 +111,7 @@ pgo:
 
 # coverage of the rooms
 cover packages=rooms:
-    go test -coverprofile=/tmp/troupe-cover.out {{packages}}
+    go test -pgo=off -coverprofile=/tmp/troupe-cover.out {{packages}}
     go tool cover -func=/tmp/troupe-cover.out | tail -1
 
 # generate the wire types again (protoc and protoc-gen-go must be on the PATH)
@@ -112,11 +124,11 @@ ci:
 
 # rolling restarts under clientv3 load, with etcd's failures for comparison
 restarts count="30":
-    go test -count=1 -v -timeout 30m ./integration/cluster/restarts -run Rolling -restarts {{count}} -restarts.etcd
+    go test -tags compat,long -count=1 -v -timeout 30m ./integration/cluster/restarts -run Rolling -restarts {{count}}
 
 # peak memory of saving and restoring a large backup (Linux; needs four times the size on disk)
 backup-memory megabytes="2000":
-    go test -count=1 -v -timeout 30m ./integration/storage/backup -run Memory -backup.megabytes {{megabytes}}
+    go test -tags compat,long -count=1 -v -timeout 30m ./integration/storage/backup -run Memory -backup.megabytes {{megabytes}}
 
 # simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
 sim-cluster *args:
@@ -129,4 +141,4 @@ release *platforms:
 
 # install what `just release` built, and run three members from each form (Linux; the .deb needs root)
 release-test:
-    go test -count=1 -v -timeout 30m ./integration/release/packaging -release.dir="$(realpath "${RELEASE_DIR:-dist}")"
+    go test -tags compat,long -count=1 -v -timeout 30m ./integration/release/packaging -release.dir="$(realpath "${RELEASE_DIR:-dist}")"

@@ -130,8 +130,7 @@ func TestWAL_AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 	harness.TroupeOnly(t, "etcd ends when the disk of its log is full")
 	mount := smallDisk(t, "size=200m")
 	s := harness.Start(t, harness.Options{Args: []string{"--wal-dir", mount + "/wal"}})
-	f := newFiller(t, s)
-	ctx := harness.Context(t, 5*time.Minute)
+	f, ctx := newFiller(t, s), harness.Context(t, 5*time.Minute)
 	events := watchAll(ctx, f.client)
 	lease, err := f.client.Grant(ctx, 600)
 	if err != nil {
