@@ -1,4 +1,4 @@
-# For golangci-lint 2. .ci/run runs a pinned version on the code that is new since the last release.
+# For golangci-lint 2. .ci/run runs a pinned version on the code that is new since its lint_base.
 version: "2"
 linters:
   default: standard

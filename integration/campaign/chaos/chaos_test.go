@@ -16,6 +16,7 @@ import (
 var (
 	minutes = flag.Float64("chaos.minutes", 0, "repeat the faults for at least this many minutes")
 	seed    = flag.Uint64("chaos.seed", 1, "seed of the fault schedule and the workload")
+	members = flag.Int("chaos.members", 0, "size of the cluster; 0 runs three and five members side by side")
 	// No assertion depends on it: a short timeout on a busy machine only adds elections.
 	election = flag.Duration("chaos.election", time.Second, "election timeout; pauses and other waits follow it")
 )
@@ -32,7 +33,11 @@ const entriesForSnapshot = 300
 
 // The pauses among the faults cover T60 (etcd-io/etcd#20418): stale linearizable reads after SIGSTOP.
 func TestChaos(t *testing.T) {
-	for _, size := range []int{3, 5} {
+	sizes := []int{3, 5}
+	if *members != 0 {
+		sizes = []int{*members}
+	}
+	for _, size := range sizes {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Options{

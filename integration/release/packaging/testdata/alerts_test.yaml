@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each alert must fire for the instance "bad" and not for "good". One sample per minute.
-rule_files: [../../../docs/deploy/alerts.yaml]
+rule_files: [../../../../docs/deploy/alerts.yaml]
 tests:
   - interval: 1m
     input_series:
