@@ -12,7 +12,7 @@ type RaftStatus struct {
 	// LeaderTerm is the term in which this member leads and has applied the first entry of; 0 otherwise. Only then may it
 	// act as primary for leases.
 	LeaderTerm Term
-	// DiskStalledTicks is the age of the oldest unanswered append, in ticks; 0 when none is old.
+	// DiskStalledTicks is for how many ticks the WAL's disk has been silent, once that is the request timeout; else 0.
 	DiskStalledTicks int
 	// LogFull says that the disk of the log is full and requests of clients are refused.
 	LogFull bool

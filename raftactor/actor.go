@@ -162,6 +162,8 @@ func (a *raftActor) execute(effects []effect) {
 			a.noteLeader(e)
 		case noteStall:
 			a.noteStall(e)
+		case noteSlowLeader:
+			a.noteSlowLeader(e)
 		case noteSpace:
 			a.noteSpace(e)
 		case noteSnapshot:
@@ -211,14 +213,6 @@ func (a *raftActor) noteLeader(e noteLeader) {
 		a.log.Info().Uint64("term", uint64(e.term)).Msg("this member leads")
 	default:
 		a.log.Info().Uint64("term", uint64(e.term)).Stringer("leader", e.leader).Msg("leader elected")
-	}
-}
-
-func (a *raftActor) noteStall(e noteStall) {
-	if e.ticks > 0 {
-		a.log.Warn().Int("ticks", e.ticks).Msg("the disk of the log is stalled, new work is refused")
-	} else {
-		a.log.Info().Msg("the disk of the log answers again")
 	}
 }
 

@@ -14,6 +14,10 @@ type outstandingAppend struct {
 	responses []*raftpb.Message
 	// bytes is what it takes of the log's room.
 	bytes int64
+	// replicated is its last entry if this member appended it as the leader, and committedAt the first tick that found
+	// that entry committed. Both are 0 otherwise.
+	replicated  uint64
+	committedAt int
 }
 
 // appendQueue is the one FIFO of what waits for the disk. Answers leave only when their append and all before it are
@@ -87,8 +91,11 @@ func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 	}
 	bytes := entryOverheadBytes + entriesBytes(entries) // with the hard state
 	c.appends.bytes += bytes
-	c.appends.waiting = append(c.appends.waiting,
-		outstandingAppend{seq: a.seq, issued: c.now, responses: responses, bytes: bytes})
+	waiting := outstandingAppend{seq: a.seq, issued: c.now, responses: responses, bytes: bytes}
+	if c.leads() && len(entries) > 0 {
+		waiting.replicated = entries[len(entries)-1].GetIndex()
+	}
+	c.appends.waiting = append(c.appends.waiting, waiting)
 	c.emit(persistLog{a})
 }
 
@@ -119,25 +126,3 @@ func (c *core) stepDurable() {
 // awaitsLog reports whether new proposals may as well wait: the log is being written, its answer brings a turn that
 // takes them all, and nobody but the log wants them before. On a stalled disk they are refused, which need not wait.
 func (c *core) awaitsLog() bool { return c.alone() && len(c.appends.waiting) > 0 && !c.stalled() }
-
-// watchDisk takes the consequences of a disk that does not answer. A leader that cannot write must be made to go, and
-// CheckQuorum does not see its own disk: past two election timeouts it goes mute, so that the others elect another.
-// With a single voter there is nobody to hand over to; then only new work is refused.
-func (c *core) watchDisk() {
-	age := c.appends.age(c.now)
-	c.muted = age >= 2*c.cfg.electionTicks
-	if stalled := c.stalled(); stalled != c.stallNoted {
-		c.stallNoted = stalled
-		if !stalled {
-			age = 0
-		}
-		c.emit(noteStall{age})
-	}
-	if c.stalled() && c.leads() {
-		c.handLeadershipOver()
-	}
-	c.stepDownForSpace()
-}
-
-// stalled reports whether the disk has left an append without an answer for an election timeout.
-func (c *core) stalled() bool { return c.appends.age(c.now) >= c.cfg.electionTicks }

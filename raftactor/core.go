@@ -81,6 +81,7 @@ type core struct {
 	forwarded forwardedQueue
 	catchUp   catchUp
 	failover  failover
+	disk      diskWatch
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered []*propose
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
@@ -101,16 +102,14 @@ type core struct {
 	hard      *raftpb.HardState
 	hardWaits bool
 
-	role       raft.StateType
-	leader     proto.MemberID
-	term       proto.Term
-	electedAt  int
-	campaign   bool
-	ready      bool
-	ticked     bool // time has passed in this turn
-	muted      bool
-	stallNoted bool
-	published  proto.Index
+	role      raft.StateType
+	leader    proto.MemberID
+	term      proto.Term
+	electedAt int
+	campaign  bool
+	ready     bool
+	ticked    bool // time has passed in this turn
+	published proto.Index
 	// publishedTerm is the term of the entry at published, 0 while unknown.
 	publishedTerm proto.Term
 
@@ -202,6 +201,7 @@ func (c *core) handle(m message) {
 		c.onTick(m.count)
 	case *persisted:
 		c.appends.done(m.upTo)
+		c.disk.answeredAt = c.now
 		c.stepDurable()
 		c.onRoom(m.room)
 	case *snapshotSaved:
@@ -291,19 +291,17 @@ func (c *core) absorb(ready raft.Ready) {
 	c.send(peers)
 }
 
-// send gives messages to the peers. A mute member sends only what makes another one lead, and one whose data was rolled
-// back sends nothing.
+// send gives messages to the peers. A member whose data was rolled back sends nothing.
 func (c *core) send(messages []*raftpb.Message) {
 	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
-		drop := c.rolledBack || c.muted && m.GetType() != raftpb.MsgTimeoutNow
 		switch {
 		case m.GetType() != raftpb.MsgSnap:
-		case drop:
+		case c.rolledBack:
 			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)
 		default:
 			c.catchUp.keepFrom(m.GetSnapshot().GetMetadata().GetIndex())
 		}
-		return drop
+		return c.rolledBack
 	})
 	if len(messages) > 0 {
 		c.emit(sendPeers{messages})
@@ -333,6 +331,7 @@ func (c *core) onHardState(h *raftpb.HardState) {
 		c.term = proto.Term(h.GetTerm())
 		c.reads.void()
 	}
+	c.noteVote(h)
 	c.hard, c.hardWaits = h, true
 }
 
@@ -343,8 +342,10 @@ func (c *core) onTick(count int) {
 	if c.heartbeatLate(count) {
 		c.tally.lateTicks++
 	}
-	for range min(count, max(1, c.cfg.electionTicks/2)) {
-		c.node.Tick()
+	if !c.syncingVote() {
+		for range min(count, max(1, c.cfg.electionTicks/2)) {
+			c.node.Tick()
+		}
 	}
 	c.shortenFirstElection()
 	c.watchFollowers()
@@ -445,8 +446,8 @@ func (c *core) nextView() *view {
 		c.ready = true
 	}
 	s.Ready = c.ready
-	if age := c.appends.age(c.now); age >= c.cfg.electionTicks {
-		s.DiskStalledTicks = age
+	if c.stalled() {
+		s.DiskStalledTicks = c.diskSilence()
 	}
 	s.LogFull = c.refusing
 	next := view{

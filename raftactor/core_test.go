@@ -430,6 +430,8 @@ func (s *coreScript) print(effects []effect) {
 			fmt.Fprintf(&s.out, "note term %d leader %v\n", e.term, e.leader)
 		case noteStall:
 			fmt.Fprintf(&s.out, "note stall %d\n", e.ticks)
+		case noteSlowLeader:
+			fmt.Fprintf(&s.out, "note slow leader to=%v silent=%d others=%d\n", e.to, e.silent, e.others)
 		case noteSpace:
 			fmt.Fprintf(&s.out, "note space refused=%v room=%d\n", e.refused, e.bytes)
 		case noteSnapshot:

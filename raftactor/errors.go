@@ -31,7 +31,7 @@ var (
 	ErrBadTransferee = errors.New("etcdserver: bad leader transferee")
 	// ErrStopped says that the member is stopping. A proposal may still be applied after a restart.
 	ErrStopped = errors.New("etcdserver: server stopped")
-	// ErrDiskStalled says that this member's disk has not finished a write of the log for longer than an election
+	// ErrDiskStalled says that this member's disk has not finished a write of the log for the request
 	// timeout, so that it takes no new work. Nothing was proposed.
 	ErrDiskStalled = errors.New("etcdserver: the disk of this member is stalled, request refused")
 	// ErrNoSpace says that the disk of the log is full and the room that is left is kept for what must go on without

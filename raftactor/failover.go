@@ -114,7 +114,7 @@ func (c *core) onCampaignTurn(turn int) {
 		return
 	}
 	c.failover.supported = 0
-	if !c.stalled() && !c.isLearner() {
+	if c.diskSilence() < c.cfg.electionTicks && !c.isLearner() {
 		_ = c.node.Campaign() // a local message has no error
 	}
 	c.campaignAfter(max(1, len(c.conf.GetVoters())-1) * failoverStagger)

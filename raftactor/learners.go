@@ -20,7 +20,7 @@ var errDecisionOutdated = errors.New("the cluster changed before the decision co
 
 // learnerView is what the promotion planner needs to know. It is empty unless this member leads and has learners.
 func (c *core) learnerView() promotion.View {
-	if len(c.conf.GetLearners()) == 0 || !c.leads() || c.publishedTerm != c.term || c.stalled() || c.muted {
+	if len(c.conf.GetLearners()) == 0 || !c.leads() || c.publishedTerm != c.term || c.stalled() {
 		return promotion.View{}
 	}
 	v := promotion.View{

@@ -147,7 +147,7 @@ func TestCore_HearsProposalsUnlessTheLogWillWakeItAlone(t *testing.T) {
 		}
 		c.conf = alone
 	}
-	for range c.cfg.electionTicks {
+	for range c.cfg.requestTicks {
 		c.handle(&tick{1})
 		c.advance()
 	}

@@ -1,0 +1,125 @@
+package raftactor
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+)
+
+// What raft does about a slow WAL disk. While syncs complete, requests only wait. Three rules cover the rest:
+//
+//   - The election timer stands still while a term or vote is being synced. Otherwise no election could end on disks
+//     that need longer for a sync than the election timeout.
+//   - A leader hands over if its disk has been silent for long while the other voters commit without it, and much
+//     faster. CheckQuorum does not see the leader's own disk. If they cannot commit, they could not elect either.
+//   - A disk that has been silent for the request timeout is stalled, and requests are refused instead of timing out.
+
+const (
+	// handOverElections is the silence, in election timeouts, after which a leader may hand over. etcd's leader sends no
+	// heartbeats during a sync, and has lost its office by then.
+	handOverElections = 2
+	// handOverRatio is how much faster the others must be. On equal disks the leader can seem four times slower, because
+	// an append that starts a new segment takes four syncs.
+	handOverRatio = 4
+)
+
+// diskWatch is what the core remembers about its disk. Times are in ticks.
+type diskWatch struct {
+	// answeredAt is when wal last completed an append.
+	answeredAt int
+	// voteSeq is the append that holds the newest term and vote.
+	voteSeq uint64
+	// handOverAt is the earliest time of another hand-over. Proposals wait during one, so failed ones need a pause.
+	handOverAt int
+	stallNoted bool
+}
+
+// noteSlowLeader logs a hand-over because of the disk.
+type noteSlowLeader struct {
+	to             proto.MemberID
+	silent, others int
+}
+
+func (noteSlowLeader) effect() {}
+
+// diskSilence is the number of ticks for which the disk has had work and completed none.
+func (c *core) diskSilence() int { return min(c.appends.age(c.now), c.now-c.disk.answeredAt) }
+
+// stalled reports whether the disk has been silent for the request timeout.
+func (c *core) stalled() bool { return c.diskSilence() >= max(c.cfg.requestTicks, c.cfg.electionTicks) }
+
+// noteVote remembers that the next append changes the term or the vote.
+func (c *core) noteVote(next *raftpb.HardState) {
+	if next.GetTerm() != c.hard.GetTerm() || next.GetVote() != c.hard.GetVote() {
+		c.disk.voteSeq = c.appends.last + 1
+	}
+}
+
+// syncingVote reports whether this member takes part in an election that waits for its disk.
+func (c *core) syncingVote() bool { return !c.leads() && c.appends.durable < c.disk.voteSeq }
+
+// watchDisk runs once for each tick.
+func (c *core) watchDisk() {
+	if stalled := c.stalled(); stalled != c.disk.stallNoted {
+		c.disk.stallNoted = stalled
+		if stalled {
+			c.emit(noteStall{c.diskSilence()})
+		} else {
+			c.emit(noteStall{})
+		}
+	}
+	if c.leads() {
+		c.stepDownForSpeed()
+	}
+	c.stepDownForSpace()
+}
+
+func (c *core) stepDownForSpeed() {
+	others, known := c.othersLatency()
+	silent, patience := c.diskSilence(), handOverElections*c.cfg.electionTicks
+	if !known || silent < max(patience, handOverRatio*others) || c.now < c.disk.handOverAt {
+		return
+	}
+	if to := c.successor(); to != 0 {
+		c.disk.handOverAt = c.now + patience
+		c.emit(noteSlowLeader{to: to, silent: silent, others: others})
+		c.handLeadershipOver()
+	}
+}
+
+// othersLatency returns how many ticks the other voters currently need to commit an entry that this leader's disk has
+// not synced. It is not known before they have committed one.
+func (c *core) othersLatency() (ticks int, known bool) {
+	for i := range c.appends.waiting {
+		switch a := &c.appends.waiting[i]; {
+		case a.replicated == 0:
+		case a.replicated > c.hard.GetCommit():
+			return max(ticks, c.now-a.issued), known
+		default:
+			if a.committedAt == 0 {
+				a.committedAt = c.now
+			}
+			ticks, known = a.committedAt-a.issued, true
+		}
+	}
+	return ticks, known
+}
+
+func (a *raftActor) noteSlowLeader(e noteSlowLeader) {
+	a.log.Warn().Stringer("to", e.to).Stringer("silent-for", a.duration(e.silent)).
+		Stringer("others-commit-within", a.duration(e.others)).
+		Msg("the WAL's disk is much slower than those of the other voters; handing leadership over")
+}
+
+func (a *raftActor) noteStall(e noteStall) {
+	if e.ticks > 0 {
+		a.log.Warn().Int("ticks", e.ticks).Stringer("silent-for", a.duration(e.ticks)).
+			Msg("the disk of the log is stalled, new work is refused")
+	} else {
+		a.log.Info().Msg("the disk of the log answers again")
+	}
+}
+
+func (a *raftActor) duration(ticks int) time.Duration { return time.Duration(ticks) * a.tickInterval }

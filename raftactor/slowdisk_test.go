@@ -1,0 +1,230 @@
+package raftactor
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/cryptotest"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+const hangs = 1 << 30
+
+// diskRig runs cores on a network without delay. Each has a disk that syncs all it was given in a number of ticks.
+type diskRig struct {
+	t       *testing.T
+	members []*diskRigMember
+	ids     uint64
+	puts    answerCount
+}
+
+type diskRigMember struct {
+	*core
+	inbox     []message
+	dead      bool
+	syncTicks int
+	// syncing is the last append of the running sync, which began at the tick syncBegan.
+	syncing   uint64
+	syncBegan int
+}
+
+func newDiskRig(t *testing.T, size int, seed uint64) *diskRig {
+	cryptotest.SetGlobalRandom(t, seed) // raft's election timeouts
+	r := &diskRig{t: t}
+	voters := []uint64{1, 2, 3, 4, 5}[:size]
+	members := testMembership([]proto.MemberID{1, 2, 3, 4, 5}[:size]...)
+	for _, id := range voters {
+		c, err := newCore(coreConfig{member: proto.MemberID(id), electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
+			appliedAtStart: proto.Index(size), snapshotCount: 1e6, catchUpEntries: 1e6, members: members,
+			logger: quietLogger{}, nextID: func() uint64 { r.ids++; return r.ids },
+			log: newMemLog(0, 0, logState(1, 1, uint64(size)), &raftpb.ConfState{Voters: voters},
+				bootstrapEntries(members.Members))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.members = append(r.members, &diskRigMember{core: c})
+	}
+	r.awaitLeader(100)
+	return r
+}
+
+// turn gives a member its messages and executes the effects. The store applies at once.
+func (r *diskRig) turn(m *diskRigMember) {
+	inbox := m.inbox
+	m.inbox = nil
+	for _, message := range inbox {
+		m.handle(message)
+	}
+	for _, e := range m.advance() {
+		switch e := e.(type) {
+		case sendPeers:
+			for _, message := range e.messages {
+				to := r.members[message.GetTo()-1]
+				to.inbox = append(to.inbox, &receive{message: pb.CloneOf(message)})
+			}
+		case handOver:
+			for _, waiter := range e.work.waiters {
+				if waiter != nil {
+					waiter.answer.Send(nil)
+				}
+			}
+			m.inbox = append(m.inbox, &published{proto.Index(e.work.entries[len(e.work.entries)-1].GetIndex())})
+		case refuse:
+			e.answer.Fail(e.err)
+		}
+	}
+	if m.syncing <= m.appends.durable && m.appends.last > m.appends.durable {
+		m.syncing, m.syncBegan = m.appends.last, m.now
+	}
+	if m.syncing > m.appends.durable && m.now-m.syncBegan >= m.syncTicks {
+		m.inbox = append(m.inbox, &persisted{upTo: m.syncing})
+	}
+}
+
+func (r *diskRig) alive() []*diskRigMember {
+	return slices.DeleteFunc(slices.Clone(r.members), func(m *diskRigMember) bool { return m.dead })
+}
+
+func (r *diskRig) tick() {
+	for _, m := range r.alive() {
+		m.inbox = append(m.inbox, &tick{1})
+	}
+	for range 10_000 {
+		busy := slices.DeleteFunc(r.alive(), func(m *diskRigMember) bool { return len(m.inbox) == 0 })
+		if len(busy) == 0 {
+			return
+		}
+		for _, m := range busy {
+			r.turn(m)
+		}
+	}
+	r.t.Fatal("the cluster does not come to rest")
+}
+
+// load lets ticks pass, with a put on one of the given members in each.
+func (r *diskRig) load(ticks int, through ...*diskRigMember) {
+	for i := range ticks {
+		r.ids++
+		m := through[i%len(through)]
+		m.inbox = append(m.inbox, &propose{id: r.ids, entry: &raftpb.Entry{Data: encodedPut(r.ids, "k", 0)},
+			request: &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{}}, answer: &r.puts})
+		r.tick()
+	}
+}
+
+// awaitLeader returns the leader and the living followers, once it has applied an entry of its term.
+func (r *diskRig) awaitLeader(ticks int) (*diskRigMember, []*diskRigMember) {
+	r.t.Helper()
+	for range ticks {
+		r.tick()
+		alive := r.alive()
+		if i := slices.IndexFunc(alive, func(m *diskRigMember) bool { return m.view.status.LeaderTerm != 0 }); i >= 0 {
+			return r.alive()[i], slices.Delete(alive, i, i+1)
+		}
+	}
+	r.t.Fatalf("no leader within %d ticks", ticks)
+	return nil, nil
+}
+
+func (r *diskRig) wantAnswered(puts int) {
+	r.t.Helper()
+	for range 70 {
+		r.tick()
+	}
+	if r.puts != (answerCount{ok: puts}) {
+		r.t.Errorf("answers to %d puts: %+v", puts, r.puts)
+	}
+}
+
+func TestSlowDisk_FailsNoPutAndElectsOnlyForAMuchBetterDisk(t *testing.T) {
+	for _, c := range []struct {
+		size, leader, follower, others int // ticks per sync
+		elections                      proto.Term
+	}{
+		{size: 1, leader: 30},
+		{size: 3, leader: 6, follower: 6, others: 6},
+		{size: 3, leader: 12, follower: 12, others: 12},
+		{size: 3, leader: 30, follower: 30, others: 30},
+		{size: 5, leader: 30, follower: 30, others: 30},
+		{size: 3, leader: 30, follower: 12, others: 12},
+		{size: 3, leader: 12},
+		{size: 3, follower: 30},
+		{size: 3, leader: 30, follower: 30}, // a new leader would need one of the slow disks too
+		{size: 3, leader: 30, elections: 1},
+		{size: 5, leader: 30, follower: 30, elections: 1},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			r := newDiskRig(t, c.size, 1)
+			leader, followers := r.awaitLeader(1)
+			term := leader.term
+			leader.syncTicks = c.leader
+			for i, m := range followers {
+				if m.syncTicks = c.others; i == len(followers)-1 {
+					m.syncTicks = c.follower
+				}
+			}
+			r.load(300, r.members...)
+			r.wantAnswered(300)
+			for _, m := range r.members {
+				if m.term != term+c.elections {
+					t.Errorf("member %v has seen %d elections, want %d", m.cfg.member, m.term-term, c.elections)
+				}
+			}
+		})
+	}
+}
+
+func TestSlowDisk_AHungLeaderIsReplacedAfterTwoElectionTimeouts(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	old, followers := r.awaitLeader(1)
+	old.syncTicks = hangs
+	r.load(21, followers...)
+	if old.leads() || old.leader == 0 {
+		t.Fatalf("the leader is %v, and %v hangs", old.leader, old.cfg.member)
+	}
+	r.load(100, followers...)
+	r.wantAnswered(121)
+	if old.view.status.DiskStalledTicks == 0 {
+		t.Error("the old leader does not report its disk")
+	}
+}
+
+func TestSlowDisk_AHungLeaderIsReplacedWhenTheOthersCanCommitAgain(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	old, followers := r.awaitLeader(1)
+	term := old.term
+	old.syncTicks, followers[0].syncTicks = hangs, 300
+	r.load(290, followers[1])
+	if old.term != term || !old.leads() {
+		t.Fatal("an election was held, which no two disks could win")
+	}
+	followers[0].syncTicks = 0
+	if r.load(5, followers[1]); old.leads() {
+		t.Error("it still leads")
+	}
+}
+
+func TestSlowDisk_AnElectionEndsAlthoughSyncsOutlastItsTimeout(t *testing.T) {
+	for seed := range uint64(20) {
+		for _, syncTicks := range []int{12, 30} {
+			r := newDiskRig(t, 3, seed)
+			old, _ := r.awaitLeader(1)
+			for _, m := range r.members {
+				m.syncTicks = syncTicks
+			}
+			r.load(40+int(seed), old)
+			old.dead = true
+			next, _ := r.awaitLeader(20 * syncTicks)
+			term := next.term
+			if r.load(200, next); next.term != term || next.role != raft.StateLeader {
+				t.Errorf("seed %d, %d ticks per sync: the leader of term %d did not last", seed, syncTicks, term)
+			}
+		}
+	}
+}
