@@ -39,6 +39,8 @@ type Options struct {
 	Delay time.Duration
 	// CA turns on mutual TLS for clients and peers. It cannot be combined with Partitions.
 	CA *testpki.CA
+	// SlowDisks makes each member's SetSyncDelay work. The test is skipped where the system does not allow that.
+	SlowDisks bool
 }
 
 // Of returns Options.Kinds for n members of one kind.
@@ -92,6 +94,9 @@ func New(t testing.TB, o Options) *Cluster {
 	if o.Partitions && o.CA != nil {
 		t.Fatal("the partition proxies do not support TLS")
 	}
+	if o.SlowDisks {
+		harness.RequireSlowDisk(t)
+	}
 	c := &Cluster{options: o, network: newNetwork()}
 	for _, kind := range o.Kinds {
 		c.Members = append(c.Members, c.NewMember(t, kind))
@@ -107,7 +112,7 @@ func (c *Cluster) NewMember(t testing.TB, kind harness.Kind) *Member {
 	t.Helper()
 	c.created++
 	s, err := harness.NewServer(harness.Options{
-		Kind: kind, Env: c.options.Env, Dir: t.TempDir() + "/data", CA: c.options.CA,
+		Kind: kind, Env: c.options.Env, Dir: t.TempDir() + "/data", CA: c.options.CA, SlowDisk: c.options.SlowDisks,
 	})
 	if err != nil {
 		t.Fatalf("prepare %s: %v", kind, err)

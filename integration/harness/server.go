@@ -50,6 +50,8 @@ type Options struct {
 	SmallPipe bool
 	// CA turns on mutual TLS on the client and peer ports, with certificates that it issues.
 	CA *testpki.CA
+	// SlowDisk makes SetSyncDelay work. A test calls RequireSlowDisk first.
+	SlowDisk bool
 }
 
 // Server is one server process on ports of its own. It may be stopped and started again on the same directory and the
@@ -73,6 +75,7 @@ type Server struct {
 	log     *Log
 	exited  chan struct{}
 	exitErr error
+	disk    slowDisk
 }
 
 // Start starts a server, waits until it serves, and ends it with the test.
@@ -255,13 +258,17 @@ func (s *Server) Launch() error {
 		shrinkPipe(writer)
 	}
 	cmd.Stdout, cmd.Stderr = writer, writer
-	if err := cmd.Start(); err != nil {
+	exited, start := make(chan struct{}), cmd.Start
+	if s.options.SlowDisk {
+		start = func() error { return s.disk.start(cmd, exited) }
+	}
+	if err := start(); err != nil {
 		reader.Close()
 		writer.Close()
 		return err
 	}
 	writer.Close()
-	s.cmd, s.log, s.exited = cmd, newLog(), make(chan struct{})
+	s.cmd, s.log, s.exited = cmd, newLog(), exited
 	var file *os.File
 	if dir := os.Getenv("TROUPE_TEST_LOGS"); dir != "" {
 		name := fmt.Sprintf("%s-%d-%d.log", s.Kind, os.Getpid(), logCount.Add(1))

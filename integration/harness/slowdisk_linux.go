@@ -1,0 +1,106 @@
+package harness
+
+import (
+	"fmt"
+	"os/exec"
+	"runtime"
+	"sync"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// A slow disk is a seccomp filter that makes the kernel ask this process before each sync of the server. That works for
+// any program, needs no privileges, and leaves all other system calls at full speed. It needs Linux 5.19.
+
+// notification and verdict are the kernel's seccomp_notif and seccomp_notif_resp.
+type (
+	notification struct {
+		id uint64
+		_  [72]byte
+	}
+	verdict struct {
+		id    uint64
+		_     [12]byte
+		flags uint32
+	}
+)
+
+// listenPollMillis is how soon the listener notices that the server has exited.
+const listenPollMillis = 100
+
+// start starts the command with its syncs under d's control until exited is closed.
+func (d *slowDisk) start(cmd *exec.Cmd, exited <-chan struct{}) error {
+	started := make(chan error)
+	go func() {
+		// The child inherits the filter from this thread, and is killed when the thread ends. Without an unlock the
+		// thread ends with the goroutine, so that nothing else runs under the filter.
+		runtime.LockOSThread()
+		listener, err := filterSyncs()
+		if err != nil {
+			started <- fmt.Errorf("%w: %w", ErrNoSlowDisk, err)
+			return
+		}
+		defer func() { _ = unix.Close(listener) }()
+		err = cmd.Start()
+		if started <- err; err == nil {
+			d.listen(listener, exited)
+		}
+	}()
+	return <-started
+}
+
+// filterSyncs installs the filter on the calling thread, and returns the descriptor that reports its syncs.
+func filterSyncs() (listener int, err error) {
+	program := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FSYNC, Jt: 2},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FDATASYNC, Jt: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_USER_NOTIF},
+	}
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return 0, err
+	}
+	// As on a real disk, only a fatal signal interrupts a sync.
+	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags,
+		uintptr(unsafe.Pointer(&unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})))
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(fd), nil
+}
+
+// listen lets each sync go on after its delay. Both ioctls fail only if the sync was interrupted meanwhile.
+func (d *slowDisk) listen(listener int, exited <-chan struct{}) {
+	var held sync.WaitGroup
+	defer held.Wait()
+	for {
+		select {
+		case <-exited:
+			return
+		default:
+		}
+		if n, _ := unix.Poll([]unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}, listenPollMillis); n <= 0 {
+			continue
+		}
+		var n notification
+		if ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != 0 {
+			continue
+		}
+		held.Go(func() {
+			d.hold(exited)
+			v := verdict{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
+			_ = ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&v))
+		})
+	}
+}
+
+func ioctl(fd int, request uintptr, argument unsafe.Pointer) unix.Errno {
+	for {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, uintptr(argument)); errno != unix.EINTR {
+			return errno
+		}
+	}
+}
