@@ -116,8 +116,8 @@ func diskThatNeverAnswers(t *testing.T) {
 	if _, err := n.client.Propose(testContext(t), putRequest("b")); !errors.Is(err, ErrTimeout) {
 		t.Fatalf("got %v", err)
 	}
-	// By now the append is older than an election timeout: refused at once. A member that is alone still reads, because
-	// nobody else can have been elected.
+	// By now the disk has been silent for the request timeout: refused at once. A member that is alone still reads,
+	// because nobody else can have been elected.
 	if _, err := n.client.Propose(testContext(t), putRequest("c")); !errors.Is(err, ErrDiskStalled) {
 		t.Fatalf("got %v", err)
 	}
