@@ -39,7 +39,7 @@ type Options struct {
 	Delay time.Duration
 	// CA turns on mutual TLS for clients and peers. It cannot be combined with Partitions.
 	CA *testpki.CA
-	// SlowDisks makes each member's SetSyncDelay work. The test is skipped where the system does not allow that.
+	// SlowDisks makes each member's SetSyncDelay and SetDiskFull work, or skips the test where they cannot.
 	SlowDisks bool
 }
 

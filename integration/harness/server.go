@@ -50,7 +50,7 @@ type Options struct {
 	SmallPipe bool
 	// CA turns on mutual TLS on the client and peer ports, with certificates that it issues.
 	CA *testpki.CA
-	// SlowDisk makes SetSyncDelay work. A test calls RequireSlowDisk first.
+	// SlowDisk makes SetSyncDelay and SetDiskFull work. A test calls RequireSlowDisk first.
 	SlowDisk bool
 }
 

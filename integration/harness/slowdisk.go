@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -30,6 +31,7 @@ type slowDisk struct {
 	mu      sync.Mutex
 	delay   time.Duration
 	changed chan struct{}
+	full    atomic.Bool
 }
 
 // SetSyncDelay makes every fsync and fdatasync of the server take that much longer, also those that are waiting, and
@@ -45,6 +47,15 @@ func (s *Server) SetSyncDelay(delay time.Duration) {
 		close(s.disk.changed)
 		s.disk.changed = nil
 	}
+}
+
+// SetDiskFull makes the server's fallocate fail with ENOSPC, so that its WAL gets no further segment. The server needs
+// Options.SlowDisk. It is safe for concurrent use.
+func (s *Server) SetDiskFull(full bool) {
+	if !s.options.SlowDisk {
+		panic("harness: SetDiskFull needs Options.SlowDisk")
+	}
+	s.disk.full.Store(full)
 }
 
 // hold returns when a sync that begins now may go on, or when its process has exited.

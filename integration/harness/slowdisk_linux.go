@@ -10,18 +10,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A slow disk is a seccomp filter that makes the kernel ask this process before each sync of the server. That works for
-// any program, needs no privileges, and leaves all other system calls at full speed. It needs Linux 5.19.
+// A slow disk is a seccomp filter that makes the kernel ask this process before each sync and fallocate of the server.
+// That works for any program, needs no privileges, and leaves all other system calls at full speed.
 
 // notification and verdict are the kernel's seccomp_notif and seccomp_notif_resp.
 type (
 	notification struct {
-		id uint64
-		_  [72]byte
+		id   uint64
+		_    [8]byte
+		call int32
+		_    [60]byte
 	}
 	verdict struct {
 		id    uint64
-		_     [12]byte
+		_     [8]byte
+		errno int32 // negative
 		flags uint32
 	}
 )
@@ -54,6 +57,7 @@ func (d *slowDisk) start(cmd *exec.Cmd, exited <-chan struct{}) error {
 func filterSyncs() (listener int, err error) {
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FALLOCATE, Jt: 3},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FSYNC, Jt: 2},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FDATASYNC, Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
@@ -90,8 +94,12 @@ func (d *slowDisk) listen(listener int, exited <-chan struct{}) {
 			continue
 		}
 		held.Go(func() {
-			d.hold(exited)
 			v := verdict{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
+			if n.call != unix.SYS_FALLOCATE {
+				d.hold(exited)
+			} else if d.full.Load() {
+				v = verdict{id: n.id, errno: -int32(unix.ENOSPC)}
+			}
 			_ = ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&v))
 		})
 	}

@@ -41,7 +41,7 @@ func TestChaos(t *testing.T) {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Options{
-				Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true,
+				Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true, SlowDisks: true,
 			})
 			r := &run{Cluster: c, t: t, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, uint64(size)))}
 			end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
@@ -51,6 +51,11 @@ func TestChaos(t *testing.T) {
 				r.round()
 			}
 			r.load.Check(t)
+			if size == 3 {
+				r.restoreInto(5)
+			} else {
+				r.restoreInto(3)
+			}
 		})
 	}
 }
@@ -63,14 +68,23 @@ type run struct {
 	random *rand.Rand
 }
 
-// round injects every fault once. After each, all members must serve again and have the same hash.
+// round injects every fault once. A lease that nobody renews must expire meanwhile.
 func (r *run) round() {
+	abandoned := r.grant(time.Second)
 	for _, i := range r.random.Perm(len(faults)) {
-		r.t.Logf("%s seed %d, leader %s: %s", time.Now().Format("15:04:05.000"), *seed, r.Leader(r.t).Name, faults[i].name)
-		faults[i].inject(r)
-		r.load.Progress(r.t, 3)
-		r.Converge(r.t)
+		r.inject(faults[i].name, faults[i].inject)
 	}
+	r.awaitExpiry(abandoned)
+}
+
+// inject runs one fault. After it, all members must serve again and have the same hash, and a renewed lease must live.
+func (r *run) inject(name string, fault func(*run)) {
+	r.t.Logf("%s seed %d, leader %s: %s", time.Now().Format("15:04:05.000"), *seed, r.Leader(r.t).Name, name)
+	checkLease := r.keepLease()
+	fault(r)
+	r.load.Progress(r.t, 3)
+	checkLease()
+	r.Converge(r.t)
 }
 
 // followers returns the largest minority that excludes the leader.

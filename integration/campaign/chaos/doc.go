@@ -1,10 +1,13 @@
 // Package chaos injects faults into clusters of three and five troupe processes under load: SIGKILL, SIGSTOP,
-// partitions, full restarts and member replacement, mixed with snapshots, compaction and defragmentation. Package
-// clustertest checks the resulting history.
+// partitions, full restarts, member replacement, and slow, hung and full disks, some of them two at once, mixed with
+// snapshots, compaction and defragmentation. At the end a backup is restored into a cluster of another size.
+//
+// Package clustertest checks the resulting history. This package checks progress: a renewed lease outlives each fault,
+// and under a disk fault leadership settles and the members with working disks fail no request.
 //
 // By default every fault occurs once. The shortest run, and a long one:
 //
-//	go test -tags long ./integration/campaign/chaos -run TestChaos/3_members -chaos.election 500ms
+//	go test -tags long ./integration/campaign/chaos -chaos.members 3 -chaos.election 500ms
 //	go test -tags long ./integration/campaign/chaos -v -timeout 30m -chaos.minutes 20 -chaos.seed 7
 //
 // The seed fixes the order of the faults, their durations and the choice among followers. It cannot fix the timing of

@@ -41,6 +41,12 @@ var faults = []struct {
 	{"drop messages to followers", func(r *run) { r.cutOneWay(r.followers(), incoming) }},
 	{"replace a member", (*run).replace},
 	{"compact and defragment", (*run).maintain},
+	{"slow down all disks", (*run).slowAll},
+	{"slow down a follower's disk", (*run).slowFollower},
+	{"hang the leader's disk", (*run).hangLeader},
+	{"fill a disk", (*run).fillOne},
+	{"slow down all disks and kill the leader", (*run).slowAllAndKill},
+	{"fill a follower's disk and slow down the others", (*run).fillOneSlowOthers},
 }
 
 func (r *run) kill(group []*clustertest.Member) {
