@@ -67,7 +67,7 @@ func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
 
 // catchUp is authactor.Config.CatchUp. An index that does not exist costs one read round.
 func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
-	local := localMember{t, t.cfg.requestTimeout()}
+	local := localMember{t}
 	if index <= t.Raft.Status().Commit {
 		return local.waitApplied(ctx, index)
 	}

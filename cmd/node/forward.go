@@ -106,7 +106,7 @@ type leaderLeases struct {
 }
 
 func (t *Troupe) forwardingLeases() leaderLeases {
-	return leaderLeases{t.Leases, localMember{t, t.cfg.requestTimeout()}, t.Raft, t.peers, t.forwarder(leaseForwardsMax)}
+	return leaderLeases{t.Leases, localMember{t}, t.Raft, t.peers, t.forwarder(leaseForwardsMax)}
 }
 
 // Renew is part of gateway.Leases.

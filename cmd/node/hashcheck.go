@@ -51,7 +51,7 @@ func (t *Troupe) runHashChecks(ctx context.Context) {
 }
 
 func (t *Troupe) hashChecker() *hashcheck.Checker {
-	return &hashcheck.Checker{Self: t.Meta.Member, Cluster: hashedCluster{localMember{t, peerApplyWait}}, Log: t.log}
+	return &hashcheck.Checker{Self: t.Meta.Member, Cluster: hashedCluster{localMember{t}}, Log: t.log}
 }
 
 // hashedCluster implements hashcheck.Cluster.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -14,20 +13,13 @@ import (
 	"troupe/storeactor"
 )
 
-// peerApplyWait is how long a forwarded call waits for committed entries to be applied. It is etcd's value.
-const peerApplyWait = time.Second
-
 // peerHandler serves the paths of the peer port that are not raft's.
 func (t *Troupe) peerHandler() http.Handler {
-	return peerapi.NewHandler(t.Meta.Cluster, localMember{t, peerApplyWait})
+	return peerapi.NewHandler(t.Meta.Cluster, localMember{t})
 }
 
 // localMember implements peerapi.Member.
-type localMember struct {
-	t *Troupe
-	// applyWait bounds the wait for committed entries to be applied.
-	applyWait time.Duration
-}
+type localMember struct{ t *Troupe }
 
 func (m localMember) Membership() *proto.Membership { return m.t.Membership() }
 
@@ -89,8 +81,10 @@ func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool
 	return lease, err
 }
 
+// waitApplied waits as long as any request. With a shorter limit, a leader that lags by a slow sync would fail every
+// attempt, because each waits for a newer index.
 func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
-	ctx, cancel := context.WithTimeout(ctx, m.applyWait)
+	ctx, cancel := context.WithTimeout(ctx, m.t.cfg.requestTimeout())
 	defer cancel()
 	return m.t.Store.WaitApplied(ctx, index)
 }

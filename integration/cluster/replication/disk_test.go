@@ -161,7 +161,9 @@ func TestV13_AFollowerWithASlowDiskSlowsNobody(t *testing.T) {
 	if sent := leader.Metric(t, "etcd_network_peer_sent_bytes_total", fmt.Sprintf(`To="%x"`, slow.ID)); sent > 18<<20 {
 		t.Errorf("%.0f bytes are in flight to the slow follower", sent)
 	}
-	slow.wantStallShown(t)
+	if applied, commit := slow.Status(t).RaftAppliedIndex, leader.Status(t).RaftIndex; applied+96 > commit {
+		t.Errorf("the slow follower has applied %d of %d entries, so its disk was not held", applied, commit)
+	}
 	leader.stop()
 	split(t, []*diskMember{healthy}) // only a transfer can do this: the slow follower cannot vote
 	slow.disk.Set(false)
