@@ -133,11 +133,13 @@ func failLeaders(t *trial, kinds []harness.Kind, signal syscall.Signal, n int) (
 type failoverCluster struct {
 	members cluster
 	conns   []*grpc.ClientConn
+	// slowDisks starts members whose syncs can be delayed.
+	slowDisks bool
 }
 
 func (c *failoverCluster) start(ctx context.Context, kinds []harness.Kind, dirPrefix string) error {
 	for i, kind := range kinds {
-		s, err := harness.NewServer(harness.Options{Kind: kind, Dir: dirPrefix + memberName(i)})
+		s, err := harness.NewServer(harness.Options{Kind: kind, Dir: dirPrefix + memberName(i), SlowDisk: c.slowDisks})
 		if err != nil {
 			return err
 		}

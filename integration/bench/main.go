@@ -11,6 +11,7 @@
 //	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
 //	go run ./integration/bench -scenario auth                the cost of tokens, and puts during a flood of logins
 //	go run ./integration/bench -scenario failover            from the failure of a leader to the next write
+//	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
@@ -111,7 +112,7 @@ func (o options) validate() error {
 // place returns the section of the -out file that this run replaces.
 func (o options) place() place {
 	switch {
-	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName,
+	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName, o.scenario == slowDiskName,
 		o.scenario == workloadsName, o.scenario == scaleName, strings.HasPrefix(o.scenario, authName):
 		return namedPlace(o.scenario)
 	case o.scenario != "":
@@ -151,7 +152,8 @@ func run() error {
 		for _, r := range o.tableRows() {
 			fmt.Printf("%-16s %s\n", r.name, r.title)
 		}
-		named := append(authScenarios(), snapshotScenario(), idleTLSScenario(), failoverScenario(), scaleScenario())
+		named := append(authScenarios(), snapshotScenario(), idleTLSScenario(), failoverScenario(), scaleScenario(),
+			slowDiskScenario())
 		for _, s := range slices.Concat(allScenarios(), workloadScenarios(), named) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}

@@ -33,6 +33,8 @@ type scenario struct {
 	args func(dir string) ([]string, error)
 	// play runs the situation against the trial's server and reports each figure with trial.set.
 	play func(t *trial) error
+	// table, if set, renders the medians in a layout of its own, and the figures are not shown one by one.
+	table func(p plan, troupe, reference values) string
 }
 
 // figure is one value of a scenario: a line of the table.
@@ -97,6 +99,8 @@ func chooseScenarios(letters string) ([]scenario, error) {
 		return authScenarios(), nil
 	case failoverName:
 		return []scenario{failoverScenario()}, nil
+	case slowDiskName:
+		return []scenario{slowDiskScenario()}, nil
 	case idleTLSName:
 		return []scenario{idleTLSScenario()}, nil
 	case snapshotName:
@@ -180,6 +184,9 @@ func (p plan) play(ctx context.Context) (*played, error) {
 
 // line shows all figures of one trial.
 func (s scenario) line(v values) string {
+	if s.table != nil {
+		return "done"
+	}
 	var parts []string
 	for _, f := range s.figures {
 		parts = append(parts, fmt.Sprintf("%s %.*f", f.key, f.digits, v[f.key]))

@@ -11,6 +11,10 @@ import (
 // table renders the scenarios as markdown: one line for each figure, with the medians of the rounds, their ratio, and
 // whether troupe reaches the target.
 func (p plan) table(result *played) string {
+	if s := p.scenarios[0]; s.table != nil {
+		rounds := result.values[s.letter]
+		return s.table(p, medians(s, rounds[harness.Troupe]), medians(s, rounds[p.reference]))
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d CPUs, %s, %s/%s; scale %g, rounds: %d.\n\n",
 		runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH, p.scale, p.rounds)
