@@ -22,16 +22,13 @@ type Peers interface {
 }
 
 // raftPolicy has two lanes that are both taken whole: what has arrived makes one turn, control before normal.
-var raftPolicy = actors.Lanes(
-	actors.Batch[message](
-		actors.Bound{Messages: inboxControlMessagesMax, Bytes: inboxControlBytesMax},
-		actors.Bound{Messages: turnMessagesMax, Bytes: turnBytesMax},
-	),
-	actors.Batch[message](
-		actors.Bound{Messages: inboxMessagesMax, Bytes: inboxBytesMax},
-		actors.Bound{Messages: turnMessagesMax, Bytes: turnBytesMax},
-	),
-)
+func raftPolicy(bytes byteLimits) actors.Policy[message] {
+	turn := actors.Bound{Messages: turnMessagesMax, Bytes: turnBytesMax}
+	return actors.Lanes(
+		actors.Batch[message](actors.Bound{Messages: inboxControlMessagesMax, Bytes: inboxControlBytesMax}, turn),
+		actors.Batch[message](actors.Bound{Messages: inboxMessagesMax, Bytes: int64(bytes.pending())}, turn),
+	)
+}
 
 // raftActor is the shell of the raft actor: it hands messages to the core and executes the effects.
 type raftActor struct {

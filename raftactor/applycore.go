@@ -66,7 +66,7 @@ func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *propose) {
 		r, c.Answer = waiter.request, waiter.answer
 	} else {
 		r = &etcdserverpb.InternalRaftRequest{}
-		err := pb.Unmarshal(e.Data, r)
+		err := committedDecoder.Unmarshal(e.Data, r)
 		actors.Must(err == nil, "entry %d cannot be decoded: %v", e.GetIndex(), err)
 	}
 	if r.GetID() == 0 && r.GetHeader() == nil {

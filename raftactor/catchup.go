@@ -95,7 +95,7 @@ func (c *core) live(id proto.MemberID) bool {
 // trimLog drops the applied entries that nobody needs from memory.
 func (c *core) trimLog() {
 	upTo := c.applies.released
-	if floor := c.catchUp.floor; floor != 0 && floor+c.cfg.catchUpEntries < upTo {
+	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.catchUpEntries {
 		c.findFloor() // its follower may have caught up or disconnected since the last tick
 	}
 	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= logBytesBacklogMax {

@@ -99,6 +99,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		patient:         cfg.Patient,
 		logger:          raftLogger{cfg.Logger},
 		nextID:          c.ids.next,
+		bytes:           cfg.byteLimits(),
 	})
 	if err != nil {
 		return nil, err
@@ -161,7 +162,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[message]{
 		Name:     "raft",
-		Policy:   raftPolicy,
+		Policy:   raftPolicy(core.cfg.bytes),
 		Behavior: func() actors.Behavior[message] { return shell },
 		OnPanic:  actors.FailStop,
 		Pinned:   true,

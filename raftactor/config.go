@@ -51,7 +51,7 @@ type Config struct {
 	SegmentsKept, SnapFilesKept int
 	// RequestTimeout is when a proposal or a read without an answer is given up. Default: 5 s and two election timeouts.
 	RequestTimeout time.Duration
-	// MaxRequestBytes bounds an encoded request.
+	// MaxRequestBytes bounds an encoded request. More than EntryBytesMax counts as that.
 	MaxRequestBytes int
 	// MaxLearners is --max-learners, equal on all members; negative means none.
 	MaxLearners int
@@ -104,6 +104,7 @@ func (cfg *Config) complete() error {
 	setDefault(&cfg.SnapshotCount, snapshotCountDefault)
 	setDefault(&cfg.CatchUpEntries, catchUpEntriesDefault)
 	setDefault(&cfg.MaxRequestBytes, maxRequestBytesDefault)
+	cfg.MaxRequestBytes = min(cfg.MaxRequestBytes, EntryBytesMax)
 	setDefault(&cfg.MaxLearners, maxLearnersDefault)
 	setDefault(&cfg.Version, "3.7.3")
 	setDefault(&cfg.RequestTimeout, 5*time.Second+2*time.Duration(cfg.ElectionTicks)*cfg.TickInterval)

@@ -46,6 +46,7 @@ type coreConfig struct {
 	priority bool
 	logger   raft.Logger
 	nextID   func() uint64
+	bytes    byteLimits
 }
 
 // tally counts what happened in a turn, for the metrics.
@@ -86,6 +87,8 @@ type core struct {
 	undelivered []*propose
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
 	steppedBytes int64
+	// oversizedBytes is the size of the append under way for which the WAL's segment may have to grow, or 0.
+	oversizedBytes int64
 
 	// restored is the index of the last snapshot accepted from a leader; installing is set until the store has it.
 	restored   proto.Index
@@ -142,7 +145,7 @@ func newCore(cfg coreConfig) (*core, error) {
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             messageBytesMax,
 		MaxCommittedSizePerReady:  committedBytesMax,
-		MaxUncommittedEntriesSize: uncommittedBytesMax,
+		MaxUncommittedEntriesSize: cfg.bytes.uncommitted(),
 		MaxInflightMsgs:           messagesInFlightMax,
 		MaxInflightBytes:          bytesInFlightMax,
 		StepDownOnRemoval:         true,

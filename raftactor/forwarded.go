@@ -52,12 +52,12 @@ func (c *core) onForwarded(entries []*raftpb.Entry) {
 // when the answer depends on it.
 func (c *core) hasRoomForForwarded(e *raftpb.Entry) bool {
 	bytes := int64(entryBytes(e))
-	if c.room.fits(c.underWay(), bytes, useClient) {
+	if c.claimRoom(bytes, useClient) {
 		return true
 	}
 	var r etcdserverpb.InternalRaftRequest
 	return !isConfChange(e) && pb.Unmarshal(e.GetData(), &r) == nil &&
-		c.room.fits(c.underWay(), bytes, useOf(&propose{request: &r}))
+		c.claimRoom(bytes, useOf(&propose{request: &r}))
 }
 
 // takeForwarded removes and returns the forwarded proposals that raft takes now.

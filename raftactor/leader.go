@@ -17,9 +17,11 @@ func (c *core) onPropose(m *propose) {
 	switch {
 	case c.stalled():
 		c.refuse(m, ErrDiskStalled)
+	case len(m.entry.GetData()) > EntryBytesMax: // a membership change; prepare has checked requests
+		c.refuse(m, ErrRequestTooLarge)
 	case m.change != nil:
 		c.onChangeMembers(m)
-	case c.proposals.full(m) || c.gap() > gapMax(m.request, c.cfg.priority) && m.term == 0:
+	case c.proposals.full(m, c.cfg.bytes.pending()) || c.gap() > gapMax(m.request, c.cfg.priority) && m.term == 0:
 		c.refuse(m, ErrTooManyRequests)
 	default:
 		if err := c.roomError(m); err != nil {

@@ -19,10 +19,6 @@ const (
 	// committedBytesMax is raft's MaxCommittedSizePerReady: the entries handed to apply and not yet published. It
 	// bounds what apply and the store's mailbox can hold. Four append messages keep the store busy while one is filled.
 	committedBytesMax = 4 << 20
-	// uncommittedBytesMax is raft's MaxUncommittedEntriesSize: the data of a leader's entries that are not applied.
-	// Beyond it raft refuses whatever comes, so it is above all that a member takes itself: what clients may have
-	// pending, what is committed and not applied, what the member proposes of its own accord, and something to spare.
-	uncommittedBytesMax = proposalsPendingBytesMax + proposalsOwnBytesMax + 2*committedBytesMax
 	// applyGapMax is the number of committed entries that may wait for apply before proposals are refused. etcd's
 	// number.
 	applyGapMax = 5000
@@ -66,8 +62,6 @@ const (
 	inboxControlBytesMax = 64<<20 + inboxPeerBytesMax + wal.RecordBytesMax
 	// inboxMessagesMax bounds the normal lane: reads and proposals, forwarded ones too.
 	inboxMessagesMax = 16_384
-	// inboxBytesMax bounds the normal lane in bytes.
-	inboxBytesMax = 64 << 20
 	// turnMessagesMax bounds a turn, so that ticks and completions are not kept waiting by a flood.
 	turnMessagesMax = 2048
 	// turnBytesMax bounds a turn in bytes, and so one proposal to raft and one append to the log.

@@ -202,7 +202,8 @@ func TestClient_OwnProposalsHaveABound(t *testing.T) {
 
 // What clients may have pending, and what the member proposes itself, never makes raft refuse: it would refuse both.
 func TestLimits_RaftTakesWhatIsAdmitted(t *testing.T) {
-	if uncommittedBytesMax < proposalsPendingBytesMax+proposalsOwnBytesMax+committedBytesMax+maxRequestBytesDefault {
+	if (byteLimits{}).uncommitted() <
+		proposalsPendingBytesMax+proposalsOwnBytesMax+committedBytesMax+maxRequestBytesDefault {
 		t.Error("clients can fill raft's own bound")
 	}
 	if inboxOwnControlMax+inboxPeerControlMax > inboxControlMessagesMax/2 {

@@ -35,12 +35,12 @@ type proposals struct {
 
 // full reports whether no further one may be taken. Those that are bound to a term are counted apart, so that clients
 // cannot take their place. A single one is taken whatever its size.
-func (p *proposals) full(m *propose) bool {
+func (p *proposals) full(m *propose, bytesMax int) bool {
 	if m.term != 0 {
-		return p.own >= proposalsOwnMax || p.bytes >= proposalsPendingBytesMax+proposalsOwnBytesMax
+		return p.own >= proposalsOwnMax || p.bytes >= bytesMax+proposalsOwnBytesMax
 	}
 	return len(p.pending)-p.own >= proposalsPendingMax ||
-		len(p.pending) > 0 && p.bytes+m.Size() > proposalsPendingBytesMax
+		len(p.pending) > 0 && p.bytes+m.Size() > bytesMax
 }
 
 // count is the number of the pending ones for the metrics.

@@ -55,7 +55,7 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 		return true
 	}
 	bytes := entryOverheadBytes + entriesBytes(entries)
-	if !c.room.fits(c.underWay(), bytes, useOwn) || c.log.bytes > logBytesBacklogMax && c.gap() > 0 {
+	if c.log.bytes > logBytesBacklogMax && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
 		return false
 	}
 	c.steppedBytes += bytes

@@ -47,10 +47,28 @@ func (r *logRoom) kept(use logUse) int64 { return r.reserve >> use }
 
 // fits reports whether the log takes that many bytes behind those that are under way.
 func (r *logRoom) fits(underWay, bytes int64, use logUse) bool {
-	if !r.limited || !r.full && underWay == 0 && bytes+r.reserve > r.segment {
-		return true // longer than a segment, and alone: the segment grows, as etcd's does
+	return !r.limited || underWay+bytes+r.kept(use) <= r.bytes
+}
+
+// oversized reports whether an append might wait for preallocated space for ever. The next segment is prepared only
+// when a quarter of the current one is used, so an idle WAL is sure to take no more than about three quarters.
+func (r *logRoom) oversized(bytes int64) bool { return bytes+r.reserve > r.segment/3*2 }
+
+// claimRoom reports whether the WAL takes so many more bytes. Unless the disk is full, one oversized append at a time
+// needs no preallocated space, and takes none from the others: the segment grows for it, as etcd's does.
+func (c *core) claimRoom(bytes int64, use logUse) bool {
+	underWay := c.underWay()
+	if c.room.full || underWay < c.oversizedBytes {
+		c.oversizedBytes = 0
 	}
-	return underWay+bytes+r.kept(use) <= r.bytes
+	if c.room.fits(underWay-c.oversizedBytes, bytes, use) {
+		return true
+	}
+	if c.room.full || c.oversizedBytes > 0 || !c.room.oversized(bytes) {
+		return false
+	}
+	c.oversizedBytes = bytes
+	return true
 }
 
 // logRoomOf returns the space left in the WAL. full means that the next segment could not be preallocated.
@@ -99,7 +117,7 @@ func (c *core) underWay() int64 {
 // roomError is why a proposal does not fit into the log, nil when it does. Without a full disk that is only overload:
 // more is under way than the log has reserved for.
 func (c *core) roomError(m *propose) error {
-	if c.room.fits(c.underWay(), int64(entryBytes(m.entry)), m.use) {
+	if c.claimRoom(int64(entryBytes(m.entry)), m.use) {
 		return nil
 	}
 	if !c.room.full {

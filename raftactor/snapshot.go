@@ -17,7 +17,7 @@ import (
 // state with that commit is durable too), then .snap, then the record, then the release. The last three are wal's.
 func (c *core) onCheckpointed(m *checkpointed) {
 	c.checkpoint = m
-	if m.index >= c.snapshotIndex+proto.Index(c.cfg.snapshotCount) {
+	if m.index >= c.snapshotIndex && uint64(m.index-c.snapshotIndex) >= c.cfg.snapshotCount {
 		c.takeSnapshot(m)
 	}
 	c.snapshotForPass()

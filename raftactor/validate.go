@@ -5,14 +5,25 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 )
 
+// txnLevelsMax is the deepest nesting of transactions that every member decodes. protobuf stops at 10,000 nested
+// messages: the entry takes one, each level two, and the innermost operation one.
+const txnLevelsMax = (protowire.DefaultRecursionLimit - 2) / 2
+
+// committedDecoder also reads the entries that a leader without that limit has let in. They are one message deeper
+// than the deepest request.
+var committedDecoder = pb.UnmarshalOptions{RecursionLimit: protowire.DefaultRecursionLimit + 1}
+
 // ValidateRequest refuses what must not enter the log: enum values that no version defines, and operations without
 // content. Such an entry is decoded by some readers and not by others (etcd's scan of its log for versions panics on an
 // unknown enum value), and it stops every member at every start. The official Unmarshal of the client's bytes, which
-// has happened before, has settled the rest (UTF-8, lengths, nesting).
+// has happened before, has settled the rest (UTF-8, lengths), except that an entry is nested more deeply than its
+// request.
 //
 // The request must have content; that it has exactly one is not checked, as apply takes the first in etcd's order.
 // The error wraps ErrInvalidRequest and names the field.
@@ -21,7 +32,7 @@ func ValidateRequest(r *etcdserverpb.InternalRaftRequest) error {
 	case r.GetRange() != nil:
 		return validateRange(r.GetRange())
 	case r.GetTxn() != nil:
-		return validateTxn(r.GetTxn())
+		return validateTxn(r.GetTxn(), 1)
 	case r.GetAlarm() != nil:
 		return validateAlarm(r.GetAlarm())
 	case r.GetAuthRoleGrantPermission() != nil:
@@ -60,9 +71,11 @@ func validateRange(r *etcdserverpb.RangeRequest) error {
 	return nil
 }
 
-// validateTxn goes through both branches and all nested transactions. Its depth is bounded: the wire decoder has
-// refused deeper nesting.
-func validateTxn(t *etcdserverpb.TxnRequest) error {
+// validateTxn goes through both branches and all nested transactions. The outermost one has level 1.
+func validateTxn(t *etcdserverpb.TxnRequest, level int) error {
+	if level > txnLevelsMax {
+		return fmt.Errorf("%w: transactions are nested more than %d deep", ErrInvalidRequest, txnLevelsMax)
+	}
 	for _, c := range t.Compare {
 		if err := validateCompare(c); err != nil {
 			return err
@@ -70,7 +83,7 @@ func validateTxn(t *etcdserverpb.TxnRequest) error {
 	}
 	for _, branch := range [2][]*etcdserverpb.RequestOp{t.Success, t.Failure} {
 		for _, op := range branch {
-			if err := validateOp(op); err != nil {
+			if err := validateOp(op, level); err != nil {
 				return err
 			}
 		}
@@ -92,14 +105,14 @@ func validateCompare(c *etcdserverpb.Compare) error {
 	return nil
 }
 
-func validateOp(op *etcdserverpb.RequestOp) error {
+func validateOp(op *etcdserverpb.RequestOp, level int) error {
 	switch {
 	case op.GetRequestRange() != nil:
 		return validateRange(op.GetRequestRange())
 	case op.GetRequestPut() != nil, op.GetRequestDeleteRange() != nil:
 		return nil
 	case op.GetRequestTxn() != nil:
-		return validateTxn(op.GetRequestTxn())
+		return validateTxn(op.GetRequestTxn(), level+1)
 	}
 	return fmt.Errorf("%w: an operation of the transaction is empty", ErrInvalidRequest)
 }

@@ -90,8 +90,8 @@ func validateAppend(m *raftpb.Message) error {
 	return nil
 }
 
-// validateProposals refuses forwarded entries that cannot be decoded: once committed, one would stop every member at
-// every start.
+// validateProposals refuses forwarded entries that cannot be decoded or stored: once in the log, one would stop every
+// member at every start.
 func validateProposals(entries []*raftpb.Entry) error {
 	if len(entries) == 0 {
 		return errors.New("it proposes nothing")
@@ -99,6 +99,8 @@ func validateProposals(entries []*raftpb.Entry) error {
 	var r etcdserverpb.InternalRaftRequest
 	for _, e := range entries {
 		switch {
+		case len(e.GetData()) > EntryBytesMax:
+			return fmt.Errorf("it proposes an entry of %d bytes", len(e.GetData()))
 		case isConfChange(e):
 			if err := validateProposedChange(e.GetData()); err != nil {
 				return err

@@ -7,6 +7,7 @@ func startWAL(sys *actors.System, cfg *Config, own walOwner, metrics *LogMetrics
 	if cfg.startWAL != nil {
 		return cfg.startWAL(own)
 	}
+	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().raisedBy))
 	return spawnWAL(sys, walConfig{
 		log:     cfg.Log,
 		disk:    cfg.Disk,

@@ -88,9 +88,10 @@ const (
 	viewAgeMax = 2 * time.Minute
 
 	// backendMessagesMax and backendBytesMax bound the Normal lane. They are above what the store's credit allows, so that
-	// reaching them is a broken invariant rather than load.
+	// reaching them is a broken invariant rather than load. The entry that exceeds the credit may be of any size: a
+	// deletion counts for all its keys.
 	backendMessagesMax = 1 << 20
-	backendBytesMax    = 4 * backendBytesOutstandingMax
+	backendBytesMax    = 1 << 40
 	// backendTurnMessagesMax and backendTurnBytesMax bound one turn, so that control messages are not kept waiting.
 	backendTurnMessagesMax = 4_096
 	backendTurnBytesMax    = 16 << 20

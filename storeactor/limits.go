@@ -16,9 +16,9 @@ const (
 	LeaseCost        = 64
 
 	// storeMessagesMax and storeBytesMax bound what apply may have handed over. Apply keeps its own, lower bounds, so
-	// that reaching these is a broken invariant rather than load.
+	// that reaching these is a broken invariant rather than load. One entry of up to 512 MiB may exceed apply's bound.
 	storeMessagesMax = 1 << 14
-	storeBytesMax    = 256 << 20
+	storeBytesMax    = 1 << 30
 	// applyCommandBytes is what a command counts for beyond the bytes of its entry.
 	applyCommandBytes = 128
 	// storeTurnMessages and storeTurnBytes bound one turn, so that one publish does not wait for a long queue.

@@ -92,7 +92,7 @@ func (t *Troupe) spawnCaretaker() error {
 // defragmentAtStart makes the file smaller before clients are served, if that gives back at least what
 // --bootstrap-defrag-threshold-megabytes says. A failure is no reason not to serve.
 func (t *Troupe) defragmentAtStart(ctx context.Context) {
-	threshold := int64(t.cfg.BootstrapDefragMegabytes) << 20
+	threshold := int64(min(uint64(t.cfg.BootstrapDefragMegabytes), 1<<40)) << 20
 	if threshold == 0 {
 		return
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"troupe/raftactor"
 )
 
 // Config is everything a member is started with. The zero value is not usable: begin with Default. Field names follow
@@ -265,6 +267,9 @@ func (c *Config) quota() int64 {
 	}
 	return c.QuotaBytes
 }
+
+// requestBytes is the effective --max-request-bytes.
+func (c *Config) requestBytes() int { return min(c.MaxRequestBytes, raftactor.EntryBytesMax) }
 
 // requestTimeout is how long a proposal or a linearizable read may take: five seconds and two election timeouts.
 func (c *Config) requestTimeout() time.Duration { return 5*time.Second + 2*c.Election }

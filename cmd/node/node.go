@@ -131,7 +131,7 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
 		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
-		RequestBytesMax: c.MaxRequestBytes, TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
+		RequestBytesMax: c.requestBytes(), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
 		ConcurrentStreamsMax: c.MaxConcurrentStreams,
 		KeepaliveMinTime:     c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,

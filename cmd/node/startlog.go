@@ -57,7 +57,9 @@ func (c *Config) dangers() []string {
 	when(c.ForceNewCluster, "--force-new-cluster: other members of this cluster are removed without their consent, and "+
 		"what they alone have is lost; leave it out once the member has started")
 	when(c.MaxRequestBytes > requestBytesRecommended, "--max-request-bytes is above what is recommended, 10 MiB: each "+
-		"request is held in memory several times, and one that exceeds the bounds of the mailboxes is refused all the same")
+		"request is held in memory several times, and delays heartbeats while it is sent")
+	when(c.MaxRequestBytes > c.requestBytes(), "--max-request-bytes is above 511 MiB: larger requests are refused all "+
+		"the same, because members could not send them to each other")
 	when(c.Waiting.BcryptCost != 0 && c.Waiting.BcryptCost != c.bcryptCost(),
 		"--bcrypt-cost is not between 4 and 31: passwords are hashed at cost 10")
 	when(c.QuotaBytes < 0, "--quota-backend-bytes is negative: nothing but the disk bounds the database")

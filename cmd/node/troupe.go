@@ -120,7 +120,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	}
 	f.restored.View = nil // the store's now
 	t.Watch, err = watchactor.Spawn(t.System, watchactor.Config{
-		History: history{t.Store}, MaxRequestBytes: cfg.MaxRequestBytes, ProgressInterval: cfg.WatchProgressInterval,
+		History: history{t.Store}, MaxRequestBytes: cfg.requestBytes(), ProgressInterval: cfg.WatchProgressInterval,
 		Random: seams.Random, Metrics: t.Registry, Log: t.log,
 	})
 	if err != nil {

@@ -58,8 +58,8 @@ type Handler struct {
 
 // New returns a Handler.
 func New(cfg Config) (*Handler, error) {
-	h := &Handler{Config: cfg, BodyTimeout: bodyTimeoutDefault, BodyBytesMax: bodyBytesDefault,
-		DiscardBytesMax: discardBytesDefault, routes: newRoutes(cfg.Methods)}
+	h := &Handler{Config: cfg, BodyTimeout: bodyTimeoutDefault, DiscardBytesMax: discardBytesDefault,
+		BodyBytesMax: max(bodyBytesDefault, BodyFactor*int64(cfg.MessageBytesMax)), routes: newRoutes(cfg.Methods)}
 	// Grpc-Metadata-* headers become metadata, as in etcd. That grants nothing: gRPC clients may send any metadata too.
 	h.mux = runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, format),
 		runtime.WithLegacyHeaderMatching())

@@ -15,7 +15,7 @@ const (
 	// bodyBytesFree is what a body may hold without a reservation, so that small requests pass when large ones have used
 	// up the budget. It is no more than the connection itself costs.
 	bodyBytesFree = 16 << 10
-	// bodyBytesDefault is the default of Handler.BodyBytesMax.
+	// bodyBytesDefault is the default of Handler.BodyBytesMax, unless the largest message needs more.
 	bodyBytesDefault = 128 << 20
 	// discardBytesDefault is the default of Handler.DiscardBytesMax.
 	discardBytesDefault = 64 << 20

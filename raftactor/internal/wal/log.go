@@ -49,6 +49,8 @@ type Log struct {
 	spare disk.File
 	// supplied is set by UseSpares.
 	supplied bool
+	// earlier is set by PrepareEarlier.
+	earlier int64
 
 	encoder recordEncoder
 	// offset is the write position in the last segment; reserved is its preallocated size.
@@ -222,9 +224,12 @@ func (l *Log) Flush() error {
 	if len(l.encoder.buf) == 0 {
 		return nil
 	}
-	// A record longer than a segment, or what raft itself must write to a full disk whose reserve is used up: the space
+	// A very large record, or what raft itself must write to a full disk whose reserve is used up: the space
 	// is taken first, so that a failure is not a torn record too.
 	if end := l.offset + int64(len(l.encoder.buf)); end > l.reserved {
+		if int64(len(l.encoder.buf)) > l.segmentBytes/2 {
+			end += l.segmentBytes / spareAtPart // for the records that follow before the next spare is ready
+		}
 		if err := l.tail().file.Preallocate(end); err != nil {
 			return l.fail(fmt.Errorf("the segment of the log is used up and cannot grow: %w", err))
 		}

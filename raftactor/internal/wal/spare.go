@@ -32,9 +32,12 @@ func (l *Log) UseSpares(on bool) { l.supplied = on }
 // SegmentBytes returns the size to preallocate for a spare.
 func (l *Log) SegmentBytes() int64 { return l.segmentBytes }
 
+// PrepareEarlier makes the log want its spare so many bytes sooner, for entries that are that much larger than usual.
+func (l *Log) PrepareEarlier(bytes int64) { l.earlier = bytes }
+
 // WantsSpare reports whether it is time to prepare the next segment.
 func (l *Log) WantsSpare() bool {
-	return l.spare == nil && l.failed == nil && l.offset*spareAtPart >= l.segmentBytes
+	return l.spare == nil && l.failed == nil && (l.offset+l.earlier)*spareAtPart >= l.segmentBytes
 }
 
 // SparePath is the name of the next segment's file until it is in use.

@@ -26,6 +26,8 @@ const (
 	addressMin = int64(10) << 30
 	// addressUnlimited is reserved when there is no quota.
 	addressUnlimited = int64(256) << 30
+	// addressQuotaMax is the largest quota that address space is reserved for. A process has 128 TiB or less.
+	addressQuotaMax = int64(4) << 40
 	// commitSlack covers the branch pages that a commit rewrites besides its data.
 	commitSlack = int64(16) << 20
 	// revisionFillPercent is how full a page of the key bucket gets before it is split.
@@ -186,8 +188,8 @@ func addressBytes(path string, options Options) int64 {
 	if options.QuotaBytes < 0 {
 		address = addressUnlimited
 	}
-	if quota := options.QuotaBytes + options.QuotaBytes/4; quota > address {
-		address = quota
+	if quota := min(options.QuotaBytes, addressQuotaMax); quota+quota/4 > address {
+		address = quota + quota/4
 	}
 	if info, err := os.Stat(path); err == nil && 2*info.Size() > address {
 		address = 2 * info.Size()
