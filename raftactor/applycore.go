@@ -20,6 +20,8 @@ type applyCore struct {
 	version string
 	// next is the index that must come next, 0 before the first entry.
 	next uint64
+	// installed is set from a leader's snapshot until the next batch, which replaces the conf state that came with it.
+	installed bool
 }
 
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
@@ -49,8 +51,8 @@ func (a *applyCore) apply(w *applyWork) (*proto.Batch, []*confChanged) {
 			actors.Must(false, "entry %d has type %v, which no member of etcd writes", e.GetIndex(), e.GetType())
 		}
 	}
-	if len(changes) > 0 {
-		batch.ConfState = encodeConfState(ConfStateOf(a.membership))
+	if len(changes) > 0 || a.installed {
+		batch.ConfState, a.installed = encodeConfState(ConfStateOf(a.membership)), false
 	}
 	batch.Membership = a.membership
 	return batch, changes

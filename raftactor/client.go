@@ -325,10 +325,10 @@ func (c *Client) appliedNow() proto.Index {
 	return max(proto.Index(c.applied.Load()), c.Status().Applied)
 }
 
-// Checkpointed says that the file durably holds everything through index. conf is the JSON of its conf state, empty
-// when it has none. For backend's turn; it never waits.
-func (c *Client) Checkpointed(index proto.Index, term proto.Term, conf []byte, m *proto.Membership) {
-	c.complete(&checkpointed{index: index, term: term, confState: conf, membership: m})
+// Checkpointed says that the file durably holds everything through index, with the membership m. The file's conf state
+// is ignored: after a restore it can be the old cluster's. For backend's turn; it never waits.
+func (c *Client) Checkpointed(index proto.Index, term proto.Term, _ []byte, m *proto.Membership) {
+	c.complete(&checkpointed{index: index, term: term, membership: m})
 }
 
 // complete tells raft something that must not be lost. A raft that has ended needs it no more.

@@ -74,7 +74,7 @@ func (a *applyActor) install(s *proto.Install) error {
 	a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(s.Index)).
 		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
 	a.sayVersions(a.core.membership, s.Membership)
-	a.core.membership, a.core.next = s.Membership, uint64(s.Index)+1
+	a.core.membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
 	a.tell(&membersChanged{s.Membership})
 	installer, ok := a.machine.(Installer)
 	actors.Must(ok, "a %T cannot install a snapshot", a.machine)

@@ -302,7 +302,8 @@ func TestMember_SnapshotMovesTheStart(t *testing.T) {
 	if err := await(t, confirmed); err != nil {
 		t.Fatal(err)
 	}
-	n.client.Checkpointed(last, 2, n.machine.conf, state)
+	// A restored database can still hold the old cluster's conf state.
+	n.client.Checkpointed(last, 2, []byte(`{"voters":[7,8,9]}`), state)
 	eventually(t, "a .snap file", func() bool {
 		found, _ := filepath.Glob(filepath.Join(dir, "snap", "*.snap"))
 		return len(found) == 1

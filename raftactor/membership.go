@@ -2,7 +2,6 @@ package raftactor
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,18 +78,6 @@ func encodeConfState(cs *raftpb.ConfState) []byte {
 	}{cs.Voters, cs.Learners, cs.VotersOutgoing, cs.LearnersNext, cs.GetAutoLeave()})
 	actors.Must(err == nil, "a conf state cannot be encoded: %v", err)
 	return data
-}
-
-// parseConfState reads what encodeConfState wrote.
-func parseConfState(data []byte) (*raftpb.ConfState, error) {
-	cs := &raftpb.ConfState{}
-	if err := json.Unmarshal(data, cs); err != nil {
-		return nil, fmt.Errorf("conf state: %w", err)
-	}
-	if cs.AutoLeave == nil {
-		cs.AutoLeave = new(false)
-	}
-	return cs, nil
 }
 
 // clone copies the membership, so that the copy's lists can be changed. Members share their URL lists, which nobody

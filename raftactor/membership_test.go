@@ -124,10 +124,6 @@ func TestConfStateJSON_IsEtcds(t *testing.T) {
 	if got := string(encodeConfState(ConfStateOf(three()))); got != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
-	cs, err := parseConfState([]byte(want))
-	if err != nil || len(cs.Voters) != 2 || len(cs.Learners) != 1 || cs.GetAutoLeave() {
-		t.Fatalf("read back as %v, %v", cs, err)
-	}
 }
 
 func TestApplyAttributes(t *testing.T) {

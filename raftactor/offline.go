@@ -10,7 +10,7 @@ import (
 
 // CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup: the bootstrap entries
 // of the new cluster, covered by a snapshot so that later members receive the database. It returns that snapshot and
-// the records that the database's members bucket must hold. members must not be empty.
+// the database's records of the new membership. members must not be empty.
 func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []proto.Member) (SnapshotRecord,
 	[]proto.BucketWrite, error) {
 	membership, index := &proto.Membership{Members: members}, uint64(len(members))
@@ -34,5 +34,5 @@ func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []p
 	for i := range members {
 		writes[i] = memberWrite(&members[i])
 	}
-	return start, writes, errors.Join(err, log.Close())
+	return start, append(writes, ConfStateRecord(membership)), errors.Join(err, log.Close())
 }

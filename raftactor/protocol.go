@@ -124,7 +124,6 @@ type membersChanged struct{ membership *proto.Membership }
 type checkpointed struct {
 	index      proto.Index
 	term       proto.Term
-	confState  []byte
 	membership *proto.Membership
 }
 

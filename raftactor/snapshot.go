@@ -3,8 +3,6 @@ package raftactor
 import (
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"troupe/actors"
 	"troupe/proto"
 )
@@ -89,7 +87,7 @@ func (c *core) takeSnapshot(m *checkpointed) {
 	actors.Must(uint64(m.index) <= c.hard.GetCommit(), "the file holds index %d, but only %d is committed",
 		m.index, c.hard.GetCommit())
 	actors.Must(m.membership != nil, "a checkpoint at %d without a membership", m.index)
-	conf := checkpointConf(m)
+	conf := ConfStateOf(m.membership)
 	if len(conf.GetVoters()) == 0 {
 		return // a record without voters would not be a place to start from
 	}
@@ -99,14 +97,4 @@ func (c *core) takeSnapshot(m *checkpointed) {
 		record: SnapshotRecord{Index: m.index, Term: m.term, ConfState: conf},
 		data:   encodeV2Members(m.membership, uint64(m.index)),
 	}})
-}
-
-// checkpointConf is the conf state at the checkpoint: the file's, or that of its members.
-func checkpointConf(m *checkpointed) *raftpb.ConfState {
-	if len(m.confState) > 0 {
-		conf, err := parseConfState(m.confState)
-		actors.Must(err == nil, "the conf state of the checkpoint at %d: %v", m.index, err)
-		return conf
-	}
-	return ConfStateOf(m.membership)
 }

@@ -105,3 +105,30 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 	}
 	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
 }
+
+// Put commits one record to the file that r was read from, before Spawn, and renews r's read handle. It is for records
+// that the store keeps no state of. After ErrDiskFull nothing has changed.
+func (r *Restored) Put(file File, record proto.BucketWrite) error {
+	r.View.Release() // a commit that maps the file again waits for all handles
+	r.View = nil
+	err := commitRecord(file, record)
+	view, viewErr := file.View()
+	if viewErr != nil {
+		return viewErr
+	}
+	r.View, r.Sizes = view, file.Sizes()
+	return err
+}
+
+func commitRecord(file File, record proto.BucketWrite) error {
+	w, err := file.Begin()
+	if err != nil {
+		return err
+	}
+	if err := w.Put(record.Bucket, record.Key, record.Value); err != nil {
+		w.Rollback()
+		return err
+	}
+	_, err = w.Commit()
+	return err
+}

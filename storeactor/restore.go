@@ -54,16 +54,8 @@ func writeAuthRevision(file File) error {
 	if err != nil || found {
 		return err
 	}
-	w, err := file.Begin()
-	if err != nil {
-		return err
-	}
-	if err := w.Put(proto.BucketAuth, authRevisionKey, binary.BigEndian.AppendUint64(nil, 1)); err != nil {
-		w.Rollback()
-		return err
-	}
-	_, err = w.Commit()
-	return err
+	first := binary.BigEndian.AppendUint64(nil, 1)
+	return commitRecord(file, proto.BucketWrite{Bucket: proto.BucketAuth, Key: authRevisionKey, Value: first})
 }
 
 // read fills everything in. Leases come before keys, because a key's lease is attached while the index is finished.

@@ -103,6 +103,9 @@ func (f *files) openBoth(cfg *Config, seams Seams, plan planner) error {
 	}
 	f.logOpened(cfg, seams.Log)
 	f.restored.Membership.ClusterID = f.meta.Cluster
+	if err := f.correctConfStates(seams); err != nil {
+		return err
+	}
 	if cfg.ForceNewCluster && f.begun() {
 		return f.forceAlone(seams.Log)
 	}

@@ -27,6 +27,8 @@ type Recovered struct {
 	// After and AfterTerm identify the entry before Entries. That is Start, unless applied entries were omitted.
 	After     proto.Index
 	AfterTerm proto.Term
+	// OmittedChanges are the conf changes among the omitted entries. Some may be older than Start.
+	OmittedChanges []*raftpb.Entry
 	// Repaired means that a torn tail, or the record of an incompletely installed snapshot, was truncated.
 	Repaired bool
 	// Uncopied means that the disk was too full for the .broken copy.
@@ -35,6 +37,17 @@ type Recovered struct {
 
 // Last returns the index of the last entry, or After if there is none.
 func (r *Recovered) Last() proto.Index { return r.After + proto.Index(len(r.Entries)) }
+
+// TermAt returns the term of the entry at index, or 0 if that is before After or beyond Last.
+func (r *Recovered) TermAt(index proto.Index) proto.Term {
+	switch {
+	case index == r.After:
+		return r.AfterTerm
+	case index < r.After || index > r.Last():
+		return 0
+	}
+	return proto.Term(r.Entries[index-r.After-1].GetTerm())
+}
 
 // AddedBy reports whether the log shows that its own member was in the cluster at index. It is false for a member that
 // joined later and is still replaying what happened before.

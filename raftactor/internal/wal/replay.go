@@ -61,6 +61,8 @@ type entryChain struct {
 	entries  []*raftpb.Entry
 	// bytes is the sum of EntryBytes.
 	bytes uint64
+	// omittedChanges are the conf changes that shed has dropped.
+	omittedChanges []*raftpb.Entry
 }
 
 // newLogCollector makes a collector for a log whose first segment was to begin with the entry at first.
@@ -112,6 +114,9 @@ func (c *entryChain) shed(upTo proto.Index, bytesMax uint64) {
 	for ; n < len(c.entries) && c.bytes > bytesMax/2 && c.base+proto.Index(n) < upTo; n++ {
 		c.bytes -= EntryBytes(c.entries[n])
 		c.baseTerm = c.entries[n].GetTerm()
+		if c.entries[n].GetType() == raftpb.EntryConfChange {
+			c.omittedChanges = append(c.omittedChanges, c.entries[n])
+		}
 	}
 	c.entries = slices.Clone(c.entries[n:])
 	c.base += proto.Index(n)
@@ -241,6 +246,6 @@ func (c *logCollector) finish() (*Recovered, error) {
 	}
 	return &Recovered{
 		Start: c.start, HardState: c.state, Entries: c.chain.entries,
-		After: c.chain.base, AfterTerm: proto.Term(c.chain.baseTerm),
+		After: c.chain.base, AfterTerm: proto.Term(c.chain.baseTerm), OmittedChanges: c.chain.omittedChanges,
 	}, nil
 }

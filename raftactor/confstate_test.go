@@ -1,0 +1,69 @@
+package raftactor
+
+import (
+	"errors"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+func TestSnapshotConfIsWrong(t *testing.T) {
+	// Entries 1 to 3 add the members 1 to 3.
+	entries := bootstrapEntries(testMembership(1, 2, 3).Members)
+	for name, c := range map[string]struct {
+		recorded *raftpb.ConfState
+		applied  proto.Index
+		members  *proto.Membership
+		wrong    bool
+	}{
+		"equal":              {&raftpb.ConfState{Voters: []uint64{1}}, 1, testMembership(1), false},
+		"added since":        {&raftpb.ConfState{Voters: []uint64{1}}, 3, testMembership(1, 2, 3), false},
+		"another cluster's":  {&raftpb.ConfState{Voters: []uint64{9}}, 1, testMembership(1), true},
+		"too few":            {&raftpb.ConfState{Voters: []uint64{1}}, 1, testMembership(1, 4), true},
+		"too few, one added": {&raftpb.ConfState{Voters: []uint64{1}}, 2, testMembership(1, 2, 4), true},
+		"promoted":           {&raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{4}}, 1, testMembership(1, 4), true},
+		"not applied yet":    {&raftpb.ConfState{Voters: []uint64{1}}, 1, testMembership(1, 2), true},
+	} {
+		start := SnapshotRecord{Index: 1, Term: 1, ConfState: c.recorded}
+		for _, r := range []*Recovered{
+			{Start: start, After: 1, Entries: entries[1:]},
+			{Start: start, After: 3, OmittedChanges: entries},
+		} {
+			if got := SnapshotConfIsWrong(r, DatabaseState{Index: c.applied, Membership: c.members}); got != c.wrong {
+				t.Errorf("%s, entries after %d: got %v", name, r.After, got)
+			}
+		}
+	}
+}
+
+// The database is at the old snapshot, at the commit index, or beyond it as etcd can leave it.
+func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
+	for applied := proto.Index(1); applied <= 3; applied++ {
+		d, dir := disk.OS(), t.TempDir()
+		log, err := CreateLog(d, dir+"/wal", LogMeta{Member: 1, Cluster: 2})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(log.Append(logState(1, 1, 2), bootstrapEntries(testMembership(1, 2, 3, 4).Members)),
+			log.AppendSnapshot(SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
+			log.Close())
+		log, r, openErr := OpenLog(d, dir+"/wal")
+		if err := errors.Join(err, openErr); err != nil {
+			t.Fatal(err)
+		}
+		db := DatabaseState{Index: applied, Membership: testMembership(1, 5)}
+		err = errors.Join(SnapshotAtStart(d, dir, log, r, db), log.Close())
+		r, openErr = InspectLog(d, dir+"/wal", 0)
+		file, fileErr := LoadSnapFile(d, dir)
+		if err := errors.Join(err, openErr, fileErr); err != nil {
+			t.Fatal(err)
+		}
+		if r.Start.Index != applied || r.Start.Term != 1 || r.Last() != 4 || SnapshotConfIsWrong(r, db) ||
+			!SameMembers(file.GetMetadata().GetConfState(), ConfStateOf(db.Membership)) {
+			t.Errorf("database at %d: start %+v, last index %d, file %v", applied, r.Start, r.Last(), file.GetMetadata())
+		}
+	}
+}
