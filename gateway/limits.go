@@ -44,4 +44,6 @@ const (
 	slowRequestDefault = 300 * time.Millisecond
 	// electionTimeoutDefault is etcd's.
 	electionTimeoutDefault = time.Second
+	// requestTimeoutBase and two election timeouts are etcd's request timeout.
+	requestTimeoutBase = 5 * time.Second
 )

@@ -97,6 +97,13 @@ type Config struct {
 	SlowRequest time.Duration
 	// ElectionTimeout paces the check for a quorum.
 	ElectionTimeout time.Duration
+	// RequestTimeout bounds the wait of a read for its index. A member that lags by that much sends its clients away.
+	RequestTimeout time.Duration
+	// SyncingVote reports whether an election waits for this member's disk. It must not wait, and may be nil.
+	SyncingVote func() bool
+	// LeaderHasSpace reports whether another member leads and its disk is not full. Writes that this member has no space
+	// for are then sent elsewhere. It may be nil.
+	LeaderHasSpace func() bool
 	// ProbeQuorum checks for a quorum with periodic read rounds. Without it, knowing a leader counts as having one.
 	ProbeQuorum bool
 	// HoldConnections keeps gRPC clients connecting while the member catches up at start, so that they use other members.
@@ -146,6 +153,7 @@ func (c *Config) fillDefaults() error {
 	setDefault(&c.KeepaliveTimeout, keepaliveTimeoutDefault)
 	setDefault(&c.SlowRequest, slowRequestDefault)
 	setDefault(&c.ElectionTimeout, electionTimeoutDefault)
+	setDefault(&c.RequestTimeout, requestTimeoutBase+2*c.ElectionTimeout)
 	return nil
 }
 
@@ -240,11 +248,12 @@ func (s *Server) setUpAPI() {
 	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
 		Extensive: cfg.ExtensiveMetrics})
 	s.state = serving.New(serving.Config{Raft: cfg.Raft, Store: cfg.Store, Log: cfg.Log,
-		ElectionTimeout: cfg.ElectionTimeout, ProbeQuorum: cfg.ProbeQuorum, HideLearner: cfg.HideLearner})
+		ElectionTimeout: cfg.ElectionTimeout, ProbeQuorum: cfg.ProbeQuorum, HideLearner: cfg.HideLearner,
+		RequestTimeout: cfg.RequestTimeout, SyncingVote: cfg.SyncingVote, DatabaseBlocked: s.databaseBlocked})
 	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Watch: cfg.Watch,
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
-		Linearize: s.state.Linearize, Renewing: noteLease,
+		Linearize: s.state.Linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
 		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
@@ -282,6 +291,17 @@ func (s *Server) options() []grpc.ServerOption {
 
 // SetReady lets client requests in. Until then only health and debug pages are answered; requests wait.
 func (s *Server) SetReady() { s.state.SetReady() }
+
+// LimitWait runs a wait for an index on behalf of a client's call, such as the check of a new token. It ends the wait
+// at the request timeout, or when this member cannot keep up, with an error that makes the client try another member.
+func (s *Server) LimitWait(ctx context.Context, wait func(context.Context) error) error {
+	return s.state.LimitWait(ctx, time.Now(), wait)
+}
+
+func (s *Server) databaseBlocked() bool {
+	h, ok := s.cfg.Store.(backend.Housekeeping)
+	return ok && h.FileStatus().Crowded()
+}
 
 // grpc-go logs to standard error on its own, for the whole process and mostly about single connections. The daemon's
 // log is JSON lines and nothing else, so that it is silenced here, before any server is made; what matters is counted.

@@ -44,8 +44,9 @@ type raftActor struct {
 	members *proto.Membership
 	// expelled is Config.Expelled.
 	expelled func(error)
-	// appendBytes is Client.appendBytes.
+	// appendBytes and syncingVote are the Client's.
 	appendBytes  *atomic.Int64
+	syncingVote  *atomic.Bool
 	tickInterval time.Duration
 	lastTick     time.Time
 	// deaf is what raft has told its mailbox about whispers, by lane.
@@ -92,6 +93,7 @@ func (a *raftActor) Handle(self actors.Self[message], batch []message) {
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
 	a.metrics.count(&a.core.tally, a.core.proposals.count())
 	a.metrics.installing.Store(a.core.installing != nil)
+	a.syncingVote.Store(a.core.syncingVote())
 	a.core.tally = tally{}
 	a.listen(self, actors.Control, a.core.awaitsPublished())
 	a.listen(self, actors.Normal, !a.core.awaitsLog())

@@ -35,6 +35,8 @@ type Client struct {
 	durableCommit atomic.Uint64
 	// appendBytes is the size of the leader's entries that wait in raft's mailbox.
 	appendBytes atomic.Int64
+	// syncingVote is what raft said last about its vote.
+	syncingVote atomic.Bool
 	snapshots   *Snapshots
 	// invalidLog takes at most one line a second about invalid messages.
 	invalidLog zerolog.Logger
@@ -150,6 +152,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		peers:        cfg.Peers,
 		expelled:     cfg.Expelled,
 		appendBytes:  &c.appendBytes,
+		syncingVote:  &c.syncingVote,
 		tickInterval: cfg.TickInterval,
 		metrics:      c.metrics,
 		log:          cfg.Logger,
@@ -311,6 +314,9 @@ func (c *Client) ReadIndexTo(answer actors.Reply[proto.Index]) error {
 
 // Status is what raft published last. It may be old by a turn; it never goes back.
 func (c *Client) Status() *proto.RaftStatus { return c.view.Load().status }
+
+// SyncingVote reports whether this member takes part in an election that waits for its disk.
+func (c *Client) SyncingVote() bool { return c.syncingVote.Load() }
 
 // Applied says that the store has published everything through index. For the store's turn; it never waits. Raft hears
 // of it in its next turn, and has one for it only when something depends on it.

@@ -131,7 +131,7 @@ func (c *core) roomError(m *propose) error {
 func (a *raftActor) noteSpace(e noteSpace) {
 	if e.refused {
 		a.log.Error().Int64("room-bytes", e.bytes).Msg("the disk of the log is full, writes are refused; " +
-			"reads, watches and leases go on; free space on it and writes go on by themselves")
+			"reads, watches and leases go on unless it falls behind; free space on it and writes go on by themselves")
 	} else {
 		a.log.Info().Msg("the log has room again, writes are taken")
 	}

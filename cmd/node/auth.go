@@ -68,10 +68,16 @@ func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
 // catchUp is authactor.Config.CatchUp. An index that does not exist costs one read round.
 func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
 	local := localMember{t}
-	if index <= t.Raft.Status().Commit {
-		return local.waitApplied(ctx, index)
+	wait := func(ctx context.Context) error {
+		if index <= t.Raft.Status().Commit {
+			return local.waitApplied(ctx, index)
+		}
+		return local.Linearize(ctx)
 	}
-	return local.Linearize(ctx)
+	if edge := t.edge.Load(); edge != nil {
+		return edge.LimitWait(ctx, wait)
+	}
+	return wait(ctx)
 }
 
 // requireRoot checks the token of a call that another member has forwarded.

@@ -79,5 +79,5 @@ func (s backupSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
 }
 
 func (s backupSource) DiskFull() bool {
-	return s.t.Raft.Status().LogFull || s.t.Store.FileStatus().Full()
+	return s.t.diskFull()
 }

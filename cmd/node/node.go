@@ -45,6 +45,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	if err != nil {
 		return errors.Join(err, t.Stop(context.Background()), sockets.close())
 	}
+	t.edge.Store(edge)
 	t.serveAll(edge, sockets)
 	err = t.run(ctx, func() {
 		edge.SetReady()
@@ -141,6 +142,7 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		StopServingOnDefragment: c.StopServingOnDefragment,
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
 		Peers: t.peers, Reporter: localMember{t},
+		RequestTimeout: c.requestTimeout(), SyncingVote: t.Raft.SyncingVote, LeaderHasSpace: (&leaderSpace{t: t}).available,
 		ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",

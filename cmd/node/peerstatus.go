@@ -13,7 +13,7 @@ func (m localMember) Status() peerapi.Status {
 		Leads: raft.Leader == raft.Member, Follows: raft.Leader != 0 && raft.Leader != raft.Member,
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: m.t.cfg.quota(),
-		Links: map[proto.MemberID]bool{},
+		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(),
 	}
 	if members := m.Membership(); members != nil && m.t.transport != nil {
 		for _, peer := range members.Members {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -45,6 +46,8 @@ type Troupe struct {
 	peerVersions peerVersions
 	// restarted says that the member has run on this data directory before.
 	restarted bool
+	// edge is nil until Run has made the gateway.
+	edge atomic.Pointer[gateway.Server]
 	// failed holds the first reason why the member cannot go on.
 	failed chan error
 

@@ -94,6 +94,9 @@ func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if s.cfg.Guard.DiskFull() {
 		out.Errors = append(out.Errors, storeactor.ErrDiskFull.Error())
 	}
+	if s.cfg.State.Behind() {
+		out.Errors = append(out.Errors, "etcdserver: this member cannot keep up with the cluster")
+	}
 	for _, a := range state.Alarms {
 		out.Errors = append(out.Errors, alarmText(a))
 	}

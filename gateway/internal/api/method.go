@@ -90,6 +90,9 @@ func (s *Server) runUnary(m *method, c *telemetry.Call, in protobuf.Message, han
 	if err := s.admit(c, "unary", func() bool { return s.learnerServes(in) }); err != nil {
 		return nil, err
 	}
+	if s.cfg.State.Behind() && (!isLocal(in) || wantsLeader(c)) {
+		return nil, rpcerr.ErrTryElsewhere
+	}
 	return handle()
 }
 

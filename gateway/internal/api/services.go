@@ -130,7 +130,8 @@ func (s *Server) addServices(limits *admission.Limits) {
 	unary(maintenance, "Downgrade", s.downgrade)
 	serverStream(maintenance.under(&limits.Streams), "Snapshot", apiSnapshot, s.snapshot)
 
-	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log}
+	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log,
+		KeepingUp: s.cfg.State.KeepingUp}
 	lock := service{s, "v3lockpb.Lock", &limits.Requests}
 	unary(lock.under(&limits.Turns), "Lock", c.Lock)
 	unary(lock, "Unlock", c.Unlock)

@@ -78,6 +78,15 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 	}
 	ctx, end := context.WithCancelCause(raw.Context())
 	defer end(nil)
+	switch {
+	case api == apiKeepAlive:
+		defer s.cfg.State.EndRenewalsWhenBehind(end)()
+	case isLocalStream(api):
+	case s.cfg.State.Behind():
+		return rpcerr.ErrTryElsewhere
+	default:
+		defer s.cfg.State.EndWhenBehind(end)()
+	}
 	if api == apiKeepAlive {
 		defer s.cfg.State.EndWithoutQuorum(end)()
 	} else if wantsLeader(ctx) {

@@ -36,7 +36,9 @@ type Service struct {
 	Guard    *guard.Guard
 	// Lifetime ends all waits.
 	Lifetime context.Context
-	Log      zerolog.Logger
+	// KeepingUp returns a context that ends when this member would no longer see a waiter's turn come.
+	KeepingUp func() context.Context
+	Log       zerolog.Logger
 }
 
 // decoded returns a function that decodes a handler's result.

@@ -2,10 +2,12 @@ package guard
 
 import (
 	"context"
+	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -40,6 +42,15 @@ func (g guardedRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVer
 		return nil, storeactor.ErrDiskFull
 	}
 	return g.Raft.ChangeMembers(ctx, verb, m)
+}
+
+// redirectIfFull sends a write that was refused for this member's disk to another member, if one would take it.
+func (g *Guard) redirectIfFull(err error) error {
+	full := errors.Is(err, storeactor.ErrDiskFull) || errors.Is(err, raftactor.ErrNoSpace)
+	if full && g.cfg.LeaderHasSpace != nil && g.cfg.LeaderHasSpace() {
+		return rpcerr.ErrTryElsewhere
+	}
+	return err
 }
 
 // DiskFull reports whether the disk of the database is full.

@@ -37,6 +37,8 @@ type Config struct {
 	QuotaBytes int64
 	// Linearize waits until the member has applied everything that was acknowledged before.
 	Linearize func(context.Context) error
+	// LeaderHasSpace may be nil.
+	LeaderHasSpace func() bool
 	// WatchOwner returns the owner of a caller's watch streams.
 	WatchOwner func(context.Context) *backend.WatchOwner
 	// Renewing is told of each permitted lease renewal.
@@ -189,7 +191,7 @@ func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.R
 	c.Lap(telemetry.PhaseQueue)
 	result, err := g.raft.Propose(ctx, r)
 	g.cfg.RequestTimes.Proposed(r, c.Lap(telemetry.PhaseApplyWait), err)
-	return result, err
+	return result, g.redirectIfFull(err)
 }
 
 // Withdraw deletes the key that a failed Lock or Campaign was permitted to write. If the caller's token or permission

@@ -33,6 +33,8 @@ var (
 	ErrTooManyCalls = admission.ErrTooManyCalls
 	// ErrNotReady refuses a request while too many wait for the member to become ready.
 	ErrNotReady = errors.New("gateway: member is not ready")
+	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
+	ErrTryElsewhere = errors.New("gateway: this member cannot serve the request; try another")
 	// ErrDraining ends requests and streams because the member stops.
 	ErrDraining = errors.New("gateway: server stopped")
 	// ErrWatchCanceled ends a watch stream that its client left.
@@ -113,6 +115,10 @@ var (
 	statusNotImplemented = status.Error(codes.Unimplemented, "etcdserver: not implemented by this version of troupe")
 )
 
+// statusTryElsewhere has the text of a gRPC client that found no server. That is the only error of a voter after which
+// clientv3 sends a write to its next endpoint, so it must be returned only if nothing was proposed.
+var statusTryElsewhere = status.Error(codes.Unavailable, "there is no connection available")
+
 // mapping is one line of the table of errors.
 type mapping struct {
 	// name is package.variable, compared with the sources by a test, so that no error is forgotten.
@@ -169,7 +175,7 @@ var statusSnapshotsOpen = status.Error(codes.ResourceExhausted,
 
 // IsRefusal reports whether an error from a step of Lock or Campaign tells a client that nothing was applied.
 func IsRefusal(err error) bool {
-	return slices.Contains([]error{statusTooManyRequests, statusDiskStalled, rpctypes.ErrGRPCNoSpace,
+	return slices.Contains([]error{statusTooManyRequests, statusDiskStalled, statusTryElsewhere, rpctypes.ErrGRPCNoSpace,
 		rpctypes.ErrGRPCCorrupt, rpctypes.ErrGRPCRequestTooLarge, rpctypes.ErrGRPCLeaseNotFound}, Status(err))
 }
 

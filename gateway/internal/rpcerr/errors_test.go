@@ -107,7 +107,7 @@ func TestErrors_WireCodesAndTexts(t *testing.T) {
 		text := status.Convert(m.wire).Message()
 		ours := m.wire == statusNotPrimary || m.wire == statusDeadline || status.Code(m.wire) == codes.Unimplemented ||
 			slices.Contains(concurrencyStatuses, m.wire) ||
-			slices.Contains([]error{statusNoPassword, statusVerifyOnly, statusPasswordTooLong}, m.wire)
+			slices.Contains([]error{statusNoPassword, statusVerifyOnly, statusPasswordTooLong, statusTryElsewhere}, m.wire)
 		if !ours && !strings.HasPrefix(text, "etcdserver: ") {
 			t.Errorf("%s: text %q", m.name, text)
 		}

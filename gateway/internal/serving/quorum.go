@@ -75,37 +75,83 @@ func (q *quorumMonitor) shed(unconfirmed int) {
 	}
 }
 
+// confirmation is the result of one read round.
+type confirmation struct {
+	ok bool
+	// index is what the member has to apply, 0 if that is not known.
+	index proto.Index
+	term  proto.Term
+}
+
+// contact is how long the quorum has been silent. It belongs to the monitor.
+type contact struct {
+	// term is that of the last confirmation.
+	term proto.Term
+	// unconfirmed counts the ticks since then, except those that were excused by an election.
+	unconfirmed, excused int
+}
+
 // MonitorQuorum runs until the server drains. It keeps at most one confirmation in flight.
 func (s *State) MonitorQuorum() {
-	ticker := time.NewTicker(max(s.cfg.ElectionTimeout/quorumTicksPerElection, time.Millisecond))
+	ticker := time.NewTicker(s.tick())
 	defer ticker.Stop()
 	s.awaitStart(ticker.C)
 	var probes sync.WaitGroup
 	defer probes.Wait()
-	result := make(chan bool, 1)
-	for unconfirmed, asking := 0, false; ; {
+	result := make(chan confirmation, 1)
+	quorum, lagging := contact{term: s.cfg.Raft.Status().Term}, lag{}
+	for asking := false; ; s.checkLag(&lagging) {
 		select {
 		case <-s.Lifetime.Done():
 			return
-		case confirmed := <-result:
-			if asking = false; confirmed {
-				unconfirmed = 0
-				s.setQuorumLost(false)
+		case c := <-result:
+			if asking = false; c.ok {
+				quorum = contact{term: c.term}
+				s.noteConfirmed(c.index, &lagging)
 			}
 		case <-ticker.C:
-			if unconfirmed >= quorumLostTicks {
-				s.setQuorumLost(true) // first, so that clients that check health reconnect elsewhere
-				s.quorum.shed(unconfirmed)
-			}
+			s.countSilence(&quorum)
+			lagging.ticks++
 			if s.cfg.HideLearner {
 				s.refreshHealth() // nothing announces a promotion
 			}
-			unconfirmed++
 			if !asking {
 				asking = true
 				probes.Go(func() { result <- s.confirmQuorum() })
 			}
 		}
+	}
+}
+
+func (s *State) tick() time.Duration {
+	return max(s.cfg.ElectionTimeout/quorumTicksPerElection, time.Millisecond)
+}
+
+func (s *State) requestTicks() int { return int(s.cfg.RequestTimeout / s.tick()) }
+
+// noteConfirmed takes a confirmed index. A member that was cut off reports SERVING only once it has applied that.
+func (s *State) noteConfirmed(index proto.Index, l *lag) {
+	if l.index == 0 {
+		*l = lag{index: index}
+	}
+	if s.quorum.lost.Load() {
+		s.catchingUp.Store(index != 0)
+		s.setQuorumLost(false)
+	}
+}
+
+// countSilence runs at each tick. On slow disks an election takes several syncs: the votes, and then the new leader's
+// first entry, before which it confirms nothing. That time does not count, up to the request timeout.
+func (s *State) countSilence(c *contact) {
+	if c.unconfirmed >= quorumLostTicks {
+		s.setQuorumLost(true) // first, so that clients that check health reconnect elsewhere
+		s.quorum.shed(c.unconfirmed)
+	}
+	raft := s.cfg.Raft.Status()
+	if (s.cfg.SyncingVote() || raft.Leader != 0 && raft.Term > c.term) && c.excused < s.requestTicks() {
+		c.excused++
+	} else {
+		c.unconfirmed++
 	}
 }
 
@@ -132,14 +178,17 @@ func (s *State) awaitStart(ticks <-chan time.Time) {
 
 // confirmQuorum makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does
 // a follower that hears it but cannot answer.
-func (s *State) confirmQuorum() bool {
-	if s.cfg.ProbeQuorum {
-		_, err := s.cfg.Raft.ReadIndex(s.Lifetime)
-		if !errors.Is(err, raftactor.ErrTooManyRequests) { // overload says nothing about the quorum
-			return err == nil
-		}
+func (s *State) confirmQuorum() confirmation {
+	if !s.cfg.ProbeQuorum {
+		raft := s.cfg.Raft.Status()
+		return confirmation{ok: raft.Leader != 0, term: raft.Term}
 	}
-	return s.cfg.Raft.Status().Leader != 0
+	index, err := s.cfg.Raft.ReadIndex(s.Lifetime)
+	raft := s.cfg.Raft.Status()
+	if errors.Is(err, raftactor.ErrTooManyRequests) { // overload says nothing about the quorum
+		return confirmation{ok: raft.Leader != 0, index: raft.Commit, term: raft.Term}
+	}
+	return confirmation{ok: err == nil, index: index, term: raft.Term}
 }
 
 func (s *State) setQuorumLost(lost bool) {
@@ -195,15 +244,23 @@ func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 	return index, err
 }
 
-// Linearize waits until the published state holds everything that was acknowledged before the call.
+// Linearize waits until the published state holds everything that was acknowledged before the call, for at most
+// the request timeout.
 func (s *State) Linearize(ctx context.Context) error {
-	c := telemetry.CallOf(ctx)
+	if s.Behind() {
+		return rpcerr.ErrTryElsewhere
+	}
+	c, began := telemetry.CallOf(ctx), time.Now()
 	index, err := s.readIndex(ctx)
 	c.Lap(telemetry.PhaseReadIndex)
 	if err != nil {
 		return err
 	}
-	err = s.cfg.Store.WaitApplied(ctx, index)
+	if s.cfg.Raft.Status().Applied >= index {
+		err = s.cfg.Store.WaitApplied(ctx, index) // returns at once, so it needs no timer
+	} else {
+		err = s.LimitWait(ctx, began, func(ctx context.Context) error { return s.cfg.Store.WaitApplied(ctx, index) })
+	}
 	c.Lap(telemetry.PhaseApplyWait)
 	return err
 }

@@ -29,7 +29,7 @@ func (r *probedRaft) ReadIndex(ctx context.Context) (proto.Index, error) {
 	for r.cutOff.Load() && ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
-	return 1, ctx.Err()
+	return 0, ctx.Err()
 }
 
 func TestQuorumMonitor_OutlastsElectionsButNotPartitions(t *testing.T) {

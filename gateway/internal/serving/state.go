@@ -18,15 +18,20 @@ const (
 	// readyWaitersMax bounds the requests that wait for the member to become ready; more are refused. etcd leaves them in
 	// the kernel's backlog, which is of this order.
 	readyWaitersMax = 4096
+	// livenessService is the name in the gRPC health service that is SERVING as long as the process answers.
+	livenessService = "liveness"
 )
 
 // Config configures a State. The settings are those of gateway.Config.
 type Config struct {
-	Raft                     backend.RaftInfo
-	Store                    backend.StoreInfo
-	Log                      zerolog.Logger
-	ElectionTimeout          time.Duration
-	ProbeQuorum, HideLearner bool
+	Raft                            backend.RaftInfo
+	Store                           backend.StoreInfo
+	Log                             zerolog.Logger
+	ElectionTimeout, RequestTimeout time.Duration
+	ProbeQuorum, HideLearner        bool
+	SyncingVote                     func() bool
+	// DatabaseBlocked reports whether so much waits for the database's full disk that apply may have stopped.
+	DatabaseBlocked func() bool
 }
 
 // State is safe for concurrent use. Its exported fields are read-only.
@@ -42,13 +47,15 @@ type State struct {
 	// Started is closed when the member is ready, drains or finds no leader.
 	Started chan struct{}
 
-	cfg               Config
-	quorum            quorumMonitor
-	ready             chan struct{}
-	readyWaiters      atomic.Int64
-	isReady, stopping atomic.Bool
-	defragments       atomic.Int64
-	healthMu          sync.Mutex // makes the last update of Health the current one
+	cfg                Config
+	quorum             quorumMonitor
+	ready              chan struct{}
+	readyWaiters       atomic.Int64
+	isReady, stopping  atomic.Bool
+	behind, catchingUp atomic.Bool
+	period             atomic.Pointer[period]
+	defragments        atomic.Int64
+	healthMu           sync.Mutex // makes the last update of Health the current one
 }
 
 // New returns the state of a starting member. The caller runs MonitorQuorum.
@@ -56,6 +63,13 @@ func New(cfg Config) *State {
 	s := &State{cfg: cfg, Health: health.NewServer(), Started: make(chan struct{}), ready: make(chan struct{})}
 	s.Lifetime, s.Drain = context.WithCancel(context.Background())
 	s.StreamLifetime, s.EndStreams = context.WithCancel(s.Lifetime)
+	for _, optional := range []*func() bool{&s.cfg.SyncingVote, &s.cfg.DatabaseBlocked} {
+		if *optional == nil {
+			*optional = func() bool { return false }
+		}
+	}
+	s.period.Store(newPeriod())
+	s.Health.SetServingStatus(livenessService, healthpb.HealthCheckResponse_SERVING)
 	s.refreshHealth()
 	return s
 }
@@ -74,7 +88,7 @@ func (s *State) Ready() bool { return s.isReady.Load() }
 // SetStopping makes Health report NOT_SERVING for good.
 func (s *State) SetStopping() {
 	s.stopping.Store(true)
-	s.Health.Shutdown()
+	s.refreshHealth()
 }
 
 // Stopping reports whether SetStopping was called.
@@ -113,8 +127,8 @@ func (s *State) refreshHealth() {
 	s.healthMu.Lock()
 	defer s.healthMu.Unlock()
 	now := healthpb.HealthCheckResponse_NOT_SERVING
-	if s.Ready() && s.defragments.Load() == 0 && !s.quorum.lost.Load() &&
-		(!s.cfg.HideLearner || !s.cfg.Raft.Status().Learner) {
+	if s.Ready() && !s.Stopping() && s.defragments.Load() == 0 && !s.quorum.lost.Load() && !s.Behind() &&
+		!s.catchingUp.Load() && (!s.cfg.HideLearner || !s.cfg.Raft.Status().Learner) {
 		now = healthpb.HealthCheckResponse_SERVING
 	}
 	s.Health.SetServingStatus("", now)

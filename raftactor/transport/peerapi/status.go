@@ -28,6 +28,8 @@ type Status struct {
 	DBSizeInUse int64             `json:"dbSizeInUse"`
 	// Quota is negative if there is none.
 	Quota int64 `json:"quota"`
+	// DiskFull says that the member refuses writes because the disk of its WAL or database is full.
+	DiskFull bool `json:"diskFull,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
 }

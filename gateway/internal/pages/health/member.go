@@ -31,6 +31,8 @@ type State struct {
 	DBSize, Quota int64
 
 	Ready, Stopping, QuotaReached, DatabaseDiskFull bool
+	// Behind says that the member cannot keep up with the cluster.
+	Behind bool
 	// ReadOnlyLearner says that the member serves reads while it is a learner.
 	ReadOnlyLearner bool
 	// AuthUnsupported says that the cluster requires authentication and the server was built without it.

@@ -25,7 +25,7 @@ type check struct {
 	failure func(context.Context, State) string
 }
 
-// checkSpace only warns unless it is requested by name: a member without space still serves reads and deletions.
+// checkSpace only warns unless it is requested by name: a member without space may still serve reads and deletions.
 const checkSpace = "space"
 
 type probes struct {
@@ -114,6 +114,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 		return "the member is stopping"
 	case !s.Ready:
 		return "the member is starting, and serves no request until it has found a quorum"
+	case s.Behind && linearizable:
+		return "the member cannot keep up with the cluster" + when(s.Raft.DiskStalledTicks > 0, ": its disk is stalled")
 	}
 	return p.read(ctx, linearizable)
 }

@@ -1,0 +1,29 @@
+package api
+
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/storeactor"
+)
+
+// isLocal reports whether a unary request asks only about this member, or accepts stale data. Such requests are served
+// by a member that sends all others away.
+func isLocal(in protobuf.Message) bool {
+	switch r := in.(type) {
+	case *pb.StatusRequest, *pb.HashKVRequest, *pb.HashRequest, *pb.DefragmentRequest, *pb.MoveLeaderRequest:
+		return true
+	case *pb.RangeRequest:
+		return r.Serializable
+	case *pb.TxnRequest:
+		return storeactor.TxnReadOnly(r) && storeactor.TxnSerializable(r)
+	case *pb.MemberListRequest:
+		return !r.Linearizable
+	case *pb.AlarmRequest:
+		return r.Action == pb.AlarmRequest_GET
+	}
+	return false
+}
+
+// isLocalStream is isLocal for the streams of an API. A linearizable RangeStream is refused once its request is read.
+func isLocalStream(api string) bool { return api == apiSnapshot || api == apiRange }
