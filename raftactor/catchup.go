@@ -11,7 +11,7 @@ import (
 )
 
 // catchUp is what a leader knows about followers that are behind. It keeps the entries that a live follower still
-// needs, up to logBytesBacklogMax. Otherwise a follower that is late by a fraction of a second under load would need a
+// needs, up to Memory.Backlog. Otherwise a follower that is late by a fraction of a second under load would need a
 // snapshot, and another one as soon as it has installed that.
 type catchUp struct {
 	// expected is the tick until which each follower counts as live.
@@ -98,7 +98,7 @@ func (c *core) trimLog() {
 	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.catchUpEntries {
 		c.findFloor() // its follower may have caught up or disconnected since the last tick
 	}
-	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= logBytesBacklogMax {
+	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.bytes.backlog() {
 		upTo = min(upTo, floor)
 	}
 	c.log.trim(upTo, c.cfg.catchUpEntries, c.logBytes())

@@ -53,6 +53,8 @@ type Config struct {
 	RequestTimeout time.Duration
 	// MaxRequestBytes bounds an encoded request. More than EntryBytesMax counts as that.
 	MaxRequestBytes int
+	// Memory bounds the proposals and the log in memory.
+	Memory Memory
 	// MaxLearners is --max-learners, equal on all members; negative means none.
 	MaxLearners int
 	// AskLearner tells the leader a learner's role. Without it no learner is promoted automatically.

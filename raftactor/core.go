@@ -381,9 +381,9 @@ func (c *core) campaignAtStart() {
 // there is nobody to catch up.
 func (c *core) logBytes() uint64 {
 	if c.alone() || c.cfg.peerless {
-		return logBytesAlone
+		return min(logBytesAlone, c.cfg.bytes.log())
 	}
-	return logBytesMax
+	return c.cfg.bytes.log()
 }
 
 // alone reports whether there is no other member, voter or not.

@@ -1,24 +1,44 @@
 package raftactor
 
-import "troupe/raftactor/internal/wal"
+import (
+	"cmp"
+
+	"troupe/raftactor/internal/wal"
+)
 
 // EntryBytesMax bounds the data of an entry, whatever Config.MaxRequestBytes says. With its headers, an entry must fit
 // into a WAL record and a peer message.
 const EntryBytesMax = wal.RecordBytesMax - 1<<20
 
+// Memory bounds what raft holds, in bytes. Zero means the default. No bound refuses a single entry for its size.
+type Memory struct {
+	// Proposals bounds the proposals without an answer.
+	Proposals int64
+	// Log bounds the applied entries that are kept for slow followers.
+	Log int64
+	// Backlog bounds the log in memory while a live follower, or this member's apply, is behind.
+	Backlog int64
+}
+
+func (m Memory) log() uint64     { return uint64(cmp.Or(m.Log, logBytesMax)) }
+func (m Memory) backlog() uint64 { return uint64(cmp.Or(m.Backlog, logBytesBacklogMax)) }
+
 // byteLimits are the limits in bytes that depend on the configuration. The zero value gives the defaults.
 type byteLimits struct {
+	Memory
 	// raisedBy is how far MaxRequestBytes exceeds its default. Queues grow by as much, so that the largest request
 	// and ordinary traffic do not shut each other out.
 	raisedBy int
 }
 
 func (cfg *Config) byteLimits() byteLimits {
-	return byteLimits{raisedBy: max(0, cfg.MaxRequestBytes-maxRequestBytesDefault)}
+	return byteLimits{Memory: cfg.Memory, raisedBy: max(0, cfg.MaxRequestBytes-maxRequestBytesDefault)}
 }
 
 // pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
-func (b byteLimits) pending() int { return proposalsPendingBytesMax + b.raisedBy }
+func (b byteLimits) pending() int {
+	return cmp.Or(int(b.Proposals), proposalsPendingBytesMax) + b.raisedBy
+}
 
 // uncommitted is raft's MaxUncommittedEntriesSize, which counts a leader's entries until they are applied. Beyond it
 // raft refuses everything, so it is above all that a member admits itself.

@@ -145,3 +145,29 @@ func TestCore_TheLargestSnapshotCountNeverSnapshots(t *testing.T) {
 		t.Error(s.out.String())
 	}
 }
+
+func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
+	r := newClusterRig(t, 1)
+	r.configure = func(cfg *Config) { cfg.Memory = Memory{Proposals: 1 << 10, Log: 1 << 10, Backlog: 2 << 10} }
+	r.restartWith(creditSegmentBytesMin)
+	leader, follower, _ := r.roles()
+	for range 3 {
+		leader.mustPut(64 << 10)
+		follower.mustPut(64 << 10)
+	}
+	r.converge()
+}
+
+func TestCore_KeepsNoMoreOfTheLogThanItsMemoryAllows(t *testing.T) {
+	const bound = 64 << 10
+	s := withLearner(t, false)
+	s.core.cfg.bytes.Log = bound
+	for range 20 {
+		s.turn(t, fmt.Sprint("propose p size=", bound/4), "tick 1")
+		s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
+		s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
+		if s.core.log.bytes > bound {
+			t.Fatalf("the log holds %d bytes", s.core.log.bytes)
+		}
+	}
+}

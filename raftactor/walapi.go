@@ -55,6 +55,11 @@ func OpenLogBehind(d Disk, dir string, applied proto.Index) (*Log, *Recovered, e
 	return wal.Open(d, dir, applied)
 }
 
+// OpenLogWithin is OpenLogBehind for a member whose Config.Memory is m.
+func OpenLogWithin(d Disk, dir string, applied proto.Index, m Memory) (*Log, *Recovered, error) {
+	return wal.OpenWithin(d, dir, applied, m.log())
+}
+
 // InspectLog reads a WAL as OpenLogBehind does, but writes nothing: Repaired means that a start would cut off its tail.
 func InspectLog(d Disk, dir string, applied proto.Index) (*Recovered, error) {
 	return wal.Inspect(d, dir, applied)

@@ -28,6 +28,8 @@ type store struct {
 	log       zerolog.Logger
 	file      File
 	loadAuth  authLoader
+	// unwrittenMax is the backend's credit.
+	unwrittenMax int64
 
 	queue []*proto.Batch // admitted, waiting for credit
 	// replaced are handles that the published state may still name; they are released after the next publish.
@@ -137,7 +139,7 @@ func (s *store) Stop() {
 // open reports whether more may be executed. While the disk of the file is full the bound is higher: nothing new is
 // proposed then, but what was proposed before must be applied, because reads wait for it.
 func (s *store) open() bool {
-	bound := int64(backendBytesOutstandingMax)
+	bound := s.unwrittenMax
 	if s.backend.status().Full() {
 		bound += diskFullBytesExtra
 	}

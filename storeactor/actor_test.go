@@ -53,7 +53,7 @@ type stage struct {
 	next    proto.Index
 }
 
-func newStage(t *testing.T) *stage {
+func newStage(t *testing.T, edits ...func(*Config)) *stage {
 	s := &stage{
 		t: t, file: NewModelFile(ModelOptions{}), steps: actorstest.NewStepper(1), clock: actorstest.NewManualClock(),
 		link: &storeLink{}, next: 1,
@@ -77,6 +77,9 @@ func newStage(t *testing.T) *stage {
 		Events:  func(b *proto.EventBatch) { s.say("events %d at %d", len(b.Events), state().Applied) },
 		Applied: func(i proto.Index) { s.say("applied %d at %d", i, state().Applied) },
 		NoSpace: func() { s.say("no space") },
+	}
+	for _, edit := range edits {
+		edit(&cfg)
 	}
 	m := newMachine(&cfg)
 	s.client.out.state.Store(m.state())

@@ -24,6 +24,8 @@ var retired byte
 // valueCache bounds the encoded current values held in memory. It is no truth of its own: what it drops is in
 // `recent` or in the file. The index is its ring: a hand walks over the keys, and drops what was not read since it
 // last passed (second chance). So no list has to be kept per value, and readers only touch atomic fields.
+//
+// It never holds more than max. Readers and the sweep keep it at its target, which leaves space for new writes.
 type valueCache struct {
 	bytes atomic.Int64
 	max   int64
@@ -32,13 +34,21 @@ type valueCache struct {
 
 func newValueCache(max int64) *valueCache { return &valueCache{max: max} }
 
-// keep takes the bytes of a value just written into its new head. Store's turn only.
+// keep takes the bytes of a value just written into its new head, if there is space. Otherwise readers find them in
+// `recent` until the file has them. Store's turn only.
 func (c *valueCache) keep(h *headValue, encoded []byte) {
-	if c.fits(len(encoded)) {
-		h.data.Store(unsafe.SliceData(encoded))
-		c.bytes.Add(int64(len(encoded)))
+	if !c.fits(len(encoded)) {
+		return
 	}
+	if n := int64(len(encoded)); c.bytes.Add(n) > c.max {
+		c.bytes.Add(-n)
+		return
+	}
+	h.data.Store(unsafe.SliceData(encoded))
 }
+
+// target leaves space for the largest value that fits.
+func (c *valueCache) target() int64 { return c.max - c.max/cacheValueShare }
 
 func (c *valueCache) fits(n int) bool { return n > 0 && int64(n) <= c.max/cacheValueShare }
 
@@ -60,7 +70,7 @@ func (c *valueCache) fill(h *headValue, encoded []byte) {
 	if !c.fits(len(encoded)) || int32(n) != h.bytes {
 		return
 	}
-	if c.bytes.Add(n) > c.max || !h.data.CompareAndSwap(nil, unsafe.SliceData(encoded)) {
+	if c.bytes.Add(n) > c.target() || !h.data.CompareAndSwap(nil, unsafe.SliceData(encoded)) {
 		c.bytes.Add(-n)
 	}
 }
@@ -79,13 +89,14 @@ func (c *valueCache) evict(h *headValue) {
 	}
 }
 
-// sweep examines up to so many keys while the cache is over its bound. Store's turn only, over the store's own tree.
+// sweep examines up to so many keys while the cache is over its target. Store's turn only, over the store's own tree.
 func (c *valueCache) sweep(tree *keyTree, keys int) {
-	for keys > 0 && c.bytes.Load() > c.max {
+	target := c.target()
+	for keys > 0 && c.bytes.Load() > target {
 		visited := 0
 		end := true
 		tree.Ascend(&keyEntry{key: c.hand}, func(e *keyEntry) bool {
-			if visited == keys || c.bytes.Load() <= c.max {
+			if visited == keys || c.bytes.Load() <= target {
 				c.hand, end = e.key, false
 				return false
 			}

@@ -41,6 +41,9 @@ type Config struct {
 	// CheckpointInterval, CheckpointWrites and CheckpointBytes bound what may stay out of the file; zero is the default.
 	CheckpointInterval                time.Duration
 	CheckpointWrites, CheckpointBytes int
+	// UnwrittenBytes is how much may wait for the file before the store stops executing; zero is the default. It should be
+	// above CheckpointBytes.
+	UnwrittenBytes int64
 	// CompactionBatch is how many revisions one step of a physical compaction looks at, CompactionPause the pause
 	// between two steps; zero is the default.
 	CompactionBatch int
@@ -117,6 +120,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, m *machine, link *storeL
 	s := &store{
 		machine: m, slowApply: c.slowApply, backend: c.backend, notify: cfg.Notify, out: c.out,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth,
+		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backendBytesOutstandingMax),
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[storeMessage]{
 		Name: "store",

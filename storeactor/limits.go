@@ -29,7 +29,7 @@ const (
 	storeControlMessages = 1 << 16
 	storeControlBytes    = 64 << 20
 
-	// backendBytesOutstandingMax is the credit: how many bytes of writes may be on their way to the file before the
+	// backendBytesOutstandingMax is the default credit: how many bytes may be on their way to the file before the
 	// store stops executing. At 100 ms per checkpoint it carries 640 MB/s; it is also the bound of `recent`.
 	backendBytesOutstandingMax = 64 << 20
 	// backendWriteOverhead is what one write counts for beyond its key and value, so that a flood of empty writes is

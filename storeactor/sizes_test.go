@@ -3,6 +3,7 @@ package storeactor
 import (
 	"math"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"troupe/actors/actorstest"
@@ -65,5 +66,46 @@ func TestOpenBoltFile_TakesAQuotaAboveTheAddressSpace(t *testing.T) {
 		if err := file.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// One turn writes eight times what the cache holds. No sweep runs, and nothing reaches the file.
+func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
+	const bound, valueBytes = 64 << 10, 1 << 10
+	s := newStage(t)
+	r := newRig(t)
+	r.m.cache.max = bound
+	for i := range 8 * bound / valueBytes {
+		r.m.execute(s.batch(new(int), putOf(strconv.Itoa(i), valueBytes)))
+		if held := r.m.cache.bytes.Load(); held > bound {
+			t.Fatalf("the cache holds %d bytes", held)
+		}
+	}
+	r.m.tree.Scan(func(e *keyEntry) bool {
+		if got := len(mustParse(r.m.mustHead(e), e.live.last()).value); got != valueBytes {
+			t.Errorf("%s has %d bytes", e.key, got)
+		}
+		return true
+	})
+	r.m.cache.sweep(r.m.tree, 2*r.m.tree.Len())
+	r.m.execute(s.batch(new(int), putOf("new", valueBytes)))
+	if r.m.cache.load(r.m.entry([]byte("new")).head) == nil {
+		t.Error("the sweep has left no space for a write")
+	}
+}
+
+func TestStore_ASmallCreditPassesOneLargerWriteAtATime(t *testing.T) {
+	s := newStage(t, func(cfg *Config) { cfg.UnwrittenBytes = 1 << 10 })
+	answered := 0
+	for range 2 {
+		s.apply(s.batch(&answered, putOf("a", 4<<10)))
+		s.run()
+	}
+	if answered != 1 {
+		t.Fatalf("%d were answered before a commit", answered)
+	}
+	s.checkpoint(1, 2)
+	if s.run(); answered != 2 {
+		t.Fatalf("%d were answered after it", answered)
 	}
 }

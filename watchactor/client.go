@@ -35,6 +35,8 @@ type Config struct {
 	// watches continue from history.
 	OutboxBytes      int
 	OutboxTotalBytes int64
+	// QueueBytes bounds the events that wait for the hub. A group gets half as much, and cached history a quarter.
+	QueueBytes int64
 	// Groups is how many ranges get a group of their own.
 	Groups int
 	// Random gives numbers in [0, 1) for the jitter of progress notifications. nil: the runtime's.
@@ -58,6 +60,11 @@ func (c *Config) complete() error {
 	setDefault(&c.OutboxTotalBytes, outboxTotalDefault)
 	setDefault(&c.Groups, groupsDefault)
 	setDefault(&c.bounds, &boundsDefault)
+	if c.QueueBytes > 0 {
+		b := *c.bounds
+		b.hub.Bytes, b.group.Bytes, b.cacheBytes = c.QueueBytes, c.QueueBytes/2, int(c.QueueBytes/4)
+		c.bounds = &b
+	}
 	if c.Random == nil {
 		c.Random = rand.Float64
 	}

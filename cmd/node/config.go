@@ -164,6 +164,9 @@ type Config struct {
 	PriorityRequest bool
 	// StopServingOnDefragment makes the gRPC health service say NOT_SERVING during a defragmentation.
 	StopServingOnDefragment bool
+
+	// memory is set by Run, from the process's memory limit.
+	memory memoryBudget
 }
 
 // WaitingConfig holds settings that stay in this struct for compatibility.

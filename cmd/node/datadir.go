@@ -118,14 +118,15 @@ func (f *files) openDatabase(cfg *Config, seams Seams) error {
 		return err
 	}
 	f.file = file
-	f.restored, err = storeactor.Restore(f.file, 0)
+	f.restored, err = storeactor.Restore(f.file, cfg.memory.valueCache)
 	return err
 }
 
 // openLog opens an existing WAL and brings the database up to its start.
 func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 	var err error
-	if f.log, f.recovered, err = raftactor.OpenLogBehind(seams.Disk, walDirOf(cfg), f.restored.Index); err != nil {
+	f.log, f.recovered, err = raftactor.OpenLogWithin(seams.Disk, walDirOf(cfg), f.restored.Index, cfg.memory.raft())
+	if err != nil {
 		return err
 	}
 	f.meta = f.recovered.Meta

@@ -17,13 +17,13 @@ import (
 func TestGCPercent_HighForASmallHeapAndGosDefaultForALargeOne(t *testing.T) {
 	cases := map[uint64]int{0: gcPercentMax, 1 << 20: gcPercentMax, 16 << 20: 275, 1 << 30: gcPercentMin}
 	for live, want := range cases {
-		if got := gcPercent(live); got != want {
+		if got := gcPercent(live, heapSlackBytes); got != want {
 			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
 		}
 	}
 	last := gcPercentMax
 	for live := uint64(1 << 20); live < 1<<34; live *= 2 {
-		if got := gcPercent(live); got > last {
+		if got := gcPercent(live, heapSlackBytes); got > last {
 			t.Errorf("the percentage rises to %d with a heap of %d", got, live)
 		} else {
 			last = got

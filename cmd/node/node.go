@@ -21,7 +21,7 @@ import (
 func Run(ctx context.Context, cfg Config, seams Seams) error {
 	logConfiguration(seams.Log, &cfg)
 	tuneTimers(&seams.Log)
-	tuneMemory(&seams.Log, memlimit.FromCgroup)
+	cfg.memory = tuneMemory(&seams.Log, memlimit.FromCgroup)
 	tuning, endTuning := context.WithCancel(context.Background())
 	defer endTuning()
 	giveMemoryBack(tuning)
@@ -133,8 +133,8 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: c.requestBytes(), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
-		ConcurrentStreamsMax: c.MaxConcurrentStreams,
-		KeepaliveMinTime:     c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
+		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: c.memory.gateway,
+		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
 		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof, LogLevel: level,
 		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,

@@ -73,7 +73,12 @@ func (r *Recovered) AddedBy(index proto.Index) bool {
 // Everything returned is durable. A killed process may have left unsynced records in the page cache, so Open syncs the
 // last segment, the directory and its parent.
 func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
-	log, recovered, err := load(d, dir, applied)
+	return OpenWithin(d, dir, applied, AppliedBytesMax)
+}
+
+// OpenWithin is Open with appliedBytes in place of AppliedBytesMax.
+func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64) (*Log, *Recovered, error) {
+	log, recovered, err := load(d, dir, applied, appliedBytes)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,7 +93,7 @@ func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error
 
 // Inspect reads a log as Open does, but writes nothing: Repaired means that Open would truncate its tail.
 func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
-	log, recovered, err := load(d, dir, applied)
+	log, recovered, err := load(d, dir, applied, AppliedBytesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +104,7 @@ func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
 }
 
 // load locks and reads all segments without changing them. The log is positioned after the last valid record.
-func load(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
+func load(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64) (*Log, *Recovered, error) {
 	segments, err := listSegments(d, dir)
 	if err != nil {
 		return nil, nil, err
@@ -111,7 +116,7 @@ func load(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error
 		return nil, nil, err
 	}
 	reader := logReader{dir: dir, collect: newLogCollector(segments[0].first)}
-	reader.collect.applied = applied
+	reader.collect.applied, reader.collect.appliedBytes = applied, appliedBytes
 	recovered, err := reader.read(segments)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeSegments(segments))

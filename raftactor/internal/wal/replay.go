@@ -31,6 +31,8 @@ type logCollector struct {
 	state *raftpb.HardState
 	// applied is the database's consistent index. Committed entries up to it may be omitted.
 	applied proto.Index
+	// appliedBytes bounds those that are kept.
+	appliedBytes uint64
 }
 
 type aheadSnapshot struct {
@@ -191,7 +193,7 @@ func (c *logCollector) hardState(hs *raftpb.HardState) error {
 	}
 	c.state = hs
 	if c.ahead == nil && c.started {
-		c.chain.shed(min(c.applied, commit), AppliedBytesMax)
+		c.chain.shed(min(c.applied, commit), c.appliedBytes)
 	}
 	return nil
 }

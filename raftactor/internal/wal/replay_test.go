@@ -87,7 +87,7 @@ func TestLogCollector_SnapshotRecords(t *testing.T) {
 func TestLogCollector_LeavesOutOldEntriesThatTheFileHolds(t *testing.T) {
 	const entries, applied, size = 300, 250, 1 << 20
 	c := newLogCollector(0)
-	c.applied = applied
+	c.applied, c.appliedBytes = applied, AppliedBytesMax
 	if err := c.snapshot(SnapshotRecord{ConfState: &raftpb.ConfState{}}, recordPos{}); err != nil {
 		t.Fatal(err)
 	}

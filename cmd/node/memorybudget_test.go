@@ -1,0 +1,41 @@
+package node
+
+import (
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+func TestBudgetFor_MatchesTheManual(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/limits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := regexp.MustCompile(`\| 1/(\d+) \| (\d+) MiB \| (\d+) MiB \|`).FindAllStringSubmatch(string(manual), -1)
+	parts := func(limit int64) []int64 {
+		b := budgetFor(limit)
+		return []int64{b.gateway, b.valueCache, b.unwritten, b.proposals, b.raftLog, b.raftBacklog, b.watchRings,
+			b.watchQueues, b.gcSlack}
+	}
+	for _, limit := range []int64{0, 115 << 20, 160 << 20, 400 << 20, 1 << 30, math.MaxInt64} {
+		var want []int64
+		for _, row := range rows {
+			var n [3]int64
+			for i := range n {
+				if n[i], err = strconv.ParseInt(row[i+1], 10, 64); err != nil {
+					t.Fatal(err)
+				}
+			}
+			want = append(want, min(max(limit/n[0], n[1]<<20), n[2]<<20))
+		}
+		if got := parts(limit); !slices.Equal(got, want) {
+			t.Errorf("limit %d: %d, but the manual says %d", limit, got, want)
+		}
+	}
+	if budgetFor(4<<30) != budgetFor(math.MaxInt64) {
+		t.Error("a limit of 4 GiB still lowers a default")
+	}
+}
