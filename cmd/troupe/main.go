@@ -115,6 +115,11 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 		log.Error().Err(err).Msg("troupe stops")
 		return exitFailure
 	}
+	if ctx.Err() == nil {
+		// Only a removed member stops cleanly without a signal. It may never have been ready, and systemd restarts a
+		// service that exits before READY=1, whatever its status. etcd sends it too.
+		_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=This member was removed from its cluster")
+	}
 	return exitOK
 }
 

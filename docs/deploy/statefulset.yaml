@@ -42,9 +42,11 @@ spec:
   serviceName: troupe
   # Changing this number does not change the cluster's membership.
   replicas: 3
-  # The first member is not ready until a second one runs. Updates still replace one pod at a time.
+  # No member is ready until a second one runs, at the first start and after a full outage.
   podManagementPolicy: Parallel
-  minReadySeconds: 10
+  # Under Parallel, a rolling update would stop a member while another is down. Update by evicting the pods instead,
+  # which obeys the PodDisruptionBudget.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: troupe}
   template:

@@ -115,6 +115,25 @@ func TestStatefulSet_RunsOnLoopback(t *testing.T) {
 	contains(t, fmt.Sprint(r.Kvs), "hello")
 }
 
+// OrderedReady would never start the second member, and a rolling update under Parallel ignores members that are down.
+func TestStatefulSet_StopsMembersOnlyWithinTheDisruptionBudget(t *testing.T) {
+	t.Parallel()
+	var manifest struct {
+		Spec struct {
+			MaxUnavailable      int
+			PodManagementPolicy string
+			UpdateStrategy      struct{ Type string }
+		}
+	}
+	for document := range strings.SplitSeq(read(t, "../../../docs/deploy/statefulset.yaml"), "\n---\n") {
+		must(t, yaml.Unmarshal([]byte(document), &manifest))
+	}
+	if s := manifest.Spec; s.MaxUnavailable != 1 || s.PodManagementPolicy != "Parallel" ||
+		s.UpdateStrategy.Type != "OnDelete" {
+		t.Errorf("%+v", s)
+	}
+}
+
 func requireLoopback(t *testing.T, settings string) {
 	t.Helper()
 	if strings.Count(settings, "://") != strings.Count(settings, "://127.0.0.1:") {
