@@ -26,6 +26,8 @@ type appendQueue struct {
 	waiting []outstandingAppend
 	// last is the number of the newest append, durable that of the newest durable one.
 	last, durable uint64
+	// overwrote is the newest append that replaced entries.
+	overwrote uint64
 	// bytes is what all that wait take of the log's room.
 	bytes int64
 }
@@ -36,19 +38,19 @@ func (q *appendQueue) done(upTo uint64) {
 	q.durable = max(q.durable, upTo)
 }
 
-// next removes and gives the answers of the oldest append if it is durable.
-func (q *appendQueue) next() ([]*raftpb.Message, bool) {
+// next removes and gives the oldest append if it is durable.
+func (q *appendQueue) next() (outstandingAppend, bool) {
 	if len(q.waiting) == 0 || q.waiting[0].seq > q.durable {
-		return nil, false
+		return outstandingAppend{}, false
 	}
-	responses := q.waiting[0].responses
+	oldest := q.waiting[0]
 	q.bytes -= q.waiting[0].bytes
 	q.waiting[0] = outstandingAppend{}
 	q.waiting = q.waiting[1:]
 	if len(q.waiting) == 0 {
 		q.waiting = nil
 	}
-	return responses, true
+	return oldest, true
 }
 
 // age is the number of ticks for which the oldest append has been without an answer.
@@ -66,6 +68,9 @@ func (q *appendQueue) age(now int) int {
 // crash is allowed by raft, and the file never gets ahead of it (rule 4.5). Answers that come with it attest to entries
 // and votes that were handed out before, so they wait for those, and for those only.
 func (c *core) onStorageAppend(m *raftpb.Message, mustSync bool) {
+	if e := m.GetEntries(); m.GetSnapshot() != nil || len(e) > 0 && e[0].GetIndex() <= c.log.last() {
+		c.appends.overwrote = c.appends.last + 1
+	}
 	if m.GetSnapshot() != nil {
 		c.persistSnapshot(m)
 		return
@@ -109,14 +114,19 @@ func (c *core) flushHardState() {
 // stepDurable delivers the answers that no longer wait for anything.
 func (c *core) stepDurable() {
 	for {
-		responses, ok := c.appends.next()
+		a, ok := c.appends.next()
 		if !ok {
 			return
 		}
-		for _, m := range responses {
+		for _, m := range a.responses {
 			if m.GetTo() != uint64(c.cfg.member) {
 				c.send([]*raftpb.Message{m})
 				continue
+			}
+			// Raft ignores the completion of an append from an earlier term, since its entries may have been replaced.
+			// If none were, that would only make their requests wait for one more sync.
+			if m.GetType() == raftpb.MsgStorageAppendResp && m.GetTerm() < uint64(c.term) && a.seq >= c.appends.overwrote {
+				m.Term = new(uint64(c.term))
 			}
 			_ = c.node.Step(m) // raft's own answer to itself; stale ones are ignored
 		}

@@ -266,10 +266,12 @@ func TestCluster_ALeaderWithAFullDiskStepsDown(t *testing.T) {
 	for _, m := range r.members {
 		m.databaseFull = true
 	}
+	leader, _, _ := r.roles()
+	term := leader.client.Status().Term
 	for range 3000 {
 		r.tick()
 	}
-	if n := r.members[0].client.Status().Term; n > 22 {
+	if n := r.members[0].client.Status().Term - term; n > 0 {
 		t.Errorf("%d elections in five minutes with all disks full", n)
 	}
 }

@@ -169,7 +169,7 @@ func newCore(cfg coreConfig) (*core, error) {
 		catchUp:       catchUp{expected: map[proto.MemberID]int{}, pauses: map[proto.MemberID]int{}},
 	}
 	c.applies.released, c.applies.given = applied, applied
-	c.room = cfg.room
+	c.room, c.disk.sound = cfg.room, map[proto.MemberID]bool{}
 	if cfg.hasTransport {
 		c.log.offered = applied
 	}
@@ -288,6 +288,7 @@ func (c *core) absorb(ready raft.Ready) {
 		case raft.LocalApplyThread:
 			c.onStorageApply(m)
 		default:
+			c.reportDisk(m)
 			peers = append(peers, m)
 		}
 	}

@@ -32,6 +32,11 @@ func (c *core) onReceive(m *raftpb.Message) {
 			return // it answers entries that this member never sent
 		}
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.electionTicks)
+		c.onDiskReport(m)
+	case raftpb.MsgVoteResp:
+		if c.holdVote(m) {
+			return
+		}
 	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
 		if !c.admitPreVote(m) {
 			return

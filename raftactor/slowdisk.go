@@ -3,6 +3,7 @@ package raftactor
 import (
 	"time"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
@@ -34,6 +35,8 @@ type diskWatch struct {
 	// handOverAt is the earliest time of another hand-over. Proposals wait during one, so failed ones need a pause.
 	handOverAt int
 	stallNoted bool
+	// sound are the followers whose last heartbeat response in this term did not report a bad disk.
+	sound map[proto.MemberID]bool
 }
 
 // noteSlowLeader logs a hand-over because of the disk.
@@ -54,11 +57,44 @@ func (c *core) stalled() bool { return c.diskSilence() >= max(c.cfg.requestTicks
 func (c *core) noteVote(next *raftpb.HardState) {
 	if next.GetTerm() != c.hard.GetTerm() || next.GetVote() != c.hard.GetVote() {
 		c.disk.voteSeq = c.appends.last + 1
+		clear(c.disk.sound)
 	}
 }
 
 // syncingVote reports whether this member takes part in an election that waits for its disk.
 func (c *core) syncingVote() bool { return !c.leads() && c.appends.durable < c.disk.voteSeq }
+
+// holdVote keeps a granted vote until this candidate's own is durable, and reports whether it did. Raft would let the
+// other votes elect it. After a power loss it could then win the same term again, and give one index two entries.
+func (c *core) holdVote(m *raftpb.Message) bool {
+	if m.GetReject() || c.role != raft.StateCandidate || !c.syncingVote() {
+		return false
+	}
+	c.appends.waiting = append(c.appends.waiting,
+		outstandingAppend{seq: c.appends.last, issued: c.now, responses: []*raftpb.Message{m}})
+	return true
+}
+
+// diskFull reports whether the WAL or the database cannot grow.
+func (c *core) diskFull() bool {
+	return c.room.full || c.cfg.databaseFull != nil && c.cfg.databaseFull()
+}
+
+// reportDisk marks a heartbeat response if this member's disk would make it hand leadership over. Raft, and so etcd,
+// neither sets nor reads Reject in this type of message.
+func (c *core) reportDisk(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgHeartbeatResp &&
+		(c.diskFull() || c.diskSilence() >= handOverElections*c.cfg.electionTicks) {
+		m.Reject = new(true)
+	}
+}
+
+// onDiskReport reads what reportDisk wrote.
+func (c *core) onDiskReport(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgHeartbeatResp && c.leads() && proto.Term(m.GetTerm()) == c.term {
+		c.disk.sound[proto.MemberID(m.GetFrom())] = !m.GetReject()
+	}
+}
 
 // watchDisk runs once for each tick.
 func (c *core) watchDisk() {
@@ -82,7 +118,8 @@ func (c *core) stepDownForSpeed() {
 	if !known || silent < max(patience, handOverRatio*others) || c.now < c.disk.handOverAt {
 		return
 	}
-	if to := c.successor(); to != 0 {
+	// A full disk is worse than a slow one, but unlike a stalled one it still lets a leader renew leases.
+	if to := c.successor(); c.disk.sound[to] || to != 0 && c.stalled() {
 		c.disk.handOverAt = c.now + patience
 		c.emit(noteSlowLeader{to: to, silent: silent, others: others})
 		c.handLeadershipOver()

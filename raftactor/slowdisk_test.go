@@ -228,3 +228,98 @@ func TestSlowDisk_AnElectionEndsAlthoughSyncsOutlastItsTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowDisk_ACandidateDoesNotLeadBeforeItsTermIsDurable(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	old, followers := r.awaitLeader(1)
+	next, term := followers[0], old.term
+	next.syncTicks = 5
+	old.node.TransferLeader(uint64(next.cfg.member))
+	if r.tick(); next.term != term+1 || next.leads() {
+		t.Fatalf("before its sync it is %v in term %d, after term %d", next.role, next.term, term)
+	}
+	if leader, _ := r.awaitLeader(15); leader != next || next.term != term+1 {
+		t.Errorf("%v leads in term %d, after term %d", leader.cfg.member, leader.term, term)
+	}
+}
+
+func TestFullDisk_TheLeaderHandsOverOnlyToASoundDisk(t *testing.T) {
+	fill := func(m *diskRigMember) { m.cfg.databaseFull = func() bool { return true } }
+	for name, spoil := range map[string]func(*diskRigMember){
+		"full": fill,
+		"hung": func(m *diskRigMember) { m.syncTicks = hangs },
+	} {
+		for bad := range 3 { // one follower, the other, both
+			t.Run(fmt.Sprint(name, bad), func(t *testing.T) {
+				r := newDiskRig(t, 3, 1)
+				old, followers := r.awaitLeader(1)
+				want, wantTerm := old, old.term
+				for i, m := range followers {
+					if bad == i || bad == 2 {
+						spoil(m)
+					} else {
+						want, wantTerm = m, old.term+1
+					}
+				}
+				r.load(25, old)
+				fill(old)
+				if r.load(300, old); !want.leads() || want.term != wantTerm {
+					t.Errorf("member %v is %v in term %d, want the leader of term %d", want.cfg.member, want.role,
+						want.term, wantTerm)
+				}
+			})
+		}
+	}
+}
+
+func TestFullDisk_AFailedHandOverIsRepeatedWithoutBackOff(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	old, followers := r.awaitLeader(1)
+	for _, m := range followers {
+		m.syncTicks = 15 // longer than raft waits for a successor
+	}
+	r.load(20, old)
+	old.cfg.databaseFull = func() bool { return true }
+	r.load(5, old)
+	for range 10 * handOverRetryElections {
+		r.tick()
+	}
+	if old.leads() {
+		t.Error("it still leads")
+	}
+}
+
+func TestSlowDisk_AHandOverCostsTheOldLeadersPutsNoThirdSync(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	old, _ := r.awaitLeader(1)
+	old.syncTicks = 30
+	r.load(2, old)                     // the second put waits for the sync of the first, and then for its own
+	old.disk.handOverAt = old.now + 40 // the new term arrives during the second sync
+	r.wantAnswered(2)
+	if old.leads() {
+		t.Error("it still leads")
+	}
+}
+
+func TestSlowDisk_AnOldAppendDoesNotVouchForEntriesThatWereWrittenAgain(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	leader, followers := r.awaitLeader(1)
+	m, base, term := followers[0], leader.log.last(), uint64(leader.term)
+	receive := func(leaderTerm, entryTerm, commit uint64) {
+		m.onReceive(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(leader.cfg.member)),
+			To: new(uint64(m.cfg.member)), Term: &leaderTerm, Index: &base, LogTerm: &term, Commit: &commit,
+			Entries: []*raftpb.Entry{{Index: new(base + 1), Term: &entryTerm}}})
+		m.advance()
+	}
+	receive(term, term, base)
+	first := m.appends.last
+	receive(term+1, term+1, base)
+	receive(term+2, term, base+1)
+	for _, upTo := range []uint64{first, m.appends.last} {
+		m.handle(&persisted{upTo: upTo})
+		applies := slices.ContainsFunc(m.advance(), func(e effect) bool { _, ok := e.(handOver); return ok })
+		if applies != (upTo != first) {
+			t.Errorf("with append %d of %d durable, the entry is applied: %t", upTo, m.appends.last, applies)
+		}
+	}
+}

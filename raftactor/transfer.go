@@ -11,9 +11,15 @@ import (
 // after an election timeout without a word; whoever asked sees it in who leads, or not at all.
 type transfers struct {
 	waiting []*transfer
-	// spaceAt is the tick of the last attempt of stepDownForSpace, and spacePause the number of ticks until the next.
+	// spaceAt and spaceTerm are the tick and term of the last attempt of stepDownForSpace, and spacePause the number of
+	// ticks until an attempt in another term.
 	spaceAt, spacePause int
+	spaceTerm           proto.Term
 }
+
+// handOverRetryElections is the time between attempts in one term, in election timeouts. Proposals wait during the
+// first of them.
+const handOverRetryElections = 3
 
 // onTransfer begins a transfer or refuses it. Handing over to oneself is done already.
 func (c *core) onTransfer(m *transfer) {
@@ -64,24 +70,34 @@ func (c *core) handLeadershipOver() {
 }
 
 // stepDownForSpace hands leadership over while this member's disk is full, which would otherwise stop the writes of the
-// whole cluster. The pause between attempts doubles: all disks may be full, and each new leader extends every lease.
+// whole cluster, and another voter's is sound. The pause doubles each time leadership comes back: a peer may not report
+// its disk, and each new leader extends every lease.
 func (c *core) stepDownForSpace() {
 	t := &c.transfers
 	switch {
-	case !c.room.full && (c.cfg.databaseFull == nil || !c.cfg.databaseFull()):
-		t.spacePause = 0
-	case c.leads() && c.now >= t.spaceAt+t.spacePause && c.successor() != 0:
-		t.spaceAt, t.spacePause = c.now, max(2*t.spacePause, c.cfg.requestTicks)
+	case !c.diskFull():
+		t.spacePause, t.spaceTerm = 0, 0
+	case !c.leads() || !c.disk.sound[c.successor()]:
+	case c.term != t.spaceTerm && c.now >= t.spaceAt+t.spacePause:
+		t.spaceAt, t.spaceTerm, t.spacePause = c.now, c.term, max(2*t.spacePause, c.cfg.requestTicks)
+		c.handLeadershipOver()
+	case c.term == t.spaceTerm && c.now >= t.spaceAt+handOverRetryElections*c.cfg.electionTicks:
+		t.spaceAt = c.now // the successor did not catch up in time
 		c.handLeadershipOver()
 	}
 }
 
-// successor returns the live voter that has most of the log, 0 if there is none.
+// successor returns the live voter that has most of the log, 0 if there is none. Those with a sound disk come first.
 func (c *core) successor() proto.MemberID {
 	best, match := proto.MemberID(0), uint64(0)
-	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if !p.IsLearner && c.live(proto.MemberID(id)) && p.Match >= match {
-			best, match = proto.MemberID(id), p.Match
+	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
+		id := proto.MemberID(raftID)
+		better := p.Match >= match
+		if c.disk.sound[id] != c.disk.sound[best] {
+			better = c.disk.sound[id]
+		}
+		if !p.IsLearner && c.live(id) && better {
+			best, match = id, p.Match
 		}
 	})
 	return best
