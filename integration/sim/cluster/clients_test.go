@@ -18,7 +18,9 @@ var users = []string{"root", "alice", "bob"}
 
 var (
 	outcomeUnknown = []error{raftactor.ErrTimeout, raftactor.ErrTimeoutLeaderFail, raftactor.ErrStopped}
-	neverProposed  = []error{raftactor.ErrNeverProposed, raftactor.ErrTooManyRequests, raftactor.ErrDiskStalled}
+	neverProposed  = []error{
+		raftactor.ErrNeverProposed, raftactor.ErrTooManyRequests, raftactor.ErrDiskStalled, raftactor.ErrNoSpace,
+	}
 )
 
 func isAny(err error, targets []error) bool {
@@ -34,7 +36,9 @@ func (p *process) write(user string, r *pb.InternalRaftRequest) *proto.Result {
 	case isAny(err, outcomeUnknown):
 		w.count["write with unknown outcome"]++
 	case e == nil && isAny(err, neverProposed):
-		w.count["write refused"]++
+		if w.count["write refused"]++; errors.Is(err, raftactor.ErrNoSpace) {
+			w.count["write refused for space"]++
+		}
 		w.refused[r.Header.ID] = err
 	case e == nil:
 		w.fail(truthfulAnswer, "%s answered %v to %v, which is not applied", p.Name, err, r)
@@ -54,7 +58,12 @@ func (w *world) writeAsRoot(p *process, r *pb.InternalRaftRequest) bool {
 }
 
 // patience is how long a client waits for an answer before it goes on.
-func (w *world) patience() time.Duration { return w.cfg.Election/4 + w.upTo(w.cfg.Election/2) }
+func (w *world) patience() time.Duration {
+	if w.disks != nil {
+		return w.requestTimeout()
+	}
+	return w.cfg.Election/4 + w.upTo(w.cfg.Election/2)
+}
 
 func (w *world) uniqueValue() []byte { return fmt.Appendf(nil, "v%d", w.tick()) }
 

@@ -13,11 +13,17 @@ import (
 	"troupe/actors/actorstest"
 )
 
-const runsDefault = 100
+const (
+	// runsDefault is one round of diskPlans.
+	runsDefault = 64
+	// runsExtraMax bounds the seeds that are added while some event of coverage has not occurred.
+	runsExtraMax = 200
+)
 
 var (
 	firstSeed = flag.Uint64("sim.seed", 1, "the first seed")
 	runs      = flag.Uint64("sim.runs", runsDefault, "the number of seeds")
+	stride    = flag.Uint64("sim.stride", 1, "the distance between seeds; from -sim.seed=4, 4 gives the disk runs only")
 	verbose   = flag.Bool("sim.log", false, "print faults, messages, entries and the members' logs")
 )
 
@@ -57,28 +63,42 @@ var coverage = []string{
 	"write acknowledged", "write refused", "write denied", "write with unknown outcome", "read", "auth change",
 	"lease renewed", "lease expired", "lock acquired", "watch event", "watch progress", "watch compacted",
 	"lease holder stranded", "hash compared", "history linearized by search",
+	"slow disk among other faults", "all disks slow among other faults", "full disk among other faults",
+	"no space for a file", "no space for a commit", "write refused for space", "request outlasted two election timeouts",
+	"hand-over from a slow disk", "hand-over from a hung disk", "hand-over from a full disk",
+	"restore of 1 into 3 members", "restore of 3 into 5 members", "restore of 5 into 3 members",
+	"snapshot after a restore", "power loss before a term was synced",
 }
 
+// uncovered returns the events of coverage and the disk plans that have not occurred.
+func uncovered(total map[string]int) []string {
+	required := slices.Clone(coverage)
+	for _, plan := range diskPlans {
+		required = append(required, plan.name)
+	}
+	return slices.DeleteFunc(required, func(event string) bool { return total[event] > 0 })
+}
+
+// TestSeeds adds seeds if a rare event is missing, because any change to the product reshuffles what each seed does.
 func TestSeeds(t *testing.T) {
-	total := map[string]int{}
-	for i := range *runs {
-		for event, n := range mustPass(t, *firstSeed+i).count {
+	total, mustCover := map[string]int{}, *runs >= runsDefault && *stride == 1
+	for i := uint64(0); i < *runs || mustCover && i < *runs+runsExtraMax && len(uncovered(total)) > 0; i++ {
+		total["seeds"]++
+		for event, n := range mustPass(t, *firstSeed+i**stride).count {
 			total[event] += n
 		}
 	}
 	for _, event := range slices.Sorted(maps.Keys(total)) {
 		t.Logf("%8d %s", total[event], event)
 	}
-	for _, event := range coverage {
-		if *runs >= runsDefault && total[event] == 0 {
-			t.Errorf("no seed exercised %q", event)
-		}
+	if missing := uncovered(total); mustCover && len(missing) > 0 {
+		t.Errorf("no seed exercised %q", missing)
 	}
 }
 
 func TestReplayDoesNotDependOnProcessors(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	for i := range max(1, *runs/15) {
+	for i := range max(1, *runs/12) {
 		seed := *firstSeed + i
 		runtime.GOMAXPROCS(1)
 		a := simulate(t, seed, none)

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
+	"strings"
+	"syscall"
 	"time"
 
 	"troupe/raftactor/disk"
@@ -33,7 +36,33 @@ func (p *process) crashPoint() {
 // waitForDisk is the time that an fsync takes. What was written stays volatile meanwhile.
 func (p *process) waitForDisk() {
 	p.crashPoint()
-	p.w.sleep(max(0, p.stalledUntil-p.w.now()) + p.w.upTo(p.w.syncTime))
+	wait := p.w.upTo(p.w.syncTime)
+	if p.w.now() < p.slowUntil {
+		wait += p.syncDelay
+	}
+	p.w.sleep(max(0, p.stalledUntil-p.w.now()) + wait)
+}
+
+func (m *member) slowDown(delay, until time.Duration) { m.syncDelay, m.slowUntil = delay, until }
+
+// fill leaves no space for the WAL, for the database, or for both. The WAL's present segment is preallocated.
+func (p *process) fill(until time.Duration) {
+	which := p.w.random.IntN(4)
+	if which != 0 {
+		p.walFullUntil = until
+	}
+	if which != 1 {
+		p.databaseFullUntil = until
+	}
+}
+
+// meets reports whether a fault that lasts until the given time strikes now, and records the first time it does.
+func (p *process) meets(until time.Duration) bool {
+	if p.w.now() >= until {
+		return false
+	}
+	p.brokenAt = cmp.Or(p.brokenAt, p.w.now())
+	return true
 }
 
 type slowDisk struct {
@@ -41,8 +70,25 @@ type slowDisk struct {
 	p *process
 }
 
-func (d slowDisk) Create(name string) (disk.File, error) { return d.wrap(d.Disk.Create(name)) }
-func (d slowDisk) Open(name string) (disk.File, error)   { return d.wrap(d.Disk.Open(name)) }
+func (d slowDisk) Create(name string) (disk.File, error) {
+	// A .snap file that does not fit is postponed, and does not make the member count as full.
+	if isSnap := strings.HasSuffix(name, ".snap"); isSnap && d.p.w.now() < d.p.walFullUntil ||
+		!isSnap && d.p.meets(d.p.walFullUntil) {
+		d.p.w.note("no space for a file", d.p.member)
+		return nil, &fs.PathError{Op: "create", Path: name, Err: syscall.ENOSPC}
+	}
+	return d.wrap(d.Disk.Create(name))
+}
+
+func (d slowDisk) Open(name string) (disk.File, error) { return d.wrap(d.Disk.Open(name)) }
+
+func (d slowDisk) Rename(from, to string) error {
+	err := d.Disk.Rename(from, to)
+	if err == nil && strings.HasSuffix(to, ".snap") {
+		d.p.checkSnapFile(to)
+	}
+	return err
+}
 
 func (d slowDisk) wrap(f disk.File, err error) (disk.File, error) {
 	if err != nil {
@@ -64,6 +110,7 @@ type slowFile struct {
 }
 
 func (f slowFile) Sync(point disk.Point) error {
+	f.p.meets(f.p.stalledUntil)
 	f.p.waitForDisk()
 	err := f.File.Sync(point)
 	f.p.crashPoint()
@@ -72,10 +119,14 @@ func (f slowFile) Sync(point disk.Point) error {
 
 func (m *member) databaseOptions() storeactor.ModelOptions {
 	return storeactor.ModelOptions{AtStep: func(step storeactor.ModelStep) error {
-		if step == storeactor.ModelBeforeSync {
-			m.process.waitForDisk()
-		} else {
-			m.process.crashPoint()
+		switch p := m.process; {
+		case step == storeactor.ModelBeforeSync:
+			p.waitForDisk()
+		case step == storeactor.ModelBeforeWrite && p.meets(m.databaseFullUntil):
+			p.w.note("no space for a commit", m)
+			return storeactor.ErrDiskFull
+		default:
+			p.crashPoint()
 		}
 		return nil
 	}}

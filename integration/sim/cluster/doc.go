@@ -8,10 +8,15 @@
 // Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock, as
 // three users whose access changes meanwhile.
 //
+// With every fifth seed, the cluster is first restored from a backup of a cluster of another size. With every fourth,
+// only disks fail, for 18 s, and the cluster must make progress meanwhile. The other seeds mix all faults at random.
+//
 // # Faults
 //
 //   - Links lose, delay, reorder and duplicate messages (proposals are never duplicated), and are cut one or both ways.
 //   - An fsync takes time or stalls, and a power loss drops or tears what was not synced.
+//   - One disk or all are slow, or have no space for the WAL, the database or both. Where only disks fail, the
+//     leader's, a follower's or both are slow, hung or full (see diskPlans), sometimes while all others are slow too.
 //   - Members crash, also between the disk operations of a snapshot install, pause, stop cleanly and hand over
 //     leadership. A member is replaced by an operator, with automatic promotion, or by a standby.
 //   - Followers are told that a peer is down when its process has exited, and falsely about a living leader.
@@ -20,6 +25,8 @@
 //
 //   - An entry is in the synced WAL of a quorum when it is first applied.
 //   - A term has one leader, all members apply the same log, and their HashKV is equal.
+//   - A member never forgets a term in which it led.
+//   - Every .snap file, and the snapshot record of a stopped member's WAL, names the members at its index.
 //   - Published states, answers and permission decisions match a reference model at the same index.
 //   - The revision that a member serves never decreases, across restarts too.
 //   - The history of reads, writes and multi-key transactions is linearizable. Porcupine searches for an order; if
@@ -30,16 +37,26 @@
 //   - A request is applied at most once, and never if it was refused.
 //   - After healing, all requests are answered, every member writes and reads, and abandoned leases expire.
 //
+// Where only disks fail, and their syncs fit the request timeout:
+//
+//   - With a working majority, no request fails on a member whose disk is neither full nor hung, and a lease that is
+//     being renewed does not end. Full disks alone end no such lease even without that majority.
+//   - A leader is replaced only if its own disk is full, hung, or slower than the others and silent for two election
+//     timeouts, and not by a member that is known to be full or hung. Elections outnumber bad disks by at most one.
+//   - With a working majority, a leader whose disk is full or hung is replaced.
+//
 // TestMutations injects six bugs and requires that the matching checker finds each within 200 seeds.
 //
 // # Limits
 //
 // The gateway (tokens, its permission checks, the Lock service, health, draining), the HTTP transport with its failure
 // detection and forwarded renewals, and bbolt do not run here. Clocks do not drift. Leaked goroutines, gauges after a
-// stop and memory bounds are not checked.
+// stop and memory bounds are not checked. A full disk refuses new files and commits, but never a write to an open WAL
+// segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
 //
 // # Running
 //
 //	just sim-cluster seed=1000 runs=5000
 //	go test ./integration/sim/cluster -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
+//	go test ./integration/sim/cluster -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
 package cluster

@@ -20,7 +20,7 @@ func (w *world) injectFault() {
 	if p.dead {
 		return
 	}
-	switch w.random.IntN(16) {
+	switch w.random.IntN(20) {
 	case 0, 1:
 		p.exit(w.oneIn(2), duration)
 	case 2:
@@ -42,10 +42,10 @@ func (w *world) injectFault() {
 	case 9, 10:
 		w.accuseLeader(w.cfg.Election + duration)
 	case 11:
-		w.spawn(nil, func() { w.transferLeadership(w.leader()) })
+		w.spawn(nil, func() { w.transferLeadership(w.leader(), w.anyProcess()) })
 	case 12:
 		w.spawn(nil, func() {
-			w.transferLeadership(p)
+			w.transferLeadership(p, w.anyProcess())
 			w.spawn(p, p.stop)
 		})
 	case 13, 14:
@@ -56,6 +56,44 @@ func (w *world) injectFault() {
 		for _, each := range w.processes() {
 			each.exit(true, w.upTo(w.cfg.Election))
 		}
+	case 16:
+		w.spawn(nil, func() { w.electOnStalledDisk(w.anyProcess(), duration) })
+	default:
+		w.injectDiskFault(p, w.now()+2*duration)
+	}
+}
+
+func (w *world) injectDiskFault(p *process, until time.Duration) {
+	switch delay := w.upTo(2 * w.cfg.Election); w.random.IntN(3) {
+	case 0:
+		w.note("slow disk among other faults", p.member)
+		p.slowDown(delay, until)
+	case 1:
+		w.note("all disks slow among other faults", p.member)
+		for _, m := range w.members {
+			m.slowDown(delay, until)
+		}
+	case 2:
+		// A member exits if its disk fills between a leader's snapshot and the record of it.
+		if !p.receiving {
+			w.note("full disk among other faults", p.member)
+			p.fill(until)
+		}
+	}
+}
+
+// electOnStalledDisk lets a member campaign that cannot sync its new term, and then takes its power away.
+func (w *world) electOnStalledDisk(p *process, downtime time.Duration) {
+	p.stalledUntil = w.now() + w.cfg.Election
+	if !p.serving || p.leads() {
+		return
+	}
+	term := p.troupe.Raft.Status().Term
+	w.spawn(nil, func() { w.transferLeadership(w.leader(), p) })
+	w.sleep(w.cfg.Election / 2)
+	if !p.dead && p.troupe.Raft.Status().Term > term {
+		w.note("power loss before a term was synced", p.member)
+		p.exit(true, downtime)
 	}
 }
 
@@ -140,8 +178,7 @@ func (w *world) strandLeaseHolder() {
 	}
 }
 
-func (w *world) transferLeadership(p *process) {
-	to := w.anyProcess()
+func (w *world) transferLeadership(p, to *process) {
 	if to != p && p.call("transfer", w.cfg.Election, func() bool {
 		_, err := ask(p, func(answer actors.Reply[struct{}]) error { return p.troupe.Raft.MoveLeaderTo(to.ID, answer) })
 		return err == nil
@@ -166,7 +203,7 @@ func (w *world) replaceMember() {
 	w.changeMembers(raftactor.AddMember, spare, func(m *proto.Member) bool { return m != nil })
 	switch {
 	case standby && w.faulty:
-		w.members[leaver.ID-1].process.exit(true, w.upTo(20*w.cfg.Election))
+		w.members[leaver.ID-1].process.exit(true, w.upTo(40*w.cfg.Election))
 		return
 	case w.learner.Role == proto.LearnerAuto:
 		w.sleep(w.upTo(8 * w.cfg.Election))
@@ -195,7 +232,7 @@ func (w *world) changeMembers(verb raftactor.MemberVerb, m proto.Member, done fu
 func (w *world) heal() {
 	w.faulty = false
 	for _, p := range w.processes() {
-		p.stalledUntil = 0
+		p.stalledUntil, p.slowUntil, p.walFullUntil, p.databaseFullUntil = 0, 0, 0, 0
 		p.resume()
 		w.start(p.member)
 		for _, m := range w.members {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
@@ -18,20 +19,24 @@ import (
 type invariant string
 
 const (
-	quorumDurability invariant = "an applied entry is durable on a quorum"
-	oneLeader        invariant = "one leader per term"
-	logsMatch        invariant = "all members apply the same log"
-	statesMatch      invariant = "every published state is the model's"
-	revisionGrows    invariant = "a member's revision never decreases"
-	linearizable     invariant = "the history is linearizable"
-	watchComplete    invariant = "a watch sees every event once, in order"
-	leaseHolds       invariant = "no lease ends earlier than its holder was told"
-	lockExclusive    invariant = "a lock has one owner"
-	atMostOnce       invariant = "a request is applied at most once"
-	truthfulAnswer   invariant = "every request gets one true answer"
-	standbyReplaces  invariant = "a standby replaces exactly one voter"
-	liveness         invariant = "a healthy cluster makes progress"
-	noFailStop       invariant = "no member panics or refuses to start"
+	quorumDurability  invariant = "an applied entry is durable on a quorum"
+	oneLeader         invariant = "one leader per term"
+	logsMatch         invariant = "all members apply the same log"
+	statesMatch       invariant = "every published state is the model's"
+	revisionGrows     invariant = "a member's revision never decreases"
+	linearizable      invariant = "the history is linearizable"
+	watchComplete     invariant = "a watch sees every event once, in order"
+	leaseHolds        invariant = "no lease ends earlier than its holder was told"
+	lockExclusive     invariant = "a lock has one owner"
+	atMostOnce        invariant = "a request is applied at most once"
+	truthfulAnswer    invariant = "every request gets one true answer"
+	standbyReplaces   invariant = "a standby replaces exactly one voter"
+	liveness          invariant = "a healthy cluster makes progress"
+	progress          invariant = "a working majority serves requests and keeps leases"
+	leadershipSettles invariant = "leadership moves only from a bad disk to a better one"
+	termDurable       invariant = "a member remembers the terms in which it led"
+	snapshotMembers   invariant = "a snapshot record names the members at its index"
+	noFailStop        invariant = "no member panics or refuses to start"
 )
 
 // entry is an entry of the agreed log, with the model's state and answer after it.
@@ -42,6 +47,8 @@ type entry struct {
 	err error
 	// appliedAt is the logical time at which the first member applied it.
 	appliedAt int64
+	// before and after are the memberships around the batch in which it was first applied.
+	before, after *proto.Membership
 }
 
 func (w *world) head() *entry { return w.log[len(w.log)-1] }
@@ -56,7 +63,7 @@ type recorder struct {
 
 func (r recorder) Install(install *proto.Install) error {
 	r.p.installing = true
-	if w := r.p.w; w.oneIn(4) {
+	if w := r.p.w; w.disks == nil && w.oneIn(4) {
 		r.p.crashIn = 1 + w.random.IntN(4)
 	}
 	return r.store.(raftactor.Installer).Install(install)
@@ -78,6 +85,9 @@ func (r recorder) Apply(b *proto.Batch) error {
 	}
 	if len(w.log) > known && len(w.log) > len(w.founders) {
 		w.reconfigure(b.Membership)
+		for _, e := range w.log[known:] {
+			e.after = w.membership()
+		}
 	}
 	return r.store.Apply(b)
 }
@@ -85,6 +95,7 @@ func (r recorder) Apply(b *proto.Batch) error {
 // commit adds an entry that is applied for the first time.
 func (w *world) commit(c *proto.Command, request []byte) {
 	e := &entry{term: c.Term, request: request, model: w.head().model, appliedAt: w.tick()}
+	e.before, e.after = w.membership(), w.membership()
 	w.log = append(w.log, e)
 	if c.Request == nil {
 		return
@@ -153,13 +164,7 @@ func (p *process) checkPublished() {
 	if p.troupe == nil || p.stopping || w.failure != nil {
 		return
 	}
-	if status := p.troupe.Raft.Status(); status.IsLeader() && w.leaders[status.Term] != p.member {
-		if other := w.leaders[status.Term]; other != nil {
-			w.fail(oneLeader, "%s and %s lead in term %d", other.Name, p.Name, status.Term)
-		}
-		w.leaders[status.Term], w.highestTerm = p.member, max(w.highestTerm, status.Term)
-		w.note("election", p.member)
-	}
+	p.checkLeadership()
 	s := p.troupe.Store.State()
 	if p.serving {
 		if s.Revision < p.served {
@@ -175,6 +180,51 @@ func (p *process) checkPublished() {
 		p.readKeys()
 	}
 	p.checked = s
+}
+
+func (p *process) checkLeadership() {
+	w, status := p.w, p.troupe.Raft.Status()
+	if status.Term != 0 && status.Term < p.led { // 0 until raft's first turn
+		w.fail(termDurable, "%s led in term %d and is back in term %d", p.Name, p.led, status.Term)
+	}
+	if !status.IsLeader() || w.leaders[status.Term] == p.member {
+		return
+	}
+	if other := w.leaders[status.Term]; other != nil {
+		w.fail(oneLeader, "%s and %s lead in term %d", other.Name, p.Name, status.Term)
+	}
+	if w.note("election", p.member); w.faulty && w.disks != nil {
+		w.checkHandOver(w.leader().member, p.member)
+	}
+	p.led, w.leaders[status.Term], w.highestTerm = status.Term, p.member, max(w.highestTerm, status.Term)
+}
+
+func (p *process) checkSnapFile(name string) {
+	snapshot, err := raftactor.ReadSnapFile(p.disk, name)
+	if err != nil {
+		p.w.fail(snapshotMembers, "%s wrote %s: %v", p.Name, name, err)
+		return
+	}
+	p.checkSnapshotMembers(name, proto.Index(snapshot.GetMetadata().GetIndex()), snapshot.GetMetadata().GetConfState())
+}
+
+// checkWALSnapshot runs when the process has ended. A WAL that cannot be read is left to the next start.
+func (p *process) checkWALSnapshot() {
+	if log, err := raftactor.InspectLog(p.disk, walDir, 0); err == nil && log.Start.Index > 0 {
+		p.checkSnapshotMembers("the WAL", log.Start.Index, log.Start.ConfState)
+	}
+}
+
+// checkSnapshotMembers accepts the membership before or after the batch in which the index was first applied.
+func (p *process) checkSnapshotMembers(where string, index proto.Index, conf *raftpb.ConfState) {
+	w, e := p.w, p.w.log[index]
+	before, after := raftactor.ConfStateOf(e.before), raftactor.ConfStateOf(e.after)
+	if before.Equivalent(conf) != nil && after.Equivalent(conf) != nil {
+		w.fail(snapshotMembers, "%s has %v at index %d in %s, want %v", p.Name, conf, index, where, after)
+	}
+	if w.restoredSize != 0 && len(w.founders) == w.restoredSize && int(index) > w.restoredSize {
+		w.count["snapshot after a restore"]++
+	}
 }
 
 func (p *process) checkState(s *storeactor.State) {

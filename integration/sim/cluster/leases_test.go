@@ -17,6 +17,7 @@ type lease struct {
 	ended    time.Duration // 0 while it exists
 	released bool          // the holder has asked to revoke it
 	locked   bool
+	kept     bool // the holder never stops renewing
 }
 
 func (w *world) promise(l *lease, from time.Duration, ttl int64) {
@@ -81,8 +82,11 @@ func (w *world) renewAt(p *process, l *lease) bool {
 }
 
 func (p *process) renew(l *lease) bool {
-	// Otherwise Renew may wait for apply in real time.
-	p.await(func() bool { return p.troupe.Raft.Status().Applied >= p.troupe.Raft.Status().Commit })
+	// Renew waits for apply in real time if it misses the lease. A kept lease is there, and must not wait for a disk.
+	p.await(func() bool {
+		status := p.troupe.Raft.Status()
+		return l.kept && l.ended == 0 || status.Applied >= status.Commit
+	})
 	w, asked := p.w, p.w.now()
 	ttl, err := p.troupe.Leases.Renew(context.Background(), proto.LeaseID(l.id))
 	switch {

@@ -26,7 +26,9 @@ const (
 )
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
-var caughtAt = map[mutation]uint64{staleReadIndex: 2, droppedAtResync: 3, deposedRenewal: 4, halfInstalled: 14}
+var caughtAt = map[mutation]uint64{
+	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 5, deposedRenewal: 18, halfInstalled: 19,
+}
 
 // TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
 func TestMutations(t *testing.T) {
@@ -101,7 +103,7 @@ func (p *process) wrapNotify(n storeactor.Notify) storeactor.Notify {
 	installed := n.Installed
 	n.Installed = func(revision proto.Revision) {
 		p.w.note("snapshot installed", p.member)
-		p.installing, p.checked = false, nil
+		p.receiving, p.installing, p.checked = false, false, nil
 		if p.w.bug == droppedAtResync {
 			p.troupe.Leases.Reload()
 			return

@@ -81,7 +81,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 	}
 }
 
-func (w *world) glitch() bool { return w.faulty && w.oneIn(w.glitchOdds) }
+func (w *world) glitch() bool { return w.chaotic() && w.oneIn(w.glitchOdds) }
 
 func (p *process) transmit(peer *process, m *raftpb.Message) {
 	w, l := p.w, p.w.link(p.ID, peer.ID)
@@ -121,15 +121,16 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 		return false
 	}
 	var body io.Reader = bytes.NewReader(content)
-	if w.faulty && w.oneIn(7) {
+	if w.chaotic() && w.oneIn(7) {
 		w.note("snapshot cut short", peer.member)
 		body = io.MultiReader(io.LimitReader(body, int64(len(content)/2)), iotest.ErrReader(io.ErrUnexpectedEOF))
-	} else if w.faulty && w.oneIn(3) {
+	} else if w.chaotic() && w.oneIn(3) {
 		peer.crashIn = 1 + w.random.IntN(16)
 	}
 	done := false
 	w.spawn(peer, func() {
 		offer := &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Snapshot: snapshot}
+		peer.receiving = true
 		err = peer.troupe.Raft.Snapshots().Receive(context.Background(), offer, body)
 		done = true
 	})

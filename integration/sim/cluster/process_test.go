@@ -28,6 +28,15 @@ type member struct {
 	retired bool
 	// stalledUntil blocks every fsync until then.
 	stalledUntil time.Duration
+	// syncDelay is added to every fsync until slowUntil.
+	syncDelay, slowUntil time.Duration
+	// No file can be created until walFullUntil, and the database commits nothing until databaseFullUntil.
+	walFullUntil, databaseFullUntil time.Duration
+	// fault is this member's part of a diskPlan, and brokenAt when it first met its full or hung disk.
+	fault    diskFault
+	brokenAt time.Duration
+	// led is the last term in which the member was the leader.
+	led proto.Term
 	// watchFrom is the first revision that this member's watch client has not seen.
 	watchFrom int64
 	// served is the highest revision that the member has published while serving.
@@ -50,10 +59,11 @@ type process struct {
 	// calls are the clients' requests that have no answer yet.
 	calls []*call
 	// crashIn counts down the disk operations until a crash; 0 means none is planned.
-	crashIn    int
-	installing bool
-	checked    *storeactor.State
-	members    *proto.Membership
+	crashIn int
+	// receiving is set from the first byte of a leader's snapshot, and installing from its hand-over to the store.
+	receiving, installing bool
+	checked               *storeactor.State
+	members               *proto.Membership
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
 }
@@ -158,6 +168,7 @@ func (p *process) exit(powerLoss bool, downtime time.Duration) {
 		p.database = p.database.Kill()
 		w.clock.AfterFunc(p.lastArrival-w.now(), func() { w.reportDown(p, "true report", w.members) })
 	}
+	p.checkWALSnapshot()
 	for _, c := range p.calls {
 		c.release()
 	}

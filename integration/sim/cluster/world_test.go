@@ -32,7 +32,12 @@ type world struct {
 	learner           node.LearnerConfig // of the spare member
 	latency, syncTime time.Duration
 	// One message in glitchOdds is lost, one duplicated, and one delayed.
-	glitchOdds int
+	glitchOdds   int
+	segmentBytes int64
+	// restoredSize, if not 0, is the size of the cluster into which the first one is restored before the faults.
+	restoredSize int
+	// disks is nil unless only disks fail in this run.
+	disks *diskRun
 
 	founders []proto.Member
 	members  []*member // the founders and a spare, by ID
@@ -70,23 +75,41 @@ func newWorld(seed uint64, bug mutation) *world {
 	clock := actorstest.NewManualClock()
 	w := &world{
 		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, 0xc1)), clock: clock, began: clock.Now()},
-		bug:       bug, count: map[string]int{}, trace: fnv.New64a(),
-		log:     []*entry{{model: model{revision: 1, compacted: -1, authRevision: 1, hasRole: map[string]bool{}}}},
-		applied: map[uint64]*entry{}, refused: map[uint64]error{}, leaders: map[proto.Term]*member{},
+		bug:       bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
+		applied: map[uint64]*entry{}, refused: map[uint64]error{},
 	}
 	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }
-	w.configure()
+	w.configure(seed)
 	size := 3
 	if w.oneIn(3) {
 		size = 5
 	}
-	w.count[fmt.Sprintf("%d members", size)]++
+	// The kinds of run take turns, so that any runsDefault consecutive seeds have them all.
+	if seed%4 == 0 {
+		w.planDiskRun(diskPlans[seed/4%uint64(len(diskPlans))])
+	}
+	if seed%5 == 0 {
+		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
+		size, w.restoredSize = sizes[0], sizes[1]
+	}
+	w.found(size)
+	return w
+}
+
+// restoreSizes are the numbers of members before and after a restore.
+var restoreSizes = [][2]int{{1, 3}, {3, 5}, {5, 3}}
+
+// found makes the machines of a new cluster.
+func (w *world) found(size int) {
+	w.members, w.founders = nil, nil
+	w.log = []*entry{{model: model{revision: 1, compacted: -1, authRevision: 1, hasRole: map[string]bool{}}}}
+	w.leaders, w.highestTerm = map[proto.Term]*member{}, 0
 	for id := 1; id <= size+1; id++ {
 		m := &member{joiner: id > size, disk: disktest.New(w.random.Uint64()), watchFrom: 1}
 		m.ID, m.Name, m.PeerURLs = proto.MemberID(id), fmt.Sprint("m", id), []string{fmt.Sprint("http://127.0.0.1:", id)}
 		m.database = storeactor.NewModelFile(m.databaseOptions())
-		m.disk.SetSegmentBytes(4096)
-		if bug == ackBeforeFsync {
+		m.disk.SetSegmentBytes(w.segmentBytes)
+		if w.bug == ackBeforeFsync {
 			m.disk.Break(disk.Append)
 		}
 		if w.members = append(w.members, m); !m.joiner {
@@ -94,11 +117,10 @@ func newWorld(seed uint64, bug mutation) *world {
 		}
 	}
 	w.configurations = []*proto.Membership{{Members: w.founders}}
-	return w
 }
 
 // configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs a snapshot.
-func (w *world) configure() {
+func (w *world) configure(seed uint64) {
 	w.latency, w.syncTime, w.glitchOdds = w.upTo(15*time.Millisecond), w.upTo(15*time.Millisecond), 15<<w.random.IntN(6)
 	w.cfg = node.Default()
 	c := &w.cfg
@@ -112,18 +134,41 @@ func (w *world) configure() {
 		{Role: proto.LearnerManual},
 		{Role: proto.LearnerAuto, PromoteAfter: c.Election},
 		{Role: proto.LearnerStandby, ReplaceAfter: 2 * c.Election},
-	}[w.random.IntN(3)]
+	}[seed%3]
 }
 
 // scenario is the main task of a run.
 func (w *world) scenario() {
+	w.startFounders()
+	if w.disks == nil && w.oneIn(2) {
+		w.setUpAuth()
+	}
+	if w.restoredSize != 0 {
+		w.restoreInto(w.restoredSize)
+	}
+	w.count[fmt.Sprintf("%d members", len(w.founders))]++
+	if w.disks != nil {
+		w.breakDisks()
+	} else {
+		w.breakAnything()
+	}
+	w.heal()
+	w.checkRecovery()
+	w.checkHistory()
+}
+
+func (w *world) startFounders() {
 	for _, m := range w.members[:len(w.founders)] {
 		w.start(m)
 	}
 	w.requireOfAll("the new cluster serves", func(*process) bool { return true })
-	if w.oneIn(2) {
-		w.setUpAuth()
-	}
+}
+
+// chaotic reports whether faults of every kind are being injected.
+func (w *world) chaotic() bool { return w.faulty && w.disks == nil }
+
+// breakAnything injects random faults under load.
+func (w *world) breakAnything() {
 	w.faulty = true
 	for _, user := range users {
 		w.spawn(nil, func() { w.registerClient(user) })
@@ -139,9 +184,10 @@ func (w *world) scenario() {
 		w.injectFault()
 	}
 	w.sleep(w.upTo(2 * w.cfg.Election))
-	w.heal()
-	w.checkRecovery()
-	w.checkHistory()
+	if w.learner.Role == proto.LearnerStandby {
+		// Healing restarts the member that the standby is to replace. Other faults may still prevent the replacement.
+		w.eventually(5*w.cfg.Election, func() bool { return w.count["standby learner promoted"] > 0 })
+	}
 }
 
 func (w *world) run() {
