@@ -1,11 +1,10 @@
 package raftactor
 
 import (
-	"errors"
-
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/wal"
 )
 
 // CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup: the bootstrap entries
@@ -22,17 +21,11 @@ func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []p
 	if err != nil {
 		return start, nil, err
 	}
-	log, err := CreateLog(d, walDir, meta)
-	if err != nil {
-		return start, nil, err
-	}
 	hard := &raftpb.HardState{Term: new(uint64(1)), Vote: new(start.ConfState.Voters[0]), Commit: &index}
-	if err = log.Append(hard, bootstrapEntries(members)); err == nil {
-		err = log.AppendSnapshot(start)
-	}
+	err = wal.CreateRestored(d, walDir, meta, bootstrapEntries(members), hard, start)
 	writes := make([]proto.BucketWrite, len(members))
 	for i := range members {
 		writes[i] = memberWrite(&members[i])
 	}
-	return start, append(writes, ConfStateRecord(membership)), errors.Join(err, log.Close())
+	return start, append(writes, ConfStateRecord(membership)), err
 }

@@ -43,7 +43,7 @@ var (
 // LogExists reports whether dir holds at least one WAL segment.
 func LogExists(d Disk, dir string) (bool, error) { return wal.Exists(d, dir) }
 
-// CreateLog atomically creates the WAL of a new member in dir, which must be missing or empty.
+// CreateLog atomically creates the WAL of a new member in dir, which must be missing or hold only leftovers.
 func CreateLog(d Disk, dir string, meta LogMeta) (*Log, error) { return wal.Create(d, dir, meta) }
 
 // OpenLog is OpenLogBehind for an empty database.
@@ -55,9 +55,11 @@ func OpenLogBehind(d Disk, dir string, applied proto.Index) (*Log, *Recovered, e
 	return wal.Open(d, dir, applied)
 }
 
-// OpenLogWithin is OpenLogBehind for a member whose Config.Memory is m.
-func OpenLogWithin(d Disk, dir string, applied proto.Index, m Memory) (*Log, *Recovered, error) {
-	return wal.OpenWithin(d, dir, applied, m.log())
+// OpenLogWithin is OpenLogBehind for a member whose Config.Memory is m. If accept refuses what was read, it returns
+// that error without having written anything.
+func OpenLogWithin(d Disk, dir string, applied proto.Index, m Memory, accept func(*Recovered) error) (*Log, *Recovered,
+	error) {
+	return wal.OpenWithin(d, dir, applied, m.log(), accept)
 }
 
 // InspectLog reads a WAL as OpenLogBehind does, but writes nothing: Repaired means that a start would cut off its tail.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 
+	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sys/unix"
 
 	"troupe/proto"
@@ -25,6 +26,8 @@ type DatabaseInfo struct {
 	Alarms   []Alarm
 	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
 	TornHeader bool
+	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.
+	ConfState *raftpb.ConfState
 }
 
 // InspectDatabase is InspectSnapshot for a backup or the database of a stopped member.
@@ -67,6 +70,7 @@ func readDatabaseInfo(view FileView) (info DatabaseInfo, err error) {
 		return info, err
 	}
 	info = DatabaseInfo{Revision: max(r.Scheduled, r.Finished, 1), Leases: len(r.Leases), Alarms: r.Alarms}
+	info.ConfState = r.ConfState
 	if info.SnapshotInfo, err = readSnapshotInfo(view); err != nil {
 		return info, err
 	}

@@ -41,7 +41,7 @@ func checkWALAccess(dir string) error {
 			return cmp.Or(checkDirectory(dir), checkPermissions(filepath.Join(dir, entry.Name()), unix.R_OK|unix.W_OK))
 		}
 	}
-	return checkDirectory(filepath.Dir(dir)) // a new WAL is built beside dir and then renamed
+	return checkDirectory(dir)
 }
 
 // checkDirectory verifies that dir is usable, or that its nearest visible ancestor lets it be created.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"troupe/cmd/internal/datadir"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
@@ -20,11 +21,11 @@ func (f *files) database() raftactor.DatabaseState {
 func (f *files) correctConfStates(seams Seams) error {
 	db := f.database()
 	want := raftactor.ConfStateOf(db.Membership)
-	if len(want.GetVoters()) == 0 || f.recovered == nil || db.Index > f.recovered.Last() {
+	if len(want.GetVoters()) == 0 || f.recovered == nil {
 		return nil
 	}
 	var err error
-	if raftactor.SnapshotConfIsWrong(f.recovered, db) {
+	if raftactor.SnapshotConfIsWrong(f.recovered, db) && !datadir.Overtaken(f.recovered, db) {
 		seams.Log.Warn().Uint64("snapshot-index", uint64(f.recovered.Start.Index)).
 			Msg("the last snapshot names other members than the database; replacing it")
 		err = raftactor.SnapshotAtStart(seams.Disk, f.snapDir, f.log, f.recovered, db)

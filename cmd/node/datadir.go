@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/rs/zerolog"
@@ -25,6 +24,8 @@ type files struct {
 	meta      raftactor.LogMeta
 	plan      bootstrap.Plan // zero on a restart
 	snapDir   string
+	// duplicateWAL says that the data directory holds an unused copy of the WAL in --wal-dir.
+	duplicateWAL bool
 }
 
 // Paths inside a data directory; they are etcd's.
@@ -34,7 +35,7 @@ func filePathOf(c *Config) string {
 }
 func walDirOf(c *Config) string {
 	if c.WALDir != "" {
-		return c.WALDir
+		return filepath.Clean(c.WALDir)
 	}
 	return filepath.Join(c.dataDir(), "member", "wal")
 }
@@ -48,6 +49,11 @@ func openFiles(cfg *Config, seams Seams, plan planner) (*files, error) {
 	plan = sync.OnceValues(plan)
 	if err := checkCluster(cfg, seams, plan); err != nil {
 		return nil, err
+	}
+	if seams.realDatabase {
+		if err := checkLoneWAL(cfg, seams.Log); err != nil {
+			return nil, err
+		}
 	}
 	f := &files{snapDir: snapDirOf(cfg)}
 	if err := seams.Disk.MakeDir(f.snapDir); err != nil {
@@ -90,6 +96,9 @@ func (f *files) openBoth(cfg *Config, seams Seams, plan planner) error {
 		return err
 	}
 	exists, err := raftactor.LogExists(seams.Disk, walDirOf(cfg))
+	if err == nil && !exists {
+		exists, err = f.supplyRestoredWAL(cfg, seams, plan)
+	}
 	if err != nil {
 		return err
 	}
@@ -125,9 +134,15 @@ func (f *files) openDatabase(cfg *Config, seams Seams) error {
 // openLog opens an existing WAL and brings the database up to its start.
 func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 	var err error
-	f.log, f.recovered, err = raftactor.OpenLogWithin(seams.Disk, walDirOf(cfg), f.restored.Index, cfg.memory.raft())
+	f.log, f.recovered, err = raftactor.OpenLogWithin(seams.Disk, walDirOf(cfg), f.restored.Index, cfg.memory.raft(),
+		func(wal *raftactor.Recovered) error { return f.checkWAL(cfg, seams, wal) })
 	if err != nil {
 		return err
+	}
+	if f.duplicateWAL {
+		if err := removeDuplicateWAL(dirOf(cfg, seams.Disk)); err != nil {
+			seams.Log.Warn().Err(err).Msg("could not delete the unused WAL in the data directory")
+		}
 	}
 	f.meta = f.recovered.Meta
 	if f.recovered.Repaired {
@@ -138,7 +153,7 @@ func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 		return err
 	}
 	if f.begun() {
-		return f.checkOwner(cfg)
+		return nil
 	}
 	// The first start ended before anything was written. A joiner has its ids, and the leader will find it.
 	if f.plan.Joining = cfg.InitialClusterState == "existing"; f.plan.Joining {
@@ -149,18 +164,6 @@ func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 			f.meta.Member, f.meta.Cluster, cfg.InitialCluster)
 	}
 	return err
-}
-
-// checkOwner refuses a database file of another member: the log says who this member is, the file who is in the
-// cluster. A joiner's database does not know it until the entry that added it is applied.
-func (f *files) checkOwner(cfg *Config) error {
-	m := f.restored.Membership
-	if len(m.Members) == 0 || m.Member(f.meta.Member) != nil || slices.Contains(m.Removed, f.meta.Member) ||
-		!f.recovered.AddedBy(f.restored.Index) {
-		return nil
-	}
-	return fmt.Errorf("the log in %s belongs to member %v, which the database %s does not know: one of the two is "+
-		"another member's; bring the right one back", walDirOf(cfg), f.meta.Member, filePathOf(cfg))
 }
 
 // logOpened writes what a start goes by: how far the file and the log are, and so how much is applied again.
@@ -211,13 +214,7 @@ func (f *files) begun() bool {
 
 func (f *files) createLog(cfg *Config, seams Seams, plan planner) error {
 	if f.restored.Index > 0 {
-		advice := "or restore from a snapshot"
-		if len(f.restored.Membership.Members) > 1 {
-			advice = "or run `etcdctl member remove` for this member, delete its data directory, run `etcdctl member add`, " +
-				"and start it with --initial-cluster-state=existing"
-		}
-		return fmt.Errorf("the log directory %s is missing or empty, but the database %s holds index %d: "+
-			"bring the log back, %s", walDirOf(cfg), filePathOf(cfg), f.restored.Index, advice)
+		return f.missingWAL(cfg, seams)
 	}
 	var err error
 	if f.plan, err = plan(); err != nil {

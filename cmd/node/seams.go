@@ -50,6 +50,9 @@ type Seams struct {
 	CommitLog func(storeactor.CommitLog) storeactor.CommitLog
 	// Simulation replaces the peer network.
 	Simulation *Simulation
+
+	// realDatabase is set by withDefaults if OpenFile opens a file of the operating system.
+	realDatabase bool
 }
 
 // withDefaults fills in the real things.
@@ -61,6 +64,7 @@ func (s Seams) withDefaults(cfg *Config) Seams {
 		}
 	}
 	if s.OpenFile == nil {
+		s.realDatabase = true
 		s.OpenFile = func(path string) (storeactor.File, error) {
 			if err := ensureDir(filepath.Dir(path)); err != nil {
 				return nil, err

@@ -50,5 +50,8 @@ func (f *files) finishInstall(cfg *Config, seams Seams) error {
 		return err
 	}
 	seams.Log.Info().Uint64("snapshot-index", uint64(index)).Msg("finished the interrupted install of a snapshot")
-	return f.openDatabase(cfg, seams)
+	if err := f.openDatabase(cfg, seams); err != nil {
+		return err
+	}
+	return f.checkWAL(cfg, seams, f.recovered)
 }

@@ -41,7 +41,8 @@ func (t *Troupe) shutDown(ctx context.Context, edge *gateway.Server, cause error
 	drain, planned := drainMax, cause == nil
 	if errors.Is(cause, raftactor.ErrRemovedFromCluster) {
 		t.log.Warn().Err(cause).Msg("server error")
-		t.log.Warn().Str("data-dir", t.cfg.dataDir()).Msg("data-dir used by this member must be removed")
+		t.log.Warn().Str("data-dir", t.cfg.dataDir()).Str("wal-dir", walDirOf(&t.cfg)).
+			Msg("data-dir used by this member must be removed")
 		cause, drain = nil, removedDrainMax
 		select {
 		case <-time.After(removalGrace):

@@ -7,4 +7,4 @@ const Version = version.Number
 
 // CompatibleVersion is the etcd version whose behaviour this version has. Clients turn features on by it, so it is what
 // Status and /version report.
-const CompatibleVersion = "3.7.3"
+const CompatibleVersion = version.Compatible

@@ -39,17 +39,20 @@ func newStaging(dataDir, walDir string) (*staging, error) {
 		return nil, fmt.Errorf("--wal-dir must be a directory of its own, outside %s", member)
 	}
 	s := &staging{dataDir: dataDir, walDir: walDir, separateWAL: walDir != usual}
-	return s, cmp.Or(RequireEmpty(dataDir), RequireEmpty(walDir))
+	return s, cmp.Or(RequireEmpty(dataDir), requireOnly(walDir, ".tmp", ".broken"))
 }
 
 // RequireEmpty accepts a directory that is absent, empty, or the root of a new file system.
-func RequireEmpty(dir string) error {
+func RequireEmpty(dir string) error { return requireOnly(dir) }
+
+// requireOnly is RequireEmpty, except that it also accepts names with one of the extensions.
+func requireOnly(dir string, extensions ...string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, entry := range entries {
-		if entry.Name() != "lost+found" {
+		if entry.Name() != "lost+found" && !slices.Contains(extensions, filepath.Ext(entry.Name())) {
 			return fmt.Errorf("%s is not empty (it holds %q): move it aside or choose another directory", dir, entry.Name())
 		}
 	}

@@ -9,6 +9,9 @@ import (
 // Number is troupe's version. The release script reads this line.
 const Number = "0.2.0"
 
+// Compatible is the etcd version whose behaviour this version has.
+const Compatible = "3.7.3"
+
 const shortHashLength = 7
 
 // commit is set by the release script with the linker's -X flag. Other builds rely on the toolchain's VCS stamp.

@@ -15,8 +15,7 @@ var (
 	ErrMissing = errors.New("raftactor: no log in the directory")
 	// ErrExists means that Create was called for a directory that already holds a log.
 	ErrExists = errors.New("raftactor: the directory already holds a log")
-	// ErrDirNotEmpty means that Create was called for a directory with foreign files in it, which the rename of
-	// the finished log would have to delete.
+	// ErrDirNotEmpty means that Create was called for a directory with foreign files in it.
 	ErrDirNotEmpty = errors.New("raftactor: the directory of the log holds other files")
 	// ErrNoSnapshotFile means that no readable .snap file was found.
 	ErrNoSnapshotFile = errors.New("raftactor: no snapshot file")

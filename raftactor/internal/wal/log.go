@@ -3,7 +3,6 @@ package wal
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 
 	"troupe/proto"
@@ -71,81 +70,6 @@ type stateFields struct{ term, vote, commit uint64 }
 
 func (s *stateFields) set(hs *raftpb.HardState) {
 	*s = stateFields{term: hs.GetTerm(), vote: hs.GetVote(), commit: hs.GetCommit()}
-}
-
-// Create creates a durable, empty log in dir, which must be missing or empty. It builds the log in a sibling directory
-// and renames that, so a crash leaves either a complete log or none.
-func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
-	if err := prepareLogDir(d, dir); err != nil {
-		return nil, err
-	}
-	temporary := dir + ".tmp"
-	if err := d.RemoveAll(temporary); err != nil {
-		return nil, fmt.Errorf("remove an unfinished log: %w", err)
-	}
-	if err := d.MakeDir(temporary); err != nil {
-		return nil, fmt.Errorf("make the directory of the log: %w", err)
-	}
-	l := &Log{
-		disk: d, dir: dir, meta: meta.encode(), segmentBytes: segmentBytesOf(d), segments: make([]segment, 1),
-		meter: noMeter{},
-	}
-	if err := l.build(temporary); err != nil {
-		return nil, errors.Join(err, closeSegments(l.segments))
-	}
-	return l, nil
-}
-
-// prepareLogDir makes sure that the finished log can be renamed to dir.
-func prepareLogDir(d disk.Disk, dir string) error {
-	exists, err := Exists(d, dir)
-	if err != nil {
-		return err
-	}
-	if exists {
-		return fmt.Errorf("%w: %s", ErrExists, dir)
-	}
-	if err := d.MakeDir(path.Dir(dir)); err != nil {
-		return fmt.Errorf("make the parent of the log: %w", err)
-	}
-	names, err := d.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("list the directory of the log: %w", err)
-	}
-	if len(names) > 0 {
-		return fmt.Errorf("%w: %s", ErrDirNotEmpty, dir)
-	}
-	if err := d.Remove(dir); err != nil {
-		return fmt.Errorf("remove the empty directory of the log: %w", err)
-	}
-	return nil
-}
-
-// build writes the first segment in a temporary directory and renames that.
-func (l *Log) build(temporary string) (err error) {
-	if err := l.encoder.openSegment(l.meta); err != nil {
-		return err
-	}
-	if err := l.encoder.snapshot(SnapshotRecord{}); err != nil {
-		return err
-	}
-	tail := l.tail()
-	if tail.file, err = PrepareSegment(l.disk, path.Join(temporary, tail.name()), l.segmentBytes); err != nil {
-		return err
-	}
-	if err := l.fillSegment(tail, disk.CreateFile); err != nil {
-		return err
-	}
-	if err := l.disk.SyncDir(temporary, disk.CreateDir); err != nil {
-		return err
-	}
-	if err := l.disk.Rename(temporary, l.dir); err != nil {
-		return fmt.Errorf("give the log its name: %w", err)
-	}
-	return l.disk.SyncDir(path.Dir(l.dir), disk.CreateParent)
 }
 
 // openSegment appends the records that every segment begins with.

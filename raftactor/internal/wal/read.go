@@ -73,14 +73,19 @@ func (r *Recovered) AddedBy(index proto.Index) bool {
 // Everything returned is durable. A killed process may have left unsynced records in the page cache, so Open syncs the
 // last segment, the directory and its parent.
 func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
-	return OpenWithin(d, dir, applied, AppliedBytesMax)
+	return OpenWithin(d, dir, applied, AppliedBytesMax, func(*Recovered) error { return nil })
 }
 
-// OpenWithin is Open with appliedBytes in place of AppliedBytesMax.
-func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64) (*Log, *Recovered, error) {
+// OpenWithin is Open with appliedBytes in place of AppliedBytesMax. If accept refuses what was read, it returns that
+// error without having written anything.
+func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64, accept func(*Recovered) error) (*Log,
+	*Recovered, error) {
 	log, recovered, err := load(d, dir, applied, appliedBytes)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := accept(recovered); err != nil {
+		return nil, nil, errors.Join(err, closeSegments(log.segments))
 	}
 	if recovered.Uncopied, err = log.resume(recovered.Repaired); err == nil {
 		err = log.Release(recovered.Start.Index)

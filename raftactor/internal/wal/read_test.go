@@ -324,7 +324,7 @@ func TestOpen_TellsApartMissingAndLocked(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.WriteFile("/member/lost+found", nil); err != nil {
+	if err := d.WriteFile("/member/notes", nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Create(d, "/member", readMeta); !errors.Is(err, ErrDirNotEmpty) {

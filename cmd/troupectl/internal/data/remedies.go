@@ -5,19 +5,28 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 
+	"troupe/cmd/internal/datadir"
 	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
 )
 
 const unknownName = "NAME"
 
 // remedies lists the ways to recover, by how much they save.
 func (v *verifier) remedies() (all []remedy) {
+	if v.wrongVoters {
+		return []remedy{{"Nothing is lost. Start troupe on this directory once, with or without a quorum: it replaces the " +
+			"snapshot. Until then, do not run etcd 3.6 or etcd's --force-new-cluster on it.", setAside(v.expendable...)}}
+	}
 	if v.wal != nil && v.db != nil && !v.inconsistent {
 		return []remedy{{"Nothing is lost: troupe starts without these files. Set them aside.", setAside(v.expendable...)}}
 	}
+	all = v.wrongWAL()
 	if v.wal != nil && v.db == nil && v.wal.Start.Index == 0 {
 		all = append(all, remedy{
 			"The WAL holds the whole history. Start troupe without the database, and it rebuilds it.",
@@ -28,7 +37,7 @@ func (v *verifier) remedies() (all []remedy) {
 	if v.mayHavePeers() {
 		commands := append([]string{"troupectl member remove " + id}, setAside(v.dir)...)
 		if !strings.HasPrefix(v.walDir, v.dir+"/") {
-			commands = append(commands, setAside(v.walDir)...)
+			commands = append(commands, setSegmentsAside(v.walDir)...)
 		}
 		advice := "If other members have a quorum, nothing is lost. Replace this one, and start it with the settings " +
 			"that `member add` prints."
@@ -49,13 +58,36 @@ func (v *verifier) remedies() (all []remedy) {
 		all = append(all, remedy{
 			fmt.Sprintf("The database saves everything up to revision %d. Unless a backup or another member is newer, "+
 				"stop all members and make a new cluster from it.", v.db.Revision),
-			[]string{"troupectl snapshot restore " + quote(v.dbPath) + " --skip-hash-check " + flags},
+			[]string{"troupectl snapshot restore " + quote(v.dbPath) + " --skip-hash-check --wal-entries=none " + flags},
 		})
 	}
 	return append(all, remedy{
 		"Stop all members and make a new cluster from a backup. Later writes are lost.",
 		[]string{"troupectl snapshot restore BACKUP " + flags},
 	})
+}
+
+// wrongWAL returns the remedy for a database that was given the wrong WAL, if the right one is known.
+func (v *verifier) wrongWAL() []remedy {
+	switch {
+	case v.db != nil && v.inconsistent && datadir.JustRestored(v.state()):
+		return []remedy{{"The WAL is not the one that the restore wrote. To start from the backup, set it aside on every " +
+			"member; troupe creates the right one.", setSegmentsAside(v.walDir)}}
+	case v.second != nil:
+		move := "mv " + quote(v.files().DefaultWAL()) + "/*.wal " + quote(v.walDir)
+		return []remedy{{"The WAL in the data directory matches the database. If the member last ran without --wal-dir, " +
+			"move it.", append(setSegmentsAside(v.walDir), "mkdir -p -m 700 "+quote(v.walDir), move)}}
+	}
+	return nil
+}
+
+// setSegmentsAside returns the commands that empty a WAL directory. It may be a mount point, which cannot be renamed.
+func setSegmentsAside(dir string) []string {
+	if exists, err := raftactor.LogExists(disk.ReadOnly(), dir); err != nil || !exists {
+		return []string{}
+	}
+	aside := quote(filepath.Join(dir, "wal-"+rand.Text()[:8]+".broken"))
+	return []string{"mkdir -m 700 " + aside, "mv " + quote(dir) + "/*.wal " + aside}
 }
 
 func (v *verifier) mayHavePeers() bool {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"troupe/cmd/internal/datadir"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -29,6 +30,10 @@ type verifier struct {
 	// expendable are files that must go for the damage to be gone, and that a start does not need.
 	expendable   []string
 	inconsistent bool
+	// wrongVoters says that the last snapshot contradicts the database's members.
+	wrongVoters bool
+	// second is a WAL in the data directory that matches the database, if --wal-dir names another.
+	second *raftactor.Recovered
 }
 
 // verify returns an error if the directory cannot be examined, and reports damage otherwise.
@@ -115,7 +120,7 @@ func (v *verifier) checkDatabase(path string) error {
 func (v *verifier) checkWAL() (err error) {
 	applied := proto.Index(math.MaxUint64) // keeps the fewest entries in memory
 	if v.db != nil {
-		applied = v.db.Index
+		applied, v.second = v.db.Index, v.files().SecondWAL(v.state())
 	}
 	v.wal, err = raftactor.InspectLog(disk.ReadOnly(), v.walDir, applied)
 	if damage, ok := errors.AsType[*raftactor.LogDamage](err); ok {
@@ -126,6 +131,11 @@ func (v *verifier) checkWAL() (err error) {
 		return fmt.Errorf("%s at offset %d: %s", later.after, damage.Offset, damage.Reason)
 	}
 	if errors.Is(err, raftactor.ErrLogMissing) {
+		if v.second != nil && datadir.JustRestored(v.state()) && datadir.Unused(v.second) {
+			v.wal = v.second
+			v.add(partWAL, statusNote, "the restored WAL is in the data directory; troupe moves it at its next start")
+			return nil
+		}
 		return fmt.Errorf("%s holds no WAL; before you repair anything, check that --wal-dir is the member's", v.walDir)
 	}
 	if err != nil {
@@ -205,30 +215,45 @@ func checkSnapFile(path string) error {
 func (v *verifier) checkConsistency() error {
 	wal := v.wal
 	if v.db.Index < wal.Start.Index {
-		err := v.checkDatabase(filepath.Join(v.snapDir, fmt.Sprintf("%016x.snap.db", uint64(wal.Start.Index))))
+		err := v.checkDatabase(filepath.Join(v.snapDir, datadir.ReceivedDatabase(wal)))
 		if err == nil {
 			v.add(partDatabase, statusNote, "the next start finishes installing this snapshot from the leader")
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("the snapshot from the leader cannot be installed: %w", err)
 		}
 	}
-	index, m, self := v.db.Index, v.db.Membership, wal.Meta.Member
-	removed := slices.Contains(m.Removed, self)
-	switch {
-	case len(m.Members) > 0 && m.Member(self) == nil && !removed && wal.AddedBy(index):
-		return fmt.Errorf("the database does not know member %s: it or the WAL is from another cluster", self)
-	case index < wal.Start.Index:
-		return fmt.Errorf("the database is at index %d, behind the WAL's snapshot at %d: it is an older copy",
-			index, wal.Start.Index)
-	case index > wal.Last():
-		return fmt.Errorf("the database is at index %d, but the WAL ends at %d: entries are missing (a crash of etcd "+
-			"can leave this; then start etcd once more and stop it cleanly)", index, wal.Last())
-	case index > 0 && len(m.Members) == 0:
-		return errors.New("the database has no members")
-	case removed:
+	db := v.state()
+	if err := v.files().MatchBoth(wal, v.second, db); err != nil {
+		return err
+	}
+	if slices.Contains(db.Membership.Removed, wal.Meta.Member) {
 		v.add(partConsistency, statusNote, "this member was removed from its cluster and cannot rejoin")
 	}
 	v.add(partConsistency, statusOK, fmt.Sprintf("committed entries to replay: %d",
-		max(proto.Index(wal.HardState.GetCommit()), index)-index))
+		max(proto.Index(wal.HardState.GetCommit()), db.Index)-db.Index))
+	v.checkConfStates()
 	return nil
+}
+
+// checkConfStates compares the copies of raft's configuration with the members. The database's copy is no damage:
+// etcdutl's restore leaves the old one, and etcd never reads it.
+func (v *verifier) checkConfStates() {
+	db, start := v.state(), v.wal.Start
+	want := raftactor.ConfStateOf(db.Membership)
+	if v.wrongVoters = raftactor.SnapshotConfIsWrong(v.wal, db); v.wrongVoters {
+		v.add(partSnap, statusDamaged, fmt.Sprintf("the snapshot at index %d names the voters %x, but the database has %x",
+			start.Index, start.ConfState.GetVoters(), want.GetVoters()))
+	}
+	if got := v.db.ConfState; got != nil && !raftactor.SameMembers(got, want) {
+		v.add(partDatabase, statusNote, fmt.Sprintf("its confState record names the voters %x instead of %x; troupe "+
+			"corrects it at its next start", got.GetVoters(), want.GetVoters()))
+	}
+}
+
+func (v *verifier) state() raftactor.DatabaseState {
+	return raftactor.DatabaseState{Index: v.db.Index, Term: v.db.Term, Membership: v.db.Membership}
+}
+
+func (v *verifier) files() datadir.Dir {
+	return datadir.Dir{Disk: disk.ReadOnly(), Data: v.dir, WAL: v.walDir}
 }

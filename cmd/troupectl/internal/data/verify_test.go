@@ -77,6 +77,17 @@ func TestConsistency(t *testing.T) {
 	wantReport(t, good, true, "troupectl member list")
 }
 
+func TestWrongVotersAreReported(t *testing.T) {
+	dir, _ := newDirectory(t, 12)
+	log, r, err := raftactor.OpenLog(disk.OS(), dir+"/member/wal")
+	must(t, err)
+	r.Start.ConfState.Voters = []uint64{0xabc}
+	must(t, log.AppendSnapshot(r.Start))
+	must(t, log.Close())
+	wantReport(t, dir, true, "names the voters [abc], but the database has [1]")
+	wantReport(t, dir, true, "Start troupe on this directory once")
+}
+
 func TestForgottenWALDirIsNotDamage(t *testing.T) {
 	dir, _ := newDirectory(t, 12)
 	inside, outside := dir+"/member/wal", t.TempDir()+"/wal"

@@ -1,0 +1,160 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/datadir"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+)
+
+const replaceAdvice = "if the other members have a quorum, remove this member and add it again with both directories " +
+	"empty; otherwise restore a backup"
+
+func dirOf(cfg *Config, d raftactor.Disk) datadir.Dir {
+	return datadir.Dir{Disk: d, Data: cfg.dataDir(), WAL: cfg.WALDir}
+}
+
+// checkLoneWAL handles a WAL without a database, before an empty database is created for it. As in etcd, a WAL that
+// holds the whole history rebuilds the database.
+func checkLoneWAL(cfg *Config, log zerolog.Logger) error {
+	if _, err := os.Lstat(filePathOf(cfg)); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	wal, err := raftactor.InspectLog(disk.ReadOnly(), walDirOf(cfg), math.MaxUint64)
+	if errors.Is(err, raftactor.ErrLogMissing) {
+		return nil
+	}
+	if err != nil {
+		return describeLogError(err, walDirOf(cfg))
+	}
+	empty := raftactor.DatabaseState{Membership: &proto.Membership{}}
+	if installing, err := dirOf(cfg, disk.ReadOnly()).Installing(wal, empty); installing || err != nil {
+		return err
+	}
+	advice := fmt.Sprintf("to start as a new member, remove the *.wal files from %s", walDirOf(cfg))
+	if err := datadir.Match(wal, empty); err != nil {
+		return fmt.Errorf("the database %s is missing, but %s holds the WAL of member %s: %w. Check --data-dir and that "+
+			"its volume is mounted; %s. If the database is lost: %s", filePathOf(cfg), walDirOf(cfg), wal.Meta.Member, err,
+			advice, replaceAdvice)
+	}
+	log.Warn().Str("wal-dir", walDirOf(cfg)).Stringer("local-member-id", wal.Meta.Member).
+		Str("hint", advice+", and the data directory").Msg("the database is missing; rebuilding it from the WAL")
+	return nil
+}
+
+// checkWAL refuses a WAL that does not belong to the database or to this member. It accepts any database that a
+// leader's snapshot is about to replace.
+func (f *files) checkWAL(cfg *Config, seams Seams, wal *raftactor.Recovered) error {
+	dir, db := dirOf(cfg, seams.Disk), f.database()
+	if installing, err := dir.Installing(wal, db); installing || err != nil {
+		return err
+	}
+	second := dir.SecondWAL(db)
+	err := dir.MatchBoth(wal, second, db)
+	if err == nil {
+		f.duplicateWAL = second != nil && datadir.Unused(second) && datadir.Unused(wal) && second.Meta == wal.Meta
+		return checkIdentity(cfg, wal.Meta.Member, db.Membership)
+	}
+	advice := "Check --data-dir and --wal-dir, and bring the right files back. If they are lost: " + replaceAdvice +
+		". `troupectl data verify` shows what can be saved"
+	switch {
+	case datadir.JustRestored(db):
+		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. To start from the backup, remove the *.wal "+
+			"files from %s, on every member", walDirOf(cfg))
+	case second != nil:
+		advice = fmt.Sprintf("Remove the *.wal files from %s, and move those from %s there", walDirOf(cfg), dir.DefaultWAL())
+	}
+	return fmt.Errorf("the WAL in %s and the database %s do not belong together: %w. %s", walDirOf(cfg),
+		filePathOf(cfg), err, advice)
+}
+
+// checkIdentity refuses a --wal-dir of another member of the same cluster, whose vote this process would cast a second
+// time. It takes both the name and the peer URLs of a different member as proof: either alone can be changed.
+func checkIdentity(cfg *Config, id proto.MemberID, m *proto.Membership) error {
+	owner := m.Member(id)
+	if cfg.WALDir == "" || cfg.ForceNewCluster || owner == nil || owner.Name == cfg.Name {
+		return nil
+	}
+	urls := slices.Sorted(slices.Values(URLStrings(cfg.AdvertisePeerURLs)))
+	for _, other := range m.Members {
+		if other.Name == cfg.Name && slices.Equal(urls, slices.Sorted(slices.Values(other.PeerURLs))) {
+			return fmt.Errorf("the WAL in %s belongs to member %s (%q), but --name and --initial-advertise-peer-urls are "+
+				"those of member %s: pass this member's own --wal-dir. If its WAL is lost: %s", walDirOf(cfg), id, owner.Name,
+				other.ID, replaceAdvice)
+		}
+	}
+	return nil
+}
+
+// supplyRestoredWAL creates the WAL of a restored database that has none, which is what a restore without --wal-dir
+// leaves. It reports false if the database has been used, or if the member's identity is in doubt.
+func (f *files) supplyRestoredWAL(cfg *Config, seams Seams, plan planner) (bool, error) {
+	dir, db := dirOf(cfg, seams.Disk), f.database()
+	if !datadir.JustRestored(db) {
+		return false, nil
+	}
+	meta := raftactor.LogMeta{Cluster: raftactor.NewClusterID(db.Membership.Members)}
+	if second := dir.SecondWAL(db); second != nil {
+		if !datadir.Unused(second) {
+			return false, nil
+		}
+		meta = second.Meta
+	} else {
+		// The plan fails if a peer knows that this member has run before.
+		p, err := plan()
+		if err != nil || p.Joining || p.Cluster != meta.Cluster {
+			return false, err
+		}
+		meta.Member = p.Member
+	}
+	if _, _, err := raftactor.CreateRestoredLog(seams.Disk, walDirOf(cfg), f.snapDir, meta,
+		db.Membership.Members); err != nil {
+		return false, fmt.Errorf("create the WAL of the restored database: %w", err)
+	}
+	seams.Log.Info().Str("wal-dir", walDirOf(cfg)).Msg("created the WAL of the restored database")
+	return true, nil
+}
+
+// removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.
+// After a crash before the database's first commit, it would make the WAL in use look older than the restore.
+func removeDuplicateWAL(dir datadir.Dir) error {
+	names, err := dir.Disk.List(dir.DefaultWAL())
+	for _, name := range names {
+		if filepath.Ext(name) == ".wal" {
+			err = errors.Join(err, dir.Disk.Remove(filepath.Join(dir.DefaultWAL(), name)))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return dir.Disk.SyncDir(dir.DefaultWAL(), disk.OpenDir)
+}
+
+// missingWAL explains why a database that has applied entries does not start without its WAL.
+func (f *files) missingWAL(cfg *Config, seams Seams) error {
+	dir, db := dirOf(cfg, seams.Disk), f.database()
+	advice := "check --wal-dir and that its volume is mounted, or bring the log back, or "
+	switch {
+	case dir.SecondWAL(db) != nil:
+		advice = fmt.Sprintf("move the *.wal files from %s there", dir.DefaultWAL())
+	case datadir.JustRestored(db):
+		advice = "pass the --wal-dir, or the --initial-cluster and --initial-cluster-token, that the restore was given"
+	case len(db.Membership.Members) > 1:
+		advice += "run `etcdctl member remove` for this member, delete its data directory, run `etcdctl member add`, " +
+			"and start it with --initial-cluster-state=existing"
+	default:
+		advice += "restore from a snapshot"
+	}
+	return fmt.Errorf("the log directory %s is missing or empty, but the database %s holds index %d: %s",
+		walDirOf(cfg), filePathOf(cfg), db.Index, advice)
+}

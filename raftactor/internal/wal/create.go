@@ -1,0 +1,133 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/raftactor/disk"
+)
+
+// Create creates a durable, empty log in dir, which must be missing or hold only leftovers. The log gets its name last,
+// so a crash leaves either a complete log or none.
+func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
+	l, err := newLog(d, dir, meta)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.build(); err != nil {
+		return nil, errors.Join(err, closeSegments(l.segments))
+	}
+	return l, nil
+}
+
+// CreateRestored is Create for a log that begins with entries, a hard state that commits them and a snapshot record.
+// It leaves the log closed.
+func CreateRestored(d disk.Disk, dir string, meta LogMeta, entries []*raftpb.Entry, hard *raftpb.HardState,
+	start SnapshotRecord) error {
+	l, err := newLog(d, dir, meta)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		l.encoder.entry(entry)
+	}
+	l.encoder.hardState(hard.GetTerm(), hard.GetVote(), hard.GetCommit())
+	if err := l.encoder.snapshot(start); err != nil {
+		return err
+	}
+	err = l.build()
+	return errors.Join(err, closeSegments(l.segments))
+}
+
+// newLog returns a log with the head of its first segment in the buffer.
+func newLog(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
+	l := &Log{
+		disk: d, dir: dir, meta: meta.encode(), segmentBytes: segmentBytesOf(d), segments: make([]segment, 1),
+		meter: noMeter{},
+	}
+	if err := l.encoder.openSegment(l.meta); err != nil {
+		return nil, err
+	}
+	return l, l.encoder.snapshot(SnapshotRecord{})
+}
+
+// build writes the first segment. A directory that exists is kept: it may be a mount point or a symbolic link.
+func (l *Log) build() error {
+	exists, err := Exists(l.disk, l.dir)
+	if err != nil {
+		return err
+	}
+	if exists {
+		return fmt.Errorf("%w: %s", ErrExists, l.dir)
+	}
+	names, err := l.disk.List(l.dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		err = l.buildBeside()
+	case err == nil:
+		err = l.buildInside(names)
+	}
+	if err != nil {
+		return err
+	}
+	return l.disk.SyncDir(path.Dir(l.dir), disk.CreateParent)
+}
+
+// buildBeside writes the first segment in a temporary directory and renames that.
+func (l *Log) buildBeside() error {
+	if err := l.disk.MakeDir(path.Dir(l.dir)); err != nil {
+		return fmt.Errorf("make the parent of the log: %w", err)
+	}
+	temporary := l.dir + ".tmp"
+	if err := l.disk.RemoveAll(temporary); err != nil {
+		return fmt.Errorf("remove an unfinished log: %w", err)
+	}
+	if err := l.disk.MakeDir(temporary); err != nil {
+		return fmt.Errorf("make the directory of the log: %w", err)
+	}
+	if err := l.writeFirst(path.Join(temporary, l.tail().name())); err != nil {
+		return err
+	}
+	if err := l.disk.SyncDir(temporary, disk.CreateDir); err != nil {
+		return err
+	}
+	if err := l.disk.Rename(temporary, l.dir); err != nil {
+		return fmt.Errorf("give the log its name: %w", err)
+	}
+	return nil
+}
+
+// buildInside writes the first segment under a temporary name in the log's directory, which holds names.
+func (l *Log) buildInside(names []string) error {
+	for _, name := range names {
+		if !isLeftover(name) {
+			return fmt.Errorf("%w: %s holds %q; move that away or choose another directory", ErrDirNotEmpty, l.dir, name)
+		}
+	}
+	temporary := path.Join(l.dir, nextSegmentTemporary(0))
+	if err := l.writeFirst(temporary); err != nil {
+		return err
+	}
+	if err := l.disk.Rename(temporary, path.Join(l.dir, l.tail().name())); err != nil {
+		return fmt.Errorf("give the first segment its name: %w", err)
+	}
+	return l.disk.SyncDir(l.dir, disk.CreateDir)
+}
+
+// isLeftover reports whether a file system or an earlier log can have left the name in a log's directory.
+func isLeftover(name string) bool {
+	return name == "lost+found" || strings.HasPrefix(name, ".") || path.Ext(name) == ".tmp" ||
+		path.Ext(name) == brokenSuffix
+}
+
+func (l *Log) writeFirst(name string) (err error) {
+	if l.tail().file, err = PrepareSegment(l.disk, name, l.segmentBytes); err != nil {
+		return err
+	}
+	return l.fillSegment(l.tail(), disk.CreateFile)
+}
