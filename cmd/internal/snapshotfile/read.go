@@ -68,6 +68,8 @@ func VerifyChecksum(ctx context.Context, path string, progress Progress) error {
 	return err
 }
 
+func hasChecksum(size int64) bool { return size%sectorBytes == sha256.Size }
+
 // extract copies the database in a backup to w and compares its checksum.
 func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progress Progress) (info Info, err error) {
 	f, err := disk.ReadOnly().Open(path)
@@ -82,7 +84,7 @@ func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progr
 		return info, err
 	}
 	size := info.Bytes
-	if size%sectorBytes == sha256.Size {
+	if hasChecksum(size) {
 		size -= sha256.Size
 	} else if !skipHash {
 		return info, ErrNoChecksum

@@ -21,6 +21,10 @@ type RestoreOptions struct {
 	SkipHashCheck   bool
 	// BumpRevision, if positive, is added to the revision, which is then marked as compacted.
 	BumpRevision uint64
+	// SourceWALDir is the WAL of the member whose database is restored; the default is the one beside that file.
+	SourceWALDir string
+	// WALEntries defaults to WALAuto.
+	WALEntries WALEntries
 }
 
 // Restored describes a new data directory.
@@ -31,10 +35,15 @@ type Restored struct {
 	MemberID  string `json:"member_id"`
 	ClusterID string `json:"cluster_id"`
 	Revision  int64  `json:"revision"`
+	// SourceWAL is nil for a backup.
+	SourceWAL *SourceWAL `json:"source_wal,omitempty"`
 }
 
 // Restore creates the data directory of one member of a new cluster. After a failure nothing of it is left.
 func Restore(ctx context.Context, path string, o RestoreOptions, progress Progress) (r Restored, err error) {
+	if err := o.checkWALOptions(); err != nil {
+		return r, err
+	}
 	members, self, err := o.members(ctx)
 	if err != nil {
 		return r, err
@@ -58,6 +67,9 @@ func Restore(ctx context.Context, path string, o RestoreOptions, progress Progre
 		return err
 	}, nil)
 	if err != nil {
+		return r, err
+	}
+	if r.SourceWAL, err = o.applySourceWAL(ctx, path, database, r.Snapshot, len(members)); err != nil {
 		return r, err
 	}
 	start, writes, err := raftactor.CreateRestoredLog(disk.OS(), s.wal(), s.snap(), self, members)

@@ -18,6 +18,7 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 		Use: "restore FILE", Short: "Create a member's data directory from a backup", Args: cli.Args(1, 1),
 		Long: "Creates the data directory of one member of a new cluster. Run it for every member with the same file,\n" +
 			"--initial-cluster, --initial-cluster-token and --bump-revision. The flags are those of etcdutl.\n" +
+			"If FILE is the member/snap/db of a stopped member, the writes that only its WAL holds are applied too.\n" +
 			"For a development cluster, use `troupe dev --restore FILE`.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if markCompacted != (o.BumpRevision > 0) {
@@ -29,8 +30,15 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s was not restored: %w", args[0], withHint(err))
 			}
+			if r.SourceWAL != nil && r.SourceWAL.Warning != "" {
+				fmt.Fprintln(e.Err, "Warning:", cli.Text(r.SourceWAL.Warning))
+			}
 			return cli.Print(e, r, func(w io.Writer) {
 				fmt.Fprintf(w, "Restored %s (%s) into %s\n", cli.Text(args[0]), summary(r.Snapshot), cli.Text(r.DataDir))
+				if wal := r.SourceWAL; wal != nil && wal.Dir != "" {
+					fmt.Fprintf(w, "Requests from the WAL in %s: %d applied, %d dropped\n", cli.Text(wal.Dir), wal.Applied,
+						wal.Dropped)
+				}
 				fmt.Fprintf(w, "Member %s of cluster %s will start at revision %d\n", r.MemberID, r.ClusterID, r.Revision)
 				if len(r.Snapshot.Alarms) > 0 {
 					fmt.Fprintln(w, "The alarms block writes until you run `etcdctl alarm disarm`")
@@ -46,6 +54,9 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	f.StringVar(&o.PeerURLs, "initial-advertise-peer-urls", "http://localhost:2380", "Peer URLs of this member")
 	f.StringVar(&o.Token, "initial-cluster-token", "etcd-cluster", "Part of the new IDs; a new one keeps old members out")
 	f.BoolVar(&o.SkipHashCheck, "skip-hash-check", false, skipHashUsage)
+	f.StringVar(&o.SourceWALDir, "source-wal-dir", "", "For a member's db file: its WAL, if that is not in member/wal")
+	f.StringVar((*string)(&o.WALEntries), "wal-entries", string(snapshotfile.WALAuto),
+		"For a member's db file: the WAL entries to apply (auto, all, committed or none)")
 	f.Uint64Var(&o.BumpRevision, "bump-revision", 0, "Add this to the revision, so that clients never see it go back")
 	f.BoolVar(&markCompacted, "mark-compacted", false, "Compact at the bumped revision, so that old watches are canceled")
 	f.Uint64("initial-memory-map-size", 0, "No effect; accepted for scripts written for etcdutl")

@@ -1,0 +1,86 @@
+package raftactor
+
+import (
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// ReplayForRestore turns consecutive entries into batches for the state machine of a database that is about to get new
+// members. Entries about the old members only advance the index. version is this program's. apply must return only
+// when its batch is published.
+func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
+	apply func(*proto.Batch) error) error {
+	core, batch := applyCore{membership: m, version: version}, &proto.Batch{}
+	for i, e := range entries {
+		command, err := core.replay(e)
+		if err != nil {
+			return fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
+		}
+		batch.Commands, batch.Membership = append(batch.Commands, command), core.membership
+		if batch.Bytes += len(e.GetData()); batch.Bytes < committedBytesMax && i < len(entries)-1 {
+			continue
+		}
+		if err := apply(batch); err != nil {
+			return err
+		}
+		batch = &proto.Batch{}
+	}
+	return nil
+}
+
+// replay returns the command of one entry. An entry that would stop a member is an error.
+func (a *applyCore) replay(e *raftpb.Entry) (c proto.Command, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("%v", reason)
+		}
+	}()
+	c.Index, c.Term = proto.Index(e.GetIndex()), proto.Term(e.GetTerm())
+	if e.GetType() != raftpb.EntryNormal {
+		return c, nil
+	}
+	request := &etcdserverpb.InternalRaftRequest{}
+	if err := pb.Unmarshal(e.GetData(), request); err != nil || request.GetClusterMemberAttrSet() != nil {
+		return c, err
+	}
+	a.normal(&c, e, &propose{request: request})
+	return c, nil
+}
+
+// CountRequests returns how many of the entries can change keys, leases, users or alarms. One that cannot be decoded
+// counts.
+func CountRequests(entries []*raftpb.Entry) (n int) {
+	for _, e := range entries {
+		var r etcdserverpb.InternalRaftRequest
+		if e.GetType() == raftpb.EntryNormal && (pb.Unmarshal(e.GetData(), &r) != nil || hasApplicable(&r) &&
+			r.GetClusterMemberAttrSet() == nil && r.GetClusterVersionSet() == nil) {
+			n++
+		}
+	}
+	return n
+}
+
+// SoleVoter reports whether the WAL's member is the only voter at its commit index and no later entry can have changed
+// that. Then no other member can replace its entries, and a restart would commit them all.
+func SoleVoter(r *Recovered, db DatabaseState) (bool, error) {
+	members, err := CommittedMembers(r, db.Index, db.Membership)
+	if learner, known := members[r.Meta.Member]; err != nil || !known || learner {
+		return false, err
+	}
+	for id, learner := range members {
+		if !learner && id != r.Meta.Member {
+			return false, nil
+		}
+	}
+	for _, e := range r.Entries {
+		if e.GetType() != raftpb.EntryNormal && e.GetIndex() > max(uint64(db.Index), r.HardState.GetCommit()) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
