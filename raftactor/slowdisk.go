@@ -22,13 +22,13 @@ const (
 	// heartbeats during a sync, and has lost its office by then.
 	handOverElections = 2
 	// handOverRatio is how much faster the others must be. On equal disks the leader can seem four times slower, because
-	// an append that starts a new segment takes four syncs.
-	handOverRatio = 4
+	// an append that starts a new segment takes four syncs. One more is margin for jitter and for rounding to ticks.
+	handOverRatio = 5
 )
 
 // diskWatch is what the core remembers about its disk. Times are in ticks.
 type diskWatch struct {
-	// answeredAt is when wal last completed an append.
+	// answeredAt is when wal last completed an append or a step of a snapshot.
 	answeredAt int
 	// voteSeq is the append that holds the newest term and vote.
 	voteSeq uint64

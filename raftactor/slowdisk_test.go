@@ -323,3 +323,21 @@ func TestSlowDisk_AnOldAppendDoesNotVouchForEntriesThatWereWrittenAgain(t *testi
 		}
 	}
 }
+
+func TestSlowDisk_ASnapshotAndANewSegmentDoNotMakeAnEqualDiskLookSlow(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	leader, followers := r.awaitLeader(1)
+	term := leader.term
+	followers[0].syncTicks, followers[1].syncTicks = 6, 6
+	leader.syncTicks = (3+4)*6 + 1
+	r.load(1, leader)
+	for i := range leader.syncTicks {
+		if i == 3*6 {
+			leader.inbox = append(leader.inbox, &snapshotSaved{index: 1})
+		}
+		r.tick()
+	}
+	if r.wantAnswered(1); leader.term != term {
+		t.Error("it handed leadership over")
+	}
+}

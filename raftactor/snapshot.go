@@ -53,7 +53,7 @@ func (c *core) answerPasses() {
 
 // onSnapshotSaved goes on from a snapshot that is durable.
 func (c *core) onSnapshotSaved(index proto.Index) {
-	c.snapshotting, c.snapshotDelay = false, 0
+	c.snapshotting, c.snapshotDelay, c.disk.answeredAt = false, 0, c.now
 	c.snapshotIndex = max(c.snapshotIndex, index)
 	c.emit(noteSnapshot{index})
 	if c.installing != nil && c.installing.Index == index {

@@ -196,6 +196,7 @@ func (a *walActor) storeSnapshot(e storeSnapshot) {
 		return
 	}
 	actors.Must(err == nil, "the disk of the snapshot files failed: %v", err)
+	a.tellPersisted(a.seq) // appends wait behind a snapshot, and raft must not take its syncs for silence
 	err = a.cfg.log.AppendSnapshotWithState(record, e.snapshot.hardState)
 	actors.Must(err == nil, "the log's disk failed: %v", err)
 	saved()
