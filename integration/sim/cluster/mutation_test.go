@@ -27,7 +27,7 @@ const (
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
 var caughtAt = map[mutation]uint64{
-	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 5, deposedRenewal: 18, halfInstalled: 19,
+	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 30, deposedRenewal: 30, halfInstalled: 77,
 }
 
 // TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
