@@ -83,7 +83,7 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[place]bool{}
 	for _, o := range []options{
 		{nodes: 1}, {nodes: 3}, {scenario: "all"}, {scenario: snapshotName},
-		{scenario: workloadsName}, {scenario: scaleName},
+		{scenario: workloadsName}, {scenario: scaleName}, {scenario: slowDiskName},
 	} {
 		at := o.place()
 		before, rest, _ := strings.Cut(string(manual), at.begin)
