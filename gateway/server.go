@@ -101,6 +101,9 @@ type Config struct {
 	RequestTimeout time.Duration
 	// SyncingVote reports whether an election waits for this member's disk. It must not wait, and may be nil.
 	SyncingVote func() bool
+	// MayServeAlone reports whether a member that is not ready and finds no quorum has data that it may serve. It then
+	// answers the calls that need no quorum, and sends others elsewhere. It must not wait; nil means no.
+	MayServeAlone func() bool
 	// LeaderHasSpace reports whether another member leads and its disk is not full. Writes that this member has no space
 	// for are then sent elsewhere. It may be nil.
 	LeaderHasSpace func() bool
@@ -249,12 +252,14 @@ func (s *Server) setUpAPI() {
 		Extensive: cfg.ExtensiveMetrics})
 	s.state = serving.New(serving.Config{Raft: cfg.Raft, Store: cfg.Store, Log: cfg.Log,
 		ElectionTimeout: cfg.ElectionTimeout, ProbeQuorum: cfg.ProbeQuorum, HideLearner: cfg.HideLearner,
-		RequestTimeout: cfg.RequestTimeout, SyncingVote: cfg.SyncingVote, DatabaseBlocked: s.databaseBlocked})
+		RequestTimeout: cfg.RequestTimeout, SyncingVote: cfg.SyncingVote, DatabaseBlocked: s.databaseBlocked,
+		MayServeAlone: cfg.MayServeAlone})
 	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Watch: cfg.Watch,
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
 		Linearize: s.state.Linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
-		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
+		CannotLogIn: s.state.CannotLogIn,
+		WatchOwner:  func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
 		Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
@@ -289,7 +294,8 @@ func (s *Server) options() []grpc.ServerOption {
 	}
 }
 
-// SetReady lets client requests in. Until then only health and debug pages are answered; requests wait.
+// SetReady lets client requests in. Until then only health and debug pages are answered; requests wait, unless
+// Config.MayServeAlone applies.
 func (s *Server) SetReady() { s.state.SetReady() }
 
 // LimitWait runs a wait for an index on behalf of a client's call, such as the check of a new token. It ends the wait

@@ -21,9 +21,9 @@ const (
 	joinWarningPause = 5 * time.Second
 )
 
-// join publishes this member's name and client URLs through the log and settles the cluster version. Clients are served
-// only afterwards: an entry of this member's own has been applied then, so no read can be answered from the state
-// before the restart.
+// join publishes this member's name and client URLs through the log and settles the cluster version. The member is
+// ready only afterwards: an entry of its own has been applied then, so no read can be answered from the state before
+// the restart.
 func (t *Troupe) join(ctx context.Context) error {
 	attributes := &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
 		Member_ID: uint64(t.Meta.Member),
@@ -35,6 +35,18 @@ func (t *Troupe) join(ctx context.Context) error {
 		return err
 	}
 	return t.Versions.Settle(ctx)
+}
+
+// mayServeAlone is gateway.Config.MayServeAlone. A member that lacks its own client URLs has never caught up: its data
+// is an arbitrary part of the history, possibly from before authentication was enabled. A sole voter needs nobody else
+// to become ready.
+func (t *Troupe) mayServeAlone() bool {
+	if !t.dataChecked.Load() || !t.hasOtherVoters() {
+		return false
+	}
+	state := t.Store.State()
+	self := state.Membership.Member(t.Meta.Member)
+	return self != nil && len(self.ClientURLs) > 0 && state.Applied >= t.Raft.Status().Commit
 }
 
 // proposeOnce makes one attempt. A proposal that is forwarded to a leader is lost if that leader goes, so the attempt

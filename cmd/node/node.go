@@ -106,6 +106,7 @@ func (t *Troupe) prepare(ctx context.Context) error {
 		if err := t.checkHashAtStart(ctx); err != nil {
 			return err
 		}
+		t.dataChecked.Store(true)
 	}
 	if err := t.join(ctx); err != nil {
 		return err
@@ -143,7 +144,7 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
 		Peers: t.peers, Reporter: localMember{t},
 		RequestTimeout: c.requestTimeout(), SyncingVote: t.Raft.SyncingVote, LeaderHasSpace: (&leaderSpace{t: t}).available,
-		ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
+		MayServeAlone: t.mayServeAlone, ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",
 	})

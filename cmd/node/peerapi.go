@@ -84,7 +84,7 @@ func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool
 // waitApplied waits as long as any request. With a shorter limit, a leader that lags by a slow sync would fail every
 // attempt, because each waits for a newer index.
 func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
-	ctx, cancel := context.WithTimeout(ctx, m.t.cfg.requestTimeout())
+	ctx, cancel := context.WithTimeoutCause(ctx, m.t.cfg.requestTimeout(), raftactor.ErrTimeout)
 	defer cancel()
 	return m.t.Store.WaitApplied(ctx, index)
 }

@@ -46,6 +46,8 @@ type Troupe struct {
 	peerVersions peerVersions
 	// restarted says that the member has run on this data directory before.
 	restarted bool
+	// dataChecked says that the data of a restarted member has passed the checks at start.
+	dataChecked atomic.Bool
 	// edge is nil until Run has made the gateway.
 	edge atomic.Pointer[gateway.Server]
 	// failed holds the first reason why the member cannot go on.

@@ -87,10 +87,11 @@ func (s *Server) runUnary(m *method, c *telemetry.Call, in protobuf.Message, han
 	if s.cfg.Crowded != nil && s.Working() >= crowdedCalls {
 		s.cfg.Crowded()
 	}
-	if err := s.admit(c, "unary", func() bool { return s.learnerServes(in) }); err != nil {
+	local := func() bool { return isLocal(in) }
+	if err := s.admit(c, "unary", local, func() bool { return s.learnerServes(in) }); err != nil {
 		return nil, err
 	}
-	if s.cfg.State.Behind() && (!isLocal(in) || wantsLeader(c)) {
+	if s.cfg.State.Behind() && (!local() || wantsLeader(c)) {
 		return nil, rpcerr.ErrTryElsewhere
 	}
 	return handle()
@@ -124,8 +125,11 @@ func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStr
 }
 
 // admit waits until the member is ready, and decides whether it serves a call of kind "unary" or "stream" at all.
-func (s *Server) admit(ctx context.Context, kind string, learnerServes func() bool) error {
-	if err := s.cfg.State.AwaitReady(ctx); err != nil {
+func (s *Server) admit(ctx context.Context, kind string, local, learnerServes func() bool) error {
+	if err := s.cfg.State.AwaitReady(ctx, func() bool { return local() && !wantsLeader(ctx) }); err != nil {
+		if errors.Is(err, rpcerr.ErrTryElsewhere) && local() {
+			return rpcerr.ErrNoLeader
+		}
 		return err
 	}
 	raft := s.cfg.Raft.Status()

@@ -73,7 +73,8 @@ func serverStream[T any, P message[T]](v service, name, api string, handle func(
 // serveStream admits a stream and runs it until it ends or the member stops.
 func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handle func(*stream) error) (err error) {
 	defer s.cfg.Recorder.Recover(m.name, &err)
-	if err := s.admit(raw.Context(), "stream", func() bool { return s.learnerStreams(api) }); err != nil {
+	local := func() bool { return isLocalStream(api) }
+	if err := s.admit(raw.Context(), "stream", local, func() bool { return s.learnerStreams(api) }); err != nil {
 		return err
 	}
 	ctx, end := context.WithCancelCause(raw.Context())
@@ -81,7 +82,7 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 	switch {
 	case api == apiKeepAlive:
 		defer s.cfg.State.EndRenewalsWhenBehind(end)()
-	case isLocalStream(api):
+	case local():
 	case s.cfg.State.Behind():
 		return rpcerr.ErrTryElsewhere
 	default:

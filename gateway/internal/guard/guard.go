@@ -37,6 +37,8 @@ type Config struct {
 	QuotaBytes int64
 	// Linearize waits until the member has applied everything that was acknowledged before.
 	Linearize func(context.Context) error
+	// CannotLogIn reports whether this member is unable to issue tokens.
+	CannotLogIn func() bool
 	// LeaderHasSpace may be nil.
 	LeaderHasSpace func() bool
 	// WatchOwner returns the owner of a caller's watch streams.
@@ -91,13 +93,22 @@ func (g *Guard) policy() *authactor.Policy {
 
 // check identifies the caller and applies a rule.
 func (g *Guard) check(ctx context.Context, permitted rule) (proto.Identity, error) {
+	return g.checkBy(ctx, (*Guard).identify, permitted)
+}
+
+// checkLocal is check for calls that stay on this member and change no key. They may bring a password.
+func (g *Guard) checkLocal(ctx context.Context, permitted rule) (proto.Identity, error) {
+	return g.checkBy(ctx, (*Guard).identifyLocally, permitted)
+}
+
+func (g *Guard) checkBy(ctx context.Context, identify identifier, permitted rule) (proto.Identity, error) {
 	p := g.policy()
 	if p == nil {
 		return proto.Identity{}, nil
 	}
 	// Identifying may wait for entries. A caller and a policy of different auth revisions must not be combined.
 	for attempt := 1; ; attempt++ {
-		who, err := g.identify(ctx, p)
+		who, err := identify(g, ctx, p)
 		before := p
 		switch p = g.policy(); {
 		case p == nil:
@@ -129,6 +140,15 @@ func (g *Guard) checkCurrent(ctx context.Context, permitted rule) (proto.Identit
 // require is check with a denial audited.
 func (g *Guard) require(ctx context.Context, operation string, permitted rule, target audit.Target) error {
 	who, err := g.check(ctx, permitted)
+	if err != nil {
+		g.auditDenial(ctx, who, operation, err, target)
+	}
+	return err
+}
+
+// requireLocal is checkLocal with a denial audited.
+func (g *Guard) requireLocal(ctx context.Context, operation string, permitted rule, target audit.Target) error {
+	who, err := g.checkLocal(ctx, permitted)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err, target)
 	}

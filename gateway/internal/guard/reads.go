@@ -31,7 +31,7 @@ func (g *Guard) read(permit func() error, run func() (*proto.Result, error)) (*p
 }
 
 func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
-	return g.require(ctx, "Range", func(p *authactor.Policy, who proto.Identity) error {
+	return g.requireLocal(ctx, "Range", func(p *authactor.Policy, who proto.Identity) error {
 		return p.CheckRead(who, r.Key, r.RangeEnd)
 	}, audit.Target{Key: r.Key, RangeEnd: r.RangeEnd})
 }
@@ -67,7 +67,7 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 // ReadTxn runs a read-only transaction.
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
 	return g.read(func() error {
-		who, err := g.check(ctx, func(p *authactor.Policy, who proto.Identity) error {
+		who, err := g.checkLocal(ctx, func(p *authactor.Policy, who proto.Identity) error {
 			return p.CheckTxn(who, r, g.leases)
 		})
 		if err != nil && g.cfg.Audit != nil {
@@ -79,7 +79,7 @@ func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, e
 
 // State returns members, alarms and sizes, which every user may see.
 func (g *Guard) State(ctx context.Context, operation string) (backend.State, error) {
-	if err := g.require(ctx, operation, anyUser, audit.Target{}); err != nil {
+	if err := g.requireLocal(ctx, operation, anyUser, audit.Target{}); err != nil {
 		return backend.State{}, err
 	}
 	return g.cfg.Store.State(), nil
@@ -87,7 +87,7 @@ func (g *Guard) State(ctx context.Context, operation string) (backend.State, err
 
 // HashKV hashes the history for root.
 func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (backend.HashKV, error) {
-	if err := g.RequireRoot(ctx, "HashKV"); err != nil {
+	if err := g.requireLocal(ctx, "HashKV", rootOnly, audit.Target{}); err != nil {
 		return backend.HashKV{}, err
 	}
 	return g.cfg.Store.HashKV(ctx, revision)
@@ -95,7 +95,7 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (backend.Ha
 
 // Housekeeping gives root access to the whole database, and audits that.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (backend.Housekeeping, error) {
-	who, err := g.check(ctx, rootOnly)
+	who, err := g.checkLocal(ctx, rootOnly)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err)
 		return nil, err

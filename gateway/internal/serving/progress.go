@@ -104,8 +104,11 @@ func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() 
 }
 
 // LimitWait runs a wait for an index that is part of a call which began at the given time. The wait fails with
-// ErrTimeout at the request timeout, and with ErrTryElsewhere when the member is behind.
+// ErrTimeout at the request timeout, and with ErrTryElsewhere when the member is behind or alone.
 func (s *State) LimitWait(ctx context.Context, began time.Time, wait func(context.Context) error) error {
+	if err := s.refuseIfAlone(ctx); err != nil {
+		return err
+	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer s.EndWhenBehind(end)()

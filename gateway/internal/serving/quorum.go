@@ -155,27 +155,6 @@ func (s *State) countSilence(c *contact) {
 	}
 }
 
-// awaitStart waits until the member is ready or drains. A member that finds no leader may never become ready, so it
-// releases the held connections: the health service and Introspect must be able to say so.
-func (s *State) awaitStart(ticks <-chan time.Time) {
-	release := sync.OnceFunc(func() { close(s.Started) })
-	defer release()
-	for leaderless := 0; ; {
-		select {
-		case <-s.ready:
-			return
-		case <-s.Lifetime.Done():
-			return
-		case <-ticks:
-		}
-		if s.cfg.Raft.Status().Leader != 0 {
-			leaderless = 0
-		} else if leaderless++; leaderless >= quorumLostTicks {
-			release()
-		}
-	}
-}
-
 // confirmQuorum makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does
 // a follower that hears it but cannot answer.
 func (s *State) confirmQuorum() confirmation {
@@ -249,6 +228,9 @@ func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 func (s *State) Linearize(ctx context.Context) error {
 	if s.Behind() {
 		return rpcerr.ErrTryElsewhere
+	}
+	if err := s.refuseIfAlone(ctx); err != nil {
+		return err
 	}
 	c, began := telemetry.CallOf(ctx), time.Now()
 	index, err := s.readIndex(ctx)

@@ -11,7 +11,6 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe/gateway/internal/backend"
-	"troupe/gateway/internal/rpcerr"
 )
 
 const (
@@ -29,7 +28,7 @@ type Config struct {
 	Log                             zerolog.Logger
 	ElectionTimeout, RequestTimeout time.Duration
 	ProbeQuorum, HideLearner        bool
-	SyncingVote                     func() bool
+	SyncingVote, MayServeAlone      func() bool
 	// DatabaseBlocked reports whether so much waits for the database's full disk that apply may have stopped.
 	DatabaseBlocked func() bool
 }
@@ -47,23 +46,24 @@ type State struct {
 	// Started is closed when the member is ready, drains or finds no leader.
 	Started chan struct{}
 
-	cfg                Config
-	quorum             quorumMonitor
-	ready              chan struct{}
-	readyWaiters       atomic.Int64
-	isReady, stopping  atomic.Bool
-	behind, catchingUp atomic.Bool
-	period             atomic.Pointer[period]
-	defragments        atomic.Int64
-	healthMu           sync.Mutex // makes the last update of Health the current one
+	cfg                        Config
+	quorum                     quorumMonitor
+	ready, alone               chan struct{}
+	readyWaiters               atomic.Int64
+	isReady, isAlone, stopping atomic.Bool
+	behind, catchingUp         atomic.Bool
+	period                     atomic.Pointer[period]
+	defragments                atomic.Int64
+	healthMu                   sync.Mutex // makes the last update of Health the current one
 }
 
 // New returns the state of a starting member. The caller runs MonitorQuorum.
 func New(cfg Config) *State {
-	s := &State{cfg: cfg, Health: health.NewServer(), Started: make(chan struct{}), ready: make(chan struct{})}
+	s := &State{cfg: cfg, Health: health.NewServer(), Started: make(chan struct{}), ready: make(chan struct{}),
+		alone: make(chan struct{})}
 	s.Lifetime, s.Drain = context.WithCancel(context.Background())
 	s.StreamLifetime, s.EndStreams = context.WithCancel(s.Lifetime)
-	for _, optional := range []*func() bool{&s.cfg.SyncingVote, &s.cfg.DatabaseBlocked} {
+	for _, optional := range []*func() bool{&s.cfg.SyncingVote, &s.cfg.MayServeAlone, &s.cfg.DatabaseBlocked} {
 		if *optional == nil {
 			*optional = func() bool { return false }
 		}
@@ -96,26 +96,6 @@ func (s *State) Stopping() bool { return s.stopping.Load() }
 
 // Draining reports whether Drain was called.
 func (s *State) Draining() bool { return s.Lifetime.Err() != nil }
-
-// AwaitReady waits until the member is ready. It fails if too many calls wait or the member drains.
-func (s *State) AwaitReady(ctx context.Context) error {
-	if !s.Ready() {
-		defer s.readyWaiters.Add(-1)
-		if s.readyWaiters.Add(1) > readyWaitersMax {
-			return rpcerr.ErrNotReady
-		}
-		select {
-		case <-s.ready:
-		case <-s.Lifetime.Done():
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	if s.Draining() {
-		return rpcerr.ErrDraining
-	}
-	return nil
-}
 
 // AddDefragments changes and returns the number of defragmentations during which Health reports NOT_SERVING.
 func (s *State) AddDefragments(change int64) int64 {

@@ -38,7 +38,18 @@ func skipLeaderless(ctx context.Context, method string, request, reply any, conn
 
 // AnyMember is like Client, but also uses members without a quorum.
 func (e *Env) AnyMember(ctx context.Context) (*clientv3.Client, error) {
-	return e.connect(ctx, clientv3.Config{Endpoints: e.endpoints})
+	client, err := e.connect(ctx, clientv3.Config{Endpoints: e.endpoints})
+	if err == nil || e.user == "" || ctx.Err() != nil {
+		return client, err
+	}
+	for _, found := range e.diagnose(ctx) {
+		if found.Stale() && found.needsLogin {
+			if client, failure := e.withoutLogin(ctx, found); failure == nil {
+				return client, nil
+			}
+		}
+	}
+	return nil, err
 }
 
 // Member connects to one endpoint, with or without a quorum. It fails at once if the connection is refused. ctx
@@ -49,10 +60,12 @@ func (e *Env) Member(ctx context.Context, endpoint string) (*clientv3.Client, er
 		return nil, err
 	}
 	found := e.Probe(ctx, endpoint)
-	if !found.Reachable || found.NoQuorum && found.needsLogin && e.user != "" {
+	switch {
+	case !found.Reachable:
 		return nil, found
-	}
-	if found.NoQuorum && !found.needsLogin {
+	case found.Stale() && found.needsLogin && e.user != "":
+		return e.withoutLogin(ctx, found)
+	case found.Stale() && !found.needsLogin:
 		config.Username, config.Password = "", ""
 	}
 	client, err := open(ctx, config, e.commandTimeout)

@@ -27,7 +27,15 @@ type Finding struct {
 
 	endpoint, text     string
 	silent, needsLogin bool
+	// behind means that the member sends its clients away although the cluster works.
+	behind bool
 }
+
+// tryElsewhere is the text by which a member sends a client to another.
+const tryElsewhere = "there is no connection available"
+
+// Stale reports whether the member serves only local data, and no logins: it has no quorum, or cannot keep up.
+func (f *Finding) Stale() bool { return f.NoQuorum || f.behind }
 
 func (f *Finding) Error() string { return Text(f.endpoint + ": " + f.text) }
 
@@ -56,6 +64,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 		_, errLeader := maintenance.Status(clientv3.WithRequireLeader(ctx), &pb.StatusRequest{})
 		f.NoQuorum = errors.Is(plain(errLeader), rpctypes.ErrNoLeader) ||
 			errLeader != nil && err == nil && response.Leader == 0
+		f.behind = status.Convert(errLeader).Message() == tryElsewhere
 	}
 	f.needsLogin, f.silent = anonymous(err), status.Code(err) == codes.DeadlineExceeded
 	const noQuorum = "no quorum; start or reconnect a majority of the members"
@@ -64,6 +73,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 		f.text = noQuorum + " (logging in needs a quorum too, a client certificate does not)"
 	case f.NoQuorum:
 		f.text = noQuorum + ` ("status" and "get --consistency=s" still work)`
+	case f.behind:
+		f.text = "it cannot keep up with the cluster; use another member, and look for a full or stalled disk on this one"
 	case response.GetIsLearner():
 		f.text = learnerAdvice
 	case f.Reachable:

@@ -32,7 +32,7 @@ func (f facts) link(m *member) (connected, known bool) {
 func (j *judgement) reachability() {
 	if j.listError != "" {
 		j.find(critical, nil, j.listError, "Check the TLS flags and credentials, and give a running voter in --endpoints. "+
-			"A password login needs a quorum; a client certificate does not.")
+			"On etcd, a password login needs a quorum; a client certificate does not.")
 	}
 	server := j.server()
 	for _, m := range j.members {
@@ -56,7 +56,7 @@ func (j *judgement) reachability() {
 				"A member needs a quorum to finish starting and for logins. If there is one, read its log.")
 		case m.readError != "" && server != nil:
 			j.find(warning, m, "fails linearizable reads: "+m.readError,
-				"Look for a stalled disk or a stuck actor.", j.command(m, "troupectl", "top"))
+				"Look for a full or stalled disk, or a stuck actor.", j.command(m, "troupectl", "top"))
 		}
 	}
 }

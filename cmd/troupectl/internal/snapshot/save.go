@@ -26,6 +26,8 @@ const (
 	downloadTimeout   = 24 * time.Hour
 )
 
+var errStale = errors.New("the member is cut off or behind")
+
 func saveCommand(e *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "save FILE", Short: "Download and verify a backup", Args: cli.Args(1, 1),
@@ -104,14 +106,17 @@ func catchUp(ctx context.Context, e *cli.Env, client *clientv3.Client) error {
 	if _, err := cluster.MemberList(call, &pb.MemberListRequest{}); err != nil {
 		return rpctypes.Error(err)
 	}
-	_, err := cluster.MemberList(call, &pb.MemberListRequest{Linearizable: true})
+	err := errStale
+	if !e.Probe(ctx, client.Endpoints()[0]).Stale() { // else the call would only wait for the timeout
+		_, err = cluster.MemberList(call, &pb.MemberListRequest{Linearizable: true})
+	}
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
 	if len(e.Endpoints()) > 1 {
 		return fmt.Errorf("no quorum (to save its data anyway, name only this endpoint): %w", rpctypes.Error(err))
 	}
-	fmt.Fprintln(e.Err, "Warning: the member has no quorum, so the backup may lack recent writes")
+	fmt.Fprintln(e.Err, "Warning: the member has no quorum or is behind, so the backup may lack recent writes")
 	return nil
 }
 

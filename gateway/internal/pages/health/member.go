@@ -31,6 +31,8 @@ type State struct {
 	DBSize, Quota int64
 
 	Ready, Stopping, QuotaReached, DatabaseDiskFull bool
+	// Alone says that the member is not ready, has found no quorum, and serves local calls.
+	Alone bool
 	// Behind says that the member cannot keep up with the cluster.
 	Behind bool
 	// ReadOnlyLearner says that the member serves reads while it is a learner.

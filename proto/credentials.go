@@ -1,0 +1,8 @@
+package proto
+
+// The gRPC metadata by which a caller names itself to a member that cannot issue a token, because it has no quorum or
+// is behind. Such a member accepts them for calls that change no key. etcd ignores them.
+const (
+	UserMetadata     = "troupe-user-bin"
+	PasswordMetadata = "troupe-password-bin"
+)
