@@ -63,7 +63,7 @@ func (t *Troupe) scheduleBackups(ctx context.Context) (begin func()) {
 type backupSource struct{ t *Troupe }
 
 func (s backupSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
-	if err := (localMember{s.t}).Linearize(ctx); err != nil {
+	if err := localMember(s).Linearize(ctx); err != nil {
 		return nil, fmt.Errorf("no quorum has confirmed that this member is up to date: %w", err)
 	}
 	for _, alarm := range s.t.Store.State().Alarms {

@@ -38,7 +38,9 @@ func TestEtcdctl_EndpointAndMemberCommandsPrintWhatTheyPrintOnEtcd(t *testing.T)
 			run("endpoint status").format("json"), run("endpoint status").format("fields"),
 			run("endpoint status --cluster").format("json"), run("endpoint health --cluster"),
 			run("endpoint health").format("table").statusColumns(), run("endpoint hashkv").format("table"),
-			run("member list").format("table"), run("member list --hex"), run("member list --hex").format("json"),
+			// The width of the ID column follows from the ID, which may have a leading zero.
+			run("member list").format("table").anyOrder(),
+			run("member list --hex"), run("member list --hex").format("json"),
 		},
 		every("endpoint health"), every("endpoint hashkv"), every("endpoint hashkv --cluster"), every("member list"),
 		every("member list --consistency=s"), every("alarm list"), []step{run("alarm list").format("table")},
