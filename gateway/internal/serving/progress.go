@@ -112,7 +112,8 @@ func (s *State) LimitWait(ctx context.Context, began time.Time, wait func(contex
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer s.EndWhenBehind(end)()
-	defer time.AfterFunc(s.cfg.RequestTimeout-time.Since(began), func() { end(raftactor.ErrTimeout) }).Stop()
+	timeout := time.AfterFunc(s.cfg.RequestTimeout-time.Since(began), func() { end(raftactor.ErrTimeout) })
+	defer timeout.Stop()
 	err := wait(ctx)
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
