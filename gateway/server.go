@@ -104,6 +104,9 @@ type Config struct {
 	// MayServeAlone reports whether a member that is not ready and finds no quorum has data that it may serve. It then
 	// answers the calls that need no quorum, and sends others elsewhere. It must not wait; nil means no.
 	MayServeAlone func() bool
+	// PeerApplied reports whether another voter that serves its clients has applied an index. Only then does lag send
+	// clients away. It may take an election timeout; nil means yes.
+	PeerApplied func(context.Context, proto.Index) bool
 	// LeaderHasSpace reports whether another member leads and its disk is not full. Writes that this member has no space
 	// for are then sent elsewhere. It may be nil.
 	LeaderHasSpace func() bool
@@ -253,7 +256,7 @@ func (s *Server) setUpAPI() {
 	s.state = serving.New(serving.Config{Raft: cfg.Raft, Store: cfg.Store, Log: cfg.Log,
 		ElectionTimeout: cfg.ElectionTimeout, ProbeQuorum: cfg.ProbeQuorum, HideLearner: cfg.HideLearner,
 		RequestTimeout: cfg.RequestTimeout, SyncingVote: cfg.SyncingVote, DatabaseBlocked: s.databaseBlocked,
-		MayServeAlone: cfg.MayServeAlone})
+		MayServeAlone: cfg.MayServeAlone, PeerApplied: cfg.PeerApplied})
 	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Watch: cfg.Watch,
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
@@ -303,6 +306,9 @@ func (s *Server) SetReady() { s.state.SetReady() }
 func (s *Server) LimitWait(ctx context.Context, wait func(context.Context) error) error {
 	return s.state.LimitWait(ctx, time.Now(), wait)
 }
+
+// Behind reports whether this member cannot keep up with the cluster, and sends its clients away.
+func (s *Server) Behind() bool { return s.state.Behind() }
 
 func (s *Server) databaseBlocked() bool {
 	h, ok := s.cfg.Store.(backend.Housekeeping)

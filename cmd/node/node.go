@@ -144,7 +144,8 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
 		Peers: t.peers, Reporter: localMember{t},
 		RequestTimeout: c.requestTimeout(), SyncingVote: t.Raft.SyncingVote, LeaderHasSpace: (&leaderSpace{t: t}).available,
-		MayServeAlone: t.mayServeAlone, ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
+		MayServeAlone: t.mayServeAlone, PeerApplied: t.peerApplied,
+		ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",
 	})

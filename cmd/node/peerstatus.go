@@ -15,6 +15,9 @@ func (m localMember) Status() peerapi.Status {
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: m.t.cfg.quota(),
 		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(),
 	}
+	if edge := m.t.edge.Load(); edge != nil {
+		s.Behind = edge.Behind()
+	}
 	if members := m.Membership(); members != nil && m.t.transport != nil {
 		for _, peer := range members.Members {
 			if peer.ID != s.ID {

@@ -11,8 +11,9 @@ import (
 )
 
 // A member is behind when it has not applied an index that a quorum has confirmed, and either has no space to do so or
-// has had the request timeout for it. Some other member has that index, so clients are better off there. If all disks
-// are full, nothing is committed that a majority lacks, and that majority keeps serving.
+// has had the request timeout for it while another voter has applied it. Clients are better off elsewhere then. If all
+// disks are full, nothing is committed that a majority lacks, and that majority keeps serving. If all members lag, the
+// one that is furthest does.
 
 // noSpaceTicks is how long a member without space may lack a confirmed index. It covers the way of the entries.
 const noSpaceTicks = 2
@@ -22,6 +23,8 @@ type lag struct {
 	// index is 0 while none is followed.
 	index proto.Index
 	ticks int
+	// outrun says that another voter has applied it.
+	outrun bool
 	// late says that this index has put the member behind. Only a later one can show that it has recovered.
 	late bool
 }
@@ -49,13 +52,22 @@ func (s *State) checkLag(l *lag) {
 			s.keepUp()
 		}
 		*l = lag{}
-	case l.ticks >= s.requestTicks():
+	case l.ticks >= s.requestTicks() && l.outrun:
 		l.late = true
 		s.fallBehind("it has not applied committed entries within the request timeout")
 	case l.ticks >= noSpaceTicks && (raft.LogFull && raft.Commit < l.index || s.cfg.DatabaseBlocked()):
 		l.late = true
 		s.fallBehind("its disk is full")
 	}
+}
+
+// outrunAt returns the index if it is overdue at the next tick and another voter has applied it, and 0 otherwise.
+func (s *State) outrunAt(l lag) proto.Index {
+	if l.index == 0 || l.outrun || l.ticks+1 < s.requestTicks() ||
+		s.cfg.PeerApplied != nil && !s.cfg.PeerApplied(s.Lifetime, l.index) {
+		return 0
+	}
+	return l.index
 }
 
 func hasOtherVoters(members *proto.Membership, self proto.MemberID) bool {

@@ -25,6 +25,8 @@ type facts struct {
 	stuckAt time.Time
 	leader  proto.MemberID
 	term    proto.Term
+	// othersLag says that no other voter is further.
+	othersLag bool
 	// dropping says that the WAL takes no entry since stuckAt, and silent that read rounds get no answer.
 	logFull, dropping, databaseBlocked, silent, syncingVote, soleVoter bool
 }
@@ -45,6 +47,7 @@ func newMember(t *testing.T) *member {
 	m := &member{t: t, began: time.Now().Add(-time.Hour), facts: facts{leader: 2, term: 1}}
 	m.s = New(Config{Raft: m, Store: m, ElectionTimeout: time.Second, RequestTimeout: testRequestTimeout,
 		ProbeQuorum: true, SyncingVote: func() bool { return m.get().syncingVote },
+		PeerApplied:     func(context.Context, proto.Index) bool { return !m.get().othersLag },
 		DatabaseBlocked: func() bool { return m.get().databaseBlocked }})
 	t.Cleanup(m.s.Drain)
 	return m
@@ -199,6 +202,19 @@ func TestProgress_ClientsStayIfNoMemberIsBetter(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestProgress_NoMemberLeavesIfAllLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := readyMember(t)
+		watch := m.stream(m.s.EndWhenBehind)
+		m.set(func(f *facts) { f.stuckAt, f.othersLag = time.Now(), true })
+		m.after(time.Minute, true)
+		wantError(t, "watch", watch.Err(), nil)
+		wantError(t, "read", m.s.Linearize(t.Context()), raftactor.ErrTimeout)
+		m.set(func(f *facts) { f.othersLag = false })
+		m.after(time.Second, false)
+	})
 }
 
 func TestLinearize_EndsAtTheRequestTimeout(t *testing.T) {

@@ -81,6 +81,8 @@ type confirmation struct {
 	// index is what the member has to apply, 0 if that is not known.
 	index proto.Index
 	term  proto.Term
+	// outrun is the result of outrunAt.
+	outrun proto.Index
 }
 
 // contact is how long the quorum has been silent. It belongs to the monitor.
@@ -105,6 +107,7 @@ func (s *State) MonitorQuorum() {
 		case <-s.Lifetime.Done():
 			return
 		case c := <-result:
+			lagging.outrun = lagging.outrun || c.outrun != 0 && c.outrun == lagging.index
 			if asking = false; c.ok {
 				quorum = contact{term: c.term}
 				s.noteConfirmed(c.index, &lagging)
@@ -117,7 +120,13 @@ func (s *State) MonitorQuorum() {
 			}
 			if !asking {
 				asking = true
-				probes.Go(func() { result <- s.confirmQuorum() })
+				followed := lagging
+				probes.Go(func() {
+					outrun := s.outrunAt(followed)
+					c := s.confirmQuorum()
+					c.outrun = outrun
+					result <- c
+				})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe/gateway/internal/backend"
+	"troupe/proto"
 )
 
 const (
@@ -29,6 +30,7 @@ type Config struct {
 	ElectionTimeout, RequestTimeout time.Duration
 	ProbeQuorum, HideLearner        bool
 	SyncingVote, MayServeAlone      func() bool
+	PeerApplied                     func(context.Context, proto.Index) bool
 	// DatabaseBlocked reports whether so much waits for the database's full disk that apply may have stopped.
 	DatabaseBlocked func() bool
 }

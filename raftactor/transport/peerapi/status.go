@@ -30,6 +30,8 @@ type Status struct {
 	Quota int64 `json:"quota"`
 	// DiskFull says that the member refuses writes because the disk of its WAL or database is full.
 	DiskFull bool `json:"diskFull,omitempty"`
+	// Behind says that the member cannot keep up with the cluster, and sends its clients away.
+	Behind bool `json:"behind,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
 }
