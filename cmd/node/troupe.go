@@ -102,7 +102,14 @@ func (t *Troupe) open(ctx context.Context, seams Seams) (*files, error) {
 	}
 	t.peerHTTP = transport.NewHTTPClient(t.cfg.dialConfig(t.tls.peer))
 	t.peers = peerapi.NewClient(t.peerHTTP)
-	return openFiles(&t.cfg, seams, t.planner(ctx, seams))
+	f, err := openFiles(&t.cfg, seams, t.planner(ctx, seams))
+	if err != nil || seams.Simulation != nil {
+		return f, err
+	}
+	if err := t.checkRestoredAlone(ctx, f); err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, nil
 }
 
 func (t *Troupe) spawn(f *files, l *links, seams Seams) error {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -19,6 +21,9 @@ import (
 
 const replaceAdvice = "if the other members have a quorum, remove this member and add it again with both directories " +
 	"empty; otherwise restore a backup"
+
+// restoredProbeTimeout is how long the first start after a restore waits for peers that are starting too.
+const restoredProbeTimeout = time.Second
 
 func dirOf(cfg *Config, d raftactor.Disk) datadir.Dir {
 	return datadir.Dir{Disk: d, Data: cfg.dataDir(), WAL: cfg.WALDir}
@@ -69,8 +74,9 @@ func (f *files) checkWAL(cfg *Config, seams Seams, wal *raftactor.Recovered) err
 		". `troupectl data verify` shows what can be saved"
 	switch {
 	case datadir.JustRestored(db):
-		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. To start from the backup, remove the *.wal "+
-			"files from %s, on every member", walDirOf(cfg))
+		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. If other members still hold the cluster's "+
+			"data, do not start from the backup: remove this member and add it again with both directories empty. If all "+
+			"members were restored from it, remove the *.wal files from %s", walDirOf(cfg))
 	case second != nil:
 		advice = fmt.Sprintf("Remove the *.wal files from %s, and move those from %s there", walDirOf(cfg), dir.DefaultWAL())
 	}
@@ -123,6 +129,27 @@ func (f *files) supplyRestoredWAL(cfg *Config, seams Seams, plan planner) (bool,
 	}
 	seams.Log.Info().Str("wal-dir", walDirOf(cfg)).Msg("created the WAL of the restored database")
 	return true, nil
+}
+
+// checkRestoredAlone refuses the first start after a restore if a peer with the same cluster ID knows this member from
+// before. That peer was not restored, and its leader would replay the old log over the backup.
+func (t *Troupe) checkRestoredAlone(ctx context.Context, f *files) error {
+	if f.recovered == nil || !datadir.JustRestored(f.database()) || !datadir.Unused(f.recovered) {
+		return nil
+	}
+	knowsThisMember := func(ctx context.Context, _ proto.MemberID, url string) bool {
+		members, cluster, err := t.peers.Members(ctx, url)
+		return err == nil && cluster == f.meta.Cluster && slices.ContainsFunc(members, func(m proto.Member) bool {
+			return m.ID == f.meta.Member && len(m.ClientURLs) > 0
+		})
+	}
+	if !anyOtherVoter(ctx, f.restored.Membership, f.meta.Member, restoredProbeTimeout, knowsThisMember) {
+		return nil
+	}
+	return fmt.Errorf("member %s was restored from a backup, but other members of cluster %s still run on their old "+
+		"data, and they would diverge. To keep their data, remove this member and add it again with empty directories. To "+
+		"go back to the backup, stop and restore all members, with a new --initial-cluster-token",
+		f.meta.Member, f.meta.Cluster)
 }
 
 // removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.

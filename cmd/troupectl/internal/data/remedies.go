@@ -71,8 +71,9 @@ func (v *verifier) remedies() (all []remedy) {
 func (v *verifier) wrongWAL() []remedy {
 	switch {
 	case v.db != nil && v.inconsistent && datadir.JustRestored(v.state()):
-		return []remedy{{"The WAL is not the one that the restore wrote. To start from the backup, set it aside on every " +
-			"member; troupe creates the right one.", setSegmentsAside(v.walDir)}}
+		return []remedy{{"The WAL is not the one that the restore wrote. Only if all members were restored from the " +
+			"same backup, set it aside; troupe creates the right one. Otherwise take the next option.",
+			setSegmentsAside(v.walDir)}}
 	case v.second != nil:
 		move := "mv " + quote(v.files().DefaultWAL()) + "/*.wal " + quote(v.walDir)
 		return []remedy{{"The WAL in the data directory matches the database. If the member last ran without --wal-dir, " +
