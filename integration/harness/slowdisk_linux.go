@@ -36,19 +36,19 @@ const listenPollMillis = 100
 func (d *slowDisk) start(cmd *exec.Cmd, exited <-chan struct{}) error {
 	started := make(chan error)
 	go func() {
-		// The child inherits the filter from this thread, and is killed when the thread ends. Without an unlock the
-		// thread ends with the goroutine, so that nothing else runs under the filter.
+		// The child inherits the filter from this thread, on which nothing else may run afterwards.
 		runtime.LockOSThread()
-		listener, err := filterSyncs()
-		if err != nil {
+		if listener, err := filterSyncs(); err != nil {
 			started <- fmt.Errorf("%w: %w", ErrNoSlowDisk, err)
-			return
+		} else {
+			err = cmd.Start()
+			if started <- err; err == nil {
+				d.listen(listener, exited)
+			}
+			_ = unix.Close(listener)
 		}
-		defer func() { _ = unix.Close(listener) }()
-		err = cmd.Start()
-		if started <- err; err == nil {
-			d.listen(listener, exited)
-		}
+		// Returning would end the thread, and the kernel would kill every server that it has ever started (Pdeathsig).
+		select {}
 	}()
 	return <-started
 }
