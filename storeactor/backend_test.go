@@ -521,7 +521,13 @@ func writeHistory(t *testing.T, file File, h *history) {
 		}
 		if i%5 == 0 {
 			reply := actors.NewReply[HashResult]()
-			handle.hash(&hashRequest{state: h.state(proto.Index(i + 1)), reply: reply})
+			request := &hashRequest{state: h.state(proto.Index(i + 1)), reply: reply}
+			// As in etcd, a request for a revision whose compaction has finished gets the hash from then, and that
+			// includes revision 0. Whether it has finished is a matter of timing.
+			if request.state.Revision > request.state.Compacted {
+				request.revision = request.state.Revision
+			}
+			handle.hash(request)
 			hashes = append(hashes, reply)
 		}
 	}
