@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/grpclog"
 	"google.golang.org/grpc/keepalive"
 
 	"troupe/actors"
@@ -314,7 +312,3 @@ func (s *Server) databaseBlocked() bool {
 	h, ok := s.cfg.Store.(backend.Housekeeping)
 	return ok && h.FileStatus().Crowded()
 }
-
-// grpc-go logs to standard error on its own, for the whole process and mostly about single connections. The daemon's
-// log is JSON lines and nothing else, so that it is silenced here, before any server is made; what matters is counted.
-func init() { grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard)) }

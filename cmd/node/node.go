@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,11 +21,15 @@ import (
 // configuration must be valid (Config.Validate).
 func Run(ctx context.Context, cfg Config, seams Seams) error {
 	logConfiguration(seams.Log, &cfg)
-	tuneTimers(&seams.Log)
-	cfg.memory = tuneMemory(&seams.Log, memlimit.FromCgroup)
-	tuning, endTuning := context.WithCancel(context.Background())
-	defer endTuning()
-	giveMemoryBack(tuning)
+	if seams.SharedProcess {
+		cfg.memory = budgetFor(debug.SetMemoryLimit(-1))
+	} else {
+		tuneTimers(&seams.Log)
+		cfg.memory = tuneMemory(&seams.Log, memlimit.FromCgroup)
+		tuning, endTuning := context.WithCancel(context.Background())
+		defer endTuning()
+		giveMemoryBack(tuning)
+	}
 	if seams.Disk == nil {
 		if err := checkAccess(&cfg); err != nil {
 			return err
@@ -49,7 +54,9 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	t.serveAll(edge, sockets)
 	err = t.run(ctx, func() {
 		edge.SetReady()
-		forgetStart()
+		if !seams.SharedProcess {
+			forgetStart()
+		}
 		logServing(seams.Log, t, sockets)
 		seams.Ready()
 	})

@@ -28,6 +28,8 @@ type Seams struct {
 	BeforeExit func()
 	// Ready is called once, exactly when client requests are served.
 	Ready func()
+	// SharedProcess leaves the garbage collector, the memory limit and the timer slack to the host program.
+	SharedProcess bool
 
 	// Clock and Dispatcher replace time and goroutines.
 	Clock      actors.Clock
