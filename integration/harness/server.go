@@ -228,12 +228,18 @@ func (s *Server) versionDecided(ctx context.Context) error {
 	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
 		return err
 	}
-	if answer.Cluster == "" || answer.Cluster == undecidedVersion {
+	return versionsSettled(answer.Cluster, answer.Storage)
+}
+
+// versionsSettled judges the fields of /version.
+func versionsSettled(cluster, storage string) error {
+	if cluster == "" || cluster == undecidedVersion {
 		return errors.New("cluster version not decided")
 	}
-	// etcd's file follows in a step of its own. After a downgrade it may stay above, as long as its log demands it.
-	if s := answer.Storage; s != "" && s < answer.Cluster[:strings.LastIndexByte(answer.Cluster, '.')] {
-		return fmt.Errorf("storage version %s is behind that of the cluster, %s", s, answer.Cluster)
+	// etcd's file follows in a step of its own, up to 4 s later, and has no version before its first commit. After a
+	// downgrade it may stay above, as long as its log demands it.
+	if storage == "unknown" || storage != "" && storage < cluster[:strings.LastIndexByte(cluster, '.')] {
+		return fmt.Errorf("storage version %s is behind that of the cluster, %s", storage, cluster)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 const (
 	slowestShown = 10
+	reasonsShown = 20
 	lineBytesMax = 16 << 20
 )
 
@@ -105,7 +106,7 @@ func (r *report) endTest(e event) {
 	case "fail":
 		r.failed++
 		r.print(e.testID)
-		r.problems = append(r.problems, fmt.Errorf("failed: %s", e.testID))
+		r.problems = append(r.problems, fmt.Errorf("failed: %s%s", e.testID, reasons(r.running[e.testID])))
 	case "skip":
 		r.skipped++
 		r.print(e.testID)
@@ -132,3 +133,16 @@ func (r *report) endPackage(e event) {
 }
 
 func (r *report) print(id testID) { fmt.Fprint(r.out, strings.Join(r.running[id], "")) }
+
+// reasons returns the first lines that a failed test wrote itself. They are repeated at the end of the report, because
+// the servers' logs bury them.
+func reasons(output []string) string {
+	var own []string
+	for line := range strings.Lines(strings.Join(output, "")) {
+		text := strings.TrimSpace(line)
+		if text != "" && !strings.HasPrefix(text, `{"level":`) && !strings.HasPrefix(text, "=== ") {
+			own = append(own, fmt.Sprintf("\n\t%.300s", text))
+		}
+	}
+	return strings.Join(own[:min(len(own), reasonsShown)], "")
+}

@@ -22,7 +22,7 @@ func TestSummarize(t *testing.T) {
 		"its subtest":     {good + line("skip", "TestRoot/x", "") + end, "1 skipped", ""},
 		"unexpected skip": {good + line("output", "TestB", "why") + line("skip", "TestB", "") + end, "why", "p TestB"},
 		"skipped subtest": {good + line("skip", "TestA/x", "") + end, "1 skipped", "not expected: p TestA/x"},
-		"failure":         {good + line("output", "TestB", "why") + line("fail", "TestB", ""), "why", "failed: p TestB"},
+		"failure":         {good + line("output", "TestB", "why") + line("fail", "TestB", ""), "why", "p TestB\n\twhy"},
 		"timeout":         {good + line("output", "TestB", "stacks") + line("fail", "", ""), "stacks", "failed: p"},
 		"build failure":   {good + line("build-output", "", "x.go:1") + line("fail", "", ""), "x.go:1", "failed: p"},
 		"no tests":        {line("skip", "", ""), "0 passed", "no test passed"},
