@@ -3,6 +3,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -13,8 +15,10 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/doctor"
+	"troupe/cmd/troupectl/internal/elsewhere"
 	"troupe/cmd/troupectl/internal/inspect"
 	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/maintenance"
 	"troupe/cmd/troupectl/internal/member"
 	"troupe/cmd/troupectl/internal/snapshot"
 	"troupe/cmd/troupectl/internal/top"
@@ -25,7 +29,7 @@ func main() {
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	root := &cobra.Command{
 		Use: "troupectl", Version: version.String(),
-		Long: "troupectl reads, writes, inspects and backs up a troupe or etcd cluster.\n\n" +
+		Long: "troupectl reads, writes, inspects, maintains and backs up a troupe or etcd cluster.\n\n" +
 			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.\n" +
 			"Use etcdctl for transactions, leases, locks, users and roles.",
 	}
@@ -35,5 +39,15 @@ func main() {
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
 	root.AddCommand(snapshot.Command(e), data.Command(e))
 	root.AddCommand(doctor.Command(e), top.Command(e))
+	root.AddCommand(maintenance.Compact(e), maintenance.Defrag(e), maintenance.Alarm(e), maintenance.MoveLeader(e))
+	root.AddCommand(elsewhere.Commands()...)
+	root.AddCommand(&cobra.Command{
+		Use: "version", Short: "Print troupectl's version", Args: cli.Args(0, 0),
+		RunE: func(*cobra.Command, []string) error {
+			return cli.Print(e, map[string]string{"version": root.Version}, func(w io.Writer) {
+				fmt.Fprintln(w, "troupectl version", root.Version)
+			})
+		},
+	})
 	os.Exit(e.Execute(ctx, root))
 }

@@ -23,7 +23,8 @@ const lookupTimeout = 15 * time.Second
 func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, self raftactor.LogMeta, err error) {
 	cluster, err := types.NewURLsMap(o.InitialCluster)
 	if err != nil {
-		return nil, self, fmt.Errorf("--initial-cluster=%q is not a list of name=url: %w", o.InitialCluster, err)
+		return nil, self, fmt.Errorf("--initial-cluster=%q is not a list of NAME=http://HOST:PORT or "+
+			"NAME=https://HOST:PORT: %w", o.InitialCluster, err)
 	}
 	own, ok := cluster[o.Name]
 	if !ok {
@@ -34,7 +35,7 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	}
 	advertised, err := types.NewURLs(strings.Split(o.PeerURLs, ","))
 	if err != nil {
-		return nil, self, fmt.Errorf("--initial-advertise-peer-urls: %w", err)
+		return nil, self, fmt.Errorf("--initial-advertise-peer-urls needs http://HOST:PORT or https://HOST:PORT: %w", err)
 	}
 	if !containsAll(ctx, own, advertised) || !containsAll(ctx, advertised, own) {
 		return nil, self, fmt.Errorf("--initial-advertise-peer-urls=%s differs from %s=%s in --initial-cluster",

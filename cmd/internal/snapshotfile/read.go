@@ -83,6 +83,9 @@ func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progr
 	if info.Bytes, err = f.Size(); err != nil {
 		return info, err
 	}
+	if err := checkUnpacked(f); err != nil {
+		return info, err
+	}
 	size := info.Bytes
 	if hasChecksum(size) {
 		size -= sha256.Size

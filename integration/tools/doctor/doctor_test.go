@@ -230,12 +230,3 @@ func put(t *testing.T, m *clustertest.Member, value string) {
 		return err
 	})
 }
-
-func contains(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			t.Errorf("no %q in:\n%s", part, text)
-		}
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +17,8 @@ import (
 // lenient makes the findings independent of the machine's speed.
 var lenient = []string{"--max-fsync=1h", "--max-peer-latency=1h", "--max-lag=1000000", "--sample=10ms",
 	"--dial-timeout=30s", "--command-timeout=30s"}
+
+var patient = []string{"--dial-timeout=30s", "--command-timeout=30s"}
 
 type finding struct {
 	Check, Member, Problem, Fix string
@@ -51,6 +54,15 @@ func (o operator) run(command string, args ...string) harness.Output {
 	o.t.Helper()
 	return harness.Run(o.t, harness.Command{Program: harness.TroupeCtlPath(o.t), Env: o.env,
 		Args: slices.Concat([]string{command, "--endpoints", o.at.URL}, o.at.ClientCerts.ClientFlags(), o.flags, args)})
+}
+
+func (o operator) succeeds(command string, args ...string) harness.Output {
+	o.t.Helper()
+	out := o.run(command, slices.Concat(args, patient)...)
+	if out.Code != 0 {
+		o.t.Fatalf("%s %q: %+v", command, args, out)
+	}
+	return out
 }
 
 func (o operator) doctor(args ...string) (r report) {
@@ -98,10 +110,8 @@ func (o operator) apply(f finding) (dir string) {
 		o.t.Fatalf("no commands in %+v", f)
 	}
 	dir = o.t.TempDir()
-	path := filepath.Dir(harness.TroupeCtlPath(o.t))
-	if strings.Contains(strings.Join(f.Commands, " "), "etcdctl ") {
-		path += ":" + filepath.Dir(harness.Peer(o.t, "etcdctl"))
-	}
+	path := o.t.TempDir() // with troupectl alone, as after installing the .deb
+	must(o.t, os.Symlink(harness.TroupeCtlPath(o.t), filepath.Join(path, "troupectl")))
 	env := append([]string{"DIR=" + dir, "ETCDCTL_DIAL_TIMEOUT=30s", "ETCDCTL_COMMAND_TIMEOUT=30s", "PATH=" + path},
 		o.env...)
 	for _, command := range f.Commands {
@@ -132,5 +142,14 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func contains(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("no %q in:\n%s", part, text)
+		}
 	}
 }

@@ -3,6 +3,9 @@
 package troupectl
 
 import (
+	"fmt"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"troupe/integration/harness"
@@ -25,6 +28,21 @@ func onBoth(t *testing.T, test func(*testing.T, harness.Kind)) {
 }
 
 func TestTLSOnEtcd(t *testing.T) { checkTLS(t, harness.Etcd) }
+
+func TestMaintenanceOnEtcd(t *testing.T) { checkMaintenance(t, harness.Etcd) }
+
+func TestVerifyAgreesWithEtcdutl(t *testing.T) {
+	onBoth(t, func(t *testing.T, kind harness.Kind) {
+		c, file := troupectl(t, single(t, kind).URL), filepath.Join(t.TempDir(), "db")
+		for _, line := range []string{"put a 1", "put a 2", "put b 1", "del b", "put c 1", "del c", "put c 2"} {
+			c.ok(t, strings.Fields(line)...)
+		}
+		c.ok(t, "snapshot", "save", file)
+		theirs := strings.Split(tool{path: harness.Peer(t, "etcdutl")}.ok(t, "snapshot", "status", file), ", ")
+		matches(t, c.ok(t, "snapshot", "verify", file),
+			fmt.Sprintf("revision %s, .*, %s keys, hash %s\n", theirs[1], theirs[2], theirs[0]))
+	})
+}
 
 func TestAuthOnEtcd(t *testing.T) { checkAuth(t, harness.Etcd) }
 

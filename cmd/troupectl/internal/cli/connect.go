@@ -69,7 +69,7 @@ func (e *Env) Member(ctx context.Context, endpoint string) (*clientv3.Client, er
 		config.Username, config.Password = "", ""
 	}
 	client, err := open(ctx, config, e.commandTimeout)
-	if refusedByLearner(err) {
+	if RefusedByLearner(err) {
 		if config.Token, err = e.loginAtVoter(ctx); err == nil {
 			config.Username, config.Password = "", ""
 			client, err = open(ctx, config, e.commandTimeout)
@@ -92,7 +92,7 @@ func (e *Env) loginAtVoter(ctx context.Context) (string, error) {
 	return response.Token, nil
 }
 
-// Connector is Env.Client or Env.AnyMember.
+// Connector is Env.Client, Env.Writer, Env.Admin or Env.AnyMember.
 type Connector func(context.Context) (*clientv3.Client, error)
 
 // Call connects and makes one request within --command-timeout. If there is no answer, the error says why.
@@ -107,10 +107,15 @@ func Call[T any](ctx context.Context, e *Env, connect Connector,
 	limited, cancel := e.Timeout(ctx)
 	defer cancel()
 	response, err = request(limited, client)
-	if Unavailable(err) {
-		err = e.Explain(ctx, fmt.Sprintf("no response (%v); if this was a write, it may still take effect", plain(err)))
+	return response, e.Unanswered(ctx, err)
+}
+
+// Unanswered adds the state of each endpoint to the error of a request that got no answer. Other errors are unchanged.
+func (e *Env) Unanswered(ctx context.Context, err error) error {
+	if !Unavailable(err) {
+		return err
 	}
-	return response, err
+	return e.Explain(ctx, fmt.Sprintf("no response (%v); if this was a write, it may still take effect", plain(err)))
 }
 
 // connect waits --dial-timeout for a connection. If a member is there but not serving, an election may be under way,
@@ -127,7 +132,7 @@ func (e *Env) connect(ctx context.Context, config clientv3.Config) (*clientv3.Cl
 			return client, err
 		}
 		found = e.diagnose(ctx)
-		if !slices.ContainsFunc(found, func(f *Finding) bool { return f.Reachable || f.silent }) {
+		if !slices.ContainsFunc(found, func(f *Finding) bool { return f.Reachable || f.Silent }) {
 			break
 		}
 	}

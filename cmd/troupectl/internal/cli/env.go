@@ -19,6 +19,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
+const defaultEndpoint = "127.0.0.1:2379"
+
 var formats = []string{"simple", "json", "table"}
 
 // Env is the environment of a command. Its methods are safe for concurrent use.
@@ -54,7 +56,7 @@ func New(root *cobra.Command) *Env {
 	e := &Env{Out: root.OutOrStdout(), Err: root.ErrOrStderr(), In: root.InOrStdin(), flags: f}
 	e.terminal, e.tlsConfig = IsTerminal(e.Out), sync.OnceValues(e.loadTLS)
 
-	f.StringSliceVar(&e.endpoints, "endpoints", []string{"127.0.0.1:2379"}, "client `URLs` of the members")
+	f.StringSliceVar(&e.endpoints, "endpoints", []string{defaultEndpoint}, "client `URLs` of the members")
 	f.StringVarP(&e.srvDomain, "discovery-srv", "d", "", "take the endpoints from this `domain`'s SRV records")
 	f.StringVar(&e.srvName, "discovery-srv-name", "", "`suffix` of the SRV service name")
 	f.BoolVar(&e.insecureDiscovery, "insecure-discovery", true, "accept discovered endpoints without TLS")

@@ -72,7 +72,8 @@ func Unavailable(err error) bool {
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
 }
 
-func refusedByLearner(err error) bool {
+// RefusedByLearner reports whether a request failed because the member is a learner.
+func RefusedByLearner(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "not supported for learner")
 }
 

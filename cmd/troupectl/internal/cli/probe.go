@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 )
 
@@ -24,9 +27,13 @@ type Finding struct {
 	Reachable bool
 	// NoQuorum means that the member has no leader, or cannot reach a majority.
 	NoQuorum bool
+	// Silent means that the call timed out, and BadCertificate that one side rejected the other's certificate.
+	Silent, BadCertificate bool
 
-	endpoint, text     string
-	silent, needsLogin bool
+	endpoint, text string
+	// hint follows text. It is about the address, so it does not suit a caller that gives its own advice.
+	hint       string
+	needsLogin bool
 	// behind means that the member sends its clients away although the cluster works.
 	behind bool
 }
@@ -37,7 +44,10 @@ const tryElsewhere = "there is no connection available"
 // Stale reports whether the member serves only local data, and no logins: it has no quorum, or cannot keep up.
 func (f *Finding) Stale() bool { return f.NoQuorum || f.behind }
 
-func (f *Finding) Error() string { return Text(f.endpoint + ": " + f.text) }
+func (f *Finding) Error() string { return f.Cause() + f.hint }
+
+// Cause is Error without advice about the address.
+func (f *Finding) Cause() string { return Text(f.endpoint + ": " + f.text) }
 
 // Probe examines an endpoint without logging in. It is needed because clientv3 retries until its deadline, and then
 // reports only the deadline.
@@ -56,7 +66,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	}
 	defer client.Close()
 	// The caller's deadline has often just passed.
-	ctx, cancel := context.WithTimeout(withoutDeadline(ctx), max(e.dialTimeout, probeTimeoutMin))
+	caller := withoutDeadline(ctx)
+	ctx, cancel := context.WithTimeout(caller, max(e.dialTimeout, probeTimeoutMin))
 	defer cancel()
 	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
 	response, err := maintenance.Status(ctx, &pb.StatusRequest{})
@@ -66,7 +77,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 			errLeader != nil && err == nil && response.Leader == 0
 		f.behind = status.Convert(errLeader).Message() == tryElsewhere
 	}
-	f.needsLogin, f.silent = anonymous(err), status.Code(err) == codes.DeadlineExceeded
+	f.needsLogin, f.Silent = anonymous(err), status.Code(err) == codes.DeadlineExceeded
 	const noQuorum = "no quorum; start or reconnect a majority of the members"
 	switch {
 	case f.NoQuorum && f.needsLogin:
@@ -79,12 +90,26 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 		f.text = learnerAdvice
 	case f.Reachable:
 		f.text = `reachable; try again, raise --command-timeout, or run "troupectl doctor"`
-	case f.silent:
+	case f.Silent && notServing(caller, client):
+		f.text = "it is running, but serves nothing until it has found a quorum; start a majority of the members, " +
+			"or read in its log why it cannot reach them"
+	case f.Silent:
 		f.text = "no answer; the member is starting, stalled or behind a firewall (--dial-timeout waits longer)"
 	default:
-		f.text = connectionAdvice(status.Convert(err).Message(), config.TLS != nil)
+		e.explainConnection(f, status.Convert(err).Message(), config.TLS != nil)
 	}
 	return f
+}
+
+// notServing asks the health service, which troupe answers while it starts and other calls wait.
+func notServing(ctx context.Context, client *clientv3.Client) bool {
+	if client.ActiveConnection().GetState() != connectivity.Ready {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
+	defer cancel()
+	r, err := healthpb.NewHealthClient(client.ActiveConnection()).Check(ctx, &healthpb.HealthCheckRequest{})
+	return err == nil && r.Status == healthpb.HealthCheckResponse_NOT_SERVING
 }
 
 // anonymous matches the text, because etcd reports this error with different codes and prefixes.
@@ -100,17 +125,35 @@ func withoutDeadline(ctx context.Context) context.Context {
 	return ctx
 }
 
-// connectionAdvice explains a failed connection. gRPC passes on only the text of the cause.
-func connectionAdvice(cause string, secure bool) string {
+// explainConnection describes a failed connection. gRPC passes on only the text of the cause.
+func (e *Env) explainConnection(f *Finding, cause string, secure bool) {
+	check := "; check --endpoints"
+	if !slices.Contains(e.endpoints, f.endpoint) { // it is from the member list
+		check = "; check the member's --advertise-client-urls"
+	}
+	switch _, dial, failed := strings.Cut(cause, "dial "); {
+	case strings.Contains(cause, "connection refused"), strings.Contains(cause, "no such file"):
+		f.text, f.hint = "nobody is listening", "; start the member, or"+check[1:]
+		if f.endpoint == defaultEndpoint && len(e.endpoints) == 1 && !secure && e.user+e.token == "" {
+			f.hint = check + `, or start a cluster with "troupe dev"`
+		}
+	case failed:
+		f.text, f.hint = "dial "+strings.TrimRight(dial, `"`), check
+	default:
+		f.text = e.protocolAdvice(cause, secure)
+		f.BadCertificate = strings.Contains(cause, "x509: ") || strings.Contains(cause, "remote error: ")
+	}
+}
+
+// protocolAdvice explains why a port that accepted the connection could not be used.
+func (e *Env) protocolAdvice(cause string, secure bool) string {
 	has := func(part string) bool { return strings.Contains(cause, part) }
 	from := func(part string) string { return strings.TrimRight(cause[strings.Index(cause, part):], `"`) }
 	switch {
-	case has("connection refused"), has("no such file"):
-		return `nobody is listening; check --endpoints, or start a cluster with "troupe dev"`
-	case has("dial "):
-		return from("dial ") + "; check --endpoints"
 	case has("does not look like a TLS handshake"), has("HTTP response to HTTPS"), has("handshake failed: EOF"):
 		return "the port does not speak TLS; use an http:// endpoint"
+	case has("unknown authority") && e.caFile != "":
+		return "its certificate is signed by no CA in --cacert; check that file, or reissue the member's certificate"
 	case has("unknown authority"):
 		return "its certificate is signed by an unknown authority; pass the cluster's CA with --cacert"
 	case has("x509: certificate has expired"):

@@ -44,6 +44,9 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 			p.sample = p.look(ctx, p.statusError)
 		}
 		p.read(ctx)
+		if p.statusError != "" && !p.follows() {
+			p.knock(ctx)
+		}
 		if !p.isTroupe() {
 			p.handshakes(ctx)
 		}
@@ -66,6 +69,10 @@ func (p *probe) connect(ctx context.Context) {
 	for _, p.endpoint = range p.Endpoints {
 		var err error
 		p.client, err = p.env.Member(ctx, p.endpoint)
+		p.signs = signs{}
+		if found, ok := errors.AsType[*cli.Finding](err); ok {
+			p.clientTLS, p.silent = found.BadCertificate, found.Silent
+		}
 		if p.sample = p.look(ctx, roster.Reason(err)); p.statusError != "" {
 			p.close()
 		}
@@ -90,6 +97,9 @@ func (p *probe) look(ctx context.Context, clientError string) sample {
 		s.state, err = p.status(ctx)
 		s.statusError = roster.Reason(err)
 	}
+	if p.otherCluster != "" { // its metrics may carry the same member ID
+		return s
+	}
 	if s.metrics, err = p.scrape(ctx); err != nil {
 		s.metrics, s.metricsError = nil, err.Error()
 	} else if s.state == nil {
@@ -111,7 +121,11 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 		return nil, err
 	}
 	id := r.GetHeader().GetMemberId()
-	if err := p.identify(roster.Hex(id)); err != nil {
+	err = p.identify(roster.Hex(id))
+	if cluster := roster.Hex(r.GetHeader().GetClusterId()); p.Cluster != "" && cluster != p.Cluster {
+		p.otherCluster, err = cluster, fmt.Errorf("a member of another cluster, %s, answers at %s", cluster, p.endpoint)
+	}
+	if err != nil {
 		return nil, err
 	}
 	s := &state{version: r.Version, hasLeader: r.Leader != 0, isLeader: r.Leader == id, committed: r.RaftIndex,
@@ -147,6 +161,7 @@ func (p *probe) identify(id string) error {
 		return fmt.Errorf("%s is not a member", p.endpoint)
 	}
 	if p.ID = cmp.Or(p.ID, id); id != p.ID {
+		p.otherMember = id
 		return fmt.Errorf("another member, %s, answers at %s", id, p.endpoint)
 	}
 	return nil

@@ -78,21 +78,23 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 	return nil
 }
 
-// connectionFlags returns the TLS flags and the user name, unless the environment has them. It omits the password.
+// connectionFlags returns the settings, from flags or variables, that a command needs to connect. It omits the password
+// and the token.
 func connectionFlags(cmd *cobra.Command) (flags []string) {
-	for _, name := range []string{"cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport", "user"} {
+	for _, name := range []string{
+		"cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport", "dial-timeout", "user",
+	} {
 		flag := cmd.Flag(name)
-		if flag == nil || !flag.Changed {
-			continue
-		}
 		value := flag.Value.String()
-		if value == os.Getenv("ETCDCTL_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))) {
-			continue
-		}
 		if name == "user" {
-			value, _, _ = strings.Cut(value, ":")
+			// The flag would hide the password in the variable.
+			if value, _, _ = strings.Cut(value, ":"); strings.HasPrefix(os.Getenv("ETCDCTL_USER"), value+":") {
+				continue
+			}
 		}
-		flags = append(flags, "--"+name+"="+value)
+		if value != flag.DefValue {
+			flags = append(flags, "--"+name+"="+value)
+		}
 	}
 	return flags
 }

@@ -30,6 +30,7 @@ type member struct {
 	// readError says why a voter that knows a leader failed a linearizable read.
 	readError string
 	hash      hash
+	signs
 	// certificates come from handshakes with a member that does not publish their expiry.
 	certificates []certificate
 }

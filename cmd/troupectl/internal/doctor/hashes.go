@@ -169,7 +169,7 @@ func (j *judgement) undecided(problem string, groups []group) {
 	var saves []string
 	for _, g := range groups {
 		m := g.members[0]
-		saves = append(saves, j.command(m, "troupectl", "snapshot", "save", "member-"+m.ID+".db"))
+		saves = append(saves, j.command(m, "snapshot", "save", "member-"+m.ID+".db"))
 	}
 	j.find(critical, nil, problem, "It is not known which side is right, so remove nobody. Save each side, start any "+
 		"missing voters, and run doctor again or compare the data.", saves...)

@@ -82,16 +82,21 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.sample, m.hash.err = sample{}, "x" }, "members", "connected to its peers", "remove"},
 		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
 		{func(m *member) { m.metrics = nil }, "", "not checked [disk, peers, version, backups]", "WARNING"},
-		{func(m *member) { m.state.size = 80 }, "quota", "compaction --physical 70", "disarm"},
-		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm", "remove"},
-		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "remove a2", "etcdctl"},
-		{func(m *member) { m.state.alarms, m.hash.err = both, "x" }, "alarms", "Keep the alarm", "etcdctl"},
+		{func(m *member) { m.state.size = 80 }, "quota", "compact --physical 70", "disarm"},
+		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm --corrupt", "remove"},
+		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "remove a2", "disarm"},
+		{func(m *member) { m.state.alarms, m.hash.err = both, "x" }, "alarms", "Keep the alarm", "disarm"},
 		{func(m *member) { m.state.revision, m.earlier.state.revision = 9, 9 }, "hash", "9 on m2", "member remove"},
+		{func(m *member) { m.sample, m.hash.err, m.otherCluster = sample{}, "x", "c2" },
+			"members", "connected to its peers", "remove"},
+		{func(m *member) { m.Learner, m.Endpoints, m.hash.err, m.state.size = true, []string{"e2"}, "x", 90 },
+			"quorum quota", "m2 cannot be defragmented", "e2 defrag"},
+		{func(m *member) { m.Learner, m.state.size = true, 90 }, "quorum quota", "e2 defrag", "cannot"},
 		{func(m *member) { m.state.quota = 200 }, "configuration", "largest", "=100"},
 		{func(m *member) { m.Name, m.hash.value = "\x1b[2J\n", 1 }, "hash", "member add a2", "\x1b"},
 		{func(m *member) { m.PeerURLs, m.hash.value = []string{"\x1b"}, 1 }, "hash", "    # ", "\x1b"},
 		{func(m *member) { m.state.isLeader = true; m.publish(t, histogram(fsyncs, 5, 15)) },
-			"disk", "=e2 etcdctl move-leader a0", "just now"},
+			"disk", "troupectl --endpoints=e2 move-leader a0", "just now"},
 		{publish(histogram(fsyncs, 12, 110)), "disk", "10 of 100 WAL fsyncs just now", "move-leader"},
 		{publish(histogram(roundTrips, 6, 10)), "peers", "round trips to m0, m1", "CRITICAL"},
 		{publish("troupe_raft_log_full 1"), "disk", "is full", "defrag"},
@@ -106,6 +111,27 @@ func TestJudge(t *testing.T) {
 		if out := text(r); strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {
 			t.Errorf("want failed checks %q with %q and without %q:\n%s", c.failed, c.want, c.never, out)
+		}
+	}
+}
+
+func TestJudge_DoesNotAdviseStartingAMemberThatRuns(t *testing.T) {
+	for _, c := range []struct {
+		signs       signs
+		want, never string
+	}{
+		{signs{}, "Start it.", "running"},
+		{signs{silent: true}, "stalled or cut off", "Start it."},
+		{signs{clientTLS: true}, "name its addresses", "remove"},
+		{signs{peerPort: "p answers"}, "Check the route", "remove"},
+		{signs{otherCluster: "c2"}, "answers as cluster c2", "is down"},
+		{signs{otherMember: "b1"}, "member add m2 --learner", "is down"},
+		{signs{otherMember: "a0"}, "is down", "another cluster"},
+	} {
+		f := cluster(t, 3, 2)
+		f.members[2].signs, f.members[2].Endpoints = c.signs, []string{"e2"}
+		if out := text(judge(f, testLimits)); !strings.Contains(out, c.want) || strings.Contains(out, c.never) {
+			t.Errorf("%+v: want %q without %q:\n%s", c.signs, c.want, c.never, out)
 		}
 	}
 }

@@ -36,19 +36,21 @@ func (j *judgement) reachability() {
 	}
 	server := j.server()
 	for _, m := range j.members {
-		switch connected, known := j.link(m); {
+		connected, known := j.link(m)
+		removable := known && !connected && server != nil && len(j.hashGroups()) < 2
+		switch {
 		case j.listError != "":
 		case !m.answers() && connected:
 			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
 				"If it is not hung, check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
-		case !m.answers() && known && server != nil && len(j.hashGroups()) < 2:
-			j.find(warning, m, "is down: "+m.statusError, "Start it. Only if it is lost for good, remove it:",
-				j.command(server, "troupectl", "member", "remove", m.ID))
+		case !m.follows() && j.foreign(m):
+			j.stray(m, removable)
 		case !m.answers():
-			j.find(warning, m, "does not answer: "+m.statusError, "Start it, or restore the route to it.")
+			j.absent(m, removable)
 		case !m.follows() && server != nil:
 			j.find(warning, m, "has no leader, although the cluster has one",
-				"Restore the traffic between its peers and "+strings.Join(m.PeerURLs, ", ")+".")
+				"Restore the traffic between its peers and "+strings.Join(m.PeerURLs, ", ")+
+					", and check the peer certificates. Its log has the reason.")
 		case m.statusError != "" && m.Learner: // learners refuse logins
 			j.skip(m, m.statusError)
 		case m.statusError != "":
@@ -56,7 +58,7 @@ func (j *judgement) reachability() {
 				"A member needs a quorum to finish starting and for logins. If there is one, read its log.")
 		case m.readError != "" && server != nil:
 			j.find(warning, m, "fails linearizable reads: "+m.readError,
-				"Look for a full or stalled disk, or a stuck actor.", j.command(m, "troupectl", "top"))
+				"Look for a full or stalled disk, or a stuck actor.", j.command(m, "top"))
 		}
 	}
 }

@@ -21,10 +21,9 @@ func unprintable(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
 }
 
-// command returns a shell command addressed to a member. The endpoint is a variable, because etcdctl rejects a flag
-// whose variable is also set.
-func (f facts) command(at *member, program string, args ...string) string {
-	words := []string{"ETCDCTL_ENDPOINTS=" + quote(at.endpoint), program}
+// command returns a troupectl command that is addressed to a member.
+func (f facts) command(at *member, args ...string) string {
+	words := []string{"troupectl", quote("--endpoints=" + at.endpoint)}
 	for _, arg := range slices.Concat(f.flags, args) {
 		words = append(words, quote(arg))
 	}
@@ -38,7 +37,7 @@ func (f facts) replace(m, via *member) []string {
 		name = m.ID
 	}
 	return []string{
-		f.command(via, "troupectl", "member", "remove", m.ID),
-		f.command(via, "troupectl", "member", "add", name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")),
+		f.command(via, "member", "remove", m.ID),
+		f.command(via, "member", "add", name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")),
 	}
 }

@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 )
 
@@ -12,9 +11,6 @@ const (
 	recentFsyncsMin = 20
 	// slowFsyncsMin keeps one or two outliers from being a finding.
 	slowFsyncsMin = 3
-
-	reclaimAdvice = "Compact, which discards all history, and defragment. If that frees too little, delete keys " +
-		"(see troupectl keyspace) or raise --quota-backend-bytes."
 )
 
 // alarmed returns the IDs that have an alarm, according to the member that has applied most.
@@ -66,36 +62,16 @@ func (j *judgement) alarms() {
 				"member with troupectl data verify.")
 		} else {
 			j.find(critical, nil, problem, "The hashes agree now, so clear the alarm.",
-				j.command(server, "etcdctl", "alarm", "disarm"))
+				j.command(server, "alarm", "disarm", "--corrupt"))
 		}
 	}
 	if ids := j.alarmed("NOSPACE"); len(ids) > 0 {
 		fix, commands := j.reclaim(j.members)
 		if len(commands) > 0 {
-			commands = append(commands, j.command(server, "etcdctl", "alarm", "disarm"))
+			commands = append(commands, j.command(server, "alarm", "disarm"))
 		}
 		j.find(critical, nil, "NOSPACE is raised for "+j.named(ids)+", so puts are refused", fix, commands...)
 	}
-}
-
-// reclaim returns the commands that shrink the members' databases. There are none while corruption is suspected: a
-// compaction destroys the evidence, and disarming NOSPACE clears CORRUPT too.
-func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
-	server := j.server()
-	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
-		return "Resolve the other critical findings first, then run doctor again.", nil
-	}
-	const patient = "ETCDCTL_COMMAND_TIMEOUT=10m "
-	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
-		commands = append(commands,
-			patient+j.command(server, "etcdctl", "compaction", "--physical", strconv.FormatInt(now, 10)))
-	}
-	for _, leader := range []bool{false, true} {
-		for _, m := range filter(members, func(m *member) bool { return m.serves() && m.leads() == leader }) {
-			commands = append(commands, patient+j.command(m, "etcdctl", "defrag"))
-		}
-	}
-	return reclaimAdvice, commands
 }
 
 func (j *judgement) quota() {
@@ -148,7 +124,7 @@ func (j *judgement) disk() {
 			j.skip(m, "no fsync has been measured yet")
 		case problem != "" && m.leads() && len(fast) > 0 && !j.diverged():
 			j.find(warning, m, problem, fix+" Until then, let "+fast[0].Name+" lead.",
-				j.command(m, "etcdctl", "move-leader", fast[0].ID))
+				j.command(m, "move-leader", fast[0].ID))
 		case problem != "":
 			j.find(warning, m, problem, fix)
 		}
@@ -176,6 +152,6 @@ func (j *judgement) backups() {
 		}
 		j.find(warning, m, fmt.Sprintf("%s; none has succeeded for %s", problem, time.Duration(age)*time.Second),
 			"Check the space and permissions of its --backup-dir; its log has the reason. Take a backup now:",
-			j.command(m, "troupectl", "snapshot", "save", j.now.UTC().Format("backup-20060102-150405-")+m.ID+".db"))
+			j.command(m, "snapshot", "save", j.now.UTC().Format("backup-20060102-150405-")+m.ID+".db"))
 	}
 }

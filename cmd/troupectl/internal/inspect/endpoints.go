@@ -21,6 +21,9 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) ([]string
 		if !*all {
 			return e.Endpoints(), e.AskPassword(ctx)
 		}
+		if err := e.OneCluster(ctx); err != nil {
+			return nil, err
+		}
 		list, err := cli.Call(ctx, e, e.AnyMember,
 			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberListResponse, error) {
 				return c.MemberList(ctx, clientv3.WithSerializable())

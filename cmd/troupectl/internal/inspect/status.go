@@ -30,6 +30,8 @@ type memberStatus struct {
 	Error    string `json:",omitempty"`
 
 	members []*pb.Member
+	// split means that other endpoints belong to another cluster.
+	split bool
 }
 
 // Status returns the status command.
@@ -54,7 +56,8 @@ func Status(e *cli.Env) *cobra.Command {
 			return err
 		})
 		nameMembers(members)
-		return errors.Join(cli.Print(e, members, func(w io.Writer) { printStatus(w, members) }), failed)
+		split := compareClusters(endpoints, members)
+		return errors.Join(cli.Print(e, members, func(w io.Writer) { printStatus(w, members) }), failed, split)
 	}
 	return cmd
 }
@@ -89,6 +92,19 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
 		m.members = list.Members
 	}
 	return nil
+}
+
+// compareClusters fails, and marks the members, if they belong to different clusters.
+func compareClusters(endpoints []string, members []memberStatus) error {
+	headers := make([]*pb.ResponseHeader, len(members))
+	for i, m := range members {
+		headers[i] = m.Status.GetHeader()
+	}
+	err := cli.CompareClusters(endpoints, headers)
+	for i := range members {
+		members[i].split = err != nil
+	}
+	return err
 }
 
 // nameMembers takes the names from all member lists, so that learners and members that are down have one too.
@@ -126,6 +142,9 @@ func printStatus(w io.Writer, members []memberStatus) {
 
 func (m *memberStatus) state() string {
 	var problems []string
+	if m.split {
+		problems = append(problems, fmt.Sprintf("in cluster %x", m.Status.Header.GetClusterId()))
+	}
 	if !m.Quorum {
 		problems = append(problems, "no quorum")
 	}

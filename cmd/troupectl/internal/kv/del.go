@@ -42,7 +42,7 @@ func Del(e *cli.Env) *cobra.Command {
 		}
 		opts := options{clientv3.WithRange(end)}
 		opts.addIf(*previous, clientv3.WithPrevKV())
-		response, err := cli.Call(cmd.Context(), e, e.Client,
+		response, err := cli.Call(cmd.Context(), e, e.Writer,
 			func(ctx context.Context, c *clientv3.Client) (*clientv3.DeleteResponse, error) {
 				return c.Delete(ctx, key, opts...)
 			})

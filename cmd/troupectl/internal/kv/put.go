@@ -45,7 +45,7 @@ func Put(e *cli.Env) *cobra.Command {
 		opts.addIf(*previous, clientv3.WithPrevKV())
 		opts.addIf(*keepValue, clientv3.WithIgnoreValue())
 		opts.addIf(*keepLease, clientv3.WithIgnoreLease())
-		response, err := cli.Call(cmd.Context(), e, e.Client,
+		response, err := cli.Call(cmd.Context(), e, e.Writer,
 			func(ctx context.Context, c *clientv3.Client) (*clientv3.PutResponse, error) {
 				return c.Put(ctx, args[0], value, opts...)
 			})

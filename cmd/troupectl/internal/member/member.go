@@ -63,7 +63,7 @@ func add(e *cli.Env) *cobra.Command {
 		if args[0] == "" || strings.ContainsAny(args[0], ",=") {
 			return errors.New(`NAME cannot be empty or contain "," or "="`)
 		}
-		r, err := cli.Call(cmd.Context(), e, e.Client,
+		r, err := cli.Call(cmd.Context(), e, e.Admin,
 			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberAddResponse, error) {
 				if *learner {
 					return c.MemberAddAsLearner(ctx, *urls)
@@ -107,13 +107,13 @@ func remove(e *cli.Env) *cobra.Command {
 func byID(e *cli.Env, cmd *cobra.Command, outcome string,
 	change func(context.Context, *clientv3.Client, uint64) (response, error),
 ) *cobra.Command {
-	cmd.Args, cmd.ValidArgsFunction = cli.Args(1, 1), e.Complete(suggestIDs)
+	cmd.Args, cmd.ValidArgsFunction = cli.Args(1, 1), e.Complete(SuggestIDs)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := strconv.ParseUint(args[0], 16, 64)
 		if err != nil {
 			return fmt.Errorf(`%q is not a member ID; "troupectl member list" shows them in its first column`, args[0])
 		}
-		r, err := cli.Call(cmd.Context(), e, e.Client,
+		r, err := cli.Call(cmd.Context(), e, e.Admin,
 			func(ctx context.Context, c *clientv3.Client) (response, error) { return change(ctx, c, id) })
 		if err != nil {
 			return err
@@ -129,12 +129,19 @@ func peerURLs(cmd *cobra.Command) *[]string {
 		if len(*urls) == 0 {
 			return errors.New("--peer-urls is required, for example --peer-urls=http://HOST:2380")
 		}
+		for _, url := range *urls {
+			if url = strings.TrimSpace(url); !strings.Contains(url, "://") && !strings.HasPrefix(url, "unix:") &&
+				!strings.HasPrefix(url, "unixs:") {
+				return fmt.Errorf("--peer-urls: %q has no scheme; put http:// or https:// before it", url)
+			}
+		}
 		return nil
 	}
 	return urls
 }
 
-func suggestIDs(ctx context.Context, c *clientv3.Client, typed string) (words []string, _ cobra.ShellCompDirective) {
+// SuggestIDs completes a member ID.
+func SuggestIDs(ctx context.Context, c *clientv3.Client, typed string) (words []string, _ cobra.ShellCompDirective) {
 	r, err := c.MemberList(ctx, clientv3.WithSerializable())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveDefault

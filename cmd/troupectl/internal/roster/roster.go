@@ -18,12 +18,12 @@ import (
 )
 
 // ErrSeveralClusters means that the endpoints report different cluster IDs.
-var ErrSeveralClusters = errors.New("the endpoints belong to different clusters")
+var ErrSeveralClusters = cli.ErrSeveralClusters
 
 // Member is an entry of the member list, or a bare endpoint if there is no list.
 type Member struct {
-	// ID is hexadecimal, and empty for a bare endpoint.
-	ID string
+	// ID and Cluster are hexadecimal, and empty for a bare endpoint.
+	ID, Cluster string
 	// Name is the ID of a member that has never started.
 	Name     string
 	Learner  bool
@@ -38,8 +38,7 @@ func Hex(id uint64) string { return strconv.FormatUint(id, 16) }
 // Reason returns the text of an error without gRPC's prefix.
 func Reason(err error) string {
 	if found, ok := errors.AsType[*cli.Finding](err); ok {
-		cause, _, _ := strings.Cut(found.Error(), "; check --endpoints") // a listed member's address is not the user's
-		return cause
+		return found.Cause()
 	}
 	return status.Convert(err).Message()
 }
@@ -71,15 +70,14 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 		}
 	})
 	var newest *pb.MemberListResponse
+	headers := make([]*pb.ResponseHeader, len(lists))
 	for i, l := range lists {
-		switch h, known := l.GetHeader(), newest.GetHeader(); {
-		case h == nil:
-		case known != nil && h.ClusterId != known.ClusterId:
-			return nil, fmt.Errorf("%w: %s to %x, %s to %x", ErrSeveralClusters,
-				endpoints[slices.Index(lists, newest)], known.ClusterId, endpoints[i], h.ClusterId)
-		case known == nil || h.RaftTerm > known.RaftTerm:
+		if headers[i] = l.GetHeader(); headers[i] != nil && (newest == nil || l.Header.RaftTerm > newest.Header.RaftTerm) {
 			newest = l
 		}
+	}
+	if err := cli.CompareClusters(endpoints, headers); err != nil {
+		return nil, err
 	}
 	if newest == nil {
 		return nil, fmt.Errorf("cannot list the members: %s", strings.Join(failures, "; "))
@@ -94,7 +92,7 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 			}
 		}
 		members = append(members, Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
-			PeerURLs: m.PeerURLs, Endpoints: urls})
+			Cluster: Hex(newest.Header.ClusterId), PeerURLs: m.PeerURLs, Endpoints: urls})
 	}
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	return members, nil

@@ -41,7 +41,7 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 				}
 				fmt.Fprintf(w, "Member %s of cluster %s will start at revision %d\n", r.MemberID, r.ClusterID, r.Revision)
 				if len(r.Snapshot.Alarms) > 0 {
-					fmt.Fprintln(w, "The alarms block writes until you run `etcdctl alarm disarm`")
+					fmt.Fprintln(w, "The alarms block writes; once the cluster runs, `troupectl doctor` shows how to clear them")
 				}
 			})
 		},

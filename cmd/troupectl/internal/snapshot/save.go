@@ -52,6 +52,9 @@ func save(ctx context.Context, e *cli.Env, path string) (report, error) {
 	if isMemberDatabase(path) {
 		return report{}, errors.New("it is a member's database; to load a backup, use `troupectl snapshot restore`")
 	}
+	if err := e.OneCluster(ctx); errors.Is(err, cli.ErrSeveralClusters) {
+		fmt.Fprintln(e.Err, "Warning: the backup is of the first usable endpoint, but", err)
+	}
 	client, endpoint, err := chooseMember(ctx, e)
 	if err != nil {
 		return report{}, err

@@ -11,6 +11,7 @@ import (
 
 	"troupe/cmd/internal/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/elsewhere"
 )
 
 const skipHashUsage = "Do not check the SHA-256; needed for a db file from a data directory"
@@ -22,6 +23,8 @@ func Command(e *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(saveCommand(e), verifyCommand(e), restoreCommand(e))
+	cmd.AddCommand(elsewhere.Command("status", `use "troupectl snapshot verify FILE": it prints the revision, key count `+
+		"and hash, and checks the file"))
 	return cmd
 }
 
@@ -30,22 +33,26 @@ type report struct {
 	Path     string `json:"path"`
 	Endpoint string `json:"endpoint,omitempty"`
 	snapshotfile.Info
+	*digest // only of verify
 }
 
 func verifyCommand(e *cli.Env) *cobra.Command {
 	var skipHash bool
 	cmd := &cobra.Command{
 		Use: "verify FILE", Short: "Check a backup's checksum, pages and records", Args: cli.Args(1, 1),
-		SuggestFor: []string{"status"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bar := newProgressBar(e.Err)
 			info, err := snapshotfile.Verify(cmd.Context(), args[0], skipHash, bar.phase("Verifying"))
+			var d digest
+			if err == nil {
+				d, err = readDigest(cmd.Context(), args[0])
+			}
 			bar.clear()
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], withHint(err))
 			}
-			return cli.Print(e, report{Path: args[0], Info: info}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s is valid: %s\n", cli.Text(args[0]), summary(info))
+			return cli.Print(e, report{Path: args[0], Info: info, digest: &d}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s is valid: %s, %d keys, hash %x\n", cli.Text(args[0]), summary(info), d.Keys, d.Hash)
 			})
 		},
 	}

@@ -1,0 +1,33 @@
+package snapshotfile
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+)
+
+// packings are the formats in which people keep backups. A database has zeros where each has its magic number.
+var packings = []struct {
+	offset                int
+	magic, format, unpack string
+}{
+	{0, "\x1f\x8b", "gzip", "gunzip"},
+	{0, "\x28\xb5\x2f\xfd", "zstd", "unzstd"},
+	{0, "\xfd7zXZ\x00", "xz", "unxz"},
+	{0, "BZh", "bzip2", "bunzip2"},
+	{0, "\x04\x22\x4d\x18", "lz4", "unlz4"},
+	{0, "PK\x03\x04", "zip", "unzip"},
+	{257, "ustar", "tar", "tar -xf"},
+}
+
+// checkUnpacked refuses a compressed file or an archive.
+func checkUnpacked(f io.ReaderAt) error {
+	head := make([]byte, sectorBytes)
+	_, _ = f.ReadAt(head, 0) // a short or unreadable file fails the checks that follow
+	for _, p := range packings {
+		if bytes.HasPrefix(head[p.offset:], []byte(p.magic)) {
+			return fmt.Errorf("the file is in %s format: unpack it first, with `%s`", p.format, p.unpack)
+		}
+	}
+	return nil
+}

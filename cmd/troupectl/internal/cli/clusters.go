@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// After the first endpoint has named its cluster, the others get --dial-timeout divided by one of these. A silent
+// endpoint then costs a write 50 ms by default. One that slow is unlikely to get the request, which goes to the first
+// connection that is ready.
+const (
+	writeGraceDivisor = 40
+	adminGraceDivisor = 4
+)
+
+// ErrSeveralClusters means that the endpoints report different cluster IDs.
+var ErrSeveralClusters = errors.New("the endpoints belong to different clusters")
+
+// CompareClusters returns ErrSeveralClusters, with each cluster's endpoints and the remedy, unless the headers name
+// one cluster. The header of an endpoint that did not answer is nil.
+func CompareClusters(endpoints []string, headers []*pb.ResponseHeader) error {
+	var clusters []uint64
+	members := map[uint64][]string{}
+	for i, h := range headers {
+		if h == nil {
+			continue
+		}
+		if !slices.Contains(clusters, h.ClusterId) {
+			clusters = append(clusters, h.ClusterId)
+		}
+		members[h.ClusterId] = append(members[h.ClusterId], fmt.Sprintf("%s (member %x)", Text(endpoints[i]), h.MemberId))
+	}
+	if len(clusters) < 2 {
+		return nil
+	}
+	var list strings.Builder
+	for _, id := range clusters {
+		fmt.Fprintf(&list, "\n  cluster %x: %s", id, strings.Join(members[id], ", "))
+	}
+	return fmt.Errorf("%w%s\n  Each request reaches only one of them. Give troupectl and all clients the endpoints of one "+
+		"cluster.\n  If a member was restored or started with other cluster flags by mistake, run \"troupectl doctor\"\n"+
+		"  with only the endpoints of the cluster to keep: it shows how to bring that member back.",
+		ErrSeveralClusters, &list)
+}
+
+// OneCluster fails with ErrSeveralClusters if the endpoints that answer promptly belong to different clusters.
+func (e *Env) OneCluster(ctx context.Context) error {
+	return e.oneCluster(ctx, e.dialTimeout/adminGraceDivisor)
+}
+
+// Admin is Client for a change to the cluster itself, which must not reach another cluster by chance.
+func (e *Env) Admin(ctx context.Context) (*clientv3.Client, error) {
+	return e.checkedClient(ctx, e.dialTimeout/adminGraceDivisor)
+}
+
+// Writer is Admin for a write of keys, which must stay cheap. With --user it compares nothing, because that would
+// take a login at every endpoint.
+func (e *Env) Writer(ctx context.Context) (*clientv3.Client, error) {
+	if e.user != "" {
+		return e.Client(ctx)
+	}
+	return e.checkedClient(ctx, e.dialTimeout/writeGraceDivisor)
+}
+
+// checkedClient compares the clusters while it connects.
+func (e *Env) checkedClient(ctx context.Context, grace time.Duration) (*clientv3.Client, error) {
+	comparing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	compared := make(chan error, 1)
+	go func() { compared <- e.oneCluster(comparing, grace) }()
+	client, err := e.Client(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := <-compared; err != nil {
+		_ = client.Close()
+		return nil, err
+	}
+	return client, nil
+}
+
+func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
+	if len(e.endpoints) < 2 {
+		return nil
+	}
+	if err := e.AskPassword(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.dialTimeout)
+	defer cancel()
+	headers := make([]*pb.ResponseHeader, len(e.endpoints))
+	var asking sync.WaitGroup
+	for i, endpoint := range e.endpoints {
+		asking.Go(func() {
+			// A refusal also starts the clock: an anonymous user may be refused everywhere.
+			if header, answered := e.header(ctx, endpoint); answered {
+				headers[i] = header
+				time.AfterFunc(grace, cancel)
+			}
+		})
+	}
+	asking.Wait()
+	return CompareClusters(e.endpoints, headers)
+}
+
+// header returns the header of an endpoint's status, or nil if the member refused the call. Unlike open, it does not
+// wait for a port that refuses connections.
+func (e *Env) header(ctx context.Context, endpoint string) (_ *pb.ResponseHeader, answered bool) {
+	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}, Context: ctx, MaxUnaryRetries: 1})
+	if err != nil {
+		return nil, false
+	}
+	client, err := clientv3.New(config)
+	if err != nil {
+		return nil, !Unavailable(err)
+	}
+	defer client.Close()
+	response, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	return response.GetHeader(), !Unavailable(err)
+}

@@ -1,0 +1,124 @@
+package doctor
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// peerProbeTimeout is short because a member that is really down may never answer.
+const peerProbeTimeout = 2 * time.Second
+
+// signs are what shows that a process runs at the addresses of a member that takes no part in the cluster.
+type signs struct {
+	// otherCluster and otherMember are the IDs that it reported, if they are not the member's.
+	otherCluster, otherMember string
+	// clientTLS means that TLS failed on the client port, and silent that the port did not answer.
+	clientTLS, silent bool
+	// peerPort says how the peer port answered; it is empty if it did not.
+	peerPort string
+}
+
+// knock looks for a process at the member's peer URLs. It sends no credentials. An accepted connection proves
+// nothing, because a proxy accepts it too.
+func (p *probe) knock(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
+	defer cancel()
+	// Trusting no CA ends the handshake at the server's certificate.
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}, DisableKeepAlives: true}
+	for _, peer := range p.PeerURLs {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(peer, "/")+"/members", nil)
+		if err != nil {
+			continue
+		}
+		response, err := transport.RoundTrip(request)
+		if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+			p.peerPort = describePeerCertificate(request.URL, untrusted.UnverifiedCertificates[0])
+			return
+		} else if err != nil {
+			continue
+		}
+		_ = response.Body.Close()
+		if cluster := response.Header.Get("X-Etcd-Cluster-Id"); cluster != "" {
+			if p.peerPort = peer + " answers"; cluster != p.Cluster {
+				p.otherCluster = cluster
+			}
+			return
+		}
+	}
+}
+
+func describePeerCertificate(peer *url.URL, c *x509.Certificate) string {
+	text := fmt.Sprintf("%s has a certificate from %q", peer.Host, c.Issuer)
+	if c.VerifyHostname(peer.Hostname()) != nil {
+		text += ", which does not name " + peer.Hostname()
+	}
+	if time.Now().After(c.NotAfter) {
+		text += ", and it has expired"
+	}
+	return text
+}
+
+// foreign reports whether a member of another cluster runs at m's address.
+func (f facts) foreign(m *member) bool {
+	listed := slices.ContainsFunc(f.members, func(other *member) bool { return other.ID == m.otherMember })
+	return m.otherCluster != "" || m.otherMember != "" && !listed
+}
+
+// stray reports a member that runs in another cluster. removable means that the cluster can do without it.
+func (j *judgement) stray(m *member, removable bool) {
+	var ids []string
+	if m.otherMember != "" {
+		ids = append(ids, "member "+m.otherMember)
+	}
+	if m.otherCluster != "" {
+		ids = append(ids, "cluster "+m.otherCluster)
+	}
+	problem := fmt.Sprintf("runs in another cluster: its address answers as %s, but this cluster is %s",
+		strings.Join(ids, " of "), m.Cluster)
+	const cause = "It was restored or started with other cluster flags. Keep clients away from it: what they write " +
+		"there does not reach this cluster. "
+	switch {
+	case len(m.Endpoints) == 0:
+		j.find(critical, m, problem, cause+"Stop it, set its data directory aside, and start it with the others' "+
+			"--initial-cluster and --initial-cluster-state=existing.")
+	case removable:
+		j.find(critical, m, problem, cause+"Stop it, set its data directory aside, and replace it. Start it with the "+
+			"settings that the second command prints, and promote it if it was a voter.", j.replace(m, j.server())...)
+	default:
+		j.find(critical, m, problem, cause+"Resolve the other findings, then run doctor again.")
+	}
+}
+
+// absent reports a member that neither answers nor is connected to its peers.
+func (j *judgement) absent(m *member, removable bool) {
+	start := "Start it."
+	if m.silent {
+		start = "If it is running, it is stalled or cut off; otherwise start it."
+	}
+	switch {
+	case m.clientTLS || m.peerPort != "":
+		problem := m.statusError
+		if len(m.Endpoints) == 0 {
+			problem = "it has never joined"
+		}
+		fix := "Its log and its peers' have the reason. Check the route between their peer URLs, and its cluster flags."
+		if m.clientTLS || strings.Contains(m.peerPort, "certificate") {
+			fix = "Its certificates must come from the CAs that the others trust and name its addresses, and it must " +
+				"trust theirs. Its log and its peers' have the reason. Members reload the files without a restart."
+		}
+		j.find(warning, m, "is running but cannot be used: "+strings.TrimSuffix(problem+"; "+m.peerPort, "; "), fix)
+	case removable:
+		j.find(warning, m, "is down: "+m.statusError, start+" Only if it is lost for good, remove it:",
+			j.command(j.server(), "member", "remove", m.ID))
+	default:
+		j.find(warning, m, "does not answer: "+m.statusError, "Start it, or restore the route to it.")
+	}
+}

@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// reclaim returns the commands that shrink the members' databases. There are none while corruption is suspected,
+// because a compaction destroys the evidence.
+func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
+	server := j.server()
+	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
+		return "Resolve the other critical findings first, then run doctor again.", nil
+	}
+	fix = "Compact, which discards all history, and defragment. Then run doctor again. If that frees too little, " +
+		"delete keys (see troupectl keyspace) or raise --quota-backend-bytes."
+	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
+		commands = []string{j.command(server, "compact", "--physical", strconv.FormatInt(now, 10))}
+	} else if i := slices.IndexFunc(members, j.filledByKeys); i >= 0 {
+		fix, commands = j.makeSpace(members[i], server)
+	} else {
+		fix = "The history is compacted, so defragment."
+	}
+	for _, leader := range []bool{false, true} {
+		for _, m := range filter(members, func(m *member) bool { return m.defragments() && m.leads() == leader }) {
+			commands = append(commands, j.command(m, "defrag"))
+		}
+	}
+	if left := filter(members, func(m *member) bool { return !m.defragments() && len(m.Endpoints) > 0 }); len(left) > 0 {
+		fix += " " + names(left) + " cannot be defragmented now, and can raise NOSPACE until that is done: " +
+			"bring a member back, and promote or remove a learner."
+	}
+	return fix, commands
+}
+
+// defragments reports whether the member would accept the call. A learner does if it is read-only, as one that
+// returned a hash is.
+func (m *member) defragments() bool { return m.serves() || m.Learner && m.follows() && m.hashed() }
+
+// filledByKeys reports whether a database without history would stay near its quota after a defragmentation.
+func (j *judgement) filledByKeys(m *member) bool {
+	return m.answers() && m.state.quota > 0 && 100*m.state.inUse/m.state.quota >= int64(j.limits.quotaPercent)
+}
+
+// makeSpace is the advice for a database that the current keys fill.
+func (j *judgement) makeSpace(full, server *member) (fix string, commands []string) {
+	s := full.state
+	fix = fmt.Sprintf("No history is left to compact: the current keys take %s of the quota of %s on %s. Either restart "+
+		"the members one at a time with --quota-backend-bytes=%d, or delete keys with troupectl del, which still works.",
+		cli.Size(s.inUse), cli.Size(s.quota), full.Name, 2*max(s.inUse, s.quota))
+	if i := slices.IndexFunc(j.members, func(m *member) bool { return m.serves() && m.isTroupe() }); i >= 0 {
+		fix += " The first command shows what takes the space."
+		commands = append(commands, j.command(j.members[i], "keyspace"))
+	}
+	return fix + " Afterwards run these:", append(commands, j.command(server, "compact", "--physical", "current"))
+}

@@ -1,0 +1,45 @@
+// Package elsewhere answers the commands of etcdctl and etcdutl that troupectl lacks with the command to use instead.
+package elsewhere
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// Use recommends a command of etcdctl or etcdutl, and says where to get it.
+func Use(command string) string {
+	program, _, _ := strings.Cut(command, " ")
+	return fmt.Sprintf("use %q\n  %s is part of etcd and works with troupe. troupe's container image has it, the .deb "+
+		"and the archives do not:\n  see \"etcdctl and etcdutl\" in docs/installing.md", command, program)
+}
+
+// Commands returns the hidden top-level commands.
+func Commands() []*cobra.Command {
+	commands := []*cobra.Command{
+		Command("endpoint", `for "endpoint status", use "troupectl status"`+"\n  "+
+			`for "endpoint health" and "endpoint hashkv", use "troupectl doctor", which checks all members and compares `+
+			"their hashes\n  for etcdctl's own output, "+Use("etcdctl endpoint")),
+		Command("check", `use "troupectl doctor" to find problems; for a load test, `+Use("etcdctl check")),
+		Command("hashkv", `use "troupectl doctor" to compare running members; for a file, `+Use("etcdutl hashkv")),
+		Command("migrate", Use("etcdutl migrate")),
+		Command("options", `"troupectl --help" lists the global flags`),
+	}
+	for _, name := range []string{"txn", "lease", "lock", "elect", "auth", "user", "role", "downgrade", "make-mirror"} {
+		commands = append(commands, Command(name, Use("etcdctl "+name)))
+	}
+	return commands
+}
+
+// Command returns a hidden command that fails with advice, whatever its arguments and flags are.
+func Command(name, advice string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Long: advice, Hidden: true, DisableFlagParsing: true,
+		PersistentPreRun: func(*cobra.Command, []string) {}, // the global flags are not parsed, and not needed
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return errors.New(`there is no "` + cmd.CommandPath() + "\"\n  " + advice)
+		},
+	}
+}

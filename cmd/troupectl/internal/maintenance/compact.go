@@ -1,0 +1,98 @@
+// Package maintenance implements compact, defrag, alarm and move-leader, with etcdctl's syntax.
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// rewriteTimeout replaces the default --command-timeout for a call that works through the whole database.
+const rewriteTimeout = time.Hour
+
+// currentRevision stands for the newest revision in the argument of compact.
+const currentRevision = "current"
+
+type compaction struct {
+	Revision int64 `json:"revision"`
+	// Already means that an earlier compaction had reached the revision.
+	Already bool `json:"already_compacted"`
+}
+
+// Compact returns the compact command.
+func Compact(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "compact REVISION", Aliases: []string{"compaction"}, Short: "Discard the history before a revision",
+		Long: "Discards the history before REVISION, which is a number or \"current\", on all members. The current keys\n" +
+			"stay, and watches that are further behind are canceled. The files shrink only with \"troupectl defrag\".",
+		Args:              cli.Args(1, 1),
+		ValidArgsFunction: cobra.FixedCompletions([]string{currentRevision}, cobra.ShellCompDirectiveNoFileComp),
+	}
+	physical := cmd.Flags().Bool("physical", false, "wait until the old revisions are removed from the database")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		revision, err := strconv.ParseInt(args[0], 10, 64)
+		if args[0] != currentRevision && (err != nil || revision < 0) {
+			return errors.New(`REVISION must be a number or "current"; "troupectl status" shows the current revision`)
+		}
+		client, err := e.Admin(cmd.Context())
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		if args[0] == currentRevision {
+			if revision, err = newestRevision(cmd.Context(), e, client); err != nil {
+				return e.Unanswered(cmd.Context(), err)
+			}
+		}
+		err = compact(cmd.Context(), e, client, revision, *physical)
+		result := compaction{Revision: revision, Already: errors.Is(err, rpctypes.ErrCompacted)}
+		if err != nil && !result.Already {
+			return e.Unanswered(cmd.Context(), err)
+		}
+		return cli.Print(e, result, func(w io.Writer) {
+			if result.Already {
+				fmt.Fprintf(w, "revision %d is already compacted\n", revision)
+			} else {
+				fmt.Fprintln(w, "compacted revision", revision)
+			}
+		})
+	}
+	return cmd
+}
+
+// newestRevision makes a linearizable read, so that the compaction covers keys that were just deleted.
+func newestRevision(ctx context.Context, e *cli.Env, client *clientv3.Client) (int64, error) {
+	ctx, cancel := e.Timeout(ctx)
+	defer cancel()
+	r, err := client.Get(ctx, "\x00", clientv3.WithCountOnly())
+	if err != nil {
+		return 0, err
+	}
+	return r.Header.GetRevision(), nil
+}
+
+func compact(ctx context.Context, e *cli.Env, client *clientv3.Client, revision int64, physical bool) error {
+	short, cancel := e.Timeout(ctx)
+	defer cancel()
+	if !physical {
+		_, err := client.Compact(short, revision)
+		return err
+	}
+	// Without a quorum the request would wait for all of rewriteTimeout.
+	if _, err := client.MemberList(short); err != nil {
+		return err
+	}
+	long, cancel := e.TimeoutOr(ctx, rewriteTimeout)
+	defer cancel()
+	_, err := client.Compact(long, revision, clientv3.WithCompactPhysical())
+	return err
+}

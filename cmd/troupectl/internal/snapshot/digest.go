@@ -1,0 +1,57 @@
+package snapshot
+
+import (
+	"context"
+	"hash/crc32"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// tombstoneKeyBytes is the length of a deletion's key in the key bucket: a revision and a mark.
+const tombstoneKeyBytes = 18
+
+// digest has the figures of "etcdutl snapshot status".
+type digest struct {
+	// Keys counts the keys that exist at the backup's revision.
+	Keys int `json:"keys"`
+	// Hash is the CRC32-C of every bucket's name, keys and values.
+	Hash uint32 `json:"hash"`
+}
+
+// readDigest needs memory for the names of all keys. The file must have been verified, because bbolt trusts its pages.
+func readDigest(ctx context.Context, path string) (digest, error) {
+	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return digest{}, err
+	}
+	defer db.Close()
+	sum, live := crc32.New(crc32.MakeTable(crc32.Castagnoli)), map[string]struct{}{}
+	err = db.View(func(tx *bbolt.Tx) error {
+		return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
+			sum.Write(name)
+			return bucket.ForEach(func(key, value []byte) error {
+				sum.Write(key)
+				sum.Write(value)
+				if string(name) != string(proto.BucketKey) || len(value) == 0 { // --bump-revision leaves an empty record
+					return nil
+				}
+				var kv mvccpb.KeyValue
+				if err := protobuf.Unmarshal(value, &kv); err != nil {
+					return err
+				}
+				if len(key) == tombstoneKeyBytes {
+					delete(live, string(kv.Key))
+				} else {
+					live[string(kv.Key)] = struct{}{}
+				}
+				return ctx.Err()
+			})
+		})
+	})
+	return digest{Keys: len(live), Hash: sum.Sum32()}, err
+}
