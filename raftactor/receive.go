@@ -74,7 +74,7 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 func (c *core) onRolledBack(m *raftpb.Message) {
 	c.rolledBack = true
 	c.emit(expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d; run "+
-		"`etcdctl member remove %v`, delete its data directory, run `etcdctl member add`, and start it with "+
+		"`troupectl member remove %v`, delete its data directory, run `troupectl member add`, and start it with "+
 		"--initial-cluster-state=existing", ErrDataRolledBack, c.log.last(), m.GetFrom(), m.GetCommit(), c.cfg.member)})
 }
 

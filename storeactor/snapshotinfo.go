@@ -53,7 +53,7 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 func checkKeyRecord(key, value []byte) error {
 	if record, ok := parseKeyRecord(key, value); !ok || record.damaged {
 		return errors.New("not a revision of a key; if this repeats, the sender's database is damaged: choose another " +
-			"leader with `etcdctl move-leader`, or overwrite the affected key and compact")
+			"leader with `troupectl move-leader`, or overwrite the affected key and compact")
 	}
 	return nil
 }

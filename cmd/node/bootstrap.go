@@ -76,7 +76,7 @@ func (c *Config) discoverCluster(ctx context.Context, log zerolog.Logger) (map[s
 	switch {
 	case c.InitialClusterState == "existing":
 		return nil, errors.New("discovery URL should not be set when joining existing initial cluster: replace " +
-			"--discovery-endpoints and --discovery-token with the --initial-cluster that `etcdctl member add` prints")
+			"--discovery-endpoints and --discovery-token with the --initial-cluster that `troupectl member add` prints")
 	case len(c.AdvertisePeerURLs) == 0:
 		return nil, errors.New("discovery needs --initial-advertise-peer-urls")
 	case strings.ContainsAny(c.Name, "=,"):

@@ -78,7 +78,7 @@ func (c *Config) validateLearner() error {
 func (c *Config) validateNewLearner() error {
 	if c.Learner.staysLearner() && c.InitialClusterState == "new" {
 		return fmt.Errorf("--learner-role=%s cannot bootstrap a cluster, whose first members all vote: run "+
-			"`etcdctl member add --learner` and start with --initial-cluster-state=existing", c.Learner.Role)
+			"`troupectl member add --learner` and start with --initial-cluster-state=existing", c.Learner.Role)
 	}
 	return nil
 }

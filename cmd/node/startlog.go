@@ -136,6 +136,6 @@ func logServing(log zerolog.Logger, t *Troupe, sockets *listeners) {
 	say(sockets.debug, "serving debug pages; they show keys, so the address should be private", "")
 	for _, a := range state.Alarms {
 		log.Warn().Str("alarm", a.Type.String()).Stringer("member-id", a.Member).
-			Msg("an alarm is raised: until its cause is gone and it is disarmed (etcdctl alarm disarm) writes are refused")
+			Msg("an alarm is raised: writes are refused until its cause is gone and it is disarmed; run troupectl doctor")
 	}
 }

@@ -177,7 +177,7 @@ func (f *files) missingWAL(cfg *Config, seams Seams) error {
 	case datadir.JustRestored(db):
 		advice = "pass the --wal-dir, or the --initial-cluster and --initial-cluster-token, that the restore was given"
 	case len(db.Membership.Members) > 1:
-		advice += "run `etcdctl member remove` for this member, delete its data directory, run `etcdctl member add`, " +
+		advice += "run `troupectl member remove` for this member, delete its data directory, run `troupectl member add`, " +
 			"and start it with --initial-cluster-state=existing"
 	default:
 		advice += "restore from a snapshot"

@@ -78,7 +78,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The database is above 80 % of its quota. Compact and defragment, or raise the quota."
+          summary: "The database is above 80 % of its quota. Run troupectl doctor."
       - alert: TroupeSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*troupe.*"}[5m])) > 0.25
         for: 10m

@@ -103,7 +103,7 @@ func TestV09_StartBeforeTheAdditionWithALaggingPeer(t *testing.T) {
 	waitLog(t, m, "member count is unequal")
 	m.Terminate(t)
 	m.Launch(t)
-	waitLog(t, m, "etcdctl member add "+m.Name)
+	waitLog(t, m, "troupectl member add "+m.Name)
 	c.Announce(t, m, false)
 	m.WaitReady(t)
 	c.Heal()

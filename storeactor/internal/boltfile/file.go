@@ -104,7 +104,7 @@ func WithRecoveryAdvice(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w; to recover, move the data directory aside, then remove this member and add it again if the "+
-		"rest of the cluster has a quorum, or else restore a backup with `etcdutl snapshot restore`", err)
+		"rest of the cluster has a quorum, or else restore a backup with `troupectl snapshot restore`", err)
 }
 
 func describeOpenError(path string, err error) error {

@@ -16,7 +16,7 @@ import (
 func Join(ctx context.Context, c *Config) (Plan, error) {
 	if len(c.Cluster) == 1 {
 		return Plan{}, errors.New("cannot fetch cluster info from peer urls: with --initial-cluster-state=existing, " +
-			"--initial-cluster must also name the other members; `etcdctl member add` prints the value")
+			"--initial-cluster must also name the other members; `troupectl member add` prints the value")
 	}
 	var plan Plan
 	err := c.retry(ctx, "cannot join the cluster yet; retrying", func() (final bool, err error) {
@@ -71,7 +71,7 @@ func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final boo
 	for _, other := range candidates[1:] {
 		if other.Member != plan.Member || other.Cluster != plan.Cluster {
 			return Plan{}, false, fmt.Errorf("the peers disagree on whether this is member %s of cluster %s or member %s of "+
-				"cluster %s: compare `etcdctl endpoint status` of all members", plan.Member, plan.Cluster, other.Member,
+				"cluster %s: compare `troupectl status` of all members", plan.Member, plan.Cluster, other.Member,
 				other.Cluster)
 		}
 		if countLearners(other.Members) < countLearners(plan.Members) {
