@@ -62,7 +62,7 @@ const factorSuffix = "-factor"
 func factorFigure(key, title string, bound float64) figure {
 	limit := atMost(key+factorSuffix, bound)
 	limit.text = fmt.Sprintf("at most %g", bound)
-	return figure{key: key + factorSuffix, title: title, digits: 2, target: limit}
+	return figure{key: key + factorSuffix, title: title, digits: 2, target: limit, better: neither}
 }
 
 func jwtArgs(dir string) ([]string, error) {

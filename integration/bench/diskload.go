@@ -77,7 +77,7 @@ func largePutsScenario(name, rate string, full pace) scenario {
 	return scenario{
 		letter: name, title: "4 writers of 64 KiB values on a fresh member, " + rate,
 		figures: []figure{
-			{key: "rate", title: "puts per second"},
+			{key: "rate", title: "puts per second", better: higher},
 			{key: "p50", title: "put p50, ms", digits: 1},
 			{key: "p99", title: "put p99, ms", digits: 1, target: belowEtcd("p99")},
 			{key: "max", title: "longest put, ms", digits: 1},
@@ -101,8 +101,8 @@ func afterDefragScenario() scenario {
 	return scenario{
 		letter: "after-defrag", title: "puts in the 3 s after defragmenting 620 MB to 125 MB",
 		figures: []figure{
-			{key: "size", title: "database before, MB"},
-			{key: "size after", title: "database after, MB"},
+			{key: "size", title: "database before, MB", better: neither},
+			{key: "size after", title: "database after, MB", better: neither},
 			{key: "seconds", title: "defragmentation, s", digits: 2},
 			{key: "max during", title: "longest put during it, ms", digits: 1},
 			{key: "p99", title: "put p99 after it, ms", digits: 1, target: belowEtcd("p99")},
@@ -151,7 +151,7 @@ func downloadScenario() scenario {
 	return scenario{
 		letter: "snapshot-download", title: "download of a 465 MB snapshot",
 		figures: []figure{
-			{key: "size", title: "snapshot size, MB"},
+			{key: "size", title: "snapshot size, MB", better: neither},
 			{key: "seconds", title: "download, s", digits: 2, target: belowEtcd("seconds")},
 			{key: "cpu", title: "server CPU, s", digits: 2},
 			peakFigure,

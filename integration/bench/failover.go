@@ -61,11 +61,11 @@ func failoverScenario() scenario {
 			p90 = atMost(f.key+"-p90", failoverTarget)
 		}
 		s.figures = append(s.figures,
-			figure{key: f.key, title: f.title + ", samples"},
-			figure{key: f.key + "-mean", title: "mean, ms", target: shareOfEtcd(f.key+"-mean", timerNoise)},
-			figure{key: f.key + "-p50", title: "p50, ms"},
-			figure{key: f.key + "-p90", title: "p90, ms", target: p90},
-			figure{key: f.key + "-max", title: "max, ms"},
+			figure{key: f.key, title: f.title + ", samples", better: neither},
+			figure{key: f.key + "-mean", title: f.title + ", mean, ms", target: shareOfEtcd(f.key+"-mean", timerNoise)},
+			figure{key: f.key + "-p50", title: f.title + ", p50, ms"},
+			figure{key: f.key + "-p90", title: f.title + ", p90, ms", target: p90},
+			figure{key: f.key + "-max", title: f.title + ", max, ms"},
 		)
 	}
 	return s

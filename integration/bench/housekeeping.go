@@ -28,10 +28,10 @@ func defragmentScenario() scenario {
 	return scenario{
 		letter: "c", title: "defragmentation of 600 MB",
 		figures: []figure{
-			{key: "file", title: "size of the file before, MiB", digits: 0},
+			{key: "file", title: "size of the file before, MiB", digits: 0, better: neither},
 			{key: "put before", title: "longest put before, ms", digits: 1},
 			{
-				key: "put while", title: "longest put while, ms", digits: 1,
+				key: "put while", title: "longest put meanwhile, ms", digits: 1,
 				target: aboveBefore("put while", "put before", defragmentMoreMax),
 			},
 			{key: "renewal before", title: "longest renewal before, ms", digits: 1},
@@ -39,7 +39,7 @@ func defragmentScenario() scenario {
 				key: "renewal while", title: "longest renewal while, ms", digits: 1,
 				target: aboveBefore("renewal while", "renewal before", defragmentMoreMax),
 			},
-			{key: "seconds", title: "time it takes, s", digits: 1},
+			{key: "seconds", title: "duration, s", digits: 1},
 		},
 		play: playDefragment,
 	}
@@ -120,7 +120,7 @@ func compactionScenario() scenario {
 		figures: []figure{
 			{key: "p99 before", title: "put p99 before, ms", digits: 1},
 			{
-				key: "p99 while", title: "put p99 while, ms", digits: 1,
+				key: "p99 while", title: "put p99 meanwhile, ms", digits: 1,
 				target: timesBefore("p99 while", "p99 before", 2),
 			},
 			{key: "longest", title: "longest put while, ms", digits: 1},

@@ -27,7 +27,7 @@ func loginScenario() scenario {
 			{key: "before", title: "put p99 before, ms", digits: 1},
 			{key: "during", title: "put p99 during the logins, ms", digits: 1},
 			factorFigure("during", "relative to before", loginP99Target),
-			{key: "logins", title: "successful logins per second", digits: 1},
+			{key: "logins", title: "successful logins per second", digits: 1, better: higher},
 			{key: "rejected", title: "rejected logins per second"},
 			{key: failedKey, title: "failed puts", target: atMost(failedKey, 0)},
 		},

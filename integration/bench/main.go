@@ -15,7 +15,7 @@
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
-//	go run ./integration/bench -out docs/benchmarks.md       also put the table into that file
+//	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
 // The speed table uses the loads of etcd's own benchmark tool. In each round both servers start on empty directories
 // and run side by side. A row is played in pieces of about a second, now on the one, now on the other, so that whatever
@@ -81,7 +81,7 @@ func parseOptions() options {
 	flag.StringVar(&o.binary, "binary", "", "troupe binary to measure; empty: build one from this source tree")
 	flag.StringVar(&o.baseline, "baseline", "", "another troupe binary to measure in etcd's place")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
-	flag.StringVar(&o.out, "out", "", "markdown file whose table is replaced by this run's")
+	flag.StringVar(&o.out, "out", "", "markdown file whose table is replaced by a summary of this run")
 	flag.StringVar(&o.pgo, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
 	flag.BoolVar(&o.list, "list", false, "list the rows and scenarios and stop")
 	flag.BoolVar(&o.readers, strings.TrimPrefix(readersFlag, "-"), false, "for this program's own use: the second process")
@@ -203,7 +203,7 @@ func runRows(o options) error {
 	table := results.table(rounds)
 	fmt.Println(table)
 	if o.out != "" {
-		return writeTable(o.out, o.place(), table)
+		return writeTable(o.out, o.place(), results.brief(rounds))
 	}
 	return nil
 }
@@ -231,7 +231,7 @@ func runScenarios(o options) error {
 	}
 	p := plan{
 		scenarios: scenarios, kinds: o.kinds(), scale: o.scale, rounds: cmp.Or(o.rounds, 1), profiles: o.profiles,
-		reference: o.reference(),
+		reference: o.reference(), settles: true,
 	}
 	// An interrupted trial still stops its servers and removes their data.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -240,7 +240,7 @@ func runScenarios(o options) error {
 	table := p.table(result)
 	fmt.Println(table)
 	if err == nil && o.out != "" {
-		return writeTable(o.out, o.place(), table)
+		return writeTable(o.out, o.place(), p.brief(result))
 	}
 	return err
 }
@@ -274,6 +274,9 @@ func runRound(round int, rows []row, o options, results *results) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if err := settle(context.Background(), dir); err != nil {
+		return err
+	}
 	order := o.kinds()
 	if round%2 == 1 {
 		slices.Reverse(order)

@@ -28,7 +28,7 @@ func millionScenario() scenario {
 		letter: "g", title: "1,000,000 keys of 64 bytes with values of 256",
 		figures: []figure{
 			{key: "rss", title: "RSS at rest after loading, MiB", target: shareOfEtcd("rss", 1)},
-			{key: "anonymous", title: "of it not the mapped file, MiB"},
+			{key: "anonymous", title: "anonymous memory after loading, MiB"},
 			{key: "peak", title: "peak RSS while loading, MiB"},
 			{
 				key: "restart", title: "restart until a linearizable count, s", digits: 2,
@@ -36,7 +36,7 @@ func millionScenario() scenario {
 			},
 			{key: "restart cpu", title: "CPU of the restart, s", digits: 2},
 			{key: "rss again", title: "RSS at rest after the restart, MiB", target: shareOfEtcd("rss again", 1)},
-			{key: "anonymous again", title: "of it not the mapped file, MiB"},
+			{key: "anonymous again", title: "anonymous memory after the restart, MiB"},
 		},
 		play: playMillion,
 	}

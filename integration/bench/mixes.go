@@ -62,7 +62,7 @@ func smallRequestsScenario() scenario {
 	return scenario{
 		letter: "small-requests", title: "small puts and ranges from 100 clients",
 		figures: []figure{
-			{key: "rate", title: "operations per second"},
+			{key: "rate", title: "operations per second", better: higher},
 			{key: "cpu", title: "server CPU per operation, us", digits: 1},
 			{key: peakKey, title: peakFigure.title, target: atMost(peakKey, smallRSSTarget)},
 		},
@@ -99,7 +99,7 @@ func kubernetesScenario() scenario {
 	return scenario{
 		letter: "kubernetes-mix", title: "20,000 objects of 1-4 KiB: guarded writes, gets, 10 % list pages of 500",
 		figures: []figure{
-			{key: "rate", title: "operations per second"},
+			{key: "rate", title: "operations per second", better: higher},
 			{key: "cpu", title: "server CPU per operation, us", digits: 1, target: shareOfEtcd("cpu", kubernetesCPUTarget)},
 			peakFigure,
 		},

@@ -44,16 +44,19 @@ func scaleScenario() scenario {
 	s := scenario{
 		letter: scaleName, title: "restart, defragmentation and catch-up of a new member at 0.8 GB and 8 GB",
 		limit: scaleLimit, play: playScale,
-		args:    func(string) ([]string, error) { return []string{scaleQuotaFlag}, nil },
-		figures: []figure{{key: smallSize, title: "small database, MB"}, {key: largeSize, title: "large database, MB"}},
+		args: func(string) ([]string, error) { return []string{scaleQuotaFlag}, nil },
+		figures: []figure{
+			{key: smallSize, title: "small database, MB", better: neither},
+			{key: largeSize, title: "large database, MB", better: neither},
+		},
 	}
 	for _, step := range scaleSteps {
 		for _, size := range []string{smallSize, largeSize} {
 			name := step.name + " at " + size
 			s.figures = append(s.figures,
 				figure{key: name, title: name + ", s per GB", digits: 2},
-				figure{key: name + " rss", title: "peak RSS, MiB"},
-				figure{key: name + " anonymous", title: "peak anonymous memory, MiB"},
+				figure{key: name + " rss", title: name + ", peak RSS, MiB"},
+				figure{key: name + " anonymous", title: name + ", peak anonymous MiB"},
 			)
 		}
 		s.figures = append(s.figures, factorFigure(step.name, step.name+" per GB, 8 GB relative to 0.8 GB", scaleTarget))

@@ -33,8 +33,9 @@ type scenario struct {
 	args func(dir string) ([]string, error)
 	// play runs the situation against the trial's server and reports each figure with trial.set.
 	play func(t *trial) error
-	// table, if set, renders the medians in a layout of its own, and the figures are not shown one by one.
-	table func(p plan, troupe, reference values) string
+	// table, if set, renders the medians in a layout of its own, and the figures are not shown one by one. With brief
+	// it renders those for the manual.
+	table func(p plan, troupe, reference values, brief bool) string
 }
 
 // figure is one value of a scenario: a line of the table.
@@ -42,7 +43,18 @@ type figure struct {
 	key, title string
 	digits     int
 	target     target
+	better     direction
 }
+
+// direction says which of two values of a figure is the better one.
+type direction int
+
+const (
+	lower direction = iota
+	higher
+	// neither is for sizes and counts that describe the load, and for factors between other figures.
+	neither
+)
 
 // trial is one run of a scenario on one server with fresh data.
 type trial struct {
@@ -134,6 +146,8 @@ type plan struct {
 	scale     float64
 	rounds    int
 	profiles  string
+	// settles waits for an idle machine before each trial.
+	settles bool
 }
 
 // played holds what every trial gave: by letter and server, one entry per round.
@@ -201,6 +215,11 @@ func (p plan) trial(ctx context.Context, s scenario, kind harness.Kind) (values,
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if p.settles {
+		if err := settle(ctx, dir); err != nil {
+			return nil, err
+		}
+	}
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
 	if p.profiles != "" || s.needsPprof {
 		options.Args = []string{pprofFlag}

@@ -13,7 +13,7 @@ import (
 func (p plan) table(result *played) string {
 	if s := p.scenarios[0]; s.table != nil {
 		rounds := result.values[s.letter]
-		return s.table(p, medians(s, rounds[harness.Troupe]), medians(s, rounds[p.reference]))
+		return s.table(p, medians(s, rounds[harness.Troupe]), medians(s, rounds[p.reference]), false)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d CPUs, %s, %s/%s; scale %g, rounds: %d.\n\n",

@@ -72,7 +72,7 @@ func slowDiskScenario() scenario {
 	return s
 }
 
-func slowDiskTable(p plan, troupe, reference values) string {
+func slowDiskTable(p plan, troupe, reference values, brief bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d CPUs, %s, %s/%s; scale %g, rounds: %d. Each cell is troupe / %s.\n\n| members | slow | sync |",
 		runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH, p.scale, p.rounds, p.reference)
@@ -87,6 +87,13 @@ func slowDiskTable(p plan, troupe, reference values) string {
 		return fmt.Sprintf("%.0f", v[key])
 	}
 	for _, r := range slowRows() {
+		worse := false
+		for _, c := range slowColumns {
+			worse = worse || lower.loses(troupe[r.key(c.key)], reference[r.key(c.key)])
+		}
+		if brief && r.delay < time.Second && !worse {
+			continue
+		}
 		fmt.Fprintf(&b, "| %d | %s | %g s |", r.members, r.where, r.delay.Seconds())
 		for _, c := range slowColumns {
 			fmt.Fprintf(&b, " %s / %s |", show(troupe, r.key(c.key)), show(reference, r.key(c.key)))

@@ -30,7 +30,7 @@ func snapshotScenario() scenario {
 	return scenario{
 		letter: snapshotName, title: "1 GB sent to a new member", needsPprof: true,
 		figures: []figure{
-			{key: "size", title: "database size, MB"},
+			{key: "size", title: "database size, MB", better: neither},
 			{key: "heap", title: "sender's heap before, MB"},
 			{key: "extra", title: "sender's peak extra heap, MB", digits: 1, target: atMost("extra", snapshotHeapTarget)},
 			{key: "cpu", title: "sender's CPU, s", digits: 2},

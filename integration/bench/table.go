@@ -42,12 +42,13 @@ var columns = []struct {
 	head   string
 	value  func(sample) float64
 	digits int
+	better direction
 }{
-	{"ops/s", func(s sample) float64 { return s.rate }, 0},
-	{"p50 ms", func(s sample) float64 { return s.p50 }, 2},
-	{p99Column, func(s sample) float64 { return s.p99 }, 2},
-	{cpuColumn, func(s sample) float64 { return s.cpu }, 1},
-	{"peak RSS MiB", func(s sample) float64 { return s.peak }, 0},
+	{"ops/s", func(s sample) float64 { return s.rate }, 0, higher},
+	{"p50 ms", func(s sample) float64 { return s.p50 }, 2, lower},
+	{p99Column, func(s sample) float64 { return s.p99 }, 2, lower},
+	{cpuColumn, func(s sample) float64 { return s.cpu }, 1, lower},
+	{"peak RSS MiB", func(s sample) float64 { return s.peak }, 0, lower},
 }
 
 // table renders the run as markdown: for each row one line for each server, median and in parentheses the lowest and
