@@ -6,6 +6,8 @@ import (
 	"io"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/backend"
@@ -16,7 +18,7 @@ import (
 )
 
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
-// actor behind backend.WatchStream; nothing about watches is decided here.
+// actor behind backend.WatchStream.
 func (s *Server) watch(stream *stream) error {
 	watches, err := s.cfg.Guard.OpenWatch(stream.ctx)
 	if err != nil {
@@ -44,6 +46,9 @@ func (s *Server) watch(stream *stream) error {
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
+		if lostPermission(&frame) && isGoClient(stream.ctx) {
+			return rpcerr.ErrWatchPermissionLost
+		}
 		if frame.Pinned > 0 {
 			pinned = credit.Take(frame.Pinned)
 		}
@@ -59,6 +64,18 @@ func (s *Server) watch(stream *stream) error {
 			return watchEnd(stream.ctx, err)
 		}
 	}
+}
+
+// lostPermission reports whether a frame cancels a running watch that is no longer permitted.
+func lostPermission(f *backend.WatchFrame) bool {
+	return f.Canceled && !f.Created && rpcerr.IsDenial(rpcerr.FromCancelReason(f.CancelReason))
+}
+
+// isGoClient recognizes clientv3 by the version that it sends. It drops the reason when a running watch is cancelled,
+// and closes the channel. After Unavailable it logs in, opens a new stream and resumes every watch at its next
+// revision; for one that is then refused, it does report the reason.
+func isGoClient(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
 }
 
 // nextFrame waits for a frame and for its memory.

@@ -39,6 +39,8 @@ var (
 	ErrDraining = errors.New("gateway: server stopped")
 	// ErrWatchCanceled ends a watch stream that its client left.
 	ErrWatchCanceled = errors.New("gateway: watch canceled")
+	// ErrWatchPermissionLost ends a watch stream so that its client logs in again and resumes its watches.
+	ErrWatchPermissionLost = errors.New("gateway: a watch has lost its permission")
 	// ErrLockExpired ends the wait for a lock whose key is gone: its lease has ended, or somebody has deleted it.
 	ErrLockExpired = errors.New("gateway: lock: session is expired")
 	// ErrCandidateExpired is the same for an election.
@@ -168,6 +170,9 @@ func WithoutCode(err error) error {
 }
 
 var statusLearnerReadOnly = status.Error(codes.FailedPrecondition, "etcdserver: "+raftactor.ErrLearnerReadOnly.Error())
+
+var statusWatchPermissionLost = status.Error(codes.Unavailable,
+	"etcdserver: a watch has lost its permission; authenticate again and resume the watches")
 
 // statusSnapshotsOpen refuses a snapshot while as many as may be are downloaded.
 var statusSnapshotsOpen = status.Error(codes.ResourceExhausted,

@@ -25,6 +25,7 @@ var errorLines = []mapping{
 	{"gateway.ErrTryElsewhere", ErrTryElsewhere, statusTryElsewhere},
 	{"gateway.ErrDraining", ErrDraining, rpctypes.ErrGRPCStopped},
 	{"gateway.ErrWatchCanceled", ErrWatchCanceled, rpctypes.ErrGRPCWatchCanceled},
+	{"gateway.ErrWatchPermissionLost", ErrWatchPermissionLost, statusWatchPermissionLost},
 	{"gateway.ErrUnknownMethod", ErrUnknownMethod, statusUnknownMethod},
 	{"gateway.ErrDowngradeFormat", ErrDowngradeFormat, rpctypes.ErrGRPCWrongDowngradeVersionFormat},
 	{"gateway.ErrDowngradeTarget", ErrDowngradeTarget, rpctypes.ErrGRPCInvalidDowngradeTargetVersion},
