@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"net/http"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -89,24 +88,5 @@ func (s *Server) clientMux() (http.Handler, error) {
 		}
 		mux.Handle(jsonapi.Prefix, s.json)
 	}
-	return jsonapi.RewriteBeta(s.access.GuardHost(s.refuseCommonNames(s.access.AllowOrigins(s.site.Restrict(mux))))), nil
-}
-
-// commonNameRefusal is etcd's response, which clients such as APISIX match.
-const commonNameRefusal = "CommonName of client sending a request against gateway will be ignored and not used as " +
-	"expected"
-
-// refuseCommonNames rejects JSON calls whose certificate would name a user over gRPC.
-func (s *Server) refuseCommonNames(next http.Handler) http.Handler {
-	if !s.cfg.CertAuth || s.cfg.NoJSON {
-		return next
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && r.TLS.VerifiedChains[0][0].Subject.CommonName != "" &&
-			strings.HasPrefix(r.URL.Path, jsonapi.Prefix) && s.guard.Enabled() {
-			http.Error(w, commonNameRefusal, http.StatusBadRequest)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
+	return jsonapi.RewriteBeta(s.access.GuardHost(s.access.AllowOrigins(s.site.Restrict(mux)))), nil
 }

@@ -36,7 +36,7 @@ func (g *Guard) audit(ctx context.Context, r audit.Record, err error) {
 	}
 	r.Remote = telemetry.RemoteOf(ctx)
 	if r.User == "" && r.Kind != audit.Login {
-		r.User = g.certificateUser(ctx) // known also while authentication is disabled
+		r.User, _ = g.certificateUser(ctx) // known also while authentication is disabled
 	}
 	if err != nil {
 		r.Error = status.Convert(rpcerr.Status(err)).Message()

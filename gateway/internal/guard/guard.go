@@ -74,7 +74,7 @@ type rule func(*authactor.Policy, proto.Identity) error
 func rootOnly(p *authactor.Policy, who proto.Identity) error { return p.CheckRoot(who) }
 
 func anyUser(_ *authactor.Policy, who proto.Identity) error {
-	if who.User == "" {
+	if who == (proto.Identity{}) {
 		return authactor.ErrUserEmpty
 	}
 	return nil
@@ -189,7 +189,7 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 		if err != nil {
 			return nil, err
 		}
-		if who.User != "" {
+		if who != (proto.Identity{}) {
 			telemetry.CallOf(ctx).Lap(telemetry.PhasePermission)
 			r.Header = &pb.RequestHeader{Username: who.User, AuthRevision: who.AuthRevision}
 		}

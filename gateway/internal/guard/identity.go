@@ -61,25 +61,27 @@ func (g *Guard) identify(ctx context.Context, p *authactor.Policy) (proto.Identi
 	return g.certificateIdentity(ctx, p), nil
 }
 
+// certificateIdentity names the caller by its certificate. Without a common name it is, as in etcd, not anonymous but a
+// user without permissions.
 func (g *Guard) certificateIdentity(ctx context.Context, p *authactor.Policy) proto.Identity {
-	if user := g.certificateUser(ctx); user != "" {
+	if user, verified := g.certificateUser(ctx); verified {
 		return proto.Identity{User: user, AuthRevision: p.Revision()}
 	}
 	return proto.Identity{}
 }
 
-// certificateUser returns the common name of the caller's verified certificate. A grpc-gateway in front of the member
-// marks its calls: its certificate says nothing about its clients.
-func (g *Guard) certificateUser(ctx context.Context) string {
+// certificateUser returns the common name of the caller's verified certificate. JSON calls carry none. A grpc-gateway
+// in front of the member marks its calls: its certificate says nothing about its clients.
+func (g *Guard) certificateUser(ctx context.Context) (user string, verified bool) {
 	remote, ok := peer.FromContext(ctx)
 	if !ok || !g.cfg.CertAuth || len(metadata.ValueFromIncomingContext(ctx, "grpcgateway-accept")) > 0 {
-		return ""
+		return "", false
 	}
 	info, ok := remote.AuthInfo.(credentials.TLSInfo)
 	if !ok || len(info.State.VerifiedChains) == 0 {
-		return ""
+		return "", false
 	}
-	return info.State.VerifiedChains[0][0].Subject.CommonName
+	return info.State.VerifiedChains[0][0].Subject.CommonName, true
 }
 
 // Login exchanges a password for a token.

@@ -3,7 +3,6 @@ package auth
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -124,17 +123,34 @@ func TestCertificate_CommonNameIsTheUser(t *testing.T) {
 	admin.withToken("stranger", f.stranger.token).expectAccess(t, denied)
 	admin.withToken("invalid token", unknownToken).expectAccess(t, invalidToken)
 
-	// The JSON gateway uses neither the client's CN nor the server's.
-	response := writer.request(t, http.MethodPost, "/v3/kv/range", `{"key":'/a/k'}`)
-	must(t, response.Body.Close())
-	if response.StatusCode != http.StatusBadRequest {
-		t.Errorf("JSON with a CN: got %s, want 400", response.Status)
+	// A certificate without a CN has no permissions, but is enough for "etcdctl endpoint health" and "status".
+	nameless.expectAccess(t, denied)
+	nameless.expect(t, noUser, "Auth/UserList", `{}`)
+	for _, method := range []string{"Maintenance/Alarm", "Maintenance/Status", "Cluster/MemberList"} {
+		nameless.expect(t, ok, method, `{}`)
 	}
-	t.Run("a caller without a CN or token is anonymous", func(t *testing.T) {
-		harness.TroupeOnly(t, "etcd says permission denied over gRPC, and falls back to the server's CN over JSON")
-		nameless.expectAccess(t, noUser)
-		if got := nameless.post(t, "/v3/kv/range", `{"key":'/a/k'}`); !strings.Contains(got, "user name is empty") {
-			t.Errorf("got %s, want an anonymous caller", got)
+	nameless.expect(t, ok, "Lease/LeaseGrant", `{"ID":1,"TTL":3600}`)
+	writer.expect(t, ok, "KV/Put", `{"key":'/a/leased',"lease":1}`)
+	nameless.expect(t, denied, "Lease/LeaseRevoke", `{"ID":1}`)
+
+	t.Run("JSON uses neither the client's CN nor the server's", func(t *testing.T) {
+		harness.TroupeOnly(t, "etcd refuses a client's CN, and falls back to the server's")
+		for _, who := range []caller{nameless, admin} {
+			for _, route := range []string{"/v3/kv/range", "/v3beta/kv/put", "/v3/maintenance/status"} {
+				if got := who.post(t, route, `{"key":'/a/k'}`); !strings.Contains(got, "user name is empty") {
+					t.Errorf("%s as %s: got %s, want an anonymous caller", route, who.name, got)
+				}
+			}
+		}
+		if got := admin.post(t, "/v3/auth/authenticate", credentials("reader")); got != ok {
+			t.Errorf("login: %s", got)
+		}
+		reader := admin.withToken("reader", f.reader.token)
+		if got := reader.post(t, "/v3/kv/range", `{"key":'/a/k'}`); got != ok {
+			t.Errorf("with a token: %s", got)
+		}
+		if got := reader.post(t, "/v3/kv/put", `{"key":'/a/k'}`); !strings.Contains(got, "permission denied") {
+			t.Errorf("got %s, want the token's permissions", got)
 		}
 	})
 	if got := nameless.withToken("reader", f.reader.token).post(t, "/v3/kv/range", `{"key":'/a/k'}`); got != ok {

@@ -210,12 +210,8 @@ func TestAuth_LosingRootEndsAccess(t *testing.T) {
 	if err := stream.RecvMsg(new(proto.IntrospectPicture)); code(err) != codes.PermissionDenied {
 		t.Errorf("the open stream: %v", err)
 	}
-	// clientv3 closes the channel of a cancelled watch without the reason, which the next watch reports.
-	if r, open := <-watch; open || ctx.Err() != nil {
-		t.Errorf("the running watch: %v, %v", r, ctx.Err())
-	}
-	if r := <-admin.Watch(ctx, "k"); !strings.Contains(fmt.Sprint(r.Err()), rpctypes.ErrPermissionDenied.Error()) {
-		t.Errorf("the next watch: %v", r.Err())
+	if r := <-watch; !strings.Contains(fmt.Sprint(r.Err()), rpctypes.ErrPermissionDenied.Error()) {
+		t.Errorf("the running watch: %v", r.Err())
 	}
 
 	succeeds(s.root.UserGrantRole(ctx, "admin", "root"))(t)
@@ -250,13 +246,11 @@ func TestAuth_Certificates(t *testing.T) {
 	ca := testpki.NewCA("ca")
 	s := startSecured(t, ca)
 	token := s.token(t, "root")
-	for name, want := range map[string]struct{ page, json int }{
-		"root": {200, 400}, "guest": {403, 400}, "unknown": {401, 400}, "": {401, 200},
-	} {
+	for name, want := range map[string]int{"root": 200, "guest": 403, "unknown": 401, "": 401} {
 		s.TLS = ca.Issue(testpki.Local(name)).ClientConfig(ca)
-		s.expect(t, want.page, "GET "+s.URL+"/debug/actors", "")
+		s.expect(t, want, "GET "+s.URL+"/debug/actors", "")
 		s.expect(t, 200, "GET "+s.URL+"/debug/actors", basic("root", password))
-		s.expect(t, want.json, "POST "+s.URL+`/v3beta/kv/range {"key":"YQ=="}`, token)
+		s.expect(t, 200, "POST "+s.URL+`/v3beta/kv/range {"key":"YQ=="}`, token)
 	}
 }
 
