@@ -50,7 +50,7 @@ func FuzzKeyRange(f *testing.F) {
 			if r.Contains(k) != in {
 				t.Fatalf("%q in [%q, %q): %v", k, key, end, !in)
 			}
-			if !r.Empty() && intervalOf(r).contains(string(k)) != in {
+			if !r.Empty() && r.kind != rangeOpen && intervalOf(r).contains(string(k)) != in {
 				t.Fatalf("%q in the interval of [%q, %q): %v", k, key, end, !in)
 			}
 			both, some = both || in && in2, some || in
@@ -67,65 +67,60 @@ func FuzzKeyRange(f *testing.F) {
 		}}
 		nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{put}}}}
 		for _, ops := range [][]*pb.RequestOp{{put, del}, {del, put}, {nested, del}, {del, nested}} {
-			if err := CheckChanges(ops); (err != nil) != inRange(key2, end2, key) {
+			if err := CheckChanges(ops); (err != nil) != (s.kind != rangeOpen && inRange(key2, end2, key)) {
 				t.Fatalf("put %q and delete [%q, %q): %v", key, key2, end2, err)
 			}
 		}
 	})
 }
 
-// executions lists every way the branches of nested txns can go: for each the keys put and the ranges deleted.
-func executions(ops []*pb.RequestOp) []execution {
-	all := []execution{{}}
-	for _, op := range ops {
-		var ways []execution
-		switch v := op.Request.(type) {
-		case *pb.RequestOp_RequestPut:
-			ways = []execution{{puts: []string{string(v.RequestPut.Key)}}}
-		case *pb.RequestOp_RequestDeleteRange:
-			ways = []execution{{deletes: []*pb.DeleteRangeRequest{v.RequestDeleteRange}}}
-		case *pb.RequestOp_RequestTxn:
-			ways = append(executions(v.RequestTxn.Success), executions(v.RequestTxn.Failure)...)
-		default:
-			continue
+// write is a put or a deletion. Its path has an operation's index and a branch for each nested txn above it, and then
+// its own index.
+type write struct {
+	op   *pb.RequestOp
+	path []int
+}
+
+func writesOf(ops []*pb.RequestOp, above []int) (all []write) {
+	for i, op := range ops {
+		path := append(slices.Clone(above), i)
+		for branch, nested := range [][]*pb.RequestOp{op.GetRequestTxn().GetSuccess(), op.GetRequestTxn().GetFailure()} {
+			all = append(all, writesOf(nested, append(slices.Clone(path), branch))...)
 		}
-		var next []execution
-		for _, a := range all {
-			for _, b := range ways {
-				next = append(next, execution{
-					slices.Concat(a.puts, b.puts), slices.Concat(a.deletes, b.deletes),
-				})
-			}
+		if op.GetRequestPut() != nil || op.GetRequestDeleteRange() != nil {
+			all = append(all, write{op, path})
 		}
-		all = next
 	}
 	return all
 }
 
-type execution struct {
-	puts    []string
-	deletes []*pb.DeleteRangeRequest
-}
-
-func (x execution) changesTwice() bool {
-	for i, k := range x.puts {
-		if slices.Contains(x.puts[:i], k) {
-			return true
-		}
-		for _, d := range x.deletes {
-			if inRange(d.Key, d.RangeEnd, []byte(k)) {
-				return true
-			}
-		}
+// refuses states the rule for one put and one other write.
+func (put write) refuses(other write) bool {
+	if put.op.GetRequestPut() == nil || slices.Equal(put.path, other.path) {
+		return false
 	}
-	return false
+	fork := 0
+	for put.path[fork] == other.path[fork] {
+		fork++
+	}
+	key, del := put.op.GetRequestPut().Key, other.op.GetRequestDeleteRange()
+	switch bothNested := min(len(put.path), len(other.path)) > fork+1; {
+	case fork%2 == 1: // the two branches of one txn
+		return false
+	case del == nil:
+		return string(key) == string(other.op.GetRequestPut().Key)
+	case string(del.RangeEnd) == "\x00", bothNested && put.path[fork] < other.path[fork]:
+		return false
+	}
+	return inRange(del.Key, del.RangeEnd, key)
 }
 
-// TestCheckTxn_RefusesExactlyWhatCouldChangeAKeyTwice compares the check with the enumeration of all executions.
-func TestCheckTxn_RefusesExactlyWhatCouldChangeAKeyTwice(t *testing.T) {
+// TestCheckChanges_AgreesWithAllPairs compares the check with the rule applied to every pair of writes.
+func TestCheckChanges_AgreesWithAllPairs(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ops := drawOps(rt, newNaive(), 2)
-		want := slices.ContainsFunc(executions(ops), execution.changesTwice)
+		writes := writesOf(ops, nil)
+		want := slices.ContainsFunc(writes, func(put write) bool { return slices.ContainsFunc(writes, put.refuses) })
 		err := CheckChanges(ops)
 		if (err != nil) != want || err != nil && !errors.Is(err, ErrDuplicateKey) {
 			rt.Fatalf("%v\ngot %v, want refused: %v", ops, err, want)

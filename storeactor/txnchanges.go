@@ -7,14 +7,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// CheckChanges gives ErrDuplicateKey when an execution of the operations, whichever branches its nested txns take,
-// might change one key twice.
+// CheckChanges gives ErrDuplicateKey for the operations that etcd refuses because they might change one key twice.
 //
-// The rule: two puts of one key clash, and so do a put and a deletion that covers it, in whatever order they stand
-// and however deep either is nested, unless they are in the two branches of one nested txn, of which only one is
-// executed. Two deletions of a key do not clash. All ranges are exact intervals of byte strings, so that every
-// spelling of a range is judged alike. It is stricter than etcd where etcd overlooks an overlap, and may be, because
-// it comes before the proposal.
+// Two puts of one key clash, and so do a put and a deletion that covers it, unless they are in the two branches of one
+// nested txn. Two deletions of a key do not clash. Two kinds of deletion may cover a put, and are executed in order:
+// one with an open end, and one in a nested txn that follows the nested txn with the put.
 func CheckChanges(ops []*pb.RequestOp) error {
 	if len(ops) <= changesPairwiseMax && !hasTxn(ops) {
 		return checkPairs(ops)
@@ -47,7 +44,7 @@ func checkPairs(ops []*pb.RequestOp) error {
 			if second := other.GetRequestPut(); second != nil && j > i && bytes.Equal(put.Key, second.Key) {
 				return ErrDuplicateKey
 			}
-			if del := other.GetRequestDeleteRange(); del != nil && NewKeyRange(del.Key, del.RangeEnd).Contains(put.Key) {
+			if r, ok := closedDeletion(other); ok && r.Contains(put.Key) {
 				return ErrDuplicateKey
 			}
 		}
@@ -55,36 +52,31 @@ func checkPairs(ops []*pb.RequestOp) error {
 	return nil
 }
 
-// interval is a set of keys from <= key < to, or from <= key when open. A single key k is the interval from k to
-// k+"\0", the next byte string after it; so all ranges have one form, and uniting them is exact.
-type interval struct {
-	from, to string
-	open     bool
+// closedDeletion returns the keys that an operation deletes, unless there are none or the range has an open end.
+func closedDeletion(op *pb.RequestOp) (KeyRange, bool) {
+	del := op.GetRequestDeleteRange()
+	r := NewKeyRange(del.GetKey(), del.GetRangeEnd())
+	return r, del != nil && r.kind != rangeOpen && !r.Empty()
 }
+
+// interval is a set of keys from <= key < to. A single key k is the interval from k to k+"\0", the next byte string
+// after it; so all closed ranges have one form, and uniting them is exact.
+type interval struct{ from, to string }
 
 func intervalOf(r KeyRange) interval {
-	v := interval{from: string(r.From), open: r.kind == rangeOpen}
-	switch r.kind {
-	case rangeSingle:
-		v.to = v.from + "\x00"
-	case rangeBounded:
-		v.to = string(r.To)
+	if r.kind == rangeSingle {
+		return interval{string(r.From), string(r.From) + "\x00"}
 	}
-	return v
+	return interval{string(r.From), string(r.To)}
 }
 
-func (v interval) contains(key string) bool { return v.from <= key && (v.open || key < v.to) }
+func (v interval) contains(key string) bool { return v.from <= key && key < v.to }
 
 // reaches reports whether v, which begins at or before w, leaves no gap before it.
-func (v interval) reaches(w interval) bool { return v.open || w.from <= v.to }
+func (v interval) reaches(w interval) bool { return w.from <= v.to }
 
 // extend gives v grown to the end of w.
-func (v interval) extend(w interval) interval {
-	if w.open || !v.open && v.to < w.to {
-		v.to, v.open = w.to, w.open
-	}
-	return v
-}
+func (v interval) extend(w interval) interval { return interval{v.from, max(v.to, w.to)} }
 
 // changes is what operations may change: the keys they may put and the keys they may delete, the latter as intervals
 // that do not touch.
@@ -98,76 +90,78 @@ func newChanges() *changes {
 		btree.Options{NoLocks: true})}
 }
 
-// changesOf gives what the operations may change, nil for nothing, or ErrDuplicateKey. The smaller set is merged into
-// the larger and nesting is bounded by the count of operations, so the cost is n log n for whatever a request can
-// hold.
+// changesOf gives what the operations may change, or ErrDuplicateKey. Each put is compared with what was collected
+// before it: first the list's own deletions, then its nested txns in order, then its own puts. The smaller set is
+// merged into the larger and nesting is bounded by the count of operations, so the cost is n log n.
 func changesOf(ops []*pb.RequestOp) (*changes, error) {
-	var all *changes
+	all := newChanges()
 	for _, op := range ops {
-		one, err := changesOfOne(op)
-		if err != nil {
-			return nil, err
+		if r, ok := closedDeletion(op); ok {
+			all.addDelete(intervalOf(r))
 		}
-		if all.clashes(one) {
+	}
+	for _, op := range ops {
+		txn := op.GetRequestTxn()
+		if txn == nil {
+			continue
+		}
+		nested, err := changesOfTxn(txn)
+		if err != nil || all.forbids(nested) {
 			return nil, ErrDuplicateKey
 		}
-		all = all.merge(one)
+		all = all.merge(nested)
+	}
+	for _, op := range ops {
+		if put := op.GetRequestPut(); put != nil {
+			key := string(put.Key)
+			if all.changesKey(key) {
+				return nil, ErrDuplicateKey
+			}
+			all.puts.Insert(key)
+		}
 	}
 	return all, nil
 }
 
-func changesOfOne(op *pb.RequestOp) (*changes, error) {
-	switch v := op.GetRequest().(type) {
-	case *pb.RequestOp_RequestPut:
-		one := newChanges()
-		one.puts.Insert(string(v.RequestPut.GetKey()))
-		return one, nil
-	case *pb.RequestOp_RequestDeleteRange:
-		r := NewKeyRange(v.RequestDeleteRange.GetKey(), v.RequestDeleteRange.GetRangeEnd())
-		if r.Empty() {
-			return nil, nil
-		}
-		one := newChanges()
-		one.deletes.Set(intervalOf(r))
-		return one, nil
-	case *pb.RequestOp_RequestTxn:
-		success, err := changesOf(v.RequestTxn.GetSuccess())
-		if err != nil {
-			return nil, err
-		}
-		failure, err := changesOf(v.RequestTxn.GetFailure())
-		return success.merge(failure), err
+func changesOfTxn(txn *pb.TxnRequest) (*changes, error) {
+	success, err := changesOf(txn.Success)
+	if err != nil {
+		return nil, err
 	}
-	return nil, nil
+	failure, err := changesOf(txn.Failure)
+	if err != nil {
+		return nil, err
+	}
+	return success.merge(failure), nil
 }
 
 func (c *changes) size() int { return c.puts.Len() + c.deletes.Len() }
 
-// clashes reports whether an execution that does both changes a key twice. It walks the smaller one.
-func (c *changes) clashes(d *changes) bool {
-	if c == nil || d == nil {
-		return false
-	}
-	if c.size() < d.size() {
-		c, d = d, c
-	}
+// forbids reports whether later puts a key that c changes. It walks the smaller one.
+func (c *changes) forbids(later *changes) bool {
 	clash := false
-	d.puts.Scan(func(key string) bool {
-		clash = c.puts.Contains(key) || c.deletesKey(key)
+	if later.size() <= c.size() {
+		later.puts.Scan(func(key string) bool {
+			clash = c.changesKey(key)
+			return !clash
+		})
+		return clash
+	}
+	c.puts.Scan(func(key string) bool {
+		clash = later.puts.Contains(key)
 		return !clash
 	})
-	if clash {
-		return true
-	}
-	d.deletes.Scan(func(v interval) bool {
-		c.puts.Ascend(v.from, func(key string) bool {
-			clash = v.contains(key)
+	c.deletes.Scan(func(v interval) bool {
+		later.puts.Ascend(v.from, func(key string) bool {
+			clash = clash || v.contains(key)
 			return false
 		})
 		return !clash
 	})
 	return clash
 }
+
+func (c *changes) changesKey(key string) bool { return c.puts.Contains(key) || c.deletesKey(key) }
 
 func (c *changes) deletesKey(key string) bool {
 	covered := false
@@ -178,14 +172,8 @@ func (c *changes) deletesKey(key string) bool {
 	return covered
 }
 
-// merge unites the two, either of which may be nil, and uses both up.
+// merge unites the two, and uses both up.
 func (c *changes) merge(d *changes) *changes {
-	if c == nil {
-		return d
-	}
-	if d == nil {
-		return c
-	}
 	if c.size() < d.size() {
 		c, d = d, c
 	}

@@ -378,6 +378,10 @@ func (w *world) execute(s step) *difference {
 		if d := w.settle(); d != nil {
 			return d
 		}
+		if w.recreates(s.request.(*pb.CompactionRequest).Revision) {
+			w.use("compaction at a revision that deleted a key and put it again")
+			return nil
+		}
 		w.synchronise()
 	}
 	return w.unary(s)

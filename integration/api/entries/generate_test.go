@@ -21,6 +21,8 @@ type generator struct {
 	granted  int64
 	// compactions are the revisions of all compactions, forgotten those before troupe's restart.
 	compactions, forgotten []int64
+	// recreating are the revisions that may have deleted a key and put it again. etcd loses it in a compaction there.
+	recreating []int64
 }
 
 func newGenerator(seed uint64) *generator {
@@ -213,6 +215,9 @@ func (g *generator) compaction() *pb.CompactionRequest {
 	default:
 		r.Revision = g.compact + g.random.Int64N(max((g.revision-g.compact)/3, 1)+1)
 	}
+	for slices.Contains(g.recreating, r.Revision) {
+		r.Revision--
+	}
 	return r
 }
 
@@ -225,6 +230,10 @@ func (g *generator) observe(request any, a answer) {
 	switch r := request.(type) {
 	case *pb.LeaseGrantRequest:
 		g.leases = append(g.leases, r.ID)
+	case *pb.TxnRequest:
+		if mayRecreate(r) {
+			g.recreating = append(g.recreating, a.revision)
+		}
 	case *pb.CompactionRequest:
 		g.compact = r.Revision
 		g.compactions = append(g.compactions, r.Revision)

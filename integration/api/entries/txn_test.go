@@ -3,7 +3,7 @@
 package entries
 
 import (
-	"bytes"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -21,9 +21,6 @@ func (g *generator) txn(depth int) *pb.TxnRequest {
 	}
 	for range g.random.IntN(3) {
 		r.Failure = append(r.Failure, g.op(depth))
-	}
-	if depth == 0 {
-		keepApart(r)
 	}
 	return r
 }
@@ -67,51 +64,9 @@ func (g *generator) compare() *pb.Compare {
 	return c
 }
 
-// keepApart removes the deletions of a transaction that cover one of its puts in a way that etcd 3.7.3 does not notice
-// (a range that ends with "\0", or the two in different nested transactions). There etcd writes both, and a compaction
-// at that revision makes it lose the key and stop; troupe refuses or keeps. Package fieldreports holds those cases.
-func keepApart(root *pb.TxnRequest) {
-	var puts [][]byte
-	visit(root, func(op *pb.RequestOp) {
-		if put := op.GetRequestPut(); put != nil {
-			puts = append(puts, put.Key)
-		}
+// mayRecreate reports whether a transaction has a deletion with an open end, after which it may put a key again.
+func mayRecreate(r *pb.TxnRequest) bool {
+	return slices.ContainsFunc(slices.Concat(r.GetSuccess(), r.GetFailure()), func(op *pb.RequestOp) bool {
+		return string(op.GetRequestDeleteRange().GetRangeEnd()) == "\x00" || mayRecreate(op.GetRequestTxn())
 	})
-	visit(root, func(op *pb.RequestOp) {
-		deletion := op.GetRequestDeleteRange()
-		if deletion == nil {
-			return
-		}
-		for _, key := range puts {
-			if covers(deletion, key) {
-				op.Request = &pb.RequestOp_RequestRange{
-					RequestRange: &pb.RangeRequest{Key: deletion.Key, RangeEnd: deletion.RangeEnd},
-				}
-				return
-			}
-		}
-	})
-}
-
-// visit calls f for every operation of a transaction, nested ones and both branches included.
-func visit(r *pb.TxnRequest, f func(*pb.RequestOp)) {
-	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
-		for _, op := range ops {
-			f(op)
-			if nested := op.GetRequestTxn(); nested != nil {
-				visit(nested, f)
-			}
-		}
-	}
-}
-
-func covers(d *pb.DeleteRangeRequest, key []byte) bool {
-	switch {
-	case len(d.RangeEnd) == 0:
-		return bytes.Equal(d.Key, key)
-	case bytes.Equal(d.RangeEnd, []byte{0}):
-		return bytes.Compare(key, d.Key) >= 0
-	default:
-		return bytes.Compare(key, d.Key) >= 0 && bytes.Compare(key, d.RangeEnd) < 0
-	}
 }

@@ -11,8 +11,8 @@ import (
 	"troupe/integration/harness"
 )
 
-// T22 (etcd-io/etcd#22376): a key that was deleted and put again in the compacted revision keeps its value. Requests to
-// troupe cannot make such a revision (T23), so etcd writes it here, and troupe starts on etcd's directory.
+// T22 (etcd-io/etcd#22376): a key that was deleted and put again in the compacted revision keeps its value. etcd
+// writes the revision here, and troupe starts on etcd's directory.
 func TestCompaction_KeyPutAgainInTheCompactedRevisionSurvives(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd 3.7.3 loses the value")

@@ -11,43 +11,36 @@ import (
 
 const duplicateKey = "etcdserver: duplicate key given in txn request"
 
-// overlaps are transactions that delete a key and put it, in every spelling of the range and every nesting.
-func overlaps() map[string][]*pb.RequestOp {
-	return map[string][]*pb.RequestOp{
-		"point":                {removeOp("cfg/a", ""), putOp("cfg/a", "new")},
-		"prefix":               {removeOp("cfg/", "cfg0"), putOp("cfg/a", "new")},
-		"range":                {removeOp("a", "d"), putOp("cfg/a", "new")},
-		"from key":             {removeOp("a", "\x00"), putOp("cfg/a", "new")},
-		"everything":           {removeOp("\x00", "\x00"), putOp("cfg/a", "new")},
-		"from the key itself":  {removeOp("cfg/a", "\x00"), putOp("cfg/a", "new")},
-		"put first":            {putOp("cfg/a", "new"), removeOp("a", "\x00")},
-		"deletion is outer":    {removeOp("a", "\x00"), nested(putOp("cfg/a", "new"))},
-		"deletion is nested":   {nested(removeOp("a", "\x00")), putOp("cfg/a", "new")},
-		"point, outer":         {removeOp("cfg/a", ""), nested(putOp("cfg/a", "new"))},
-		"siblings":             {nested(removeOp("cfg/a", "")), nested(putOp("cfg/a", "new"))},
-		"siblings, from key":   {nested(removeOp("a", "\x00")), nested(putOp("cfg/a", "new"))},
-		"two levels down":      {removeOp("a", "d"), nested(nested(putOp("cfg/a", "new")))},
-		"outer and two nested": {nested(putOp("cfg/b", "1")), removeOp("cfg/", "cfg0"), nested(putOp("cfg/a", "new"))},
-	}
-}
-
-// T23 (etcd-io/etcd#22445, #16380): a transaction that deletes and puts one key is refused however it is spelled.
-func TestTxn_DeleteAndPutOfOneKeyIsRefusedInEverySpelling(t *testing.T) {
+// T23 (etcd-io/etcd#22445, #16380): a transaction may delete and put one key in the same spellings as on etcd.
+func TestTxn_DeleteAndPutOfOneKey(t *testing.T) {
 	t.Parallel()
-	harness.TroupeOnly(t, "etcd 3.7.3 does not see it behind an open range or in nested transactions")
+	const refused, deleted = "old", ""
+	put := putOp("cfg/a", "new")
 	a := newAPI(t, harness.Start(t, harness.Options{}))
-	before := a.put("cfg/a", "old")
-	for name, ops := range overlaps() {
-		_, err := a.kv.Txn(a.ctx, &pb.TxnRequest{Success: ops})
-		a.wantCode(name, err, codes.InvalidArgument, duplicateKey)
-		_, err = a.kv.Txn(a.ctx, &pb.TxnRequest{Failure: ops})
-		a.wantCode(name+", in the branch not taken", err, codes.InvalidArgument, duplicateKey)
-	}
-	if value, _ := a.get("cfg/a", 0); value != "old" {
-		t.Errorf("a refused transaction has changed the key to %q", value)
-	}
-	if now := a.put("other", "1"); now != before+1 {
-		t.Errorf("refused transactions have used up revisions: %d after %d", now, before)
+	for name, c := range map[string]struct {
+		ops  []*pb.RequestOp
+		want string
+	}{
+		"point":               {[]*pb.RequestOp{removeOp("cfg/a", ""), put}, refused},
+		"prefix":              {[]*pb.RequestOp{removeOp("cfg/", "cfg0"), put}, refused},
+		"two levels down":     {[]*pb.RequestOp{removeOp("a", "d"), nested(nested(put))}, refused},
+		"siblings":            {[]*pb.RequestOp{nested(removeOp("cfg/a", "")), nested(put)}, refused},
+		"siblings, put first": {[]*pb.RequestOp{nested(put), nested(removeOp("cfg/a", ""))}, deleted},
+		"from key":            {[]*pb.RequestOp{removeOp("a", "\x00"), put}, "new"},
+		"everything":          {[]*pb.RequestOp{removeOp("\x00", "\x00"), put}, "new"},
+		"from key, put first": {[]*pb.RequestOp{put, removeOp("a", "\x00")}, deleted},
+		"from key, nested":    {[]*pb.RequestOp{nested(removeOp("a", "\x00")), put}, "new"},
+	} {
+		a.put("cfg/a", "old")
+		_, err := a.kv.Txn(a.ctx, &pb.TxnRequest{Success: c.ops})
+		if c.want == refused {
+			a.wantCode(name, err, codes.InvalidArgument, duplicateKey)
+		} else if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if value, _ := a.get("cfg/a", 0); value != c.want {
+			t.Errorf("%s: the value is %q, want %q", name, value, c.want)
+		}
 	}
 }
 
