@@ -57,7 +57,7 @@ func (s *Server) memberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 	}
 	added := proto.Member{ID: newMemberID(s.cfg.Store.State().Membership, urls), PeerURLs: urls,
 		IsLearner: r.IsLearner || s.cfg.LearnerByDefault}
-	m, err := s.cfg.Guard.ChangeMembers(ctx, raftactor.AddMember, added)
+	m, err := s.changeMembers(ctx, raftactor.AddMember, added)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func newMemberID(m *proto.Membership, urls []string) proto.MemberID {
 }
 
 func (s *Server) memberRemove(ctx context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
-	m, err := s.cfg.Guard.ChangeMembers(ctx, raftactor.RemoveMember, proto.Member{ID: proto.MemberID(r.ID)})
+	m, err := s.changeMembers(ctx, raftactor.RemoveMember, proto.Member{ID: proto.MemberID(r.ID)})
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (s *Server) memberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*
 		return nil, err
 	}
 	updated := proto.Member{ID: proto.MemberID(r.ID), PeerURLs: r.PeerURLs}
-	m, err := s.cfg.Guard.ChangeMembers(ctx, raftactor.UpdateMember, updated)
+	m, err := s.changeMembers(ctx, raftactor.UpdateMember, updated)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (s *Server) memberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*
 }
 
 func (s *Server) memberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
-	m, err := s.cfg.Guard.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: proto.MemberID(r.ID)})
+	m, err := s.changeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: proto.MemberID(r.ID)})
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *Server) memberPromote(ctx context.Context, r *pb.MemberPromoteRequest) 
 
 // moveLeader hands leadership over. Its response has no header.
 func (s *Server) moveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	if err := s.cfg.Guard.MoveLeader(ctx, proto.MemberID(r.TargetID)); err != nil {
+	if err := s.transfer(ctx, proto.MemberID(r.TargetID)); err != nil {
 		return nil, err
 	}
 	return &pb.MoveLeaderResponse{}, nil
