@@ -193,8 +193,14 @@ func (s *State) setQuorumLost(lost bool) {
 }
 
 // RequireLeader returns ErrNoLeader for a call that asked for a leader when none can be reached. It waits through a
-// leadership transfer, which leaves every member without a leader for a moment.
+// leadership transfer, which leaves every member without a leader for a moment. It uses at most half of the caller's
+// time, so that the caller learns the reason and can try another member.
 func (s *State) RequireLeader(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	for began := time.Now(); ; {
 		known, lost := s.cfg.Raft.Status().Leader != 0, s.quorum.lost.Load()
 		var wait time.Duration

@@ -2,6 +2,7 @@ package serving
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -77,4 +79,19 @@ func TestHealth_BecomingReadyDoesNotHideADefragmentation(t *testing.T) {
 	if err != nil || got.Status != healthpb.HealthCheckResponse_NOT_SERVING {
 		t.Errorf("%v, %v", got, err)
 	}
+}
+
+type leaderlessRaft struct{ backend.RaftInfo }
+
+func (leaderlessRaft) Status() *proto.RaftStatus { return &proto.RaftStatus{} }
+
+func TestRequireLeader_AnswersBeforeTheCallersDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		err := New(Config{Raft: leaderlessRaft{}, ElectionTimeout: time.Second}).RequireLeader(ctx)
+		if !errors.Is(err, rpcerr.ErrNoLeader) || ctx.Err() != nil {
+			t.Errorf("got %v; the caller's context: %v", err, ctx.Err())
+		}
+	})
 }
