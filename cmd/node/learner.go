@@ -40,6 +40,7 @@ func (t *Troupe) policyOf(ctx context.Context, m *proto.Member) (proto.LearnerPo
 			policy, err := t.peers.LearnerPolicy(ctx, url, t.Meta.Cluster, m.ID)
 			cancel()
 			if err == nil {
+				t.learnerRoles.Store(m.ID, policy.Role)
 				return policy, nil
 			}
 			t.log.Debug().Err(err).Stringer("member-id", m.ID).Msg("failed to get the role of a learner")
@@ -49,25 +50,43 @@ func (t *Troupe) policyOf(ctx context.Context, m *proto.Member) (proto.LearnerPo
 }
 
 // promote carries out a requested promotion, or returns ErrNotLeader if it must be forwarded. A follower checks the
-// role too, because the leader may be etcd. The leader refuses a learner that it cannot ask, which may be read-only.
+// role too, because the leader may be etcd. A learner that does not answer has the role that it last reported, and is
+// refused only if the quorum would need it.
 func (t *Troupe) promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error) {
-	var policy proto.LearnerPolicy
+	var readOnly bool
 	var err error
 	if m := t.Membership().Member(id); m != nil && m.IsLearner {
-		policy, err = t.policyOf(ctx, m)
+		_, err = t.policyOf(ctx, m)
+		role, _ := t.learnerRoles.Load(id)
+		readOnly = role == proto.LearnerReadOnly
 	}
 	switch s := t.Raft.Status(); {
-	case policy.Role == proto.LearnerReadOnly:
+	case readOnly:
 		t.log.Warn().Stringer("member-id", id).Msg("refused to promote a read-only learner")
 		return nil, raftactor.ErrLearnerReadOnly
 	case !s.IsLeader() && (s.Leader != 0 || err != nil):
 		// The other checks are the leader's: a follower may not have applied the addition of the learner yet.
 		return nil, raftactor.ErrNotLeader
-	case err != nil:
+	case err != nil && !t.canSpareNewVoter():
 		t.Raft.CountRefusedPromotion(raftactor.ErrLearnerNotReady)
 		return nil, raftactor.ErrLearnerNotReady
 	}
 	return t.Raft.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: id})
+}
+
+// canSpareNewVoter reports whether the connected voters alone would be a quorum with one more voter.
+func (t *Troupe) canSpareNewVoter() bool {
+	voters, connected := 1, 0
+	for _, m := range t.Membership().Members {
+		if m.IsLearner {
+			continue
+		}
+		voters++
+		if _, reached := t.transport.Reached(m.ID); reached || m.ID == t.Meta.Member {
+			connected++
+		}
+	}
+	return connected > voters/2
 }
 
 // warnOfUnusedRole only warns, because the quorum may depend on this member.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,6 +45,8 @@ type Troupe struct {
 	audit        *audit.Log // nil without --audit-log
 	peerHTTP     *http.Client
 	peerVersions peerVersions
+	// learnerRoles maps the ID of a learner to the role that it last reported.
+	learnerRoles sync.Map
 	// restarted says that the member has run on this data directory before.
 	restarted bool
 	// dataChecked says that the data of a restarted member has passed the checks at start.

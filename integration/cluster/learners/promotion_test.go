@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -106,5 +107,36 @@ func TestStandbyReplacesADeadLeader(t *testing.T) {
 		waitRefusal(t, via, reader, readOnlyRefusal)
 	}
 	reader.Kill(t)
-	waitRefusal(t, standby, reader, notInSync)
+	waitRefusal(t, standby, reader, readOnlyRefusal)
+}
+
+func TestPromotingAStoppedLearnerIsRefusedOnlyIfTheQuorumNeedsIt(t *testing.T) {
+	t.Parallel()
+	for voters, refused := range map[int]bool{1: true, 2: false} {
+		c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(voters, harness.Troupe)})
+		first, learner := c.Members[0], addLearner(t, c)
+		// A learner needs 90 % of the log, whatever is appended after it has stopped.
+		client, ctx := first.Client(t), harness.Context(t, clustertest.Timeout)
+		var last *clientv3.PutResponse
+		for range 50 {
+			var err error
+			last, err = client.Put(ctx, "key", "v")
+			must(t, err)
+		}
+		clustertest.Retry(t, "the learner catches up", func(context.Context) error {
+			if got := learner.Status(t).Header.Revision; got < last.Header.Revision {
+				return fmt.Errorf("it is at revision %d", got)
+			}
+			return nil
+		})
+		learner.Terminate(t)
+		if refused {
+			waitRefusal(t, first, learner, notInSync)
+			continue
+		}
+		clustertest.Retry(t, "the promotion", func(ctx context.Context) error {
+			_, err := first.API.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: learner.ID})
+			return err
+		})
+	}
 }
