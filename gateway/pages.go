@@ -88,5 +88,6 @@ func (s *Server) clientMux() (http.Handler, error) {
 		}
 		mux.Handle(jsonapi.Prefix, s.json)
 	}
-	return jsonapi.RewriteBeta(s.access.GuardHost(s.access.AllowOrigins(s.site.Restrict(mux)))), nil
+	restricted := s.site.RestrictExcept(mux, pages.IsEtcdDebugRoute)
+	return jsonapi.RewriteBeta(s.access.GuardHost(s.access.AllowOrigins(restricted))), nil
 }

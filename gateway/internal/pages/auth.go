@@ -44,8 +44,19 @@ var publicRoutes = []string{"health", "livez", "readyz", "metrics", "version", "
 // linkableRoutes are cheap and change nothing, so other sites may link to them.
 var linkableRoutes = []string{"/{$}", "/debug", "/debug/{$}", "/debug/cluster", "/debug/actors", "/debug/clients"}
 
+// IsEtcdDebugRoute reports whether etcd serves a debug route to anyone on its client port, where collectors rely on
+// that. None of them shows a key, a user or a password.
+func IsEtcdDebugRoute(route string) bool {
+	return route == "/debug/vars" || strings.HasPrefix(route, "/debug/pprof/")
+}
+
 // Restrict requires the root role for all routes of mux but the public ones, while authentication is enabled.
 func (p *Pages) Restrict(mux *http.ServeMux) http.Handler {
+	return p.RestrictExcept(mux, func(string) bool { return false })
+}
+
+// RestrictExcept is Restrict with more routes that need no user. Other sites still cannot request them.
+func (p *Pages) RestrictExcept(mux *http.ServeMux, open func(route string) bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, route := mux.Handler(r) // empty if there is none
 		first, _, _ := strings.Cut(strings.TrimPrefix(route, "/"), "/")
@@ -57,6 +68,10 @@ func (p *Pages) Restrict(mux *http.ServeMux) http.Handler {
 			const reason = "this page cannot be requested from another site"
 			p.cfg.Guard.Record(audit.Record{Kind: audit.Denial, Remote: r.RemoteAddr, Operation: route, Error: reason})
 			http.Error(w, reason, http.StatusForbidden)
+			return
+		}
+		if open(route) {
+			mux.ServeHTTP(w, r)
 			return
 		}
 		ctx, stop, err := whilePermitted(r.Context(), func(ctx context.Context) error {

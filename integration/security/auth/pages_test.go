@@ -14,10 +14,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const (
-	troupePage = "etcd has no such page"
-	openInEtcd = "etcd serves it to anyone, though it shows the command line or the internals of the process"
-)
+const troupePage = "etcd has no such page"
 
 // pageCases are the HTTP routes of the client port outside the JSON gateway.
 var pageCases = map[string]struct {
@@ -37,13 +34,13 @@ var pageCases = map[string]struct {
 	"/debug/clients":       {rootOnly, "", troupePage},
 	"/debug/keyspace":      {rootOnly, "", troupePage},
 	"/debug/loglevel":      {rootOnly, "", troupePage},
-	"/debug/vars":          {rootOnly, "", openInEtcd},
-	"/debug/pprof/":        {rootOnly, "", openInEtcd},
-	"/debug/pprof/heap":    {rootOnly, "", openInEtcd},
-	"/debug/pprof/cmdline": {rootOnly, "", openInEtcd},
-	"/debug/pprof/symbol":  {rootOnly, "", openInEtcd},
-	"/debug/pprof/profile": {rootOnly, "?seconds=1", openInEtcd},
-	"/debug/pprof/trace":   {rootOnly, "?seconds=0.01", openInEtcd},
+	"/debug/vars":          {anyone, "", ""},
+	"/debug/pprof/":        {anyone, "", ""},
+	"/debug/pprof/heap":    {anyone, "", ""},
+	"/debug/pprof/cmdline": {anyone, "", ""},
+	"/debug/pprof/symbol":  {anyone, "", ""},
+	"/debug/pprof/profile": {anyone, "?seconds=1", ""},
+	"/debug/pprof/trace":   {anyone, "?seconds=0.01", ""},
 }
 
 var (

@@ -125,8 +125,8 @@ func TestAuth_PagesNeedRootAndShowNoSecrets(t *testing.T) {
 		"--discovery-user=name:"+password, "--discovery-password", password)
 	root, guest := s.token(t, "root"), s.token(t, "guest")
 	var shown string
-	for _, path := range []string{"actors", "clients", "keyspace", "vars", "loglevel", "pprof/cmdline",
-		"pprof/goroutine?debug=1", "%61ctors", "../health/../debug/vars"} {
+	for _, path := range []string{"actors", "clients", "keyspace", "loglevel", "%61ctors", "pprof/../actors",
+		"../health/../debug/actors"} {
 		for authorization, want := range map[string]int{
 			"": 401, "nonsense": 401, "Basic !": 401, basic("root", password+"x"): 401, basic(password, ""): 401,
 			guest: 403, basic("guest", password): 403, root: 200, "Bearer " + root: 200, basic("admin", password): 200,
@@ -138,7 +138,8 @@ func TestAuth_PagesNeedRootAndShowNoSecrets(t *testing.T) {
 	s.expect(t, 404, "GET "+s.URL+"/v2/keys", "")
 	s.expect(t, 401, "POST "+s.URL+`/v3/kv/put {"key":"YQ=="}`, basic("root", password))
 	s.expect(t, 400, "POST "+s.URL+`/v3/auth/user/add {"options":"`+password+`"}`, root)
-	for _, path := range []string{"/health", "/livez", "/readyz", "/readyz/disk", "/version", "/metrics"} {
+	for _, path := range []string{"/health", "/livez", "/readyz", "/readyz/disk", "/version", "/metrics",
+		"/debug/vars", "/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=1"} {
 		shown += s.expect(t, 200, "GET "+s.URL+path, "")
 	}
 	logins, denials := s.audited(t, "login", "admin"), s.audited(t, "denial", "guest", "/debug/clients")
@@ -156,10 +157,10 @@ func TestAuth_PagesNeedRootAndShowNoSecrets(t *testing.T) {
 	}
 }
 
-// startProfile starts a profile of an hour. The channel reports the end of the request.
-func (s *secured) startProfile(t *testing.T, user string) <-chan error {
+// startProfile starts a profile of an hour on the debug port. The channel reports the end of the request.
+func (s *secured) startProfile(t *testing.T, debug, user string) <-chan error {
 	r := succeeds(http.NewRequestWithContext(harness.Context(t, limit), http.MethodGet,
-		s.URL+"/debug/pprof/profile?seconds=3600", nil))(t)
+		debug+"/debug/pprof/profile?seconds=3600", nil))(t)
 	r.SetBasicAuth(user, password)
 	ended := make(chan error, 1)
 	go func() {
@@ -171,7 +172,7 @@ func (s *secured) startProfile(t *testing.T, user string) <-chan error {
 		ended <- err
 	}()
 	harness.Eventually(t, limit, "the profile runs", func() error {
-		stacks := s.expect(t, 200, "GET "+s.URL+"/debug/pprof/goroutine?debug=1", basic("root", password))
+		stacks := s.expect(t, 200, "GET "+debug+"/debug/pprof/goroutine?debug=1", basic("root", password))
 		if !strings.Contains(stacks, "net/http/pprof.Profile") {
 			return errors.New("no such goroutine")
 		}
@@ -200,12 +201,8 @@ func TestAuth_LosingRootEndsAccess(t *testing.T) {
 	page := "GET " + s.URL + "/debug/actors"
 	s.expect(t, 200, page, basic("admin", password))
 	s.expect(t, 401, page, basic("admin", "new"))
-	profiled := s.startProfile(t, "admin")
 
 	succeeds(s.root.UserRevokeRole(ctx, "admin", "root"))(t)
-	if err := <-profiled; err != nil {
-		t.Errorf("the running profile: %v", err)
-	}
 	s.expect(t, 403, page, basic("admin", password))
 	if err := stream.RecvMsg(new(proto.IntrospectPicture)); code(err) != codes.PermissionDenied {
 		t.Errorf("the open stream: %v", err)
@@ -220,6 +217,19 @@ func TestAuth_LosingRootEndsAccess(t *testing.T) {
 	s.expect(t, 200, page, basic("admin", "new"))
 	succeeds(s.root.AuthDisable(ctx))(t)
 	s.expect(t, 200, page, basic("admin", password))
+}
+
+func TestAuth_DebugPortNeedsRootForProfiles(t *testing.T) {
+	t.Parallel()
+	debug := "http://" + harness.FreeAddress(t)
+	s := startSecured(t, nil, "--debug-listen-urls", debug)
+	s.expect(t, 401, "GET "+debug+"/debug/vars", "")
+	s.expect(t, 401, "GET "+debug+"/debug/pprof/heap", "")
+	profiled := s.startProfile(t, debug, "admin")
+	succeeds(s.root.UserRevokeRole(harness.Context(t, limit), "admin", "root"))(t)
+	if err := <-profiled; err != nil {
+		t.Errorf("the running profile: %v", err)
+	}
 }
 
 func TestAuth_DebugPortWithoutQuorum(t *testing.T) {
