@@ -50,7 +50,6 @@ func TestValidate_BadRequestsAreRefusedAndReachNoLog(t *testing.T) {
 		sortText  = "etcdserver: invalid sort option"
 		opsText   = "etcdserver: too many operations in txn request"
 		twiceText = "etcdserver: duplicate key given in txn request"
-		enumText  = "etcdserver: unknown enum value in request"
 		alarmText = "etcdserver: unknown alarm type or action"
 	)
 	cases := []struct {
@@ -77,8 +76,6 @@ func TestValidate_BadRequestsAreRefusedAndReachNoLog(t *testing.T) {
 		{"txn nil put", success(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{}}), noKey},
 		{"txn empty nested operation", success(opTxn(&pb.TxnRequest{Success: []*pb.RequestOp{{}}})), noOp},
 		{"txn compare without key", compare(&pb.Compare{}), noKey},
-		{"txn compare target 99", compare(&pb.Compare{Key: key, Target: 99}), enumText},
-		{"txn compare result 99", compare(&pb.Compare{Key: key, Result: 99}), enumText},
 		{"txn too long", success(many...), opsText},
 		{"txn nested too long", success(opTxn(&pb.TxnRequest{Success: many[:txnOpsDefault]})), opsText},
 		{"txn puts twice", success(opPut("a"), opPut("a")), twiceText},

@@ -121,7 +121,8 @@ func validateAlarm(a *etcdserverpb.AlarmRequest) error {
 	if _, ok := etcdserverpb.AlarmRequest_AlarmAction_name[int32(a.Action)]; !ok {
 		return fmt.Errorf("%w: alarm action %d is unknown", ErrInvalidRequest, a.Action)
 	}
-	if _, ok := etcdserverpb.AlarmType_name[int32(a.Alarm)]; !ok {
+	// An alarm of an unknown type that etcd has raised must be cleared somehow.
+	if _, ok := etcdserverpb.AlarmType_name[int32(a.Alarm)]; !ok && a.Action != etcdserverpb.AlarmRequest_DEACTIVATE {
 		return fmt.Errorf("%w: alarm type %d is unknown", ErrInvalidRequest, a.Alarm)
 	}
 	return nil

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/base64"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -66,6 +67,9 @@ func (s *Server) userAdd(ctx context.Context, r *pb.InternalRaftRequest) (*proto
 		if add.HashedPassword, err = s.cfg.Guard.HashPassword(ctx, r, add.Password); err != nil {
 			return nil, err
 		}
+	} else if _, err := base64.StdEncoding.DecodeString(add.HashedPassword); err != nil {
+		// etcd adds the user whatever the hash is. This one is bcrypt's own text, or matches no password.
+		add.HashedPassword = base64.StdEncoding.EncodeToString([]byte(add.HashedPassword))
 	}
 	add.Password = ""
 	return s.cfg.Guard.Propose(ctx, r)

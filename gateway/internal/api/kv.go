@@ -90,6 +90,7 @@ func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*wi
 
 // Txn runs a transaction: through the log if it may write, else against the published state.
 func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, error) {
+	replaceUnknownCompares(r)
 	if err := storeactor.CheckTxn(r, s.cfg.TxnOpsMax); err != nil {
 		return nil, s.cfg.Guard.RefuseInvalid(ctx, storeactor.TxnCost(r), err)
 	}
@@ -97,6 +98,9 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, err
 		return s.read(ctx, "ReadonlyTxn", storeactor.TxnSerializable(r), func(ctx context.Context) (*wire.Response, error) {
 			return s.readWhole(ctx, readsMany(r), func() (*proto.Result, error) { return s.cfg.Guard.ReadTxn(ctx, r) })
 		})
+	}
+	if s.cfg.Guard.Enabled() && !namesKey(r) {
+		return s.keylessTxn(ctx, r)
 	}
 	return s.write(ctx, &pb.InternalRaftRequest{Txn: r})
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -22,9 +23,7 @@ const (
 // alarm lists, raises or clears alarms. Listing is a read and does not go through the log, as etcd's does: it must work
 // when nothing can be written.
 func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
-	if _, ok := pb.AlarmType_name[int32(r.Alarm)]; !ok {
-		return nil, rpcerr.ErrUnknownAlarm
-	}
+	_, known := pb.AlarmType_name[int32(r.Alarm)]
 	switch r.Action {
 	case pb.AlarmRequest_GET:
 		if err := s.refreshAlarms(ctx); err != nil {
@@ -41,7 +40,16 @@ func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
 			}
 		}
 		return out, nil
-	case pb.AlarmRequest_ACTIVATE, pb.AlarmRequest_DEACTIVATE:
+	case pb.AlarmRequest_ACTIVATE:
+		if known {
+			return s.write(ctx, &pb.InternalRaftRequest{Alarm: r})
+		}
+	case pb.AlarmRequest_DEACTIVATE:
+		// An unknown type enters the log only to clear an alarm that an etcd member has raised.
+		raised := func(a *pb.AlarmMember) bool { return a.Alarm == r.Alarm }
+		if !known && !slices.ContainsFunc(s.cfg.Store.State().Alarms, raised) {
+			r.Alarm = pb.AlarmType_NONE
+		}
 		return s.write(ctx, &pb.InternalRaftRequest{Alarm: r})
 	}
 	return nil, rpcerr.ErrUnknownAlarm

@@ -10,7 +10,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -23,9 +22,6 @@ type badRequest struct {
 	method  string
 	request proto.Message
 	reply   proto.Message
-	// stricter allows InvalidArgument where etcd accepts what it does not know: an unknown enum value must not get into
-	// the log of a server that checks every entry before it is proposed.
-	stricter bool
 }
 
 // call makes a bad request of a message; its type says which method it is for.
@@ -54,11 +50,6 @@ func call(name string, request proto.Message) badRequest {
 
 func badRequests() []badRequest {
 	kv := call
-	loose := func(name string, request proto.Message) badRequest {
-		r := kv(name, request)
-		r.stricter = true
-		return r
-	}
 	a := []byte("a")
 	op := func(o *pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: []*pb.RequestOp{o}} }
 	putOp := func(r *pb.PutRequest) *pb.RequestOp {
@@ -91,12 +82,12 @@ func badRequests() []badRequest {
 		kv("empty operation in nested txn", op(nested(&pb.TxnRequest{Success: []*pb.RequestOp{{}}}))),
 		kv("empty nested txn", op(nested(&pb.TxnRequest{}))), kv("empty txn", &pb.TxnRequest{}),
 		kv("compare without key", compare(&pb.Compare{})),
-		loose("compare without target union", compare(&pb.Compare{Key: a, Target: pb.Compare_VALUE})),
-		loose("compare target does not fit its union", compare(&pb.Compare{
+		kv("compare without target union", compare(&pb.Compare{Key: a, Target: pb.Compare_VALUE})),
+		kv("compare target does not fit its union", compare(&pb.Compare{
 			Key: a, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_Value{Value: a},
 		})),
-		loose("compare result 99", compare(&pb.Compare{Key: a, Result: 99})),
-		loose("compare target 99", compare(&pb.Compare{Key: a, Target: 99})), kv("129 operations", many),
+		kv("compare result 99", compare(&pb.Compare{Key: a, Result: 99})),
+		kv("compare target 99", compare(&pb.Compare{Key: a, Target: 99})), kv("129 operations", many),
 		kv("compaction of the future", &pb.CompactionRequest{Revision: 1 << 60}),
 		kv("negative compaction", &pb.CompactionRequest{Revision: -5}),
 		kv("lease of 285 years", &pb.LeaseGrantRequest{ID: 5, TTL: 9_000_000_001}),
@@ -130,9 +121,6 @@ func sameError(t *testing.T, troupe, etcd *grpc.ClientConn, bad badRequest) {
 		return status.Convert(conn.Invoke(ctx, bad.method, bad.request, proto.Clone(bad.reply)))
 	}
 	got, want := invoke(troupe), invoke(etcd)
-	if bad.stricter && want.Code() == codes.OK && got.Code() == codes.InvalidArgument && got.Message() != "" {
-		return
-	}
 	if got.Code() != want.Code() || got.Message() != want.Message() {
 		t.Errorf("troupe says %v: %s\netcd says %v: %s", got.Code(), got.Message(), want.Code(), want.Message())
 	}

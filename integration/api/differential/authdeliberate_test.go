@@ -24,11 +24,10 @@ var authDifferences = []answerDifference{
 			return ok && r.StartRevision < 0 && isDenial(troupe) && mentions(etcd, "has been compacted")
 		}},
 	{"a txn that names no key",
-		"it reads nothing, so troupe accepts an outdated JWT; but it lets no anonymous caller append to the log",
+		"it reads and writes nothing, so troupe answers it also with an outdated JWT and under the alarm CORRUPT",
 		func(_ *world, s step, etcd, troupe answer) bool {
 			r, ok := s.request.(*pb.TxnRequest)
-			return ok && !namesKey(r) && (troupe.err == "" && mentions(etcd, "revision of auth store is old") ||
-				s.caller == "" && etcd.err == "" && isDenial(troupe))
+			return ok && !namesKey(r) && troupe.err == "" && mentions(etcd, "revision of auth store is old", "corrupt cluster")
 		}},
 }
 

@@ -105,7 +105,7 @@ func (d authDice) userChange() step {
 	plain, hashed := d.password(user)
 	switch n := d.below(32); {
 	case n < 8:
-		if plain == "" && hashed != notBase64 {
+		if plain == "" {
 			hashed = "" // troupe would store the hash, while etcd sets the empty password
 		}
 		r := &pb.AuthUserAddRequest{Name: user, Password: plain, HashedPassword: hashed}

@@ -3,13 +3,13 @@
 package differential
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/harness"
@@ -24,25 +24,12 @@ type refusal struct {
 
 // refusals are all of them.
 var refusals = []refusal{
-	{"unknown enum value in a write",
-		"what is in the log must mean the same to every version that may read it; etcd compares 0 with 0, lists an alarm " +
-			"that has no name, or stops at every start",
-		hasUnknownEnum},
-	{"overlap of a deletion and a put in a txn that etcd does not notice",
-		"etcd does both, and loses the key when it compacts at that revision (etcd-io/etcd#22376)",
-		func(m proto.Message) bool {
-			txn, ok := m.(*pb.TxnRequest)
-			return ok && hasHiddenOverlap(txn)
-		}},
+	{"unknown enum value that would be stored",
+		"etcd crashes on an unknown action, and on the other entries when the cluster is downgraded",
+		storesUnknownEnum},
 	{"update of a member to URLs that are none",
 		"etcd takes them, and a member of etcd that has to reach them ends over it, at this and every later start",
 		hasBadURLs},
-	{"a new user with only a password hash, which is not base64",
-		"etcd ignores the hash and sets the empty password",
-		func(m proto.Message) bool {
-			r, ok := m.(*pb.AuthUserAddRequest)
-			return ok && r.Password == "" && r.HashedPassword == notBase64 && !r.GetOptions().GetNoPassword()
-		}},
 }
 
 func deliberatelyRefused(s step) *refusal {
@@ -155,8 +142,8 @@ func (w *world) deliberate(s step, etcd, troupe answer) bool {
 	return false
 }
 
-// hasUnknownEnum reports whether a request that goes through the log has an enum value without a name.
-func hasUnknownEnum(m proto.Message) (found bool) {
+// storesUnknownEnum reports whether a request has an unknown action, or would store an enum value without a name.
+func storesUnknownEnum(m proto.Message) bool {
 	switch r := m.(type) {
 	case *pb.AuthRoleGrantPermissionRequest:
 		_, known := authpb.Permission_Type_name[int32(r.GetPerm().GetPermType())]
@@ -164,101 +151,20 @@ func hasUnknownEnum(m proto.Message) (found bool) {
 	case *pb.AlarmRequest:
 		_, action := pb.AlarmRequest_AlarmAction_name[int32(r.Action)]
 		_, kind := pb.AlarmType_name[int32(r.Alarm)]
-		return !action || !kind
-	case *pb.TxnRequest:
-		for _, c := range r.Compare {
-			_, result := pb.Compare_CompareResult_name[int32(c.Result)]
-			_, target := pb.Compare_CompareTarget_name[int32(c.Target)]
-			found = found || !result || !target
-		}
-		for _, op := range slices.Concat(r.Success, r.Failure) {
-			if nested := op.GetRequestTxn(); nested != nil {
-				found = found || hasUnknownEnum(nested)
-			}
-		}
-	}
-	return found
-}
-
-// place is where in a transaction an operation is: the branches above it, from the outermost.
-type place []branch
-
-type branch struct {
-	txn    *pb.TxnRequest
-	failed bool
-}
-
-// exclusive reports whether one execution never does both.
-func (p place) exclusive(q place) bool {
-	for i := range min(len(p), len(q)) {
-		if p[i] != q[i] {
-			return p[i].txn == q[i].txn
-		}
+		return !action || !kind && r.Action == pb.AlarmRequest_ACTIVATE
 	}
 	return false
 }
 
-// above reports whether p's list holds q, or holds the txn that holds it.
-func (p place) above(q place) bool { return len(p) <= len(q) && slices.Equal(p, q[:len(p)]) }
-
-// placed is a put or a deletion with its place and its number in the order of the request.
-type placed[R any] struct {
-	at      place
-	number  int
-	request R
-}
-
-type (
-	placedPut    = placed[*pb.PutRequest]
-	placedDelete = placed[*pb.DeleteRangeRequest]
-)
-
-// hasHiddenOverlap reports whether a transaction may put a key and delete it in one execution in a way that etcd does
-// not notice: a deletion without an end, or one in a nested transaction behind that with the put.
-func hasHiddenOverlap(txn *pb.TxnRequest) bool {
-	var puts []placedPut
-	var deletes []placedDelete
-	collect(txn, nil, &puts, &deletes)
-	for _, d := range deletes {
-		endless := bytes.Equal(d.request.RangeEnd, []byte{0})
-		for _, p := range puts {
-			behind := !p.at.above(d.at) && !d.at.above(p.at) && p.number < d.number
-			if covers(d.request, p.request.GetKey()) && !d.at.exclusive(p.at) && (endless || behind) {
-				return true
-			}
+// recreates reports whether a revision deleted a key and put it again. etcd loses that key in a compaction there.
+func (w *world) recreates(revision int64) bool {
+	deleted := make(map[string]bool)
+	return slices.ContainsFunc(w.history, func(e *event) bool {
+		if e.Kv.ModRevision != revision {
+			return false
 		}
-	}
-	return false
-}
-
-func collect(txn *pb.TxnRequest, at place, puts *[]placedPut, deletes *[]placedDelete) {
-	for _, failed := range []bool{false, true} {
-		ops, here := txn.Success, append(slices.Clone(at), branch{txn, failed})
-		if failed {
-			ops = txn.Failure
-		}
-		for _, op := range ops {
-			switch r := op.Request.(type) {
-			case *pb.RequestOp_RequestPut:
-				*puts = append(*puts, placedPut{here, len(*puts) + len(*deletes), r.RequestPut})
-			case *pb.RequestOp_RequestDeleteRange:
-				*deletes = append(*deletes, placedDelete{here, len(*puts) + len(*deletes), r.RequestDeleteRange})
-			case *pb.RequestOp_RequestTxn:
-				if r.RequestTxn != nil {
-					collect(r.RequestTxn, here, puts, deletes)
-				}
-			}
-		}
-	}
-}
-
-func covers(d *pb.DeleteRangeRequest, key []byte) bool {
-	switch {
-	case len(d.GetRangeEnd()) == 0:
-		return bytes.Equal(d.GetKey(), key)
-	case bytes.Equal(d.RangeEnd, []byte{0}):
-		return bytes.Compare(key, d.Key) >= 0
-	default:
-		return bytes.Compare(key, d.Key) >= 0 && bytes.Compare(key, d.RangeEnd) < 0
-	}
+		again := deleted[string(e.Kv.Key)]
+		deleted[string(e.Kv.Key)] = e.Type == mvccpb.DELETE
+		return again
+	})
 }

@@ -72,6 +72,7 @@ var rpcCases = []rpcCase{
 	row(rootOnly, "KV/Put", `{"key":'/b/k'}`),
 	row(writers, "KV/DeleteRange", `{"key":'/a/absent'}`),
 	row(anyone, "KV/Txn", `{}`),
+	row(anyone, "KV/Txn", `{"success":[{"request_txn":{}}]}`),
 	row(readers, "KV/Txn", `{"success":[{"request_range":{"key":'/a/k'}}]}`),
 	row(readers, "KV/Txn", `{"success":[{"request_range":{"key":'/a/k',"serializable":true}}]}`),
 	row(writers, "KV/Txn", `{"failure":[{"request_put":{"key":'/a/k'}}]}`),

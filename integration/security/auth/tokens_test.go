@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/crypto/bcrypt"
 
 	"troupe/integration/harness"
 	"troupe/integration/testpki"
@@ -200,4 +201,18 @@ func TestLoginFlood_IsRejectedWhileRequestsAreServed(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestUserAdd_UsesTheHashInEitherForm(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd ignores the hash and sets the empty password")
+	f := start(t)
+	hash, err := bcrypt.GenerateFromPassword([]byte(password("hashed")), bcrypt.MinCost)
+	must(t, err)
+	for _, quote := range []string{`'`, `"`} {
+		f.root.do(t, "Auth/UserAdd", `{"name":"hashed","hashedPassword":`+quote+string(hash)+quote+`}`)
+		f.login(t, "hashed")
+		f.anonymous.expect(t, loginFailed, "Auth/Authenticate", `{"name":"hashed"}`)
+		f.root.do(t, "Auth/UserDelete", `{"name":"hashed"}`)
+	}
 }
