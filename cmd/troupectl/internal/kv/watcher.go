@@ -51,6 +51,7 @@ func (w *watcher) run(ctx context.Context) error {
 			return err
 		case !w.established && starting.Err() != nil:
 			return w.env.Explain(ctx, "cannot start the watch")
+		case strings.Contains(err.Error(), "lost its permission"): // the next stream logs in, or reports the denial
 		case w.established && !w.interrupted:
 			w.interrupted = true
 			fmt.Fprintln(w.env.Err, "watch: the member stopped or lost its quorum; reconnecting")
