@@ -19,7 +19,7 @@ check:
     @files=$(git ls-files '*.go' | xargs gofmt -l); [ -z "$files" ] || { echo "gofmt: $files"; exit 1; }
     go vet -pgo=off -tags compat,long,kubernetes ./...
     go test -count=1 -run Layering ./actors
-    for module in . integration/release/apidiff integration/peers integration/peers/bench; do (cd $module && go mod tidy -diff); done
+    for module in . cmd/packaging/roots integration/release/apidiff integration/peers integration/peers/bench; do (cd $module && go mod tidy -diff); done
     if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags compat,long,kubernetes --new-from-rev c285bf6; fi
 
 # the default tier, which needs only Go: just test, just test ./raftactor/...

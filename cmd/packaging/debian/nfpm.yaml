@@ -11,6 +11,7 @@ description: |-
   replicated key-value store compatible with etcd v3
   Contains the server troupe, the client troupectl and a systemd unit.
 depends: [passwd]
+suggests: [etcd-client]
 contents:
   - {src: troupe, dst: /usr/bin/troupe}
   - {src: troupectl, dst: /usr/bin/troupectl}
@@ -22,8 +23,6 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/troupe/copyright}
   - {src: THIRD-PARTY-LICENSES, dst: /usr/share/doc/troupe/THIRD-PARTY-LICENSES}
   - {src: README.md, dst: /usr/share/doc/troupe/README.md}
-  - {src: ARCHITECTURE.md, dst: /usr/share/doc/troupe/ARCHITECTURE.md}
-  - {src: CONTRIBUTING.md, dst: /usr/share/doc/troupe/CONTRIBUTING.md}
   - {src: docs/, dst: /usr/share/doc/troupe/docs}
 scripts:
   postinstall: debian/postinst

@@ -107,6 +107,19 @@ func TestInstall_Deb(t *testing.T) {
 	get(t, ctl, clients...)
 }
 
+func TestInstall_DebHasItsManualAndLeavesEtcdctlToDebian(t *testing.T) {
+	deb, dir := artifact(t, "troupe_VERSION_ARCH.deb"), t.TempDir()
+	skipWithout(t, "dpkg-deb")
+	run(t, "dpkg-deb", "--extract", deb, dir)
+	checkLinks(t, dir+"/usr/share/doc/troupe")
+	if got := run(t, "dpkg-deb", "--field", deb, "Suggests", "Conflicts", "Breaks"); got != "Suggests: etcd-client" {
+		t.Errorf("the package has %q", got)
+	}
+	if got := run(t, "ls", dir+"/usr/bin"); got != "troupe\ntroupectl" {
+		t.Errorf("the package installs %q", got)
+	}
+}
+
 func upgradeAndPurge(t *testing.T, m command, config string) {
 	const link = "/etc/systemd/system/multi-user.target.wants/troupe.service"
 	m.run(t, "test", "!", "-L", link)

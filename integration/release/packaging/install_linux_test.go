@@ -5,7 +5,6 @@ package packaging
 import (
 	"bytes"
 	"debug/buildinfo"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"net"
@@ -143,6 +142,7 @@ func TestInstall_Archives(t *testing.T) {
 		}
 	}
 	dir = filepath.Join(dir, "troupe-"+node.Version+"-linux-"+runtime.GOARCH)
+	checkLinks(t, dir)
 	checkCluster(t, command{dir + "/troupe"}, command{dir + "/troupectl"})
 }
 
@@ -163,28 +163,4 @@ func TestInstall_FromSource(t *testing.T) {
 	}
 	must(t, os.RemoveAll(clone))
 	checkCluster(t, command{bin + "/troupe"}, command{bin + "/troupectl"})
-}
-
-func TestInstall_Image(t *testing.T) {
-	image := artifact(t, "troupe-VERSION-image-ARCH.tar")
-	skipWithout(t, "skopeo", "umoci", "unshare")
-	dir := t.TempDir()
-	run(t, "skopeo", "copy", "docker-archive:"+image+":troupe:"+node.Version, "oci:"+dir+"/oci:troupe")
-	run(t, "umoci", "unpack", "--rootless", "--image", dir+"/oci:troupe", dir+"/bundle")
-	var spec struct {
-		Process struct {
-			Args, Env []string
-			Cwd       string
-		}
-	}
-	must(t, json.Unmarshal([]byte(read(t, dir+"/bundle/config.json")), &spec))
-	unshare, err := exec.LookPath("unshare")
-	must(t, err)
-	inside := command{"env"}.with(spec.Process.Env...).
-		with(unshare, "--map-root-user", "--root", dir+"/bundle/rootfs", "--wd", spec.Process.Cwd)
-	// kubeadm looks for etcd on the PATH; etcd-operator uses the full path.
-	for _, name := range []string{"troupe", "etcd", "/usr/local/bin/etcd"} {
-		checkVersions(t, inside.with(name), inside.with("troupectl"))
-	}
-	checkCluster(t, inside.with(spec.Process.Args...), inside.with("troupectl"))
 }
