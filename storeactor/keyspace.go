@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"container/heap"
 	"slices"
+	"unicode"
+	"unicode/utf8"
 
 	"troupe/proto"
 )
@@ -19,6 +21,9 @@ type KeyspaceQuery struct {
 	Top int
 	// Within leaves out the keys that do not begin so.
 	Within []byte
+	// Flat also leaves out the keys that have a '/' after Within. The prefix of the others is Within and their next word,
+	// whatever the Depth: user:17 belongs to user:, and key17 to key.
+	Flat bool
 }
 
 // PrefixUse is what the keys of one prefix take. Bytes are those of the records in the file, keys and values; what
@@ -71,19 +76,47 @@ func prefixOf(key []byte, depth int) []byte {
 	return key[:end]
 }
 
+// wordPrefixOf returns a key through the word that follows its first bytes. A word ends with an ASCII character that is
+// no letter or digit, or before a digit that follows a letter.
+func wordPrefixOf(key []byte, first int) []byte {
+	// Words nest without limit (a, aa, aaa), so their length must bound the open prefixes.
+	key = key[:min(len(key), keyspacePrefixBytesMax+1)]
+	for i := first + 1; i < len(key); i++ {
+		switch c := rune(key[i]); {
+		case c >= utf8.RuneSelf, unicode.IsLetter(c):
+		case !unicode.IsDigit(c):
+			return key[:i+1]
+		case unicode.IsLetter(rune(key[i-1])):
+			return key[:i]
+		}
+	}
+	return key
+}
+
 // keyspaceSums adds up prefixes whose keys come in order, and keeps those that take the most. It is pure. Its memory is
 // bounded by depth and top, whatever the keys: one is open only while keys of it may follow, and each open one begins
 // with the one before.
 type keyspaceSums struct {
 	depth, top int
-	open       []PrefixUse
-	largest    useHeap
-	report     Keyspace
+	// flat is KeyspaceQuery.Flat, and within the length of its Within.
+	flat    bool
+	within  int
+	open    []PrefixUse
+	largest useHeap
+	report  Keyspace
+}
+
+// skips reports whether a key of the range is left out.
+func (s *keyspaceSums) skips(key []byte) bool {
+	return s.flat && bytes.IndexByte(key[s.within:], '/') >= 0
 }
 
 // of gives the sums of the prefix that a key belongs to, valid until the next call.
 func (s *keyspaceSums) of(key []byte) *PrefixUse {
 	prefix := prefixOf(key, s.depth)
+	if s.flat {
+		prefix = wordPrefixOf(key, s.within)
+	}
 	for n := len(s.open); n > 0 && !bytes.HasPrefix(prefix, s.open[n-1].Prefix); n-- {
 		s.close()
 	}

@@ -34,7 +34,7 @@ func TestKeyspace_PrefixesOfKeys(t *testing.T) {
 // walkAll makes a report in pieces of a size.
 func walkAll(t *testing.T, v func() *View, q KeyspaceQuery, most int) Keyspace {
 	t.Helper()
-	w := &keyspaceWalk{keys: prefixRange(q.Within), sums: keyspaceSums{depth: q.Depth, top: q.Top}}
+	w := newKeyspaceWalk(q)
 	for range 1_000_000 {
 		done, err := w.piece(v(), most)
 		if err != nil {
@@ -123,6 +123,31 @@ func TestKeyspace_IsWhatTheFileHolds(t *testing.T) {
 			same := func(a, b PrefixUse) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 			if len(got) != len(report.Prefixes) || !maps.EqualFunc(got, want, same) {
 				t.Fatalf("seed %d, %+v:\n got %v\nwant %v", seed, q, got, want)
+			}
+		}
+	}
+}
+
+func TestKeyspace_FlatSplitsKeysWithoutASlashByWords(t *testing.T) {
+	r := newRig(t)
+	for _, key := range []string{"blob", "key", "key1", "key22", "keys", "user:1:name", "user:1:age", "user:2:name",
+		"_a-1", "ключ.1", "dir/job-1", "dir/job-2", "dir/job-3/deeper"} {
+		r.put(key, "v")
+	}
+	for within, want := range map[string]map[string]int64{
+		"":      {"blob": 1, "key": 3, "keys": 1, "user:": 3, "_a-": 1, "ключ.": 1},
+		"user:": {"user:1:": 2, "user:2:": 1},
+		"key":   {"key": 1, "key1": 1, "key22": 1, "keys": 1},
+		"dir/":  {"dir/job-": 2},
+	} {
+		for _, piece := range []int{2, 100} {
+			report, got := walkAll(t, r.view, KeyspaceQuery{Top: 50, Within: []byte(within), Flat: true}, piece),
+				map[string]int64{}
+			for _, use := range report.Prefixes {
+				got[string(use.Prefix)] = use.Keys
+			}
+			if len(got) != len(report.Prefixes) || !maps.Equal(got, want) {
+				t.Errorf("within %q, in pieces of %d: %v, want %v", within, piece, got, want)
 			}
 		}
 	}

@@ -12,8 +12,7 @@ import (
 // a millisecond, each with a view of its own, and rests thrice as long after each: it takes a quarter of a processor
 // at most, and nothing waits for it. Values are not read, only their lengths. Errors: the context's cause.
 func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
-	walk := &keyspaceWalk{keys: prefixRange(q.Within),
-		sums: keyspaceSums{depth: min(max(q.Depth, 1), KeyspaceDepthMax), top: min(max(q.Top, 1), KeyspaceTopMax)}}
+	walk := newKeyspaceWalk(q)
 	from := c.State().Revision
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -64,6 +63,11 @@ type keyspaceWalk struct {
 	bytes []byte // for the keys of versions
 }
 
+func newKeyspaceWalk(q KeyspaceQuery) *keyspaceWalk {
+	return &keyspaceWalk{keys: prefixRange(q.Within), sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
+		depth: min(max(q.Depth, 1), KeyspaceDepthMax), top: min(max(q.Top, 1), KeyspaceTopMax)}}
+}
+
 // piece counts about so many versions and keys; done says that none are left. After an error the walk can go on with
 // another view.
 func (w *keyspaceWalk) piece(v *View, most int) (done bool, err error) {
@@ -79,6 +83,9 @@ func (w *keyspaceWalk) piece(v *View, most int) (done bool, err error) {
 			return false
 		}
 		most--
+		if w.sums.skips(e.key) {
+			return true
+		}
 		use := w.sums.of(e.key)
 		e.eachAfter(w.after, func(version proto.Version, kind versionKind) bool {
 			if most <= 0 {
