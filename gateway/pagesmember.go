@@ -110,11 +110,15 @@ func (m pagesMember) Clients(limit int) []pages.Client {
 	return clients
 }
 
-func (m pagesMember) Leases() leaseactor.Inspection {
+// Leases takes the count from the store, because only the leader's lease actor has the leases.
+func (m pagesMember) Leases() (inspection leaseactor.Inspection) {
 	if leases, ok := m.s.cfg.Leases.(interface{ Inspect() leaseactor.Inspection }); ok {
-		return leases.Inspect()
+		inspection = leases.Inspect()
 	}
-	return leaseactor.Inspection{}
+	if store, ok := m.s.cfg.Store.(storeRoom); ok {
+		inspection.Leases = store.Client.State().LeaseCount()
+	}
+	return inspection
 }
 
 func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {

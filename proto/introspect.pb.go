@@ -107,8 +107,11 @@ type IntrospectPicture struct {
 	// look: then there are none.
 	RecentSeconds float64           `protobuf:"fixed64,9,opt,name=recent_seconds,json=recentSeconds,proto3" json:"recent_seconds,omitempty"`
 	Health        *IntrospectHealth `protobuf:"bytes,10,opt,name=health,proto3" json:"health,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// cluster_problems are the problems of /debug/cluster. health covers this member alone.
+	ClusterProblems []string            `protobuf:"bytes,11,rep,name=cluster_problems,json=clusterProblems,proto3" json:"cluster_problems,omitempty"`
+	Requests        *IntrospectRequests `protobuf:"bytes,12,opt,name=requests,proto3" json:"requests,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *IntrospectPicture) Reset() {
@@ -211,6 +214,82 @@ func (x *IntrospectPicture) GetHealth() *IntrospectHealth {
 	return nil
 }
 
+func (x *IntrospectPicture) GetClusterProblems() []string {
+	if x != nil {
+		return x.ClusterProblems
+	}
+	return nil
+}
+
+func (x *IntrospectPicture) GetRequests() *IntrospectRequests {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+// IntrospectRequests describes the reads and proposals that ended during interval_seconds.
+type IntrospectRequests struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	PerSecond *float64               `protobuf:"fixed64,1,opt,name=per_second,json=perSecond,proto3,oneof" json:"per_second,omitempty"`
+	// The quantiles are rounded up to 1 ms times a power of two, and 0 if no request ended.
+	P50Seconds    float64 `protobuf:"fixed64,2,opt,name=p50_seconds,json=p50Seconds,proto3" json:"p50_seconds,omitempty"`
+	P99Seconds    float64 `protobuf:"fixed64,3,opt,name=p99_seconds,json=p99Seconds,proto3" json:"p99_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IntrospectRequests) Reset() {
+	*x = IntrospectRequests{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IntrospectRequests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IntrospectRequests) ProtoMessage() {}
+
+func (x *IntrospectRequests) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IntrospectRequests.ProtoReflect.Descriptor instead.
+func (*IntrospectRequests) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *IntrospectRequests) GetPerSecond() float64 {
+	if x != nil && x.PerSecond != nil {
+		return *x.PerSecond
+	}
+	return 0
+}
+
+func (x *IntrospectRequests) GetP50Seconds() float64 {
+	if x != nil {
+		return x.P50Seconds
+	}
+	return 0
+}
+
+func (x *IntrospectRequests) GetP99Seconds() float64 {
+	if x != nil {
+		return x.P99Seconds
+	}
+	return 0
+}
+
 // IntrospectHealth says whether the member can serve reads and writes, and why not.
 type IntrospectHealth struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -232,7 +311,7 @@ type IntrospectHealth struct {
 
 func (x *IntrospectHealth) Reset() {
 	*x = IntrospectHealth{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -244,7 +323,7 @@ func (x *IntrospectHealth) String() string {
 func (*IntrospectHealth) ProtoMessage() {}
 
 func (x *IntrospectHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[2]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -257,7 +336,7 @@ func (x *IntrospectHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectHealth.ProtoReflect.Descriptor instead.
 func (*IntrospectHealth) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{2}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *IntrospectHealth) GetHealthy() bool {
@@ -333,7 +412,7 @@ type IntrospectMember struct {
 
 func (x *IntrospectMember) Reset() {
 	*x = IntrospectMember{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -345,7 +424,7 @@ func (x *IntrospectMember) String() string {
 func (*IntrospectMember) ProtoMessage() {}
 
 func (x *IntrospectMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[3]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -358,7 +437,7 @@ func (x *IntrospectMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectMember.ProtoReflect.Descriptor instead.
 func (*IntrospectMember) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{3}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *IntrospectMember) GetId() string {
@@ -439,7 +518,7 @@ type IntrospectGateway struct {
 
 func (x *IntrospectGateway) Reset() {
 	*x = IntrospectGateway{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +530,7 @@ func (x *IntrospectGateway) String() string {
 func (*IntrospectGateway) ProtoMessage() {}
 
 func (x *IntrospectGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[4]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +543,7 @@ func (x *IntrospectGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectGateway.ProtoReflect.Descriptor instead.
 func (*IntrospectGateway) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{4}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *IntrospectGateway) GetConnections() int64 {
@@ -529,7 +608,7 @@ type IntrospectShare struct {
 
 func (x *IntrospectShare) Reset() {
 	*x = IntrospectShare{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +620,7 @@ func (x *IntrospectShare) String() string {
 func (*IntrospectShare) ProtoMessage() {}
 
 func (x *IntrospectShare) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[5]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +633,7 @@ func (x *IntrospectShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectShare.ProtoReflect.Descriptor instead.
 func (*IntrospectShare) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{5}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *IntrospectShare) GetName() string {
@@ -597,7 +676,7 @@ type IntrospectGate struct {
 
 func (x *IntrospectGate) Reset() {
 	*x = IntrospectGate{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +688,7 @@ func (x *IntrospectGate) String() string {
 func (*IntrospectGate) ProtoMessage() {}
 
 func (x *IntrospectGate) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[6]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +701,7 @@ func (x *IntrospectGate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectGate.ProtoReflect.Descriptor instead.
 func (*IntrospectGate) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{6}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *IntrospectGate) GetName() string {
@@ -658,7 +737,7 @@ type IntrospectTotals struct {
 
 func (x *IntrospectTotals) Reset() {
 	*x = IntrospectTotals{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +749,7 @@ func (x *IntrospectTotals) String() string {
 func (*IntrospectTotals) ProtoMessage() {}
 
 func (x *IntrospectTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[7]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +762,7 @@ func (x *IntrospectTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectTotals.ProtoReflect.Descriptor instead.
 func (*IntrospectTotals) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{7}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *IntrospectTotals) GetActors() int64 {
@@ -729,7 +808,7 @@ type IntrospectTimes struct {
 
 func (x *IntrospectTimes) Reset() {
 	*x = IntrospectTimes{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +820,7 @@ func (x *IntrospectTimes) String() string {
 func (*IntrospectTimes) ProtoMessage() {}
 
 func (x *IntrospectTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[8]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +833,7 @@ func (x *IntrospectTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectTimes.ProtoReflect.Descriptor instead.
 func (*IntrospectTimes) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{8}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IntrospectTimes) GetCount() uint64 {
@@ -828,7 +907,7 @@ type IntrospectLane struct {
 
 func (x *IntrospectLane) Reset() {
 	*x = IntrospectLane{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +919,7 @@ func (x *IntrospectLane) String() string {
 func (*IntrospectLane) ProtoMessage() {}
 
 func (x *IntrospectLane) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[9]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +932,7 @@ func (x *IntrospectLane) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectLane.ProtoReflect.Descriptor instead.
 func (*IntrospectLane) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{9}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IntrospectLane) GetLane() string {
@@ -1015,7 +1094,7 @@ type IntrospectActor struct {
 
 func (x *IntrospectActor) Reset() {
 	*x = IntrospectActor{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1106,7 @@ func (x *IntrospectActor) String() string {
 func (*IntrospectActor) ProtoMessage() {}
 
 func (x *IntrospectActor) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[10]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1119,7 @@ func (x *IntrospectActor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectActor.ProtoReflect.Descriptor instead.
 func (*IntrospectActor) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{10}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IntrospectActor) GetName() string {
@@ -1184,7 +1263,7 @@ type IntrospectKind struct {
 
 func (x *IntrospectKind) Reset() {
 	*x = IntrospectKind{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1275,7 @@ func (x *IntrospectKind) String() string {
 func (*IntrospectKind) ProtoMessage() {}
 
 func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[11]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1288,7 @@ func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectKind.ProtoReflect.Descriptor instead.
 func (*IntrospectKind) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{11}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *IntrospectKind) GetKind() string {
@@ -1320,14 +1399,16 @@ type KeyspaceRequest struct {
 	// top is how many prefixes are listed; 0 means 50, and 1000 is the most.
 	Top int32 `protobuf:"varint,2,opt,name=top,proto3" json:"top,omitempty"`
 	// within leaves out the keys that do not begin so.
-	Within        []byte `protobuf:"bytes,3,opt,name=within,proto3" json:"within,omitempty"`
+	Within []byte `protobuf:"bytes,3,opt,name=within,proto3" json:"within,omitempty"`
+	// flat also leaves out the keys that have a '/' after within, and splits the others by their next word.
+	Flat          bool `protobuf:"varint,4,opt,name=flat,proto3" json:"flat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyspaceRequest) Reset() {
 	*x = KeyspaceRequest{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1420,7 @@ func (x *KeyspaceRequest) String() string {
 func (*KeyspaceRequest) ProtoMessage() {}
 
 func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1433,7 @@ func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*KeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeyspaceRequest) GetDepth() int32 {
@@ -1376,6 +1457,13 @@ func (x *KeyspaceRequest) GetWithin() []byte {
 	return nil
 }
 
+func (x *KeyspaceRequest) GetFlat() bool {
+	if x != nil {
+		return x.Flat
+	}
+	return false
+}
+
 // KeyspacePrefix is what the keys of one prefix take. Bytes are those of the records in the file, keys and values; what
 // its pages add is in no prefix.
 type KeyspacePrefix struct {
@@ -1396,7 +1484,7 @@ type KeyspacePrefix struct {
 
 func (x *KeyspacePrefix) Reset() {
 	*x = KeyspacePrefix{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1496,7 @@ func (x *KeyspacePrefix) String() string {
 func (*KeyspacePrefix) ProtoMessage() {}
 
 func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1509,7 @@ func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspacePrefix.ProtoReflect.Descriptor instead.
 func (*KeyspacePrefix) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeyspacePrefix) GetPrefix() []byte {
@@ -1491,7 +1579,7 @@ type KeyspaceReport struct {
 
 func (x *KeyspaceReport) Reset() {
 	*x = KeyspaceReport{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1591,7 @@ func (x *KeyspaceReport) String() string {
 func (*KeyspaceReport) ProtoMessage() {}
 
 func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1604,7 @@ func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceReport.ProtoReflect.Descriptor instead.
 func (*KeyspaceReport) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{14}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KeyspaceReport) GetDepth() int32 {
@@ -1611,7 +1699,7 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x11IntrospectRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03top\x18\x02 \x01(\x05R\x03top\x12)\n" +
-	"\x10interval_seconds\x18\x03 \x01(\x01R\x0fintervalSeconds\"\xa0\x04\n" +
+	"\x10interval_seconds\x18\x03 \x01(\x01R\x0fintervalSeconds\"\x91\x05\n" +
 	"\x11IntrospectPicture\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\tR\x04time\x12'\n" +
 	"\x0fpicture_seconds\x18\x02 \x01(\x01R\x0epictureSeconds\x12)\n" +
@@ -1623,7 +1711,17 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x06actors\x18\b \x03(\v2%.troupe.introspect.v1.IntrospectActorR\x06actors\x12%\n" +
 	"\x0erecent_seconds\x18\t \x01(\x01R\rrecentSeconds\x12>\n" +
 	"\x06health\x18\n" +
-	" \x01(\v2&.troupe.introspect.v1.IntrospectHealthR\x06health\"\xd9\x01\n" +
+	" \x01(\v2&.troupe.introspect.v1.IntrospectHealthR\x06health\x12)\n" +
+	"\x10cluster_problems\x18\v \x03(\tR\x0fclusterProblems\x12D\n" +
+	"\brequests\x18\f \x01(\v2(.troupe.introspect.v1.IntrospectRequestsR\brequests\"\x89\x01\n" +
+	"\x12IntrospectRequests\x12\"\n" +
+	"\n" +
+	"per_second\x18\x01 \x01(\x01H\x00R\tperSecond\x88\x01\x01\x12\x1f\n" +
+	"\vp50_seconds\x18\x02 \x01(\x01R\n" +
+	"p50Seconds\x12\x1f\n" +
+	"\vp99_seconds\x18\x03 \x01(\x01R\n" +
+	"p99SecondsB\r\n" +
+	"\v_per_second\"\xd9\x01\n" +
 	"\x10IntrospectHealth\x12\x18\n" +
 	"\ahealthy\x18\x01 \x01(\bR\ahealthy\x12\x18\n" +
 	"\asummary\x18\x02 \x01(\tR\asummary\x12\x1a\n" +
@@ -1735,11 +1833,12 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\brestarts\x18\f \x01(\x04R\brestarts\x129\n" +
 	"\x04work\x18\r \x01(\v2%.troupe.introspect.v1.IntrospectTimesR\x04work\x12:\n" +
 	"\x05lanes\x18\x0e \x03(\v2$.troupe.introspect.v1.IntrospectLaneR\x05lanesB\x15\n" +
-	"\x13_handled_per_second\"Q\n" +
+	"\x13_handled_per_second\"e\n" +
 	"\x0fKeyspaceRequest\x12\x14\n" +
 	"\x05depth\x18\x01 \x01(\x05R\x05depth\x12\x10\n" +
 	"\x03top\x18\x02 \x01(\x05R\x03top\x12\x16\n" +
-	"\x06within\x18\x03 \x01(\fR\x06within\"\xa1\x01\n" +
+	"\x06within\x18\x03 \x01(\fR\x06within\x12\x12\n" +
+	"\x04flat\x18\x04 \x01(\bR\x04flat\"\xa1\x01\n" +
 	"\x0eKeyspacePrefix\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x10\n" +
 	"\x03cut\x18\x02 \x01(\bR\x03cut\x12\x12\n" +
@@ -1780,52 +1879,54 @@ func file_troupe_proto_introspect_proto_rawDescGZIP() []byte {
 	return file_troupe_proto_introspect_proto_rawDescData
 }
 
-var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_troupe_proto_introspect_proto_goTypes = []any{
-	(*IntrospectRequest)(nil), // 0: troupe.introspect.v1.IntrospectRequest
-	(*IntrospectPicture)(nil), // 1: troupe.introspect.v1.IntrospectPicture
-	(*IntrospectHealth)(nil),  // 2: troupe.introspect.v1.IntrospectHealth
-	(*IntrospectMember)(nil),  // 3: troupe.introspect.v1.IntrospectMember
-	(*IntrospectGateway)(nil), // 4: troupe.introspect.v1.IntrospectGateway
-	(*IntrospectShare)(nil),   // 5: troupe.introspect.v1.IntrospectShare
-	(*IntrospectGate)(nil),    // 6: troupe.introspect.v1.IntrospectGate
-	(*IntrospectTotals)(nil),  // 7: troupe.introspect.v1.IntrospectTotals
-	(*IntrospectTimes)(nil),   // 8: troupe.introspect.v1.IntrospectTimes
-	(*IntrospectLane)(nil),    // 9: troupe.introspect.v1.IntrospectLane
-	(*IntrospectActor)(nil),   // 10: troupe.introspect.v1.IntrospectActor
-	(*IntrospectKind)(nil),    // 11: troupe.introspect.v1.IntrospectKind
-	(*KeyspaceRequest)(nil),   // 12: troupe.introspect.v1.KeyspaceRequest
-	(*KeyspacePrefix)(nil),    // 13: troupe.introspect.v1.KeyspacePrefix
-	(*KeyspaceReport)(nil),    // 14: troupe.introspect.v1.KeyspaceReport
+	(*IntrospectRequest)(nil),  // 0: troupe.introspect.v1.IntrospectRequest
+	(*IntrospectPicture)(nil),  // 1: troupe.introspect.v1.IntrospectPicture
+	(*IntrospectRequests)(nil), // 2: troupe.introspect.v1.IntrospectRequests
+	(*IntrospectHealth)(nil),   // 3: troupe.introspect.v1.IntrospectHealth
+	(*IntrospectMember)(nil),   // 4: troupe.introspect.v1.IntrospectMember
+	(*IntrospectGateway)(nil),  // 5: troupe.introspect.v1.IntrospectGateway
+	(*IntrospectShare)(nil),    // 6: troupe.introspect.v1.IntrospectShare
+	(*IntrospectGate)(nil),     // 7: troupe.introspect.v1.IntrospectGate
+	(*IntrospectTotals)(nil),   // 8: troupe.introspect.v1.IntrospectTotals
+	(*IntrospectTimes)(nil),    // 9: troupe.introspect.v1.IntrospectTimes
+	(*IntrospectLane)(nil),     // 10: troupe.introspect.v1.IntrospectLane
+	(*IntrospectActor)(nil),    // 11: troupe.introspect.v1.IntrospectActor
+	(*IntrospectKind)(nil),     // 12: troupe.introspect.v1.IntrospectKind
+	(*KeyspaceRequest)(nil),    // 13: troupe.introspect.v1.KeyspaceRequest
+	(*KeyspacePrefix)(nil),     // 14: troupe.introspect.v1.KeyspacePrefix
+	(*KeyspaceReport)(nil),     // 15: troupe.introspect.v1.KeyspaceReport
 }
 var file_troupe_proto_introspect_proto_depIdxs = []int32{
-	3,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
-	4,  // 1: troupe.introspect.v1.IntrospectPicture.gateway:type_name -> troupe.introspect.v1.IntrospectGateway
-	7,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
-	11, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
-	10, // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
-	2,  // 5: troupe.introspect.v1.IntrospectPicture.health:type_name -> troupe.introspect.v1.IntrospectHealth
-	6,  // 6: troupe.introspect.v1.IntrospectGateway.gates:type_name -> troupe.introspect.v1.IntrospectGate
-	5,  // 7: troupe.introspect.v1.IntrospectGateway.budget:type_name -> troupe.introspect.v1.IntrospectShare
-	8,  // 8: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
-	8,  // 9: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	9,  // 10: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	8,  // 11: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	9,  // 12: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	13, // 13: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
-	13, // 14: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
-	13, // 15: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
-	0,  // 16: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
-	0,  // 17: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
-	12, // 18: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
-	1,  // 19: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
-	1,  // 20: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
-	14, // 21: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
-	19, // [19:22] is the sub-list for method output_type
-	16, // [16:19] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	4,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
+	5,  // 1: troupe.introspect.v1.IntrospectPicture.gateway:type_name -> troupe.introspect.v1.IntrospectGateway
+	8,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
+	12, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
+	11, // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
+	3,  // 5: troupe.introspect.v1.IntrospectPicture.health:type_name -> troupe.introspect.v1.IntrospectHealth
+	2,  // 6: troupe.introspect.v1.IntrospectPicture.requests:type_name -> troupe.introspect.v1.IntrospectRequests
+	7,  // 7: troupe.introspect.v1.IntrospectGateway.gates:type_name -> troupe.introspect.v1.IntrospectGate
+	6,  // 8: troupe.introspect.v1.IntrospectGateway.budget:type_name -> troupe.introspect.v1.IntrospectShare
+	9,  // 9: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
+	9,  // 10: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	10, // 11: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	9,  // 12: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	10, // 13: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	14, // 14: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
+	14, // 15: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
+	14, // 16: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
+	0,  // 17: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
+	0,  // 18: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
+	13, // 19: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
+	1,  // 20: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
+	1,  // 21: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
+	15, // 22: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_troupe_proto_introspect_proto_init() }
@@ -1833,16 +1934,17 @@ func file_troupe_proto_introspect_proto_init() {
 	if File_troupe_proto_introspect_proto != nil {
 		return
 	}
-	file_troupe_proto_introspect_proto_msgTypes[9].OneofWrappers = []any{}
+	file_troupe_proto_introspect_proto_msgTypes[2].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[10].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[11].OneofWrappers = []any{}
+	file_troupe_proto_introspect_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_proto_introspect_proto_rawDesc), len(file_troupe_proto_introspect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

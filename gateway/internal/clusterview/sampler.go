@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"troupe/proto"
@@ -17,6 +18,9 @@ const (
 	sampleLifetime = time.Second
 	// askTimeout bounds the wait for a member's status, and again for its metrics.
 	askTimeout = 1500 * time.Millisecond
+	// Problems waits for a new sample for problemsWait, and then falls back on one that is at most problemsAgeMax old.
+	problemsWait   = 250 * time.Millisecond
+	problemsAgeMax = 10 * time.Second
 	// membersMax bounds the members that are asked and shown, urlsMax the URLs of each.
 	membersMax = 32
 	urlsMax    = 4
@@ -48,8 +52,8 @@ type Sampler struct {
 	lifetime context.Context
 
 	mu      sync.Mutex // held while sampling
-	last    *View
 	expires time.Time
+	last    atomic.Pointer[View]
 }
 
 // NewSampler returns a Sampler whose requests end with ctx. Nothing of a viewer's request reaches the peers.
@@ -62,10 +66,25 @@ func (s *Sampler) View() *View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !time.Now().Before(s.expires) {
-		s.last = s.source.sample(s.lifetime)
+		s.last.Store(s.source.sample(s.lifetime))
 		s.expires = time.Now().Add(sampleLifetime)
 	}
-	return s.last
+	return s.last.Load()
+}
+
+// Problems returns those of a recent sample, for a page that must not wait for a silent member.
+func (s *Sampler) Problems() []string {
+	sampled := make(chan *View, 1)
+	go func() { sampled <- s.View() }()
+	select {
+	case v := <-sampled:
+		return v.Problems
+	case <-time.After(problemsWait):
+	}
+	if v := s.last.Load(); v != nil && time.Since(v.Time) <= problemsAgeMax {
+		return v.Problems
+	}
+	return []string{"Not all members have answered yet"}
 }
 
 // answer is the result of asking one member. A reachable member has an error if its status is incomplete.

@@ -137,3 +137,27 @@ func TestName_IsPrintableAndShort(t *testing.T) {
 		}
 	}
 }
+
+func TestProblems_DoNotWaitForASilentMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		})}
+		s := NewSampler(t.Context(), source(silent, 1, fakeURL))
+		for _, c := range []struct {
+			want string
+			then time.Duration
+		}{
+			{"Not all members have answered yet", 2 * askTimeout},
+			{"Cannot reach b", 2 * problemsAgeMax},
+			{"Not all members have answered yet", askTimeout},
+		} {
+			began := time.Now()
+			if got := s.Problems(); !slices.Equal(got, []string{c.want}) || time.Since(began) > problemsWait {
+				t.Errorf("%q after %s, want %q", got, time.Since(began), c.want)
+			}
+			time.Sleep(c.then)
+		}
+	})
+}

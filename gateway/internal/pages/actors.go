@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 
 	"troupe/actors"
@@ -57,16 +58,19 @@ func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
 	return &v
 }
 
-// writeText writes the health line, a table with a line for each lane, the kinds shown in part, and the budget.
+// writeText writes the health line, a table with a line for each lane, the kinds shown in part, and the load.
 func (v *actorsView) writeText(w io.Writer) {
 	_, _ = fmt.Fprintln(w, v.Health.Summary)
+	if len(v.ClusterProblems) > 0 {
+		_, _ = fmt.Fprintf(w, "cluster: %s (see /debug/cluster)\n", strings.Join(v.ClusterProblems, " | "))
+	}
 	width := len("actor")
 	for i := range v.Actors {
 		width = max(width, len(v.Actors[i].label()))
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintf(table, "%-*s\tlane\tpolicy\tbusy\tdepth\tbound\thigh\tbytes\tbound\trejected\tdropped\tcoalesced\t"+
-		"resynced\twhispered\thandled\t/s\twait p50\tp99\twork p50\tp99\trestarts\tbusy with\t\n", width, "actor")
+		"resynced\tno-wakeup\thandled\t/s\twait p50\tp99\twork p50\tp99\trestarts\tbusy with\t\n", width, "actor")
 	shown := map[string]int{}
 	for _, a := range v.Actors {
 		shown[a.Kind]++
@@ -88,10 +92,10 @@ func (v *actorsView) writeText(w io.Writer) {
 		for j := range k.Lanes {
 			depth, deepest = depth+k.Lanes[j].Depth, max(deepest, k.Lanes[j].DepthMax)
 		}
-		_, _ = fmt.Fprintf(w, "%s: %d actors, %d shown; together depth %d, the deepest %d, %d full, %d busy, handled %d\n",
+		_, _ = fmt.Fprintf(w, "%s: %d actors, %d shown; total depth %d, greatest %d, %d full, %d busy, handled %d\n",
 			k.Kind, k.Actors, shown[k.Kind], depth, deepest, k.Full, k.Busy, k.Handled)
 	}
-	_, _ = fmt.Fprintln(w, v.Gateway.Budget)
+	_, _ = fmt.Fprintf(w, "%s\n%s\n", v.Requests, v.Gateway.Budget)
 }
 
 // label is the actor's name, with its condition unless that is calm.

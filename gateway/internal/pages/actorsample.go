@@ -23,7 +23,14 @@ func (p *Pages) sampleActors() (*actorsView, time.Duration) {
 	v.Member = memberView{ID: p.cfg.ID.String(), ClusterID: p.cfg.ClusterID.String(), Name: p.self().Name,
 		Version: p.cfg.Version, Leader: s.Raft.Leader == p.cfg.ID, Ready: s.Ready, Term: uint64(s.Raft.Term),
 		Revision: int64(s.Revision), Applied: uint64(s.Applied)}
-	v.Gateway, v.Health = p.cfg.Member.Load(), health.Summarize(p.cfg.Member)
+	if p.cfg.Recorder != nil {
+		counts := p.cfg.Recorder.Requests.Counts()
+		v.Requests, p.requests = viewRequests(p.requests, counts, v.IntervalSeconds), counts
+	}
+	v.Gateway, v.Health, v.ClusterProblems = p.cfg.Member.Load(), health.Summarize(p.cfg.Member), []string{}
+	if p.cluster != nil {
+		v.ClusterProblems = p.cluster.Problems()
+	}
 	return v, picture.Took
 }
 

@@ -9,7 +9,10 @@ import (
 
 // actorsView is one immutable sample of /debug/actors. proto.IntrospectPicture must have all its JSON fields.
 type actorsView struct {
-	Health health.Summary `json:"health"`
+	// Health covers this member alone. ClusterProblems are those of /debug/cluster.
+	Health          health.Summary `json:"health"`
+	ClusterProblems []string       `json:"cluster_problems"`
+	Requests        requestsView   `json:"requests"`
 	// Time is when the sample was taken, PictureSeconds how long that took.
 	Time           time.Time `json:"time"`
 	PictureSeconds float64   `json:"picture_seconds"`

@@ -27,7 +27,12 @@ type clientsView struct {
 	Streams     streamsShown     `json:"watch_streams"`
 	Leases      leasesShown      `json:"leases"`
 	Budget      Budget           `json:"budget"`
+
+	leads bool
 }
+
+// Leads reports whether the member was the leader, which alone knows of overdue leases.
+func (v *clientsView) Leads() bool { return v.leads }
 
 type connectionsShown struct {
 	Open     int      `json:"open"`
@@ -75,7 +80,7 @@ type clientWatchView struct {
 	KeyBytes int    `json:"key_bytes"`
 }
 
-// leasesShown is all zeroes on a member that does not lead.
+// leasesShown has only the count on a member that does not lead.
 type leasesShown struct {
 	Leases               int     `json:"leases"`
 	Overdue              int     `json:"overdue"`
@@ -91,7 +96,8 @@ func (p *Pages) serveClients(w http.ResponseWriter, r *http.Request) {
 
 func (p *Pages) sampleClients() (*clientsView, time.Duration) {
 	m := p.cfg.Member
-	v := &clientsView{Time: time.Now(), Revision: int64(m.State().Revision)}
+	state := m.State()
+	v := &clientsView{Time: time.Now(), Revision: int64(state.Revision), leads: state.Raft.Leader == p.cfg.ID}
 	load, l := m.Load(), m.Leases()
 	v.Connections = connectionsShown{load.Connections, load.HalfOpen, m.Clients(clientsShownMax)}
 	v.Leases = leasesShown{l.Leases, l.Overdue, l.Queued, l.RevokesInFlight, l.OldestOverdue.Seconds(), l.Waiting}
@@ -134,10 +140,14 @@ func (p *Pages) sampleStreams(revision int64) streamsShown {
 }
 
 func (v *clientsView) writeText(w io.Writer) {
-	_, _ = fmt.Fprintf(w, "connections: %d open, %d half open; watch streams: %d; leases: %d, overdue %d\n\n",
-		v.Connections.Open, v.Connections.HalfOpen, v.Streams.Open, v.Leases.Leases, v.Leases.Overdue)
+	overdue := ""
+	if v.leads {
+		overdue = fmt.Sprint(", overdue ", v.Leases.Overdue)
+	}
+	_, _ = fmt.Fprintf(w, "connections: %d open, %d half open; watch streams: %d; leases: %d%s\n\n",
+		v.Connections.Open, v.Connections.HalfOpen, v.Streams.Open, v.Leases.Leases, overdue)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(table, "connection\tclient\tage\tprotocol\tcalls\tstreams\tanswer bytes\tleases")
+	_, _ = fmt.Fprintln(table, "connection\tclient\tage\tprotocol\tcalls\tstreams\tunsent bytes\tleases renewed")
 	for _, c := range v.Connections.Shown {
 		_, _ = fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%d\t%d\t%d\n", c.ID, c.Remote, formatSeconds(c.AgeSeconds),
 			c.Protocol, c.Calls, c.Streams, c.AnswerBytes, len(c.Leases))

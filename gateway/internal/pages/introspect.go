@@ -67,7 +67,7 @@ func (p *Pages) introspectGet(ctx context.Context, stream grpc.ServerStream) err
 func (p *Pages) introspectWatch(ctx context.Context, stream grpc.ServerStream, end <-chan struct{}) error {
 	defer p.streams.Add(-1)
 	if p.streams.Add(1) > introspectStreamsMax {
-		return status.Errorf(codes.ResourceExhausted, "troupe: %d streams of pictures are open already, use Get",
+		return status.Errorf(codes.ResourceExhausted, "troupe: %d Watch streams are open already, use Get",
 			introspectStreamsMax)
 	}
 	in := new(proto.IntrospectRequest)
@@ -112,7 +112,8 @@ func (p *Pages) introspectKeyspace(ctx context.Context, stream grpc.ServerStream
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.lifetime, cancel)()
-	v, err := p.scan(ctx, storeactor.KeyspaceQuery{Depth: int(in.Depth), Top: int(in.Top), Within: in.Within})
+	v, err := p.scan(ctx,
+		storeactor.KeyspaceQuery{Depth: int(in.Depth), Top: int(in.Top), Within: in.Within, Flat: in.Flat})
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}

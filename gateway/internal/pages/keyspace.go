@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -84,6 +86,9 @@ func parseKeyspaceQuery(query url.Values) (q storeactor.KeyspaceQuery, err error
 			return q, fmt.Errorf("within_base64=%.20q: give base64, such as prefix_base64 in the JSON: %w", text, err)
 		}
 	}
+	if q.Flat, err = strconv.ParseBool(cmp.Or(query.Get("flat"), "false")); err != nil {
+		return q, fmt.Errorf("flat=%.20q: give true or false", query.Get("flat"))
+	}
 	number := func(name string, most int) int {
 		text := query.Get(name)
 		n, invalid := strconv.Atoi(text)
@@ -134,31 +139,48 @@ func viewUse(u storeactor.PrefixUse) useView {
 	return v
 }
 
-// keyspaceRow is a row of the text and HTML tables. Label is set if it stands for no single prefix.
+// keyspaceRow is a row of the text and HTML tables. Label is set if it has no prefix, and Link if it can be split.
 type keyspaceRow struct {
-	Use     useView
-	Percent float64
-	Label   string
+	Use         useView
+	Percent     float64
+	Label, Link string
 }
 
 func (v *keyspaceView) row(u useView, label string) keyspaceRow {
-	return keyspaceRow{u, 100 * float64(u.Bytes) / float64(max(v.Total.Bytes, 1)), label}
+	return keyspaceRow{Use: u, Percent: 100 * float64(u.Bytes) / float64(max(v.Total.Bytes, 1)), Label: label}
 }
 
 // Rows returns all rows but the total.
 func (v *keyspaceView) Rows() (rows []keyspaceRow) {
 	for _, u := range v.Prefixes {
-		label := ""
+		r := v.row(u, "")
 		if len(u.Raw) == 0 {
-			label = "keys without a /"
+			r.Label = "keys without a /"
 		}
-		rows = append(rows, v.row(u, label))
+		switch within := v.query.Within; {
+		case v.query.Flat && len(u.Raw) <= len(within): // one key, or keys that differ only after the cut
+		case v.isFlat(u) && len(u.Raw) < len(within):
+			r.Link = v.link(within, v.query.Depth, true)
+		case v.query.Flat, v.isFlat(u):
+			r.Link = v.link(u.Raw, v.query.Depth, true)
+		default:
+			r.Link = v.Link(u.Raw, 1)
+		}
+		rows = append(rows, r)
 	}
 	if v.OtherPrefixes > 0 {
 		rows = append(rows, v.row(v.Others, fmt.Sprint(v.OtherPrefixes, " other prefixes")))
 	}
 	return rows
 }
+
+// isFlat reports whether a scan by segments found no '/' after the prefix, so that a deeper one would not split it.
+func (v *keyspaceView) isFlat(u useView) bool {
+	return !v.query.Flat && !u.Cut && bytes.Count(bytes.TrimPrefix(u.Raw, []byte("/")), []byte("/")) < v.query.Depth
+}
+
+// Flat reports whether the scan split keys by words.
+func (v *keyspaceView) Flat() bool { return v.query.Flat }
 
 // Within returns the prefix that the scan was limited to.
 func (v *keyspaceView) Within() []byte { return v.query.Within }
@@ -169,8 +191,16 @@ func (v *keyspaceView) Link(within []byte, step int) string {
 	if depth < 1 || depth > storeactor.KeyspaceDepthMax {
 		return ""
 	}
-	return fmt.Sprintf("?depth=%d&top=%d&within_base64=%s", depth, v.query.Top,
+	return v.link(within, depth, v.query.Flat)
+}
+
+func (v *keyspaceView) link(within []byte, depth int, flat bool) string {
+	link := fmt.Sprintf("?depth=%d&top=%d&within_base64=%s", depth, v.query.Top,
 		base64.RawURLEncoding.EncodeToString(within))
+	if flat {
+		link += "&flat=true"
+	}
+	return link
 }
 
 func (v *keyspaceView) writeText(w io.Writer) {
@@ -178,10 +208,13 @@ func (v *keyspaceView) writeText(w io.Writer) {
 	if v.Quota > 0 {
 		quota = health.FormatBytes(v.Quota)
 	}
-	_, _ = fmt.Fprintf(w, "database %s, in use %s, quota %s; compacted at %d; revisions %d to %d, in %s\n"+
-		"bytes are those of the records in the file; what a row has above its live bytes a compaction can free\n\n",
-		health.FormatBytes(v.DbSize), health.FormatBytes(v.DbSizeInUse), quota, v.CompactRevision, v.FromRevision,
-		v.ThroughRevision, formatSeconds(v.TookSeconds))
+	compacted := "never compacted"
+	if v.CompactRevision > 0 {
+		compacted = fmt.Sprint("compacted at revision ", v.CompactRevision)
+	}
+	_, _ = fmt.Fprintf(w, "database %s, in use %s, quota %s; %s\nscanned through revision %d in %s\n\n",
+		health.FormatBytes(v.DbSize), health.FormatBytes(v.DbSizeInUse), quota, compacted, v.ThroughRevision,
+		formatSeconds(v.TookSeconds))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintln(table, "bytes\tshare\tlive bytes\tkeys\trevisions\t  prefix")
 	for _, r := range append(v.Rows(), v.row(v.Total, "all")) {
@@ -193,4 +226,8 @@ func (v *keyspaceView) writeText(w io.Writer) {
 			name)
 	}
 	_ = table.Flush()
+	_, _ = fmt.Fprintln(w, "\n\"bytes\" includes old revisions. Compaction can free all but the \"live bytes\".")
+	if slices.ContainsFunc(v.Prefixes, func(u useView) bool { return u.Keys > 1 && v.isFlat(u) }) {
+		_, _ = fmt.Fprintln(w, "To split keys that have no further /: troupectl keyspace --flat [PREFIX]")
+	}
 }

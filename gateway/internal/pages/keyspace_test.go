@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
+	"html"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -39,7 +42,8 @@ func TestKeyspace_TablePageAndWhatIsAskedFor(t *testing.T) {
 	if status != 200 || asked.Depth != keyspaceDepthDefault || asked.Top != keyspaceTopDefault || len(asked.Within) > 0 {
 		t.Errorf("%d, asked %+v", status, asked)
 	}
-	for _, want := range []string{"database 1.0 MiB, in use 512 KiB, quota 2.0 GiB; compacted at 4; revisions 7 to 9",
+	for _, want := range []string{"database 1.0 MiB, in use 512 KiB, quota 2.0 GiB; compacted at revision 4",
+		"through revision 9",
 		"500   89.9 %         300     3          5  /registry/pods/", `"\xfa\n/"…`, "(keys without a /)",
 		"(2 other prefixes)", "(all)"} {
 		if !strings.Contains(body, want) {
@@ -48,7 +52,7 @@ func TestKeyspace_TablePageAndWhatIsAskedFor(t *testing.T) {
 	}
 	page := e.page(t, "/debug/keyspace?depth=4&top=7&within=/registry/")
 	for _, want := range []string{`?depth=3&amp;top=7&amp;within_base64=L3JlZ2lzdHJ5Lw">Shallower`, ">/registry/<",
-		`?depth=5&amp;top=7&amp;within_base64=L3JlZ2lzdHJ5L3BvZHMv"`, "<i>2 other prefixes</i>"} {
+		`?depth=5&amp;top=7&amp;within_base64=L3JlZ2lzdHJ5Lw">Deeper`, "<i>2 other prefixes</i>"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}
@@ -56,10 +60,38 @@ func TestKeyspace_TablePageAndWhatIsAskedFor(t *testing.T) {
 	if asked.Depth != 4 || asked.Top != 7 || string(asked.Within) != "/registry/" {
 		t.Errorf("asked %+v", asked)
 	}
-	for _, wrong := range []string{"depth=0", "depth=17", "depth=x", "top=1001", "top=-1"} {
+	for _, wrong := range []string{"depth=0", "depth=17", "depth=x", "top=1001", "top=-1", "flat=x"} {
 		name, _, _ := strings.Cut(wrong, "=")
 		if status, body := get(t, e, "/debug/keyspace?"+wrong); status != 400 || !strings.Contains(body, name+"=") {
 			t.Errorf("%s: %d %s", wrong, status, body)
+		}
+	}
+}
+
+func TestKeyspace_EveryRowCanBeOpened(t *testing.T) {
+	var asked storeactor.KeyspaceQuery
+	var prefix string
+	e := newScanFixture(t, func(_ context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
+		asked = q
+		return storeactor.Keyspace{Compacted: -1, Prefixes: []storeactor.PrefixUse{{Prefix: []byte(prefix), Keys: 2}}}, nil
+	})
+	_, text := get(t, e, "/debug/keyspace")
+	if !strings.Contains(text, "never compacted") || !strings.Contains(text, "--flat") {
+		t.Errorf("the text is\n%s", text)
+	}
+	for _, c := range []struct{ query, row, opens string }{
+		{"", "/a/b/", `3 "/a/b/" false`}, {"", "/a/", `2 "/a/" true`}, {"", "", `2 "" true`},
+		{"within=us", "", `2 "us" true`}, {"flat=true", "user:", `2 "user:" true`}, {"flat=true&within=key", "key", ""},
+	} {
+		prefix = c.row
+		opens := ""
+		if link := regexp.MustCompile(`<td><a href="(.*?)"`).FindStringSubmatch(
+			e.page(t, "/debug/keyspace?"+c.query)); link != nil {
+			e.page(t, "/debug/keyspace"+html.UnescapeString(link[1]))
+			opens = fmt.Sprintf("%d %q %t", asked.Depth, asked.Within, asked.Flat)
+		}
+		if opens != c.opens {
+			t.Errorf("row %q of ?%s opens %s, want %s", c.row, c.query, opens, c.opens)
 		}
 	}
 }

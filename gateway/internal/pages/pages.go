@@ -56,7 +56,7 @@ type Config struct {
 	// LogLevel enables /debug/loglevel, and Profiling /debug/pprof.
 	LogLevel  LogLevel
 	Profiling bool
-	// Recorder records the panics of handlers.
+	// Recorder records the panics of handlers, and has the durations of requests.
 	Recorder *telemetry.Recorder
 }
 
@@ -69,7 +69,9 @@ type Pages struct {
 	cluster *clusterview.Sampler // nil without Config.Peers
 	clients cache[clientsView]
 	actors  cache[actorsView]
-	history history // guarded by the lock of actors
+	// history and requests are of earlier samples, and guarded by the lock of actors.
+	history  history
+	requests telemetry.RequestCounts
 
 	scanning       chan struct{} // holds a token while a keyspace scan runs
 	scans, streams atomic.Int64  // running and queued scans; Introspect.Watch calls

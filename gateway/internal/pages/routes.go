@@ -69,7 +69,7 @@ type pageLink struct {
 // navigation lists the pages that have an HTML form.
 var navigation = []pageLink{
 	{"/debug/cluster", "Cluster", "Every member's role, version, lag, links, size and alarms"},
-	{"/debug/actors", "Actors", "This member's health and mailboxes"},
+	{"/debug/actors", "Actors", "This member's health, requests and mailboxes"},
 	{"/debug/clients", "Clients", "Connections, watches and leases"},
 	{"/debug/keyspace", "Keyspace", "Space by key prefix; scans all keys"},
 }

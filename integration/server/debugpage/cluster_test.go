@@ -55,6 +55,15 @@ func TestCluster_APartitionShowsOnBothSides(t *testing.T) {
 	c.MoveLeader(t, c.Members[2])
 	awaitMatch(t, text(majority), `^Healthy`, `^oslo .* troupe .* 0 .*iB +none +berlin up, lisbon up$`)
 
+	_, err := c.Members[2].Client(t).Grant(harness.Context(t, limit), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range c.Members {
+		awaitMatch(t, text(m.URL+"/debug/clients"), `; leases: 1\b`)
+		awaitMatch(t, text(m.URL+"/debug/actors?format=json"), `"cluster_problems":\[\],"requests":{"per_second":\d`)
+	}
+
 	c.Isolate(c.Members[2])
 	awaitMatch(t, text(majority), `^Cannot reach oslo \| Quorum confirmed: 2 of 3`, ` leader `,
 		`lisbon up, oslo down$`, `berlin up, oslo down$`, `^oslo +\w+ +voter( +unknown){3} +none +berlin unknown`)
@@ -65,6 +74,10 @@ func TestCluster_APartitionShowsOnBothSides(t *testing.T) {
 	awaitMatch(t, func() string { return b.dom(t, minority) },
 		`<h2>No quorum: cut off from berlin, lisbon<`, `<line class="unknown".*(\s<line class="down".*){2}`)
 	b.shoot(t, majority, "cluster-partition", 1240, 610)
+	actors := c.Members[0].URL + "/debug/actors"
+	awaitMatch(t, text(actors), `^healthy.*\ncluster: Cannot reach oslo`)
+	awaitMatch(t, func() string { return b.dom(t, actors) }, `id="cluster"[^>]*"strip">`, `<title>cluster problem`,
+		`id="problems">Cannot reach oslo<`)
 
 	c.Heal()
 	awaitMatch(t, text(minority), `^Healthy`)

@@ -62,7 +62,6 @@ func TestPage_ShowsEveryActorOfTheDesignAndItsNumbersMove(t *testing.T) {
 		t.Errorf("without scripts there is no table that refreshes itself:\n%.2000s", plain)
 	}
 	b.shoot(t, page, "actors-desktop", 1360, 1440)
-	b.shoot(t, page, "actors-phone", 390, 1500)
 }
 
 // TestPage_ClientsAreShownWithWhatTheyWatch opens the other page.
@@ -85,5 +84,4 @@ func TestPage_ClientsAreShownWithWhatTheyWatch(t *testing.T) {
 			t.Errorf("no %s on the page", want)
 		}
 	}
-	b.shoot(t, page, "clients-desktop", 1360, 760)
 }

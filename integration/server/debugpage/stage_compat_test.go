@@ -82,9 +82,8 @@ func TestPage_AStalledDiskIsNamedAsTheLogWriter(t *testing.T) {
 	dom := b.dom(t, m.url+"/debug/actors")
 	first := firstAlarm.FindStringSubmatch(dom)
 	if first == nil || first[1] != "stuck" || first[2] != "raft/wal is stuck" ||
-		!regexp.MustCompile(`^In one turn for [\d.]+ s, with \w+\.`).MatchString(first[3]) {
+		!regexp.MustCompile(`^Busy for [\d.]+ s with \w+\.`).MatchString(first[3]) {
 		t.Errorf("%v after the disk stalled the first thing on the page is %q", time.Since(began), first)
 	}
-	b.shoot(t, m.url+"/debug/actors", "stalled-desktop", 1360, 1080)
 	b.shoot(t, m.url+"/debug/actors", "stalled-phone", 390, 844)
 }

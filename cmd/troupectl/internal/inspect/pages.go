@@ -26,11 +26,15 @@ func Keyspace(e *cli.Env) *cobra.Command {
 	}
 	depth := cmd.Flags().Int("depth", 2, "path segments per prefix, counted from the start of the key")
 	top := cmd.Flags().Int("top", 50, "number of prefixes to list")
+	flat := cmd.Flags().Bool("flat", false, "split the keys that have no / after PREFIX by their next word")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *depth < 1 || *depth > 16 || *top < 1 || *top > 1000 {
 			return errors.New("--depth must be from 1 to 16, and --top from 1 to 1000")
 		}
 		query := url.Values{"depth": {strconv.Itoa(*depth)}, "top": {strconv.Itoa(*top)}, "within": args}
+		if *flat {
+			query.Set("flat", "true")
+		}
 		var failures []error
 		for _, endpoint := range e.Endpoints() {
 			page, err := scan(cmd.Context(), e, endpoint, query)
