@@ -33,9 +33,9 @@ func Command(e *cli.Env) *cobra.Command {
 	v := &viewer{env: e}
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show the mailboxes of all members, live",
-		Long: "Shows the actors of all members, stuck or fullest first. Press q to quit.\n" +
-			"Prints one frame if the output is not a terminal, or is JSON.",
+		Short: "Show the requests and mailboxes of all members, live",
+		Long: "Shows each member's health, request rate and latency, and then the actors, stuck or fullest first.\n" +
+			"Press q to quit. Prints one frame if the output is not a terminal, or is JSON.",
 		Args:              cli.Args(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return v.run(cmd.Context()) },
@@ -65,13 +65,18 @@ func (v *viewer) run(ctx context.Context) error {
 		!v.once && !v.env.JSON() {
 		return v.live(ctx, out, f, members)
 	}
-	roster.Each(f.Members, func(i int, m member) { f.Members[i] = v.fetch(ctx, m) })
+	roster.Each(f.Members, func(i int, m member) { f.Members[i] = v.fetchWithRates(ctx, m) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	f.rank()
 	err = cli.Print(v.env, f, func(w io.Writer) {
-		_, _ = fmt.Fprintln(w, strings.Join(slices.Concat(f.memberLines(), f.actorLines()), "\n"))
+		width := unlimited
+		if out, ok := v.env.Out.(*os.File); ok && cli.IsTerminal(out) {
+			width, _ = screenSize(out)
+		}
+		lines := slices.Concat(f.memberLines(width), f.problemLines(width), []string{""}, f.actorLines(width))
+		_, _ = fmt.Fprintln(w, strings.Join(lines, "\n"))
 	})
 	if err == nil && !slices.ContainsFunc(f.Members, func(m member) bool { return m.State == stateUp }) {
 		return errors.New("no member shows its mailboxes")

@@ -19,8 +19,10 @@ type page struct {
 		ID     string
 		Leader bool
 	}
-	Health struct{ Summary string }
-	Actors []actor
+	Health          health
+	ClusterProblems []string `json:"cluster_problems"`
+	Requests        requests
+	Actors          []actor
 }
 
 // fetch returns the member with fresh data, from the first of its endpoints that answers.
@@ -35,6 +37,19 @@ func (v *viewer) fetch(ctx context.Context, old member) member {
 	}
 	m.fetched = time.Now()
 	return m
+}
+
+// fetchWithRates fetches twice if the member had no recent sample to compute rates from.
+func (v *viewer) fetchWithRates(ctx context.Context, old member) member {
+	m := v.fetch(ctx, old)
+	if m.State != stateUp || m.Requests.Rate != nil {
+		return m
+	}
+	select {
+	case <-time.After(intervalMin):
+	case <-ctx.Done():
+	}
+	return v.fetch(ctx, m)
 }
 
 func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) member {
@@ -55,7 +70,8 @@ func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) membe
 		return old.blank(stateUnreachable, "another member, "+p.Member.ID+", answers at "+endpoint)
 	}
 	m := old.blank(stateUp, p.Health.Summary)
-	m.Leader, m.actors = p.Member.Leader, p.Actors
+	m.Leader, m.Requests = p.Member.Leader, p.Requests
+	m.health, m.clusterProblems, m.actors = p.Health, p.ClusterProblems, p.Actors
 	return m
 }
 

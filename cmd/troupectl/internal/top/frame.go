@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
-	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -22,11 +20,6 @@ const (
 	stateUnreachable state = "unreachable"
 )
 
-const (
-	barWidth  = 5
-	nameWidth = 24
-)
-
 // frame is one view of the cluster.
 type frame struct {
 	Warning string   `json:"warning,omitempty"`
@@ -35,15 +28,36 @@ type frame struct {
 }
 
 type member struct {
-	Name   string `json:"name"`
-	ID     string `json:"id"`
-	State  state  `json:"state"`
-	Leader bool   `json:"leader,omitempty"`
-	Detail string `json:"detail"`
+	Name     string   `json:"name"`
+	ID       string   `json:"id"`
+	State    state    `json:"state"`
+	Leader   bool     `json:"leader,omitempty"`
+	Detail   string   `json:"detail"`
+	Requests requests `json:"requests,omitzero"`
 
-	entry   roster.Member
-	actors  []actor
-	fetched time.Time
+	entry           roster.Member
+	health          health
+	clusterProblems []string
+	actors          []actor
+	fetched         time.Time
+}
+
+// requests covers the time since the member's previous sample.
+type requests struct {
+	Rate *float64 `json:"per_second"`
+	P50  float64  `json:"p50_seconds"`
+	P99  float64  `json:"p99_seconds"`
+}
+
+type health struct {
+	Healthy bool   `json:"healthy"`
+	Summary string `json:"summary"`
+	DBSize  int64  `json:"db_size"`
+	Quota   int64  `json:"quota"`
+}
+
+func (m member) failing() bool {
+	return m.State == stateUnreachable || m.State == stateUp && !m.health.Healthy
 }
 
 type actor struct {
@@ -119,65 +133,4 @@ func (f *frame) rank() {
 		return cmp.Or(b.urgency()-a.urgency(), cmp.Compare(b.Fill, a.Fill), cmp.Compare(b.activity(), a.activity()),
 			cmp.Compare(a.Name, b.Name))
 	})
-}
-
-// memberLines ends with an empty line.
-func (f *frame) memberLines() []string {
-	var rows [][]string
-	for _, m := range f.Members {
-		role := string(m.State)
-		if m.Leader {
-			role = "leader"
-		} else if m.State == stateUp && m.entry.Learner {
-			role = "learner"
-		}
-		rows = append(rows, []string{shorten(m.Name), role, m.Detail})
-	}
-	lines := table(rows)
-	if f.Warning != "" {
-		lines = append(lines, cli.Text(f.Warning))
-	}
-	return append(lines, "")
-}
-
-// actorLines returns a heading and one line for each actor.
-func (f *frame) actorLines() []string {
-	rows := [][]string{{"MEMBER", "STATE   ", "FILL", "QUEUED   ", "MSG/S", "OVER", "BUSY", "ACTOR"}}
-	for _, a := range f.Actors {
-		var fullest lane
-		var overflowed uint64
-		for _, l := range a.Lanes {
-			if overflowed += l.Rejected + l.Dropped + l.Resynced; l.Fill >= fullest.Fill {
-				fullest = l
-			}
-		}
-		rate, busy, name := "-", "-", a.Name
-		if a.Rate != nil {
-			rate = fmt.Sprintf("%.0f", *a.Rate)
-		}
-		if a.BusySeconds >= 0.1 {
-			busy, name = fmt.Sprintf("%.1fs", a.BusySeconds), name+" ("+a.BusyWith+")"
-		}
-		n := int(math.Round(barWidth * min(max(a.Fill, 0), 1)))
-		fill := fmt.Sprintf("%s%s %3.0f%%", strings.Repeat("#", n), strings.Repeat(".", barWidth-n), 100*a.Fill)
-		rows = append(rows, []string{shorten(a.Member), a.Condition, fill,
-			fmt.Sprintf("%d/%d", fullest.Depth, fullest.Bound), rate, fmt.Sprint(overflowed), busy, name})
-	}
-	return table(rows)
-}
-
-// shorten cuts the middle of a long name, because the members' names usually differ at one end.
-func shorten(name string) string {
-	r := []rune(cli.Text(name))
-	if len(r) <= nameWidth {
-		return string(r)
-	}
-	return string(r[:nameWidth/2]) + "~" + string(r[len(r)-nameWidth/2+1:])
-}
-
-// table escapes and aligns the cells.
-func table(rows [][]string) []string {
-	var text strings.Builder
-	cli.Table(&text, rows)
-	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/term"
@@ -57,37 +58,43 @@ func (s *screen) close() {
 	s.restore()
 }
 
-func (s *screen) draw(title string, f *frame) error {
-	width, height, err := term.GetSize(int(s.out.Fd()))
+func screenSize(out *os.File) (width, height int) {
+	width, height, err := term.GetSize(int(out.Fd()))
 	if err != nil || width <= 0 || height <= 0 {
-		width, height = 80, 24
+		return 80, 24
 	}
+	return width, height
+}
+
+func (s *screen) draw(title string, f *frame) error {
+	width, height := screenSize(s.out)
 	text := paint(title, f, width, height, os.Getenv("NO_COLOR") == "")
 	if text == s.shown {
 		return nil
 	}
 	s.shown = text
-	_, err = s.out.WriteString(text)
+	_, err := s.out.WriteString(text)
 	return err
 }
 
 // paint returns the output that overwrites every row of the screen.
 func paint(title string, f *frame, width, height int, color bool) string {
-	lines, styles := append([]string{title}, f.memberLines()...), map[int]string{0: bold}
-	heading := len(lines)
-	lines = append(lines, f.actorLines()...)
+	lines := slices.Concat([]string{title}, f.memberLines(width), f.problemLines(width), []string{""})
+	heading, styles := len(lines), map[int]string{0: bold}
+	lines = append(lines, f.actorLines(width)...)
+	lines[1], styles[1] = fmt.Sprintf("%-*s", width, lines[1]), reverse
 	lines[heading], styles[heading] = fmt.Sprintf("%-*s", width, lines[heading]), reverse
 	if color {
 		for i, m := range f.Members {
-			if m.State == stateUnreachable || strings.HasPrefix(m.Detail, "unhealthy") {
-				styles[1+i] = red
+			if m.failing() {
+				styles[2+i] = red
 			}
 		}
 		for i, a := range f.Actors {
 			styles[heading+1+i] = [...]string{"", yellow, red, red}[a.urgency()+1]
 		}
 	}
-	if hidden := len(lines) - height + 1; hidden > 1 && height > heading+2 {
+	if hidden := len(lines) - height + 1; hidden > 1 && height > len(f.Members)+3 {
 		lines[height-1], styles[height-1] = fmt.Sprintf("... %d more", hidden), ""
 	}
 	var out strings.Builder
