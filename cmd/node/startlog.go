@@ -72,7 +72,7 @@ func (c *Config) dangers() []string {
 		"client URLs are open to other machines and require no client certificate: whoever reaches them may read and "+
 			"change everything unless authentication is enabled; use https with --trusted-ca-file, "+
 			"or keep them on a private network")
-	when(anyURL(c.ListenPeerURLs, unprotected(peer.Flags)),
+	when(anyURL(c.ListenPeerURLs, unprotected(peer.Enforced())),
 		"peer URLs are open to other machines and require no client certificate: whoever reaches them may act as a "+
 			"member; use https with --peer-trusted-ca-file, or keep them on a private network")
 	when(anyURL(c.ListenDebugURLs, unprotected(client.Flags)),

@@ -10,22 +10,22 @@ import (
 
 func TestTLS_RefusedFlags(t *testing.T) {
 	const peer, metrics = "--listen-peer-urls=https://127.0.0.1:1 ", "--listen-metrics-urls=unixs://m:1 "
+	const pair = "--peer-cert-file=c --peer-key-file=k "
 	for args, want := range map[string]string{
 		peer:    "(--peer-cert-file, --peer-key-file) must be provided",
 		metrics: "(--cert-file, --key-file) must be provided",
 
-		"--key-file=k":                                            "must both be present",
-		"--peer-client-cert-file=c":                               "--peer-client-key-file",
-		"--tls-max-version=TLS1.1":                                "unexpected TLS version",
-		"--cipher-suites=AES":                                     "unexpected TLS cipher suite",
-		"--peer-cert-allowed-cn=,":                                "only empty items",
-		"--tls-min-version=TLS1.3 --tls-max-version=TLS1.2":       "greater than max version",
-		"--tls-min-version=TLS1.3 --cipher-suites=x":              "cannot be configured",
-		"--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b": "mutually exclusive",
-		"--auto-tls --self-signed-cert-validity=0":                "at least 1",
-		peer + "--peer-auto-tls --peer-client-cert-auth":          "cannot verify peers",
-		metrics + "--auto-tls --client-crl-file=r":                "--client-crl-file needs --trusted-ca-file",
-		metrics + "--auto-tls --client-cert-allowed-hostname=h":   "hostname needs --trusted-ca-file",
+		"--peer-key-file=k":                                 "must both be present",
+		pair + "--peer-client-cert-file=c":                  "--peer-client-key-file",
+		"--tls-max-version=TLS1.1":                          "unexpected TLS version",
+		"--cipher-suites=AES":                               "unexpected TLS cipher suite",
+		"--peer-cert-allowed-cn=,":                          "only empty items",
+		"--tls-min-version=TLS1.3 --tls-max-version=TLS1.2": "greater than max version",
+		"--tls-min-version=TLS1.3 --cipher-suites=x":        "cannot be configured",
+
+		peer + pair + "--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b": "mutually exclusive",
+
+		"--auto-tls --self-signed-cert-validity=0": "at least 1",
 	} {
 		if _, err := parse(strings.Fields(args), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", args, err, want)

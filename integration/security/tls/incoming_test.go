@@ -54,23 +54,17 @@ var incoming = []struct {
 	{"allowed CN without a CA file", pairs + "--peer-cert-allowed-cn=member", onePort, accepted{anyTLS, anyTLS, anyTLS}},
 	{"CRL in PEM", mutual + "--peer-crl-file=$pemCRL", onePort, accepted{clients, nil, peers}},
 	{"invalid CRL", mutual + "--peer-crl-file=$key", onePort, accepted{clients, nil, peers}},
+	{"CA from -trustout, empty CA", mutual + "--trusted-ca-file=$trustout --peer-trusted-ca-file=/dev/null", onePort,
+		accepted{clients, nil, peers}},
 	{"auto-TLS beside certificates", mutual + "--auto-tls --peer-auto-tls", onePort, accepted{clients, peers, peers}},
 	{"http and https on one address", mutual, alsoPlain, accepted{clients.with("plaintext"), peers, peers}},
 	{"unixs", mutual, unixSocket, accepted{clients, peers, peers}},
 }
 
 // differences lists the rows in which troupe deliberately differs from etcd.
-var differences = map[string]struct {
-	want accepted
-	// startError is a part of the message with which troupe refuses the flags.
-	startError string
-}{
-	"auto-TLS with client checks":  {want: accepted{clients, anyTLS, peers}},
-	"auto-TLS with peer checks":    {startError: "--peer-auto-tls"},
-	"CRL without a CA file":        {startError: "--client-crl-file"},
-	"allowed CN without a CA file": {startError: "--peer-cert-allowed-cn"},
-	"CRL in PEM":                   {want: accepted{clients, peers.without(revoked...), peers}},
-	"invalid CRL":                  {startError: "--peer-crl-file"},
+var differences = map[string]accepted{
+	"auto-TLS with client checks": {clients, anyTLS, peers},
+	"CRL in PEM":                  {clients, peers.without(revoked...), peers},
 }
 
 func (a accepted) without(names ...string) accepted {
@@ -92,13 +86,7 @@ func checkIncoming(t *testing.T, kind harness.Kind) {
 			must(t, s.Launch())
 			want := row.want
 			if d, ok := differences[row.name]; ok && kind == harness.Troupe && !harness.EtcdStandsIn() {
-				if d.startError != "" {
-					if s.ExitCode(t) == 0 || !s.Log().Contains(d.startError) {
-						t.Errorf("want a failure that names %s", d.startError)
-					}
-					return
-				}
-				want = d.want
+				want = d
 			}
 			if !s.Log().Wait(harness.Context(t, limit), harness.ReadyMessage) {
 				t.Fatalf("the server did not start:\n%s", s.Log().Ending())

@@ -87,9 +87,11 @@ func newParties(t *testing.T) *parties {
 	der := ca.CRL(leaves["revoked"].Cert, revokedCA.Cert)
 	must(t, testpki.Replace(crl, der))
 	must(t, testpki.Replace(crl+".pem", pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})))
+	trustout := filepath.Join(t.TempDir(), "ca")
+	must(t, testpki.Replace(trustout, pem.EncodeToMemory(&pem.Block{Type: "TRUSTED CERTIFICATE", Bytes: ca.Cert.Raw})))
 	return &parties{configs, map[string]string{
 		"cert": member.Cert, "key": member.Key, "ca": member.CA, "crl": crl, "pemCRL": crl + ".pem",
-		"dialerCert": dialer.Cert, "dialerKey": dialer.Key, "otherCA": dialer.CA,
+		"dialerCert": dialer.Cert, "dialerKey": dialer.Key, "otherCA": dialer.CA, "trustout": trustout,
 	}}
 }
 

@@ -59,7 +59,26 @@ type Config struct {
 // IsTLS reports whether the scheme of u asks for TLS.
 func IsTLS(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
 
-// Validate refuses flags that are incomplete or ask for a check that could not be enforced. It reads no file.
+func (c *Config) listensWithTLS() bool { return slices.ContainsFunc(c.Listen, IsTLS) }
+
+// inUse reports whether a handshake can need the side's files. Any member may have to dial a peer with TLS.
+func (c *Config) inUse() bool { return c.Side == Peer || c.listensWithTLS() }
+
+// dropsChecks reports whether the flags ask to verify peers that this member's own certificate could not pass.
+func (c *Config) dropsChecks() bool {
+	return c.Side == Peer && c.selfSigned() && c.hasChecks() &&
+		(c.listensWithTLS() || slices.ContainsFunc(c.Advertise, IsTLS))
+}
+
+// Enforced returns the flags that take effect. As in etcd, --peer-auto-tls overrides the other peer flags.
+func (c *Config) Enforced() Flags {
+	if c.dropsChecks() {
+		return Flags{AutoTLS: true}
+	}
+	return c.Flags
+}
+
+// Validate refuses flags that are incomplete or contradictory, unless they are unused. It reads no file.
 func (c *Config) Validate() error {
 	flag := c.Side.flag
 	secure := slices.IndexFunc(c.Listen, IsTLS)
@@ -67,23 +86,17 @@ func (c *Config) Validate() error {
 	case secure >= 0 && c.CertFile == "" && !c.AutoTLS:
 		return fmt.Errorf("TLS key/cert (--%s, --%s) must be provided for %s url %s with HTTPS scheme",
 			flag("cert-file"), flag("key-file"), c.Side, &c.Listen[secure])
-	case (c.CertFile == "") != (c.KeyFile == ""):
+	case c.inUse() && (c.CertFile == "") != (c.KeyFile == ""):
 		return fmt.Errorf("--%s=%q and --%s=%q must both be present", flag("cert-file"), c.CertFile,
 			flag("key-file"), c.KeyFile)
-	case (c.ClientCertFile == "") != (c.ClientKeyFile == ""):
+	case c.inUse() && c.CertFile != "" && (c.ClientCertFile == "") != (c.ClientKeyFile == ""):
 		return fmt.Errorf("--%s=%q and --%s=%q must both be present or both absent", flag("client-cert-file"),
 			c.ClientCertFile, flag("client-key-file"), c.ClientKeyFile)
-	case len(c.AllowedCNs) > 0 && len(c.AllowedHostnames) > 0:
+	case secure >= 0 && !c.selfSigned() && len(c.AllowedCNs) > 0 && len(c.AllowedHostnames) > 0:
 		return fmt.Errorf("%s and --%s are mutually exclusive (cns=%q, hostnames=%q)", c.allowedCNSetting(),
 			flag("cert-allowed-hostname"), c.AllowedCNs, c.AllowedHostnames)
 	case c.selfSigned() && c.AutoYears == 0:
 		return fmt.Errorf("--self-signed-cert-validity must be at least 1 with --%s", flag("auto-tls"))
-	case c.selfSigned() && c.Side == Peer && c.hasChecks() && (secure >= 0 || slices.ContainsFunc(c.Advertise, IsTLS)):
-		return errors.New("--peer-auto-tls cannot verify peers: give --peer-cert-file and --peer-key-file, or remove " +
-			"--peer-trusted-ca-file, --peer-client-cert-auth, --peer-crl-file and --peer-cert-allowed-*")
-	case secure >= 0 && c.restriction() != "" && !c.VerifiesClients():
-		return fmt.Errorf("%s needs --%s: without it, callers are not asked for a certificate", c.restriction(),
-			flag("trusted-ca-file"))
 	}
 	return nil
 }
@@ -117,8 +130,18 @@ func (c *Config) Warnings() (all []string) {
 	if c.AutoTLS && !c.selfSigned() {
 		all = append(all, fmt.Sprintf("--%s is ignored, because --%s is given", flag("auto-tls"), flag("cert-file")))
 	}
-	switch systemCAs := c.ClientCertAuth && c.TrustedCAFile == "" && slices.ContainsFunc(c.Listen, IsTLS); {
-	case systemCAs && c.selfSigned() && c.Side == Client:
+	switch systemCAs := c.ClientCertAuth && c.TrustedCAFile == "" && c.listensWithTLS(); {
+	case c.dropsChecks():
+		all = append(all, "--peer-auto-tls turns off --peer-trusted-ca-file, --peer-client-cert-auth, --peer-crl-file "+
+			"and --peer-cert-allowed-*: whoever reaches the peer URLs may act as a member; to verify peers, give "+
+			"--peer-cert-file and --peer-key-file")
+	case c.listensWithTLS() && c.restriction() != "" && !c.VerifiesClients():
+		all = append(all, fmt.Sprintf("%s keeps no caller out, because callers are not asked for a certificate; add --%s",
+			c.restriction(), flag("trusted-ca-file")))
+	case c.listensWithTLS() && c.selfSigned() && c.TrustedCAFile != "":
+		all = append(all, "--auto-tls with --trusted-ca-file: clients must present a certificate, unlike in etcd, which "+
+			"ignores --trusted-ca-file here; to admit all clients, remove it and --client-cert-auth")
+	case systemCAs && c.selfSigned():
 		all = append(all, "--auto-tls with --client-cert-auth: clients must present a certificate, which is verified "+
 			"against the system CAs, unlike in etcd, which ignores --client-cert-auth here; name your CA with "+
 			"--trusted-ca-file, or remove --client-cert-auth")

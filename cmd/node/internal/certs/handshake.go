@@ -63,21 +63,21 @@ func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn func([]string
 
 func (a *Acceptor) config(ctx context.Context, caller net.Addr, alpn []string) (*tls.Config, error) {
 	s := a.set
-	if s.serving == nil {
+	if s.serving.loaded() == nil {
 		return nil, errors.New("no certificate is configured")
 	}
 	c := s.newConfig()
-	c.NextProtos, c.Certificates = alpn, []tls.Certificate{s.serving.current.Load().pair}
+	c.NextProtos, c.Certificates = alpn, []tls.Certificate{s.serving.loaded().pair}
 	if !s.cfg.VerifiesClients() {
 		return c, nil
 	}
 	c.ClientAuth = tls.RequireAndVerifyClientCert
-	c.VerifyConnection = s.checkRestrictions
+	c.VerifyConnection = s.checkCaller
 	// etcd checks the caller's address on these two ports only. A Unix socket has none.
 	address, isTCP := caller.(*net.TCPAddr)
 	if isTCP && (a.port == PeerPort || a.port == MetricsPort) && !s.cfg.SkipClientSANVerification {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
-			if err := s.checkRestrictions(state); err != nil {
+			if err := s.checkCaller(state); err != nil {
 				return err
 			}
 			return checkAddress(ctx, s.cfg.Resolver, state.PeerCertificates[0], address.IP)
@@ -93,10 +93,10 @@ func (s *Set) Connect(ctx context.Context, c net.Conn, host string) (*tls.Conn, 
 	config.ServerName = cmp.Or(s.cfg.ServerName, host)
 	config.InsecureSkipVerify = s.cfg.selfSigned() && !s.cfg.hasChecks()
 	config.VerifyConnection = s.checkRestrictions
-	if s.dialing != nil {
+	if own := cmp.Or(s.dialing.loaded(), s.serving.loaded()); own != nil {
 		// The certificate is sent whichever CAs the peer names, so that its log can identify a wrong one.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return &s.dialing.current.Load().pair, nil
+			return &own.pair, nil
 		}
 	}
 	return s.handshake(ctx, tls.Client(c, config), peerDial)

@@ -47,7 +47,7 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 		}, []string{"flag"}),
 		failing: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "troupe_tls_reload_failing",
-			Help: "1 while the TLS file that a flag names cannot be reloaded and its previous version is in use, otherwise 0.",
+			Help: "1 while the TLS file that a flag names cannot be loaded, otherwise 0. A previous version stays in use.",
 		}, []string{"flag"}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "troupe_tls_reloads_total", Help: "Replacements of the TLS file that a flag names, by result.",

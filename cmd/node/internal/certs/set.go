@@ -5,12 +5,15 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/pemfile"
 )
 
 const (
@@ -34,18 +37,20 @@ type Set struct {
 	sources []*source
 }
 
-// Load reads the files of one side, after creating a self-signed certificate if cfg asks for one.
+// Load reads the files of one side, after creating a self-signed certificate if cfg asks for one. A bad file is an error
+// where it is one in etcd. Otherwise it is logged, and the handshakes that need it fail until it is replaced.
 func Load(cfg Config, monitor *Monitor) (*Set, error) {
 	base, err := cfg.tlsConfig()
 	if err = cmp.Or(err, cfg.Validate()); err != nil {
 		return nil, err
 	}
+	cfg.Flags = cfg.Enforced()
 	s, now := &Set{cfg: cfg, base: base, monitor: monitor}, time.Now()
 	named := func(flag, path string) *file { return &file{flag: cfg.Side.flag(flag), path: path} }
 	cert, key := named("cert-file", cfg.CertFile), named("key-file", cfg.KeyFile)
 	if cfg.selfSigned() {
 		cert, key = named("auto-tls", cfg.autoCertFile()), named("auto-tls", cfg.autoKeyFile())
-		if err := cfg.ensureSelfSigned(now, monitor.log); err != nil {
+		if err := cfg.ensureSelfSigned(now, monitor.log); err != nil && cfg.inUse() {
 			return nil, fmt.Errorf("%s: %w", cert, err)
 		}
 	}
@@ -55,18 +60,53 @@ func Load(cfg Config, monitor *Monitor) (*Set, error) {
 	s.ca = s.add(parseBundle, named("trusted-ca-file", cfg.TrustedCAFile))
 	s.crl = s.add(parseCRL, named("crl-file", cfg.CRLFile))
 	for _, src := range s.sources {
-		if _, err := src.load(now); err != nil {
+		switch _, err := src.load(now); {
+		case err == nil:
+			s.monitor.failing.WithLabelValues(src.files[0].flag).Set(0)
+			s.announce(src, "loaded TLS file")
+			s.checkExpiry(src, now)
+		case s.stopsStart(src, err):
 			return nil, err
+		default:
+			s.reportFailure(src, err)
 		}
-		s.monitor.failing.WithLabelValues(src.files[0].flag).Set(0)
-		s.announce(src, "loaded TLS file")
-		s.checkExpiry(src, now)
 	}
 	return s, nil
 }
 
+// stopsStart reports whether the member cannot start because src failed to load with err.
+func (s *Set) stopsStart(src *source, err error) bool {
+	switch {
+	case !s.cfg.inUse() || src == s.crl:
+		return false
+	case src == s.serving:
+		return true
+	case src == s.dialing:
+		return s.cfg.CertFile != ""
+	}
+	return !s.cfg.selfSigned() && !errors.Is(err, pemfile.ErrNoPEM)
+}
+
+// reportFailure logs why src failed to load, and what follows from that.
+func (s *Set) reportFailure(src *source, err error) {
+	src.failure = err.Error()
+	s.monitor.failing.WithLabelValues(src.files[0].flag).Set(1)
+	switch {
+	case src.loaded() != nil:
+		s.event(zerolog.WarnLevel, src).Err(err).Msg("failed to reload TLS file; keeping the previous version")
+	case s.cfg.listensWithTLS() && s.cfg.VerifiesClients() && (src == s.ca || src == s.crl):
+		s.event(zerolog.ErrorLevel, src).Err(err).
+			Msgf("failed to load TLS file; every %s that connects with TLS is rejected until it is replaced", s.cfg.Side)
+	case src == s.ca && s.cfg.Side == Peer:
+		s.event(zerolog.WarnLevel, src).Err(err).
+			Msg("failed to load TLS file; no peer can be dialed with TLS until it is replaced")
+	default:
+		s.event(zerolog.WarnLevel, src).Err(err).Msg("failed to load TLS file; continuing without it")
+	}
+}
+
 func (s *Set) add(parse func([][]byte) (*material, error), files ...*file) *source {
-	if files[0].path == "" {
+	if !slices.ContainsFunc(files, func(f *file) bool { return f.path != "" }) {
 		return nil
 	}
 	src := &source{files: files, parse: parse}
@@ -105,7 +145,10 @@ func (s *Set) newConfig() *tls.Config {
 	}
 	c := s.base.Clone()
 	if s.ca != nil {
-		pool := s.ca.current.Load().pool
+		pool := x509.NewCertPool() // trusts nobody, whereas nil would trust the system's CAs
+		if m := s.ca.loaded(); m != nil {
+			pool = m.pool
+		}
 		c.ClientCAs, c.RootCAs = pool, pool
 	}
 	return c
@@ -118,10 +161,8 @@ func (s *Set) reload(src *source, now time.Time) {
 		src.failure = ""
 		s.monitor.failing.WithLabelValues(src.files[0].flag).Set(0)
 	case err.Error() != src.failure:
-		src.failure = err.Error()
-		s.monitor.failing.WithLabelValues(src.files[0].flag).Set(1)
 		s.monitor.reloads.WithLabelValues(src.files[0].flag, "failure").Inc()
-		s.event(zerolog.WarnLevel, src).Err(err).Msg("failed to reload TLS file; keeping the previous version")
+		s.reportFailure(src, err)
 	}
 	s.checkExpiry(src, now)
 	if replaced {
@@ -136,7 +177,10 @@ func (s *Set) event(level zerolog.Level, src *source) *zerolog.Event {
 
 // announce logs new content, and the reasons for which others will reject it.
 func (s *Set) announce(src *source, message string) {
-	m := src.current.Load()
+	m := src.loaded()
+	if m.skipped != nil {
+		s.event(zerolog.WarnLevel, src).Err(m.skipped).Msg("a part of the TLS file cannot be parsed")
+	}
 	if src == s.crl {
 		s.event(zerolog.InfoLevel, src).Int("revoked", len(m.revoked)).Msg(message)
 		return
@@ -167,11 +211,11 @@ func permits(c *x509.Certificate, usage x509.ExtKeyUsage) bool {
 
 // checkExpiry reports on the certificate of src that expires first.
 func (s *Set) checkExpiry(src *source, now time.Time) {
-	all := src.current.Load().certificates
-	if len(all) == 0 {
+	m := src.loaded()
+	if m == nil || len(m.certificates) == 0 {
 		return
 	}
-	c := slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	c := slices.MinFunc(m.certificates, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	s.monitor.expiry.WithLabelValues(src.files[0].flag).Set(float64(c.NotAfter.Unix()))
 	var warning string
 	switch left := c.NotAfter.Sub(now); {

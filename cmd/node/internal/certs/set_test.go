@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/pemfile"
 )
 
 const reloadFailed = "failed to reload"
@@ -41,18 +44,6 @@ func TestRotateCA(t *testing.T) {
 	}
 	m.wantLog(t, 2, reloadFailed)
 	m.wantLog(t, 2, "reloaded TLS file")
-}
-
-func TestEveryTruncationWithinACertificateIsDetected(t *testing.T) {
-	first := issue(t, nil)
-	both := slices.Concat(first.certPEM, issue(t, nil).certPEM)
-	for n := len(first.certPEM) + 1; n < len(both)-1; n++ {
-		_, bundleErr := parseBundle([][]byte{both[:n]})
-		_, chainErr := parsePair([][]byte{both[:n], first.keyPEM})
-		if bundleErr == nil || chainErr == nil {
-			t.Fatalf("%d of %d bytes: bundle %v, chain %v", n, len(both), bundleErr, chainErr)
-		}
-	}
 }
 
 func TestBundleAsEditorsSaveIt(t *testing.T) {
@@ -134,19 +125,92 @@ func TestBadFileAtStart(t *testing.T) {
 		"is empty":           func(path string) { write(t, path, nil) },
 		"PEM":                func(path string) { write(t, path, []byte("text")) },
 		"not a regular file": func(path string) { must(t, os.Mkdir(path, 0o700)) },
-		"larger than":        func(path string) { must(t, os.Truncate(write(t, path, nil), fileBytesMax+1)) },
+		"larger than":        func(path string) { must(t, os.Truncate(write(t, path, nil), pemfile.BytesMax+1)) },
 	} {
 		for name, flag := range map[string]string{"cert": "cert", "key": "key", "ca": "trusted-ca", "crl": "crl"} {
 			cfg := configFor(t, issue(t, ca), ca)
 			path := filepath.Join(filepath.Dir(cfg.CertFile), name)
 			must(t, os.Remove(path))
 			damage(path)
-			_, err := tryLoad(cfg)
-			if err == nil || !strings.Contains(err.Error(), "--peer-"+flag+"-file "+path) ||
-				!strings.Contains(err.Error(), cause) {
-				t.Errorf("%s, %s: %v", name, cause, err)
+			m, err := tryLoad(cfg)
+			starts := name == "crl" || name == "ca" && (cause == "is empty" || cause == "PEM")
+			said := fmt.Sprint(err, &m.log)
+			if (err == nil) != starts || !strings.Contains(said, "--peer-"+flag+"-file "+path) ||
+				name != "crl" && !strings.Contains(said, cause) {
+				t.Errorf("%s, %s: %s", name, cause, said)
 			}
+			cfg.Side = Client
+			load(t, cfg).wantLog(t, 1, "continuing without it")
 		}
+	}
+}
+
+var secureURLs = []url.URL{{Scheme: "https", Host: "127.0.0.1:1"}}
+
+func TestBadCAOrCRLRejectsCallersUntilItIsReplaced(t *testing.T) {
+	ca := issue(t, nil)
+	peer := load(t, configFor(t, issue(t, ca), ca))
+	for name, c := range map[string]struct {
+		good            []byte
+		accepting, dial rule
+	}{"ca": {ca.certPEM, ruleTrustedCA, ruleTrustedCA}, "crl": {revoke(t, ca), ruleCRL, ""}} {
+		cfg := configFor(t, issue(t, ca), ca)
+		cfg.Listen = secureURLs
+		path := write(t, filepath.Join(filepath.Dir(cfg.CertFile), name), nil)
+		m := load(t, cfg)
+		m.wantAccept(t, PeerPort, peer, c.accepting)
+		m.wantDial(t, peer, c.dial)
+		m.poll(time.Now())
+		m.wantLog(t, 1, "every peer that connects with TLS is rejected")
+		if pool := m.newConfig().ClientCAs; pool == nil {
+			t.Error("the system's CAs are trusted")
+		}
+		write(t, path, c.good)
+		m.wantAccept(t, PeerPort, peer, "")
+	}
+}
+
+func TestDamagedPartsAreSkippedAtStart(t *testing.T) {
+	ca := issue(t, nil)
+	id, revoked, renewed := issue(t, ca), issue(t, ca), issue(t, ca)
+	cfg, tail := configFor(t, id, ca), ca.certPEM[:100]
+	write(t, cfg.CertFile, slices.Concat(id.certPEM, tail))
+	write(t, cfg.TrustedCAFile, slices.Concat(ca.certPEM, tail))
+	write(t, cfg.CRLFile, slices.Concat(revoke(t, ca, revoked), []byte("text")))
+	m := load(t, cfg)
+	m.wantLog(t, 3, "cannot be parsed")
+	m.wantAccept(t, PeerPort, m, "")
+	m.wantAccept(t, PeerPort, load(t, configFor(t, revoked, ca)), ruleCRL)
+	// Whatever adds the damaged part will add it again.
+	write(t, cfg.CertFile, slices.Concat(renewed.certPEM, tail))
+	write(t, cfg.KeyFile, renewed.keyPEM)
+	m.poll(time.Now())
+	m.wantLog(t, 1, serial(renewed.cert))
+}
+
+func TestUnusedFlagsDoNotStopTheStart(t *testing.T) {
+	both := Flags{AllowedCNs: []string{"a"}, AllowedHostnames: []string{"b"}}
+	for _, cfg := range []Config{
+		{Side: Client, Flags: Flags{CertFile: "absent"}},
+		{Side: Client, Flags: Flags{KeyFile: "absent"}},
+		{Side: Peer, Flags: Flags{ClientCertFile: "absent"}},
+		{Side: Peer, Flags: both},
+		{Side: Peer, Flags: Flags{AutoTLS: true, TrustedCAFile: "absent"}},
+	} {
+		cfg.AutoDir, cfg.AutoYears = t.TempDir(), 1
+		if _, err := tryLoad(cfg); err != nil {
+			t.Errorf("%+v: %v", cfg.Flags, err)
+		}
+	}
+}
+
+func TestPeerAutoTLSOverridesPeerChecks(t *testing.T) {
+	auto := func() *member {
+		return load(t, Config{Side: Peer, Listen: secureURLs, AutoDir: t.TempDir(), AutoYears: 1,
+			Flags: Flags{AutoTLS: true, ClientCertAuth: true, TrustedCAFile: "absent", AllowedCNs: []string{"a"}}})
+	}
+	if dialing, accepting := connect(t, auto(), auto().NewAcceptor(PeerPort)); dialing != "" || accepting != "" {
+		t.Errorf("rules %q and %q", dialing, accepting)
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-)
 
-const fileBytesMax = 16 << 20
+	"troupe/cmd/internal/pemfile"
+)
 
 // file is the file that a flag names.
 type file struct {
@@ -28,25 +28,22 @@ func (f *file) changed() bool {
 
 func (f *file) read() ([]byte, error) {
 	f.seen = nil
-	info, err := os.Stat(f.path)
-	switch {
-	case err != nil:
-		return nil, err
-	case !info.Mode().IsRegular():
-		return nil, errors.New("not a regular file")
-	case info.Size() == 0:
-		return nil, errors.New("the file is empty")
-	case info.Size() > fileBytesMax:
-		return nil, fmt.Errorf("the file is larger than %d MiB", fileBytesMax>>20)
+	if f.path == "" {
+		return nil, errors.New("the flag is not set")
 	}
-	data, err := os.ReadFile(f.path)
+	info, err := os.Stat(f.path)
 	if err != nil {
 		return nil, err
 	}
-	f.seen = info
-	// Concatenated files can have a byte-order mark before any block, which would hide the block from pem.Decode.
-	data = bytes.ReplaceAll(data, []byte("\ufeff"+pemBegin), []byte(pemBegin))
-	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
+	// A pipe cannot be read again, and opening it could block every handshake.
+	if !info.Mode().IsRegular() && f.path != os.DevNull {
+		return nil, errors.New("not a regular file")
+	}
+	data, err := pemfile.Read(f.path)
+	if err == nil {
+		f.seen = info
+	}
+	return data, err
 }
 
 func (f *file) String() string { return "--" + f.flag + " " + f.path }
@@ -55,13 +52,21 @@ func (f *file) String() string { return "--" + f.flag + " " + f.path }
 type source struct {
 	files   []*file
 	parse   func(contents [][]byte) (*material, error)
-	current atomic.Pointer[material]
+	current atomic.Pointer[material] // nil until the files have been valid once
 
 	contents [][]byte // that current was parsed from
 	failure  string   // the reload error that was logged last
 	// warning is the last message about the validity period, and warned its time.
 	warning string
 	warned  time.Time
+}
+
+// loaded returns the content in use, or nil if there is none. s may be nil.
+func (s *source) loaded() *material {
+	if s == nil {
+		return nil
+	}
+	return s.current.Load()
 }
 
 // load reads the files and reports whether their content is new. After an error, the previous content stays in use.
@@ -77,8 +82,8 @@ func (s *source) load(now time.Time) (replaced bool, err error) {
 		return false, nil
 	}
 	next, err := s.parse(contents)
-	if previous := s.current.Load(); err == nil && previous != nil && previous.checkLeafDates(now) == nil {
-		err = next.checkLeafDates(now)
+	if previous := s.current.Load(); err == nil && previous != nil {
+		err = next.checkReplaces(previous, now)
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", strings.Join(names, " with "), err)
@@ -86,6 +91,18 @@ func (s *source) load(now time.Time) (replaced bool, err error) {
 	s.contents, s.warning = contents, ""
 	s.current.Store(next)
 	return true, nil
+}
+
+// checkReplaces refuses content with a fault that the content in use does not have. Anything may replace a key pair that
+// is outside its validity period.
+func (m *material) checkReplaces(previous *material, now time.Time) error {
+	if previous.checkLeafDates(now) == nil {
+		if err := m.checkComplete(); err != nil && previous.checkComplete() == nil {
+			return err
+		}
+		return m.checkLeafDates(now)
+	}
+	return nil
 }
 
 // checkLeafDates fails for a key pair that is outside its validity period.

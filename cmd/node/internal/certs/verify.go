@@ -22,11 +22,19 @@ type Resolver interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
+// checkCaller is checkRestrictions for an incoming connection. As in etcd, nobody passes a CRL that could not be loaded.
+func (s *Set) checkCaller(state tls.ConnectionState) error {
+	if s.crl != nil && s.crl.loaded() == nil {
+		return &rejection{ruleCRL, state.PeerCertificates[0], fmt.Errorf("%s could not be loaded", s.crl.files[0])}
+	}
+	return s.checkRestrictions(state)
+}
+
 // checkRestrictions applies the CRL and the allowed names to a chain that crypto/tls has verified.
 func (s *Set) checkRestrictions(state tls.ConnectionState) error {
 	cfg, leaf := &s.cfg, state.PeerCertificates[0]
-	if s.crl != nil {
-		if c := s.crl.current.Load().findRevoked(state); c != nil {
+	if crl := s.crl.loaded(); crl != nil {
+		if c := crl.findRevoked(state); c != nil {
 			return &rejection{ruleCRL, c, fmt.Errorf("certificate serial %x revoked by %s", c.SerialNumber, s.crl.files[0])}
 		}
 	}

@@ -1,15 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"golang.org/x/term"
+
+	"troupe/cmd/internal/pemfile"
 )
 
 var errNoPassword = errors.New("--user needs a password; set ETCDCTL_PASSWORD, or type it at the prompt in a terminal")
@@ -33,28 +35,50 @@ func (e *Env) loadTLS() (*tls.Config, error) {
 		config.ServerName = e.srvDomain // the host names come from DNS, which is not authenticated
 	}
 	if e.caFile != "" {
-		pem, err := os.ReadFile(e.caFile)
+		bundle, err := readBundle(e.caFile)
 		if err != nil {
-			return nil, fmt.Errorf("--cacert: %w", err)
+			return nil, fmt.Errorf("--cacert %s: %w", e.caFile, err)
 		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("--cacert: %s contains no PEM certificate", e.caFile)
-		}
+		e.warnOfSkipped("--cacert", e.caFile, bundle)
+		config.RootCAs = bundle.Pool()
 	}
 	if (e.certFile == "") != (e.keyFile == "") {
 		return nil, errors.New("--cert and --key must be given together")
 	}
 	if e.certFile != "" {
-		pair, err := tls.LoadX509KeyPair(e.certFile, e.keyFile)
+		pair, chain, err := readPair(e.certFile, e.keyFile)
 		if err != nil {
-			return nil, fmt.Errorf("--cert and --key: %w", err)
+			return nil, fmt.Errorf("--cert %s with --key %s: %w", e.certFile, e.keyFile, err)
 		}
+		e.warnOfSkipped("--cert", e.certFile, chain)
 		config.Certificates = []tls.Certificate{pair}
 		// Send it even if the member asks for another CA, so that the member's log says what is wrong with it.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config, nil
+}
+
+func readBundle(path string) (pemfile.Certificates, error) {
+	data, err := pemfile.Read(path)
+	if err != nil {
+		return pemfile.Certificates{}, err
+	}
+	return pemfile.ParseBundle(data)
+}
+
+func readPair(certFile, keyFile string) (tls.Certificate, pemfile.Certificates, error) {
+	chain, chainErr := pemfile.Read(certFile)
+	key, keyErr := pemfile.Read(keyFile)
+	if err := cmp.Or(chainErr, keyErr); err != nil {
+		return tls.Certificate{}, pemfile.Certificates{}, err
+	}
+	return pemfile.ParsePair(chain, key)
+}
+
+func (e *Env) warnOfSkipped(flag, path string, c pemfile.Certificates) {
+	if c.Skipped != nil {
+		fmt.Fprintf(e.Err, "Warning: %s %s: %v\n", flag, path, c.Skipped)
+	}
 }
 
 // parseCredentials splits name:password. With a separate password, the name may contain a colon.
