@@ -3,13 +3,15 @@ package transport
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/net/http/httpproxy"
 )
 
 // DialConfig configures connections to peers.
@@ -19,7 +21,7 @@ type DialConfig struct {
 	// LocalAddr is the source address of TCP connections. It may be nil.
 	LocalAddr net.Addr
 	// Resolver resolves the names of peers, which are then dialed directly. If it is nil, the system's resolver,
-	// HTTP_PROXY and NO_PROXY apply. Peers with TLS are always dialed directly.
+	// HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply.
 	Resolver *net.Resolver
 	// TLS secures connections to https and unixs URLs. If it is nil, they are refused.
 	TLS Connector
@@ -29,7 +31,7 @@ type DialConfig struct {
 // socket file NAME:PORT in the working directory. Callers limit their requests with a context.
 func NewHTTPClient(cfg DialConfig) *http.Client {
 	return &http.Client{
-		Transport:     newRoundTripper(cfg, connectionOptions{reuse: true}),
+		Transport:     newRoundTripper(cfg, connectionOptions{reuse: true}, newLimitedLog(zerolog.Nop())),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -46,34 +48,48 @@ type roundTripper struct{ tcp, unix *http.Transport }
 // socketKey is the context key of a socket's name. The address that net/http dials may have a port added.
 type socketKey struct{}
 
-func newRoundTripper(cfg DialConfig, options connectionOptions) roundTripper {
+func newRoundTripper(cfg DialConfig, options connectionOptions, log *limitedLog) roundTripper {
 	timeout := cmp.Or(cfg.Timeout, dialTimeoutDefault)
 	// Keep-alive probes detect a host that disappears while we wait for a slow response.
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: ioTimeoutDefault, Interval: ioTimeoutDefault, Count: 3}
+	tcp := &net.Dialer{Timeout: timeout, LocalAddr: cfg.LocalAddr, Resolver: cfg.Resolver, KeepAliveConfig: keepAlive}
 	r := roundTripper{
-		tcp: options.transport("tcp", cfg.TLS,
-			&net.Dialer{Timeout: timeout, LocalAddr: cfg.LocalAddr, Resolver: cfg.Resolver, KeepAliveConfig: keepAlive}),
+		tcp:  options.transport("tcp", cfg.TLS, tcp),
 		unix: options.transport("unix", cfg.TLS, &net.Dialer{Timeout: timeout}),
 	}
 	if cfg.Resolver == nil {
-		r.tcp.Proxy = plainProxy
+		options.useProxies(r.tcp, &proxyDialer{dialer: tcp, log: log,
+			secure: func(ctx context.Context, c net.Conn, address string) (net.Conn, error) {
+				return connectTLS(ctx, cfg.TLS, c, address)
+			}})
 	}
 	return r
 }
 
-// plainProxy selects no proxy for https. Behind one, net/http would run the handshake itself, without our checks.
-func plainProxy(req *http.Request) (*url.URL, error) {
-	if req.URL.Scheme != "http" {
-		return nil, nil
+// useProxies makes t follow the proxy variables of the environment. net/http itself handles only http peers.
+func (o connectionOptions) useProxies(t *http.Transport, proxied *proxyDialer) {
+	proxyFor, direct := httpproxy.FromEnvironment().ProxyFunc(), t.DialTLSContext
+	t.Proxy = func(req *http.Request) (*url.URL, error) {
+		if req.URL.Scheme != "http" {
+			return nil, nil
+		}
+		return proxyFor(req.URL)
 	}
-	return http.ProxyFromEnvironment(req)
+	t.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		via, err := proxyFor(&url.URL{Scheme: "https", Host: address})
+		if err != nil || via == nil || via.Host == address {
+			return direct(ctx, network, address)
+		}
+		conn, err := proxied.dial(ctx, via, address)
+		if err != nil {
+			return nil, err
+		}
+		return withTimeouts(conn, o.read, o.write), nil
+	}
 }
 
 func (o connectionOptions) transport(network string, connector Connector, dialer *net.Dialer) *http.Transport {
 	dial := func(ctx context.Context, address string, secure bool) (net.Conn, error) {
-		if secure && connector == nil {
-			return nil, errors.New("TLS is not configured for peers")
-		}
 		socket, _ := ctx.Value(socketKey{}).(string)
 		conn, err := dialer.DialContext(ctx, network, cmp.Or(socket, address))
 		if err == nil && secure {

@@ -32,7 +32,8 @@
 // # TLS
 //
 // The caller owns certificates and checks: ServeTLS takes a Handshaker, and DialConfig a Connector. The protocol stays
-// HTTP/1.1. A failed handshake counts as a failed dial, so its proposal goes back to raft.
+// HTTP/1.1. A failed handshake counts as a failed dial, so its proposal goes back to raft. Connections follow
+// HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
 //
 // # Removal
 //

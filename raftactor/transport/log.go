@@ -1,10 +1,19 @@
 package transport
 
 import (
+	"fmt"
 	"sync"
 
 	"github.com/rs/zerolog"
 )
+
+// describeClose explains an error such as a bare EOF.
+func describeClose(err error) error {
+	if closedByPeer(err) {
+		return fmt.Errorf("the peer closed the connection: %w", err)
+	}
+	return err
+}
 
 // limitedLog limits the rate of log lines by topic. Topics are constants, which bounds the map.
 type limitedLog struct {

@@ -51,7 +51,7 @@ func (t *Transport) SetMembers(membership *proto.Membership) {
 		if p == nil {
 			p = t.newPeer(member.ID)
 		}
-		p.setMember(member.PeerURLs)
+		p.setMember(member.Name, member.PeerURLs)
 		peers[member.ID] = p
 	}
 	for id, p := range previous {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
@@ -28,6 +29,9 @@ type peer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	name     atomic.Pointer[string] // nil until the membership has one
+	obstacle atomic.Pointer[string] // why requests fail although the peer is running
+
 	member          atomic.Bool // false for a remote
 	isTroupe        atomic.Bool // as of its latest stream
 	suspected       atomic.Bool // a check whether it is down is running
@@ -41,10 +45,9 @@ type peer struct {
 
 // newPeer starts a peer's actor. The caller holds mu.
 func (t *Transport) newPeer(id proto.MemberID) *peer {
-	p := &peer{
-		t: t, id: id, metrics: newPeerMetrics(t.cfg.Member, id),
-		log: newLimitedLog(t.log.With().Stringer("remote-peer-id", id).Logger()),
-	}
+	p := &peer{t: t, id: id, metrics: newPeerMetrics(t.cfg.Member, id)}
+	p.log = newLimitedLog(t.log.With().Stringer("remote-peer-id", id).Logger().
+		Hook(zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) { p.addName("remote-peer-name", e) })))
 	p.status.log, p.status.metrics = p.log, p.metrics
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	spec := actors.Spec[outgoing]{
@@ -65,8 +68,27 @@ func (t *Transport) newPeer(id proto.MemberID) *peer {
 	return p
 }
 
-// setMember sets the URLs from the membership. The first call starts the stream readers and the prober.
-func (p *peer) setMember(urls []string) {
+// knownName returns the peer's name, or "". p may be nil.
+func (p *peer) knownName() string {
+	if p == nil || p.name.Load() == nil {
+		return ""
+	}
+	return *p.name.Load()
+}
+
+// addName adds the peer's name to a log line, if it is known. p may be nil.
+func (p *peer) addName(field string, e *zerolog.Event) *zerolog.Event {
+	if name := p.knownName(); name != "" {
+		return e.Str(field, name)
+	}
+	return e
+}
+
+// setMember sets the name and the URLs from the membership. The first call starts the stream readers and the prober.
+func (p *peer) setMember(name string, urls []string) {
+	if name != "" {
+		p.name.Store(&name)
+	}
 	changed := p.urls.set(baseURLs(urls))
 	if p.member.Swap(true) {
 		if changed {

@@ -11,6 +11,8 @@ import (
 	"time"
 )
 
+const logRequestFailed = "request to remote peer failed"
+
 // request is a stream, pipeline or snapshot request to a peer.
 type request struct {
 	via          roundTripper
@@ -31,6 +33,7 @@ func (p *peer) do(ctx context.Context, r request) error {
 	}
 	if !errors.Is(err, errUnknownSender) {
 		p.urls.failed(base)
+		p.noteObstacle(base, err)
 		p.logFailure(base, err)
 	}
 	if errors.Is(err, errRemoved) && p.t.cfg.Removed != nil {
@@ -64,6 +67,9 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 		return err
 	}
 	defer resp.Body.Close()
+	if resp.Header.Get(headerCluster) == cfg.Cluster.String() {
+		p.obstacle.Store(nil)
+	}
 	if resp.StatusCode != r.status || resp.Header.Get(headerCluster) != cfg.Cluster.String() {
 		defer time.AfterFunc(cfg.ReadTimeout, cancel).Stop()
 		return p.responseError(resp)
@@ -118,12 +124,15 @@ func (p *peer) logFailure(base string, err error) {
 			Msg("failed to resolve host name of remote peer; retrying")
 	case errors.As(err, &foreign):
 		p.log.problem("cluster").Str("remote-peer-url", base).Str("remote-peer-cluster-id", string(foreign)).
-			Stringer("local-member-cluster-id", p.t.cfg.Cluster).Err(err).Msg(ignored + "cluster ID mismatch")
+			Stringer("local-member-cluster-id", p.t.cfg.Cluster).Err(err).Str("hint", adviceCluster).
+			Msg(ignored + "cluster ID mismatch")
 	case errors.Is(err, errVersion):
 		p.log.problem("version").Str("remote-peer-url", base).Err(err).Msg(ignored + "server version incompatibility")
 	case errors.Is(err, errRemoved):
 		p.log.problem("removed").Str("remote-peer-url", base).Err(err).Msg(ignored + "removal of this member")
+	case isAlert(err):
+		p.log.problem("alert").Str("remote-peer-url", base).Err(err).Str("hint", adviceCertificate).Msg(logRequestFailed)
 	default:
-		p.log.problem("request").Str("remote-peer-url", base).Err(err).Msg("request to remote peer failed")
+		p.log.problem("request").Str("remote-peer-url", base).Err(describeClose(err)).Msg(logRequestFailed)
 	}
 }

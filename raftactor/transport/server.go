@@ -114,7 +114,12 @@ func (t *Transport) refuse(w http.ResponseWriter, r *http.Request, refused *refu
 	header := func(name string) string { return fmt.Sprintf("%.64s", r.Header.Get(name)) }
 	// The field is not named "error": Bitnami's start script deletes the data directory of a member that logs
 	// "error":"cluster ID mismatch", and here it is the caller that was refused.
-	t.log.problem(refused.message).AnErr("reason", refused.err).Str("remote-addr", r.RemoteAddr).
+	line := t.log.problem(refused.message)
+	if errors.Is(refused.err, errCluster) {
+		line = line.Str("remote-peer-url", fmt.Sprintf("%.256s", r.Header.Get(headerPeerURLs))).Str("hint", adviceCluster)
+	}
+	t.peer(parseID(r.Header.Get(headerFrom))).addName("remote-peer-name", line).
+		AnErr("reason", refused.err).Str("remote-addr", r.RemoteAddr).
 		Str("remote-peer-id", header(headerFrom)).Str("remote-peer-server-version", header(headerVersion)).
 		Str("remote-peer-cluster-id", header(headerCluster)).Stringer("local-member-cluster-id", t.cfg.Cluster).
 		Msg(refused.message)

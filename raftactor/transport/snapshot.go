@@ -115,14 +115,17 @@ func (t *Transport) serveSnapshot(w http.ResponseWriter, r *http.Request) *refus
 	}
 	t.heardFrom(sender, r.Header)
 	metrics, index, start := t.receivedFrom(sender), m.GetSnapshot().GetMetadata().GetIndex(), time.Now()
-	t.log.change(zerolog.InfoLevel, "snapshot").Stringer("remote-snapshot-sender-id", sender).
+	describe := func(e *zerolog.Event) *zerolog.Event {
+		return t.peer(sender).addName("remote-snapshot-sender-name", e.Stringer("remote-snapshot-sender-id", sender))
+	}
+	describe(t.log.change(zerolog.InfoLevel, "snapshot")).
 		Uint64("incoming-snapshot-index", index).Msg("receiving database snapshot")
 	err = metrics.measureSnapshot(func() error { return t.cfg.Snapshots.Receive(r.Context(), m, database) })
 	metrics.bytes.Add(float64(body.bytes))
 	if err != nil {
 		return &refusal{http.StatusInternalServerError, err, "failed to save incoming database snapshot"}
 	}
-	t.log.Info().Stringer("remote-snapshot-sender-id", sender).Uint64("incoming-snapshot-index", index).
+	describe(t.log.Info()).Uint64("incoming-snapshot-index", index).
 		Int64("incoming-snapshot-size-bytes", body.bytes).Stringer("download-took", time.Since(start)).
 		Msg("received and saved database snapshot")
 	w.WriteHeader(http.StatusNoContent)

@@ -46,7 +46,8 @@ func (s *status) update(streams int, posted bool, cause error) {
 		s.metrics.active.Set(0)
 		s.metrics.disconnects.Inc()
 		if !errors.Is(cause, context.Canceled) {
-			s.log.change(zerolog.WarnLevel, "inactive").Err(cause).Msg("peer became inactive (message send to peer failed)")
+			s.log.change(zerolog.WarnLevel, "inactive").Err(describeClose(cause)).
+				Msg("peer became inactive (message send to peer failed)")
 		}
 		s.since.Store(nil)
 	}

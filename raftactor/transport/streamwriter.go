@@ -122,9 +122,14 @@ func (p *peer) logStreamOpened(field string, kind codec.Kind) {
 		Msg("established TCP streaming connection with remote peer")
 }
 
+// logStreamLost does not warn of a stream that the peer has closed. If it stays away, its status warns once.
 func (p *peer) logStreamLost(field string, kind codec.Kind, cause error) {
+	level := zerolog.WarnLevel
+	if closedByPeer(cause) {
+		level = zerolog.InfoLevel
+	}
 	if p.ctx.Err() == nil {
-		p.log.change(zerolog.WarnLevel, "lost").Stringer(field, kind).Err(cause).
+		p.log.change(level, "lost").Stringer(field, kind).Err(describeClose(cause)).
 			Msg("lost TCP streaming connection with remote peer")
 	}
 }

@@ -42,6 +42,9 @@ func (l tlsListener) Accept() (net.Conn, error) {
 // connectTLS runs the client's handshake on socket, or closes it.
 func connectTLS(ctx context.Context, connector Connector, socket net.Conn, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
+	if connector == nil {
+		err = errors.New("TLS is not configured for peers")
+	}
 	if err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
@@ -49,7 +52,7 @@ func connectTLS(ctx context.Context, connector Connector, socket net.Conn, addre
 	defer cancel()
 	session, err := connector.Connect(ctx, socket, host)
 	if err != nil {
-		return nil, err
+		return nil, handshakeError{err}
 	}
 	return &tlsConn{socket, func() (*tls.Conn, error) { return session, nil }}, nil
 }

@@ -60,14 +60,15 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 	}
 	read, write := cmp.Or(cfg.ReadTimeout, ioTimeoutDefault), cmp.Or(cfg.WriteTimeout, ioTimeoutDefault)
 	cfg.ReadTimeout, cfg.WriteTimeout = read, write
+	log := newLimitedLog(cfg.Logger.With().Stringer("local-member-id", cfg.Member).Logger())
 	t := &Transport{
 		cfg: cfg, system: system, version: v, seeds: slices.Clone(cfg.Seeds), flushTimeout: flushTimeout,
-		log:          newLimitedLog(cfg.Logger.With().Stringer("local-member-id", cfg.Member).Logger()),
+		log:          log,
 		unattributed: newPeerMetrics(cfg.Member, 0),
-		streams:      newRoundTripper(cfg.Dial, connectionOptions{read: read, write: write}),
-		pipeline:     newRoundTripper(cfg.Dial, connectionOptions{write: write, response: read, reuse: true}),
+		streams:      newRoundTripper(cfg.Dial, connectionOptions{read: read, write: write}, log),
+		pipeline:     newRoundTripper(cfg.Dial, connectionOptions{write: write, response: read, reuse: true}, log),
 		snapshots: newRoundTripper(cfg.Dial,
-			connectionOptions{write: snapshotTimeoutFactor * write, response: responseTimeout}),
+			connectionOptions{write: snapshotTimeoutFactor * write, response: responseTimeout}, log),
 		pipelineSlots: make(chan struct{}, pipelineReceivesMax),
 		snapshotSlots: make(chan struct{}, snapshotReceivesMax),
 	}

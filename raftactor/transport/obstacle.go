@@ -1,0 +1,73 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+const (
+	opProxy = "proxyconnect" // as in net/http
+
+	adviceCertificate = "check this member's --peer-cert-file against the peer's --peer-trusted-ca-file and allowed " +
+		"names; the peer's log has the reason"
+	adviceCluster = "the two members hold different clusters: one of them was created or restored with another " +
+		"--initial-cluster or --initial-cluster-token; stop the one that does not belong, move its data directory away, " +
+		"and replace it with `member remove` and `member add`"
+)
+
+// handshakeError is the failure of an outgoing TLS handshake.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }
+
+func hasOp(err error, ops ...string) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && slices.Contains(ops, op.Op)
+}
+
+// isAlert reports whether the other end has sent a TLS alert.
+func isAlert(err error) bool { return hasOp(err, "remote error") }
+
+func closedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
+}
+
+// Obstacle explains why a peer that is running does not talk to this member, and what to do. It returns "" if all peers
+// are reached or seem to be down.
+func (t *Transport) Obstacle() string {
+	peers := t.table.Load().peers
+	for _, id := range slices.Sorted(maps.Keys(peers)) {
+		if obstacle := peers[id].obstacle.Load(); obstacle != nil {
+			return fmt.Sprintf("member %s is running, but %s", cmp.Or(peers[id].knownName(), id.String()), *obstacle)
+		}
+	}
+	return ""
+}
+
+// noteObstacle keeps what a failed request to base says about the peer. An inconclusive error changes nothing.
+func (p *peer) noteObstacle(base string, err error) {
+	foreign, isForeign := errors.AsType[foreignClusterError](err)
+	handshake, inHandshake := errors.AsType[handshakeError](err)
+	isTLS := strings.HasPrefix(base, "https:") || strings.HasPrefix(base, "unixs:")
+	switch {
+	case hasOp(err, "dial", opProxy), inHandshake && (closedByPeer(err) || errors.Is(err, context.DeadlineExceeded)):
+		p.obstacle.Store(nil)
+	case isForeign:
+		p.obstacle.Store(new(fmt.Sprintf("its cluster ID is %.64s, not %s; %s", string(foreign), p.t.cfg.Cluster,
+			adviceCluster)))
+	// etcd checks the caller's address and the CRL after the handshake, and closes the connection without an alert.
+	case isAlert(err), isTLS && closedByPeer(err):
+		p.obstacle.Store(new("it rejects this member's certificate or TLS settings; " + adviceCertificate))
+	case inHandshake:
+		p.obstacle.Store(new("this member does not accept its certificate or TLS settings: " + handshake.Error()))
+	}
+}

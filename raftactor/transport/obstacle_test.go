@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"strings"
+	"testing"
+
+	"troupe/proto"
+)
+
+func named(name string, m proto.Member) proto.Member {
+	m.Name = name
+	return m
+}
+
+func TestObstacle(t *testing.T) {
+	t.Parallel()
+	secure := newTestTLS(t)
+	for want, c := range map[string]struct {
+		server  Handshaker
+		cluster proto.ClusterID
+	}{
+		"its cluster ID is":                    {secure, testCluster + 1},
+		"it rejects this member's certificate": {rejectingTLS{secure}, testCluster},
+		"this member does not accept":          {newTestTLS(t), testCluster},
+	} {
+		a := startNode(t, 1, func(cfg *Config) { cfg.Dial.TLS = secure })
+		b := startNode(t, 2, func(cfg *Config) { cfg.Cluster = c.cluster })
+		a.know(named("two", memberAt(2, "https://"+b.serveTLS(t, c.server, "tcp", "127.0.0.1:0"))))
+		eventually(t, want, func() bool { return strings.HasPrefix(a.Obstacle(), "member two is running, but "+want) })
+		if c.cluster != testCluster {
+			b.waitLog(t, "--initial-cluster-token")
+		}
+		must(t, b.Stop(testContext(t)))
+		eventually(t, "a stopped peer is no obstacle", func() bool { return a.Obstacle() == "" })
+	}
+}
+
+func TestStoppedPeerIsNamedInOneWarning(t *testing.T) {
+	t.Parallel()
+	a, b := startPair(t)
+	a.know(named("two", b.self))
+	must(t, b.Stop(testContext(t)))
+	eventually(t, "all streams end", func() bool {
+		return a.logged("lost TCP streaming connection") >= 4 && a.logged("peer became inactive") > 0
+	})
+	for _, line := range a.lines.all() {
+		lost := strings.Contains(line, "lost TCP")
+		if strings.Contains(line, `"error":"EOF"`) || lost && strings.Contains(line, `"warn"`) ||
+			lost && !strings.Contains(line, `"remote-peer-name":"two"`) {
+			t.Errorf("logged %s", line)
+		}
+	}
+}
