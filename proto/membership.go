@@ -31,6 +31,14 @@ type Lowering struct {
 	From string
 }
 
+// NameOf returns the name of a member, or "" if it is unknown or has not started yet. m may be nil.
+func (m *Membership) NameOf(id MemberID) string {
+	if m == nil || m.Member(id) == nil {
+		return ""
+	}
+	return m.Member(id).Name
+}
+
 // Member gives the member with that id, or nil.
 func (m *Membership) Member(id MemberID) *Member {
 	for i := range m.Members {

@@ -211,7 +211,8 @@ func (a *raftActor) noteLeader(e noteLeader) {
 	case e.self:
 		a.log.Info().Uint64("term", uint64(e.term)).Msg("this member leads")
 	default:
-		a.log.Info().Uint64("term", uint64(e.term)).Stringer("leader", e.leader).Msg("leader elected")
+		a.log.Info().Uint64("term", uint64(e.term)).Stringer("leader", e.leader).
+			Str("leader-name", a.core.members.NameOf(e.leader)).Msg("leader elected")
 	}
 }
 

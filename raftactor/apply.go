@@ -68,7 +68,8 @@ func (a *applyActor) execute(w *applyWork) error {
 // logMembers logs who has joined, left, moved or been promoted.
 func (a *applyActor) logMembers(before, now *proto.Membership) {
 	line := func(m *proto.Member, text string) {
-		a.log.Info().Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).Bool("is-learner", m.IsLearner).Msg(text)
+		a.log.Info().Stringer("member-id", m.ID).Str("member-name", m.Name).Strs("peer-urls", m.PeerURLs).
+			Bool("is-learner", m.IsLearner).Msg(text)
 	}
 	for i := range before.Members {
 		if m := &before.Members[i]; now.Member(m.ID) == nil {

@@ -179,6 +179,6 @@ func (a *raftActor) armCampaign(e armCampaign) {
 
 func (a *raftActor) noteFailover(e noteFailover) {
 	a.metrics.fastFailovers.Inc()
-	a.log.Warn().Stringer("leader", e.leader).
+	a.log.Warn().Stringer("leader", e.leader).Str("leader-name", a.core.members.NameOf(e.leader)).
 		Msg("the leader closed its connections and refuses new ones; electing another at once")
 }

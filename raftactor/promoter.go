@@ -85,7 +85,7 @@ func (p *promoter) tick(now time.Time, count int) {
 		if d.Action == promotion.RemoveDead {
 			line = p.log.Warn // it cannot be undone
 		}
-		describeDecision(line(), d).Msg("proposing an automatic membership change")
+		p.describeDecision(line(), d).Msg("proposing an automatic membership change")
 		p.core.proposeDecision(d, actors.ReplyTo(func(_ *proto.Result, err error) { p.tell(&decisionEnded{d, err}) }))
 	}
 }
@@ -94,10 +94,10 @@ func (p *promoter) onAnswer(m *learnerAnswered) {
 	switch {
 	case !p.planner.Answer(m.question, m.policy):
 	case m.policy.Role == "":
-		p.log.Warn().Stringer("member-id", m.question.Member).
+		p.describeMember(p.log.Warn(), m.question.Member).
 			Msg("learner did not report its role and is not promoted automatically")
 	default:
-		p.log.Info().Stringer("member-id", m.question.Member).Str("role", string(m.policy.Role)).
+		p.describeMember(p.log.Info(), m.question.Member).Str("role", string(m.policy.Role)).
 			Stringer("delay", m.policy.Delay).Msg("learner is in sync")
 	}
 }
@@ -108,13 +108,17 @@ func (p *promoter) onEnd(m *decisionEnded) {
 	}
 	if m.err != nil {
 		p.planner.Failed()
-		describeDecision(p.log.Warn(), m.decision).Err(m.err).Msg("automatic membership change failed")
+		p.describeDecision(p.log.Warn(), m.decision).Err(m.err).Msg("automatic membership change failed")
 		return
 	}
 	p.changes.WithLabelValues(string(m.decision.Action)).Inc()
-	describeDecision(p.log.Info(), m.decision).Msg("applied an automatic membership change")
+	p.describeDecision(p.log.Info(), m.decision).Msg("applied an automatic membership change")
 }
 
-func describeDecision(e *zerolog.Event, d promotion.Decision) *zerolog.Event {
-	return e.Str("action", string(d.Action)).Stringer("member-id", d.Member).Stringer("observed-for", d.Observed)
+func (p *promoter) describeDecision(e *zerolog.Event, d promotion.Decision) *zerolog.Event {
+	return p.describeMember(e.Str("action", string(d.Action)), d.Member).Stringer("observed-for", d.Observed)
+}
+
+func (p *promoter) describeMember(e *zerolog.Event, id proto.MemberID) *zerolog.Event {
+	return e.Stringer("member-id", id).Str("member-name", p.core.members.NameOf(id))
 }

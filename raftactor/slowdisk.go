@@ -145,8 +145,8 @@ func (c *core) othersLatency() (ticks int, known bool) {
 }
 
 func (a *raftActor) noteSlowLeader(e noteSlowLeader) {
-	a.log.Warn().Stringer("to", e.to).Stringer("silent-for", a.duration(e.silent)).
-		Stringer("others-commit-within", a.duration(e.others)).
+	a.log.Warn().Stringer("to", e.to).Str("to-name", a.core.members.NameOf(e.to)).
+		Stringer("silent-for", a.duration(e.silent)).Stringer("others-commit-within", a.duration(e.others)).
 		Msg("the WAL's disk is much slower than those of the other voters; handing leadership over")
 }
 

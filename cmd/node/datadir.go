@@ -190,7 +190,12 @@ func (f *files) forceAlone(log zerolog.Logger) error {
 		return fmt.Errorf("--force-new-cluster: %w", err)
 	}
 	if len(removed) > 0 {
-		log.Warn().Stringers("removed", stringers(removed)).Stringer("local-member-id", f.meta.Member).
+		names := make([]string, len(removed))
+		for i, id := range removed {
+			names[i] = f.restored.Membership.NameOf(id)
+		}
+		log.Warn().Stringers("removed", stringers(removed)).Strs("removed-names", names).
+			Stringer("local-member-id", f.meta.Member).
 			Uint64("dropped-entries", uint64(last)+uint64(len(removed))-uint64(f.recovered.Last())).
 			Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
 				"their data, and leave the flag out from now on")

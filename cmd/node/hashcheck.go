@@ -51,7 +51,8 @@ func (t *Troupe) runHashChecks(ctx context.Context) {
 }
 
 func (t *Troupe) hashChecker() *hashcheck.Checker {
-	return &hashcheck.Checker{Self: t.Meta.Member, Cluster: hashedCluster{localMember{t}}, Log: t.log}
+	return &hashcheck.Checker{Self: t.Meta.Member, Name: t.cfg.Name, Cluster: hashedCluster{localMember{t}},
+		Log: t.log.With().Stringer("local-member-id", t.Meta.Member).Logger()}
 }
 
 // hashedCluster implements hashcheck.Cluster.

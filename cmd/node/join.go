@@ -66,6 +66,17 @@ func (t *Troupe) proposeOnce(ctx context.Context, r *pb.InternalRaftRequest) err
 	return err
 }
 
+// explainNoLeader advises --force-new-cluster only if no peer is known to be running: it would split the cluster.
+func (t *Troupe) explainNoLeader() string {
+	if t.transport != nil {
+		if obstacle := t.transport.Obstacle(); obstacle != "" {
+			return "this member cannot reach a leader: " + obstacle
+		}
+	}
+	return "there is no leader: start a majority of the voters; only if they are lost for good, " +
+		"--force-new-cluster makes this member the only one again"
+}
+
 // proposeUntilDone repeats a proposal that may be applied twice without harm until it was applied, ctx ends, or it is
 // refused for a reason that time does not change.
 func (t *Troupe) proposeUntilDone(ctx context.Context, r *pb.InternalRaftRequest) error {
@@ -81,8 +92,7 @@ func (t *Troupe) proposeUntilDone(ctx context.Context, r *pb.InternalRaftRequest
 			warned = time.Now()
 			line := t.log.Warn().Err(err)
 			if t.Raft.Status().Leader == 0 {
-				line = line.Str("hint", "there is no leader: start a majority of the voters; only if they are lost for good, "+
-					"--force-new-cluster makes this member the only one again")
+				line = line.Str("hint", t.explainNoLeader())
 			}
 			line.Msg("could not publish this member to the cluster yet, trying again")
 		}

@@ -43,7 +43,8 @@ func (t *Troupe) policyOf(ctx context.Context, m *proto.Member) (proto.LearnerPo
 				t.learnerRoles.Store(m.ID, policy.Role)
 				return policy, nil
 			}
-			t.log.Debug().Err(err).Stringer("member-id", m.ID).Msg("failed to get the role of a learner")
+			t.log.Debug().Err(err).Stringer("member-id", m.ID).Str("member-name", m.Name).
+				Msg("failed to get the role of a learner")
 		}
 	}
 	return proto.LearnerPolicy{}, errLearnerUnreachable
@@ -62,7 +63,8 @@ func (t *Troupe) promote(ctx context.Context, id proto.MemberID) (*proto.Members
 	}
 	switch s := t.Raft.Status(); {
 	case readOnly:
-		t.log.Warn().Stringer("member-id", id).Msg("refused to promote a read-only learner")
+		t.log.Warn().Stringer("member-id", id).Str("member-name", t.Membership().NameOf(id)).
+			Msg("refused to promote a read-only learner")
 		return nil, raftactor.ErrLearnerReadOnly
 	case !s.IsLeader() && (s.Leader != 0 || err != nil):
 		// The other checks are the leader's: a follower may not have applied the addition of the learner yet.

@@ -118,6 +118,7 @@ func (t *Troupe) prepare(ctx context.Context) error {
 	if err := t.join(ctx); err != nil {
 		return err
 	}
+	t.cfg.warnOfOtherCluster(t.log, t.Membership())
 	t.defragmentAtStart(ctx)
 	return nil
 }

@@ -136,6 +136,7 @@ func logServing(log zerolog.Logger, t *Troupe, sockets *listeners) {
 	say(sockets.debug, "serving debug pages; they show keys, so the address should be private", "")
 	for _, a := range state.Alarms {
 		log.Warn().Str("alarm", a.Type.String()).Stringer("member-id", a.Member).
+			Str("member-name", state.Membership.NameOf(a.Member)).
 			Msg("an alarm is raised: writes are refused until its cause is gone and it is disarmed; run troupectl doctor")
 	}
 }

@@ -88,7 +88,9 @@ func (t *Troupe) stepDown() {
 	t.log.Info().Msg("leadership transfer starting")
 	switch err := t.Raft.StepDown(ctx); {
 	case err == nil:
-		t.log.Info().Stringer("new-leader-member-id", t.Raft.Status().Leader).Msg("leadership transfer finished")
+		leader := t.Raft.Status().Leader
+		t.log.Info().Stringer("new-leader-member-id", leader).Str("new-leader-member-name", t.Membership().NameOf(leader)).
+			Msg("leadership transfer finished")
 		time.Sleep(min(relayHeartbeats*t.cfg.Heartbeat, relayMax))
 	case errors.Is(err, raftactor.ErrBadTransferee):
 		t.log.Info().Msg("skipped leadership transfer; no other voter is connected")

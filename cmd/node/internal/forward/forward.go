@@ -84,7 +84,8 @@ func (f *Forwarder) Do(ctx context.Context, call Call) error {
 		return raftactor.ErrNoLeader
 	}
 	if f.warnings.Sample(zerolog.WarnLevel) {
-		f.cfg.Log.Warn().Err(err).Stringer("leader", leader).Msg("a request forwarded to the leader timed out")
+		f.cfg.Log.Warn().Err(err).Stringer("leader", leader).Str("leader-name", f.cfg.Membership().NameOf(leader)).
+			Msg("a request forwarded to the leader timed out")
 	}
 	return raftactor.ErrTimeout
 }

@@ -45,7 +45,9 @@ type Cluster interface {
 
 // Checker runs the checks, one at a time.
 type Checker struct {
+	// Self and Name identify this member.
 	Self    proto.MemberID
+	Name    string
 	Cluster Cluster
 	Log     zerolog.Logger
 
@@ -61,10 +63,15 @@ func (c *Checker) Initial(ctx context.Context) error {
 		return s.initialSuspects(), err
 	})
 	if err != nil {
-		return fmt.Errorf("initial corruption check: %w", err)
+		err = fmt.Errorf("initial corruption check: %w", err)
+	} else if len(corrupt) > 0 {
+		err = fmt.Errorf("%s %w", c.Self, ErrInconsistent)
 	}
-	if len(corrupt) > 0 {
-		return fmt.Errorf("%s %w", c.Self, ErrInconsistent)
+	if err != nil {
+		if ctx.Err() == nil {
+			c.Log.Error().Err(err).Msg("initial corruption checking failed")
+		}
+		return err
 	}
 	c.Log.Info().Msg("initial corruption checking passed; no corruption")
 	return nil
@@ -83,22 +90,27 @@ func (c *Checker) Periodic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.Log.Info().Int("members-agreeing", s.agreeing()).Msg("finished peer corruption check")
+	c.Log.Info().Int("members-agreeing", s.agreeing()).Int("number-of-peers-checked", s.peersCompared()).
+		Msg("finished peer corruption check")
 	return c.raise(ctx, corrupt, s)
 }
 
 // Compactions compares the hashes of the compactions that are not verified yet, newest first, and raises alarms. It
 // stops at the first one that is conclusive.
 func (c *Checker) Compactions(ctx context.Context) error {
+	c.Log.Info().Msg("starting compact hash check")
 	hashes, err := c.Cluster.CompactionHashes(ctx)
 	if err != nil {
 		return err
 	}
+	checked := 0
+	defer func() { c.Log.Info().Int("number-of-hashes-checked", checked).Msg("finished compaction hash check") }()
 	newestFirst := func(a, b peerapi.Hash) int { return cmp.Compare(b.Revision, a.Revision) }
 	for _, own := range slices.SortedFunc(slices.Values(hashes), newestFirst) {
 		if own.Revision <= c.verified {
 			break
 		}
+		checked++
 		var s survey
 		corrupt, err := confirmed(ctx, func() ([]proto.MemberID, error) {
 			s = c.survey(ctx, own)
@@ -111,7 +123,12 @@ func (c *Checker) Compactions(ctx context.Context) error {
 			return c.raise(ctx, corrupt, s)
 		case s.agreeing() == s.members:
 			c.verified = own.Revision
-			c.Log.Info().Int64("revision", int64(own.Revision)).Msg("successfully checked hash on whole cluster")
+			c.Log.Info().Int64("revision", int64(own.Revision)).Int("number-of-peers-checked", s.peersCompared()).
+				Msg("successfully checked hash on whole cluster")
+		default:
+			c.Log.Warn().Int64("revision", int64(own.Revision)).Int("number-of-peers-checked", s.peersCompared()).
+				Int("number-of-peers", s.members-1).
+				Msg("skipped revision in compaction hash check; was not able to check all peers")
 		}
 	}
 	return nil
@@ -163,21 +180,32 @@ func (c *Checker) survey(ctx context.Context, own peerapi.Hash) survey {
 					mu.Unlock()
 					return
 				}
-				c.Log.Info().Err(err).Stringer("remote-peer-id", peer.ID).Msg("a peer has no hash to compare")
+				c.Log.Info().Err(err).Stringer("remote-peer-id", peer.ID).Str("remote-peer-name", peer.Name).
+					Msg("a peer has no hash to compare")
 			}
 		})
 	}
 	asking.Wait()
 	if len(s.groups()) > 1 {
-		c.Log.Warn().Str("hashes", fmt.Sprintf("%+v", s.hashes)).Msg("found different hash values from remote peer")
+		c.Log.Warn().Str("hashes", fmt.Sprintf("%+v", s.hashes)).Interface("member-names", c.names()).
+			Msg("found different hash values from remote peer")
 	}
 	return s
 }
 
+// names returns the members' names by their IDs in hexadecimal.
+func (c *Checker) names() map[string]string {
+	names := map[string]string{c.Self.String(): c.Name}
+	for _, peer := range c.Cluster.Peers() {
+		names[peer.ID.String()] = peer.Name
+	}
+	return names
+}
+
 func (c *Checker) raise(ctx context.Context, corrupt []proto.MemberID, s survey) error {
 	for _, id := range corrupt {
-		c.Log.Error().Stringer("corrupt-member-id", id).Str("hashes", fmt.Sprintf("%+v", s.hashes)).
-			Msg("the data of the members differs; raising the CORRUPT alarm")
+		c.Log.Error().Stringer("corrupt-member-id", id).Str("corrupt-member-name", c.names()[id.String()]).
+			Str("hashes", fmt.Sprintf("%+v", s.hashes)).Msg("the data of the members differs; raising the CORRUPT alarm")
 		if err := c.Cluster.RaiseAlarm(ctx, id); err != nil {
 			return fmt.Errorf("raise the CORRUPT alarm for member %s: %w", id, err)
 		}

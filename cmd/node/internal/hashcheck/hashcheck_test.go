@@ -5,10 +5,13 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
@@ -100,6 +103,27 @@ func TestChecks(t *testing.T) {
 					t.Errorf("compaction: alarms %v, %v; want %v", cluster.alarms, err, want.compaction)
 				}
 			})
+		})
+	}
+}
+
+func TestChecks_LogTheirEnd(t *testing.T) {
+	for members, want := range map[string][]string{
+		"a":   {"checking passed", `"number-of-peers-checked":0,"message":"finished peer corruption check"`},
+		"aaa": {`"number-of-peers-checked":2,"message":"successfully checked hash on whole cluster"`},
+		"aaU": {`"number-of-peers-checked":1,"number-of-peers":2,"message":"skipped revision`},
+		"baa": {"initial corruption checking failed", `"corrupt-member-name":"self"`},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			c := &Checker{Self: 1, Name: "self", Cluster: &fakeCluster{members: func() string { return members }},
+				Log: zerolog.New(zerolog.SyncWriter(&log))}
+			err := errors.Join(c.Initial(t.Context()), c.Periodic(t.Context()), c.Compactions(t.Context()))
+			for _, text := range append(want, "finished peer corruption check", "finished compaction hash check") {
+				if !strings.Contains(log.String(), text) {
+					t.Errorf("%s: %v; the log lacks %s:\n%s", members, err, text, &log)
+				}
+			}
 		})
 	}
 }

@@ -34,6 +34,15 @@ func (s survey) groups() map[uint32][]proto.MemberID {
 // agreeing counts the members that have this member's hash, itself included.
 func (s survey) agreeing() int { return len(s.groups()[s.hashes[s.self].Sum]) }
 
+// peersCompared counts the peers whose hash could be compared with this member's.
+func (s survey) peersCompared() int {
+	count := 0
+	for _, members := range s.groups() {
+		count += len(members)
+	}
+	return max(0, count-1)
+}
+
 // outliers returns, in order, the members whose hash differs from that of a majority of the cluster. Without a majority
 // it returns those that differ from this member.
 func (s survey) outliers() (ids []proto.MemberID, majority bool) {
