@@ -24,7 +24,7 @@ func TestTLS_Warnings(t *testing.T) {
 		"system CAs":    {Config{ClientTLS: checked, ListenClientURLs: secure}, "system CAs, unlike in etcd"},
 		"peer checks":   {Config{PeerTLS: checked, ListenPeerURLs: secure}, "--peer-auto-tls turns off"},
 		"open peers":    {Config{PeerTLS: checked, ListenPeerURLs: mustURLs("https://0.0.0.0:1")}, "peer URLs are open"},
-		"CRL alone":     {Config{ClientTLS: TLSConfig{AutoTLS: true, CRLFile: "r"}, ListenClientURLs: secure}, "no caller out"},
+		"CRL alone":     {Config{ClientTLS: TLSConfig{AutoTLS: true, CRLFile: "r"}, ListenClientURLs: secure}, "no caller"},
 		"unused checks": {Config{PeerTLS: checked, ListenPeerURLs: plain}, "do not apply to the peer URL"},
 		"client scheme": {Config{ListenClientURLs: plain, AdvertiseClientURLs: secure}, "other scheme"},
 		"peer scheme":   {Config{PeerTLS: auto, ListenPeerURLs: secure, AdvertisePeerURLs: plain}, "other scheme"},

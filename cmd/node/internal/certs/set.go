@@ -37,8 +37,8 @@ type Set struct {
 	sources []*source
 }
 
-// Load reads the files of one side, after creating a self-signed certificate if cfg asks for one. A bad file is an error
-// where it is one in etcd. Otherwise it is logged, and the handshakes that need it fail until it is replaced.
+// Load reads the files of one side, after creating a self-signed certificate if cfg asks for one. A bad file is an
+// error where it is one in etcd. Otherwise it is logged, and the handshakes that need it fail until it is replaced.
 func Load(cfg Config, monitor *Monitor) (*Set, error) {
 	base, err := cfg.tlsConfig()
 	if err = cmp.Or(err, cfg.Validate()); err != nil {

@@ -93,8 +93,8 @@ func (s *source) load(now time.Time) (replaced bool, err error) {
 	return true, nil
 }
 
-// checkReplaces refuses content with a fault that the content in use does not have. Anything may replace a key pair that
-// is outside its validity period.
+// checkReplaces refuses content with a fault that the content in use does not have. Anything may replace a key pair
+// that is outside its validity period.
 func (m *material) checkReplaces(previous *material, now time.Time) error {
 	if previous.checkLeafDates(now) == nil {
 		if err := m.checkComplete(); err != nil && previous.checkComplete() == nil {

@@ -22,7 +22,7 @@ type Resolver interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// checkCaller is checkRestrictions for an incoming connection. As in etcd, nobody passes a CRL that could not be loaded.
+// checkCaller is checkRestrictions for an incoming connection. As in etcd, nobody passes a CRL that failed to load.
 func (s *Set) checkCaller(state tls.ConnectionState) error {
 	if s.crl != nil && s.crl.loaded() == nil {
 		return &rejection{ruleCRL, state.PeerCertificates[0], fmt.Errorf("%s could not be loaded", s.crl.files[0])}

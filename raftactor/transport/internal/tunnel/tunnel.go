@@ -61,7 +61,7 @@ func openSOCKS(ctx context.Context, dialer *net.Dialer, via *url.URL, address st
 	return withContext.DialContext(ctx, "tcp", address)
 }
 
-// connect asks an HTTP proxy for a tunnel. Buffering the reply loses nothing, because a TLS server does not speak first.
+// connect asks an HTTP proxy for a tunnel. Buffering the reply loses nothing: a TLS server does not speak first.
 func connect(conn net.Conn, user *url.Userinfo, address string) error {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address,
 		Header: http.Header{}}
