@@ -32,11 +32,15 @@ func (d *proxyDialer) dial(ctx context.Context, via *url.URL, address string) (n
 		}
 		d.preferDirect.Store(direct)
 	}
-	if direct {
-		d.log.problem("proxy").Str("proxy", via.Host).Str("remote-addr", address).Err(err).
-			Msg("peers cannot be reached through HTTPS_PROXY; connecting directly; add them to NO_PROXY")
-	}
-	return &trialConn{Conn: conn, refused: func() { d.preferDirect.Store(!direct) }}, nil
+	return &trialConn{Conn: conn, verdict: func(accepted bool) {
+		switch {
+		case !accepted:
+			d.preferDirect.Store(!direct)
+		case direct:
+			d.log.problem("proxy").Str("proxy", via.Host).Str("remote-addr", address).Err(err).
+				Msg("a connection through HTTPS_PROXY failed; connecting to peers directly; add them to NO_PROXY")
+		}
+	}}, nil
 }
 
 func (d *proxyDialer) dialRoute(ctx context.Context, direct bool, via *url.URL, address string) (net.Conn, error) {
@@ -56,18 +60,18 @@ func (d *proxyDialer) dialRoute(ctx context.Context, direct bool, via *url.URL, 
 	return d.secure(ctx, conn, address)
 }
 
-// trialConn calls refused if the peer ends the connection before its first byte. With TLS 1.3 that is the first sign
-// that it has rejected the caller.
+// trialConn reports whether the peer answers or ends the connection. With TLS 1.3, the first read is the earliest that
+// a caller learns of its rejection.
 type trialConn struct {
 	net.Conn
-	refused func()
+	verdict func(accepted bool)
 }
 
 func (c *trialConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.refused != nil && n == 0 && (isAlert(err) || closedByPeer(err)) {
-		c.refused()
+	if c.verdict != nil && (n > 0 || isAlert(err) || closedByPeer(err)) {
+		c.verdict(n > 0)
+		c.verdict = nil
 	}
-	c.refused = nil
 	return n, err
 }

@@ -90,7 +90,7 @@ func (c *Checker) Periodic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.Log.Info().Int("members-agreeing", s.agreeing()).Int("number-of-peers-checked", s.peersCompared()).
+	c.Log.Info().Int("members-agreeing", s.agreeing()).Int("number-of-peers-checked", max(0, len(s.hashes)-1)).
 		Msg("finished peer corruption check")
 	return c.raise(ctx, corrupt, s)
 }
