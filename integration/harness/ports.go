@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -46,15 +45,26 @@ func reservePortIn(first, last int) (*port, error) {
 			lock.Close()
 			continue
 		}
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", number))
-		if err != nil {
+		if !canBind(number) {
 			lock.Close()
 			continue
 		}
-		listener.Close()
 		return &port{number: number, lock: lock}, nil
 	}
 	return nil, errNoPort
+}
+
+// canBind does not listen: a child that another test forks meanwhile holds a copy of the socket until its exec, and a
+// listening copy would keep the port busy.
+func canBind(number int) bool {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return false
+	}
+	defer syscall.Close(fd)
+	syscall.CloseOnExec(fd)
+	return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) == nil &&
+		syscall.Bind(fd, &syscall.SockaddrInet4{Port: number, Addr: [4]byte{127, 0, 0, 1}}) == nil
 }
 
 // FreeAddress reserves a loopback host:port until the test ends.
