@@ -113,7 +113,8 @@ func TestStandbyReplacesADeadLeader(t *testing.T) {
 func TestPromotingAStoppedLearnerIsRefusedOnlyIfTheQuorumNeedsIt(t *testing.T) {
 	t.Parallel()
 	for voters, refused := range map[int]bool{1: true, 2: false} {
-		c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(voters, harness.Troupe)})
+		c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(voters, harness.Troupe),
+			Args: []string{"--strict-reconfig-check=false"}})
 		first, learner := c.Members[0], addLearner(t, c)
 		// A learner needs 90 % of the log, whatever is appended after it has stopped.
 		client, ctx := first.Client(t), harness.Context(t, clustertest.Timeout)
