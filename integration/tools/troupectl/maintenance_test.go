@@ -13,11 +13,10 @@ import (
 	"troupe/integration/harness"
 )
 
-func TestMaintenance(t *testing.T) { checkMaintenance(t, harness.Troupe) }
-
-func checkMaintenance(t *testing.T, kind harness.Kind) {
+func TestMaintenance(t *testing.T) {
 	t.Parallel()
-	cluster := clustertest.Grow(t, clustertest.Options{Kinds: clustertest.Of(3, kind),
+	harness.TroupeOnly(t, "etcd takes too long to start with this election timeout")
+	cluster := clustertest.Grow(t, clustertest.Options{
 		Args: []string{"--heartbeat-interval=50", "--election-timeout=30000"}}) // no election interrupts a command
 	leader := cluster.Leader(t)
 	a, b := cluster.Others(leader)[0], cluster.Others(leader)[1]

@@ -29,8 +29,6 @@ func onBoth(t *testing.T, test func(*testing.T, harness.Kind)) {
 
 func TestTLSOnEtcd(t *testing.T) { checkTLS(t, harness.Etcd) }
 
-func TestMaintenanceOnEtcd(t *testing.T) { checkMaintenance(t, harness.Etcd) }
-
 func TestVerifyAgreesWithEtcdutl(t *testing.T) {
 	onBoth(t, func(t *testing.T, kind harness.Kind) {
 		c, file := troupectl(t, single(t, kind).URL), filepath.Join(t.TempDir(), "db")

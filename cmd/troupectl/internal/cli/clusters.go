@@ -45,9 +45,9 @@ func CompareClusters(endpoints []string, headers []*pb.ResponseHeader) error {
 	for _, id := range clusters {
 		fmt.Fprintf(&list, "\n  cluster %x: %s", id, strings.Join(members[id], ", "))
 	}
-	return fmt.Errorf("%w%s\n  Each request reaches only one of them. Give troupectl and all clients the endpoints of one "+
-		"cluster.\n  If a member was restored or started with other cluster flags by mistake, run \"troupectl doctor\"\n"+
-		"  with only the endpoints of the cluster to keep: it shows how to bring that member back.",
+	return fmt.Errorf("%w%s\n  Each request reaches only one of them. Give troupectl and all clients the endpoints of "+
+		"one cluster.\n  If a member was restored or started with other cluster flags by mistake, run\n"+
+		"  \"troupectl doctor\" with only the endpoints of the cluster to keep: it shows how to bring it back.",
 		ErrSeveralClusters, &list)
 }
 
