@@ -73,6 +73,7 @@ func connect(conn net.Conn, user *url.Userinfo, address string) error {
 	if err := request.Write(conn); err != nil {
 		return err
 	}
+	//nolint:bodyclose // The body is the tunnel, which closing it would read to its end.
 	reply, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, replyBytesMax)), request)
 	if err != nil {
 		return err
