@@ -232,11 +232,13 @@ func checkImport(file, imported string) string {
 	switch {
 	case room == "gateway" && own && from != to && toLayer >= fromLayer:
 		return fmt.Sprintf("imports %s, which is not lower in gatewayLayers: let package gateway pass it in", imported)
-	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto"):
+	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto") && !within(ours, "internal"):
 		return fmt.Sprintf("imports %s; a room imports only actors and proto: declare the small interface you need here "+
 			"and let cmd/node pass the other room's client in", imported)
 	case room == "proto" && !own:
 		return fmt.Sprintf("imports %s; proto imports nothing of ours: move the type here or the code there", imported)
+	case room == "internal" && !own:
+		return fmt.Sprintf("imports %s; every package may import internal, so it imports nothing of ours", imported)
 	case room == "actors" && !own:
 		return fmt.Sprintf("imports %s; the runtime knows no room: pass what it needs as a value or an interface",
 			imported)

@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"troupe/internal/printable"
 	"troupe/proto"
 )
 
@@ -109,7 +110,7 @@ func lostLine(now time.Time, records uint64) line {
 func (j *recordJSON) encode(now time.Time) line {
 	j.Time = now.UTC().Format(timeLayout)
 	encoded, _ := json.Marshal(j) // strings, bytes and integers always encode
-	return append(encoded, '\n')
+	return printable.Line(append(encoded, '\n'))
 }
 
 func (j *recordJSON) target(t *Target) targetJSON {

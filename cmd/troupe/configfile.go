@@ -174,7 +174,7 @@ func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
 	keys := sortedKeys(sections[section])
 	entries, ok := value.(map[string]any)
 	if !ok && (!lenient || !isEmpty(value)) {
-		return fmt.Errorf("%s=%s: want a map of %s", section, printable(section, value), strings.Join(keys, ", "))
+		return fmt.Errorf("%s=%s: want a map of %s", section, shownValue(section, value), strings.Join(keys, ", "))
 	}
 	for _, key := range sortedKeys(entries) {
 		name, known := sections[section][key]
@@ -182,7 +182,8 @@ func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
 		var err error
 		switch {
 		case !known:
-			err = fmt.Errorf("%s has the unknown key %s=%s%s", section, key, printable(path, entry), didYouMeanOneOf(key, keys))
+			err = fmt.Errorf("%s has the unknown key %s=%s%s", section, key, shownValue(path, entry),
+				didYouMeanOneOf(key, keys))
 		case entry == nil:
 		case name == "":
 			err = setSection(fs, path, entry, o)
@@ -212,8 +213,8 @@ func isEmpty(value any) bool {
 	return value == nil || value == "" || value == false || value == json.Number("0")
 }
 
-// printable formats a value of the file for a message, unless it may contain a password.
-func printable(key string, value any) string {
+// shownValue formats a value of the file for a message, unless it may contain a password.
+func shownValue(key string, value any) string {
 	text := fmt.Sprint(value)
 	if _, nested := value.(map[string]any); nested {
 		key += spelled(value) // a misplaced map may have the password under one of its own keys
@@ -233,7 +234,7 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 				insteadOfExperimental(fs, plain, "%s: ...", "feature-gates: %s=true"))
 			return nil
 		}
-		o.warn("--config-file %s: the unknown key %s=%s is ignored%s", o.configFile, key, printable(key, value),
+		o.warn("--config-file %s: the unknown key %s=%s is ignored%s", o.configFile, key, shownValue(key, value),
 			didYouMean(name, "", names))
 		return nil
 	}

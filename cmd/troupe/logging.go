@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"troupe/internal/printable"
 )
 
 // logLinesBuffered is how many lines wait for a slow log reader before the oldest are dropped. A line is a few hundred
@@ -162,6 +164,7 @@ func (w *lineWriter) report() error {
 }
 
 func (w *lineWriter) form(line []byte) []byte {
+	line = printable.Line(line)
 	if w.format == formatConsole {
 		return consoleLine(line)
 	}
@@ -186,7 +189,7 @@ func consoleLine(line []byte) []byte {
 		if err != nil || !ok {
 			return line
 		}
-		head[i] = text
+		head[i] = printable.String(text)
 	}
 	facts := bytes.TrimRight(line[decoder.InputOffset():], "\n")
 	out := strings.Join([]string{head[1], head[0], head[2], head[3]}, "\t")
