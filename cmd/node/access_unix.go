@@ -13,13 +13,16 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"troupe/cmd/internal/fatal"
 )
 
 // checkAccess explains why the data or WAL directory cannot be used. It also finds directories that would only fail
 // later, at the next snapshot or WAL segment. It changes nothing.
 func checkAccess(cfg *Config) error {
 	setting := "--data-dir " + cfg.dataDir()
-	if err := cmp.Or(checkDirectory(snapDirOf(cfg)), checkPermissions(filePathOf(cfg), unix.R_OK|unix.W_OK)); err != nil {
+	err := cmp.Or(fatal.Mark(checkDirectory(snapDirOf(cfg))), checkPermissions(filePathOf(cfg), unix.R_OK|unix.W_OK))
+	if err != nil {
 		return fmt.Errorf("%s: %w", setting, err)
 	}
 	if cfg.WALDir != "" {
@@ -38,7 +41,8 @@ func checkWALAccess(dir string) error {
 	}
 	for _, entry := range slices.Backward(entries) {
 		if filepath.Ext(entry.Name()) == ".wal" {
-			return cmp.Or(checkDirectory(dir), checkPermissions(filepath.Join(dir, entry.Name()), unix.R_OK|unix.W_OK))
+			segment := filepath.Join(dir, entry.Name())
+			return fatal.Mark(cmp.Or(checkDirectory(dir), checkPermissions(segment, unix.R_OK|unix.W_OK)))
 		}
 	}
 	return checkDirectory(dir)

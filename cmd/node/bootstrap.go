@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/discovery"
 	"troupe/raftactor"
@@ -51,7 +52,7 @@ func (c *Config) plan(ctx context.Context, peers *peerapi.Client, log zerolog.Lo
 		cfg.Cluster, err = c.staticCluster()
 	}
 	if err != nil {
-		return bootstrap.Plan{}, err
+		return bootstrap.Plan{}, fatal.Mark(err)
 	}
 	if c.Discovery.enabled() {
 		log.Info().Interface("members", cfg.Cluster).Msg("discovered the initial cluster")

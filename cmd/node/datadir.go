@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -137,7 +138,7 @@ func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 	f.log, f.recovered, err = raftactor.OpenLogWithin(seams.Disk, walDirOf(cfg), f.restored.Index, cfg.memory.raft(),
 		func(wal *raftactor.Recovered) error { return f.checkWAL(cfg, seams, wal) })
 	if err != nil {
-		return err
+		return f.noteReplaceable(err)
 	}
 	if f.duplicateWAL {
 		if err := removeDuplicateWAL(dirOf(cfg, seams.Disk)); err != nil {
@@ -163,7 +164,7 @@ func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 		err = fmt.Errorf("the log belongs to member %v of cluster %v, which --initial-cluster %q does not name",
 			f.meta.Member, f.meta.Cluster, cfg.InitialCluster)
 	}
-	return err
+	return fatal.Unmark(err) // with a WAL, etcd does not look at the initial cluster
 }
 
 // logOpened writes what a start goes by: how far the file and the log are, and so how much is applied again.
@@ -219,7 +220,7 @@ func (f *files) begun() bool {
 
 func (f *files) createLog(cfg *Config, seams Seams, plan planner) error {
 	if f.restored.Index > 0 {
-		return f.missingWAL(cfg, seams)
+		return cfg.markMissingWAL(f.missingWAL(cfg, seams), plan)
 	}
 	var err error
 	if f.plan, err = plan(); err != nil {
@@ -233,9 +234,9 @@ func (f *files) createLog(cfg *Config, seams Seams, plan planner) error {
 // describeLogError says what to do about a log that cannot be opened.
 func describeLogError(err error, dir string) error {
 	if errors.Is(err, disk.ErrLocked) {
-		return fmt.Errorf("%w (is another member running on %s?)", err, dir)
+		err = fmt.Errorf("%w (is another member running on %s?)", err, dir)
 	}
-	return err
+	return markWAL(err)
 }
 
 // close gives everything back that was opened and has no other owner yet.

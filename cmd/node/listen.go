@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/certs"
 )
 
@@ -87,7 +88,11 @@ func listen(cfg *Config) (*listeners, error) {
 			}
 			s, err := listenOn(&u, socketOptions(cfg))
 			if err != nil {
-				return nil, errors.Join(fmt.Errorf("%s %s: %w", g.flag, u.String(), err), l.close())
+				err = fmt.Errorf("%s %s: %w", g.flag, u.String(), err)
+				if g.out != &l.debug && !isUnix(u) { // etcd has no debug port, and replaces a socket file
+					err = fatal.Mark(err)
+				}
+				return nil, errors.Join(err, l.close())
 			}
 			*g.out = append(*g.out, &socket{Listener: s, url: u, plain: !certs.IsTLS(u), secure: certs.IsTLS(u)})
 		}

@@ -111,7 +111,7 @@ func (t *Troupe) prepare(ctx context.Context) error {
 			}
 		}
 		if err := t.checkHashAtStart(ctx); err != nil {
-			return err
+			return markInconsistent(err)
 		}
 		t.dataChecked.Store(true)
 	}

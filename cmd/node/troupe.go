@@ -101,13 +101,13 @@ func (t *Troupe) open(ctx context.Context, seams Seams) (*files, error) {
 		return nil, err
 	}
 	if t.tls, err = loadTLS(&t.cfg, seams); err != nil {
-		return nil, err
+		return nil, t.cfg.markTLS(err)
 	}
 	t.peerHTTP = transport.NewHTTPClient(t.cfg.dialConfig(t.tls.peer))
 	t.peers = peerapi.NewClient(t.peerHTTP)
 	f, err := openFiles(&t.cfg, seams, t.planner(ctx, seams))
 	if err != nil || seams.Simulation != nil {
-		return f, err
+		return f, t.markReplaceable(ctx, err)
 	}
 	if err := t.checkRestoredAlone(ctx, f); err != nil {
 		return nil, errors.Join(err, f.close())

@@ -31,6 +31,11 @@ type LogDamage struct {
 	Offset int64
 	// Reason says what is wrong there.
 	Reason string
+	// Garbled means that the record has a valid length and no sector of zeros, but not the content that was written.
+	// etcd refuses such a record too. Other damage it may overlook, or cut off as a torn tail.
+	Garbled bool
+	// HidesApplied means that the record's length is invalid, and the entries before it end below the applied index.
+	HidesApplied bool
 }
 
 // Error names the place, the reason and what an operator can do.

@@ -181,6 +181,9 @@ func (l *logReader) read(segments []segment) (*Recovered, error) {
 func (l *logReader) readSegment(s *segmentScanner) error {
 	for count := 0; ; count++ {
 		raw, frame, v, err := s.next()
+		if damage, ok := errors.AsType[*LogDamage](err); ok {
+			l.qualify(damage, raw, count == 0)
+		}
 		if err != nil {
 			return err
 		}
@@ -205,6 +208,16 @@ func (l *logReader) readSegment(s *segmentScanner) error {
 			return s.damage("%s record: %v", raw.kind, err)
 		}
 		s.advance(frame)
+	}
+}
+
+// qualify corrects a damage with what the scanner cannot know.
+func (l *logReader) qualify(damage *LogDamage, raw rawRecord, head bool) {
+	if raw.whole != nil && l.checkSum(raw, head) == nil {
+		damage.Garbled = false // only the padding is damaged
+	}
+	if chain := &l.collect.chain; chain.base+proto.Index(len(chain.entries)) >= l.collect.applied {
+		damage.HidesApplied = false
 	}
 }
 

@@ -89,7 +89,8 @@ func (s *segmentScanner) next() (r rawRecord, frame int64, v verdict, err error)
 	}
 	size, pad, err := frameSizes(word)
 	if err != nil {
-		return r, 0, 0, s.damage("%v (%016x)", err, word)
+		return r, 0, 0, &LogDamage{File: s.path, Offset: s.offset, Reason: fmt.Sprintf("%v (%016x)", err, word),
+			HidesApplied: true} // the reader corrects this
 	}
 	frame = frameWordBytes + size + pad
 	if frame > left {
@@ -190,7 +191,8 @@ func (s *segmentScanner) classifyBad(record []byte, cause error) (verdict, error
 			return tornTail, nil
 		}
 	}
-	return 0, s.damage("%v", cause)
+	return 0, &LogDamage{File: s.path, Offset: s.offset, Reason: cause.Error(),
+		Garbled: !hasLostSector(record, s.offset+frameWordBytes)}
 }
 
 // hasLostSector reports whether b, which lies at offset in a file, has nothing but zeros in its part of some sector.

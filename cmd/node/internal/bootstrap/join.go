@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/proto"
 )
 
@@ -15,23 +16,25 @@ import (
 // operators often start the member before all peers have applied the addition.
 func Join(ctx context.Context, c *Config) (Plan, error) {
 	if len(c.Cluster) == 1 {
-		return Plan{}, errors.New("cannot fetch cluster info from peer urls: with --initial-cluster-state=existing, " +
-			"--initial-cluster must also name the other members; `troupectl member add` prints the value")
+		return Plan{}, fatal.Mark(errors.New("cannot fetch cluster info from peer urls: with " +
+			"--initial-cluster-state=existing, --initial-cluster must also name the other members; `troupectl member add` " +
+			"prints the value"))
 	}
 	var plan Plan
 	err := c.retry(ctx, "cannot join the cluster yet; retrying", func() (final bool, err error) {
 		views, failures := c.fetchViews(ctx, c.RequestTimeout)
 		if len(views) == 0 {
-			return false, fmt.Errorf("cannot fetch cluster info from peer urls: could not retrieve cluster information "+
-				"from the given URLs (%s)", strings.Join(failures, "; "))
+			return false, fatal.Mark(fmt.Errorf("cannot fetch cluster info from peer urls: could not retrieve cluster "+
+				"information from the given URLs (%s)", strings.Join(failures, "; ")))
 		}
 		if plan, final, err = c.choose(ctx, views); err != nil {
 			return final, err
 		}
 		if err := c.checkLearners(plan.Members); err != nil {
-			return false, err // the view may predate a promotion
+			return false, fatal.Mark(err) // the view may predate a promotion
 		}
-		return c.checkVersions(ctx, plan.Cluster, views)
+		final, err = c.checkVersions(ctx, plan.Cluster, views)
+		return final, fatal.Mark(err)
 	})
 	if err != nil {
 		return Plan{}, err
@@ -62,7 +65,7 @@ func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final boo
 	}
 	if len(candidates) == 0 {
 		if mismatch != nil {
-			return Plan{}, false, mismatch
+			return Plan{}, false, fatal.Mark(mismatch)
 		}
 		// A peer that did not answer may know that the member has been replaced.
 		return Plan{}, len(views) == len(c.peerURLs()), c.dataLost(started[0])

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -18,7 +19,7 @@ const probeTimeout = time.Second
 // For a one-member cluster whose URLs equal the advertised ones as text, it does no I/O and starts no goroutine.
 func NewCluster(ctx context.Context, c *Config) (Plan, error) {
 	if err := c.checkAdvertised(ctx); err != nil {
-		return Plan{}, err
+		return Plan{}, fatal.Mark(err)
 	}
 	var members []proto.Member
 	for name, urls := range c.Cluster {
@@ -57,7 +58,9 @@ func (c *Config) checkFirstStart(ctx context.Context, plan Plan) error {
 			sameURLs := slices.Equal(sorted(m.PeerURLs), sorted(c.Cluster[c.Name]))
 			successor := m.ID != plan.Member && v.cluster == plan.Cluster && sameURLs
 			switch {
-			case hasStarted(m) && (m.ID == plan.Member || successor):
+			case hasStarted(m) && m.ID == plan.Member:
+				return fatal.Mark(c.dataLost(m.ID))
+			case hasStarted(m) && successor:
 				return c.dataLost(m.ID)
 			case successor, sameURLs && m.ID != plan.Member && m.Name == "" && !hasStarted(m): // founders have names
 				return fmt.Errorf("member %s was added to the running cluster %s: start it with "+
