@@ -124,17 +124,26 @@ func TestLoadTokenOptions(t *testing.T) {
 	for text, want := range map[string]string{
 		"JWT": "simple or jwt", "jwt": "sign-method", "jwt,sign-method=none": "sign-method", "simple,": "name=value",
 		es: "missing key data", "jwt,sign-method=HS256,pub-key=hmac": "missing key data",
-		es + ",ttl=1s,ttl=1s": "twice", es + ",ttl=5": "duration", es + ",ttl=-1s": "duration",
+		es + ",ttl=1s,ttl=1s": "twice", es + ",ttl=5": "duration",
 		es + ",priv-key=absent": "absent", es + ",pub-key=.": "directory", es + ",priv-key=rsa": "not a private key",
-		es + ",pub-key=hmac": "not a public key", es + ",pub-key=p384.pub": "P-256",
+		es + ",pub-key=hmac":                    "not a public key",
 		es + ",priv-key=p256,pub-key=other.pub": "don't match",
 	} {
 		if _, err := LoadTokenOptions(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}
+	for text, want := range map[string]string{
+		es + ",priv-key=p256,ttl=-1s": "negative", es + ",pub-key=p384.pub": "P-256", es + ",priv-key=p384": "P-256",
+	} {
+		options, err := LoadTokenOptions(text)
+		if err != nil || len(options.Warnings) != 1 || !strings.Contains(options.Warnings[0], want) {
+			t.Errorf("%s: warnings %q, error %v", text, options.Warnings, err)
+		}
+	}
 	for text, ignored := range map[string][]string{
-		"": nil, "simple": nil, "simple,ttl=1s": {"ttl"}, es + ",priv-key=p256,pub-key=p256.pub,tll=1s": {"tll"},
+		",a=b": {"a"},
+		"":     nil, "simple": nil, "simple,ttl=1s": {"ttl"}, es + ",priv-key=p256,pub-key=p256.pub,tll=1s": {"tll"},
 	} {
 		if options, err := LoadTokenOptions(text); err != nil || !slices.Equal(options.Ignored, ignored) {
 			t.Errorf("%s: ignored %q, error %v", text, options.Ignored, err)

@@ -30,6 +30,8 @@ var jwtOptionNames = []string{"sign-method", "priv-key", "pub-key", "ttl"}
 type TokenOptions struct {
 	// Ignored names the options that the kind of token does not have. etcd accepts them too.
 	Ignored []string
+	// Warnings describe options with which etcd starts too, but no login can succeed.
+	Warnings []string
 
 	jwt *jwtOptions
 }
@@ -44,9 +46,9 @@ type jwtOptions struct {
 // LoadTokenOptions parses "simple" or "jwt,sign-method=M,priv-key=FILE,pub-key=FILE,ttl=D" and reads the key files. The
 // empty string means "simple".
 func LoadTokenOptions(text string) (TokenOptions, error) {
-	parts := strings.Split(cmp.Or(text, "simple"), ",")
+	parts := strings.Split(text, ",")
 	isJWT := parts[0] == "jwt"
-	if !isJWT && parts[0] != "simple" {
+	if !isJWT && parts[0] != "simple" && parts[0] != "" {
 		return TokenOptions{}, fmt.Errorf("%w: the kind of token must be simple or jwt", errTokenOptions)
 	}
 	var options TokenOptions
@@ -64,17 +66,36 @@ func LoadTokenOptions(text string) (TokenOptions, error) {
 			options.Ignored = append(options.Ignored, name)
 		}
 	}
+	if !isJWT {
+		return options, nil
+	}
 	var err error
-	if isJWT {
-		options.jwt, err = loadJWTOptions(values)
+	if options.jwt, err = loadJWTOptions(values); err == nil {
+		options.Warnings = options.jwt.warnings()
 	}
 	return options, err
 }
 
+func (o *jwtOptions) warnings() (all []string) {
+	if o.ttl < 0 {
+		all = append(all, fmt.Sprintf("ttl=%v is negative, so every token has expired when it is issued", o.ttl))
+	}
+	method, _ := o.method.(*jwt.SigningMethodECDSA)
+	if key, ok := o.verifyingKey.(*ecdsa.PublicKey); ok && key.Params().BitSize != method.CurveBits {
+		return append(all, fmt.Sprintf("%s needs a P-%d key, so every login fails", method.Alg(), method.CurveBits))
+	}
+	if o.signingKey != nil {
+		if _, err := o.method.Sign("", o.signingKey); err != nil {
+			all = append(all, fmt.Sprintf("priv-key cannot sign with %s, so every login fails: %v", o.method.Alg(), err))
+		}
+	}
+	return all
+}
+
 func loadJWTOptions(values map[string]string) (*jwtOptions, error) {
 	ttl, err := time.ParseDuration(cmp.Or(values["ttl"], "0"))
-	if err != nil || ttl < 0 {
-		return nil, fmt.Errorf("%w: ttl=%s is not a positive duration such as 10m", errTokenOptions, values["ttl"])
+	if err != nil {
+		return nil, fmt.Errorf("%w: ttl=%s is not a duration such as 10m", errTokenOptions, values["ttl"])
 	}
 	private, err := readKeyFile(values["priv-key"])
 	if err != nil {
@@ -87,11 +108,6 @@ func loadJWTOptions(values map[string]string) (*jwtOptions, error) {
 	o := &jwtOptions{method: jwt.GetSigningMethod(values["sign-method"]), ttl: cmp.Or(ttl, tokenTTLDefault)}
 	if err := o.setKeys(private, public); err != nil {
 		return nil, err
-	}
-	if o.signingKey != nil {
-		if _, err := o.method.Sign("", o.signingKey); err != nil {
-			return nil, fmt.Errorf("%w: priv-key cannot sign with %s: %w", errTokenOptions, o.method.Alg(), err)
-		}
 	}
 	return o, nil
 }
@@ -125,11 +141,7 @@ func (o *jwtOptions) setKeys(private, public []byte) error {
 	case *jwt.SigningMethodEd25519:
 		return setKeyPair(o, private, public, jwt.ParseEdPrivateKeyFromPEM, jwt.ParseEdPublicKeyFromPEM)
 	case *jwt.SigningMethodECDSA:
-		err := setKeyPair(o, private, public, jwt.ParseECPrivateKeyFromPEM, jwt.ParseECPublicKeyFromPEM)
-		if key, ok := o.verifyingKey.(*ecdsa.PublicKey); ok && key.Params().BitSize != method.CurveBits {
-			return fmt.Errorf("%w: %s needs a P-%d key", errTokenOptions, method.Alg(), method.CurveBits)
-		}
-		return err
+		return setKeyPair(o, private, public, jwt.ParseECPrivateKeyFromPEM, jwt.ParseECPublicKeyFromPEM)
 	}
 	return fmt.Errorf("%w: sign-method must be EdDSA, or RS, PS, ES or HS followed by 256, 384 or 512", errTokenOptions)
 }

@@ -11,6 +11,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/cmd/internal/fatal"
 	"troupe/gateway"
 	"troupe/proto"
 )
@@ -26,7 +27,10 @@ func (c *Config) bcryptCost() uint {
 // prepareAuth reads the token keys and starts the audit log. It runs before the data directory is opened.
 func (t *Troupe) prepareAuth() (err error) {
 	if t.tokens, err = authactor.LoadTokenOptions(t.cfg.AuthToken); err != nil {
-		return fmt.Errorf("--auth-token: %w", err)
+		return fatal.Mark(fmt.Errorf("--auth-token: %w", err))
+	}
+	for _, warning := range t.tokens.Warnings {
+		t.log.Warn().Msg("--auth-token: " + warning)
 	}
 	if len(t.tokens.Ignored) > 0 {
 		t.log.Warn().Strs("options", t.tokens.Ignored).Msg("--auth-token has unknown options, which are ignored")
