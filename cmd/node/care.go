@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -21,8 +22,8 @@ const (
 )
 
 // retention reads --auto-compaction-mode and --auto-compaction-retention as etcd does: a plain number is hours or, in
-// revision mode, revisions; anything else is a duration. Unlike etcd it refuses what is negative, with which etcd
-// compacts several times a second, and what is longer than a duration can say.
+// revision mode, revisions; anything else is a duration. A negative duration, with which etcd compacts several times
+// a second, keeps all history, as do more hours than a duration can say.
 func (c *Config) retention() (storeactor.Retention, error) {
 	const help = "--auto-compaction-retention is a number of hours or a duration such as 30m, " +
 		"or in revision mode a number of revisions; 0 turns it off"
@@ -38,14 +39,10 @@ func (c *Config) retention() (storeactor.Retention, error) {
 	number, period, err := c.parseRetention()
 	switch {
 	case err != nil:
-		return keep, fmt.Errorf("error parsing CompactionRetention: %w: %s", err, help)
-	case number < 0 || period < 0:
-		return keep, fmt.Errorf("--auto-compaction-retention=%s is negative: %s", c.AutoCompactionRetention, help)
+		return keep, fatal.Mark(fmt.Errorf("error parsing CompactionRetention: %w: %s", err, help))
 	case c.AutoCompactionMode == compactionRevision:
 		keep.Revisions = max(number, int64(period))
-	case number > int64(math.MaxInt64/time.Hour):
-		return keep, fmt.Errorf("--auto-compaction-retention=%s is too many hours: %s", c.AutoCompactionRetention, help)
-	default:
+	case number <= int64(math.MaxInt64/time.Hour):
 		keep.Period = max(time.Duration(number)*time.Hour, period)
 	}
 	return keep, nil
@@ -66,7 +63,10 @@ func (c *Config) parseRetention() (number int64, period time.Duration, err error
 
 // warnOfRetention says what a duration means in revision mode, where etcd reads it as its nanoseconds.
 func (c *Config) warnOfRetention(log zerolog.Logger) {
-	_, period, err := c.parseRetention()
+	number, period, err := c.parseRetention()
+	if keep, _ := c.retention(); keep == (storeactor.Retention{}) && (number != 0 || period != 0) {
+		log.Warn().Msg("--auto-compaction-retention is negative or too many hours: nothing is compacted")
+	}
 	if err == nil && period > 0 && c.AutoCompactionMode == compactionRevision {
 		log.Warn().Str("auto-compaction-retention", c.AutoCompactionRetention).Int64("revisions", int64(period)).
 			Msg("--auto-compaction-retention is a duration, but the mode is revision: it keeps so many revisions, which is " +

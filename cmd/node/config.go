@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/raftactor"
 )
 
@@ -304,8 +305,6 @@ func (c *Config) leaseTTLMin() int64 {
 // counts for a new member only: whether this is one shows in the data directory.
 func (c *Config) Validate() error {
 	switch {
-	case c.Name == "":
-		return errors.New("--name is empty: give the member a name")
 	case c.Heartbeat <= 0:
 		return fmt.Errorf("--heartbeat-interval must be >0 (set to %dms)", c.Heartbeat.Milliseconds())
 	case c.Election <= 0:
@@ -321,7 +320,7 @@ func (c *Config) Validate() error {
 			c.InitialClusterState)
 	}
 	_, err := c.retention()
-	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.validateTLS(),
+	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.markTLS(c.validateTLS()),
 		c.validateLearner(), c.validateBackup())
 }
 
@@ -374,7 +373,7 @@ func (c *Config) validateLimits() error {
 	case c.CompactHashCheck && c.CompactHashCheckTime <= 0:
 		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", c.CompactHashCheckTime)
 	case c.MaxLearners < 0:
-		return fmt.Errorf("--max-learners must not be negative (set to %d)", c.MaxLearners)
+		return fatal.Mark(fmt.Errorf("--max-learners must not be negative (set to %d)", c.MaxLearners))
 	case c.FreelistType != freelistMap && c.FreelistType != freelistArray:
 		return fmt.Errorf("--backend-bbolt-freelist-type=%q: must be %s or %s", c.FreelistType, freelistMap, freelistArray)
 	}
@@ -396,8 +395,8 @@ func (c *Config) validateURLs() error {
 	}
 	for _, u := range c.ListenClientHTTPURLs {
 		if slices.Contains(c.ListenClientURLs, u) {
-			return fmt.Errorf("cannot bind both --listen-client-urls and --listen-client-http-urls on the same url %s: "+
-				"give them different ports", u.String())
+			return fatal.Mark(fmt.Errorf("cannot bind both --listen-client-urls and --listen-client-http-urls on the same "+
+				"url %s: give them different ports", u.String()))
 		}
 	}
 	return nil
@@ -455,7 +454,7 @@ func ParseCluster(s string) (map[string][]string, error) {
 			continue
 		}
 		name, address, ok := strings.Cut(part, "=")
-		if !ok || name == "" {
+		if !ok {
 			return nil, fmt.Errorf("error setting up initial cluster: %q is not name=url (--initial-cluster)", part)
 		}
 		if _, err := ParseURLs(address); err != nil {
@@ -478,10 +477,13 @@ func ParseURLs(s string) ([]url.URL, error) {
 			continue
 		}
 		u, err := url.Parse(part)
-		if err != nil {
-			return nil, fmt.Errorf("URL %q: %w", part, err)
+		if err == nil {
+			err = checkURLForm(u)
 		}
-		if err := checkURLForm(u); err != nil {
+		if err != nil && !strings.Contains(part, "://") {
+			return nil, fmt.Errorf("%w: a URL begins with its scheme, as in http://%s", err, part)
+		}
+		if err != nil {
 			return nil, err
 		}
 		urls = append(urls, *u)
@@ -540,7 +542,7 @@ func (c *Config) Complete() {
 	if c.hostIsDefault() && c.Discovery.enabled() {
 		c.InitialCluster = ""
 	}
-	if c.hostIsDefault() && (c.Name != nameDefault || len(c.AdvertisePeerURLs) > 0) {
+	if c.hostIsDefault() && c.Name != "" && (c.Name != nameDefault || len(c.AdvertisePeerURLs) > 0) {
 		var parts []string
 		for _, u := range URLStrings(c.AdvertisePeerURLs) {
 			parts = append(parts, c.Name+"="+u)

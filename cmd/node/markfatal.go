@@ -30,17 +30,18 @@ func (c *Config) markTLS(err error) error {
 	if versions.Check() != nil || c.TLSMinVersion == "TLS1.3" && len(c.CipherSuites) > 0 {
 		return err // etcd stops earlier, with a warning
 	}
-	if client.Check() != nil || cannotListen(client) || cannotListen(peer) {
+	if client.Check() != nil || lacksFiles(client) || lacksFiles(peer) {
 		return fatal.Mark(err)
 	}
 	return err
 }
 
-// cannotListen reports whether a side has a TLS port and lacks what etcd needs to open it.
-func cannotListen(side certs.Config) bool {
+// lacksFiles reports whether a side lacks a file that etcd loads at its start.
+func lacksFiles(side certs.Config) bool {
 	switch {
 	case !slices.ContainsFunc(side.Listen, certs.IsTLS):
-		return false
+		_, err := tls.LoadX509KeyPair(side.CertFile, side.KeyFile)
+		return side.Side == certs.Peer && side.CertFile != "" && err != nil // it is needed for dialing
 	case side.AutoTLS && side.CertFile == "":
 		return side.AutoYears == 0
 	}

@@ -2,11 +2,10 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -17,45 +16,78 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// nanosecondsSuspect is a duration below which a bare number in the file was probably meant in another unit: etcd's
-// file has nanoseconds, and nothing that a flag sets is as short as this.
-const nanosecondsSuspect = time.Microsecond
-
 // parseFile reads the configuration file. As with etcd nothing else counts then, but each flag and variable that does
 // not count is named.
 func parseFile(path string, given []string, variables []variable, warnings []string) (*options, error) {
-	o := defaultOptions()
-	o.warnings = warnings
-	values, err := readFile(path, o)
+	read := &options{warnings: warnings, configFile: path}
+	body, err := readFile(path, read)
 	if err != nil {
-		return o, fmt.Errorf("--config-file: %w", err)
+		return read, fmt.Errorf("--config-file: %w", err)
 	}
-	fs := newFlagSet(o)
-	acceptOthers(fs)
-	discoveryFileKeys(fs, o)
-	tlsFileKeys(fs, o)
-	o.configFile = path // after the flags, which begin with their defaults
-	// Sections come last. They override top-level keys for the same flags, which etcd does not read.
-	plain := slices.DeleteFunc(sortedKeys(values), func(key string) bool { return sections[key] != nil })
-	for _, key := range slices.Concat(plain, sortedKeys(sections)) {
-		if err := setFromFile(fs, key, values[key], o); err != nil {
-			return o, fmt.Errorf("--config-file %s: %w", path, err)
-		}
-	}
-	if len(o.set) == 0 {
-		o.warn("--config-file %s is empty or sets nothing: all settings have their defaults, and the data is in ./%s.etcd",
-			path, o.node.Name)
+	settings, err := fileSettings(foldKeys(body, read))
+	if err != nil {
+		return read, fmt.Errorf("--config-file %s: %w", path, err)
 	}
 	for _, name := range given {
 		if name != flagConfigFile {
-			o.warn("--%s is ignored, because --config-file %s is given and replaces all flags", name, path)
+			read.warn("--%s is ignored, because --config-file %s is given and replaces all flags", name, path)
 		}
 	}
 	for _, v := range variables {
 		if v.flag != flagConfigFile {
-			o.warn("environment variable %s is ignored, because --config-file %s is given and replaces all variables",
+			read.warn("environment variable %s is ignored, because --config-file %s is given and replaces all variables",
 				v.key, path)
 		}
+	}
+	begin := func() (*options, *flag.FlagSet) {
+		o, fs := newOptions(read.warnings)
+		discoveryFileKeys(fs, o)
+		tlsFileKeys(fs, o)
+		o.configFile = path // after the flags, which begin with their defaults
+		return o, fs
+	}
+	preview, fs := begin()
+	for _, s := range settings {
+		if tlsSectionOf(s.origin) == "" {
+			_ = s.apply(fs, preview) // it fails again below
+		}
+	}
+	classifyTLSKeys(settings, preview)
+	return resolve(settings, func(settings []setting) (*options, error) {
+		o, fs := begin()
+		if err := cmp.Or(applyAll(fs, o, settings), o.checkOptionalTLS()); err != nil {
+			return o, fmt.Errorf("--config-file %s: %w", path, err)
+		}
+		keepUsedDataDir(body, o)
+		return o, o.finishFile(fs)
+	})
+}
+
+// fileSettings returns a setting for each top-level key. Sections come last: they override top-level keys for the
+// same flags, which etcd does not read.
+func fileSettings(body []byte) (settings []setting, err error) {
+	values := map[string]any{}
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.UseNumber() // the largest numbers do not fit into a float
+	if err := decoder.Decode(&values); err != nil {
+		return nil, err
+	}
+	plain := slices.DeleteFunc(sortedKeys(values), func(key string) bool { return sections[key] != nil })
+	for _, key := range slices.Concat(plain, sortedKeys(sections)) {
+		if value := values[key]; value != nil { // "key:" asks for the default
+			settings = append(settings, setting{origin: key, flag: key, optional: sections[key] == nil && flagOnly(key),
+				apply: func(fs *flag.FlagSet, o *options) error { return setFromFile(fs, key, value, o) }})
+		}
+	}
+	return settings, nil
+}
+
+// finishFile is finish for options that come from the file.
+func (o *options) finishFile(fs *flag.FlagSet) error {
+	path := o.configFile
+	if len(o.set) == 0 {
+		o.warn("--config-file %s is empty or sets nothing: all settings have their defaults, and the data is in ./%s.etcd",
+			path, o.node.Name)
 	}
 	if o.set["listen-client-urls"] && !o.set["advertise-client-urls"] {
 		o.set["advertise-client-urls"] = true // etcd asks for it on the command line only
@@ -65,15 +97,15 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 	o.noteSettings(fs)
 	o.notes = append(o.notes, note{"loaded server configuration, other configuration command line flags and environment " +
 		"variables will be ignored if provided", []fact{{"path", path}}})
-	return o, o.finish()
+	return o.finish()
 }
 
 // laterDocument matches a YAML document marker that follows content or another marker, and precedes content.
 var laterDocument = regexp.MustCompile(`(?ms)^[ \t]*[\w"'{-].*^(---|\.\.\.)\s.*^[ \t]*[\w"'{]`)
 
-// readFile gives the keys of a YAML or JSON file. A key that is there twice counts with its last value, as with etcd,
-// and is warned about.
-func readFile(path string, o *options) (map[string]any, error) {
+// readFile gives a YAML or JSON file as a JSON object. A key that is there twice counts with its last value, as with
+// etcd, and is warned about.
+func readFile(path string, o *options) (json.RawMessage, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err // names the path
@@ -90,14 +122,17 @@ func readFile(path string, o *options) (map[string]any, error) {
 		o.warn("--config-file %s: a key is given twice, the last one counts: %s", path,
 			strings.Join(strings.Fields(doubled.Error()), " "))
 	}
-	values := map[string]any{}
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.UseNumber() // the largest numbers do not fit into a float
-	if err := decoder.Decode(&values); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s is not a list of \"flag: value\": %w%s", path, err, syntaxHint(text))
+	if json.Unmarshal(body, new(map[string]json.RawMessage)) != nil {
+		return nil, fmt.Errorf("%s is not a list of \"flag: value\"%s", path, syntaxHint(text))
 	}
-	return values, nil
+	return body, nil
 }
+
+// assignment matches a line of an environment file, and flagAssignment one of a command line or an INI file.
+var (
+	assignment     = regexp.MustCompile(`^(export )?[A-Z][A-Z0-9_]*=`)
+	flagAssignment = regexp.MustCompile(`^-*[a-z][a-z0-9_-]* ?=`)
+)
 
 // syntaxHint points to the first leftover of copying and pasting in a file that does not parse.
 func syntaxHint(text []byte) string {
@@ -107,6 +142,11 @@ func syntaxHint(text []byte) string {
 			return fmt.Sprintf(" (line %d is indented with a tab; YAML needs spaces)", i+1)
 		case strings.HasPrefix(line, "```"), strings.HasPrefix(line, "//"):
 			return fmt.Sprintf(" (line %d is a Markdown fence or a // comment; remove it)", i+1)
+		case assignment.MatchString(line):
+			return fmt.Sprintf(" (line %d sets an environment variable; load such a file into the environment instead, "+
+				"with EnvironmentFile= in systemd or --env-file in Docker)", i+1)
+		case flagAssignment.MatchString(line):
+			return fmt.Sprintf(" (line %d has an equals sign; YAML needs a colon and a space)", i+1)
 		case strings.Contains(line, "\u00a0"):
 			return fmt.Sprintf(" (line %d has a no-break space; use a plain one)", i+1)
 		}
@@ -152,15 +192,20 @@ var sections = map[string]map[string]string{
 // sectionDiscovery is the map for v3 discovery. It may hold a password, so messages do not show its values.
 const sectionDiscovery = "discovery-config"
 
+// emptyMeansDefault are the keys that, unlike their flags, take an empty string for the default.
+var emptyMeansDefault = []string{"initial-cluster-state", "cors", "host-whitelist"}
+
 func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
 	switch {
-	case slices.Contains(ignoredKeys, key) || key == flagConfigFile || key == "version":
+	case slices.Contains(ignoredKeys, key), slices.Contains(ignoredFlags, key), key == flagConfigFile, key == "version":
 		o.warn("--config-file %s: %s is ignored, as by etcd", o.configFile, key)
 		return nil
-	case value == nil: // "key:" asks for the default
+	case value == "" && slices.Contains(emptyMeansDefault, key):
 		return nil
 	case (key == "allowed-cn" || key == "allowed-hostname") && !isEmpty(value):
-		return fmt.Errorf("%s restricts nothing here: indent it under client- or peer-transport-security", key)
+		o.warn("--config-file %s: %s is ignored, as by etcd, and restricts nothing: indent it under client- or "+
+			"peer-transport-security", o.configFile, key)
+		return nil
 	case sections[key] != nil:
 		return setSection(fs, key, value, o)
 	}
@@ -181,10 +226,10 @@ func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
 		path, entry := section+"."+key, entries[key]
 		var err error
 		switch {
-		case !known:
-			err = fmt.Errorf("%s has the unknown key %s=%s%s", section, key, shownValue(path, entry),
-				didYouMeanOneOf(key, keys))
-		case entry == nil:
+		case !known && (!lenient || !isEmpty(entry)):
+			o.warn("--config-file %s: the unknown key %s=%s in %s is ignored, as by etcd%s", o.configFile, key,
+				shownValue(path, entry), section, meantInSection(fs, section, key))
+		case !known, entry == nil:
 		case name == "":
 			err = setSection(fs, path, entry, o)
 		default:
@@ -228,7 +273,7 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 	if f == nil {
 		var names []string
 		fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
-		// As with etcd, so that a file of another version starts; in the sections, which protect, a typo is refused.
+		// As with etcd, so that a file of another version starts.
 		if plain, ok := strings.CutPrefix(name, "experimental-"); ok {
 			o.warn("--config-file %s: the key %s=%v is ignored, as by etcd: %s", o.configFile, key, value,
 				insteadOfExperimental(fs, plain, "%s: ...", "feature-gates: %s=true"))
@@ -244,9 +289,7 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 	// A list is not joined and split again, because a common name may contain a comma.
 	var items []string
 	if names, ok := f.Value.(namesValue); ok && json.Unmarshal([]byte(spelled(value)), &items) == nil {
-		if err := names.setList(items); err != nil {
-			return fmt.Errorf("%s=%s: %w", key, spelled(value), err)
-		}
+		names.setList(items)
 		o.set[name] = true
 		return nil
 	}
@@ -254,11 +297,11 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 	if !ok {
 		return fmt.Errorf("%s=%s: want %s", key, redact(key, spelled(value)), fileKind(f))
 	}
-	if kindOf(f) == kindDuration {
-		if d, err := time.ParseDuration(text); err == nil && d > 0 && d < nanosecondsSuspect {
-			o.warn("--config-file %s: %s=%v is %s, because a number is in nanoseconds here; write %q for seconds",
-				o.configFile, key, value, d, fmt.Sprint(value)+"s")
-		}
+	// Nobody means a fraction of a millisecond: such a number was written in seconds or milliseconds.
+	if d, err := time.ParseDuration(text); err == nil && kindOf(f) == kindDuration && d > 0 &&
+		d%time.Millisecond != 0 && decimal.MatchString(fmt.Sprint(value)) {
+		o.warn("--config-file %s: %s=%v is %s, because a number is in nanoseconds here; write %q for seconds",
+			o.configFile, key, value, d, fmt.Sprint(value)+"s")
 	}
 	if err := fs.Set(name, text); err != nil {
 		return fmt.Errorf("%s=%s: %w", key, spelled(value), err)
@@ -332,6 +375,9 @@ func fileText(f *flag.Flag, value any) (string, bool) {
 				return "", false
 			}
 			words[i] = word
+		}
+		if len(words) == 0 && f.Name == "log-outputs" {
+			return outputDefault, true
 		}
 		return strings.Join(words, ","), f.Name == "log-outputs" || f.Name == "discovery-endpoints"
 	}

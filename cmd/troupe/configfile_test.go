@@ -40,11 +40,10 @@ func TestConfigFile_WrongTypesNameKeyValueAndWhatIsWanted(t *testing.T) {
 		`feature-gates: {LeaseCheckpoint: true}`:     {"feature-gates", "a string"},
 		`auto-compaction-retention: [1]`:             {"auto-compaction-retention", "a string"},
 		`socket-options: true`:                       {"socket-options", "reuse-port"},
-		`socket-options: {reuse-prt: true}`:          {"socket-options", "reuse-prt=true", "did you mean reuse-port?"},
 		`socket-options: {reuse-port: 1}`:            {"socket-options.reuse-port", "1", "true or false"},
 		`peer-transport-security: {cert-file: x}`:    {"--peer-key-file", `"x"`, "--peer-cert-file"},
 		`client-transport-security: {auto-tls: [1]}`: {"client-transport-security.auto-tls", "true or false"},
-		`discovery-config: {endpoints: [a]}`:         {"discovery-config has the unknown key endpoints", "client, token"},
+		"ETCD_NAME=\"a\"\nETCD_DATA_DIR=d":           {"line 1 sets an environment variable"},
 		"socket-options:\n\treuse-port: true":        {"line 2 is indented with a tab"},
 		"name:\u00a0a\ndata-dir: d":                  {"line 1 has a no-break space"},
 		"```yaml\nname: a\n```":                      {"line 1 is a Markdown fence"},
@@ -183,14 +182,6 @@ experimental-peer-magic: {a: 1}
 	standard := defaultOptions()
 	if o.node.Name != "m1" || o.node.WatchProgressInterval != standard.node.WatchProgressInterval {
 		t.Errorf("read %+v", o.node)
-	}
-}
-
-// In a section that protects, an unknown key is refused, an old one too: the wish for protection must not be lost.
-func TestConfigFile_ExperimentalKeysInSectionsAreRefused(t *testing.T) {
-	_, err := fromFile(t, "peer-transport-security: {experimental-cert-file: x}\n", nil, nil)
-	if err == nil || !strings.Contains(err.Error(), "unknown key experimental-cert-file=x") {
-		t.Errorf("error %v", err)
 	}
 }
 

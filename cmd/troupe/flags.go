@@ -136,9 +136,10 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 
 func limitFlags(fs *flag.FlagSet, o *options) {
 	c := &o.node
-	fs.IntVar(&c.MaxTxnOps, "max-txn-ops", c.MaxTxnOps, "Operations permitted in one transaction.")
+	fs.IntVar(&c.MaxTxnOps, "max-txn-ops", c.MaxTxnOps, "Operations permitted in one transaction; 0 means 128.")
 	fs.IntVar(&c.MaxRequestBytes, "max-request-bytes", c.MaxRequestBytes, "Bytes permitted in one encoded request.")
-	fs.Var(uint32Value{&c.MaxConcurrentStreams}, "max-concurrent-streams", "Streams permitted on one connection.")
+	fs.Var(uint32Value{&c.MaxConcurrentStreams}, "max-concurrent-streams",
+		"Streams permitted on one connection; 0 means no limit.")
 	fs.DurationVar(&c.KeepaliveMinTime, "grpc-keepalive-min-time", c.KeepaliveMinTime,
 		"Shortest interval at which a client may ping.")
 	fs.DurationVar(&c.KeepaliveInterval, "grpc-keepalive-interval", c.KeepaliveInterval,
@@ -194,7 +195,7 @@ func processFlags(fs *flag.FlagSet, o *options) {
 	fs.BoolVar(&o.version, "version", false, "Print the version and exit.")
 }
 
-// urlsValue is a comma-separated list of URLs; the last one given counts.
+// urlsValue is a comma-separated list of URLs, each kept once; the last list given counts.
 type urlsValue struct{ urls *[]url.URL }
 
 func (v urlsValue) Set(s string) error {
@@ -202,7 +203,12 @@ func (v urlsValue) Set(s string) error {
 	if err != nil {
 		return err
 	}
-	*v.urls = urls
+	*v.urls = nil
+	for _, u := range urls {
+		if !slices.Contains(*v.urls, u) {
+			*v.urls = append(*v.urls, u)
+		}
+	}
 	return nil
 }
 
@@ -240,7 +246,10 @@ type millisValue struct{ d *time.Duration }
 func (millisValue) kind() valueKind { return kindNumber }
 
 func (v millisValue) Set(s string) error {
-	n, err := strconv.ParseInt(s, 10, 32)
+	n, err := strconv.ParseInt(s, 0, 32) // as the flag package reads numbers
+	if err != nil {
+		n, err = strconv.ParseInt(s, 10, 32) // 0900 is not octal
+	}
 	if err != nil {
 		return errors.New("parse error: it takes a whole number of milliseconds")
 	}
@@ -274,12 +283,4 @@ func (v uint32Value) String() string {
 		return ""
 	}
 	return strconv.FormatUint(uint64(*v.n), 10)
-}
-
-// oneOf refuses a word that is not in the list, and names the list.
-func oneOf(flagName, word string, words []string) error {
-	if slices.Contains(words, word) {
-		return nil
-	}
-	return fmt.Errorf("--%s=%q: must be one of %s", flagName, word, strings.Join(words, ", "))
 }

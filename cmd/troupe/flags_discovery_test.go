@@ -51,9 +51,7 @@ func TestDiscovery_ConflictingFlagsAreRefused(t *testing.T) {
 	for args, want := range map[string]string{
 		"--discovery-srv=d --initial-cluster=default=http://a:1":          "multiple discovery or bootstrap flags",
 		"--discovery-srv=d --discovery-endpoints=a:1 --discovery-token=t": "multiple discovery or bootstrap flags",
-		"--discovery-token=t":             "both --discovery-token and --discovery-endpoints",
-		"--discovery-srv-name=blue":       "needs --discovery-srv",
-		"--discovery-request-timeout=-1s": "must not be negative",
+		"--discovery-token=t": "both --discovery-token and --discovery-endpoints",
 	} {
 		if _, err := parse(strings.Fields(args), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", args, err, want)

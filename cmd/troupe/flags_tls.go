@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"flag"
 	"strings"
 )
@@ -66,15 +65,16 @@ func tlsFileKeys(fs *flag.FlagSet, o *options) {
 type namesValue struct{ names *[]string }
 
 func (v namesValue) Set(s string) error {
-	if s == "" {
-		return v.setList(nil)
+	*v.names = nil
+	if s != "" {
+		v.setList(strings.Split(s, ","))
 	}
-	return v.setList(strings.Split(s, ","))
+	return nil
 }
 
-// setList drops empty items, which would match certificates without a common name. It refuses a list of nothing else,
-// because an empty list permits everything.
-func (v namesValue) setList(items []string) error {
+// setList drops empty items, which would match certificates without a common name. A list of nothing else keeps one,
+// as in etcd, because an empty list permits everything.
+func (v namesValue) setList(items []string) {
 	*v.names = nil
 	for _, item := range items {
 		if name := strings.TrimSpace(item); name != "" {
@@ -82,9 +82,8 @@ func (v namesValue) setList(items []string) error {
 		}
 	}
 	if len(items) > 0 && len(*v.names) == 0 {
-		return errors.New("the list has only empty items")
+		*v.names = []string{""}
 	}
-	return nil
 }
 
 func (v namesValue) String() string { return wordsValue{v.names}.String() }

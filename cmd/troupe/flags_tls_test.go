@@ -19,7 +19,6 @@ func TestTLS_RefusedFlags(t *testing.T) {
 		pair + "--peer-client-cert-file=c":                  "--peer-client-key-file",
 		"--tls-max-version=TLS1.1":                          "unexpected TLS version",
 		"--cipher-suites=AES":                               "unexpected TLS cipher suite",
-		"--peer-cert-allowed-cn=,":                          "only empty items",
 		"--tls-min-version=TLS1.3 --tls-max-version=TLS1.2": "greater than max version",
 		"--tls-min-version=TLS1.3 --cipher-suites=x":        "cannot be configured",
 
@@ -39,15 +38,13 @@ func TestTLS_ConfigFile(t *testing.T) {
   skip-client-san-verification: true}` + "\n"
 	// A section overrides a top-level key, which etcd does not read.
 	o, err := fromFile(t, "client-transport-security: {client-crl-file: r, "+keys+"peer-transport-security: {"+keys+
-		"peer-crl-file: r\ntrusted-ca-file: ''\nself-signed-cert-validity: 3\n", nil, nil)
+		"peer-crl-file: r\ntrusted-ca-file: ''\nself-signed-cert-validity: 3\nlisten-peer-urls: https://localhost:2380\n"+
+		"listen-metrics-urls: https://localhost:2381\n", nil, nil)
 	want := node.TLSConfig{CertFile: "c", KeyFile: "k", ClientCertFile: "cc", ClientKeyFile: "ck", TrustedCAFile: "ca",
 		CRLFile: "r", ClientCertAuth: true, AutoTLS: true, AllowedCNs: []string{"Acme, Inc.", "b"},
 		SkipClientSANVerification: true}
 	if c := &o.node; err != nil || !reflect.DeepEqual(c.ClientTLS, want) || !reflect.DeepEqual(c.PeerTLS, want) ||
-		c.Waiting.SelfSignedCertValidity != 3 || len(o.warnings) != 1 {
+		c.Waiting.SelfSignedCertValidity != 3 || len(o.warnings) != 2 {
 		t.Errorf("error %v, warnings %q, client %+v, peer %+v", err, o.warnings, c.ClientTLS, c.PeerTLS)
-	}
-	if _, err := fromFile(t, "peer-transport-security:\nallowed-cn: [a]\n", nil, nil); err == nil {
-		t.Error("a restriction outside its section is ignored")
 	}
 }

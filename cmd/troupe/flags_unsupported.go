@@ -20,7 +20,8 @@ var ignoredFlags = []string{
 // ignoredKeys are further keys of old configuration files, which etcd skips like every key it does not know.
 var ignoredKeys = []string{
 	"discovery", "discovery-proxy", "proxy", "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout",
-	"proxy-write-timeout", "proxy-read-timeout", "enable-v2", "debug", "log-package-levels",
+	"proxy-write-timeout", "proxy-read-timeout", "enable-v2", "debug", "log-package-levels", "discovery-fallback",
+	"v2-deprecation",
 }
 
 // ignoredValue is a flag of ignoredFlags. Its value is optional.

@@ -46,7 +46,8 @@ var knownGates = []gate{
 	{"TxnModeWriteWithSharedBuffer", stageBeta, true},
 }
 
-// gateValues is --feature-gates: Name=true,Name=false. The last value of a name counts.
+// gateValues is --feature-gates: Name=true,Name=false. Repetitions of the flag add up, and the last value of a name
+// counts.
 type gateValues struct {
 	text  string
 	given map[string]bool
@@ -55,6 +56,7 @@ type gateValues struct {
 // Set implements flag.Value. Its errors are etcd's, with the remedy.
 func (v *gateValues) Set(s string) error {
 	given := map[string]bool{}
+	maps.Copy(given, v.given)
 	for part := range strings.SplitSeq(s, ",") {
 		part = strings.TrimSpace(part)
 		if part == "" {
@@ -74,7 +76,7 @@ func (v *gateValues) Set(s string) error {
 		}
 		given[name] = on
 	}
-	v.text, v.given = s, given
+	v.text, v.given = strings.Trim(v.text+","+s, ","), given
 	return nil
 }
 

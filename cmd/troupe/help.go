@@ -39,7 +39,11 @@ which then replaces all others.
 // printFlags lists the flags of a set with their defaults.
 func printFlags(w io.Writer, fs *flag.FlagSet) {
 	fs.VisitAll(func(f *flag.Flag) {
-		fmt.Fprintf(w, "  --%s %s\n", f.Name, shown(f.DefValue))
+		separator := " "
+		if kindOf(f) == kindBool {
+			separator = "=" // the only form in which such a flag takes a value
+		}
+		fmt.Fprintf(w, "  --%s%s%s\n", f.Name, separator, shown(f.DefValue))
 		for line := range strings.SplitSeq(f.Usage, "\n") {
 			fmt.Fprintf(w, "      %s\n", line)
 		}

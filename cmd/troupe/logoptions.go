@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -90,6 +90,9 @@ func (l *logOptions) validate() error {
 func (l *logOptions) targets() (targets, files []string) {
 	for target := range strings.SplitSeq(l.outputs, ",") {
 		target = strings.TrimSpace(target)
+		if u, err := url.Parse(target); err == nil && u.Scheme == "file" && u.Path != "" {
+			target = u.Path
+		}
 		if slices.Contains(targets, target) {
 			continue
 		}
@@ -105,28 +108,30 @@ func (l *logOptions) targets() (targets, files []string) {
 
 // rotationOf reads --log-rotation-config-json for a file.
 func (l *logOptions) rotationOf(path string) (*lumberjack.Logger, error) {
-	var keys map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(l.rotation), &keys); err != nil {
+	if err := json.Unmarshal([]byte(l.rotation), new(map[string]json.RawMessage)); err != nil {
 		return nil, fmt.Errorf("improperly formatted log rotation config: %w: --log-rotation-config-json is like %s",
 			err, logRotationDefault)
 	}
-	r := &lumberjack.Logger{Filename: path}
-	fields := map[string]any{"maxsize": &r.MaxSize, "maxage": &r.MaxAge, "maxbackups": &r.MaxBackups,
-		"localtime": &r.LocalTime, "compress": &r.Compress}
-	names := slices.Sorted(maps.Keys(fields))
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		field, known := fields[strings.ToLower(key)]
-		if !known {
-			return nil, fmt.Errorf("invalid log rotation config: unknown key %q%s", key, didYouMeanOneOf(key, names))
-		}
-		if err := json.Unmarshal(keys[key], field); err != nil {
-			return nil, fmt.Errorf("invalid log rotation config: %s: %w", key, err)
-		}
+	r := &lumberjack.Logger{}
+	if err := json.Unmarshal([]byte(l.rotation), r); err != nil {
+		return nil, fmt.Errorf("invalid log rotation config: %w", err)
 	}
-	for name, n := range map[string]int{"maxsize": r.MaxSize, "maxage": r.MaxAge, "maxbackups": r.MaxBackups} {
-		if n < 0 {
-			return nil, fmt.Errorf("invalid log rotation config: %s must not be negative (set to %d)", name, n)
-		}
-	}
+	r.Filename, r.MaxSize = path, max(r.MaxSize, 0)
 	return r, nil
+}
+
+// warnOfRotation names the parts of --log-rotation-config-json that have no effect.
+func (l *logOptions) warnOfRotation(o *options) {
+	var values map[string]json.RawMessage
+	if !l.rotate || json.Unmarshal([]byte(l.rotation), &values) != nil {
+		return
+	}
+	known := []string{"compress", "localtime", "maxage", "maxbackups", "maxsize"}
+	for _, key := range sortedKeys(values) {
+		if !slices.Contains(known, strings.ToLower(key)) {
+			o.warn("--log-rotation-config-json: the unknown key %q is ignored%s", key, didYouMeanOneOf(key, known))
+		} else if values[key][0] == '-' {
+			o.warn("--log-rotation-config-json: %s is negative: using the default", key)
+		}
+	}
 }

@@ -9,13 +9,16 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node"
 	"troupe/cmd/troupe/internal/dev"
+	"troupe/internal/printable"
 )
 
 // Exit codes: a command line that cannot be read is told apart from every other failure, as by etcd and the flag
@@ -79,13 +82,34 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 // refuse says why nothing is started. What was warned of until then may be why.
 func refuse(o *options, err error, stderr io.Writer) int {
 	for _, w := range o.warnings {
-		fmt.Fprintln(stderr, "troupe: warning: "+w)
+		fmt.Fprintln(stderr, "troupe: warning: "+printable.String(w))
 	}
-	fmt.Fprintln(stderr, "troupe: "+err.Error())
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		fmt.Fprintln(stderr, "troupe: "+printable.String(line))
+	}
+	if o.failureLevel(err) == zerolog.FatalLevel {
+		if sink, sinkErr := newLogSink(&o.log); sinkErr == nil {
+			defer sink.close()
+			o.logFailure(newLogger(sink, newLogLevel(o.log.level)), err)
+		}
+	}
 	if errors.As(err, &usageError{}) {
 		return exitUsage
 	}
 	return exitFailure
+}
+
+// failureLevel is the level at which the end of the process is logged. Package fatal has the rule.
+func (o *options) failureLevel(err error) zerolog.Level {
+	// With TLS keys that etcd does not read, troupe's failure says nothing about what etcd would do.
+	if fatal.Is(err) && len(o.topLevelTLS) == 0 {
+		return zerolog.FatalLevel
+	}
+	return zerolog.ErrorLevel
+}
+
+func (o *options) logFailure(log zerolog.Logger, err error) {
+	log.WithLevel(o.failureLevel(err)).Err(err).Msg("troupe stops")
 }
 
 // untilSignal returns a context that ends on SIGTERM or SIGINT.
@@ -112,7 +136,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 		},
 	}
 	if err := node.Run(ctx, o.node, seams); err != nil {
-		log.Error().Err(err).Msg("troupe stops")
+		o.logFailure(log, err)
 		return exitFailure
 	}
 	if ctx.Err() == nil {

@@ -1,66 +1,18 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// sampleFile is the file that etcd is packaged with.
-const sampleFile = `
-# This is the configuration file for the etcd server.
-name: 'default'
-data-dir:
-wal-dir:
-snapshot-count: 10000
-heartbeat-interval: 100
-election-timeout: 1000
-quota-backend-bytes: 0
-listen-peer-urls: http://localhost:2380
-listen-client-urls: http://localhost:2379
-max-snapshots: 5
-max-wals: 5
-cors:
-initial-advertise-peer-urls: http://localhost:2380
-advertise-client-urls: http://localhost:2379
-discovery:
-discovery-fallback: 'exit'
-discovery-proxy:
-discovery-srv:
-initial-cluster:
-initial-cluster-token: 'etcd-cluster'
-initial-cluster-state: 'new'
-strict-reconfig-check: false
-enable-pprof: true
-client-transport-security:
-  cert-file:
-  key-file:
-  client-cert-auth: false
-  trusted-ca-file:
-  auto-tls: false
-peer-transport-security:
-  cert-file:
-  key-file:
-  client-cert-auth: false
-  trusted-ca-file:
-  auto-tls: false
-  allowed-cn:
-  allowed-hostname:
-self-signed-cert-validity: 1
-log-level: debug
-logger: zap
-log-outputs: [stderr]
-force-new-cluster: false
-auto-compaction-mode: periodic
-auto-compaction-retention: "1"
-`
-
-// Command lines, environments and files as they are found around etcd, for one member without TLS. All must be taken
+// Command lines and environments as they are found around etcd, for one member without TLS. All must be taken
 // as they are.
 func TestParse_WhatIsFoundInManifestsIsTaken(t *testing.T) {
 	for name, c := range map[string]struct {
 		args    string
 		environ []string
-		file    string
 	}{
 		"container, as documented": {args: "--name s1 --data-dir /etcd-data --listen-client-urls http://0.0.0.0:2379 " +
 			"--advertise-client-urls http://0.0.0.0:2379 --listen-peer-urls http://0.0.0.0:2380 " +
@@ -82,18 +34,32 @@ func TestParse_WhatIsFoundInManifestsIsTaken(t *testing.T) {
 			"-listen-client-urls http://0.0.0.0:2379 --data-dir /etcd",
 			environ: []string{"ETCD_AUTO_COMPACTION_MODE=revision", "ETCD_AUTO_COMPACTION_RETENTION=1000",
 				"ETCD_QUOTA_BACKEND_BYTES=4294967296", "ETCD_SNAPSHOT_COUNT=50000"}},
-		"sample file": {file: sampleFile},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var err error
-			if c.file != "" {
-				_, err = fromFile(t, c.file, nil, nil)
-			} else {
-				_, err = parse(strings.Fields(c.args), c.environ)
-			}
-			if err != nil {
+			if _, err := parse(strings.Fields(c.args), c.environ); err != nil {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// integration/server/flags starts etcd and troupe with the same samples.
+func TestParse_SampleConfigurationsAreTaken(t *testing.T) {
+	paths, err := filepath.Glob("../../integration/server/flags/testdata/*")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no samples: %v", err)
+	}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		args, environ := []string{"--config-file", path}, []string(nil)
+		if filepath.Ext(path) == ".env" {
+			args, environ = nil, strings.Split(string(text), "\n")
+		}
+		if o, err := parse(args, environ); err != nil || len(o.set) < 5 {
+			t.Errorf("%s: %d settings, error %v", filepath.Base(path), len(o.set), err)
+		}
 	}
 }

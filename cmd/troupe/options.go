@@ -2,8 +2,8 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"net/url"
 	"time"
 
 	"troupe/cmd/node"
@@ -18,6 +18,9 @@ type options struct {
 
 	configFile string
 	version    bool
+	tracing    bool
+	// topLevelTLS names the TLS sections for which top-level keys of the file apply.
+	topLevelTLS []string
 
 	// metrics is "basic" or "extensive"; it becomes node.Config.ExtensiveMetrics.
 	metrics string
@@ -59,12 +62,17 @@ func (o *options) finish() error {
 	if o.node.CompactHashCheckTime <= 0 { // like etcd, even while the check is disabled
 		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", o.node.CompactHashCheckTime)
 	}
+	o.adjust()
 	o.fill()
+	o.log.warnOfRotation(o)
 	if o.set[flagConfigFile] && o.configFile == "" {
 		o.warn("--config-file is given without a path: no file is read")
 	}
 	if o.set["data-dir"] && o.node.DataDir == "" {
 		o.warn("--data-dir is given without a path: the data is in ./%s.etcd", o.node.Name)
+	}
+	if o.node.Name == "" {
+		o.warn("--name is empty: tools take a member without a name for one that has not started")
 	}
 	if o.set["v2-deprecation"] {
 		o.warn("--v2-deprecation is ignored, as by etcd: there is no v2 store; leave it out")
@@ -73,7 +81,10 @@ func (o *options) finish() error {
 		o.warn("--log-rotation-config-json has no effect without --enable-log-rotation")
 	}
 	if d := &o.node.Discovery; d.SRVName != "" && d.SRVDomain == "" && !o.set["initial-cluster"] {
-		return errors.New("--discovery-srv-name needs --discovery-srv: give the DNS domain")
+		o.warn("--discovery-srv-name has no effect without --discovery-srv: give the DNS domain")
+		if o.configFile == "" {
+			o.node.InitialCluster = "" // as in etcd, a new member must not found a cluster of its own
+		}
 	}
 	o.warnOfTracing()
 	return o.node.Validate()
@@ -82,6 +93,10 @@ func (o *options) finish() error {
 // fill puts defaults where zero or nothing was given, as etcd has it for these flags.
 func (o *options) fill() {
 	c, standard := &o.node, node.Default()
+	fillURLs(&c.ListenClientURLs, standard.ListenClientURLs)
+	fillURLs(&c.ListenPeerURLs, standard.ListenPeerURLs)
+	fillURLs(&c.AdvertiseClientURLs, standard.AdvertiseClientURLs)
+	fillURLs(&c.AdvertisePeerURLs, standard.AdvertisePeerURLs)
 	if o.set["listen-client-urls"] && !o.set["advertise-client-urls"] {
 		c.AdvertiseClientURLs = nil
 	}
@@ -92,9 +107,10 @@ func (o *options) fill() {
 	c.WaitOnRenew, c.PriorityRequest = !gates[gateFastKeepAlive], gates[gatePriority]
 	c.InitialCorruptCheck, c.CompactHashCheck = gates[gateInitialCorrupt], gates[gateCompactHash]
 	c.SetMemberLocalAddr = gates[gateLocalAddr]
-	if !o.set["initial-cluster"] {
+	if !o.set["initial-cluster"] || c.Name != standard.Name {
 		c.Complete()
 	}
+	fillZero(&c.MaxConcurrentStreams, standard.MaxConcurrentStreams)
 	fillZero(&c.SnapshotCount, standard.SnapshotCount)
 	fillZero(&c.BatchInterval, standard.BatchInterval)
 	fillZero(&c.BatchLimit, standard.BatchLimit)
@@ -104,18 +120,25 @@ func (o *options) fill() {
 }
 
 // fillZero gives a field its default where zero means "the default".
-func fillZero[T int | uint64 | time.Duration](field *T, value T) {
+func fillZero[T int | uint32 | uint64 | time.Duration](field *T, value T) {
 	if *field == 0 {
 		*field = value
 	}
 }
 
+// fillURLs gives an empty list its default.
+func fillURLs(field *[]url.URL, value []url.URL) {
+	if len(*field) == 0 {
+		*field = value
+	}
+}
+
+// dataDir is where the member's files are.
+func (o *options) dataDir() string { return cmp.Or(o.node.DataDir, o.node.Name+".etcd") }
+
 // checkChoices refuses a word that is not among the words a flag knows.
 func (o *options) checkChoices() error {
 	if err := o.log.validate(); err != nil {
-		return err
-	}
-	if err := oneOf("metrics", cmp.Or(o.metrics, "basic"), []string{"basic", "extensive"}); err != nil {
 		return err
 	}
 	if err := o.gates.validate(); err != nil {

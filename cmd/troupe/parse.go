@@ -25,9 +25,7 @@ const flagConfigFile = "config-file"
 // parse reads the command line, the environment and, if one is named, the configuration file. The options' warnings and
 // notes are to be logged once there is a log.
 func parse(args, environ []string) (*options, error) {
-	o := defaultOptions()
-	fs := newFlagSet(o)
-	acceptOthers(fs)
+	o, fs := newOptions(nil)
 	given, err := parseArguments(fs, args)
 	if err != nil || o.version {
 		return o, err
@@ -36,14 +34,35 @@ func parse(args, environ []string) (*options, error) {
 	if path := configPath(o, variables); path != "" {
 		return parseFile(path, given, variables, o.warnings)
 	}
-	if err := applyVariables(fs, variables, given, o); err != nil {
-		return o, err
-	}
-	for _, name := range given {
-		o.set[name] = true
-	}
-	o.noteSettings(fs)
-	return o, o.finish()
+	settings := settingsOf(variables, given, o)
+	return resolve(settings, func(settings []setting) (*options, error) {
+		next, fs := newOptions(o.warnings)
+		if _, err := parseArguments(fs, args); err != nil {
+			return next, err
+		}
+		if err := applyAll(fs, next, settings); err != nil {
+			return next, err
+		}
+		for _, name := range given {
+			next.set[name] = true
+		}
+		if slices.ContainsFunc(settings, func(s setting) bool { return s.optional && s.flag == "audit-log" }) {
+			if err := checkWritable(next.node.AuditLog, next.dataDir()); err != nil {
+				return next, err
+			}
+		}
+		next.noteSettings(fs)
+		return next, next.finish()
+	})
+}
+
+// newOptions returns the defaults, and the flags that change them.
+func newOptions(warnings []string) (*options, *flag.FlagSet) {
+	o := defaultOptions()
+	o.warnings = slices.Clone(warnings)
+	fs := newFlagSet(o)
+	acceptOthers(fs)
+	return o, fs
 }
 
 // noteSettings notes what was chosen, in one line that a person can read.
@@ -69,12 +88,21 @@ func parseArguments(fs *flag.FlagSet, args []string) ([]string, error) {
 		return nil, usageError{explainParseError(fs, err)}
 	}
 	if fs.NArg() > 0 {
-		return nil, fmt.Errorf("%q is not a valid flag: flags begin with --, and those that are true or false need the "+
-			"value behind an equals sign", fs.Arg(0))
+		return nil, fmt.Errorf("%q is not a valid flag: %s", fs.Arg(0), strayWordHint(fs, args))
 	}
 	var given []string
 	fs.Visit(func(f *flag.Flag) { given = append(given, f.Name) })
 	return given, nil
+}
+
+// strayWordHint explains the word at which parsing has stopped.
+func strayWordHint(fs *flag.FlagSet, args []string) string {
+	if stop := len(args) - fs.NArg(); stop > 0 && strings.HasPrefix(args[stop-1], "-") {
+		if f := fs.Lookup(strings.TrimLeft(args[stop-1], "-")); f != nil && kindOf(f) == kindBool {
+			return fmt.Sprintf("write --%s=%s, with an equals sign", f.Name, fs.Arg(0))
+		}
+	}
+	return "flags begin with --, and those that are true or false need the value behind an equals sign"
 }
 
 // explainParseError adds to the library's words the nearest known name of an unknown flag, and what a flag takes whose
@@ -181,29 +209,11 @@ func testVariable(suffix string) bool {
 func configPath(o *options, variables []variable) string {
 	for _, v := range variables {
 		if v.flag == flagConfigFile && o.configFile == "" {
+			v.warnOfLeftovers(o)
 			return v.value
 		}
 	}
 	return o.configFile
-}
-
-// applyVariables sets flags from the environment. A variable whose flag is given too is an error, as in etcd: either
-// could be the one that was meant.
-func applyVariables(fs *flag.FlagSet, variables []variable, given []string, o *options) error {
-	for _, v := range variables {
-		if slices.Contains(given, v.flag) {
-			return fmt.Errorf("conflicting environment variable is shadowed by corresponding command-line flag (either "+
-				"unset environment variable or disable flag): %s=%s and --%s", v.key, redact(v.key, v.value), v.flag)
-		}
-		if err := fs.Set(v.flag, v.value); err != nil {
-			return fmt.Errorf("invalid value %q for %s: %w: --%s takes %s", v.value, v.key, err, v.flag,
-				kindOf(fs.Lookup(v.flag)))
-		}
-		o.set[v.flag] = true
-		o.notes = append(o.notes, note{"recognized and used environment variable",
-			[]fact{{"variable-name", v.key}, {"variable-value", redact(v.key, v.value)}}})
-	}
-	return nil
 }
 
 // valueKind says what sort of value a flag has.

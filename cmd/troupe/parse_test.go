@@ -38,7 +38,10 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 		{"forgotten flag", []string{"--experimental-peer-magic=true"}, nil, []string{"feature gates"}},
 		{"flag of long ago", []string{"--enable-v2"}, nil, []string{"not provided", "v2 API"}},
 		{"stray word", []string{"start"}, nil, []string{`"start" is not a valid flag`}},
-		{"tracing", []string{"--enable-distributed-tracing"}, nil, []string{"is not provided", "leave it out"}},
+		{"boolean and a word", []string{"--client-cert-auth", "true"}, nil, []string{"write --client-cert-auth=true"}},
+		{"no scheme", []string{"--listen-peer-urls=127.0.0.1:1"}, nil, []string{"as in http://127.0.0.1:1"}},
+		{"name without a scheme", []string{"--advertise-client-urls=localhost:1"}, nil, []string{"http://localhost:1"}},
+		{"own variable", nil, []string{"TROUPE_BACKUP_INTERVAL=12h"}, []string{"--backup-dir"}},
 		{"environment and flag", []string{"--name=a"}, []string{"ETCD_NAME=b"}, []string{"ETCD_NAME", "shadowed"}},
 		{"bad environment value", nil, []string{"ETCD_MAX_WALS=many"}, []string{"ETCD_MAX_WALS", "many"}},
 		{"ratio", []string{"--election-timeout=300"}, nil, []string{"at least as 5 times"}},
@@ -51,7 +54,6 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 		{"debug port", []string{"--debug-listen-urls=http://example:1"}, nil, []string{"expected IP in URL for binding"}},
 		{"debug port as URL", []string{"--debug-listen-urls=127.0.0.1:1"}, nil, []string{"URL", "127.0.0.1:1"}},
 		{"https", []string{"--listen-peer-urls=https://127.0.0.1:1"}, nil, []string{"TLS"}},
-		{"metrics word", []string{"--metrics=all"}, nil, []string{"basic, extensive"}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -152,7 +154,7 @@ client-transport-security:
 	if err := os.WriteFile(path, []byte("client-transport-security: {cert-file: x}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := parse([]string{"--config-file", path}, nil); err == nil {
+	if o, err := parse([]string{"--config-file", path}, nil); err != nil || o.node.ClientTLS.CertFile != "x" {
 		t.Error("a certificate in the file was silently ignored")
 	}
 }
@@ -201,7 +203,7 @@ cors:
 	if all := strings.Join(o.warnings, "\n"); !strings.Contains(all, "proxy-failure-wait") {
 		t.Errorf("no warning names an ignored key: %q", all)
 	}
-	for _, wrong := range []string{"compact-hash-check-time: -5", "auto-compaction-retention: 6e10"} {
+	for _, wrong := range []string{"compact-hash-check-time: -5", "auto-compaction-retention: 1.5"} {
 		if err := os.WriteFile(path, []byte(wrong+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 func waitLog(t *testing.T, m *clustertest.Member, text string) {
@@ -55,9 +56,13 @@ func TestHashCheck_InitialAndPeriodic(t *testing.T) {
 	healthy, victim := c.Members[0], c.Members[1]
 	corrupt(t, c, victim)
 	victim.SetArgs("--feature-gates=InitialCorruptCheck=true")
-	victim.Launch(t)
-	if code := victim.ExitCode(t); code == 0 || !victim.Log().Contains("found data inconsistency with peers") {
-		t.Fatalf("the altered member exited with %d", code)
+	for _, kind := range []harness.Kind{harness.Etcd, victim.Kind} {
+		victim.UseKind(t, kind)
+		victim.Launch(t)
+		if code := victim.ExitCode(t); code == 0 || !victim.Log().Contains("found data inconsistency with peers") ||
+			!victim.Log().Contains(`"level":"fatal"`) {
+			t.Fatalf("the altered %s exited with %d:\n%s", victim, code, victim.Log().Ending())
+		}
 	}
 
 	victim.SetArgs()

@@ -33,6 +33,9 @@ func flagsInHelp(t *testing.T, args ...string) []string {
 				found = append(found, "--feature-gates "+gate[1]+"="+gate[2])
 			} else if flags, ok := strings.CutPrefix(line, "  --"); ok {
 				for one := range strings.SplitSeq(flags, " --") { // ignored flags share lines
+					if name, value, _ := strings.Cut(one, "="); value == "true" || value == "false" {
+						one = name + " " + value
+					}
 					found = append(found, "--"+one)
 				}
 			}

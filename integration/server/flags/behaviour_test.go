@@ -174,7 +174,6 @@ func TestFlags_WhatIsNotThereIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd has it")
 	for want, args := range map[string][][]string{
-		"leave it out":     {{"--enable-distributed-tracing"}},
 		"is not provided:": {{"--discovery=x"}, {"--enable-v2"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
 	} {
 		for _, a := range args {

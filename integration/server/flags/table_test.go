@@ -21,7 +21,7 @@ const (
 // help is a help text: for each flag its default and, in troupe's, the part in which it is.
 type help map[string]struct{ value, status string }
 
-var helpLine = regexp.MustCompile(`^  --([a-z0-9-]+)(?: (.*))?$`)
+var helpLine = regexp.MustCompile(`^  --([a-z0-9-]+)(?:[ =](.*))?$`)
 
 func helpOf(t *testing.T, kind harness.Kind) help {
 	t.Helper()

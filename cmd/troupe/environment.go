@@ -1,0 +1,89 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"troupe/cmd/internal/fatal"
+)
+
+// settingsOf turns variables into settings. A variable whose flag is given too is an error, as in etcd: either could
+// be the one that was meant. An ETCD_* variable that etcd does not know is optional, and yields to the flag.
+func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
+	for _, v := range variables {
+		optional := strings.HasPrefix(v.key, "ETCD_") && slices.Contains(addedFlags, v.flag)
+		shadowed := slices.Contains(given, v.flag)
+		if optional && shadowed {
+			o.warn("environment variable %s is ignored, because --%s is given", v.key, v.flag)
+			continue
+		}
+		v.warnOfLeftovers(o)
+		if standard := strings.ToUpper(strings.ReplaceAll(v.key, "-", "_")); v.key != standard {
+			o.warn("environment variable %s is used, although etcd reads only %s", v.key, standard)
+		}
+		s := setting{origin: v.key, flag: v.flag, optional: optional, apply: v.apply}
+		if shadowed {
+			s.apply = v.conflict
+		}
+		settings = append(settings, s)
+	}
+	return settings
+}
+
+func (v variable) apply(fs *flag.FlagSet, o *options) error {
+	if err := fs.Set(v.flag, v.value); err != nil {
+		return fmt.Errorf("invalid value %q for %s: %w: --%s takes %s", v.value, v.key, err, v.flag,
+			kindOf(fs.Lookup(v.flag)))
+	}
+	o.set[v.flag] = true
+	o.notes = append(o.notes, note{"recognized and used environment variable",
+		[]fact{{"variable-name", v.key}, {"variable-value", redact(v.key, v.value)}}})
+	return nil
+}
+
+func (v variable) conflict(*flag.FlagSet, *options) error {
+	err := fmt.Errorf("conflicting environment variable is shadowed by corresponding command-line flag (either "+
+		"unset environment variable or disable flag): %s=%s and --%s", v.key, redact(v.key, v.value), v.flag)
+	if strings.HasPrefix(v.key, "ETCD_") {
+		return fatal.Mark(err)
+	}
+	return err
+}
+
+// warnOfLeftovers points out what stays in a value when an environment file is read without a shell. The value is
+// used as it is, as by etcd: a data directory may have such a name already.
+func (v variable) warnOfLeftovers(o *options) {
+	value, carriageReturn := strings.CutSuffix(v.value, "\r")
+	if carriageReturn {
+		o.warn("environment variable %s ends with a carriage return, which is part of the value: its file has Windows "+
+			"line endings", v.key)
+	}
+	if last := len(value) - 1; last > 0 && value[0] == value[last] && strings.ContainsAny(value[:1], `"'`) {
+		o.warn("environment variable %s is enclosed in quotes, which are part of the value: only a shell or systemd "+
+			"removes them", v.key)
+	}
+}
+
+// checkWritable reports why a file cannot be appended to or created. The data directory need not exist yet.
+func checkWritable(path, dataDir string) error {
+	info, err := os.Stat(path)
+	switch {
+	case err == nil && info.IsDir():
+		return fmt.Errorf("%s is a directory", path)
+	case errors.Is(err, os.ErrNotExist) && filepath.Dir(path) == filepath.Clean(dataDir):
+		return nil
+	case errors.Is(err, os.ErrNotExist):
+		path = filepath.Dir(path)
+	}
+	if err := unix.Access(path, unix.W_OK); err != nil {
+		return fmt.Errorf("cannot write to %s: %w", path, err)
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// setting is a value from the environment or the configuration file.
+type setting struct {
+	// origin is the variable or key, and flag the flag that it sets.
+	origin, flag string
+	apply        func(*flag.FlagSet, *options) error
+	// optional marks a setting that etcd ignores. It may be a leftover or belong to another program, so it is dropped
+	// rather than stop the start.
+	optional bool
+}
+
+// addedFlags are the flags that etcd does not have.
+var addedFlags = []string{
+	"audit-log", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls", "fast-failover",
+	"learner-by-default", "learner-promote-after", "learner-replace-after", "learner-role", "quota-auto-disarm",
+}
+
+// group names the optional settings that depend on each other, and so are applied or dropped together.
+func (s setting) group() string {
+	if section := tlsSectionOf(s.flag); section != "" {
+		return section
+	}
+	word, _, _ := strings.Cut(s.flag, "-")
+	return word
+}
+
+// builder makes options from settings. It returns the options even with an error, for their warnings.
+type builder func([]setting) (*options, error)
+
+// resolve builds the options without those groups of optional settings that would stop the start.
+func resolve(settings []setting, build builder) (*options, error) {
+	all, allErr := build(settings)
+	if allErr == nil {
+		return all, nil
+	}
+	var groups []string
+	for _, s := range settings {
+		if s.optional && !slices.Contains(groups, s.group()) {
+			groups = append(groups, s.group())
+		}
+	}
+	with := func(kept []string) (*options, error) {
+		return build(slices.DeleteFunc(slices.Clone(settings), func(s setting) bool {
+			return s.optional && !slices.Contains(kept, s.group())
+		}))
+	}
+	var kept, dropped []string
+	o, err := with(nil)
+	if err != nil {
+		// A flag may depend on an optional setting, as --backup-keep does on ETCD_BACKUP_DIR.
+		i := slices.IndexFunc(groups, func(group string) bool { _, err := with([]string{group}); return err == nil })
+		if i < 0 {
+			return o, err
+		}
+		groups[0], groups[i] = groups[i], groups[0]
+	}
+	for _, group := range groups {
+		next, err := with(append(slices.Clone(kept), group))
+		if err == nil {
+			o, kept = next, append(kept, group)
+			continue
+		}
+		var origins []string
+		for _, s := range settings {
+			if s.optional && s.group() == group {
+				origins = append(origins, s.origin)
+			}
+		}
+		dropped = append(dropped, fmt.Sprintf("ignoring %s, as etcd does, because the start would fail: %v",
+			strings.Join(origins, " and "), err))
+	}
+	o.warnings = append(o.warnings, dropped...)
+	return o, nil
+}
+
+// applyAll applies the settings in order.
+func applyAll(fs *flag.FlagSet, o *options, settings []setting) error {
+	for _, s := range settings {
+		if err := s.apply(fs, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
