@@ -29,7 +29,7 @@ func readDigest(ctx context.Context, path string) (digest, error) {
 	if err != nil {
 		return digest{}, err
 	}
-	defer db.Close()
+	defer func() { _ = db.Close() }()
 	sum, live := crc32.New(crc32.MakeTable(crc32.Castagnoli)), map[string]struct{}{}
 	err = db.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
