@@ -29,6 +29,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.Drain()
 	var wait sync.WaitGroup
 	wait.Go(s.grpc.GracefulStop)
+	wait.Go(s.sharedGRPC.GracefulStop)
 	// These end with their connections, at the latest when cut ends the pages.
 	wait.Go(func() { _ = s.client.Shutdown(s.pageLife) })
 	wait.Go(func() { _ = s.scrape.Shutdown(s.pageLife) })
@@ -68,6 +69,7 @@ func (s *Server) cut() {
 	s.endPages()
 	s.conns.Close()
 	s.grpc.Stop()
+	s.sharedGRPC.Stop()
 	_ = s.client.Close()
 	_ = s.scrape.Close()
 	s.debug.cut()

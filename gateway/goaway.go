@@ -27,6 +27,7 @@ func (s *Server) GoAway(ctx context.Context) {
 	}
 	wait.Wait()
 	wait.Go(s.grpc.GracefulStop)
+	wait.Go(s.sharedGRPC.GracefulStop)
 	wait.Go(func() { _ = s.client.Shutdown(ctx) }) // Stop closes what is left
 	s.state.EndStreams()
 	gone := make(chan struct{})

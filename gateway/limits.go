@@ -1,6 +1,10 @@
 package gateway
 
-import "time"
+import (
+	"time"
+
+	"troupe/gateway/internal/conn/demux"
+)
 
 // Limits that operators set have their default here; those without a flag are constants.
 const (
@@ -31,7 +35,7 @@ const (
 	// reads. It holds most requests whole. It is fixed, because grpc-go otherwise measures the connection with a ping for
 	// nearly every small request, which costs the server a read, a write and two wake-ups each; and because a window that
 	// grows to 16 MiB per connection is a bound that clients choose.
-	windowBytes = 1 << 20
+	windowBytes = demux.WindowBytes
 	// streamWorkers is the number of goroutines that grpc-go keeps for handlers; more calls get goroutines of their own,
 	// whose stacks grow once in each: a fifteenth of the CPU of a put. A worker that rests takes 8 KiB.
 	streamWorkers = 128

@@ -55,7 +55,7 @@ func (s *Server) setUpPages() {
 	s.site.RegisterDebug(debugMux, true)
 	s.site.RegisterMetrics(metricsMux)
 	s.scrape = s.http.New(s.site.Restrict(metricsMux))
-	s.debug = &debugPort{grpc: grpc.NewServer(append(s.options(), grpc.WaitForHandlers(true))...),
+	s.debug = &debugPort{grpc: grpc.NewServer(append(s.sharedOptions(), grpc.WaitForHandlers(true))...),
 		pages: s.http.New(s.access.GuardHost(s.site.Restrict(debugMux))),
 		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.admission.IdleEvicted,
 			Rejected: promauto.With(c.Registry).NewCounter(prometheus.CounterOpts{
@@ -63,6 +63,7 @@ func (s *Server) setUpPages() {
 	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())
 	if !c.DebugElsewhere {
 		s.site.RegisterIntrospect(s.grpc, s.state.StreamLifetime.Done())
+		s.site.RegisterIntrospect(s.sharedGRPC, s.state.StreamLifetime.Done())
 	}
 }
 

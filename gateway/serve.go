@@ -33,6 +33,9 @@ func (s *Server) ServeClients(l net.Listener) error {
 	cfg := conn.PortConfig{GRPC: s.grpc, Detected: s.admitClient}
 	if !s.cfg.PagesElsewhere {
 		cfg.HTTP = s.client
+		if _, secure := l.(*conn.TLSListener); secure {
+			cfg.GRPC = s.sharedGRPC
+		}
 	}
 	if s.cfg.HoldConnections {
 		cfg.Hold = s.state.Started

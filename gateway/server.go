@@ -189,8 +189,9 @@ type Server struct {
 	access    pages.Access
 	http      httpserver.Factory
 
-	grpc   *grpc.Server
-	client *http.Server
+	// sharedGRPC serves the TLS ports that also serve HTTP, and grpc the other client ports.
+	grpc, sharedGRPC *grpc.Server
+	client           *http.Server
 	// scrape serves the metrics ports, debug the debug ports.
 	scrape *http.Server
 	peer   *http.Server
@@ -229,7 +230,8 @@ func New(cfg Config) (*Server, error) {
 		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
 		acceptLines: zerolog.BurstSampler{Burst: 1, Period: time.Second}}
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
-	s.http = httpserver.Factory{Admission: admitter, Lifetime: s.pageLife, Pace: httpserver.DefaultPace, Log: cfg.Log}
+	s.http = httpserver.Factory{Admission: admitter, Lifetime: s.pageLife, Pace: httpserver.DefaultPace,
+		StreamsMax: cfg.ConcurrentStreamsMax, Log: cfg.Log}
 	s.conns.NewSession, s.conns.UserTimeout = s.newConnection, cfg.KeepaliveTimeout
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
@@ -270,6 +272,15 @@ func (s *Server) setUpAPI() {
 	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes}
 	s.grpc = grpc.NewServer(s.options()...)
 	s.api.Register(s.grpc)
+	s.sharedGRPC = grpc.NewServer(s.sharedOptions()...)
+	s.api.Register(s.sharedGRPC)
+}
+
+// sharedOptions let clients ping as they like. etcd enforces no keepalive policy on a TLS port that also serves HTTP,
+// so clients and proxies that have only met such a port may never have had to obey one.
+func (s *Server) sharedOptions() []grpc.ServerOption {
+	return append(s.options(), grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+		MinTime: time.Nanosecond, PermitWithoutStream: true})) // 0 would mean 5 minutes
 }
 
 // options are the options of the gRPC server. Buffers, workers and the shared write buffer belong together: measured,

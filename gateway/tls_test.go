@@ -137,8 +137,8 @@ func TestTLS_HandlersSeeTheVerifiedCertificate(t *testing.T) {
 	states := make(chan *tls.ConnectionState, 3)
 	e := newBoundedEdge(t, nil, func(s *Server) {
 		s.client = s.http.New(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { states <- r.TLS }))
-		s.grpc.Stop()
-		s.grpc = grpc.NewServer(append(s.options(), grpc.InTapHandle(
+		s.sharedGRPC.Stop()
+		s.sharedGRPC = grpc.NewServer(append(s.options(), grpc.InTapHandle(
 			func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 				from, _ := peer.FromContext(ctx)
 				info, _ := from.AuthInfo.(credentials.TLSInfo)

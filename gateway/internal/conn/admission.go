@@ -80,9 +80,10 @@ func (l *Limit) release() {
 }
 
 // Admit takes a slot of l in exchange for the one that the connection holds, if any, and reports whether there was
-// one. Unless idle is set, the connection is safe from eviction until a request has ended on it.
+// one. Unless idle is set, the connection is safe from eviction until a request has ended on it. A connection that
+// carries gRPC keeps its slot.
 func (c *Conn) Admit(l *Limit, idle bool) bool {
-	if c.Limit() == l {
+	if c.Limit() == l || c.grpc.Load() {
 		return true
 	}
 	if !l.acquire() {

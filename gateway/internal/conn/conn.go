@@ -31,6 +31,8 @@ type Conn struct {
 	addr    addr
 	secure  atomic.Pointer[tlsStream] // nil without TLS, and during the handshake
 	replay  replay
+	ready   readiness
+	grpc    atomic.Bool // it carries gRPC calls, whatever else it carries
 	timeout userTimeout
 	written atomic.Int64
 

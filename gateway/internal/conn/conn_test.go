@@ -91,12 +91,12 @@ func TestGRPCConn_YieldsBeforeAWriteOnlyWithSeveralStreams(t *testing.T) {
 		yielded := 0
 		for range 20 { // the runtime also preempts now and then
 			var ran atomic.Bool
-			c := newGRPCConn(&Conn{Session: n, Conn: hookedConn{write: func(p []byte) (int, error) {
+			c := newGRPCConn(&Conn{Conn: hookedConn{write: func(p []byte) (int, error) {
 				if ran.Load() {
 					yielded++
 				}
 				return len(p), nil
-			}}})
+			}}}, n)
 			go ran.Store(true)
 			send(t, c, string(make([]byte, yieldBytesMin)))
 			eventually(t, "the other goroutine runs", ran.Load)

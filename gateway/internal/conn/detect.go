@@ -32,6 +32,9 @@ type Hello struct {
 	Path string
 	// Complete is true if the whole header of an HTTP/1.1 request has arrived.
 	Complete bool
+
+	// shared is true for HTTP/2 that may go on to carry both gRPC and other requests.
+	shared bool
 }
 
 // IsGRPC reports whether a request with this content type is a gRPC call.
@@ -63,7 +66,9 @@ func (p *Port) detect(c *pending) (Hello, error) {
 		return Hello{}, err
 	}
 	if shared {
-		return p.firstRequest(c, in, frames)
+		hello, err := p.firstRequest(c, in, frames)
+		hello.shared = true
+		return hello, err
 	}
 	return Hello{GRPC: state == nil || p.cfg.GRPC != nil}, nil
 }
@@ -130,7 +135,7 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 				in.drop(frameHeaderBytes)
 			}
 		case *http2.MetaHeadersFrame:
-			if slices.ContainsFunc(frame.Fields, isGRPCField) {
+			if isGRPCRequest(frame.Fields) {
 				return Hello{GRPC: true}, nil
 			}
 			isHTTP, hello.Path = true, frame.PseudoValue("path")
@@ -141,7 +146,11 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 	return hello, nil
 }
 
-func isGRPCField(f hpack.HeaderField) bool { return f.Name == "content-type" && IsGRPC(f.Value) }
+func isGRPCRequest(fields []hpack.HeaderField) bool {
+	return slices.ContainsFunc(fields, func(f hpack.HeaderField) bool {
+		return f.Name == "content-type" && IsGRPC(f.Value)
+	})
+}
 
 // peekPreface reports whether the connection starts with the HTTP/2 preface. It waits for no more input than decides.
 func (c *Conn) peekPreface() (bool, error) {

@@ -8,24 +8,26 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
+
+	"troupe/gateway/internal/conn/demux"
 )
 
 // grpcConn is a connection as the gRPC server gets it.
 type grpcConn struct {
-	*Conn
-	acks  ackJoiner
-	ready readiness
+	demux.Conn
+	session Session
+	acks    ackJoiner
 	// adopted is closed at the handshake. Before it, a graceful stop closes the connection without GOAWAY.
 	adopted chan struct{}
 }
 
-func newGRPCConn(c *Conn) *grpcConn {
-	return &grpcConn{Conn: c, acks: ackJoiner{to: c}, adopted: make(chan struct{})}
+func newGRPCConn(c demux.Conn, session Session) *grpcConn {
+	return &grpcConn{Conn: c, session: session, acks: ackJoiner{to: c}, adopted: make(chan struct{})}
 }
 
 // Write implements net.Conn.
 func (c *grpcConn) Write(p []byte) (int, error) {
-	if len(p) >= yieldBytesMin && len(p) < yieldBytesMax && c.Session.Streams() > 1 {
+	if len(p) >= yieldBytesMin && len(p) < yieldBytesMax && c.session.Streams() > 1 {
 		// One event often goes to many streams, and the scheduler runs the writer as soon as the first has woken it.
 		// Yielding lets the others queue their messages, which then leave in one write instead of one each.
 		runtime.Gosched()
@@ -35,14 +37,14 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 
 // ReadOnReady takes a buffer from the pool only when there is input. grpc-go looks for this method; without it, every
 // idle connection would hold a read buffer.
-func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
+func (c *Conn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
 	if len(c.replay) > 0 {
 		return readInto(c, size, pool)
 	}
 	if s := c.secure.Load(); s != nil {
 		return s.readOnReady(size, pool)
 	}
-	return c.ready.readOnReady(c.Conn.Conn, size, pool)
+	return c.ready.readOnReady(c.Conn, size, pool)
 }
 
 // readInto is ReadOnReady for a reader that needs the buffer while it waits.

@@ -7,6 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/net/http2"
+
+	"troupe/gateway/internal/conn/demux"
 )
 
 // Server serves the connections of a listener, and closes the listener when it stops. *grpc.Server and *http.Server
@@ -18,13 +22,14 @@ type Server interface {
 // PortConfig says who serves the connections of a port. All callbacks are optional.
 type PortConfig struct {
 	// GRPC and HTTP serve the connections; one of them may be nil. GRPC needs Credentials. HTTP gets decrypted
-	// connections, so it must accept unencrypted HTTP/2.
+	// connections, so it must accept unencrypted HTTP/2. Under TLS they share connections, on the terms of demux.
 	GRPC, HTTP Server
 	// Hold, if not nil, keeps gRPC clients connecting until it is closed.
 	Hold <-chan struct{}
 	// Accepted decides whether a new connection is kept, before anything is read from it.
 	Accepted func(*Conn) bool
-	// Detected decides whether a connection is served, once its protocol is known.
+	// Detected decides whether a connection is served, once its protocol is known. It is asked again if an HTTP/2
+	// connection goes on to carry the other kind of request.
 	Detected func(*Conn, Hello) bool
 	// Evicted is told of a pending connection that was closed for a new one.
 	Evicted func(*Conn)
@@ -121,14 +126,26 @@ func (p *Port) route(c *pending) {
 
 // dispatch reports whether a server has taken the connection.
 func (p *Port) dispatch(c *Conn, hello Hello) bool {
+	if !hello.shared {
+		return p.hand(c, c, hello)
+	}
+	c.replay = c.replay[len(http2.ClientPreface):]
+	return p.hand(c, demux.New(c, demux.Config{GRPCFirst: hello.GRPC, IsGRPC: isGRPCRequest,
+		ServeSecond: func(second demux.Conn) bool { return p.hand(c, second, Hello{GRPC: !hello.GRPC, shared: true}) },
+	}), hello)
+}
+
+// hand gives a server its part of c, which is all of it unless c is shared, and reports whether the server took it.
+func (p *Port) hand(c *Conn, part demux.Conn, hello Hello) bool {
 	switch {
 	case hello.GRPC && p.cfg.GRPC == nil, !hello.GRPC && p.cfg.HTTP == nil:
 		return false
 	case p.cfg.Detected != nil && !p.cfg.Detected(c, hello):
 		return false
 	case hello.GRPC:
+		c.grpc.Store(true)
 		c.BeginRequest() // a gRPC connection is never evicted
-		g := newGRPCConn(c)
+		g := newGRPCConn(part, c.Session)
 		if !p.grpc.send(g) {
 			return false
 		}
@@ -137,6 +154,8 @@ func (p *Port) dispatch(c *Conn, hello Hello) bool {
 		case <-p.ctx.Done():
 		}
 		return true
+	case hello.shared:
+		return p.http.send(part)
 	default:
 		return p.http.send(httpConn{c})
 	}

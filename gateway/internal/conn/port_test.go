@@ -141,8 +141,8 @@ func TestDetect_TheFirstHTTP2RequestChoosesTheServer(t *testing.T) {
 				send(t, client, c.late[i:i+1])
 			}
 			served := c.server.next(t)
-			send(t, client, "more")
-			expect(t, served, http2Hello+c.want+"more")
+			send(t, client, emptySettings)
+			expect(t, served, http2Hello+c.want+emptySettings)
 		})
 	}
 }
@@ -175,8 +175,8 @@ func TestDetect_WithoutARequestALPNChoosesTheServer(t *testing.T) {
 				server = p.grpcConns
 			}
 			served := server.next(t)
-			send(t, client, "more")
-			expect(t, served, http2Hello+"more")
+			send(t, client, emptySettings)
+			expect(t, served, http2Hello+emptySettings)
 		})
 	}
 }

@@ -44,7 +44,7 @@ func TestTLS_AWaitingReadTakesNoBuffer(t *testing.T) {
 	c, _ := tlsPair(t)
 	var pool countingPool
 	_ = c.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
-	if _, _, err := newGRPCConn(c).ReadOnReady(100, &pool); !os.IsTimeout(err) || pool.taken != 0 {
+	if _, _, err := c.ReadOnReady(100, &pool); !os.IsTimeout(err) || pool.taken != 0 {
 		t.Errorf("%d buffers taken, %v", pool.taken, err)
 	}
 }
@@ -61,7 +61,7 @@ func TestTLS_ReadOnReadyDeliversEveryByteWhateverTheRecordSizes(t *testing.T) {
 	}()
 	var got []byte
 	for sizes := rand.New(rand.NewPCG(2, 2)); ; {
-		b, n, err := newGRPCConn(c).ReadOnReady(1<<sizes.IntN(18), mem.NopBufferPool{})
+		b, n, err := c.ReadOnReady(1<<sizes.IntN(18), mem.NopBufferPool{})
 		if err != nil {
 			if !errors.Is(err, io.EOF) || !bytes.Equal(got, want) {
 				t.Errorf("read %d of %d bytes, %v", len(got), len(want), err)

@@ -15,19 +15,19 @@ import (
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/conn/demux"
 )
 
 const (
-	// httpHeaderTimeout and httpIdleTimeout bound an HTTP/1.1 connection that sends slowly or nothing.
+	// httpHeaderTimeout bounds an HTTP/1.1 header that arrives slowly. There is no idle timeout: closing a pooled
+	// connection fails the request that is just being sent on it, and a conn.Limit evicts idle ones when it must.
 	httpHeaderTimeout = 10 * time.Second
-	httpIdleTimeout   = 2 * time.Minute
 	// httpHeaderBytesMax bounds the header of an HTTP/1.1 request; health probes and scrapers send a few hundred bytes.
 	httpHeaderBytesMax = 64 << 10
-	// http2StreamsMax bounds the requests on one HTTP/2 connection that is not gRPC.
-	http2StreamsMax = 250
-	// http2WindowBytes bounds the unread request bodies of such a connection, and http2FrameBytesMax its read buffer.
-	http2WindowBytes   = 256 << 10
-	http2FrameBytesMax = 16 << 10
+	// http2StreamsMax bounds the requests on one HTTP/2 connection. A proxy's gRPC calls may count against it too.
+	http2StreamsMax = 16 << 10
+	// http2WindowBytes bounds the unread request bodies of a connection. One stream cannot take all of it.
+	http2WindowBytes = demux.WindowBytes * 3 / 2
 )
 
 // Factory is what the servers of all ports share.
@@ -36,7 +36,9 @@ type Factory struct {
 	// Lifetime ends all requests.
 	Lifetime context.Context
 	Pace     Pace
-	Log      zerolog.Logger
+	// StreamsMax is the gRPC server's limit on the streams of a connection.
+	StreamsMax uint32
+	Log        zerolog.Logger
 }
 
 // New returns a server for the HTTP connections of a conn.Port.
@@ -52,11 +54,10 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr()})
 		},
 		Protocols: &protocols,
-		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytesMax,
-			MaxReceiveBufferPerConnection: http2WindowBytes, MaxReceiveBufferPerStream: http2WindowBytes / 2,
-			WriteByteTimeout: DefaultPace.Stream},
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: int(min(f.StreamsMax, http2StreamsMax)),
+			MaxReadFrameSize: demux.FrameBytesMax, MaxReceiveBufferPerConnection: http2WindowBytes,
+			MaxReceiveBufferPerStream: demux.WindowBytes, WriteByteTimeout: DefaultPace.Stream},
 		ReadHeaderTimeout: httpHeaderTimeout,
-		IdleTimeout:       httpIdleTimeout,
 		MaxHeaderBytes:    httpHeaderBytesMax,
 		ConnState:         endRequest,
 		ErrorLog:          quietLogger(f.Log),
@@ -100,18 +101,18 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// refuseGRPC answers a gRPC call that has reached the HTTP server. It also sends GOAWAY, so that a proxy that has used
-// the connection for a health check retries on a new one.
+// refuseGRPC answers a gRPC call on a port that serves only HTTP. It also sends GOAWAY, so that the client connects
+// again, perhaps to another address.
 func refuseGRPC(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Connection", "close")
 	h.Set("Content-Type", "application/grpc")
 	h.Set("Grpc-Status", strconv.Itoa(int(codes.Unavailable)))
-	h.Set("Grpc-Message", "this connection serves HTTP only; gRPC needs its own connection to --listen-client-urls")
+	h.Set("Grpc-Message", "this port serves HTTP only; gRPC needs its own connection to --listen-client-urls")
 }
 
 // endRequest runs in the connection's goroutine when net/http keeps a connection after a response. It closes one whose
-// HTTP/1.1 request was not read to its end, which would otherwise hold its slot until the idle timeout.
+// HTTP/1.1 request was not read to its end, which would otherwise keep its slot.
 func endRequest(accepted net.Conn, state http.ConnState) {
 	c := conn.At(accepted.RemoteAddr())
 	if c == nil || state != http.StateIdle {
