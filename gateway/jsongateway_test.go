@@ -143,37 +143,63 @@ func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
 	eventually(t, "the connection is closed", func() bool { return e.conns.size() == 0 })
 }
 
-// A call that never says what it wants must not hold its connection for good; one that has may be silent.
-func TestJSON_AFirstMessageThatNeverComesIsNotWaitedFor(t *testing.T) {
+func TestJSON_AStreamMayWaitWithItsFirstMessageAndAUnaryCallMayNot(t *testing.T) {
 	t.Parallel()
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 500 * time.Millisecond })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 200 * time.Millisecond })
 	e.SetReady()
-	create := `{"create_request":{"key":"aw=="}}`
-	watch := openJSON(t, e, "/v3/watch", create, len(create)+100)
+	plain := openJSON(t, e, "/v3/watch", "", len(aWatch))
+	socket := dialSocket(t, e, "/v3/watch")
 	e.watched(t)
-	for _, path := range []string{"/v3/watch", "/v3/lease/keepalive"} {
-		for _, begun := range []string{`{`, ``} {
-			answer, err := io.ReadAll(openJSON(t, e, path, begun, 100)) // until the connection is closed
-			if err != nil || !bytes.HasPrefix(answer, []byte("HTTP/1.1 504 ")) ||
-				!bytes.Contains(answer, []byte("\r\nConnection: close\r\n")) ||
-				!bytes.Contains(answer, []byte(`"message":"etcdserver: the first message of the request took longer than 500ms"`)) {
-				t.Errorf("%s %q: %v, %s", path, begun, err, answer)
-			}
-		}
+	e.watched(t)
+	_, _, err := dialSocket(t, e, "/v3/kv/range").Read(within(t))
+	if websocket.CloseStatus(err) != websocket.StatusPolicyViolation || !strings.Contains(err.Error(), "200ms") {
+		t.Errorf("unary call: %v", err)
 	}
-	for _, path := range []string{"/v3/watch", "/v3/lease/keepalive", "/v3/kv/range"} {
-		socket, _, err := websocket.Dial(within(t), "ws://"+e.addr+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _, err = socket.Read(within(t))
-		if websocket.CloseStatus(err) != websocket.StatusPolicyViolation || !strings.Contains(err.Error(), "500ms") {
-			t.Errorf("websocket %s: %v", path, err)
-		}
-		_ = socket.CloseNow()
+	_, _ = io.WriteString(plain, aWatch)
+	_ = plain.SetReadDeadline(time.Now().Add(testPatience))
+	if line, err := bufio.NewReader(plain).ReadString('\n'); !strings.Contains(line, "200 OK") {
+		t.Errorf("HTTP: %q, %v", line, err)
 	}
-	eventually(t, "only the watch is left", func() bool { return e.admission.Limits.JSON.Open() == 1 })
-	_ = watch.Close()
+	_ = socket.Write(within(t), websocket.MessageText, []byte(aWatch))
+	if _, message, err := socket.Read(within(t)); !bytes.Contains(message, []byte(`"created":true`)) {
+		t.Errorf("websocket: %s, %v", message, err)
+	}
+}
+
+func dialSocket(t *testing.T, e *edge, path string) *websocket.Conn {
+	t.Helper()
+	socket, _, err := websocket.Dial(within(t), "ws://"+e.addr+path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = socket.CloseNow() })
+	return socket
+}
+
+func TestJSON_AWatchOutlivesAMalformedMessageButNotItsClient(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	socket := dialSocket(t, e, "/v3/watch")
+	for _, message := range []string{aWatch, "ping", "ping"} {
+		_ = socket.Write(within(t), websocket.MessageText, []byte(message))
+	}
+	stream := e.watched(t)
+	if _, message, err := socket.Read(within(t)); !bytes.Contains(message, []byte(`"created":true`)) {
+		t.Fatalf("%s, %v", message, err)
+	}
+	event := make(chan string, 1)
+	go func() {
+		_, message, _ := socket.Read(t.Context())
+		event <- string(message)
+	}()
+	if err := socket.Ping(within(t)); err != nil { // answered once the messages before it have been read
+		t.Fatal(err)
+	}
+	stream.frames <- WatchFrame{Revision: 77}
+	if message := receive(t, event); !strings.Contains(message, `"77"`) {
+		t.Errorf("got %q", message)
+	}
+	_ = socket.CloseNow()
+	receive(t, stream.closed)
 }
 
 // Of a stream that has ended while its client may go on, the connection is of no more use, and its place is free.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
 	"troupe/actors/actorstest"
 	"troupe/gateway/internal/admission"
@@ -39,8 +40,11 @@ func newProxy(t *testing.T, e *edge, windowBytes int) proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: p.addr})
-	forward.Transport, forward.FlushInterval = backend, -1
+	forward := &httputil.ReverseProxy{Transport: backend, FlushInterval: -1, Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "https", Host: p.addr})
+		r.SetXForwarded()
+		r.Out.Body = r.In.Body // the proxy's wrapper cannot be closed, so a stream could not end before its request
+	}}
 	server := &http.Server{Handler: forward, Protocols: new(http.Protocols), ReadHeaderTimeout: testPatience}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
@@ -146,6 +150,19 @@ func TestShared_CarriesHundredsOfWatchesAndEndsThemAtGoAway(t *testing.T) {
 		}
 		eventually(t, "the connection is closed", func() bool { return e.conns.size() == 0 })
 	})
+}
+
+func TestProxied_AnErrorFollowsAHeaderOfItsOwn(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	for name, wantHeader := range map[string]bool{"x-forwarded-for": true, "other": false} {
+		var header metadata.MD
+		ctx := metadata.AppendToOutgoingContext(within(t), name, "192.0.2.1")
+		_, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{}, grpc.Header(&header))
+		wantCode(t, err, codes.InvalidArgument)
+		if len(header) > 0 != wantHeader {
+			t.Errorf("with %s the header is %v", name, header)
+		}
+	}
 }
 
 func TestShared_AStalledProxyIsDisconnected(t *testing.T) {

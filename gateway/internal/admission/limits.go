@@ -40,10 +40,10 @@ func (g *Gateway) setLimits(descriptors int64) {
 		Turns:              Limit{gateway: g, Name: "turn", Max: 16 << 10},
 		Streams:            Limit{gateway: g, Name: "stream", Max: 128 << 10},
 		Snapshots:          Limit{gateway: g, Name: "snapshot", Max: storeactor.SnapshotsOpenMax},
-		HTTP2:              Limit{gateway: g, Name: "http2_request", Max: 4 << 10},
+		HTTP2:              Limit{gateway: g, Name: "http2_request", Max: 32 << 10},
 		CallsPerConnection: 16 << 10,
 		GRPC:               conn.Limit{Evicting: g.IdleEvicted, Name: "grpc_connection", Max: 32 << 10},
-		JSON:               conn.Limit{Evicting: g.IdleEvicted, Name: "json_connection", Max: 8 << 10},
+		JSON:               conn.Limit{Evicting: g.IdleEvicted, Name: "json_connection", Max: 32 << 10},
 		HTTP:               conn.Limit{Evicting: g.IdleEvicted, Name: "http_connection", Max: 1 << 10},
 		Metrics:            conn.Limit{Evicting: g.IdleEvicted, Name: "metrics_connection", Max: 256},
 	}

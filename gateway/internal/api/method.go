@@ -39,7 +39,12 @@ func (v service) add(kind telemetry.CallType, name string,
 	m := &method{name: name, full: "/" + v.name + "/" + name, counters: s.cfg.Recorder.Method(kind, v.name, name)}
 	s.Methods[m.full] = grpc.StreamDesc{StreamName: name,
 		ServerStreams: kind != telemetry.Unary, ClientStreams: kind == telemetry.BidiStream,
-		Handler: func(_ any, stream grpc.ServerStream) error {
+		Handler: func(_ any, stream grpc.ServerStream) (err error) {
+			defer func() {
+				if err != nil || kind != telemetry.Unary {
+					separateStatus(stream)
+				}
+			}()
 			session := s.cfg.Admission.Session(stream.Context())
 			if err := session.Enter(v.limit); err != nil {
 				return m.counters.Refused(rpcerr.Status(err))
@@ -47,6 +52,15 @@ func (v service) add(kind telemetry.CallType, name string,
 			defer session.Leave(v.limit)
 			return serve(m, stream, session)
 		}}
+}
+
+// separateStatus keeps the status of a proxied call out of the response's header, as etcd does under TLS. Go's reverse
+// proxy, which Caddy and Traefik build on, may flush the header before it sees that the stream has ended, and the
+// client then gets no status. Other calls keep the single frame, which gRPC's retry policies need.
+func separateStatus(stream grpc.ServerStream) {
+	if len(metadata.ValueFromIncomingContext(stream.Context(), "x-forwarded-for")) > 0 {
+		_ = stream.SendHeader(nil) // fails if a response has been sent
+	}
 }
 
 // unary registers a unary method. It is not a chain of interceptors, because each would cost an allocation.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -47,6 +48,11 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	}
 	state := c.TLS()
 	shared := state != nil && p.cfg.GRPC != nil && p.cfg.HTTP != nil
+	if state == nil || state.NegotiatedProtocol != http2.NextProtoTLS {
+		if err := p.awaitInput(c); err != nil {
+			return Hello{}, err
+		}
+	}
 	isHTTP2, err := c.peekPreface()
 	switch {
 	case err != nil:
@@ -73,17 +79,29 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	return Hello{GRPC: state == nil || p.cfg.GRPC != nil}, nil
 }
 
+// awaitInput waits for the first byte until the connection is evicted: pools connect long before they send a request.
+func (p *Port) awaitInput(c *pending) error {
+	if len(c.replay) > 0 {
+		return nil
+	}
+	p.pending.setDeadline(c, time.Time{})
+	err := c.peekMore()
+	p.pending.setDeadline(c, time.Now().Add(detectTimeout))
+	return err
+}
+
 // handshake secures the connection if the port asks for it. It waits for the first byte, so that a silent connection
 // takes none of the Handshaker's slots.
 func (p *Port) handshake(c *pending) error {
 	if p.tls == nil {
 		return nil
 	}
-	if err := c.peekMore(); err != nil {
+	if p.tls.AlsoPlain {
+		if err := p.awaitInput(c); err != nil || c.replay[0] != tlsHandshakeRecord {
+			return err
+		}
+	} else if err := c.peekMore(); err != nil {
 		return err
-	}
-	if p.tls.AlsoPlain && c.replay[0] != tlsHandshakeRecord {
-		return nil
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()

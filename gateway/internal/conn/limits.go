@@ -5,7 +5,7 @@ import "time"
 const (
 	// PendingMax bounds a port's connections whose protocol is not known yet, including those in a TLS handshake.
 	PendingMax = 1024
-	// detectTimeout is how long a client may take to send its first bytes, before and after a TLS handshake.
+	// detectTimeout is how long a client may take to begin a TLS handshake, or to show its protocol once it has begun.
 	detectTimeout = 10 * time.Second
 	// handshakeTimeout backs up the handshake function's own time limit, which should expire first and log the reason.
 	handshakeTimeout = 15 * time.Second

@@ -84,6 +84,16 @@ func (l *pendingList) step(p *pending, timeout, grace time.Duration, abort func(
 	l.applyExpiry(p)
 }
 
+// setDeadline moves the end of the current step, unless it has been evicted.
+func (l *pendingList) setDeadline(p *pending, deadline time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !p.evicted {
+		_ = p.SetDeadline(deadline)
+		l.applyExpiry(p)
+	}
+}
+
 // remove frees a connection's slot and reports whether its last step was evicted.
 func (l *pendingList) remove(p *pending) bool {
 	l.mu.Lock()

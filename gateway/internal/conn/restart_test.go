@@ -23,6 +23,6 @@ func TestDrain_HandsOverAConnectionThatItsClientRegardsAsReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the drain ends", func() bool { return p.ctx.Err() != nil })
-	send(t, client, "request")
-	expect(t, served, http2Hello+"request")
+	send(t, client, emptySettings)
+	expect(t, served, http2Hello+emptySettings)
 }

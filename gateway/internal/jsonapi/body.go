@@ -29,7 +29,7 @@ type body struct {
 	unread               []byte // what an earlier decoder had read ahead
 	memory               admission.Reservation
 	reserved             int64 // the size of memory
-	// untimed says that a stream may be silent: it has sent a message, and is not in the middle of a large one.
+	// untimed says that a stream may be silent: it is not in the middle of a large one.
 	untimed bool
 
 	reading  sync.Mutex  // held during Read
@@ -105,6 +105,20 @@ func (b *body) awaited() string {
 		return "first message"
 	}
 	return "next message"
+}
+
+// discard reads the rest of a malformed body, because only a reader notices that the client has gone.
+func (b *body) discard() {
+	if b.complete.Load() {
+		return
+	}
+	b.decoder, b.unread = nil, nil
+	b.call.onMessage() // lifts the deadline of a large message
+	if _, err := io.Copy(io.Discard, b.from); err != nil {
+		b.call.end(errClientGone)
+		return
+	}
+	b.complete.Store(true)
 }
 
 // reserve raises the reservation to size.

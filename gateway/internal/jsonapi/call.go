@@ -28,7 +28,7 @@ type call struct {
 	// end ends the call with the status for the client.
 	end  context.CancelCauseFunc
 	body body
-	// onMessage runs when a message with a deadline is decoded: the first, or one for which onLargeMessage has run.
+	// onMessage runs when a message with a deadline is decoded: a single one, or one for which onLargeMessage has run.
 	// onBodyRead runs when a call with one request has read its body.
 	onMessage, onLargeMessage, onBodyRead func()
 	// reader is the goroutine that reads a stream of requests.
@@ -75,7 +75,11 @@ func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 		return nil, status.Errorf(codes.Unimplemented, "unknown method %s", c.route.method)
 	case c.route.ClientStreams:
 		requests := make(chan []byte)
-		c.reader.Go(func() { c.readStream(requests) })
+		c.reader.Go(func() {
+			if c.readStream(requests); c.outlivesBody() {
+				c.body.discard()
+			}
+		})
 		return requests, nil
 	}
 	request, err := c.body.next(c.route.request.New().Interface())

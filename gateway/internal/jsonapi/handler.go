@@ -44,8 +44,8 @@ type Config struct {
 // Handler serves the paths under Prefix. Its fields may be changed before the first request.
 type Handler struct {
 	Config
-	// BodyTimeout bounds the wait for the body of a single request, for the first message of a stream or websocket, and
-	// for the rest of a later message that holds a reservation.
+	// BodyTimeout bounds the wait for the body of a single request, and for the rest of a stream's message that holds a
+	// reservation.
 	BodyTimeout time.Duration
 	// BodyBytesMax bounds the text of one message plus ObjectBytes for each object in it.
 	BodyBytesMax int64
@@ -85,6 +85,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c := &call{handler: h, route: h.routes[r.URL.Path], onMessage: func() {}}
 	c.body = body{call: c, from: r.Body, memory: h.Admission.Session(request).Reservation(admission.JSONBody)}
+	c.body.untimed = c.route.ClientStreams
 	defer c.body.memory.Release()
 	// net/http cancels a request when a read fails, before the reader learns why. So the call has its own context, and a
 	// read in progress gets to end it with the reason.
@@ -111,11 +112,12 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	control := http.NewResponseController(w)
 	readUntil := func(t time.Time) { _ = control.SetReadDeadline(t) }
 	startTimeout := func() { readUntil(time.Now().Add(h.BodyTimeout)) }
-	startTimeout()
 	c.onBodyRead = func() { readUntil(time.Time{}) }
 	if c.route.ClientStreams {
 		c.onMessage, c.onLargeMessage = c.onBodyRead, startTimeout
 		_ = control.EnableFullDuplex() // or net/http reads the whole body before it responds
+	} else {
+		startTimeout()
 	}
 	if c.route.ServerStreams {
 		httpserver.Streaming(w)

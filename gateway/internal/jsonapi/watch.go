@@ -19,8 +19,8 @@ type watches struct {
 	bodyEnded           bool
 }
 
-// trackWatches notes a request, a written response or, for nil, the end of the body. If the body was malformed or
-// created no watch, the stream fails once all creations are answered. Otherwise the handler ends it, as over gRPC.
+// trackWatches notes a request, a written response or, for nil, the end of the body. If the body exceeded a limit
+// or created no watch, the stream fails once all creations are answered. Otherwise the handler ends it, as over gRPC.
 func (c *call) trackWatches(m protobuf.Message) {
 	if c.route.method != pb.Watch_Watch_FullMethodName {
 		return
@@ -43,7 +43,20 @@ func (c *call) trackWatches(m protobuf.Message) {
 			w.answered++
 		}
 	}
-	if err := c.body.failure(); err != nil && w.bodyEnded && w.answered == w.requested {
+	if err := c.body.failure(); err != nil && w.bodyEnded && w.answered == w.requested && !w.outlive(err) {
 		c.end(err)
 	}
+}
+
+// outlive reports whether watches go on after this failure of the body. They do after a malformed message, as in etcd,
+// where clients get away with a stray brace or a "ping". The caller holds the lock.
+func (w *watches) outlive(failure error) bool {
+	return w.requested > 0 && status.Code(failure) == codes.InvalidArgument
+}
+
+// outlivesBody reports whether the call goes on although its body was malformed.
+func (c *call) outlivesBody() bool {
+	c.watches.mu.Lock()
+	defer c.watches.mu.Unlock()
+	return c.watches.outlive(c.body.failure())
 }

@@ -69,6 +69,9 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 		_ = conn.Close(websocket.StatusPolicyViolation, fmt.Sprintf("a message took longer than %v", h.BodyTimeout))
 	})
 	defer silent.Stop()
+	if c.route.ClientStreams {
+		silent.Stop()
+	}
 	c.body.from = s
 	c.onLargeMessage = func() { silent.Reset(h.BodyTimeout) }
 	c.onMessage = func() {

@@ -95,10 +95,10 @@ func TestStream_EveryRequestIsAnsweredWhateverItIs(t *testing.T) {
 	if !strings.Contains(got.body, `"compact_revision":"3"`) {
 		t.Errorf("a compacted watch: %+v", got)
 	}
-	got = ask(t, s, post("/v3/watch", create(`,"start_revision":"4"`)+`{bad`))
+	got = ask(t, s, post("/v3/watch", create(``)+`{"cancel_request":{"watch_id":"0"}}{bad`))
 	if got.status != http.StatusOK || !strings.Contains(got.body, `"created":true`) ||
 		!strings.Contains(got.body, `{"error":{"code":3,"message":"invalid character 'b'`) {
-		t.Errorf("a watch, then nonsense: %+v", got)
+		t.Errorf("a canceled watch, then nonsense: %+v", got)
 	}
 	got = ask(t, s, post("/v3/lease/keepalive", `{"ID":"9"}{bad`))
 	if got.status != http.StatusOK || !strings.HasPrefix(got.body, `{"result":{"ID":"9"`) ||

@@ -166,7 +166,7 @@ func TestWebsocket_ClosingItFreesWhatItHad(t *testing.T) {
 		"hanging up": func(c *websocket.Conn) { c.CloseNow() },
 		"a second message": func(c *websocket.Conn) {
 			ctx := harness.Context(t, limit)
-			_ = c.Write(ctx, websocket.MessageText, []byte(`{}{bad`))
+			_ = c.Write(ctx, websocket.MessageText, []byte(`{"too large":`+strings.Repeat(" ", 5<<20)))
 			for {
 				if _, _, err := c.Read(ctx); err != nil {
 					if ctx.Err() != nil {

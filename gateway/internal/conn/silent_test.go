@@ -1,0 +1,24 @@
+package conn
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestDetect_WaitsForTheFirstByteButNotForTheRest(t *testing.T) {
+	for input, served := range map[string]bool{"GET /health": true, "PRI ": false} {
+		synctest.Test(t, func(t *testing.T) {
+			accepted, client := net.Pipe()
+			p := newSet(t).NewPort(nil, PortConfig{})
+			go func() {
+				time.Sleep(time.Hour)
+				send(t, client, input)
+			}()
+			if hello, err := p.detect(p.admit(accepted)); (err == nil) != served {
+				t.Errorf("%q: %+v, %v", input, hello, err)
+			}
+		})
+	}
+}
