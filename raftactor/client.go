@@ -24,6 +24,7 @@ type Client struct {
 	ids     *requestIDs
 	view    atomic.Pointer[view]
 	metrics *metrics
+	window  window
 	// requestBytesMax is MaxRequestBytes.
 	requestBytesMax int
 	// priority is PriorityRequest.
@@ -66,6 +67,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	c := &Client{
 		ids:             newRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries),
+		window:          newWindow(cfg.RequestTimeout),
 		requestBytesMax: cfg.MaxRequestBytes,
 		priority:        cfg.PriorityRequest,
 		invalidLog:      cfg.Logger,
@@ -198,6 +200,12 @@ func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	if err != nil {
 		return nil, err
 	}
+	part, err := c.window.enter(ctx, len(p.message.entry.GetData()))
+	if err != nil {
+		c.metrics.failed.Inc()
+		return nil, err
+	}
+	defer c.window.leave(part)
 	reply := p.slot.Reply()
 	p.message.answer = reply
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {

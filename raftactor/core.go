@@ -84,7 +84,8 @@ type core struct {
 	failover  failover
 	disk      diskWatch
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
-	undelivered []*propose
+	undelivered  []*propose
+	awaitingRoom awaitingRoom
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
 	steppedBytes int64
 	// oversizedBytes is the size of the append under way for which the WAL's segment may have to grow, or 0.

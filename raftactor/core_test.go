@@ -248,6 +248,9 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 	for i := arg("entries-from"); i != 0 && i <= arg("entries-to"); i++ {
 		m.Entries = append(m.Entries, testEntry(i, arg("entries-term"), "e"))
 	}
+	if size := arg("size"); size != 0 {
+		m.Entries = append(m.Entries, testEntry(0, 0, strings.Repeat("e", int(size))))
+	}
 	if node := arg("change"); node != 0 {
 		m.Entries = append(m.Entries, s.changeEntry("learner", node))
 	}

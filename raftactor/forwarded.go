@@ -36,14 +36,20 @@ func (q *forwardedQueue) remove(gone func(forwardedEntry) bool) {
 	})
 }
 
-// onForwarded queues the proposals of another member. The protocol has no way to refuse one: what does not fit is
-// dropped, and its proposer times out.
+func (q *forwardedQueue) add(f forwardedEntry) {
+	q.waiting = append(q.waiting, f)
+	q.bytes += int64(entryBytes(f.entry))
+}
+
+// onForwarded queues the proposals of another member. The protocol has no way to refuse one: what can neither fit nor
+// wait is dropped, and its proposer times out.
 func (c *core) onForwarded(entries []*raftpb.Entry) {
-	q := &c.forwarded
 	for _, e := range entries {
-		if q.bytes < forwardedBytesMax && c.hasRoomForForwarded(e) {
-			q.waiting = append(q.waiting, forwardedEntry{e, c.now + c.cfg.requestTicks})
-			q.bytes += int64(entryBytes(e))
+		switch f := (forwardedEntry{e, c.now + c.cfg.requestTicks}); {
+		case c.forwarded.bytes < forwardedBytesMax && c.hasRoomForForwarded(e):
+			c.forwarded.add(f)
+		case !c.room.full && c.awaitingRoom.forwarded.bytes < forwardedBytesMax:
+			c.awaitingRoom.forwarded.add(f)
 		}
 	}
 }
@@ -63,7 +69,18 @@ func (c *core) hasRoomForForwarded(e *raftpb.Entry) bool {
 // takeForwarded removes and returns the forwarded proposals that raft takes now.
 func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
 	entries := make([]*raftpb.Entry, 0, len(c.forwarded.waiting)+len(c.proposals.queued))
+	unapplied := int64(-1) // counted for the first large entry
 	c.forwarded.remove(func(f forwardedEntry) bool {
+		// Followers may apply sooner than their leader, and so send more than raft takes: it would drop the whole batch.
+		if size := len(f.entry.GetData()); leads && size > windowFreeBytes {
+			if unapplied < 0 {
+				unapplied = c.log.bytesAfter(uint64(c.published))
+			}
+			if unapplied >= int64(c.cfg.bytes.pending()/2) {
+				return false
+			}
+			unapplied += int64(size)
+		}
 		if leads && isConfChange(f.entry) {
 			if !c.mayChange() {
 				return false
@@ -107,5 +124,7 @@ func (c *core) sweepForwarded() {
 		}
 	}
 	c.undelivered = nil
-	c.forwarded.remove(func(f forwardedEntry) bool { return f.deadline <= c.now })
+	late := func(f forwardedEntry) bool { return f.deadline <= c.now }
+	c.forwarded.remove(late)
+	c.awaitingRoom.forwarded.remove(late)
 }

@@ -24,11 +24,15 @@ func (c *core) onPropose(m *propose) {
 	case c.proposals.full(m, c.cfg.bytes.pending()) || c.gap() > gapMax(m.request, c.cfg.priority) && m.term == 0:
 		c.refuse(m, ErrTooManyRequests)
 	default:
-		if err := c.roomError(m); err != nil {
+		switch err := c.roomError(m); {
+		case err == nil:
+			c.proposals.add(m, c.now, c.now+c.cfg.requestTicks)
+		case !c.room.full && m.term == 0:
+			c.proposals.keep(m, c.now, c.now+c.cfg.requestTicks)
+			c.awaitingRoom.own = append(c.awaitingRoom.own, m)
+		default:
 			c.refuse(m, err)
-			return
 		}
-		c.proposals.add(m, c.now, c.now+c.cfg.requestTicks)
 	}
 }
 
@@ -64,6 +68,7 @@ func (c *core) fail(m *propose, err error) {
 
 // stepProposals gives raft all proposals that wait, as one message, so that they become one append.
 func (c *core) stepProposals() {
+	c.admitAwaiting()
 	if len(c.proposals.queued) == 0 && len(c.changes.waiting) == 0 && len(c.forwarded.waiting) == 0 {
 		return
 	}

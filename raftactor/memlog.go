@@ -139,6 +139,11 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	l.entries = append(l.entries, entries...)
 }
 
+// bytesAfter is the size of the entries above an index.
+func (l *memLog) bytesAfter(index uint64) int64 {
+	return entriesBytes(l.entries[min(max(index, l.offset), l.last())-l.offset:])
+}
+
 // trim forgets entries at or below applied: all but the newest keep of them, and more when the bytes are above
 // bytesMax. It does so only when it pays, so that the copy costs little per entry. Entries that are not applied stay.
 func (l *memLog) trim(applied, keep, bytesMax uint64) {

@@ -34,8 +34,8 @@ func (m *Member) Name() string { return m.cfg.Name }
 // Endpoints returns the member's client URLs.
 func (m *Member) Endpoints() []string { return node.URLStrings(m.cfg.AdvertiseClientURLs) }
 
-// Start starts the member unless it runs, and waits until it serves, which needs a quorum. If ctx ends first, the member
-// goes on starting.
+// Start starts the member unless it runs, and waits until it serves, which needs a quorum. If ctx ends first, the
+// member goes on starting.
 func (m *Member) Start(ctx context.Context) error {
 	r := m.launch()
 	if r == nil {

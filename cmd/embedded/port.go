@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// port is a free loopback port. On Linux a socket stays bound to it without listening: the kernel then gives the port to
-// nobody else, refuses connections while the member is stopped, and still lets the member listen. Other systems do not
-// allow the last, so there the port is free until the member starts.
+// port is a free loopback port. On Linux a socket stays bound to it without listening: the kernel then gives the port
+// to nobody else, refuses connections while the member is stopped, and still lets the member listen. Other systems do
+// not allow the last, so there the port is free until the member starts.
 type port struct {
 	number int
 	socket *os.File // nil once released

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// A trial leaves gigabytes of freed memory and deleted files behind. The kernel and the disk go on reclaiming them, which
-// would show in the latencies of the next trial.
+// A trial leaves gigabytes of freed memory and deleted files behind. The kernel and the disk go on reclaiming them,
+// which would show in the latencies of the next trial.
 const (
 	// calmSeconds in a row must each have at most calmLoad busy processors, and no sync slower than calmSync.
 	calmSeconds = 3

@@ -1,0 +1,37 @@
+package raftactor
+
+// awaitingRoom holds proposals for which the WAL has no preallocated space yet, although its disk is not full: writes
+// are under way, or the next segment is being prepared. They wait for up to the request timeout.
+type awaitingRoom struct {
+	// own are pending but not queued. Those that have timed out are done.
+	own       []*propose
+	forwarded forwardedQueue
+}
+
+// admitAwaiting queues the waiting proposals that fit by now, oldest first. If the disk has turned out to be full, it
+// refuses or drops the others.
+func (c *core) admitAwaiting() {
+	a := &c.awaitingRoom
+	for ; len(a.own) > 0; a.own[0], a.own = nil, a.own[1:] {
+		m := a.own[0]
+		if m.done {
+			continue
+		}
+		if err := c.roomError(m); err == nil {
+			c.proposals.queue(m)
+		} else if c.room.full {
+			c.fail(m, err)
+		} else {
+			break
+		}
+	}
+	blocked := false
+	a.forwarded.remove(func(f forwardedEntry) bool {
+		if !blocked && c.forwarded.bytes < forwardedBytesMax && c.hasRoomForForwarded(f.entry) {
+			c.forwarded.add(f)
+			return true
+		}
+		blocked = !c.room.full
+		return c.room.full
+	})
+}
