@@ -113,6 +113,9 @@ func (o *osFile) Size() (int64, error) {
 }
 
 func (o *osFile) Lock() error {
+	if o.lockedByEtcd() {
+		return fmt.Errorf("%w: %s", ErrLocked, o.f.Name())
+	}
 	err := retryInterrupted(func() error { return unix.Flock(int(o.f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return fmt.Errorf("%w: %s", ErrLocked, o.f.Name())
@@ -120,6 +123,7 @@ func (o *osFile) Lock() error {
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", o.f.Name(), err)
 	}
+	o.lockAgainstEtcd()
 	return nil
 }
 

@@ -69,3 +69,14 @@ func freeBytes(fd int) int64 {
 	}
 	return int64(free) * block
 }
+
+// lockedByEtcd looks for the open file description lock that etcd puts on its WAL, which flock does not see.
+func (o *osFile) lockedByEtcd() bool {
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	return unix.FcntlFlock(o.f.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
+}
+
+// lockAgainstEtcd takes that lock. It may fail on a network file system, which makes the flock such a lock already.
+func (o *osFile) lockAgainstEtcd() {
+	_ = unix.FcntlFlock(o.f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+}

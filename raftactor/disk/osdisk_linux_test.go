@@ -77,3 +77,30 @@ func TestOSFile_PreallocateSaysWhenTheDiskIsFull(t *testing.T) {
 		t.Errorf("got %v, and the file has %d bytes", err, size)
 	}
 }
+
+func TestLock_ExcludesEtcdsKindOfLock(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "segment")
+	ours, err := OS().Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ours.Close()
+	theirs, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer theirs.Close()
+	etcd := func(kind int16) error { return unix.FcntlFlock(theirs.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind}) }
+	if err := etcd(unix.F_WRLCK); err != nil {
+		t.Fatal(err)
+	}
+	if err := ours.Lock(); !errors.Is(err, ErrLocked) {
+		t.Errorf("while etcd holds the file: %v", err)
+	}
+	if err := errors.Join(etcd(unix.F_UNLCK), ours.Lock()); err != nil {
+		t.Fatal(err)
+	}
+	if err := etcd(unix.F_WRLCK); !errors.Is(err, unix.EAGAIN) {
+		t.Errorf("etcd's lock while troupe holds the file: %v", err)
+	}
+}

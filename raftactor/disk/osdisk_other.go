@@ -13,3 +13,7 @@ func (o *osFile) Preallocate(size int64) error {
 	}
 	return o.f.Truncate(size)
 }
+
+// On these systems etcd uses flock too.
+func (o *osFile) lockedByEtcd() bool { return false }
+func (o *osFile) lockAgainstEtcd()   {}
