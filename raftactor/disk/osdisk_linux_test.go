@@ -90,7 +90,9 @@ func TestLock_ExcludesEtcdsKindOfLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer theirs.Close()
-	etcd := func(kind int16) error { return unix.FcntlFlock(theirs.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind}) }
+	etcd := func(kind int16) error {
+		return unix.FcntlFlock(theirs.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind})
+	}
 	if err := etcd(unix.F_WRLCK); err != nil {
 		t.Fatal(err)
 	}
