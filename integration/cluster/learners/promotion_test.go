@@ -113,8 +113,9 @@ func TestStandbyReplacesADeadLeader(t *testing.T) {
 func TestPromotingAStoppedLearnerIsRefusedOnlyIfTheQuorumNeedsIt(t *testing.T) {
 	t.Parallel()
 	for voters, refused := range map[int]bool{1: true, 2: false} {
-		c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(voters, harness.Troupe),
-			Args: []string{"--strict-reconfig-check=false"}})
+		// An election would make the leader forget how far the stopped learner is.
+		c := clustertest.Grow(t, clustertest.Options{Kinds: clustertest.Of(voters, harness.Troupe),
+			Args: []string{"--heartbeat-interval=50", "--election-timeout=30000"}})
 		first, learner := c.Members[0], addLearner(t, c)
 		// A learner needs 90 % of the log, whatever is appended after it has stopped.
 		client, ctx := first.Client(t), harness.Context(t, clustertest.Timeout)

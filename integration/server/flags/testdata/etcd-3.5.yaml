@@ -43,3 +43,5 @@ peer-transport-security:
   client-cert-auth: false
   key-file:
   trusted-ca-file:
+  allowed-cn:
+  allowed-hostname:
