@@ -58,7 +58,7 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 		if err := cmp.Or(applyAll(fs, o, settings), o.checkOptionalTLS()); err != nil {
 			return o, fmt.Errorf("--config-file %s: %w", path, err)
 		}
-		keepUsedDataDir(body, o)
+		keepUsedDirs(body, o)
 		return o, o.finishFile(fs)
 	})
 }

@@ -20,13 +20,13 @@ func settingsOf(variables []variable, given []string, o *options) (settings []se
 	for _, v := range variables {
 		optional := strings.HasPrefix(v.key, "ETCD_") && slices.Contains(addedFlags, v.flag)
 		shadowed := slices.Contains(given, v.flag)
-		if optional && shadowed {
+		if shadowed && (optional || v.misspelled() && strings.HasPrefix(v.key, "ETCD_")) {
 			o.warn("environment variable %s is ignored, because --%s is given", v.key, v.flag)
 			continue
 		}
 		v.warnOfLeftovers(o)
-		if standard := strings.ToUpper(strings.ReplaceAll(v.key, "-", "_")); v.key != standard {
-			o.warn("environment variable %s is used, although etcd reads only %s", v.key, standard)
+		if v.misspelled() {
+			o.warn("environment variable %s is used, although etcd reads only %s", v.key, v.standardKey())
 		}
 		s := setting{origin: v.key, flag: v.flag, optional: optional, apply: v.apply}
 		if shadowed {
@@ -37,7 +37,13 @@ func settingsOf(variables []variable, given []string, o *options) (settings []se
 	return settings
 }
 
+func (v variable) standardKey() string { return strings.ToUpper(strings.ReplaceAll(v.key, "-", "_")) }
+
+// misspelled reports whether the name has a form that etcd does not read, such as ETCD_data_dir.
+func (v variable) misspelled() bool { return v.key != v.standardKey() }
+
 func (v variable) apply(fs *flag.FlagSet, o *options) error {
+	o.misspelledVariable = o.misspelledVariable || v.misspelled()
 	if err := fs.Set(v.flag, v.value); err != nil {
 		return fmt.Errorf("invalid value %q for %s: %w: --%s takes %s", v.value, v.key, err, v.flag,
 			kindOf(fs.Lookup(v.flag)))

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
-	"errors"
 	"flag"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -51,27 +48,6 @@ func overlay(earlier, later json.RawMessage) json.RawMessage {
 	}
 	later, _ = json.Marshal(merged)
 	return later
-}
-
-// keepUsedDataDir handles a member that was created while a key such as Data-dir was ignored for its case. Its data is
-// where the lower-case keys alone lead, and it must not start again empty.
-func keepUsedDataDir(body json.RawMessage, o *options) {
-	var keys map[string]json.RawMessage
-	var name, dir string
-	_ = json.Unmarshal(body, &keys) // whatever is missing stays empty
-	_ = json.Unmarshal(keys["name"], &name)
-	_ = json.Unmarshal(keys["data-dir"], &dir)
-	used := cmp.Or(dir, cmp.Or(name, node.Default().Name)+".etcd")
-	named := o.dataDir()
-	holdsMember := func(dir string) bool {
-		_, err := os.Stat(filepath.Join(dir, "member"))
-		return !errors.Is(err, os.ErrNotExist)
-	}
-	if !holdsMember(named) && holdsMember(used) {
-		o.warn("--config-file %s: using the member's data in %s, because %s has none; write name and data-dir in lower "+
-			"case, and set data-dir to the directory that is meant", o.configFile, used, named)
-		o.node.DataDir = used
-	}
 }
 
 // tlsSectionOf returns the TLS section that has a key for the flag, or "".

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -145,6 +146,56 @@ func TestConfigFile_AKeyInAnotherCaseDoesNotHideAMembersData(t *testing.T) {
 	}
 	if o, err := fromFile(t, "data-dir: empty", nil, nil); err != nil || o.node.DataDir != "empty" {
 		t.Errorf("error %v, data directory %q", err, o.node.DataDir)
+	}
+}
+
+// writtenAt creates an empty file that was last changed in the given year.
+func writtenAt(t *testing.T, path string, year int) {
+	t.Helper()
+	when := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600),
+		os.Chtimes(path, when, when))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestConfigFile_OfTwoDataDirectoriesTheOneInUseIsKept(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writtenAt(t, "named/member/snap/db", 2020)
+	for year, want := range map[int]string{2021: "default.etcd", 2019: "named"} {
+		writtenAt(t, "default.etcd/member/snap/db", year)
+		o, err := fromFile(t, "Data-dir: named", nil, nil)
+		if err != nil || o.dataDir() != want || !strings.Contains(fmt.Sprint(o.warnings), "data in "+want) {
+			t.Errorf("error %v, warnings %q, data directory %q, want %q", err, o.warnings, o.dataDir(), want)
+		}
+	}
+}
+
+func TestConfigFile_AKeyInAnotherCaseDoesNotHideTheWAL(t *testing.T) {
+	t.Chdir(t.TempDir())
+	check := func(file, want string) {
+		t.Helper()
+		if o, err := fromFile(t, file, nil, nil); err != nil || o.node.WALDir != want {
+			t.Errorf("%s: error %v, WAL directory %q, want %q", file, err, o.node.WALDir, want)
+		}
+	}
+	check("WAL-dir: w", "w")
+	writtenAt(t, "default.etcd/member/wal/0.wal", 2020)
+	check("WAL-dir: w", "")
+	check("wal-dir: w", "w")
+	writtenAt(t, "w/0.wal", 2020)
+	check("WAL-dir: w", "w")
+	check("{WAL-dir: w, Data-dir: other}", "")
+}
+
+func TestParse_AVariableInAnotherCaseIsNeverFatal(t *testing.T) {
+	if o, err := parse([]string{"--name=a"}, []string{"ETCD_name=b"}); err != nil || o.node.Name != "a" {
+		t.Errorf("beside its flag: error %v, name %q", err, o.node.Name)
+	}
+	o, err := parse(nil, []string{"ETCD_auto_compaction_retention=x"})
+	if err == nil || o.failureLevel(err) == zerolog.FatalLevel {
+		t.Errorf("with a bad value: error %v, which must not be fatal", err)
 	}
 }
 

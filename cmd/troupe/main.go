@@ -101,8 +101,8 @@ func refuse(o *options, err error, stderr io.Writer) int {
 
 // failureLevel is the level at which the end of the process is logged. Package fatal has the rule.
 func (o *options) failureLevel(err error) zerolog.Level {
-	// With TLS keys that etcd does not read, troupe's failure says nothing about what etcd would do.
-	if fatal.Is(err) && len(o.topLevelTLS) == 0 {
+	// With TLS keys or variables that etcd does not read, troupe's failure says nothing about what etcd would do.
+	if fatal.Is(err) && len(o.topLevelTLS) == 0 && !o.misspelledVariable {
 		return zerolog.FatalLevel
 	}
 	return zerolog.ErrorLevel

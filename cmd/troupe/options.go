@@ -21,6 +21,8 @@ type options struct {
 	tracing    bool
 	// topLevelTLS names the TLS sections for which top-level keys of the file apply.
 	topLevelTLS []string
+	// misspelledVariable means that a variable applies whose name etcd would not recognize.
+	misspelledVariable bool
 
 	// metrics is "basic" or "extensive"; it becomes node.Config.ExtensiveMetrics.
 	metrics string
