@@ -30,6 +30,14 @@ func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
 	}
 }
 
+func TestListener_ObeysALowerLimitOnSilentConnections(t *testing.T) {
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Pending = 1 })
+	e.SetReady()
+	silent := say(t, e.addr, "")
+	wantServed(t, say(t, e.addr, ""), aHealthRequest)
+	wantClosed(t, silent)
+}
+
 // A burst of clients of the JSON gateway passes by the places of probes: their connections stay, though they are idle
 // and there is room for one only.
 func TestJSON_ABurstOfClientsLeavesIdleProbesAlone(t *testing.T) {

@@ -79,9 +79,9 @@ func (s *Server) ServePeers(l net.Listener) error {
 	return s.newPort(l, conn.PortConfig{HTTP: s.peer}).Serve()
 }
 
-// newPort adds logging to a port's configuration.
+// newPort adds logging and the limit on pending connections to a port's configuration.
 func (s *Server) newPort(l net.Listener, cfg conn.PortConfig) *conn.Port {
-	cfg.Evicted = s.admission.PendingEvicted
+	cfg.PendingMax, cfg.Evicted = int(s.admission.Limits.Pending), s.admission.PendingEvicted
 	cfg.Paused = func(err error) {
 		if s.acceptLines.Sample(zerolog.WarnLevel) {
 			s.cfg.Log.Warn().Err(err).Str("address", l.Addr().String()).

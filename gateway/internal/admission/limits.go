@@ -20,6 +20,8 @@ type Limits struct {
 	CallsPerConnection int64
 	// Connections: gRPC, the JSON gateway, other HTTP on client ports, and the metrics ports.
 	GRPC, JSON, HTTP, Metrics conn.Limit
+	// Pending bounds the connections of one port whose protocol is not known yet.
+	Pending int64
 }
 
 const (
@@ -46,9 +48,13 @@ func (g *Gateway) setLimits(descriptors int64) {
 		JSON:               conn.Limit{Evicting: g.IdleEvicted, Name: "json_connection", Max: 32 << 10},
 		HTTP:               conn.Limit{Evicting: g.IdleEvicted, Name: "http_connection", Max: 1 << 10},
 		Metrics:            conn.Limit{Evicting: g.IdleEvicted, Name: "metrics_connection", Max: 256},
+		Pending:            conn.PendingMax,
 	}
 	if l := &g.Limits; descriptors > 0 {
-		l.JSON.Max = min(l.JSON.Max, descriptors/4)
+		// These connections stay until they are evicted, which must begin before the descriptors run out.
+		for _, limit := range []*int64{&l.JSON.Max, &l.HTTP.Max, &l.Pending} {
+			*limit = min(*limit, descriptors/4)
+		}
 		others := l.JSON.Max + l.HTTP.Max + l.Metrics.Max + descriptorsReserved
 		l.GRPC.Max = max(min(l.GRPC.Max, descriptors-others), descriptors/2)
 	}
@@ -95,7 +101,7 @@ func (g *Gateway) AdmitConn(c *conn.Conn, limit *conn.Limit, idle bool) bool {
 // PendingEvicted counts and logs a connection that was closed for a new one before its first request.
 func (g *Gateway) PendingEvicted(c *conn.Conn) {
 	g.rejected.WithLabelValues(halfOpenKind).Inc()
-	g.warnLimit(halfOpenKind, conn.PendingMax).Stringer("remote-addr", c.RemoteAddr()).
+	g.warnLimit(halfOpenKind, g.Limits.Pending).Stringer("remote-addr", c.RemoteAddr()).
 		Msg("too many connections that say nothing, closing the one that has been silent longest for a new one")
 }
 

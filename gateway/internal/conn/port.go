@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -26,6 +27,8 @@ type PortConfig struct {
 	GRPC, HTTP Server
 	// Hold, if not nil, keeps gRPC clients connecting until it is closed.
 	Hold <-chan struct{}
+	// PendingMax, if not 0, replaces the constant of that name.
+	PendingMax int
 	// Accepted decides whether a new connection is kept, before anything is read from it.
 	Accepted func(*Conn) bool
 	// Detected decides whether a connection is served, once its protocol is known. It is asked again if an HTTP/2
@@ -53,7 +56,8 @@ type Port struct {
 
 // NewPort returns a port whose connections belong to the set. It serves TLS if l is a *TLSListener.
 func (s *Set) NewPort(l net.Listener, cfg PortConfig) *Port {
-	p := &Port{cfg: cfg, set: s, listener: l, pending: pendingList{max: PendingMax, left: make(chan struct{}, 1)}}
+	p := &Port{cfg: cfg, set: s, listener: l,
+		pending: pendingList{max: cmp.Or(cfg.PendingMax, PendingMax), left: make(chan struct{}, 1)}}
 	p.tls, _ = l.(*TLSListener)
 	p.grpc, p.http = handoff{p, make(chan net.Conn)}, handoff{p, make(chan net.Conn)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
