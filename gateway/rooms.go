@@ -24,6 +24,7 @@ var (
 	_ Housekeeping = storeRoom{}
 	_ QuotaNotes   = storeRoom{}
 
+	_ backend.Compactions    = storeRoom{}
 	_ backend.CreditedStream = watchStreamRoom{}
 	_ backend.HalfCloser     = watchStreamRoom{}
 )
@@ -45,6 +46,9 @@ func (r storeRoom) State() State {
 	}
 	return out
 }
+
+// Compacting implements backend.Compactions.
+func (r storeRoom) Compacting() <-chan struct{} { return r.Client.State().Compacting() }
 
 // LeaseKeys lists the keys attached to a lease.
 func (r storeRoom) LeaseKeys(id proto.LeaseID) [][]byte { return r.Client.State().LeaseKeys(id) }

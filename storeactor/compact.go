@@ -51,6 +51,14 @@ func (m *machine) schedule(rev proto.Revision) *compaction {
 	return c
 }
 
+// lastCompaction returns the done channel of the last compaction that is under way, or nil.
+func (m *machine) lastCompaction() <-chan struct{} {
+	if n := len(m.compactions); n > 0 {
+		return m.compactions[n-1].done
+	}
+	return nil
+}
+
 // compactionDue reports whether there is a step to do.
 func (m *machine) compactionDue() bool { return len(m.compactions) > 0 && !m.compactions[0].sent }
 

@@ -291,7 +291,7 @@ func (m *machine) state() *State {
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
 		Sizes: m.sizes, Unwritten: m.credit.payload, Keys: m.keys,
 		tree: m.tree.Copy(), dead: m.publishDead(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
-		counts: m.counts, file: m.file, Auth: m.auth,
+		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
 	}
 }
 

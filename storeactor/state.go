@@ -43,7 +43,13 @@ type State struct {
 	leases leaseView
 	cache  *valueCache
 	file   FileView // counted by the store; whoever else uses it retains it first
+	// compacting is the done channel of the last compaction that is under way.
+	compacting <-chan struct{}
 }
+
+// Compacting returns a channel that is closed when the history below Compacted has been deleted from the database. It
+// is nil if that was so already.
+func (s *State) Compacting() <-chan struct{} { return s.compacting }
 
 // Lease gives one lease of the table.
 func (s *State) Lease(id proto.LeaseID) (proto.Lease, bool) { return s.leases.lease(id) }

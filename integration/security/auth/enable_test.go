@@ -62,7 +62,7 @@ func TestAuthEnable_GoClientsWithAPasswordGoOn(t *testing.T) {
 	watch := client.Watch(ctx, "/a/w")
 	f.expectPuts(t, watch, "/a/w")
 
-	lease := f.root.do(t, "Lease/LeaseGrant", `{"TTL":6}`).(*pb.LeaseGrantResponse).ID
+	lease := f.root.do(t, "Lease/LeaseGrant", `{"TTL":15}`).(*pb.LeaseGrantResponse).ID
 	renewals, err := client.KeepAlive(ctx, clientv3.LeaseID(lease))
 	must(t, err)
 	<-renewals

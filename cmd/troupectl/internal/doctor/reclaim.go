@@ -18,9 +18,10 @@ func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 	fix = "Compact, which discards all history, and defragment. Then run doctor again. If that frees too little, " +
 		"delete keys (see troupectl keyspace) or raise --quota-backend-bytes."
 	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
-		commands = []string{j.command(server, "compact", "--physical", strconv.FormatInt(now, 10))}
+		commands = j.compactEach(server, members, strconv.FormatInt(now, 10))
 	} else if i := slices.IndexFunc(members, j.filledByKeys); i >= 0 {
-		fix, commands = j.makeSpace(members[i], server)
+		fix, commands = j.makeSpace(members[i])
+		commands = append(commands, j.compactEach(server, members, "current")...)
 	} else {
 		fix = "The history is compacted, so defragment."
 	}
@@ -36,6 +37,16 @@ func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 	return fix, commands
 }
 
+// compactEach returns a physical compaction for the server and for each other voter. The first compacts all members,
+// but waits only for one; a member that is defragmented before its deletions are done stays too large.
+func (j *judgement) compactEach(server *member, members []*member, revision string) []string {
+	commands := []string{j.command(server, "compact", "--physical", revision)}
+	for _, m := range filter(members, func(m *member) bool { return m != server && m.serves() }) {
+		commands = append(commands, j.command(m, "compact", "--physical", revision))
+	}
+	return commands
+}
+
 // defragments reports whether the member would accept the call. A learner does if it is read-only, as one that
 // returned a hash is.
 func (m *member) defragments() bool { return m.serves() || m.Learner && m.follows() && m.hashed() }
@@ -46,7 +57,7 @@ func (j *judgement) filledByKeys(m *member) bool {
 }
 
 // makeSpace is the advice for a database that the current keys fill.
-func (j *judgement) makeSpace(full, server *member) (fix string, commands []string) {
+func (j *judgement) makeSpace(full *member) (fix string, commands []string) {
 	s := full.state
 	fix = fmt.Sprintf("No history is left to compact: the current keys take %s of the quota of %s on %s. Either restart "+
 		"the members one at a time with --quota-backend-bytes=%d, or delete keys with troupectl del, which still works.",
@@ -55,5 +66,5 @@ func (j *judgement) makeSpace(full, server *member) (fix string, commands []stri
 		fix += " The first command shows what takes the space."
 		commands = append(commands, j.command(j.members[i], "keyspace"))
 	}
-	return fix + " Afterwards run these:", append(commands, j.command(server, "compact", "--physical", "current"))
+	return fix + " Afterwards run these:", commands
 }
