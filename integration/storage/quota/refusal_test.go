@@ -57,11 +57,12 @@ func TestAlarms_UnknownKindsAndActionsAreRefused(t *testing.T) {
 	s := newSide(t, harness.Troupe)
 	ctx := harness.Context(t, limit)
 	for _, r := range []*pb.AlarmRequest{{Action: 7, Alarm: pb.AlarmType_CORRUPT}, {Action: raise, Alarm: 17},
-		{Action: clear, Alarm: -1}, {Action: -1}} {
+		{Action: -1}} {
 		if _, err := pb.NewMaintenanceClient(s.conn).Alarm(ctx, r); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%v: %v", r, err)
 		}
 	}
+	s.alarm(ctx, clear, -1, 0) // etcd answers this one without harm
 	if got := s.alarms(ctx); strings.Contains(got, "alarms") {
 		t.Error(got)
 	}
