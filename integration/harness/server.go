@@ -97,7 +97,7 @@ func New(t testing.TB, o Options) *Server {
 		t.Fatalf("harness: %s: %v", o.Kind, err)
 	}
 	t.Cleanup(func() {
-		if t.Failed() && s.log != nil && s.Kind == Troupe {
+		if t.Failed() && s.log != nil && (s.Kind == Troupe || !s.Running()) {
 			t.Logf("end of the log of %s on %s:\n%s", s.Kind, s.URL, s.log.Ending())
 		}
 		s.Close()
@@ -227,6 +227,10 @@ func (s *Server) versionDecided(ctx context.Context) error {
 	}
 	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
 		return err
+	}
+	// With a long interval etcd's first commit, and with it the version, may never come.
+	if strings.Contains(strings.Join(s.options.Args, " "), "--backend-batch-interval") {
+		answer.Storage = strings.TrimSuffix(answer.Storage, "unknown")
 	}
 	return versionsSettled(answer.Cluster, answer.Storage)
 }

@@ -322,6 +322,11 @@ func (d dice) alarm() *pb.AlarmRequest {
 	if d.rare(4) {
 		r.Action = 99
 	}
+	// Listing or clearing an unknown alarm enters etcd's WAL, and can crash it in a later downgrade. testdata/enums.txt
+	// has both, on servers of their own.
+	if r.Alarm == 99 && r.Action != 99 {
+		r.Action = pb.AlarmRequest_ACTIVATE
+	}
 	return r
 }
 
