@@ -3,13 +3,12 @@ package raftactor
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -274,23 +273,4 @@ func applyDowngrade(m *proto.Membership, r *membershippb.DowngradeInfoSetRequest
 
 // versionLess compares two versions by major and minor number only, as compatibility does. A version that cannot be
 // read is less than all others.
-func versionLess(a, b string) bool {
-	aMajor, aMinor := majorMinor(a)
-	bMajor, bMinor := majorMinor(b)
-	return aMajor < bMajor || aMajor == bMajor && aMinor < bMinor
-}
-
-func majorMinor(version string) (major, minor int) {
-	parts := strings.SplitN(version, ".", 3)
-	if len(parts) < 2 {
-		return -1, -1
-	}
-	major, err := strconv.Atoi(parts[0])
-	if err != nil {
-		return -1, -1
-	}
-	if minor, err = strconv.Atoi(parts[1]); err != nil {
-		return -1, -1
-	}
-	return major, minor
-}
+func versionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.Of(b)) }

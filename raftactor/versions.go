@@ -1,12 +1,12 @@
 package raftactor
 
 import (
-	"fmt"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -46,18 +46,15 @@ func versionFactsOf(m *proto.Membership, serverVersion func(*proto.Member) strin
 
 // withoutPatch gives "major.minor.0" of a version, "" of what is none.
 func withoutPatch(version string) string {
-	major, minor := majorMinor(version)
-	if major < 0 {
-		return ""
+	if v, ok := etcdversion.Parse(version); ok {
+		return v.String()
 	}
-	return fmt.Sprintf("%d.%d.0", major, minor)
+	return ""
 }
 
 // oneBelow reports whether a version is the minor version right below another: what a downgrade may go to.
 func oneBelow(version, of string) bool {
-	major, minor := majorMinor(of)
-	lower, lowerMinor := majorMinor(version)
-	return lower == major && lowerMinor == minor-1
+	return etcdversion.Of(version) == etcdversion.Of(of).Previous()
 }
 
 // versionStep is what there is to do about the versions.

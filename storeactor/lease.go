@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -167,7 +168,7 @@ func (m *machine) entriesOf(id proto.LeaseID) []*keyEntry {
 
 // leaseCheckpoint sets what remains of leases; unknown ones are ignored. It is stored from cluster version 3.6 on.
 func (m *machine) leaseCheckpoint(r *pb.LeaseCheckpointRequest) (*proto.Result, error) {
-	stored := versionAtLeast(m.clusterVersion, 3, 6)
+	stored := !etcdversion.Of(m.clusterVersion).Less(etcdversion.Version{Major: 3, Minor: 6})
 	for _, c := range r.Checkpoints {
 		l, ok := m.leases.lease(proto.LeaseID(c.ID))
 		if !ok {
@@ -186,21 +187,4 @@ func (m *machine) setLease(l proto.Lease, kind proto.LeaseChangeKind) {
 	m.leases.table.Set(l)
 	m.leases.dirty = true
 	m.out.leases = append(m.out.leases, proto.LeaseChange{Kind: kind, Lease: l})
-}
-
-// versionAtLeast reports whether a version "major.minor.patch" is at least major.minor; an empty one is not.
-func versionAtLeast(version string, major, minor int) bool {
-	var have [2]int
-	part := 0
-	for i := 0; i < len(version) && part < 2; i++ {
-		switch c := version[i]; {
-		case c >= '0' && c <= '9':
-			have[part] = have[part]*10 + int(c-'0')
-		case c == '.':
-			part++
-		default:
-			return false
-		}
-	}
-	return have[0] > major || have[0] == major && have[1] >= minor
 }

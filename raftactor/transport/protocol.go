@@ -3,11 +3,10 @@ package transport
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -49,27 +48,10 @@ var (
 	errSnapshotLength = errors.New("database snapshot differs from its announced size")
 )
 
-var versionPattern = regexp.MustCompile(`^(\d{1,6})\.(\d{1,6})\.\d{1,6}([-+][0-9A-Za-z.+-]+)?$`)
-
-// version is the part of a semantic version that decides compatibility.
-type version struct{ major, minor int }
-
-func parseVersion(text string) (version, error) {
-	parts := versionPattern.FindStringSubmatch(text)
-	if parts == nil {
-		return version{}, fmt.Errorf("version %.40q is not major.minor.patch", text)
-	}
-	major, errMajor := strconv.Atoi(parts[1])
-	minor, errMinor := strconv.Atoi(parts[2])
-	return version{major, minor}, errors.Join(errMajor, errMinor)
-}
-
-// accepts reports whether the sender runs version 3 or later and does not require a later version than v.
-func (v version) accepts(h http.Header) bool {
-	server, errServer := parseVersion(h.Get(headerVersion))
-	required, errRequired := parseVersion(cmp.Or(h.Get(headerMinVersion), minClusterVersion))
-	return errServer == nil && errRequired == nil && server.major >= 3 &&
-		cmp.Or(cmp.Compare(required.major, v.major), cmp.Compare(required.minor, v.minor)) <= 0
+// compatible reports whether the sender runs version 3 or later and does not require a later version than own.
+func compatible(own etcdversion.Version, h http.Header) bool {
+	required, ok := etcdversion.Parse(cmp.Or(h.Get(headerMinVersion), minClusterVersion))
+	return ok && !own.Less(required) && etcdversion.Of(h.Get(headerVersion)).Major >= 3
 }
 
 // parseID returns 0 for anything but a hexadecimal member id.

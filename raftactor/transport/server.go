@@ -93,7 +93,7 @@ func (t *Transport) serveRaft(
 	case r.Method != method:
 		w.Header().Set("Allow", method)
 		http.Error(w, http.StatusText(http.StatusMethodNotAllowed), http.StatusMethodNotAllowed)
-	case !t.version.accepts(r.Header):
+	case !compatible(t.version, r.Header):
 		refused = &refusal{http.StatusPreconditionFailed, errVersion, "failed version compatibility check"}
 	case r.Header.Get(headerCluster) != t.cfg.Cluster.String():
 		refused = &refusal{http.StatusPreconditionFailed, errCluster, "request cluster ID mismatch"}

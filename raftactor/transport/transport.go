@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -22,7 +24,7 @@ type Transport struct {
 	cfg          Config
 	system       *actors.System
 	raft         Raft
-	version      version
+	version      etcdversion.Version
 	log          *limitedLog
 	unattributed *peerMetrics
 	flushTimeout time.Duration
@@ -54,9 +56,9 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 	if min(cfg.ReadTimeout, cfg.WriteTimeout, cfg.Dial.Timeout) < 0 {
 		return nil, errors.New("peer transport: timeouts must not be negative")
 	}
-	v, err := parseVersion(cfg.Version)
-	if err != nil {
-		return nil, fmt.Errorf("peer transport: %w", err)
+	v, ok := etcdversion.Parse(cfg.Version)
+	if !ok || strings.Count(cfg.Version, ".") < 2 {
+		return nil, fmt.Errorf("peer transport: version %.40q is not major.minor.patch", cfg.Version)
 	}
 	read, write := cmp.Or(cfg.ReadTimeout, ioTimeoutDefault), cmp.Or(cfg.WriteTimeout, ioTimeoutDefault)
 	cfg.ReadTimeout, cfg.WriteTimeout = read, write

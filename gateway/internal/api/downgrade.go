@@ -2,13 +2,12 @@ package api
 
 import (
 	"context"
-	"strings"
 
-	"github.com/coreos/go-semver/semver"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
 	"troupe/gateway/internal/rpcerr"
+	"troupe/internal/etcdversion"
 )
 
 // downgrade checks, begins or cancels a downgrade of the cluster by one minor version. What follows from one that has
@@ -53,9 +52,7 @@ func (s *Server) downgradeResponse(version string, err error) (*pb.DowngradeResp
 	if err != nil {
 		return nil, err
 	}
-	if parts := strings.SplitN(version, ".", 3); len(parts) == 3 {
-		version = parts[0] + "." + parts[1]
-	}
+	version = etcdversion.Short(version)
 	return &pb.DowngradeResponse{Header: s.pbHeader(s.cfg.Store.State().Revision), Version: version}, nil
 }
 
@@ -69,8 +66,9 @@ func (s *Server) ClusterVersion() (version, target string) {
 
 // checkDowngrade refuses what cannot be the target of a downgrade now. The order of the checks is etcd's. It returns
 // the target and the cluster version.
-func (s *Server) checkDowngrade(ctx context.Context, text string) (target semver.Version, version string, err error) {
-	target, ok := parseTarget(text)
+func (s *Server) checkDowngrade(ctx context.Context, text string) (
+	target etcdversion.Version, version string, err error) {
+	target, ok := etcdversion.Parse(text)
 	if !ok {
 		return target, "", rpcerr.ErrDowngradeFormat
 	}
@@ -78,24 +76,14 @@ func (s *Server) checkDowngrade(ctx context.Context, text string) (target semver
 		return target, "", err
 	}
 	version, running := s.ClusterVersion()
-	now, known := parseTarget(version)
+	now, known := etcdversion.Parse(version)
 	switch {
 	case !known:
 		return target, "", rpcerr.ErrClusterVersionUnknown
-	case target != semver.Version{Major: now.Major, Minor: now.Minor - 1}:
+	case target != now.Previous():
 		return target, "", rpcerr.ErrDowngradeTarget
 	case running != "":
 		return target, "", rpcerr.ErrDowngradeRunning
 	}
 	return target, version, nil
-}
-
-// parseTarget reads major.minor or a whole semantic version, with the library that etcd uses, and keeps major.minor.
-func parseTarget(text string) (semver.Version, bool) {
-	for _, whole := range []string{text, text + ".0"} {
-		if v, err := semver.NewVersion(whole); err == nil {
-			return semver.Version{Major: v.Major, Minor: v.Minor}, true
-		}
-	}
-	return semver.Version{}, false
 }

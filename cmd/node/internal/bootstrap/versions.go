@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -18,20 +19,20 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 			urls = append(urls, v.url)
 		}
 	}
-	localMajor, localMinor, _ := parseVersion(c.Version)
+	local := etcdversion.Of(c.Version)
 	versions, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.Version)
 	decided := false
 	for _, v := range versions {
-		major, minor, ok := parseVersion(v.Cluster)
+		running, ok := etcdversion.Parse(v.Cluster)
 		if !ok {
 			continue // "not_decided"
 		}
 		decided = true
-		if major == localMajor && minor <= localMinor {
+		if running.Major == local.Major && !local.Less(running) {
 			continue
 		}
 		final = true
-		if major == localMajor && minor == localMinor+1 {
+		if running.Previous() == local {
 			// Asked only when it matters: the answer needs a quorum, which adding a second voter has just taken away.
 			enabled, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.DowngradeEnabled)
 			if slices.Contains(enabled, true) {
@@ -40,16 +41,11 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 			final = len(enabled) > 0
 		}
 		return final, fmt.Errorf("incompatible with current running cluster: the cluster version is %s, and this member "+
-			"supports %d.0 to %d.%d", v.Cluster, localMajor, localMajor, localMinor)
+			"supports %d.0 to %d.%d", v.Cluster, local.Major, local.Major, local.Minor)
 	}
 	if !decided {
 		return false, errors.New("incompatible with current running cluster: no peer reports a cluster version; " +
 			"check that the cluster has a leader")
 	}
 	return false, nil
-}
-
-func parseVersion(s string) (major, minor uint, ok bool) {
-	_, err := fmt.Sscanf(s, "%d.%d.", &major, &minor)
-	return major, minor, err == nil
 }

@@ -5,7 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
+
+	"troupe/internal/etcdversion"
 )
 
 const settingInfo = "troupe_setting_info"
@@ -67,10 +68,7 @@ func (m *member) release() string {
 // versions accepts one release of troupe beside one release of etcd with the same minor API version.
 func (j *judgement) versions() {
 	members := filter(j.members, (*member).answers)
-	differ := len(groupBy(members, func(m *member) string {
-		parts := strings.Split(m.state.version, ".")
-		return strings.Join(parts[:min(2, len(parts))], ".")
-	})) > 1
+	differ := len(groupBy(members, func(m *member) string { return etcdversion.Short(m.state.version) })) > 1
 	for _, program := range groupBy(j.scraped(), func(m *member) string { return strconv.FormatBool(m.isTroupe()) }) {
 		differ = differ || len(groupBy(program.members, (*member).release)) > 1
 	}

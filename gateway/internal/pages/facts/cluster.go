@@ -2,12 +2,12 @@ package facts
 
 import (
 	"cmp"
-	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/internal/etcdversion"
 	"troupe/proto"
 )
 
@@ -60,8 +60,8 @@ func (c *clusterCollector) Collect(out chan<- prometheus.Metric) {
 		report(peersDesc, true, c.cfg.ID.String(), member.ID.String())
 	}
 
-	current := majorMinor(m.ClusterVersion)
-	c.versions[current], c.versions[majorMinor(m.Lowered.From)] = true, true
+	current := etcdversion.Short(m.ClusterVersion)
+	c.versions[current], c.versions[etcdversion.Short(m.Lowered.From)] = true, true
 	for version := range c.versions {
 		if version != "" && current != "" {
 			report(versionDesc, version == current, version)
@@ -78,9 +78,4 @@ func (c *clusterCollector) Collect(out chan<- prometheus.Metric) {
 		report(alarmsDesc, raised, a.member.String(), a.kind.String())
 		c.alarms[a] = false
 	}
-}
-
-func majorMinor(version string) string {
-	parts := strings.SplitN(version, ".", 3)
-	return strings.Join(parts[:min(len(parts), 2)], ".")
 }

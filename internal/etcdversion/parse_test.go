@@ -1,4 +1,4 @@
-package api
+package etcdversion
 
 import "testing"
 
@@ -13,7 +13,7 @@ func TestParseTarget_ReadsVersionsAsEtcdDoes(t *testing.T) {
 		"3.6\n": "", "3.6.0-a..b": "", "3.6.0-.": "", "3.6.0+a+b": "", "3.6.0+_": "", "3.6.0-a b": "", "3.6.0+..": "",
 	} {
 		got := ""
-		if v, ok := parseTarget(text); ok {
+		if v, ok := Parse(text); ok {
 			got = v.String()
 		}
 		if got != want {

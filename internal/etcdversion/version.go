@@ -1,0 +1,48 @@
+// Package etcdversion reads and compares etcd's versions by the part that decides compatibility: major and minor.
+package etcdversion
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/coreos/go-semver/semver"
+)
+
+// Version is a major and a minor number.
+type Version struct{ Major, Minor int64 }
+
+// Parse reads major.minor or a whole semantic version, with the library that etcd uses. For anything else it returns
+// false and a Version below all others.
+func Parse(text string) (Version, bool) {
+	for _, whole := range []string{text, text + ".0"} {
+		if v, err := semver.NewVersion(whole); err == nil {
+			return Version{v.Major, v.Minor}, true
+		}
+	}
+	return Version{-1, -1}, false
+}
+
+// Of is Parse for callers to whom an unreadable version is simply the lowest.
+func Of(text string) Version {
+	v, _ := Parse(text)
+	return v
+}
+
+// Short returns "major.minor", or the text itself if it is no version.
+func Short(text string) string {
+	if v, ok := Parse(text); ok {
+		return fmt.Sprintf("%d.%d", v.Major, v.Minor)
+	}
+	return text
+}
+
+// Less reports whether v is an earlier version than w.
+func (v Version) Less(w Version) bool {
+	return cmp.Or(cmp.Compare(v.Major, w.Major), cmp.Compare(v.Minor, w.Minor)) < 0
+}
+
+// Previous returns the only version that a cluster of version v may be downgraded to.
+func (v Version) Previous() Version { return Version{v.Major, v.Minor - 1} }
+
+// String returns "major.minor.0", the form of a cluster version.
+func (v Version) String() string { return fmt.Sprintf("%d.%d.0", v.Major, v.Minor) }
