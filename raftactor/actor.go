@@ -173,16 +173,6 @@ func (a *raftActor) execute(effects []effect) {
 	}
 }
 
-func answerAll(e answerReads) {
-	for _, r := range e.reads {
-		if e.err != nil {
-			r.answer.Fail(e.err)
-		} else {
-			r.answer.Send(e.index)
-		}
-	}
-}
-
 // tellWAL hands a message to wal, behind those that did not fit before.
 func (a *raftActor) tellWAL(m walMessage) {
 	if len(a.unsent) > 0 || !a.told(m) {
@@ -204,18 +194,6 @@ func (a *raftActor) told(m walMessage) bool {
 	return err == nil
 }
 
-func (a *raftActor) noteLeader(e noteLeader) {
-	switch {
-	case e.leader == 0:
-		a.log.Warn().Uint64("term", uint64(e.term)).Msg("no leader")
-	case e.self:
-		a.log.Info().Uint64("term", uint64(e.term)).Msg("this member leads")
-	default:
-		a.log.Info().Uint64("term", uint64(e.term)).Stringer("leader", e.leader).
-			Str("leader-name", a.core.members.NameOf(e.leader)).Msg("leader elected")
-	}
-}
-
 // owner tells raft what wal and apply have done. ref is set when raft starts, before anything is given to the two.
 type owner struct{ ref actors.Ref[message] }
 
@@ -234,4 +212,8 @@ func (o *owner) snapshotFailed(index proto.Index) { o.tell(&snapshotFailed{index
 func (o *owner) tell(m message) {
 	err := o.ref.Tell(actors.Control, m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "raft lost a completion: %v", err)
+}
+
+func (a *raftActor) armCampaign(e armCampaign) {
+	a.self.After(time.Duration(e.delay)*a.tickInterval/failoverUnitsPerTick, &campaignTurn{e.turn})
 }

@@ -137,3 +137,22 @@ func spawnApply(sys *actors.System, core applyCore, cfg *Config, tell func(messa
 		Pinned:  true,
 	})
 }
+
+// Installer is a Machine that can replace its state with a leader's snapshot.
+type Installer interface {
+	// Install never waits and is ordered behind the batches given before. The machine renames the snapshot over its
+	// database, publishes that state and tells Client.Applied; it is given nothing else until then.
+	Install(*proto.Install) error
+}
+
+// install switches apply and the machine to a snapshot.
+func (a *applyActor) install(s *proto.Install) error {
+	a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(s.Index)).
+		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
+	a.sayVersions(a.core.membership, s.Membership)
+	a.core.membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
+	a.tell(&membersChanged{s.Membership})
+	installer, ok := a.machine.(Installer)
+	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
+	return installer.Install(s)
+}

@@ -106,11 +106,6 @@ func (a *applyCore) internal(r *etcdserverpb.InternalRaftRequest, index proto.In
 	return next, writes, true
 }
 
-// hasApplicable reports whether the request has content for the store.
-func hasApplicable(r *etcdserverpb.InternalRaftRequest) bool {
-	return r.Range != nil || r.Txn != nil || r.Alarm != nil || hasContent(r)
-}
-
 // confChange fills the command of a conf change and gives what raft is to be told. A change that is refused goes to
 // raft without a node, and the entry counts like any other.
 func (a *applyCore) confChange(c *proto.Command, e *raftpb.Entry) *confChanged {

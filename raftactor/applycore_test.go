@@ -18,22 +18,8 @@ type nobody struct{ t *testing.T }
 func (n nobody) Send(*proto.Result) { n.t.Error("answered by apply") }
 func (n nobody) Fail(error)         { n.t.Error("failed by apply") }
 
-func encoded(t *testing.T, m pb.Message) []byte {
-	t.Helper()
-	data, err := pb.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
-}
-
 func normalEntry(index uint64, data []byte) *raftpb.Entry {
 	return &raftpb.Entry{Index: &index, Term: new(uint64(3)), Data: data}
-}
-
-func confEntry(t *testing.T, index uint64, cc *raftpb.ConfChange) *raftpb.Entry {
-	t.Helper()
-	return &raftpb.Entry{Index: &index, Term: new(uint64(3)), Type: raftpb.EntryConfChange.Enum(), Data: encoded(t, cc)}
 }
 
 func newApplyCore() *applyCore {
@@ -109,4 +95,36 @@ func TestApply_StopsAtWhatNoMemberWrites(t *testing.T) {
 	a := newApplyCore()
 	a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(5, nil)}})
 	mustPanic(t, "a gap", func() { a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(7, nil)}}) })
+}
+
+func nestedTxn(levels int, innermost *etcdserverpb.TxnRequest) *etcdserverpb.InternalRaftRequest {
+	txn := innermost
+	for range levels - 1 {
+		op := &etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestTxn{RequestTxn: txn}}
+		txn = &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{op}}
+	}
+	return &etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: 1}, Txn: txn}
+}
+
+func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
+	put := &etcdserverpb.RequestOp_RequestPut{RequestPut: putRequest("k").GetPut()}
+	deepest := nestedTxn(txnLevelsMax, &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{{Request: put}}})
+	deeper := nestedTxn(txnLevelsMax+1, &etcdserverpb.TxnRequest{Compare: []*etcdserverpb.Compare{{Key: []byte("k")}}})
+	for _, r := range []*etcdserverpb.InternalRaftRequest{deepest, deeper} {
+		data, err := pb.Marshal(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entry := &raftpb.Entry{Data: data}
+		local, forwarded := ValidateRequest(r), validateProposals([]*raftpb.Entry{entry})
+		if want := r == deepest; (local == nil) != want || (forwarded == nil) != want {
+			t.Errorf("want admitted: %v; local: %v; forwarded: %v", want, local, forwarded)
+		}
+		// An older leader may have committed either.
+		var command proto.Command
+		(&applyCore{membership: testMembership(1)}).normal(&command, entry, nil)
+		if command.Request.GetTxn() == nil {
+			t.Error("the committed entry was not decoded")
+		}
+	}
 }

@@ -3,9 +3,10 @@ package raftactor
 import (
 	"crypto/sha1" //nolint:gosec // ids are etcd's hashes, not secrets
 	"encoding/binary"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
@@ -63,53 +64,8 @@ func bootstrapEntries(members []proto.Member) []*raftpb.Entry {
 	return entries
 }
 
-// recovered gives what the member starts from: what the log held, or for a new member the bootstrap entries, which are
-// made durable here before anything else happens. A crash before that leaves a log without a hard state, perhaps with
-// some of the entries, and the next start comes here again and overwrites them.
-func recovered(cfg *Config) (*Recovered, error) {
-	r := cfg.Recovered
-	if r != nil && (r.Start.Index > 0 || r.HardState.GetTerm() > 0) {
-		return r, nil
-	}
-	if len(cfg.Bootstrap) == 0 && !cfg.Joining {
-		return nil, fmt.Errorf("%w: the log is not begun and there are no members to begin a cluster with", ErrConfig)
-	}
-	if cfg.AppliedAtStart > 0 {
-		return nil, fmt.Errorf("%w: the log is not begun, the file holds index %d", ErrFileAheadOfLog, cfg.AppliedAtStart)
-	}
-	if cfg.Joining {
-		return &Recovered{Meta: cfg.Meta}, nil
-	}
-	entries := bootstrapEntries(cfg.Bootstrap)
-	hard := &raftpb.HardState{
-		Term:   new(uint64(1)),
-		Vote:   new(uint64(0)),
-		Commit: new(uint64(len(entries))),
-	}
-	if err := cfg.Log.Append(hard, entries); err != nil {
-		return nil, fmt.Errorf("write the first entries: %w", err)
-	}
-	if err := cfg.Log.Sync(); err != nil {
-		return nil, fmt.Errorf("sync the first entries: %w", err)
-	}
-	return &Recovered{Meta: cfg.Meta, HardState: hard, Entries: entries}, nil
-}
-
-// checkRecovered refuses a log and a file that cannot belong together (rule 4.5).
-func checkRecovered(r *Recovered, applied proto.Index, m *proto.Membership) error {
-	last := r.Last()
-	commit := proto.Index(r.HardState.GetCommit())
-	switch {
-	case commit > last:
-		return fmt.Errorf("%w: the hard state says that %d is committed, the log ends at %d", ErrLogDamaged, commit, last)
-	case applied < r.Start.Index:
-		return fmt.Errorf("%w: the file holds index %d, the last snapshot record is at %d", ErrFileBehindLog, applied,
-			r.Start.Index)
-	case applied > 0 && len(m.Members) == 0:
-		return fmt.Errorf("%w: the file holds index %d and no members", ErrConfig, applied)
-	case applied > last:
-		return fmt.Errorf("%w: the file holds index %d, the log ends at %d: its newest segment is missing, or it was "+
-			"rolled back; bring the log back, or restore from a snapshot", ErrFileAheadOfLog, applied, last)
-	}
-	return nil
+// AddedMemberID computes the id of a member that is added to a running cluster, as etcd does: like NewMemberID, with
+// the second of the addition in the place of the token, so that what was removed can be added again.
+func AddedMemberID(peerURLs []string, now time.Time) proto.MemberID {
+	return NewMemberID(peerURLs, strconv.FormatInt(now.Unix(), 10))
 }

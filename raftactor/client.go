@@ -392,3 +392,12 @@ func (c *Client) Stop(ctx context.Context) error {
 	}})
 	return errors.Join(raftErr, applyErr, c.wal.stop(ctx))
 }
+
+// SpawnVersions starts the actor that keeps the versions of the cluster while this member leads. What it decides is
+// proposed in the term of the decision, by the leader itself or not at all (rule 4.8).
+func (c *Client) SpawnVersions(sys *actors.System, cfg VersionsConfig) (*Versions, error) {
+	if cfg.Raft == nil {
+		cfg.Raft = c
+	}
+	return spawnVersions(sys, cfg)
+}

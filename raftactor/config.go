@@ -170,3 +170,7 @@ func (cfg *Config) room() logRoom {
 	}
 	return logRoomOf(cfg.Log, false)
 }
+
+func (cfg *Config) byteLimits() byteLimits {
+	return byteLimits{Memory: cfg.Memory, raisedBy: max(0, cfg.MaxRequestBytes-maxRequestBytesDefault)}
+}

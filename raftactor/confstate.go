@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,11 +12,6 @@ import (
 
 // The members bucket is the only source of raft's configuration. The conf states in the database, in WAL snapshot
 // records and in .snap files are copies for etcd, which reads them in 3.6 and with --force-new-cluster.
-
-// ConfStateRecord returns the database's copy of the configuration.
-func ConfStateRecord(m *proto.Membership) proto.BucketWrite {
-	return proto.BucketWrite{Bucket: proto.BucketMeta, Key: []byte("confState"), Value: encodeConfState(ConfStateOf(m))}
-}
 
 // SameMembers reports whether two conf states name the same voters and learners. nil names none.
 func SameMembers(a, b *raftpb.ConfState) bool {
@@ -73,5 +69,24 @@ func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseSt
 		return err
 	}
 	r.Start = record
+	return nil
+}
+
+// checkRecovered refuses a log and a file that cannot belong together (rule 4.5).
+func checkRecovered(r *Recovered, applied proto.Index, m *proto.Membership) error {
+	last := r.Last()
+	commit := proto.Index(r.HardState.GetCommit())
+	switch {
+	case commit > last:
+		return fmt.Errorf("%w: the hard state says that %d is committed, the log ends at %d", ErrLogDamaged, commit, last)
+	case applied < r.Start.Index:
+		return fmt.Errorf("%w: the file holds index %d, the last snapshot record is at %d", ErrFileBehindLog, applied,
+			r.Start.Index)
+	case applied > 0 && len(m.Members) == 0:
+		return fmt.Errorf("%w: the file holds index %d and no members", ErrConfig, applied)
+	case applied > last:
+		return fmt.Errorf("%w: the file holds index %d, the log ends at %d: its newest segment is missing, or it was "+
+			"rolled back; bring the log back, or restore from a snapshot", ErrFileAheadOfLog, applied, last)
+	}
 	return nil
 }

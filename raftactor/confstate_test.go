@@ -2,6 +2,7 @@ package raftactor
 
 import (
 	"errors"
+	"path"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -64,6 +65,39 @@ func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 		if r.Start.Index != applied || r.Start.Term != 1 || r.Last() != 4 || SnapshotConfIsWrong(r, db) ||
 			!SameMembers(file.GetMetadata().GetConfState(), ConfStateOf(db.Membership)) {
 			t.Errorf("database at %d: start %+v, last index %d, file %v", applied, r.Start, r.Last(), file.GetMetadata())
+		}
+	}
+}
+
+// A WAL that lost its tail can start a member only if it still reaches the database's index.
+func TestCheckRecovered_TruncatedWAL(t *testing.T) {
+	d, log := spareLog(t, 1024)
+	for index := range uint64(8) {
+		if err := log.Append(logState(1, 1, index), []*raftpb.Entry{logEntry(1, index+1, []byte("x"))}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := log.Close(); err != nil {
+		t.Fatal(err)
+	}
+	name := path.Join(crashWALDir, "0000000000000000-0000000000000000.wal")
+	content, err := d.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for size := 200; size < len(content); size++ {
+		if err := d.WriteFile(name, content[:size]); err != nil {
+			t.Fatal(err)
+		}
+		r, err := InspectLog(d, crashWALDir, 0)
+		if err == nil {
+			err = checkRecovered(r, r.Last(), testMembership(1))
+		}
+		if err != nil {
+			t.Fatalf("size %d: %v", size, err)
+		}
+		if err := checkRecovered(r, r.Last()+1, testMembership(1)); !errors.Is(err, ErrFileAheadOfLog) {
+			t.Fatalf("size %d, database ahead: %v", size, err)
 		}
 	}
 }

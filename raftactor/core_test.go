@@ -160,22 +160,6 @@ func number(t *testing.T, text string) uint64 {
 	return n
 }
 
-// testEntry is an entry with a request whose header id is not one that is waited for.
-func testEntry(index, term uint64, key string) *raftpb.Entry {
-	return &raftpb.Entry{Index: &index, Term: &term, Data: encodedPut(0xf000+index, key, 0)}
-}
-
-func encodedPut(id uint64, key string, size int) []byte {
-	data, err := pb.Marshal(&etcdserverpb.InternalRaftRequest{
-		Header: &etcdserverpb.RequestHeader{ID: id},
-		Put:    &etcdserverpb.PutRequest{Key: []byte(key), Value: make([]byte, size)},
-	})
-	if err != nil {
-		panic(err)
-	}
-	return data
-}
-
 // message hands the core one message.
 func (s *coreScript) message(t *testing.T, line string) {
 	t.Helper()
@@ -506,13 +490,3 @@ func (quietLogger) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }
 func (quietLogger) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 func (quietLogger) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
 func (quietLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
-
-// testMembership has one voter per id.
-func testMembership(ids ...proto.MemberID) *proto.Membership {
-	m := &proto.Membership{ClusterID: 7}
-	for _, id := range ids {
-		m.Members = append(m.Members, proto.Member{ID: id, Name: fmt.Sprintf("m%d", id),
-			PeerURLs: []string{fmt.Sprintf("http://10.0.0.%d:2380", id)}})
-	}
-	return m
-}

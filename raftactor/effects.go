@@ -127,3 +127,13 @@ type view struct {
 	// installing says that a leader's snapshot is on its way to the store.
 	installing bool
 }
+
+func answerAll(e answerReads) {
+	for _, r := range e.reads {
+		if e.err != nil {
+			r.answer.Fail(e.err)
+		} else {
+			r.answer.Send(e.index)
+		}
+	}
+}

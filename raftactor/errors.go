@@ -3,6 +3,7 @@ package raftactor
 import (
 	"errors"
 
+	"troupe/actors"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -88,3 +89,15 @@ var (
 	// missing, and with it entries that may have been acknowledged.
 	ErrFileAheadOfLog = errors.New("raftactor: database file is ahead of the log")
 )
+
+// domainError turns the runtime's errors into this package's. It keeps the turn-lost error of a panicked turn as it is,
+// which Reply must recognise.
+func domainError(err error) error {
+	switch {
+	case errors.Is(err, actors.ErrFull):
+		return ErrTooManyRequests
+	case errors.Is(err, actors.ErrStopped):
+		return ErrStopped
+	}
+	return err
+}

@@ -3,12 +3,10 @@ package raftactor
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -62,15 +60,6 @@ func (*peerDown) Size() int        { return messageOverheadBytes }
 func (*campaignTurn) Size() int    { return messageOverheadBytes }
 func (armCampaign) effect()        {}
 func (noteFailover) effect()       {}
-
-// ReportDown says that all connections of a member have ended and that it refuses new ones. If it leads, an election
-// begins at once. A transport calls it after the last Receive from that member, and only for a troupe member: an etcd
-// leader that is in fact alive would go on renewing leases that its successor lets expire.
-func (c *Client) ReportDown(id proto.MemberID) {
-	if c.ref.Depth(actors.Control) <= inboxPeerControlMax {
-		_ = c.ref.Tell(actors.Control, &peerDown{id}) // if it is dropped, the election timeout decides
-	}
-}
 
 func (c *core) onPeerDown(id proto.MemberID) {
 	f, status := &c.failover, c.node.BasicStatus()
@@ -171,14 +160,4 @@ func (c *core) endFailover() {
 		return
 	}
 	f.term, f.orphans = 0, nil
-}
-
-func (a *raftActor) armCampaign(e armCampaign) {
-	a.self.After(time.Duration(e.delay)*a.tickInterval/failoverUnitsPerTick, &campaignTurn{e.turn})
-}
-
-func (a *raftActor) noteFailover(e noteFailover) {
-	a.metrics.fastFailovers.Inc()
-	a.log.Warn().Stringer("leader", e.leader).Str("leader-name", a.core.members.NameOf(e.leader)).
-		Msg("the leader closed its connections and refuses new ones; electing another at once")
 }

@@ -91,3 +91,23 @@ func ForceAlone(l *Log, r *Recovered, applied proto.Index, m *proto.Membership) 
 	r.Entries, r.HardState = append(slices.Clip(kept), entries...), hard
 	return removed, nil
 }
+
+// SoleVoter reports whether the WAL's member is the only voter at its commit index and no later entry can have changed
+// that. Then no other member can replace its entries, and a restart would commit them all.
+func SoleVoter(r *Recovered, db DatabaseState) (bool, error) {
+	members, err := CommittedMembers(r, db.Index, db.Membership)
+	if learner, known := members[r.Meta.Member]; err != nil || !known || learner {
+		return false, err
+	}
+	for id, learner := range members {
+		if !learner && id != r.Meta.Member {
+			return false, nil
+		}
+	}
+	for _, e := range r.Entries {
+		if e.GetType() != raftpb.EntryNormal && e.GetIndex() > max(uint64(db.Index), r.HardState.GetCommit()) {
+			return false, nil
+		}
+	}
+	return true, nil
+}

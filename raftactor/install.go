@@ -9,13 +9,6 @@ import (
 	"troupe/proto"
 )
 
-// Installer is a Machine that can replace its state with a leader's snapshot.
-type Installer interface {
-	// Install never waits and is ordered behind the batches given before. The machine renames the snapshot over its
-	// database, publishes that state and tells Client.Applied; it is given nothing else until then.
-	Install(*proto.Install) error
-}
-
 // A leader's snapshot travels the way entries do:
 //
 //  1. Snapshots.Receive makes the database durable as INDEX.snap.db and offers it to raft.
@@ -67,16 +60,4 @@ func (c *core) handOverInstall() {
 	q.held = append(q.held, &applyWork{install: c.installing})
 	q.outstanding = append(q.outstanding, outstandingApply{first: index, last: index})
 	q.given = index
-}
-
-// install switches apply and the machine to a snapshot.
-func (a *applyActor) install(s *proto.Install) error {
-	a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(s.Index)).
-		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
-	a.sayVersions(a.core.membership, s.Membership)
-	a.core.membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
-	a.tell(&membersChanged{s.Membership})
-	installer, ok := a.machine.(Installer)
-	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
-	return installer.Install(s)
 }

@@ -90,3 +90,24 @@ func (c *core) recoverVacancy(entries []*raftpb.Entry) {
 		}
 	}
 }
+
+// The promoter's messages. Lane Control; never dropped.
+type (
+	// learnerAnswered is the result of an AskLearner. At most one per learner is outstanding.
+	learnerAnswered struct {
+		question promotion.Question
+		policy   proto.LearnerPolicy
+	}
+	// decisionEnded is the outcome of an automatic membership change.
+	decisionEnded struct {
+		decision promotion.Decision
+		err      error
+	}
+)
+
+func (*learnerAnswered) raftMessage() {}
+func (*decisionEnded) raftMessage()   {}
+
+// Size is a fixed share.
+func (*learnerAnswered) Size() int { return messageOverheadBytes }
+func (*decisionEnded) Size() int   { return messageOverheadBytes }

@@ -6,12 +6,10 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/disktest"
-	"troupe/raftactor/internal/promotion"
 )
 
 // learnerRig is three voters and a standby, member 4.
@@ -113,37 +111,4 @@ func TestStandby_IgnoresAnOperatorsRemoval(t *testing.T) {
 	r.victim.crash()
 	r.change(RemoveMember, proto.Member{ID: r.victim.id})
 	r.wantAfterAWhile(2, 1)
-}
-
-func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
-	entries := []*raftpb.Entry{confEntry(t, 5, confChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
-		confEntry(t, 6, confChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
-	for applied, want := range map[proto.Index]proto.Index{4: 0, 5: 5, 6: 0} {
-		c := core{cfg: coreConfig{appliedAtStart: applied}}
-		if c.recoverVacancy(entries); c.changes.vacancy != want {
-			t.Errorf("applied %d: vacancy at %d, want %d", applied, c.changes.vacancy, want)
-		}
-	}
-}
-
-func TestLearner_ADecisionIsNotProposedOnAnotherMembership(t *testing.T) {
-	c := withLearner(t, false).core
-	last := c.log.last()
-	c.proposeDecision(promotion.Decision{Action: promotion.RemoveDead, Member: 2}, discard{})
-	c.members = clone(c.members)
-	if c.advance(); c.log.last() != last || len(c.changes.waiting) != 0 {
-		t.Error("the decision was not dropped")
-	}
-}
-
-func TestLearner_TheSoleVoterDoesNotReadBehindIt(t *testing.T) {
-	s := withLearner(t, false)
-	s.turn(t, "propose a")
-	s.core.handle(&persisted{upTo: s.core.appends.last})
-	if s.core.advance(); s.core.view.readable {
-		t.Error("reads may miss a committed write that the learner already serves")
-	}
-	if s.turn(t, "published 4"); !s.core.view.readable {
-		t.Error("reads need a round although everything is published")
-	}
 }

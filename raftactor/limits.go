@@ -94,19 +94,6 @@ const (
 	snapshotPauseElectionsMax = 32
 	// snapshotsAskedMax is how many may wait for a snapshot that is taken before its time. backend asks for one at a time.
 	snapshotsAskedMax = 1
-	// versionsInterval is how often the leader looks at the versions. etcd does every 4 s; a look costs nothing here, and
-	// an operator waits for it.
-	versionsInterval = time.Second
-	// versionsRetryPause is the same while the start of this member waits for the versions.
-	versionsRetryPause = 50 * time.Millisecond
-	// downgradeEndIntervalDefault is etcd's --downgrade-check-time.
-	downgradeEndIntervalDefault = 5 * time.Second
-	// versionsWaitingMax is how many may wait for settled versions: the start of the member does, once.
-	versionsWaitingMax = 8
-	// versionsMessagesMax bounds the mailbox: two timers, an answer, and twice those who wait.
-	versionsMessagesMax = 3 + 2*versionsWaitingMax
-	// versionsBytesMax bounds the same in bytes: none of them holds anything.
-	versionsBytesMax = versionsMessagesMax * messageOverheadBytes
 	// messageOverheadBytes is what a message counts for beyond its data: the struct, the reply, the decoded request.
 	messageOverheadBytes = 256
 
@@ -120,4 +107,17 @@ const (
 	healthyTime = 5 * time.Second
 	// maxLearnersDefault is etcd's --max-learners.
 	maxLearnersDefault = 1
+)
+
+const (
+	// snapshotRetryTicksMin and snapshotRetryTicksMax are the same for a snapshot whose file found no room, in ticks.
+	snapshotRetryTicksMin = 10
+	snapshotRetryTicksMax = 300
+	// entryOverheadBytes is what an entry counts for beyond its data: the struct, its pointers, the frame.
+	entryOverheadBytes = wal.EntryOverheadBytes
+)
+
+const (
+	// windowFreeBytes is the size up to which a proposal needs no part of the window, and so never waits for it.
+	windowFreeBytes = 4 << 10
 )

@@ -31,10 +31,6 @@ type byteLimits struct {
 	raisedBy int
 }
 
-func (cfg *Config) byteLimits() byteLimits {
-	return byteLimits{Memory: cfg.Memory, raisedBy: max(0, cfg.MaxRequestBytes-maxRequestBytesDefault)}
-}
-
 // pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
 func (b byteLimits) pending() int {
 	return cmp.Or(int(b.Proposals), proposalsPendingBytesMax) + b.raisedBy

@@ -1,10 +1,6 @@
 package raftactor
 
-import (
-	"time"
-
-	"troupe/raftactor/internal/wal"
-)
+import "time"
 
 // Limits and fixed numbers of the wal actor.
 const (
@@ -15,9 +11,6 @@ const (
 	// the time doubles from one to the other. A try costs a system call while there is no space.
 	spareRetryMin = 500 * time.Millisecond
 	spareRetryMax = 5 * time.Second
-	// snapshotRetryTicksMin and snapshotRetryTicksMax are the same for a snapshot whose file found no room, in ticks.
-	snapshotRetryTicksMin = 10
-	snapshotRetryTicksMax = 300
 	// segmentsKept is how many segments are kept after a snapshot, the live ones included: etcd's --max-wals default.
 	segmentsKept = 5
 	// purgeInterval is the pause between deletions of segments. One takes about 30 ms on a file system that discards
@@ -38,6 +31,4 @@ const (
 	spareInboxBytesMax = 1 << 20
 	// walMessageOverheadBytes is what a message counts for beyond its entries.
 	walMessageOverheadBytes = 128
-	// entryOverheadBytes is what an entry counts for beyond its data: the struct, its pointers, the frame.
-	entryOverheadBytes = wal.EntryOverheadBytes
 )

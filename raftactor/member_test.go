@@ -18,7 +18,6 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
-	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/goleak"
 
 	"troupe/actors"
@@ -153,28 +152,6 @@ func (n *testNode) put(t *testing.T, key string) *proto.Result {
 		t.Fatal(err)
 	}
 	return r
-}
-
-func putRequest(key string) *etcdserverpb.InternalRaftRequest {
-	return &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{Key: []byte(key), Value: []byte("v")}}
-}
-
-func testContext(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// await is a channel receive that fails the test instead of hanging.
-func await[T any](t *testing.T, from <-chan T) (v T) {
-	t.Helper()
-	select {
-	case v = <-from:
-	case <-time.After(30 * time.Second):
-		t.Fatal("nothing was received in time")
-	}
-	return v
 }
 
 // eventually waits for a condition that nothing signals.
@@ -470,50 +447,6 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 	n.stop(t)
 }
 
-// The gate PriorityRequest lets ends of leases pass where others are refused, up to a bound of their own.
-func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
-	revoke := revokeRequest(1)
-	for _, c := range []struct {
-		request  *etcdserverpb.InternalRaftRequest
-		priority bool
-		want     uint64
-	}{
-		{revoke, true, applyGapPriorityMax}, {revoke, false, applyGapMax},
-		{putRequest("k"), true, applyGapMax}, {nil, true, applyGapMax},
-	} {
-		if got := gapMax(c.request, c.priority); got != c.want {
-			t.Errorf("%v with priority %t: %d", c.request, c.priority, got)
-		}
-	}
-	for _, priority := range []bool{false, true} {
-		for name, gap := range map[string]uint64{"below both": applyGapMax, "between": applyGapMax + 1,
-			"above both": applyGapPriorityMax + 1} {
-			s := &coreScript{names: map[uint64]string{}}
-			core, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
-				snapshotCount: 10, priority: priority, logger: quietLogger{},
-				log: newMemLog(0, 0, &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1)), Commit: new(uint64(0))},
-					&raftpb.ConfState{Voters: []uint64{1}}, nil)})
-			if err != nil {
-				t.Fatal(err)
-			}
-			core.hard = &raftpb.HardState{Commit: &gap}
-			s.core = core
-			s.propose("revoke", 1, 0, true)
-			s.propose("put", 1, 0, false)
-			for _, e := range core.out {
-				if r, ok := e.(refuse); ok {
-					r.answer.Fail(r.err)
-				}
-			}
-			revokeRefused := strings.Contains(s.out.String(), "answer revoke: etcdserver: too many requests")
-			putRefused := strings.Contains(s.out.String(), "answer put: etcdserver: too many requests")
-			if putRefused != (gap > applyGapMax) || revokeRefused != (gap > gapMax(revoke, priority)) {
-				t.Errorf("%s, priority %t: %s", name, priority, s.out.String())
-			}
-		}
-	}
-}
-
 func TestMember_MetricsHaveEtcdsNames(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	n := startNode(t, t.TempDir(), nil)
@@ -579,4 +512,54 @@ func TestMember_FailedSpawnLeavesNothingRunning(t *testing.T) {
 	n := startNode(t, dir, nil) // the log has been given up: another member may have it
 	n.put(t, "k")
 	n.stop(t)
+}
+
+// Changes and transfers that wait when the member stops are answered, each once, and so are more than may wait.
+func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	n := startNode(t, t.TempDir(), func(cfg *Config, _ *testMachine) { cfg.MaxLearners = 1000 })
+	n.put(t, "a")
+	gate := make(chan struct{})
+	n.machine.mu.Lock()
+	n.machine.gate = gate
+	n.machine.mu.Unlock()
+	var wg sync.WaitGroup
+	ctx := testContext(t)
+	answers := make(chan error, 4*confChangesWaitingMax)
+	for i := range 2 * confChangesWaitingMax {
+		wg.Go(func() {
+			learner := proto.Member{ID: proto.MemberID(i + 1), PeerURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", i+1)},
+				IsLearner: true}
+			_, err := n.client.ChangeMembers(ctx, AddMember, learner)
+			answers <- err
+		})
+	}
+	eventually(t, "some are refused", func() bool { return len(answers) >= confChangesWaitingMax-2 })
+	wg.Go(func() { // the stop waits for what is applied, so the gate opens once the stop has begun
+		defer close(gate)
+		for ctx.Err() == nil && !errors.Is(n.client.MoveLeader(ctx, n.client.Status().Member), ErrStopped) {
+			time.Sleep(time.Millisecond)
+		}
+	})
+	n.stop(t)
+	wg.Wait()
+	close(answers)
+	counts := map[error]int{}
+	for err := range answers {
+		switch {
+		case err == nil, errors.Is(err, ErrStopped), errors.Is(err, ErrTooManyRequests):
+			counts[err]++
+		default:
+			t.Errorf("answered %v", err)
+		}
+	}
+	if counts[ErrStopped] == 0 || counts[ErrTooManyRequests] == 0 {
+		t.Errorf("the answers are %v", counts)
+	}
+	if err := n.client.MoveLeader(testContext(t), n.client.Status().Member); !errors.Is(err, ErrStopped) {
+		t.Errorf("a transfer after the stop: %v", err)
+	}
+	if _, err := n.client.ChangeMembers(testContext(t), RemoveMember, proto.Member{ID: 1}); !errors.Is(err, ErrStopped) {
+		t.Errorf("a change after the stop: %v", err)
+	}
 }

@@ -2,37 +2,12 @@ package raftactor
 
 import (
 	"context"
-	"encoding/json"
-	"strconv"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
 	"troupe/proto"
 )
-
-// memberChange is what a proposed conf change does, as far as raft's turn has to know.
-type memberChange struct {
-	kind raftpb.ConfChangeType
-	id   proto.MemberID
-	// promotes says that an addition gives a learner a vote.
-	promotes bool
-	// entry is the conf change itself.
-	entry *raftpb.ConfChange
-	// decidedOn is the membership on which the leader based an automatic change; nil for a requested one.
-	decidedOn *proto.Membership
-}
-
-// votes reports whether the change adds a member that votes at once.
-func (ch *memberChange) votes() bool { return ch.kind == raftpb.ConfChangeAddNode && !ch.promotes }
-
-// AddedMemberID computes the id of a member that is added to a running cluster, as etcd does: like NewMemberID, with
-// the second of the addition in the place of the token, so that what was removed can be added again.
-func AddedMemberID(peerURLs []string, now time.Time) proto.MemberID {
-	return NewMemberID(peerURLs, strconv.FormatInt(now.Unix(), 10))
-}
 
 // MemberVerb says what a change does to a member.
 type MemberVerb int
@@ -98,24 +73,8 @@ func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.
 	return domainError(c.ref.Tell(actors.Normal, p))
 }
 
-// proposal encodes the change with its request ID and context.
-func (ch *memberChange) proposal(id uint64, payload []byte, answer proto.Answer) *propose {
-	ch.entry = &raftpb.ConfChange{Id: &id, Type: ch.kind.Enum(), NodeId: new(uint64(ch.id)), Context: payload}
-	data, err := pb.Marshal(ch.entry)
-	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
-	entry := &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: data}
-	return &propose{id: id, entry: entry, answer: answer, change: ch}
-}
-
 // CountRefusedPromotion adds a promotion that the caller refused to the metrics of those that ChangeMembers refuses.
 func (c *Client) CountRefusedPromotion(reason error) { c.metrics.promoted(reason) }
-
-// encodePromotion gives the context of a promotion.
-func encodePromotion(id proto.MemberID) []byte {
-	data, err := json.Marshal(&memberContext{Member: proto.Member{ID: id}, IsPromote: true})
-	actors.Must(err == nil, "a promotion cannot be encoded: %v", err)
-	return data
-}
 
 // MoveLeader hands leadership over to a voter and waits until it leads. ErrNotLeader, ErrBadTransferee: nothing was
 // begun; ErrTransferTimeout: it has not come to lead within the request timeout.

@@ -274,3 +274,15 @@ func applyDowngrade(m *proto.Membership, r *membershippb.DowngradeInfoSetRequest
 // versionLess compares two versions by major and minor number only, as compatibility does. A version that cannot be
 // read is less than all others.
 func versionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.Of(b)) }
+
+// encodePromotion gives the context of a promotion.
+func encodePromotion(id proto.MemberID) []byte {
+	data, err := json.Marshal(&memberContext{Member: proto.Member{ID: id}, IsPromote: true})
+	actors.Must(err == nil, "a promotion cannot be encoded: %v", err)
+	return data
+}
+
+// ConfStateRecord returns the database's copy of the configuration.
+func ConfStateRecord(m *proto.Membership) proto.BucketWrite {
+	return proto.BucketWrite{Bucket: proto.BucketMeta, Key: []byte("confState"), Value: encodeConfState(ConfStateOf(m))}
+}

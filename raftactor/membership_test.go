@@ -12,10 +12,6 @@ import (
 	"troupe/proto"
 )
 
-func confChangeOf(kind raftpb.ConfChangeType, id uint64, context string) *raftpb.ConfChange {
-	return &raftpb.ConfChange{Type: &kind, NodeId: &id, Context: []byte(context)}
-}
-
 // three has voters 1 and 2, learner 3, and 9 removed.
 func three() *proto.Membership {
 	m := testMembership(1, 2, 3)
@@ -164,16 +160,6 @@ func TestApplyVersions(t *testing.T) {
 	if next.DowngradeTarget != "" || string(writes[0].Value) != `{"target-version":"","enabled":false}` {
 		t.Fatalf("got %+v, %+v", next, writes)
 	}
-}
-
-func mustPanic(t *testing.T, what string, f func()) {
-	t.Helper()
-	defer func() {
-		if recover() == nil {
-			t.Errorf("%s: no panic", what)
-		}
-	}()
-	f()
 }
 
 // The ids are those that etcd 3.7.3 gave itself for this peer URL and the default token.

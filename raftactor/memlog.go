@@ -6,7 +6,6 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
-	"troupe/raftactor/internal/wal"
 )
 
 // memLog is the part of the log that is in memory, as raft reads it (raft.Storage). The raft actor alone owns it, so it
@@ -49,17 +48,6 @@ func newMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, 
 		l.bytes += entryBytes(e)
 	}
 	return l
-}
-
-// entryBytes is what an entry counts for: its data and about what term, index and type take.
-func entryBytes(e *raftpb.Entry) uint64 { return wal.EntryBytes(e) }
-
-// entriesBytes is the sum of entryBytes.
-func entriesBytes(entries []*raftpb.Entry) (bytes int64) {
-	for _, e := range entries {
-		bytes += int64(entryBytes(e))
-	}
-	return bytes
 }
 
 // InitialState is part of raft.Storage.

@@ -1,16 +1,14 @@
 package raftactor
 
 import (
-	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
-	"go.uber.org/goleak"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/promotion"
 )
 
 // withLearner is a leader with a learner that never answers, whose log in memory is empty.
@@ -90,52 +88,35 @@ func TestCore_ChangesThatTimedOutAreForgotten(t *testing.T) {
 	}
 }
 
-// Changes and transfers that wait when the member stops are answered, each once, and so are more than may wait.
-func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
-	defer goleak.VerifyNone(t)
-	n := startNode(t, t.TempDir(), func(cfg *Config, _ *testMachine) { cfg.MaxLearners = 1000 })
-	n.put(t, "a")
-	gate := make(chan struct{})
-	n.machine.mu.Lock()
-	n.machine.gate = gate
-	n.machine.mu.Unlock()
-	var wg sync.WaitGroup
-	ctx := testContext(t)
-	answers := make(chan error, 4*confChangesWaitingMax)
-	for i := range 2 * confChangesWaitingMax {
-		wg.Go(func() {
-			learner := proto.Member{ID: proto.MemberID(i + 1), PeerURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", i+1)},
-				IsLearner: true}
-			_, err := n.client.ChangeMembers(ctx, AddMember, learner)
-			answers <- err
-		})
-	}
-	eventually(t, "some are refused", func() bool { return len(answers) >= confChangesWaitingMax-2 })
-	wg.Go(func() { // the stop waits for what is applied, so the gate opens once the stop has begun
-		defer close(gate)
-		for ctx.Err() == nil && !errors.Is(n.client.MoveLeader(ctx, n.client.Status().Member), ErrStopped) {
-			time.Sleep(time.Millisecond)
-		}
-	})
-	n.stop(t)
-	wg.Wait()
-	close(answers)
-	counts := map[error]int{}
-	for err := range answers {
-		switch {
-		case err == nil, errors.Is(err, ErrStopped), errors.Is(err, ErrTooManyRequests):
-			counts[err]++
-		default:
-			t.Errorf("answered %v", err)
+func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
+	entries := []*raftpb.Entry{confEntry(t, 5, confChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
+		confEntry(t, 6, confChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
+	for applied, want := range map[proto.Index]proto.Index{4: 0, 5: 5, 6: 0} {
+		c := core{cfg: coreConfig{appliedAtStart: applied}}
+		if c.recoverVacancy(entries); c.changes.vacancy != want {
+			t.Errorf("applied %d: vacancy at %d, want %d", applied, c.changes.vacancy, want)
 		}
 	}
-	if counts[ErrStopped] == 0 || counts[ErrTooManyRequests] == 0 {
-		t.Errorf("the answers are %v", counts)
+}
+
+func TestLearner_ADecisionIsNotProposedOnAnotherMembership(t *testing.T) {
+	c := withLearner(t, false).core
+	last := c.log.last()
+	c.proposeDecision(promotion.Decision{Action: promotion.RemoveDead, Member: 2}, discard{})
+	c.members = clone(c.members)
+	if c.advance(); c.log.last() != last || len(c.changes.waiting) != 0 {
+		t.Error("the decision was not dropped")
 	}
-	if err := n.client.MoveLeader(testContext(t), n.client.Status().Member); !errors.Is(err, ErrStopped) {
-		t.Errorf("a transfer after the stop: %v", err)
+}
+
+func TestLearner_TheSoleVoterDoesNotReadBehindIt(t *testing.T) {
+	s := withLearner(t, false)
+	s.turn(t, "propose a")
+	s.core.handle(&persisted{upTo: s.core.appends.last})
+	if s.core.advance(); s.core.view.readable {
+		t.Error("reads may miss a committed write that the learner already serves")
 	}
-	if _, err := n.client.ChangeMembers(testContext(t), RemoveMember, proto.Member{ID: 1}); !errors.Is(err, ErrStopped) {
-		t.Errorf("a change after the stop: %v", err)
+	if s.turn(t, "published 4"); !s.core.view.readable {
+		t.Error("reads need a round although everything is published")
 	}
 }

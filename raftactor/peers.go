@@ -95,3 +95,12 @@ func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 		Str("hint", "heartbeats do not wait for the disk here: look for CPU starvation or a paused process").
 		Msg("leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk")
 }
+
+// ReportDown says that all connections of a member have ended and that it refuses new ones. If it leads, an election
+// begins at once. A transport calls it after the last Receive from that member, and only for a troupe member: an etcd
+// leader that is in fact alive would go on renewing leases that its successor lets expire.
+func (c *Client) ReportDown(id proto.MemberID) {
+	if c.ref.Depth(actors.Control) <= inboxPeerControlMax {
+		_ = c.ref.Tell(actors.Control, &peerDown{id}) // if it is dropped, the election timeout decides
+	}
+}

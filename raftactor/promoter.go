@@ -19,27 +19,6 @@ var ErrLearnerReadOnly = errors.New("cannot promote a learner that runs with --l
 // from any goroutine, with the zero policy if the learner did not give one.
 type AskLearner func(learner proto.Member, answer func(proto.LearnerPolicy))
 
-// The promoter's messages. Lane Control; never dropped.
-type (
-	// learnerAnswered is the result of an AskLearner. At most one per learner is outstanding.
-	learnerAnswered struct {
-		question promotion.Question
-		policy   proto.LearnerPolicy
-	}
-	// decisionEnded is the outcome of an automatic membership change.
-	decisionEnded struct {
-		decision promotion.Decision
-		err      error
-	}
-)
-
-func (*learnerAnswered) raftMessage() {}
-func (*decisionEnded) raftMessage()   {}
-
-// Size is a fixed share.
-func (*learnerAnswered) Size() int { return messageOverheadBytes }
-func (*decisionEnded) Size() int   { return messageOverheadBytes }
-
 // promoter runs the promotion planner inside the raft actor, so that a decision is proposed in the turn that made it.
 type promoter struct {
 	planner  *promotion.Planner

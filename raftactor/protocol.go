@@ -1,12 +1,9 @@
 package raftactor
 
 import (
-	"errors"
-
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -193,18 +190,6 @@ func (m *confirmCommit) Abort(err error) { m.done(domainError(err)) }
 
 // Abort tells the asker that there will be none.
 func (m *passSnapshot) Abort(err error) { m.done(domainError(err)) }
-
-// domainError turns the runtime's errors into this package's. It keeps the turn-lost error of a panicked turn as it is,
-// which Reply must recognise.
-func domainError(err error) error {
-	switch {
-	case errors.Is(err, actors.ErrFull):
-		return ErrTooManyRequests
-	case errors.Is(err, actors.ErrStopped):
-		return ErrStopped
-	}
-	return err
-}
 
 // applyWork is the one message of the apply actor: committed entries, in order and without gaps across messages, none
 // at or below the index at which the store started. Sent by raft; at most batchesOutstandingMax are not yet published.

@@ -4,7 +4,9 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+	pb "google.golang.org/protobuf/proto"
 
+	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -99,8 +101,6 @@ func (c *core) noteConfEntries(entries []*raftpb.Entry) {
 		}
 	}
 }
-
-func isConfChange(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange }
 
 // changeError is why a change is not proposed, nil when it may be. These are the checks that no member repeats at
 // apply, because they depend on who is reached: a leader makes them in the turn in which the change goes to raft.
@@ -237,4 +237,28 @@ func (c *core) reached(id proto.MemberID) (ticks int, now bool) {
 		return 0, false
 	}
 	return c.cfg.reached(id)
+}
+
+// memberChange is what a proposed conf change does, as far as raft's turn has to know.
+type memberChange struct {
+	kind raftpb.ConfChangeType
+	id   proto.MemberID
+	// promotes says that an addition gives a learner a vote.
+	promotes bool
+	// entry is the conf change itself.
+	entry *raftpb.ConfChange
+	// decidedOn is the membership on which the leader based an automatic change; nil for a requested one.
+	decidedOn *proto.Membership
+}
+
+// votes reports whether the change adds a member that votes at once.
+func (ch *memberChange) votes() bool { return ch.kind == raftpb.ConfChangeAddNode && !ch.promotes }
+
+// proposal encodes the change with its request ID and context.
+func (ch *memberChange) proposal(id uint64, payload []byte, answer proto.Answer) *propose {
+	ch.entry = &raftpb.ConfChange{Id: &id, Type: ch.kind.Enum(), NodeId: new(uint64(ch.id)), Context: payload}
+	data, err := pb.Marshal(ch.entry)
+	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
+	entry := &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: data}
+	return &propose{id: id, entry: entry, answer: answer, change: ch}
 }

@@ -51,36 +51,3 @@ func (a *applyCore) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	a.normal(&c, e, &propose{request: request})
 	return c, nil
 }
-
-// CountRequests returns how many of the entries can change keys, leases, users or alarms. One that cannot be decoded
-// counts.
-func CountRequests(entries []*raftpb.Entry) (n int) {
-	for _, e := range entries {
-		var r etcdserverpb.InternalRaftRequest
-		if e.GetType() == raftpb.EntryNormal && (pb.Unmarshal(e.GetData(), &r) != nil || hasApplicable(&r) &&
-			r.GetClusterMemberAttrSet() == nil && r.GetClusterVersionSet() == nil) {
-			n++
-		}
-	}
-	return n
-}
-
-// SoleVoter reports whether the WAL's member is the only voter at its commit index and no later entry can have changed
-// that. Then no other member can replace its entries, and a restart would commit them all.
-func SoleVoter(r *Recovered, db DatabaseState) (bool, error) {
-	members, err := CommittedMembers(r, db.Index, db.Membership)
-	if learner, known := members[r.Meta.Member]; err != nil || !known || learner {
-		return false, err
-	}
-	for id, learner := range members {
-		if !learner && id != r.Meta.Member {
-			return false, nil
-		}
-	}
-	for _, e := range r.Entries {
-		if e.GetType() != raftpb.EntryNormal && e.GetIndex() > max(uint64(db.Index), r.HardState.GetCommit()) {
-			return false, nil
-		}
-	}
-	return true, nil
-}

@@ -22,15 +22,6 @@ var (
 	simRuns = flag.Uint64("sim.runs", 150, "number of seeds of TestSim")
 )
 
-// shortened returns n, or at most short with -short. CI passes that with the race detector, which learns nothing from
-// more seeds on one goroutine.
-func shortened(n, short uint64) uint64 {
-	if testing.Short() {
-		return min(n, short)
-	}
-	return n
-}
-
 // TestSim_AcknowledgedSurvivesEveryCrash runs one member through many lives on a disk that loses what was not synced,
 // with the actors interleaved by a seed. What must hold: whatever was acknowledged is applied at the same index in
 // every later life; a read's index covers what was acknowledged before the read; the log always opens and the member

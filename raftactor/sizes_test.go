@@ -1,15 +1,8 @@
 package raftactor
 
 import (
-	"errors"
 	"fmt"
-	"math"
-	"strings"
 	"testing"
-
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/raft/v3/raftpb"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -69,83 +62,6 @@ func TestCluster_StoresEntriesOfEverySize(t *testing.T) {
 	}
 }
 
-func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
-	cfg := Config{MaxRequestBytes: 2 * proposalsPendingBytesMax}
-	var pending proposals
-	data := make([]byte, cfg.MaxRequestBytes)
-	for i, size := range []int{100, len(data), 100} {
-		m := &propose{id: uint64(i), entry: &raftpb.Entry{Data: data[:size]}}
-		if pending.full(m, cfg.byteLimits().pending()) {
-			t.Fatalf("proposal %d of %d bytes is refused", i, size)
-		}
-		pending.add(m, 0, 1)
-	}
-	if limit := cfg.byteLimits().uncommitted(); limit < uint64(pending.bytes) {
-		t.Errorf("raft takes only %d of %d bytes", limit, pending.bytes)
-	}
-}
-
-func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
-	cfg := Config{MaxRequestBytes: math.MaxInt}
-	if err := cfg.complete(); !errors.Is(err, ErrConfig) || cfg.MaxRequestBytes != EntryBytesMax {
-		t.Errorf("the limit of requests is %d (%v)", cfg.MaxRequestBytes, err)
-	}
-	entry := &raftpb.Entry{Data: make([]byte, EntryBytesMax+1)} // never touched, so it takes no memory
-	if err := validateProposals([]*raftpb.Entry{entry}); err == nil || !strings.Contains(err.Error(), "bytes") {
-		t.Errorf("forwarded: %v", err)
-	}
-	s := newCoreScript(t)
-	s.core.handle(&propose{entry: entry, change: &memberChange{}, answer: namedAnswer{s, "change"}})
-	if s.turn(t); !strings.Contains(s.out.String(), "too large") {
-		t.Errorf("a membership change: %s", &s.out)
-	}
-	largest := &raftpb.Entry{Index: new(uint64(1)), Term: new(uint64(1)), Data: entry.Data[1:]}
-	if err := validateAppend(&raftpb.Message{Term: new(uint64(1)), Entries: []*raftpb.Entry{largest}}); err != nil {
-		t.Errorf("a follower refuses the largest entry: %v", err)
-	}
-}
-
-func nestedTxn(levels int, innermost *etcdserverpb.TxnRequest) *etcdserverpb.InternalRaftRequest {
-	txn := innermost
-	for range levels - 1 {
-		op := &etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestTxn{RequestTxn: txn}}
-		txn = &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{op}}
-	}
-	return &etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: 1}, Txn: txn}
-}
-
-func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
-	put := &etcdserverpb.RequestOp_RequestPut{RequestPut: putRequest("k").GetPut()}
-	deepest := nestedTxn(txnLevelsMax, &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{{Request: put}}})
-	deeper := nestedTxn(txnLevelsMax+1, &etcdserverpb.TxnRequest{Compare: []*etcdserverpb.Compare{{Key: []byte("k")}}})
-	for _, r := range []*etcdserverpb.InternalRaftRequest{deepest, deeper} {
-		data, err := pb.Marshal(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		entry := &raftpb.Entry{Data: data}
-		local, forwarded := ValidateRequest(r), validateProposals([]*raftpb.Entry{entry})
-		if want := r == deepest; (local == nil) != want || (forwarded == nil) != want {
-			t.Errorf("want admitted: %v; local: %v; forwarded: %v", want, local, forwarded)
-		}
-		// An older leader may have committed either.
-		var command proto.Command
-		(&applyCore{membership: testMembership(1)}).normal(&command, entry, nil)
-		if command.Request.GetTxn() == nil {
-			t.Error("the committed entry was not decoded")
-		}
-	}
-}
-
-func TestCore_TheLargestSnapshotCountNeverSnapshots(t *testing.T) {
-	s := &coreScript{}
-	s.begin(t, []uint64{1}, 1, 12, 12, 12, 5, 70, false)
-	s.core.cfg.snapshotCount = math.MaxUint64
-	if s.turn(t, "checkpointed 12"); strings.Contains(s.out.String(), "save snapshot") {
-		t.Error(s.out.String())
-	}
-}
-
 func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 	r := newClusterRig(t, 1)
 	r.configure = func(cfg *Config) { cfg.Memory = Memory{Proposals: 1 << 10, Log: 1 << 10, Backlog: 2 << 10} }
@@ -156,18 +72,4 @@ func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 		follower.mustPut(64 << 10)
 	}
 	r.converge()
-}
-
-func TestCore_KeepsNoMoreOfTheLogThanItsMemoryAllows(t *testing.T) {
-	const bound = 64 << 10
-	s := withLearner(t, false)
-	s.core.cfg.bytes.Log = bound
-	for range 20 {
-		s.turn(t, fmt.Sprint("propose p size=", bound/4), "tick 1")
-		s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
-		s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
-		if s.core.log.bytes > bound {
-			t.Fatalf("the log holds %d bytes", s.core.log.bytes)
-		}
-	}
 }

@@ -1,8 +1,6 @@
 package raftactor
 
 import (
-	"time"
-
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -143,20 +141,3 @@ func (c *core) othersLatency() (ticks int, known bool) {
 	}
 	return ticks, known
 }
-
-func (a *raftActor) noteSlowLeader(e noteSlowLeader) {
-	a.log.Warn().Stringer("to", e.to).Str("to-name", a.core.members.NameOf(e.to)).
-		Stringer("silent-for", a.duration(e.silent)).Stringer("others-commit-within", a.duration(e.others)).
-		Msg("the WAL's disk is much slower than those of the other voters; handing leadership over")
-}
-
-func (a *raftActor) noteStall(e noteStall) {
-	if e.ticks > 0 {
-		a.log.Warn().Int("ticks", e.ticks).Stringer("silent-for", a.duration(e.ticks)).
-			Msg("the disk of the log is stalled, new work is refused")
-	} else {
-		a.log.Info().Msg("the disk of the log answers again")
-	}
-}
-
-func (a *raftActor) duration(ticks int) time.Duration { return time.Duration(ticks) * a.tickInterval }

@@ -14,13 +14,6 @@ import (
 	"troupe/raftactor/internal/snapdb"
 )
 
-// DatabaseState is the place in the log that a copy of the database stands for.
-type DatabaseState struct {
-	Index      proto.Index
-	Term       proto.Term
-	Membership *proto.Membership
-}
-
 // Database is the state machine's storage, as snapshots between members need it.
 type Database interface {
 	// Export opens a consistent copy that holds at least what is published now.
@@ -58,14 +51,6 @@ func (s *Snapshots) Open(ctx context.Context) (*raftpb.Snapshot, io.ReadCloser, 
 		return nil, nil, 0, err
 	}
 	return state.snapshot(), content, size, nil
-}
-
-func (d DatabaseState) snapshot() *raftpb.Snapshot {
-	s := walSnapshot{
-		record: SnapshotRecord{Index: d.Index, Term: d.Term, ConfState: ConfStateOf(d.Membership)},
-		data:   encodeV2Members(d.Membership, uint64(d.Index)),
-	}
-	return s.file()
 }
 
 // Receive saves the database of a MsgSnap, checks it and hands the message to raft. A snapshot that is refused here or
@@ -120,15 +105,6 @@ func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*pr
 		install.Membership.ClusterID = s.cluster
 		return nil
 	})
-}
-
-func validateSnapshot(m *raftpb.Message, self proto.MemberID) error {
-	meta := m.GetSnapshot().GetMetadata()
-	if m.GetType() != raftpb.MsgSnap || meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() ||
-		len(meta.GetConfState().GetVoters()) == 0 {
-		return errors.New("it does not name an index, a term up to its own, and the voters")
-	}
-	return validateEnvelope(m, self)
 }
 
 // FinishInstall completes the install of a leader's snapshot that a crash interrupted: the WAL starts at index, and the

@@ -131,3 +131,12 @@ func validateProposedChange(data []byte) error {
 	}
 	return fmt.Errorf("it proposes a membership change of type %d", change.GetType())
 }
+
+func validateSnapshot(m *raftpb.Message, self proto.MemberID) error {
+	meta := m.GetSnapshot().GetMetadata()
+	if m.GetType() != raftpb.MsgSnap || meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() ||
+		len(meta.GetConfState().GetVoters()) == 0 {
+		return errors.New("it does not name an index, a term up to its own, and the voters")
+	}
+	return validateEnvelope(m, self)
+}

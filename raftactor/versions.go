@@ -145,3 +145,19 @@ func (k *versionKeeper) look(now time.Duration, f versionFacts, leads bool) (ver
 	}
 	return step, nil
 }
+
+const (
+	// versionsInterval is how often the leader looks at the versions. etcd does every 4 s; a look costs nothing here, and
+	// an operator waits for it.
+	versionsInterval = time.Second
+	// versionsRetryPause is the same while the start of this member waits for the versions.
+	versionsRetryPause = 50 * time.Millisecond
+	// downgradeEndIntervalDefault is etcd's --downgrade-check-time.
+	downgradeEndIntervalDefault = 5 * time.Second
+	// versionsWaitingMax is how many may wait for settled versions: the start of the member does, once.
+	versionsWaitingMax = 8
+	// versionsMessagesMax bounds the mailbox: two timers, an answer, and twice those who wait.
+	versionsMessagesMax = 3 + 2*versionsWaitingMax
+	// versionsBytesMax bounds the same in bytes: none of them holds anything.
+	versionsBytesMax = versionsMessagesMax * messageOverheadBytes
+)

@@ -41,15 +41,6 @@ type VersionProposer interface {
 // Versions is the running actor.
 type Versions struct{ ref actors.Ref[versionsMessage] }
 
-// SpawnVersions starts the actor that keeps the versions of the cluster while this member leads. What it decides is
-// proposed in the term of the decision, by the leader itself or not at all (rule 4.8).
-func (c *Client) SpawnVersions(sys *actors.System, cfg VersionsConfig) (*Versions, error) {
-	if cfg.Raft == nil {
-		cfg.Raft = c
-	}
-	return spawnVersions(sys, cfg)
-}
-
 func spawnVersions(sys *actors.System, cfg VersionsConfig) (*Versions, error) {
 	setDefault(&cfg.EndInterval, downgradeEndIntervalDefault)
 	actor := &versionsActor{cfg: cfg, core: versionKeeper{endPause: cfg.EndInterval}}

@@ -532,14 +532,6 @@ func (c *crashRun) snapshotAt(index proto.Index) *walSnapshot {
 
 func snapData(index proto.Index) []byte { return fmt.Appendf(nil, "state at %d", index) }
 
-func logEntry(term, index uint64, data []byte) *raftpb.Entry {
-	return &raftpb.Entry{Term: &term, Index: &index, Data: data}
-}
-
-func logState(term, vote, commit uint64) *raftpb.HardState {
-	return &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}
-}
-
 var crashSeeds = flag.Uint64("wal.runs", 500, "number of seeds of the WAL's crash test")
 
 const (

@@ -1,6 +1,12 @@
 package raftactor
 
-import "troupe/actors"
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors"
+)
 
 // startWAL starts the wal actor, or what a test has in its place.
 func startWAL(sys *actors.System, cfg *Config, own walOwner, metrics *LogMetrics) (walLink, error) {
@@ -19,4 +25,36 @@ func startWAL(sys *actors.System, cfg *Config, own walOwner, metrics *LogMetrics
 		metrics:       metrics,
 		logger:        cfg.Logger,
 	})
+}
+
+// recovered gives what the member starts from: what the log held, or for a new member the bootstrap entries, which are
+// made durable here before anything else happens. A crash before that leaves a log without a hard state, perhaps with
+// some of the entries, and the next start comes here again and overwrites them.
+func recovered(cfg *Config) (*Recovered, error) {
+	r := cfg.Recovered
+	if r != nil && (r.Start.Index > 0 || r.HardState.GetTerm() > 0) {
+		return r, nil
+	}
+	if len(cfg.Bootstrap) == 0 && !cfg.Joining {
+		return nil, fmt.Errorf("%w: the log is not begun and there are no members to begin a cluster with", ErrConfig)
+	}
+	if cfg.AppliedAtStart > 0 {
+		return nil, fmt.Errorf("%w: the log is not begun, the file holds index %d", ErrFileAheadOfLog, cfg.AppliedAtStart)
+	}
+	if cfg.Joining {
+		return &Recovered{Meta: cfg.Meta}, nil
+	}
+	entries := bootstrapEntries(cfg.Bootstrap)
+	hard := &raftpb.HardState{
+		Term:   new(uint64(1)),
+		Vote:   new(uint64(0)),
+		Commit: new(uint64(len(entries))),
+	}
+	if err := cfg.Log.Append(hard, entries); err != nil {
+		return nil, fmt.Errorf("write the first entries: %w", err)
+	}
+	if err := cfg.Log.Sync(); err != nil {
+		return nil, fmt.Errorf("sync the first entries: %w", err)
+	}
+	return &Recovered{Meta: cfg.Meta, HardState: hard, Entries: entries}, nil
 }

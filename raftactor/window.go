@@ -12,8 +12,6 @@ const (
 	// windowBytes bounds the large client proposals of one member that have no answer yet. It fills a turn, and the
 	// windows of a whole cluster fit into the space that the leader's WAL has preallocated.
 	windowBytes = turnBytesMax
-	// windowFreeBytes is the size up to which a proposal needs no part of the window, and so never waits for it.
-	windowFreeBytes = 4 << 10
 )
 
 // window makes callers with large proposals wait for each other, in order of arrival. Without it they would reach

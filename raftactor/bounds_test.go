@@ -1,0 +1,209 @@
+package raftactor
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+)
+
+// loneLeader is a lone leader whose log is durable as far as persisted says.
+func loneLeader(t *testing.T) *core {
+	t.Helper()
+	c, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70, appliedAtStart: 1,
+		snapshotCount: 1000, catchUpEntries: 10, logger: quietLogger{}, nextID: func() uint64 { return 1 },
+		log: newMemLog(0, 0, logState(1, 1, 1), &raftpb.ConfState{Voters: []uint64{1}},
+			bootstrapEntries(testMembership(1).Members))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.advance()
+	for range 3 {
+		c.handle(&persisted{upTo: c.appends.last})
+		c.handle(&published{proto.Index(c.log.last())})
+		c.advance()
+	}
+	if !c.leads() {
+		t.Fatal("it does not lead")
+	}
+	return c
+}
+
+// Clients fill their bounds, in number and in bytes, without an answer of the disk. The ends of leases are appended all
+// the same, within a bound of their own, and everything is answered once when the disk goes on.
+func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		size, most int
+	}{
+		{"many small ones", 10, proposalsPendingMax},
+		{"a few large ones", 1 << 20, proposalsPendingBytesMax / (1 << 20)},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := loneLeader(t)
+			id := uint64(1 << 20)
+			propose := func(term proto.Term, size int, answer proto.Answer) {
+				id++
+				c.handle(&propose{id: id, term: term, request: revokeRequest(1), answer: answer,
+					entry: &raftpb.Entry{Data: encodedPut(id, "k", size)}})
+			}
+			var clients, own answerCount
+			for i := 0; clients.busy == 0; i++ {
+				propose(0, test.size, &clients)
+				if i > proposalsPendingMax+500 {
+					t.Fatal("there is no bound")
+				}
+				if i%100 == 0 {
+					execute(t, c.advance(), nil)
+				}
+			}
+			taken := len(c.proposals.pending)
+			if taken > test.most || taken < test.most*9/10 {
+				t.Errorf("%d were taken, the bound is about %d", taken, test.most)
+			}
+			execute(t, c.advance(), nil)
+			for range proposalsOwnMax + 1 {
+				propose(c.term, 10, &own)
+			}
+			appended := 0
+			execute(t, c.advance(), func(a *walAppend) { appended += len(a.entries) })
+			if own.busy != 1 || appended != proposalsOwnMax {
+				t.Errorf("of %d ends of leases %d were appended, %d refused", proposalsOwnMax+1, appended, own.busy)
+			}
+			for i := 0; len(c.proposals.pending) > 0 && i < 1000; i++ {
+				c.handle(&persisted{upTo: c.appends.last})
+				execute(t, c.advance(), nil)
+				if n := len(c.applies.handed); n > 0 {
+					c.handle(&published{proto.Index(c.applies.handed[n-1])})
+				}
+			}
+			if clients.other+own.other > 0 || len(c.proposals.pending) > 0 {
+				t.Errorf("clients %+v, own %+v, %d pending", clients, own, len(c.proposals.pending))
+			}
+		})
+	}
+}
+
+// execute does what a test of the core needs of effects.
+func execute(t *testing.T, effects []effect, appended func(*walAppend)) {
+	t.Helper()
+	for _, e := range effects {
+		switch e := e.(type) {
+		case refuse:
+			e.answer.Fail(e.err)
+		case persistLog:
+			if appended != nil {
+				appended(e.append)
+			}
+		}
+	}
+}
+
+// The gate PriorityRequest lets ends of leases pass where others are refused, up to a bound of their own.
+func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
+	revoke := revokeRequest(1)
+	for _, c := range []struct {
+		request  *etcdserverpb.InternalRaftRequest
+		priority bool
+		want     uint64
+	}{
+		{revoke, true, applyGapPriorityMax}, {revoke, false, applyGapMax},
+		{putRequest("k"), true, applyGapMax}, {nil, true, applyGapMax},
+	} {
+		if got := gapMax(c.request, c.priority); got != c.want {
+			t.Errorf("%v with priority %t: %d", c.request, c.priority, got)
+		}
+	}
+	for _, priority := range []bool{false, true} {
+		for name, gap := range map[string]uint64{"below both": applyGapMax, "between": applyGapMax + 1,
+			"above both": applyGapPriorityMax + 1} {
+			s := &coreScript{names: map[uint64]string{}}
+			core, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
+				snapshotCount: 10, priority: priority, logger: quietLogger{},
+				log: newMemLog(0, 0, &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1)), Commit: new(uint64(0))},
+					&raftpb.ConfState{Voters: []uint64{1}}, nil)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			core.hard = &raftpb.HardState{Commit: &gap}
+			s.core = core
+			s.propose("revoke", 1, 0, true)
+			s.propose("put", 1, 0, false)
+			for _, e := range core.out {
+				if r, ok := e.(refuse); ok {
+					r.answer.Fail(r.err)
+				}
+			}
+			revokeRefused := strings.Contains(s.out.String(), "answer revoke: etcdserver: too many requests")
+			putRefused := strings.Contains(s.out.String(), "answer put: etcdserver: too many requests")
+			if putRefused != (gap > applyGapMax) || revokeRefused != (gap > gapMax(revoke, priority)) {
+				t.Errorf("%s, priority %t: %s", name, priority, s.out.String())
+			}
+		}
+	}
+}
+
+func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
+	cfg := Config{MaxRequestBytes: 2 * proposalsPendingBytesMax}
+	var pending proposals
+	data := make([]byte, cfg.MaxRequestBytes)
+	for i, size := range []int{100, len(data), 100} {
+		m := &propose{id: uint64(i), entry: &raftpb.Entry{Data: data[:size]}}
+		if pending.full(m, cfg.byteLimits().pending()) {
+			t.Fatalf("proposal %d of %d bytes is refused", i, size)
+		}
+		pending.add(m, 0, 1)
+	}
+	if limit := cfg.byteLimits().uncommitted(); limit < uint64(pending.bytes) {
+		t.Errorf("raft takes only %d of %d bytes", limit, pending.bytes)
+	}
+}
+
+func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
+	cfg := Config{MaxRequestBytes: math.MaxInt}
+	if err := cfg.complete(); !errors.Is(err, ErrConfig) || cfg.MaxRequestBytes != EntryBytesMax {
+		t.Errorf("the limit of requests is %d (%v)", cfg.MaxRequestBytes, err)
+	}
+	entry := &raftpb.Entry{Data: make([]byte, EntryBytesMax+1)} // never touched, so it takes no memory
+	if err := validateProposals([]*raftpb.Entry{entry}); err == nil || !strings.Contains(err.Error(), "bytes") {
+		t.Errorf("forwarded: %v", err)
+	}
+	s := newCoreScript(t)
+	s.core.handle(&propose{entry: entry, change: &memberChange{}, answer: namedAnswer{s, "change"}})
+	if s.turn(t); !strings.Contains(s.out.String(), "too large") {
+		t.Errorf("a membership change: %s", &s.out)
+	}
+	largest := &raftpb.Entry{Index: new(uint64(1)), Term: new(uint64(1)), Data: entry.Data[1:]}
+	if err := validateAppend(&raftpb.Message{Term: new(uint64(1)), Entries: []*raftpb.Entry{largest}}); err != nil {
+		t.Errorf("a follower refuses the largest entry: %v", err)
+	}
+}
+
+func TestCore_TheLargestSnapshotCountNeverSnapshots(t *testing.T) {
+	s := &coreScript{}
+	s.begin(t, []uint64{1}, 1, 12, 12, 12, 5, 70, false)
+	s.core.cfg.snapshotCount = math.MaxUint64
+	if s.turn(t, "checkpointed 12"); strings.Contains(s.out.String(), "save snapshot") {
+		t.Error(s.out.String())
+	}
+}
+
+func TestCore_KeepsNoMoreOfTheLogThanItsMemoryAllows(t *testing.T) {
+	const bound = 64 << 10
+	s := withLearner(t, false)
+	s.core.cfg.bytes.Log = bound
+	for range 20 {
+		s.turn(t, fmt.Sprint("propose p size=", bound/4), "tick 1")
+		s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
+		s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
+		if s.core.log.bytes > bound {
+			t.Fatalf("the log holds %d bytes", s.core.log.bytes)
+		}
+	}
+}
