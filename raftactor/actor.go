@@ -38,6 +38,9 @@ type raftActor struct {
 	wal   walLink
 	apply actors.Ref[*applyWork]
 	peers Peers
+	// member and heartbeatTicks are those of the Config.
+	member         proto.MemberID
+	heartbeatTicks int
 	// promoter makes the automatic membership changes.
 	promoter *promoter
 	// members is the membership that the transport was told last.
@@ -91,10 +94,9 @@ func (a *raftActor) Handle(self actors.Self[message], batch []message) {
 	effects := a.core.advance()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
-	a.metrics.count(&a.core.tally, a.core.proposals.count())
-	a.metrics.installing.Store(a.core.installing != nil)
+	a.metrics.count(a.core.takeTally(), a.core.Pending())
+	a.metrics.installing.Store(a.core.Installing())
 	a.syncingVote.Store(a.core.syncingVote())
-	a.core.tally = tally{}
 	a.listen(self, actors.Control, a.core.awaitsPublished())
 	a.listen(self, actors.Normal, !a.core.awaitsLog())
 }
@@ -110,7 +112,7 @@ func (a *raftActor) listen(self actors.Self[message], lane actors.Lane, on bool)
 // Stop is part of actors.Behavior. After it the log's last hard state is on its way to the disk.
 func (a *raftActor) Stop() {
 	a.execute(a.core.stop())
-	a.metrics.count(&a.core.tally, 0)
+	a.metrics.count(a.core.takeTally(), 0)
 }
 
 // execute does what the core wants, in its order.

@@ -124,9 +124,8 @@ var applyPolicy = actors.Batch[*applyWork](
 )
 
 // spawnApply starts the apply actor.
-func spawnApply(sys *actors.System, core applyCore, cfg *Config, tell func(message)) (
-	actors.Ref[*applyWork], error) {
-	machine, log := cfg.Machine, cfg.Logger
+func spawnApply(sys *actors.System, core applyCore, machine Machine, log zerolog.Logger,
+	tell func(message)) (actors.Ref[*applyWork], error) {
 	return actors.Spawn(sys, actors.Spec[*applyWork]{
 		Name:   "raft/apply",
 		Policy: applyPolicy,

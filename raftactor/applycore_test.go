@@ -116,7 +116,7 @@ func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
 			t.Fatal(err)
 		}
 		entry := &raftpb.Entry{Data: data}
-		local, forwarded := ValidateRequest(r), validateProposals([]*raftpb.Entry{entry})
+		local, forwarded := ValidateRequest(r), validateMessage(forwardedProposal(entry), 1)
 		if want := r == deepest; (local == nil) != want || (forwarded == nil) != want {
 			t.Errorf("want admitted: %v; local: %v; forwarded: %v", want, local, forwarded)
 		}

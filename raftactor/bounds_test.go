@@ -1,7 +1,6 @@
 package raftactor
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -150,28 +149,25 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 }
 
 func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
-	cfg := Config{MaxRequestBytes: 2 * proposalsPendingBytesMax}
+	const largest = 2 * proposalsPendingBytesMax
+	bounds := newByteLimits(Memory{}, largest)
 	var pending proposals
-	data := make([]byte, cfg.MaxRequestBytes)
+	data := make([]byte, largest)
 	for i, size := range []int{100, len(data), 100} {
 		m := &propose{id: uint64(i), entry: &raftpb.Entry{Data: data[:size]}}
-		if pending.full(m, cfg.byteLimits().pending()) {
+		if pending.full(m, bounds.pending()) {
 			t.Fatalf("proposal %d of %d bytes is refused", i, size)
 		}
 		pending.add(m, 0, 1)
 	}
-	if limit := cfg.byteLimits().uncommitted(); limit < uint64(pending.bytes) {
+	if limit := bounds.uncommitted(); limit < uint64(pending.bytes) {
 		t.Errorf("raft takes only %d of %d bytes", limit, pending.bytes)
 	}
 }
 
 func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
-	cfg := Config{MaxRequestBytes: math.MaxInt}
-	if err := cfg.complete(); !errors.Is(err, ErrConfig) || cfg.MaxRequestBytes != EntryBytesMax {
-		t.Errorf("the limit of requests is %d (%v)", cfg.MaxRequestBytes, err)
-	}
 	entry := &raftpb.Entry{Data: make([]byte, EntryBytesMax+1)} // never touched, so it takes no memory
-	if err := validateProposals([]*raftpb.Entry{entry}); err == nil || !strings.Contains(err.Error(), "bytes") {
+	if err := validateMessage(forwardedProposal(entry), 1); err == nil || !strings.Contains(err.Error(), "bytes") {
 		t.Errorf("forwarded: %v", err)
 	}
 	s := newCoreScript(t)
@@ -180,7 +176,9 @@ func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
 		t.Errorf("a membership change: %s", &s.out)
 	}
 	largest := &raftpb.Entry{Index: new(uint64(1)), Term: new(uint64(1)), Data: entry.Data[1:]}
-	if err := validateAppend(&raftpb.Message{Term: new(uint64(1)), Entries: []*raftpb.Entry{largest}}); err != nil {
+	m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
+		Entries: []*raftpb.Entry{largest}}
+	if err := validateMessage(m, 1); err != nil {
 		t.Errorf("a follower refuses the largest entry: %v", err)
 	}
 }

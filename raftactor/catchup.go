@@ -98,7 +98,7 @@ func (c *core) trimLog() {
 	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.catchUpEntries {
 		c.findFloor() // its follower may have caught up or disconnected since the last tick
 	}
-	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.bytes.backlog() {
+	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.bytes.backlogBytes() {
 		upTo = min(upTo, floor)
 	}
 	c.log.trim(upTo, c.cfg.catchUpEntries, c.logBytes())

@@ -137,7 +137,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		_ = c.wal.stop(context.Background()) // nothing was appended; its error would hide the cause
 	}()
 	applies := applyCore{membership: cfg.Membership, learnersMax: max(0, cfg.MaxLearners), version: cfg.Version}
-	c.apply, err = spawnApply(sys, applies, cfg, own.tell)
+	c.apply, err = spawnApply(sys, applies, cfg.Machine, cfg.Logger, own.tell)
 	if err != nil {
 		return err
 	}
@@ -146,18 +146,20 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		return err
 	}
 	shell := &raftActor{
-		promoter:     promoter,
-		core:         core,
-		view:         &c.view,
-		wal:          c.wal,
-		apply:        c.apply,
-		peers:        cfg.Peers,
-		expelled:     cfg.Expelled,
-		appendBytes:  &c.appendBytes,
-		syncingVote:  &c.syncingVote,
-		tickInterval: cfg.TickInterval,
-		metrics:      c.metrics,
-		log:          cfg.Logger,
+		promoter:       promoter,
+		core:           core,
+		view:           &c.view,
+		wal:            c.wal,
+		apply:          c.apply,
+		peers:          cfg.Peers,
+		expelled:       cfg.Expelled,
+		appendBytes:    &c.appendBytes,
+		syncingVote:    &c.syncingVote,
+		member:         cfg.Meta.Member,
+		heartbeatTicks: cfg.HeartbeatTicks,
+		tickInterval:   cfg.TickInterval,
+		metrics:        c.metrics,
+		log:            cfg.Logger,
 		started: func(self actors.Self[message]) {
 			own.ref, c.ref = self.Ref(), self.Ref()
 			if cfg.Bind != nil {
@@ -167,7 +169,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[message]{
 		Name:     "raft",
-		Policy:   raftPolicy(core.cfg.bytes),
+		Policy:   raftPolicy(cfg.byteLimits()),
 		Behavior: func() actors.Behavior[message] { return shell },
 		OnPanic:  actors.FailStop,
 		Pinned:   true,

@@ -172,5 +172,5 @@ func (cfg *Config) room() logRoom {
 }
 
 func (cfg *Config) byteLimits() byteLimits {
-	return byteLimits{Memory: cfg.Memory, raisedBy: max(0, cfg.MaxRequestBytes-maxRequestBytesDefault)}
+	return newByteLimits(cfg.Memory, cfg.MaxRequestBytes)
 }

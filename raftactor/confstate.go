@@ -53,7 +53,7 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 // can start from the previous snapshot.
 func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
 	db.Term = r.TermAt(db.Index)
-	snapshot := db.snapshot()
+	snapshot := snapshotOf(db)
 	if err := SaveSnapFile(d, snapDir, snapshot); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/disktest"
 )
 
 func TestSnapshotConfIsWrong(t *testing.T) {
@@ -51,7 +52,7 @@ func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 		err = errors.Join(log.Append(logState(1, 1, 2), bootstrapEntries(testMembership(1, 2, 3, 4).Members)),
 			log.AppendSnapshot(SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
 			log.Close())
-		log, r, openErr := OpenLog(d, dir+"/wal")
+		log, r, openErr := OpenLogBehind(d, dir+"/wal", 0)
 		if err := errors.Join(err, openErr); err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +72,14 @@ func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 
 // A WAL that lost its tail can start a member only if it still reaches the database's index.
 func TestCheckRecovered_TruncatedWAL(t *testing.T) {
-	d, log := spareLog(t, 1024)
+	const dir = "/member/wal"
+	d := disktest.New(1)
+	d.SetSegmentBytes(1024)
+	log, err := CreateLog(d, dir, LogMeta{Member: 0x8211f1d0f64f3269, Cluster: 0xef37ad9dc622a7c4})
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.UseSpares(true)
 	for index := range uint64(8) {
 		if err := log.Append(logState(1, 1, index), []*raftpb.Entry{logEntry(1, index+1, []byte("x"))}); err != nil {
 			t.Fatal(err)
@@ -80,7 +88,7 @@ func TestCheckRecovered_TruncatedWAL(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	name := path.Join(crashWALDir, "0000000000000000-0000000000000000.wal")
+	name := path.Join(dir, "0000000000000000-0000000000000000.wal")
 	content, err := d.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +97,7 @@ func TestCheckRecovered_TruncatedWAL(t *testing.T) {
 		if err := d.WriteFile(name, content[:size]); err != nil {
 			t.Fatal(err)
 		}
-		r, err := InspectLog(d, crashWALDir, 0)
+		r, err := InspectLog(d, dir, 0)
 		if err == nil {
 			err = checkRecovered(r, r.Last(), testMembership(1))
 		}

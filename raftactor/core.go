@@ -69,9 +69,9 @@ type core struct {
 	node *raft.RawNode
 	log  *memLog
 	// now counts ticks since start.
-	now int
-	out []effect
-	tally
+	now   int
+	out   []effect
+	tally tally
 
 	appends   appendQueue
 	applies   applyQueue
@@ -259,6 +259,21 @@ func (c *core) advance() []effect {
 	return effects
 }
 
+// Members is the membership after the last entry that apply has executed.
+func (c *core) Members() *proto.Membership { return c.members }
+
+// Installing reports whether a leader's snapshot is on its way to the store.
+func (c *core) Installing() bool { return c.installing != nil }
+
+// Pending is the number of this member's proposals that are not committed.
+func (c *core) Pending() int { return c.proposals.count() }
+
+// takeTally returns what was counted since the last call.
+func (c *core) takeTally() (t tally) {
+	t, c.tally = c.tally, tally{}
+	return t
+}
+
 func (c *core) emit(e effect) { c.out = append(c.out, e) }
 
 // absorbReady takes all that raft has ready.
@@ -383,9 +398,9 @@ func (c *core) campaignAtStart() {
 // there is nobody to catch up.
 func (c *core) logBytes() uint64 {
 	if c.alone() || c.cfg.peerless {
-		return min(logBytesAlone, c.cfg.bytes.log())
+		return min(logBytesAlone, c.cfg.bytes.logBytes())
 	}
-	return c.cfg.bytes.log()
+	return c.cfg.bytes.logBytes()
 }
 
 // alone reports whether there is no other member, voter or not.

@@ -60,8 +60,9 @@ func (s *coreScript) run(t *testing.T, d *datadriven.TestData) string {
 	case "stop":
 		s.print(s.core.stop())
 	case "tally":
-		defer func() { s.core.tally = tally{} }()
-		return fmt.Sprintf("%+v\n", s.core.tally)
+		n := s.core.takeTally()
+		return fmt.Sprintf("{leaderChanges:%d failedProposals:%d slowReads:%d failedReads:%d lateTicks:%d}\n",
+			n.leaderChanges, n.failedProposals, n.slowReads, n.failedReads, n.lateTicks)
 	default:
 		t.Fatalf("unknown command %s", d.Cmd)
 	}
@@ -245,7 +246,7 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 func (s *coreScript) offer(index proto.Index) {
 	s.core.handle(&offerSnapshot{install: &proto.Install{Index: index, Term: 1}, message: &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
-		Snapshot: DatabaseState{index, 1, testMembership(1, 2, 3)}.snapshot()}})
+		Snapshot: snapshotOf(DatabaseState{index, 1, testMembership(1, 2, 3)})}})
 }
 
 // pass asks for a snapshot past an index.

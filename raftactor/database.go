@@ -13,10 +13,11 @@ type DatabaseState struct {
 	Membership *proto.Membership
 }
 
-func (d DatabaseState) snapshot() *raftpb.Snapshot {
-	s := walSnapshot{
-		record: SnapshotRecord{Index: d.Index, Term: d.Term, ConfState: ConfStateOf(d.Membership)},
-		data:   encodeV2Members(d.Membership, uint64(d.Index)),
+// snapshotOf returns the snapshot that stands for a database in .snap files and between members.
+func snapshotOf(d DatabaseState) *raftpb.Snapshot {
+	index, term := uint64(d.Index), uint64(d.Term)
+	return &raftpb.Snapshot{
+		Data:     encodeV2Members(d.Membership, index),
+		Metadata: &raftpb.SnapshotMetadata{ConfState: ConfStateOf(d.Membership), Index: &index, Term: &term},
 	}
-	return s.file()
 }

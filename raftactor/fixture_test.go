@@ -127,7 +127,13 @@ func await[T any](t *testing.T, from <-chan T) (v T) {
 }
 
 // listSegments returns the names of the WAL's segments, oldest first.
-func listSegments(d Disk) ([]string, error) {
-	names, err := d.List(crashWALDir)
+func listSegments(d Disk, dir string) ([]string, error) {
+	names, err := d.List(dir)
 	return slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".wal" }), err
+}
+
+// forwardedProposal is the message in which member 2 forwards an entry to member 1.
+func forwardedProposal(e *raftpb.Entry) *raftpb.Message {
+	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64(2)), To: new(uint64(1)),
+		Entries: []*raftpb.Entry{e}}
 }

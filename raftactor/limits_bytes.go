@@ -20,9 +20,6 @@ type Memory struct {
 	Backlog int64
 }
 
-func (m Memory) log() uint64     { return uint64(cmp.Or(m.Log, logBytesMax)) }
-func (m Memory) backlog() uint64 { return uint64(cmp.Or(m.Backlog, logBytesBacklogMax)) }
-
 // byteLimits are the limits in bytes that depend on the configuration. The zero value gives the defaults.
 type byteLimits struct {
 	Memory
@@ -30,6 +27,17 @@ type byteLimits struct {
 	// and ordinary traffic do not shut each other out.
 	raisedBy int
 }
+
+// newByteLimits returns the limits of a member with that Config.Memory and Config.MaxRequestBytes.
+func newByteLimits(m Memory, requestBytesMax int) byteLimits {
+	return byteLimits{Memory: m, raisedBy: max(0, requestBytesMax-maxRequestBytesDefault)}
+}
+
+// logBytes is Memory.Log or its default.
+func (b byteLimits) logBytes() uint64 { return uint64(cmp.Or(b.Log, logBytesMax)) }
+
+// backlogBytes is Memory.Backlog or its default.
+func (b byteLimits) backlogBytes() uint64 { return uint64(cmp.Or(b.Backlog, logBytesBacklogMax)) }
 
 // pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
 func (b byteLimits) pending() int {

@@ -496,7 +496,7 @@ func TestMember_FailedSpawnLeavesNothingRunning(t *testing.T) {
 	}
 	openTestLog(t, dir, &cfg)
 	sys := actors.NewSystem(actors.Config{Name: t.Name(), Log: zerolog.Nop()})
-	taken, err := spawnApply(sys, applyCore{}, &Config{Machine: machine}, func(message) {})
+	taken, err := spawnApply(sys, applyCore{}, machine, zerolog.Nop(), func(message) {})
 	if err != nil {
 		t.Fatal(err)
 	}

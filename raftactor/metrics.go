@@ -90,9 +90,9 @@ func (m *metrics) gauges(status func() *proto.RaftStatus, applied func() proto.I
 }
 
 // count adds what a turn has seen.
-func (m *metrics) count(t *tally, pending int) {
+func (m *metrics) count(t tally, pending int) {
 	m.pending.Store(int64(pending))
-	if *t == (tally{}) {
+	if t == (tally{}) {
 		return
 	}
 	m.leaderChanges.Add(float64(t.leaderChanges))

@@ -10,13 +10,13 @@ func (a *raftActor) noteLeader(e noteLeader) {
 		a.log.Info().Uint64("term", uint64(e.term)).Msg("this member leads")
 	default:
 		a.log.Info().Uint64("term", uint64(e.term)).Stringer("leader", e.leader).
-			Str("leader-name", a.core.members.NameOf(e.leader)).Msg("leader elected")
+			Str("leader-name", a.core.Members().NameOf(e.leader)).Msg("leader elected")
 	}
 }
 
 func (a *raftActor) noteFailover(e noteFailover) {
 	a.metrics.fastFailovers.Inc()
-	a.log.Warn().Stringer("leader", e.leader).Str("leader-name", a.core.members.NameOf(e.leader)).
+	a.log.Warn().Stringer("leader", e.leader).Str("leader-name", a.core.Members().NameOf(e.leader)).
 		Msg("the leader closed its connections and refuses new ones; electing another at once")
 }
 
@@ -31,7 +31,7 @@ func (a *raftActor) noteSpace(e noteSpace) {
 }
 
 func (a *raftActor) noteSlowLeader(e noteSlowLeader) {
-	a.log.Warn().Stringer("to", e.to).Str("to-name", a.core.members.NameOf(e.to)).
+	a.log.Warn().Stringer("to", e.to).Str("to-name", a.core.Members().NameOf(e.to)).
 		Stringer("silent-for", a.duration(e.silent)).Stringer("others-commit-within", a.duration(e.others)).
 		Msg("the WAL's disk is much slower than those of the other voters; handing leadership over")
 }

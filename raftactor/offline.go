@@ -12,10 +12,10 @@ import (
 // the database's records of the new membership. members must not be empty.
 func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []proto.Member) (SnapshotRecord,
 	[]proto.BucketWrite, error) {
-	membership, index := &proto.Membership{Members: members}, uint64(len(members))
-	start := SnapshotRecord{Index: proto.Index(index), Term: 1, ConfState: ConfStateOf(membership)}
+	cluster, index := &proto.Membership{Members: members}, uint64(len(members))
+	start := SnapshotRecord{Index: proto.Index(index), Term: 1, ConfState: ConfStateOf(cluster)}
 	err := SaveSnapFile(d, snapDir, &raftpb.Snapshot{
-		Data:     encodeV2Members(membership, index),
+		Data:     encodeV2Members(cluster, index),
 		Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: new(uint64(1)), ConfState: start.ConfState},
 	})
 	if err != nil {
@@ -27,5 +27,5 @@ func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []p
 	for i := range members {
 		writes[i] = memberWrite(&members[i])
 	}
-	return start, append(writes, ConfStateRecord(membership)), err
+	return start, append(writes, ConfStateRecord(cluster)), err
 }

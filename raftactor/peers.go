@@ -65,7 +65,7 @@ func (c *Client) ReportSnapshot(id proto.MemberID, delivered bool) {
 
 // followMembers passes a new membership on to the transport, and notices this member's own removal.
 func (a *raftActor) followMembers() {
-	m := a.core.members
+	m := a.core.Members()
 	if m == a.members {
 		return
 	}
@@ -73,7 +73,7 @@ func (a *raftActor) followMembers() {
 	if t, ok := a.peers.(Transport); ok {
 		t.SetMembers(m)
 	}
-	if isRemoved(m, a.core.cfg.member) {
+	if isRemoved(m, a.member) {
 		a.expelled(ErrRemovedFromCluster)
 	}
 }
@@ -89,7 +89,7 @@ func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 	if !a.core.heartbeatLate(ticks) {
 		a.metrics.heartbeatFailures.Inc()
 	}
-	interval := time.Duration(a.core.cfg.heartbeatTicks) * a.tickInterval
+	interval := time.Duration(a.heartbeatTicks) * a.tickInterval
 	a.log.Warn().Stringer("heartbeat-interval", interval).Stringer("expected-duration", 2*interval).
 		Stringer("exceeded-duration", gap-2*interval).
 		Str("hint", "heartbeats do not wait for the disk here: look for CPU starvation or a paused process").

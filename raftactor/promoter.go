@@ -57,7 +57,7 @@ func (p *promoter) tick(now time.Time, count int) {
 	p.lastTick = now
 	d, questions := p.planner.Tick(count, p.core.learnerView())
 	for _, q := range questions {
-		p.ask(*p.core.members.Member(q.Member), func(policy proto.LearnerPolicy) { p.tell(&learnerAnswered{q, policy}) })
+		p.ask(*p.core.Members().Member(q.Member), func(policy proto.LearnerPolicy) { p.tell(&learnerAnswered{q, policy}) })
 	}
 	if d.Action != "" {
 		line := p.log.Info
@@ -99,5 +99,5 @@ func (p *promoter) describeDecision(e *zerolog.Event, d promotion.Decision) *zer
 }
 
 func (p *promoter) describeMember(e *zerolog.Event, id proto.MemberID) *zerolog.Event {
-	return e.Stringer("member-id", id).Str("member-name", p.core.members.NameOf(id))
+	return e.Stringer("member-id", id).Str("member-name", p.core.Members().NameOf(id))
 }

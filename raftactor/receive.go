@@ -60,7 +60,7 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 		return true
 	}
 	bytes := entryOverheadBytes + entriesBytes(entries)
-	if c.log.bytes > c.cfg.bytes.backlog() && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
+	if c.log.bytes > c.cfg.bytes.backlogBytes() && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
 		c.noteRefusing(c.refusing || c.room.full) // the gateway sends clients away if the cluster goes on
 		return false
 	}

@@ -57,7 +57,7 @@ func (s *sim) fillBeforeStart() {
 		return
 	}
 	s.disk.SetSpace(-1)
-	segments, err := listSegments(s.disk)
+	segments, err := listSegments(s.disk, "/member/wal")
 	if err != nil || len(segments) == 0 || s.random.IntN(2) == 0 {
 		return
 	}

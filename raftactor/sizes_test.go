@@ -1,7 +1,9 @@
 package raftactor
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"testing"
 
 	"troupe/actors"
@@ -72,4 +74,11 @@ func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 		follower.mustPut(64 << 10)
 	}
 	r.converge()
+}
+
+func TestEntryBytesMax_BoundsMaxRequestBytes(t *testing.T) {
+	cfg := Config{MaxRequestBytes: math.MaxInt}
+	if err := cfg.complete(); !errors.Is(err, ErrConfig) || cfg.MaxRequestBytes != EntryBytesMax {
+		t.Errorf("the limit of requests is %d (%v)", cfg.MaxRequestBytes, err)
+	}
 }

@@ -50,7 +50,7 @@ func (s *Snapshots) Open(ctx context.Context) (*raftpb.Snapshot, io.ReadCloser, 
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	return state.snapshot(), content, size, nil
+	return snapshotOf(state), content, size, nil
 }
 
 // Receive saves the database of a MsgSnap, checks it and hands the message to raft. A snapshot that is refused here or
@@ -87,7 +87,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 
 // save makes the database durable if it is what the metadata describes.
 func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*proto.Install, error) {
-	defer s.meter.start(s.meter.metrics.snapFileSave)()
+	defer s.meter.startDatabaseSave()()
 	index := proto.Index(meta.GetIndex())
 	install := &proto.Install{Index: index, Term: proto.Term(meta.GetTerm()), Path: s.dir.Path(index)}
 	return install, s.dir.Save(index, database, func(path string) error {
@@ -120,9 +120,7 @@ func FinishInstall(d Disk, snapDir, database string, index proto.Index, check fu
 }
 
 func newSnapshots(c *Client, cfg *Config, meter *logMeter) *Snapshots {
-	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: func() func() {
-		return meter.start(meter.metrics.snapFileFsync)
-	}}
+	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: meter.startDatabaseSync}
 	if cfg.Database != nil {
 		// The database has reached the start of the WAL, so nothing refers to what a crash left here.
 		if err := dir.Clear(); err != nil {

@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ type VersionProposer interface {
 type Versions struct{ ref actors.Ref[versionsMessage] }
 
 func spawnVersions(sys *actors.System, cfg VersionsConfig) (*Versions, error) {
-	setDefault(&cfg.EndInterval, downgradeEndIntervalDefault)
+	cfg.EndInterval = cmp.Or(cfg.EndInterval, downgradeEndIntervalDefault)
 	actor := &versionsActor{cfg: cfg, core: versionKeeper{endPause: cfg.EndInterval}}
 	ref, err := actors.Spawn(sys, actors.Spec[versionsMessage]{
 		Name:     "raft/versions",

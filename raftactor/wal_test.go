@@ -184,7 +184,7 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 		t.Errorf("the confirmation nothing can give got %v", err)
 	}
 	f.disk.Crash(9)
-	_, r, err := OpenLog(f.disk, crashWALDir)
+	_, r, err := OpenLogBehind(f.disk, crashWALDir, 0)
 	if err != nil || uint64(r.Last()) != want {
 		t.Errorf("the log holds %v of %d (%v)", r, want, err)
 	}
@@ -242,7 +242,7 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 			t.Fatalf("saved %v", f.owner.snapshots)
 		}
 	}
-	segments, err := listSegments(f.disk)
+	segments, err := listSegments(f.disk, crashWALDir)
 	if err != nil || len(segments) != segmentsKept {
 		t.Errorf("%d segments are left (%v)", len(segments), err)
 	}
@@ -251,7 +251,7 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 		t.Errorf("%d snapshot files are left (%v)", len(files), err)
 	}
 	f.disk.Crash(1)
-	_, r, err := OpenLog(f.disk, crashWALDir)
+	_, r, err := OpenLogBehind(f.disk, crashWALDir, 0)
 	if err != nil || uint64(r.Start.Index) != seq {
 		t.Errorf("the log starts at %+v (%v)", r, err)
 	}
@@ -272,7 +272,7 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 		if full {
 			d.SetSpace(0)
 		}
-		log, _, err := OpenLog(d, crashWALDir)
+		log, _, err := OpenLogBehind(d, crashWALDir, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

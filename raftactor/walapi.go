@@ -59,7 +59,7 @@ func OpenLogBehind(d Disk, dir string, applied proto.Index) (*Log, *Recovered, e
 // that error without having written anything.
 func OpenLogWithin(d Disk, dir string, applied proto.Index, m Memory, accept func(*Recovered) error) (*Log, *Recovered,
 	error) {
-	return wal.OpenWithin(d, dir, applied, m.log(), accept)
+	return wal.OpenWithin(d, dir, applied, byteLimits{Memory: m}.logBytes(), accept)
 }
 
 // InspectLog reads a WAL as OpenLogBehind does, but writes nothing: Repaired means that a start would cut off its tail.

@@ -165,7 +165,7 @@ func (c *crashRun) open() error {
 		return err
 	}
 	delete(c.broken, tail)
-	log, recovered, err := OpenLog(c.disk, crashWALDir)
+	log, recovered, err := OpenLogBehind(c.disk, crashWALDir, 0)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (c *crashRun) open() error {
 
 // readTail gives name and content of the last segment.
 func (c *crashRun) readTail() (string, []byte, error) {
-	segments, err := listSegments(c.disk)
+	segments, err := listSegments(c.disk, crashWALDir)
 	if err != nil {
 		return "", nil, err
 	}

@@ -110,7 +110,7 @@ func (w *handWAL) snapshot() {
 
 func (w *handWAL) segments() int {
 	w.t.Helper()
-	segments, err := listSegments(w.disk)
+	segments, err := listSegments(w.disk, crashWALDir)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -318,7 +318,7 @@ func TestWAL_ASnapshotWithoutRoomIsPutOff(t *testing.T) {
 		t.Errorf("saved %v", w.owner.snapshots)
 	}
 	w.disk.Crash(1)
-	_, r, err := OpenLog(w.disk, crashWALDir)
+	_, r, err := OpenLogBehind(w.disk, crashWALDir, 0)
 	if err != nil || uint64(r.Start.Index) != w.seq {
 		t.Errorf("starts at %+v, %v", r, err)
 	}

@@ -107,6 +107,12 @@ func (m *logMeter) startSnapSave() func() {
 	return m.start(m.metrics.snapSave)
 }
 
+// startDatabaseSave begins saving a database that another member sends. The meter must not be nil.
+func (m *logMeter) startDatabaseSave() func() { return m.start(m.metrics.snapFileSave) }
+
+// startDatabaseSync begins the sync of that database. The meter must not be nil.
+func (m *logMeter) startDatabaseSync() func() { return m.start(m.metrics.snapFileFsync) }
+
 func (m *logMeter) start(h prometheus.Histogram) func() {
 	begin := m.now()
 	return func() { h.Observe(m.now().Sub(begin).Seconds()) }
