@@ -14,6 +14,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // Client is the only way to the raft, wal and apply actors of a member. It is safe for concurrent use.
@@ -212,7 +213,7 @@ func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	p.message.answer = reply
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
-		return nil, domainError(err)
+		return nil, rafterr.FromRuntime(err)
 	}
 	result, err := reply.Wait(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -221,7 +222,7 @@ func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 			err = ErrTimeout // the outcome is as unknown as after the member's own timeout
 		}
 	}
-	return result, domainError(err)
+	return result, rafterr.FromRuntime(err)
 }
 
 // ProposeInTerm is Propose for actors: it never waits, and proposes only while this member leads in that term, checked
@@ -241,7 +242,7 @@ func (c *Client) ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest
 	if c.ref.Depth(actors.Control) > inboxOwnControlMax {
 		return ErrTooManyRequests
 	}
-	return domainError(c.ref.Tell(actors.Control, &p.message))
+	return rafterr.FromRuntime(c.ref.Tell(actors.Control, &p.message))
 }
 
 // ProposeTo is Propose for actors: it never waits. It is for what does not depend on who leads, such as this member's
@@ -254,7 +255,7 @@ func (c *Client) ProposeTo(r *etcdserverpb.InternalRaftRequest, answer actors.Re
 	p.message.answer = answer
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
-		return domainError(err)
+		return rafterr.FromRuntime(err)
 	}
 	return nil
 }
@@ -302,10 +303,10 @@ func (c *Client) ReadIndex(ctx context.Context) (proto.Index, error) {
 	reply := actors.NewReply[proto.Index]()
 	if err := c.ref.Tell(actors.Normal, &read{answer: reply}); err != nil {
 		c.metrics.failedReads.Inc()
-		return 0, domainError(err)
+		return 0, rafterr.FromRuntime(err)
 	}
 	index, err := reply.Wait(ctx)
-	return index, domainError(err)
+	return index, rafterr.FromRuntime(err)
 }
 
 // ReadIndexTo is ReadIndex for actors: it never waits. The index is given through answer unless ReadIndexTo itself
@@ -319,7 +320,7 @@ func (c *Client) ReadIndexTo(answer actors.Reply[proto.Index]) error {
 	if err != nil {
 		c.metrics.failedReads.Inc()
 	}
-	return domainError(err)
+	return rafterr.FromRuntime(err)
 }
 
 // Status is what raft published last. It may be old by a turn; it never goes back.
@@ -375,7 +376,7 @@ func (c *Client) ConfirmCommit(index proto.Index, done func(error)) {
 // only tell; its error says that the member stops.
 func (c *Client) SnapshotPast(index proto.Index, done func(error)) {
 	if err := c.ref.Tell(actors.Control, &passSnapshot{index, done}); err != nil {
-		done(domainError(err))
+		done(rafterr.FromRuntime(err))
 	}
 }
 

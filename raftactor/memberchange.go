@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // MemberVerb says what a change does to a member.
@@ -43,7 +44,7 @@ func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 	}
 	result, err := reply.Wait(ctx)
 	if err != nil {
-		return nil, domainError(err)
+		return nil, rafterr.FromRuntime(err)
 	}
 	return result.Membership, nil
 }
@@ -70,7 +71,7 @@ func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.
 	if len(p.entry.GetData()) > c.requestBytesMax {
 		return ErrRequestTooLarge
 	}
-	return domainError(c.ref.Tell(actors.Normal, p))
+	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, p))
 }
 
 // CountRefusedPromotion adds a promotion that the caller refused to the metrics of those that ChangeMembers refuses.
@@ -85,7 +86,7 @@ func (c *Client) MoveLeader(ctx context.Context, to proto.MemberID) error {
 // MoveLeaderTo is MoveLeader for actors: it never waits. The outcome is sent to answer unless MoveLeaderTo itself
 // returns an error.
 func (c *Client) MoveLeaderTo(to proto.MemberID, answer actors.Reply[struct{}]) error {
-	return domainError(c.ref.Tell(actors.Normal, &transfer{to: to, answer: answer}))
+	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, &transfer{to: to, answer: answer}))
 }
 
 // StepDown hands leadership to the live voter that has most of the log, and waits until another member leads. Its
@@ -98,8 +99,8 @@ func (c *Client) transfer(ctx context.Context, lane actors.Lane, m *transfer) er
 	reply := actors.NewReply[struct{}]()
 	m.answer = reply
 	if err := c.ref.Tell(lane, m); err != nil {
-		return domainError(err)
+		return rafterr.FromRuntime(err)
 	}
 	_, err := reply.Wait(ctx)
-	return domainError(err)
+	return rafterr.FromRuntime(err)
 }

@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // The messages that the transport sends to the raft actor, beside receive.
@@ -40,7 +41,7 @@ func (*snapshotSent) Size() int  { return messageOverheadBytes }
 func (*offerSnapshot) Size() int { return messageOverheadBytes }
 
 // Abort says that raft never saw the snapshot.
-func (m *offerSnapshot) Abort(err error) { m.taken.Fail(domainError(err)) }
+func (m *offerSnapshot) Abort(err error) { m.taken.Fail(rafterr.FromRuntime(err)) }
 
 // appendBytes is what the message counts against inboxPeerBytesMax. Heartbeats, votes and responses count nothing.
 func (m *receive) appendBytes() int64 {

@@ -5,6 +5,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // message is anything the raft actor understands. Only this package can add to it.
@@ -177,19 +178,19 @@ func (*confirmCommit) Size() int  { return messageOverheadBytes }
 func (*passSnapshot) Size() int   { return messageOverheadBytes }
 
 // Abort answers the proposal. It was not proposed, but its sender cannot know.
-func (m *propose) Abort(err error) { m.answer.Fail(domainError(err)) }
+func (m *propose) Abort(err error) { m.answer.Fail(rafterr.FromRuntime(err)) }
 
 // Abort answers the read.
-func (m *read) Abort(err error) { m.answer.Fail(domainError(err)) }
+func (m *read) Abort(err error) { m.answer.Fail(rafterr.FromRuntime(err)) }
 
 // Abort answers the transfer.
-func (m *transfer) Abort(err error) { m.answer.Fail(domainError(err)) }
+func (m *transfer) Abort(err error) { m.answer.Fail(rafterr.FromRuntime(err)) }
 
 // Abort tells the asker that nothing is confirmed.
-func (m *confirmCommit) Abort(err error) { m.done(domainError(err)) }
+func (m *confirmCommit) Abort(err error) { m.done(rafterr.FromRuntime(err)) }
 
 // Abort tells the asker that there will be none.
-func (m *passSnapshot) Abort(err error) { m.done(domainError(err)) }
+func (m *passSnapshot) Abort(err error) { m.done(rafterr.FromRuntime(err)) }
 
 // applyWork is the one message of the apply actor: committed entries, in order and without gaps across messages, none
 // at or below the index at which the store started. Sent by raft; at most batchesOutstandingMax are not yet published.
@@ -209,7 +210,7 @@ func (w *applyWork) Size() int { return w.bytes + messageOverheadBytes }
 func (w *applyWork) Abort(err error) {
 	for _, m := range w.waiters {
 		if m != nil {
-			m.answer.Fail(domainError(err))
+			m.answer.Fail(rafterr.FromRuntime(err))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/snapdb"
 )
 
@@ -75,7 +76,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	}
 	offer := &offerSnapshot{message: m, install: install, taken: actors.NewReply[bool]()}
 	if err := s.client.ref.Tell(actors.Control, offer); err != nil {
-		return errors.Join(domainError(err), s.dir.Remove(install.Index))
+		return errors.Join(rafterr.FromRuntime(err), s.dir.Remove(install.Index))
 	}
 	// Only raft's answer tells whether the WAL refers to the file, so the sender's going away does not end the wait.
 	taken, err := actors.Await(context.WithoutCancel(ctx), s.client.ref, offer.taken)

@@ -12,6 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // VersionsConfig says how the versions of the cluster are kept. Membership must be set.
@@ -61,10 +62,10 @@ func spawnVersions(sys *actors.System, cfg VersionsConfig) (*Versions, error) {
 func (v *Versions) Settle(ctx context.Context) error {
 	m := &settleVersions{reply: actors.NewReply[struct{}]()}
 	if err := v.ref.Tell(actors.Normal, m); err != nil {
-		return domainError(err)
+		return rafterr.FromRuntime(err)
 	}
 	_, err := actors.Await(ctx, v.ref, m.reply)
-	return domainError(err)
+	return rafterr.FromRuntime(err)
 }
 
 // Stop ends the actor. What it has proposed goes on.
@@ -94,7 +95,7 @@ func (versionsProposed) versionsMessage() {}
 func (*settleVersions) versionsMessage()  {}
 
 // Abort answers who waits when the actor ends first.
-func (m *settleVersions) Abort(err error) { m.reply.Fail(domainError(err)) }
+func (m *settleVersions) Abort(err error) { m.reply.Fail(rafterr.FromRuntime(err)) }
 
 // versionsActor is the shell around the keeper.
 type versionsActor struct {

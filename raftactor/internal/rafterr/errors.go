@@ -1,4 +1,4 @@
-package raftactor
+package rafterr
 
 import (
 	"errors"
@@ -90,9 +90,9 @@ var (
 	ErrFileAheadOfLog = errors.New("raftactor: database file is ahead of the log")
 )
 
-// domainError turns the runtime's errors into this package's. It keeps the turn-lost error of a panicked turn as it is,
+// FromRuntime turns the runtime's errors into this package's. It keeps the turn-lost error of a panicked turn as it is,
 // which Reply must recognise.
-func domainError(err error) error {
+func FromRuntime(err error) error {
 	switch {
 	case errors.Is(err, actors.ErrFull):
 		return ErrTooManyRequests
