@@ -10,6 +10,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // nobody is an answer that must not be given.
@@ -23,20 +24,20 @@ func normalEntry(index uint64, data []byte) *raftpb.Entry {
 }
 
 func newApplyCore() *applyCore {
-	return &applyCore{membership: testMembership(1), learnersMax: 1, version: "3.7.3"}
+	return &applyCore{membership: fixture.Membership(1), learnersMax: 1, version: "3.7.3"}
 }
 
 func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 	a := newApplyCore()
-	mine := putRequest("mine")
+	mine := fixture.PutRequest("mine")
 	w := &applyWork{
 		entries: []*raftpb.Entry{
 			normalEntry(5, nil),
-			normalEntry(6, encodedPut(77, "theirs", 3)),
+			normalEntry(6, fixture.EncodedPut(77, "theirs", 3)),
 			normalEntry(7, []byte("not decoded, as its decoded form travels along")),
-			confEntry(t, 8, confChangeOf(raftpb.ConfChangeAddNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`)),
-			confEntry(t, 9, confChangeOf(raftpb.ConfChangeAddNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`)),
-			normalEntry(10, encoded(t, &etcdserverpb.InternalRaftRequest{
+			fixture.ConfEntry(t, 8, fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`)),
+			fixture.ConfEntry(t, 9, fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`)),
+			normalEntry(10, fixture.Encoded(t, &etcdserverpb.InternalRaftRequest{
 				Header: &etcdserverpb.RequestHeader{ID: 78},
 				ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{Member_ID: 2,
 					MemberAttributes: &membershippb.Attributes{Name: "two"}}})),
@@ -85,16 +86,16 @@ func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 func TestApply_StopsAtWhatNoMemberWrites(t *testing.T) {
 	for name, e := range map[string]*raftpb.Entry{
 		"garbage":       normalEntry(5, []byte{0xff, 0xff}),
-		"no content":    normalEntry(5, encoded(t, &etcdserverpb.InternalRaftRequest{ID: 3})),
-		"no request id": normalEntry(5, encoded(t, putRequest("k"))),
+		"no content":    normalEntry(5, fixture.Encoded(t, &etcdserverpb.InternalRaftRequest{ID: 3})),
+		"no request id": normalEntry(5, fixture.Encoded(t, fixture.PutRequest("k"))),
 		"joint change": {Index: new(uint64(5)), Term: new(uint64(3)), Type: raftpb.EntryConfChangeV2.Enum(),
 			Data: []byte{}},
 	} {
-		mustPanic(t, name, func() { newApplyCore().apply(&applyWork{entries: []*raftpb.Entry{e}}) })
+		fixture.MustPanic(t, name, func() { newApplyCore().apply(&applyWork{entries: []*raftpb.Entry{e}}) })
 	}
 	a := newApplyCore()
 	a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(5, nil)}})
-	mustPanic(t, "a gap", func() { a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(7, nil)}}) })
+	fixture.MustPanic(t, "a gap", func() { a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(7, nil)}}) })
 }
 
 func nestedTxn(levels int, innermost *etcdserverpb.TxnRequest) *etcdserverpb.InternalRaftRequest {
@@ -107,7 +108,7 @@ func nestedTxn(levels int, innermost *etcdserverpb.TxnRequest) *etcdserverpb.Int
 }
 
 func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
-	put := &etcdserverpb.RequestOp_RequestPut{RequestPut: putRequest("k").GetPut()}
+	put := &etcdserverpb.RequestOp_RequestPut{RequestPut: fixture.PutRequest("k").GetPut()}
 	deepest := nestedTxn(txnLevelsMax, &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{{Request: put}}})
 	deeper := nestedTxn(txnLevelsMax+1, &etcdserverpb.TxnRequest{Compare: []*etcdserverpb.Compare{{Key: []byte("k")}}})
 	for _, r := range []*etcdserverpb.InternalRaftRequest{deepest, deeper} {
@@ -116,13 +117,13 @@ func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
 			t.Fatal(err)
 		}
 		entry := &raftpb.Entry{Data: data}
-		local, forwarded := ValidateRequest(r), validateMessage(forwardedProposal(entry), 1)
+		local, forwarded := ValidateRequest(r), validateMessage(fixture.ForwardedProposal(entry), 1)
 		if want := r == deepest; (local == nil) != want || (forwarded == nil) != want {
 			t.Errorf("want admitted: %v; local: %v; forwarded: %v", want, local, forwarded)
 		}
 		// An older leader may have committed either.
 		var command proto.Command
-		(&applyCore{membership: testMembership(1)}).normal(&command, entry, nil)
+		(&applyCore{membership: fixture.Membership(1)}).normal(&command, entry, nil)
 		if command.Request.GetTxn() == nil {
 			t.Error("the committed entry was not decoded")
 		}

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // loneLeader is a lone leader whose log is durable as far as persisted says.
@@ -17,8 +18,8 @@ func loneLeader(t *testing.T) *core {
 	t.Helper()
 	c, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70, appliedAtStart: 1,
 		snapshotCount: 1000, catchUpEntries: 10, logger: quietLogger{}, nextID: func() uint64 { return 1 },
-		log: newMemLog(0, 0, logState(1, 1, 1), &raftpb.ConfState{Voters: []uint64{1}},
-			bootstrapEntries(testMembership(1).Members))})
+		log: newMemLog(0, 0, fixture.LogState(1, 1, 1), &raftpb.ConfState{Voters: []uint64{1}},
+			bootstrapEntries(fixture.Membership(1).Members))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,11 +50,11 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 			id := uint64(1 << 20)
 			propose := func(term proto.Term, size int, answer proto.Answer) {
 				id++
-				c.handle(&propose{id: id, term: term, request: revokeRequest(1), answer: answer,
-					entry: &raftpb.Entry{Data: encodedPut(id, "k", size)}})
+				c.handle(&propose{id: id, term: term, request: fixture.RevokeRequest(1), answer: answer,
+					entry: &raftpb.Entry{Data: fixture.EncodedPut(id, "k", size)}})
 			}
-			var clients, own answerCount
-			for i := 0; clients.busy == 0; i++ {
+			var clients, own fixture.AnswerCount
+			for i := 0; clients.Busy == 0; i++ {
 				propose(0, test.size, &clients)
 				if i > proposalsPendingMax+500 {
 					t.Fatal("there is no bound")
@@ -72,8 +73,8 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 			}
 			appended := 0
 			execute(t, c.advance(), func(a *walAppend) { appended += len(a.entries) })
-			if own.busy != 1 || appended != proposalsOwnMax {
-				t.Errorf("of %d ends of leases %d were appended, %d refused", proposalsOwnMax+1, appended, own.busy)
+			if own.Busy != 1 || appended != proposalsOwnMax {
+				t.Errorf("of %d ends of leases %d were appended, %d refused", proposalsOwnMax+1, appended, own.Busy)
 			}
 			for i := 0; len(c.proposals.pending) > 0 && i < 1000; i++ {
 				c.handle(&persisted{upTo: c.appends.last})
@@ -82,7 +83,7 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 					c.handle(&published{proto.Index(c.applies.handed[n-1])})
 				}
 			}
-			if clients.other+own.other > 0 || len(c.proposals.pending) > 0 {
+			if clients.Other+own.Other > 0 || len(c.proposals.pending) > 0 {
 				t.Errorf("clients %+v, own %+v, %d pending", clients, own, len(c.proposals.pending))
 			}
 		})
@@ -106,14 +107,14 @@ func execute(t *testing.T, effects []effect, appended func(*walAppend)) {
 
 // The gate PriorityRequest lets ends of leases pass where others are refused, up to a bound of their own.
 func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
-	revoke := revokeRequest(1)
+	revoke := fixture.RevokeRequest(1)
 	for _, c := range []struct {
 		request  *etcdserverpb.InternalRaftRequest
 		priority bool
 		want     uint64
 	}{
 		{revoke, true, applyGapPriorityMax}, {revoke, false, applyGapMax},
-		{putRequest("k"), true, applyGapMax}, {nil, true, applyGapMax},
+		{fixture.PutRequest("k"), true, applyGapMax}, {nil, true, applyGapMax},
 	} {
 		if got := gapMax(c.request, c.priority); got != c.want {
 			t.Errorf("%v with priority %t: %d", c.request, c.priority, got)
@@ -167,7 +168,7 @@ func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
 
 func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
 	entry := &raftpb.Entry{Data: make([]byte, EntryBytesMax+1)} // never touched, so it takes no memory
-	if err := validateMessage(forwardedProposal(entry), 1); err == nil || !strings.Contains(err.Error(), "bytes") {
+	if err := validateMessage(fixture.ForwardedProposal(entry), 1); err == nil || !strings.Contains(err.Error(), "bytes") {
 		t.Errorf("forwarded: %v", err)
 	}
 	s := newCoreScript(t)

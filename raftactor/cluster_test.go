@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 )
 
 var clusterSeeds = flag.Uint64("cluster.seeds", 8, "number of seeds for TestCluster_SurvivesLossAndCrashes")
@@ -23,7 +24,7 @@ func touches(m *rigMember) func(*raftpb.Message) bool {
 
 func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
 	installs, acked := 0, 0
-	for seed := range shortened(*clusterSeeds, 2) {
+	for seed := range fixture.Shortened(*clusterSeeds, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newClusterRig(t, seed)
 			for range 400 {
@@ -206,7 +207,7 @@ func TestCluster_AppendsInTheMailboxAreBounded(t *testing.T) {
 	r := newClusterRig(t, 1)
 	leader, follower, _ := r.roles()
 	big := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(leader.id)), To: new(uint64(follower.id)),
-		Term: new(uint64(1)), Entries: []*raftpb.Entry{testEntry(1, 1, strings.Repeat("x", 1<<20))}}
+		Term: new(uint64(1)), Entries: []*raftpb.Entry{fixture.PutEntry(1, 1, strings.Repeat("x", 1<<20))}}
 	for range 2 {
 		before := follower.client.ref.Depth(actors.Control)
 		for range 100 {

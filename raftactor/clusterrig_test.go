@@ -23,6 +23,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 )
 
 const (
@@ -99,7 +100,7 @@ func (r *clusterRig) check(err error) {
 func (m *rigMember) start() {
 	r := m.rig
 	cfg := Config{Meta: LogMeta{Member: m.id, Cluster: 7}, Disk: m.disk, SnapDir: rigSnapDir, CatchUpEntries: 5,
-		Bootstrap: testMembership(1, 2, 3).Members, Machine: m, Database: m, Peers: m, Logger: zerolog.Nop(),
+		Bootstrap: fixture.Membership(1, 2, 3).Members, Machine: m, Database: m, Peers: m, Logger: zerolog.Nop(),
 		Expelled: func(err error) { m.expelled = err }, DatabaseFull: func() bool { return m.databaseFull }}
 	if r.configure != nil {
 		r.configure(&cfg)
@@ -270,7 +271,7 @@ func (m *rigMember) put(n int) {
 	for range n {
 		r.puts++
 		key := fmt.Sprint("k", r.puts)
-		r.check(m.client.ProposeTo(putRequest(key), actors.ReplyTo(func(_ *proto.Result, err error) {
+		r.check(m.client.ProposeTo(fixture.PutRequest(key), actors.ReplyTo(func(_ *proto.Result, err error) {
 			if err == nil {
 				r.acked = append(r.acked, key)
 			}

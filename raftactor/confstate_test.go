@@ -10,24 +10,26 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 )
 
 func TestSnapshotConfIsWrong(t *testing.T) {
 	// Entries 1 to 3 add the members 1 to 3.
-	entries := bootstrapEntries(testMembership(1, 2, 3).Members)
+	entries := bootstrapEntries(fixture.Membership(1, 2, 3).Members)
 	for name, c := range map[string]struct {
 		recorded *raftpb.ConfState
 		applied  proto.Index
 		members  *proto.Membership
 		wrong    bool
 	}{
-		"equal":              {&raftpb.ConfState{Voters: []uint64{1}}, 1, testMembership(1), false},
-		"added since":        {&raftpb.ConfState{Voters: []uint64{1}}, 3, testMembership(1, 2, 3), false},
-		"another cluster's":  {&raftpb.ConfState{Voters: []uint64{9}}, 1, testMembership(1), true},
-		"too few":            {&raftpb.ConfState{Voters: []uint64{1}}, 1, testMembership(1, 4), true},
-		"too few, one added": {&raftpb.ConfState{Voters: []uint64{1}}, 2, testMembership(1, 2, 4), true},
-		"promoted":           {&raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{4}}, 1, testMembership(1, 4), true},
-		"not applied yet":    {&raftpb.ConfState{Voters: []uint64{1}}, 1, testMembership(1, 2), true},
+		"equal":              {&raftpb.ConfState{Voters: []uint64{1}}, 1, fixture.Membership(1), false},
+		"added since":        {&raftpb.ConfState{Voters: []uint64{1}}, 3, fixture.Membership(1, 2, 3), false},
+		"another cluster's":  {&raftpb.ConfState{Voters: []uint64{9}}, 1, fixture.Membership(1), true},
+		"too few":            {&raftpb.ConfState{Voters: []uint64{1}}, 1, fixture.Membership(1, 4), true},
+		"too few, one added": {&raftpb.ConfState{Voters: []uint64{1}}, 2, fixture.Membership(1, 2, 4), true},
+		"promoted": {&raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{4}}, 1, fixture.Membership(1, 4),
+			true},
+		"not applied yet": {&raftpb.ConfState{Voters: []uint64{1}}, 1, fixture.Membership(1, 2), true},
 	} {
 		start := SnapshotRecord{Index: 1, Term: 1, ConfState: c.recorded}
 		for _, r := range []*Recovered{
@@ -49,14 +51,14 @@ func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = errors.Join(log.Append(logState(1, 1, 2), bootstrapEntries(testMembership(1, 2, 3, 4).Members)),
+		err = errors.Join(log.Append(fixture.LogState(1, 1, 2), bootstrapEntries(fixture.Membership(1, 2, 3, 4).Members)),
 			log.AppendSnapshot(SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
 			log.Close())
 		log, r, openErr := OpenLogBehind(d, dir+"/wal", 0)
 		if err := errors.Join(err, openErr); err != nil {
 			t.Fatal(err)
 		}
-		db := DatabaseState{Index: applied, Membership: testMembership(1, 5)}
+		db := DatabaseState{Index: applied, Membership: fixture.Membership(1, 5)}
 		err = errors.Join(SnapshotAtStart(d, dir, log, r, db), log.Close())
 		r, openErr = InspectLog(d, dir+"/wal", 0)
 		file, fileErr := LoadSnapFile(d, dir)
@@ -81,7 +83,8 @@ func TestCheckRecovered_TruncatedWAL(t *testing.T) {
 	}
 	log.UseSpares(true)
 	for index := range uint64(8) {
-		if err := log.Append(logState(1, 1, index), []*raftpb.Entry{logEntry(1, index+1, []byte("x"))}); err != nil {
+		if err := log.Append(fixture.LogState(1, 1, index),
+			[]*raftpb.Entry{fixture.LogEntry(1, index+1, []byte("x"))}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -99,12 +102,12 @@ func TestCheckRecovered_TruncatedWAL(t *testing.T) {
 		}
 		r, err := InspectLog(d, dir, 0)
 		if err == nil {
-			err = checkRecovered(r, r.Last(), testMembership(1))
+			err = checkRecovered(r, r.Last(), fixture.Membership(1))
 		}
 		if err != nil {
 			t.Fatalf("size %d: %v", size, err)
 		}
-		if err := checkRecovered(r, r.Last()+1, testMembership(1)); !errors.Is(err, ErrFileAheadOfLog) {
+		if err := checkRecovered(r, r.Last()+1, fixture.Membership(1)); !errors.Is(err, ErrFileAheadOfLog) {
 			t.Fatalf("size %d, database ahead: %v", size, err)
 		}
 	}

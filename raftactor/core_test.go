@@ -11,6 +11,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // TestCore_Transcripts replays testdata/core: messages in, effects out. See coreScript for the commands.
@@ -127,7 +128,7 @@ func (s *coreScript) begin(t *testing.T, voters []uint64, term, commit, applied,
 	t.Helper()
 	var entries []*raftpb.Entry
 	for i := snapshot + 1; i <= last; i++ {
-		entries = append(entries, testEntry(i, term, fmt.Sprintf("old%d", i)))
+		entries = append(entries, fixture.PutEntry(i, term, fmt.Sprintf("old%d", i)))
 	}
 	hard := &raftpb.HardState{Term: &term, Vote: new(uint64(1)), Commit: &commit}
 	s.names, s.next, s.reached = map[uint64]string{}, 1000, map[proto.MemberID]int{}
@@ -203,7 +204,7 @@ func (s *coreScript) message(t *testing.T, line string) {
 		_, learner := args["learner"]
 		s.changed(number(t, words[1]), arg("node"), learner)
 	case "checkpointed":
-		s.core.handle(&checkpointed{index: proto.Index(number(t, words[1])), term: 1, membership: testMembership(1)})
+		s.core.handle(&checkpointed{index: proto.Index(number(t, words[1])), term: 1, membership: fixture.Membership(1)})
 	case "saved":
 		s.core.handle(&snapshotSaved{proto.Index(number(t, words[1]))})
 	case "no-room-for-snapshot":
@@ -231,10 +232,10 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 		m.Context = []byte{byte(arg("position")), 0, 0, 0, 0, 0, 0, 0}
 	}
 	for i := arg("entries-from"); i != 0 && i <= arg("entries-to"); i++ {
-		m.Entries = append(m.Entries, testEntry(i, arg("entries-term"), "e"))
+		m.Entries = append(m.Entries, fixture.PutEntry(i, arg("entries-term"), "e"))
 	}
 	if size := arg("size"); size != 0 {
-		m.Entries = append(m.Entries, testEntry(0, 0, strings.Repeat("e", int(size))))
+		m.Entries = append(m.Entries, fixture.PutEntry(0, 0, strings.Repeat("e", int(size))))
 	}
 	if node := arg("change"); node != 0 {
 		m.Entries = append(m.Entries, s.changeEntry("learner", node))
@@ -246,7 +247,7 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 func (s *coreScript) offer(index proto.Index) {
 	s.core.handle(&offerSnapshot{install: &proto.Install{Index: index, Term: 1}, message: &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
-		Snapshot: snapshotOf(DatabaseState{index, 1, testMembership(1, 2, 3)})}})
+		Snapshot: snapshotOf(DatabaseState{index, 1, fixture.Membership(1, 2, 3)})}})
 }
 
 // pass asks for a snapshot past an index.
@@ -264,7 +265,8 @@ func (s *coreScript) propose(name string, size int, term proto.Term, revoke bool
 	if revoke {
 		request = &etcdserverpb.InternalRaftRequest{LeaseRevoke: &etcdserverpb.LeaseRevokeRequest{}}
 	}
-	s.core.handle(&propose{id: s.next, request: request, entry: &raftpb.Entry{Data: encodedPut(s.next, name, size)},
+	s.core.handle(&propose{id: s.next, request: request,
+		entry:  &raftpb.Entry{Data: fixture.EncodedPut(s.next, name, size)},
 		answer: namedAnswer{s, name}, term: term})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // runFor advances virtual time in steps that are shorter than any delay of a failover.
@@ -92,7 +93,8 @@ func TestFailover_AnswersForwardedWritesWithoutSendingThemAgain(t *testing.T) {
 		leader, a, b := r.roles()
 		r.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgProp }
 		var answer error
-		r.check(a.client.ProposeTo(putRequest("lost"), actors.ReplyTo(func(_ *proto.Result, err error) { answer = err })))
+		r.check(a.client.ProposeTo(fixture.PutRequest("lost"),
+			actors.ReplyTo(func(_ *proto.Result, err error) { answer = err })))
 		r.settle()
 		r.lose = nil
 		leader.crash()

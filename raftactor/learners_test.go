@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 )
 
 // learnerRig is three voters and a standby, member 4.
@@ -92,7 +93,7 @@ func TestStandby_BetweenRemovalAndPromotion(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range shortened(3, 1) {
+			for seed := range fixture.Shortened(3, 1) {
 				r := newLearnerRig(t, seed)
 				r.victim.crash()
 				r.until("the removal", func() bool { return isRemoved(r.leader.state.Membership, r.victim.id) })

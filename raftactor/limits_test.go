@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	pb "google.golang.org/protobuf/proto"
+
+	"troupe/raftactor/internal/fixture"
 )
 
 // What clients may have pending, and what the member proposes itself, never makes raft refuse: it would refuse both.
@@ -15,7 +17,7 @@ func TestLimits_RaftTakesWhatIsAdmitted(t *testing.T) {
 	if inboxOwnControlMax+inboxPeerControlMax > inboxControlMessagesMax/2 {
 		t.Error("completions may find no room")
 	}
-	if n := pb.Size(revokeRequest(1<<63-1)) + messageOverheadBytes; n*proposalsOwnMax > proposalsOwnBytesMax {
+	if n := pb.Size(fixture.RevokeRequest(1<<63-1)) + messageOverheadBytes; n*proposalsOwnMax > proposalsOwnBytesMax {
 		t.Errorf("the ends of leases take %d bytes each", n)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // replayingCore is the core of a sole voter that starts with a log of count committed entries of that many bytes, of
@@ -15,7 +16,7 @@ func replayingCore(t *testing.T, count uint64, bytes int) *core {
 	var entries []*raftpb.Entry
 	term := uint64(1)
 	for i := uint64(1); i <= count; i++ {
-		entries = append(entries, &raftpb.Entry{Index: new(i), Term: &term, Data: encodedPut(0xf000+i, "k", bytes)})
+		entries = append(entries, &raftpb.Entry{Index: new(i), Term: &term, Data: fixture.EncodedPut(0xf000+i, "k", bytes)})
 	}
 	hard := &raftpb.HardState{Term: &term, Vote: new(uint64(1)), Commit: &count}
 	id := uint64(1000)
@@ -76,7 +77,7 @@ func leadingCore(t *testing.T) *core {
 func proposeMany(c *core, count, bytes int) {
 	for range count {
 		id := c.cfg.nextID()
-		c.handle(&propose{id: id, entry: &raftpb.Entry{Data: encodedPut(id, "k", bytes)}, answer: discard{}})
+		c.handle(&propose{id: id, entry: &raftpb.Entry{Data: fixture.EncodedPut(id, "k", bytes)}, answer: discard{}})
 	}
 	c.advance()
 	c.handle(&persisted{upTo: c.appends.last})
@@ -131,7 +132,7 @@ func TestCore_HearsProposalsUnlessTheLogWillWakeItAlone(t *testing.T) {
 		t.Fatalf("%d appends wait on an idle log", len(c.appends.waiting))
 	}
 	id := c.cfg.nextID()
-	c.handle(&propose{id: id, entry: &raftpb.Entry{Data: encodedPut(id, "k", 1)}, answer: discard{}})
+	c.handle(&propose{id: id, entry: &raftpb.Entry{Data: fixture.EncodedPut(id, "k", 1)}, answer: discard{}})
 	c.advance()
 	if !c.awaitsLog() {
 		t.Fatal("the log is being written, and raft would be woken for each proposal")

@@ -22,6 +22,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // testMachine is a state machine that remembers the keys that were put, publishes at once and answers.
@@ -147,7 +148,7 @@ func (n *testNode) stop(t *testing.T) {
 
 func (n *testNode) put(t *testing.T, key string) *proto.Result {
 	t.Helper()
-	r, err := n.client.Propose(testContext(t), putRequest(key))
+	r, err := n.client.Propose(fixture.Context(t), fixture.PutRequest(key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +174,7 @@ func TestMember_ProposesReadsAndStartsAgain(t *testing.T) {
 		want = append(want, fmt.Sprintf("k%d", i))
 		n.put(t, want[i])
 	}
-	index, err := n.client.ReadIndex(testContext(t))
+	index, err := n.client.ReadIndex(fixture.Context(t))
 	keys, last, state := n.machine.snapshot()
 	if err != nil || index > last || index < 3 {
 		t.Fatalf("read index %d, published %d, %v", index, last, err)
@@ -219,12 +220,12 @@ func TestMember_StopUnderLoadAnswersEachOnce(t *testing.T) {
 	var mu sync.Mutex
 	acknowledged := []string{"first"}
 	unexpected := make(chan error, 100)
-	ctx := testContext(t) // no request may last until it ends: an answer must come
+	ctx := fixture.Context(t) // no request may last until it ends: an answer must come
 	for w := range 50 {
 		wg.Go(func() {
 			for i := 0; ; i++ {
 				key := fmt.Sprintf("w%d-%d", w, i)
-				_, err := n.client.Propose(ctx, putRequest(key))
+				_, err := n.client.Propose(ctx, fixture.PutRequest(key))
 				if err != nil {
 					if !errors.Is(err, ErrStopped) {
 						unexpected <- err
@@ -276,7 +277,7 @@ func TestMember_SnapshotMovesTheStart(t *testing.T) {
 	_, last, state := n.machine.snapshot()
 	confirmed := make(chan error, 1)
 	n.client.ConfirmCommit(last, func(err error) { confirmed <- err })
-	if err := await(t, confirmed); err != nil {
+	if err := fixture.Await(t, confirmed); err != nil {
 		t.Fatal(err)
 	}
 	// A restored database can still hold the old cluster's conf state.
@@ -322,7 +323,7 @@ func TestMember_ConfirmsCommitsDuringAndAfterStop(t *testing.T) {
 	ask := func(index proto.Index) error {
 		done := make(chan error, 1)
 		n.client.ConfirmCommit(index, func(err error) { done <- err })
-		return await(t, done)
+		return fixture.Await(t, done)
 	}
 	if err := ask(last); err != nil {
 		t.Fatal(err)
@@ -334,10 +335,10 @@ func TestMember_ConfirmsCommitsDuringAndAfterStop(t *testing.T) {
 	if err := ask(last + 1); !errors.Is(err, ErrStopped) {
 		t.Fatalf("what was never committed: %v", err)
 	}
-	if _, err := n.client.Propose(testContext(t), putRequest("late")); !errors.Is(err, ErrStopped) {
+	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("late")); !errors.Is(err, ErrStopped) {
 		t.Fatalf("a proposal after the stop: %v", err)
 	}
-	if _, err := n.client.ReadIndex(testContext(t)); err != nil && !errors.Is(err, ErrStopped) {
+	if _, err := n.client.ReadIndex(fixture.Context(t)); err != nil && !errors.Is(err, ErrStopped) {
 		t.Fatalf("a read after the stop: %v", err)
 	}
 }
@@ -348,10 +349,10 @@ func TestMember_TermBoundProposals(t *testing.T) {
 	n.put(t, "a")
 	propose := func(term proto.Term) error {
 		reply := actors.NewReply[*proto.Result]()
-		if err := n.client.ProposeInTerm(term, putRequest("x"), reply); err != nil {
+		if err := n.client.ProposeInTerm(term, fixture.PutRequest("x"), reply); err != nil {
 			return err
 		}
-		_, err := reply.Wait(testContext(t))
+		_, err := reply.Wait(fixture.Context(t))
 		return err
 	}
 	// The answer to a put comes from the store; that the first entry of the term is applied reaches raft a turn later.
@@ -376,12 +377,12 @@ func TestMember_RefusesWhatMustNotEnterTheLog(t *testing.T) {
 		r    *etcdserverpb.InternalRaftRequest
 		want error
 	}{
-		{putRequest(strings.Repeat("x", 100)), ErrRequestTooLarge},
+		{fixture.PutRequest(strings.Repeat("x", 100)), ErrRequestTooLarge},
 		{&etcdserverpb.InternalRaftRequest{}, ErrInvalidRequest},
 		{&etcdserverpb.InternalRaftRequest{AuthUserDelete: &etcdserverpb.AuthUserDeleteRequest{Name: "\xff"}},
 			ErrInvalidRequest},
 	} {
-		if _, err := n.client.Propose(testContext(t), c.r); !errors.Is(err, c.want) {
+		if _, err := n.client.Propose(fixture.Context(t), c.r); !errors.Is(err, c.want) {
 			t.Errorf("got %v, want %v", err, c.want)
 		}
 	}
@@ -400,7 +401,7 @@ func TestMember_AttributesAndVersionReachTheBatch(t *testing.T) {
 			MemberAttributes: &membershippb.Attributes{Name: "renamed", ClientUrls: []string{"http://c:1"}}}},
 		{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.7.0"}},
 	} {
-		if _, err := n.client.Propose(testContext(t), r); err != nil {
+		if _, err := n.client.Propose(fixture.Context(t), r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -421,29 +422,33 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range applyGapMax + 100 {
 		wg.Go(func() {
-			_, err := n.client.Propose(context.Background(), putRequest(fmt.Sprint(i)))
+			_, err := n.client.Propose(context.Background(), fixture.PutRequest(fmt.Sprint(i)))
 			if err != nil && !errors.Is(err, ErrTooManyRequests) { // the last ones may find the gap already
 				t.Errorf("taken and then %v", err)
 			}
 		})
 	}
 	eventually(t, "a gap", func() bool { s := n.client.Status(); return s.Commit > s.Applied+applyGapMax })
-	if _, err := n.client.Propose(testContext(t), putRequest("one more")); !errors.Is(err, ErrTooManyRequests) {
+	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("one more")); !errors.Is(err,
+		ErrTooManyRequests) {
 		t.Errorf("got %v", err)
 	}
 	revoked := make(chan error, 1)
 	go func() { // it has priority, and waits for apply like what was taken before
-		_, err := n.client.Propose(context.Background(), revokeRequest(1))
+		_, err := n.client.Propose(context.Background(), fixture.RevokeRequest(1))
 		revoked <- err
 	}()
 	full := n.client.Status().Commit
 	eventually(t, "a revocation in the log", func() bool { return n.client.Status().Commit > full || len(revoked) > 0 })
 	close(gate)
 	wg.Wait()
-	if err := await(t, revoked); err != nil {
+	if err := fixture.Await(t, revoked); err != nil {
 		t.Errorf("the revocation: %v", err)
 	}
-	eventually(t, "room", func() bool { _, err := n.client.Propose(testContext(t), putRequest("y")); return err == nil })
+	eventually(t, "room", func() bool {
+		_, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("y"))
+		return err == nil
+	})
 	n.stop(t)
 }
 
@@ -503,7 +508,7 @@ func TestMember_FailedSpawnLeavesNothingRunning(t *testing.T) {
 	if _, err := Spawn(sys, cfg); !errors.Is(err, actors.ErrNameTaken) {
 		t.Fatalf("spawned beside an actor of the same name: %v", err)
 	}
-	if err := taken.Stop(testContext(t)); err != nil {
+	if err := taken.Stop(fixture.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	if err := cfg.Log.Close(); err != nil {
@@ -524,7 +529,7 @@ func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
 	n.machine.gate = gate
 	n.machine.mu.Unlock()
 	var wg sync.WaitGroup
-	ctx := testContext(t)
+	ctx := fixture.Context(t)
 	answers := make(chan error, 4*confChangesWaitingMax)
 	for i := range 2 * confChangesWaitingMax {
 		wg.Go(func() {
@@ -556,10 +561,11 @@ func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
 	if counts[ErrStopped] == 0 || counts[ErrTooManyRequests] == 0 {
 		t.Errorf("the answers are %v", counts)
 	}
-	if err := n.client.MoveLeader(testContext(t), n.client.Status().Member); !errors.Is(err, ErrStopped) {
+	if err := n.client.MoveLeader(fixture.Context(t), n.client.Status().Member); !errors.Is(err, ErrStopped) {
 		t.Errorf("a transfer after the stop: %v", err)
 	}
-	if _, err := n.client.ChangeMembers(testContext(t), RemoveMember, proto.Member{ID: 1}); !errors.Is(err, ErrStopped) {
+	if _, err := n.client.ChangeMembers(fixture.Context(t), RemoveMember, proto.Member{ID: 1}); !errors.Is(err,
+		ErrStopped) {
 		t.Errorf("a change after the stop: %v", err)
 	}
 }

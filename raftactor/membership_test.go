@@ -10,11 +10,12 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // three has voters 1 and 2, learner 3, and 9 removed.
 func three() *proto.Membership {
-	m := testMembership(1, 2, 3)
+	m := fixture.Membership(1, 2, 3)
 	m.Members[2].IsLearner = true
 	m.Removed = []proto.MemberID{9}
 	return m
@@ -28,26 +29,28 @@ func TestValidateConfChange_AsEtcd(t *testing.T) {
 		max  int
 		want error
 	}{
-		{"add", confChangeOf(add, 4, `{"id":4,"peerURLs":["http://x:1"]}`), 1, nil},
-		{"add removed", confChangeOf(add, 9, `{"id":9,"peerURLs":["http://x:1"]}`), 1, ErrMemberRemoved},
-		{"remove removed", confChangeOf(raftpb.ConfChangeRemoveNode, 9, ``), 1, ErrMemberRemoved},
-		{"add existing id", confChangeOf(add, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, ErrMemberExists},
-		{"add taken URL", confChangeOf(add, 4, `{"id":4,"peerURLs":["http://10.0.0.2:2380"]}`), 1, ErrPeerURLExists},
-		{"add learner beyond the limit", confChangeOf(learner, 4, `{"id":4,"peerURLs":["http://x:1"],"isLearner":true}`),
+		{"add", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":["http://x:1"]}`), 1, nil},
+		{"add removed", fixture.ConfChangeOf(add, 9, `{"id":9,"peerURLs":["http://x:1"]}`), 1, ErrMemberRemoved},
+		{"remove removed", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 9, ``), 1, ErrMemberRemoved},
+		{"add existing id", fixture.ConfChangeOf(add, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, ErrMemberExists},
+		{"add taken URL", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":["http://10.0.0.2:2380"]}`), 1, ErrPeerURLExists},
+		{"add learner beyond the limit",
+			fixture.ConfChangeOf(learner, 4, `{"id":4,"peerURLs":["http://x:1"],"isLearner":true}`),
 			1, ErrTooManyLearners},
-		{"add learner within the limit", confChangeOf(learner, 4, `{"id":4,"peerURLs":["http://x:1"],"isLearner":true}`),
+		{"add learner within the limit",
+			fixture.ConfChangeOf(learner, 4, `{"id":4,"peerURLs":["http://x:1"],"isLearner":true}`),
 			2, nil},
-		{"promote", confChangeOf(add, 3, `{"id":3,"peerURLs":null,"isPromote":true}`), 1, nil},
-		{"promote voter", confChangeOf(add, 2, `{"id":2,"peerURLs":null,"isPromote":true}`), 1, ErrMemberNotLearner},
-		{"promote unknown", confChangeOf(add, 4, `{"id":4,"peerURLs":null,"isPromote":true}`), 1, ErrMemberNotFound},
-		{"remove", confChangeOf(raftpb.ConfChangeRemoveNode, 2, ``), 1, nil},
-		{"remove unknown", confChangeOf(raftpb.ConfChangeRemoveNode, 4, ``), 1, ErrMemberNotFound},
-		{"update", confChangeOf(raftpb.ConfChangeUpdateNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, nil},
-		{"update to its own URL", confChangeOf(raftpb.ConfChangeUpdateNode, 2,
+		{"promote", fixture.ConfChangeOf(add, 3, `{"id":3,"peerURLs":null,"isPromote":true}`), 1, nil},
+		{"promote voter", fixture.ConfChangeOf(add, 2, `{"id":2,"peerURLs":null,"isPromote":true}`), 1, ErrMemberNotLearner},
+		{"promote unknown", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":null,"isPromote":true}`), 1, ErrMemberNotFound},
+		{"remove", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ``), 1, nil},
+		{"remove unknown", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 4, ``), 1, ErrMemberNotFound},
+		{"update", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, nil},
+		{"update to its own URL", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2,
 			`{"id":2,"peerURLs":["http://10.0.0.2:2380"]}`), 1, nil},
-		{"update to another's URL", confChangeOf(raftpb.ConfChangeUpdateNode, 2,
+		{"update to another's URL", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2,
 			`{"id":2,"peerURLs":["http://10.0.0.1:2380"]}`), 1, ErrPeerURLExists},
-		{"update unknown", confChangeOf(raftpb.ConfChangeUpdateNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`), 1,
+		{"update unknown", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`), 1,
 			ErrMemberNotFound},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -69,10 +72,10 @@ func applied(t *testing.T, m *proto.Membership, cc *raftpb.ConfChange) (*proto.M
 
 func TestApplyConfChange_LeavesTheOldMembershipAlone(t *testing.T) {
 	for _, cc := range []*raftpb.ConfChange{
-		confChangeOf(raftpb.ConfChangeAddNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`),
-		confChangeOf(raftpb.ConfChangeAddNode, 3, `{"id":3,"peerURLs":null,"isPromote":true}`),
-		confChangeOf(raftpb.ConfChangeRemoveNode, 2, ``),
-		confChangeOf(raftpb.ConfChangeUpdateNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`),
+		fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`),
+		fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 3, `{"id":3,"peerURLs":null,"isPromote":true}`),
+		fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ``),
+		fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`),
 	} {
 		before := three()
 		after, _ := applied(t, before, cc)
@@ -86,7 +89,7 @@ func TestApplyConfChange_LeavesTheOldMembershipAlone(t *testing.T) {
 }
 
 func TestApplyConfChange_WritesEtcdsBuckets(t *testing.T) {
-	next, writes := applied(t, three(), confChangeOf(raftpb.ConfChangeAddLearnerNode, 0x4108ee6c9dd6b712,
+	next, writes := applied(t, three(), fixture.ConfChangeOf(raftpb.ConfChangeAddLearnerNode, 0x4108ee6c9dd6b712,
 		`{"id":4686257562550974226,"peerURLs":["http://127.0.0.1:23999"],"isLearner":true}`))
 	want := `{"id":4686257562550974226,"peerURLs":["http://127.0.0.1:23999"],"isLearner":true}`
 	if len(writes) != 1 || string(writes[0].Key) != "4108ee6c9dd6b712" || string(writes[0].Value) != want {
@@ -95,7 +98,7 @@ func TestApplyConfChange_WritesEtcdsBuckets(t *testing.T) {
 	if !next.Member(0x4108ee6c9dd6b712).IsLearner {
 		t.Fatal("the learner is a voter")
 	}
-	next, writes = applied(t, next, confChangeOf(raftpb.ConfChangeRemoveNode, 2, ``))
+	next, writes = applied(t, next, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ``))
 	if len(writes) != 2 || !writes[0].Delete || string(writes[0].Key) != "2" || string(writes[1].Value) != "removed" {
 		t.Fatalf("removal wrote %+v", writes)
 	}
@@ -103,7 +106,7 @@ func TestApplyConfChange_WritesEtcdsBuckets(t *testing.T) {
 		t.Fatalf("removal left %+v", next)
 	}
 	// An update changes the peer URLs only: a learner stays one.
-	next, _ = applied(t, next, confChangeOf(raftpb.ConfChangeUpdateNode, 3, `{"id":3,"peerURLs":["http://y:1"]}`))
+	next, _ = applied(t, next, fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 3, `{"id":3,"peerURLs":["http://y:1"]}`))
 	if m := next.Member(3); !m.IsLearner || m.Name != "m3" || m.PeerURLs[0] != "http://y:1" {
 		t.Fatalf("update left %+v", m)
 	}
@@ -134,7 +137,7 @@ func TestApplyAttributes(t *testing.T) {
 	if next, writes := applyAttributes(three(), set(9)); len(writes) != 0 || !reflect.DeepEqual(next, three()) {
 		t.Fatal("the attributes of a removed member were not ignored")
 	}
-	mustPanic(t, "attributes of an unknown member", func() { applyAttributes(three(), set(77)) })
+	fixture.MustPanic(t, "attributes of an unknown member", func() { applyAttributes(three(), set(77)) })
 }
 
 func TestApplyVersions(t *testing.T) {
@@ -142,7 +145,7 @@ func TestApplyVersions(t *testing.T) {
 	if next.ClusterVersion != "3.7.0" || string(writes[0].Key) != "clusterVersion" || string(writes[0].Value) != "3.7.0" {
 		t.Fatalf("got %+v, %+v", next, writes)
 	}
-	mustPanic(t, "a cluster version above this program's", func() {
+	fixture.MustPanic(t, "a cluster version above this program's", func() {
 		applyClusterVersion(three(), &membershippb.ClusterVersionSetRequest{Ver: "3.8.0"}, "3.7.3", 5)
 	})
 	if next.Lowered != (proto.Lowering{}) {

@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/raftactor/internal/fixture"
 )
 
 func plainEntries(from, to, term uint64) []*raftpb.Entry {
@@ -32,7 +34,7 @@ func TestMemLog_ReplacingATailLeavesGivenSlicesAlone(t *testing.T) {
 	if l.bytes != 7*entryBytes(given[0]) {
 		t.Fatalf("%d bytes counted", l.bytes)
 	}
-	mustPanic(t, "a gap", func() { l.append(plainEntries(19, 19, 2)) })
+	fixture.MustPanic(t, "a gap", func() { l.append(plainEntries(19, 19, 2)) })
 }
 
 func TestMemLog_Bounds(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/promotion"
 )
 
@@ -32,7 +33,7 @@ func TestCore_AMemberOnPaperDoesNotKeepTheLog(t *testing.T) {
 	}{{true, logBytesAlone}, {false, logBytesMax}} {
 		s := withLearner(t, c.peerless)
 		const size = 1 << 20
-		for i := range shortened(200, c.bytesMax/size+16) {
+		for i := range fixture.Shortened(200, c.bytesMax/size+16) {
 			s.turn(t, fmt.Sprintf("propose p%d size=%d", i, size), "tick 1")
 			s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
 			s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
@@ -89,8 +90,9 @@ func TestCore_ChangesThatTimedOutAreForgotten(t *testing.T) {
 }
 
 func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
-	entries := []*raftpb.Entry{confEntry(t, 5, confChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
-		confEntry(t, 6, confChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
+	entries := []*raftpb.Entry{fixture.ConfEntry(t, 5,
+		fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
+		fixture.ConfEntry(t, 6, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
 	for applied, want := range map[proto.Index]proto.Index{4: 0, 5: 5, 6: 0} {
 		c := core{cfg: coreConfig{appliedAtStart: applied}}
 		if c.recoverVacancy(entries); c.changes.vacancy != want {

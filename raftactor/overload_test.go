@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // A mailbox full of clients' requests refuses the next of those, and takes the ends of leases, which are answered with
@@ -23,11 +24,11 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 	term := s.client.Status().Term
 	flooded := false
 	for i := range inboxMessagesMax + 1 {
-		p, err := s.client.prepare(putRequest(fmt.Sprint(i)))
+		p, err := s.client.prepare(fixture.PutRequest(fmt.Sprint(i)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.message.answer = &answerCount{}
+		p.message.answer = &fixture.AnswerCount{}
 		if flooded = errors.Is(s.client.ref.Tell(actors.Normal, &p.message), actors.ErrFull); flooded {
 			break
 		}
@@ -39,7 +40,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 	var replies []actors.Reply[*proto.Result]
 	for i := range int64(leases) {
 		reply := actors.NewReply[*proto.Result]()
-		if err := s.client.ProposeInTerm(term, revokeRequest(i+1), reply); err != nil {
+		if err := s.client.ProposeInTerm(term, fixture.RevokeRequest(i+1), reply); err != nil {
 			t.Fatalf("the end of lease %d: %v", i, err)
 		}
 		replies = append(replies, reply)
@@ -67,18 +68,18 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 func TestClient_OwnProposalsHaveABound(t *testing.T) {
 	stepper := actorstest.NewStepper(1)
 	system := actors.NewSystem(actors.Config{Log: zerolog.Nop(), Dispatcher: stepper, Clock: actorstest.NewManualClock()})
-	m := testMembership(1)
+	m := fixture.Membership(1)
 	wal := &testWAL{auto: true, room: -1}
 	client, err := Spawn(system, Config{Meta: LogMeta{Member: 1, Cluster: 7}, AppliedAtStart: 1, Membership: m,
 		Machine: &testMachine{last: 1}, Logger: zerolog.Nop(),
 		Recovered: &Recovered{Meta: LogMeta{Member: 1, Cluster: 7}, Entries: bootstrapEntries(m.Members),
-			HardState: logState(1, 1, 1)},
+			HardState: fixture.LogState(1, 1, 1)},
 		startWAL: func(owner walOwner) (walLink, error) { wal.owner = owner; return wal, nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range inboxOwnControlMax + 2 {
-		err := client.ProposeInTerm(2, revokeRequest(1), actors.Reply[*proto.Result]{})
+		err := client.ProposeInTerm(2, fixture.RevokeRequest(1), actors.Reply[*proto.Result]{})
 		if errors.Is(err, ErrTooManyRequests) {
 			return
 		}

@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
+
+	"troupe/raftactor/internal/fixture"
 )
 
 // FuzzReceive checks that no message that validateMessage lets through makes a leader or a follower panic.
@@ -17,7 +19,7 @@ func FuzzReceive(f *testing.F) {
 			{Term: new(uint64(2)), Context: []byte{1}},
 			{Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChange.Enum(), Data: []byte{0xff}}}},
 			{Term: new(uint64(3)), Index: new(uint64(3)), LogTerm: new(uint64(1)),
-				Entries: []*raftpb.Entry{testEntry(9, 3, "gap")}},
+				Entries: []*raftpb.Entry{fixture.PutEntry(9, 3, "gap")}},
 		} {
 			m.Type, m.From, m.To = kind.Enum(), new(uint64(2)), new(uint64(1))
 			data, err := pb.Marshal(m)

@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
+
+	"troupe/raftactor/internal/fixture"
 )
 
 func TestRequestIDOf_AgreesWithTheDecoder(t *testing.T) {
@@ -38,7 +40,7 @@ func TestRequestIDOf_AgreesWithTheDecoder(t *testing.T) {
 // FuzzRequestIDOf: whatever the decoder accepts, the scan reads the same id from; whatever it refuses, the scan
 // survives.
 func FuzzRequestIDOf(f *testing.F) {
-	f.Add(encodedPut(7, "key", 10))
+	f.Add(fixture.EncodedPut(7, "key", 10))
 	f.Add([]byte{0x08, 0x80})
 	f.Add([]byte{0xa2, 0x06, 0x02, 0x08, 0x05, 0x08, 0x09})
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -141,8 +143,8 @@ func TestRequestIDs_LayoutAndOrder(t *testing.T) {
 	}
 	// Nor with a clock that was set back, for what is still to be applied.
 	old := []*raftpb.Entry{
-		{Data: encodedPut(0x1234_0223456789_05, "k", 0)},
-		{Data: encodedPut(0x9999_0923456789_05, "k", 0)}, // another member's
+		{Data: fixture.EncodedPut(0x1234_0223456789_05, "k", 0)},
+		{Data: fixture.EncodedPut(0x9999_0923456789_05, "k", 0)}, // another member's
 	}
 	if back := newRequestIDs(0xffff0000abcd1234, start, old).next(); back != 0x1234_0223456789_06 {
 		t.Fatalf("%x with the clock set back", back)

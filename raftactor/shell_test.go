@@ -15,6 +15,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // testWAL is a wal that makes durable what it is told to, when it is told to.
@@ -85,7 +86,7 @@ func startOnWAL(t testing.TB, wal *testWAL, timeout time.Duration) *testNode {
 func startTicking(t testing.TB, wal *testWAL, timeout, tick time.Duration) *testNode {
 	t.Helper()
 	n := &testNode{machine: &testMachine{last: 1}, system: actors.NewSystem(actors.Config{Log: zerolog.Nop()})}
-	m := testMembership(1)
+	m := fixture.Membership(1)
 	client, err := Spawn(n.system, Config{
 		Meta: LogMeta{Member: 1, Cluster: 7}, TickInterval: tick, RequestTimeout: timeout,
 		Recovered: &Recovered{
@@ -113,15 +114,15 @@ func diskThatNeverAnswers(t *testing.T) {
 	n.put(t, "a")
 	wal.set(false, -1)
 	// Taken while the disk looks well: the outcome is unknown.
-	if _, err := n.client.Propose(testContext(t), putRequest("b")); !errors.Is(err, ErrTimeout) {
+	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("b")); !errors.Is(err, ErrTimeout) {
 		t.Fatalf("got %v", err)
 	}
 	// By now the disk has been silent for the request timeout: refused at once. A member that is alone still reads,
 	// because nobody else can have been elected.
-	if _, err := n.client.Propose(testContext(t), putRequest("c")); !errors.Is(err, ErrDiskStalled) {
+	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("c")); !errors.Is(err, ErrDiskStalled) {
 		t.Fatalf("got %v", err)
 	}
-	if index, err := n.client.ReadIndex(testContext(t)); err != nil || index < n.client.Status().Applied {
+	if index, err := n.client.ReadIndex(fixture.Context(t)); err != nil || index < n.client.Status().Applied {
 		t.Fatalf("read at %d: %v", index, err)
 	}
 	if s := n.client.Status(); s.DiskStalledTicks < 10 {
@@ -132,7 +133,7 @@ func diskThatNeverAnswers(t *testing.T) {
 	seqs := wal.appends()
 	wal.owner.persisted(seqs[len(seqs)-1], logRoom{})
 	eventually(t, "work again", func() bool {
-		_, err := n.client.Propose(testContext(t), putRequest("d"))
+		_, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("d"))
 		return err == nil
 	})
 	if keys, _, _ := n.machine.snapshot(); keys[0] != "a" || keys[1] != "b" {
@@ -154,7 +155,7 @@ func fullWAL(t *testing.T) {
 	replies := make(chan error, 20)
 	for range 20 {
 		go func() {
-			_, err := n.client.Propose(context.Background(), putRequest("x"))
+			_, err := n.client.Propose(context.Background(), fixture.PutRequest("x"))
 			replies <- err
 		}()
 	}
@@ -162,7 +163,7 @@ func fullWAL(t *testing.T) {
 	eventually(t, "all in raft", func() bool { return n.client.ref.Depth(actors.Normal) == 0 })
 	wal.set(true, -1) // raft tries again at each turn, and ticks make turns
 	for range 20 {
-		if err := await(t, replies); err != nil {
+		if err := fixture.Await(t, replies); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -187,7 +188,7 @@ func TestShell_ProposalsGatherWhileTheLogIsWritten(t *testing.T) {
 	propose := func(count int) {
 		for range count {
 			go func() {
-				_, err := n.client.Propose(context.Background(), putRequest("x"))
+				_, err := n.client.Propose(context.Background(), fixture.PutRequest("x"))
 				replies <- err
 			}()
 		}
@@ -203,7 +204,7 @@ func TestShell_ProposalsGatherWhileTheLogIsWritten(t *testing.T) {
 	seqs := wal.appends()
 	wal.owner.persisted(seqs[len(seqs)-1], logRoom{})
 	for range 21 {
-		if err := await(t, replies); err != nil {
+		if err := fixture.Await(t, replies); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -242,7 +243,7 @@ func fullMailbox(t *testing.T) {
 	n.put(t, "a")
 	// A wal that does not return keeps the raft actor in its turn.
 	n.client.ConfirmCommit(1, func(error) {})
-	await(t, entered)
+	fixture.Await(t, entered)
 	answers := make(chan error, inboxMessagesMax+1)
 	refused := 0
 	for range inboxMessagesMax + 1 {
@@ -254,12 +255,12 @@ func fullMailbox(t *testing.T) {
 			refused++
 		}
 	}
-	if _, err := n.client.Propose(testContext(t), putRequest("b")); !errors.Is(err, ErrTooManyRequests) {
+	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("b")); !errors.Is(err, ErrTooManyRequests) {
 		t.Errorf("got %v", err)
 	}
 	close(gate)
 	for range inboxMessagesMax + 1 - refused {
-		if err := await(t, answers); err != nil {
+		if err := fixture.Await(t, answers); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -277,7 +278,7 @@ func BenchmarkMember_Propose(b *testing.B) {
 	b.SetParallelism(50)
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			if _, err := n.client.Propose(context.Background(), putRequest("key")); err != nil {
+			if _, err := n.client.Propose(context.Background(), fixture.PutRequest("key")); err != nil {
 				b.Error(err)
 				return
 			}

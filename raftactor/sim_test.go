@@ -15,6 +15,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 )
 
 var (
@@ -31,7 +32,7 @@ func TestSim_AcknowledgedSurvivesEveryCrash(t *testing.T) {
 		newSim(t, *simSeed).run()
 		return
 	}
-	for seed := range shortened(*simRuns, 15) {
+	for seed := range fixture.Shortened(*simRuns, 15) {
 		newSim(t, seed+1).run()
 		if t.Failed() {
 			t.Fatalf("replay: go test ./raftactor -run TestSim -sim.seed=%d", seed+1)
@@ -190,7 +191,7 @@ func (s *sim) start() {
 	for k, i := range s.file.keys {
 		s.machine.keys[k] = i
 	}
-	members := testMembership(1).Members
+	members := fixture.Membership(1).Members
 	cfg := Config{
 		Meta: LogMeta{Member: 1, Cluster: 7}, Disk: s.disk, SnapDir: "/member/snap", Bootstrap: members,
 		AppliedAtStart: s.file.index, Membership: s.file.state, SnapshotCount: 7, CatchUpEntries: 3,

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/raftactor/internal/fixture"
 )
 
 // smallDisk is what the simulation knows of a disk that fills up.
@@ -22,7 +24,7 @@ type smallDisk struct {
 func TestSim_AFullDiskLosesNothing(t *testing.T) {
 	var all smallDisk
 	refused := 0
-	seeds := shortened(min(*simRuns, 15), 2)
+	seeds := fixture.Shortened(min(*simRuns, 15), 2)
 	for seed := range seeds {
 		s := newSim(t, seed+1)
 		s.small = &smallDisk{refused: map[string]bool{}}
@@ -45,7 +47,7 @@ func TestSim_AFullDiskLosesNothing(t *testing.T) {
 
 // request is a put, on a small disk a large one.
 func (s *sim) request(key string) *etcdserverpb.InternalRaftRequest {
-	r := putRequest(key)
+	r := fixture.PutRequest(key)
 	if s.small != nil {
 		r.Put.Value = make([]byte, s.random.IntN(100<<10))
 	}
@@ -57,7 +59,7 @@ func (s *sim) fillBeforeStart() {
 		return
 	}
 	s.disk.SetSpace(-1)
-	segments, err := listSegments(s.disk, "/member/wal")
+	segments, err := fixture.ListSegments(s.disk, "/member/wal")
 	if err != nil || len(segments) == 0 || s.random.IntN(2) == 0 {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // restartWith gives every member an empty disk with segments of that size.
@@ -28,7 +29,7 @@ func (m *rigMember) mustPut(size int) {
 	r := m.rig
 	r.t.Helper()
 	r.puts++
-	request, done := putRequest(fmt.Sprint("k", r.puts)), false
+	request, done := fixture.PutRequest(fmt.Sprint("k", r.puts)), false
 	request.Put.Value = make([]byte, size)
 	r.check(m.client.ProposeTo(request, actors.ReplyTo(func(_ *proto.Result, err error) {
 		if done = true; err != nil {

@@ -12,6 +12,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 const hangs = 1 << 30
@@ -21,7 +22,7 @@ type diskRig struct {
 	t       *testing.T
 	members []*diskRigMember
 	ids     uint64
-	puts    answerCount
+	puts    fixture.AnswerCount
 }
 
 type diskRigMember struct {
@@ -38,12 +39,12 @@ func newDiskRig(t *testing.T, size int, seed uint64) *diskRig {
 	cryptotest.SetGlobalRandom(t, seed) // raft's election timeouts
 	r := &diskRig{t: t}
 	voters := []uint64{1, 2, 3, 4, 5}[:size]
-	members := testMembership([]proto.MemberID{1, 2, 3, 4, 5}[:size]...)
+	members := fixture.Membership([]proto.MemberID{1, 2, 3, 4, 5}[:size]...)
 	for _, id := range voters {
 		c, err := newCore(coreConfig{member: proto.MemberID(id), electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
 			appliedAtStart: proto.Index(size), snapshotCount: 1e6, catchUpEntries: 1e6, members: members,
 			logger: quietLogger{}, nextID: func() uint64 { r.ids++; return r.ids },
-			log: newMemLog(0, 0, logState(1, 1, uint64(size)), &raftpb.ConfState{Voters: voters},
+			log: newMemLog(0, 0, fixture.LogState(1, 1, uint64(size)), &raftpb.ConfState{Voters: voters},
 				bootstrapEntries(members.Members))})
 		if err != nil {
 			t.Fatal(err)
@@ -112,7 +113,7 @@ func (r *diskRig) load(ticks int, through ...*diskRigMember) {
 	for i := range ticks {
 		r.ids++
 		m := through[i%len(through)]
-		m.inbox = append(m.inbox, &propose{id: r.ids, entry: &raftpb.Entry{Data: encodedPut(r.ids, "k", 0)},
+		m.inbox = append(m.inbox, &propose{id: r.ids, entry: &raftpb.Entry{Data: fixture.EncodedPut(r.ids, "k", 0)},
 			request: &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{}}, answer: &r.puts})
 		r.tick()
 	}
@@ -137,7 +138,7 @@ func (r *diskRig) wantAnswered(puts int) {
 	for range 70 {
 		r.tick()
 	}
-	if r.puts != (answerCount{ok: puts}) {
+	if r.puts != (fixture.AnswerCount{OK: puts}) {
 		r.t.Errorf("answers to %d puts: %+v", puts, r.puts)
 	}
 }

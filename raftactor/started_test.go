@@ -10,13 +10,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // toldName is the entry with which a member tells its name.
 func toldName(t *testing.T, index, id uint64, name string) *raftpb.Entry {
 	t.Helper()
 	e := emptyEntry(1, index)
-	e.Data = encoded(t, &etcdserverpb.InternalRaftRequest{
+	e.Data = fixture.Encoded(t, &etcdserverpb.InternalRaftRequest{
 		Header: &etcdserverpb.RequestHeader{ID: 1},
 		ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{Member_ID: id,
 			MemberAttributes: &membershippb.Attributes{Name: name}},
@@ -29,7 +30,7 @@ func addedVoter(t *testing.T, index, id uint64) *raftpb.Entry {
 	t.Helper()
 	e := emptyEntry(1, index)
 	e.Type = raftpb.EntryConfChange.Enum()
-	e.Data = encoded(t, &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(id),
+	e.Data = fixture.Encoded(t, &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(id),
 		Context: encodeMember(&proto.Member{ID: proto.MemberID(id), PeerURLs: []string{"http://127.0.0.1:1"}})})
 	return e
 }
@@ -70,11 +71,11 @@ func TestStartedMembers_ANameCountsInTheFileAndInTheLog(t *testing.T) {
 
 // A joiner that restarts while it replays the log has a database that does not list it yet.
 func TestAddedBy_IsFalseUntilTheMembersOwnAddition(t *testing.T) {
-	r := &Recovered{Meta: LogMeta{Member: 3}, Entries: bootstrapEntries(testMembership(1, 2, 3).Members)}
+	r := &Recovered{Meta: LogMeta{Member: 3}, Entries: bootstrapEntries(fixture.Membership(1, 2, 3).Members)}
 	if r.AddedBy(2) || !r.AddedBy(3) {
 		t.Errorf("by entry 2: %t, by entry 3: %t", r.AddedBy(2), r.AddedBy(3))
 	}
-	r.Entries, r.Start = nil, SnapshotRecord{Index: 5, ConfState: ConfStateOf(testMembership(1, 3))}
+	r.Entries, r.Start = nil, SnapshotRecord{Index: 5, ConfState: ConfStateOf(fixture.Membership(1, 3))}
 	if !r.AddedBy(5) {
 		t.Error("the snapshot record was ignored")
 	}

@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 func TestDecideVersions(t *testing.T) {
@@ -104,7 +105,7 @@ type versionsWorld struct {
 
 func newVersionsWorld(t *testing.T, seed uint64) *versionsWorld {
 	w := &versionsWorld{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 7)), steps: actorstest.NewStepper(seed),
-		clock: actorstest.NewManualClock(), members: testMembership(1), server: "3.7.3"}
+		clock: actorstest.NewManualClock(), members: fixture.Membership(1), server: "3.7.3"}
 	var err error
 	w.versions, err = spawnVersions(
 		actors.NewSystem(actors.Config{Name: "versions", Clock: w.clock, Dispatcher: w.steps}), VersionsConfig{
@@ -187,7 +188,7 @@ func (w *versionsWorld) step() {
 // the versions are what they should be and everybody who waited has an answer.
 func TestVersions_AreProposedOnlyInTheTermOfTheDecision(t *testing.T) {
 	sets := 0
-	seeds := shortened(100, 20)
+	seeds := fixture.Shortened(100, 20)
 	for seed := uint64(1); seed <= seeds; seed++ {
 		w := newVersionsWorld(t, seed)
 		for range 100 {
@@ -232,7 +233,7 @@ func (r *refusingRaft) ProposeInTerm(_ proto.Term, _ *etcdserverpb.InternalRaftR
 // TestVersions_RefusedProposalsArePaced: what is refused at once must not be proposed again in the turn that learns of
 // it, without an end. There is a pause, and who waits for settled versions waits on.
 func TestVersions_RefusedProposalsArePaced(t *testing.T) {
-	raft, members := &refusingRaft{}, testMembership(1)
+	raft, members := &refusingRaft{}, fixture.Membership(1)
 	members.ClusterVersion = "3.6.0"
 	steps, clock := actorstest.NewStepper(1), actorstest.NewManualClock()
 	versions, err := spawnVersions(

@@ -19,6 +19,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 )
 
 // completions records what the wal actor tells raft.
@@ -93,7 +94,8 @@ func spawnTestWAL(t *testing.T, cfg actors.Config) *walFixture {
 
 func entryAppend(seq uint64) *walAppend {
 	return &walAppend{
-		hardState: logState(1, 1, seq), entries: []*raftpb.Entry{logEntry(1, seq, []byte("data"))}, mustSync: true, seq: seq,
+		hardState: fixture.LogState(1, 1, seq), entries: []*raftpb.Entry{fixture.LogEntry(1, seq, []byte("data"))},
+		mustSync: true, seq: seq,
 	}
 }
 
@@ -176,11 +178,11 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 	if err := f.client.stop(ctx); err != nil {
 		t.Fatal(err)
 	}
-	want := await(t, admitted)
+	want := fixture.Await(t, admitted)
 	if got, ordered := f.owner.last(); got != want || !ordered {
 		t.Errorf("persisted up to %d, %d were admitted, in order: %v", got, want, ordered)
 	}
-	if err := await(t, confirmed); !errors.Is(err, actors.ErrStopped) {
+	if err := fixture.Await(t, confirmed); !errors.Is(err, actors.ErrStopped) {
 		t.Errorf("the confirmation nothing can give got %v", err)
 	}
 	f.disk.Crash(9)
@@ -242,7 +244,7 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 			t.Fatalf("saved %v", f.owner.snapshots)
 		}
 	}
-	segments, err := listSegments(f.disk, crashWALDir)
+	segments, err := fixture.ListSegments(f.disk, crashWALDir)
 	if err != nil || len(segments) != segmentsKept {
 		t.Errorf("%d segments are left (%v)", len(segments), err)
 	}
@@ -262,7 +264,7 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 	used := make([]byte, creditSegmentBytesMin/2)
 	for seed := range uint64(10) {
 		d, log := spareLog(t, creditSegmentBytesMin)
-		if err := log.Append(logState(1, 1, 1), []*raftpb.Entry{logEntry(1, 1, used)}); err != nil {
+		if err := log.Append(fixture.LogState(1, 1, 1), []*raftpb.Entry{fixture.LogEntry(1, 1, used)}); err != nil {
 			t.Fatal(err)
 		}
 		if err := log.Close(); err != nil {
@@ -282,7 +284,8 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := client.tell(&walAppend{entries: []*raftpb.Entry{logEntry(1, 2, nil)}, mustSync: true, seq: 1}); err != nil {
+		if err := client.tell(&walAppend{entries: []*raftpb.Entry{fixture.LogEntry(1, 2, nil)}, mustSync: true,
+			seq: 1}); err != nil {
 			t.Fatal(err)
 		}
 		for range 10 {

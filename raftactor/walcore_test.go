@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
 )
 
 // The transcripts show, batch by batch, what the wal actor's core makes of messages: how many writes and syncs, and
@@ -57,10 +58,10 @@ func parseWALMessage(t *testing.T, line string) walMessage {
 		_, sync := values["sync"]
 		a := &walAppend{seq: values["seq"], mustSync: sync}
 		for i := range values["entries"] {
-			a.entries = append(a.entries, logEntry(1, i+1, nil))
+			a.entries = append(a.entries, fixture.LogEntry(1, i+1, nil))
 		}
 		if hasCommit {
-			a.hardState = logState(1, 1, values["commit"])
+			a.hardState = fixture.LogState(1, 1, values["commit"])
 		}
 		return a
 	case "confirm":
@@ -68,7 +69,7 @@ func parseWALMessage(t *testing.T, line string) walMessage {
 	case "snapshot":
 		s := &walSnapshot{record: SnapshotRecord{Index: proto.Index(values["index"])}}
 		if hasCommit {
-			s.hardState = logState(1, 1, values["commit"])
+			s.hardState = fixture.LogState(1, 1, values["commit"])
 		}
 		return s
 	}

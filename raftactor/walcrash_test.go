@@ -17,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -185,7 +186,7 @@ func (c *crashRun) open() error {
 
 // readTail gives name and content of the last segment.
 func (c *crashRun) readTail() (string, []byte, error) {
-	segments, err := listSegments(c.disk, crashWALDir)
+	segments, err := fixture.ListSegments(c.disk, crashWALDir)
 	if err != nil {
 		return "", nil, err
 	}
@@ -479,7 +480,7 @@ func (c *crashRun) message() walMessage {
 	case 6:
 		if c.random.IntN(4) == 0 && c.space == nil {
 			s := c.snapshotAt(proto.Index(c.commit + 1 + c.random.Uint64N(12)))
-			s.hardState = logState(c.term, c.vote, uint64(s.record.Index))
+			s.hardState = fixture.LogState(c.term, c.vote, uint64(s.record.Index))
 			return s
 		}
 	}
@@ -500,7 +501,7 @@ func (c *crashRun) entries() []*raftpb.Entry {
 	entries := make([]*raftpb.Entry, 1+c.random.IntN(3))
 	for i := range entries {
 		c.last++
-		entries[i] = logEntry(c.term, c.last, c.data())
+		entries[i] = fixture.LogEntry(c.term, c.last, c.data())
 	}
 	return entries
 }
@@ -520,7 +521,8 @@ func (c *crashRun) data() []byte {
 
 func (c *crashRun) append(entries []*raftpb.Entry, mustSync bool) *walAppend {
 	c.seq++
-	return &walAppend{hardState: logState(c.term, c.vote, c.commit), entries: entries, mustSync: mustSync, seq: c.seq}
+	return &walAppend{hardState: fixture.LogState(c.term, c.vote, c.commit), entries: entries, mustSync: mustSync,
+		seq: c.seq}
 }
 
 func (c *crashRun) snapshotAt(index proto.Index) *walSnapshot {
@@ -555,7 +557,7 @@ func runSeed(seed uint64, point disk.Point) (space crashSpace, err error) {
 
 func TestLog_RecoversWhatWasAcknowledgedAfterAnyCrash(t *testing.T) {
 	var all crashSpace
-	seeds := shortened(*crashSeeds, 60)
+	seeds := fixture.Shortened(*crashSeeds, 60)
 	for seed := range seeds {
 		space, err := runSeed(seed, "")
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -87,8 +88,8 @@ func (w *handWAL) turn(batch ...walMessage) {
 // write appends an entry of that size and commits it.
 func (w *handWAL) write(size int) {
 	w.seq++
-	w.turn(&walAppend{hardState: logState(1, 1, w.seq), mustSync: true, seq: w.seq,
-		entries: []*raftpb.Entry{logEntry(1, w.seq, make([]byte, size))}})
+	w.turn(&walAppend{hardState: fixture.LogState(1, 1, w.seq), mustSync: true, seq: w.seq,
+		entries: []*raftpb.Entry{fixture.LogEntry(1, w.seq, make([]byte, size))}})
 }
 
 // deliver lets the helper answer the last order.
@@ -110,7 +111,7 @@ func (w *handWAL) snapshot() {
 
 func (w *handWAL) segments() int {
 	w.t.Helper()
-	segments, err := listSegments(w.disk, crashWALDir)
+	segments, err := fixture.ListSegments(w.disk, crashWALDir)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -359,7 +360,7 @@ func TestSpares_NoAnswerIsLostOrLeftBehind(t *testing.T) {
 	if left("x.tmp") { // wal has not ordered it, so it has dropped what it got
 		t.Error("the answer was lost")
 	}
-	if err := f.client.ref.Stop(testContext(t)); err != nil {
+	if err := f.client.ref.Stop(fixture.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	order("y.tmp")
@@ -367,7 +368,7 @@ func TestSpares_NoAnswerIsLostOrLeftBehind(t *testing.T) {
 	if left("y.tmp") || left("0.tmp") || left("1.tmp") {
 		t.Error("a file is left behind")
 	}
-	if err := f.client.stop(testContext(t)); err != nil {
+	if err := f.client.stop(fixture.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -378,7 +379,7 @@ func TestWAL_AHelperThatHasEndedIsNotMissed(t *testing.T) {
 	stepper := actorstest.NewStepper(1)
 	f := spawnTestWAL(t, actors.Config{Name: "wal", Dispatcher: stepper})
 	stepper.Run(10)
-	if err := f.client.spares.Stop(testContext(t)); err != nil {
+	if err := f.client.spares.Stop(fixture.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	const bytes = 400 << 10 // more than a quarter of a segment
@@ -393,7 +394,7 @@ func TestWAL_AHelperThatHasEndedIsNotMissed(t *testing.T) {
 	if seq, _ := f.owner.last(); seq != 4 {
 		t.Errorf("durable up to %d", seq)
 	}
-	if err := f.client.stop(testContext(t)); err != nil {
+	if err := f.client.stop(fixture.Context(t)); err != nil {
 		t.Error(err)
 	}
 }
@@ -409,6 +410,6 @@ func TestWAL_ALeadersSnapshotWithoutRoomIsNotPutOff(t *testing.T) {
 			t.Errorf("it goes on: %v, failed %v", r, w.owner.failures)
 		}
 	}()
-	w.turn(&walSnapshot{hardState: logState(1, 1, 9), data: []byte("{}"),
+	w.turn(&walSnapshot{hardState: fixture.LogState(1, 1, 9), data: []byte("{}"),
 		record: SnapshotRecord{Index: 9, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}})
 }

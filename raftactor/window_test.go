@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"troupe/raftactor/internal/fixture"
 )
 
 func TestMember_LargeProposalsWaitInsteadOfBeingRefused(t *testing.T) {
@@ -22,7 +24,7 @@ func TestMember_LargeProposalsWaitInsteadOfBeingRefused(t *testing.T) {
 	var wg sync.WaitGroup
 	for range writers {
 		wg.Go(func() {
-			r := putRequest("large")
+			r := fixture.PutRequest("large")
 			r.Put.Value = make([]byte, size)
 			if _, err := n.client.Propose(context.Background(), r); err != nil {
 				t.Error(err)
