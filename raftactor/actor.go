@@ -10,6 +10,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // Peers is where messages to other members go: the links of this member.
@@ -22,11 +23,12 @@ type Peers interface {
 }
 
 // raftPolicy has two lanes that are both taken whole: what has arrived makes one turn, control before normal.
-func raftPolicy(bytes byteLimits) actors.Policy[message] {
-	turn := actors.Bound{Messages: turnMessagesMax, Bytes: turnBytesMax}
+func raftPolicy(bytes limits.Bytes) actors.Policy[message] {
+	turn := actors.Bound{Messages: limits.TurnMessagesMax, Bytes: limits.TurnBytesMax}
 	return actors.Lanes(
-		actors.Batch[message](actors.Bound{Messages: inboxControlMessagesMax, Bytes: inboxControlBytesMax}, turn),
-		actors.Batch[message](actors.Bound{Messages: inboxMessagesMax, Bytes: int64(bytes.pending())}, turn),
+		actors.Batch[message](actors.Bound{Messages: limits.InboxControlMessagesMax, Bytes: limits.InboxControlBytesMax},
+			turn),
+		actors.Batch[message](actors.Bound{Messages: limits.InboxMessagesMax, Bytes: int64(bytes.Pending())}, turn),
 	)
 }
 

@@ -1,6 +1,9 @@
 package raftactor
 
-import "troupe/raftactor/internal/rafterr"
+import (
+	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/rafterr"
+)
 
 // Errors of requests, of membership changes, of Config.Expelled and of a start. Package internal/rafterr says what each
 // means, and whether the request may still be applied.
@@ -33,3 +36,9 @@ var (
 	ErrFileBehindLog      = rafterr.ErrFileBehindLog
 	ErrFileAheadOfLog     = rafterr.ErrFileAheadOfLog
 )
+
+// EntryBytesMax bounds the data of an entry, whatever Config.MaxRequestBytes says.
+const EntryBytesMax = limits.EntryBytesMax
+
+// Memory bounds what raft holds, in bytes. Zero means the default.
+type Memory = limits.Memory

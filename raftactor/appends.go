@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
+	"troupe/raftactor/internal/limits"
 )
 
 // outstandingAppend is an append, or a group of answers, that waits for the disk.
@@ -94,7 +95,7 @@ func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 	if c.hardWaits {
 		a.hardState, c.hardWaits = c.hard, false
 	}
-	bytes := entryOverheadBytes + entriesBytes(entries) // with the hard state
+	bytes := limits.EntryOverheadBytes + entriesBytes(entries) // with the hard state
 	c.appends.bytes += bytes
 	waiting := outstandingAppend{seq: a.seq, issued: c.now, responses: responses, bytes: bytes}
 	if c.leads() && len(entries) > 0 {

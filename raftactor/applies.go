@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // outstandingApply is one group of committed entries that raft has given out and not been told applied.
@@ -87,7 +88,7 @@ func (c *core) onStorageApply(m *raftpb.Message) {
 func (c *core) hold(entries []*raftpb.Entry) (confs int) {
 	w := &applyWork{entries: entries}
 	for i, e := range entries {
-		w.bytes += len(e.Data) + entryOverheadBytes
+		w.bytes += len(e.Data) + limits.EntryOverheadBytes
 		var m *propose
 		if len(c.proposals.pending) > 0 && len(e.Data) > 0 {
 			m = c.proposals.take(e)
@@ -112,7 +113,7 @@ func (c *core) hold(entries []*raftpb.Entry) (confs int) {
 // nothing follows it until it is published.
 func (c *core) handOverHeld() {
 	q := &c.applies
-	if len(q.held) == 0 || len(q.handed) >= batchesOutstandingMax || slices.Contains(q.handed, uint64(c.restored)) {
+	if len(q.held) == 0 || len(q.handed) >= limits.BatchesOutstandingMax || slices.Contains(q.handed, uint64(c.restored)) {
 		return
 	}
 	n := len(q.held)
@@ -160,7 +161,8 @@ func mergeWorks(works []*applyWork) *applyWork {
 func (c *core) awaitsPublished() bool {
 	q := &c.applies
 	return len(q.held) > 0 || len(q.confs) > 0 || q.given < c.hard.GetCommit() || c.reads.count() > 0 ||
-		len(c.changes.waiting) > 0 || c.publishedTerm != c.term || c.campaign && c.soleVoter() || c.gap() > applyGapMax/2 ||
+		len(c.changes.waiting) > 0 || c.publishedTerm != c.term || c.campaign && c.soleVoter() ||
+		c.gap() > limits.ApplyGapMax/2 ||
 		c.installing != nil || len(c.forwarded.waiting) > 0
 }
 

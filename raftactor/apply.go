@@ -8,14 +8,15 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // Machine is the state machine: the store. It executes batches in the order in which it gets them, publishes the state
 // after each, tells Client.Applied, and answers the commands' waiters.
 type Machine interface {
-	// Apply takes over the batch and never waits. It cannot be refused for want of room: at most batchesOutstandingMax
-	// batches, of at most committedBytesMax and one entry, are not published. After an error the batch is still the
-	// caller's.
+	// Apply takes over the batch and never waits. It cannot be refused for want of room: at most
+	// limits.BatchesOutstandingMax batches, of at most limits.CommittedBytesMax and one entry, are not published. After an
+	// error the batch is still the caller's.
 	Apply(b *proto.Batch) error
 }
 
@@ -119,8 +120,8 @@ func (a *applyActor) sayVersions(before, now *proto.Membership) {
 
 // applyPolicy refuses what is beyond the credit, which cannot happen.
 var applyPolicy = actors.Batch[*applyWork](
-	actors.Bound{Messages: applyInboxMessagesMax, Bytes: applyInboxBytesMax},
-	actors.Bound{Messages: 1, Bytes: applyInboxBytesMax},
+	actors.Bound{Messages: limits.ApplyInboxMessagesMax, Bytes: limits.ApplyInboxBytesMax},
+	actors.Bound{Messages: 1, Bytes: limits.ApplyInboxBytesMax},
 )
 
 // spawnApply starts the apply actor.

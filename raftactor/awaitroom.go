@@ -1,5 +1,7 @@
 package raftactor
 
+import "troupe/raftactor/internal/limits"
+
 // awaitingRoom holds proposals for which the WAL has no preallocated space yet, although its disk is not full: writes
 // are under way, or the next segment is being prepared. They wait for up to the request timeout.
 type awaitingRoom struct {
@@ -27,7 +29,7 @@ func (c *core) admitAwaiting() {
 	}
 	blocked := false
 	a.forwarded.remove(func(f forwardedEntry) bool {
-		if !blocked && c.forwarded.bytes < forwardedBytesMax && c.hasRoomForForwarded(f.entry) {
+		if !blocked && c.forwarded.bytes < limits.ForwardedBytesMax && c.hasRoomForForwarded(f.entry) {
 			c.forwarded.add(f)
 			return true
 		}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 // loneLeader is a lone leader whose log is durable as far as persisted says.
@@ -42,8 +43,8 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 		name       string
 		size, most int
 	}{
-		{"many small ones", 10, proposalsPendingMax},
-		{"a few large ones", 1 << 20, proposalsPendingBytesMax / (1 << 20)},
+		{"many small ones", 10, limits.ProposalsPendingMax},
+		{"a few large ones", 1 << 20, limits.ProposalsPendingBytesMax / (1 << 20)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := loneLeader(t)
@@ -56,7 +57,7 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 			var clients, own fixture.AnswerCount
 			for i := 0; clients.Busy == 0; i++ {
 				propose(0, test.size, &clients)
-				if i > proposalsPendingMax+500 {
+				if i > limits.ProposalsPendingMax+500 {
 					t.Fatal("there is no bound")
 				}
 				if i%100 == 0 {
@@ -68,13 +69,13 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 				t.Errorf("%d were taken, the bound is about %d", taken, test.most)
 			}
 			execute(t, c.advance(), nil)
-			for range proposalsOwnMax + 1 {
+			for range limits.ProposalsOwnMax + 1 {
 				propose(c.term, 10, &own)
 			}
 			appended := 0
 			execute(t, c.advance(), func(a *walAppend) { appended += len(a.entries) })
-			if own.Busy != 1 || appended != proposalsOwnMax {
-				t.Errorf("of %d ends of leases %d were appended, %d refused", proposalsOwnMax+1, appended, own.Busy)
+			if own.Busy != 1 || appended != limits.ProposalsOwnMax {
+				t.Errorf("of %d ends of leases %d were appended, %d refused", limits.ProposalsOwnMax+1, appended, own.Busy)
 			}
 			for i := 0; len(c.proposals.pending) > 0 && i < 1000; i++ {
 				c.handle(&persisted{upTo: c.appends.last})
@@ -113,16 +114,16 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 		priority bool
 		want     uint64
 	}{
-		{revoke, true, applyGapPriorityMax}, {revoke, false, applyGapMax},
-		{fixture.PutRequest("k"), true, applyGapMax}, {nil, true, applyGapMax},
+		{revoke, true, limits.ApplyGapPriorityMax}, {revoke, false, limits.ApplyGapMax},
+		{fixture.PutRequest("k"), true, limits.ApplyGapMax}, {nil, true, limits.ApplyGapMax},
 	} {
 		if got := gapMax(c.request, c.priority); got != c.want {
 			t.Errorf("%v with priority %t: %d", c.request, c.priority, got)
 		}
 	}
 	for _, priority := range []bool{false, true} {
-		for name, gap := range map[string]uint64{"below both": applyGapMax, "between": applyGapMax + 1,
-			"above both": applyGapPriorityMax + 1} {
+		for name, gap := range map[string]uint64{"below both": limits.ApplyGapMax, "between": limits.ApplyGapMax + 1,
+			"above both": limits.ApplyGapPriorityMax + 1} {
 			s := &coreScript{names: map[uint64]string{}}
 			core, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
 				snapshotCount: 10, priority: priority, logger: quietLogger{},
@@ -142,7 +143,7 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 			}
 			revokeRefused := strings.Contains(s.out.String(), "answer revoke: etcdserver: too many requests")
 			putRefused := strings.Contains(s.out.String(), "answer put: etcdserver: too many requests")
-			if putRefused != (gap > applyGapMax) || revokeRefused != (gap > gapMax(revoke, priority)) {
+			if putRefused != (gap > limits.ApplyGapMax) || revokeRefused != (gap > gapMax(revoke, priority)) {
 				t.Errorf("%s, priority %t: %s", name, priority, s.out.String())
 			}
 		}
@@ -150,18 +151,18 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 }
 
 func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
-	const largest = 2 * proposalsPendingBytesMax
-	bounds := newByteLimits(Memory{}, largest)
+	const largest = 2 * limits.ProposalsPendingBytesMax
+	bounds := limits.NewBytes(Memory{}, largest)
 	var pending proposals
 	data := make([]byte, largest)
 	for i, size := range []int{100, len(data), 100} {
 		m := &propose{id: uint64(i), entry: &raftpb.Entry{Data: data[:size]}}
-		if pending.full(m, bounds.pending()) {
+		if pending.full(m, bounds.Pending()) {
 			t.Fatalf("proposal %d of %d bytes is refused", i, size)
 		}
 		pending.add(m, 0, 1)
 	}
-	if limit := bounds.uncommitted(); limit < uint64(pending.bytes) {
+	if limit := bounds.Uncommitted(); limit < uint64(pending.bytes) {
 		t.Errorf("raft takes only %d of %d bytes", limit, pending.bytes)
 	}
 }

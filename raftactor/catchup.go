@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // catchUp is what a leader knows about followers that are behind. It keeps the entries that a live follower still
@@ -46,7 +47,7 @@ func (c *core) expectUntil(id proto.MemberID, tick int) {
 func (c *core) onSnapshotSent(to proto.MemberID, delivered bool) {
 	u := &c.catchUp
 	if !delivered {
-		u.pauses[to] = min(max(2*u.pauses[to], c.cfg.electionTicks), snapshotPauseElectionsMax*c.cfg.electionTicks)
+		u.pauses[to] = min(max(2*u.pauses[to], c.cfg.electionTicks), limits.SnapshotPauseElectionsMax*c.cfg.electionTicks)
 		u.failed = append(u.failed, failedSnapshot{to, c.now + u.pauses[to]})
 		return
 	}
@@ -98,7 +99,7 @@ func (c *core) trimLog() {
 	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.catchUpEntries {
 		c.findFloor() // its follower may have caught up or disconnected since the last tick
 	}
-	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.bytes.backlogBytes() {
+	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.bytes.BacklogBytes() {
 		upTo = min(upTo, floor)
 	}
 	c.log.trim(upTo, c.cfg.catchUpEntries, c.logBytes())

@@ -14,6 +14,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -96,7 +97,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		peerless:        cfg.Peers == nil,
 		databaseFull:    cfg.DatabaseFull,
 		hasTransport:    hasTransport,
-		healthTicks:     cfg.ticks(healthyTime),
+		healthTicks:     cfg.ticks(limits.HealthyTime),
 		learnersMax:     max(0, cfg.MaxLearners),
 		priority:        cfg.PriorityRequest,
 		noPreVote:       cfg.NoPreVote,
@@ -239,7 +240,7 @@ func (c *Client) ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest
 		return err
 	}
 	p.message.answer, p.message.term = answer, t
-	if c.ref.Depth(actors.Control) > inboxOwnControlMax {
+	if c.ref.Depth(actors.Control) > limits.InboxOwnControlMax {
 		return ErrTooManyRequests
 	}
 	return rafterr.FromRuntime(c.ref.Tell(actors.Control, &p.message))

@@ -14,6 +14,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 var clusterSeeds = flag.Uint64("cluster.seeds", 8, "number of seeds for TestCluster_SurvivesLossAndCrashes")
@@ -184,7 +185,7 @@ func TestCluster_ClientsCannotDisplaceReplication(t *testing.T) {
 	leader.put(1)
 	r.steps.Run(1000)
 	var err error
-	for i := 0; err == nil && i <= inboxMessagesMax; i++ {
+	for i := 0; err == nil && i <= limits.InboxMessagesMax; i++ {
 		err = follower.client.ReadIndexTo(actors.Reply[proto.Index]{})
 	}
 	if !errors.Is(err, ErrTooManyRequests) {
@@ -213,7 +214,7 @@ func TestCluster_AppendsInTheMailboxAreBounded(t *testing.T) {
 		for range 100 {
 			follower.client.Receive(big)
 		}
-		if n := follower.client.ref.Depth(actors.Control) - before; n != inboxPeerBytesMax>>20 {
+		if n := follower.client.ref.Depth(actors.Control) - before; n != limits.InboxPeerBytesMax>>20 {
 			t.Errorf("%d MiB were admitted", n)
 		}
 		r.settle()

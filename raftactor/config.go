@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // Config is what a member's raft starts from. Zero values of the numbers mean etcd's defaults where there are any.
@@ -103,11 +104,11 @@ func (cfg *Config) complete() error {
 	setDefault(&cfg.ElectionTicks, 10)
 	setDefault(&cfg.HeartbeatTicks, 1)
 	setDefault(&cfg.TickInterval, 100*time.Millisecond)
-	setDefault(&cfg.SnapshotCount, snapshotCountDefault)
-	setDefault(&cfg.CatchUpEntries, catchUpEntriesDefault)
-	setDefault(&cfg.MaxRequestBytes, maxRequestBytesDefault)
+	setDefault(&cfg.SnapshotCount, limits.SnapshotCountDefault)
+	setDefault(&cfg.CatchUpEntries, limits.CatchUpEntriesDefault)
+	setDefault(&cfg.MaxRequestBytes, limits.MaxRequestBytesDefault)
 	cfg.MaxRequestBytes = min(cfg.MaxRequestBytes, EntryBytesMax)
-	setDefault(&cfg.MaxLearners, maxLearnersDefault)
+	setDefault(&cfg.MaxLearners, limits.MaxLearnersDefault)
 	setDefault(&cfg.Version, "3.7.3")
 	setDefault(&cfg.RequestTimeout, 5*time.Second+2*time.Duration(cfg.ElectionTicks)*cfg.TickInterval)
 	if cfg.Membership == nil {
@@ -171,6 +172,6 @@ func (cfg *Config) room() logRoom {
 	return logRoomOf(cfg.Log, false)
 }
 
-func (cfg *Config) byteLimits() byteLimits {
-	return newByteLimits(cfg.Memory, cfg.MaxRequestBytes)
+func (cfg *Config) byteLimits() limits.Bytes {
+	return limits.NewBytes(cfg.Memory, cfg.MaxRequestBytes)
 }

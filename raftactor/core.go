@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // coreConfig is what a core starts from.
@@ -46,7 +47,7 @@ type coreConfig struct {
 	priority bool
 	logger   raft.Logger
 	nextID   func() uint64
-	bytes    byteLimits
+	bytes    limits.Bytes
 }
 
 // tally counts what happened in a turn, for the metrics.
@@ -144,11 +145,11 @@ func newCore(cfg coreConfig) (*core, error) {
 		Storage:                   cfg.log,
 		Applied:                   applied,
 		AsyncStorageWrites:        true,
-		MaxSizePerMsg:             messageBytesMax,
-		MaxCommittedSizePerReady:  committedBytesMax,
-		MaxUncommittedEntriesSize: cfg.bytes.uncommitted(),
-		MaxInflightMsgs:           messagesInFlightMax,
-		MaxInflightBytes:          bytesInFlightMax,
+		MaxSizePerMsg:             limits.MessageBytesMax,
+		MaxCommittedSizePerReady:  limits.CommittedBytesMax,
+		MaxUncommittedEntriesSize: cfg.bytes.Uncommitted(),
+		MaxInflightMsgs:           limits.MessagesInFlightMax,
+		MaxInflightBytes:          limits.BytesInFlightMax,
 		StepDownOnRemoval:         true,
 		CheckQuorum:               true,
 		PreVote:                   !cfg.noPreVote,
@@ -398,9 +399,9 @@ func (c *core) campaignAtStart() {
 // there is nobody to catch up.
 func (c *core) logBytes() uint64 {
 	if c.alone() || c.cfg.peerless {
-		return min(logBytesAlone, c.cfg.bytes.logBytes())
+		return min(limits.LogBytesAlone, c.cfg.bytes.LogBytes())
 	}
-	return c.cfg.bytes.logBytes()
+	return c.cfg.bytes.LogBytes()
 }
 
 // alone reports whether there is no other member, voter or not.

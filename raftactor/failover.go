@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 const (
@@ -56,8 +57,8 @@ type (
 
 func (*peerDown) raftMessage()     {}
 func (*campaignTurn) raftMessage() {}
-func (*peerDown) Size() int        { return messageOverheadBytes }
-func (*campaignTurn) Size() int    { return messageOverheadBytes }
+func (*peerDown) Size() int        { return limits.MessageOverheadBytes }
+func (*campaignTurn) Size() int    { return limits.MessageOverheadBytes }
 func (armCampaign) effect()        {}
 func (noteFailover) effect()       {}
 

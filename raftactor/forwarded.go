@@ -8,6 +8,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // forwardedQueue holds the proposals of other members until raft takes them, normally at the end of the turn, in one
@@ -46,9 +47,9 @@ func (q *forwardedQueue) add(f forwardedEntry) {
 func (c *core) onForwarded(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		switch f := (forwardedEntry{e, c.now + c.cfg.requestTicks}); {
-		case c.forwarded.bytes < forwardedBytesMax && c.hasRoomForForwarded(e):
+		case c.forwarded.bytes < limits.ForwardedBytesMax && c.hasRoomForForwarded(e):
 			c.forwarded.add(f)
-		case !c.room.full && c.awaitingRoom.forwarded.bytes < forwardedBytesMax:
+		case !c.room.full && c.awaitingRoom.forwarded.bytes < limits.ForwardedBytesMax:
 			c.awaitingRoom.forwarded.add(f)
 		}
 	}
@@ -72,11 +73,11 @@ func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
 	unapplied := int64(-1) // counted for the first large entry
 	c.forwarded.remove(func(f forwardedEntry) bool {
 		// Followers may apply sooner than their leader, and so send more than raft takes: it would drop the whole batch.
-		if size := len(f.entry.GetData()); leads && size > windowFreeBytes {
+		if size := len(f.entry.GetData()); leads && size > limits.WindowFreeBytes {
 			if unapplied < 0 {
 				unapplied = c.log.bytesAfter(uint64(c.published))
 			}
-			if unapplied >= int64(c.cfg.bytes.pending()/2) {
+			if unapplied >= int64(c.cfg.bytes.Pending()/2) {
 				return false
 			}
 			unapplied += int64(size)

@@ -6,6 +6,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/raftactor/internal/limits"
 )
 
 // What each role does with proposals and reads. A leader appends; a follower lets raft forward, except what is bound to
@@ -21,7 +23,7 @@ func (c *core) onPropose(m *propose) {
 		c.refuse(m, ErrRequestTooLarge)
 	case m.change != nil:
 		c.onChangeMembers(m)
-	case c.proposals.full(m, c.cfg.bytes.pending()) || c.gap() > gapMax(m.request, c.cfg.priority) && m.term == 0:
+	case c.proposals.full(m, c.cfg.bytes.Pending()) || c.gap() > gapMax(m.request, c.cfg.priority) && m.term == 0:
 		c.refuse(m, ErrTooManyRequests)
 	default:
 		switch err := c.roomError(m); {
@@ -39,9 +41,9 @@ func (c *core) onPropose(m *propose) {
 // gapMax is how far apply may be behind for a request to be taken.
 func gapMax(r *etcdserverpb.InternalRaftRequest, priority bool) uint64 {
 	if priority && r.GetLeaseRevoke() != nil {
-		return applyGapPriorityMax
+		return limits.ApplyGapPriorityMax
 	}
-	return applyGapMax
+	return limits.ApplyGapMax
 }
 
 // gap is the number of committed entries that are not published.

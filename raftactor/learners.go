@@ -9,6 +9,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/promotion"
 )
 
@@ -109,5 +110,5 @@ func (*learnerAnswered) raftMessage() {}
 func (*decisionEnded) raftMessage()   {}
 
 // Size is a fixed share.
-func (*learnerAnswered) Size() int { return messageOverheadBytes }
-func (*decisionEnded) Size() int   { return messageOverheadBytes }
+func (*learnerAnswered) Size() int { return limits.MessageOverheadBytes }
+func (*decisionEnded) Size() int   { return limits.MessageOverheadBytes }

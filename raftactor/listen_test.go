@@ -7,6 +7,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 // replayingCore is the core of a sole voter that starts with a log of count committed entries of that many bytes, of
@@ -34,7 +35,7 @@ func replayingCore(t *testing.T, count uint64, bytes int) *core {
 // A publication that raft does not hear costs up to a tick. A restart has one for every few MiB of its log, so it must
 // hear them all: the log of a member that was killed may be long.
 func TestCore_HearsEveryPublicationUntilTheLogIsApplied(t *testing.T) {
-	c := replayingCore(t, 9, committedBytesMax/2)
+	c := replayingCore(t, 9, limits.CommittedBytesMax/2)
 	c.advance()
 	turns := 0
 	for c.applies.released < 9 {
@@ -90,7 +91,7 @@ func TestCore_HearsPublicationsWhileRaftHoldsEntriesBack(t *testing.T) {
 	c := leadingCore(t)
 	c.handle(&published{2})
 	c.advance()
-	proposeMany(c, 9, committedBytesMax/2)
+	proposeMany(c, 9, limits.CommittedBytesMax/2)
 	if c.applies.given >= c.hard.GetCommit() {
 		t.Fatalf("raft has given out all %d entries: too little for this test", c.applies.given)
 	}
@@ -115,8 +116,8 @@ func TestCore_HearsPublicationsWhileTheGapIsLarge(t *testing.T) {
 	if c.awaitsPublished() {
 		t.Fatalf("an idle leader listens: %+v", c.view.status)
 	}
-	proposeMany(c, 2*applyGapMax/3, 0)
-	if c.gap() <= applyGapMax/2 || len(c.applies.held) > 0 {
+	proposeMany(c, 2*limits.ApplyGapMax/3, 0)
+	if c.gap() <= limits.ApplyGapMax/2 || len(c.applies.held) > 0 {
 		t.Fatalf("the gap is %d, %d works are held", c.gap(), len(c.applies.held))
 	}
 	if !c.awaitsPublished() {

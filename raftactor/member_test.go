@@ -23,6 +23,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 // testMachine is a state machine that remembers the keys that were put, publishes at once and answers.
@@ -420,7 +421,7 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 	n.machine.gate = gate
 	n.machine.mu.Unlock()
 	var wg sync.WaitGroup
-	for i := range applyGapMax + 100 {
+	for i := range limits.ApplyGapMax + 100 {
 		wg.Go(func() {
 			_, err := n.client.Propose(context.Background(), fixture.PutRequest(fmt.Sprint(i)))
 			if err != nil && !errors.Is(err, ErrTooManyRequests) { // the last ones may find the gap already
@@ -428,7 +429,7 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "a gap", func() bool { s := n.client.Status(); return s.Commit > s.Applied+applyGapMax })
+	eventually(t, "a gap", func() bool { s := n.client.Status(); return s.Commit > s.Applied+limits.ApplyGapMax })
 	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("one more")); !errors.Is(err,
 		ErrTooManyRequests) {
 		t.Errorf("got %v", err)
@@ -530,8 +531,8 @@ func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
 	n.machine.mu.Unlock()
 	var wg sync.WaitGroup
 	ctx := fixture.Context(t)
-	answers := make(chan error, 4*confChangesWaitingMax)
-	for i := range 2 * confChangesWaitingMax {
+	answers := make(chan error, 4*limits.ConfChangesWaitingMax)
+	for i := range 2 * limits.ConfChangesWaitingMax {
 		wg.Go(func() {
 			learner := proto.Member{ID: proto.MemberID(i + 1), PeerURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", i+1)},
 				IsLearner: true}
@@ -539,7 +540,7 @@ func TestMember_StopAnswersChangesOfTheMembers(t *testing.T) {
 			answers <- err
 		})
 	}
-	eventually(t, "some are refused", func() bool { return len(answers) >= confChangesWaitingMax-2 })
+	eventually(t, "some are refused", func() bool { return len(answers) >= limits.ConfChangesWaitingMax-2 })
 	wg.Go(func() { // the stop waits for what is applied, so the gate opens once the stop has begun
 		defer close(gate)
 		for ctx.Err() == nil && !errors.Is(n.client.MoveLeader(ctx, n.client.Status().Member), ErrStopped) {

@@ -6,6 +6,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // memLog is the part of the log that is in memory, as raft reads it (raft.Storage). The raft actor alone owns it, so it
@@ -143,7 +144,7 @@ func (l *memLog) trim(applied, keep, bytesMax uint64) {
 	if applied > keep {
 		cut = applied - keep
 	}
-	if cut < l.offset+min(logEntriesSlack, max(keep, logEntriesSlackMin)) {
+	if cut < l.offset+min(limits.LogEntriesSlack, max(keep, limits.LogEntriesSlackMin)) {
 		cut = l.offset
 	}
 	if l.bytes > bytesMax {
@@ -158,7 +159,7 @@ func (l *memLog) trim(applied, keep, bytesMax uint64) {
 	}
 	l.offsetTerm = gone[len(gone)-1].GetTerm()
 	rest := l.entries[cut-l.offset:]
-	l.entries = append(make([]*raftpb.Entry, 0, len(rest)+logEntriesSlack), rest...)
+	l.entries = append(make([]*raftpb.Entry, 0, len(rest)+limits.LogEntriesSlack), rest...)
 	l.offset = cut
 }
 

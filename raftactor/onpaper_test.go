@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/promotion"
 )
 
@@ -30,7 +31,7 @@ func TestCore_AMemberOnPaperDoesNotKeepTheLog(t *testing.T) {
 	for _, c := range []struct {
 		peerless bool
 		bytesMax uint64
-	}{{true, logBytesAlone}, {false, logBytesMax}} {
+	}{{true, limits.LogBytesAlone}, {false, limits.LogBytesMax}} {
 		s := withLearner(t, c.peerless)
 		const size = 1 << 20
 		for i := range fixture.Shortened(200, c.bytesMax/size+16) {
@@ -41,12 +42,12 @@ func TestCore_AMemberOnPaperDoesNotKeepTheLog(t *testing.T) {
 				t.Fatalf("after %d MiB the log in memory has %d bytes, more than %d", i, bytes, c.bytesMax)
 			}
 		}
-		for i := range uint64(3 * logEntriesSlack) {
+		for i := range uint64(3 * limits.LogEntriesSlack) {
 			s.turn(t, fmt.Sprintf("propose s%d", i))
 			s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
 			s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
 		}
-		if n := uint64(len(s.core.log.entries)); n > s.core.cfg.catchUpEntries+2*logEntriesSlack {
+		if n := uint64(len(s.core.log.entries)); n > s.core.cfg.catchUpEntries+2*limits.LogEntriesSlack {
 			t.Errorf("the log in memory has %d entries", n)
 		}
 		if len(s.core.appends.waiting) > 0 || len(s.core.applies.outstanding) > 0 {
@@ -73,15 +74,15 @@ func TestCore_ChangesThatTimedOutAreForgotten(t *testing.T) {
 	s.begin(t, []uint64{1, 2, 3}, 4, 3, 3, 3, 0, 70, true)
 	s.core.advance()
 	for i := range 50 {
-		for j := range 2 * confChangesWaitingMax {
+		for j := range 2 * limits.ConfChangesWaitingMax {
 			s.turn(t, fmt.Sprintf("change update %d", j))
-			if full := j >= confChangesWaitingMax; full != strings.Contains(s.out.String(), "too many requests") {
+			if full := j >= limits.ConfChangesWaitingMax; full != strings.Contains(s.out.String(), "too many requests") {
 				t.Fatalf("change %d of round %d: %q", j, i, s.out.String())
 			}
 		}
 		s.turn(t, "tick 70")
-		if n := strings.Count(s.out.String(), "nothing was proposed"); n != confChangesWaitingMax {
-			t.Fatalf("%d of %d have timed out in round %d", n, confChangesWaitingMax, i)
+		if n := strings.Count(s.out.String(), "nothing was proposed"); n != limits.ConfChangesWaitingMax {
+			t.Fatalf("%d of %d have timed out in round %d", n, limits.ConfChangesWaitingMax, i)
 		}
 	}
 	if n := len(s.core.changes.waiting) + len(s.core.proposals.pending); n > 0 {

@@ -11,6 +11,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 // A mailbox full of clients' requests refuses the next of those, and takes the ends of leases, which are answered with
@@ -23,7 +24,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 	}
 	term := s.client.Status().Term
 	flooded := false
-	for i := range inboxMessagesMax + 1 {
+	for i := range limits.InboxMessagesMax + 1 {
 		p, err := s.client.prepare(fixture.PutRequest(fmt.Sprint(i)))
 		if err != nil {
 			t.Fatal(err)
@@ -45,7 +46,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 		}
 		replies = append(replies, reply)
 	}
-	turns := s.client.ref.Depth(actors.Normal)/turnMessagesMax + 1
+	turns := s.client.ref.Depth(actors.Normal)/limits.TurnMessagesMax + 1
 	answered := 0
 	for step := 0; answered < leases && step < 100*turns; step++ {
 		s.step()
@@ -59,7 +60,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 			}
 		}
 	}
-	if left := s.client.ref.Depth(actors.Normal); answered < leases || left < inboxMessagesMax/2 {
+	if left := s.client.ref.Depth(actors.Normal); answered < leases || left < limits.InboxMessagesMax/2 {
 		t.Errorf("%d of %d leases ended, %d requests of clients still waited", answered, leases, left)
 	}
 }
@@ -78,7 +79,7 @@ func TestClient_OwnProposalsHaveABound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range inboxOwnControlMax + 2 {
+	for i := range limits.InboxOwnControlMax + 2 {
 		err := client.ProposeInTerm(2, fixture.RevokeRequest(1), actors.Reply[*proto.Result]{})
 		if errors.Is(err, ErrTooManyRequests) {
 			return

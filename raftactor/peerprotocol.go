@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -36,14 +37,15 @@ func (*snapshotSent) raftMessage()  {}
 func (*offerSnapshot) raftMessage() {}
 
 // Size is a fixed share.
-func (*unreachable) Size() int   { return messageOverheadBytes }
-func (*snapshotSent) Size() int  { return messageOverheadBytes }
-func (*offerSnapshot) Size() int { return messageOverheadBytes }
+func (*unreachable) Size() int   { return limits.MessageOverheadBytes }
+func (*snapshotSent) Size() int  { return limits.MessageOverheadBytes }
+func (*offerSnapshot) Size() int { return limits.MessageOverheadBytes }
 
 // Abort says that raft never saw the snapshot.
 func (m *offerSnapshot) Abort(err error) { m.taken.Fail(rafterr.FromRuntime(err)) }
 
-// appendBytes is what the message counts against inboxPeerBytesMax. Heartbeats, votes and responses count nothing.
+// appendBytes is what the message counts against limits.InboxPeerBytesMax. Heartbeats, votes and responses count
+// nothing.
 func (m *receive) appendBytes() int64 {
 	if m.message.GetType() != raftpb.MsgApp {
 		return 0

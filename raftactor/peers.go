@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // Transport is a Peers that follows the membership and carries snapshots. Package transport implements it over etcd's
@@ -36,19 +37,19 @@ func (c *Client) Receive(m *raftpb.Message) {
 		_ = c.ref.Tell(actors.Normal, r) // the proposer's timeout answers what is dropped
 		return
 	}
-	if c.ref.Depth(actors.Control) > inboxPeerControlMax {
+	if c.ref.Depth(actors.Control) > limits.InboxPeerControlMax {
 		return
 	}
 	size := r.appendBytes()
 	waiting := c.appendBytes.Add(size) - size
-	if size > 0 && waiting >= inboxPeerBytesMax || c.ref.Tell(actors.Control, r) != nil {
+	if size > 0 && waiting >= limits.InboxPeerBytesMax || c.ref.Tell(actors.Control, r) != nil {
 		c.appendBytes.Add(-size) // the leader sends again
 	}
 }
 
 // ReportUnreachable says that a message to a member was dropped, so that raft probes it before sending more.
 func (c *Client) ReportUnreachable(id proto.MemberID) {
-	if c.ref.Depth(actors.Control) <= inboxPeerControlMax {
+	if c.ref.Depth(actors.Control) <= limits.InboxPeerControlMax {
 		_ = c.ref.Tell(actors.Control, &unreachable{id}) // the next dropped message reports it again
 	}
 }
@@ -100,7 +101,7 @@ func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 // begins at once. A transport calls it after the last Receive from that member, and only for a troupe member: an etcd
 // leader that is in fact alive would go on renewing leases that its successor lets expire.
 func (c *Client) ReportDown(id proto.MemberID) {
-	if c.ref.Depth(actors.Control) <= inboxPeerControlMax {
+	if c.ref.Depth(actors.Control) <= limits.InboxPeerControlMax {
 		_ = c.ref.Tell(actors.Control, &peerDown{id}) // if it is dropped, the election timeout decides
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
+	"troupe/raftactor/internal/limits"
 )
 
 // proposals are the requests of this member that are waiting for raft or for their commit.
@@ -37,9 +38,9 @@ type proposals struct {
 // cannot take their place. A single one is taken whatever its size.
 func (p *proposals) full(m *propose, bytesMax int) bool {
 	if m.term != 0 {
-		return p.own >= proposalsOwnMax || p.bytes >= bytesMax+proposalsOwnBytesMax
+		return p.own >= limits.ProposalsOwnMax || p.bytes >= bytesMax+limits.ProposalsOwnBytesMax
 	}
-	return len(p.pending)-p.own >= proposalsPendingMax ||
+	return len(p.pending)-p.own >= limits.ProposalsPendingMax ||
 		len(p.pending) > 0 && p.bytes+m.Size() > bytesMax
 }
 

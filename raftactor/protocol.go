@@ -5,6 +5,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -134,7 +135,7 @@ type confirmCommit struct {
 
 // passSnapshot asks for done to run once a snapshot at or above index is durable, so that no start reads the log up to
 // index any more. One is taken for it as soon as the file holds the index. Sent by backend, lane Control; at most
-// snapshotsAskedMax wait. Answered exactly once, in raft's turn; done must only tell.
+// limits.SnapshotsAskedMax wait. Answered exactly once, in raft's turn; done must only tell.
 type passSnapshot struct {
 	index proto.Index
 	done  func(error)
@@ -156,26 +157,28 @@ func (*confirmCommit) raftMessage()  {}
 func (*passSnapshot) raftMessage()   {}
 
 // Size counts the encoded request, which the decoded one shares most of its bytes with.
-func (m *propose) Size() int { return len(m.entry.GetData()) + messageOverheadBytes }
+func (m *propose) Size() int { return len(m.entry.GetData()) + limits.MessageOverheadBytes }
 
 // Size is a fixed share.
-func (*read) Size() int { return messageOverheadBytes }
+func (*read) Size() int { return limits.MessageOverheadBytes }
 
 // Size counts the entries.
-func (m *receive) Size() int { return messageOverheadBytes + int(entriesBytes(m.message.GetEntries())) }
+func (m *receive) Size() int {
+	return limits.MessageOverheadBytes + int(entriesBytes(m.message.GetEntries()))
+}
 
 // Size is a fixed share, as for all completions.
-func (*tick) Size() int           { return messageOverheadBytes }
-func (*persisted) Size() int      { return messageOverheadBytes }
-func (*snapshotSaved) Size() int  { return messageOverheadBytes }
-func (*snapshotFailed) Size() int { return messageOverheadBytes }
-func (*published) Size() int      { return messageOverheadBytes }
-func (*confChanged) Size() int    { return messageOverheadBytes }
-func (*membersChanged) Size() int { return messageOverheadBytes }
-func (*transfer) Size() int       { return messageOverheadBytes }
-func (*checkpointed) Size() int   { return messageOverheadBytes }
-func (*confirmCommit) Size() int  { return messageOverheadBytes }
-func (*passSnapshot) Size() int   { return messageOverheadBytes }
+func (*tick) Size() int           { return limits.MessageOverheadBytes }
+func (*persisted) Size() int      { return limits.MessageOverheadBytes }
+func (*snapshotSaved) Size() int  { return limits.MessageOverheadBytes }
+func (*snapshotFailed) Size() int { return limits.MessageOverheadBytes }
+func (*published) Size() int      { return limits.MessageOverheadBytes }
+func (*confChanged) Size() int    { return limits.MessageOverheadBytes }
+func (*membersChanged) Size() int { return limits.MessageOverheadBytes }
+func (*transfer) Size() int       { return limits.MessageOverheadBytes }
+func (*checkpointed) Size() int   { return limits.MessageOverheadBytes }
+func (*confirmCommit) Size() int  { return limits.MessageOverheadBytes }
+func (*passSnapshot) Size() int   { return limits.MessageOverheadBytes }
 
 // Abort answers the proposal. It was not proposed, but its sender cannot know.
 func (m *propose) Abort(err error) { m.answer.Fail(rafterr.FromRuntime(err)) }
@@ -193,8 +196,9 @@ func (m *confirmCommit) Abort(err error) { m.done(rafterr.FromRuntime(err)) }
 func (m *passSnapshot) Abort(err error) { m.done(rafterr.FromRuntime(err)) }
 
 // applyWork is the one message of the apply actor: committed entries, in order and without gaps across messages, none
-// at or below the index at which the store started. Sent by raft; at most batchesOutstandingMax are not yet published.
-// waiters has one element per entry, nil where nobody on this member waits, or is nil when nobody waits at all.
+// at or below the index at which the store started. Sent by raft; at most limits.BatchesOutstandingMax are not yet
+// published. waiters has one element per entry, nil where nobody on this member waits, or is nil when nobody waits at
+// all.
 type applyWork struct {
 	entries []*raftpb.Entry
 	waiters []*propose
@@ -204,7 +208,7 @@ type applyWork struct {
 }
 
 // Size counts the entries.
-func (w *applyWork) Size() int { return w.bytes + messageOverheadBytes }
+func (w *applyWork) Size() int { return w.bytes + limits.MessageOverheadBytes }
 
 // Abort answers whoever waits for one of the entries. They are in the log and will be applied after a restart.
 func (w *applyWork) Abort(err error) {

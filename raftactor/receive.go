@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // onReceive steps a message of another member, or drops it as the network might have.
@@ -59,8 +60,8 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 	if len(entries) == 0 {
 		return true
 	}
-	bytes := entryOverheadBytes + entriesBytes(entries)
-	if c.log.bytes > c.cfg.bytes.backlogBytes() && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
+	bytes := limits.EntryOverheadBytes + entriesBytes(entries)
+	if c.log.bytes > c.cfg.bytes.BacklogBytes() && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
 		c.noteRefusing(c.refusing || c.room.full) // the gateway sends clients away if the cluster goes on
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // learnerReadyPart is how much of the leader's log a learner must have before it may vote. etcd's number.
@@ -47,7 +48,7 @@ func (c *core) onChangeMembers(m *propose) {
 	switch {
 	case err != nil:
 		c.refuse(m, err)
-	case len(c.changes.waiting) >= confChangesWaitingMax:
+	case len(c.changes.waiting) >= limits.ConfChangesWaitingMax:
 		c.refuse(m, ErrTooManyRequests)
 	default:
 		c.proposals.keep(m, c.now, c.now+c.cfg.requestTicks)

@@ -8,6 +8,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // ReplayForRestore turns consecutive entries into batches for the state machine of a database that is about to get new
@@ -22,7 +23,7 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 			return fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
 		}
 		batch.Commands, batch.Membership = append(batch.Commands, command), core.membership
-		if batch.Bytes += len(e.GetData()); batch.Bytes < committedBytesMax && i < len(entries)-1 {
+		if batch.Bytes += len(e.GetData()); batch.Bytes < limits.CommittedBytesMax && i < len(entries)-1 {
 			continue
 		}
 		if err := apply(batch); err != nil {

@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // onRead takes a read, or refuses it. While the disk is stalled others may have elected another leader by now; a sole
@@ -12,7 +13,7 @@ func (c *core) onRead(m *read) {
 	switch {
 	case c.stalled() && !c.soleVoter():
 		c.failReads([]*read{m}, ErrDiskStalled)
-	case c.reads.count() >= readsWaitingMax:
+	case c.reads.count() >= limits.ReadsWaitingMax:
 		c.failReads([]*read{m}, ErrTooManyRequests)
 	default:
 		m.since = c.now
@@ -48,7 +49,7 @@ func (c *core) retryRound() {
 	if !c.reads.outstanding() || !c.mayRead() {
 		return
 	}
-	if c.now-c.reads.asked >= max(1, min(c.cfg.requestTicks/readRetryPart, c.cfg.electionTicks)) {
+	if c.now-c.reads.asked >= max(1, min(c.cfg.requestTicks/limits.ReadRetryPart, c.cfg.electionTicks)) {
 		c.node.ReadIndex(c.reads.again(c.cfg.nextID(), c.now))
 	}
 }

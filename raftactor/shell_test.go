@@ -16,6 +16,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 // testWAL is a wal that makes durable what it is told to, when it is told to.
@@ -244,9 +245,9 @@ func fullMailbox(t *testing.T) {
 	// A wal that does not return keeps the raft actor in its turn.
 	n.client.ConfirmCommit(1, func(error) {})
 	fixture.Await(t, entered)
-	answers := make(chan error, inboxMessagesMax+1)
+	answers := make(chan error, limits.InboxMessagesMax+1)
 	refused := 0
-	for range inboxMessagesMax + 1 {
+	for range limits.InboxMessagesMax + 1 {
 		reply := actors.ReplyTo(func(_ proto.Index, err error) { answers <- err })
 		if err := n.client.ref.Tell(actors.Normal, &read{answer: reply}); err != nil {
 			if !errors.Is(err, actors.ErrFull) {
@@ -259,7 +260,7 @@ func fullMailbox(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	close(gate)
-	for range inboxMessagesMax + 1 - refused {
+	for range limits.InboxMessagesMax + 1 - refused {
 		if err := fixture.Await(t, answers); err != nil {
 			t.Fatal(err)
 		}

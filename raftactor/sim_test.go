@@ -16,6 +16,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 var (
@@ -99,7 +100,7 @@ type simMachine struct {
 
 // Apply takes a batch; work executes it later, as the store would in a turn of its own.
 func (m *simMachine) Apply(b *proto.Batch) error {
-	if len(m.batches) >= batchesOutstandingMax {
+	if len(m.batches) >= limits.BatchesOutstandingMax {
 		m.sim.t.Errorf("%d batches are outstanding", len(m.batches)+1)
 	}
 	m.batches = append(m.batches, b)

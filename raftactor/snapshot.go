@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // onCheckpointed decides whether a checkpoint of the file becomes a snapshot: a .snap file and a snapshot record, from
@@ -23,7 +24,7 @@ func (c *core) onCheckpointed(m *checkpointed) {
 
 // onPassSnapshot takes a question for a snapshot.
 func (c *core) onPassSnapshot(m *passSnapshot) {
-	if len(c.asked) >= snapshotsAskedMax {
+	if len(c.asked) >= limits.SnapshotsAskedMax {
 		c.emit(answerPass{m.done, ErrTooManyRequests})
 		return
 	}
@@ -74,7 +75,7 @@ func (c *core) snapshotForSpace() {
 // onSnapshotFailed puts off the next try.
 func (c *core) onSnapshotFailed() {
 	c.snapshotting = false
-	c.snapshotDelay = min(max(2*c.snapshotDelay, snapshotRetryTicksMin), snapshotRetryTicksMax)
+	c.snapshotDelay = min(max(2*c.snapshotDelay, limits.SnapshotRetryTicksMin), limits.SnapshotRetryTicksMax)
 	c.snapshotAt = c.now + c.snapshotDelay
 }
 

@@ -5,6 +5,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // transfers are the requests to hand leadership over that wait for their end. Raft begins a transfer and gives it up
@@ -34,7 +35,7 @@ func (c *core) onTransfer(m *transfer) {
 		c.emit(answerTransfer{m.answer, ErrBadTransferee})
 	case m.to == c.cfg.member:
 		c.emit(answerTransfer{m.answer, nil})
-	case len(c.transfers.waiting) >= transfersWaitingMax:
+	case len(c.transfers.waiting) >= limits.TransfersWaitingMax:
 		c.emit(answerTransfer{m.answer, ErrTooManyRequests})
 	default:
 		m.deadline = c.now + c.cfg.requestTicks

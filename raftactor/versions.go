@@ -8,6 +8,7 @@ import (
 
 	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 )
 
 // The versions of the cluster, which the leader keeps: the cluster version follows the programs that its members run,
@@ -159,5 +160,5 @@ const (
 	// versionsMessagesMax bounds the mailbox: two timers, an answer, and twice those who wait.
 	versionsMessagesMax = 3 + 2*versionsWaitingMax
 	// versionsBytesMax bounds the same in bytes: none of them holds anything.
-	versionsBytesMax = versionsMessagesMax * messageOverheadBytes
+	versionsBytesMax = versionsMessagesMax * limits.MessageOverheadBytes
 )

@@ -5,6 +5,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -59,7 +60,7 @@ func OpenLogBehind(d Disk, dir string, applied proto.Index) (*Log, *Recovered, e
 // that error without having written anything.
 func OpenLogWithin(d Disk, dir string, applied proto.Index, m Memory, accept func(*Recovered) error) (*Log, *Recovered,
 	error) {
-	return wal.OpenWithin(d, dir, applied, byteLimits{Memory: m}.logBytes(), accept)
+	return wal.OpenWithin(d, dir, applied, limits.Bytes{Memory: m}.LogBytes(), accept)
 }
 
 // InspectLog reads a WAL as OpenLogBehind does, but writes nothing: Repaired means that a start would cut off its tail.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/limits"
 )
 
 var readMeta = LogMeta{Member: 0x8211f1d0f64f3269, Cluster: 0xef37ad9dc622a7c4}
@@ -24,7 +25,7 @@ func spareLog(t *testing.T, segment int64) (*disktest.Disk, *Log) {
 func TestLogRoom_ReserveLastsForManyStarts(t *testing.T) {
 	_, log := spareLog(t, 64_000_000)
 	room := logRoomOf(log, true)
-	if starts := room.kept(useOwn) / (4 * entryOverheadBytes); starts < 2000 {
+	if starts := room.kept(useOwn) / (4 * limits.EntryOverheadBytes); starts < 2000 {
 		t.Errorf("the last part of the reserve is enough for %d starts", starts)
 	}
 	if room.kept(useClient) <= room.kept(useFreeing) || room.kept(useFreeing) <= room.kept(useOwn) {

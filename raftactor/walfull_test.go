@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -147,7 +148,7 @@ func (c *crashRun) admit(m walMessage) bool {
 	bytes, fits := int64(0), true
 	switch m := m.(type) {
 	case *walAppend:
-		bytes = entryOverheadBytes
+		bytes = limits.EntryOverheadBytes
 		for _, e := range m.entries {
 			bytes += int64(entryBytes(e))
 		}
@@ -155,7 +156,7 @@ func (c *crashRun) admit(m walMessage) bool {
 			fits = s.room.fits(s.used, bytes, useOwn)
 		}
 	case *walSnapshot:
-		bytes = 2 * entryOverheadBytes
+		bytes = 2 * limits.EntryOverheadBytes
 		fits = s.used+bytes <= s.room.bytes
 	}
 	if !fits {

@@ -1,10 +1,11 @@
 package raftactor
 
 import (
+	"go.etcd.io/raft/v3/raftpb"
+
 	"troupe/proto"
 	"troupe/raftactor/disk"
-
-	"go.etcd.io/raft/v3/raftpb"
+	"troupe/raftactor/internal/limits"
 )
 
 // walMessage is anything the wal actor understands. Only this package can add to it.
@@ -100,7 +101,7 @@ func (*walRetry) walMessage()    {}
 func (a *walAppend) Size() int {
 	n := walMessageOverheadBytes
 	for _, e := range a.entries {
-		n += len(e.Data) + entryOverheadBytes
+		n += len(e.Data) + limits.EntryOverheadBytes
 	}
 	return n
 }

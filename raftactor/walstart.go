@@ -13,7 +13,7 @@ func startWAL(sys *actors.System, cfg *Config, own walOwner, metrics *LogMetrics
 	if cfg.startWAL != nil {
 		return cfg.startWAL(own)
 	}
-	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().raisedBy))
+	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().RaisedBy))
 	return spawnWAL(sys, walConfig{
 		log:     cfg.Log,
 		disk:    cfg.Disk,

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"troupe/raftactor/internal/limits"
 )
 
 const (
 	// windowBytes bounds the large client proposals of one member that have no answer yet. It fills a turn, and the
 	// windows of a whole cluster fit into the space that the leader's WAL has preallocated.
-	windowBytes = turnBytesMax
+	windowBytes = limits.TurnBytesMax
 )
 
 // window makes callers with large proposals wait for each other, in order of arrival. Without it they would reach
@@ -29,7 +31,7 @@ func newWindow(waitMax time.Duration) window {
 // enter takes a proposal's part of the window, which the caller passes to leave. It fails with ErrNeverProposed, or
 // with the cause of ctx if that was cancelled.
 func (w window) enter(ctx context.Context, size int) (part int64, err error) {
-	if size <= windowFreeBytes {
+	if size <= limits.WindowFreeBytes {
 		return 0, nil
 	}
 	part = min(int64(size), windowBytes)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
 )
 
 func TestMember_LargeProposalsWaitInsteadOfBeingRefused(t *testing.T) {
@@ -47,10 +48,10 @@ func TestWindow(t *testing.T) {
 	if err != nil {
 		t.Fatalf("a proposal larger than the window: %v", err)
 	}
-	if _, err := w.enter(t.Context(), windowFreeBytes); err != nil {
+	if _, err := w.enter(t.Context(), limits.WindowFreeBytes); err != nil {
 		t.Errorf("a small proposal behind it: %v", err)
 	}
-	if _, err := w.enter(t.Context(), windowFreeBytes+1); !errors.Is(err, ErrNeverProposed) {
+	if _, err := w.enter(t.Context(), limits.WindowFreeBytes+1); !errors.Is(err, ErrNeverProposed) {
 		t.Errorf("a large proposal behind it: %v", err)
 	}
 	left := errors.New("the caller has left")

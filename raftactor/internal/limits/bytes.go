@@ -1,0 +1,51 @@
+package limits
+
+import (
+	"cmp"
+
+	"troupe/raftactor/internal/wal"
+)
+
+// EntryBytesMax bounds the data of an entry, whatever Config.MaxRequestBytes says. With its headers, an entry must fit
+// into a WAL record and a peer message.
+const EntryBytesMax = wal.RecordBytesMax - 1<<20
+
+// Memory bounds what raft holds, in bytes. Zero means the default. No bound refuses a single entry for its size.
+type Memory struct {
+	// Proposals bounds the proposals without an answer.
+	Proposals int64
+	// Log bounds the applied entries that are kept for slow followers.
+	Log int64
+	// Backlog bounds the log in memory while a live follower, or this member's apply, is behind.
+	Backlog int64
+}
+
+// Bytes are the limits in bytes that depend on the configuration. The zero value gives the defaults.
+type Bytes struct {
+	Memory
+	// RaisedBy is how far MaxRequestBytes exceeds its default. Queues grow by as much, so that the largest request
+	// and ordinary traffic do not shut each other out.
+	RaisedBy int
+}
+
+// NewBytes returns the limits of a member with that Config.Memory and Config.MaxRequestBytes.
+func NewBytes(m Memory, requestBytesMax int) Bytes {
+	return Bytes{Memory: m, RaisedBy: max(0, requestBytesMax-MaxRequestBytesDefault)}
+}
+
+// LogBytes is Memory.Log or its default.
+func (b Bytes) LogBytes() uint64 { return uint64(cmp.Or(b.Log, LogBytesMax)) }
+
+// BacklogBytes is Memory.Backlog or its default.
+func (b Bytes) BacklogBytes() uint64 { return uint64(cmp.Or(b.Backlog, logBytesBacklogMax)) }
+
+// Pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
+func (b Bytes) Pending() int {
+	return cmp.Or(int(b.Proposals), ProposalsPendingBytesMax) + b.RaisedBy
+}
+
+// Uncommitted is raft's MaxUncommittedEntriesSize, which counts a leader's entries until they are applied. Beyond it
+// raft refuses everything, so it is above all that a member admits itself.
+func (b Bytes) Uncommitted() uint64 {
+	return uint64(b.Pending()) + ProposalsOwnBytesMax + 2*CommittedBytesMax
+}
