@@ -1,7 +1,13 @@
 package raftactor
 
 import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -42,3 +48,25 @@ const EntryBytesMax = limits.EntryBytesMax
 
 // Memory bounds what raft holds, in bytes. Zero means the default.
 type Memory = limits.Memory
+
+// DatabaseState is the place in the log that a copy of the database stands for.
+type DatabaseState = membership.DatabaseState
+
+// NewMemberID computes the id of a member of a new cluster, as etcd does.
+func NewMemberID(peerURLs []string, token string) proto.MemberID {
+	return membership.NewMemberID(peerURLs, token)
+}
+
+// AddedMemberID computes the id of a member that is added to a running cluster, as etcd does.
+func AddedMemberID(peerURLs []string, now time.Time) proto.MemberID {
+	return membership.AddedMemberID(peerURLs, now)
+}
+
+// NewClusterID computes the id of a new cluster, as etcd does.
+func NewClusterID(members []proto.Member) proto.ClusterID { return membership.NewClusterID(members) }
+
+// ConfStateOf returns the voters and learners of a membership, sorted by id.
+func ConfStateOf(m *proto.Membership) *raftpb.ConfState { return membership.ConfStateOf(m) }
+
+// ConfStateRecord returns the database's copy of the configuration.
+func ConfStateRecord(m *proto.Membership) proto.BucketWrite { return membership.ConfStateRecord(m) }

@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // Machine is the state machine: the store. It executes batches in the order in which it gets them, publishes the state
@@ -109,7 +110,7 @@ func (a *applyActor) sayVersions(before, now *proto.Membership) {
 	case now.DowngradeTarget != "":
 		a.log.Info().Str("target-version", now.DowngradeTarget).Str("cluster-version", now.ClusterVersion).
 			Msg("a downgrade of the cluster is enabled: do not replace a member before it says that it is ready to downgrade")
-	case versionLess(before.DowngradeTarget, a.core.version):
+	case membership.VersionLess(before.DowngradeTarget, a.core.version):
 		a.log.Info().Str("target-version", before.DowngradeTarget).Str("cluster-version", now.ClusterVersion).
 			Msg("the downgrade of the cluster is cancelled: no member may be replaced by one of the target version any more")
 	default:

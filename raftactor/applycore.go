@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 )
 
 // applyCore is the apply actor without its surroundings: committed entries in, one batch for the state machine out. It
@@ -52,7 +53,7 @@ func (a *applyCore) apply(w *applyWork) (*proto.Batch, []*confChanged) {
 		}
 	}
 	if len(changes) > 0 || a.installed {
-		batch.ConfState, a.installed = encodeConfState(ConfStateOf(a.membership)), false
+		batch.ConfState, a.installed = membership.EncodeConfState(ConfStateOf(a.membership)), false
 	}
 	batch.Membership = a.membership
 	return batch, changes
@@ -93,11 +94,11 @@ func (a *applyCore) internal(r *etcdserverpb.InternalRaftRequest, index proto.In
 	writes []proto.BucketWrite, mine bool) {
 	switch {
 	case r.ClusterVersionSet != nil:
-		next, writes = applyClusterVersion(a.membership, r.ClusterVersionSet, a.version, index)
+		next, writes = membership.ApplyClusterVersion(a.membership, r.ClusterVersionSet, a.version, index)
 	case r.ClusterMemberAttrSet != nil:
-		next, writes = applyAttributes(a.membership, r.ClusterMemberAttrSet)
+		next, writes = membership.ApplyAttributes(a.membership, r.ClusterMemberAttrSet)
 	case r.DowngradeInfoSet != nil:
-		next, writes = applyDowngrade(a.membership, r.DowngradeInfoSet)
+		next, writes = membership.ApplyDowngrade(a.membership, r.DowngradeInfoSet)
 	case r.DowngradeVersionTest != nil:
 		next = a.membership // exists for tests of etcd only, and does nothing
 	default:
@@ -113,13 +114,13 @@ func (a *applyCore) confChange(c *proto.Command, e *raftpb.Entry) *confChanged {
 	err := pb.Unmarshal(e.Data, &cc)
 	actors.Must(err == nil, "conf change %d cannot be decoded: %v", e.GetIndex(), err)
 	told := &confChanged{index: c.Index, change: &cc, result: &proto.Result{}}
-	ctx, err := validateConfChange(a.membership, &cc, a.learnersMax)
+	ctx, err := membership.ValidateConfChange(a.membership, &cc, a.learnersMax)
 	if err != nil {
 		cc.NodeId = new(uint64(0))
 		told.err, told.result = err, nil
 		return told
 	}
-	a.membership, c.Writes = applyConfChange(a.membership, &cc, ctx)
+	a.membership, c.Writes = membership.ApplyConfChange(a.membership, &cc, ctx)
 	told.result.Membership = a.membership
 	return told
 }

@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // loneLeader is a lone leader whose log is durable as far as persisted says.
@@ -20,7 +21,7 @@ func loneLeader(t *testing.T) *core {
 	c, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70, appliedAtStart: 1,
 		snapshotCount: 1000, catchUpEntries: 10, logger: quietLogger{}, nextID: func() uint64 { return 1 },
 		log: newMemLog(0, 0, fixture.LogState(1, 1, 1), &raftpb.ConfState{Voters: []uint64{1}},
-			bootstrapEntries(fixture.Membership(1).Members))})
+			membership.BootstrapEntries(fixture.Membership(1).Members))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -155,7 +155,7 @@ func (m *rigMember) Apply(b *proto.Batch) error {
 		if c.Index != m.state.Index+1 {
 			return fmt.Errorf("entry %d after %d", c.Index, m.state.Index)
 		}
-		m.state.DatabaseState = DatabaseState{c.Index, c.Term, b.Membership}
+		m.state.DatabaseState = DatabaseState{Index: c.Index, Term: c.Term, Membership: b.Membership}
 		if put := c.Request.GetPut(); put != nil {
 			m.state.Keys = append(m.state.Keys, string(put.Key))
 		}

@@ -8,6 +8,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 )
 
 // The members bucket is the only source of raft's configuration. The conf states in the database, in WAL snapshot
@@ -53,7 +54,7 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 // can start from the previous snapshot.
 func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
 	db.Term = r.TermAt(db.Index)
-	snapshot := snapshotOf(db)
+	snapshot := membership.SnapshotOf(db)
 	if err := SaveSnapFile(d, snapDir, snapshot); err != nil {
 		return err
 	}

@@ -11,11 +11,12 @@ import (
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/membership"
 )
 
 func TestSnapshotConfIsWrong(t *testing.T) {
 	// Entries 1 to 3 add the members 1 to 3.
-	entries := bootstrapEntries(fixture.Membership(1, 2, 3).Members)
+	entries := membership.BootstrapEntries(fixture.Membership(1, 2, 3).Members)
 	for name, c := range map[string]struct {
 		recorded *raftpb.ConfState
 		applied  proto.Index
@@ -51,7 +52,8 @@ func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = errors.Join(log.Append(fixture.LogState(1, 1, 2), bootstrapEntries(fixture.Membership(1, 2, 3, 4).Members)),
+		err = errors.Join(log.Append(fixture.LogState(1, 1, 2),
+			membership.BootstrapEntries(fixture.Membership(1, 2, 3, 4).Members)),
 			log.AppendSnapshot(SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
 			log.Close())
 		log, r, openErr := OpenLogBehind(d, dir+"/wal", 0)

@@ -12,6 +12,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/membership"
 )
 
 // TestCore_Transcripts replays testdata/core: messages in, effects out. See coreScript for the commands.
@@ -247,7 +248,7 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 func (s *coreScript) offer(index proto.Index) {
 	s.core.handle(&offerSnapshot{install: &proto.Install{Index: index, Term: 1}, message: &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
-		Snapshot: snapshotOf(DatabaseState{index, 1, fixture.Membership(1, 2, 3)})}})
+		Snapshot: membership.SnapshotOf(DatabaseState{Index: index, Term: 1, Membership: fixture.Membership(1, 2, 3)})}})
 }
 
 // pass asks for a snapshot past an index.
@@ -304,9 +305,9 @@ var changeKinds = map[string]raftpb.ConfChangeType{
 func (s *coreScript) changeEntry(verb string, node uint64) *raftpb.Entry {
 	s.next++
 	id := s.next
-	member := encodeMember(&proto.Member{ID: proto.MemberID(node), IsLearner: verb == "learner"})
+	member := membership.EncodeMember(&proto.Member{ID: proto.MemberID(node), IsLearner: verb == "learner"})
 	if verb == "promote" {
-		member = encodePromotion(proto.MemberID(node))
+		member = membership.EncodePromotion(proto.MemberID(node))
 	}
 	data, err := pb.Marshal(&raftpb.ConfChange{Id: &id, Type: changeKinds[verb].Enum(), NodeId: &node, Context: member})
 	if err != nil {

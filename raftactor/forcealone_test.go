@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/membership"
 )
 
 // emptyEntry is an entry of a term without content.
@@ -27,7 +28,7 @@ func lostCluster(t *testing.T, d *disktest.Disk, dir string) proto.Membership {
 	if err != nil {
 		t.Fatal(err)
 	}
-	entries := append(bootstrapEntries(m.Members), emptyEntry(4, 4), emptyEntry(5, 5), emptyEntry(5, 6))
+	entries := append(membership.BootstrapEntries(m.Members), emptyEntry(4, 4), emptyEntry(5, 5), emptyEntry(5, 6))
 	hard := &raftpb.HardState{Term: new(uint64(7)), Vote: new(uint64(2)), Commit: new(uint64(4))}
 	if err := errors.Join(log.Append(hard, entries), log.Close()); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/promotion"
 )
 
@@ -54,7 +55,7 @@ func (c *core) proposeDecision(d promotion.Decision, answer proto.Answer) {
 	ch := memberChange{id: d.Member, kind: raftpb.ConfChangeRemoveNode, decidedOn: c.members}
 	context := []byte(vacancyContext)
 	if d.Action != promotion.RemoveDead {
-		ch.kind, ch.promotes, context = raftpb.ConfChangeAddNode, true, encodePromotion(d.Member)
+		ch.kind, ch.promotes, context = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(d.Member)
 	}
 	m := ch.proposal(c.cfg.nextID(), context, answer)
 	m.term = c.term

@@ -11,6 +11,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/membership"
 )
 
 // learnerRig is three voters and a standby, member 4.
@@ -67,7 +68,7 @@ func (r *learnerRig) wantAfterAWhile(voters, nonVoters int) {
 	for range 150 {
 		r.tick()
 	}
-	if m := r.follower.state.Membership; learners(m) != nonVoters || len(m.Members) != voters+nonVoters {
+	if m := r.follower.state.Membership; membership.Learners(m) != nonVoters || len(m.Members) != voters+nonVoters {
 		r.t.Fatalf("got %+v, want %d voters and %d learners", m.Members, voters, nonVoters)
 	}
 }
@@ -96,8 +97,8 @@ func TestStandby_BetweenRemovalAndPromotion(t *testing.T) {
 			for seed := range fixture.Shortened(3, 1) {
 				r := newLearnerRig(t, seed)
 				r.victim.crash()
-				r.until("the removal", func() bool { return isRemoved(r.leader.state.Membership, r.victim.id) })
-				if learners(r.leader.state.Membership) != 1 {
+				r.until("the removal", func() bool { return membership.IsRemoved(r.leader.state.Membership, r.victim.id) })
+				if membership.Learners(r.leader.state.Membership) != 1 {
 					t.Fatal("the standby was promoted first")
 				}
 				event(r)

@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -56,16 +57,16 @@ func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.
 	var member []byte
 	switch verb {
 	case AddMember:
-		ch.kind, member = raftpb.ConfChangeAddNode, encodeMember(&m)
+		ch.kind, member = raftpb.ConfChangeAddNode, membership.EncodeMember(&m)
 		if m.IsLearner {
 			ch.kind = raftpb.ConfChangeAddLearnerNode
 		}
 	case RemoveMember:
 		ch.kind = raftpb.ConfChangeRemoveNode
 	case UpdateMember:
-		ch.kind, member = raftpb.ConfChangeUpdateNode, encodeMember(&proto.Member{ID: m.ID, PeerURLs: m.PeerURLs})
+		ch.kind, member = raftpb.ConfChangeUpdateNode, membership.EncodeMember(&proto.Member{ID: m.ID, PeerURLs: m.PeerURLs})
 	case PromoteMember:
-		ch.kind, ch.promotes, member = raftpb.ConfChangeAddNode, true, encodePromotion(m.ID)
+		ch.kind, ch.promotes, member = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(m.ID)
 	}
 	p := ch.proposal(id, member, answer)
 	if len(p.entry.GetData()) > c.requestBytesMax {

@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -15,17 +16,17 @@ func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []p
 	cluster, index := &proto.Membership{Members: members}, uint64(len(members))
 	start := SnapshotRecord{Index: proto.Index(index), Term: 1, ConfState: ConfStateOf(cluster)}
 	err := SaveSnapFile(d, snapDir, &raftpb.Snapshot{
-		Data:     encodeV2Members(cluster, index),
+		Data:     membership.EncodeV2Members(cluster, index),
 		Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: new(uint64(1)), ConfState: start.ConfState},
 	})
 	if err != nil {
 		return start, nil, err
 	}
 	hard := &raftpb.HardState{Term: new(uint64(1)), Vote: new(start.ConfState.Voters[0]), Commit: &index}
-	err = wal.CreateRestored(d, walDir, meta, bootstrapEntries(members), hard, start)
+	err = wal.CreateRestored(d, walDir, meta, membership.BootstrapEntries(members), hard, start)
 	writes := make([]proto.BucketWrite, len(members))
 	for i := range members {
-		writes[i] = memberWrite(&members[i])
+		writes[i] = membership.MemberWrite(&members[i])
 	}
 	return start, append(writes, ConfStateRecord(cluster)), err
 }

@@ -10,6 +10,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/promotion"
 )
 
@@ -106,7 +107,7 @@ func TestLearner_ADecisionIsNotProposedOnAnotherMembership(t *testing.T) {
 	c := withLearner(t, false).core
 	last := c.log.last()
 	c.proposeDecision(promotion.Decision{Action: promotion.RemoveDead, Member: 2}, discard{})
-	c.members = clone(c.members)
+	c.members = membership.Clone(c.members)
 	if c.advance(); c.log.last() != last || len(c.changes.waiting) != 0 {
 		t.Error("the decision was not dropped")
 	}

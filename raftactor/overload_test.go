@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // A mailbox full of clients' requests refuses the next of those, and takes the ends of leases, which are answered with
@@ -73,7 +74,7 @@ func TestClient_OwnProposalsHaveABound(t *testing.T) {
 	wal := &testWAL{auto: true, room: -1}
 	client, err := Spawn(system, Config{Meta: LogMeta{Member: 1, Cluster: 7}, AppliedAtStart: 1, Membership: m,
 		Machine: &testMachine{last: 1}, Logger: zerolog.Nop(),
-		Recovered: &Recovered{Meta: LogMeta{Member: 1, Cluster: 7}, Entries: bootstrapEntries(m.Members),
+		Recovered: &Recovered{Meta: LogMeta{Member: 1, Cluster: 7}, Entries: membership.BootstrapEntries(m.Members),
 			HardState: fixture.LogState(1, 1, 1)},
 		startWAL: func(owner walOwner) (walLink, error) { wal.owner = owner; return wal, nil }})
 	if err != nil {

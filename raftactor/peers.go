@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // Transport is a Peers that follows the membership and carries snapshots. Package transport implements it over etcd's
@@ -74,7 +75,7 @@ func (a *raftActor) followMembers() {
 	if t, ok := a.peers.(Transport); ok {
 		t.SetMembers(m)
 	}
-	if isRemoved(m, a.member) {
+	if membership.IsRemoved(m, a.member) {
 		a.expelled(ErrRemovedFromCluster)
 	}
 }

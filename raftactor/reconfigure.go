@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // learnerReadyPart is how much of the leader's log a learner must have before it may vote. etcd's number.
@@ -125,7 +126,7 @@ func (c *core) changeError(ch *memberChange) error {
 // way. Such a change would be in the log for nothing, and worse: etcd, when it starts again, takes what an update was
 // refused.
 func (c *core) refusedAtApply(ch *memberChange) error {
-	_, err := validateConfChange(c.members, ch.entry, c.cfg.learnersMax)
+	_, err := membership.ValidateConfChange(c.members, ch.entry, c.cfg.learnersMax)
 	return err
 }
 
@@ -207,7 +208,7 @@ func startedEnough(started, voters int, grows bool) bool {
 func quorum(voters int) int { return voters/2 + 1 }
 
 // voters is the number of members with a vote, and started how many of them have told their names.
-func (c *core) voters() int { return len(c.members.Members) - learners(c.members) }
+func (c *core) voters() int { return len(c.members.Members) - membership.Learners(c.members) }
 
 func (c *core) started() (n int) {
 	for i := range c.members.Members {

@@ -17,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // testWAL is a wal that makes durable what it is told to, when it is told to.
@@ -91,7 +92,7 @@ func startTicking(t testing.TB, wal *testWAL, timeout, tick time.Duration) *test
 	client, err := Spawn(n.system, Config{
 		Meta: LogMeta{Member: 1, Cluster: 7}, TickInterval: tick, RequestTimeout: timeout,
 		Recovered: &Recovered{
-			Meta: LogMeta{Member: 1, Cluster: 7}, Entries: bootstrapEntries(m.Members),
+			Meta: LogMeta{Member: 1, Cluster: 7}, Entries: membership.BootstrapEntries(m.Members),
 			HardState: &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1)), Commit: new(uint64(1))},
 		},
 		AppliedAtStart: 1, Membership: m, Machine: n.machine, Bind: n.machine.client.Store, Logger: zerolog.Nop(),

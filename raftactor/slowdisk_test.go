@@ -13,6 +13,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/membership"
 )
 
 const hangs = 1 << 30
@@ -45,7 +46,7 @@ func newDiskRig(t *testing.T, size int, seed uint64) *diskRig {
 			appliedAtStart: proto.Index(size), snapshotCount: 1e6, catchUpEntries: 1e6, members: members,
 			logger: quietLogger{}, nextID: func() uint64 { r.ids++; return r.ids },
 			log: newMemLog(0, 0, fixture.LogState(1, 1, uint64(size)), &raftpb.ConfState{Voters: voters},
-				bootstrapEntries(members.Members))})
+				membership.BootstrapEntries(members.Members))})
 		if err != nil {
 			t.Fatal(err)
 		}

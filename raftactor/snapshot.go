@@ -6,6 +6,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // onCheckpointed decides whether a checkpoint of the file becomes a snapshot: a .snap file and a snapshot record, from
@@ -96,6 +97,6 @@ func (c *core) takeSnapshot(m *checkpointed) {
 	c.flushHardState() // a record counts only if a hard state with that commit index is in the log
 	c.emit(saveSnapshot{&walSnapshot{
 		record: SnapshotRecord{Index: m.index, Term: m.term, ConfState: conf},
-		data:   encodeV2Members(m.membership, uint64(m.index)),
+		data:   membership.EncodeV2Members(m.membership, uint64(m.index)),
 	}})
 }

@@ -11,6 +11,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/snapdb"
 )
@@ -51,7 +52,7 @@ func (s *Snapshots) Open(ctx context.Context) (*raftpb.Snapshot, io.ReadCloser, 
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	return snapshotOf(state), content, size, nil
+	return membership.SnapshotOf(state), content, size, nil
 }
 
 // Receive saves the database of a MsgSnap, checks it and hands the message to raft. A snapshot that is refused here or
@@ -102,7 +103,7 @@ func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*pr
 		if err := ConfStateOf(state.Membership).Equivalent(meta.GetConfState()); err != nil {
 			return fmt.Errorf("its members are not those of the snapshot: %w", err)
 		}
-		install.Membership = clone(state.Membership)
+		install.Membership = membership.Clone(state.Membership)
 		install.Membership.ClusterID = s.cluster
 		return nil
 	})

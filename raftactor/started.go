@@ -8,6 +8,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 )
 
 // StartedMembers gives the ids of the members that have told their name, which a member does when it starts: those with
@@ -40,7 +41,7 @@ func nameIn(e *raftpb.Entry) (proto.MemberID, string) {
 	switch e.GetType() {
 	case raftpb.EntryConfChange:
 		var cc raftpb.ConfChange
-		var ctx memberContext
+		var ctx membership.MemberContext
 		if pb.Unmarshal(e.GetData(), &cc) == nil && json.Unmarshal(cc.GetContext(), &ctx) == nil {
 			return proto.MemberID(cc.GetNodeId()), ctx.Name
 		}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/membership"
 )
 
 // toldName is the entry with which a member tells its name.
@@ -31,13 +32,13 @@ func addedVoter(t *testing.T, index, id uint64) *raftpb.Entry {
 	e := emptyEntry(1, index)
 	e.Type = raftpb.EntryConfChange.Enum()
 	e.Data = fixture.Encoded(t, &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(id),
-		Context: encodeMember(&proto.Member{ID: proto.MemberID(id), PeerURLs: []string{"http://127.0.0.1:1"}})})
+		Context: membership.EncodeMember(&proto.Member{ID: proto.MemberID(id), PeerURLs: []string{"http://127.0.0.1:1"}})})
 	return e
 }
 
 // Who has started must be seen wherever its name is, or its cluster is taken for one of a single member.
 func TestStartedMembers_ANameCountsInTheFileAndInTheLog(t *testing.T) {
-	bootstrap := bootstrapEntries([]proto.Member{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}})
+	bootstrap := membership.BootstrapEntries([]proto.Member{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}})
 	broken := emptyEntry(1, 3)
 	broken.Data = []byte("nonsense")
 	brokenChange := addedVoter(t, 4, 9)
@@ -71,7 +72,7 @@ func TestStartedMembers_ANameCountsInTheFileAndInTheLog(t *testing.T) {
 
 // A joiner that restarts while it replays the log has a database that does not list it yet.
 func TestAddedBy_IsFalseUntilTheMembersOwnAddition(t *testing.T) {
-	r := &Recovered{Meta: LogMeta{Member: 3}, Entries: bootstrapEntries(fixture.Membership(1, 2, 3).Members)}
+	r := &Recovered{Meta: LogMeta{Member: 3}, Entries: membership.BootstrapEntries(fixture.Membership(1, 2, 3).Members)}
 	if r.AddedBy(2) || !r.AddedBy(3) {
 		t.Errorf("by entry 2: %t, by entry 3: %t", r.AddedBy(2), r.AddedBy(3))
 	}

@@ -11,6 +11,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -123,7 +124,7 @@ func validateProposedChange(data []byte) error {
 	case raftpb.ConfChangeRemoveNode:
 		return nil
 	case raftpb.ConfChangeAddNode, raftpb.ConfChangeAddLearnerNode, raftpb.ConfChangeUpdateNode:
-		var member memberContext
+		var member membership.MemberContext
 		if json.Unmarshal(change.GetContext(), &member) != nil || uint64(member.ID) != change.GetNodeId() {
 			return errors.New("it proposes a membership change that does not describe its member")
 		}

@@ -9,6 +9,7 @@ import (
 	"troupe/internal/etcdversion"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/membership"
 )
 
 // The versions of the cluster, which the leader keeps: the cluster version follows the programs that its members run,
@@ -35,10 +36,10 @@ func versionFactsOf(m *proto.Membership, serverVersion func(*proto.Member) strin
 			f.lowest, f.highest = "", ""
 			return f
 		}
-		if f.lowest == "" || versionLess(version, f.lowest) {
+		if f.lowest == "" || membership.VersionLess(version, f.lowest) {
 			f.lowest = version
 		}
-		if f.highest == "" || versionLess(f.highest, version) {
+		if f.highest == "" || membership.VersionLess(f.highest, version) {
 			f.highest = version
 		}
 	}
@@ -85,7 +86,7 @@ func decideVersions(f versionFacts) (versionStep, string) {
 		return downgradeEnd, f.target
 	case f.target == f.cluster:
 		return versionsSettled, ""
-	case f.target == "" && versionLess(f.cluster, f.lowest):
+	case f.target == "" && membership.VersionLess(f.cluster, f.lowest):
 		return versionSet, f.lowest
 	case f.target == "":
 		return versionsSettled, ""

@@ -16,6 +16,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/membership"
 )
 
 func TestDecideVersions(t *testing.T) {
@@ -54,7 +55,7 @@ func TestDecideVersions(t *testing.T) {
 func TestRequests_AreAllReadableByEtcd36(t *testing.T) {
 	seen := map[protoreflect.FullName]bool{}
 	newer := func(what protoreflect.FullName, options protoreflect.ProtoMessage, kind protoreflect.ExtensionType) {
-		if version, _ := pb.GetExtension(options, kind).(string); versionLess("3.6.0", version+".0") {
+		if version, _ := pb.GetExtension(options, kind).(string); membership.VersionLess("3.6.0", version+".0") {
 			t.Errorf("%s came with %s", what, version)
 		}
 	}
@@ -147,7 +148,7 @@ func (w *versionsWorld) settle(always bool) {
 		w.answer.Fail(errors.New("lost"))
 		return
 	}
-	next := clone(w.members)
+	next := membership.Clone(w.members)
 	if v := r.ClusterVersionSet.GetVer(); v != "" {
 		next.ClusterVersion = v
 		w.sets++
@@ -170,7 +171,7 @@ func (w *versionsWorld) step() {
 	case n == 6:
 		w.server = fmt.Sprintf("3.%d.%d", 6+w.random.IntN(2), w.random.IntN(9))
 	case n == 7:
-		next := clone(w.members)
+		next := membership.Clone(w.members)
 		next.DowngradeTarget = []string{"", "3.6.0"}[w.random.IntN(2)]
 		w.members = next
 	case n == 8 && len(w.settled) < versionsWaitingMax:

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
+	"troupe/raftactor/internal/membership"
 )
 
 // startWAL starts the wal actor, or what a test has in its place.
@@ -44,7 +45,7 @@ func recovered(cfg *Config) (*Recovered, error) {
 	if cfg.Joining {
 		return &Recovered{Meta: cfg.Meta}, nil
 	}
-	entries := bootstrapEntries(cfg.Bootstrap)
+	entries := membership.BootstrapEntries(cfg.Bootstrap)
 	hard := &raftpb.HardState{
 		Term:   new(uint64(1)),
 		Vote:   new(uint64(0)),

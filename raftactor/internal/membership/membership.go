@@ -1,4 +1,4 @@
-package raftactor
+package membership
 
 import (
 	"encoding/json"
@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // The pure functions of the membership. Each takes the membership in force and gives the next one, which is a new
@@ -23,9 +24,9 @@ var (
 	removedValue      = []byte("removed")
 )
 
-// memberContext is the context of a conf change that adds, promotes or updates a member: the member as in the members
+// MemberContext is the context of a conf change that adds, promotes or updates a member: the member as in the members
 // bucket, and whether an addition is a promotion.
-type memberContext struct {
+type MemberContext struct {
 	proto.Member
 	IsPromote bool `json:"isPromote,omitempty"`
 }
@@ -39,8 +40,8 @@ type downgradeInfo struct {
 // memberKey is the key of a member in the buckets members and members_removed.
 func memberKey(id proto.MemberID) []byte { return []byte(id.String()) }
 
-// encodeMember gives the member as in the members bucket.
-func encodeMember(m *proto.Member) []byte {
+// EncodeMember gives the member as in the members bucket.
+func EncodeMember(m *proto.Member) []byte {
 	data, err := json.Marshal(m)
 	actors.Must(err == nil, "a member cannot be encoded: %v", err)
 	return data
@@ -66,8 +67,8 @@ func ConfStateOf(m *proto.Membership) *raftpb.ConfState {
 	return cs
 }
 
-// encodeConfState gives a conf state as in the meta bucket: the fields of raftpb.ConfState under their proto names.
-func encodeConfState(cs *raftpb.ConfState) []byte {
+// EncodeConfState gives a conf state as in the meta bucket: the fields of raftpb.ConfState under their proto names.
+func EncodeConfState(cs *raftpb.ConfState) []byte {
 	data, err := json.Marshal(&struct {
 		Voters         []uint64 `json:"voters,omitempty"`
 		Learners       []uint64 `json:"learners,omitempty"`
@@ -79,20 +80,20 @@ func encodeConfState(cs *raftpb.ConfState) []byte {
 	return data
 }
 
-// clone copies the membership, so that the copy's lists can be changed. Members share their URL lists, which nobody
+// Clone copies the membership, so that the copy's lists can be changed. Members share their URL lists, which nobody
 // writes to.
-func clone(m *proto.Membership) *proto.Membership {
+func Clone(m *proto.Membership) *proto.Membership {
 	next := *m
 	next.Members = slices.Clone(m.Members)
 	next.Removed = slices.Clone(m.Removed)
 	return &next
 }
 
-// isRemoved reports whether the id may never come back.
-func isRemoved(m *proto.Membership, id proto.MemberID) bool { return slices.Contains(m.Removed, id) }
+// IsRemoved reports whether the id may never come back.
+func IsRemoved(m *proto.Membership, id proto.MemberID) bool { return slices.Contains(m.Removed, id) }
 
-// learners is the number of members without a vote.
-func learners(m *proto.Membership) int {
+// Learners is the number of members without a vote.
+func Learners(m *proto.Membership) int {
 	n := 0
 	for i := range m.Members {
 		if m.Members[i].IsLearner {
@@ -118,12 +119,12 @@ func peerURLTaken(m *proto.Membership, urls []string, id proto.MemberID) bool {
 	return false
 }
 
-// validateConfChange checks a conf change against the membership in force, as etcd does at apply. It gives the decoded
+// ValidateConfChange checks a conf change against the membership in force, as etcd does at apply. It gives the decoded
 // context. An error means that raft gets the change without a node and nothing changes.
-func validateConfChange(m *proto.Membership, cc *raftpb.ConfChange, learnersMax int) (memberContext, error) {
+func ValidateConfChange(m *proto.Membership, cc *raftpb.ConfChange, learnersMax int) (MemberContext, error) {
 	id := proto.MemberID(cc.GetNodeId())
-	if isRemoved(m, id) {
-		return memberContext{}, ErrMemberRemoved
+	if IsRemoved(m, id) {
+		return MemberContext{}, rafterr.ErrMemberRemoved
 	}
 	switch cc.GetType() {
 	case raftpb.ConfChangeAddNode, raftpb.ConfChangeAddLearnerNode:
@@ -134,27 +135,27 @@ func validateConfChange(m *proto.Membership, cc *raftpb.ConfChange, learnersMax 
 		return ctx, validateAddition(m, &ctx, learnersMax)
 	case raftpb.ConfChangeRemoveNode:
 		if m.Member(id) == nil {
-			return memberContext{}, ErrMemberNotFound
+			return MemberContext{}, rafterr.ErrMemberNotFound
 		}
-		return memberContext{}, nil
+		return MemberContext{}, nil
 	case raftpb.ConfChangeUpdateNode:
 		if m.Member(id) == nil {
-			return memberContext{}, ErrMemberNotFound
+			return MemberContext{}, rafterr.ErrMemberNotFound
 		}
 		ctx := decodeContext(cc)
 		if peerURLTaken(m, ctx.PeerURLs, id) {
-			return ctx, ErrPeerURLExists
+			return ctx, rafterr.ErrPeerURLExists
 		}
 		return ctx, nil
 	}
 	actors.Must(false, "conf change of unknown type %d", cc.GetType())
-	return memberContext{}, nil
+	return MemberContext{}, nil
 }
 
 // decodeContext reads the member in a conf change. A context that cannot be read, or names another member than the
 // change, stops every member: the proposer has checked it.
-func decodeContext(cc *raftpb.ConfChange) memberContext {
-	var ctx memberContext
+func decodeContext(cc *raftpb.ConfChange) MemberContext {
+	var ctx MemberContext
 	err := json.Unmarshal(cc.GetContext(), &ctx)
 	actors.Must(err == nil, "the context of a conf change cannot be decoded: %v", err)
 	actors.Must(uint64(ctx.ID) == cc.GetNodeId(), "conf change for node %x holds member %v", cc.GetNodeId(), ctx.ID)
@@ -165,29 +166,29 @@ func validatePromotion(m *proto.Membership, id proto.MemberID) error {
 	member := m.Member(id)
 	switch {
 	case member == nil:
-		return ErrMemberNotFound
+		return rafterr.ErrMemberNotFound
 	case !member.IsLearner:
-		return ErrMemberNotLearner
+		return rafterr.ErrMemberNotLearner
 	}
 	return nil
 }
 
-func validateAddition(m *proto.Membership, ctx *memberContext, learnersMax int) error {
+func validateAddition(m *proto.Membership, ctx *MemberContext, learnersMax int) error {
 	switch {
 	case m.Member(ctx.ID) != nil:
-		return ErrMemberExists
+		return rafterr.ErrMemberExists
 	case peerURLTaken(m, ctx.PeerURLs, ctx.ID):
-		return ErrPeerURLExists
-	case ctx.IsLearner && learners(m) >= learnersMax:
-		return ErrTooManyLearners
+		return rafterr.ErrPeerURLExists
+	case ctx.IsLearner && Learners(m) >= learnersMax:
+		return rafterr.ErrTooManyLearners
 	}
 	return nil
 }
 
-// applyConfChange gives the membership after a conf change that validateConfChange found good.
-func applyConfChange(m *proto.Membership, cc *raftpb.ConfChange, ctx memberContext) (*proto.Membership,
+// ApplyConfChange gives the membership after a conf change that ValidateConfChange found good.
+func ApplyConfChange(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext) (*proto.Membership,
 	[]proto.BucketWrite) {
-	next := clone(m)
+	next := Clone(m)
 	id := proto.MemberID(cc.GetNodeId())
 	switch {
 	case cc.GetType() == raftpb.ConfChangeRemoveNode:
@@ -208,7 +209,7 @@ func applyConfChange(m *proto.Membership, cc *raftpb.ConfChange, ctx memberConte
 		})
 		next.Members = slices.Insert(next.Members, at, ctx.Member)
 	}
-	return next, []proto.BucketWrite{memberWrite(next.Member(id))}
+	return next, []proto.BucketWrite{MemberWrite(next.Member(id))}
 }
 
 func cmpIDs(a, b proto.MemberID) int {
@@ -221,34 +222,35 @@ func cmpIDs(a, b proto.MemberID) int {
 	return 0
 }
 
-func memberWrite(m *proto.Member) proto.BucketWrite {
-	return proto.BucketWrite{Bucket: proto.BucketMembers, Key: memberKey(m.ID), Value: encodeMember(m)}
+// MemberWrite returns the write that stores a member in the members bucket.
+func MemberWrite(m *proto.Member) proto.BucketWrite {
+	return proto.BucketWrite{Bucket: proto.BucketMembers, Key: memberKey(m.ID), Value: EncodeMember(m)}
 }
 
-// applyAttributes gives the membership after a ClusterMemberAttrSet. The attributes of a removed member are ignored; an
+// ApplyAttributes gives the membership after a ClusterMemberAttrSet. The attributes of a removed member are ignored; an
 // id that never was a member is a broken log, as every member proposes only its own.
-func applyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRequest) (*proto.Membership,
+func ApplyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRequest) (*proto.Membership,
 	[]proto.BucketWrite) {
 	id := proto.MemberID(r.GetMember_ID())
 	if m.Member(id) == nil {
-		actors.Must(isRemoved(m, id), "attributes of member %v, which never was one; is --max-learners lower than "+
+		actors.Must(IsRemoved(m, id), "attributes of member %v, which never was one; is --max-learners lower than "+
 			"the other members had it?", id)
 		return m, nil
 	}
-	next := clone(m)
+	next := Clone(m)
 	member := next.Member(id)
 	member.Name = r.GetMemberAttributes().GetName()
 	member.ClientURLs = r.GetMemberAttributes().GetClientUrls()
-	return next, []proto.BucketWrite{memberWrite(member)}
+	return next, []proto.BucketWrite{MemberWrite(member)}
 }
 
-// applyClusterVersion gives the membership after a ClusterVersionSet. A version above this program's own stops it: it
+// ApplyClusterVersion gives the membership after a ClusterVersionSet. A version above this program's own stops it: it
 // would misread what the others may write from now on.
-func applyClusterVersion(m *proto.Membership, r *membershippb.ClusterVersionSetRequest, own string,
+func ApplyClusterVersion(m *proto.Membership, r *membershippb.ClusterVersionSetRequest, own string,
 	index proto.Index) (*proto.Membership, []proto.BucketWrite) {
-	actors.Must(!versionLess(own, r.GetVer()), "the cluster version is set to %s, this member is %s", r.GetVer(), own)
-	next := clone(m)
-	if m.ClusterVersion != "" && versionLess(r.GetVer(), m.ClusterVersion) {
+	actors.Must(!VersionLess(own, r.GetVer()), "the cluster version is set to %s, this member is %s", r.GetVer(), own)
+	next := Clone(m)
+	if m.ClusterVersion != "" && VersionLess(r.GetVer(), m.ClusterVersion) {
 		next.Lowered = proto.Lowering{At: index, From: m.ClusterVersion}
 	}
 	next.ClusterVersion = r.GetVer()
@@ -257,32 +259,32 @@ func applyClusterVersion(m *proto.Membership, r *membershippb.ClusterVersionSetR
 	}
 }
 
-// applyDowngrade gives the membership after a DowngradeInfoSet.
-func applyDowngrade(m *proto.Membership, r *membershippb.DowngradeInfoSetRequest) (*proto.Membership,
+// ApplyDowngrade gives the membership after a DowngradeInfoSet.
+func ApplyDowngrade(m *proto.Membership, r *membershippb.DowngradeInfoSetRequest) (*proto.Membership,
 	[]proto.BucketWrite) {
 	info := downgradeInfo{Enabled: r.GetEnabled()}
 	if info.Enabled {
 		info.TargetVersion = r.GetVer()
 	}
-	next := clone(m)
+	next := Clone(m)
 	next.DowngradeTarget = info.TargetVersion
 	data, err := json.Marshal(&info)
 	actors.Must(err == nil, "a downgrade cannot be encoded: %v", err)
 	return next, []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: downgradeKey, Value: data}}
 }
 
-// versionLess compares two versions by major and minor number only, as compatibility does. A version that cannot be
+// VersionLess compares two versions by major and minor number only, as compatibility does. A version that cannot be
 // read is less than all others.
-func versionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.Of(b)) }
+func VersionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.Of(b)) }
 
-// encodePromotion gives the context of a promotion.
-func encodePromotion(id proto.MemberID) []byte {
-	data, err := json.Marshal(&memberContext{Member: proto.Member{ID: id}, IsPromote: true})
+// EncodePromotion gives the context of a promotion.
+func EncodePromotion(id proto.MemberID) []byte {
+	data, err := json.Marshal(&MemberContext{Member: proto.Member{ID: id}, IsPromote: true})
 	actors.Must(err == nil, "a promotion cannot be encoded: %v", err)
 	return data
 }
 
 // ConfStateRecord returns the database's copy of the configuration.
 func ConfStateRecord(m *proto.Membership) proto.BucketWrite {
-	return proto.BucketWrite{Bucket: proto.BucketMeta, Key: []byte("confState"), Value: encodeConfState(ConfStateOf(m))}
+	return proto.BucketWrite{Bucket: proto.BucketMeta, Key: []byte("confState"), Value: EncodeConfState(ConfStateOf(m))}
 }

@@ -1,4 +1,4 @@
-package raftactor
+package membership
 
 import (
 	"encoding/json"
@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // three has voters 1 and 2, learner 3, and 9 removed.
@@ -30,31 +31,34 @@ func TestValidateConfChange_AsEtcd(t *testing.T) {
 		want error
 	}{
 		{"add", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":["http://x:1"]}`), 1, nil},
-		{"add removed", fixture.ConfChangeOf(add, 9, `{"id":9,"peerURLs":["http://x:1"]}`), 1, ErrMemberRemoved},
-		{"remove removed", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 9, ``), 1, ErrMemberRemoved},
-		{"add existing id", fixture.ConfChangeOf(add, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, ErrMemberExists},
-		{"add taken URL", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":["http://10.0.0.2:2380"]}`), 1, ErrPeerURLExists},
+		{"add removed", fixture.ConfChangeOf(add, 9, `{"id":9,"peerURLs":["http://x:1"]}`), 1, rafterr.ErrMemberRemoved},
+		{"remove removed", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 9, ``), 1, rafterr.ErrMemberRemoved},
+		{"add existing id", fixture.ConfChangeOf(add, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, rafterr.ErrMemberExists},
+		{"add taken URL", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":["http://10.0.0.2:2380"]}`), 1,
+			rafterr.ErrPeerURLExists},
 		{"add learner beyond the limit",
 			fixture.ConfChangeOf(learner, 4, `{"id":4,"peerURLs":["http://x:1"],"isLearner":true}`),
-			1, ErrTooManyLearners},
+			1, rafterr.ErrTooManyLearners},
 		{"add learner within the limit",
 			fixture.ConfChangeOf(learner, 4, `{"id":4,"peerURLs":["http://x:1"],"isLearner":true}`),
 			2, nil},
 		{"promote", fixture.ConfChangeOf(add, 3, `{"id":3,"peerURLs":null,"isPromote":true}`), 1, nil},
-		{"promote voter", fixture.ConfChangeOf(add, 2, `{"id":2,"peerURLs":null,"isPromote":true}`), 1, ErrMemberNotLearner},
-		{"promote unknown", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":null,"isPromote":true}`), 1, ErrMemberNotFound},
+		{"promote voter", fixture.ConfChangeOf(add, 2, `{"id":2,"peerURLs":null,"isPromote":true}`), 1,
+			rafterr.ErrMemberNotLearner},
+		{"promote unknown", fixture.ConfChangeOf(add, 4, `{"id":4,"peerURLs":null,"isPromote":true}`), 1,
+			rafterr.ErrMemberNotFound},
 		{"remove", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ``), 1, nil},
-		{"remove unknown", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 4, ``), 1, ErrMemberNotFound},
+		{"remove unknown", fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 4, ``), 1, rafterr.ErrMemberNotFound},
 		{"update", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2, `{"id":2,"peerURLs":["http://x:1"]}`), 1, nil},
 		{"update to its own URL", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2,
 			`{"id":2,"peerURLs":["http://10.0.0.2:2380"]}`), 1, nil},
 		{"update to another's URL", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 2,
-			`{"id":2,"peerURLs":["http://10.0.0.1:2380"]}`), 1, ErrPeerURLExists},
+			`{"id":2,"peerURLs":["http://10.0.0.1:2380"]}`), 1, rafterr.ErrPeerURLExists},
 		{"update unknown", fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`), 1,
-			ErrMemberNotFound},
+			rafterr.ErrMemberNotFound},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if _, err := validateConfChange(three(), c.cc, c.max); !errors.Is(err, c.want) {
+			if _, err := ValidateConfChange(three(), c.cc, c.max); !errors.Is(err, c.want) {
 				t.Fatalf("got %v, want %v", err, c.want)
 			}
 		})
@@ -63,11 +67,11 @@ func TestValidateConfChange_AsEtcd(t *testing.T) {
 
 func applied(t *testing.T, m *proto.Membership, cc *raftpb.ConfChange) (*proto.Membership, []proto.BucketWrite) {
 	t.Helper()
-	ctx, err := validateConfChange(m, cc, 2)
+	ctx, err := ValidateConfChange(m, cc, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return applyConfChange(m, cc, ctx)
+	return ApplyConfChange(m, cc, ctx)
 }
 
 func TestApplyConfChange_LeavesTheOldMembershipAlone(t *testing.T) {
@@ -120,7 +124,7 @@ func TestApplyConfChange_WritesEtcdsBuckets(t *testing.T) {
 func TestConfStateJSON_IsEtcds(t *testing.T) {
 	// As etcd 3.7.3 wrote it for a voter and a learner.
 	want := `{"voters":[1,2],"learners":[3],"auto_leave":false}`
-	if got := string(encodeConfState(ConfStateOf(three()))); got != want {
+	if got := string(EncodeConfState(ConfStateOf(three()))); got != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
 }
@@ -130,36 +134,36 @@ func TestApplyAttributes(t *testing.T) {
 		return &membershippb.ClusterMemberAttrSetRequest{Member_ID: id,
 			MemberAttributes: &membershippb.Attributes{Name: "n", ClientUrls: []string{"http://c:1"}}}
 	}
-	next, writes := applyAttributes(three(), set(2))
+	next, writes := ApplyAttributes(three(), set(2))
 	if m := next.Member(2); m.Name != "n" || m.ClientURLs[0] != "http://c:1" || len(writes) != 1 {
 		t.Fatalf("got %+v, %+v", m, writes)
 	}
-	if next, writes := applyAttributes(three(), set(9)); len(writes) != 0 || !reflect.DeepEqual(next, three()) {
+	if next, writes := ApplyAttributes(three(), set(9)); len(writes) != 0 || !reflect.DeepEqual(next, three()) {
 		t.Fatal("the attributes of a removed member were not ignored")
 	}
-	fixture.MustPanic(t, "attributes of an unknown member", func() { applyAttributes(three(), set(77)) })
+	fixture.MustPanic(t, "attributes of an unknown member", func() { ApplyAttributes(three(), set(77)) })
 }
 
 func TestApplyVersions(t *testing.T) {
-	next, writes := applyClusterVersion(three(), &membershippb.ClusterVersionSetRequest{Ver: "3.7.0"}, "3.7.3", 5)
+	next, writes := ApplyClusterVersion(three(), &membershippb.ClusterVersionSetRequest{Ver: "3.7.0"}, "3.7.3", 5)
 	if next.ClusterVersion != "3.7.0" || string(writes[0].Key) != "clusterVersion" || string(writes[0].Value) != "3.7.0" {
 		t.Fatalf("got %+v, %+v", next, writes)
 	}
 	fixture.MustPanic(t, "a cluster version above this program's", func() {
-		applyClusterVersion(three(), &membershippb.ClusterVersionSetRequest{Ver: "3.8.0"}, "3.7.3", 5)
+		ApplyClusterVersion(three(), &membershippb.ClusterVersionSetRequest{Ver: "3.8.0"}, "3.7.3", 5)
 	})
 	if next.Lowered != (proto.Lowering{}) {
 		t.Fatalf("a rise counts as a lowering: %+v", next.Lowered)
 	}
-	next, _ = applyClusterVersion(next, &membershippb.ClusterVersionSetRequest{Ver: "3.6.0"}, "3.7.3", 8)
+	next, _ = ApplyClusterVersion(next, &membershippb.ClusterVersionSetRequest{Ver: "3.6.0"}, "3.7.3", 8)
 	if next.Lowered != (proto.Lowering{At: 8, From: "3.7.0"}) {
 		t.Fatalf("the lowering is %+v", next.Lowered)
 	}
-	next, writes = applyDowngrade(three(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.6.0"})
+	next, writes = ApplyDowngrade(three(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.6.0"})
 	if next.DowngradeTarget != "3.6.0" || string(writes[0].Value) != `{"target-version":"3.6.0","enabled":true}` {
 		t.Fatalf("got %+v, %+v", next, writes)
 	}
-	next, writes = applyDowngrade(next, &membershippb.DowngradeInfoSetRequest{Enabled: false, Ver: "3.6.0"})
+	next, writes = ApplyDowngrade(next, &membershippb.DowngradeInfoSetRequest{Enabled: false, Ver: "3.6.0"})
 	if next.DowngradeTarget != "" || string(writes[0].Value) != `{"target-version":"","enabled":false}` {
 		t.Fatalf("got %+v, %+v", next, writes)
 	}
@@ -191,7 +195,7 @@ func TestV2Members_HasWhatOldReadersLookFor(t *testing.T) {
 		}
 		CurrentVersion int
 	}
-	if err := json.Unmarshal(encodeV2Members(m, 42), &store); err != nil {
+	if err := json.Unmarshal(EncodeV2Members(m, 42), &store); err != nil {
 		t.Fatal(err)
 	}
 	if store.CurrentVersion != 2 || len(store.WatcherHub.EventHistory.Queue.Events) != 1000 {

@@ -1,4 +1,4 @@
-package raftactor
+package membership
 
 import (
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,11 +13,11 @@ type DatabaseState struct {
 	Membership *proto.Membership
 }
 
-// snapshotOf returns the snapshot that stands for a database in .snap files and between members.
-func snapshotOf(d DatabaseState) *raftpb.Snapshot {
+// SnapshotOf returns the snapshot that stands for a database in .snap files and between members.
+func SnapshotOf(d DatabaseState) *raftpb.Snapshot {
 	index, term := uint64(d.Index), uint64(d.Term)
 	return &raftpb.Snapshot{
-		Data:     encodeV2Members(d.Membership, index),
+		Data:     EncodeV2Members(d.Membership, index),
 		Metadata: &raftpb.SnapshotMetadata{ConfState: ConfStateOf(d.Membership), Index: &index, Term: &term},
 	}
 }

@@ -1,4 +1,4 @@
-package raftactor
+package membership
 
 import (
 	"crypto/sha1" //nolint:gosec // ids are etcd's hashes, not secrets
@@ -39,10 +39,10 @@ func NewClusterID(members []proto.Member) proto.ClusterID {
 	return proto.ClusterID(binary.BigEndian.Uint64(sum[:8]))
 }
 
-// bootstrapEntries gives the first entries of a new cluster: one conf change per member, sorted by id, with the member
+// BootstrapEntries gives the first entries of a new cluster: one conf change per member, sorted by id, with the member
 // and its name as context, all in term 1. Every member of the new cluster writes the same ones and counts them as
 // committed. They pass through apply like any others, and fill the members bucket there.
-func bootstrapEntries(members []proto.Member) []*raftpb.Entry {
+func BootstrapEntries(members []proto.Member) []*raftpb.Entry {
 	sorted := slices.Clone(members)
 	slices.SortFunc(sorted, func(a, b proto.Member) int { return cmpIDs(a.ID, b.ID) })
 	entries := make([]*raftpb.Entry, len(sorted))
@@ -51,7 +51,7 @@ func bootstrapEntries(members []proto.Member) []*raftpb.Entry {
 		data, err := pb.Marshal(&raftpb.ConfChange{
 			Type:    raftpb.ConfChangeAddNode.Enum(),
 			NodeId:  new(uint64(m.ID)),
-			Context: encodeMember(&proto.Member{ID: m.ID, PeerURLs: m.PeerURLs, IsLearner: m.IsLearner, Name: m.Name}),
+			Context: EncodeMember(&proto.Member{ID: m.ID, PeerURLs: m.PeerURLs, IsLearner: m.IsLearner, Name: m.Name}),
 		})
 		actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
 		entries[i] = &raftpb.Entry{

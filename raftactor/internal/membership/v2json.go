@@ -1,4 +1,4 @@
-package raftactor
+package membership
 
 import (
 	"encoding/json"
@@ -106,8 +106,8 @@ func (n *v2Node) dir(name string, index uint64) *v2Node {
 	return child
 }
 
-// encodeV2Members gives the membership in that form. index is put wherever the store counts its own changes.
-func encodeV2Members(m *proto.Membership, index uint64) []byte {
+// EncodeV2Members gives the membership in that form. index is put wherever the store counts its own changes.
+func EncodeV2Members(m *proto.Membership, index uint64) []byte {
 	root := v2Dir("/", 0)
 	root.dir("1", 0)
 	cluster := root.dir("0", 0)
