@@ -3,10 +3,12 @@ package raftactor
 import (
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 )
@@ -70,3 +72,9 @@ func ConfStateOf(m *proto.Membership) *raftpb.ConfState { return membership.Conf
 
 // ConfStateRecord returns the database's copy of the configuration.
 func ConfStateRecord(m *proto.Membership) proto.BucketWrite { return membership.ConfStateRecord(m) }
+
+// ValidateRequest refuses a request that a member could fail to decode. The error wraps ErrInvalidRequest.
+func ValidateRequest(r *etcdserverpb.InternalRaftRequest) error { return logentry.ValidateRequest(r) }
+
+// CountRequests returns how many of the entries can change keys, leases, users or alarms.
+func CountRequests(entries []*raftpb.Entry) int { return logentry.CountRequests(entries) }

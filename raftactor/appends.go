@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 )
 
 // outstandingAppend is an append, or a group of answers, that waits for the disk.
@@ -95,7 +96,7 @@ func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 	if c.hardWaits {
 		a.hardState, c.hardWaits = c.hard, false
 	}
-	bytes := limits.EntryOverheadBytes + entriesBytes(entries) // with the hard state
+	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries) // with the hard state
 	c.appends.bytes += bytes
 	waiting := outstandingAppend{seq: a.seq, issued: c.now, responses: responses, bytes: bytes}
 	if c.leads() && len(entries) > 0 {

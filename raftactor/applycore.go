@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 )
 
@@ -69,7 +70,7 @@ func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *propose) {
 		r, c.Answer = waiter.request, waiter.answer
 	} else {
 		r = &etcdserverpb.InternalRaftRequest{}
-		err := committedDecoder.Unmarshal(e.Data, r)
+		err := logentry.CommittedDecoder.Unmarshal(e.Data, r)
 		actors.Must(err == nil, "entry %d cannot be decoded: %v", e.GetIndex(), err)
 	}
 	if r.GetID() == 0 && r.GetHeader() == nil {
@@ -82,7 +83,7 @@ func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *propose) {
 		c.Answered = &proto.Result{}
 		return
 	}
-	if !hasApplicable(r) {
+	if !logentry.HasApplicable(r) {
 		actors.Must(false, "entry %d has no content", e.GetIndex())
 	}
 	c.Request = r

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/logentry"
 )
 
 // nobody is an answer that must not be given.
@@ -109,15 +110,17 @@ func nestedTxn(levels int, innermost *etcdserverpb.TxnRequest) *etcdserverpb.Int
 
 func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
 	put := &etcdserverpb.RequestOp_RequestPut{RequestPut: fixture.PutRequest("k").GetPut()}
-	deepest := nestedTxn(txnLevelsMax, &etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{{Request: put}}})
-	deeper := nestedTxn(txnLevelsMax+1, &etcdserverpb.TxnRequest{Compare: []*etcdserverpb.Compare{{Key: []byte("k")}}})
+	deepest := nestedTxn(logentry.TxnLevelsMax,
+		&etcdserverpb.TxnRequest{Success: []*etcdserverpb.RequestOp{{Request: put}}})
+	deeper := nestedTxn(logentry.TxnLevelsMax+1,
+		&etcdserverpb.TxnRequest{Compare: []*etcdserverpb.Compare{{Key: []byte("k")}}})
 	for _, r := range []*etcdserverpb.InternalRaftRequest{deepest, deeper} {
 		data, err := pb.Marshal(r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		entry := &raftpb.Entry{Data: data}
-		local, forwarded := ValidateRequest(r), validateMessage(fixture.ForwardedProposal(entry), 1)
+		local, forwarded := ValidateRequest(r), logentry.ValidateMessage(fixture.ForwardedProposal(entry), 1)
 		if want := r == deepest; (local == nil) != want || (forwarded == nil) != want {
 			t.Errorf("want admitted: %v; local: %v; forwarded: %v", want, local, forwarded)
 		}

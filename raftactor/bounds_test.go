@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 )
 
@@ -170,7 +171,8 @@ func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
 
 func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
 	entry := &raftpb.Entry{Data: make([]byte, EntryBytesMax+1)} // never touched, so it takes no memory
-	if err := validateMessage(fixture.ForwardedProposal(entry), 1); err == nil || !strings.Contains(err.Error(), "bytes") {
+	if err := logentry.ValidateMessage(fixture.ForwardedProposal(entry), 1); err == nil ||
+		!strings.Contains(err.Error(), "bytes") {
 		t.Errorf("forwarded: %v", err)
 	}
 	s := newCoreScript(t)
@@ -181,7 +183,7 @@ func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
 	largest := &raftpb.Entry{Index: new(uint64(1)), Term: new(uint64(1)), Data: entry.Data[1:]}
 	m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
 		Entries: []*raftpb.Entry{largest}}
-	if err := validateMessage(m, 1); err != nil {
+	if err := logentry.ValidateMessage(m, 1); err != nil {
 		t.Errorf("a follower refuses the largest entry: %v", err)
 	}
 }

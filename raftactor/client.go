@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -23,7 +24,7 @@ type Client struct {
 	ref     actors.Ref[message]
 	apply   actors.Ref[*applyWork]
 	wal     walLink
-	ids     *requestIDs
+	ids     *logentry.RequestIDs
 	view    atomic.Pointer[view]
 	metrics *metrics
 	window  window
@@ -68,7 +69,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 			Str("current-server-version", cfg.Version).Msg("cluster is downgrading to target version")
 	}
 	c := &Client{
-		ids:             newRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries),
+		ids:             logentry.NewRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries),
 		window:          newWindow(cfg.RequestTimeout),
 		requestBytesMax: cfg.MaxRequestBytes,
 		priority:        cfg.PriorityRequest,
@@ -104,7 +105,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		fastFailover:    !cfg.NoFastFailover && !cfg.NoPreVote,
 		patient:         cfg.Patient,
 		logger:          raftLogger{cfg.Logger},
-		nextID:          c.ids.next,
+		nextID:          c.ids.Next,
 		bytes:           cfg.byteLimits(),
 	})
 	if err != nil {
@@ -188,7 +189,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 }
 
 // NextRequestID gives an id that no other request of the cluster has, for requests that are built elsewhere.
-func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.next()) }
+func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.Next()) }
 
 // Propose makes a request an entry and waits for its result. It fills in the header's id; the request then belongs to
 // the members of the cluster and must not be changed. ErrRequestTooLarge, ErrInvalidRequest, ErrTooManyRequests,
@@ -279,7 +280,7 @@ func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest) (*proposal, error)
 	if r.Header == nil {
 		r.Header = &p.header
 	}
-	r.Header.ID = c.ids.next()
+	r.Header.ID = c.ids.Next()
 	r.ID = 0
 	data, err := pb.Marshal(r)
 	if err != nil {

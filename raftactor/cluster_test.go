@@ -300,7 +300,7 @@ func TestCluster_AWipedMemberIsExpelledAndSilent(t *testing.T) {
 func TestCluster_EqualRequestIDsAreNotConfused(t *testing.T) {
 	r := newClusterRig(t, 1)
 	leader, follower, _ := r.roles()
-	follower.client.ids.prefix = leader.client.ids.prefix
+	follower.client.ids.Prefix = leader.client.ids.Prefix
 	follower.put(5)
 	leader.put(5)
 	if r.converge(); len(r.acked) != 10 {

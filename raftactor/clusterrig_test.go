@@ -24,6 +24,7 @@ import (
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/logentry"
 )
 
 const (
@@ -209,7 +210,7 @@ func (r *clusterRig) deliver(p rigPacket) {
 		m.Snapshot = snapshot
 		p.from.client.ReportSnapshot(to.id, !lost && to.client.Snapshots().Receive(r.t.Context(), m, database) == nil)
 	case !lost:
-		r.check(validateMessage(m, to.id))
+		r.check(logentry.ValidateMessage(m, to.id))
 		to.client.Receive(m)
 	case !to.up && m.GetType() == raftpb.MsgProp:
 		p.from.client.ReportUndelivered(m)

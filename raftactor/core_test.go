@@ -12,6 +12,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 )
 
@@ -459,7 +460,7 @@ func (s *coreScript) entryName(e *raftpb.Entry) string {
 	if e.GetType() == raftpb.EntryConfChange {
 		return "conf"
 	}
-	if name := s.names[requestIDOf(e.Data)]; name != "" {
+	if name := s.names[logentry.RequestIDOf(e.Data)]; name != "" {
 		return name
 	}
 	return "other"

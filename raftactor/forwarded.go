@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 )
 
 // forwardedQueue holds the proposals of other members until raft takes them, normally at the end of the turn, in one
@@ -32,14 +33,14 @@ func (q *forwardedQueue) remove(gone func(forwardedEntry) bool) {
 		if !gone(f) {
 			return false
 		}
-		q.bytes -= int64(entryBytes(f.entry))
+		q.bytes -= int64(logentry.Bytes(f.entry))
 		return true
 	})
 }
 
 func (q *forwardedQueue) add(f forwardedEntry) {
 	q.waiting = append(q.waiting, f)
-	q.bytes += int64(entryBytes(f.entry))
+	q.bytes += int64(logentry.Bytes(f.entry))
 }
 
 // onForwarded queues the proposals of another member. The protocol has no way to refuse one: what can neither fit nor
@@ -58,12 +59,12 @@ func (c *core) onForwarded(entries []*raftpb.Entry) {
 // hasRoomForForwarded applies the WAL's reserve to a forwarded proposal as to a local one. The request is decoded only
 // when the answer depends on it.
 func (c *core) hasRoomForForwarded(e *raftpb.Entry) bool {
-	bytes := int64(entryBytes(e))
+	bytes := int64(logentry.Bytes(e))
 	if c.claimRoom(bytes, useClient) {
 		return true
 	}
 	var r etcdserverpb.InternalRaftRequest
-	return !isConfChange(e) && pb.Unmarshal(e.GetData(), &r) == nil &&
+	return !logentry.IsConfChange(e) && pb.Unmarshal(e.GetData(), &r) == nil &&
 		c.claimRoom(bytes, useOf(&propose{request: &r}))
 }
 
@@ -82,7 +83,7 @@ func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
 			}
 			unapplied += int64(size)
 		}
-		if leads && isConfChange(f.entry) {
+		if leads && logentry.IsConfChange(f.entry) {
 			if !c.mayChange() {
 				return false
 			}

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 )
 
 // What each role does with proposals and reads. A leader appends; a follower lets raft forward, except what is bound to
@@ -125,7 +126,7 @@ func (c *core) refuseOutOfTerm(leads bool, term uint64) {
 			c.fail(m, ErrNotLeader)
 		default:
 			kept = append(kept, m)
-			c.proposals.queuedBytes += int64(entryBytes(m.entry))
+			c.proposals.queuedBytes += int64(logentry.Bytes(m.entry))
 		}
 	}
 	clear(c.proposals.queued[len(kept):])

@@ -10,6 +10,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/promotion"
 )
@@ -84,7 +85,7 @@ func (c *core) noteVacancy(index proto.Index, change *raftpb.ConfChange) {
 // recoverVacancy reads the entries of the WAL that were applied before this start.
 func (c *core) recoverVacancy(entries []*raftpb.Entry) {
 	for _, e := range entries {
-		if index := proto.Index(e.GetIndex()); isConfChange(e) && index <= c.cfg.appliedAtStart {
+		if index := proto.Index(e.GetIndex()); logentry.IsConfChange(e) && index <= c.cfg.appliedAtStart {
 			var change raftpb.ConfChange
 			if pb.Unmarshal(e.GetData(), &change) == nil {
 				c.noteVacancy(index, &change)

@@ -53,7 +53,7 @@ func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 // ChangeMembersTo is ChangeMembers for actors: it never waits. The result is sent to answer unless ChangeMembersTo
 // itself returns an error.
 func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.Reply[*proto.Result]) error {
-	id, ch := c.ids.next(), memberChange{id: m.ID}
+	id, ch := c.ids.Next(), memberChange{id: m.ID}
 	var member []byte
 	switch verb {
 	case AddMember:

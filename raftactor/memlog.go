@@ -7,6 +7,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 )
 
 // memLog is the part of the log that is in memory, as raft reads it (raft.Storage). The raft actor alone owns it, so it
@@ -46,7 +47,7 @@ func newMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, 
 		entries:    entries,
 	}
 	for _, e := range entries {
-		l.bytes += entryBytes(e)
+		l.bytes += logentry.Bytes(e)
 	}
 	return l
 }
@@ -67,7 +68,7 @@ func (l *memLog) Entries(low, high, bytesMax uint64) ([]*raftpb.Entry, error) {
 	found := l.entries[low-l.offset-1 : high-l.offset-1]
 	bytes := uint64(0)
 	for i, e := range found {
-		bytes += entryBytes(e)
+		bytes += logentry.Bytes(e)
 		if bytes > bytesMax && i > 0 {
 			found = found[:i]
 			break
@@ -116,21 +117,21 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 		"append of entries from %d to a log of %d to %d", first, l.offset+1, l.last())
 	if keep := first - l.offset - 1; keep < uint64(len(l.entries)) {
 		for _, e := range l.entries[keep:] {
-			l.bytes -= entryBytes(e)
+			l.bytes -= logentry.Bytes(e)
 		}
 		kept := make([]*raftpb.Entry, keep, keep+uint64(len(entries)))
 		copy(kept, l.entries)
 		l.entries = kept
 	}
 	for _, e := range entries {
-		l.bytes += entryBytes(e)
+		l.bytes += logentry.Bytes(e)
 	}
 	l.entries = append(l.entries, entries...)
 }
 
 // bytesAfter is the size of the entries above an index.
 func (l *memLog) bytesAfter(index uint64) int64 {
-	return entriesBytes(l.entries[min(max(index, l.offset), l.last())-l.offset:])
+	return logentry.TotalBytes(l.entries[min(max(index, l.offset), l.last())-l.offset:])
 }
 
 // trim forgets entries at or below applied: all but the newest keep of them, and more when the bytes are above
@@ -155,7 +156,7 @@ func (l *memLog) trim(applied, keep, bytesMax uint64) {
 	}
 	gone := l.entries[:cut-l.offset]
 	for _, e := range gone {
-		l.bytes -= entryBytes(e)
+		l.bytes -= logentry.Bytes(e)
 	}
 	l.offsetTerm = gone[len(gone)-1].GetTerm()
 	rest := l.entries[cut-l.offset:]
@@ -167,7 +168,7 @@ func (l *memLog) trim(applied, keep, bytesMax uint64) {
 func (l *memLog) cutForBytes(applied, bytesMax uint64) uint64 {
 	bytes, cut := l.bytes, l.offset
 	for cut < applied && bytes > bytesMax {
-		bytes -= entryBytes(l.entries[cut-l.offset])
+		bytes -= logentry.Bytes(l.entries[cut-l.offset])
 		cut++
 	}
 	return cut

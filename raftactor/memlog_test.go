@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/logentry"
 )
 
 func plainEntries(from, to, term uint64) []*raftpb.Entry {
@@ -31,7 +32,7 @@ func TestMemLog_ReplacingATailLeavesGivenSlicesAlone(t *testing.T) {
 	if term, _ := l.Term(16); term != 2 || l.last() != 17 {
 		t.Fatalf("term %d, last %d", term, l.last())
 	}
-	if l.bytes != 7*entryBytes(given[0]) {
+	if l.bytes != 7*logentry.Bytes(given[0]) {
 		t.Fatalf("%d bytes counted", l.bytes)
 	}
 	fixture.MustPanic(t, "a gap", func() { l.append(plainEntries(19, 19, 2)) })
@@ -74,7 +75,7 @@ func TestMemLog_TrimByCountAndByBytes(t *testing.T) {
 	if term, err := l.Term(3900); err != nil || term != 1 {
 		t.Fatalf("the term before the first entry: %d, %v", term, err)
 	}
-	each := entryBytes(l.entries[0])
+	each := logentry.Bytes(l.entries[0])
 	if l.bytes != 1100*each {
 		t.Fatalf("%d bytes counted", l.bytes)
 	}

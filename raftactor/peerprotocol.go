@@ -6,6 +6,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -50,5 +51,5 @@ func (m *receive) appendBytes() int64 {
 	if m.message.GetType() != raftpb.MsgApp {
 		return 0
 	}
-	return entriesBytes(m.message.GetEntries())
+	return logentry.TotalBytes(m.message.GetEntries())
 }

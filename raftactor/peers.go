@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 )
 
@@ -26,7 +27,7 @@ type Transport interface {
 // Forwarded proposals share the normal lane with this member's clients. Everything else is replication and takes the
 // control lane, where clients cannot displace it, within a share that leaves room for the completions of wal and store.
 func (c *Client) Receive(m *raftpb.Message) {
-	if err := validateMessage(m, c.Status().Member); err != nil {
+	if err := logentry.ValidateMessage(m, c.Status().Member); err != nil {
 		if c.invalidRate.Sample(zerolog.WarnLevel) {
 			c.invalidLog.Warn().Err(err).Stringer("remote-peer-id", proto.MemberID(m.GetFrom())).
 				Stringer("message-type", m.GetType()).Msg("dropped an invalid raft message")

@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 )
 
 // proposals are the requests of this member that are waiting for raft or for their commit.
@@ -56,7 +57,7 @@ func (p *proposals) add(m *propose, now, deadline int) {
 // queue puts a proposal that is in here at the end of those that raft is given next.
 func (p *proposals) queue(m *propose) {
 	p.queued = append(p.queued, m)
-	p.queuedBytes += int64(entryBytes(m.entry))
+	p.queuedBytes += int64(logentry.Bytes(m.entry))
 }
 
 // keep takes a proposal that raft is not given yet.
@@ -82,7 +83,7 @@ func (p *proposals) keep(m *propose, now, deadline int) {
 // proposerOf returns the pending proposal that an entry was made of, or nil. The request id is not enough: two members
 // whose ids share the low 16 bits give out the same ones, and apply executes the proposer's decoded request.
 func (p *proposals) proposerOf(e *raftpb.Entry) *propose {
-	if m := p.pending[entryID(e)]; m != nil && bytes.Equal(m.data, e.GetData()) {
+	if m := p.pending[logentry.RequestID(e)]; m != nil && bytes.Equal(m.data, e.GetData()) {
 		return m
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -164,7 +165,7 @@ func (*read) Size() int { return limits.MessageOverheadBytes }
 
 // Size counts the entries.
 func (m *receive) Size() int {
-	return limits.MessageOverheadBytes + int(entriesBytes(m.message.GetEntries()))
+	return limits.MessageOverheadBytes + int(logentry.TotalBytes(m.message.GetEntries()))
 }
 
 // Size is a fixed share, as for all completions.

@@ -8,6 +8,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 )
 
 // onReceive steps a message of another member, or drops it as the network might have.
@@ -60,7 +61,7 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 	if len(entries) == 0 {
 		return true
 	}
-	bytes := limits.EntryOverheadBytes + entriesBytes(entries)
+	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries)
 	if c.log.bytes > c.cfg.bytes.BacklogBytes() && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
 		c.noteRefusing(c.refusing || c.room.full) // the gateway sends clients away if the cluster goes on
 		return false

@@ -8,9 +8,10 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/logentry"
 )
 
-// FuzzReceive checks that no message that validateMessage lets through makes a leader or a follower panic.
+// FuzzReceive checks that no message that logentry.ValidateMessage lets through makes a leader or a follower panic.
 func FuzzReceive(f *testing.F) {
 	for kind := range raftpb.MessageType(len(raftpb.MessageType_name)) {
 		for _, m := range []*raftpb.Message{
@@ -32,7 +33,7 @@ func FuzzReceive(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte, leads bool) {
 		m := new(raftpb.Message)
-		if pb.Unmarshal(data, m) != nil || validateMessage(m, 1) != nil {
+		if pb.Unmarshal(data, m) != nil || logentry.ValidateMessage(m, 1) != nil {
 			return
 		}
 		s := &coreScript{}

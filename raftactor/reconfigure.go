@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 )
 
@@ -98,7 +99,7 @@ func (c *core) mayChange() bool {
 // noteConfEntries remembers where the last conf change of the log is.
 func (c *core) noteConfEntries(entries []*raftpb.Entry) {
 	for _, e := range entries {
-		if isConfChange(e) {
+		if logentry.IsConfChange(e) {
 			c.changes.last = e.GetIndex()
 		}
 	}

@@ -1,5 +1,7 @@
 package raftactor
 
+import "troupe/raftactor/internal/logentry"
+
 // What raft does about a log that cannot grow. The wal actor says with each completion how much the log surely takes
 // behind it; raft admits no more than that, so that wal never has to give up what raft has promised. When the disk is
 // full, requests of clients are refused while the end of the room is kept for what must go on.
@@ -58,7 +60,7 @@ func (c *core) underWay() int64 {
 // roomError is why a proposal does not fit into the log, nil when it does. Without a full disk that is only overload:
 // more is under way than the log has reserved for.
 func (c *core) roomError(m *propose) error {
-	if c.claimRoom(int64(entryBytes(m.entry)), m.use) {
+	if c.claimRoom(int64(logentry.Bytes(m.entry)), m.use) {
 		return nil
 	}
 	if !c.room.full {

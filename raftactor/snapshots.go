@@ -11,6 +11,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/snapdb"
@@ -61,7 +62,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	if s.database == nil {
 		return errNoDatabase
 	}
-	if err := validateSnapshot(m, s.client.Status().Member); err != nil {
+	if err := logentry.ValidateSnapshot(m, s.client.Status().Member); err != nil {
 		return fmt.Errorf("invalid snapshot message: %w", err)
 	}
 	if !s.receiving.TryLock() {

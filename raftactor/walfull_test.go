@@ -7,6 +7,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -150,7 +151,7 @@ func (c *crashRun) admit(m walMessage) bool {
 	case *walAppend:
 		bytes = limits.EntryOverheadBytes
 		for _, e := range m.entries {
-			bytes += int64(entryBytes(e))
+			bytes += int64(logentry.Bytes(e))
 		}
 		if fits = s.used+bytes <= s.room.bytes; len(m.entries) > 0 {
 			fits = s.room.fits(s.used, bytes, useOwn)

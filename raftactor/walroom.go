@@ -11,7 +11,7 @@ import "troupe/proto"
 type logRoom struct {
 	// limited says that bytes counts.
 	limited bool
-	// bytes is what can be appended behind the append that the room is told with, each entry counted as entryBytes.
+	// bytes is what can be appended behind the append that the room is told with, each entry counted as logentry.Bytes.
 	bytes int64
 	// reserve is the part of it that is kept from requests of clients.
 	reserve int64

@@ -1,4 +1,4 @@
-package raftactor
+package logentry
 
 import (
 	"encoding/json"
@@ -11,6 +11,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/wal"
 )
@@ -18,9 +19,9 @@ import (
 // contextBytesMax bounds the context of a vote, heartbeat or read round. Members send at most 16 bytes.
 const contextBytesMax = 256
 
-// validateMessage refuses a peer's message that no member would send. The raft library trusts its input and panics on
+// ValidateMessage refuses a peer's message that no member would send. The raft library trusts its input and panics on
 // these. It does not make peers untrusted: a well-formed lie is believed.
-func validateMessage(m *raftpb.Message, self proto.MemberID) error {
+func ValidateMessage(m *raftpb.Message, self proto.MemberID) error {
 	if err := validateEnvelope(m, self); err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func validateEnvelope(m *raftpb.Message, self proto.MemberID) error {
 
 // validateAppend checks that the entries continue the log at the place that the message names.
 func validateAppend(m *raftpb.Message) error {
-	if bytes := entriesBytes(m.GetEntries()); bytes > wal.RecordBytesMax {
+	if bytes := TotalBytes(m.GetEntries()); bytes > wal.RecordBytesMax {
 		return fmt.Errorf("its entries take %d bytes", bytes)
 	}
 	index, term := m.GetIndex(), m.GetLogTerm()
@@ -83,7 +84,7 @@ func validateAppend(m *raftpb.Message) error {
 		if e.GetIndex() != index+1 || e.GetTerm() < max(term, 1) || e.GetTerm() > m.GetTerm() {
 			return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.GetIndex(), e.GetTerm(), index, term)
 		}
-		if e.GetType() != raftpb.EntryNormal && !isConfChange(e) {
+		if e.GetType() != raftpb.EntryNormal && !IsConfChange(e) {
 			return fmt.Errorf("entry %d has type %v", e.GetIndex(), e.GetType())
 		}
 		index, term = e.GetIndex(), e.GetTerm()
@@ -100,15 +101,15 @@ func validateProposals(entries []*raftpb.Entry) error {
 	var r etcdserverpb.InternalRaftRequest
 	for _, e := range entries {
 		switch {
-		case len(e.GetData()) > EntryBytesMax:
+		case len(e.GetData()) > limits.EntryBytesMax:
 			return fmt.Errorf("it proposes an entry of %d bytes", len(e.GetData()))
-		case isConfChange(e):
+		case IsConfChange(e):
 			if err := validateProposedChange(e.GetData()); err != nil {
 				return err
 			}
 		case e.GetType() != raftpb.EntryNormal:
 			return fmt.Errorf("it proposes an entry of type %v", e.GetType())
-		case pb.Unmarshal(e.GetData(), &r) != nil || r.GetID() == 0 && r.GetHeader() == nil || !hasApplicable(&r):
+		case pb.Unmarshal(e.GetData(), &r) != nil || r.GetID() == 0 && r.GetHeader() == nil || !HasApplicable(&r):
 			return errors.New("it proposes an entry that is not a request")
 		}
 	}
@@ -133,7 +134,8 @@ func validateProposedChange(data []byte) error {
 	return fmt.Errorf("it proposes a membership change of type %d", change.GetType())
 }
 
-func validateSnapshot(m *raftpb.Message, self proto.MemberID) error {
+// ValidateSnapshot refuses a MsgSnap that no member would send.
+func ValidateSnapshot(m *raftpb.Message, self proto.MemberID) error {
 	meta := m.GetSnapshot().GetMetadata()
 	if m.GetType() != raftpb.MsgSnap || meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() ||
 		len(meta.GetConfState().GetVoters()) == 0 {

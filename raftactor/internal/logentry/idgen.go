@@ -1,4 +1,4 @@
-package raftactor
+package logentry
 
 import (
 	"sync/atomic"
@@ -20,22 +20,22 @@ const (
 	requestIDClockBits   = 64 - requestIDMemberBits - requestIDCounterBits
 )
 
-// requestIDs gives out ids of requests and of read rounds. It is safe for concurrent use.
-type requestIDs struct {
-	prefix uint64
+// RequestIDs gives out ids of requests and of read rounds. It is safe for concurrent use.
+type RequestIDs struct {
+	Prefix uint64
 	suffix atomic.Uint64
 }
 
-// newRequestIDs makes the generator of one life of a member. entries are those that this life will apply again: no id
+// NewRequestIDs makes the generator of one life of a member. entries are those that this life will apply again: no id
 // of theirs may be given out, or the waiter of a new request would be told of an old one's fate. The clock alone does
 // not ensure that; it may have been set back.
-func newRequestIDs(member proto.MemberID, start time.Time, entries []*raftpb.Entry) *requestIDs {
-	g := &requestIDs{prefix: uint64(member) << (64 - requestIDMemberBits)}
+func NewRequestIDs(member proto.MemberID, start time.Time, entries []*raftpb.Entry) *RequestIDs {
+	g := &RequestIDs{Prefix: uint64(member) << (64 - requestIDMemberBits)}
 	clock := uint64(start.UnixMilli()) & (1<<requestIDClockBits - 1)
 	suffix := clock << requestIDCounterBits
 	const mask = 1<<(64-requestIDMemberBits) - 1
 	for _, e := range entries {
-		if id := entryID(e); id&^mask == g.prefix {
+		if id := RequestID(e); id&^mask == g.Prefix {
 			suffix = max(suffix, id&mask)
 		}
 	}
@@ -43,8 +43,8 @@ func newRequestIDs(member proto.MemberID, start time.Time, entries []*raftpb.Ent
 	return g
 }
 
-// entryID is the request id in an entry, 0 if there is none.
-func entryID(e *raftpb.Entry) uint64 {
+// RequestID is the request id in an entry, 0 if there is none.
+func RequestID(e *raftpb.Entry) uint64 {
 	if e.GetType() == raftpb.EntryConfChange {
 		var cc raftpb.ConfChange
 		if pb.Unmarshal(e.Data, &cc) != nil {
@@ -52,10 +52,10 @@ func entryID(e *raftpb.Entry) uint64 {
 		}
 		return cc.GetId()
 	}
-	return requestIDOf(e.Data)
+	return RequestIDOf(e.Data)
 }
 
-// next gives an id that was not given before.
-func (g *requestIDs) next() uint64 {
-	return g.prefix | g.suffix.Add(1)&(1<<(64-requestIDMemberBits)-1)
+// Next gives an id that was not given before.
+func (g *RequestIDs) Next() uint64 {
+	return g.Prefix | g.suffix.Add(1)&(1<<(64-requestIDMemberBits)-1)
 }

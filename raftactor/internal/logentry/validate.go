@@ -1,4 +1,4 @@
-package raftactor
+package logentry
 
 import (
 	"fmt"
@@ -9,15 +9,16 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
 )
 
-// txnLevelsMax is the deepest nesting of transactions that every member decodes. protobuf stops at 10,000 nested
+// TxnLevelsMax is the deepest nesting of transactions that every member decodes. protobuf stops at 10,000 nested
 // messages: the entry takes one, each level two, and the innermost operation one.
-const txnLevelsMax = (protowire.DefaultRecursionLimit - 2) / 2
+const TxnLevelsMax = (protowire.DefaultRecursionLimit - 2) / 2
 
-// committedDecoder also reads the entries that a leader without that limit has let in. They are one message deeper
+// CommittedDecoder also reads the entries that a leader without that limit has let in. They are one message deeper
 // than the deepest request.
-var committedDecoder = pb.UnmarshalOptions{RecursionLimit: protowire.DefaultRecursionLimit + 1}
+var CommittedDecoder = pb.UnmarshalOptions{RecursionLimit: protowire.DefaultRecursionLimit + 1}
 
 // ValidateRequest refuses what must not enter the log: enum values that no version defines, and operations without
 // content. Such an entry is decoded by some readers and not by others (etcd's scan of its log for versions panics on an
@@ -38,11 +39,11 @@ func ValidateRequest(r *etcdserverpb.InternalRaftRequest) error {
 	case r.GetAuthRoleGrantPermission() != nil:
 		return validatePermission(r.GetAuthRoleGrantPermission().GetPerm())
 	case max(len(r.GetAuthUserAdd().GetName()), len(r.GetAuthRoleAdd().GetName())) > proto.AuthNameBytesMax:
-		return fmt.Errorf("%w: the name is longer than %d bytes", ErrInvalidRequest, proto.AuthNameBytesMax)
+		return fmt.Errorf("%w: the name is longer than %d bytes", rafterr.ErrInvalidRequest, proto.AuthNameBytesMax)
 	case hasContent(r):
 		return nil
 	}
-	return fmt.Errorf("%w: it has no content", ErrInvalidRequest)
+	return fmt.Errorf("%w: it has no content", rafterr.ErrInvalidRequest)
 }
 
 // hasContent reports whether one of the fields is set that need no check of their own.
@@ -63,18 +64,18 @@ func hasAuthContent(r *etcdserverpb.InternalRaftRequest) bool {
 
 func validateRange(r *etcdserverpb.RangeRequest) error {
 	if _, ok := etcdserverpb.RangeRequest_SortOrder_name[int32(r.SortOrder)]; !ok {
-		return fmt.Errorf("%w: sort order %d is unknown", ErrInvalidRequest, r.SortOrder)
+		return fmt.Errorf("%w: sort order %d is unknown", rafterr.ErrInvalidRequest, r.SortOrder)
 	}
 	if _, ok := etcdserverpb.RangeRequest_SortTarget_name[int32(r.SortTarget)]; !ok {
-		return fmt.Errorf("%w: sort target %d is unknown", ErrInvalidRequest, r.SortTarget)
+		return fmt.Errorf("%w: sort target %d is unknown", rafterr.ErrInvalidRequest, r.SortTarget)
 	}
 	return nil
 }
 
 // validateTxn goes through both branches and all nested transactions. The outermost one has level 1.
 func validateTxn(t *etcdserverpb.TxnRequest, level int) error {
-	if level > txnLevelsMax {
-		return fmt.Errorf("%w: transactions are nested more than %d deep", ErrInvalidRequest, txnLevelsMax)
+	if level > TxnLevelsMax {
+		return fmt.Errorf("%w: transactions are nested more than %d deep", rafterr.ErrInvalidRequest, TxnLevelsMax)
 	}
 	for _, c := range t.Compare {
 		if err := validateCompare(c); err != nil {
@@ -94,13 +95,13 @@ func validateTxn(t *etcdserverpb.TxnRequest, level int) error {
 // validateCompare leaves an absent target_union alone: it is decodable and means the zero value, as in etcd.
 func validateCompare(c *etcdserverpb.Compare) error {
 	if c == nil {
-		return fmt.Errorf("%w: a comparison is missing", ErrInvalidRequest)
+		return fmt.Errorf("%w: a comparison is missing", rafterr.ErrInvalidRequest)
 	}
 	if _, ok := etcdserverpb.Compare_CompareResult_name[int32(c.Result)]; !ok {
-		return fmt.Errorf("%w: comparison result %d is unknown", ErrInvalidRequest, c.Result)
+		return fmt.Errorf("%w: comparison result %d is unknown", rafterr.ErrInvalidRequest, c.Result)
 	}
 	if _, ok := etcdserverpb.Compare_CompareTarget_name[int32(c.Target)]; !ok {
-		return fmt.Errorf("%w: comparison target %d is unknown", ErrInvalidRequest, c.Target)
+		return fmt.Errorf("%w: comparison target %d is unknown", rafterr.ErrInvalidRequest, c.Target)
 	}
 	return nil
 }
@@ -114,16 +115,16 @@ func validateOp(op *etcdserverpb.RequestOp, level int) error {
 	case op.GetRequestTxn() != nil:
 		return validateTxn(op.GetRequestTxn(), level+1)
 	}
-	return fmt.Errorf("%w: an operation of the transaction is empty", ErrInvalidRequest)
+	return fmt.Errorf("%w: an operation of the transaction is empty", rafterr.ErrInvalidRequest)
 }
 
 func validateAlarm(a *etcdserverpb.AlarmRequest) error {
 	if _, ok := etcdserverpb.AlarmRequest_AlarmAction_name[int32(a.Action)]; !ok {
-		return fmt.Errorf("%w: alarm action %d is unknown", ErrInvalidRequest, a.Action)
+		return fmt.Errorf("%w: alarm action %d is unknown", rafterr.ErrInvalidRequest, a.Action)
 	}
 	// An alarm of an unknown type that etcd has raised must be cleared somehow.
 	if _, ok := etcdserverpb.AlarmType_name[int32(a.Alarm)]; !ok && a.Action != etcdserverpb.AlarmRequest_DEACTIVATE {
-		return fmt.Errorf("%w: alarm type %d is unknown", ErrInvalidRequest, a.Alarm)
+		return fmt.Errorf("%w: alarm type %d is unknown", rafterr.ErrInvalidRequest, a.Alarm)
 	}
 	return nil
 }
@@ -133,7 +134,7 @@ func validatePermission(p *authpb.Permission) error {
 		return nil // etcd answers "permission not given" itself
 	}
 	if _, ok := authpb.Permission_Type_name[int32(p.PermType)]; !ok {
-		return fmt.Errorf("%w: permission type %d is unknown", ErrInvalidRequest, p.PermType)
+		return fmt.Errorf("%w: permission type %d is unknown", rafterr.ErrInvalidRequest, p.PermType)
 	}
 	return nil
 }

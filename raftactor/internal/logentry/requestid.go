@@ -1,4 +1,4 @@
-package raftactor
+package logentry
 
 import "google.golang.org/protobuf/encoding/protowire"
 
@@ -9,11 +9,11 @@ const (
 	headerFieldID      protowire.Number = 1
 )
 
-// requestIDOf reads the id out of an encoded InternalRaftRequest without decoding the rest: field 1 if set, else the id
+// RequestIDOf reads the id out of an encoded InternalRaftRequest without decoding the rest: field 1 if set, else the id
 // in the header. 0 if there is none or the bytes are no message; whoever decodes the entry finds out.
 //
 // It runs for every committed entry in raft's turn, so it only hops over fields.
-func requestIDOf(data []byte) uint64 {
+func RequestIDOf(data []byte) uint64 {
 	header := uint64(0)
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)

@@ -1,4 +1,4 @@
-package raftactor
+package logentry
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/rafterr"
 )
 
 func TestRequestIDOf_AgreesWithTheDecoder(t *testing.T) {
@@ -31,7 +32,7 @@ func TestRequestIDOf_AgreesWithTheDecoder(t *testing.T) {
 		if want == 0 {
 			want = r.GetHeader().GetID()
 		}
-		if got := requestIDOf(data); got != want {
+		if got := RequestIDOf(data); got != want {
 			t.Errorf("%v: got %x, want %x", r, got, want)
 		}
 	}
@@ -44,7 +45,7 @@ func FuzzRequestIDOf(f *testing.F) {
 	f.Add([]byte{0x08, 0x80})
 	f.Add([]byte{0xa2, 0x06, 0x02, 0x08, 0x05, 0x08, 0x09})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		got := requestIDOf(data)
+		got := RequestIDOf(data)
 		var r etcdserverpb.InternalRaftRequest
 		if pb.Unmarshal(data, &r) != nil {
 			return
@@ -118,7 +119,7 @@ func TestValidateRequest_KeepsTheLogDecodable(t *testing.T) {
 			if (err == nil) != c.good {
 				t.Fatalf("got %v, want good=%v", err, c.good)
 			}
-			if err != nil && !errors.Is(err, ErrInvalidRequest) {
+			if err != nil && !errors.Is(err, rafterr.ErrInvalidRequest) {
 				t.Fatalf("%v does not say that the request is invalid", err)
 			}
 		})
@@ -127,18 +128,18 @@ func TestValidateRequest_KeepsTheLogDecodable(t *testing.T) {
 
 func TestRequestIDs_LayoutAndOrder(t *testing.T) {
 	start := time.UnixMilli(0x0123456789)
-	g := newRequestIDs(0xffff0000abcd1234, start, nil)
-	if first := g.next(); first != 0x1234_0123456789_01 {
+	g := NewRequestIDs(0xffff0000abcd1234, start, nil)
+	if first := g.Next(); first != 0x1234_0123456789_01 {
 		t.Fatalf("first id %x", first)
 	}
 	for range 254 {
-		g.next()
+		g.Next()
 	}
-	if carried := g.next(); carried != 0x1234_012345678a_00 {
+	if carried := g.Next(); carried != 0x1234_012345678a_00 {
 		t.Fatalf("the counter did not carry: %x", carried)
 	}
 	// A life that began 1 ms later begins above the ids of the earlier one, and another member's never meet them.
-	if later := newRequestIDs(0xffff0000abcd1234, start.Add(2*time.Millisecond), nil).next(); later <= g.next() {
+	if later := NewRequestIDs(0xffff0000abcd1234, start.Add(2*time.Millisecond), nil).Next(); later <= g.Next() {
 		t.Fatalf("%x was given before", later)
 	}
 	// Nor with a clock that was set back, for what is still to be applied.
@@ -146,10 +147,10 @@ func TestRequestIDs_LayoutAndOrder(t *testing.T) {
 		{Data: fixture.EncodedPut(0x1234_0223456789_05, "k", 0)},
 		{Data: fixture.EncodedPut(0x9999_0923456789_05, "k", 0)}, // another member's
 	}
-	if back := newRequestIDs(0xffff0000abcd1234, start, old).next(); back != 0x1234_0223456789_06 {
+	if back := NewRequestIDs(0xffff0000abcd1234, start, old).Next(); back != 0x1234_0223456789_06 {
 		t.Fatalf("%x with the clock set back", back)
 	}
-	if other := newRequestIDs(0x5678, start, nil).next(); other>>48 == g.next()>>48 {
+	if other := NewRequestIDs(0x5678, start, nil).Next(); other>>48 == g.Next()>>48 {
 		t.Fatal("two members share a prefix")
 	}
 }

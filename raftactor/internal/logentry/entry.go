@@ -1,0 +1,41 @@
+package logentry
+
+import (
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/raftactor/internal/wal"
+)
+
+// Bytes is what an entry counts for: its data and about what term, index and type take.
+func Bytes(e *raftpb.Entry) uint64 { return wal.EntryBytes(e) }
+
+// TotalBytes is the sum of Bytes.
+func TotalBytes(entries []*raftpb.Entry) (bytes int64) {
+	for _, e := range entries {
+		bytes += int64(Bytes(e))
+	}
+	return bytes
+}
+
+// IsConfChange reports whether an entry changes the membership.
+func IsConfChange(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange }
+
+// HasApplicable reports whether the request has content for the store.
+func HasApplicable(r *etcdserverpb.InternalRaftRequest) bool {
+	return r.Range != nil || r.Txn != nil || r.Alarm != nil || hasContent(r)
+}
+
+// CountRequests returns how many of the entries can change keys, leases, users or alarms. One that cannot be decoded
+// counts.
+func CountRequests(entries []*raftpb.Entry) (n int) {
+	for _, e := range entries {
+		var r etcdserverpb.InternalRaftRequest
+		if e.GetType() == raftpb.EntryNormal && (pb.Unmarshal(e.GetData(), &r) != nil || HasApplicable(&r) &&
+			r.GetClusterMemberAttrSet() == nil && r.GetClusterVersionSet() == nil) {
+			n++
+		}
+	}
+	return n
+}
