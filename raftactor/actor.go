@@ -11,6 +11,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/walactor"
 )
 
 // Peers is where messages to other members go: the links of this member.
@@ -57,7 +58,7 @@ type raftActor struct {
 	// deaf is what raft has told its mailbox about whispers, by lane.
 	deaf [2]bool
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
-	unsent  []walMessage
+	unsent  []walactor.Message
 	started func(actors.Self[message])
 	metrics *metrics
 	log     zerolog.Logger
@@ -178,7 +179,7 @@ func (a *raftActor) execute(effects []effect) {
 }
 
 // tellWAL hands a message to wal, behind those that did not fit before.
-func (a *raftActor) tellWAL(m walMessage) {
+func (a *raftActor) tellWAL(m walactor.Message) {
 	if len(a.unsent) > 0 || !a.told(m) {
 		a.unsent = append(a.unsent, m)
 	}
@@ -192,8 +193,8 @@ func (a *raftActor) flush() {
 	}
 }
 
-func (a *raftActor) told(m walMessage) bool {
-	err := a.wal.tell(m)
+func (a *raftActor) told(m walactor.Message) bool {
+	err := a.wal.Tell(m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrFull), "wal has ended before raft: %v", err)
 	return err == nil
 }
@@ -201,16 +202,16 @@ func (a *raftActor) told(m walMessage) bool {
 // owner tells raft what wal and apply have done. ref is set when raft starts, before anything is given to the two.
 type owner struct{ ref actors.Ref[message] }
 
-// persisted is part of walOwner.
-func (o *owner) persisted(upToSeq uint64, room logRoom) {
+// Persisted is part of walactor.Owner.
+func (o *owner) Persisted(upToSeq uint64, room walactor.Room) {
 	o.tell(&persisted{upTo: upToSeq, room: room})
 }
 
-// snapshotSaved is part of walOwner.
-func (o *owner) snapshotSaved(index proto.Index) { o.tell(&snapshotSaved{index: index}) }
+// SnapshotSaved is part of walactor.Owner.
+func (o *owner) SnapshotSaved(index proto.Index) { o.tell(&snapshotSaved{index: index}) }
 
-// snapshotFailed is part of walOwner.
-func (o *owner) snapshotFailed(index proto.Index) { o.tell(&snapshotFailed{index: index}) }
+// SnapshotFailed is part of walactor.Owner.
+func (o *owner) SnapshotFailed(index proto.Index) { o.tell(&snapshotFailed{index: index}) }
 
 // tell gives raft a completion. There is room for every completion of what raft itself has begun; raft may have ended.
 func (o *owner) tell(m message) {

@@ -3,6 +3,7 @@ package raftactor
 import (
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -11,6 +12,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/walactor"
 )
 
 // Errors of requests, of membership changes, of Config.Expelled and of a start. Package internal/rafterr says what each
@@ -78,3 +80,9 @@ func ValidateRequest(r *etcdserverpb.InternalRaftRequest) error { return logentr
 
 // CountRequests returns how many of the entries can change keys, leases, users or alarms.
 func CountRequests(entries []*raftpb.Entry) int { return logentry.CountRequests(entries) }
+
+// LogMetrics are the metrics of the log and of the snapshot files, named as etcd names them.
+type LogMetrics = walactor.LogMetrics
+
+// NewLogMetrics makes the metrics and registers them with r, which may be nil for none.
+func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) { return walactor.NewLogMetrics(r) }

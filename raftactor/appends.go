@@ -6,6 +6,7 @@ import (
 	"troupe/actors"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/walactor"
 )
 
 // outstandingAppend is an append, or a group of answers, that waits for the disk.
@@ -92,13 +93,13 @@ func (c *core) onStorageAppend(m *raftpb.Message, mustSync bool) {
 // persist hands an append to wal, and the newest hard state with it when wal does not have that.
 func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mustSync bool) {
 	c.appends.last++
-	a := &walAppend{entries: entries, mustSync: mustSync, seq: c.appends.last}
+	a := &walactor.Append{Entries: entries, MustSync: mustSync, Seq: c.appends.last}
 	if c.hardWaits {
-		a.hardState, c.hardWaits = c.hard, false
+		a.HardState, c.hardWaits = c.hard, false
 	}
 	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries) // with the hard state
 	c.appends.bytes += bytes
-	waiting := outstandingAppend{seq: a.seq, issued: c.now, responses: responses, bytes: bytes}
+	waiting := outstandingAppend{seq: a.Seq, issued: c.now, responses: responses, bytes: bytes}
 	if c.leads() && len(entries) > 0 {
 		waiting.replicated = entries[len(entries)-1].GetIndex()
 	}

@@ -21,7 +21,7 @@ func (c *core) admitAwaiting() {
 		}
 		if err := c.roomError(m); err == nil {
 			c.proposals.queue(m)
-		} else if c.room.full {
+		} else if c.room.Full {
 			c.fail(m, err)
 		} else {
 			break
@@ -33,7 +33,7 @@ func (c *core) admitAwaiting() {
 			c.forwarded.add(f)
 			return true
 		}
-		blocked = !c.room.full
-		return c.room.full
+		blocked = !c.room.Full
+		return c.room.Full
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/walactor"
 )
 
 // loneLeader is a lone leader whose log is durable as far as persisted says.
@@ -75,7 +76,7 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 				propose(c.term, 10, &own)
 			}
 			appended := 0
-			execute(t, c.advance(), func(a *walAppend) { appended += len(a.entries) })
+			execute(t, c.advance(), func(a *walactor.Append) { appended += len(a.Entries) })
 			if own.Busy != 1 || appended != limits.ProposalsOwnMax {
 				t.Errorf("of %d ends of leases %d were appended, %d refused", limits.ProposalsOwnMax+1, appended, own.Busy)
 			}
@@ -94,7 +95,7 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 }
 
 // execute does what a test of the core needs of effects.
-func execute(t *testing.T, effects []effect, appended func(*walAppend)) {
+func execute(t *testing.T, effects []effect, appended func(*walactor.Append)) {
 	t.Helper()
 	for _, e := range effects {
 		switch e := e.(type) {

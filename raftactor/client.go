@@ -17,6 +17,7 @@ import (
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/walactor"
 )
 
 // Client is the only way to the raft, wal and apply actors of a member. It is safe for concurrent use.
@@ -126,7 +127,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 	if err != nil {
 		return fmt.Errorf("metrics of the log: %w", err)
 	}
-	c.snapshots = newSnapshots(c, cfg, &logMeter{metrics: logMetrics, now: sys.Clock().Now})
+	c.snapshots = newSnapshots(c, cfg, &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now})
 	if c.wal, err = startWAL(sys, cfg, own, logMetrics); err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		if c.apply.Valid() {
 			_ = c.apply.Stop(context.Background()) // it has nothing to do
 		}
-		_ = c.wal.stop(context.Background()) // nothing was appended; its error would hide the cause
+		_ = c.wal.Stop(context.Background()) // nothing was appended; its error would hide the cause
 	}()
 	applies := applyCore{membership: cfg.Membership, learnersMax: max(0, cfg.MaxLearners), version: cfg.Version}
 	c.apply, err = spawnApply(sys, applies, cfg.Machine, cfg.Logger, own.tell)
@@ -363,7 +364,7 @@ func (c *Client) ConfirmCommit(index proto.Index, done func(error)) {
 	if err := c.ref.Tell(actors.Control, &confirmCommit{index, done}); err == nil {
 		return
 	}
-	if c.wal.tell(&walConfirm{index: index, done: done}) == nil {
+	if c.wal.Tell(&walactor.Confirm{Index: index, Done: done}) == nil {
 		return
 	}
 	if proto.Index(c.durableCommit.Load()) >= index {
@@ -390,12 +391,12 @@ func (c *Client) Stop(ctx context.Context) error {
 	raftErr := c.ref.Stop(ctx)
 	applyErr := c.apply.Stop(ctx)
 	commit := c.Status().Commit
-	_ = c.wal.tell(&walConfirm{index: commit, done: func(err error) {
+	_ = c.wal.Tell(&walactor.Confirm{Index: commit, Done: func(err error) {
 		if err == nil {
 			c.durableCommit.Store(uint64(commit))
 		}
 	}})
-	return errors.Join(raftErr, applyErr, c.wal.stop(ctx))
+	return errors.Join(raftErr, applyErr, c.wal.Stop(ctx))
 }
 
 // SpawnVersions starts the actor that keeps the versions of the cluster while this member leads. What it decides is

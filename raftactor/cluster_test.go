@@ -15,6 +15,7 @@ import (
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/walactor"
 )
 
 var clusterSeeds = flag.Uint64("cluster.seeds", 8, "number of seeds for TestCluster_SurvivesLossAndCrashes")
@@ -254,7 +255,7 @@ func TestCluster_StepDownSkipsALaggardAndLosesNoProposal(t *testing.T) {
 func TestCluster_ALeaderWithAFullDiskStepsDown(t *testing.T) {
 	for what, fill := range map[string]func(*rigMember){
 		"database": func(m *rigMember) { m.databaseFull = true },
-		"WAL":      func(m *rigMember) { m.client.complete(&persisted{room: logRoom{full: true}}) },
+		"WAL":      func(m *rigMember) { m.client.complete(&persisted{room: walactor.Room{Full: true}}) },
 	} {
 		r := newClusterRig(t, 1)
 		leader, _, _ := r.roles()

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/walactor"
 )
 
 // Config is what a member's raft starts from. Zero values of the numbers mean etcd's defaults where there are any.
@@ -88,15 +89,15 @@ type Config struct {
 	Metrics prometheus.Registerer
 
 	// startWAL replaces the wal actor in tests.
-	startWAL func(owner walOwner) (walLink, error)
+	startWAL func(owner walactor.Owner) (walLink, error)
 }
 
 // walLink is the raft actor's way to the wal actor.
 type walLink interface {
-	// tell gives the wal actor a message and never waits. actors.ErrFull: the message is still the sender's.
-	tell(m walMessage) error
-	// stop writes and syncs what was told and closes the log.
-	stop(ctx context.Context) error
+	// Tell gives the wal actor a message and never waits. actors.ErrFull: the message is still the sender's.
+	Tell(m walactor.Message) error
+	// Stop writes and syncs what was told and closes the log.
+	Stop(ctx context.Context) error
 }
 
 // complete fills in defaults and checks the rest.
@@ -165,11 +166,11 @@ func (cfg *Config) reached() func(proto.MemberID) (int, bool) {
 }
 
 // room is what the log takes before the wal actor has said more, without a limit when there is no log.
-func (cfg *Config) room() logRoom {
+func (cfg *Config) room() walactor.Room {
 	if cfg.Log == nil {
-		return logRoom{}
+		return walactor.Room{}
 	}
-	return logRoomOf(cfg.Log, false)
+	return walactor.RoomOf(cfg.Log, false)
 }
 
 func (cfg *Config) byteLimits() limits.Bytes {

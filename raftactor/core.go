@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/walactor"
 )
 
 // coreConfig is what a core starts from.
@@ -25,7 +26,7 @@ type coreConfig struct {
 	snapshotAtStart proto.Index
 	log             *memLog
 	// room is what the log surely takes at start.
-	room logRoom
+	room walactor.Room
 	// members is the membership at appliedAtStart.
 	members *proto.Membership
 	// strict refuses changes of the membership that could cost the quorum. reached tells for how many ticks another
@@ -128,7 +129,7 @@ type core struct {
 	asked []*passSnapshot
 
 	// room is what the log takes behind the newest durable append; refusing says that requests were turned away for it.
-	room     logRoom
+	room     walactor.Room
 	refusing bool
 	view     *view
 }
@@ -228,7 +229,7 @@ func (c *core) handle(m message) {
 		c.onPassSnapshot(m)
 	case *confirmCommit:
 		c.flushHardState()
-		c.emit(confirmLog{&walConfirm{index: m.index, done: m.done}})
+		c.emit(confirmLog{&walactor.Confirm{Index: m.index, Done: m.done}})
 	default:
 		actors.Must(false, "raft cannot handle a %T", m)
 	}

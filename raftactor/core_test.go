@@ -14,6 +14,7 @@ import (
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/walactor"
 )
 
 // TestCore_Transcripts replays testdata/core: messages in, effects out. See coreScript for the commands.
@@ -274,10 +275,10 @@ func (s *coreScript) propose(name string, size int, term proto.Term, revoke bool
 
 // roomOf is the room that a completion tells of: room=N reserve=N segment=N release=N full=yes. Without room there is
 // no limit.
-func roomOf(args map[string]string, arg func(string) uint64) logRoom {
+func roomOf(args map[string]string, arg func(string) uint64) walactor.Room {
 	_, limited := args["room"]
-	return logRoom{limited: limited, bytes: int64(arg("room")), reserve: int64(arg("reserve")),
-		segment: int64(arg("segment")), release: proto.Index(arg("release")), full: args["full"] != ""}
+	return walactor.Room{Limited: limited, Bytes: int64(arg("room")), Reserve: int64(arg("reserve")),
+		Segment: int64(arg("segment")), Release: proto.Index(arg("release")), Full: args["full"] != ""}
 }
 
 // change asks for a change of the membership.
@@ -391,12 +392,12 @@ func (s *coreScript) print(effects []effect) {
 			}
 			s.out.WriteString("\n")
 		case persistLog:
-			fmt.Fprintf(&s.out, "persist %d%s%s sync=%v\n", e.append.seq, hardText(e.append.hardState),
-				s.entries(e.append.entries), e.append.mustSync)
+			fmt.Fprintf(&s.out, "persist %d%s%s sync=%v\n", e.append.Seq, hardText(e.append.HardState),
+				s.entries(e.append.Entries), e.append.MustSync)
 		case confirmLog:
-			fmt.Fprintf(&s.out, "confirm commit >= %d\n", e.confirm.index)
+			fmt.Fprintf(&s.out, "confirm commit >= %d\n", e.confirm.Index)
 		case saveSnapshot:
-			fmt.Fprintf(&s.out, "save snapshot %d term %d\n", e.snapshot.record.Index, e.snapshot.record.Term)
+			fmt.Fprintf(&s.out, "save snapshot %d term %d\n", e.snapshot.Record.Index, e.snapshot.Record.Term)
 		case handOver:
 			s.handOver(e.work)
 		case sendPeers:

@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/walactor"
 )
 
 // effect is something the raft actor's core wants done. The shell executes the effects of a turn in the order in which
@@ -25,13 +26,13 @@ type publishStatus struct{ view *view }
 type sendPeers struct{ messages []*raftpb.Message }
 
 // persistLog hands an append to wal. Never dropped.
-type persistLog struct{ append *walAppend }
+type persistLog struct{ append *walactor.Append }
 
 // confirmLog passes a question for a durable commit index on to wal. Never dropped.
-type confirmLog struct{ confirm *walConfirm }
+type confirmLog struct{ confirm *walactor.Confirm }
 
 // saveSnapshot has wal make a snapshot durable and give back older segments.
-type saveSnapshot struct{ snapshot *walSnapshot }
+type saveSnapshot struct{ snapshot *walactor.Snapshot }
 
 // handOver gives committed entries to apply. Never dropped, never refused: it is within the credit.
 type handOver struct{ work *applyWork }

@@ -10,6 +10,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/walactor"
 )
 
 // forwardedQueue holds the proposals of other members until raft takes them, normally at the end of the turn, in one
@@ -50,7 +51,7 @@ func (c *core) onForwarded(entries []*raftpb.Entry) {
 		switch f := (forwardedEntry{e, c.now + c.cfg.requestTicks}); {
 		case c.forwarded.bytes < limits.ForwardedBytesMax && c.hasRoomForForwarded(e):
 			c.forwarded.add(f)
-		case !c.room.full && c.awaitingRoom.forwarded.bytes < limits.ForwardedBytesMax:
+		case !c.room.Full && c.awaitingRoom.forwarded.bytes < limits.ForwardedBytesMax:
 			c.awaitingRoom.forwarded.add(f)
 		}
 	}
@@ -60,7 +61,7 @@ func (c *core) onForwarded(entries []*raftpb.Entry) {
 // when the answer depends on it.
 func (c *core) hasRoomForForwarded(e *raftpb.Entry) bool {
 	bytes := int64(logentry.Bytes(e))
-	if c.claimRoom(bytes, useClient) {
+	if c.claimRoom(bytes, walactor.UseClient) {
 		return true
 	}
 	var r etcdserverpb.InternalRaftRequest

@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/walactor"
 )
 
 // A leader's snapshot travels the way entries do:
@@ -40,10 +41,10 @@ func (c *core) persistSnapshot(m *raftpb.Message) {
 		"snapshot %d came with %d entries and commit index %d", meta.GetIndex(), len(m.GetEntries()), c.hard.GetCommit())
 	c.restored, c.conf, c.hardWaits = proto.Index(meta.GetIndex()), meta.GetConfState(), false
 	*c.log = *newMemLog(c.restored, proto.Term(meta.GetTerm()), c.hard, c.conf, nil)
-	c.emit(saveSnapshot{&walSnapshot{
-		record:    SnapshotRecord{Index: c.restored, Term: proto.Term(meta.GetTerm()), ConfState: c.conf},
-		hardState: c.hard,
-		data:      m.GetSnapshot().GetData(),
+	c.emit(saveSnapshot{&walactor.Snapshot{
+		Record:    SnapshotRecord{Index: c.restored, Term: proto.Term(meta.GetTerm()), ConfState: c.conf},
+		HardState: c.hard,
+		Data:      m.GetSnapshot().GetData(),
 	}})
 	c.persist(nil, m.GetResponses(), false)
 	// What was sent to the leader may be inside the snapshot, where its result cannot be seen.

@@ -30,7 +30,7 @@ func (c *core) onPropose(m *propose) {
 		switch err := c.roomError(m); {
 		case err == nil:
 			c.proposals.add(m, c.now, c.now+c.cfg.requestTicks)
-		case !c.room.full && m.term == 0:
+		case !c.room.Full && m.term == 0:
 			c.proposals.keep(m, c.now, c.now+c.cfg.requestTicks)
 			c.awaitingRoom.own = append(c.awaitingRoom.own, m)
 		default:

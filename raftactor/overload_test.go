@@ -13,6 +13,7 @@ import (
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/walactor"
 )
 
 // A mailbox full of clients' requests refuses the next of those, and takes the ends of leases, which are answered with
@@ -76,7 +77,7 @@ func TestClient_OwnProposalsHaveABound(t *testing.T) {
 		Machine: &testMachine{last: 1}, Logger: zerolog.Nop(),
 		Recovered: &Recovered{Meta: LogMeta{Member: 1, Cluster: 7}, Entries: membership.BootstrapEntries(m.Members),
 			HardState: fixture.LogState(1, 1, 1)},
-		startWAL: func(owner walOwner) (walLink, error) { wal.owner = owner; return wal, nil }})
+		startWAL: func(owner walactor.Owner) (walLink, error) { wal.owner = owner; return wal, nil }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/walactor"
 )
 
 // message is anything the raft actor understands. Only this package can add to it.
@@ -42,7 +43,7 @@ type propose struct {
 
 	// data is the encoded request, by which its entry is recognised.
 	data                  []byte
-	use                   logUse
+	use                   walactor.Use
 	since, deadline, size int
 	done                  bool
 }
@@ -91,7 +92,7 @@ type tick struct{ count int }
 // by wal, lane Control, in order, never dropped; again with the same number when only the room has changed.
 type persisted struct {
 	upTo uint64
-	room logRoom
+	room walactor.Room
 }
 
 // snapshotSaved says that the snapshot at index is durable and counts at the next start. Sent by wal, lane Control.

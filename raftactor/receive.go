@@ -9,6 +9,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/walactor"
 )
 
 // onReceive steps a message of another member, or drops it as the network might have.
@@ -62,8 +63,8 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 		return true
 	}
 	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries)
-	if c.log.bytes > c.cfg.bytes.BacklogBytes() && c.gap() > 0 || !c.claimRoom(bytes, useOwn) {
-		c.noteRefusing(c.refusing || c.room.full) // the gateway sends clients away if the cluster goes on
+	if c.log.bytes > c.cfg.bytes.BacklogBytes() && c.gap() > 0 || !c.claimRoom(bytes, walactor.UseOwn) {
+		c.noteRefusing(c.refusing || c.room.Full) // the gateway sends clients away if the cluster goes on
 		return false
 	}
 	c.steppedBytes += bytes

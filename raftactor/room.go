@@ -1,6 +1,9 @@
 package raftactor
 
-import "troupe/raftactor/internal/logentry"
+import (
+	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/walactor"
+)
 
 // What raft does about a log that cannot grow. The wal actor says with each completion how much the log surely takes
 // behind it; raft admits no more than that, so that wal never has to give up what raft has promised. When the disk is
@@ -8,15 +11,15 @@ import "troupe/raftactor/internal/logentry"
 
 // claimRoom reports whether the WAL takes so many more bytes. Unless the disk is full, one oversized append at a time
 // needs no preallocated space, and takes none from the others: the segment grows for it, as etcd's does.
-func (c *core) claimRoom(bytes int64, use logUse) bool {
+func (c *core) claimRoom(bytes int64, use walactor.Use) bool {
 	underWay := c.underWay()
-	if c.room.full || underWay < c.oversizedBytes {
+	if c.room.Full || underWay < c.oversizedBytes {
 		c.oversizedBytes = 0
 	}
-	if c.room.fits(underWay-c.oversizedBytes, bytes, use) {
+	if c.room.Fits(underWay-c.oversizedBytes, bytes, use) {
 		return true
 	}
-	if c.room.full || c.oversizedBytes > 0 || !c.room.oversized(bytes) {
+	if c.room.Full || c.oversizedBytes > 0 || !c.room.Oversized(bytes) {
 		return false
 	}
 	c.oversizedBytes = bytes
@@ -24,23 +27,23 @@ func (c *core) claimRoom(bytes int64, use logUse) bool {
 }
 
 // useOf is what a proposal is for.
-func useOf(m *propose) logUse {
+func useOf(m *propose) walactor.Use {
 	r := m.request
 	switch {
 	case m.change != nil:
-		return useClient
+		return walactor.UseClient
 	case m.term != 0, r == nil, r.ClusterVersionSet != nil, r.ClusterMemberAttrSet != nil:
-		return useOwn
+		return walactor.UseOwn
 	case r.LeaseRevoke != nil, r.DeleteRange != nil, r.Compaction != nil, r.Alarm != nil:
-		return useFreeing
+		return walactor.UseFreeing
 	}
-	return useClient
+	return walactor.UseClient
 }
 
 // onRoom takes over what wal says about its room.
-func (c *core) onRoom(room logRoom) {
+func (c *core) onRoom(room walactor.Room) {
 	c.room = room
-	c.noteRefusing(room.full && (c.refusing || !room.fits(c.underWay(), 0, useClient)))
+	c.noteRefusing(room.Full && (c.refusing || !room.Fits(c.underWay(), 0, walactor.UseClient)))
 	c.snapshotForSpace()
 }
 
@@ -48,7 +51,7 @@ func (c *core) onRoom(room logRoom) {
 func (c *core) noteRefusing(refusing bool) {
 	if c.refusing != refusing {
 		c.refusing = refusing
-		c.emit(noteSpace{refused: refusing, bytes: c.room.bytes})
+		c.emit(noteSpace{refused: refusing, bytes: c.room.Bytes})
 	}
 }
 
@@ -63,7 +66,7 @@ func (c *core) roomError(m *propose) error {
 	if c.claimRoom(int64(logentry.Bytes(m.entry)), m.use) {
 		return nil
 	}
-	if !c.room.full {
+	if !c.room.Full {
 		return ErrTooManyRequests
 	}
 	c.noteRefusing(true)

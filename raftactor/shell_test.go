@@ -18,26 +18,27 @@ import (
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/walactor"
 )
 
 // testWAL is a wal that makes durable what it is told to, when it is told to.
 type testWAL struct {
-	owner walOwner
+	owner walactor.Owner
 	mu    sync.Mutex
 	// room is how many messages it still takes; negative: any number.
 	room  int
 	auto  bool
-	taken []walMessage
+	taken []walactor.Message
 	// forget keeps taken empty.
 	forget bool
 	// hold, if set, is called for a confirmation, in raft's turn.
 	hold func()
 }
 
-func (w *testWAL) tell(m walMessage) error {
-	if c, ok := m.(*walConfirm); ok && w.hold != nil {
+func (w *testWAL) Tell(m walactor.Message) error {
+	if c, ok := m.(*walactor.Confirm); ok && w.hold != nil {
 		w.hold()
-		c.done(nil)
+		c.Done(nil)
 		return nil
 	}
 	w.mu.Lock()
@@ -49,13 +50,13 @@ func (w *testWAL) tell(m walMessage) error {
 	if !w.forget {
 		w.taken = append(w.taken, m)
 	}
-	if a, ok := m.(*walAppend); ok && w.auto {
-		w.owner.persisted(a.seq, logRoom{})
+	if a, ok := m.(*walactor.Append); ok && w.auto {
+		w.owner.Persisted(a.Seq, walactor.Room{})
 	}
 	return nil
 }
 
-func (w *testWAL) stop(context.Context) error { return nil }
+func (w *testWAL) Stop(context.Context) error { return nil }
 
 // set changes what it does from now on.
 func (w *testWAL) set(auto bool, room int) {
@@ -70,8 +71,8 @@ func (w *testWAL) appends() []uint64 {
 	defer w.mu.Unlock()
 	var seqs []uint64
 	for _, m := range w.taken {
-		if a, ok := m.(*walAppend); ok {
-			seqs = append(seqs, a.seq)
+		if a, ok := m.(*walactor.Append); ok {
+			seqs = append(seqs, a.Seq)
 		}
 	}
 	return seqs
@@ -96,7 +97,7 @@ func startTicking(t testing.TB, wal *testWAL, timeout, tick time.Duration) *test
 			HardState: &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1)), Commit: new(uint64(1))},
 		},
 		AppliedAtStart: 1, Membership: m, Machine: n.machine, Bind: n.machine.client.Store, Logger: zerolog.Nop(),
-		startWAL: func(owner walOwner) (walLink, error) { wal.owner = owner; return wal, nil },
+		startWAL: func(owner walactor.Owner) (walLink, error) { wal.owner = owner; return wal, nil },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +134,7 @@ func diskThatNeverAnswers(t *testing.T) {
 	// It comes back: the proposal that was given up on is committed, and nobody is told a second time.
 	wal.set(true, -1)
 	seqs := wal.appends()
-	wal.owner.persisted(seqs[len(seqs)-1], logRoom{})
+	wal.owner.Persisted(seqs[len(seqs)-1], walactor.Room{})
 	eventually(t, "work again", func() bool {
 		_, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("d"))
 		return err == nil
@@ -204,7 +205,7 @@ func TestShell_ProposalsGatherWhileTheLogIsWritten(t *testing.T) {
 	eventually(t, "20 proposals that woke nobody", func() bool { return raftStats(n).Lanes[1].Whispered >= heard+20 })
 	wal.set(true, -1)
 	seqs := wal.appends()
-	wal.owner.persisted(seqs[len(seqs)-1], logRoom{})
+	wal.owner.Persisted(seqs[len(seqs)-1], walactor.Room{})
 	for range 21 {
 		if err := fixture.Await(t, replies); err != nil {
 			t.Fatal(err)
@@ -213,8 +214,8 @@ func TestShell_ProposalsGatherWhileTheLogIsWritten(t *testing.T) {
 	n.stop(t)
 	var entries []int
 	for _, m := range wal.taken[before:] {
-		if a, ok := m.(*walAppend); ok && len(a.entries) > 0 {
-			entries = append(entries, len(a.entries))
+		if a, ok := m.(*walactor.Append); ok && len(a.Entries) > 0 {
+			entries = append(entries, len(a.Entries))
 		}
 	}
 	if !slices.Equal(entries, []int{1, 20}) {

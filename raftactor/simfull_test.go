@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/walactor"
 )
 
 // smallDisk is what the simulation knows of a disk that fills up.
@@ -108,7 +109,7 @@ func (s *sim) recoverFromFull() {
 		if len(s.acknowledged) > before {
 			break
 		}
-		if waited > spareRetryMax+time.Second {
+		if waited > walactor.SpareRetryMax+time.Second {
 			s.t.Errorf("seed %d: there is space, and writes are refused", s.seed)
 			return
 		}

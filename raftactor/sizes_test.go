@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/walactor"
 )
 
 // restartWith gives every member an empty disk with segments of that size.
@@ -42,7 +43,7 @@ func (m *rigMember) mustPut(size int) {
 // The WAL is a fifth full, so it has no spare yet. Entries around and above the size of a segment are stored at the
 // first attempt, also by members whose own limit is the default, and are read again after a power failure.
 func TestCluster_StoresEntriesOfEverySize(t *testing.T) {
-	const segment = creditSegmentBytesMin
+	const segment = walactor.CreditSegmentBytesMin
 	for _, percent := range []int{55, 70, 78, 90, 99, 140} {
 		for _, forwarded := range []bool{false, true} {
 			r := newClusterRig(t, 1)
@@ -68,7 +69,7 @@ func TestCluster_StoresEntriesOfEverySize(t *testing.T) {
 func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 	r := newClusterRig(t, 1)
 	r.configure = func(cfg *Config) { cfg.Memory = Memory{Proposals: 1 << 10, Log: 1 << 10, Backlog: 2 << 10} }
-	r.restartWith(creditSegmentBytesMin)
+	r.restartWith(walactor.CreditSegmentBytesMin)
 	leader, follower, _ := r.roles()
 	for range 3 {
 		leader.mustPut(64 << 10)

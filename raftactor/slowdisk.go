@@ -75,7 +75,7 @@ func (c *core) holdVote(m *raftpb.Message) bool {
 
 // diskFull reports whether the WAL or the database cannot grow.
 func (c *core) diskFull() bool {
-	return c.room.full || c.cfg.databaseFull != nil && c.cfg.databaseFull()
+	return c.room.Full || c.cfg.databaseFull != nil && c.cfg.databaseFull()
 }
 
 // reportDisk marks a heartbeat response if this member's disk would make it hand leadership over. Raft, and so etcd,

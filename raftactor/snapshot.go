@@ -7,6 +7,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/walactor"
 )
 
 // onCheckpointed decides whether a checkpoint of the file becomes a snapshot: a .snap file and a snapshot record, from
@@ -68,7 +69,7 @@ func (c *core) onSnapshotSaved(index proto.Index) {
 // snapshotForSpace takes a snapshot before it is due when the disk is full and that gives back a segment.
 func (c *core) snapshotForSpace() {
 	m := c.checkpoint
-	if c.room.full && c.room.release > 0 && m != nil && m.index >= c.room.release && m.index > c.snapshotIndex {
+	if c.room.Full && c.room.Release > 0 && m != nil && m.index >= c.room.Release && m.index > c.snapshotIndex {
 		c.takeSnapshot(m)
 	}
 }
@@ -95,8 +96,8 @@ func (c *core) takeSnapshot(m *checkpointed) {
 	}
 	c.snapshotting = true
 	c.flushHardState() // a record counts only if a hard state with that commit index is in the log
-	c.emit(saveSnapshot{&walSnapshot{
-		record: SnapshotRecord{Index: m.index, Term: m.term, ConfState: conf},
-		data:   membership.EncodeV2Members(m.membership, uint64(m.index)),
+	c.emit(saveSnapshot{&walactor.Snapshot{
+		Record: SnapshotRecord{Index: m.index, Term: m.term, ConfState: conf},
+		Data:   membership.EncodeV2Members(m.membership, uint64(m.index)),
 	}})
 }

@@ -15,6 +15,7 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/snapdb"
+	"troupe/raftactor/internal/walactor"
 )
 
 // Database is the state machine's storage, as snapshots between members need it.
@@ -31,7 +32,7 @@ type Snapshots struct {
 	database Database
 	cluster  proto.ClusterID
 	dir      snapdb.Dir
-	meter    *logMeter
+	meter    *walactor.Meter
 	// receiving is held while a snapshot is received, so that they take the disk space of one.
 	receiving sync.Mutex
 }
@@ -90,7 +91,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 
 // save makes the database durable if it is what the metadata describes.
 func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*proto.Install, error) {
-	defer s.meter.startDatabaseSave()()
+	defer s.meter.StartDatabaseSave()()
 	index := proto.Index(meta.GetIndex())
 	install := &proto.Install{Index: index, Term: proto.Term(meta.GetTerm()), Path: s.dir.Path(index)}
 	return install, s.dir.Save(index, database, func(path string) error {
@@ -122,8 +123,8 @@ func FinishInstall(d Disk, snapDir, database string, index proto.Index, check fu
 	return nil
 }
 
-func newSnapshots(c *Client, cfg *Config, meter *logMeter) *Snapshots {
-	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: meter.startDatabaseSync}
+func newSnapshots(c *Client, cfg *Config, meter *walactor.Meter) *Snapshots {
+	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: meter.StartDatabaseSync}
 	if cfg.Database != nil {
 		// The database has reached the start of the WAL, so nothing refers to what a crash left here.
 		if err := dir.Clear(); err != nil {

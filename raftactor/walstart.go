@@ -7,24 +7,25 @@ import (
 
 	"troupe/actors"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/walactor"
 )
 
 // startWAL starts the wal actor, or what a test has in its place.
-func startWAL(sys *actors.System, cfg *Config, own walOwner, metrics *LogMetrics) (walLink, error) {
+func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, metrics *LogMetrics) (walLink, error) {
 	if cfg.startWAL != nil {
 		return cfg.startWAL(own)
 	}
 	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().RaisedBy))
-	return spawnWAL(sys, walConfig{
-		log:     cfg.Log,
-		disk:    cfg.Disk,
-		snapDir: cfg.SnapDir,
+	return walactor.Spawn(sys, walactor.Config{
+		Log:     cfg.Log,
+		Disk:    cfg.Disk,
+		SnapDir: cfg.SnapDir,
 
-		segmentsKept:  cfg.SegmentsKept,
-		snapFilesKept: cfg.SnapFilesKept,
-		owner:         own,
-		metrics:       metrics,
-		logger:        cfg.Logger,
+		SegmentsKept:  cfg.SegmentsKept,
+		SnapFilesKept: cfg.SnapFilesKept,
+		Owner:         own,
+		Metrics:       metrics,
+		Logger:        cfg.Logger,
 	})
 }
 

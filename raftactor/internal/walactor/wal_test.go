@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/wal"
 )
 
 // completions records what the wal actor tells raft.
@@ -28,23 +29,23 @@ type completions struct {
 	persists  []uint64
 	snapshots []proto.Index
 	failures  []proto.Index
-	room      logRoom
+	room      Room
 }
 
-func (c *completions) persisted(upTo uint64, room logRoom) {
+func (c *completions) Persisted(upTo uint64, room Room) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.persists = append(c.persists, upTo)
 	c.room = room
 }
 
-func (c *completions) snapshotFailed(index proto.Index) {
+func (c *completions) SnapshotFailed(index proto.Index) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failures = append(c.failures, index)
 }
 
-func (c *completions) snapshotSaved(index proto.Index) {
+func (c *completions) SnapshotSaved(index proto.Index) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.snapshots = append(c.snapshots, index)
@@ -63,7 +64,7 @@ func (c *completions) last() (seq uint64, ordered bool) {
 // walFixture is a wal actor on a simulated disk.
 type walFixture struct {
 	disk    *disktest.Disk
-	client  walClient
+	client  Client
 	owner   *completions
 	metrics *LogMetrics
 }
@@ -75,7 +76,7 @@ func spawnTestWAL(t *testing.T, cfg actors.Config) *walFixture {
 	if err := f.disk.MakeDir(crashSnapDir); err != nil {
 		t.Fatal(err)
 	}
-	log, err := CreateLog(f.disk, crashWALDir, readMeta)
+	log, err := wal.Create(f.disk, crashWALDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,8 +84,8 @@ func spawnTestWAL(t *testing.T, cfg actors.Config) *walFixture {
 		t.Fatal(err)
 	}
 	cfg.Log = zerolog.Nop()
-	f.client, err = spawnWAL(actors.NewSystem(cfg), walConfig{
-		log: log, disk: f.disk, snapDir: crashSnapDir, owner: f.owner, metrics: f.metrics, logger: zerolog.Nop(),
+	f.client, err = Spawn(actors.NewSystem(cfg), Config{
+		Log: log, Disk: f.disk, SnapDir: crashSnapDir, Owner: f.owner, Metrics: f.metrics, Logger: zerolog.Nop(),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -92,10 +93,10 @@ func spawnTestWAL(t *testing.T, cfg actors.Config) *walFixture {
 	return f
 }
 
-func entryAppend(seq uint64) *walAppend {
-	return &walAppend{
-		hardState: fixture.LogState(1, 1, seq), entries: []*raftpb.Entry{fixture.LogEntry(1, seq, []byte("data"))},
-		mustSync: true, seq: seq,
+func entryAppend(seq uint64) *Append {
+	return &Append{
+		HardState: fixture.LogState(1, 1, seq), Entries: []*raftpb.Entry{fixture.LogEntry(1, seq, []byte("data"))},
+		MustSync: true, Seq: seq,
 	}
 }
 
@@ -106,7 +107,7 @@ func TestWAL_WhatArrivedDuringAnFsyncIsOneWriteAndOneFsync(t *testing.T) {
 	const appends = 100
 	before := f.disk.Operations()
 	for seq := uint64(1); seq <= appends; seq++ {
-		if err := f.client.tell(entryAppend(seq)); err != nil {
+		if err := f.client.Tell(entryAppend(seq)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -128,7 +129,7 @@ func TestWAL_AFullMailboxRefusesAndLosesNothing(t *testing.T) {
 	stepper.Run(10)
 	seq := uint64(0)
 	for {
-		err := f.client.tell(entryAppend(seq + 1))
+		err := f.client.Tell(entryAppend(seq + 1))
 		if errors.Is(err, actors.ErrFull) {
 			break
 		}
@@ -141,7 +142,7 @@ func TestWAL_AFullMailboxRefusesAndLosesNothing(t *testing.T) {
 		t.Errorf("full at %d", seq)
 	}
 	stepper.Run(100)
-	if err := f.client.tell(entryAppend(seq + 1)); err != nil {
+	if err := f.client.Tell(entryAppend(seq + 1)); err != nil {
 		t.Fatalf("there is room again: %v", err)
 	}
 	stepper.Run(100)
@@ -154,13 +155,13 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	f := spawnTestWAL(t, actors.Config{Name: "wal"})
 	confirmed := make(chan error, 1)
-	if err := f.client.tell(&walConfirm{index: 1 << 40, done: func(err error) { confirmed <- err }}); err != nil {
+	if err := f.client.Tell(&Confirm{Index: 1 << 40, Done: func(err error) { confirmed <- err }}); err != nil {
 		t.Fatal(err)
 	}
 	admitted := make(chan uint64, 1)
 	go func() {
 		for seq := uint64(1); ; seq++ {
-			if err := f.client.tell(entryAppend(seq)); err != nil {
+			if err := f.client.Tell(entryAppend(seq)); err != nil {
 				if errors.Is(err, actors.ErrFull) {
 					seq--
 					continue
@@ -175,7 +176,7 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 	for seq, _ := f.owner.last(); seq < 200 && ctx.Err() == nil; seq, _ = f.owner.last() {
 		runtime.Gosched()
 	}
-	if err := f.client.stop(ctx); err != nil {
+	if err := f.client.Stop(ctx); err != nil {
 		t.Fatal(err)
 	}
 	want := fixture.Await(t, admitted)
@@ -186,7 +187,7 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 		t.Errorf("the confirmation nothing can give got %v", err)
 	}
 	f.disk.Crash(9)
-	_, r, err := OpenLogBehind(f.disk, crashWALDir, 0)
+	_, r, err := wal.Open(f.disk, crashWALDir, 0)
 	if err != nil || uint64(r.Last()) != want {
 		t.Errorf("the log holds %v of %d (%v)", r, want, err)
 	}
@@ -200,7 +201,7 @@ func TestWAL_AFailedFsyncEndsTheProcess(t *testing.T) {
 		Fatal: func(_ string, reason any, _ []byte) { fatal = append(fatal, reason) },
 	})
 	f.disk.FailSync(disk.Append, 1)
-	if err := f.client.tell(entryAppend(1)); err != nil {
+	if err := f.client.Tell(entryAppend(1)); err != nil {
 		t.Fatal(err)
 	}
 	stepper.Run(100)
@@ -224,17 +225,17 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 		for range 4 {
 			seq++
 			a := entryAppend(seq)
-			a.entries[0].Data = make([]byte, 300<<10)
-			if err := f.client.tell(a); err != nil {
+			a.Entries[0].Data = make([]byte, 300<<10)
+			if err := f.client.Tell(a); err != nil {
 				t.Fatal(err)
 			}
 			stepper.Run(100)
 		}
-		m := &walSnapshot{
-			record: SnapshotRecord{Index: proto.Index(seq), Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
-			data:   []byte("{}"),
+		m := &Snapshot{
+			Record: wal.SnapshotRecord{Index: proto.Index(seq), Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
+			Data:   []byte("{}"),
 		}
-		if err := f.client.tell(m); err != nil {
+		if err := f.client.Tell(m); err != nil {
 			t.Fatal(err)
 		}
 		stepper.Run(100)
@@ -248,12 +249,12 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 	if err != nil || len(segments) != segmentsKept {
 		t.Errorf("%d segments are left (%v)", len(segments), err)
 	}
-	files, err := ListSnapFiles(f.disk, crashSnapDir)
+	files, err := wal.ListSnapFiles(f.disk, crashSnapDir)
 	if err != nil || len(files) != snapFilesKept {
 		t.Errorf("%d snapshot files are left (%v)", len(files), err)
 	}
 	f.disk.Crash(1)
-	_, r, err := OpenLogBehind(f.disk, crashWALDir, 0)
+	_, r, err := wal.Open(f.disk, crashWALDir, 0)
 	if err != nil || uint64(r.Start.Index) != seq {
 		t.Errorf("the log starts at %+v (%v)", r, err)
 	}
@@ -261,9 +262,9 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 
 // The first completion of a start says whether the disk is full, so that the first request is not refused as overload.
 func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
-	used := make([]byte, creditSegmentBytesMin/2)
+	used := make([]byte, CreditSegmentBytesMin/2)
 	for seed := range uint64(10) {
-		d, log := spareLog(t, creditSegmentBytesMin)
+		d, log := spareLog(t, CreditSegmentBytesMin)
 		if err := log.Append(fixture.LogState(1, 1, 1), []*raftpb.Entry{fixture.LogEntry(1, 1, used)}); err != nil {
 			t.Fatal(err)
 		}
@@ -274,18 +275,18 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 		if full {
 			d.SetSpace(0)
 		}
-		log, _, err := OpenLogBehind(d, crashWALDir, 0)
+		log, _, err := wal.Open(d, crashWALDir, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		stepper, owner := actorstest.NewStepper(seed), &completions{}
-		client, err := spawnWAL(actors.NewSystem(actors.Config{Name: "wal", Dispatcher: stepper, Log: zerolog.Nop()}),
-			walConfig{log: log, disk: d, snapDir: crashWALDir, owner: owner, logger: zerolog.Nop()})
+		client, err := Spawn(actors.NewSystem(actors.Config{Name: "wal", Dispatcher: stepper, Log: zerolog.Nop()}),
+			Config{Log: log, Disk: d, SnapDir: crashWALDir, Owner: owner, Logger: zerolog.Nop()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := client.tell(&walAppend{entries: []*raftpb.Entry{fixture.LogEntry(1, 2, nil)}, mustSync: true,
-			seq: 1}); err != nil {
+		if err := client.Tell(&Append{Entries: []*raftpb.Entry{fixture.LogEntry(1, 2, nil)}, MustSync: true,
+			Seq: 1}); err != nil {
 			t.Fatal(err)
 		}
 		for range 10 {
@@ -293,7 +294,7 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 				stepper.Step()
 			}
 		}
-		if len(owner.persists) != 1 || owner.room.full != full {
+		if len(owner.persists) != 1 || owner.room.Full != full {
 			t.Errorf("seed %d, disk full %v: completions %v with %+v", seed, full, owner.persists, owner.room)
 		}
 	}

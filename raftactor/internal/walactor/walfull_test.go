@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"fmt"
@@ -17,13 +17,13 @@ import (
 
 // crashSpace is the state of that.
 type crashSpace struct {
-	room logRoom
+	room Room
 	// used is what was handed over since the room was told.
 	used int64
 	// orders wait for the helper, spares and retries for the actor's next turn.
 	orders  []spareOrder
 	spares  []*walSpare
-	retries []walMessage
+	retries []Message
 	before  raftSide
 	counts  crashCounts
 }
@@ -46,33 +46,33 @@ type raftSide struct{ term, vote, commit, last, seq uint64 }
 
 func (c *crashRun) side() raftSide { return raftSide{c.term, c.vote, c.commit, c.last, c.seq} }
 
-// supply gives the actor of a new life what spawnWAL would.
-func (c *crashRun) supply(log *Log) {
+// supply gives the actor of a new life what Spawn would.
+func (c *crashRun) supply(log *wal.Log) {
 	if c.space == nil {
-		c.actor.after = func(time.Duration, walMessage) {} // no timer fires, so snapshots do the purging
+		c.actor.after = func(time.Duration, Message) {} // no timer fires, so snapshots do the purging
 		return
 	}
 	s := c.space
-	s.orders, s.spares, s.retries, s.room = nil, nil, nil, logRoom{}
+	s.orders, s.spares, s.retries, s.room = nil, nil, nil, Room{}
 	log.UseSpares(true)
 	c.actor.cfg.order = func(o spareOrder) { s.orders = append(s.orders, o) }
-	c.actor.after = func(_ time.Duration, m walMessage) { s.retries = append(s.retries, m) }
+	c.actor.after = func(_ time.Duration, m Message) { s.retries = append(s.retries, m) }
 	c.takeRoom(c.actor.room())
 	s.before = c.side()
 }
 
 // takeRoom notes what fits. The simulated segments are so small that raft would not be held to it on a disk that is not
 // full; here it is.
-func (c *crashRun) takeRoom(room logRoom) {
+func (c *crashRun) takeRoom(room Room) {
 	if c.space == nil {
 		return
 	}
-	room.limited, room.segment = true, 1<<40 // and not let off because a message is longer than such a segment
-	if c.space.room.full && !room.full {
+	room.Limited, room.Segment = true, 1<<40 // and not let off because a message is longer than such a segment
+	if c.space.room.Full && !room.Full {
 		c.space.counts.recovered++
 	}
 	c.space.room, c.space.used = room, 0
-	if room.full {
+	if room.Full {
 		c.space.counts.full++
 	}
 }
@@ -85,7 +85,7 @@ func (c *crashRun) fillBeforeStart() (mustOpen bool) {
 		return true
 	}
 	c.disk.SetSpace(int64(c.random.IntN(600)))
-	exists, err := LogExists(c.disk, crashWALDir)
+	exists, err := wal.Exists(c.disk, crashWALDir)
 	if err != nil || !exists {
 		return false
 	}
@@ -111,7 +111,7 @@ func (c *crashRun) fillOrFree() {
 }
 
 // deliveries lets the helper work, and gives what arrives with the next turn.
-func (c *crashRun) deliveries() []walMessage {
+func (c *crashRun) deliveries() []Message {
 	if c.space == nil {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (c *crashRun) deliveries() []walMessage {
 		}
 		s.spares = append(s.spares, &walSpare{disk: c.disk, path: o.path, generation: o.generation, file: file, err: err})
 	}
-	var batch []walMessage
+	var batch []Message
 	if len(s.spares) > 0 && c.random.IntN(3) > 0 {
 		batch = append(batch, s.spares[0])
 		s.spares = s.spares[1:]
@@ -140,7 +140,7 @@ func (c *crashRun) deliveries() []walMessage {
 // admit says whether raft hands the message over; what it had changed is taken back if not. What raft writes of its own
 // accord, hard states and snapshot records, goes into the reserve, until that is used up: then a real member would
 // stop.
-func (c *crashRun) admit(m walMessage) bool {
+func (c *crashRun) admit(m Message) bool {
 	s := c.space
 	if s == nil {
 		return true
@@ -148,17 +148,17 @@ func (c *crashRun) admit(m walMessage) bool {
 	before := s.before
 	bytes, fits := int64(0), true
 	switch m := m.(type) {
-	case *walAppend:
+	case *Append:
 		bytes = limits.EntryOverheadBytes
-		for _, e := range m.entries {
+		for _, e := range m.Entries {
 			bytes += int64(logentry.Bytes(e))
 		}
-		if fits = s.used+bytes <= s.room.bytes; len(m.entries) > 0 {
-			fits = s.room.fits(s.used, bytes, useOwn)
+		if fits = s.used+bytes <= s.room.Bytes; len(m.Entries) > 0 {
+			fits = s.room.Fits(s.used, bytes, UseOwn)
 		}
-	case *walSnapshot:
+	case *Snapshot:
 		bytes = 2 * limits.EntryOverheadBytes
-		fits = s.used+bytes <= s.room.bytes
+		fits = s.used+bytes <= s.room.Bytes
 	}
 	if !fits {
 		s.counts.refused++
@@ -170,8 +170,8 @@ func (c *crashRun) admit(m walMessage) bool {
 	return true
 }
 
-// snapshotFailed takes the snapshot's record out of what the log should hold.
-func (c *crashRun) snapshotFailed(index proto.Index) {
+// SnapshotFailed takes the snapshot's record out of what the log should hold.
+func (c *crashRun) SnapshotFailed(index proto.Index) {
 	end := c.snapEnds[0]
 	c.snapEnds = c.snapEnds[1:]
 	if c.space == nil {

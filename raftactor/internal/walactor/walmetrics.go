@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"time"
@@ -58,62 +58,62 @@ func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
 	return m, nil
 }
 
-// logMeter measures with a clock that the shell passes in. A nil meter measures nothing.
-type logMeter struct {
-	metrics *LogMetrics
-	now     func() time.Time
+// Meter measures with a clock that the shell passes in. A nil meter measures nothing.
+type Meter struct {
+	Metrics *LogMetrics
+	Now     func() time.Time
 }
 
 func nothing() {}
 
 // StartWrite begins a write of that many bytes; the result ends it.
-func (m *logMeter) StartWrite(bytes int) func() {
+func (m *Meter) StartWrite(bytes int) func() {
 	if m == nil {
 		return nothing
 	}
-	m.metrics.bytes.Add(float64(bytes))
-	return m.start(m.metrics.write)
+	m.Metrics.bytes.Add(float64(bytes))
+	return m.start(m.Metrics.write)
 }
 
 // StartSync begins a sync of the log.
-func (m *logMeter) StartSync() func() {
+func (m *Meter) StartSync() func() {
 	if m == nil {
 		return nothing
 	}
-	return m.start(m.metrics.fsync)
+	return m.start(m.Metrics.fsync)
 }
 
 // startSnapSync begins writing a snapshot file.
-func (m *logMeter) startSnapSync() func() {
+func (m *Meter) startSnapSync() func() {
 	if m == nil {
 		return nothing
 	}
-	return m.start(m.metrics.snapFsync)
+	return m.start(m.Metrics.snapFsync)
 }
 
 // startSnapMarshal begins encoding a snapshot.
-func (m *logMeter) startSnapMarshal() func() {
+func (m *Meter) startSnapMarshal() func() {
 	if m == nil {
 		return nothing
 	}
-	return m.start(m.metrics.snapMarshal)
+	return m.start(m.Metrics.snapMarshal)
 }
 
 // startSnapSave begins saving a snapshot, from its file to the record in the log.
-func (m *logMeter) startSnapSave() func() {
+func (m *Meter) startSnapSave() func() {
 	if m == nil {
 		return nothing
 	}
-	return m.start(m.metrics.snapSave)
+	return m.start(m.Metrics.snapSave)
 }
 
-// startDatabaseSave begins saving a database that another member sends. The meter must not be nil.
-func (m *logMeter) startDatabaseSave() func() { return m.start(m.metrics.snapFileSave) }
+// StartDatabaseSave begins saving a database that another member sends. The meter must not be nil.
+func (m *Meter) StartDatabaseSave() func() { return m.start(m.Metrics.snapFileSave) }
 
-// startDatabaseSync begins the sync of that database. The meter must not be nil.
-func (m *logMeter) startDatabaseSync() func() { return m.start(m.metrics.snapFileFsync) }
+// StartDatabaseSync begins the sync of that database. The meter must not be nil.
+func (m *Meter) StartDatabaseSync() func() { return m.start(m.Metrics.snapFileFsync) }
 
-func (m *logMeter) start(h prometheus.Histogram) func() {
-	begin := m.now()
-	return func() { h.Observe(m.now().Sub(begin).Seconds()) }
+func (m *Meter) start(h prometheus.Histogram) func() {
+	begin := m.Now()
+	return func() { h.Observe(m.Now().Sub(begin).Seconds()) }
 }

@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"bytes"
@@ -65,31 +65,31 @@ func newHandWAL(t *testing.T, segment int64) *handWAL {
 	if err := w.disk.MakeDir(crashSnapDir); err != nil {
 		t.Fatal(err)
 	}
-	log, err := CreateLog(w.disk, crashWALDir, readMeta)
+	log, err := wal.Create(w.disk, crashWALDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
 	log.UseSpares(true)
 	w.actor = &walActor{
-		cfg: walConfig{log: log, disk: w.disk, snapDir: crashSnapDir, owner: w.owner, segmentsKept: 5, snapFilesKept: 5,
-			logger: zerolog.New(&w.log), order: func(o spareOrder) { w.orders = append(w.orders, o) }},
-		after: func(d time.Duration, _ walMessage) { w.delays = append(w.delays, d) },
+		cfg: Config{Log: log, Disk: w.disk, SnapDir: crashSnapDir, Owner: w.owner, SegmentsKept: 5, SnapFilesKept: 5,
+			Logger: zerolog.New(&w.log), order: func(o spareOrder) { w.orders = append(w.orders, o) }},
+		after: func(d time.Duration, _ Message) { w.delays = append(w.delays, d) },
 	}
 	return w
 }
 
 // turn gives the actor messages.
-func (w *handWAL) turn(batch ...walMessage) {
+func (w *handWAL) turn(batch ...Message) {
 	w.disk.turn = true
-	w.actor.Handle(actors.Self[walMessage]{}, batch)
+	w.actor.Handle(actors.Self[Message]{}, batch)
 	w.disk.turn = false
 }
 
 // write appends an entry of that size and commits it.
 func (w *handWAL) write(size int) {
 	w.seq++
-	w.turn(&walAppend{hardState: fixture.LogState(1, 1, w.seq), mustSync: true, seq: w.seq,
-		entries: []*raftpb.Entry{fixture.LogEntry(1, w.seq, make([]byte, size))}})
+	w.turn(&Append{HardState: fixture.LogState(1, 1, w.seq), MustSync: true, Seq: w.seq,
+		Entries: []*raftpb.Entry{fixture.LogEntry(1, w.seq, make([]byte, size))}})
 }
 
 // deliver lets the helper answer the last order.
@@ -103,9 +103,9 @@ func (w *handWAL) deliver() {
 func (w *handWAL) retry() { w.turn(&walRetry{w.actor.spares.generation}) }
 
 func (w *handWAL) snapshot() {
-	w.turn(&walSnapshot{
-		record: SnapshotRecord{Index: proto.Index(w.seq), Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
-		data:   []byte("{}"),
+	w.turn(&Snapshot{
+		Record: wal.SnapshotRecord{Index: proto.Index(w.seq), Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
+		Data:   []byte("{}"),
 	})
 }
 
@@ -167,17 +167,17 @@ func TestWAL_AFullDiskIsSaidOnceAndTriedAgain(t *testing.T) {
 	w.write(20_000)
 	for range 8 {
 		w.deliver()
-		if !w.owner.room.full || !w.owner.room.limited {
+		if !w.owner.room.Full || !w.owner.room.Limited {
 			t.Fatalf("raft was told %+v", w.owner.room)
 		}
 		w.retry()
 	}
-	if len(w.orders) != 9 || w.delays[0] != spareRetryMin || w.delays[7] != spareRetryMax || !slices.IsSorted(w.delays) {
+	if len(w.orders) != 9 || w.delays[0] != spareRetryMin || w.delays[7] != SpareRetryMax || !slices.IsSorted(w.delays) {
 		t.Errorf("%d orders, pauses of %v", len(w.orders), w.delays)
 	}
 	w.disk.SetSpace(-1)
 	w.deliver()
-	if w.owner.room.full || w.actor.cfg.log.WantsSpare() {
+	if w.owner.room.Full || w.actor.cfg.Log.WantsSpare() {
 		t.Errorf("with space raft was told %+v", w.owner.room)
 	}
 	for _, line := range []string{"the disk of the log is full", "has space again"} {
@@ -193,7 +193,7 @@ func TestWAL_AFullDiskIsSaidOnceAndTriedAgain(t *testing.T) {
 	}
 }
 
-func mustCreate(t *testing.T, d Disk) disk.File {
+func mustCreate(t *testing.T, d disk.Disk) disk.File {
 	t.Helper()
 	f, err := d.Create(crashWALDir + "/old.tmp")
 	if err != nil {
@@ -224,7 +224,7 @@ func TestWAL_WhatNobodyNeedsMakesRoom(t *testing.T) {
 	}
 	w.deliver() // fails, deletes two released segments, and orders again
 	w.deliver()
-	if w.owner.room.full || w.actor.cfg.log.WantsSpare() || w.segments() != 1 {
+	if w.owner.room.Full || w.actor.cfg.Log.WantsSpare() || w.segments() != 1 {
 		t.Fatalf("%d segments, room %+v", w.segments(), w.owner.room)
 	}
 	if n := w.lines("segments that no start needs were deleted"); n != 1 {
@@ -239,7 +239,7 @@ func TestWAL_WhatNobodyNeedsMakesRoom(t *testing.T) {
 		w.write(5000)
 	}
 	w.deliver()
-	if !w.owner.room.full || w.owner.room.release == 0 || uint64(w.owner.room.release) > w.seq {
+	if !w.owner.room.Full || w.owner.room.Release == 0 || uint64(w.owner.room.Release) > w.seq {
 		t.Fatalf("room %+v at %d", w.owner.room, w.seq)
 	}
 	orders := len(w.orders)
@@ -251,14 +251,14 @@ func TestWAL_WhatNobodyNeedsMakesRoom(t *testing.T) {
 		t.Fatal("the space that was given back is not used at once")
 	}
 	w.deliver()
-	if w.owner.room.full {
+	if w.owner.room.Full {
 		t.Errorf("room %+v", w.owner.room)
 	}
 }
 
 func TestWAL_DeletesOneSegmentAtATime(t *testing.T) {
 	w := newHandWAL(t, 4096)
-	w.actor.cfg.log.UseSpares(false)
+	w.actor.cfg.Log.UseSpares(false)
 	growTo := func(segments int) {
 		for i := 0; i < 100 && w.segments() < segments; i++ {
 			w.write(1000)
@@ -319,7 +319,7 @@ func TestWAL_ASnapshotWithoutRoomIsPutOff(t *testing.T) {
 		t.Errorf("saved %v", w.owner.snapshots)
 	}
 	w.disk.Crash(1)
-	_, r, err := OpenLogBehind(w.disk, crashWALDir, 0)
+	_, r, err := wal.Open(w.disk, crashWALDir, 0)
 	if err != nil || uint64(r.Start.Index) != w.seq {
 		t.Errorf("starts at %+v, %v", r, err)
 	}
@@ -346,7 +346,7 @@ func TestSpares_NoAnswerIsLostOrLeftBehind(t *testing.T) {
 	order("x.tmp")
 	armed := false
 	for seq := uint64(1); !armed && seq < 10*walInboxMessagesMax; stepper.Step() {
-		for f.client.tell(entryAppend(seq)) == nil {
+		for f.client.Tell(entryAppend(seq)) == nil {
 			seq++
 		}
 		_, armed = clock.Next()
@@ -368,7 +368,7 @@ func TestSpares_NoAnswerIsLostOrLeftBehind(t *testing.T) {
 	if left("y.tmp") || left("0.tmp") || left("1.tmp") {
 		t.Error("a file is left behind")
 	}
-	if err := f.client.stop(fixture.Context(t)); err != nil {
+	if err := f.client.Stop(fixture.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -385,8 +385,8 @@ func TestWAL_AHelperThatHasEndedIsNotMissed(t *testing.T) {
 	const bytes = 400 << 10 // more than a quarter of a segment
 	for seq := uint64(1); seq <= 4; seq++ {
 		m := entryAppend(seq)
-		m.entries[0].Data = make([]byte, bytes)
-		if err := f.client.tell(m); err != nil {
+		m.Entries[0].Data = make([]byte, bytes)
+		if err := f.client.Tell(m); err != nil {
 			t.Fatal(err)
 		}
 		stepper.Run(10)
@@ -394,7 +394,7 @@ func TestWAL_AHelperThatHasEndedIsNotMissed(t *testing.T) {
 	if seq, _ := f.owner.last(); seq != 4 {
 		t.Errorf("durable up to %d", seq)
 	}
-	if err := f.client.stop(fixture.Context(t)); err != nil {
+	if err := f.client.Stop(fixture.Context(t)); err != nil {
 		t.Error(err)
 	}
 }
@@ -410,6 +410,6 @@ func TestWAL_ALeadersSnapshotWithoutRoomIsNotPutOff(t *testing.T) {
 			t.Errorf("it goes on: %v, failed %v", r, w.owner.failures)
 		}
 	}()
-	w.turn(&walSnapshot{hardState: fixture.LogState(1, 1, 9), data: []byte("{}"),
-		record: SnapshotRecord{Index: 9, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}})
+	w.turn(&Snapshot{HardState: fixture.LogState(1, 1, 9), Data: []byte("{}"),
+		Record: wal.SnapshotRecord{Index: 9, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}})
 }

@@ -1,20 +1,21 @@
-package raftactor
+package walactor
 
 import (
 	"testing"
 
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/wal"
 )
 
-var readMeta = LogMeta{Member: 0x8211f1d0f64f3269, Cluster: 0xef37ad9dc622a7c4}
+var readMeta = wal.LogMeta{Member: 0x8211f1d0f64f3269, Cluster: 0xef37ad9dc622a7c4}
 
 // spareLog makes a log whose spares come from the test.
-func spareLog(t *testing.T, segment int64) (*disktest.Disk, *Log) {
+func spareLog(t *testing.T, segment int64) (*disktest.Disk, *wal.Log) {
 	t.Helper()
 	d := disktest.New(1)
 	d.SetSegmentBytes(segment)
-	log, err := CreateLog(d, crashWALDir, readMeta)
+	log, err := wal.Create(d, crashWALDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,11 +25,11 @@ func spareLog(t *testing.T, segment int64) (*disktest.Disk, *Log) {
 
 func TestLogRoom_ReserveLastsForManyStarts(t *testing.T) {
 	_, log := spareLog(t, 64_000_000)
-	room := logRoomOf(log, true)
-	if starts := room.kept(useOwn) / (4 * limits.EntryOverheadBytes); starts < 2000 {
+	room := RoomOf(log, true)
+	if starts := room.kept(UseOwn) / (4 * limits.EntryOverheadBytes); starts < 2000 {
 		t.Errorf("the last part of the reserve is enough for %d starts", starts)
 	}
-	if room.kept(useClient) <= room.kept(useFreeing) || room.kept(useFreeing) <= room.kept(useOwn) {
+	if room.kept(UseClient) <= room.kept(UseFreeing) || room.kept(UseFreeing) <= room.kept(UseOwn) {
 		t.Errorf("the parts of the reserve are not in order: %+v", room)
 	}
 }

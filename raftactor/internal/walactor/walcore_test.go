@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/wal"
 )
 
 // The transcripts show, batch by batch, what the wal actor's core makes of messages: how many writes and syncs, and
@@ -26,7 +27,7 @@ func TestWALCore_Transcripts(t *testing.T) {
 				core = &walCore{written: proto.Index(commit), synced: proto.Index(commit)}
 				return ""
 			case "batch":
-				var batch []walMessage
+				var batch []Message
 				for line := range strings.Lines(d.Input) {
 					batch = append(batch, parseWALMessage(t, line))
 				}
@@ -38,7 +39,7 @@ func TestWALCore_Transcripts(t *testing.T) {
 	})
 }
 
-func parseWALMessage(t *testing.T, line string) walMessage {
+func parseWALMessage(t *testing.T, line string) Message {
 	t.Helper()
 	kind, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 	values := map[string]uint64{}
@@ -56,20 +57,20 @@ func parseWALMessage(t *testing.T, line string) walMessage {
 	switch kind {
 	case "append":
 		_, sync := values["sync"]
-		a := &walAppend{seq: values["seq"], mustSync: sync}
+		a := &Append{Seq: values["seq"], MustSync: sync}
 		for i := range values["entries"] {
-			a.entries = append(a.entries, fixture.LogEntry(1, i+1, nil))
+			a.Entries = append(a.Entries, fixture.LogEntry(1, i+1, nil))
 		}
 		if hasCommit {
-			a.hardState = fixture.LogState(1, 1, values["commit"])
+			a.HardState = fixture.LogState(1, 1, values["commit"])
 		}
 		return a
 	case "confirm":
-		return &walConfirm{index: proto.Index(values["index"])}
+		return &Confirm{Index: proto.Index(values["index"])}
 	case "snapshot":
-		s := &walSnapshot{record: SnapshotRecord{Index: proto.Index(values["index"])}}
+		s := &Snapshot{Record: wal.SnapshotRecord{Index: proto.Index(values["index"])}}
 		if hasCommit {
-			s.hardState = fixture.LogState(1, 1, values["commit"])
+			s.HardState = fixture.LogState(1, 1, values["commit"])
 		}
 		return s
 	}
@@ -84,7 +85,7 @@ func describeWALEffects(effects []walEffect) string {
 		case writeLog:
 			entries := 0
 			for _, a := range e.appends {
-				entries += len(a.entries)
+				entries += len(a.Entries)
 			}
 			fmt.Fprintf(&b, "write appends=%d entries=%d", len(e.appends), entries)
 			if e.hardState != nil {
@@ -100,9 +101,9 @@ func describeWALEffects(effects []walEffect) string {
 		case tellPersisted:
 			fmt.Fprintf(&b, "persisted %d\n", e.seq)
 		case tellConfirmed:
-			fmt.Fprintf(&b, "confirmed %d\n", e.confirm.index)
+			fmt.Fprintf(&b, "confirmed %d\n", e.confirm.Index)
 		case storeSnapshot:
-			fmt.Fprintf(&b, "snapshot %d\n", e.snapshot.record.Index)
+			fmt.Fprintf(&b, "snapshot %d\n", e.snapshot.Record.Index)
 		}
 	}
 	return b.String()

@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"context"
@@ -20,80 +20,80 @@ const walName = "raft/wal"
 
 // walPolicy is group commit: while one fsync runs, appends gather in the mailbox, and the next turn takes them all.
 // The batch is as large as the disk is slow, without a timer. A sender sees a full mailbox as actors.ErrFull.
-var walPolicy = actors.Batch[walMessage](
+var walPolicy = actors.Batch[Message](
 	actors.Bound{Messages: walInboxMessagesMax, Bytes: walInboxBytesMax},
 	actors.Bound{Messages: walInboxMessagesMax, Bytes: walTurnBytesMax},
 )
 
-// walConfig is what the wal actor works with. It owns the log from spawnWAL on, and closes it.
-type walConfig struct {
-	log     *Log
-	disk    Disk
-	snapDir string
-	// owner is told of completions, in the wal actor's turns.
-	owner walOwner
-	// segmentsKept and snapFilesKept are how much a snapshot leaves; 0 means the defaults, negative all.
-	segmentsKept, snapFilesKept int
-	// metrics may be nil.
-	metrics *LogMetrics
-	// meter is set by spawnWAL if there are metrics.
-	meter  *logMeter
-	logger zerolog.Logger
+// Config is what the wal actor works with. It owns the log from Spawn on, and closes it.
+type Config struct {
+	Log     *wal.Log
+	Disk    disk.Disk
+	SnapDir string
+	// Owner is told of completions, in the wal actor's turns.
+	Owner Owner
+	// SegmentsKept and SnapFilesKept are how much a snapshot leaves; 0 means the defaults, negative all.
+	SegmentsKept, SnapFilesKept int
+	// Metrics may be nil.
+	Metrics *LogMetrics
+	// meter is set by Spawn if there are metrics.
+	meter  *Meter
+	Logger zerolog.Logger
 	// order has the next segment prepared beside the actor; nil: the log does it itself when it needs one.
 	order func(spareOrder)
 }
 
-// walClient is how the rest of the package reaches the wal actor.
-type walClient struct {
-	ref    actors.Ref[walMessage]
+// Client is how raft reaches the wal actor.
+type Client struct {
+	ref    actors.Ref[Message]
 	spares actors.Ref[spareMessage]
 }
 
-// tell never waits. actors.ErrFull when the mailbox has no room: the caller keeps the message, and must not let a
+// Tell never waits. actors.ErrFull when the mailbox has no room: the caller keeps the message, and must not let a
 // later one overtake it.
-func (c walClient) tell(m walMessage) error { return c.ref.Tell(actors.Normal, m) }
+func (c Client) Tell(m Message) error { return c.ref.Tell(actors.Normal, m) }
 
-// stop writes and syncs what was told, answers it, and closes the log.
-func (c walClient) stop(ctx context.Context) error {
+// Stop writes and syncs what was told, answers it, and closes the log.
+func (c Client) Stop(ctx context.Context) error {
 	return errors.Join(c.ref.Stop(ctx), c.spares.Stop(ctx))
 }
 
-// spawnWAL starts the wal actor. It has a goroutine of its own, because its turns wait for the disk.
-func spawnWAL(sys *actors.System, cfg walConfig) (walClient, error) {
-	if cfg.segmentsKept == 0 {
-		cfg.segmentsKept = segmentsKept
+// Spawn starts the wal actor. It has a goroutine of its own, because its turns wait for the disk.
+func Spawn(sys *actors.System, cfg Config) (Client, error) {
+	if cfg.SegmentsKept == 0 {
+		cfg.SegmentsKept = segmentsKept
 	}
-	if cfg.snapFilesKept == 0 {
-		cfg.snapFilesKept = snapFilesKept
+	if cfg.SnapFilesKept == 0 {
+		cfg.SnapFilesKept = snapFilesKept
 	}
-	if cfg.metrics != nil {
-		cfg.meter = &logMeter{metrics: cfg.metrics, now: sys.Clock().Now}
-		cfg.log.SetMeter(cfg.meter)
+	if cfg.Metrics != nil {
+		cfg.meter = &Meter{Metrics: cfg.Metrics, Now: sys.Clock().Now}
+		cfg.Log.SetMeter(cfg.meter)
 	}
-	spares, err := spawnSpares(sys, cfg.disk)
+	spares, err := spawnSpares(sys, cfg.Disk)
 	if err != nil {
-		return walClient{}, fmt.Errorf("raftactor: %w", err)
+		return Client{}, fmt.Errorf("raftactor: %w", err)
 	}
-	cfg.log.UseSpares(true)
+	cfg.Log.UseSpares(true)
 	cfg.order = func(o spareOrder) {
 		// The helper stops after the actor, or beside it when a stalled disk has used up the time of a shutdown.
 		err := spares.Tell(actors.Normal, o)
 		actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "an order for a segment was refused: %v", err)
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[walMessage]{
+	ref, err := actors.Spawn(sys, actors.Spec[Message]{
 		Name:   walName,
 		Policy: walPolicy,
 		Pinned: true,
-		Behavior: func() actors.Behavior[walMessage] {
-			commit := cfg.log.Commit()
+		Behavior: func() actors.Behavior[Message] {
+			commit := cfg.Log.Commit()
 			return &walActor{cfg: cfg, core: walCore{written: commit, synced: commit}}
 		},
 	})
 	if err != nil {
-		cfg.log.UseSpares(false)
-		return walClient{}, errors.Join(fmt.Errorf("raftactor: %w", err), spares.Stop(context.Background()))
+		cfg.Log.UseSpares(false)
+		return Client{}, errors.Join(fmt.Errorf("raftactor: %w", err), spares.Stop(context.Background()))
 	}
-	return walClient{ref, spares}, nil
+	return Client{ref, spares}, nil
 }
 
 // walActor is the shell of the wal actor. A failed write or fsync ends the process: what is on disk is unknown then,
@@ -102,14 +102,14 @@ func spawnWAL(sys *actors.System, cfg walConfig) (walClient, error) {
 //
 // A full disk is not that: all is written into space that was reserved before. See walkeeper.go.
 type walActor struct {
-	cfg    walConfig
+	cfg    Config
 	core   walCore
 	spares spareKeeper
-	ref    actors.Ref[walMessage]
-	after  func(time.Duration, walMessage)
+	ref    actors.Ref[Message]
+	after  func(time.Duration, Message)
 	// seq is the last append that raft was told of, told the room that it was told with it.
 	seq  uint64
-	told logRoom
+	told Room
 	// snapFails is set while snapshots find no room.
 	snapFails bool
 	// purgeScheduled is set while a walPurge is pending.
@@ -117,16 +117,16 @@ type walActor struct {
 }
 
 // Start is part of actors.Behavior.
-func (a *walActor) Start(self actors.Self[walMessage]) error {
+func (a *walActor) Start(self actors.Self[Message]) error {
 	a.ref = self.Ref()
-	a.after = func(d time.Duration, m walMessage) { self.After(d, m) }
+	a.after = func(d time.Duration, m Message) { self.After(d, m) }
 	a.firstSpare()
 	a.told = a.room()
 	return nil
 }
 
 // Handle is part of actors.Behavior.
-func (a *walActor) Handle(_ actors.Self[walMessage], batch []walMessage) {
+func (a *walActor) Handle(_ actors.Self[Message], batch []Message) {
 	for _, effect := range a.core.plan(batch) {
 		switch e := effect.(type) {
 		case writeLog:
@@ -134,7 +134,7 @@ func (a *walActor) Handle(_ actors.Self[walMessage], batch []walMessage) {
 		case tellPersisted:
 			a.tellPersisted(e.seq)
 		case tellConfirmed:
-			e.confirm.done(nil)
+			e.confirm.Done(nil)
 		case storeSnapshot:
 			a.storeSnapshot(e)
 		case takeSpare:
@@ -155,18 +155,18 @@ func (a *walActor) Handle(_ actors.Self[walMessage], batch []walMessage) {
 // Stop is part of actors.Behavior. What was admitted is written; confirmations that nothing can give any more fail.
 func (a *walActor) Stop() {
 	for _, w := range a.core.waiting {
-		w.done(actors.ErrStopped)
+		w.Done(actors.ErrStopped)
 	}
 	a.core.waiting = nil
-	if err := a.cfg.log.Close(); err != nil {
-		a.cfg.logger.Error().Err(err).Msg("the log could not be closed cleanly")
+	if err := a.cfg.Log.Close(); err != nil {
+		a.cfg.Logger.Error().Err(err).Msg("the log could not be closed cleanly")
 	}
 }
 
 func (a *walActor) write(e writeLog) {
-	log := a.cfg.log
+	log := a.cfg.Log
 	for _, m := range e.appends {
-		err := log.Append(nil, m.entries)
+		err := log.Append(nil, m.Entries)
 		actors.Must(err == nil, "wal append: %v", err)
 	}
 	err := log.Append(e.hardState, nil)
@@ -182,10 +182,10 @@ func (a *walActor) write(e writeLog) {
 	actors.Must(err == nil, "the log's disk failed: %v", err)
 }
 
-// storeSnapshot keeps the order that walSnapshot promises. Without room for the file there is no snapshot, and all that
+// storeSnapshot keeps the order that Snapshot promises. Without room for the file there is no snapshot, and all that
 // a start needs stays as it is.
 func (a *walActor) storeSnapshot(e storeSnapshot) {
-	record := e.snapshot.record
+	record := e.snapshot.Record
 	saved := a.cfg.meter.startSnapSave()
 	err := a.saveSnapFile(e.snapshot)
 	if disk.Full(err) && a.freeSpace() {
@@ -197,16 +197,16 @@ func (a *walActor) storeSnapshot(e storeSnapshot) {
 	}
 	actors.Must(err == nil, "the disk of the snapshot files failed: %v", err)
 	a.tellPersisted(a.seq) // appends wait behind a snapshot, and raft must not take its syncs for silence
-	err = a.cfg.log.AppendSnapshotWithState(record, e.snapshot.hardState)
+	err = a.cfg.Log.AppendSnapshotWithState(record, e.snapshot.HardState)
 	actors.Must(err == nil, "the log's disk failed: %v", err)
 	saved()
 	a.snapFails = false
 	a.purge(record.Index)
-	a.cfg.owner.snapshotSaved(record.Index)
+	a.cfg.Owner.SnapshotSaved(record.Index)
 }
 
 // saveSnapFile writes the .snap file.
-func (a *walActor) saveSnapFile(s *walSnapshot) error {
+func (a *walActor) saveSnapFile(s *Snapshot) error {
 	encoded := a.cfg.meter.startSnapMarshal()
 	frame, err := wal.EncodeSnapFile(s.file())
 	if err != nil {
@@ -214,8 +214,8 @@ func (a *walActor) saveSnapFile(s *walSnapshot) error {
 	}
 	encoded()
 	done := a.cfg.meter.startSnapSync()
-	name := wal.SnapFileName(s.record.Term, s.record.Index)
-	if err := wal.WriteSnapFile(a.cfg.disk, a.cfg.snapDir, name, frame); err != nil {
+	name := wal.SnapFileName(s.Record.Term, s.Record.Index)
+	if err := wal.WriteSnapFile(a.cfg.Disk, a.cfg.SnapDir, name, frame); err != nil {
 		return err
 	}
 	done()
@@ -224,30 +224,30 @@ func (a *walActor) saveSnapFile(s *walSnapshot) error {
 
 // snapshotFailed does without the snapshot. The core counts on the sync that comes with one, and on the hard state of
 // one that came from the leader, which would be durable with the record only: rule 4.5 does not hold without it.
-func (a *walActor) snapshotFailed(s *walSnapshot, cause error) {
-	index := s.record.Index
-	actors.Must(s.hardState == nil, "no room for the file of the leader's snapshot at %d: %v", index, cause)
-	err := a.cfg.log.SyncAt(disk.SnapRecord)
+func (a *walActor) snapshotFailed(s *Snapshot, cause error) {
+	index := s.Record.Index
+	actors.Must(s.HardState == nil, "no room for the file of the leader's snapshot at %d: %v", index, cause)
+	err := a.cfg.Log.SyncAt(disk.SnapRecord)
 	actors.Must(err == nil, "the log's disk failed: %v", err)
 	if !a.snapFails {
-		a.cfg.logger.Warn().Err(cause).Uint64("snapshot-index", uint64(index)).
+		a.cfg.Logger.Warn().Err(cause).Uint64("snapshot-index", uint64(index)).
 			Msg("no room for a snapshot file, older segments of the log stay; it is tried again")
 	}
 	a.snapFails = true
-	a.cfg.owner.snapshotFailed(index)
+	a.cfg.Owner.SnapshotFailed(index)
 }
 
 // purge gives back what a start at the snapshot does not need. Its failure costs space, not truth.
 func (a *walActor) purge(upTo proto.Index) {
-	if err := a.cfg.log.Release(upTo); err != nil {
-		a.cfg.logger.Warn().Err(err).Msg("a released segment could not be closed")
+	if err := a.cfg.Log.Release(upTo); err != nil {
+		a.cfg.Logger.Warn().Err(err).Msg("a released segment could not be closed")
 	}
-	if a.cfg.segmentsKept > 0 {
+	if a.cfg.SegmentsKept > 0 {
 		a.purgeSegments()
 	}
-	if keep := a.cfg.snapFilesKept; keep > 0 {
-		if err := PurgeSnapFiles(a.cfg.disk, a.cfg.snapDir, keep); err != nil {
-			a.cfg.logger.Warn().Err(err).Msg("old snapshot files could not be deleted")
+	if keep := a.cfg.SnapFilesKept; keep > 0 {
+		if err := wal.PurgeSnapFiles(a.cfg.Disk, a.cfg.SnapDir, keep); err != nil {
+			a.cfg.Logger.Warn().Err(err).Msg("old snapshot files could not be deleted")
 		}
 	}
 }
@@ -255,7 +255,7 @@ func (a *walActor) purge(upTo proto.Index) {
 // purgeSegments deletes one surplus segment and schedules the next, because each deletion delays appends. It deletes
 // all of them if the disk is full, or if snapshots release segments faster than the timer deletes them.
 func (a *walActor) purgeSegments() {
-	log, keep := a.cfg.log, a.cfg.segmentsKept
+	log, keep := a.cfg.Log, a.cfg.SegmentsKept
 	before := log.Segments()
 	switch {
 	case a.spares.full():
@@ -264,8 +264,8 @@ func (a *walActor) purgeSegments() {
 		keep = max(keep, before-1)
 	}
 	if err := log.Purge(keep); err != nil {
-		a.cfg.logger.Warn().Err(err).Msg("old segments could not be deleted")
-	} else if !a.purgeScheduled && log.Released() > 0 && log.Segments() > a.cfg.segmentsKept {
+		a.cfg.Logger.Warn().Err(err).Msg("old segments could not be deleted")
+	} else if !a.purgeScheduled && log.Released() > 0 && log.Segments() > a.cfg.SegmentsKept {
 		a.purgeScheduled = true
 		a.after(purgeInterval, walPurge{})
 	}
@@ -275,10 +275,10 @@ func (a *walActor) purgeSegments() {
 }
 
 // file is the snapshot as the .snap file holds it.
-func (s *walSnapshot) file() *raftpb.Snapshot {
-	index, term := uint64(s.record.Index), uint64(s.record.Term)
+func (s *Snapshot) file() *raftpb.Snapshot {
+	index, term := uint64(s.Record.Index), uint64(s.Record.Term)
 	return &raftpb.Snapshot{
-		Data:     s.data,
-		Metadata: &raftpb.SnapshotMetadata{ConfState: s.record.ConfState, Index: &index, Term: &term},
+		Data:     s.Data,
+		Metadata: &raftpb.SnapshotMetadata{ConfState: s.Record.ConfState, Index: &index, Term: &term},
 	}
 }

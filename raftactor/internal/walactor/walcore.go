@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"go.etcd.io/raft/v3"
@@ -13,7 +13,7 @@ type walEffect interface{ walEffect() }
 
 // writeLog writes appends with one write and, with sync, makes everything written so far durable with one fsync.
 type writeLog struct {
-	appends []*walAppend
+	appends []*Append
 	// hardState is the last one of the appends, nil if none has one: the others are superseded before anyone could see
 	// them, because the batch becomes durable as a whole or is not answered.
 	hardState *raftpb.HardState
@@ -25,11 +25,11 @@ type writeLog struct {
 // tellPersisted tells raft that all appends up to seq are durable as far as they must be.
 type tellPersisted struct{ seq uint64 }
 
-// tellConfirmed answers a walConfirm.
-type tellConfirmed struct{ confirm *walConfirm }
+// tellConfirmed answers a Confirm.
+type tellConfirmed struct{ confirm *Confirm }
 
 // storeSnapshot makes a snapshot durable and lets older segments and files go.
-type storeSnapshot struct{ snapshot *walSnapshot }
+type storeSnapshot struct{ snapshot *Snapshot }
 
 // takeSpare takes the answer to an order for the next segment; orderAgain ends a back-off.
 type (
@@ -54,27 +54,27 @@ type walCore struct {
 	// written is the commit index of the last hard state in the log, synced that of the last durable one.
 	written, synced proto.Index
 	// waiting are confirmations that the log cannot give yet.
-	waiting []*walConfirm
+	waiting []*Confirm
 
 	run     writeLog
 	effects []walEffect
 }
 
 // plan gives the effects for one batch. The result is valid until the next call.
-func (c *walCore) plan(batch []walMessage) []walEffect {
+func (c *walCore) plan(batch []Message) []walEffect {
 	clear(c.effects)
 	c.effects = c.effects[:0]
 	for _, m := range batch {
 		switch m := m.(type) {
-		case *walAppend:
+		case *Append:
 			c.gather(m)
-		case *walConfirm:
+		case *Confirm:
 			c.waiting = append(c.waiting, m)
-		case *walSnapshot:
+		case *Snapshot:
 			c.closeRun()
-			c.written = max(c.written, proto.Index(m.hardState.GetCommit()))
-			actors.Must(m.record.Index <= c.written, "snapshot record %d is ahead of the commit index %d",
-				m.record.Index, c.written)
+			c.written = max(c.written, proto.Index(m.HardState.GetCommit()))
+			actors.Must(m.Record.Index <= c.written, "snapshot record %d is ahead of the commit index %d",
+				m.Record.Index, c.written)
 			c.effects = append(c.effects, storeSnapshot{m})
 			// The sync of the snapshot's record covers all that was written before it, and takes place although the
 			// disk has no room for the snapshot's file.
@@ -92,21 +92,21 @@ func (c *walCore) plan(batch []walMessage) []walEffect {
 }
 
 // gather adds an append to the current run.
-func (c *walCore) gather(m *walAppend) {
+func (c *walCore) gather(m *Append) {
 	c.run.appends = append(c.run.appends, m)
-	if m.mustSync || len(m.responses) > 0 {
+	if m.MustSync || len(m.responses) > 0 {
 		c.run.sync = true
 	}
-	if m.hardState != nil && !raft.IsEmptyHardState(m.hardState) {
-		c.run.hardState = m.hardState
-		c.written = max(c.written, proto.Index(m.hardState.GetCommit()))
+	if m.HardState != nil && !raft.IsEmptyHardState(m.HardState) {
+		c.run.hardState = m.HardState
+		c.written = max(c.written, proto.Index(m.HardState.GetCommit()))
 	}
 }
 
 // closeRun ends the current run: one write, a sync if anyone needs it, then the completions in order.
 func (c *walCore) closeRun() {
 	for _, w := range c.waiting {
-		if !c.run.sync && w.index > c.synced && w.index <= c.written {
+		if !c.run.sync && w.Index > c.synced && w.Index <= c.written {
 			c.run.sync, c.run.confirming = true, true
 		}
 	}
@@ -117,12 +117,12 @@ func (c *walCore) closeRun() {
 		}
 	}
 	if n := len(c.run.appends); n > 0 {
-		c.effects = append(c.effects, tellPersisted{c.run.appends[n-1].seq})
+		c.effects = append(c.effects, tellPersisted{c.run.appends[n-1].Seq})
 	}
 	c.run = writeLog{}
 	still := c.waiting[:0]
 	for _, w := range c.waiting {
-		if w.index <= c.synced {
+		if w.Index <= c.synced {
 			c.effects = append(c.effects, tellConfirmed{w})
 		} else {
 			still = append(still, w)

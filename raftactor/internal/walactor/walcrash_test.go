@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"bytes"
@@ -34,7 +34,7 @@ const (
 type logged struct {
 	entry    *raftpb.Entry
 	state    *raftpb.HardState
-	snapshot *SnapshotRecord
+	snapshot *wal.SnapshotRecord
 }
 
 // crashRun is one seeded history with crashes.
@@ -42,7 +42,7 @@ type crashRun struct {
 	random *rand.Rand
 	disk   *disktest.Disk
 	actor  *walActor
-	meta   LogMeta
+	meta   wal.LogMeta
 
 	// histories are what may be in the log: one, except after a crash that more than one explains.
 	histories [][]logged
@@ -77,8 +77,8 @@ func newCrashRun(seed uint64, point disk.Point) *crashRun {
 	}
 	c := &crashRun{
 		random: rand.New(rand.NewPCG(seed, 7)), disk: d,
-		meta:      LogMeta{Member: 0x8e9e05c52164694d, Cluster: 0xcdf818194e3a8c32},
-		histories: [][]logged{{{snapshot: &SnapshotRecord{}}}}, broken: map[string][]byte{}, term: 1,
+		meta:      wal.LogMeta{Member: 0x8e9e05c52164694d, Cluster: 0xcdf818194e3a8c32},
+		histories: [][]logged{{{snapshot: &wal.SnapshotRecord{}}}}, broken: map[string][]byte{}, term: 1,
 	}
 	if seed%2 == 1 {
 		c.space = &crashSpace{}
@@ -142,7 +142,7 @@ func (c *crashRun) end() {
 
 // open opens or creates the log and compares it with what it should hold.
 func (c *crashRun) open() error {
-	exists, err := LogExists(c.disk, crashWALDir)
+	exists, err := wal.Exists(c.disk, crashWALDir)
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (c *crashRun) open() error {
 		if c.created {
 			return errors.New("the log is gone")
 		}
-		log, err := CreateLog(c.disk, crashWALDir, c.meta)
+		log, err := wal.Create(c.disk, crashWALDir, c.meta)
 		if err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (c *crashRun) open() error {
 		return err
 	}
 	delete(c.broken, tail)
-	log, recovered, err := OpenLogBehind(c.disk, crashWALDir, 0)
+	log, recovered, err := wal.Open(c.disk, crashWALDir, 0)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (c *crashRun) checkBroken() error {
 }
 
 // check finds the histories that explain what was recovered, and goes on with those.
-func (c *crashRun) check(r *Recovered) error {
+func (c *crashRun) check(r *wal.Recovered) error {
 	if r.Meta != c.meta {
 		return fmt.Errorf("metadata %+v", r.Meta)
 	}
@@ -233,7 +233,7 @@ func (c *crashRun) check(r *Recovered) error {
 		return fmt.Errorf("snapshot %d was saved, the log starts at %d", c.saved, r.Start.Index)
 	}
 	if r.Start.Index > 0 {
-		s, err := ReadSnapFile(c.disk, path.Join(crashSnapDir, wal.SnapFileName(r.Start.Term, r.Start.Index)))
+		s, err := wal.ReadSnapFile(c.disk, path.Join(crashSnapDir, wal.SnapFileName(r.Start.Term, r.Start.Index)))
 		if err != nil {
 			return fmt.Errorf("the record at %d has no file: %w", r.Start.Index, err)
 		}
@@ -258,7 +258,7 @@ func (c *crashRun) check(r *Recovered) error {
 
 // explains computes, after etcd's definition and without regard to how the reader does it, what a log with these
 // records says, and compares.
-func explains(history []logged, r *Recovered) bool {
+func explains(history []logged, r *wal.Recovered) bool {
 	var state *raftpb.HardState
 	for _, rec := range history {
 		if rec.state != nil {
@@ -322,27 +322,27 @@ func passedBy(after []logged, index proto.Index) bool {
 	return false
 }
 
-func (c *crashRun) spawn(log *Log) {
+func (c *crashRun) spawn(log *wal.Log) {
 	commit := log.Commit()
 	c.runEnds, c.snapEnds = map[uint64]int{}, nil
 	c.actor = &walActor{
-		cfg: walConfig{
-			log: log, disk: c.disk, snapDir: crashSnapDir, owner: c, segmentsKept: 2, snapFilesKept: 2,
-			logger: zerolog.Nop(),
+		cfg: Config{
+			Log: log, Disk: c.disk, SnapDir: crashSnapDir, Owner: c, SegmentsKept: 2, SnapFilesKept: 2,
+			Logger: zerolog.Nop(),
 		},
 		core: walCore{written: commit, synced: commit},
 	}
 	c.supply(log)
 }
 
-func (c *crashRun) persisted(upTo uint64, room logRoom) {
+func (c *crashRun) Persisted(upTo uint64, room Room) {
 	c.takeRoom(room)
 	if n, ok := c.runEnds[upTo]; ok {
 		c.durable = max(c.durable, n)
 	}
 }
 
-func (c *crashRun) snapshotSaved(index proto.Index) {
+func (c *crashRun) SnapshotSaved(index proto.Index) {
 	c.durable, c.snapEnds = max(c.durable, c.snapEnds[0]), c.snapEnds[1:]
 	c.saved = max(c.saved, index)
 }
@@ -381,7 +381,7 @@ func (c *crashRun) allDurable() {
 }
 
 // turn runs one turn; the actor panics when the disk stops.
-func (c *crashRun) turn(batch []walMessage) (err error) {
+func (c *crashRun) turn(batch []Message) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			if !c.disk.Stopped() {
@@ -390,24 +390,24 @@ func (c *crashRun) turn(batch []walMessage) (err error) {
 			err = errStoppedInTurn
 		}
 	}()
-	c.actor.Handle(actors.Self[walMessage]{}, batch)
+	c.actor.Handle(actors.Self[Message]{}, batch)
 	return nil
 }
 
 // batch makes the messages of one turn and adds to the histories what the log should hold after it: the entries of a
 // run of appends, then its last hard state.
-func (c *crashRun) batch() []walMessage {
-	var batch []walMessage
+func (c *crashRun) batch() []Message {
+	var batch []Message
 	var state *raftpb.HardState
-	var run []*walAppend
+	var run []*Append
 	closeRun := func() {
 		if state != nil {
 			c.add(logged{state: state})
 		}
 		state = nil
-		sync := slices.ContainsFunc(run, func(a *walAppend) bool { return a.mustSync })
+		sync := slices.ContainsFunc(run, func(a *Append) bool { return a.MustSync })
 		if len(run) > 0 && sync {
-			c.runEnds[run[len(run)-1].seq] = c.shortest()
+			c.runEnds[run[len(run)-1].Seq] = c.shortest()
 		}
 		run = nil
 	}
@@ -418,20 +418,20 @@ func (c *crashRun) batch() []walMessage {
 		}
 		batch = append(batch, m)
 		switch m := m.(type) {
-		case *walAppend:
+		case *Append:
 			run = append(run, m)
-			for _, e := range m.entries {
+			for _, e := range m.Entries {
 				c.add(logged{entry: e})
 			}
-			if m.hardState != nil {
-				state = m.hardState
+			if m.HardState != nil {
+				state = m.HardState
 			}
-		case *walSnapshot:
+		case *Snapshot:
 			closeRun()
-			c.add(logged{snapshot: &m.record})
-			if m.hardState != nil {
-				c.commit, c.last = uint64(m.record.Index), uint64(m.record.Index)
-				c.add(logged{state: m.hardState})
+			c.add(logged{snapshot: &m.Record})
+			if m.HardState != nil {
+				c.commit, c.last = uint64(m.Record.Index), uint64(m.Record.Index)
+				c.add(logged{state: m.HardState})
 			}
 			c.snapEnds = append(c.snapEnds, c.shortest())
 		}
@@ -456,7 +456,7 @@ func (c *crashRun) shortest() int {
 }
 
 // message makes what raft could say next.
-func (c *crashRun) message() walMessage {
+func (c *crashRun) message() Message {
 	switch c.random.IntN(12) {
 	case 0: // a new term, and with it another leader's entries over the uncommitted ones
 		c.term++
@@ -471,7 +471,7 @@ func (c *crashRun) message() walMessage {
 		return c.append(nil, false)
 	case 3, 4:
 		index := proto.Index(c.commit)
-		return &walConfirm{index: index, done: func(error) { c.confirmed = max(c.confirmed, index) }}
+		return &Confirm{Index: index, Done: func(error) { c.confirmed = max(c.confirmed, index) }}
 	case 5:
 		if c.commit == 0 {
 			break
@@ -480,7 +480,7 @@ func (c *crashRun) message() walMessage {
 	case 6:
 		if c.random.IntN(4) == 0 && c.space == nil {
 			s := c.snapshotAt(proto.Index(c.commit + 1 + c.random.Uint64N(12)))
-			s.hardState = fixture.LogState(c.term, c.vote, uint64(s.record.Index))
+			s.HardState = fixture.LogState(c.term, c.vote, uint64(s.Record.Index))
 			return s
 		}
 	}
@@ -519,16 +519,15 @@ func (c *crashRun) data() []byte {
 	return data
 }
 
-func (c *crashRun) append(entries []*raftpb.Entry, mustSync bool) *walAppend {
+func (c *crashRun) append(entries []*raftpb.Entry, mustSync bool) *Append {
 	c.seq++
-	return &walAppend{hardState: fixture.LogState(c.term, c.vote, c.commit), entries: entries, mustSync: mustSync,
-		seq: c.seq}
+	return &Append{HardState: fixture.LogState(c.term, c.vote, c.commit), Entries: entries, MustSync: mustSync, Seq: c.seq}
 }
 
-func (c *crashRun) snapshotAt(index proto.Index) *walSnapshot {
-	return &walSnapshot{
-		record: SnapshotRecord{Index: index, Term: proto.Term(c.term), ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
-		data:   snapData(index),
+func (c *crashRun) snapshotAt(index proto.Index) *Snapshot {
+	return &Snapshot{
+		Record: wal.SnapshotRecord{Index: index, Term: proto.Term(c.term), ConfState: &raftpb.ConfState{Voters: []uint64{1}}},
+		Data:   snapData(index),
 	}
 }
 

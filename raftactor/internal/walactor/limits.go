@@ -1,16 +1,16 @@
-package raftactor
+package walactor
 
 import "time"
 
 // Limits and fixed numbers of the wal actor.
 const (
-	// creditSegmentBytesMin is the size from which on a segment's room limits what may be under way although the disk is
+	// CreditSegmentBytesMin is the size from which on a segment's room limits what may be under way although the disk is
 	// not full. Smaller segments exist in simulations, where one batch is larger than they are.
-	creditSegmentBytesMin = 1 << 20
-	// spareRetryMin and spareRetryMax are how long wal waits before it tries again to reserve a segment on a full disk;
+	CreditSegmentBytesMin = 1 << 20
+	// spareRetryMin and SpareRetryMax are how long wal waits before it tries again to reserve a segment on a full disk;
 	// the time doubles from one to the other. A try costs a system call while there is no space.
 	spareRetryMin = 500 * time.Millisecond
-	spareRetryMax = 5 * time.Second
+	SpareRetryMax = 5 * time.Second
 	// segmentsKept is how many segments are kept after a snapshot, the live ones included: etcd's --max-wals default.
 	segmentsKept = 5
 	// purgeInterval is the pause between deletions of segments. One takes about 30 ms on a file system that discards

@@ -1,4 +1,4 @@
-package raftactor
+package walactor
 
 import (
 	"errors"
@@ -44,7 +44,7 @@ func (k *spareKeeper) delivered() (recovered bool) {
 func (k *spareKeeper) failed() (delay time.Duration, first bool) {
 	first = !k.full()
 	k.ordered, k.waiting = false, true
-	k.delay = min(max(2*k.delay, spareRetryMin), spareRetryMax)
+	k.delay = min(max(2*k.delay, spareRetryMin), SpareRetryMax)
 	return k.delay, first
 }
 
@@ -56,13 +56,13 @@ type spareOrder struct {
 	path       string
 	bytes      int64
 	generation uint64
-	to         actors.Ref[walMessage]
+	to         actors.Ref[Message]
 }
 
 // spareActor prepares segments beside the wal actor: on a full or slow disk a reservation can take longer than any
 // append may wait.
 type spareActor struct {
-	disk Disk
+	disk disk.Disk
 	self actors.Self[spareMessage]
 }
 
@@ -74,7 +74,7 @@ func (spareDelivery) spareMessage() {}
 
 // spareDelivery is an answer on its way.
 type spareDelivery struct {
-	to     actors.Ref[walMessage]
+	to     actors.Ref[Message]
 	answer *walSpare
 }
 
@@ -120,7 +120,7 @@ func (a *spareActor) Stop() {}
 var sparePolicy = actors.Reject[spareMessage](actors.Bound{Messages: spareInboxMessagesMax, Bytes: spareInboxBytesMax})
 
 // spawnSpares starts the helper.
-func spawnSpares(sys *actors.System, d Disk) (actors.Ref[spareMessage], error) {
+func spawnSpares(sys *actors.System, d disk.Disk) (actors.Ref[spareMessage], error) {
 	return actors.Spawn(sys, actors.Spec[spareMessage]{
 		Name:     walName + "/spare",
 		Policy:   sparePolicy,
@@ -130,7 +130,7 @@ func spawnSpares(sys *actors.System, d Disk) (actors.Ref[spareMessage], error) {
 
 // mindSpare orders the next segment when it is time.
 func (a *walActor) mindSpare() {
-	log := a.cfg.log
+	log := a.cfg.Log
 	if a.cfg.order == nil || !a.spares.due() || !log.WantsSpare() {
 		return
 	}
@@ -142,9 +142,9 @@ func (a *walActor) mindSpare() {
 // firstSpare prepares the next segment, when it is time, before anything is admitted. Until a first order came back, a
 // log whose segment is nearly used up would refuse requests as overload, whether the disk is full or not.
 func (a *walActor) firstSpare() {
-	log := a.cfg.log
+	log := a.cfg.Log
 	for a.spares.due() && log.WantsSpare() {
-		m := &walSpare{disk: a.cfg.disk, path: log.SparePath(), generation: a.spares.order()}
+		m := &walSpare{disk: a.cfg.Disk, path: log.SparePath(), generation: a.spares.order()}
 		m.file, m.err = wal.PrepareSegment(m.disk, m.path, log.SegmentBytes())
 		a.onSpare(m)
 	}
@@ -157,9 +157,9 @@ func (a *walActor) onSpare(m *walSpare) {
 		return
 	}
 	if m.err == nil {
-		a.cfg.log.SetSpare(m.file)
+		a.cfg.Log.SetSpare(m.file)
 		if a.spares.delivered() {
-			a.cfg.logger.Info().Msg("the disk of the log has space again")
+			a.cfg.Logger.Info().Msg("the disk of the log has space again")
 		}
 		return
 	}
@@ -173,8 +173,8 @@ func (a *walActor) onSpare(m *walSpare) {
 		if !disk.Full(m.err) {
 			what = "the next segment of the log cannot be prepared"
 		}
-		a.cfg.logger.Warn().Err(m.err).Int64("room-bytes", logRoomOf(a.cfg.log, true).bytes).
-			Str("wal-dir", a.cfg.log.Dir()).
+		a.cfg.Logger.Warn().Err(m.err).Int64("room-bytes", RoomOf(a.cfg.Log, true).Bytes).
+			Str("wal-dir", a.cfg.Log.Dir()).
 			Msg(what + ", writes go on until the present segment is used up")
 	}
 	a.after(delay, &walRetry{a.spares.generation})
@@ -191,17 +191,17 @@ func (a *walActor) onRetry(m *walRetry) {
 // which of them a start needs is not known before the next record is durable: they stay. Who has asked to keep all
 // segments keeps all.
 func (a *walActor) freeSpace() bool {
-	log := a.cfg.log
+	log := a.cfg.Log
 	before := log.Released()
-	if before == 0 || a.cfg.segmentsKept < 0 {
+	if before == 0 || a.cfg.SegmentsKept < 0 {
 		return false
 	}
 	if err := log.Purge(0); err != nil {
-		a.cfg.logger.Warn().Err(err).Msg("old segments could not be deleted")
+		a.cfg.Logger.Warn().Err(err).Msg("old segments could not be deleted")
 	}
 	freed := before - log.Released()
 	if freed > 0 {
-		a.cfg.logger.Warn().Int("segments", freed).
+		a.cfg.Logger.Warn().Int("segments", freed).
 			Msg("the disk of the log is full, segments that no start needs were deleted")
 	}
 	return freed > 0
@@ -210,7 +210,7 @@ func (a *walActor) freeSpace() bool {
 // tellRoom tells raft of room that has changed without an append.
 func (a *walActor) tellRoom() {
 	room := a.room()
-	if room.full != a.told.full || room.release != a.told.release || room.bytes > a.told.bytes {
+	if room.Full != a.told.Full || room.Release != a.told.Release || room.Bytes > a.told.Bytes {
 		a.tellPersisted(a.seq)
 	}
 }
@@ -218,7 +218,7 @@ func (a *walActor) tellRoom() {
 // tellPersisted tells raft that all appends up to seq are durable, and what fits behind them.
 func (a *walActor) tellPersisted(seq uint64) {
 	a.seq, a.told = seq, a.room()
-	a.cfg.owner.persisted(seq, a.told)
+	a.cfg.Owner.Persisted(seq, a.told)
 }
 
-func (a *walActor) room() logRoom { return logRoomOf(a.cfg.log, a.spares.full()) }
+func (a *walActor) room() Room { return RoomOf(a.cfg.Log, a.spares.full()) }
