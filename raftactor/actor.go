@@ -11,6 +11,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -24,22 +25,22 @@ type Peers interface {
 }
 
 // raftPolicy has two lanes that are both taken whole: what has arrived makes one turn, control before normal.
-func raftPolicy(bytes limits.Bytes) actors.Policy[message] {
+func raftPolicy(bytes limits.Bytes) actors.Policy[raftcore.Message] {
 	turn := actors.Bound{Messages: limits.TurnMessagesMax, Bytes: limits.TurnBytesMax}
 	return actors.Lanes(
-		actors.Batch[message](actors.Bound{Messages: limits.InboxControlMessagesMax, Bytes: limits.InboxControlBytesMax},
-			turn),
-		actors.Batch[message](actors.Bound{Messages: limits.InboxMessagesMax, Bytes: int64(bytes.Pending())}, turn),
+		actors.Batch[raftcore.Message](
+			actors.Bound{Messages: limits.InboxControlMessagesMax, Bytes: limits.InboxControlBytesMax}, turn),
+		actors.Batch[raftcore.Message](actors.Bound{Messages: limits.InboxMessagesMax, Bytes: int64(bytes.Pending())}, turn),
 	)
 }
 
 // raftActor is the shell of the raft actor: it hands messages to the core and executes the effects.
 type raftActor struct {
-	core  *core
-	self  actors.Self[message]
-	view  *atomic.Pointer[view]
+	core  *raftcore.Core
+	self  actors.Self[raftcore.Message]
+	view  *atomic.Pointer[raftcore.View]
 	wal   walLink
-	apply actors.Ref[*applyWork]
+	apply actors.Ref[*raftcore.ApplyWork]
 	peers Peers
 	// member and heartbeatTicks are those of the Config.
 	member         proto.MemberID
@@ -59,53 +60,53 @@ type raftActor struct {
 	deaf [2]bool
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
 	unsent  []walactor.Message
-	started func(actors.Self[message])
+	started func(actors.Self[raftcore.Message])
 	metrics *metrics
 	log     zerolog.Logger
 }
 
 // Start is part of actors.Behavior. The first turn begins here: a sole voter campaigns at once.
-func (a *raftActor) Start(self actors.Self[message]) error {
+func (a *raftActor) Start(self actors.Self[raftcore.Message]) error {
 	a.self = self
 	a.started(self)
 	a.lastTick = self.Now()
 	a.followMembers()
-	a.execute(a.core.advance())
+	a.execute(a.core.Advance())
 	return nil
 }
 
 // Handle is part of actors.Behavior.
-func (a *raftActor) Handle(self actors.Self[message], batch []message) {
+func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.Message) {
 	ticks := 0
 	for _, m := range batch {
 		switch m := m.(type) {
-		case *receive:
-			a.appendBytes.Add(-m.appendBytes())
-		case *tick:
-			a.checkHeartbeat(self.Now(), m.count)
-			ticks += m.count
-		case *learnerAnswered:
+		case *raftcore.Receive:
+			a.appendBytes.Add(-m.AppendBytes())
+		case *raftcore.Tick:
+			a.checkHeartbeat(self.Now(), m.Count)
+			ticks += m.Count
+		case *raftcore.LearnerAnswered:
 			a.promoter.onAnswer(m)
 			continue
-		case *decisionEnded:
+		case *raftcore.DecisionEnded:
 			a.promoter.onEnd(m)
 			continue
 		}
-		a.core.handle(m)
+		a.core.Handle(m)
 	}
 	a.promoter.tick(a.lastTick, ticks)
-	effects := a.core.advance()
+	effects := a.core.Advance()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
-	a.metrics.count(a.core.takeTally(), a.core.Pending())
+	a.metrics.count(a.core.TakeTally(), a.core.Pending())
 	a.metrics.installing.Store(a.core.Installing())
-	a.syncingVote.Store(a.core.syncingVote())
-	a.listen(self, actors.Control, a.core.awaitsPublished())
-	a.listen(self, actors.Normal, !a.core.awaitsLog())
+	a.syncingVote.Store(a.core.SyncingVote())
+	a.listen(self, actors.Control, a.core.AwaitsPublished())
+	a.listen(self, actors.Normal, !a.core.AwaitsLog())
 }
 
 // listen tells the mailbox whether whispers in a lane are to wake raft.
-func (a *raftActor) listen(self actors.Self[message], lane actors.Lane, on bool) {
+func (a *raftActor) listen(self actors.Self[raftcore.Message], lane actors.Lane, on bool) {
 	if a.deaf[lane] == on {
 		a.deaf[lane] = !on
 		self.Listen(lane, on)
@@ -114,64 +115,64 @@ func (a *raftActor) listen(self actors.Self[message], lane actors.Lane, on bool)
 
 // Stop is part of actors.Behavior. After it the log's last hard state is on its way to the disk.
 func (a *raftActor) Stop() {
-	a.execute(a.core.stop())
-	a.metrics.count(a.core.takeTally(), 0)
+	a.execute(a.core.Stop())
+	a.metrics.count(a.core.TakeTally(), 0)
 }
 
 // execute does what the core wants, in its order.
-func (a *raftActor) execute(effects []effect) {
+func (a *raftActor) execute(effects []raftcore.Effect) {
 	a.flush()
 	for _, e := range effects {
 		switch e := e.(type) {
-		case publishStatus:
-			a.view.Store(e.view)
-		case persistLog:
-			a.tellWAL(e.append)
-		case confirmLog:
-			a.tellWAL(e.confirm)
-		case saveSnapshot:
-			a.tellWAL(e.snapshot)
-		case handOver:
-			err := a.apply.Tell(actors.Normal, e.work)
+		case raftcore.PublishStatus:
+			a.view.Store(e.View)
+		case raftcore.PersistLog:
+			a.tellWAL(e.Append)
+		case raftcore.ConfirmLog:
+			a.tellWAL(e.Confirm)
+		case raftcore.SaveSnapshot:
+			a.tellWAL(e.Snapshot)
+		case raftcore.HandOver:
+			err := a.apply.Tell(actors.Normal, e.Work)
 			actors.Must(err == nil, "apply refused entries within its credit: %v", err)
-		case sendPeers:
+		case raftcore.SendPeers:
 			if a.peers != nil {
-				a.peers.Send(e.messages)
+				a.peers.Send(e.Messages)
 			}
-		case refuse:
-			e.answer.Fail(e.err)
-		case accept:
-			e.answer.Send(e.result)
-		case answerReads:
-			answerAll(e)
-		case answerTransfer:
-			if e.err != nil {
-				e.answer.Fail(e.err)
+		case raftcore.Refuse:
+			e.Answer.Fail(e.Err)
+		case raftcore.Accept:
+			e.Answer.Send(e.Result)
+		case raftcore.AnswerReads:
+			raftcore.AnswerAll(e)
+		case raftcore.AnswerTransfer:
+			if e.Err != nil {
+				e.Answer.Fail(e.Err)
 			} else {
-				e.answer.Send(struct{}{})
+				e.Answer.Send(struct{}{})
 			}
-		case answerPass:
-			e.done(e.err)
-		case answerOffer:
-			e.answer.Send(e.taken)
-		case expel:
-			a.expelled(e.err)
-		case noteInstalled:
-			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.index)).Msg("applied snapshot")
-		case armCampaign:
+		case raftcore.AnswerPass:
+			e.Done(e.Err)
+		case raftcore.AnswerOffer:
+			e.Answer.Send(e.Taken)
+		case raftcore.Expel:
+			a.expelled(e.Err)
+		case raftcore.NoteInstalled:
+			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.Index)).Msg("applied snapshot")
+		case raftcore.ArmCampaign:
 			a.armCampaign(e)
-		case noteFailover:
+		case raftcore.NoteFailover:
 			a.noteFailover(e)
-		case noteLeader:
+		case raftcore.NoteLeader:
 			a.noteLeader(e)
-		case noteStall:
+		case raftcore.NoteStall:
 			a.noteStall(e)
-		case noteSlowLeader:
+		case raftcore.NoteSlowLeader:
 			a.noteSlowLeader(e)
-		case noteSpace:
+		case raftcore.NoteSpace:
 			a.noteSpace(e)
-		case noteSnapshot:
-			a.log.Info().Uint64("snapshot-index", uint64(e.index)).Msg("saved snapshot")
+		case raftcore.NoteSnapshot:
+			a.log.Info().Uint64("snapshot-index", uint64(e.Index)).Msg("saved snapshot")
 		default:
 			actors.Must(false, "raft has no way to execute a %T", e)
 		}
@@ -200,25 +201,25 @@ func (a *raftActor) told(m walactor.Message) bool {
 }
 
 // owner tells raft what wal and apply have done. ref is set when raft starts, before anything is given to the two.
-type owner struct{ ref actors.Ref[message] }
+type owner struct{ ref actors.Ref[raftcore.Message] }
 
 // Persisted is part of walactor.Owner.
 func (o *owner) Persisted(upToSeq uint64, room walactor.Room) {
-	o.tell(&persisted{upTo: upToSeq, room: room})
+	o.tell(&raftcore.Persisted{UpTo: upToSeq, Room: room})
 }
 
 // SnapshotSaved is part of walactor.Owner.
-func (o *owner) SnapshotSaved(index proto.Index) { o.tell(&snapshotSaved{index: index}) }
+func (o *owner) SnapshotSaved(index proto.Index) { o.tell(&raftcore.SnapshotSaved{Index: index}) }
 
 // SnapshotFailed is part of walactor.Owner.
-func (o *owner) SnapshotFailed(index proto.Index) { o.tell(&snapshotFailed{index: index}) }
+func (o *owner) SnapshotFailed(index proto.Index) { o.tell(&raftcore.SnapshotFailed{Index: index}) }
 
 // tell gives raft a completion. There is room for every completion of what raft itself has begun; raft may have ended.
-func (o *owner) tell(m message) {
+func (o *owner) tell(m raftcore.Message) {
 	err := o.ref.Tell(actors.Control, m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "raft lost a completion: %v", err)
 }
 
-func (a *raftActor) armCampaign(e armCampaign) {
-	a.self.After(time.Duration(e.delay)*a.tickInterval/failoverUnitsPerTick, &campaignTurn{e.turn})
+func (a *raftActor) armCampaign(e raftcore.ArmCampaign) {
+	a.self.After(time.Duration(e.Delay)*a.tickInterval/raftcore.FailoverUnitsPerTick, &raftcore.CampaignTurn{Turn: e.Turn})
 }

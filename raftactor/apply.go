@@ -10,6 +10,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // Machine is the state machine: the store. It executes batches in the order in which it gets them, publishes the state
@@ -27,15 +28,15 @@ type applyActor struct {
 	machine Machine
 	log     zerolog.Logger
 	// tell gives raft a conf change, or a membership.
-	tell func(message)
+	tell func(raftcore.Message)
 }
 
 // Start is part of actors.Behavior.
-func (a *applyActor) Start(actors.Self[*applyWork]) error { return nil }
+func (a *applyActor) Start(actors.Self[*raftcore.ApplyWork]) error { return nil }
 
 // Handle applies works in order. Conf changes are told to raft before the batch they are in is handed on, because the
 // store's word that the batch is published lets raft's applied index move.
-func (a *applyActor) Handle(_ actors.Self[*applyWork], works []*applyWork) {
+func (a *applyActor) Handle(_ actors.Self[*raftcore.ApplyWork], works []*raftcore.ApplyWork) {
 	for _, w := range works {
 		if err := a.execute(w); err != nil {
 			actors.Must(errors.Is(err, actors.ErrStopped) || errors.Is(err, ErrStopped),
@@ -46,23 +47,23 @@ func (a *applyActor) Handle(_ actors.Self[*applyWork], works []*applyWork) {
 }
 
 // execute hands one work to the machine.
-func (a *applyActor) execute(w *applyWork) error {
-	if w.install != nil {
-		return a.install(w.install)
+func (a *applyActor) execute(w *raftcore.ApplyWork) error {
+	if w.Install != nil {
+		return a.install(w.Install)
 	}
 	before := a.core.membership
 	batch, changes := a.core.apply(w)
 	a.sayVersions(before, a.core.membership)
 	for _, c := range changes {
-		if errors.Is(c.err, ErrTooManyLearners) {
-			a.log.Warn().Err(c.err).Uint64("index", uint64(c.index)).Int("max-learners", a.core.learnersMax).
+		if errors.Is(c.Err, ErrTooManyLearners) {
+			a.log.Warn().Err(c.Err).Uint64("index", uint64(c.Index)).Int("max-learners", a.core.learnersMax).
 				Msg("refused a committed membership change; --max-learners must be equal on all members")
 		}
 		a.tell(c)
 	}
 	if a.core.membership != before {
 		a.logMembers(before, a.core.membership)
-		a.tell(&membersChanged{a.core.membership})
+		a.tell(&raftcore.MembersChanged{Membership: a.core.membership})
 	}
 	return a.machine.Apply(batch)
 }
@@ -120,18 +121,18 @@ func (a *applyActor) sayVersions(before, now *proto.Membership) {
 }
 
 // applyPolicy refuses what is beyond the credit, which cannot happen.
-var applyPolicy = actors.Batch[*applyWork](
+var applyPolicy = actors.Batch[*raftcore.ApplyWork](
 	actors.Bound{Messages: limits.ApplyInboxMessagesMax, Bytes: limits.ApplyInboxBytesMax},
 	actors.Bound{Messages: 1, Bytes: limits.ApplyInboxBytesMax},
 )
 
 // spawnApply starts the apply actor.
 func spawnApply(sys *actors.System, core applyCore, machine Machine, log zerolog.Logger,
-	tell func(message)) (actors.Ref[*applyWork], error) {
-	return actors.Spawn(sys, actors.Spec[*applyWork]{
+	tell func(raftcore.Message)) (actors.Ref[*raftcore.ApplyWork], error) {
+	return actors.Spawn(sys, actors.Spec[*raftcore.ApplyWork]{
 		Name:   "raft/apply",
 		Policy: applyPolicy,
-		Behavior: func() actors.Behavior[*applyWork] {
+		Behavior: func() actors.Behavior[*raftcore.ApplyWork] {
 			return &applyActor{core: core, machine: machine, log: log, tell: tell}
 		},
 		OnPanic: actors.FailStop,
@@ -152,7 +153,7 @@ func (a *applyActor) install(s *proto.Install) error {
 		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
 	a.sayVersions(a.core.membership, s.Membership)
 	a.core.membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
-	a.tell(&membersChanged{s.Membership})
+	a.tell(&raftcore.MembersChanged{Membership: s.Membership})
 	installer, ok := a.machine.(Installer)
 	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
 	return installer.Install(s)

@@ -9,6 +9,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // applyCore is the apply actor without its surroundings: committed entries in, one batch for the state machine out. It
@@ -29,10 +30,10 @@ type applyCore struct {
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
 //
 // Every entry becomes one command, also those that concern nobody, because every entry moves the consistent index.
-func (a *applyCore) apply(w *applyWork) (*proto.Batch, []*confChanged) {
-	batch := &proto.Batch{Commands: make([]proto.Command, len(w.entries)), Bytes: w.bytes}
-	var changes []*confChanged
-	for i, e := range w.entries {
+func (a *applyCore) apply(w *raftcore.ApplyWork) (*proto.Batch, []*raftcore.ConfChanged) {
+	batch := &proto.Batch{Commands: make([]proto.Command, len(w.Entries)), Bytes: w.Bytes}
+	var changes []*raftcore.ConfChanged
+	for i, e := range w.Entries {
 		index := e.GetIndex()
 		if a.next != 0 && index != a.next {
 			actors.Must(false, "entry %d to apply where %d is due", index, a.next)
@@ -42,9 +43,9 @@ func (a *applyCore) apply(w *applyWork) (*proto.Batch, []*confChanged) {
 		c.Index, c.Term = proto.Index(e.GetIndex()), proto.Term(e.GetTerm())
 		switch e.GetType() {
 		case raftpb.EntryNormal:
-			var waiter *propose
-			if w.waiters != nil {
-				waiter = w.waiters[i]
+			var waiter *raftcore.Propose
+			if w.Waiters != nil {
+				waiter = w.Waiters[i]
 			}
 			a.normal(c, e, waiter)
 		case raftpb.EntryConfChange:
@@ -61,13 +62,13 @@ func (a *applyCore) apply(w *applyWork) (*proto.Batch, []*confChanged) {
 }
 
 // normal fills the command of a normal entry. An entry without data is a leader's first of its term.
-func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *propose) {
+func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propose) {
 	if len(e.Data) == 0 {
 		return
 	}
 	var r *etcdserverpb.InternalRaftRequest
 	if waiter != nil {
-		r, c.Answer = waiter.request, waiter.answer
+		r, c.Answer = waiter.Request, waiter.Answer
 	} else {
 		r = &etcdserverpb.InternalRaftRequest{}
 		err := logentry.CommittedDecoder.Unmarshal(e.Data, r)
@@ -110,18 +111,18 @@ func (a *applyCore) internal(r *etcdserverpb.InternalRaftRequest, index proto.In
 
 // confChange fills the command of a conf change and gives what raft is to be told. A change that is refused goes to
 // raft without a node, and the entry counts like any other.
-func (a *applyCore) confChange(c *proto.Command, e *raftpb.Entry) *confChanged {
+func (a *applyCore) confChange(c *proto.Command, e *raftpb.Entry) *raftcore.ConfChanged {
 	var cc raftpb.ConfChange
 	err := pb.Unmarshal(e.Data, &cc)
 	actors.Must(err == nil, "conf change %d cannot be decoded: %v", e.GetIndex(), err)
-	told := &confChanged{index: c.Index, change: &cc, result: &proto.Result{}}
+	told := &raftcore.ConfChanged{Index: c.Index, Change: &cc, Result: &proto.Result{}}
 	ctx, err := membership.ValidateConfChange(a.membership, &cc, a.learnersMax)
 	if err != nil {
 		cc.NodeId = new(uint64(0))
-		told.err, told.result = err, nil
+		told.Err, told.Result = err, nil
 		return told
 	}
 	a.membership, c.Writes = membership.ApplyConfChange(a.membership, &cc, ctx)
-	told.result.Membership = a.membership
+	told.Result.Membership = a.membership
 	return told
 }

@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // nobody is an answer that must not be given.
@@ -31,8 +32,8 @@ func newApplyCore() *applyCore {
 func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 	a := newApplyCore()
 	mine := fixture.PutRequest("mine")
-	w := &applyWork{
-		entries: []*raftpb.Entry{
+	w := &raftcore.ApplyWork{
+		Entries: []*raftpb.Entry{
 			normalEntry(5, nil),
 			normalEntry(6, fixture.EncodedPut(77, "theirs", 3)),
 			normalEntry(7, []byte("not decoded, as its decoded form travels along")),
@@ -43,11 +44,11 @@ func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 				ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{Member_ID: 2,
 					MemberAttributes: &membershippb.Attributes{Name: "two"}}})),
 		},
-		waiters: make([]*propose, 6),
-		bytes:   123,
+		Waiters: make([]*raftcore.Propose, 6),
+		Bytes:   123,
 	}
 	mine.Header = &etcdserverpb.RequestHeader{ID: 9}
-	w.waiters[2] = &propose{request: mine, answer: nobody{t}}
+	w.Waiters[2] = &raftcore.Propose{Request: mine, Answer: nobody{t}}
 	batch, changes := a.apply(w)
 	if last, term := batch.Last(); last != 10 || term != 3 || len(batch.Commands) != 6 || batch.Bytes != 123 {
 		t.Fatalf("got %d commands to %d in term %d", len(batch.Commands), last, term)
@@ -67,10 +68,10 @@ func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 	case len(c[5].Writes) != 1 || c[5].Answered == nil || c[5].Request != nil:
 		t.Error("the attributes were not applied here")
 	}
-	if len(changes) != 2 || changes[0].change.GetNodeId() != 2 || changes[0].err != nil {
+	if len(changes) != 2 || changes[0].Change.GetNodeId() != 2 || changes[0].Err != nil {
 		t.Fatalf("changes %+v", changes)
 	}
-	if changes[1].change.GetNodeId() != 0 || !errors.Is(changes[1].err, ErrMemberExists) {
+	if changes[1].Change.GetNodeId() != 0 || !errors.Is(changes[1].Err, ErrMemberExists) {
 		t.Fatalf("the refused change goes to raft as %+v", changes[1])
 	}
 	if string(batch.ConfState) != `{"voters":[1,2],"auto_leave":false}` {
@@ -79,7 +80,7 @@ func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 	if m := batch.Membership.Member(2); m == nil || m.Name != "two" {
 		t.Fatalf("membership %+v", batch.Membership)
 	}
-	if batch, _ := a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(11, nil)}}); batch.ConfState != nil {
+	if batch, _ := a.apply(&raftcore.ApplyWork{Entries: []*raftpb.Entry{normalEntry(11, nil)}}); batch.ConfState != nil {
 		t.Fatal("a batch without conf changes carries a conf state")
 	}
 }
@@ -92,11 +93,11 @@ func TestApply_StopsAtWhatNoMemberWrites(t *testing.T) {
 		"joint change": {Index: new(uint64(5)), Term: new(uint64(3)), Type: raftpb.EntryConfChangeV2.Enum(),
 			Data: []byte{}},
 	} {
-		fixture.MustPanic(t, name, func() { newApplyCore().apply(&applyWork{entries: []*raftpb.Entry{e}}) })
+		fixture.MustPanic(t, name, func() { newApplyCore().apply(&raftcore.ApplyWork{Entries: []*raftpb.Entry{e}}) })
 	}
 	a := newApplyCore()
-	a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(5, nil)}})
-	fixture.MustPanic(t, "a gap", func() { a.apply(&applyWork{entries: []*raftpb.Entry{normalEntry(7, nil)}}) })
+	a.apply(&raftcore.ApplyWork{Entries: []*raftpb.Entry{normalEntry(5, nil)}})
+	fixture.MustPanic(t, "a gap", func() { a.apply(&raftcore.ApplyWork{Entries: []*raftpb.Entry{normalEntry(7, nil)}}) })
 }
 
 func nestedTxn(levels int, innermost *etcdserverpb.TxnRequest) *etcdserverpb.InternalRaftRequest {

@@ -16,17 +16,18 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
 
 // Client is the only way to the raft, wal and apply actors of a member. It is safe for concurrent use.
 type Client struct {
-	ref     actors.Ref[message]
-	apply   actors.Ref[*applyWork]
+	ref     actors.Ref[raftcore.Message]
+	apply   actors.Ref[*raftcore.ApplyWork]
 	wal     walLink
 	ids     *logentry.RequestIDs
-	view    atomic.Pointer[view]
+	view    atomic.Pointer[raftcore.View]
 	metrics *metrics
 	window  window
 	// requestBytesMax is MaxRequestBytes.
@@ -77,42 +78,42 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		invalidLog:      cfg.Logger,
 		invalidRate:     &zerolog.BurstSampler{Burst: 1, Period: time.Second},
 	}
-	c.view.Store(&view{status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
+	c.view.Store(&raftcore.View{Status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {
 		return nil, err
 	}
 	_, hasTransport := cfg.Peers.(Transport)
-	core, err := newCore(coreConfig{
-		member:          cfg.Meta.Member,
-		electionTicks:   cfg.ElectionTicks,
-		heartbeatTicks:  cfg.HeartbeatTicks,
-		requestTicks:    cfg.requestTicks(),
-		appliedAtStart:  cfg.AppliedAtStart,
-		snapshotCount:   cfg.SnapshotCount,
-		catchUpEntries:  cfg.CatchUpEntries,
-		snapshotAtStart: r.Start.Index,
-		log:             newMemLog(r.After, r.AfterTerm, r.HardState, cfg.confState(), r.Entries),
-		room:            cfg.room(),
-		members:         cfg.Membership,
-		strict:          !cfg.NoStrictReconfig,
-		reached:         cfg.reached(),
-		peerless:        cfg.Peers == nil,
-		databaseFull:    cfg.DatabaseFull,
-		hasTransport:    hasTransport,
-		healthTicks:     cfg.ticks(limits.HealthyTime),
-		learnersMax:     max(0, cfg.MaxLearners),
-		priority:        cfg.PriorityRequest,
-		noPreVote:       cfg.NoPreVote,
-		fastFailover:    !cfg.NoFastFailover && !cfg.NoPreVote,
-		patient:         cfg.Patient,
-		logger:          raftLogger{cfg.Logger},
-		nextID:          c.ids.Next,
-		bytes:           cfg.byteLimits(),
+	core, err := raftcore.New(raftcore.Config{
+		Member:          cfg.Meta.Member,
+		ElectionTicks:   cfg.ElectionTicks,
+		HeartbeatTicks:  cfg.HeartbeatTicks,
+		RequestTicks:    cfg.requestTicks(),
+		AppliedAtStart:  cfg.AppliedAtStart,
+		SnapshotCount:   cfg.SnapshotCount,
+		CatchUpEntries:  cfg.CatchUpEntries,
+		SnapshotAtStart: r.Start.Index,
+		Log:             raftcore.NewMemLog(r.After, r.AfterTerm, r.HardState, cfg.confState(), r.Entries),
+		Room:            cfg.room(),
+		Members:         cfg.Membership,
+		Strict:          !cfg.NoStrictReconfig,
+		Reached:         cfg.reached(),
+		Peerless:        cfg.Peers == nil,
+		DatabaseFull:    cfg.DatabaseFull,
+		HasTransport:    hasTransport,
+		HealthTicks:     cfg.ticks(limits.HealthyTime),
+		LearnersMax:     max(0, cfg.MaxLearners),
+		Priority:        cfg.PriorityRequest,
+		NoPreVote:       cfg.NoPreVote,
+		FastFailover:    !cfg.NoFastFailover && !cfg.NoPreVote,
+		Patient:         cfg.Patient,
+		Logger:          raftLogger{cfg.Logger},
+		NextID:          c.ids.Next,
+		Bytes:           cfg.byteLimits(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	core.recoverVacancy(r.Entries)
+	core.RecoverVacancy(r.Entries)
 	if err := c.spawn(sys, &cfg, core); err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 
 // spawn starts the actors: those that raft tells before raft. They learn raft's address when raft starts, which is
 // before raft gives them anything. After an error none of them is left.
-func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) {
+func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) (err error) {
 	own := &owner{}
 	logMetrics, err := NewLogMetrics(cfg.Metrics)
 	if err != nil {
@@ -164,20 +165,20 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *core) (err error) 
 		tickInterval:   cfg.TickInterval,
 		metrics:        c.metrics,
 		log:            cfg.Logger,
-		started: func(self actors.Self[message]) {
+		started: func(self actors.Self[raftcore.Message]) {
 			own.ref, c.ref = self.Ref(), self.Ref()
 			if cfg.Bind != nil {
 				cfg.Bind(c)
 			}
 		},
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[message]{
+	ref, err := actors.Spawn(sys, actors.Spec[raftcore.Message]{
 		Name:     "raft",
 		Policy:   raftPolicy(cfg.byteLimits()),
-		Behavior: func() actors.Behavior[message] { return shell },
+		Behavior: func() actors.Behavior[raftcore.Message] { return shell },
 		OnPanic:  actors.FailStop,
 		Pinned:   true,
-		Tick:     func(count int) message { return &tick{count} },
+		Tick:     func(count int) raftcore.Message { return &raftcore.Tick{Count: count} },
 	})
 	if err != nil {
 		return err
@@ -198,7 +199,7 @@ func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.
 // ErrTimeoutLeaderFail, ErrStopped, or the cause of ctx when it was cancelled: the request may still be applied. All
 // other errors are the state machine's.
 func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (*proto.Result, error) {
-	if s := c.Status(); s.Commit > s.Applied+proto.Index(gapMax(r, c.priority)) {
+	if s := c.Status(); s.Commit > s.Applied+proto.Index(raftcore.GapMax(r, c.priority)) {
 		c.metrics.failed.Inc()
 		return nil, ErrTooManyRequests
 	}
@@ -206,14 +207,14 @@ func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	if err != nil {
 		return nil, err
 	}
-	part, err := c.window.enter(ctx, len(p.message.entry.GetData()))
+	part, err := c.window.enter(ctx, len(p.message.Entry.GetData()))
 	if err != nil {
 		c.metrics.failed.Inc()
 		return nil, err
 	}
 	defer c.window.leave(part)
 	reply := p.slot.Reply()
-	p.message.answer = reply
+	p.message.Answer = reply
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
 		return nil, rafterr.FromRuntime(err)
@@ -241,7 +242,7 @@ func (c *Client) ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest
 	if err != nil {
 		return err
 	}
-	p.message.answer, p.message.term = answer, t
+	p.message.Answer, p.message.Term = answer, t
 	if c.ref.Depth(actors.Control) > limits.InboxOwnControlMax {
 		return ErrTooManyRequests
 	}
@@ -255,7 +256,7 @@ func (c *Client) ProposeTo(r *etcdserverpb.InternalRaftRequest, answer actors.Re
 	if err != nil {
 		return err
 	}
-	p.message.answer = answer
+	p.message.Answer = answer
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
 		return rafterr.FromRuntime(err)
@@ -266,7 +267,7 @@ func (c *Client) ProposeTo(r *etcdserverpb.InternalRaftRequest, answer actors.Re
 // proposal is a propose and what most need beside it, in one piece: a header for a request without one, and the slot of
 // an answer that is waited for. The entry is not part of it: raft may keep that for longer.
 type proposal struct {
-	message propose
+	message raftcore.Propose
 	header  etcdserverpb.RequestHeader
 	slot    actors.ReplySlot[*proto.Result]
 }
@@ -290,7 +291,7 @@ func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest) (*proposal, error)
 	if len(data) > c.requestBytesMax {
 		return nil, ErrRequestTooLarge
 	}
-	p.message.id, p.message.request, p.message.entry = r.Header.ID, r, &raftpb.Entry{Data: data}
+	p.message.ID, p.message.Request, p.message.Entry = r.Header.ID, r, &raftpb.Entry{Data: data}
 	return p, nil
 }
 
@@ -300,11 +301,11 @@ func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest) (*proposal, error)
 // that arrive while one round to the other members is out share the next one. ErrTimeout, ErrTimeoutLeaderFail,
 // ErrDiskStalled, ErrTooManyRequests, ErrStopped, or the cause of ctx.
 func (c *Client) ReadIndex(ctx context.Context) (proto.Index, error) {
-	if v := c.view.Load(); v.readable {
-		return v.status.Applied, nil
+	if v := c.view.Load(); v.Readable {
+		return v.Status.Applied, nil
 	}
 	reply := actors.NewReply[proto.Index]()
-	if err := c.ref.Tell(actors.Normal, &read{answer: reply}); err != nil {
+	if err := c.ref.Tell(actors.Normal, &raftcore.Read{Answer: reply}); err != nil {
 		c.metrics.failedReads.Inc()
 		return 0, rafterr.FromRuntime(err)
 	}
@@ -315,11 +316,11 @@ func (c *Client) ReadIndex(ctx context.Context) (proto.Index, error) {
 // ReadIndexTo is ReadIndex for actors: it never waits. The index is given through answer unless ReadIndexTo itself
 // returns an error.
 func (c *Client) ReadIndexTo(answer actors.Reply[proto.Index]) error {
-	if v := c.view.Load(); v.readable {
-		answer.Send(v.status.Applied)
+	if v := c.view.Load(); v.Readable {
+		answer.Send(v.Status.Applied)
 		return nil
 	}
-	err := c.ref.Tell(actors.Normal, &read{answer: answer})
+	err := c.ref.Tell(actors.Normal, &raftcore.Read{Answer: answer})
 	if err != nil {
 		c.metrics.failedReads.Inc()
 	}
@@ -327,7 +328,7 @@ func (c *Client) ReadIndexTo(answer actors.Reply[proto.Index]) error {
 }
 
 // Status is what raft published last. It may be old by a turn; it never goes back.
-func (c *Client) Status() *proto.RaftStatus { return c.view.Load().status }
+func (c *Client) Status() *proto.RaftStatus { return c.view.Load().Status }
 
 // SyncingVote reports whether this member takes part in an election that waits for its disk.
 func (c *Client) SyncingVote() bool { return c.syncingVote.Load() }
@@ -336,7 +337,7 @@ func (c *Client) SyncingVote() bool { return c.syncingVote.Load() }
 // of it in its next turn, and has one for it only when something depends on it.
 func (c *Client) Applied(index proto.Index) {
 	c.applied.Store(uint64(index))
-	err := c.ref.Whisper(actors.Control, &published{index})
+	err := c.ref.Whisper(actors.Control, &raftcore.Published{Index: index})
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "raft lost a publication: %v", err)
 }
 
@@ -348,11 +349,11 @@ func (c *Client) appliedNow() proto.Index {
 // Checkpointed says that the file durably holds everything through index, with the membership m. The file's conf state
 // is ignored: after a restore it can be the old cluster's. For backend's turn; it never waits.
 func (c *Client) Checkpointed(index proto.Index, term proto.Term, _ []byte, m *proto.Membership) {
-	c.complete(&checkpointed{index: index, term: term, membership: m})
+	c.complete(&raftcore.Checkpointed{Index: index, Term: term, Membership: m})
 }
 
 // complete tells raft something that must not be lost. A raft that has ended needs it no more.
-func (c *Client) complete(m message) {
+func (c *Client) complete(m raftcore.Message) {
 	err := c.ref.Tell(actors.Control, m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "raft lost a completion: %v", err)
 }
@@ -361,7 +362,7 @@ func (c *Client) complete(m message) {
 // in another actor's turn or in this call, and must only tell; its error means that nothing is confirmed. It works
 // during and after Stop for what was committed before.
 func (c *Client) ConfirmCommit(index proto.Index, done func(error)) {
-	if err := c.ref.Tell(actors.Control, &confirmCommit{index, done}); err == nil {
+	if err := c.ref.Tell(actors.Control, &raftcore.ConfirmCommit{Index: index, Done: done}); err == nil {
 		return
 	}
 	if c.wal.Tell(&walactor.Confirm{Index: index, Done: done}) == nil {
@@ -378,7 +379,7 @@ func (c *Client) ConfirmCommit(index proto.Index, done func(error)) {
 // any more; one is taken as soon as the file holds the index. done runs once, in raft's turn or in this call, and must
 // only tell; its error says that the member stops.
 func (c *Client) SnapshotPast(index proto.Index, done func(error)) {
-	if err := c.ref.Tell(actors.Control, &passSnapshot{index, done}); err != nil {
+	if err := c.ref.Tell(actors.Control, &raftcore.PassSnapshot{Index: index, Done: done}); err != nil {
 		done(rafterr.FromRuntime(err))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -241,7 +242,7 @@ func TestCluster_StepDownSkipsALaggardAndLosesNoProposal(t *testing.T) {
 		r.tick()
 		r.lose = nil
 		reply := actors.NewReply[struct{}]()
-		r.check(leader.client.ref.Tell(actors.Control, &transfer{toSuccessor: true, answer: reply}))
+		r.check(leader.client.ref.Tell(actors.Control, &raftcore.Transfer{ToSuccessor: true, Answer: reply}))
 		for _, m := range r.members {
 			m.put(3)
 		}
@@ -255,7 +256,7 @@ func TestCluster_StepDownSkipsALaggardAndLosesNoProposal(t *testing.T) {
 func TestCluster_ALeaderWithAFullDiskStepsDown(t *testing.T) {
 	for what, fill := range map[string]func(*rigMember){
 		"database": func(m *rigMember) { m.databaseFull = true },
-		"WAL":      func(m *rigMember) { m.client.complete(&persisted{room: walactor.Room{Full: true}}) },
+		"WAL":      func(m *rigMember) { m.client.complete(&raftcore.Persisted{Room: walactor.Room{Full: true}}) },
 	} {
 		r := newClusterRig(t, 1)
 		leader, _, _ := r.roles()

@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // runFor advances virtual time in steps that are shorter than any delay of a failover.
@@ -83,7 +84,7 @@ func TestFailover_OneMistakenFollowerChangesNothing(t *testing.T) {
 		if r.settle(); a.client.Status().Leader != want {
 			t.Fatalf("the follower's leader is %v, want %v", a.client.Status().Leader, want)
 		}
-		r.runFor(failoverPauseElections * time.Second)
+		r.runFor(raftcore.FailoverPauseElections * time.Second)
 	}
 }
 

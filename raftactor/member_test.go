@@ -24,6 +24,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // testMachine is a state machine that remembers the keys that were put, publishes at once and answers.
@@ -502,7 +503,7 @@ func TestMember_FailedSpawnLeavesNothingRunning(t *testing.T) {
 	}
 	openTestLog(t, dir, &cfg)
 	sys := actors.NewSystem(actors.Config{Name: t.Name(), Log: zerolog.Nop()})
-	taken, err := spawnApply(sys, applyCore{}, machine, zerolog.Nop(), func(message) {})
+	taken, err := spawnApply(sys, applyCore{}, machine, zerolog.Nop(), func(raftcore.Message) {})
 	if err != nil {
 		t.Fatal(err)
 	}

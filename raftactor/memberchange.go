@@ -8,6 +8,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -53,23 +54,23 @@ func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 // ChangeMembersTo is ChangeMembers for actors: it never waits. The result is sent to answer unless ChangeMembersTo
 // itself returns an error.
 func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.Reply[*proto.Result]) error {
-	id, ch := c.ids.Next(), memberChange{id: m.ID}
+	id, ch := c.ids.Next(), raftcore.MemberChange{ID: m.ID}
 	var member []byte
 	switch verb {
 	case AddMember:
-		ch.kind, member = raftpb.ConfChangeAddNode, membership.EncodeMember(&m)
+		ch.Kind, member = raftpb.ConfChangeAddNode, membership.EncodeMember(&m)
 		if m.IsLearner {
-			ch.kind = raftpb.ConfChangeAddLearnerNode
+			ch.Kind = raftpb.ConfChangeAddLearnerNode
 		}
 	case RemoveMember:
-		ch.kind = raftpb.ConfChangeRemoveNode
+		ch.Kind = raftpb.ConfChangeRemoveNode
 	case UpdateMember:
-		ch.kind, member = raftpb.ConfChangeUpdateNode, membership.EncodeMember(&proto.Member{ID: m.ID, PeerURLs: m.PeerURLs})
+		ch.Kind, member = raftpb.ConfChangeUpdateNode, membership.EncodeMember(&proto.Member{ID: m.ID, PeerURLs: m.PeerURLs})
 	case PromoteMember:
-		ch.kind, ch.promotes, member = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(m.ID)
+		ch.Kind, ch.Promotes, member = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(m.ID)
 	}
-	p := ch.proposal(id, member, answer)
-	if len(p.entry.GetData()) > c.requestBytesMax {
+	p := ch.Proposal(id, member, answer)
+	if len(p.Entry.GetData()) > c.requestBytesMax {
 		return ErrRequestTooLarge
 	}
 	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, p))
@@ -81,24 +82,24 @@ func (c *Client) CountRefusedPromotion(reason error) { c.metrics.promoted(reason
 // MoveLeader hands leadership over to a voter and waits until it leads. ErrNotLeader, ErrBadTransferee: nothing was
 // begun; ErrTransferTimeout: it has not come to lead within the request timeout.
 func (c *Client) MoveLeader(ctx context.Context, to proto.MemberID) error {
-	return c.transfer(ctx, actors.Normal, &transfer{to: to})
+	return c.transfer(ctx, actors.Normal, &raftcore.Transfer{To: to})
 }
 
 // MoveLeaderTo is MoveLeader for actors: it never waits. The outcome is sent to answer unless MoveLeaderTo itself
 // returns an error.
 func (c *Client) MoveLeaderTo(to proto.MemberID, answer actors.Reply[struct{}]) error {
-	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, &transfer{to: to, answer: answer}))
+	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, &raftcore.Transfer{To: to, Answer: answer}))
 }
 
 // StepDown hands leadership to the live voter that has most of the log, and waits until another member leads. Its
 // errors are MoveLeader's; ErrBadTransferee means that there is no such voter.
 func (c *Client) StepDown(ctx context.Context) error {
-	return c.transfer(ctx, actors.Control, &transfer{toSuccessor: true})
+	return c.transfer(ctx, actors.Control, &raftcore.Transfer{ToSuccessor: true})
 }
 
-func (c *Client) transfer(ctx context.Context, lane actors.Lane, m *transfer) error {
+func (c *Client) transfer(ctx context.Context, lane actors.Lane, m *raftcore.Transfer) error {
 	reply := actors.NewReply[struct{}]()
-	m.answer = reply
+	m.Answer = reply
 	if err := c.ref.Tell(lane, m); err != nil {
 		return rafterr.FromRuntime(err)
 	}

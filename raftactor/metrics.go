@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // metrics are raft's numbers, under etcd's names. What is in the published status is read from there at a scrape, so
@@ -90,16 +91,16 @@ func (m *metrics) gauges(status func() *proto.RaftStatus, applied func() proto.I
 }
 
 // count adds what a turn has seen.
-func (m *metrics) count(t tally, pending int) {
+func (m *metrics) count(t raftcore.Tally, pending int) {
 	m.pending.Store(int64(pending))
-	if t == (tally{}) {
+	if t == (raftcore.Tally{}) {
 		return
 	}
-	m.leaderChanges.Add(float64(t.leaderChanges))
-	m.failed.Add(float64(t.failedProposals))
-	m.slowReads.Add(float64(t.slowReads))
-	m.failedReads.Add(float64(t.failedReads))
-	m.heartbeatFailures.Add(float64(t.lateTicks))
+	m.leaderChanges.Add(float64(t.LeaderChanges))
+	m.failed.Add(float64(t.FailedProposals))
+	m.slowReads.Add(float64(t.SlowReads))
+	m.failedReads.Add(float64(t.FailedReads))
+	m.heartbeatFailures.Add(float64(t.LateTicks))
 }
 
 // promotionReasons are the ends of promotions that are counted as failures, as etcd does: what a leader has found.

@@ -11,6 +11,7 @@ import (
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // Transport is a Peers that follows the membership and carries snapshots. Package transport implements it over etcd's
@@ -34,7 +35,7 @@ func (c *Client) Receive(m *raftpb.Message) {
 		}
 		return
 	}
-	r := &receive{m}
+	r := &raftcore.Receive{Message: m}
 	if m.GetType() == raftpb.MsgProp {
 		_ = c.ref.Tell(actors.Normal, r) // the proposer's timeout answers what is dropped
 		return
@@ -42,7 +43,7 @@ func (c *Client) Receive(m *raftpb.Message) {
 	if c.ref.Depth(actors.Control) > limits.InboxPeerControlMax {
 		return
 	}
-	size := r.appendBytes()
+	size := r.AppendBytes()
 	waiting := c.appendBytes.Add(size) - size
 	if size > 0 && waiting >= limits.InboxPeerBytesMax || c.ref.Tell(actors.Control, r) != nil {
 		c.appendBytes.Add(-size) // the leader sends again
@@ -52,18 +53,19 @@ func (c *Client) Receive(m *raftpb.Message) {
 // ReportUnreachable says that a message to a member was dropped, so that raft probes it before sending more.
 func (c *Client) ReportUnreachable(id proto.MemberID) {
 	if c.ref.Depth(actors.Control) <= limits.InboxPeerControlMax {
-		_ = c.ref.Tell(actors.Control, &unreachable{id}) // the next dropped message reports it again
+		_ = c.ref.Tell(actors.Control, &raftcore.Unreachable{ID: id}) // the next dropped message reports it again
 	}
 }
 
 // ReportUndelivered returns a MsgProp of which no byte reached the leader. Its proposals are made again.
 func (c *Client) ReportUndelivered(m *raftpb.Message) {
-	_ = c.ref.Tell(actors.Normal, &undelivered{receive{m}}) // the timeout answers what is dropped
+	// The timeout answers what is dropped.
+	_ = c.ref.Tell(actors.Normal, &raftcore.Undelivered{Receive: raftcore.Receive{Message: m}})
 }
 
 // ReportSnapshot says how the sending of a snapshot ended. Raft sends that member no entries until then.
 func (c *Client) ReportSnapshot(id proto.MemberID, delivered bool) {
-	c.complete(&snapshotSent{to: id, delivered: delivered})
+	c.complete(&raftcore.SnapshotSent{To: id, Delivered: delivered})
 }
 
 // followMembers passes a new membership on to the transport, and notices this member's own removal.
@@ -86,10 +88,10 @@ func (a *raftActor) followMembers() {
 func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 	gap := now.Sub(a.lastTick)
 	a.lastTick = now
-	if !a.core.heartbeatLate(int(gap / a.tickInterval)) {
+	if !a.core.HeartbeatLate(int(gap / a.tickInterval)) {
 		return
 	}
-	if !a.core.heartbeatLate(ticks) {
+	if !a.core.HeartbeatLate(ticks) {
 		a.metrics.heartbeatFailures.Inc()
 	}
 	interval := time.Duration(a.heartbeatTicks) * a.tickInterval
@@ -104,6 +106,6 @@ func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 // leader that is in fact alive would go on renewing leases that its successor lets expire.
 func (c *Client) ReportDown(id proto.MemberID) {
 	if c.ref.Depth(actors.Control) <= limits.InboxPeerControlMax {
-		_ = c.ref.Tell(actors.Control, &peerDown{id}) // if it is dropped, the election timeout decides
+		_ = c.ref.Tell(actors.Control, &raftcore.PeerDown{ID: id}) // if it is dropped, the election timeout decides
 	}
 }

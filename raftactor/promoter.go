@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/promotion"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // ErrLearnerReadOnly refuses the promotion of a read-only learner.
@@ -22,9 +23,9 @@ type AskLearner func(learner proto.Member, answer func(proto.LearnerPolicy))
 // promoter runs the promotion planner inside the raft actor, so that a decision is proposed in the turn that made it.
 type promoter struct {
 	planner  *promotion.Planner
-	core     *core
+	core     *raftcore.Core
 	ask      AskLearner
-	tell     func(message)
+	tell     func(raftcore.Message)
 	metrics  *metrics
 	changes  *prometheus.CounterVec
 	log      zerolog.Logger
@@ -32,7 +33,7 @@ type promoter struct {
 	lastTick time.Time
 }
 
-func newPromoter(cfg *Config, c *core, m *metrics, tell func(message)) (*promoter, error) {
+func newPromoter(cfg *Config, c *raftcore.Core, m *metrics, tell func(raftcore.Message)) (*promoter, error) {
 	changes := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_raft_automatic_member_changes_total",
 		Help: "Membership changes that this member decided and applied as leader."}, []string{"action"})
 	if cfg.Metrics != nil {
@@ -55,9 +56,10 @@ func (p *promoter) tick(now time.Time, count int) {
 		p.planner.Reset()
 	}
 	p.lastTick = now
-	d, questions := p.planner.Tick(count, p.core.learnerView())
+	d, questions := p.planner.Tick(count, p.core.LearnerView())
 	for _, q := range questions {
-		p.ask(*p.core.Members().Member(q.Member), func(policy proto.LearnerPolicy) { p.tell(&learnerAnswered{q, policy}) })
+		p.ask(*p.core.Members().Member(q.Member),
+			func(policy proto.LearnerPolicy) { p.tell(&raftcore.LearnerAnswered{Question: q, Policy: policy}) })
 	}
 	if d.Action != "" {
 		line := p.log.Info
@@ -65,33 +67,34 @@ func (p *promoter) tick(now time.Time, count int) {
 			line = p.log.Warn // it cannot be undone
 		}
 		p.describeDecision(line(), d).Msg("proposing an automatic membership change")
-		p.core.proposeDecision(d, actors.ReplyTo(func(_ *proto.Result, err error) { p.tell(&decisionEnded{d, err}) }))
+		p.core.ProposeDecision(d,
+			actors.ReplyTo(func(_ *proto.Result, err error) { p.tell(&raftcore.DecisionEnded{Decision: d, Err: err}) }))
 	}
 }
 
-func (p *promoter) onAnswer(m *learnerAnswered) {
+func (p *promoter) onAnswer(m *raftcore.LearnerAnswered) {
 	switch {
-	case !p.planner.Answer(m.question, m.policy):
-	case m.policy.Role == "":
-		p.describeMember(p.log.Warn(), m.question.Member).
+	case !p.planner.Answer(m.Question, m.Policy):
+	case m.Policy.Role == "":
+		p.describeMember(p.log.Warn(), m.Question.Member).
 			Msg("learner did not report its role and is not promoted automatically")
 	default:
-		p.describeMember(p.log.Info(), m.question.Member).Str("role", string(m.policy.Role)).
-			Stringer("delay", m.policy.Delay).Msg("learner is in sync")
+		p.describeMember(p.log.Info(), m.Question.Member).Str("role", string(m.Policy.Role)).
+			Stringer("delay", m.Policy.Delay).Msg("learner is in sync")
 	}
 }
 
-func (p *promoter) onEnd(m *decisionEnded) {
-	if m.decision.Action != promotion.RemoveDead {
-		p.metrics.promoted(m.err)
+func (p *promoter) onEnd(m *raftcore.DecisionEnded) {
+	if m.Decision.Action != promotion.RemoveDead {
+		p.metrics.promoted(m.Err)
 	}
-	if m.err != nil {
+	if m.Err != nil {
 		p.planner.Failed()
-		p.describeDecision(p.log.Warn(), m.decision).Err(m.err).Msg("automatic membership change failed")
+		p.describeDecision(p.log.Warn(), m.Decision).Err(m.Err).Msg("automatic membership change failed")
 		return
 	}
-	p.changes.WithLabelValues(string(m.decision.Action)).Inc()
-	p.describeDecision(p.log.Info(), m.decision).Msg("applied an automatic membership change")
+	p.changes.WithLabelValues(string(m.Decision.Action)).Inc()
+	p.describeDecision(p.log.Info(), m.Decision).Msg("applied an automatic membership change")
 }
 
 func (p *promoter) describeDecision(e *zerolog.Event, d promotion.Decision) *zerolog.Event {

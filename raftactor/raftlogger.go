@@ -8,7 +8,7 @@ import (
 )
 
 // raftLogger gives the raft library's lines to our log. Its Info is about each vote and each message that is ignored,
-// so it becomes Debug here; what an operator needs is said by noteLeader.
+// so it becomes Debug here; what an operator needs is said by raftcore.NoteLeader.
 type raftLogger struct{ log zerolog.Logger }
 
 // Debug is part of raft.Logger, as are all the others.

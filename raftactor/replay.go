@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/raftcore"
 )
 
 // ReplayForRestore turns consecutive entries into batches for the state machine of a database that is about to get new
@@ -49,6 +50,6 @@ func (a *applyCore) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	if err := pb.Unmarshal(e.GetData(), request); err != nil || request.GetClusterMemberAttrSet() != nil {
 		return c, err
 	}
-	a.normal(&c, e, &propose{request: request})
+	a.normal(&c, e, &raftcore.Propose{Request: request})
 	return c, nil
 }

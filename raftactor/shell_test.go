@@ -18,6 +18,7 @@ import (
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -251,7 +252,7 @@ func fullMailbox(t *testing.T) {
 	refused := 0
 	for range limits.InboxMessagesMax + 1 {
 		reply := actors.ReplyTo(func(_ proto.Index, err error) { answers <- err })
-		if err := n.client.ref.Tell(actors.Normal, &read{answer: reply}); err != nil {
+		if err := n.client.ref.Tell(actors.Normal, &raftcore.Read{Answer: reply}); err != nil {
 			if !errors.Is(err, actors.ErrFull) {
 				t.Fatal(err)
 			}

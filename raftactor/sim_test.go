@@ -17,6 +17,7 @@ import (
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/raftcore"
 )
 
 var (
@@ -306,7 +307,7 @@ func (s *sim) put() {
 		return
 	}
 	reply := p.slot.Reply()
-	p.message.answer = reply
+	p.message.Answer = reply
 	if s.client.ref.Tell(actors.Normal, &p.message) == nil {
 		s.open = append(s.open, simRequest{key: key, put: reply})
 	}
@@ -318,14 +319,14 @@ func (s *sim) get() {
 	for _, i := range s.acknowledged {
 		floor = max(floor, i)
 	}
-	if v := s.client.view.Load(); v.readable {
+	if v := s.client.view.Load(); v.Readable {
 		if s.machine.last < floor {
 			s.t.Errorf("seed %d: readable at %d, acknowledged is %d", s.seed, s.machine.last, floor)
 		}
 		return
 	}
 	reply := actors.NewReply[proto.Index]()
-	if s.client.ref.Tell(actors.Normal, &read{answer: reply}) == nil {
+	if s.client.ref.Tell(actors.Normal, &raftcore.Read{Answer: reply}) == nil {
 		s.open = append(s.open, simRequest{read: reply, floor: floor})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/snapdb"
 	"troupe/raftactor/internal/walactor"
@@ -70,19 +71,19 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 		return errSnapshotBusy
 	}
 	defer s.receiving.Unlock()
-	if s.client.view.Load().installing {
+	if s.client.view.Load().Installing {
 		return errSnapshotBusy
 	}
 	install, err := s.save(m.GetSnapshot().GetMetadata(), database)
 	if err != nil {
 		return err
 	}
-	offer := &offerSnapshot{message: m, install: install, taken: actors.NewReply[bool]()}
+	offer := &raftcore.OfferSnapshot{Message: m, Install: install, Taken: actors.NewReply[bool]()}
 	if err := s.client.ref.Tell(actors.Control, offer); err != nil {
 		return errors.Join(rafterr.FromRuntime(err), s.dir.Remove(install.Index))
 	}
 	// Only raft's answer tells whether the WAL refers to the file, so the sender's going away does not end the wait.
-	taken, err := actors.Await(context.WithoutCancel(ctx), s.client.ref, offer.taken)
+	taken, err := actors.Await(context.WithoutCancel(ctx), s.client.ref, offer.Taken)
 	if taken || err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"slices"
@@ -7,6 +7,8 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/wal"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -18,47 +20,47 @@ import (
 //  3. apply and the store switch, behind the batches they already have. Later entries are held until that is published.
 
 // onOfferSnapshot steps a snapshot. Raft ignores one that is out of date or that its log already covers.
-func (c *core) onOfferSnapshot(m *offerSnapshot) {
+func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 	taken := false
 	// A database that etcd wrote can be ahead of the commit index, and must not go back.
-	behind := uint64(m.install.Index) > c.hard.GetCommit() && m.install.Index <= c.published
+	behind := uint64(m.Install.Index) > c.hard.GetCommit() && m.Install.Index <= c.published
 	if c.installing == nil && !c.rolledBack && !behind {
 		before := c.restored
-		_ = c.node.Step(m.message) // a MsgSnap has no error
+		_ = c.node.Step(m.Message) // a MsgSnap has no error
 		c.absorbReady()            // at once, so that no entry shares a write with the snapshot
 		if taken = c.restored != before; taken {
-			c.installing = m.install
+			c.installing = m.Install
 		}
 	}
-	c.emit(answerOffer{m.taken, taken})
+	c.emit(AnswerOffer{m.Taken, taken})
 }
 
 // persistSnapshot restarts the log at a snapshot that raft has accepted. The responses wait for an empty append, which
 // wal completes after the snapshot record.
-func (c *core) persistSnapshot(m *raftpb.Message) {
+func (c *Core) persistSnapshot(m *raftpb.Message) {
 	meta := m.GetSnapshot().GetMetadata()
 	actors.Must(len(m.GetEntries()) == 0 && c.hard.GetCommit() == meta.GetIndex(),
 		"snapshot %d came with %d entries and commit index %d", meta.GetIndex(), len(m.GetEntries()), c.hard.GetCommit())
 	c.restored, c.conf, c.hardWaits = proto.Index(meta.GetIndex()), meta.GetConfState(), false
-	*c.log = *newMemLog(c.restored, proto.Term(meta.GetTerm()), c.hard, c.conf, nil)
-	c.emit(saveSnapshot{&walactor.Snapshot{
-		Record:    SnapshotRecord{Index: c.restored, Term: proto.Term(meta.GetTerm()), ConfState: c.conf},
+	*c.log = *NewMemLog(c.restored, proto.Term(meta.GetTerm()), c.hard, c.conf, nil)
+	c.emit(SaveSnapshot{&walactor.Snapshot{
+		Record:    wal.SnapshotRecord{Index: c.restored, Term: proto.Term(meta.GetTerm()), ConfState: c.conf},
 		HardState: c.hard,
 		Data:      m.GetSnapshot().GetData(),
 	}})
 	c.persist(nil, m.GetResponses(), false)
 	// What was sent to the leader may be inside the snapshot, where its result cannot be seen.
 	for _, p := range slices.Clone(c.proposals.order[c.proposals.head:]) {
-		if !p.done && p.entry == nil {
-			c.fail(p, ErrTimeout)
+		if !p.done && p.Entry == nil {
+			c.fail(p, rafterr.ErrTimeout)
 		}
 	}
 }
 
 // handOverInstall gives apply the snapshot whose record is durable, behind all entries committed before it.
-func (c *core) handOverInstall() {
+func (c *Core) handOverInstall() {
 	q, index := &c.applies, uint64(c.installing.Index)
-	q.held = append(q.held, &applyWork{install: c.installing})
+	q.held = append(q.held, &ApplyWork{Install: c.installing})
 	q.outstanding = append(q.outstanding, outstandingApply{first: index, last: index})
 	q.given = index
 }

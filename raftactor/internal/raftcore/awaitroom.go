@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import "troupe/raftactor/internal/limits"
 
@@ -6,13 +6,13 @@ import "troupe/raftactor/internal/limits"
 // are under way, or the next segment is being prepared. They wait for up to the request timeout.
 type awaitingRoom struct {
 	// own are pending but not queued. Those that have timed out are done.
-	own       []*propose
+	own       []*Propose
 	forwarded forwardedQueue
 }
 
 // admitAwaiting queues the waiting proposals that fit by now, oldest first. If the disk has turned out to be full, it
 // refuses or drops the others.
-func (c *core) admitAwaiting() {
+func (c *Core) admitAwaiting() {
 	a := &c.awaitingRoom
 	for ; len(a.own) > 0; a.own[0], a.own = nil, a.own[1:] {
 		m := a.own[0]

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"go.etcd.io/raft/v3"
@@ -37,35 +37,35 @@ type diskWatch struct {
 	sound map[proto.MemberID]bool
 }
 
-// noteSlowLeader logs a hand-over because of the disk.
-type noteSlowLeader struct {
-	to             proto.MemberID
-	silent, others int
+// NoteSlowLeader logs a hand-over because of the disk.
+type NoteSlowLeader struct {
+	To             proto.MemberID
+	Silent, Others int
 }
 
-func (noteSlowLeader) effect() {}
+func (NoteSlowLeader) effect() {}
 
 // diskSilence is the number of ticks for which the disk has had work and completed none.
-func (c *core) diskSilence() int { return min(c.appends.age(c.now), c.now-c.disk.answeredAt) }
+func (c *Core) diskSilence() int { return min(c.appends.age(c.now), c.now-c.disk.answeredAt) }
 
 // stalled reports whether the disk has been silent for the request timeout.
-func (c *core) stalled() bool { return c.diskSilence() >= max(c.cfg.requestTicks, c.cfg.electionTicks) }
+func (c *Core) stalled() bool { return c.diskSilence() >= max(c.cfg.RequestTicks, c.cfg.ElectionTicks) }
 
 // noteVote remembers that the next append changes the term or the vote.
-func (c *core) noteVote(next *raftpb.HardState) {
+func (c *Core) noteVote(next *raftpb.HardState) {
 	if next.GetTerm() != c.hard.GetTerm() || next.GetVote() != c.hard.GetVote() {
 		c.disk.voteSeq = c.appends.last + 1
 		clear(c.disk.sound)
 	}
 }
 
-// syncingVote reports whether this member takes part in an election that waits for its disk.
-func (c *core) syncingVote() bool { return !c.leads() && c.appends.durable < c.disk.voteSeq }
+// SyncingVote reports whether this member takes part in an election that waits for its disk.
+func (c *Core) SyncingVote() bool { return !c.leads() && c.appends.durable < c.disk.voteSeq }
 
 // holdVote keeps a granted vote until this candidate's own is durable, and reports whether it did. Raft would let the
 // other votes elect it. After a power loss it could then win the same term again, and give one index two entries.
-func (c *core) holdVote(m *raftpb.Message) bool {
-	if m.GetReject() || c.role != raft.StateCandidate || !c.syncingVote() {
+func (c *Core) holdVote(m *raftpb.Message) bool {
+	if m.GetReject() || c.role != raft.StateCandidate || !c.SyncingVote() {
 		return false
 	}
 	c.appends.waiting = append(c.appends.waiting,
@@ -74,34 +74,34 @@ func (c *core) holdVote(m *raftpb.Message) bool {
 }
 
 // diskFull reports whether the WAL or the database cannot grow.
-func (c *core) diskFull() bool {
-	return c.room.Full || c.cfg.databaseFull != nil && c.cfg.databaseFull()
+func (c *Core) diskFull() bool {
+	return c.room.Full || c.cfg.DatabaseFull != nil && c.cfg.DatabaseFull()
 }
 
 // reportDisk marks a heartbeat response if this member's disk would make it hand leadership over. Raft, and so etcd,
 // neither sets nor reads Reject in this type of message.
-func (c *core) reportDisk(m *raftpb.Message) {
+func (c *Core) reportDisk(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp &&
-		(c.diskFull() || c.diskSilence() >= handOverElections*c.cfg.electionTicks) {
+		(c.diskFull() || c.diskSilence() >= handOverElections*c.cfg.ElectionTicks) {
 		m.Reject = new(true)
 	}
 }
 
 // onDiskReport reads what reportDisk wrote.
-func (c *core) onDiskReport(m *raftpb.Message) {
+func (c *Core) onDiskReport(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp && c.leads() && proto.Term(m.GetTerm()) == c.term {
 		c.disk.sound[proto.MemberID(m.GetFrom())] = !m.GetReject()
 	}
 }
 
 // watchDisk runs once for each tick.
-func (c *core) watchDisk() {
+func (c *Core) watchDisk() {
 	if stalled := c.stalled(); stalled != c.disk.stallNoted {
 		c.disk.stallNoted = stalled
 		if stalled {
-			c.emit(noteStall{c.diskSilence()})
+			c.emit(NoteStall{c.diskSilence()})
 		} else {
-			c.emit(noteStall{})
+			c.emit(NoteStall{})
 		}
 	}
 	if c.leads() {
@@ -110,23 +110,23 @@ func (c *core) watchDisk() {
 	c.stepDownForSpace()
 }
 
-func (c *core) stepDownForSpeed() {
+func (c *Core) stepDownForSpeed() {
 	others, known := c.othersLatency()
-	silent, patience := c.diskSilence(), handOverElections*c.cfg.electionTicks
+	silent, patience := c.diskSilence(), handOverElections*c.cfg.ElectionTicks
 	if !known || silent < max(patience, handOverRatio*others) || c.now < c.disk.handOverAt {
 		return
 	}
 	// A full disk is worse than a slow one, but unlike a stalled one it still lets a leader renew leases.
 	if to := c.successor(); c.disk.sound[to] || to != 0 && c.stalled() {
 		c.disk.handOverAt = c.now + patience
-		c.emit(noteSlowLeader{to: to, silent: silent, others: others})
+		c.emit(NoteSlowLeader{To: to, Silent: silent, Others: others})
 		c.handLeadershipOver()
 	}
 }
 
 // othersLatency returns how many ticks the other voters currently need to commit an entry that this leader's disk has
 // not synced. It is not known before they have committed one.
-func (c *core) othersLatency() (ticks int, known bool) {
+func (c *Core) othersLatency() (ticks int, known bool) {
 	for i := range c.appends.waiting {
 		switch a := &c.appends.waiting[i]; {
 		case a.replicated == 0:

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ import (
 func withLearner(t *testing.T, peerless bool) *coreScript {
 	t.Helper()
 	s := newCoreScript(t)
-	s.core.cfg.peerless = peerless
+	s.core.cfg.Peerless = peerless
 	for _, turn := range [][]string{{"persisted 1"}, {"persisted 2", "published 2"}, {"change learner 2"},
 		{"persisted 3"}, {"changed 3 node=2 learner", "members 1n 2l", "published 3"}} {
 		s.turn(t, turn...)
@@ -48,7 +48,7 @@ func TestCore_AMemberOnPaperDoesNotKeepTheLog(t *testing.T) {
 			s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
 			s.turn(t, fmt.Sprint("published ", s.core.hard.GetCommit()))
 		}
-		if n := uint64(len(s.core.log.entries)); n > s.core.cfg.catchUpEntries+2*limits.LogEntriesSlack {
+		if n := uint64(len(s.core.log.entries)); n > s.core.cfg.CatchUpEntries+2*limits.LogEntriesSlack {
 			t.Errorf("the log in memory has %d entries", n)
 		}
 		if len(s.core.appends.waiting) > 0 || len(s.core.applies.outstanding) > 0 {
@@ -73,7 +73,7 @@ func TestCore_AMemberOnPaperDoesNotKeepTheLog(t *testing.T) {
 func TestCore_ChangesThatTimedOutAreForgotten(t *testing.T) {
 	s := &coreScript{}
 	s.begin(t, []uint64{1, 2, 3}, 4, 3, 3, 3, 0, 70, true)
-	s.core.advance()
+	s.core.Advance()
 	for i := range 50 {
 		for j := range 2 * limits.ConfChangesWaitingMax {
 			s.turn(t, fmt.Sprintf("change update %d", j))
@@ -96,8 +96,8 @@ func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
 		fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
 		fixture.ConfEntry(t, 6, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
 	for applied, want := range map[proto.Index]proto.Index{4: 0, 5: 5, 6: 0} {
-		c := core{cfg: coreConfig{appliedAtStart: applied}}
-		if c.recoverVacancy(entries); c.changes.vacancy != want {
+		c := Core{cfg: Config{AppliedAtStart: applied}}
+		if c.RecoverVacancy(entries); c.changes.vacancy != want {
 			t.Errorf("applied %d: vacancy at %d, want %d", applied, c.changes.vacancy, want)
 		}
 	}
@@ -106,9 +106,9 @@ func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
 func TestLearner_ADecisionIsNotProposedOnAnotherMembership(t *testing.T) {
 	c := withLearner(t, false).core
 	last := c.log.last()
-	c.proposeDecision(promotion.Decision{Action: promotion.RemoveDead, Member: 2}, discard{})
+	c.ProposeDecision(promotion.Decision{Action: promotion.RemoveDead, Member: 2}, discard{})
 	c.members = membership.Clone(c.members)
-	if c.advance(); c.log.last() != last || len(c.changes.waiting) != 0 {
+	if c.Advance(); c.log.last() != last || len(c.changes.waiting) != 0 {
 		t.Error("the decision was not dropped")
 	}
 }
@@ -116,11 +116,11 @@ func TestLearner_ADecisionIsNotProposedOnAnotherMembership(t *testing.T) {
 func TestLearner_TheSoleVoterDoesNotReadBehindIt(t *testing.T) {
 	s := withLearner(t, false)
 	s.turn(t, "propose a")
-	s.core.handle(&persisted{upTo: s.core.appends.last})
-	if s.core.advance(); s.core.view.readable {
+	s.core.Handle(&Persisted{UpTo: s.core.appends.last})
+	if s.core.Advance(); s.core.view.Readable {
 		t.Error("reads may miss a committed write that the learner already serves")
 	}
-	if s.turn(t, "published 4"); !s.core.view.readable {
+	if s.turn(t, "published 4"); !s.core.view.Readable {
 		t.Error("reads need a round although everything is published")
 	}
 }

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"slices"
@@ -7,6 +7,8 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/wal"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -16,18 +18,18 @@ import (
 //
 // The order of rule 4.5 is: the checkpoint is durable (this message says so, and backend has made sure that a hard
 // state with that commit is durable too), then .snap, then the record, then the release. The last three are wal's.
-func (c *core) onCheckpointed(m *checkpointed) {
+func (c *Core) onCheckpointed(m *Checkpointed) {
 	c.checkpoint = m
-	if m.index >= c.snapshotIndex && uint64(m.index-c.snapshotIndex) >= c.cfg.snapshotCount {
+	if m.Index >= c.snapshotIndex && uint64(m.Index-c.snapshotIndex) >= c.cfg.SnapshotCount {
 		c.takeSnapshot(m)
 	}
 	c.snapshotForPass()
 }
 
 // onPassSnapshot takes a question for a snapshot.
-func (c *core) onPassSnapshot(m *passSnapshot) {
+func (c *Core) onPassSnapshot(m *PassSnapshot) {
 	if len(c.asked) >= limits.SnapshotsAskedMax {
-		c.emit(answerPass{m.done, ErrTooManyRequests})
+		c.emit(AnswerPass{m.Done, rafterr.ErrTooManyRequests})
 		return
 	}
 	c.asked = append(c.asked, m)
@@ -36,29 +38,29 @@ func (c *core) onPassSnapshot(m *passSnapshot) {
 }
 
 // snapshotForPass takes a snapshot before it is due for who waits for one that the file's checkpoint is new enough for.
-func (c *core) snapshotForPass() {
-	if m := c.checkpoint; m != nil && m.index > c.snapshotIndex &&
-		slices.ContainsFunc(c.asked, func(p *passSnapshot) bool { return p.index <= m.index }) {
+func (c *Core) snapshotForPass() {
+	if m := c.checkpoint; m != nil && m.Index > c.snapshotIndex &&
+		slices.ContainsFunc(c.asked, func(p *PassSnapshot) bool { return p.Index <= m.Index }) {
 		c.takeSnapshot(m)
 	}
 }
 
 // answerPasses answers who waits for a snapshot that is durable now.
-func (c *core) answerPasses() {
-	c.asked = slices.DeleteFunc(c.asked, func(p *passSnapshot) bool {
-		if p.index > c.snapshotIndex {
+func (c *Core) answerPasses() {
+	c.asked = slices.DeleteFunc(c.asked, func(p *PassSnapshot) bool {
+		if p.Index > c.snapshotIndex {
 			return false
 		}
-		c.emit(answerPass{p.done, nil})
+		c.emit(AnswerPass{p.Done, nil})
 		return true
 	})
 }
 
 // onSnapshotSaved goes on from a snapshot that is durable.
-func (c *core) onSnapshotSaved(index proto.Index) {
+func (c *Core) onSnapshotSaved(index proto.Index) {
 	c.snapshotting, c.snapshotDelay, c.disk.answeredAt = false, 0, c.now
 	c.snapshotIndex = max(c.snapshotIndex, index)
-	c.emit(noteSnapshot{index})
+	c.emit(NoteSnapshot{index})
 	if c.installing != nil && c.installing.Index == index {
 		c.handOverInstall()
 	}
@@ -67,15 +69,15 @@ func (c *core) onSnapshotSaved(index proto.Index) {
 }
 
 // snapshotForSpace takes a snapshot before it is due when the disk is full and that gives back a segment.
-func (c *core) snapshotForSpace() {
+func (c *Core) snapshotForSpace() {
 	m := c.checkpoint
-	if c.room.Full && c.room.Release > 0 && m != nil && m.index >= c.room.Release && m.index > c.snapshotIndex {
+	if c.room.Full && c.room.Release > 0 && m != nil && m.Index >= c.room.Release && m.Index > c.snapshotIndex {
 		c.takeSnapshot(m)
 	}
 }
 
 // onSnapshotFailed puts off the next try.
-func (c *core) onSnapshotFailed() {
+func (c *Core) onSnapshotFailed() {
 	c.snapshotting = false
 	c.snapshotDelay = min(max(2*c.snapshotDelay, limits.SnapshotRetryTicksMin), limits.SnapshotRetryTicksMax)
 	c.snapshotAt = c.now + c.snapshotDelay
@@ -83,21 +85,21 @@ func (c *core) onSnapshotFailed() {
 
 // takeSnapshot makes a snapshot of the checkpoint, unless one is being made, was without room a moment ago, or a
 // leader's has overtaken it.
-func (c *core) takeSnapshot(m *checkpointed) {
-	if c.snapshotting || m.index <= c.restored || c.snapshotDelay > 0 && c.now < c.snapshotAt {
+func (c *Core) takeSnapshot(m *Checkpointed) {
+	if c.snapshotting || m.Index <= c.restored || c.snapshotDelay > 0 && c.now < c.snapshotAt {
 		return
 	}
-	actors.Must(uint64(m.index) <= c.hard.GetCommit(), "the file holds index %d, but only %d is committed",
-		m.index, c.hard.GetCommit())
-	actors.Must(m.membership != nil, "a checkpoint at %d without a membership", m.index)
-	conf := ConfStateOf(m.membership)
+	actors.Must(uint64(m.Index) <= c.hard.GetCommit(), "the file holds index %d, but only %d is committed",
+		m.Index, c.hard.GetCommit())
+	actors.Must(m.Membership != nil, "a checkpoint at %d without a membership", m.Index)
+	conf := membership.ConfStateOf(m.Membership)
 	if len(conf.GetVoters()) == 0 {
 		return // a record without voters would not be a place to start from
 	}
 	c.snapshotting = true
 	c.flushHardState() // a record counts only if a hard state with that commit index is in the log
-	c.emit(saveSnapshot{&walactor.Snapshot{
-		Record: SnapshotRecord{Index: m.index, Term: m.term, ConfState: conf},
-		Data:   membership.EncodeV2Members(m.membership, uint64(m.index)),
+	c.emit(SaveSnapshot{&walactor.Snapshot{
+		Record: wal.SnapshotRecord{Index: m.Index, Term: m.Term, ConfState: conf},
+		Data:   membership.EncodeV2Members(m.Membership, uint64(m.Index)),
 	}})
 }

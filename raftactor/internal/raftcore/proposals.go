@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"bytes"
@@ -18,12 +18,12 @@ import (
 // the sweep is for.
 type proposals struct {
 	// queued are those that raft has not seen, in the order of arrival.
-	queued []*propose
+	queued []*Propose
 	// pending are all, by request id.
-	pending map[uint64]*propose
+	pending map[uint64]*Propose
 	// order are all in the order of arrival, those that are done included until they are at the head. All have the same
 	// timeout, so the head is the oldest.
-	order []*propose
+	order []*Propose
 	head  int
 	// bytes is what the pending ones count for.
 	bytes int
@@ -37,8 +37,8 @@ type proposals struct {
 
 // full reports whether no further one may be taken. Those that are bound to a term are counted apart, so that clients
 // cannot take their place. A single one is taken whatever its size.
-func (p *proposals) full(m *propose, bytesMax int) bool {
-	if m.term != 0 {
+func (p *proposals) full(m *Propose, bytesMax int) bool {
+	if m.Term != 0 {
 		return p.own >= limits.ProposalsOwnMax || p.bytes >= bytesMax+limits.ProposalsOwnBytesMax
 	}
 	return len(p.pending)-p.own >= limits.ProposalsPendingMax ||
@@ -49,29 +49,29 @@ func (p *proposals) full(m *propose, bytesMax int) bool {
 func (p *proposals) count() int { return len(p.pending) - p.changes }
 
 // add takes a proposal, due at tick deadline, for raft's next turn.
-func (p *proposals) add(m *propose, now, deadline int) {
+func (p *proposals) add(m *Propose, now, deadline int) {
 	p.keep(m, now, deadline)
 	p.queue(m)
 }
 
 // queue puts a proposal that is in here at the end of those that raft is given next.
-func (p *proposals) queue(m *propose) {
+func (p *proposals) queue(m *Propose) {
 	p.queued = append(p.queued, m)
-	p.queuedBytes += int64(logentry.Bytes(m.entry))
+	p.queuedBytes += int64(logentry.Bytes(m.Entry))
 }
 
 // keep takes a proposal that raft is not given yet.
-func (p *proposals) keep(m *propose, now, deadline int) {
+func (p *proposals) keep(m *Propose, now, deadline int) {
 	if p.pending == nil {
-		p.pending = make(map[uint64]*propose)
+		p.pending = make(map[uint64]*Propose)
 	}
-	if p.pending[m.id] != nil {
-		actors.Must(false, "request id %x is used twice", m.id)
+	if p.pending[m.ID] != nil {
+		actors.Must(false, "request id %x is used twice", m.ID)
 	}
-	m.since, m.deadline, m.size, m.data = now, deadline, m.Size(), m.entry.GetData()
-	p.pending[m.id] = m
+	m.since, m.deadline, m.size, m.data = now, deadline, m.Size(), m.Entry.GetData()
+	p.pending[m.ID] = m
 	p.bytes += m.size
-	if m.term != 0 {
+	if m.Term != 0 {
 		p.own++
 	}
 	if m.change != nil {
@@ -82,7 +82,7 @@ func (p *proposals) keep(m *propose, now, deadline int) {
 
 // proposerOf returns the pending proposal that an entry was made of, or nil. The request id is not enough: two members
 // whose ids share the low 16 bits give out the same ones, and apply executes the proposer's decoded request.
-func (p *proposals) proposerOf(e *raftpb.Entry) *propose {
+func (p *proposals) proposerOf(e *raftpb.Entry) *Propose {
 	if m := p.pending[logentry.RequestID(e)]; m != nil && bytes.Equal(m.data, e.GetData()) {
 		return m
 	}
@@ -90,7 +90,7 @@ func (p *proposals) proposerOf(e *raftpb.Entry) *propose {
 }
 
 // take removes the proposal of an entry and gives it, nil if there is none. Its answer is then the caller's to give.
-func (p *proposals) take(e *raftpb.Entry) *propose {
+func (p *proposals) take(e *raftpb.Entry) *Propose {
 	m := p.proposerOf(e)
 	if m == nil {
 		return nil
@@ -100,11 +100,11 @@ func (p *proposals) take(e *raftpb.Entry) *propose {
 }
 
 // drop removes a proposal that is in here.
-func (p *proposals) drop(m *propose) {
-	delete(p.pending, m.id)
+func (p *proposals) drop(m *Propose) {
+	delete(p.pending, m.ID)
 	m.done = true
 	p.bytes -= m.size
-	if m.term != 0 {
+	if m.Term != 0 {
 		p.own--
 	}
 	if m.change != nil {
@@ -114,7 +114,7 @@ func (p *proposals) drop(m *propose) {
 }
 
 // oldest gives the proposal that has waited longest, nil if there is none.
-func (p *proposals) oldest() *propose {
+func (p *proposals) oldest() *Propose {
 	p.compact()
 	if p.head == len(p.order) {
 		return nil
@@ -132,7 +132,7 @@ func (p *proposals) compact() {
 	case p.head == len(p.order):
 		p.order, p.head = p.order[:0], 0
 	case p.head > 1024 && p.head > len(p.order)/2:
-		p.order = append([]*propose(nil), p.order[p.head:]...)
+		p.order = append([]*Propose(nil), p.order[p.head:]...)
 		p.head = 0
 	}
 }

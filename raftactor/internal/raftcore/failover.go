@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"cmp"
@@ -9,14 +9,15 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/rafterr"
 )
 
 const (
-	// failoverPauseElections is the number of election timeouts between two fast failovers of one member. It limits what
+	// FailoverPauseElections is the number of election timeouts between two fast failovers of one member. It limits what
 	// a flapping proxy in front of a living leader can cost.
-	failoverPauseElections = 10
-	// Delays are in tenths of a heartbeat interval, which operators tune to the round-trip time.
-	failoverUnitsPerTick = 10
+	FailoverPauseElections = 10
+	// FailoverUnitsPerTick puts delays in tenths of a heartbeat interval, which operators tune to the round-trip time.
+	FailoverUnitsPerTick = 10
 	// failoverFirstDelay lets the other followers notice too; until then they ignore pre-votes.
 	failoverFirstDelay = 1
 	// failoverStagger separates the campaigns of two members, which would split the vote.
@@ -40,57 +41,61 @@ type failover struct {
 	// supported is the member that this one has yielded to until its own next turn, or 0.
 	supported uint64
 	// orphans are the proposals that were forwarded to the lost leader.
-	orphans []*propose
+	orphans []*Propose
 }
 
 type (
-	// peerDown says that a member's process is gone. Lane Control; may be dropped.
-	peerDown struct{ id proto.MemberID }
-	// campaignTurn is the timer of a failover.
-	campaignTurn struct{ turn int }
+	// PeerDown says that a member's process is gone. Lane Control; may be dropped.
+	PeerDown struct{ ID proto.MemberID }
+	// CampaignTurn is the timer of a failover.
+	CampaignTurn struct{ Turn int }
 
-	// armCampaign asks for a campaignTurn after a delay.
-	armCampaign struct{ turn, delay int }
-	// noteFailover logs and counts the beginning of a failover.
-	noteFailover struct{ leader proto.MemberID }
+	// ArmCampaign asks for a CampaignTurn after a delay.
+	ArmCampaign struct{ Turn, Delay int }
+	// NoteFailover logs and counts the beginning of a failover.
+	NoteFailover struct{ Leader proto.MemberID }
 )
 
-func (*peerDown) raftMessage()     {}
-func (*campaignTurn) raftMessage() {}
-func (*peerDown) Size() int        { return limits.MessageOverheadBytes }
-func (*campaignTurn) Size() int    { return limits.MessageOverheadBytes }
-func (armCampaign) effect()        {}
-func (noteFailover) effect()       {}
+func (*PeerDown) raftMessage()     {}
+func (*CampaignTurn) raftMessage() {}
 
-func (c *core) onPeerDown(id proto.MemberID) {
+// Size is a fixed share.
+func (*PeerDown) Size() int { return limits.MessageOverheadBytes }
+
+// Size is a fixed share.
+func (*CampaignTurn) Size() int { return limits.MessageOverheadBytes }
+func (ArmCampaign) effect()     {}
+func (NoteFailover) effect()    {}
+
+func (c *Core) onPeerDown(id proto.MemberID) {
 	f, status := &c.failover, c.node.BasicStatus()
-	if !c.cfg.fastFailover || c.now < f.next || status.RaftState != raft.StateFollower || status.Lead != uint64(id) {
+	if !c.cfg.FastFailover || c.now < f.next || status.RaftState != raft.StateFollower || status.Lead != uint64(id) {
 		return
 	}
 	_ = c.node.ForgetLeader() // a local message has no error
 	*f = failover{term: proto.Term(status.GetTerm()), turn: f.turn,
-		until: c.now + c.cfg.electionTicks, next: c.now + failoverPauseElections*c.cfg.electionTicks}
+		until: c.now + c.cfg.ElectionTicks, next: c.now + FailoverPauseElections*c.cfg.ElectionTicks}
 	for _, m := range c.proposals.order[c.proposals.head:] {
-		if !m.done && m.entry == nil {
+		if !m.done && m.Entry == nil {
 			f.orphans = append(f.orphans, m)
 		}
 	}
-	c.emit(noteFailover{id})
+	c.emit(NoteFailover{id})
 	for _, voter := range c.conf.GetVoters() {
-		if other := proto.MemberID(voter); other < c.cfg.member && other != id && !c.gone(other) {
+		if other := proto.MemberID(voter); other < c.cfg.Member && other != id && !c.gone(other) {
 			f.stagger += failoverStagger
 		}
 	}
 	c.campaignAfter(failoverFirstDelay + f.stagger)
 }
 
-func (c *core) campaignAfter(delay int) {
+func (c *Core) campaignAfter(delay int) {
 	c.failover.turn++
-	c.emit(armCampaign{turn: c.failover.turn, delay: delay * c.cfg.heartbeatTicks})
+	c.emit(ArmCampaign{Turn: c.failover.turn, Delay: delay * c.cfg.HeartbeatTicks})
 }
 
 // failingOver reports whether the lost leader has neither come back nor has a real election begun.
-func (c *core) failingOver() bool {
+func (c *Core) failingOver() bool {
 	if c.failover.term == 0 || c.now >= c.failover.until {
 		return false
 	}
@@ -99,12 +104,12 @@ func (c *core) failingOver() bool {
 }
 
 // onCampaignTurn campaigns, and again when all others have had their turn: a pre-vote that came early got no answer.
-func (c *core) onCampaignTurn(turn int) {
+func (c *Core) onCampaignTurn(turn int) {
 	if turn != c.failover.turn || !c.failingOver() {
 		return
 	}
 	c.failover.supported = 0
-	if c.diskSilence() < c.cfg.electionTicks && !c.isLearner() {
+	if c.diskSilence() < c.cfg.ElectionTicks && !c.isLearner() {
 		_ = c.node.Campaign() // a local message has no error
 	}
 	c.campaignAfter(max(1, len(c.conf.GetVoters())-1) * failoverStagger)
@@ -113,7 +118,7 @@ func (c *core) onCampaignTurn(turn int) {
 // admitPreVote keeps two campaigns of a failover apart. Raft grants any number of pre-votes, and two winners would
 // split the real vote, so this member supports one campaign at a time and gives up its own for it. If both are under
 // way with equal logs, the lower ID wins.
-func (c *core) admitPreVote(m *raftpb.Message) bool {
+func (c *Core) admitPreVote(m *raftpb.Message) bool {
 	if !c.failingOver() {
 		return true
 	}
@@ -127,7 +132,7 @@ func (c *core) admitPreVote(m *raftpb.Message) bool {
 	last := c.log.last()
 	switch order := cmp.Or(cmp.Compare(proto.Term(m.GetLogTerm()), c.termAt(proto.Index(last))),
 		cmp.Compare(m.GetIndex(), last)); {
-	case order == 0 && proto.MemberID(m.GetFrom()) > c.cfg.member &&
+	case order == 0 && proto.MemberID(m.GetFrom()) > c.cfg.Member &&
 		c.node.BasicStatus().RaftState == raft.StatePreCandidate:
 		return false
 	case order >= 0:
@@ -139,12 +144,12 @@ func (c *core) admitPreVote(m *raftpb.Message) bool {
 
 // spareUndelivered keeps the proposals that provably never reached the lost leader: they are proposed again.
 func (f *failover) spareUndelivered() {
-	f.orphans = slices.DeleteFunc(f.orphans, func(m *propose) bool { return m.entry != nil })
+	f.orphans = slices.DeleteFunc(f.orphans, func(m *Propose) bool { return m.Entry != nil })
 }
 
 // endFailover answers the orphans once the successor's first entry is applied, which saves their clients the request
 // timeout. Their outcome is unknown: a leader that is alive after all may still pass them on.
-func (c *core) endFailover() {
+func (c *Core) endFailover() {
 	f := &c.failover
 	switch {
 	case f.term == 0:
@@ -152,10 +157,10 @@ func (c *core) endFailover() {
 	case c.publishedTerm > f.term:
 		for _, m := range f.orphans {
 			if !m.done {
-				c.fail(m, ErrTimeoutLeaderFail)
+				c.fail(m, rafterr.ErrTimeoutLeaderFail)
 			}
 		}
-	case c.term == f.term && c.leader != 0, c.now >= f.until+c.cfg.requestTicks:
+	case c.term == f.term && c.leader != 0, c.now >= f.until+c.cfg.RequestTicks:
 		// The leader is back, or all orphans have timed out.
 	default:
 		return

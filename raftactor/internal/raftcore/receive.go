@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -9,11 +9,12 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
 
 // onReceive steps a message of another member, or drops it as the network might have.
-func (c *core) onReceive(m *raftpb.Message) {
+func (c *Core) onReceive(m *raftpb.Message) {
 	if c.rolledBack {
 		return
 	}
@@ -34,7 +35,7 @@ func (c *core) onReceive(m *raftpb.Message) {
 		if m.GetIndex() > c.log.last() {
 			return // it answers entries that this member never sent
 		}
-		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.electionTicks)
+		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.ElectionTicks)
 		c.onDiskReport(m)
 	case raftpb.MsgVoteResp:
 		if c.holdVote(m) {
@@ -58,12 +59,12 @@ func (c *core) onReceive(m *raftpb.Message) {
 
 // admitAppend reports whether a follower takes the leader's entries: the WAL has room for them, and apply is not so far
 // behind that the log in memory is at its limit.
-func (c *core) admitAppend(entries []*raftpb.Entry) bool {
+func (c *Core) admitAppend(entries []*raftpb.Entry) bool {
 	if len(entries) == 0 {
 		return true
 	}
 	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries)
-	if c.log.bytes > c.cfg.bytes.BacklogBytes() && c.gap() > 0 || !c.claimRoom(bytes, walactor.UseOwn) {
+	if c.log.bytes > c.cfg.Bytes.BacklogBytes() && c.gap() > 0 || !c.claimRoom(bytes, walactor.UseOwn) {
 		c.noteRefusing(c.refusing || c.room.Full) // the gateway sends clients away if the cluster goes on
 		return false
 	}
@@ -74,17 +75,18 @@ func (c *core) admitAppend(entries []*raftpb.Entry) bool {
 // onRolledBack takes this member out of raft. A heartbeat commits only what its receiver has acknowledged, so the data
 // directory was wiped or replaced by an older copy, and a vote cast from it could elect a leader that lacks
 // acknowledged writes.
-func (c *core) onRolledBack(m *raftpb.Message) {
+func (c *Core) onRolledBack(m *raftpb.Message) {
 	c.rolledBack = true
-	c.emit(expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d; run "+
+	c.emit(Expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d; run "+
 		"`troupectl member remove %v`, delete its data directory, run `troupectl member add`, and start it with "+
-		"--initial-cluster-state=existing", ErrDataRolledBack, c.log.last(), m.GetFrom(), m.GetCommit(), c.cfg.member)})
+		"--initial-cluster-state=existing", rafterr.ErrDataRolledBack, c.log.last(), m.GetFrom(), m.GetCommit(),
+		c.cfg.Member)})
 }
 
 // shortenFirstElection skips most of the first election timeout once a peer is reached, so that a cluster that starts
 // as a whole has a leader soon. The two ticks that are left let a running leader be heard first.
-func (c *core) shortenFirstElection() {
-	if c.cfg.patient || c.firstElectionOver {
+func (c *Core) shortenFirstElection() {
+	if c.cfg.Patient || c.firstElectionOver {
 		return
 	}
 	if c.node.BasicStatus().Lead != raft.None || c.role != raft.StateFollower {
@@ -94,7 +96,7 @@ func (c *core) shortenFirstElection() {
 	for _, id := range c.conf.GetVoters() {
 		if _, reached := c.reached(proto.MemberID(id)); reached {
 			c.firstElectionOver = true
-			for range c.cfg.electionTicks - 2 - c.now {
+			for range c.cfg.ElectionTicks - 2 - c.now {
 				c.node.Tick()
 			}
 			return

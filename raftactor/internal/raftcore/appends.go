@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"go.etcd.io/raft/v3/raftpb"
@@ -70,7 +70,7 @@ func (q *appendQueue) age(now int) int {
 // next tick or the next checkpoint takes it along, which saves a hand-over to wal and a write per batch. Losing it in a
 // crash is allowed by raft, and the file never gets ahead of it (rule 4.5). Answers that come with it attest to entries
 // and votes that were handed out before, so they wait for those, and for those only.
-func (c *core) onStorageAppend(m *raftpb.Message, mustSync bool) {
+func (c *Core) onStorageAppend(m *raftpb.Message, mustSync bool) {
 	if e := m.GetEntries(); m.GetSnapshot() != nil || len(e) > 0 && e[0].GetIndex() <= c.log.last() {
 		c.appends.overwrote = c.appends.last + 1
 	}
@@ -91,7 +91,7 @@ func (c *core) onStorageAppend(m *raftpb.Message, mustSync bool) {
 }
 
 // persist hands an append to wal, and the newest hard state with it when wal does not have that.
-func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mustSync bool) {
+func (c *Core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mustSync bool) {
 	c.appends.last++
 	a := &walactor.Append{Entries: entries, MustSync: mustSync, Seq: c.appends.last}
 	if c.hardWaits {
@@ -104,25 +104,25 @@ func (c *core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 		waiting.replicated = entries[len(entries)-1].GetIndex()
 	}
 	c.appends.waiting = append(c.appends.waiting, waiting)
-	c.emit(persistLog{a})
+	c.emit(PersistLog{a})
 }
 
 // flushHardState hands a commit index that was kept back to wal.
-func (c *core) flushHardState() {
+func (c *Core) flushHardState() {
 	if c.hardWaits {
 		c.persist(nil, nil, false)
 	}
 }
 
 // stepDurable delivers the answers that no longer wait for anything.
-func (c *core) stepDurable() {
+func (c *Core) stepDurable() {
 	for {
 		a, ok := c.appends.next()
 		if !ok {
 			return
 		}
 		for _, m := range a.responses {
-			if m.GetTo() != uint64(c.cfg.member) {
+			if m.GetTo() != uint64(c.cfg.Member) {
 				c.send([]*raftpb.Message{m})
 				continue
 			}
@@ -136,6 +136,6 @@ func (c *core) stepDurable() {
 	}
 }
 
-// awaitsLog reports whether new proposals may as well wait: the log is being written, its answer brings a turn that
+// AwaitsLog reports whether new proposals may as well wait: the log is being written, its answer brings a turn that
 // takes them all, and nobody but the log wants them before. On a stalled disk they are refused, which need not wait.
-func (c *core) awaitsLog() bool { return c.alone() && len(c.appends.waiting) > 0 && !c.stalled() }
+func (c *Core) AwaitsLog() bool { return c.alone() && len(c.appends.waiting) > 0 && !c.stalled() }

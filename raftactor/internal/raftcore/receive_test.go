@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -47,7 +47,7 @@ func FuzzReceive(f *testing.F) {
 		if s.core.leads() != leads {
 			t.Fatal("the core has the wrong role")
 		}
-		s.core.handle(&receive{m})
+		s.core.Handle(&Receive{m})
 		s.turn(t, "propose a")
 		s.turn(t, "tick 1", fmt.Sprint("persisted ", s.core.appends.last))
 	})

@@ -1,7 +1,8 @@
-package raftactor
+package raftcore
 
 import (
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -11,7 +12,7 @@ import (
 
 // claimRoom reports whether the WAL takes so many more bytes. Unless the disk is full, one oversized append at a time
 // needs no preallocated space, and takes none from the others: the segment grows for it, as etcd's does.
-func (c *core) claimRoom(bytes int64, use walactor.Use) bool {
+func (c *Core) claimRoom(bytes int64, use walactor.Use) bool {
 	underWay := c.underWay()
 	if c.room.Full || underWay < c.oversizedBytes {
 		c.oversizedBytes = 0
@@ -27,12 +28,12 @@ func (c *core) claimRoom(bytes int64, use walactor.Use) bool {
 }
 
 // useOf is what a proposal is for.
-func useOf(m *propose) walactor.Use {
-	r := m.request
+func useOf(m *Propose) walactor.Use {
+	r := m.Request
 	switch {
 	case m.change != nil:
 		return walactor.UseClient
-	case m.term != 0, r == nil, r.ClusterVersionSet != nil, r.ClusterMemberAttrSet != nil:
+	case m.Term != 0, r == nil, r.ClusterVersionSet != nil, r.ClusterMemberAttrSet != nil:
 		return walactor.UseOwn
 	case r.LeaseRevoke != nil, r.DeleteRange != nil, r.Compaction != nil, r.Alarm != nil:
 		return walactor.UseFreeing
@@ -41,34 +42,34 @@ func useOf(m *propose) walactor.Use {
 }
 
 // onRoom takes over what wal says about its room.
-func (c *core) onRoom(room walactor.Room) {
+func (c *Core) onRoom(room walactor.Room) {
 	c.room = room
 	c.noteRefusing(room.Full && (c.refusing || !room.Fits(c.underWay(), 0, walactor.UseClient)))
 	c.snapshotForSpace()
 }
 
 // noteRefusing remembers, and has logged, that writes are refused, from the first one on until there is space again.
-func (c *core) noteRefusing(refusing bool) {
+func (c *Core) noteRefusing(refusing bool) {
 	if c.refusing != refusing {
 		c.refusing = refusing
-		c.emit(noteSpace{refused: refusing, bytes: c.room.Bytes})
+		c.emit(NoteSpace{Refused: refusing, Bytes: c.room.Bytes})
 	}
 }
 
 // underWay is what was admitted and is not in the log yet.
-func (c *core) underWay() int64 {
+func (c *Core) underWay() int64 {
 	return c.appends.bytes + c.proposals.queuedBytes + c.forwarded.bytes + c.steppedBytes
 }
 
 // roomError is why a proposal does not fit into the log, nil when it does. Without a full disk that is only overload:
 // more is under way than the log has reserved for.
-func (c *core) roomError(m *propose) error {
-	if c.claimRoom(int64(logentry.Bytes(m.entry)), m.use) {
+func (c *Core) roomError(m *Propose) error {
+	if c.claimRoom(int64(logentry.Bytes(m.Entry)), m.use) {
 		return nil
 	}
 	if !c.room.Full {
-		return ErrTooManyRequests
+		return rafterr.ErrTooManyRequests
 	}
 	c.noteRefusing(true)
-	return ErrNoSpace
+	return rafterr.ErrNoSpace
 }

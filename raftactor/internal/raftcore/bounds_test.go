@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -18,20 +18,20 @@ import (
 )
 
 // loneLeader is a lone leader whose log is durable as far as persisted says.
-func loneLeader(t *testing.T) *core {
+func loneLeader(t *testing.T) *Core {
 	t.Helper()
-	c, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70, appliedAtStart: 1,
-		snapshotCount: 1000, catchUpEntries: 10, logger: quietLogger{}, nextID: func() uint64 { return 1 },
-		log: newMemLog(0, 0, fixture.LogState(1, 1, 1), &raftpb.ConfState{Voters: []uint64{1}},
+	c, err := New(Config{Member: 1, ElectionTicks: 10, HeartbeatTicks: 1, RequestTicks: 70, AppliedAtStart: 1,
+		SnapshotCount: 1000, CatchUpEntries: 10, Logger: quietLogger{}, NextID: func() uint64 { return 1 },
+		Log: NewMemLog(0, 0, fixture.LogState(1, 1, 1), &raftpb.ConfState{Voters: []uint64{1}},
 			membership.BootstrapEntries(fixture.Membership(1).Members))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.advance()
+	c.Advance()
 	for range 3 {
-		c.handle(&persisted{upTo: c.appends.last})
-		c.handle(&published{proto.Index(c.log.last())})
-		c.advance()
+		c.Handle(&Persisted{UpTo: c.appends.last})
+		c.Handle(&Published{proto.Index(c.log.last())})
+		c.Advance()
 	}
 	if !c.leads() {
 		t.Fatal("it does not lead")
@@ -54,8 +54,8 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 			id := uint64(1 << 20)
 			propose := func(term proto.Term, size int, answer proto.Answer) {
 				id++
-				c.handle(&propose{id: id, term: term, request: fixture.RevokeRequest(1), answer: answer,
-					entry: &raftpb.Entry{Data: fixture.EncodedPut(id, "k", size)}})
+				c.Handle(&Propose{ID: id, Term: term, Request: fixture.RevokeRequest(1), Answer: answer,
+					Entry: &raftpb.Entry{Data: fixture.EncodedPut(id, "k", size)}})
 			}
 			var clients, own fixture.AnswerCount
 			for i := 0; clients.Busy == 0; i++ {
@@ -64,27 +64,27 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 					t.Fatal("there is no bound")
 				}
 				if i%100 == 0 {
-					execute(t, c.advance(), nil)
+					execute(t, c.Advance(), nil)
 				}
 			}
 			taken := len(c.proposals.pending)
 			if taken > test.most || taken < test.most*9/10 {
 				t.Errorf("%d were taken, the bound is about %d", taken, test.most)
 			}
-			execute(t, c.advance(), nil)
+			execute(t, c.Advance(), nil)
 			for range limits.ProposalsOwnMax + 1 {
 				propose(c.term, 10, &own)
 			}
 			appended := 0
-			execute(t, c.advance(), func(a *walactor.Append) { appended += len(a.Entries) })
+			execute(t, c.Advance(), func(a *walactor.Append) { appended += len(a.Entries) })
 			if own.Busy != 1 || appended != limits.ProposalsOwnMax {
 				t.Errorf("of %d ends of leases %d were appended, %d refused", limits.ProposalsOwnMax+1, appended, own.Busy)
 			}
 			for i := 0; len(c.proposals.pending) > 0 && i < 1000; i++ {
-				c.handle(&persisted{upTo: c.appends.last})
-				execute(t, c.advance(), nil)
+				c.Handle(&Persisted{UpTo: c.appends.last})
+				execute(t, c.Advance(), nil)
 				if n := len(c.applies.handed); n > 0 {
-					c.handle(&published{proto.Index(c.applies.handed[n-1])})
+					c.Handle(&Published{proto.Index(c.applies.handed[n-1])})
 				}
 			}
 			if clients.Other+own.Other > 0 || len(c.proposals.pending) > 0 {
@@ -95,15 +95,15 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 }
 
 // execute does what a test of the core needs of effects.
-func execute(t *testing.T, effects []effect, appended func(*walactor.Append)) {
+func execute(t *testing.T, effects []Effect, appended func(*walactor.Append)) {
 	t.Helper()
 	for _, e := range effects {
 		switch e := e.(type) {
-		case refuse:
-			e.answer.Fail(e.err)
-		case persistLog:
+		case Refuse:
+			e.Answer.Fail(e.Err)
+		case PersistLog:
 			if appended != nil {
-				appended(e.append)
+				appended(e.Append)
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 		{revoke, true, limits.ApplyGapPriorityMax}, {revoke, false, limits.ApplyGapMax},
 		{fixture.PutRequest("k"), true, limits.ApplyGapMax}, {nil, true, limits.ApplyGapMax},
 	} {
-		if got := gapMax(c.request, c.priority); got != c.want {
+		if got := GapMax(c.request, c.priority); got != c.want {
 			t.Errorf("%v with priority %t: %d", c.request, c.priority, got)
 		}
 	}
@@ -128,9 +128,9 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 		for name, gap := range map[string]uint64{"below both": limits.ApplyGapMax, "between": limits.ApplyGapMax + 1,
 			"above both": limits.ApplyGapPriorityMax + 1} {
 			s := &coreScript{names: map[uint64]string{}}
-			core, err := newCore(coreConfig{member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
-				snapshotCount: 10, priority: priority, logger: quietLogger{},
-				log: newMemLog(0, 0, &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1)), Commit: new(uint64(0))},
+			core, err := New(Config{Member: 1, ElectionTicks: 10, HeartbeatTicks: 1, RequestTicks: 70,
+				SnapshotCount: 10, Priority: priority, Logger: quietLogger{},
+				Log: NewMemLog(0, 0, &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1)), Commit: new(uint64(0))},
 					&raftpb.ConfState{Voters: []uint64{1}}, nil)})
 			if err != nil {
 				t.Fatal(err)
@@ -140,13 +140,13 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 			s.propose("revoke", 1, 0, true)
 			s.propose("put", 1, 0, false)
 			for _, e := range core.out {
-				if r, ok := e.(refuse); ok {
-					r.answer.Fail(r.err)
+				if r, ok := e.(Refuse); ok {
+					r.Answer.Fail(r.Err)
 				}
 			}
 			revokeRefused := strings.Contains(s.out.String(), "answer revoke: etcdserver: too many requests")
 			putRefused := strings.Contains(s.out.String(), "answer put: etcdserver: too many requests")
-			if putRefused != (gap > limits.ApplyGapMax) || revokeRefused != (gap > gapMax(revoke, priority)) {
+			if putRefused != (gap > limits.ApplyGapMax) || revokeRefused != (gap > GapMax(revoke, priority)) {
 				t.Errorf("%s, priority %t: %s", name, priority, s.out.String())
 			}
 		}
@@ -155,11 +155,11 @@ func TestMember_EndsOfLeasesPassWhenTheyHavePriority(t *testing.T) {
 
 func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
 	const largest = 2 * limits.ProposalsPendingBytesMax
-	bounds := limits.NewBytes(Memory{}, largest)
+	bounds := limits.NewBytes(limits.Memory{}, largest)
 	var pending proposals
 	data := make([]byte, largest)
 	for i, size := range []int{100, len(data), 100} {
-		m := &propose{id: uint64(i), entry: &raftpb.Entry{Data: data[:size]}}
+		m := &Propose{ID: uint64(i), Entry: &raftpb.Entry{Data: data[:size]}}
 		if pending.full(m, bounds.Pending()) {
 			t.Fatalf("proposal %d of %d bytes is refused", i, size)
 		}
@@ -171,13 +171,13 @@ func TestCore_TheLargestRequestAndSmallOnesDoNotShutEachOtherOut(t *testing.T) {
 }
 
 func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
-	entry := &raftpb.Entry{Data: make([]byte, EntryBytesMax+1)} // never touched, so it takes no memory
+	entry := &raftpb.Entry{Data: make([]byte, limits.EntryBytesMax+1)} // never touched, so it takes no memory
 	if err := logentry.ValidateMessage(fixture.ForwardedProposal(entry), 1); err == nil ||
 		!strings.Contains(err.Error(), "bytes") {
 		t.Errorf("forwarded: %v", err)
 	}
 	s := newCoreScript(t)
-	s.core.handle(&propose{entry: entry, change: &memberChange{}, answer: namedAnswer{s, "change"}})
+	s.core.Handle(&Propose{Entry: entry, change: &MemberChange{}, Answer: namedAnswer{s, "change"}})
 	if s.turn(t); !strings.Contains(s.out.String(), "too large") {
 		t.Errorf("a membership change: %s", &s.out)
 	}
@@ -192,7 +192,7 @@ func TestEntryBytesMax_BoundsEveryWayIntoTheLog(t *testing.T) {
 func TestCore_TheLargestSnapshotCountNeverSnapshots(t *testing.T) {
 	s := &coreScript{}
 	s.begin(t, []uint64{1}, 1, 12, 12, 12, 5, 70, false)
-	s.core.cfg.snapshotCount = math.MaxUint64
+	s.core.cfg.SnapshotCount = math.MaxUint64
 	if s.turn(t, "checkpointed 12"); strings.Contains(s.out.String(), "save snapshot") {
 		t.Error(s.out.String())
 	}
@@ -201,7 +201,7 @@ func TestCore_TheLargestSnapshotCountNeverSnapshots(t *testing.T) {
 func TestCore_KeepsNoMoreOfTheLogThanItsMemoryAllows(t *testing.T) {
 	const bound = 64 << 10
 	s := withLearner(t, false)
-	s.core.cfg.bytes.Log = bound
+	s.core.cfg.Bytes.Log = bound
 	for range 20 {
 		s.turn(t, fmt.Sprint("propose p size=", bound/4), "tick 1")
 		s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -41,7 +42,7 @@ func TestCore_Transcripts(t *testing.T) {
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
 type coreScript struct {
-	core  *core
+	core  *Core
 	names map[uint64]string
 	// reached are the ticks for which other members have been reached.
 	reached map[proto.MemberID]int
@@ -55,18 +56,18 @@ func (s *coreScript) run(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "start":
 		s.start(t, d)
-		s.print(s.core.advance())
+		s.print(s.core.Advance())
 	case "turn":
 		for _, line := range strings.Split(strings.TrimSpace(d.Input), "\n") {
 			s.message(t, line)
 		}
-		s.print(s.core.advance())
+		s.print(s.core.Advance())
 	case "stop":
-		s.print(s.core.stop())
+		s.print(s.core.Stop())
 	case "tally":
-		n := s.core.takeTally()
+		n := s.core.TakeTally()
 		return fmt.Sprintf("{leaderChanges:%d failedProposals:%d slowReads:%d failedReads:%d lateTicks:%d}\n",
-			n.leaderChanges, n.failedProposals, n.slowReads, n.failedReads, n.lateTicks)
+			n.LeaderChanges, n.FailedProposals, n.SlowReads, n.FailedReads, n.LateTicks)
 	default:
 		t.Fatalf("unknown command %s", d.Cmd)
 	}
@@ -112,7 +113,7 @@ func newCoreScript(t *testing.T) *coreScript {
 	t.Helper()
 	s := &coreScript{}
 	s.begin(t, []uint64{1}, 1, 1, 1, 1, 0, 70, false)
-	s.core.advance()
+	s.core.Advance()
 	return s
 }
 
@@ -123,7 +124,7 @@ func (s *coreScript) turn(t *testing.T, lines ...string) {
 	for _, line := range lines {
 		s.message(t, line)
 	}
-	s.print(s.core.advance())
+	s.print(s.core.Advance())
 }
 
 func (s *coreScript) begin(t *testing.T, voters []uint64, term, commit, applied, last, snapshot uint64,
@@ -139,16 +140,16 @@ func (s *coreScript) begin(t *testing.T, voters []uint64, term, commit, applied,
 	for _, v := range voters {
 		members.Members = append(members.Members, proto.Member{ID: proto.MemberID(v), Name: "m"})
 	}
-	core, err := newCore(coreConfig{
-		member: 1, electionTicks: 10, heartbeatTicks: 1, requestTicks: requestTicks,
-		appliedAtStart: proto.Index(applied), snapshotCount: 10, catchUpEntries: 5,
-		snapshotAtStart: proto.Index(snapshot),
-		log: newMemLog(proto.Index(snapshot), proto.Term(term), hard,
+	core, err := New(Config{
+		Member: 1, ElectionTicks: 10, HeartbeatTicks: 1, RequestTicks: requestTicks,
+		AppliedAtStart: proto.Index(applied), SnapshotCount: 10, CatchUpEntries: 5,
+		SnapshotAtStart: proto.Index(snapshot),
+		Log: NewMemLog(proto.Index(snapshot), proto.Term(term), hard,
 			&raftpb.ConfState{Voters: voters}, entries),
-		logger:  quietLogger{},
-		members: members, strict: !lax, healthTicks: 50, learnersMax: 1,
-		reached: func(id proto.MemberID) (int, bool) { ticks, now := s.reached[id]; return ticks, now },
-		nextID:  func() uint64 { s.next++; return s.next },
+		Logger:  quietLogger{},
+		Members: members, Strict: !lax, HealthTicks: 50, LearnersMax: 1,
+		Reached: func(id proto.MemberID) (int, bool) { ticks, now := s.reached[id]; return ticks, now },
+		NextID:  func() uint64 { s.next++; return s.next },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -188,36 +189,36 @@ func (s *coreScript) message(t *testing.T, line string) {
 	case "change":
 		s.change(words[1], number(t, words[2]), words[1]+words[2])
 	case "members":
-		s.core.handle(&membersChanged{scriptMembers(t, words[1:])})
+		s.core.Handle(&MembersChanged{scriptMembers(t, words[1:])})
 	case "reached":
 		for id, ticks := range args {
 			s.reached[proto.MemberID(number(t, id))] = int(number(t, ticks))
 		}
 	case "transfer":
-		s.core.handle(&transfer{to: proto.MemberID(number(t, words[1])), answer: namedTransfer{s, words[2]}})
+		s.core.Handle(&Transfer{To: proto.MemberID(number(t, words[1])), Answer: namedTransfer{s, words[2]}})
 	case "read":
-		s.core.handle(&read{answer: namedRead{s, words[1]}})
+		s.core.Handle(&Read{Answer: namedRead{s, words[1]}})
 	case "tick":
-		s.core.handle(&tick{int(number(t, words[1]))})
+		s.core.Handle(&Tick{int(number(t, words[1]))})
 	case "persisted":
-		s.core.handle(&persisted{number(t, words[1]), roomOf(args, arg)})
+		s.core.Handle(&Persisted{number(t, words[1]), roomOf(args, arg)})
 	case "published":
-		s.core.handle(&published{proto.Index(number(t, words[1]))})
+		s.core.Handle(&Published{proto.Index(number(t, words[1]))})
 	case "changed":
 		_, learner := args["learner"]
 		s.changed(number(t, words[1]), arg("node"), learner)
 	case "checkpointed":
-		s.core.handle(&checkpointed{index: proto.Index(number(t, words[1])), term: 1, membership: fixture.Membership(1)})
+		s.core.Handle(&Checkpointed{Index: proto.Index(number(t, words[1])), Term: 1, Membership: fixture.Membership(1)})
 	case "saved":
-		s.core.handle(&snapshotSaved{proto.Index(number(t, words[1]))})
+		s.core.Handle(&SnapshotSaved{proto.Index(number(t, words[1]))})
 	case "no-room-for-snapshot":
-		s.core.handle(&snapshotFailed{proto.Index(number(t, words[1]))})
+		s.core.Handle(&SnapshotFailed{proto.Index(number(t, words[1]))})
 	case "offer":
 		s.offer(proto.Index(number(t, words[1])))
 	case "pass":
 		s.pass(number(t, words[1]))
 	case "confirm":
-		s.core.handle(&confirmCommit{index: proto.Index(number(t, words[1])), done: func(error) {}})
+		s.core.Handle(&ConfirmCommit{Index: proto.Index(number(t, words[1])), Done: func(error) {}})
 	case "recv":
 		s.receive(words[1], args, arg)
 	default:
@@ -243,19 +244,20 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 	if node := arg("change"); node != 0 {
 		m.Entries = append(m.Entries, s.changeEntry("learner", node))
 	}
-	s.core.handle(&receive{m})
+	s.core.Handle(&Receive{m})
 }
 
 // offer offers a snapshot of member 2 in term 1.
 func (s *coreScript) offer(index proto.Index) {
-	s.core.handle(&offerSnapshot{install: &proto.Install{Index: index, Term: 1}, message: &raftpb.Message{
+	s.core.Handle(&OfferSnapshot{Install: &proto.Install{Index: index, Term: 1}, Message: &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)),
-		Snapshot: membership.SnapshotOf(DatabaseState{Index: index, Term: 1, Membership: fixture.Membership(1, 2, 3)})}})
+		Snapshot: membership.SnapshotOf(membership.DatabaseState{Index: index, Term: 1,
+			Membership: fixture.Membership(1, 2, 3)})}})
 }
 
 // pass asks for a snapshot past an index.
 func (s *coreScript) pass(index uint64) {
-	s.core.handle(&passSnapshot{index: proto.Index(index), done: func(err error) {
+	s.core.Handle(&PassSnapshot{Index: proto.Index(index), Done: func(err error) {
 		fmt.Fprintf(&s.out, "passed %d: %v\n", index, err)
 	}})
 }
@@ -268,9 +270,9 @@ func (s *coreScript) propose(name string, size int, term proto.Term, revoke bool
 	if revoke {
 		request = &etcdserverpb.InternalRaftRequest{LeaseRevoke: &etcdserverpb.LeaseRevokeRequest{}}
 	}
-	s.core.handle(&propose{id: s.next, request: request,
-		entry:  &raftpb.Entry{Data: fixture.EncodedPut(s.next, name, size)},
-		answer: namedAnswer{s, name}, term: term})
+	s.core.Handle(&Propose{ID: s.next, Request: request,
+		Entry:  &raftpb.Entry{Data: fixture.EncodedPut(s.next, name, size)},
+		Answer: namedAnswer{s, name}, Term: term})
 }
 
 // roomOf is the room that a completion tells of: room=N reserve=N segment=N release=N full=yes. Without room there is
@@ -285,8 +287,8 @@ func roomOf(args map[string]string, arg func(string) uint64) walactor.Room {
 func (s *coreScript) change(verb string, node uint64, name string) {
 	entry := s.changeEntry(verb, node)
 	s.names[s.next] = name
-	s.core.handle(&propose{id: s.next, entry: entry, answer: namedAnswer{s, name},
-		change: &memberChange{kind: changeKinds[verb], id: proto.MemberID(node), promotes: verb == "promote",
+	s.core.Handle(&Propose{ID: s.next, Entry: entry, Answer: namedAnswer{s, name},
+		change: &MemberChange{Kind: changeKinds[verb], ID: proto.MemberID(node), Promotes: verb == "promote",
 			entry: confChangeIn(entry)}})
 }
 
@@ -334,15 +336,15 @@ func scriptMembers(t *testing.T, words []string) *proto.Membership {
 }
 
 func (s *coreScript) changed(index, node uint64, learner bool) {
-	m := &confChanged{index: proto.Index(index), result: &proto.Result{}}
-	m.change = &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: &node}
+	m := &ConfChanged{Index: proto.Index(index), Result: &proto.Result{}}
+	m.Change = &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: &node}
 	if learner {
-		m.change.Type = raftpb.ConfChangeAddLearnerNode.Enum()
+		m.Change.Type = raftpb.ConfChangeAddLearnerNode.Enum()
 	}
 	if node == 0 {
-		m.err, m.result = ErrMemberExists, nil
+		m.Err, m.Result = rafterr.ErrMemberExists, nil
 	}
-	s.core.handle(m)
+	s.core.Handle(m)
 }
 
 // namedAnswer and namedRead print what they are answered.
@@ -372,18 +374,18 @@ func (a namedTransfer) Send(struct{})  { fmt.Fprintf(&a.s.out, "transfer %s: don
 func (a namedTransfer) Fail(err error) { fmt.Fprintf(&a.s.out, "transfer %s: %v\n", a.name, err) }
 
 // print writes the effects in their order.
-func (s *coreScript) print(effects []effect) {
+func (s *coreScript) print(effects []Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
-		case publishStatus:
-			v := e.view.status
+		case PublishStatus:
+			v := e.View.Status
 			fmt.Fprintf(&s.out, "publish term=%d leader=%d commit=%d applied=%d", v.Term, v.Leader, v.Commit, v.Applied)
 			for _, f := range []struct {
 				on   bool
 				text string
 			}{
 				{v.LeaderTerm != 0, fmt.Sprintf(" leader-term=%d", v.LeaderTerm)}, {v.Ready, " ready"},
-				{e.view.readable, " readable"}, {v.Learner, " learner"},
+				{e.View.Readable, " readable"}, {v.Learner, " learner"},
 				{v.DiskStalledTicks != 0, fmt.Sprintf(" stalled=%d", v.DiskStalledTicks)}, {v.LogFull, " log-full"},
 			} {
 				if f.on {
@@ -391,48 +393,48 @@ func (s *coreScript) print(effects []effect) {
 				}
 			}
 			s.out.WriteString("\n")
-		case persistLog:
-			fmt.Fprintf(&s.out, "persist %d%s%s sync=%v\n", e.append.Seq, hardText(e.append.HardState),
-				s.entries(e.append.Entries), e.append.MustSync)
-		case confirmLog:
-			fmt.Fprintf(&s.out, "confirm commit >= %d\n", e.confirm.Index)
-		case saveSnapshot:
-			fmt.Fprintf(&s.out, "save snapshot %d term %d\n", e.snapshot.Record.Index, e.snapshot.Record.Term)
-		case handOver:
-			s.handOver(e.work)
-		case sendPeers:
-			for _, m := range e.messages {
+		case PersistLog:
+			fmt.Fprintf(&s.out, "persist %d%s%s sync=%v\n", e.Append.Seq, hardText(e.Append.HardState),
+				s.entries(e.Append.Entries), e.Append.MustSync)
+		case ConfirmLog:
+			fmt.Fprintf(&s.out, "confirm commit >= %d\n", e.Confirm.Index)
+		case SaveSnapshot:
+			fmt.Fprintf(&s.out, "save snapshot %d term %d\n", e.Snapshot.Record.Index, e.Snapshot.Record.Term)
+		case HandOver:
+			s.handOver(e.Work)
+		case SendPeers:
+			for _, m := range e.Messages {
 				fmt.Fprintf(&s.out, "send %v to %d term=%d index=%d commit=%d%s\n", m.GetType(), m.GetTo(), m.GetTerm(),
 					m.GetIndex(), m.GetCommit(), s.entries(m.GetEntries()))
 			}
-		case refuse:
-			e.answer.Fail(e.err)
-		case accept:
-			e.answer.Send(e.result)
-		case answerReads:
-			answerAll(e)
-		case answerTransfer:
-			if e.err != nil {
-				e.answer.Fail(e.err)
+		case Refuse:
+			e.Answer.Fail(e.Err)
+		case Accept:
+			e.Answer.Send(e.Result)
+		case AnswerReads:
+			AnswerAll(e)
+		case AnswerTransfer:
+			if e.Err != nil {
+				e.Answer.Fail(e.Err)
 			} else {
-				e.answer.Send(struct{}{})
+				e.Answer.Send(struct{}{})
 			}
-		case answerPass:
-			e.done(e.err)
-		case noteLeader:
-			fmt.Fprintf(&s.out, "note term %d leader %v\n", e.term, e.leader)
-		case noteStall:
-			fmt.Fprintf(&s.out, "note stall %d\n", e.ticks)
-		case noteSlowLeader:
-			fmt.Fprintf(&s.out, "note slow leader to=%v silent=%d others=%d\n", e.to, e.silent, e.others)
-		case noteSpace:
-			fmt.Fprintf(&s.out, "note space refused=%v room=%d\n", e.refused, e.bytes)
-		case noteSnapshot:
-			fmt.Fprintf(&s.out, "note snapshot %d\n", e.index)
-		case answerOffer:
-			fmt.Fprintf(&s.out, "snapshot taken=%t\n", e.taken)
-		case noteInstalled:
-			fmt.Fprintf(&s.out, "note installed %d\n", e.index)
+		case AnswerPass:
+			e.Done(e.Err)
+		case NoteLeader:
+			fmt.Fprintf(&s.out, "note term %d leader %v\n", e.Term, e.Leader)
+		case NoteStall:
+			fmt.Fprintf(&s.out, "note stall %d\n", e.Ticks)
+		case NoteSlowLeader:
+			fmt.Fprintf(&s.out, "note slow leader to=%v silent=%d others=%d\n", e.To, e.Silent, e.Others)
+		case NoteSpace:
+			fmt.Fprintf(&s.out, "note space refused=%v room=%d\n", e.Refused, e.Bytes)
+		case NoteSnapshot:
+			fmt.Fprintf(&s.out, "note snapshot %d\n", e.Index)
+		case AnswerOffer:
+			fmt.Fprintf(&s.out, "snapshot taken=%t\n", e.Taken)
+		case NoteInstalled:
+			fmt.Fprintf(&s.out, "note installed %d\n", e.Index)
 		default:
 			fmt.Fprintf(&s.out, "unknown effect %T\n", e)
 		}
@@ -467,14 +469,14 @@ func (s *coreScript) entryName(e *raftpb.Entry) string {
 	return "other"
 }
 
-func (s *coreScript) handOver(w *applyWork) {
-	if w.install != nil {
-		fmt.Fprintf(&s.out, "install %d\n", w.install.Index)
+func (s *coreScript) handOver(w *ApplyWork) {
+	if w.Install != nil {
+		fmt.Fprintf(&s.out, "install %d\n", w.Install.Index)
 		return
 	}
-	fmt.Fprintf(&s.out, "apply%s", s.entries(w.entries))
+	fmt.Fprintf(&s.out, "apply%s", s.entries(w.Entries))
 	waiters := 0
-	for _, m := range w.waiters {
+	for _, m := range w.Waiters {
 		if m != nil {
 			waiters++
 		}

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -10,70 +10,71 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
 
-// coreConfig is what a core starts from.
-type coreConfig struct {
-	member proto.MemberID
-	// electionTicks and heartbeatTicks are raft's; requestTicks is the request timeout.
-	electionTicks, heartbeatTicks, requestTicks int
-	// appliedAtStart is the index up to which the file holds everything: entries at or below it are not applied again.
-	appliedAtStart proto.Index
-	snapshotCount  uint64
-	catchUpEntries uint64
-	// snapshotAtStart is the index of the last valid snapshot record.
-	snapshotAtStart proto.Index
-	log             *memLog
-	// room is what the log surely takes at start.
-	room walactor.Room
-	// members is the membership at appliedAtStart.
-	members *proto.Membership
-	// strict refuses changes of the membership that could cost the quorum. reached tells for how many ticks another
-	// member has been reached, nil: none is; one that was for healthTicks is well. peerless says that nobody ever is.
-	strict, peerless bool
-	reached          func(proto.MemberID) (ticks int, now bool)
-	healthTicks      int
-	// databaseFull is Config.DatabaseFull.
-	databaseFull func() bool
-	// hasTransport says that the peers are a Transport.
-	hasTransport bool
-	// learnersMax is --max-learners.
-	learnersMax int
-	// noPreVote leaves out the question before an election; patient lets the only voter wait for an election timeout.
-	noPreVote, patient bool
-	// fastFailover begins an election as soon as the leader is reported down.
-	fastFailover bool
-	// priority lets ends of leases pass when apply is behind.
-	priority bool
-	logger   raft.Logger
-	nextID   func() uint64
-	bytes    limits.Bytes
+// Config is what a core starts from.
+type Config struct {
+	Member proto.MemberID
+	// ElectionTicks and HeartbeatTicks are raft's; RequestTicks is the request timeout.
+	ElectionTicks, HeartbeatTicks, RequestTicks int
+	// AppliedAtStart is the index up to which the file holds everything: entries at or below it are not applied again.
+	AppliedAtStart proto.Index
+	SnapshotCount  uint64
+	CatchUpEntries uint64
+	// SnapshotAtStart is the index of the last valid snapshot record.
+	SnapshotAtStart proto.Index
+	Log             *MemLog
+	// Room is what the log surely takes at start.
+	Room walactor.Room
+	// Members is the membership at AppliedAtStart.
+	Members *proto.Membership
+	// Strict refuses changes of the membership that could cost the quorum. Reached tells for how many ticks another
+	// member has been reached, nil: none is; one that was for HealthTicks is well. Peerless says that nobody ever is.
+	Strict, Peerless bool
+	Reached          func(proto.MemberID) (ticks int, now bool)
+	HealthTicks      int
+	// DatabaseFull is raftactor.Config.DatabaseFull.
+	DatabaseFull func() bool
+	// HasTransport says that the peers are a Transport.
+	HasTransport bool
+	// LearnersMax is --max-learners.
+	LearnersMax int
+	// NoPreVote leaves out the question before an election; Patient lets the only voter wait for an election timeout.
+	NoPreVote, Patient bool
+	// FastFailover begins an election as soon as the leader is reported down.
+	FastFailover bool
+	// Priority lets ends of leases pass when apply is behind.
+	Priority bool
+	Logger   raft.Logger
+	NextID   func() uint64
+	Bytes    limits.Bytes
 }
 
-// tally counts what happened in a turn, for the metrics.
-type tally struct {
-	leaderChanges, failedProposals int
-	// slowReads counts the times that reads had waited for the request timeout, failedReads the reads that were refused.
+// Tally counts what happened in a turn, for the metrics.
+type Tally struct {
+	LeaderChanges, FailedProposals int
+	// SlowReads counts the times that reads had waited for the request timeout, FailedReads the reads that were refused.
 	// etcd counts the first the same way, and neither a round that is asked again nor a timeout as failed.
-	slowReads, failedReads int
-	// lateTicks counts the turns in which a leader of others found more than two heartbeats due.
-	lateTicks int
+	SlowReads, FailedReads int
+	// LateTicks counts the turns in which a leader of others found more than two heartbeats due.
+	LateTicks int
 }
 
-// core is the raft actor without clock, disk and network: messages in, effects out. It wraps raft's RawNode under the
+// Core is the raft actor without clock, disk and network: messages in, effects out. It wraps raft's RawNode under the
 // log's contract (DESIGN.md); every method runs in the raft actor's turn.
 //
-// A turn is: handle for each message, then advance once. Proposals of all messages of the turn are stepped together, so
+// A turn is: Handle for each message, then Advance once. Proposals of all messages of the turn are stepped together, so
 // that they become one append.
-type core struct {
-	cfg  coreConfig
+type Core struct {
+	cfg  Config
 	node *raft.RawNode
-	log  *memLog
+	log  *MemLog
 	// now counts ticks since start.
 	now   int
-	out   []effect
-	tally tally
+	out   []Effect
+	tally Tally
 
 	appends   appendQueue
 	applies   applyQueue
@@ -86,7 +87,7 @@ type core struct {
 	failover  failover
 	disk      diskWatch
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
-	undelivered  []*propose
+	undelivered  []*Propose
 	awaitingRoom awaitingRoom
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
 	steppedBytes int64
@@ -123,57 +124,57 @@ type core struct {
 	snapshotting  bool
 	// checkpoint is the last one of the file. snapshotDelay is the back-off after a snapshot that found no room, 0 when
 	// there was none, and snapshotAt the tick before which none is tried again.
-	checkpoint                *checkpointed
+	checkpoint                *Checkpointed
 	snapshotDelay, snapshotAt int
 	// asked are the questions for a snapshot that are not answered.
-	asked []*passSnapshot
+	asked []*PassSnapshot
 
 	// room is what the log takes behind the newest durable append; refusing says that requests were turned away for it.
 	room     walactor.Room
 	refusing bool
-	view     *view
+	view     *View
 }
 
-// newCore makes the core of a member that starts, or starts again, from cfg.log. Nothing has happened yet; the first
-// effects come from the first advance.
-func newCore(cfg coreConfig) (*core, error) {
-	hard, conf, _ := cfg.log.InitialState()
-	applied := min(uint64(cfg.appliedAtStart), max(hard.GetCommit(), cfg.log.offset))
+// New makes the core of a member that starts, or starts again, from cfg.Log. Nothing has happened yet; the first
+// effects come from the first Advance.
+func New(cfg Config) (*Core, error) {
+	hard, conf, _ := cfg.Log.InitialState()
+	applied := min(uint64(cfg.AppliedAtStart), max(hard.GetCommit(), cfg.Log.offset))
 	node, err := raft.NewRawNode(&raft.Config{
-		ID:                        uint64(cfg.member),
-		ElectionTick:              cfg.electionTicks,
-		HeartbeatTick:             cfg.heartbeatTicks,
-		Storage:                   cfg.log,
+		ID:                        uint64(cfg.Member),
+		ElectionTick:              cfg.ElectionTicks,
+		HeartbeatTick:             cfg.HeartbeatTicks,
+		Storage:                   cfg.Log,
 		Applied:                   applied,
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             limits.MessageBytesMax,
 		MaxCommittedSizePerReady:  limits.CommittedBytesMax,
-		MaxUncommittedEntriesSize: cfg.bytes.Uncommitted(),
+		MaxUncommittedEntriesSize: cfg.Bytes.Uncommitted(),
 		MaxInflightMsgs:           limits.MessagesInFlightMax,
 		MaxInflightBytes:          limits.BytesInFlightMax,
 		StepDownOnRemoval:         true,
 		CheckQuorum:               true,
-		PreVote:                   !cfg.noPreVote,
-		Logger:                    cfg.logger,
+		PreVote:                   !cfg.NoPreVote,
+		Logger:                    cfg.Logger,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+		return nil, fmt.Errorf("%w: %w", rafterr.ErrConfig, err)
 	}
-	c := &core{
+	c := &Core{
 		cfg:           cfg,
 		node:          node,
-		log:           cfg.log,
+		log:           cfg.Log,
 		conf:          conf,
 		hard:          hard,
-		campaign:      !cfg.patient,
-		published:     cfg.appliedAtStart,
-		snapshotIndex: cfg.snapshotAtStart,
-		members:       cfg.members,
+		campaign:      !cfg.Patient,
+		published:     cfg.AppliedAtStart,
+		snapshotIndex: cfg.SnapshotAtStart,
+		members:       cfg.Members,
 		catchUp:       catchUp{expected: map[proto.MemberID]int{}, pauses: map[proto.MemberID]int{}},
 	}
 	c.applies.released, c.applies.given = applied, applied
-	c.room, c.disk.sound = cfg.room, map[proto.MemberID]bool{}
-	if cfg.hasTransport {
+	c.room, c.disk.sound = cfg.Room, map[proto.MemberID]bool{}
+	if cfg.HasTransport {
 		c.log.offered = applied
 	}
 	c.publishedTerm = c.termAt(c.published)
@@ -181,63 +182,63 @@ func newCore(cfg coreConfig) (*core, error) {
 	return c, nil
 }
 
-// handle takes one message. Its effects come with the next advance.
-func (c *core) handle(m message) {
+// Handle takes one message. Its effects come with the next Advance.
+func (c *Core) Handle(m Message) {
 	switch m := m.(type) {
-	case *propose:
+	case *Propose:
 		c.onPropose(m)
-	case *read:
+	case *Read:
 		c.onRead(m)
-	case *receive:
-		c.onReceive(m.message)
-	case *unreachable:
-		c.node.ReportUnreachable(uint64(m.id))
-	case *undelivered:
-		c.onUndelivered(m.message.GetEntries())
+	case *Receive:
+		c.onReceive(m.Message)
+	case *Unreachable:
+		c.node.ReportUnreachable(uint64(m.ID))
+	case *Undelivered:
+		c.onUndelivered(m.Message.GetEntries())
 		c.failover.spareUndelivered()
-	case *peerDown:
-		c.onPeerDown(m.id)
-	case *campaignTurn:
-		c.onCampaignTurn(m.turn)
-	case *snapshotSent:
-		c.onSnapshotSent(m.to, m.delivered)
-	case *offerSnapshot:
+	case *PeerDown:
+		c.onPeerDown(m.ID)
+	case *CampaignTurn:
+		c.onCampaignTurn(m.Turn)
+	case *SnapshotSent:
+		c.onSnapshotSent(m.To, m.Delivered)
+	case *OfferSnapshot:
 		c.onOfferSnapshot(m)
-	case *tick:
-		c.onTick(m.count)
-	case *persisted:
-		c.appends.done(m.upTo)
+	case *Tick:
+		c.onTick(m.Count)
+	case *Persisted:
+		c.appends.done(m.UpTo)
 		c.disk.answeredAt = c.now
 		c.stepDurable()
-		c.onRoom(m.room)
-	case *snapshotSaved:
-		c.onSnapshotSaved(m.index)
-	case *snapshotFailed:
+		c.onRoom(m.Room)
+	case *SnapshotSaved:
+		c.onSnapshotSaved(m.Index)
+	case *SnapshotFailed:
 		c.onSnapshotFailed()
-	case *published:
-		c.onPublished(m.index)
-	case *confChanged:
-		c.noteVacancy(m.index, m.change)
+	case *Published:
+		c.onPublished(m.Index)
+	case *ConfChanged:
+		c.noteVacancy(m.Index, m.Change)
 		c.onConfChanged(m)
-	case *membersChanged:
-		c.members = m.membership
-	case *transfer:
+	case *MembersChanged:
+		c.members = m.Membership
+	case *Transfer:
 		c.onTransfer(m)
-	case *checkpointed:
+	case *Checkpointed:
 		c.onCheckpointed(m)
-	case *passSnapshot:
+	case *PassSnapshot:
 		c.onPassSnapshot(m)
-	case *confirmCommit:
+	case *ConfirmCommit:
 		c.flushHardState()
-		c.emit(confirmLog{&walactor.Confirm{Index: m.index, Done: m.done}})
+		c.emit(ConfirmLog{&walactor.Confirm{Index: m.Index, Done: m.Done}})
 	default:
 		actors.Must(false, "raft cannot handle a %T", m)
 	}
 }
 
-// advance ends a turn: it steps what the messages brought, takes all that raft has ready and gives the effects of the
+// Advance ends a turn: it steps what the messages brought, takes all that raft has ready and gives the effects of the
 // turn, valid until the next message.
-func (c *core) advance() []effect {
+func (c *Core) Advance() []Effect {
 	if c.ticked {
 		// Not in the tick itself: the disk's answer may stand behind it in the same turn, when this process was late.
 		c.ticked = false
@@ -254,7 +255,7 @@ func (c *core) advance() []effect {
 	effects := c.out
 	if v := c.nextView(); v != nil {
 		c.view = v
-		effects = append([]effect{publishStatus{v}}, effects...)
+		effects = append([]Effect{PublishStatus{v}}, effects...)
 	}
 	clear(c.out[len(c.out):cap(c.out)])
 	c.out = c.out[:0]
@@ -262,24 +263,24 @@ func (c *core) advance() []effect {
 }
 
 // Members is the membership after the last entry that apply has executed.
-func (c *core) Members() *proto.Membership { return c.members }
+func (c *Core) Members() *proto.Membership { return c.members }
 
 // Installing reports whether a leader's snapshot is on its way to the store.
-func (c *core) Installing() bool { return c.installing != nil }
+func (c *Core) Installing() bool { return c.installing != nil }
 
 // Pending is the number of this member's proposals that are not committed.
-func (c *core) Pending() int { return c.proposals.count() }
+func (c *Core) Pending() int { return c.proposals.count() }
 
-// takeTally returns what was counted since the last call.
-func (c *core) takeTally() (t tally) {
-	t, c.tally = c.tally, tally{}
+// TakeTally returns what was counted since the last call.
+func (c *Core) TakeTally() (t Tally) {
+	t, c.tally = c.tally, Tally{}
 	return t
 }
 
-func (c *core) emit(e effect) { c.out = append(c.out, e) }
+func (c *Core) emit(e Effect) { c.out = append(c.out, e) }
 
 // absorbReady takes all that raft has ready.
-func (c *core) absorbReady() {
+func (c *Core) absorbReady() {
 	for c.node.HasReady() {
 		c.absorb(c.node.Ready())
 		c.stepDurable()
@@ -288,7 +289,7 @@ func (c *core) absorbReady() {
 }
 
 // absorb takes one Ready apart.
-func (c *core) absorb(ready raft.Ready) {
+func (c *Core) absorb(ready raft.Ready) {
 	if !raft.IsEmptyHardState(ready.HardState) {
 		c.onHardState(ready.HardState)
 	}
@@ -314,7 +315,7 @@ func (c *core) absorb(ready raft.Ready) {
 }
 
 // send gives messages to the peers. A member whose data was rolled back sends nothing.
-func (c *core) send(messages []*raftpb.Message) {
+func (c *Core) send(messages []*raftpb.Message) {
 	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
 		switch {
 		case m.GetType() != raftpb.MsgSnap:
@@ -326,20 +327,20 @@ func (c *core) send(messages []*raftpb.Message) {
 		return c.rolledBack
 	})
 	if len(messages) > 0 {
-		c.emit(sendPeers{messages})
+		c.emit(SendPeers{messages})
 	}
 }
 
-func (c *core) onSoftState(s *raft.SoftState) {
+func (c *Core) onSoftState(s *raft.SoftState) {
 	leader := proto.MemberID(s.Lead)
 	if leader != c.leader {
 		if leader != 0 {
-			c.tally.leaderChanges++
+			c.tally.LeaderChanges++
 			c.electedAt = c.now
 			c.sweepForwarded() // what did not reach the old leader need not wait for a tick
 		}
 		c.reads.void()
-		c.emit(noteLeader{term: c.term, leader: leader, self: leader == c.cfg.member})
+		c.emit(NoteLeader{Term: c.term, Leader: leader, Self: leader == c.cfg.Member})
 	}
 	if s.RaftState == raft.StateLeader && !c.leads() {
 		c.changes.last = c.log.last()
@@ -348,7 +349,7 @@ func (c *core) onSoftState(s *raft.SoftState) {
 	c.endTransfers(leader)
 }
 
-func (c *core) onHardState(h *raftpb.HardState) {
+func (c *Core) onHardState(h *raftpb.HardState) {
 	if proto.Term(h.GetTerm()) != c.term {
 		c.term = proto.Term(h.GetTerm())
 		c.reads.void()
@@ -359,13 +360,13 @@ func (c *core) onHardState(h *raftpb.HardState) {
 
 // onTick lets time pass. A late actor gets many ticks at once; raft gets at most half an election timeout of them, so
 // that a stall of this process does not look like the silence of all others.
-func (c *core) onTick(count int) {
+func (c *Core) onTick(count int) {
 	c.now += count
-	if c.heartbeatLate(count) {
-		c.tally.lateTicks++
+	if c.HeartbeatLate(count) {
+		c.tally.LateTicks++
 	}
-	if !c.syncingVote() {
-		for range min(count, max(1, c.cfg.electionTicks/2)) {
+	if !c.SyncingVote() {
+		for range min(count, max(1, c.cfg.ElectionTicks/2)) {
 			c.node.Tick()
 		}
 	}
@@ -379,14 +380,14 @@ func (c *core) onTick(count int) {
 	c.snapshotForPass()
 }
 
-// heartbeatLate reports whether so many ticks at once mean that followers have missed a heartbeat.
-func (c *core) heartbeatLate(ticks int) bool {
-	return c.leads() && !c.alone() && ticks > 2*c.cfg.heartbeatTicks
+// HeartbeatLate reports whether so many ticks at once mean that followers have missed a heartbeat.
+func (c *Core) HeartbeatLate(ticks int) bool {
+	return c.leads() && !c.alone() && ticks > 2*c.cfg.HeartbeatTicks
 }
 
 // campaignAtStart makes the only voter a candidate at once: nobody else can lead, so waiting for an election timeout
 // would be for nothing. Raft refuses while a conf change is not applied, so this waits until all committed is.
-func (c *core) campaignAtStart() {
+func (c *Core) campaignAtStart() {
 	if !c.campaign || !c.soleVoter() || c.applies.released < c.hard.GetCommit() {
 		return
 	}
@@ -398,52 +399,52 @@ func (c *core) campaignAtStart() {
 
 // logBytes is how many bytes of applied entries stay in memory. Alone, or as long as the others are only on paper,
 // there is nobody to catch up.
-func (c *core) logBytes() uint64 {
-	if c.alone() || c.cfg.peerless {
-		return min(limits.LogBytesAlone, c.cfg.bytes.LogBytes())
+func (c *Core) logBytes() uint64 {
+	if c.alone() || c.cfg.Peerless {
+		return min(limits.LogBytesAlone, c.cfg.Bytes.LogBytes())
 	}
-	return c.cfg.bytes.LogBytes()
+	return c.cfg.Bytes.LogBytes()
 }
 
 // alone reports whether there is no other member, voter or not.
-func (c *core) alone() bool { return c.soleVoter() && len(c.conf.GetLearners()) == 0 }
+func (c *Core) alone() bool { return c.soleVoter() && len(c.conf.GetLearners()) == 0 }
 
 // soleVoter reports whether this member's vote is the only one.
-func (c *core) soleVoter() bool {
-	return len(c.conf.GetVoters()) == 1 && c.conf.Voters[0] == uint64(c.cfg.member) &&
+func (c *Core) soleVoter() bool {
+	return len(c.conf.GetVoters()) == 1 && c.conf.Voters[0] == uint64(c.cfg.Member) &&
 		len(c.conf.GetVotersOutgoing()) == 0
 }
 
 // leads reports whether this member leads.
-func (c *core) leads() bool { return c.role == raft.StateLeader }
+func (c *Core) leads() bool { return c.role == raft.StateLeader }
 
-// stop fails whatever waits and makes the log's last hard state durable. No message may follow.
-func (c *core) stop() []effect {
+// Stop fails whatever waits and makes the log's last hard state durable. No message may follow.
+func (c *Core) Stop() []Effect {
 	for _, m := range c.proposals.order[c.proposals.head:] {
 		if !m.done {
 			m.done = true
-			c.emit(refuse{m.answer, ErrStopped})
+			c.emit(Refuse{m.Answer, rafterr.ErrStopped})
 		}
 	}
 	c.proposals, c.changes = proposals{}, reconfiguration{}
 	c.stopTransfers()
 	c.reads.void()
 	if len(c.reads.waiting) > 0 {
-		c.emit(answerReads{reads: c.reads.waiting, err: ErrStopped})
+		c.emit(AnswerReads{reads: c.reads.waiting, err: rafterr.ErrStopped})
 	}
 	for _, m := range c.asked {
-		c.emit(answerPass{m.done, ErrStopped})
+		c.emit(AnswerPass{m.Done, rafterr.ErrStopped})
 	}
 	c.asked = nil
 	for _, a := range c.applies.abandon() {
-		c.emit(refuse{a, ErrStopped})
+		c.emit(Refuse{a, rafterr.ErrStopped})
 	}
 	c.flushHardState()
 	return c.out
 }
 
 // termAt gives the term of the entry at index, 0 when the log in memory does not hold it.
-func (c *core) termAt(index proto.Index) proto.Term {
+func (c *Core) termAt(index proto.Index) proto.Term {
 	term, err := c.log.Term(uint64(index))
 	if err != nil {
 		return 0
@@ -452,9 +453,9 @@ func (c *core) termAt(index proto.Index) proto.Term {
 }
 
 // nextView gives the view to publish, nil when nothing in it changed.
-func (c *core) nextView() *view {
+func (c *Core) nextView() *View {
 	s := proto.RaftStatus{
-		Member:  c.cfg.member,
+		Member:  c.cfg.Member,
 		Leader:  c.leader,
 		Term:    c.term,
 		Commit:  proto.Index(c.hard.GetCommit()),
@@ -472,23 +473,23 @@ func (c *core) nextView() *view {
 		s.DiskStalledTicks = c.diskSilence()
 	}
 	s.LogFull = c.refusing
-	next := view{
-		status: &s,
+	next := View{
+		Status: &s,
 		// Around a membership change another voter may acknowledge writes that are not published here yet.
 		// A learner may serve any committed write before it is published here.
-		readable: s.LeaderTerm != 0 && c.soleVoter() && c.applies.released >= max(c.changes.last, c.changes.sharedUpTo) &&
+		Readable: s.LeaderTerm != 0 && c.soleVoter() && c.applies.released >= max(c.changes.last, c.changes.sharedUpTo) &&
 			(c.alone() || s.Applied >= s.Commit),
-		installing: c.installing != nil,
+		Installing: c.installing != nil,
 	}
-	if c.view != nil && *c.view.status == s && c.view.readable == next.readable && c.view.installing == next.installing {
+	if c.view != nil && *c.view.Status == s && c.view.Readable == next.Readable && c.view.Installing == next.Installing {
 		return nil
 	}
 	return &next
 }
 
-func (c *core) isLearner() bool {
+func (c *Core) isLearner() bool {
 	for _, id := range c.conf.GetLearners() {
-		if id == uint64(c.cfg.member) {
+		if id == uint64(c.cfg.Member) {
 			return true
 		}
 	}

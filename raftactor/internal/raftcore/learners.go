@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"errors"
@@ -21,8 +21,8 @@ const vacancyContext = `{"replaceWithStandby":true}`
 
 var errDecisionOutdated = errors.New("the cluster changed before the decision could be proposed")
 
-// learnerView is what the promotion planner needs to know. It is empty unless this member leads and has learners.
-func (c *core) learnerView() promotion.View {
+// LearnerView is what the promotion planner needs to know. It is empty unless this member leads and has learners.
+func (c *Core) LearnerView() promotion.View {
 	if len(c.conf.GetLearners()) == 0 || !c.leads() || c.publishedTerm != c.term || c.stalled() {
 		return promotion.View{}
 	}
@@ -34,7 +34,7 @@ func (c *core) learnerView() promotion.View {
 	}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := c.members.Member(proto.MemberID(id))
-		if m == nil || m.ID == c.cfg.member {
+		if m == nil || m.ID == c.cfg.Member {
 			return
 		}
 		peer := promotion.Peer{ID: m.ID, Learner: p.IsLearner, Started: m.Name != "", Heard: c.heard(m.ID), Match: p.Match}
@@ -46,33 +46,33 @@ func (c *core) learnerView() promotion.View {
 	return v
 }
 
-func (c *core) heard(id proto.MemberID) bool {
+func (c *Core) heard(id proto.MemberID) bool {
 	_, heard := c.catchUp.expected[id]
 	return heard
 }
 
-// proposeDecision proposes an automatic change. It passes the same checks as an operator's.
-func (c *core) proposeDecision(d promotion.Decision, answer proto.Answer) {
-	ch := memberChange{id: d.Member, kind: raftpb.ConfChangeRemoveNode, decidedOn: c.members}
+// ProposeDecision proposes an automatic change. It passes the same checks as an operator's.
+func (c *Core) ProposeDecision(d promotion.Decision, answer proto.Answer) {
+	ch := MemberChange{ID: d.Member, Kind: raftpb.ConfChangeRemoveNode, decidedOn: c.members}
 	context := []byte(vacancyContext)
 	if d.Action != promotion.RemoveDead {
-		ch.kind, ch.promotes, context = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(d.Member)
+		ch.Kind, ch.Promotes, context = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(d.Member)
 	}
-	m := ch.proposal(c.cfg.nextID(), context, answer)
-	m.term = c.term
+	m := ch.Proposal(c.cfg.NextID(), context, answer)
+	m.Term = c.term
 	c.onPropose(m)
 }
 
 // outdated reports whether an automatic change has lost its grounds while it waited for raft.
-func (c *core) outdated(m *propose) bool {
+func (c *Core) outdated(m *Propose) bool {
 	ch := m.change
-	return ch.decidedOn != nil && (!c.leads() || m.term != c.term || m.since != c.now || ch.decidedOn != c.members ||
-		ch.kind == raftpb.ConfChangeRemoveNode && c.heard(ch.id))
+	return ch.decidedOn != nil && (!c.leads() || m.Term != c.term || m.since != c.now || ch.decidedOn != c.members ||
+		ch.Kind == raftpb.ConfChangeRemoveNode && c.heard(ch.ID))
 }
 
 // noteVacancy follows the applied membership changes. Any change ends a vacancy: it either fills it, or shows that an
 // operator has taken over.
-func (c *core) noteVacancy(index proto.Index, change *raftpb.ConfChange) {
+func (c *Core) noteVacancy(index proto.Index, change *raftpb.ConfChange) {
 	switch {
 	case change.GetNodeId() == raft.None: // refused at apply
 	case change.GetType() == raftpb.ConfChangeRemoveNode && string(change.GetContext()) == vacancyContext:
@@ -82,10 +82,10 @@ func (c *core) noteVacancy(index proto.Index, change *raftpb.ConfChange) {
 	}
 }
 
-// recoverVacancy reads the entries of the WAL that were applied before this start.
-func (c *core) recoverVacancy(entries []*raftpb.Entry) {
+// RecoverVacancy reads the entries of the WAL that were applied before this start.
+func (c *Core) RecoverVacancy(entries []*raftpb.Entry) {
 	for _, e := range entries {
-		if index := proto.Index(e.GetIndex()); logentry.IsConfChange(e) && index <= c.cfg.appliedAtStart {
+		if index := proto.Index(e.GetIndex()); logentry.IsConfChange(e) && index <= c.cfg.AppliedAtStart {
 			var change raftpb.ConfChange
 			if pb.Unmarshal(e.GetData(), &change) == nil {
 				c.noteVacancy(index, &change)
@@ -96,21 +96,23 @@ func (c *core) recoverVacancy(entries []*raftpb.Entry) {
 
 // The promoter's messages. Lane Control; never dropped.
 type (
-	// learnerAnswered is the result of an AskLearner. At most one per learner is outstanding.
-	learnerAnswered struct {
-		question promotion.Question
-		policy   proto.LearnerPolicy
+	// LearnerAnswered is the result of an AskLearner. At most one per learner is outstanding.
+	LearnerAnswered struct {
+		Question promotion.Question
+		Policy   proto.LearnerPolicy
 	}
-	// decisionEnded is the outcome of an automatic membership change.
-	decisionEnded struct {
-		decision promotion.Decision
-		err      error
+	// DecisionEnded is the outcome of an automatic membership change.
+	DecisionEnded struct {
+		Decision promotion.Decision
+		Err      error
 	}
 )
 
-func (*learnerAnswered) raftMessage() {}
-func (*decisionEnded) raftMessage()   {}
+func (*LearnerAnswered) raftMessage() {}
+func (*DecisionEnded) raftMessage()   {}
 
 // Size is a fixed share.
-func (*learnerAnswered) Size() int { return limits.MessageOverheadBytes }
-func (*decisionEnded) Size() int   { return limits.MessageOverheadBytes }
+func (*LearnerAnswered) Size() int { return limits.MessageOverheadBytes }
+
+// Size is a fixed share.
+func (*DecisionEnded) Size() int { return limits.MessageOverheadBytes }

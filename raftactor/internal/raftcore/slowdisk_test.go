@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"fmt"
@@ -27,8 +27,8 @@ type diskRig struct {
 }
 
 type diskRigMember struct {
-	*core
-	inbox     []message
+	*Core
+	inbox     []Message
 	dead      bool
 	syncTicks int
 	// syncing is the last append of the running sync, which began at the tick syncBegan.
@@ -42,15 +42,15 @@ func newDiskRig(t *testing.T, size int, seed uint64) *diskRig {
 	voters := []uint64{1, 2, 3, 4, 5}[:size]
 	members := fixture.Membership([]proto.MemberID{1, 2, 3, 4, 5}[:size]...)
 	for _, id := range voters {
-		c, err := newCore(coreConfig{member: proto.MemberID(id), electionTicks: 10, heartbeatTicks: 1, requestTicks: 70,
-			appliedAtStart: proto.Index(size), snapshotCount: 1e6, catchUpEntries: 1e6, members: members,
-			logger: quietLogger{}, nextID: func() uint64 { r.ids++; return r.ids },
-			log: newMemLog(0, 0, fixture.LogState(1, 1, uint64(size)), &raftpb.ConfState{Voters: voters},
+		c, err := New(Config{Member: proto.MemberID(id), ElectionTicks: 10, HeartbeatTicks: 1, RequestTicks: 70,
+			AppliedAtStart: proto.Index(size), SnapshotCount: 1e6, CatchUpEntries: 1e6, Members: members,
+			Logger: quietLogger{}, NextID: func() uint64 { r.ids++; return r.ids },
+			Log: NewMemLog(0, 0, fixture.LogState(1, 1, uint64(size)), &raftpb.ConfState{Voters: voters},
 				membership.BootstrapEntries(members.Members))})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.members = append(r.members, &diskRigMember{core: c})
+		r.members = append(r.members, &diskRigMember{Core: c})
 	}
 	r.awaitLeader(100)
 	return r
@@ -61,31 +61,31 @@ func (r *diskRig) turn(m *diskRigMember) {
 	inbox := m.inbox
 	m.inbox = nil
 	for _, message := range inbox {
-		m.handle(message)
+		m.Handle(message)
 	}
-	for _, e := range m.advance() {
+	for _, e := range m.Advance() {
 		switch e := e.(type) {
-		case sendPeers:
-			for _, message := range e.messages {
+		case SendPeers:
+			for _, message := range e.Messages {
 				to := r.members[message.GetTo()-1]
-				to.inbox = append(to.inbox, &receive{message: pb.CloneOf(message)})
+				to.inbox = append(to.inbox, &Receive{Message: pb.CloneOf(message)})
 			}
-		case handOver:
-			for _, waiter := range e.work.waiters {
+		case HandOver:
+			for _, waiter := range e.Work.Waiters {
 				if waiter != nil {
-					waiter.answer.Send(nil)
+					waiter.Answer.Send(nil)
 				}
 			}
-			m.inbox = append(m.inbox, &published{proto.Index(e.work.entries[len(e.work.entries)-1].GetIndex())})
-		case refuse:
-			e.answer.Fail(e.err)
+			m.inbox = append(m.inbox, &Published{proto.Index(e.Work.Entries[len(e.Work.Entries)-1].GetIndex())})
+		case Refuse:
+			e.Answer.Fail(e.Err)
 		}
 	}
 	if m.syncing <= m.appends.durable && m.appends.last > m.appends.durable {
 		m.syncing, m.syncBegan = m.appends.last, m.now
 	}
 	if m.syncing > m.appends.durable && m.now-m.syncBegan >= m.syncTicks {
-		m.inbox = append(m.inbox, &persisted{upTo: m.syncing})
+		m.inbox = append(m.inbox, &Persisted{UpTo: m.syncing})
 	}
 }
 
@@ -95,7 +95,7 @@ func (r *diskRig) alive() []*diskRigMember {
 
 func (r *diskRig) tick() {
 	for _, m := range r.alive() {
-		m.inbox = append(m.inbox, &tick{1})
+		m.inbox = append(m.inbox, &Tick{1})
 	}
 	for range 10_000 {
 		busy := slices.DeleteFunc(r.alive(), func(m *diskRigMember) bool { return len(m.inbox) == 0 })
@@ -114,8 +114,8 @@ func (r *diskRig) load(ticks int, through ...*diskRigMember) {
 	for i := range ticks {
 		r.ids++
 		m := through[i%len(through)]
-		m.inbox = append(m.inbox, &propose{id: r.ids, entry: &raftpb.Entry{Data: fixture.EncodedPut(r.ids, "k", 0)},
-			request: &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{}}, answer: &r.puts})
+		m.inbox = append(m.inbox, &Propose{ID: r.ids, Entry: &raftpb.Entry{Data: fixture.EncodedPut(r.ids, "k", 0)},
+			Request: &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{}}, Answer: &r.puts})
 		r.tick()
 	}
 }
@@ -126,7 +126,7 @@ func (r *diskRig) awaitLeader(ticks int) (*diskRigMember, []*diskRigMember) {
 	for range ticks {
 		r.tick()
 		alive := r.alive()
-		if i := slices.IndexFunc(alive, func(m *diskRigMember) bool { return m.view.status.LeaderTerm != 0 }); i >= 0 {
+		if i := slices.IndexFunc(alive, func(m *diskRigMember) bool { return m.view.Status.LeaderTerm != 0 }); i >= 0 {
 			return r.alive()[i], slices.Delete(alive, i, i+1)
 		}
 	}
@@ -175,7 +175,7 @@ func TestSlowDisk_FailsNoPutAndElectsOnlyForAMuchBetterDisk(t *testing.T) {
 			r.wantAnswered(300)
 			for _, m := range r.members {
 				if m.term != term+c.elections {
-					t.Errorf("member %v has seen %d elections, want %d", m.cfg.member, m.term-term, c.elections)
+					t.Errorf("member %v has seen %d elections, want %d", m.cfg.Member, m.term-term, c.elections)
 				}
 			}
 		})
@@ -188,11 +188,11 @@ func TestSlowDisk_AHungLeaderIsReplacedAfterTwoElectionTimeouts(t *testing.T) {
 	old.syncTicks = hangs
 	r.load(21, followers...)
 	if old.leads() || old.leader == 0 {
-		t.Fatalf("the leader is %v, and %v hangs", old.leader, old.cfg.member)
+		t.Fatalf("the leader is %v, and %v hangs", old.leader, old.cfg.Member)
 	}
 	r.load(100, followers...)
 	r.wantAnswered(121)
-	if old.view.status.DiskStalledTicks == 0 {
+	if old.view.Status.DiskStalledTicks == 0 {
 		t.Error("the old leader does not report its disk")
 	}
 }
@@ -236,17 +236,17 @@ func TestSlowDisk_ACandidateDoesNotLeadBeforeItsTermIsDurable(t *testing.T) {
 	old, followers := r.awaitLeader(1)
 	next, term := followers[0], old.term
 	next.syncTicks = 5
-	old.node.TransferLeader(uint64(next.cfg.member))
+	old.node.TransferLeader(uint64(next.cfg.Member))
 	if r.tick(); next.term != term+1 || next.leads() {
 		t.Fatalf("before its sync it is %v in term %d, after term %d", next.role, next.term, term)
 	}
 	if leader, _ := r.awaitLeader(15); leader != next || next.term != term+1 {
-		t.Errorf("%v leads in term %d, after term %d", leader.cfg.member, leader.term, term)
+		t.Errorf("%v leads in term %d, after term %d", leader.cfg.Member, leader.term, term)
 	}
 }
 
 func TestFullDisk_TheLeaderHandsOverOnlyToASoundDisk(t *testing.T) {
-	fill := func(m *diskRigMember) { m.cfg.databaseFull = func() bool { return true } }
+	fill := func(m *diskRigMember) { m.cfg.DatabaseFull = func() bool { return true } }
 	for name, spoil := range map[string]func(*diskRigMember){
 		"full": fill,
 		"hung": func(m *diskRigMember) { m.syncTicks = hangs },
@@ -266,7 +266,7 @@ func TestFullDisk_TheLeaderHandsOverOnlyToASoundDisk(t *testing.T) {
 				r.load(25, old)
 				fill(old)
 				if r.load(300, old); !want.leads() || want.term != wantTerm {
-					t.Errorf("member %v is %v in term %d, want the leader of term %d", want.cfg.member, want.role,
+					t.Errorf("member %v is %v in term %d, want the leader of term %d", want.cfg.Member, want.role,
 						want.term, wantTerm)
 				}
 			})
@@ -281,7 +281,7 @@ func TestFullDisk_AFailedHandOverIsRepeatedWithoutBackOff(t *testing.T) {
 		m.syncTicks = 15 // longer than raft waits for a successor
 	}
 	r.load(20, old)
-	old.cfg.databaseFull = func() bool { return true }
+	old.cfg.DatabaseFull = func() bool { return true }
 	r.load(5, old)
 	for range 10 * handOverRetryElections {
 		r.tick()
@@ -308,18 +308,18 @@ func TestSlowDisk_AnOldAppendDoesNotVouchForEntriesThatWereWrittenAgain(t *testi
 	leader, followers := r.awaitLeader(1)
 	m, base, term := followers[0], leader.log.last(), uint64(leader.term)
 	receive := func(leaderTerm, entryTerm, commit uint64) {
-		m.onReceive(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(leader.cfg.member)),
-			To: new(uint64(m.cfg.member)), Term: &leaderTerm, Index: &base, LogTerm: &term, Commit: &commit,
+		m.onReceive(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(leader.cfg.Member)),
+			To: new(uint64(m.cfg.Member)), Term: &leaderTerm, Index: &base, LogTerm: &term, Commit: &commit,
 			Entries: []*raftpb.Entry{{Index: new(base + 1), Term: &entryTerm}}})
-		m.advance()
+		m.Advance()
 	}
 	receive(term, term, base)
 	first := m.appends.last
 	receive(term+1, term+1, base)
 	receive(term+2, term, base+1)
 	for _, upTo := range []uint64{first, m.appends.last} {
-		m.handle(&persisted{upTo: upTo})
-		applies := slices.ContainsFunc(m.advance(), func(e effect) bool { _, ok := e.(handOver); return ok })
+		m.Handle(&Persisted{UpTo: upTo})
+		applies := slices.ContainsFunc(m.Advance(), func(e Effect) bool { _, ok := e.(HandOver); return ok })
 		if applies != (upTo != first) {
 			t.Errorf("with append %d of %d durable, the entry is applied: %t", upTo, m.appends.last, applies)
 		}
@@ -335,7 +335,7 @@ func TestSlowDisk_ASnapshotAndANewSegmentDoNotMakeAnEqualDiskLookSlow(t *testing
 	r.load(1, leader)
 	for i := range leader.syncTicks {
 		if i == 3*6 {
-			leader.inbox = append(leader.inbox, &snapshotSaved{index: 1})
+			leader.inbox = append(leader.inbox, &SnapshotSaved{Index: 1})
 		}
 		r.tick()
 	}

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"go.etcd.io/raft/v3"
@@ -11,6 +11,7 @@ import (
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // learnerReadyPart is how much of the leader's log a learner must have before it may vote. etcd's number.
@@ -22,9 +23,9 @@ const learnerReadyPart = 0.9
 // answers: here is only their order.
 type reconfiguration struct {
 	// waiting are those that raft has not been given, in the order in which they came, and so in that of their ends.
-	waiting []*propose
+	waiting []*Propose
 	// given is the one that raft was given last.
-	given *propose
+	given *Propose
 	// last is the index up to which this member's log may hold conf changes that are not applied: that of the last one in
 	// it, or where it ended when this member was elected, as the leader before may have left one.
 	last uint64
@@ -45,22 +46,22 @@ func (r *reconfiguration) forget() {
 }
 
 // onChangeMembers takes a change of the membership or refuses it.
-func (c *core) onChangeMembers(m *propose) {
+func (c *Core) onChangeMembers(m *Propose) {
 	err := c.changeError(m.change)
 	switch {
 	case err != nil:
 		c.refuse(m, err)
 	case len(c.changes.waiting) >= limits.ConfChangesWaitingMax:
-		c.refuse(m, ErrTooManyRequests)
+		c.refuse(m, rafterr.ErrTooManyRequests)
 	default:
-		c.proposals.keep(m, c.now, c.now+c.cfg.requestTicks)
+		c.proposals.keep(m, c.now, c.now+c.cfg.RequestTicks)
 		c.changes.waiting = append(c.changes.waiting, m)
 	}
 }
 
 // queueChange puts the next change among the proposals that raft is given in this turn, if raft will take it. What it
 // was checked against when it came may have changed since.
-func (c *core) queueChange() {
+func (c *Core) queueChange() {
 	for len(c.changes.waiting) > 0 && c.mayChange() {
 		m := c.changes.waiting[0]
 		c.changes.waiting[0] = nil
@@ -85,7 +86,7 @@ func (c *core) queueChange() {
 }
 
 // mayChange reports whether raft takes a conf change now, as far as this member can know.
-func (c *core) mayChange() bool {
+func (c *Core) mayChange() bool {
 	r := &c.changes
 	switch {
 	case c.leader == 0, r.given != nil && !r.given.done, len(c.applies.confs) > 0, r.forwarded:
@@ -97,7 +98,7 @@ func (c *core) mayChange() bool {
 }
 
 // noteConfEntries remembers where the last conf change of the log is.
-func (c *core) noteConfEntries(entries []*raftpb.Entry) {
+func (c *Core) noteConfEntries(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if logentry.IsConfChange(e) {
 			c.changes.last = e.GetIndex()
@@ -107,18 +108,18 @@ func (c *core) noteConfEntries(entries []*raftpb.Entry) {
 
 // changeError is why a change is not proposed, nil when it may be. These are the checks that no member repeats at
 // apply, because they depend on who is reached: a leader makes them in the turn in which the change goes to raft.
-func (c *core) changeError(ch *memberChange) error {
+func (c *Core) changeError(ch *MemberChange) error {
 	switch {
-	case ch.promotes:
-		return c.promotionError(ch.id)
-	case ch.kind == raftpb.ConfChangeRemoveNode:
-		return c.removalError(ch.id)
-	case !c.cfg.strict:
+	case ch.Promotes:
+		return c.promotionError(ch.ID)
+	case ch.Kind == raftpb.ConfChangeRemoveNode:
+		return c.removalError(ch.ID)
+	case !c.cfg.Strict:
 		return nil
 	case ch.votes() && !startedEnough(c.started(), c.voters()+1, true):
-		return ErrNotEnoughStarted
-	case ch.kind != raftpb.ConfChangeUpdateNode && !c.healthyToAdd(ch):
-		return ErrUnhealthy
+		return rafterr.ErrNotEnoughStarted
+	case ch.Kind != raftpb.ConfChangeUpdateNode && !c.healthyToAdd(ch):
+		return rafterr.ErrUnhealthy
 	}
 	return nil
 }
@@ -126,36 +127,36 @@ func (c *core) changeError(ch *memberChange) error {
 // refusedAtApply is why apply would refuse a change, nil when it would not. A leader knows, as no other change is under
 // way. Such a change would be in the log for nothing, and worse: etcd, when it starts again, takes what an update was
 // refused.
-func (c *core) refusedAtApply(ch *memberChange) error {
-	_, err := membership.ValidateConfChange(c.members, ch.entry, c.cfg.learnersMax)
+func (c *Core) refusedAtApply(ch *MemberChange) error {
+	_, err := membership.ValidateConfChange(c.members, ch.entry, c.cfg.LearnersMax)
 	return err
 }
 
 // promotionError checks a promotion: the learner must have nearly all of the log, which the leader knows, and enough
 // members that have started must remain.
-func (c *core) promotionError(id proto.MemberID) error {
+func (c *Core) promotionError(id proto.MemberID) error {
 	switch {
 	case c.leader == 0:
 		return nil // it waits for a leader
 	case !c.leads():
-		return ErrNotLeader
+		return rafterr.ErrNotLeader
 	}
 	known, match, own := false, uint64(0), uint64(0)
 	c.node.WithProgress(func(of uint64, _ raft.ProgressType, p tracker.Progress) {
 		if of == uint64(id) {
 			known, match = true, p.Match
 		}
-		if of == uint64(c.cfg.member) {
+		if of == uint64(c.cfg.Member) {
 			own = p.Match
 		}
 	})
 	switch {
 	case !known:
-		return ErrMemberNotFound
+		return rafterr.ErrMemberNotFound
 	case float64(match) < float64(own)*learnerReadyPart:
-		return ErrLearnerNotReady
-	case c.cfg.strict && !startedEnough(c.started()+1, c.voters()+1, false): // it has, or it would not be in sync
-		return ErrNotEnoughStarted
+		return rafterr.ErrLearnerNotReady
+	case c.cfg.Strict && !startedEnough(c.started()+1, c.voters()+1, false): // it has, or it would not be in sync
+		return rafterr.ErrNotEnoughStarted
 	}
 	return nil
 }
@@ -163,13 +164,13 @@ func (c *core) promotionError(id proto.MemberID) error {
 // removalError checks a removal. Who leaves must not take the quorum along; a member that is not reached is no part of
 // it. The last voter cannot go at all: there would be nobody to be a cluster, and etcd, without the strict checks, ends
 // over it at every start.
-func (c *core) removalError(id proto.MemberID) error {
+func (c *Core) removalError(id proto.MemberID) error {
 	m := c.members.Member(id)
 	voter := m != nil && !m.IsLearner
 	if voter && c.voters() == 1 {
-		return ErrNotEnoughStarted
+		return rafterr.ErrNotEnoughStarted
 	}
-	if !c.cfg.strict || m != nil && m.IsLearner {
+	if !c.cfg.Strict || m != nil && m.IsLearner {
 		return nil
 	}
 	started, voters := c.started(), c.voters()
@@ -180,20 +181,20 @@ func (c *core) removalError(id proto.MemberID) error {
 		}
 	}
 	if !startedEnough(started, voters, false) {
-		return ErrNotEnoughStarted
+		return rafterr.ErrNotEnoughStarted
 	}
-	if _, reached := c.reached(id); id != c.cfg.member && !reached {
+	if _, reached := c.reached(id); id != c.cfg.Member && !reached {
 		return nil
 	}
 	if c.connected()-1 < quorum(c.voters()-1) {
-		return ErrUnhealthy
+		return rafterr.ErrUnhealthy
 	}
 	return nil
 }
 
 // healthyToAdd reports whether the quorum after one more member, which is not there yet, is reached now. The second
 // member of a cluster is let in: it could never have two before. A learner leaves the quorum as it is.
-func (c *core) healthyToAdd(ch *memberChange) bool {
+func (c *Core) healthyToAdd(ch *MemberChange) bool {
 	if !ch.votes() {
 		return c.connected() >= quorum(c.voters())
 	}
@@ -209,9 +210,9 @@ func startedEnough(started, voters int, grows bool) bool {
 func quorum(voters int) int { return voters/2 + 1 }
 
 // voters is the number of members with a vote, and started how many of them have told their names.
-func (c *core) voters() int { return len(c.members.Members) - membership.Learners(c.members) }
+func (c *Core) voters() int { return len(c.members.Members) - membership.Learners(c.members) }
 
-func (c *core) started() (n int) {
+func (c *Core) started() (n int) {
 	for i := range c.members.Members {
 		if m := &c.members.Members[i]; !m.IsLearner && m.Name != "" {
 			n++
@@ -221,13 +222,13 @@ func (c *core) started() (n int) {
 }
 
 // connected is the number of voters, this member included, that have been reached for a while without a break.
-func (c *core) connected() (n int) {
+func (c *Core) connected() (n int) {
 	for i := range c.members.Members {
 		m := &c.members.Members[i]
 		if m.IsLearner {
 			continue
 		}
-		if since, reached := c.reached(m.ID); m.ID == c.cfg.member || reached && since >= c.cfg.healthTicks {
+		if since, reached := c.reached(m.ID); m.ID == c.cfg.Member || reached && since >= c.cfg.HealthTicks {
 			n++
 		}
 	}
@@ -235,19 +236,19 @@ func (c *core) connected() (n int) {
 }
 
 // reached is for how many ticks another member has been reached without a break, and whether it is reached now.
-func (c *core) reached(id proto.MemberID) (ticks int, now bool) {
-	if c.cfg.reached == nil {
+func (c *Core) reached(id proto.MemberID) (ticks int, now bool) {
+	if c.cfg.Reached == nil {
 		return 0, false
 	}
-	return c.cfg.reached(id)
+	return c.cfg.Reached(id)
 }
 
-// memberChange is what a proposed conf change does, as far as raft's turn has to know.
-type memberChange struct {
-	kind raftpb.ConfChangeType
-	id   proto.MemberID
-	// promotes says that an addition gives a learner a vote.
-	promotes bool
+// MemberChange is what a proposed conf change does, as far as raft's turn has to know.
+type MemberChange struct {
+	Kind raftpb.ConfChangeType
+	ID   proto.MemberID
+	// Promotes says that an addition gives a learner a vote.
+	Promotes bool
 	// entry is the conf change itself.
 	entry *raftpb.ConfChange
 	// decidedOn is the membership on which the leader based an automatic change; nil for a requested one.
@@ -255,13 +256,13 @@ type memberChange struct {
 }
 
 // votes reports whether the change adds a member that votes at once.
-func (ch *memberChange) votes() bool { return ch.kind == raftpb.ConfChangeAddNode && !ch.promotes }
+func (ch *MemberChange) votes() bool { return ch.Kind == raftpb.ConfChangeAddNode && !ch.Promotes }
 
-// proposal encodes the change with its request ID and context.
-func (ch *memberChange) proposal(id uint64, payload []byte, answer proto.Answer) *propose {
-	ch.entry = &raftpb.ConfChange{Id: &id, Type: ch.kind.Enum(), NodeId: new(uint64(ch.id)), Context: payload}
+// Proposal encodes the change with its request ID and context.
+func (ch *MemberChange) Proposal(id uint64, payload []byte, answer proto.Answer) *Propose {
+	ch.entry = &raftpb.ConfChange{Id: &id, Type: ch.Kind.Enum(), NodeId: new(uint64(ch.ID)), Context: payload}
 	data, err := pb.Marshal(ch.entry)
 	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
 	entry := &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: data}
-	return &propose{id: id, entry: entry, answer: answer, change: ch}
+	return &Propose{ID: id, Entry: entry, Answer: answer, change: ch}
 }

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"go.etcd.io/raft/v3"
@@ -10,7 +10,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 )
 
-// memLog is the part of the log that is in memory, as raft reads it (raft.Storage). The raft actor alone owns it, so it
+// MemLog is the part of the log that is in memory, as raft reads it (raft.Storage). The raft actor alone owns it, so it
 // needs no lock; raft calls it in the raft actor's turn only.
 //
 // Entries are put in when they are handed to the wal, not when they are durable. That is safe: raft believes an entry
@@ -19,7 +19,7 @@ import (
 //
 // Slices given out are never written to afterwards: a conflict copies the part that stays, and a cut copies the rest.
 // A peer may still be encoding a message with an older slice.
-type memLog struct {
+type MemLog struct {
 	hard *raftpb.HardState
 	conf *raftpb.ConfState
 	// offset is the index before entries[0], offsetTerm its term: the last snapshot record, or where the log was cut.
@@ -32,14 +32,14 @@ type memLog struct {
 	offered uint64
 }
 
-// newMemLog makes a log that continues after an index and its term. It takes over entries. hard and conf are what raft
+// NewMemLog makes a log that continues after an index and its term. It takes over entries. hard and conf are what raft
 // starts from; nil means empty.
-func newMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, conf *raftpb.ConfState,
-	entries []*raftpb.Entry) *memLog {
+func NewMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, conf *raftpb.ConfState,
+	entries []*raftpb.Entry) *MemLog {
 	if conf == nil {
 		conf = &raftpb.ConfState{}
 	}
-	l := &memLog{
+	l := &MemLog{
 		hard:       hard,
 		conf:       conf,
 		offset:     uint64(after),
@@ -53,12 +53,12 @@ func newMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, 
 }
 
 // InitialState is part of raft.Storage.
-func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
+func (l *MemLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return l.hard, l.conf, nil
 }
 
 // Entries is part of raft.Storage.
-func (l *memLog) Entries(low, high, bytesMax uint64) ([]*raftpb.Entry, error) {
+func (l *MemLog) Entries(low, high, bytesMax uint64) ([]*raftpb.Entry, error) {
 	if low <= l.offset {
 		return nil, raft.ErrCompacted
 	}
@@ -78,7 +78,7 @@ func (l *memLog) Entries(low, high, bytesMax uint64) ([]*raftpb.Entry, error) {
 }
 
 // Term is part of raft.Storage.
-func (l *memLog) Term(index uint64) (uint64, error) {
+func (l *MemLog) Term(index uint64) (uint64, error) {
 	switch {
 	case index < l.offset:
 		return 0, raft.ErrCompacted
@@ -91,13 +91,13 @@ func (l *memLog) Term(index uint64) (uint64, error) {
 }
 
 // LastIndex is part of raft.Storage.
-func (l *memLog) LastIndex() (uint64, error) { return l.last(), nil }
+func (l *MemLog) LastIndex() (uint64, error) { return l.last(), nil }
 
 // FirstIndex is part of raft.Storage.
-func (l *memLog) FirstIndex() (uint64, error) { return l.offset + 1, nil }
+func (l *MemLog) FirstIndex() (uint64, error) { return l.offset + 1, nil }
 
 // Snapshot is part of raft.Storage. It returns a placeholder, which the transport replaces with Snapshots.Open.
-func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
+func (l *MemLog) Snapshot() (*raftpb.Snapshot, error) {
 	term, err := l.Term(l.offered)
 	if l.offered == 0 || err != nil {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -105,10 +105,10 @@ func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.offered), Term: &term}}, nil
 }
 
-func (l *memLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
+func (l *MemLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
 
 // append puts in entries in the order in which raft hands them out. They follow the last entry or replace a tail.
-func (l *memLog) append(entries []*raftpb.Entry) {
+func (l *MemLog) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
@@ -130,13 +130,13 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 }
 
 // bytesAfter is the size of the entries above an index.
-func (l *memLog) bytesAfter(index uint64) int64 {
+func (l *MemLog) bytesAfter(index uint64) int64 {
 	return logentry.TotalBytes(l.entries[min(max(index, l.offset), l.last())-l.offset:])
 }
 
 // trim forgets entries at or below applied: all but the newest keep of them, and more when the bytes are above
 // bytesMax. It does so only when it pays, so that the copy costs little per entry. Entries that are not applied stay.
-func (l *memLog) trim(applied, keep, bytesMax uint64) {
+func (l *MemLog) trim(applied, keep, bytesMax uint64) {
 	applied = min(applied, l.last())
 	if applied <= l.offset {
 		return
@@ -165,7 +165,7 @@ func (l *memLog) trim(applied, keep, bytesMax uint64) {
 }
 
 // cutForBytes gives the index up to which entries must go so that at most bytesMax are left, but not beyond applied.
-func (l *memLog) cutForBytes(applied, bytesMax uint64) uint64 {
+func (l *MemLog) cutForBytes(applied, bytesMax uint64) uint64 {
 	bytes, cut := l.bytes, l.offset
 	for cut < applied && bytes > bytesMax {
 		bytes -= logentry.Bytes(l.entries[cut-l.offset])

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"errors"
@@ -9,29 +9,30 @@ import (
 
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // What each role does with proposals and reads. A leader appends; a follower lets raft forward, except what is bound to
 // a term; a member that knows no leader keeps them until there is one, or until the request timeout.
 
 // onPropose takes a proposal or refuses it.
-func (c *core) onPropose(m *propose) {
+func (c *Core) onPropose(m *Propose) {
 	m.use = useOf(m)
 	switch {
 	case c.stalled():
-		c.refuse(m, ErrDiskStalled)
-	case len(m.entry.GetData()) > EntryBytesMax: // a membership change; prepare has checked requests
-		c.refuse(m, ErrRequestTooLarge)
+		c.refuse(m, rafterr.ErrDiskStalled)
+	case len(m.Entry.GetData()) > limits.EntryBytesMax: // a membership change; prepare has checked requests
+		c.refuse(m, rafterr.ErrRequestTooLarge)
 	case m.change != nil:
 		c.onChangeMembers(m)
-	case c.proposals.full(m, c.cfg.bytes.Pending()) || c.gap() > gapMax(m.request, c.cfg.priority) && m.term == 0:
-		c.refuse(m, ErrTooManyRequests)
+	case c.proposals.full(m, c.cfg.Bytes.Pending()) || c.gap() > GapMax(m.Request, c.cfg.Priority) && m.Term == 0:
+		c.refuse(m, rafterr.ErrTooManyRequests)
 	default:
 		switch err := c.roomError(m); {
 		case err == nil:
-			c.proposals.add(m, c.now, c.now+c.cfg.requestTicks)
-		case !c.room.Full && m.term == 0:
-			c.proposals.keep(m, c.now, c.now+c.cfg.requestTicks)
+			c.proposals.add(m, c.now, c.now+c.cfg.RequestTicks)
+		case !c.room.Full && m.Term == 0:
+			c.proposals.keep(m, c.now, c.now+c.cfg.RequestTicks)
 			c.awaitingRoom.own = append(c.awaitingRoom.own, m)
 		default:
 			c.refuse(m, err)
@@ -39,8 +40,8 @@ func (c *core) onPropose(m *propose) {
 	}
 }
 
-// gapMax is how far apply may be behind for a request to be taken.
-func gapMax(r *etcdserverpb.InternalRaftRequest, priority bool) uint64 {
+// GapMax is how far apply may be behind for a request to be taken.
+func GapMax(r *etcdserverpb.InternalRaftRequest, priority bool) uint64 {
 	if priority && r.GetLeaseRevoke() != nil {
 		return limits.ApplyGapPriorityMax
 	}
@@ -48,7 +49,7 @@ func gapMax(r *etcdserverpb.InternalRaftRequest, priority bool) uint64 {
 }
 
 // gap is the number of committed entries that are not published.
-func (c *core) gap() uint64 {
+func (c *Core) gap() uint64 {
 	if commit := c.hard.GetCommit(); commit > uint64(c.published) {
 		return commit - uint64(c.published)
 	}
@@ -56,21 +57,21 @@ func (c *core) gap() uint64 {
 }
 
 // refuse answers a proposal with an error. Changes of the membership are not counted among the proposals, as by etcd.
-func (c *core) refuse(m *propose, err error) {
+func (c *Core) refuse(m *Propose, err error) {
 	if m.change == nil {
-		c.tally.failedProposals++
+		c.tally.FailedProposals++
 	}
-	c.emit(refuse{m.answer, err})
+	c.emit(Refuse{m.Answer, err})
 }
 
 // fail ends a proposal that was taken.
-func (c *core) fail(m *propose, err error) {
+func (c *Core) fail(m *Propose, err error) {
 	c.proposals.drop(m)
 	c.refuse(m, err)
 }
 
 // stepProposals gives raft all proposals that wait, as one message, so that they become one append.
-func (c *core) stepProposals() {
+func (c *Core) stepProposals() {
 	c.admitAwaiting()
 	if len(c.proposals.queued) == 0 && len(c.changes.waiting) == 0 && len(c.forwarded.waiting) == 0 {
 		return
@@ -89,18 +90,18 @@ func (c *core) stepProposals() {
 		c.queueChange()
 	}
 	for _, m := range c.proposals.queued {
-		entries = append(entries, m.entry)
+		entries = append(entries, m.Entry)
 	}
 	if len(entries) == 0 {
 		return
 	}
-	member := uint64(c.cfg.member)
+	member := uint64(c.cfg.Member)
 	err := c.node.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &member, Entries: entries})
 	for i, m := range c.proposals.queued {
 		if err != nil {
 			c.fail(m, dropError(err))
 		}
-		m.entry = nil // raft has its own copy
+		m.Entry = nil // raft has its own copy
 		c.proposals.queued[i] = nil
 	}
 	c.proposals.queued, c.proposals.queuedBytes = c.proposals.queued[:0], 0
@@ -109,24 +110,24 @@ func (c *core) stepProposals() {
 // dropError is why raft would not take proposals: as a leader it has more uncommitted bytes than it may have.
 func dropError(err error) error {
 	if errors.Is(err, raft.ErrProposalDropped) {
-		return ErrTooManyRequests
+		return rafterr.ErrTooManyRequests
 	}
 	return err
 }
 
 // refuseOutOfTerm keeps of the queue what may be proposed now. What is bound to a term is proposed in that term by a
 // leader or not at all (rule 4.8): the entry itself carries no term, so here is the only place to check.
-func (c *core) refuseOutOfTerm(leads bool, term uint64) {
+func (c *Core) refuseOutOfTerm(leads bool, term uint64) {
 	kept := c.proposals.queued[:0]
 	c.proposals.queuedBytes = 0
 	for _, m := range c.proposals.queued {
 		switch {
 		case m.done: // swept while there was no leader
-		case m.term != 0 && (!leads || uint64(m.term) != term):
-			c.fail(m, ErrNotLeader)
+		case m.Term != 0 && (!leads || uint64(m.Term) != term):
+			c.fail(m, rafterr.ErrNotLeader)
 		default:
 			kept = append(kept, m)
-			c.proposals.queuedBytes += int64(logentry.Bytes(m.entry))
+			c.proposals.queuedBytes += int64(logentry.Bytes(m.Entry))
 		}
 	}
 	clear(c.proposals.queued[len(kept):])
@@ -135,36 +136,36 @@ func (c *core) refuseOutOfTerm(leads bool, term uint64) {
 
 // sweep fails what has waited for the request timeout. Raft drops and replaces entries without a word, so this is the
 // only answer some proposals get. It says that the outcome is unknown.
-func (c *core) sweep() {
+func (c *Core) sweep() {
 	for m := c.proposals.oldest(); m != nil && m.deadline <= c.now; m = c.proposals.oldest() {
 		c.fail(m, c.lateError(m))
 	}
 	c.changes.forget()
 	c.sweepForwarded()
 	c.endTransfers(0)
-	gone := c.reads.expire(c.now - c.cfg.requestTicks)
+	gone := c.reads.expire(c.now - c.cfg.RequestTicks)
 	if len(gone) > 0 {
-		c.tally.slowReads++
-		c.emit(answerReads{reads: gone, err: c.timeoutError(gone[0].since)})
+		c.tally.SlowReads++
+		c.emit(AnswerReads{reads: gone, err: c.timeoutError(gone[0].since)})
 	}
 }
 
 // lateError is the answer to a proposal that has waited for the request timeout. What raft was never given was surely
 // not proposed; etcd lets the deadline of such a request pass in its caller, and a promotion say that nobody leads.
-func (c *core) lateError(m *propose) error {
+func (c *Core) lateError(m *Propose) error {
 	switch {
-	case m.entry == nil:
+	case m.Entry == nil:
 		return c.timeoutError(m.since)
-	case m.change != nil && m.change.promotes && c.leader == 0:
-		return ErrNoLeader
+	case m.change != nil && m.change.Promotes && c.leader == 0:
+		return rafterr.ErrNoLeader
 	}
-	return ErrNeverProposed
+	return rafterr.ErrNeverProposed
 }
 
 // timeoutError names the likely reason: the leader changed while the request was under way.
-func (c *core) timeoutError(since int) error {
-	if c.electedAt > since && since > c.electedAt-2*c.cfg.electionTicks {
-		return ErrTimeoutLeaderFail
+func (c *Core) timeoutError(since int) error {
+	if c.electedAt > since && since > c.electedAt-2*c.cfg.ElectionTicks {
+		return rafterr.ErrTimeoutLeaderFail
 	}
-	return ErrTimeout
+	return rafterr.ErrTimeout
 }

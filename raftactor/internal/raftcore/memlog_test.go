@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"errors"
@@ -20,7 +20,7 @@ func plainEntries(from, to, term uint64) []*raftpb.Entry {
 }
 
 func TestMemLog_ReplacingATailLeavesGivenSlicesAlone(t *testing.T) {
-	l := newMemLog(10, 1, nil, nil, plainEntries(11, 20, 1))
+	l := NewMemLog(10, 1, nil, nil, plainEntries(11, 20, 1))
 	given, err := l.Entries(15, 21, 1<<30)
 	if err != nil || len(given) != 6 {
 		t.Fatalf("%d entries, %v", len(given), err)
@@ -39,7 +39,7 @@ func TestMemLog_ReplacingATailLeavesGivenSlicesAlone(t *testing.T) {
 }
 
 func TestMemLog_Bounds(t *testing.T) {
-	l := newMemLog(10, 3, nil, nil, plainEntries(11, 20, 4))
+	l := NewMemLog(10, 3, nil, nil, plainEntries(11, 20, 4))
 	if _, err := l.Entries(10, 12, 100); !errors.Is(err, raft.ErrCompacted) {
 		t.Errorf("below the offset: %v", err)
 	}
@@ -63,7 +63,7 @@ func TestMemLog_Bounds(t *testing.T) {
 }
 
 func TestMemLog_TrimByCountAndByBytes(t *testing.T) {
-	l := newMemLog(0, 0, nil, nil, plainEntries(1, 5000, 1))
+	l := NewMemLog(0, 0, nil, nil, plainEntries(1, 5000, 1))
 	l.trim(4000, 3500, 1<<40)
 	if l.offset != 0 {
 		t.Fatal("trimmed for a few entries")

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"slices"
@@ -46,9 +46,9 @@ func (q *forwardedQueue) add(f forwardedEntry) {
 
 // onForwarded queues the proposals of another member. The protocol has no way to refuse one: what can neither fit nor
 // wait is dropped, and its proposer times out.
-func (c *core) onForwarded(entries []*raftpb.Entry) {
+func (c *Core) onForwarded(entries []*raftpb.Entry) {
 	for _, e := range entries {
-		switch f := (forwardedEntry{e, c.now + c.cfg.requestTicks}); {
+		switch f := (forwardedEntry{e, c.now + c.cfg.RequestTicks}); {
 		case c.forwarded.bytes < limits.ForwardedBytesMax && c.hasRoomForForwarded(e):
 			c.forwarded.add(f)
 		case !c.room.Full && c.awaitingRoom.forwarded.bytes < limits.ForwardedBytesMax:
@@ -59,18 +59,18 @@ func (c *core) onForwarded(entries []*raftpb.Entry) {
 
 // hasRoomForForwarded applies the WAL's reserve to a forwarded proposal as to a local one. The request is decoded only
 // when the answer depends on it.
-func (c *core) hasRoomForForwarded(e *raftpb.Entry) bool {
+func (c *Core) hasRoomForForwarded(e *raftpb.Entry) bool {
 	bytes := int64(logentry.Bytes(e))
 	if c.claimRoom(bytes, walactor.UseClient) {
 		return true
 	}
 	var r etcdserverpb.InternalRaftRequest
 	return !logentry.IsConfChange(e) && pb.Unmarshal(e.GetData(), &r) == nil &&
-		c.claimRoom(bytes, useOf(&propose{request: &r}))
+		c.claimRoom(bytes, useOf(&Propose{Request: &r}))
 }
 
 // takeForwarded removes and returns the forwarded proposals that raft takes now.
-func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
+func (c *Core) takeForwarded(leads bool) []*raftpb.Entry {
 	entries := make([]*raftpb.Entry, 0, len(c.forwarded.waiting)+len(c.proposals.queued))
 	unapplied := int64(-1) // counted for the first large entry
 	c.forwarded.remove(func(f forwardedEntry) bool {
@@ -79,7 +79,7 @@ func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
 			if unapplied < 0 {
 				unapplied = c.log.bytesAfter(uint64(c.published))
 			}
-			if unapplied >= int64(c.cfg.bytes.Pending()/2) {
+			if unapplied >= int64(c.cfg.Bytes.Pending()/2) {
 				return false
 			}
 			unapplied += int64(size)
@@ -101,26 +101,26 @@ func (c *core) takeForwarded(leads bool) []*raftpb.Entry {
 
 // removesLastVoter reports whether a change would leave no voter. Its proposer has checked that against a membership
 // that may be out of date.
-func (c *core) removesLastVoter(e *raftpb.Entry) bool {
+func (c *Core) removesLastVoter(e *raftpb.Entry) bool {
 	var change raftpb.ConfChange
 	return c.soleVoter() && pb.Unmarshal(e.GetData(), &change) == nil &&
-		change.GetType() == raftpb.ConfChangeRemoveNode && proto.MemberID(change.GetNodeId()) == c.cfg.member
+		change.GetType() == raftpb.ConfChangeRemoveNode && proto.MemberID(change.GetNodeId()) == c.cfg.Member
 }
 
 // onUndelivered takes back this member's proposals that never left it. They wait for the next tick, because the leader
 // that could not be reached is still the only one known. Membership changes are left to their timeout: their checks
 // would be out of date.
-func (c *core) onUndelivered(entries []*raftpb.Entry) {
+func (c *Core) onUndelivered(entries []*raftpb.Entry) {
 	for _, e := range entries {
-		if m := c.proposals.proposerOf(e); m != nil && m.entry == nil && m.change == nil {
-			m.entry = e
+		if m := c.proposals.proposerOf(e); m != nil && m.Entry == nil && m.change == nil {
+			m.Entry = e
 			c.undelivered = append(c.undelivered, m)
 		}
 	}
 }
 
 // sweepForwarded runs at each tick: it queues undelivered proposals again and forgets forwarded ones that are too old.
-func (c *core) sweepForwarded() {
+func (c *Core) sweepForwarded() {
 	for _, m := range c.undelivered {
 		if !m.done {
 			c.proposals.queue(m)

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"encoding/binary"
@@ -15,9 +15,9 @@ import (
 // otherwise a round trip longer than the retry interval would never complete one. A round is void when the term or the
 // leader changes: raft may have lost it without a word. Its reads then join the next one.
 type reads struct {
-	waiting []*read
+	waiting []*Read
 	// out are the reads of the round that is out, id its id (0: none), asked its tick.
-	out   []*read
+	out   []*Read
 	id    uint64
 	asked int
 	// attempts are all IDs of that round. The request timeout bounds their number.
@@ -44,7 +44,7 @@ func (r *reads) again(id uint64, now int) []byte {
 }
 
 // finish gives the reads of the round with that context; nil when it is not the one that is out.
-func (r *reads) finish(context []byte) []*read {
+func (r *reads) finish(context []byte) []*Read {
 	if r.id == 0 || len(context) != 8 || !slices.Contains(r.attempts, binary.BigEndian.Uint64(context)) {
 		return nil
 	}
@@ -63,9 +63,9 @@ func (r *reads) void() {
 }
 
 // expire removes and gives the reads that arrived at or before tick since. Both lists are in the order of arrival.
-func (r *reads) expire(since int) []*read {
-	var gone []*read
-	cut := func(list []*read) []*read {
+func (r *reads) expire(since int) []*Read {
+	var gone []*Read
+	cut := func(list []*Read) []*Read {
 		n := 0
 		for n < len(list) && list[n].since <= since {
 			n++

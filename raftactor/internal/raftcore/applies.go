@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"slices"
@@ -23,7 +23,7 @@ type outstandingApply struct {
 // the leader would silently drop the proposer's next change.
 type confAnswer struct {
 	index  uint64
-	waiter *propose
+	waiter *Propose
 	err    error
 	result *proto.Result
 }
@@ -33,7 +33,7 @@ type applyQueue struct {
 	// outstanding are the groups as raft gave them out, in order.
 	outstanding []outstandingApply
 	// held is what waits for credit, merged into one work; nil when nothing does.
-	held []*applyWork
+	held []*ApplyWork
 	// handed are the last indexes of the works that apply or the store has.
 	handed []uint64
 	confs  []confAnswer
@@ -47,15 +47,15 @@ type applyQueue struct {
 func (q *applyQueue) abandon() []proto.Answer {
 	var answers []proto.Answer
 	for _, w := range q.held {
-		for _, m := range w.waiters {
+		for _, m := range w.Waiters {
 			if m != nil {
-				answers = append(answers, m.answer)
+				answers = append(answers, m.Answer)
 			}
 		}
 	}
 	for i := range q.confs {
 		if w := q.confs[i].waiter; w != nil {
-			answers = append(answers, w.answer)
+			answers = append(answers, w.Answer)
 		}
 	}
 	q.held, q.confs = nil, nil
@@ -64,7 +64,7 @@ func (q *applyQueue) abandon() []proto.Answer {
 
 // onStorageApply takes committed entries. Those the file holds already are done: they are not applied, and their conf
 // changes not given to raft, which started from the members in the file.
-func (c *core) onStorageApply(m *raftpb.Message) {
+func (c *Core) onStorageApply(m *raftpb.Message) {
 	entries := m.GetEntries()
 	actors.Must(len(m.GetResponses()) == 1, "committed entries came with %d responses", len(m.GetResponses()))
 	o := outstandingApply{
@@ -72,7 +72,7 @@ func (c *core) onStorageApply(m *raftpb.Message) {
 		last:     entries[len(entries)-1].GetIndex(),
 		response: m.GetResponses()[0],
 	}
-	for len(entries) > 0 && entries[0].GetIndex() <= uint64(c.cfg.appliedAtStart) {
+	for len(entries) > 0 && entries[0].GetIndex() <= uint64(c.cfg.AppliedAtStart) {
 		entries = entries[1:]
 	}
 	if len(entries) > 0 {
@@ -85,11 +85,11 @@ func (c *core) onStorageApply(m *raftpb.Message) {
 
 // hold matches entries with their local waiters and keeps them until there is credit. It gives the number of conf
 // changes among them.
-func (c *core) hold(entries []*raftpb.Entry) (confs int) {
-	w := &applyWork{entries: entries}
+func (c *Core) hold(entries []*raftpb.Entry) (confs int) {
+	w := &ApplyWork{Entries: entries}
 	for i, e := range entries {
-		w.bytes += len(e.Data) + limits.EntryOverheadBytes
-		var m *propose
+		w.Bytes += len(e.Data) + limits.EntryOverheadBytes
+		var m *Propose
 		if len(c.proposals.pending) > 0 && len(e.Data) > 0 {
 			m = c.proposals.take(e)
 		}
@@ -99,10 +99,10 @@ func (c *core) hold(entries []*raftpb.Entry) (confs int) {
 			continue
 		}
 		if m != nil {
-			if w.waiters == nil {
-				w.waiters = make([]*propose, len(entries))
+			if w.Waiters == nil {
+				w.Waiters = make([]*Propose, len(entries))
 			}
-			w.waiters[i] = m
+			w.Waiters[i] = m
 		}
 	}
 	c.applies.held = append(c.applies.held, w)
@@ -111,89 +111,88 @@ func (c *core) hold(entries []*raftpb.Entry) (confs int) {
 
 // handOverHeld gives apply what is held, as one work, when there is credit. A snapshot is a work of its own, and
 // nothing follows it until it is published.
-func (c *core) handOverHeld() {
+func (c *Core) handOverHeld() {
 	q := &c.applies
 	if len(q.held) == 0 || len(q.handed) >= limits.BatchesOutstandingMax || slices.Contains(q.handed, uint64(c.restored)) {
 		return
 	}
 	n := len(q.held)
-	if i := slices.IndexFunc(q.held, func(w *applyWork) bool { return w.install != nil }); i >= 0 {
+	if i := slices.IndexFunc(q.held, func(w *ApplyWork) bool { return w.Install != nil }); i >= 0 {
 		n = max(i, 1)
 	}
 	work := mergeWorks(q.held[:n])
 	q.held = slices.Delete(q.held, 0, n)
 	q.handed = append(q.handed, work.last())
-	c.emit(handOver{work})
+	c.emit(HandOver{work})
 }
 
 // mergeWorks makes one work of several that follow each other.
-func mergeWorks(works []*applyWork) *applyWork {
+func mergeWorks(works []*ApplyWork) *ApplyWork {
 	if len(works) == 1 {
 		return works[0]
 	}
 	total, waited := 0, false
 	for _, w := range works {
-		total += len(w.entries)
-		waited = waited || w.waiters != nil
+		total += len(w.Entries)
+		waited = waited || w.Waiters != nil
 	}
-	merged := &applyWork{entries: make([]*raftpb.Entry, 0, total)}
+	merged := &ApplyWork{Entries: make([]*raftpb.Entry, 0, total)}
 	if waited {
-		merged.waiters = make([]*propose, 0, total)
+		merged.Waiters = make([]*Propose, 0, total)
 	}
 	for _, w := range works {
-		merged.entries = append(merged.entries, w.entries...)
-		merged.bytes += w.bytes
+		merged.Entries = append(merged.Entries, w.Entries...)
+		merged.Bytes += w.Bytes
 		switch {
-		case w.waiters != nil:
-			merged.waiters = append(merged.waiters, w.waiters...)
+		case w.Waiters != nil:
+			merged.Waiters = append(merged.Waiters, w.Waiters...)
 		case waited:
-			merged.waiters = append(merged.waiters, make([]*propose, len(w.entries))...)
+			merged.Waiters = append(merged.Waiters, make([]*Propose, len(w.Entries))...)
 		}
 	}
 	return merged
 }
 
-// awaitsPublished reports whether something cannot go on until the store has published more: entries that wait for
+// AwaitsPublished reports whether something cannot go on until the store has published more: entries that wait for
 // credit, or that raft holds back because too many bytes are not applied; conf changes and reads that wait for the
 // applied index, and changes that wait for those before them; a term whose first entry is not applied, and a sole voter
 // that must apply its log before it can campaign; proposers, whom a large gap in the published status turns away. Else
 // the news may wait for the next turn, which a proposal or the log's answer to it brings, and every tick.
-func (c *core) awaitsPublished() bool {
+func (c *Core) AwaitsPublished() bool {
 	q := &c.applies
 	return len(q.held) > 0 || len(q.confs) > 0 || q.given < c.hard.GetCommit() || c.reads.count() > 0 ||
 		len(c.changes.waiting) > 0 || c.publishedTerm != c.term || c.campaign && c.soleVoter() ||
-		c.gap() > limits.ApplyGapMax/2 ||
-		c.installing != nil || len(c.forwarded.waiting) > 0
+		c.gap() > limits.ApplyGapMax/2 || c.installing != nil || len(c.forwarded.waiting) > 0
 }
 
 // onPublished moves the applied index: raft's as far as its conf changes are known, and the credit.
-func (c *core) onPublished(index proto.Index) {
+func (c *Core) onPublished(index proto.Index) {
 	c.published = max(c.published, index)
 	for len(c.applies.handed) > 0 && c.applies.handed[0] <= uint64(c.published) {
 		c.applies.handed = c.applies.handed[1:]
 	}
 	if c.installing != nil && c.published >= c.installing.Index {
-		c.emit(noteInstalled{c.installing.Index})
+		c.emit(NoteInstalled{c.installing.Index})
 		c.installing = nil
 	}
 	c.release()
 }
 
 // onConfChanged changes raft's configuration and then lets the applied index move past the entry.
-func (c *core) onConfChanged(m *confChanged) {
-	if m.index > c.restored { // else a snapshot has overtaken it, whose configuration raft has already
-		c.conf = c.node.ApplyConfChange(m.change)
+func (c *Core) onConfChanged(m *ConfChanged) {
+	if m.Index > c.restored { // else a snapshot has overtaken it, whose configuration raft has already
+		c.conf = c.node.ApplyConfChange(m.Change)
 		c.changes.sharedUpTo = c.log.last()
 	}
 	for i := range c.applies.outstanding {
 		o := &c.applies.outstanding[i]
-		if o.first <= uint64(m.index) && uint64(m.index) <= o.last {
+		if o.first <= uint64(m.Index) && uint64(m.Index) <= o.last {
 			o.confs--
 		}
 	}
 	for i := range c.applies.confs {
-		if a := &c.applies.confs[i]; a.index == uint64(m.index) {
-			a.err, a.result = m.err, m.result
+		if a := &c.applies.confs[i]; a.index == uint64(m.Index) {
+			a.err, a.result = m.Err, m.Result
 		}
 	}
 	c.release()
@@ -201,7 +200,7 @@ func (c *core) onConfChanged(m *confChanged) {
 
 // release tells raft what is applied: published by the store, and all conf changes of it given to raft before. The two
 // are told by different actors and may arrive in either order.
-func (c *core) release() {
+func (c *Core) release() {
 	q := &c.applies
 	for len(q.outstanding) > 0 {
 		o := &q.outstanding[0]
@@ -217,13 +216,13 @@ func (c *core) release() {
 		c.answerConfs()
 	}
 	c.publishedTerm = c.termAt(min(c.published, proto.Index(q.released)))
-	if c.cfg.hasTransport {
+	if c.cfg.HasTransport {
 		c.log.offered = q.released
 	}
 }
 
 // answerConfs answers the conf changes that raft's applied index has passed.
-func (c *core) answerConfs() {
+func (c *Core) answerConfs() {
 	q := &c.applies
 	for len(q.confs) > 0 && q.confs[0].index <= q.released {
 		a := q.confs[0]
@@ -231,9 +230,9 @@ func (c *core) answerConfs() {
 		switch {
 		case a.waiter == nil:
 		case a.err != nil:
-			c.emit(refuse{a.waiter.answer, a.err})
+			c.emit(Refuse{a.waiter.Answer, a.err})
 		default:
-			c.emit(accept{a.waiter.answer, a.result})
+			c.emit(Accept{a.waiter.Answer, a.result})
 		}
 	}
 }

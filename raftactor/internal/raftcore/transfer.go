@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"go.etcd.io/raft/v3"
@@ -6,12 +6,13 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // transfers are the requests to hand leadership over that wait for their end. Raft begins a transfer and gives it up
 // after an election timeout without a word; whoever asked sees it in who leads, or not at all.
 type transfers struct {
-	waiting []*transfer
+	waiting []*Transfer
 	// spaceAt and spaceTerm are the tick and term of the last attempt of stepDownForSpace, and spacePause the number of
 	// ticks until an attempt in another term.
 	spaceAt, spacePause int
@@ -23,38 +24,38 @@ type transfers struct {
 const handOverRetryElections = 3
 
 // onTransfer begins a transfer or refuses it. Handing over to oneself is done already.
-func (c *core) onTransfer(m *transfer) {
-	if m.toSuccessor {
-		m.to = c.successor()
+func (c *Core) onTransfer(m *Transfer) {
+	if m.ToSuccessor {
+		m.To = c.successor()
 	}
-	to := c.members.Member(m.to)
+	to := c.members.Member(m.To)
 	switch {
 	case !c.leads():
-		c.emit(answerTransfer{m.answer, ErrNotLeader})
+		c.emit(AnswerTransfer{m.Answer, rafterr.ErrNotLeader})
 	case to == nil || to.IsLearner:
-		c.emit(answerTransfer{m.answer, ErrBadTransferee})
-	case m.to == c.cfg.member:
-		c.emit(answerTransfer{m.answer, nil})
+		c.emit(AnswerTransfer{m.Answer, rafterr.ErrBadTransferee})
+	case m.To == c.cfg.Member:
+		c.emit(AnswerTransfer{m.Answer, nil})
 	case len(c.transfers.waiting) >= limits.TransfersWaitingMax:
-		c.emit(answerTransfer{m.answer, ErrTooManyRequests})
+		c.emit(AnswerTransfer{m.Answer, rafterr.ErrTooManyRequests})
 	default:
-		m.deadline = c.now + c.cfg.requestTicks
+		m.deadline = c.now + c.cfg.RequestTicks
 		c.transfers.waiting = append(c.transfers.waiting, m)
-		c.node.TransferLeader(uint64(m.to))
+		c.node.TransferLeader(uint64(m.To))
 	}
 }
 
 // endTransfers answers the transfers to the member that leads now, and those that have waited for the request timeout.
-func (c *core) endTransfers(leader proto.MemberID) {
+func (c *Core) endTransfers(leader proto.MemberID) {
 	kept := c.transfers.waiting[:0]
 	for _, m := range c.transfers.waiting {
 		switch {
-		case m.to == leader, m.toSuccessor && leader != 0 && leader != c.cfg.member:
-			c.emit(answerTransfer{m.answer, nil})
-		case m.toSuccessor && c.gone(m.to):
-			c.emit(answerTransfer{m.answer, ErrBadTransferee})
+		case m.To == leader, m.ToSuccessor && leader != 0 && leader != c.cfg.Member:
+			c.emit(AnswerTransfer{m.Answer, nil})
+		case m.ToSuccessor && c.gone(m.To):
+			c.emit(AnswerTransfer{m.Answer, rafterr.ErrBadTransferee})
 		case m.deadline <= c.now:
-			c.emit(answerTransfer{m.answer, ErrTransferTimeout})
+			c.emit(AnswerTransfer{m.Answer, rafterr.ErrTransferTimeout})
 		default:
 			kept = append(kept, m)
 		}
@@ -64,7 +65,7 @@ func (c *core) endTransfers(leader proto.MemberID) {
 }
 
 // handLeadershipOver asks the successor to take over. Nothing happens while a transfer is under way.
-func (c *core) handLeadershipOver() {
+func (c *Core) handLeadershipOver() {
 	if to := c.successor(); to != 0 && c.node.BasicStatus().LeadTransferee == raft.None {
 		c.node.TransferLeader(uint64(to))
 	}
@@ -73,23 +74,23 @@ func (c *core) handLeadershipOver() {
 // stepDownForSpace hands leadership over while this member's disk is full, which would otherwise stop the writes of the
 // whole cluster, and another voter's is sound. The pause doubles each time leadership comes back: a peer may not report
 // its disk, and each new leader extends every lease.
-func (c *core) stepDownForSpace() {
+func (c *Core) stepDownForSpace() {
 	t := &c.transfers
 	switch {
 	case !c.diskFull():
 		t.spacePause, t.spaceTerm = 0, 0
 	case !c.leads() || !c.disk.sound[c.successor()]:
 	case c.term != t.spaceTerm && c.now >= t.spaceAt+t.spacePause:
-		t.spaceAt, t.spaceTerm, t.spacePause = c.now, c.term, max(2*t.spacePause, c.cfg.requestTicks)
+		t.spaceAt, t.spaceTerm, t.spacePause = c.now, c.term, max(2*t.spacePause, c.cfg.RequestTicks)
 		c.handLeadershipOver()
-	case c.term == t.spaceTerm && c.now >= t.spaceAt+handOverRetryElections*c.cfg.electionTicks:
+	case c.term == t.spaceTerm && c.now >= t.spaceAt+handOverRetryElections*c.cfg.ElectionTicks:
 		t.spaceAt = c.now // the successor did not catch up in time
 		c.handLeadershipOver()
 	}
 }
 
 // successor returns the live voter that has most of the log, 0 if there is none. Those with a sound disk come first.
-func (c *core) successor() proto.MemberID {
+func (c *Core) successor() proto.MemberID {
 	best, match := proto.MemberID(0), uint64(0)
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		id := proto.MemberID(raftID)
@@ -105,15 +106,15 @@ func (c *core) successor() proto.MemberID {
 }
 
 // gone reports whether the transport has lost its connection to a member.
-func (c *core) gone(id proto.MemberID) bool {
+func (c *Core) gone(id proto.MemberID) bool {
 	_, reached := c.reached(id)
-	return c.cfg.hasTransport && !reached
+	return c.cfg.HasTransport && !reached
 }
 
 // stopTransfers answers all that wait.
-func (c *core) stopTransfers() {
+func (c *Core) stopTransfers() {
 	for _, m := range c.transfers.waiting {
-		c.emit(answerTransfer{m.answer, ErrStopped})
+		c.emit(AnswerTransfer{m.Answer, rafterr.ErrStopped})
 	}
 	c.transfers.waiting = nil
 }

@@ -1,4 +1,4 @@
-package raftactor
+package raftcore
 
 import (
 	"maps"
@@ -39,25 +39,25 @@ func (u *catchUp) keepFrom(index uint64) {
 }
 
 // expectUntil counts a follower as live until at least that tick.
-func (c *core) expectUntil(id proto.MemberID, tick int) {
+func (c *Core) expectUntil(id proto.MemberID, tick int) {
 	c.catchUp.expected[id] = max(c.catchUp.expected[id], tick)
 }
 
 // onSnapshotSent lets raft go on with a follower. One that installs a snapshot may be silent meanwhile.
-func (c *core) onSnapshotSent(to proto.MemberID, delivered bool) {
+func (c *Core) onSnapshotSent(to proto.MemberID, delivered bool) {
 	u := &c.catchUp
 	if !delivered {
-		u.pauses[to] = min(max(2*u.pauses[to], c.cfg.electionTicks), limits.SnapshotPauseElectionsMax*c.cfg.electionTicks)
+		u.pauses[to] = min(max(2*u.pauses[to], c.cfg.ElectionTicks), limits.SnapshotPauseElectionsMax*c.cfg.ElectionTicks)
 		u.failed = append(u.failed, failedSnapshot{to, c.now + u.pauses[to]})
 		return
 	}
 	delete(u.pauses, to)
-	c.expectUntil(to, c.now+c.cfg.requestTicks)
+	c.expectUntil(to, c.now+c.cfg.RequestTicks)
 	c.node.ReportSnapshot(uint64(to), raft.SnapshotFinish)
 }
 
 // watchFollowers runs at each tick.
-func (c *core) watchFollowers() {
+func (c *Core) watchFollowers() {
 	u := &c.catchUp
 	u.failed = slices.DeleteFunc(u.failed, func(f failedSnapshot) bool {
 		if f.reportAt <= c.now {
@@ -71,7 +71,7 @@ func (c *core) watchFollowers() {
 }
 
 // findFloor works out which entries the live followers still need.
-func (c *core) findFloor() {
+func (c *Core) findFloor() {
 	u := &c.catchUp
 	if u.floor = 0; !c.leads() {
 		return
@@ -88,19 +88,19 @@ func (c *core) findFloor() {
 }
 
 // live reports whether a follower has answered lately and is still connected.
-func (c *core) live(id proto.MemberID) bool {
+func (c *Core) live(id proto.MemberID) bool {
 	_, expected := c.catchUp.expected[id]
 	return expected && !c.gone(id)
 }
 
 // trimLog drops the applied entries that nobody needs from memory.
-func (c *core) trimLog() {
+func (c *Core) trimLog() {
 	upTo := c.applies.released
-	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.catchUpEntries {
+	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.CatchUpEntries {
 		c.findFloor() // its follower may have caught up or disconnected since the last tick
 	}
-	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.bytes.BacklogBytes() {
+	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.Bytes.BacklogBytes() {
 		upTo = min(upTo, floor)
 	}
-	c.log.trim(upTo, c.cfg.catchUpEntries, c.logBytes())
+	c.log.trim(upTo, c.cfg.CatchUpEntries, c.logBytes())
 }
