@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/applyactor"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
@@ -86,3 +87,17 @@ type LogMetrics = walactor.LogMetrics
 
 // NewLogMetrics makes the metrics and registers them with r, which may be nil for none.
 func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) { return walactor.NewLogMetrics(r) }
+
+type (
+	// Machine is the state machine, which executes committed batches in order.
+	Machine = applyactor.Machine
+	// Installer is a Machine that can replace its state with a leader's snapshot.
+	Installer = applyactor.Installer
+)
+
+// ReplayForRestore turns consecutive entries into batches for a database that is about to get new members. version is
+// this program's. apply must return only when its batch is published.
+func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
+	apply func(*proto.Batch) error) error {
+	return applyactor.ReplayForRestore(entries, m, version, apply)
+}

@@ -14,6 +14,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/applyactor"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/raftcore"
@@ -141,8 +142,8 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) (er
 		}
 		_ = c.wal.Stop(context.Background()) // nothing was appended; its error would hide the cause
 	}()
-	applies := applyCore{membership: cfg.Membership, learnersMax: max(0, cfg.MaxLearners), version: cfg.Version}
-	c.apply, err = spawnApply(sys, applies, cfg.Machine, cfg.Logger, own.tell)
+	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version}
+	c.apply, err = applyactor.Spawn(sys, applies, cfg.Machine, cfg.Logger, own.tell)
 	if err != nil {
 		return err
 	}

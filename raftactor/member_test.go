@@ -22,6 +22,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/applyactor"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/raftcore"
@@ -503,7 +504,7 @@ func TestMember_FailedSpawnLeavesNothingRunning(t *testing.T) {
 	}
 	openTestLog(t, dir, &cfg)
 	sys := actors.NewSystem(actors.Config{Name: t.Name(), Log: zerolog.Nop()})
-	taken, err := spawnApply(sys, applyCore{}, machine, zerolog.Nop(), func(raftcore.Message) {})
+	taken, err := applyactor.Spawn(sys, applyactor.Core{}, machine, zerolog.Nop(), func(raftcore.Message) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package raftactor
+package applyactor
 
 import (
 	"fmt"
@@ -17,13 +17,13 @@ import (
 // when its batch is published.
 func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
 	apply func(*proto.Batch) error) error {
-	core, batch := applyCore{membership: m, version: version}, &proto.Batch{}
+	core, batch := Core{Membership: m, Version: version}, &proto.Batch{}
 	for i, e := range entries {
 		command, err := core.replay(e)
 		if err != nil {
 			return fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
 		}
-		batch.Commands, batch.Membership = append(batch.Commands, command), core.membership
+		batch.Commands, batch.Membership = append(batch.Commands, command), core.Membership
 		if batch.Bytes += len(e.GetData()); batch.Bytes < limits.CommittedBytesMax && i < len(entries)-1 {
 			continue
 		}
@@ -36,7 +36,7 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 }
 
 // replay returns the command of one entry. An entry that would stop a member is an error.
-func (a *applyCore) replay(e *raftpb.Entry) (c proto.Command, err error) {
+func (a *Core) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("%v", reason)

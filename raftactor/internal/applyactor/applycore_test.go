@@ -1,4 +1,4 @@
-package raftactor
+package applyactor
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/raftcore"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // nobody is an answer that must not be given.
@@ -25,8 +26,8 @@ func normalEntry(index uint64, data []byte) *raftpb.Entry {
 	return &raftpb.Entry{Index: &index, Term: new(uint64(3)), Data: data}
 }
 
-func newApplyCore() *applyCore {
-	return &applyCore{membership: fixture.Membership(1), learnersMax: 1, version: "3.7.3"}
+func newApplyCore() *Core {
+	return &Core{Membership: fixture.Membership(1), LearnersMax: 1, Version: "3.7.3"}
 }
 
 func TestApply_EveryEntryBecomesACommand(t *testing.T) {
@@ -71,7 +72,7 @@ func TestApply_EveryEntryBecomesACommand(t *testing.T) {
 	if len(changes) != 2 || changes[0].Change.GetNodeId() != 2 || changes[0].Err != nil {
 		t.Fatalf("changes %+v", changes)
 	}
-	if changes[1].Change.GetNodeId() != 0 || !errors.Is(changes[1].Err, ErrMemberExists) {
+	if changes[1].Change.GetNodeId() != 0 || !errors.Is(changes[1].Err, rafterr.ErrMemberExists) {
 		t.Fatalf("the refused change goes to raft as %+v", changes[1])
 	}
 	if string(batch.ConfState) != `{"voters":[1,2],"auto_leave":false}` {
@@ -121,13 +122,13 @@ func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
 			t.Fatal(err)
 		}
 		entry := &raftpb.Entry{Data: data}
-		local, forwarded := ValidateRequest(r), logentry.ValidateMessage(fixture.ForwardedProposal(entry), 1)
+		local, forwarded := logentry.ValidateRequest(r), logentry.ValidateMessage(fixture.ForwardedProposal(entry), 1)
 		if want := r == deepest; (local == nil) != want || (forwarded == nil) != want {
 			t.Errorf("want admitted: %v; local: %v; forwarded: %v", want, local, forwarded)
 		}
 		// An older leader may have committed either.
 		var command proto.Command
-		(&applyCore{membership: fixture.Membership(1)}).normal(&command, entry, nil)
+		(&Core{Membership: fixture.Membership(1)}).normal(&command, entry, nil)
 		if command.Request.GetTxn() == nil {
 			t.Error("the committed entry was not decoded")
 		}

@@ -1,4 +1,4 @@
-package raftactor
+package applyactor
 
 import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,15 +12,15 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// applyCore is the apply actor without its surroundings: committed entries in, one batch for the state machine out. It
+// Core is the apply actor without its surroundings: committed entries in, one batch for the state machine out. It
 // owns the membership in force at each entry. What it does to an entry is a function of the entry and of what came
 // before it, and nothing else, as every member must do the same.
-type applyCore struct {
-	membership *proto.Membership
-	// learnersMax is --max-learners, equal on all members.
-	learnersMax int
-	// version is this program's, against which cluster versions are checked.
-	version string
+type Core struct {
+	Membership *proto.Membership
+	// LearnersMax is --max-learners, equal on all members.
+	LearnersMax int
+	// Version is this program's, against which cluster versions are checked.
+	Version string
 	// next is the index that must come next, 0 before the first entry.
 	next uint64
 	// installed is set from a leader's snapshot until the next batch, which replaces the conf state that came with it.
@@ -30,7 +30,7 @@ type applyCore struct {
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
 //
 // Every entry becomes one command, also those that concern nobody, because every entry moves the consistent index.
-func (a *applyCore) apply(w *raftcore.ApplyWork) (*proto.Batch, []*raftcore.ConfChanged) {
+func (a *Core) apply(w *raftcore.ApplyWork) (*proto.Batch, []*raftcore.ConfChanged) {
 	batch := &proto.Batch{Commands: make([]proto.Command, len(w.Entries)), Bytes: w.Bytes}
 	var changes []*raftcore.ConfChanged
 	for i, e := range w.Entries {
@@ -55,14 +55,14 @@ func (a *applyCore) apply(w *raftcore.ApplyWork) (*proto.Batch, []*raftcore.Conf
 		}
 	}
 	if len(changes) > 0 || a.installed {
-		batch.ConfState, a.installed = membership.EncodeConfState(ConfStateOf(a.membership)), false
+		batch.ConfState, a.installed = membership.EncodeConfState(membership.ConfStateOf(a.Membership)), false
 	}
-	batch.Membership = a.membership
+	batch.Membership = a.Membership
 	return batch, changes
 }
 
 // normal fills the command of a normal entry. An entry without data is a leader's first of its term.
-func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propose) {
+func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propose) {
 	if len(e.Data) == 0 {
 		return
 	}
@@ -79,7 +79,7 @@ func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.P
 	}
 	next, writes, mine := a.internal(r, c.Index)
 	if mine {
-		a.membership = next
+		a.Membership = next
 		c.Writes = writes
 		c.Answered = &proto.Result{}
 		return
@@ -92,17 +92,17 @@ func (a *applyCore) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.P
 
 // internal executes the requests that change the membership and the versions. mine is false for all others. The order
 // of the tests is etcd's; they come before all others.
-func (a *applyCore) internal(r *etcdserverpb.InternalRaftRequest, index proto.Index) (next *proto.Membership,
+func (a *Core) internal(r *etcdserverpb.InternalRaftRequest, index proto.Index) (next *proto.Membership,
 	writes []proto.BucketWrite, mine bool) {
 	switch {
 	case r.ClusterVersionSet != nil:
-		next, writes = membership.ApplyClusterVersion(a.membership, r.ClusterVersionSet, a.version, index)
+		next, writes = membership.ApplyClusterVersion(a.Membership, r.ClusterVersionSet, a.Version, index)
 	case r.ClusterMemberAttrSet != nil:
-		next, writes = membership.ApplyAttributes(a.membership, r.ClusterMemberAttrSet)
+		next, writes = membership.ApplyAttributes(a.Membership, r.ClusterMemberAttrSet)
 	case r.DowngradeInfoSet != nil:
-		next, writes = membership.ApplyDowngrade(a.membership, r.DowngradeInfoSet)
+		next, writes = membership.ApplyDowngrade(a.Membership, r.DowngradeInfoSet)
 	case r.DowngradeVersionTest != nil:
-		next = a.membership // exists for tests of etcd only, and does nothing
+		next = a.Membership // exists for tests of etcd only, and does nothing
 	default:
 		return nil, nil, false
 	}
@@ -111,18 +111,18 @@ func (a *applyCore) internal(r *etcdserverpb.InternalRaftRequest, index proto.In
 
 // confChange fills the command of a conf change and gives what raft is to be told. A change that is refused goes to
 // raft without a node, and the entry counts like any other.
-func (a *applyCore) confChange(c *proto.Command, e *raftpb.Entry) *raftcore.ConfChanged {
+func (a *Core) confChange(c *proto.Command, e *raftpb.Entry) *raftcore.ConfChanged {
 	var cc raftpb.ConfChange
 	err := pb.Unmarshal(e.Data, &cc)
 	actors.Must(err == nil, "conf change %d cannot be decoded: %v", e.GetIndex(), err)
 	told := &raftcore.ConfChanged{Index: c.Index, Change: &cc, Result: &proto.Result{}}
-	ctx, err := membership.ValidateConfChange(a.membership, &cc, a.learnersMax)
+	ctx, err := membership.ValidateConfChange(a.Membership, &cc, a.LearnersMax)
 	if err != nil {
 		cc.NodeId = new(uint64(0))
 		told.Err, told.Result = err, nil
 		return told
 	}
-	a.membership, c.Writes = membership.ApplyConfChange(a.membership, &cc, ctx)
-	told.Result.Membership = a.membership
+	a.Membership, c.Writes = membership.ApplyConfChange(a.Membership, &cc, ctx)
+	told.Result.Membership = a.Membership
 	return told
 }

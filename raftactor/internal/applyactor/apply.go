@@ -1,4 +1,4 @@
-package raftactor
+package applyactor
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
+	"troupe/raftactor/internal/rafterr"
 )
 
 // Machine is the state machine: the store. It executes batches in the order in which it gets them, publishes the state
@@ -24,7 +25,7 @@ type Machine interface {
 
 // applyActor is the shell of the apply actor.
 type applyActor struct {
-	core    applyCore
+	core    Core
 	machine Machine
 	log     zerolog.Logger
 	// tell gives raft a conf change, or a membership.
@@ -39,7 +40,7 @@ func (a *applyActor) Start(actors.Self[*raftcore.ApplyWork]) error { return nil 
 func (a *applyActor) Handle(_ actors.Self[*raftcore.ApplyWork], works []*raftcore.ApplyWork) {
 	for _, w := range works {
 		if err := a.execute(w); err != nil {
-			actors.Must(errors.Is(err, actors.ErrStopped) || errors.Is(err, ErrStopped),
+			actors.Must(errors.Is(err, actors.ErrStopped) || errors.Is(err, rafterr.ErrStopped),
 				"the state machine refused a batch within its credit: %v", err)
 			w.Abort(err)
 		}
@@ -51,19 +52,19 @@ func (a *applyActor) execute(w *raftcore.ApplyWork) error {
 	if w.Install != nil {
 		return a.install(w.Install)
 	}
-	before := a.core.membership
+	before := a.core.Membership
 	batch, changes := a.core.apply(w)
-	a.sayVersions(before, a.core.membership)
+	a.sayVersions(before, a.core.Membership)
 	for _, c := range changes {
-		if errors.Is(c.Err, ErrTooManyLearners) {
-			a.log.Warn().Err(c.Err).Uint64("index", uint64(c.Index)).Int("max-learners", a.core.learnersMax).
+		if errors.Is(c.Err, rafterr.ErrTooManyLearners) {
+			a.log.Warn().Err(c.Err).Uint64("index", uint64(c.Index)).Int("max-learners", a.core.LearnersMax).
 				Msg("refused a committed membership change; --max-learners must be equal on all members")
 		}
 		a.tell(c)
 	}
-	if a.core.membership != before {
-		a.logMembers(before, a.core.membership)
-		a.tell(&raftcore.MembersChanged{Membership: a.core.membership})
+	if a.core.Membership != before {
+		a.logMembers(before, a.core.Membership)
+		a.tell(&raftcore.MembersChanged{Membership: a.core.Membership})
 	}
 	return a.machine.Apply(batch)
 }
@@ -111,7 +112,7 @@ func (a *applyActor) sayVersions(before, now *proto.Membership) {
 	case now.DowngradeTarget != "":
 		a.log.Info().Str("target-version", now.DowngradeTarget).Str("cluster-version", now.ClusterVersion).
 			Msg("a downgrade of the cluster is enabled: do not replace a member before it says that it is ready to downgrade")
-	case membership.VersionLess(before.DowngradeTarget, a.core.version):
+	case membership.VersionLess(before.DowngradeTarget, a.core.Version):
 		a.log.Info().Str("target-version", before.DowngradeTarget).Str("cluster-version", now.ClusterVersion).
 			Msg("the downgrade of the cluster is cancelled: no member may be replaced by one of the target version any more")
 	default:
@@ -126,8 +127,8 @@ var applyPolicy = actors.Batch[*raftcore.ApplyWork](
 	actors.Bound{Messages: 1, Bytes: limits.ApplyInboxBytesMax},
 )
 
-// spawnApply starts the apply actor.
-func spawnApply(sys *actors.System, core applyCore, machine Machine, log zerolog.Logger,
+// Spawn starts the apply actor.
+func Spawn(sys *actors.System, core Core, machine Machine, log zerolog.Logger,
 	tell func(raftcore.Message)) (actors.Ref[*raftcore.ApplyWork], error) {
 	return actors.Spawn(sys, actors.Spec[*raftcore.ApplyWork]{
 		Name:   "raft/apply",
@@ -151,8 +152,8 @@ type Installer interface {
 func (a *applyActor) install(s *proto.Install) error {
 	a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(s.Index)).
 		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
-	a.sayVersions(a.core.membership, s.Membership)
-	a.core.membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
+	a.sayVersions(a.core.Membership, s.Membership)
+	a.core.Membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
 	a.tell(&raftcore.MembersChanged{Membership: s.Membership})
 	installer, ok := a.machine.(Installer)
 	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
