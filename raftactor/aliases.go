@@ -13,6 +13,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/versions"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -101,3 +102,12 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 	apply func(*proto.Batch) error) error {
 	return applyactor.ReplayForRestore(entries, m, version, apply)
 }
+
+type (
+	// Versions is the running actor that keeps the versions of the cluster.
+	Versions = versions.Versions
+	// VersionsConfig says how they are kept. Membership must be set.
+	VersionsConfig = versions.Config
+	// VersionProposer is the raft actor as Versions needs it; Client implements it.
+	VersionProposer = versions.Proposer
+)

@@ -19,6 +19,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/versions"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -407,5 +408,5 @@ func (c *Client) SpawnVersions(sys *actors.System, cfg VersionsConfig) (*Version
 	if cfg.Raft == nil {
 		cfg.Raft = c
 	}
-	return spawnVersions(sys, cfg)
+	return versions.Spawn(sys, cfg)
 }

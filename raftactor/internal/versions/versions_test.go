@@ -1,4 +1,4 @@
-package raftactor
+package versions
 
 import (
 	"errors"
@@ -17,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
 )
 
 func TestDecideVersions(t *testing.T) {
@@ -108,8 +109,8 @@ func newVersionsWorld(t *testing.T, seed uint64) *versionsWorld {
 	w := &versionsWorld{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 7)), steps: actorstest.NewStepper(seed),
 		clock: actorstest.NewManualClock(), members: fixture.Membership(1), server: "3.7.3"}
 	var err error
-	w.versions, err = spawnVersions(
-		actors.NewSystem(actors.Config{Name: "versions", Clock: w.clock, Dispatcher: w.steps}), VersionsConfig{
+	w.versions, err = Spawn(
+		actors.NewSystem(actors.Config{Name: "versions", Clock: w.clock, Dispatcher: w.steps}), Config{
 			Membership: func() *proto.Membership { return w.members }, Member: 99, Raft: w,
 			ServerVersion: func(*proto.Member) string { return w.server },
 		})
@@ -131,7 +132,7 @@ func (w *versionsWorld) ProposeInTerm(term proto.Term, r *etcdserverpb.InternalR
 	case w.request != nil:
 		w.t.Fatalf("seed %d: proposed while another proposal is out: %v", w.seed, r)
 	case term != w.term || w.random.IntN(4) == 0:
-		return ErrNotLeader
+		return rafterr.ErrNotLeader
 	}
 	w.request, w.answer = r, answer
 	return nil
@@ -227,7 +228,7 @@ func (r *refusingRaft) Status() *proto.RaftStatus { return &proto.RaftStatus{Lea
 func (r *refusingRaft) ProposeInTerm(_ proto.Term, _ *etcdserverpb.InternalRaftRequest,
 	answer actors.Reply[*proto.Result]) error {
 	r.asked++
-	answer.Fail(ErrDiskStalled)
+	answer.Fail(rafterr.ErrDiskStalled)
 	return nil
 }
 
@@ -237,8 +238,8 @@ func TestVersions_RefusedProposalsArePaced(t *testing.T) {
 	raft, members := &refusingRaft{}, fixture.Membership(1)
 	members.ClusterVersion = "3.6.0"
 	steps, clock := actorstest.NewStepper(1), actorstest.NewManualClock()
-	versions, err := spawnVersions(
-		actors.NewSystem(actors.Config{Name: "versions", Clock: clock, Dispatcher: steps}), VersionsConfig{
+	versions, err := Spawn(
+		actors.NewSystem(actors.Config{Name: "versions", Clock: clock, Dispatcher: steps}), Config{
 			Membership: func() *proto.Membership { return members }, Member: 99, Raft: raft,
 			ServerVersion: func(*proto.Member) string { return "3.7.3" },
 		})

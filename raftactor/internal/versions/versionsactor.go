@@ -1,4 +1,4 @@
-package raftactor
+package versions
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// VersionsConfig says how the versions of the cluster are kept. Membership must be set.
-type VersionsConfig struct {
+// Config says how the versions of the cluster are kept. Membership must be set.
+type Config struct {
 	// Membership is the published one.
 	Membership func() *proto.Membership
 	// Member is this member's id, Version the version of etcd that it is compatible to.
@@ -27,13 +27,13 @@ type VersionsConfig struct {
 	ServerVersion func(*proto.Member) string
 	// EndInterval is --downgrade-check-time: how often the end of a downgrade is looked for. 0 is etcd's default.
 	EndInterval time.Duration
-	// Raft proposes; nil: the client's own raft.
-	Raft   VersionProposer
+	// Raft proposes. For Client.SpawnVersions, nil means the client's own raft.
+	Raft   Proposer
 	Logger zerolog.Logger
 }
 
-// VersionProposer is the raft actor as the versions actor needs it; Client implements it.
-type VersionProposer interface {
+// Proposer is the raft actor as the versions actor needs it; Client implements it.
+type Proposer interface {
 	// ProposeInTerm proposes only while this member leads in that term.
 	ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error
 	// Status is what raft published last.
@@ -43,7 +43,8 @@ type VersionProposer interface {
 // Versions is the running actor.
 type Versions struct{ ref actors.Ref[versionsMessage] }
 
-func spawnVersions(sys *actors.System, cfg VersionsConfig) (*Versions, error) {
+// Spawn starts the actor. cfg.Raft must be set.
+func Spawn(sys *actors.System, cfg Config) (*Versions, error) {
 	cfg.EndInterval = cmp.Or(cfg.EndInterval, downgradeEndIntervalDefault)
 	actor := &versionsActor{cfg: cfg, core: versionKeeper{endPause: cfg.EndInterval}}
 	ref, err := actors.Spawn(sys, actors.Spec[versionsMessage]{
@@ -99,7 +100,7 @@ func (m *settleVersions) Abort(err error) { m.reply.Fail(rafterr.FromRuntime(err
 
 // versionsActor is the shell around the keeper.
 type versionsActor struct {
-	cfg     VersionsConfig
+	cfg     Config
 	core    versionKeeper
 	began   time.Time // moment 0
 	waiting []*settleVersions
@@ -117,7 +118,7 @@ func (a *versionsActor) Start(self actors.Self[versionsMessage]) error {
 // Stop implements actors.Behavior.
 func (a *versionsActor) Stop() {
 	for _, m := range a.waiting {
-		m.reply.Fail(ErrStopped)
+		m.reply.Fail(rafterr.ErrStopped)
 	}
 }
 
@@ -133,7 +134,7 @@ func (a *versionsActor) Handle(self actors.Self[versionsMessage], batch []versio
 			a.proposed(self, m)
 		case *settleVersions:
 			if len(a.waiting) >= versionsWaitingMax {
-				m.reply.Fail(ErrTooManyRequests)
+				m.reply.Fail(rafterr.ErrTooManyRequests)
 				continue
 			}
 			a.waiting = append(a.waiting, m)
@@ -210,7 +211,7 @@ func (a *versionsActor) proposed(self actors.Self[versionsMessage], m versionsPr
 		return
 	}
 	a.core.failed(self.Now().Sub(a.began))
-	if errors.Is(m.err, ErrStopped) {
+	if errors.Is(m.err, rafterr.ErrStopped) {
 		return
 	}
 	what := "the cluster version could not be set, trying again"

@@ -1,4 +1,4 @@
-package raftactor
+package versions
 
 import (
 	"time"
