@@ -13,6 +13,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/recovery"
 	"troupe/raftactor/internal/versions"
 	"troupe/raftactor/internal/walactor"
 )
@@ -111,3 +112,48 @@ type (
 	// VersionProposer is the raft actor as Versions needs it; Client implements it.
 	VersionProposer = versions.Proposer
 )
+
+// Reasons why ForceAlone refuses: the member is a learner, or its own log does not list it.
+var (
+	ErrLearnerAlone = recovery.ErrLearnerAlone
+	ErrRemovedAlone = recovery.ErrRemovedAlone
+)
+
+// SameMembers reports whether two conf states name the same voters and learners. nil names none.
+func SameMembers(a, b *raftpb.ConfState) bool { return recovery.SameMembers(a, b) }
+
+// SnapshotConfIsWrong reports whether the WAL's last snapshot record contradicts the members of the database.
+func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
+	return recovery.SnapshotConfIsWrong(r, db)
+}
+
+// SnapshotAtStart takes a snapshot of a database that lies within the WAL, before the actors start, and updates r.
+func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
+	return recovery.SnapshotAtStart(d, snapDir, l, r, db)
+}
+
+// CommittedMembers returns the members of the newest committed configuration, and whether each is a learner.
+func CommittedMembers(r *Recovered, applied proto.Index, m *proto.Membership) (map[proto.MemberID]bool, error) {
+	return recovery.CommittedMembers(r, applied, m)
+}
+
+// StartedMembers returns the members that have told their name, in the database or in the log.
+func StartedMembers(r *Recovered, applied proto.Index, m *proto.Membership) map[proto.MemberID]bool {
+	return recovery.StartedMembers(r, applied, m)
+}
+
+// SoleVoter reports whether the WAL's member is the only voter, and no uncommitted entry can have changed that.
+func SoleVoter(r *Recovered, db DatabaseState) (bool, error) { return recovery.SoleVoter(r, db) }
+
+// ForceAlone makes this member the only one of its cluster, as etcd's --force-new-cluster does, and updates r. It
+// returns the removed members, which must never run again.
+func ForceAlone(l *Log, r *Recovered, applied proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
+	return recovery.ForceAlone(l, r, applied, m)
+}
+
+// CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup. It returns their
+// snapshot and the database's records of the new membership. members must not be empty.
+func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []proto.Member) (SnapshotRecord,
+	[]proto.BucketWrite, error) {
+	return recovery.CreateRestoredLog(d, walDir, snapDir, meta, members)
+}

@@ -19,6 +19,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/recovery"
 	"troupe/raftactor/internal/versions"
 	"troupe/raftactor/internal/walactor"
 )
@@ -62,7 +63,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
+	if err := recovery.CheckRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
 		return nil, err
 	}
 	if r.Uncopied {

@@ -1,9 +1,10 @@
-package raftactor
+package recovery
 
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/wal"
 )
@@ -11,11 +12,11 @@ import (
 // CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup: the bootstrap entries
 // of the new cluster, covered by a snapshot so that later members receive the database. It returns that snapshot and
 // the database's records of the new membership. members must not be empty.
-func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []proto.Member) (SnapshotRecord,
-	[]proto.BucketWrite, error) {
+func CreateRestoredLog(d disk.Disk, walDir, snapDir string, meta wal.LogMeta,
+	members []proto.Member) (wal.SnapshotRecord, []proto.BucketWrite, error) {
 	cluster, index := &proto.Membership{Members: members}, uint64(len(members))
-	start := SnapshotRecord{Index: proto.Index(index), Term: 1, ConfState: ConfStateOf(cluster)}
-	err := SaveSnapFile(d, snapDir, &raftpb.Snapshot{
+	start := wal.SnapshotRecord{Index: proto.Index(index), Term: 1, ConfState: membership.ConfStateOf(cluster)}
+	err := wal.SaveSnapFile(d, snapDir, &raftpb.Snapshot{
 		Data:     membership.EncodeV2Members(cluster, index),
 		Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: new(uint64(1)), ConfState: start.ConfState},
 	})
@@ -28,5 +29,5 @@ func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []p
 	for i := range members {
 		writes[i] = membership.MemberWrite(&members[i])
 	}
-	return start, append(writes, ConfStateRecord(cluster)), err
+	return start, append(writes, membership.ConfStateRecord(cluster)), err
 }

@@ -1,4 +1,4 @@
-package raftactor
+package recovery
 
 import (
 	"fmt"
@@ -8,7 +8,10 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/wal"
 )
 
 // The members bucket is the only source of raft's configuration. The conf states in the database, in WAL snapshot
@@ -24,7 +27,7 @@ func SameMembers(a, b *raftpb.ConfState) bool {
 
 // SnapshotConfIsWrong reports whether the WAL's last snapshot record contradicts the members of the database, which
 // must be at or past that record. Members that an entry between the two adds, promotes or removes are not compared.
-func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
+func SnapshotConfIsWrong(r *wal.Recovered, db membership.DatabaseState) bool {
 	if r.Start.Index == 0 || db.Index < r.Start.Index {
 		return false
 	}
@@ -46,16 +49,16 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 			Learners: slices.DeleteFunc(slices.Clone(c.GetLearners()), isChanged),
 		}
 	}
-	return !SameMembers(unchanged(r.Start.ConfState), unchanged(ConfStateOf(db.Membership)))
+	return !SameMembers(unchanged(r.Start.ConfState), unchanged(membership.ConfStateOf(db.Membership)))
 }
 
 // SnapshotAtStart takes a snapshot of a database that lies within the WAL, before the actors start, and updates r. If
 // the last snapshot has the same index, the new one replaces it. After an error for which disk.Full holds, the member
 // can start from the previous snapshot.
-func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
+func SnapshotAtStart(d disk.Disk, snapDir string, l *wal.Log, r *wal.Recovered, db membership.DatabaseState) error {
 	db.Term = r.TermAt(db.Index)
 	snapshot := membership.SnapshotOf(db)
-	if err := SaveSnapFile(d, snapDir, snapshot); err != nil {
+	if err := wal.SaveSnapFile(d, snapDir, snapshot); err != nil {
 		return err
 	}
 	if index := uint64(db.Index); index > r.HardState.GetCommit() {
@@ -65,7 +68,7 @@ func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseSt
 			return err
 		}
 	}
-	record := SnapshotRecord{Index: db.Index, Term: db.Term, ConfState: snapshot.GetMetadata().GetConfState()}
+	record := wal.SnapshotRecord{Index: db.Index, Term: db.Term, ConfState: snapshot.GetMetadata().GetConfState()}
 	if err := l.AppendSnapshot(record); err != nil {
 		return err
 	}
@@ -73,21 +76,21 @@ func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseSt
 	return nil
 }
 
-// checkRecovered refuses a log and a file that cannot belong together (rule 4.5).
-func checkRecovered(r *Recovered, applied proto.Index, m *proto.Membership) error {
+// CheckRecovered refuses a log and a file that cannot belong together (rule 4.5).
+func CheckRecovered(r *wal.Recovered, applied proto.Index, m *proto.Membership) error {
 	last := r.Last()
 	commit := proto.Index(r.HardState.GetCommit())
 	switch {
 	case commit > last:
-		return fmt.Errorf("%w: the hard state says that %d is committed, the log ends at %d", ErrLogDamaged, commit, last)
+		return fmt.Errorf("%w: the hard state says that %d is committed, the log ends at %d", wal.ErrDamaged, commit, last)
 	case applied < r.Start.Index:
-		return fmt.Errorf("%w: the file holds index %d, the last snapshot record is at %d", ErrFileBehindLog, applied,
+		return fmt.Errorf("%w: the file holds index %d, the last snapshot record is at %d", rafterr.ErrFileBehindLog, applied,
 			r.Start.Index)
 	case applied > 0 && len(m.Members) == 0:
-		return fmt.Errorf("%w: the file holds index %d and no members", ErrConfig, applied)
+		return fmt.Errorf("%w: the file holds index %d and no members", rafterr.ErrConfig, applied)
 	case applied > last:
 		return fmt.Errorf("%w: the file holds index %d, the log ends at %d: its newest segment is missing, or it was "+
-			"rolled back; bring the log back, or restore from a snapshot", ErrFileAheadOfLog, applied, last)
+			"rolled back; bring the log back, or restore from a snapshot", rafterr.ErrFileAheadOfLog, applied, last)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package raftactor
+package recovery
 
 import (
 	"maps"
@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/wal"
 )
 
 // toldName is the entry with which a member tells its name.
@@ -63,7 +64,7 @@ func TestStartedMembers_ANameCountsInTheFileAndInTheLog(t *testing.T) {
 			[]*raftpb.Entry{toldName(t, 3, 3, "c")}, []proto.MemberID{1}},
 		"entries that cannot be read": {file, 2, 4, []*raftpb.Entry{broken, brokenChange}, []proto.MemberID{1}},
 	} {
-		r := &Recovered{HardState: &raftpb.HardState{Commit: new(c.commit)}, Entries: c.entries}
+		r := &wal.Recovered{HardState: &raftpb.HardState{Commit: new(c.commit)}, Entries: c.entries}
 		if got := slices.Sorted(maps.Keys(StartedMembers(r, c.applied, c.file))); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
@@ -72,11 +73,12 @@ func TestStartedMembers_ANameCountsInTheFileAndInTheLog(t *testing.T) {
 
 // A joiner that restarts while it replays the log has a database that does not list it yet.
 func TestAddedBy_IsFalseUntilTheMembersOwnAddition(t *testing.T) {
-	r := &Recovered{Meta: LogMeta{Member: 3}, Entries: membership.BootstrapEntries(fixture.Membership(1, 2, 3).Members)}
+	r := &wal.Recovered{Meta: wal.LogMeta{Member: 3},
+		Entries: membership.BootstrapEntries(fixture.Membership(1, 2, 3).Members)}
 	if r.AddedBy(2) || !r.AddedBy(3) {
 		t.Errorf("by entry 2: %t, by entry 3: %t", r.AddedBy(2), r.AddedBy(3))
 	}
-	r.Entries, r.Start = nil, SnapshotRecord{Index: 5, ConfState: ConfStateOf(fixture.Membership(1, 3))}
+	r.Entries, r.Start = nil, wal.SnapshotRecord{Index: 5, ConfState: membership.ConfStateOf(fixture.Membership(1, 3))}
 	if !r.AddedBy(5) {
 		t.Error("the snapshot record was ignored")
 	}

@@ -1,4 +1,4 @@
-package raftactor
+package recovery
 
 import (
 	"errors"
@@ -12,6 +12,8 @@ import (
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/wal"
 )
 
 func TestSnapshotConfIsWrong(t *testing.T) {
@@ -32,12 +34,12 @@ func TestSnapshotConfIsWrong(t *testing.T) {
 			true},
 		"not applied yet": {&raftpb.ConfState{Voters: []uint64{1}}, 1, fixture.Membership(1, 2), true},
 	} {
-		start := SnapshotRecord{Index: 1, Term: 1, ConfState: c.recorded}
-		for _, r := range []*Recovered{
+		start := wal.SnapshotRecord{Index: 1, Term: 1, ConfState: c.recorded}
+		for _, r := range []*wal.Recovered{
 			{Start: start, After: 1, Entries: entries[1:]},
 			{Start: start, After: 3, OmittedChanges: entries},
 		} {
-			if got := SnapshotConfIsWrong(r, DatabaseState{Index: c.applied, Membership: c.members}); got != c.wrong {
+			if got := SnapshotConfIsWrong(r, membership.DatabaseState{Index: c.applied, Membership: c.members}); got != c.wrong {
 				t.Errorf("%s, entries after %d: got %v", name, r.After, got)
 			}
 		}
@@ -48,27 +50,27 @@ func TestSnapshotConfIsWrong(t *testing.T) {
 func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 	for applied := proto.Index(1); applied <= 3; applied++ {
 		d, dir := disk.OS(), t.TempDir()
-		log, err := CreateLog(d, dir+"/wal", LogMeta{Member: 1, Cluster: 2})
+		log, err := wal.Create(d, dir+"/wal", wal.LogMeta{Member: 1, Cluster: 2})
 		if err != nil {
 			t.Fatal(err)
 		}
 		err = errors.Join(log.Append(fixture.LogState(1, 1, 2),
 			membership.BootstrapEntries(fixture.Membership(1, 2, 3, 4).Members)),
-			log.AppendSnapshot(SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
+			log.AppendSnapshot(wal.SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
 			log.Close())
-		log, r, openErr := OpenLogBehind(d, dir+"/wal", 0)
+		log, r, openErr := wal.Open(d, dir+"/wal", 0)
 		if err := errors.Join(err, openErr); err != nil {
 			t.Fatal(err)
 		}
-		db := DatabaseState{Index: applied, Membership: fixture.Membership(1, 5)}
+		db := membership.DatabaseState{Index: applied, Membership: fixture.Membership(1, 5)}
 		err = errors.Join(SnapshotAtStart(d, dir, log, r, db), log.Close())
-		r, openErr = InspectLog(d, dir+"/wal", 0)
-		file, fileErr := LoadSnapFile(d, dir)
+		r, openErr = wal.Inspect(d, dir+"/wal", 0)
+		file, fileErr := wal.LoadSnapFile(d, dir)
 		if err := errors.Join(err, openErr, fileErr); err != nil {
 			t.Fatal(err)
 		}
 		if r.Start.Index != applied || r.Start.Term != 1 || r.Last() != 4 || SnapshotConfIsWrong(r, db) ||
-			!SameMembers(file.GetMetadata().GetConfState(), ConfStateOf(db.Membership)) {
+			!SameMembers(file.GetMetadata().GetConfState(), membership.ConfStateOf(db.Membership)) {
 			t.Errorf("database at %d: start %+v, last index %d, file %v", applied, r.Start, r.Last(), file.GetMetadata())
 		}
 	}
@@ -79,7 +81,7 @@ func TestCheckRecovered_TruncatedWAL(t *testing.T) {
 	const dir = "/member/wal"
 	d := disktest.New(1)
 	d.SetSegmentBytes(1024)
-	log, err := CreateLog(d, dir, LogMeta{Member: 0x8211f1d0f64f3269, Cluster: 0xef37ad9dc622a7c4})
+	log, err := wal.Create(d, dir, wal.LogMeta{Member: 0x8211f1d0f64f3269, Cluster: 0xef37ad9dc622a7c4})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,14 +104,14 @@ func TestCheckRecovered_TruncatedWAL(t *testing.T) {
 		if err := d.WriteFile(name, content[:size]); err != nil {
 			t.Fatal(err)
 		}
-		r, err := InspectLog(d, dir, 0)
+		r, err := wal.Inspect(d, dir, 0)
 		if err == nil {
-			err = checkRecovered(r, r.Last(), fixture.Membership(1))
+			err = CheckRecovered(r, r.Last(), fixture.Membership(1))
 		}
 		if err != nil {
 			t.Fatalf("size %d: %v", size, err)
 		}
-		if err := checkRecovered(r, r.Last()+1, fixture.Membership(1)); !errors.Is(err, ErrFileAheadOfLog) {
+		if err := CheckRecovered(r, r.Last()+1, fixture.Membership(1)); !errors.Is(err, rafterr.ErrFileAheadOfLog) {
 			t.Fatalf("size %d, database ahead: %v", size, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package raftactor
+package recovery
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/wal"
 )
 
 // Reasons why a member cannot be made the only one of its cluster.
@@ -23,7 +25,7 @@ var (
 
 // CommittedMembers gives the ids of the members of the newest committed configuration, and whether each is a learner:
 // the members of the file, which holds everything up to applied, changed by what the log has committed after it.
-func CommittedMembers(r *Recovered, applied proto.Index, m *proto.Membership) (map[proto.MemberID]bool, error) {
+func CommittedMembers(r *wal.Recovered, applied proto.Index, m *proto.Membership) (map[proto.MemberID]bool, error) {
 	members := map[proto.MemberID]bool{}
 	if m != nil {
 		for i := range m.Members {
@@ -37,7 +39,7 @@ func CommittedMembers(r *Recovered, applied proto.Index, m *proto.Membership) (m
 		}
 		var cc raftpb.ConfChange
 		if e.GetType() != raftpb.EntryConfChange || pb.Unmarshal(e.GetData(), &cc) != nil {
-			return nil, fmt.Errorf("%w: entry %d is a conf change of a kind that etcd does not write", ErrLogDamaged, index)
+			return nil, fmt.Errorf("%w: entry %d is a conf change of a kind that etcd does not write", wal.ErrDamaged, index)
 		}
 		id := proto.MemberID(cc.GetNodeId())
 		switch cc.GetType() {
@@ -54,7 +56,7 @@ func CommittedMembers(r *Recovered, applied proto.Index, m *proto.Membership) (m
 // is dropped, and the removal of every other member is appended and counted as committed, although no quorum has
 // agreed. It is for a cluster whose quorum is lost for good; the others must never run again. The log is synced, and r
 // is what the member then starts from. It gives the ids of the removed, and changes nothing when there is nobody else.
-func ForceAlone(l *Log, r *Recovered, applied proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
+func ForceAlone(l *wal.Log, r *wal.Recovered, applied proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
 	members, err := CommittedMembers(r, applied, m)
 	if err != nil {
 		return nil, err
@@ -94,7 +96,7 @@ func ForceAlone(l *Log, r *Recovered, applied proto.Index, m *proto.Membership) 
 
 // SoleVoter reports whether the WAL's member is the only voter at its commit index and no later entry can have changed
 // that. Then no other member can replace its entries, and a restart would commit them all.
-func SoleVoter(r *Recovered, db DatabaseState) (bool, error) {
+func SoleVoter(r *wal.Recovered, db membership.DatabaseState) (bool, error) {
 	members, err := CommittedMembers(r, db.Index, db.Membership)
 	if learner, known := members[r.Meta.Member]; err != nil || !known || learner {
 		return false, err

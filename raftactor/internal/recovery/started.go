@@ -1,4 +1,4 @@
-package raftactor
+package recovery
 
 import (
 	"encoding/json"
@@ -9,13 +9,14 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/wal"
 )
 
 // StartedMembers gives the ids of the members that have told their name, which a member does when it starts: those with
 // a name in the file, which holds everything up to applied, and those that the log names after it. There the members of
 // a new cluster come with their name, and others tell it in a ClusterMemberAttrSet of their own. It need not be
 // committed to count: that it was proposed shows that its member runs, and the commit index of etcd's log lags behind.
-func StartedMembers(r *Recovered, applied proto.Index, m *proto.Membership) map[proto.MemberID]bool {
+func StartedMembers(r *wal.Recovered, applied proto.Index, m *proto.Membership) map[proto.MemberID]bool {
 	started := map[proto.MemberID]bool{}
 	if m != nil {
 		for i := range m.Members {

@@ -1,4 +1,4 @@
-package raftactor
+package recovery
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/wal"
 )
 
 // emptyEntry is an entry of a term without content.
@@ -24,7 +25,7 @@ func lostCluster(t *testing.T, d *disktest.Disk, dir string) proto.Membership {
 	for id := proto.MemberID(1); id <= 3; id++ {
 		m.Members = append(m.Members, proto.Member{ID: id, PeerURLs: []string{"http://127.0.0.1:1"}})
 	}
-	log, err := CreateLog(d, dir, LogMeta{Member: 2, Cluster: 9})
+	log, err := wal.Create(d, dir, wal.LogMeta{Member: 2, Cluster: 9})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +45,7 @@ func TestForceAlone_DropsWhatIsNotCommittedAndRemovesTheOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := lostCluster(t, d, dir)
-		log, r, err := OpenLogBehind(d, dir, applied)
+		log, r, err := wal.Open(d, dir, applied)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,11 +57,11 @@ func TestForceAlone_DropsWhatIsNotCommittedAndRemovesTheOthers(t *testing.T) {
 			t.Fatalf("applied %d: removed %v, %v", applied, removed, err)
 		}
 		d.Crash(uint64(applied)) // without Close
-		again, read, err := OpenLogBehind(d, dir, applied)
+		again, read, err := wal.Open(d, dir, applied)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for name, got := range map[string]*Recovered{"given": r, "read again": read} {
+		for name, got := range map[string]*wal.Recovered{"given": r, "read again": read} {
 			if got.HardState.GetCommit() != 6 || got.HardState.GetTerm() != 7 || got.Last() != 6 {
 				t.Errorf("applied %d, %s: hard state %v, last %d", applied, name, got.HardState, got.Last())
 			}
@@ -83,7 +84,7 @@ func TestForceAlone_DropsWhatIsNotCommittedAndRemovesTheOthers(t *testing.T) {
 }
 
 func TestForceAlone_RefusesALearner(t *testing.T) {
-	r := &Recovered{Meta: LogMeta{Member: 2}, HardState: &raftpb.HardState{}}
+	r := &wal.Recovered{Meta: wal.LogMeta{Member: 2}, HardState: &raftpb.HardState{}}
 	m := &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2, IsLearner: true}}}
 	if _, err := ForceAlone(nil, r, 0, m); !errors.Is(err, ErrLearnerAlone) {
 		t.Errorf("a learner: %v", err)
@@ -91,7 +92,7 @@ func TestForceAlone_RefusesALearner(t *testing.T) {
 }
 
 func TestForceAlone_RefusesAMemberThatWasRemoved(t *testing.T) {
-	r := &Recovered{Meta: LogMeta{Member: 2}, HardState: &raftpb.HardState{}}
+	r := &wal.Recovered{Meta: wal.LogMeta{Member: 2}, HardState: &raftpb.HardState{}}
 	m := &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 3}}}
 	if _, err := ForceAlone(nil, r, 0, m); !errors.Is(err, ErrRemovedAlone) || errors.Is(err, ErrLearnerAlone) {
 		t.Errorf("a removed member: %v", err)
