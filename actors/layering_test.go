@@ -55,6 +55,22 @@ func gatewayLayer(p string) (name string, layer int) {
 	return name, slices.IndexFunc(gatewayLayers, func(names []string) bool { return slices.Contains(names, name) })
 }
 
+// raftLayers orders the packages under raftactor/internal. Each imports only lower layers.
+var raftLayers = [][]string{
+	{"wal", "snapdb", "promotion"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"}, {"walactor"},
+	{"raftcore", "versions", "recovery"}, {"applyactor"},
+}
+
+// breaksRaftLayers reports whether a package under raftactor/internal imports another that is not lower.
+func breaksRaftLayers(file, imported string) bool {
+	from, fromInternal := strings.CutPrefix(path.Dir(file), "raftactor/internal/")
+	to, toInternal := strings.CutPrefix(imported, "raftactor/internal/")
+	layer := func(name string) int {
+		return slices.IndexFunc(raftLayers, func(names []string) bool { return slices.Contains(names, name) })
+	}
+	return fromInternal && toInternal && from != to && layer(to) >= layer(from)
+}
+
 // protoactorBanned are names of the library that are broken or break our rules, with what to use instead.
 var protoactorBanned = map[string]string{
 	"NewFuture":                     "put an actors.Reply into the message",
@@ -232,6 +248,8 @@ func checkImport(file, imported string) string {
 	switch {
 	case room == "gateway" && own && from != to && toLayer >= fromLayer:
 		return fmt.Sprintf("imports %s, which is not lower in gatewayLayers: let package gateway pass it in", imported)
+	case breaksRaftLayers(file, ours):
+		return fmt.Sprintf("imports %s, which is not lower in raftLayers: let package raftactor pass it in", imported)
 	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto") && !within(ours, "internal"):
 		return fmt.Sprintf("imports %s; a room imports only actors and proto: declare the small interface you need here "+
 			"and let cmd/node pass the other room's client in", imported)
@@ -441,6 +459,7 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		rule, path, text, want string // want: a part of the finding; empty: none
 	}{
 		{"imports", "raftactor/a.go", imports("troupe/actors", "troupe/proto", "troupe/raftactor/disktest", "os"), ""},
+		{"imports", "raftactor/internal/walactor/a.go", imports("troupe/raftactor/internal/raftcore"), "not lower"},
 		{"imports", "raftactor/a.go", imports("troupe/storeactor"), "declare the small interface"},
 		{"imports", "watchactor/a_test.go", imports("troupe/gateway"), "declare the small interface"},
 		{"imports", "leaseactor/a.go", imports("google.golang.org/grpc/codes"), "let gateway map it"},
