@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/process"
 	"troupe/raftactor"
 )
 
@@ -167,7 +168,7 @@ type Config struct {
 	StopServingOnDefragment bool
 
 	// memory is set by Run, from the process's memory limit.
-	memory memoryBudget
+	memory process.MemoryBudget
 }
 
 // WaitingConfig holds settings that stay in this struct for compatibility.

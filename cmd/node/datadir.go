@@ -128,14 +128,14 @@ func (f *files) openDatabase(cfg *Config, seams Seams) error {
 		return err
 	}
 	f.file = file
-	f.restored, err = storeactor.Restore(f.file, cfg.memory.valueCache)
+	f.restored, err = storeactor.Restore(f.file, cfg.memory.ValueCache)
 	return err
 }
 
 // openLog opens an existing WAL and brings the database up to its start.
 func (f *files) openLog(cfg *Config, seams Seams, plan planner) error {
 	var err error
-	f.log, f.recovered, err = raftactor.OpenLogWithin(seams.Disk, walDirOf(cfg), f.restored.Index, cfg.memory.raft(),
+	f.log, f.recovered, err = raftactor.OpenLogWithin(seams.Disk, walDirOf(cfg), f.restored.Index, cfg.memory.Raft(),
 		func(wal *raftactor.Recovered) error { return f.checkWAL(cfg, seams, wal) })
 	if err != nil {
 		return f.noteReplaceable(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/cmd/node/internal/certs"
+	"troupe/cmd/node/internal/process"
 	"troupe/gateway"
 )
 
@@ -22,13 +23,13 @@ import (
 func Run(ctx context.Context, cfg Config, seams Seams) error {
 	logConfiguration(seams.Log, &cfg)
 	if seams.SharedProcess {
-		cfg.memory = budgetFor(debug.SetMemoryLimit(-1))
+		cfg.memory = process.BudgetFor(debug.SetMemoryLimit(-1))
 	} else {
-		tuneTimers(&seams.Log)
-		cfg.memory = tuneMemory(&seams.Log, memlimit.FromCgroup)
+		process.TuneTimers(&seams.Log)
+		cfg.memory = process.TuneMemory(&seams.Log, memlimit.FromCgroup)
 		tuning, endTuning := context.WithCancel(context.Background())
 		defer endTuning()
-		giveMemoryBack(tuning)
+		process.GiveMemoryBack(tuning)
 	}
 	if seams.Disk == nil {
 		if err := checkAccess(&cfg); err != nil {
@@ -55,7 +56,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	err = t.run(ctx, func() {
 		edge.SetReady()
 		if !seams.SharedProcess {
-			forgetStart()
+			process.ForgetStart()
 		}
 		logServing(seams.Log, t, sockets)
 		seams.Ready()
@@ -142,7 +143,7 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: c.requestBytes(), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
-		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: c.memory.gateway,
+		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: c.memory.Gateway,
 		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
 		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof, LogLevel: level,

@@ -128,7 +128,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 		LeaseTTLMin: cfg.leaseTTLMin(), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
-		UnwrittenBytes: cfg.memory.unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
+		UnwrittenBytes: cfg.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
 	})
 	if err != nil {
 		return fmt.Errorf("start the store: %w", err)
@@ -136,7 +136,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	f.restored.View = nil // the store's now
 	t.Watch, err = watchactor.Spawn(t.System, watchactor.Config{
 		History: history{t.Store}, MaxRequestBytes: cfg.requestBytes(), ProgressInterval: cfg.WatchProgressInterval,
-		OutboxTotalBytes: cfg.memory.watchRings, QueueBytes: cfg.memory.watchQueues,
+		OutboxTotalBytes: cfg.memory.WatchRings, QueueBytes: cfg.memory.WatchQueues,
 		Random: seams.Random, Metrics: t.Registry, Log: t.log,
 	})
 	if err != nil {
@@ -179,7 +179,7 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 		NoPreVote: !cfg.PreVote, Patient: !cfg.ElectionTickAdvance, MaxLearners: noneIsNegative(cfg.MaxLearners),
 		NoStrictReconfig: !cfg.StrictReconfigCheck, NoFastFailover: !cfg.FastFailover,
 		SnapshotCount: cfg.SnapshotCount, CatchUpEntries: cfg.CatchUpEntries, RequestTimeout: cfg.requestTimeout(),
-		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: cfg.memory.raft(),
+		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: cfg.memory.Raft(),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport, Expelled: t.fail,
 		AskLearner:   t.learnerAsker(),

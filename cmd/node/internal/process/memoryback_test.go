@@ -1,4 +1,4 @@
-package node
+package process
 
 import (
 	"runtime"
@@ -95,7 +95,7 @@ func TestMemoryBack_CollectsAfterTheStart(t *testing.T) {
 		return m.NumForcedGC
 	}
 	before := forced()
-	forgetStart()
+	ForgetStart()
 	for end := time.Now().Add(30 * time.Second); forced() == before; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("nothing was collected")

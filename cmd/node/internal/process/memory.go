@@ -1,4 +1,4 @@
-package node
+package process
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ import (
 // about heapSlackBytes may be allocated until the next one; a large heap falls back to Go's default, which keeps the
 // overhead at twice the live heap and no more. More slack would save CPU, but take a small member above kubeadm's
 // request of 100 MiB. Where memory is scarce the container's limit makes the collector come sooner,
-// and budgetFor allows less slack.
+// and BudgetFor allows less slack.
 const (
 	heapSlackBytes   = 44 << 20
 	gcPercentMin     = 100
@@ -34,10 +34,10 @@ func gcPercent(live, slack uint64) int {
 	return int(min(gcPercentMax, max(gcPercentMin, slack*100/live)))
 }
 
-// tuneMemory sets the memory limit from the container's and keeps the collector's percentage in step with the live
+// TuneMemory sets the memory limit from the container's and keeps the collector's percentage in step with the live
 // heap. It leaves alone what the operator has set by GOMEMLIMIT or GOGC, and says once what is in force. It returns
 // the budget that follows from the limit.
-func tuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) memoryBudget {
+func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBudget {
 	line := log.Info()
 	if text := os.Getenv("GOMEMLIMIT"); text != "" {
 		line.Str("memory-limit-from", "GOMEMLIMIT")
@@ -48,10 +48,10 @@ func tuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) memoryBud
 		line.Str("container-limit-unknown", err.Error())
 	}
 	limit := debug.SetMemoryLimit(-1)
-	budget := budgetFor(limit)
+	budget := BudgetFor(limit)
 	if limit != math.MaxInt64 {
-		line.Int64("memory-limit", limit).Int64("value-cache-bytes", budget.valueCache).
-			Int64("gateway-budget-bytes", budget.gateway)
+		line.Int64("memory-limit", limit).Int64("value-cache-bytes", budget.ValueCache).
+			Int64("gateway-budget-bytes", budget.Gateway)
 	}
 	if text := os.Getenv("GOGC"); text != "" {
 		line.Str("gc-percent", text)

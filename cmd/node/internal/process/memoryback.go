@@ -1,4 +1,4 @@
-package node
+package process
 
 import (
 	"context"
@@ -60,8 +60,8 @@ func (b *memoryBack) due(h heldMemory) bool {
 // done notes what is still held after memory was given back.
 func (b *memoryBack) done(h heldMemory) { b.left, b.calm = h.held-min(h.live, h.held), 0 }
 
-// giveMemoryBack looks until ctx ends. It leaves alone what the operator has set by GOGC.
-func giveMemoryBack(ctx context.Context) {
+// GiveMemoryBack looks until ctx ends. It leaves alone what the operator has set by GOGC.
+func GiveMemoryBack(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -84,13 +84,13 @@ func giveMemoryBack(ctx context.Context) {
 	}()
 }
 
-// forgetStart collects once, behind what comes next, when the start is over. It leaves alone what the operator has set
+// ForgetStart collects once, behind what comes next, when the start is over. It leaves alone what the operator has set
 // by GOGC.
 //
 // A collection that runs while the start reads the index takes all that is allocated meanwhile for alive: 569 MiB of
 // 220 with a million keys. Until the next one, which comes after two minutes or when the heap has grown to twice as
 // much, nothing would seem worth giving back.
-func forgetStart() {
+func ForgetStart() {
 	if os.Getenv("GOGC") == "" {
 		go runtime.GC()
 	}

@@ -1,9 +1,9 @@
-package node
+package process
 
 import "github.com/rs/zerolog"
 
-// tuneTimers lets the threads' sleeps be less exact, and says once what is in force.
-func tuneTimers(log *zerolog.Logger) {
+// TuneTimers lets the threads' sleeps be less exact, and says once what is in force.
+func TuneTimers(log *zerolog.Logger) {
 	slack, err := coarsenTimers()
 	line := log.Info()
 	if slack > 0 {

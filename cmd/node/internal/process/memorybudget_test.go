@@ -1,4 +1,4 @@
-package node
+package process
 
 import (
 	"math"
@@ -10,15 +10,15 @@ import (
 )
 
 func TestBudgetFor_MatchesTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/limits.md")
+	manual, err := os.ReadFile("../../../../docs/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows := regexp.MustCompile(`\| 1/(\d+) \| (\d+) MiB \| (\d+) MiB \|`).FindAllStringSubmatch(string(manual), -1)
 	parts := func(limit int64) []int64 {
-		b := budgetFor(limit)
-		return []int64{b.gateway, b.valueCache, b.unwritten, b.proposals, b.raftLog, b.raftBacklog, b.watchRings,
-			b.watchQueues, b.gcSlack}
+		b := BudgetFor(limit)
+		return []int64{b.Gateway, b.ValueCache, b.Unwritten, b.proposals, b.raftLog, b.raftBacklog, b.WatchRings,
+			b.WatchQueues, b.gcSlack}
 	}
 	for _, limit := range []int64{0, 115 << 20, 160 << 20, 400 << 20, 1 << 30, math.MaxInt64} {
 		var want []int64
@@ -35,7 +35,7 @@ func TestBudgetFor_MatchesTheManual(t *testing.T) {
 			t.Errorf("limit %d: %d, but the manual says %d", limit, got, want)
 		}
 	}
-	if budgetFor(4<<30) != budgetFor(math.MaxInt64) {
+	if BudgetFor(4<<30) != BudgetFor(math.MaxInt64) {
 		t.Error("a limit of 4 GiB still lowers a default")
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package process
 
 import (
 	"bytes"
@@ -49,7 +49,7 @@ func TestTuneMemory_FollowsTheContainerLimit(t *testing.T) {
 		debug.SetMemoryLimit(math.MaxInt64)
 		var out bytes.Buffer
 		log := zerolog.New(&out)
-		tuneMemory(&log, c.container)
+		TuneMemory(&log, c.container)
 		if got := debug.SetMemoryLimit(-1); got != c.want || !strings.Contains(out.String(), c.logged) {
 			t.Errorf("limit %d, log %s; want %d and %s", got, &out, c.want, c.logged)
 		}
@@ -74,7 +74,7 @@ func TestTuneMemory_TheOperatorsSettingsWinAndAreSaidOnce(t *testing.T) {
 	debug.SetGCPercent(70)
 	var out bytes.Buffer
 	log := zerolog.New(&out)
-	tuneMemory(&log, oneGigabyte)
+	TuneMemory(&log, oneGigabyte)
 	if limit := debug.SetMemoryLimit(-1); limit != 3<<30 {
 		t.Errorf("the limit is %d", limit)
 	}
@@ -100,7 +100,7 @@ func TestTuneMemory_ThePercentageFallsAsTheHeapGrows(t *testing.T) {
 	t.Setenv("GOGC", "")
 	debug.SetMemoryLimit(math.MaxInt64)
 	log := zerolog.Nop()
-	tuneMemory(&log, oneGigabyte)
+	TuneMemory(&log, oneGigabyte)
 	ballast = make([]byte, 2*heapSlackBytes)
 	defer func() { ballast = nil }()
 	for end := time.Now().Add(30 * time.Second); ; {
