@@ -24,6 +24,8 @@ func (o offering) Throughput() int { return turnsPerTaken }
 // RunTurn runs a turn that Spec.TakeTurn has taken, once, on the calling goroutine, which has no profile labels
 // afterwards. What a turn does not recover from ends the process here too, whatever the caller would recover from; a
 // runtime.Goexit in it ends the caller.
+//
+// Deprecated: it serves only Spec.TakeTurn.
 func RunTurn(turn func()) {
 	whole := false
 	defer func() {

@@ -27,6 +27,8 @@ type Spec[M any] struct {
 	// leaves the actor stuck, and whoever waits for its start or end with it; one that is run twice breaks it. TakeTurn
 	// is called from any goroutine and must not wait. After false, and without it, the turn gets a goroutine of its own.
 	// It is for actors with StopActor, not for pinned ones, and ignored with a Dispatcher in Config.
+	//
+	// Deprecated: let the actor have its own goroutine, or use Pinned.
 	TakeTurn func(turn func()) (taken bool)
 	// Tick makes the message that stands for count calls of Ref.Tick. It runs under the mailbox lock and only makes the
 	// message. nil: Ref.Tick is not used.

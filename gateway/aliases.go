@@ -55,6 +55,8 @@ func NewRequestTimes(r prometheus.Registerer) (*RequestTimes, error) {
 }
 
 // GuardDisk returns a Raft that refuses requests that need space while the disk of the database is full.
+//
+// Deprecated: the gateway does this by itself for a Store that implements Housekeeping.
 func GuardDisk(raft Raft, store interface{ FileStatus() storeactor.FileStatus }) Raft {
 	return guard.Disk(raft, store)
 }

@@ -75,6 +75,8 @@ func (s *Server) ServeDebug(l net.Listener) error {
 
 // ServePeers serves /members, /version and /downgrade/enabled until the listener fails or the server stops. It suits
 // only a member without peers; a cluster's peer port belongs to raftactor/transport.
+//
+// Deprecated: use the peer port of raftactor/transport.
 func (s *Server) ServePeers(l net.Listener) error {
 	return s.newPort(l, conn.PortConfig{HTTP: s.peer}).Serve()
 }

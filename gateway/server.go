@@ -117,6 +117,8 @@ type Config struct {
 	RequestTimes *RequestTimes
 	// Crowded is called for each unary call with which 16 or more are being worked on. It must not wait; nil:
 	// nobody is told.
+	//
+	// Deprecated: nothing in troupe acts on the number of calls.
 	Crowded func()
 	// ExtensiveMetrics adds grpc_server_handling_seconds (--metrics=extensive).
 	ExtensiveMetrics bool

@@ -20,12 +20,16 @@ func (o *Owner) LetGo(bytes int) {
 
 // Lend reports that the transport holds bytes of a frame, for callers that use no Credit. They count for the stream's
 // Owner and for Client.Full until GiveBack.
+//
+// Deprecated: use a Credit.
 func (s *Stream) Lend(bytes int) {
 	s.owner.Hold(bytes)
 	s.client.lent.Add(int64(bytes))
 }
 
 // GiveBack reports that the transport has sent or dropped lent bytes. Any goroutine may call it, also after Close.
+//
+// Deprecated: use a Credit.
 func (s *Stream) GiveBack(bytes int) {
 	s.owner.LetGo(bytes)
 	s.client.lent.Add(int64(-bytes))

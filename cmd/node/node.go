@@ -138,7 +138,7 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 	return gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
 		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
-		Raft:     gateway.GuardDisk(t.forwardingRaft(), t.Store),
+		Raft:     t.forwardingRaft(),
 		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
 		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
