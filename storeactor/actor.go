@@ -260,3 +260,12 @@ func (s *store) measure(o *output) {
 			Int("requests", slow).Int("changes", len(o.events)).Msg("apply request took too long")
 	}
 }
+
+// logAuthSwitch reports that authentication was turned on or off, by an entry or a snapshot.
+func (s *store) logAuthSwitch(state *State) {
+	if state.AuthEnabled {
+		s.log.Info().Uint64("auth-revision", state.AuthRevision).Msg("enabled authentication")
+	} else {
+		s.log.Warn().Uint64("auth-revision", state.AuthRevision).Msg("disabled authentication")
+	}
+}

@@ -105,12 +105,3 @@ func (m *machine) applyAuth(r *pb.InternalRaftRequest, index proto.Index) (*prot
 	}
 	return result, nil
 }
-
-// logAuthSwitch reports that authentication was turned on or off, by an entry or a snapshot.
-func (s *store) logAuthSwitch(state *State) {
-	if state.AuthEnabled {
-		s.log.Info().Uint64("auth-revision", state.AuthRevision).Msg("enabled authentication")
-	} else {
-		s.log.Warn().Uint64("auth-revision", state.AuthRevision).Msg("disabled authentication")
-	}
-}

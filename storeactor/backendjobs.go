@@ -1,42 +1,13 @@
 package storeactor
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
 	"time"
 
 	"troupe/actors"
-	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
-
-// compactionRecords are the two compaction records of the meta bucket, -1 when there is none; a compaction at 0 is
-// legal, once.
-type compactionRecords struct {
-	scheduled, finished proto.Revision
-}
-
-func readCompactions(view FileView) (compactionRecords, error) {
-	records := compactionRecords{scheduled: -1, finished: -1}
-	for _, r := range []struct {
-		key []byte
-		to  *proto.Revision
-	}{{metaScheduled, &records.scheduled}, {metaFinished, &records.finished}} {
-		value, found, err := view.Append(nil, proto.BucketMeta, r.key)
-		if err != nil {
-			return records, err
-		}
-		if !found {
-			continue
-		}
-		if len(value) < revisionKeyBytes {
-			return records, fmt.Errorf("%w: %s has %d bytes", ErrFileDamaged, r.key, len(value))
-		}
-		*r.to = proto.Revision(binary.BigEndian.Uint64(value))
-	}
-	return records, nil
-}
 
 // admitCompaction queues a compaction behind the commit of everything sent before it, its scheduled revision included.
 func (b *backend) admitCompaction(m *compactFile) {

@@ -21,6 +21,7 @@ func (*compactFile) backendMessage()    {}
 func (*hashRequest) backendMessage()    {}
 func (*snapshotFile) backendMessage()   {}
 func (*defragmentFile) backendMessage() {}
+func (*installRequest) backendMessage() {}
 
 // commitConfirmed is the log's answer to ConfirmCommit. Told by the log's actor.
 type commitConfirmed struct {

@@ -46,32 +46,6 @@ type Proposer interface {
 // Caretaker is the running caretaker.
 type Caretaker struct{ ref actors.Ref[careMessage] }
 
-// SpawnCaretaker starts the actor that does what a store needs from time to time without being asked: compactions by
-// age or number of revisions, the warning before the quota is reached, and the end of the alarm. It reads the published
-// state and asks through the log like everybody else.
-func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
-	cfg.QuotaBytes = sayQuota(cfg.Logger, cfg.QuotaBytes)
-	metrics, err := newCareMetrics(cfg.Metrics, cfg.QuotaBytes, c.State)
-	if err != nil {
-		return nil, err
-	}
-	actor := &caretaker{
-		cfg: cfg, store: c, metrics: metrics,
-		compactor: newAutoCompactor(cfg.Retention, c.State().Revision),
-		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
-	}
-	ref, err := actors.Spawn(sys, actors.Spec[careMessage]{
-		Name:     "store/caretaker",
-		Policy:   actors.Reject[careMessage](actors.Bound{Messages: caretakerMessagesMax, Bytes: caretakerBytesMax}),
-		Behavior: func() actors.Behavior[careMessage] { return actor },
-		OnPanic:  actors.FailStop,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("spawn the caretaker: %w", err)
-	}
-	return &Caretaker{ref}, nil
-}
-
 // sayQuota writes etcd's line about the quota, and gives the one in force.
 func sayQuota(log zerolog.Logger, quota int64) int64 {
 	switch {
@@ -301,14 +275,6 @@ func (c *caretaker) tried(self actors.Self[careMessage], m quotaTried) {
 	case m.step == quotaDisarm:
 		c.metrics.disarmed.Inc()
 		c.cfg.Logger.Info().Msg("alarm NOSPACE is disarmed")
-	}
-}
-
-// defragmentTo is Defragment for an actor: it never waits.
-func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {
-	m := &defragmentFile{reply: reply}
-	if err := c.ref.Tell(actors.Normal, m); err != nil {
-		m.Abort(err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
@@ -108,13 +109,6 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-func warnOfUnsoundKeys(log zerolog.Logger, k *restoredKeys) {
-	if k.unknownLeases > 0 || k.damaged > 0 {
-		log.Error().Int("keys-with-unknown-lease", k.unknownLeases).Int("damaged-values", k.damaged).
-			Msg("the restored keys are not all sound")
-	}
-}
-
 // spawn starts the store's actor for a client that has everything else.
 func (c *Client) spawn(sys *actors.System, cfg *Config, m *machine, link *storeLink) error {
 	s := &store{
@@ -142,40 +136,6 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, m *machine, link *storeL
 	link.bind(ref)
 	c.ref = ref
 	return nil
-}
-
-// newMachine makes the state machine from what was restored.
-func newMachine(cfg *Config) *machine {
-	r := cfg.Restored
-	m := &machine{
-		reader: reader{
-			tree: r.Keys.tree, dead: r.Keys.dead, cache: r.Keys.cache, file: r.View,
-			revision: r.revision(), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: r.revision()},
-		},
-		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
-		applied: r.Index, term: r.Term, membership: r.Membership,
-		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
-		leaseTTLMin: cfg.LeaseTTLMin, quota: cfg.QuotaBytes,
-	}
-	if r.Membership != nil {
-		m.clusterVersion = r.Membership.ClusterVersion
-	}
-	if m.quota == 0 {
-		m.quota = QuotaBytesDefault
-	}
-	alarms := append([]Alarm(nil), r.Alarms...)
-	sortAlarms(alarms)
-	m.setAlarms(alarms)
-	for _, l := range r.Leases { // a longer minimum than the one they were granted under holds for them too
-		if l.TTL < m.leaseTTLMin {
-			l.TTL = m.leaseTTLMin
-			m.leases.table.Set(l)
-		}
-	}
-	if r.Scheduled > r.Finished {
-		m.schedule(r.Scheduled)
-	}
-	return m
 }
 
 // storeLink is the backend's way to the store, which is spawned after it. What the backend reports before that waits:
@@ -404,4 +364,27 @@ func (c *Client) Sizes() FileSizes { return c.State().Sizes }
 // sends later gets actors.ErrStopped. The published state stays readable until the file is closed.
 func (c *Client) Stop(ctx context.Context) error {
 	return errors.Join(c.ref.Stop(ctx), c.backend.stop(ctx))
+}
+
+// StorageVersion is the version of the file's schema, empty while it has none. A version that rises is in the file
+// with the next commit, and said as soon as it is decided. It is published and does not wait.
+func (c *Client) StorageVersion() string {
+	s := c.FileStatus()
+	if m := c.State().Membership; m != nil {
+		return raiseStorageVersion(s.StorageVersion, m, s.lowered)
+	}
+	return s.StorageVersion
+}
+
+// PeerSnapshot is StreamSnapshot for a follower. Four may be open at a time, regardless of clients' backups. The
+// context does not cover the reading.
+func (c *Client) PeerSnapshot(ctx context.Context) (*PeerSnapshot, error) {
+	s, err := c.snapshot(ctx, &snapshotFile{forPeer: true, streamed: true})
+	if err != nil {
+		return nil, err
+	}
+	if m := c.State().Membership; m != nil {
+		s.info.Membership.ClusterID = m.ClusterID
+	}
+	return &PeerSnapshot{Info: s.info, Size: s.size, reader: io.NewSectionReader(s, 0, s.size), copied: s}, nil
 }

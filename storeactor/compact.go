@@ -154,3 +154,14 @@ func (m *machine) checkpointed(c *checkpointed) (old FileView) {
 	m.credit.settle(c.index)
 	return old
 }
+
+// compactFile asks the backend to delete, in small steps, every record of the key bucket at or below revision that
+// `keep` does not want, and then to store the finished revision. Sent by store to backend when the index has been
+// compacted; several are done one after the other. The deletions start only after the transaction that stored the
+// scheduled revision, which came in an earlier backendWrite. Nothing but compactedPhysically comes back.
+type compactFile struct {
+	revision proto.Revision
+	// keep is pure, may be called from any goroutine and looks only at an immutable index. The record's key of the key
+	// space is in its value (field 1 of mvccpb.KeyValue, empty for the record that etcdutl's --bump-revision leaves).
+	keep func(key []byte, v proto.Version) bool
+}

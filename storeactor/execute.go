@@ -310,3 +310,37 @@ func (m *machine) recycle(o *output) {
 		m.out.answers, m.out.applied = o.answers[:0], o.applied[:0]
 	}
 }
+
+// newMachine makes the state machine from what was restored.
+func newMachine(cfg *Config) *machine {
+	r := cfg.Restored
+	m := &machine{
+		reader: reader{
+			tree: r.Keys.tree, dead: r.Keys.dead, cache: r.Keys.cache, file: r.View,
+			revision: r.revision(), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: r.revision()},
+		},
+		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
+		applied: r.Index, term: r.Term, membership: r.Membership,
+		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
+		leaseTTLMin: cfg.LeaseTTLMin, quota: cfg.QuotaBytes,
+	}
+	if r.Membership != nil {
+		m.clusterVersion = r.Membership.ClusterVersion
+	}
+	if m.quota == 0 {
+		m.quota = QuotaBytesDefault
+	}
+	alarms := append([]Alarm(nil), r.Alarms...)
+	sortAlarms(alarms)
+	m.setAlarms(alarms)
+	for _, l := range r.Leases { // a longer minimum than the one they were granted under holds for them too
+		if l.TTL < m.leaseTTLMin {
+			l.TTL = m.leaseTTLMin
+			m.leases.table.Set(l)
+		}
+	}
+	if r.Scheduled > r.Finished {
+		m.schedule(r.Scheduled)
+	}
+	return m
+}

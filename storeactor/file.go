@@ -1,8 +1,6 @@
 package storeactor
 
 import (
-	"bytes"
-
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
 )
@@ -46,24 +44,4 @@ func OpenBoltFile(path string, options BoltOptions) (File, error) {
 		return nil, err
 	}
 	return f, nil
-}
-
-// Keys of the meta, auth and cluster buckets that backend and restore use themselves. The names and formats are etcd's.
-var (
-	metaConsistentIndex = []byte("consistent_index")    // 8 bytes big endian
-	metaTerm            = []byte("term")                // 8 bytes big endian, never written when 0
-	metaConfState       = []byte("confState")           // JSON of raftpb.ConfState
-	metaScheduled       = []byte("scheduledCompactRev") // revision bytes {rev, 0}
-	metaFinished        = []byte("finishedCompactRev")  // revision bytes {rev, 0}
-	metaStorageVersion  = []byte("storageVersion")      // "3.7.0"
-	authRevisionKey     = []byte("authRevision")        // 8 bytes big endian
-	authEnabledKey      = []byte("authEnabled")         // one byte, 1 or 0
-	clusterVersionKey   = []byte("clusterVersion")      // "3.7.0"
-	clusterDowngradeKey = []byte("downgrade")           // JSON
-)
-
-// metaOutsideHash reports whether Hash leaves out that key of the meta bucket: these three differ between members that
-// hold the same data.
-func metaOutsideHash(key []byte) bool {
-	return bytes.Equal(key, metaTerm) || bytes.Equal(key, metaConsistentIndex) || bytes.Equal(key, metaStorageVersion)
 }

@@ -1,10 +1,6 @@
 package storeactor
 
-import (
-	"errors"
-
-	"troupe/storeactor/internal/dbfile"
-)
+import "troupe/storeactor/internal/dbfile"
 
 // Errors of the file under the store.
 var (
@@ -19,12 +15,4 @@ var (
 	ErrFileDamaged = dbfile.ErrDamaged
 	// ErrDiskFull says that there is no space left on the disk of the database file. What was to be written was not.
 	ErrDiskFull = dbfile.ErrDiskFull
-	// ErrDefragmentationsWaiting says that too many callers wait for a defragmentation already.
-	ErrDefragmentationsWaiting = errors.New("storeactor: too many requests for a defragmentation are waiting")
-	// ErrSnapshotsOpen says that as many snapshots are being made and downloaded as may be at a time.
-	ErrSnapshotsOpen = errors.New("storeactor: too many snapshots are being downloaded")
-	// ErrHashesWaiting says that too many hash requests wait already.
-	ErrHashesWaiting = errors.New("storeactor: too many hash requests are waiting")
-
-	errModelKeyEmpty = errors.New("storeactor: a key of the file must not be empty")
 )

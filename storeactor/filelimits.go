@@ -76,6 +76,9 @@ const (
 	// it doubles. A failed commit makes bbolt read all its pages, so trying costs something.
 	diskFullRetryMin = 250 * time.Millisecond
 	diskFullRetryMax = 5 * time.Second
+	// backendBytesOutstandingMax is the default credit: how many bytes may be on their way to the file before the
+	// store stops executing. At 100 ms per checkpoint it carries 640 MB/s; it is also the bound of `recent`.
+	backendBytesOutstandingMax = 64 << 20
 	// diskFullBacklogMax is how many bytes may wait for a full disk before writes that need no space are refused too; it
 	// leaves room in the store's credit for what is under way, so that reads never wait for the disk.
 	diskFullBacklogMax = backendBytesOutstandingMax / 2

@@ -20,29 +20,6 @@ func (c *Client) Install(install *proto.Install) error {
 	return c.ref.Tell(actors.Normal, &installRequest{Install: install, store: c.ref})
 }
 
-// installRequest travels from apply through the store to the backend, behind all earlier writes.
-type installRequest struct {
-	*proto.Install
-	// store receives the installed report.
-	store actors.Ref[storeMessage]
-	// cacheBytes is the limit of the value cache; the store fills it in.
-	cacheBytes int64
-}
-
-// installed reports that the snapshot is now the database. The backend sends it on the Control lane, after its last
-// report about the old database and before its first about the new one.
-type installed struct {
-	restored  *Restored
-	confState []byte
-}
-
-// Abort releases the read handle when the store has already stopped.
-func (m *installed) Abort(error) { m.restored.View.Release() }
-
-func (*installRequest) storeMessage()   {}
-func (*installRequest) backendMessage() {}
-func (*installed) storeMessage()        {}
-
 // installation is the store's record of an install in progress.
 type installation struct {
 	request   *installRequest

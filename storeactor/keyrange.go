@@ -73,3 +73,23 @@ func (r KeyRange) Intersects(s KeyRange) bool {
 	}
 	return !r.endsBefore(s.From) && !s.endsBefore(r.From)
 }
+
+// prefixRange is the keys that begin with a prefix.
+func prefixRange(prefix []byte) KeyRange {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] < 0xff {
+			to := append([]byte(nil), prefix[:i+1]...)
+			to[i]++
+			return KeyRange{From: prefix, To: to, kind: rangeBounded}
+		}
+	}
+	return KeyRange{From: prefix, kind: rangeOpen}
+}
+
+// startingAt is the part of the range at or behind a key inside it; nil is the whole range.
+func (r KeyRange) startingAt(from []byte) KeyRange {
+	if from != nil && r.kind != rangeSingle {
+		r.From = from
+	}
+	return r
+}

@@ -1,58 +1,6 @@
 package storeactor
 
-import (
-	"context"
-	"errors"
-	"time"
-
-	"troupe/proto"
-)
-
-// Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
-// a millisecond, each with a view of its own, and rests thrice as long after each: it takes a quarter of a processor
-// at most, and nothing waits for it. Values are not read, only their lengths. Errors: the context's cause.
-func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
-	walk := newKeyspaceWalk(q)
-	from := c.State().Revision
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		began := time.Now()
-		v := c.View()
-		done, err := walk.piece(v, keyspacePieceVersions)
-		v.Release()
-		pause := min(keyspaceRest*time.Since(began), keyspaceRestMax)
-		switch {
-		case errors.Is(err, ErrViewCutOff):
-			pause = cutOffRetry
-		case err != nil:
-			return Keyspace{}, err
-		case done:
-			report, state := walk.sums.finish(), c.State()
-			report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
-			report.Sizes = state.Sizes
-			return report, nil
-		}
-		timer.Reset(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return Keyspace{}, context.Cause(ctx)
-		}
-	}
-}
-
-// prefixRange is the keys that begin with a prefix.
-func prefixRange(prefix []byte) KeyRange {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] < 0xff {
-			to := append([]byte(nil), prefix[:i+1]...)
-			to[i]++
-			return KeyRange{From: prefix, To: to, kind: rangeBounded}
-		}
-	}
-	return KeyRange{From: prefix, kind: rangeOpen}
-}
+import "troupe/proto"
 
 // keyspaceWalk is a walk over the keys of a range and their versions, which may end and go on at any version.
 type keyspaceWalk struct {

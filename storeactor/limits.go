@@ -1,7 +1,5 @@
 package storeactor
 
-import "time"
-
 // Limits of the store. Those that shape what clients see are etcd's.
 const (
 	// LeaseTTLMax is the longest time to live that a lease may be granted, in seconds. etcd's number.
@@ -15,31 +13,12 @@ const (
 	quotaPutOverhead = 256
 	LeaseCost        = 64
 
-	// storeMessagesMax and storeBytesMax bound what apply may have handed over. Apply keeps its own, lower bounds, so
-	// that reaching these is a broken invariant rather than load. One entry of up to 512 MiB may exceed apply's bound.
-	storeMessagesMax = 1 << 14
-	storeBytesMax    = 1 << 30
-	// applyCommandBytes is what a command counts for beyond the bytes of its entry.
-	applyCommandBytes = 128
-	// storeTurnMessages and storeTurnBytes bound one turn, so that one publish does not wait for a long queue.
-	storeTurnMessages = 256
-	storeTurnBytes    = 8 << 20
-	// storeControlMessages and storeControlBytes bound the control lane: what the backend reports. It has at most one
-	// report per write and per compaction outstanding, and those are bounded by the credit.
-	storeControlMessages = 1 << 16
-	storeControlBytes    = 64 << 20
-
-	// backendBytesOutstandingMax is the default credit: how many bytes may be on their way to the file before the
-	// store stops executing. At 100 ms per checkpoint it carries 640 MB/s; it is also the bound of `recent`.
-	backendBytesOutstandingMax = 64 << 20
 	// backendWriteOverhead is what one write counts for beyond its key and value, so that a flood of empty writes is
 	// bounded too. It covers the structs in the batch, in recent and in the event.
 	backendWriteOverhead = 256
 
 	// cacheBytesDefault bounds the encoded current values held in memory.
 	cacheBytesDefault = 128 << 20
-	// cacheSweepKeys is how many keys one turn examines, beside four for each put, while the cache is over its bound.
-	cacheSweepKeys = 256
 	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file.
 	cacheValueShare = 16
 
@@ -61,12 +40,6 @@ const (
 	// leaseNeighboursMax is how many keys of others are walked over to the next key of a lease before it is searched for:
 	// about what a search compares.
 	leaseNeighboursMax = 16
-
-	// compactionStepKeys is how many keys of the index one turn examines for a compaction, about a tenth of a
-	// millisecond, and compactionStepPause is the pause to the next: nobody waits for a compaction, and every write waits
-	// for the turn it meets. A million keys take ten seconds.
-	compactionStepKeys  = 128
-	compactionStepPause = time.Millisecond
 
 	// countWalkMax is how many entries are walked over for a count before it is taken from their positions: about what two
 	// positions in each tree cost.
@@ -90,17 +63,20 @@ const (
 	// eventScanMax is how many changes one call looks at when it scans the log, so that a watcher far behind on a quiet
 	// range holds its file handle for some tens of milliseconds at a time.
 	eventScanMax = 1 << 16
+)
 
-	// slowApplyDefault is the time above which an entry or a read counts as a slow apply. etcd's default.
-	slowApplyDefault = 100 * time.Millisecond
-
-	// cutOffRetry is how long a reader whose handle was cut off waits for the next published state. The checkpoint that
-	// cut it off publishes one when it is done.
-	cutOffRetry = time.Millisecond
+// Limits of what is told about the space.
+const (
+	// KeyspaceDepthMax and KeyspaceTopMax bound a report on the keys: more rows are a list that nobody reads, and each
+	// level of depth may hold one prefix of the length of a key.
+	KeyspaceDepthMax = 16
+	KeyspaceTopMax   = 1000
+	// keyspacePrefixBytesMax cuts the prefixes in a report: keys may be as long as requests.
+	keyspacePrefixBytesMax = 256
 )
 
 func init() {
-	if storeTurnBytes > backendBytesOutstandingMax || answerSmallBytes > answerChunkBytes {
+	if answerSmallBytes > answerChunkBytes {
 		panic("storeactor: limits contradict each other")
 	}
 }

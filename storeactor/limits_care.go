@@ -2,7 +2,7 @@ package storeactor
 
 import "time"
 
-// Limits of the caretaker, and of what is told about the space.
+// Limits of the caretaker.
 const (
 	// revisionCompactionInterval is the time between two compactions that keep a number of revisions: etcd's.
 	revisionCompactionInterval = 5 * time.Minute
@@ -35,20 +35,6 @@ const (
 	// of which there are three.
 	caretakerMessagesMax = 64
 	caretakerBytesMax    = 64 << 10
-
-	// KeyspaceDepthMax and KeyspaceTopMax bound a report on the keys: more rows are a list that nobody reads, and each
-	// level of depth may hold one prefix of the length of a key.
-	KeyspaceDepthMax = 16
-	KeyspaceTopMax   = 1000
-	// keyspacePrefixBytesMax cuts the prefixes in a report: keys may be as long as requests.
-	keyspacePrefixBytesMax = 256
-	// keyspacePieceVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
-	// memory. A piece is not interrupted, and a member at rest has one processor.
-	keyspacePieceVersions = 256
-	// keyspaceRest is the rest after a piece, in lengths of the piece, keyspaceRestMax at most: when the disk is slow,
-	// resting as well helps nobody.
-	keyspaceRest    = 3
-	keyspaceRestMax = 250 * time.Millisecond
 )
 
 func init() {

@@ -2,6 +2,7 @@ package storeactor
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/tidwall/btree"
 
@@ -249,3 +250,5 @@ func (f *ModelFile) ended(err error) error {
 	f.txs.EndWrite()
 	return err
 }
+
+var errModelKeyEmpty = errors.New("storeactor: a key of the file must not be empty")

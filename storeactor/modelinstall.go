@@ -29,16 +29,6 @@ func LoadModelFile(snapshot []byte, options ModelOptions) (*ModelFile, error) {
 	return openModel(commit, options), nil
 }
 
-// Inspect is InspectSnapshot for a model.
-func (f *ModelFile) Inspect() (SnapshotInfo, error) {
-	view, err := f.View()
-	if err != nil {
-		return SnapshotInfo{}, err
-	}
-	defer view.Release()
-	return readSnapshotInfo(view)
-}
-
 // WithInstall returns the model as a File that can install snapshots. take consumes the received file at path and
 // returns its content, which becomes the model's durable state.
 func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) File {

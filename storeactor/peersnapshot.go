@@ -1,7 +1,6 @@
 package storeactor
 
 import (
-	"context"
 	"errors"
 	"io"
 )
@@ -30,16 +29,3 @@ func (s *PeerSnapshot) Read(b []byte) (int, error) {
 
 // Close releases the snapshot and its slot. It may be called more than once, and during a Read.
 func (s *PeerSnapshot) Close() error { return s.copied.Close() }
-
-// PeerSnapshot is StreamSnapshot for a follower. Four may be open at a time, regardless of clients' backups. The
-// context does not cover the reading.
-func (c *Client) PeerSnapshot(ctx context.Context) (*PeerSnapshot, error) {
-	s, err := c.snapshot(ctx, &snapshotFile{forPeer: true, streamed: true})
-	if err != nil {
-		return nil, err
-	}
-	if m := c.State().Membership; m != nil {
-		s.info.Membership.ClusterID = m.ClusterID
-	}
-	return &PeerSnapshot{Info: s.info, Size: s.size, reader: io.NewSectionReader(s, 0, s.size), copied: s}, nil
-}

@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"troupe/actors"
 	"troupe/proto"
 )
@@ -32,17 +30,6 @@ type backendWrite struct {
 
 // Size is what the write counts for in the backend's mailbox.
 func (w *backendWrite) Size() int { return w.bytes }
-
-// compactFile asks the backend to delete, in small steps, every record of the key bucket at or below revision that
-// `keep` does not want, and then to store the finished revision. Sent by store to backend when the index has been
-// compacted; several are done one after the other. The deletions start only after the transaction that stored the
-// scheduled revision, which came in an earlier backendWrite. Nothing but compactedPhysically comes back.
-type compactFile struct {
-	revision proto.Revision
-	// keep is pure, may be called from any goroutine and looks only at an immutable index. The record's key of the key
-	// space is in its value (field 1 of mvccpb.KeyValue, empty for the record that etcdutl's --bump-revision leaves).
-	keep func(key []byte, v proto.Version) bool
-}
 
 // hashRequest asks for the hash of all key records at or below revision (0: the state's revision), as HashKV defines
 // it. Sent by store to backend behind all writes of the state, so the backend flushes first and then hashes in a
@@ -170,33 +157,40 @@ func (s FileStatus) Full() bool { return !s.FullSince.IsZero() }
 // Crowded reports whether so much waits for a full disk that nothing more may be added, not even what frees space.
 func (s FileStatus) Crowded() bool { return s.Full() && s.Backlog >= diskFullBacklogMax }
 
-// Restored is everything a start reads from the file, and the read handle that belongs to it. Restore (restore.go)
-// makes it; Spawn takes it over, with the handle's one reference.
-//
-// Order matters while it is read: leases first, then the records of the key bucket in order through an indexBuilder,
-// because a key's lease is attached when the index is finished.
-type Restored struct {
-	// Index and Term are the consistent index and its term; both 0 in a fresh file.
-	Index proto.Index
-	Term  proto.Term
-	// ConfState is the decoded confState record, nil when there is none.
-	ConfState *raftpb.ConfState
-	// Scheduled and Finished are the compaction records, -1 when there is none: a compaction at 0 is legal, once.
-	Scheduled, Finished proto.Revision
-	// Keys is what the index builder made of the key bucket.
-	Keys *restoredKeys
-	// Leases is the lease bucket.
-	Leases []proto.Lease
-	// Alarms is the alarm bucket.
-	Alarms []Alarm
-	// Membership holds members, removed ids, cluster version and downgrade; ClusterID is not in the file and stays 0.
-	Membership *proto.Membership
-	// AuthEnabled and AuthRevision are the auth bucket's.
-	AuthEnabled  bool
-	AuthRevision uint64
-	// View is a read handle on what was read, Sizes its sizes.
-	View  FileView
-	Sizes FileSizes
+// storeMessage is anything the store understands. Batches and requests for the file come on the Normal lane, in the
+// order in which they were sent; what the backend reports and the store's own signal come on the Control lane.
+type storeMessage interface{ storeMessage() }
 
-	auth []proto.BucketWrite // the records of the three auth buckets
+// CommitLog is the log as the store needs it; raftactor's client implements it.
+type CommitLog interface {
+	// ConfirmCommit runs done, in the log's turn, once a synced hard state with commit >= index is on disk, or with the
+	// error that keeps the log from saying so. done must only tell.
+	ConfirmCommit(index proto.Index, done func(error))
 }
+
+// installRequest travels from apply through the store to the backend, behind all earlier writes.
+type installRequest struct {
+	*proto.Install
+	// store receives the installed report.
+	store actors.Ref[storeMessage]
+	// cacheBytes is the limit of the value cache; the store fills it in.
+	cacheBytes int64
+}
+
+// installed reports that the snapshot is now the database. The backend sends it on the Control lane, after its last
+// report about the old database and before its first about the new one.
+type installed struct {
+	restored  *Restored
+	confState []byte
+}
+
+// Abort releases the read handle when the store has already stopped.
+func (m *installed) Abort(error) { m.restored.View.Release() }
+
+func (*hashRequest) storeMessage()         {}
+func (*snapshotFile) storeMessage()        {}
+func (*defragmentFile) storeMessage()      {}
+func (*checkpointed) storeMessage()        {}
+func (*compactedPhysically) storeMessage() {}
+func (*installRequest) storeMessage()      {}
+func (*installed) storeMessage()           {}

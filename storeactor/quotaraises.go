@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"troupe/proto"
 )
 
@@ -38,18 +36,4 @@ func (q *quotaRaises) raised(a Alarm) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Contains(q.last, a.By)
-}
-
-// NoteQuotaRaise says with which request the quota of this member raised its NOSPACE alarm, or tried to; 0 is none.
-// --quota-auto-disarm ends no other alarm.
-func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.note(id) }
-
-// AdoptAlarm makes the member's NOSPACE alarm, if it is raised now, the quota's: at a start, when the log is applied
-// and no client was served yet, nobody knows any more who raised it.
-func (c *Client) AdoptAlarm(member proto.MemberID) {
-	for _, a := range c.State().Alarms {
-		if a.is(member, pb.AlarmType_NOSPACE) {
-			c.raises.note(a.By)
-		}
-	}
 }

@@ -2,7 +2,6 @@ package storeactor
 
 import (
 	"bytes"
-	"context"
 	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -33,38 +32,6 @@ func CheckRangeStream(q *pb.RangeRequest) error {
 		return ErrChunkFilters
 	}
 	return nil
-}
-
-// RangeChunk reads at most limit keys of the range of q, beginning with the key from (nil: the range's first), at the
-// revision q.Revision, 0 meaning the current one. The caller owns the body. Errors: as of Range; ErrCompacted also when
-// a compaction has passed the revision since the last chunk.
-func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
-	var chunk RangeChunk
-	_, err := c.read(ctx, func(v *View) (*proto.Result, error) {
-		var err error
-		chunk, err = v.rangeChunk(q, from, limit)
-		return chunk.Result, err
-	})
-	return chunk, err
-}
-
-// CountFrom counts the keys of the range of q from a key on, at q.Revision.
-func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
-	v := c.View()
-	defer v.Release()
-	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
-	if err != nil {
-		return 0, err
-	}
-	return v.counted(NewKeyRange(q.Key, q.RangeEnd).startingAt(from), at).count, nil
-}
-
-// startingAt is the part of the range at or behind a key inside it; nil is the whole range.
-func (r KeyRange) startingAt(from []byte) KeyRange {
-	if from != nil && r.kind != rangeSingle {
-		r.From = from
-	}
-	return r
 }
 
 func (v *View) rangeChunk(q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {

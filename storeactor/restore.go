@@ -6,12 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
+	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
@@ -19,6 +17,37 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 )
+
+// Restored is everything a start reads from the file, and the read handle that belongs to it. Restore (restore.go)
+// makes it; Spawn takes it over, with the handle's one reference.
+//
+// Order matters while it is read: leases first, then the records of the key bucket in order through an indexBuilder,
+// because a key's lease is attached when the index is finished.
+type Restored struct {
+	// Index and Term are the consistent index and its term; both 0 in a fresh file.
+	Index proto.Index
+	Term  proto.Term
+	// ConfState is the decoded confState record, nil when there is none.
+	ConfState *raftpb.ConfState
+	// Scheduled and Finished are the compaction records, -1 when there is none: a compaction at 0 is legal, once.
+	Scheduled, Finished proto.Revision
+	// Keys is what the index builder made of the key bucket.
+	Keys *restoredKeys
+	// Leases is the lease bucket.
+	Leases []proto.Lease
+	// Alarms is the alarm bucket.
+	Alarms []Alarm
+	// Membership holds members, removed ids, cluster version and downgrade; ClusterID is not in the file and stays 0.
+	Membership *proto.Membership
+	// AuthEnabled and AuthRevision are the auth bucket's.
+	AuthEnabled  bool
+	AuthRevision uint64
+	// View is a read handle on what was read, Sizes its sizes.
+	View  FileView
+	Sizes FileSizes
+
+	auth []proto.BucketWrite // the records of the three auth buckets
+}
 
 // Restore reads everything a start needs out of the file, written by us or by etcd 3.5 or later, in bounded memory
 // beside what the index keeps. cacheBytes bounds the values that are kept in memory later; 0 is the default. On success
@@ -288,23 +317,36 @@ func (r *Restored) readKeys(cacheBytes int64) error {
 	return nil
 }
 
-// RemoveLeftovers removes from the directory of the file what a crash has left there: half-received snapshots (tmp*)
-// and half-made copies of a defragmentation (db.tmp*). It gives the names removed. Only the process that holds the lock
-// of the file may call it.
-func RemoveLeftovers(directory string) (removed []string, err error) {
-	entries, err := os.ReadDir(directory)
+// Put commits one record to the file that r was read from, before Spawn, and renews r's read handle. It is for records
+// that the store keeps no state of. After ErrDiskFull nothing has changed.
+func (r *Restored) Put(file File, record proto.BucketWrite) error {
+	r.View.Release() // a commit that maps the file again waits for all handles
+	r.View = nil
+	err := commitRecord(file, record)
+	view, viewErr := file.View()
+	if viewErr != nil {
+		return viewErr
+	}
+	r.View, r.Sizes = view, file.Sizes()
+	return err
+}
+
+func commitRecord(file File, record proto.BucketWrite) error {
+	w, err := file.Begin()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, entry := range entries {
-		name := entry.Name()
-		if entry.IsDir() || !strings.HasPrefix(name, "tmp") && !strings.HasPrefix(name, "db.tmp") {
-			continue
-		}
-		if err := os.Remove(filepath.Join(directory, name)); err != nil {
-			return removed, err
-		}
-		removed = append(removed, name)
+	if err := w.Put(record.Bucket, record.Key, record.Value); err != nil {
+		w.Rollback()
+		return err
 	}
-	return removed, nil
+	_, err = w.Commit()
+	return err
+}
+
+func warnOfUnsoundKeys(log zerolog.Logger, k *restoredKeys) {
+	if k.unknownLeases > 0 || k.damaged > 0 {
+		log.Error().Int("keys-with-unknown-lease", k.unknownLeases).Int("damaged-values", k.damaged).
+			Msg("the restored keys are not all sound")
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sys/unix"
 )
 
 // Snapshot is the whole database as of one commit, in the format that etcd and its tools open. It is backed by a read
@@ -73,4 +75,19 @@ func (s *Snapshot) switchTo(copied Scratch) error {
 	s.view.Release()
 	s.source, s.view, s.scratch = copied, nil, copied
 	return nil
+}
+
+// Inspect runs the checks of InspectDatabase on the copy. It must not run concurrently with Close.
+func (s *Snapshot) Inspect() (DatabaseInfo, error) {
+	s.mu.RLock()
+	f, ok := s.scratch.(interface{ Fd() uintptr })
+	s.mu.RUnlock()
+	if !ok {
+		return DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
+	}
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return DatabaseInfo{}, err
+	}
+	return inspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 )
@@ -66,4 +68,48 @@ func readSnapshotInfo(view FileView) (SnapshotInfo, error) {
 		}
 	}
 	return SnapshotInfo{Index: r.Index, Term: r.Term, Membership: r.Membership, AuthEnabled: r.AuthEnabled}, nil
+}
+
+// DatabaseInfo describes a database that passed its checks.
+type DatabaseInfo struct {
+	SnapshotInfo
+	// Revision is the revision at which a member would start.
+	Revision proto.Revision
+	Leases   int
+	Alarms   []Alarm
+	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
+	TornHeader bool
+	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.
+	ConfState *raftpb.ConfState
+}
+
+// inspectDatabase checks f and closes it.
+func inspectDatabase(f *os.File) (info DatabaseInfo, err error) {
+	err = boltfile.Inspect(f, func(view FileView, tornHeader bool) (err error) {
+		info, err = readDatabaseInfo(view)
+		info.TornHeader = tornHeader
+		return err
+	})
+	return info, err
+}
+
+func readDatabaseInfo(view FileView) (info DatabaseInfo, err error) {
+	r := &Restored{View: view}
+	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {
+		return info, err
+	}
+	info = DatabaseInfo{Revision: max(r.Scheduled, r.Finished, 1), Leases: len(r.Leases), Alarms: r.Alarms}
+	info.ConfState = r.ConfState
+	if info.SnapshotInfo, err = readSnapshotInfo(view); err != nil {
+		return info, err
+	}
+	err = r.each(proto.BucketKey, func(key, value []byte) error {
+		record, ok := parseKeyRecord(key, value)
+		if !ok || record.damaged {
+			return errors.New("not a revision of a key")
+		}
+		info.Revision = max(info.Revision, record.version.Main)
+		return nil
+	})
+	return info, err
 }

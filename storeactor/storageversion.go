@@ -131,13 +131,3 @@ func (b *backend) tellStatus(s FileStatus) {
 	}
 	b.cfg.status.Store(&s)
 }
-
-// StorageVersion is the version of the file's schema, empty while it has none. A version that rises is in the file
-// with the next commit, and said as soon as it is decided. It is published and does not wait.
-func (c *Client) StorageVersion() string {
-	s := c.FileStatus()
-	if m := c.State().Membership; m != nil {
-		return raiseStorageVersion(s.StorageVersion, m, s.lowered)
-	}
-	return s.StorageVersion
-}

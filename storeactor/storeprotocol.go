@@ -5,10 +5,6 @@ import (
 	"troupe/proto"
 )
 
-// storeMessage is anything the store understands. Batches and requests for the file come on the Normal lane, in the
-// order in which they were sent; what the backend reports and the store's own signal come on the Control lane.
-type storeMessage interface{ storeMessage() }
-
 // applyBatch brings the next committed entries. Sent by apply, in log order without a gap; never dropped or
 // reordered; its waiters are answered after the state that includes them is published.
 type applyBatch struct {
@@ -33,21 +29,9 @@ type workDue struct{}
 // indexStepDue is the store's timer: the pause between two steps of a compaction of the index is over.
 type indexStepDue struct{}
 
-func (*applyBatch) storeMessage()          {}
-func (*hashRequest) storeMessage()         {}
-func (*snapshotFile) storeMessage()        {}
-func (*defragmentFile) storeMessage()      {}
-func (*checkpointed) storeMessage()        {}
-func (*compactedPhysically) storeMessage() {}
-func (workDue) storeMessage()              {}
-func (indexStepDue) storeMessage()         {}
-
-// CommitLog is the log as the store needs it; raftactor's client implements it.
-type CommitLog interface {
-	// ConfirmCommit runs done, in the log's turn, once a synced hard state with commit >= index is on disk, or with the
-	// error that keeps the log from saying so. done must only tell.
-	ConfirmCommit(index proto.Index, done func(error))
-}
+func (*applyBatch) storeMessage()  {}
+func (workDue) storeMessage()      {}
+func (indexStepDue) storeMessage() {}
 
 // Notify is whom the store and the backend tell about what happened. All functions run in a turn and must only tell;
 // a nil one is left out.

@@ -1,0 +1,58 @@
+package storeactor
+
+import (
+	"fmt"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// SpawnCaretaker starts the actor that does what a store needs from time to time without being asked: compactions by
+// age or number of revisions, the warning before the quota is reached, and the end of the alarm. It reads the published
+// state and asks through the log like everybody else.
+func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
+	cfg.QuotaBytes = sayQuota(cfg.Logger, cfg.QuotaBytes)
+	metrics, err := newCareMetrics(cfg.Metrics, cfg.QuotaBytes, c.State)
+	if err != nil {
+		return nil, err
+	}
+	actor := &caretaker{
+		cfg: cfg, store: c, metrics: metrics,
+		compactor: newAutoCompactor(cfg.Retention, c.State().Revision),
+		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
+	}
+	ref, err := actors.Spawn(sys, actors.Spec[careMessage]{
+		Name:     "store/caretaker",
+		Policy:   actors.Reject[careMessage](actors.Bound{Messages: caretakerMessagesMax, Bytes: caretakerBytesMax}),
+		Behavior: func() actors.Behavior[careMessage] { return actor },
+		OnPanic:  actors.FailStop,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("spawn the caretaker: %w", err)
+	}
+	return &Caretaker{ref}, nil
+}
+
+// defragmentTo is Defragment for an actor: it never waits.
+func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {
+	m := &defragmentFile{reply: reply}
+	if err := c.ref.Tell(actors.Normal, m); err != nil {
+		m.Abort(err)
+	}
+}
+
+// NoteQuotaRaise says with which request the quota of this member raised its NOSPACE alarm, or tried to; 0 is none.
+// --quota-auto-disarm ends no other alarm.
+func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.note(id) }
+
+// AdoptAlarm makes the member's NOSPACE alarm, if it is raised now, the quota's: at a start, when the log is applied
+// and no client was served yet, nobody knows any more who raised it.
+func (c *Client) AdoptAlarm(member proto.MemberID) {
+	for _, a := range c.State().Alarms {
+		if a.is(member, pb.AlarmType_NOSPACE) {
+			c.raises.note(a.By)
+		}
+	}
+}

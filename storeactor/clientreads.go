@@ -1,0 +1,69 @@
+package storeactor
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
+)
+
+// RangeChunk reads at most limit keys of the range of q, beginning with the key from (nil: the range's first), at the
+// revision q.Revision, 0 meaning the current one. The caller owns the body. Errors: as of Range; ErrCompacted also when
+// a compaction has passed the revision since the last chunk.
+func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
+	var chunk RangeChunk
+	_, err := c.read(ctx, func(v *View) (*proto.Result, error) {
+		var err error
+		chunk, err = v.rangeChunk(q, from, limit)
+		return chunk.Result, err
+	})
+	return chunk, err
+}
+
+// CountFrom counts the keys of the range of q from a key on, at q.Revision.
+func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
+	v := c.View()
+	defer v.Release()
+	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
+	if err != nil {
+		return 0, err
+	}
+	return v.counted(NewKeyRange(q.Key, q.RangeEnd).startingAt(from), at).count, nil
+}
+
+// Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
+// a millisecond, each with a view of its own, and rests thrice as long after each: it takes a quarter of a processor
+// at most, and nothing waits for it. Values are not read, only their lengths. Errors: the context's cause.
+func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
+	walk := newKeyspaceWalk(q)
+	from := c.State().Revision
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		began := time.Now()
+		v := c.View()
+		done, err := walk.piece(v, keyspacePieceVersions)
+		v.Release()
+		pause := min(keyspaceRest*time.Since(began), keyspaceRestMax)
+		switch {
+		case errors.Is(err, ErrViewCutOff):
+			pause = cutOffRetry
+		case err != nil:
+			return Keyspace{}, err
+		case done:
+			report, state := walk.sums.finish(), c.State()
+			report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
+			report.Sizes = state.Sizes
+			return report, nil
+		}
+		timer.Reset(pause)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			return Keyspace{}, context.Cause(ctx)
+		}
+	}
+}

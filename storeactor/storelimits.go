@@ -1,0 +1,45 @@
+package storeactor
+
+import "time"
+
+// Limits of the store actor and its client.
+const (
+	// storeMessagesMax and storeBytesMax bound what apply may have handed over. Apply keeps its own, lower bounds, so
+	// that reaching these is a broken invariant rather than load. One entry of up to 512 MiB may exceed apply's bound.
+	storeMessagesMax = 1 << 14
+	storeBytesMax    = 1 << 30
+	// applyCommandBytes is what a command counts for beyond the bytes of its entry.
+	applyCommandBytes = 128
+	// storeTurnMessages and storeTurnBytes bound one turn, so that one publish does not wait for a long queue.
+	storeTurnMessages = 256
+	storeTurnBytes    = 8 << 20
+	// storeControlMessages and storeControlBytes bound the control lane: what the backend reports. It has at most one
+	// report per write and per compaction outstanding, and those are bounded by the credit.
+	storeControlMessages = 1 << 16
+	storeControlBytes    = 64 << 20
+	// cacheSweepKeys is how many keys one turn examines, beside four for each put, while the cache is over its bound.
+	cacheSweepKeys = 256
+	// compactionStepKeys is how many keys of the index one turn examines for a compaction, about a tenth of a
+	// millisecond, and compactionStepPause is the pause to the next: nobody waits for a compaction, and every write waits
+	// for the turn it meets. A million keys take ten seconds.
+	compactionStepKeys  = 128
+	compactionStepPause = time.Millisecond
+	// slowApplyDefault is the time above which an entry or a read counts as a slow apply. etcd's default.
+	slowApplyDefault = 100 * time.Millisecond
+	// cutOffRetry is how long a reader whose handle was cut off waits for the next published state. The checkpoint that
+	// cut it off publishes one when it is done.
+	cutOffRetry = time.Millisecond
+	// keyspacePieceVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
+	// memory. A piece is not interrupted, and a member at rest has one processor.
+	keyspacePieceVersions = 256
+	// keyspaceRest is the rest after a piece, in lengths of the piece, keyspaceRestMax at most: when the disk is slow,
+	// resting as well helps nobody.
+	keyspaceRest    = 3
+	keyspaceRestMax = 250 * time.Millisecond
+)
+
+func init() {
+	if storeTurnBytes > backendBytesOutstandingMax {
+		panic("storeactor: limits contradict each other")
+	}
+}
