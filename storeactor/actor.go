@@ -61,15 +61,14 @@ type published struct {
 
 // Start implements actors.Behavior.
 func (s *store) Start(self actors.Self[storeMessage]) error {
-	s.machine.reopen = func() (FileView, error) {
+	s.machine.attach(self.Now, func() (FileView, error) {
 		v, err := s.file.View()
 		if err == nil {
-			s.replaced = append(s.replaced, s.machine.file)
+			s.replaced = append(s.replaced, s.machine.handle())
 			s.changed = true
 		}
 		return v, err
-	}
-	s.machine.now = self.Now
+	})
 	if s.machine.compactionDue() {
 		self.Ref().Tick()
 	}
@@ -89,7 +88,7 @@ func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
 		case *installed:
 			s.finishInstall(m)
 		case *checkpointed:
-			s.replaced = append(s.replaced, s.machine.checkpointed(m))
+			s.replaced = append(s.replaced, s.machine.checkpointed(m.index, m.revision, m.view, m.sizes))
 			s.defragmented = append(s.defragmented, m.callers...)
 			s.changed = true
 		case *compactedPhysically:
@@ -109,10 +108,10 @@ func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
 	}
 	s.execute()
 	request := s.compact()
-	s.machine.cache.sweep(s.machine.tree, cacheSweepKeys+4*s.machine.out.puts)
+	s.machine.sweepCache()
 	s.finish(request)
 	s.forwardInstall()
-	s.out.compacting.Store(len(s.machine.compactions) > 0 || s.installing != nil)
+	s.out.compacting.Store(s.machine.compacting() || s.installing != nil)
 	if s.machine.compactionDue() && !s.resting && s.installing == nil {
 		s.resting = true
 		self.After(compactionStepPause, indexStepDue{})
@@ -143,14 +142,14 @@ func (s *store) open() bool {
 	if s.backend.status().Full() {
 		bound += diskFullBytesExtra
 	}
-	return s.machine.credit.outstanding < bound
+	return s.machine.outstanding() < bound
 }
 
 // execute runs queued batches while the credit lasts and the turn is not too long.
 func (s *store) execute() {
 	n := 0
 	s.machine.lap()
-	for n < len(s.queue) && s.open() && s.machine.out.bytes < storeTurnBytes {
+	for n < len(s.queue) && s.open() && s.machine.outputBytes() < storeTurnBytes {
 		s.machine.execute(s.queue[n])
 		s.queue[n] = nil
 		n++
@@ -185,10 +184,7 @@ func (s *store) finish(request *compactFile) {
 	s.changed = false
 	m := s.machine
 	o := m.takeOutput()
-	if o.executed {
-		o.bytes += backendWriteOverhead
-		m.credit.take(m.applied, o.bytes, o.payload)
-	}
+	m.charge(&o)
 	state := s.publish(&o)
 	for _, v := range s.replaced {
 		v.Release()

@@ -1,7 +1,6 @@
 package storeactor
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +33,7 @@ func (b *recordingBackend) write(w *backendWrite) {
 
 func (b *recordingBackend) compact(c *compactFile)       { b.compacts = append(b.compacts, c) }
 func (b *recordingBackend) hash(r *hashRequest)          { b.hashes = append(b.hashes, r) }
-func (b *recordingBackend) snapshot(m *snapshotFile)     { m.fail(actors.ErrStopped) }
+func (b *recordingBackend) snapshot(m *snapshotFile)     { m.Abort(actors.ErrStopped) }
 func (b *recordingBackend) defragment(m *defragmentFile) { m.reply.Fail(actors.ErrStopped) }
 func (b *recordingBackend) install(*installRequest)      { *b.said = append(*b.said, "install") }
 func (b *recordingBackend) status() FileStatus           { return b.disk }
@@ -68,7 +67,7 @@ func newStage(t *testing.T, edits ...func(*Config)) *stage {
 		t.Fatal(err)
 	}
 	cfg := Config{
-		File: s.file, Restored: restored, Log: realStore{}, LeaseTTLMin: 2, QuotaBytes: -1, Logger: zerolog.Nop(),
+		File: s.file, Restored: restored, Log: confirmingLog{}, LeaseTTLMin: 2, QuotaBytes: -1, Logger: zerolog.Nop(),
 	}
 	s.client = &Client{backend: s.backend, out: &published{}}
 	state := s.client.State
@@ -81,7 +80,7 @@ func newStage(t *testing.T, edits ...func(*Config)) *stage {
 	for _, edit := range edits {
 		edit(&cfg)
 	}
-	m := newMachine(&cfg)
+	m := newMachine(cfg.Restored, cfg.LeaseTTLMin, cfg.QuotaBytes)
 	s.client.out.state.Store(m.state())
 	if s.client.metrics, err = newStoreMetrics(nil, state); err != nil {
 		t.Fatal(err)
@@ -143,10 +142,6 @@ func (s *stage) checkpoint(index proto.Index, revision proto.Revision) {
 	s.link.checkpointed(&checkpointed{index: index, revision: revision, view: view})
 }
 
-func putOf(key string, bytesOfValue int) *pb.InternalRaftRequest {
-	return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: bytes.Repeat([]byte("x"), bytesOfValue)}}
-}
-
 func grantOf(id int64) *pb.InternalRaftRequest {
 	return &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: id, TTL: 9}}
 }
@@ -194,8 +189,11 @@ func TestStore_CreditHoldsExecution(t *testing.T) {
 	s.checkpoint(last.index, last.revision)
 	s.run()
 	state := s.client.State()
-	if answered != sent || state.Unwritten != 0 || len(state.recent.full)+len(state.recent.tail) != 0 {
-		t.Fatalf("answered %d of %d, %d unwritten, recent %+v", answered, sent, state.Unwritten, state.recent)
+	view := s.client.View()
+	defer view.Release()
+	_, kept := view.Value(proto.Version{Main: state.Revision}) // only memory can have it: this backend writes nothing
+	if answered != sent || state.Unwritten != 0 || kept {
+		t.Fatalf("answered %d of %d, %d unwritten, last value kept: %v", answered, sent, state.Unwritten, kept)
 	}
 	if s.file.OpenViews() != 1 {
 		t.Fatalf("%d handles are open", s.file.OpenViews())
@@ -386,5 +384,27 @@ func TestStore_DefragmentationIsAnsweredWhenItsSizesArePublished(t *testing.T) {
 	}
 	if published.Total != 77 {
 		t.Errorf("answered while the published sizes were %+v", published)
+	}
+}
+
+// TestKeyspace_EndsWithItsCaller and does not go on for nobody.
+func TestKeyspace_EndsWithItsCaller(t *testing.T) {
+	s := newStage(t)
+	answered := 0
+	for i := range 2 * keyspacePieceVersions {
+		s.apply(s.batch(&answered, putOf(fmt.Sprint(i), 1)))
+		if i%100 == 0 {
+			s.run()
+		}
+	}
+	s.run()
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	if _, err := s.client.Keyspace(ctx, KeyspaceQuery{Depth: 2, Top: 5}); !errors.Is(err, context.Canceled) {
+		t.Errorf("after the caller left: %v", err)
+	}
+	report, err := s.client.Keyspace(testContext(t), KeyspaceQuery{})
+	if err != nil || report.Total.Keys != 2*keyspacePieceVersions || report.Through != s.client.State().Revision {
+		t.Errorf("%+v, %v", report.Total, err)
 	}
 }

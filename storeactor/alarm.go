@@ -18,8 +18,8 @@ type Alarm struct {
 	By proto.RequestID
 }
 
-// is reports whether it is that member's alarm of that kind, whoever raised it.
-func (a Alarm) is(member proto.MemberID, kind pb.AlarmType) bool {
+// alarmIs reports whether a is that member's alarm of that kind, whoever raised it.
+func alarmIs(a Alarm, member proto.MemberID, kind pb.AlarmType) bool {
 	return a.Member == member && a.Type == kind
 }
 
@@ -58,7 +58,7 @@ func raised(alarms []Alarm, kind pb.AlarmType) bool {
 // later request's: who raises by hand what the quota has raised wants it to stay.
 func (m *machine) alarm(r *pb.AlarmRequest, by proto.RequestID) (*proto.Result, error) {
 	a := Alarm{Member: proto.MemberID(r.MemberID), Type: r.Alarm, By: by}
-	at := slices.IndexFunc(m.alarms, func(b Alarm) bool { return b.is(a.Member, a.Type) })
+	at := slices.IndexFunc(m.alarms, func(b Alarm) bool { return alarmIs(b, a.Member, a.Type) })
 	var listed []Alarm
 	switch r.Action {
 	case pb.AlarmRequest_GET:

@@ -28,6 +28,7 @@ type applyCell struct {
 	sum    time.Duration
 }
 
+// newApplyHistogram makes an empty histogram.
 func newApplyHistogram() *applyHistogram {
 	return &applyHistogram{description: prometheus.NewDesc("etcd_server_apply_duration_seconds",
 		"The latency distributions of v2 apply called by backend.", []string{"version", "op", "success"}, nil)}

@@ -14,38 +14,6 @@ import (
 	"troupe/proto"
 )
 
-var errStranger = errors.New("a stranger")
-
-// countingPolicy is the number of records in the auth buckets. It refuses the user "stranger".
-type countingPolicy uint64
-
-func loadCountingPolicy(records []proto.BucketWrite) (proto.AuthPolicy, error) {
-	return countingPolicy(len(records)), nil
-}
-
-func (countingPolicy) Enabled() bool      { return true }
-func (p countingPolicy) Revision() uint64 { return uint64(p) }
-
-func (countingPolicy) CheckEntry(who proto.Identity, _ *pb.InternalRaftRequest, _ proto.LeaseKeys) error {
-	if who.User == "stranger" {
-		return errStranger
-	}
-	return nil
-}
-
-func (p countingPolicy) Apply(index proto.Index, r *pb.InternalRaftRequest) (proto.AuthOutcome, error) {
-	if r.Authenticate != nil {
-		return proto.AuthOutcome{Policy: p, Login: &proto.Login{Index: index}}, nil
-	}
-	name := r.AuthRoleAdd.Name
-	write := record(proto.BucketAuthRoles, name, fmt.Sprintf("\x0a%c%s", len(name), name))
-	return proto.AuthOutcome{Policy: p + 1, Writes: []proto.BucketWrite{write}}, nil
-}
-
-func roleAddOf(name string) *pb.InternalRaftRequest {
-	return &pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: name}}
-}
-
 func TestAuth_PolicyIsPublishedInstalledAndRestored(t *testing.T) {
 	said := make(chan string, 8)
 	var s *boltStore
@@ -53,7 +21,8 @@ func TestAuth_PolicyIsPublishedInstalledAndRestored(t *testing.T) {
 		Logins:      func(l []proto.Login) { said <- fmt.Sprintf("login %d at %d", l[0].Index, s.State().Applied) },
 		AuthChanged: func() { said <- fmt.Sprint("policy ", s.State().Auth) },
 	}})
-	if s.do(roleAddOf("a"), &pb.InternalRaftRequest{Authenticate: &pb.InternalAuthenticateRequest{}}).Login == nil {
+	login := &pb.InternalRaftRequest{Authenticate: &pb.InternalAuthenticateRequest{}}
+	if s.do(roleAddOf("a"), login).Login == nil {
 		t.Error("the result has no login")
 	}
 	leader := newBoltStore(t, Config{LoadAuth: loadCountingPolicy})
@@ -68,31 +37,27 @@ func TestAuth_PolicyIsPublishedInstalledAndRestored(t *testing.T) {
 	}
 }
 
+// switchedPolicy is a policy that may be off.
+type switchedPolicy struct {
+	countingPolicy
+	enabled bool
+}
+
+func (p switchedPolicy) Enabled() bool { return p.enabled }
+
 func TestAuth_EachSwitchIsLoggedOnce(t *testing.T) {
 	var lines strings.Builder
-	s := &store{machine: newRig(t).m, out: new(published), log: zerolog.New(&lines)}
+	s := &store{machine: machineOn(t, NewModelFile(ModelOptions{}), 0), out: new(published), log: zerolog.New(&lines)}
 	s.out.state.Store(s.machine.state())
 	for _, enabled := range []bool{false, true, true, false, false} {
-		s.machine.authEnabled = enabled
+		load := func([]proto.BucketWrite) (proto.AuthPolicy, error) { return switchedPolicy{enabled: enabled}, nil }
+		noError(t, s.machine.loadAuth(load, &Restored{}))
 		s.publish(&output{})
 	}
 	for _, want := range []string{"enabled authentication", "disabled authentication"} {
 		if strings.Count(lines.String(), want) != 1 {
 			t.Errorf("want %q once in %s", want, &lines)
 		}
-	}
-}
-
-func TestAuth_AlarmsComeBeforePermissionsAndAllowAuthChanges(t *testing.T) {
-	r, put := newRig(t), putOf("k", 1)
-	r.m.setAuth(countingPolicy(1))
-	put.Header, put.Put.Lease = &pb.RequestHeader{Username: "stranger"}, 9
-	for alarm, want := range []error{errStranger, pb.AlarmType_NOSPACE: ErrNoSpace, pb.AlarmType_CORRUPT: ErrCorrupt} {
-		r.must(&pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType(alarm)}})
-		if _, err := r.run(put, true); !errors.Is(err, want) {
-			t.Errorf("got %v, want %v", err, want)
-		}
-		r.must(roleAddOf("r"))
 	}
 }
 

@@ -138,8 +138,8 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 		switch m := m.(type) {
 		case *backendWrite:
 			b.core.admit(b.self.Now(), m)
-		case *compactFile:
-			b.admitCompaction(m)
+		case compactRequest:
+			b.admitCompaction(m.file)
 		case *hashRequest:
 			b.admitHash(m)
 		case *snapshotFile:

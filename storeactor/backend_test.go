@@ -3,19 +3,20 @@ package storeactor
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"troupe/actors"
-	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
-// errCrash is what a crash in the middle of a commit looks like to the committer.
-var errCrash = errors.New("the machine crashed")
+var backendRuns = flag.Uint64("backend.runs", 300, "number of seeds of the backend's crash test")
 
 // backendWorld is one member's disk through several lives, on one goroutine: a model file, a log that knows what it has
 // confirmed, and a backend that is fed from a history.
@@ -37,31 +38,16 @@ type backendWorld struct {
 	life  *backendLife
 }
 
-// backendStage is the actor system in which all lives of all seeds are played, one after the other: making one is dear.
-// Clock and dispatcher are those of the present life.
+// backendStage is a crashStage that counts over all its worlds.
 type backendStage struct {
-	*actorstest.ManualClock
-	*actorstest.Stepper
-	sys  *actors.System
-	died func(reason any)
+	*crashStage
 	// defragmentations, snapshots and fulls are the sums of all worlds'.
 	defragmentations, snapshots, fulls int
 	// fullOneIn is how rarely a commit finds the disk full; 0 is never.
 	fullOneIn int
 }
 
-func newBackendStage() *backendStage {
-	s := &backendStage{}
-	s.reset(0)
-	s.sys = actors.NewSystem(actors.Config{
-		Name: "test", Clock: s, Dispatcher: s, Fatal: func(_ string, reason any, _ []byte) { s.died(reason) },
-	})
-	return s
-}
-
-func (s *backendStage) reset(seed uint64) {
-	s.ManualClock, s.Stepper = actorstest.NewManualClock(), actorstest.NewStepper(seed)
-}
+func newBackendStage() *backendStage { return &backendStage{crashStage: newCrashStage()} }
 
 // backendLife is one run of the backend between two crashes.
 type backendLife struct {
@@ -128,7 +114,7 @@ func (w *backendWorld) start(seed uint64) error {
 	}
 	life.handle, err = spawnBackend(w.stage.sys, backendConfig{
 		File: w.file, Log: life, Store: life, Index: index, Term: term, Revision: w.history.at(index).revision,
-		Notify:          Notify{Checkpointed: life.notified},
+		Notify:          raftNotify{Checkpointed: life.notified},
 		CompactionBatch: 1 + w.random.IntN(4), CompactionPending: 1, CheckpointWrites: 12,
 		Work: func(job func()) { life.jobs = append(life.jobs, job) },
 	})
@@ -438,7 +424,7 @@ func TestBackend_MutationsAreCaught(t *testing.T) {
 // TestBackend_FileOutgrowsItsAddressSpace: commits that make the file map again go through while the store holds the
 // last handle, and it gets new ones.
 func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
-	file := openTestFile(t, BoltOptions{AddressBytes: 32 << 20, NoSync: true})
+	file := openTestFile(t, boltfile.Options{AddressBytes: 32 << 20, NoSync: true})
 	log, handle := startStill(t, nil, file, func(reason any) { t.Error(reason) })
 	var held FileView
 	cutOff := 0
@@ -475,7 +461,7 @@ func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
 // time, and looks into the file again after it was closed; run with -race.
 func TestBackend_RealFileHoldsTheHistory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
-	file, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20, NoSync: true})
+	file, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20, NoSync: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -484,7 +470,7 @@ func TestBackend_RealFileHoldsTheHistory(t *testing.T) {
 	if err := file.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if file, err = OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20}); err != nil {
+	if file, err = boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20}); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = file.Close() }()
@@ -552,5 +538,31 @@ func writeHistory(t *testing.T, file File, h *history) {
 	}
 	if err := handle.stop(ctx); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// realStore lets a backend work on a real file with goroutines: a log that confirms everything, a store that gives the
+// handles back.
+type realStore struct {
+	compacted chan proto.Revision
+}
+
+func (realStore) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
+
+func (realStore) diskFull() {}
+
+func (realStore) checkpointed(c *checkpointed) { c.view.Release() }
+
+func (s realStore) compactedPhysically(c *compactedPhysically) { s.compacted <- c.revision }
+
+// TestSizeText_IsEtcds: the texts are those that etcd 3.7.3 prints.
+func TestSizeText_IsEtcds(t *testing.T) {
+	var got []string
+	for _, n := range []int64{0, 9, 10, 999, 1000, 16384, 20480, 53248, 999_999, 1_500_000, 2 << 30} {
+		got = append(got, sizeText(n))
+	}
+	want := []string{"0 B", "9 B", "10 B", "999 B", "1.0 kB", "16 kB", "20 kB", "53 kB", "1000 kB", "1.5 MB", "2.1 GB"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q\nwant %q", got, want)
 	}
 }

@@ -50,7 +50,7 @@ func (c *backendRef) write(w *backendWrite) {
 }
 
 // compact implements backendClient.
-func (c *backendRef) compact(m *compactFile) { c.tell(m) }
+func (c *backendRef) compact(m *compactFile) { c.tell(compactRequest{m}) }
 
 // install implements backendClient.
 func (c *backendRef) install(m *installRequest) { c.tell(m) }

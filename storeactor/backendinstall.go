@@ -32,7 +32,7 @@ func (b *backend) install() {
 	}
 	mustWrite("install snapshot "+m.Path, err)
 	warnOfUnsoundKeys(b.cfg.Logger, restored.Keys)
-	b.cfg.Logger.Info().Uint64("snapshot-index", uint64(m.Index)).Int64("revision", int64(restored.revision())).
+	b.cfg.Logger.Info().Uint64("snapshot-index", uint64(m.Index)).Int64("revision", int64(restoredRevision(restored))).
 		Int64("current-db-size-bytes", restored.Sizes.Total).Str("took", b.self.Now().Sub(started).String()).
 		Msg("restored mvcc store")
 	sayReady(b.cfg.Logger, m.Membership, b.filed.storageVersion)
@@ -67,7 +67,7 @@ func (b *backend) switchDatabase(m *installRequest) (*Restored, error) {
 	}
 	r.Term, r.Membership = m.Term, m.Membership
 	b.cfg.Index = r.Index
-	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: r.revision(), membership: r.Membership}
+	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: restoredRevision(r), membership: r.Membership}
 	if err := b.readStart(r.View); err != nil {
 		r.View.Release()
 		return nil, err

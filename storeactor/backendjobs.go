@@ -207,7 +207,7 @@ func hashRuleOf(m *hashRequest) hashRule {
 	if revision == 0 {
 		revision = m.state.Revision
 	}
-	return hashRule{revision: revision, compacted: m.state.Compacted, keep: m.state.hashKeep(revision)}
+	return hashRule{revision: revision, compacted: m.state.Compacted, keep: hashKeep(m.state, revision)}
 }
 
 // hashJob is all a hash worker needs; it shares nothing with the actor but immutable values.

@@ -11,17 +11,20 @@ import (
 	"troupe/proto"
 )
 
-// backendMessage is anything the backend understands. backendWrite, compactFile, hashRequest, snapshotFile and
+// backendMessage is anything the backend understands. backendWrite, compactRequest, hashRequest, snapshotFile and
 // defragmentFile come from store on the Normal lane and are taken in the order in which they were sent; the rest are
 // the backend's own timers, the reports of its workers and the answers to its own questions, on the Control lane.
 type backendMessage interface{ backendMessage() }
 
 func (*backendWrite) backendMessage()   {}
-func (*compactFile) backendMessage()    {}
+func (compactRequest) backendMessage()  {}
 func (*hashRequest) backendMessage()    {}
 func (*snapshotFile) backendMessage()   {}
 func (*defragmentFile) backendMessage() {}
 func (*installRequest) backendMessage() {}
+
+// compactRequest carries a compactFile through the mailbox.
+type compactRequest struct{ file *compactFile }
 
 // commitConfirmed is the log's answer to ConfirmCommit. Told by the log's actor.
 type commitConfirmed struct {
@@ -70,6 +73,12 @@ func (diskFullDue) backendMessage()      {}
 func (viewsDue) backendMessage()         {}
 func (*finishBackend) backendMessage()   {}
 
+// raftNotify is the part of storeactor.Notify that the backend calls; a nil function is left out.
+type raftNotify struct {
+	Checkpointed func(proto.Index, proto.Term, []byte, *proto.Membership)
+	SnapshotPast func(index proto.Index, done func(error))
+}
+
 // backendConfig is what a backend needs. File, Log, Store must be set; zero numbers mean the defaults.
 type backendConfig struct {
 	// File is written by nobody else while the backend runs. The backend does not close it.
@@ -79,7 +88,7 @@ type backendConfig struct {
 	// Store is told of every commit and every finished compaction.
 	Store storeSink
 	// Notify.Checkpointed tells raft of every commit.
-	Notify Notify
+	Notify raftNotify
 	// Index and Term are those of the file at start.
 	Index proto.Index
 	Term  proto.Term

@@ -2,7 +2,6 @@ package storeactor
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"testing"
 
@@ -10,8 +9,6 @@ import (
 
 	"troupe/proto"
 )
-
-func benchKey(i int) []byte { return fmt.Appendf(nil, "bench/%08d", i) }
 
 // filledRig has n keys of 256 bytes, all in memory unless cold.
 func filledRig(b *testing.B, n int, cold bool) *rig {
@@ -61,40 +58,6 @@ func BenchmarkPut(b *testing.B) {
 		})
 	}
 }
-
-// BenchmarkGet reads one key, as a handler does.
-func BenchmarkGet(b *testing.B) {
-	for _, cold := range []bool{false, true} {
-		b.Run(fmt.Sprintf("cold=%v", cold), func(b *testing.B) {
-			r := filledRig(b, 100_000, cold)
-			out := &published{}
-			out.state.Store(r.m.state())
-			metrics, err := newStoreMetrics(nil, out.state.Load)
-			if err != nil {
-				b.Fatal(err)
-			}
-			c := &Client{out: out, metrics: metrics}
-			ctx := context.Background()
-			q := &pb.RangeRequest{}
-			b.ReportAllocs()
-			b.ResetTimer()
-			for i := range b.N {
-				q.Key = benchKeys[i%len(benchKeys)]
-				if result, err := c.Range(ctx, q); err != nil || result.Body.Len() < 256 {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
-var benchKeys = func() [][]byte {
-	keys := make([][]byte, 10_000)
-	for i := range keys {
-		keys[i] = benchKey(i * 7919 % 100_000)
-	}
-	return keys
-}()
 
 // BenchmarkRange reads 10,000 keys of 256 bytes.
 func BenchmarkRange(b *testing.B) {

@@ -50,7 +50,7 @@ func TestBoltFile_AZeroedPageIsExplainedAndLeftAlone(t *testing.T) {
 }
 
 func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
-	f := openTestFile(t, BoltOptions{NoSync: true})
+	f := openTestFile(t, boltfile.Options{NoSync: true})
 	putRecords(t, f.Begin, 1)
 	if _, err := Restore(f, 0); !explainsDamage(err, f.(*boltfile.File).Path()) {
 		t.Error(err)
@@ -58,7 +58,7 @@ func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
 }
 
 func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
-	f := openTestFile(t, BoltOptions{NoSync: true})
+	f := openTestFile(t, boltfile.Options{NoSync: true})
 	putRecords(t, f.Begin, 1)
 	noError(t, f.Close())
 	_, err := InspectSnapshot(f.(*boltfile.File).Path())

@@ -26,31 +26,6 @@ type boltStore struct {
 	fatal chan string
 }
 
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// realStore lets a backend work on a real file with goroutines: a log that confirms everything, a store that gives the
-// handles back.
-type realStore struct {
-	compacted chan proto.Revision
-}
-
-func (realStore) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
-func (realStore) diskFull()                                     {}
-func (realStore) checkpointed(c *checkpointed)                  { c.view.Release() }
-func (s realStore) compactedPhysically(c *compactedPhysically)  { s.compacted <- c.revision }
-
-// testContext ends long after a correct store would have answered.
-func testContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 func newBoltStore(t *testing.T, cfg Config) *boltStore {
 	return openBoltStore(t, filepath.Join(t.TempDir(), "db"), cfg, nil)
 }
@@ -66,7 +41,7 @@ func openBoltStore(t *testing.T, path string, cfg Config, atStep func(CopyStep) 
 	noError(t, err)
 	cfg.File, cfg.CheckpointInterval, s.index = s.file, time.Hour, cfg.Restored.Index
 	if cfg.Log == nil {
-		cfg.Log = realStore{}
+		cfg.Log = confirmingLog{}
 	}
 	s.Client, err = Spawn(actors.NewSystem(actors.Config{
 		Name: "test", Fatal: func(_ string, reason any, _ []byte) { s.fatal <- fmt.Sprint(reason) },

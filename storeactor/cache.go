@@ -115,3 +115,9 @@ func (c *valueCache) sweep(tree *keyTree, keys int) {
 		keys -= visited
 	}
 }
+
+// sweepCache does one turn's share of the eviction.
+func (m *machine) sweepCache() { m.cache.sweep(m.tree, cacheSweepKeys+4*m.out.puts) }
+
+// cacheBytes is the bound of the cache.
+func (m *machine) cacheBytes() int64 { return m.cache.max }

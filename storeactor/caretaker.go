@@ -46,6 +46,37 @@ type Proposer interface {
 // Caretaker is the running caretaker.
 type Caretaker struct{ ref actors.Ref[careMessage] }
 
+// caredStore is the store as the caretaker sees it. None of the calls waits.
+type caredStore struct {
+	State      func() *State
+	Defragment func(actors.Reply[struct{}])
+	Raises     *quotaRaises
+}
+
+// spawnCaretaker starts the caretaker of a store.
+func spawnCaretaker(sys *actors.System, cfg CareConfig, store caredStore) (*Caretaker, error) {
+	cfg.QuotaBytes = sayQuota(cfg.Logger, cfg.QuotaBytes)
+	metrics, err := newCareMetrics(cfg.Metrics, cfg.QuotaBytes, store.State)
+	if err != nil {
+		return nil, err
+	}
+	actor := &caretaker{
+		cfg: cfg, store: store, metrics: metrics,
+		compactor: newAutoCompactor(cfg.Retention, store.State().Revision),
+		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
+	}
+	ref, err := actors.Spawn(sys, actors.Spec[careMessage]{
+		Name:     "store/caretaker",
+		Policy:   actors.Reject[careMessage](actors.Bound{Messages: caretakerMessagesMax, Bytes: caretakerBytesMax}),
+		Behavior: func() actors.Behavior[careMessage] { return actor },
+		OnPanic:  actors.FailStop,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("spawn the caretaker: %w", err)
+	}
+	return &Caretaker{ref}, nil
+}
+
 // sayQuota writes etcd's line about the quota, and gives the one in force.
 func sayQuota(log zerolog.Logger, quota int64) int64 {
 	switch {
@@ -92,7 +123,7 @@ func (quotaTried) careMessage()    {}
 // caretaker is the shell around the two cores.
 type caretaker struct {
 	cfg     CareConfig
-	store   *Client
+	store   caredStore
 	metrics *careMetrics
 	began   time.Time // moment 0
 
@@ -203,7 +234,7 @@ func (c *caretaker) watch(self actors.Self[careMessage]) {
 			c.size(c.cfg.Logger.Info(), &facts).Msgf("database size is below %d %% of the quota again", quotaLowPercent)
 		case quotaDefragment:
 			c.size(c.cfg.Logger.Info(), &facts).Msg("alarm NOSPACE can end once the file is smaller, defragmenting it")
-			c.store.defragmentTo(quotaReply[struct{}](self, step))
+			c.store.Defragment(quotaReply[struct{}](self, step))
 		case quotaDisarm:
 			c.size(c.cfg.Logger.Info(), &facts).Msg("there is space again, disarming alarm NOSPACE")
 			c.disarm(self)
@@ -215,10 +246,10 @@ func (c *caretaker) facts() quotaFacts {
 	s := c.store.State()
 	facts := quotaFacts{sizes: s.Sizes, unwritten: s.Unwritten}
 	for _, a := range s.Alarms {
-		if !a.is(c.cfg.Member, pb.AlarmType_NOSPACE) {
+		if !alarmIs(a, c.cfg.Member, pb.AlarmType_NOSPACE) {
 			continue
 		}
-		facts.alarmed = c.store.raises.raised(a)
+		facts.alarmed = c.store.Raises.raised(a)
 		if !facts.alarmed {
 			c.leave(a)
 		}

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,7 +41,7 @@ type careWorld struct {
 	random   *rand.Rand
 	steps    *actorstest.Stepper
 	clock    *actorstest.ManualClock
-	client   *Client
+	shown    atomic.Pointer[State]
 	keep     Retention
 	interval time.Duration // of the notes
 	state    State
@@ -61,7 +62,7 @@ type careMoment struct {
 
 func newCareWorld(t *testing.T, seed uint64) *careWorld {
 	w := &careWorld{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 5)), steps: actorstest.NewStepper(seed),
-		clock: actorstest.NewManualClock(), client: &Client{out: &published{}}, term: 1}
+		clock: actorstest.NewManualClock(), term: 1}
 	periods := []time.Duration{10 * time.Second, 30 * time.Minute, 3 * time.Hour}
 	w.keep.Period = periods[w.random.IntN(len(periods))]
 	if w.random.IntN(3) == 0 {
@@ -71,8 +72,8 @@ func newCareWorld(t *testing.T, seed uint64) *careWorld {
 	w.state.Compacted, w.began = -1, w.clock.Now()
 	w.calmSince = w.began
 	w.write(1)
-	_, err := w.client.SpawnCaretaker(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
-		CareConfig{Retention: w.keep, Proposer: w, QuotaBytes: -1, LeaderTerm: func() proto.Term { return w.term }})
+	_, err := spawnCaretaker(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
+		CareConfig{Retention: w.keep, Proposer: w, QuotaBytes: -1, LeaderTerm: func() proto.Term { return w.term }}, caredStore{State: w.shown.Load})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +89,7 @@ func (w *careWorld) failf(format string, args ...any) {
 func (w *careWorld) write(revisions int64) {
 	w.state.Revision += proto.Revision(revisions)
 	published := w.state
-	w.client.out.state.Store(&published)
+	w.shown.Store(&published)
 	w.history = append(w.history, careMoment{w.clock.Now(), w.state.Revision})
 }
 
@@ -223,10 +224,9 @@ func TestAutoCompactor_NotesAreBounded(t *testing.T) {
 // TestCaretaker_MailboxIsBounded: what does not fit is rejected at once.
 func TestCaretaker_MailboxIsBounded(t *testing.T) {
 	steps := actorstest.NewStepper(1)
-	client := &Client{out: &published{}}
-	client.out.state.Store(&State{Revision: 1})
+	store := caredStore{State: func() *State { return &State{Revision: 1} }}
 	sys := actors.NewSystem(actors.Config{Name: "care", Clock: actorstest.NewManualClock(), Dispatcher: steps})
-	c, err := client.SpawnCaretaker(sys, CareConfig{QuotaBytes: -1, LeaderTerm: func() proto.Term { return 0 }})
+	c, err := spawnCaretaker(sys, CareConfig{QuotaBytes: -1, LeaderTerm: func() proto.Term { return 0 }}, store)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,5 +238,17 @@ func TestCaretaker_MailboxIsBounded(t *testing.T) {
 	}
 	if err := c.ref.Tell(actors.Control, quotaTried{}); !errors.Is(err, actors.ErrFull) {
 		t.Errorf("a message too many: %v", err)
+	}
+}
+
+// TestQuotaRaises_AreBounded: the last ones are known.
+func TestQuotaRaises_AreBounded(t *testing.T) {
+	var q quotaRaises
+	for id := range proto.RequestID(quotaRaisesMax + 2) {
+		q.note(id) // 0 is none
+	}
+	if len(q.last) != quotaRaisesMax || q.raised(Alarm{By: 1}) || !q.raised(Alarm{By: 2}) ||
+		!q.raised(Alarm{By: quotaRaisesMax + 1}) {
+		t.Errorf("%d are known: %v", len(q.last), q.last)
 	}
 }

@@ -4,16 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 )
-
-func compactAt(rev proto.Revision) *pb.InternalRaftRequest {
-	return &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: int64(rev)}}
-}
 
 func txnOf(ops ...*pb.RequestOp) *pb.InternalRaftRequest {
 	return &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: ops}}
@@ -31,13 +30,6 @@ func eventsOf(t *testing.T, r *rig, from proto.Revision) []string {
 		all = append(all, versionText(e.Version, e.Kind == proto.EventDelete)+"="+string(e.Key))
 	}
 	return all
-}
-
-func wantList(t *testing.T, what string, got []string, want ...string) {
-	t.Helper()
-	if !slices.Equal(got, want) {
-		t.Fatalf("%s: %v, want %v", what, got, want)
-	}
 }
 
 // TestCompact_DeletionAtItsRevisionStaysWatchable (etcd#18089, etcd#19179): before the physical compaction, after it,
@@ -463,5 +455,85 @@ func TestQuota_FreePagesTakeWhatIsNotWrittenYet(t *testing.T) {
 	r.m.sizes = FileSizes{Total: 134 << 10, InUse: 10 << 10}
 	if !exceeds(1) {
 		t.Error("no alarm for a file that exceeds the quota by its whole allowance")
+	}
+}
+
+func TestAuth_AlarmsComeBeforePermissionsAndAllowAuthChanges(t *testing.T) {
+	r, put := newRig(t), putOf("k", 1)
+	r.m.setAuth(countingPolicy(1))
+	put.Header, put.Put.Lease = &pb.RequestHeader{Username: "stranger"}, 9
+	for alarm, want := range []error{errStranger, pb.AlarmType_NOSPACE: ErrNoSpace, pb.AlarmType_CORRUPT: ErrCorrupt} {
+		r.must(&pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType(alarm)}})
+		if _, err := r.run(put, true); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+		r.must(roleAddOf("r"))
+	}
+}
+
+// TestView_StaysWhatItWasWhileAllIsCompacted: a view opened before a compaction still reads the past, in memory and
+// in the file, after everything below has been deleted.
+func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
+	r := newRig(t)
+	for i := range 5 {
+		r.put("a", fmt.Sprint(i))
+	}
+	r.delete("a")
+	r.checkpoint()
+	r.m.cache.max = 0
+	s := r.m.state()
+	if !s.file.Retain() {
+		t.Fatal("no handle")
+	}
+	before := newView(s)
+	defer before.Release()
+	r.must(compactAt(7))
+	r.compactAll()
+	r.put("b", "1")
+	r.must(compactAt(8))
+	r.compactAll()
+	wantList(t, "file", r.stored(), "8/0=b")
+	for i := range 5 {
+		result, err := before.Range(&pb.RangeRequest{Key: []byte("a"), Revision: int64(2 + i)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer := &pb.RangeResponse{}
+		decode(t, result, answer)
+		if len(answer.Kvs) != 1 || string(answer.Kvs[0].Value) != fmt.Sprint(i) {
+			t.Fatalf("at %d: %v", 2+i, answer)
+		}
+	}
+	events, _, err := before.Events(NewKeyRange([]byte("a"), nil), 1, 99, 1<<20)
+	if err != nil || len(events) != 6 {
+		t.Fatalf("%d events, %v", len(events), err)
+	}
+	kv := &mvccpb.KeyValue{}
+	if b, ok := before.Value(proto.Version{Main: 3}); !ok || gproto.Unmarshal(b, kv) != nil || string(kv.Value) != "1" {
+		t.Fatalf("value at 3: %v", kv)
+	}
+}
+
+// Puts write eight times what the cache holds. No sweep runs, and nothing reaches the file.
+func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
+	const bound, valueBytes = 64 << 10, 1 << 10
+	r := newRig(t)
+	r.m.cache.max = bound
+	for i := range 8 * bound / valueBytes {
+		r.mustRun(putOf(strconv.Itoa(i), valueBytes))
+		if held := r.m.cache.bytes.Load(); held > bound {
+			t.Fatalf("the cache holds %d bytes", held)
+		}
+	}
+	r.m.tree.Scan(func(e *keyEntry) bool {
+		if got := len(mustParse(r.m.mustHead(e), e.live.last()).value); got != valueBytes {
+			t.Errorf("%s has %d bytes", e.key, got)
+		}
+		return true
+	})
+	r.m.cache.sweep(r.m.tree, 2*r.m.tree.Len())
+	r.mustRun(putOf("new", valueBytes))
+	if r.m.cache.load(r.m.entry([]byte("new")).head) == nil {
+		t.Error("the sweep has left no space for a write")
 	}
 }

@@ -140,18 +140,7 @@ func startStill(t *testing.T, clock actors.Clock, file File, died func(any)) (st
 }
 
 func emptyHash(reply actors.Reply[HashResult]) *hashRequest {
-	return &hashRequest{state: &State{Revision: 1, Compacted: -1, tree: newKeyTree()}, reply: reply}
-}
-
-func receive[T any](t *testing.T, from <-chan T) T {
-	t.Helper()
-	select {
-	case v := <-from:
-		return v
-	case <-time.After(20 * time.Second):
-		t.Fatal("nothing comes")
-		panic("unreachable")
-	}
+	return &hashRequest{state: new(history).state(0), reply: reply}
 }
 
 // TestBackend_FailedCommitEndsTheProcess: it is not tried again.
@@ -363,4 +352,37 @@ func TestBackend_LargeValuesAreCommittedBeforeTheInterval(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(log.questions)
+}
+
+// The deletion of ten million keys is one write, and others wait before and behind it.
+func TestBackend_TakesAWriteFarAboveTheCredit(t *testing.T) {
+	entered, resume := make(chan struct{}, 8), make(chan struct{})
+	file := NewModelFile(ModelOptions{AtStep: func(s ModelStep) error {
+		if s == ModelBeforeWrite {
+			entered <- struct{}{}
+			<-resume
+		}
+		return nil
+	}})
+	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
+	handle.write(&backendWrite{index: 1, term: 1, batch: []proto.BucketWrite{record(proto.BucketMeta, "a", "b")}})
+	receive(t, log.questions)(nil)
+	receive(t, entered)
+	handle.write(testWrite(2, 0, 1))
+	handle.write(testWrite(3, 0, 10_000_000*backendWriteOverhead))
+	handle.write(testWrite(4, 0, 1))
+	close(resume)
+	stopped := make(chan error, 1)
+	go func() { stopped <- handle.stop(testContext(t)) }()
+	for {
+		select {
+		case confirm := <-log.questions:
+			confirm(nil)
+		case err := <-stopped:
+			if err != nil {
+				t.Fatal(err)
+			}
+			return
+		}
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
@@ -78,20 +77,22 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		return nil, errors.New("storeactor: File, Restored and Log are needed")
 	}
 	out := &published{}
-	m := newMachine(&cfg)
+	m := newMachine(cfg.Restored, cfg.LeaseTTLMin, cfg.QuotaBytes)
 	if err := m.loadAuth(cfg.LoadAuth, cfg.Restored); err != nil {
 		return nil, err
 	}
-	out.state.Store(m.state())
+	state := m.state()
+	out.state.Store(state)
 	warnOfUnsoundKeys(cfg.Logger, cfg.Restored.Keys)
 	metrics, err := newStoreMetrics(cfg.Metrics, out.state.Load)
 	if err != nil {
 		return nil, err
 	}
 	link := &storeLink{}
-	backend, err := spawnBackend(sys, backendConfig{
-		File: cfg.File, Log: cfg.Log, Store: link, Notify: cfg.Notify,
-		Index: m.applied, Term: m.term, Revision: m.revision, Metrics: cfg.Metrics, Logger: cfg.Logger,
+	handle, err := spawnBackend(sys, backendConfig{
+		File: cfg.File, Log: cfg.Log, Store: link,
+		Notify: raftNotify{Checkpointed: cfg.Notify.Checkpointed, SnapshotPast: cfg.Notify.SnapshotPast},
+		Index:  state.Applied, Term: state.Term, Revision: state.Revision, Metrics: cfg.Metrics, Logger: cfg.Logger,
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Work: cfg.Work, jobs: &out.jobs, stored: &out.stored,
@@ -99,11 +100,11 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
 	}
-	sayReady(cfg.Logger, m.membership, backend.status().StorageVersion)
-	c := &Client{backend: backend, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
+	sayReady(cfg.Logger, state.Membership, handle.status().StorageVersion)
+	c := &Client{backend: handle, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
 	_, c.installable = cfg.File.(dbfile.Installer)
 	if err := c.spawn(sys, &cfg, m, link); err != nil {
-		_ = backend.stop(context.Background())
+		_ = handle.stop(context.Background())
 		return nil, err
 	}
 	return c, nil
@@ -213,7 +214,7 @@ func (c *Client) View() *View { return newView(c.retained()) }
 func (c *Client) retained() *State {
 	for {
 		s := c.State()
-		if s.file.Retain() {
+		if retain(s) {
 			return s
 		}
 		// The state has just been replaced: its handle is released only after that.
@@ -232,7 +233,7 @@ func (c *Client) Txn(ctx context.Context, t *pb.TxnRequest) (*proto.Result, erro
 	reads := 0
 	result, err := c.read(ctx, func(v *View) (*proto.Result, error) {
 		reads = 0
-		return v.readOnlyTxn(t, &reads)
+		return countedTxn(v, t, &reads)
 	})
 	var counted tally
 	counted.read(reads)
@@ -250,6 +251,9 @@ func (c *Client) NoteRead(took time.Duration) {
 	}
 }
 
+// views are for reads that end before their view could escape.
+var views = sync.Pool{New: func() any { return &View{} }}
+
 // read runs f on a view that f must not keep.
 func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error)) (*proto.Result, error) {
 	v := views.Get().(*View)
@@ -258,7 +262,7 @@ func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error
 		views.Put(v)
 	}()
 	for {
-		v.show(c.retained())
+		show(v, c.retained())
 		result, err := f(v)
 		v.Release()
 		if !errors.Is(err, ErrViewCutOff) {
@@ -371,7 +375,7 @@ func (c *Client) Stop(ctx context.Context) error {
 func (c *Client) StorageVersion() string {
 	s := c.FileStatus()
 	if m := c.State().Membership; m != nil {
-		return raiseStorageVersion(s.StorageVersion, m, s.lowered)
+		return decidedStorageVersion(s, m)
 	}
 	return s.StorageVersion
 }
@@ -383,8 +387,5 @@ func (c *Client) PeerSnapshot(ctx context.Context) (*PeerSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m := c.State().Membership; m != nil {
-		s.info.Membership.ClusterID = m.ClusterID
-	}
-	return &PeerSnapshot{Info: s.info, Size: s.size, reader: io.NewSectionReader(s, 0, s.size), copied: s}, nil
+	return newPeerSnapshot(s, c.State().Membership), nil
 }

@@ -1,8 +1,6 @@
 package storeactor
 
 import (
-	"fmt"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -13,26 +11,7 @@ import (
 // age or number of revisions, the warning before the quota is reached, and the end of the alarm. It reads the published
 // state and asks through the log like everybody else.
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
-	cfg.QuotaBytes = sayQuota(cfg.Logger, cfg.QuotaBytes)
-	metrics, err := newCareMetrics(cfg.Metrics, cfg.QuotaBytes, c.State)
-	if err != nil {
-		return nil, err
-	}
-	actor := &caretaker{
-		cfg: cfg, store: c, metrics: metrics,
-		compactor: newAutoCompactor(cfg.Retention, c.State().Revision),
-		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
-	}
-	ref, err := actors.Spawn(sys, actors.Spec[careMessage]{
-		Name:     "store/caretaker",
-		Policy:   actors.Reject[careMessage](actors.Bound{Messages: caretakerMessagesMax, Bytes: caretakerBytesMax}),
-		Behavior: func() actors.Behavior[careMessage] { return actor },
-		OnPanic:  actors.FailStop,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("spawn the caretaker: %w", err)
-	}
-	return &Caretaker{ref}, nil
+	return spawnCaretaker(sys, cfg, caredStore{State: c.State, Defragment: c.defragmentTo, Raises: &c.raises})
 }
 
 // defragmentTo is Defragment for an actor: it never waits.
@@ -51,7 +30,7 @@ func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.note(id) }
 // and no client was served yet, nobody knows any more who raised it.
 func (c *Client) AdoptAlarm(member proto.MemberID) {
 	for _, a := range c.State().Alarms {
-		if a.is(member, pb.AlarmType_NOSPACE) {
+		if alarmIs(a, member, pb.AlarmType_NOSPACE) {
 			c.raises.note(a.By)
 		}
 	}

@@ -17,7 +17,7 @@ func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte
 	var chunk RangeChunk
 	_, err := c.read(ctx, func(v *View) (*proto.Result, error) {
 		var err error
-		chunk, err = v.rangeChunk(q, from, limit)
+		chunk, err = readChunk(v, q, from, limit)
 		return chunk.Result, err
 	})
 	return chunk, err
@@ -27,11 +27,7 @@ func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte
 func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 	v := c.View()
 	defer v.Release()
-	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
-	if err != nil {
-		return 0, err
-	}
-	return v.counted(NewKeyRange(q.Key, q.RangeEnd).startingAt(from), at).count, nil
+	return countFrom(v, q, from)
 }
 
 // Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
@@ -54,7 +50,7 @@ func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error
 		case err != nil:
 			return Keyspace{}, err
 		case done:
-			report, state := walk.sums.finish(), c.State()
+			report, state := walk.finish(), c.State()
 			report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
 			report.Sizes = state.Sizes
 			return report, nil

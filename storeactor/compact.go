@@ -59,6 +59,17 @@ func (m *machine) lastCompaction() <-chan struct{} {
 	return nil
 }
 
+// compacting reports whether a compaction is under way, in the index or in the file.
+func (m *machine) compacting() bool { return len(m.compactions) > 0 }
+
+// appendUnfinished appends the done channels of the compactions under way.
+func (m *machine) appendUnfinished(done []chan struct{}) []chan struct{} {
+	for _, c := range m.compactions {
+		done = append(done, c.done)
+	}
+	return done
+}
+
 // compactionDue reports whether there is a step to do.
 func (m *machine) compactionDue() bool { return len(m.compactions) > 0 && !m.compactions[0].sent }
 
@@ -145,13 +156,26 @@ func (c *credit) settle(index proto.Index) {
 	c.sent = append(c.sent[:0], c.sent[n:]...)
 }
 
+// charge counts the output of a turn as on its way to the file.
+func (m *machine) charge(o *output) {
+	if o.executed {
+		o.bytes += backendWriteOverhead
+		m.credit.take(m.applied, o.bytes, o.payload)
+	}
+}
+
+// outstanding is how many bytes are on their way to the file.
+func (m *machine) outstanding() int64 { return m.credit.outstanding }
+
 // checkpointed takes a checkpoint: the new handle, and with it the right to forget what the file has. The old handle
 // is to be released after the next state is published.
-func (m *machine) checkpointed(c *checkpointed) (old FileView) {
+func (m *machine) checkpointed(
+	index proto.Index, revision proto.Revision, view FileView, sizes FileSizes,
+) (old FileView) {
 	old = m.file
-	m.file, m.sizes = c.view, c.sizes
-	m.recent.trim(c.revision)
-	m.credit.settle(c.index)
+	m.file, m.sizes = view, sizes
+	m.recent.trim(revision)
+	m.credit.settle(index)
 	return old
 }
 

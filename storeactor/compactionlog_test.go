@@ -12,6 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // compactAfter executes puts and a compaction to their last revision, and waits until that is over.
@@ -45,7 +46,7 @@ func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
 	}
 	var out bytes.Buffer
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: realStore{}, QuotaBytes: -1, Logger: zerolog.New(&out),
+		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
 		CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
@@ -77,13 +78,13 @@ func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
 // TestCompaction_EndsWhenWhatItGaveUpIsFree: bbolt frees the pages that a commit gave up two commits later. Who puts
 // when the compaction is over must not be refused for pages that it has just emptied.
 func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
-	file := openTestFile(t, BoltOptions{AddressBytes: 64 << 20})
+	file := openTestFile(t, boltfile.Options{AddressBytes: 64 << 20})
 	restored, err := Restore(file, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: realStore{}, QuotaBytes: -1, CheckpointInterval: time.Millisecond,
+		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -101,14 +102,19 @@ func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
 	}
 }
 
-// TestSizeText_IsEtcds: the texts are those that etcd 3.7.3 prints.
-func TestSizeText_IsEtcds(t *testing.T) {
-	var got []string
-	for _, n := range []int64{0, 9, 10, 999, 1000, 16384, 20480, 53248, 999_999, 1_500_000, 2 << 30} {
-		got = append(got, sizeText(n))
+func TestCompactionHashes_AreTheLastTen(t *testing.T) {
+	s := newBoltStore(t, Config{})
+	for range 12 {
+		s.do(putOf("a", 1))
+		s.compactAll()
 	}
-	want := []string{"0 B", "9 B", "10 B", "999 B", "1.0 kB", "16 kB", "20 kB", "53 kB", "1000 kB", "1.5 MB", "2.1 GB"}
-	if !slices.Equal(got, want) {
-		t.Errorf("%q\nwant %q", got, want)
+	hashes, err := s.CompactionHashes(s.ctx)
+	if err != nil || len(hashes) != 10 {
+		t.Fatalf("%v, %v", hashes, err)
+	}
+	for i, got := range hashes {
+		if want, err := s.HashKV(s.ctx, proto.Revision(4+i)); err != nil || got != want {
+			t.Errorf("hash %d is %+v, HashKV answers %+v, %v", i, got, want, err)
+		}
 	}
 }

@@ -23,7 +23,7 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 	}
 	var out strings.Builder
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: realStore{}, QuotaBytes: -1, Logger: zerolog.New(&out),
+		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
 		CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {

@@ -55,7 +55,7 @@ func (r *reader) livingAt(keys KeyRange, at proto.Revision) int64 {
 // entriesOf counts the entries of a tree in a range of more than one key.
 func entriesOf(t *keyTree, keys KeyRange) int64 {
 	end := t.Len()
-	if keys.kind != rangeOpen {
+	if !openEnded(keys) {
 		end = position(t, keys.To)
 	}
 	return int64(max(0, end-position(t, keys.From)))

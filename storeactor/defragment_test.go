@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // fillFile puts records into the key bucket and deletes every second one again, so that a copy is smaller.
@@ -79,26 +80,11 @@ func copyWhole(t *testing.T, f File) FileCopy {
 	return to
 }
 
-func filesBeside(t *testing.T, path string) []string {
-	t.Helper()
-	entries, err := os.ReadDir(filepath.Dir(path))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for _, e := range entries {
-		if e.Name() != filepath.Base(path) {
-			names = append(names, e.Name())
-		}
-	}
-	return names
-}
-
 // TestBoltCopy_TakesThePlaceOfTheFile: smaller, with the same records, locked; what was open before goes on reading the
 // old file, and nothing is left beside the new one.
 func TestBoltCopy_TakesThePlaceOfTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
-	f, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20})
+	f, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +109,7 @@ func TestBoltCopy_TakesThePlaceOfTheFile(t *testing.T) {
 		t.Errorf("a handle on the old file: %v, same records: %v", err, text == want)
 	}
 	old.Release()
-	if _, err := OpenBoltFile(path, BoltOptions{}); !errors.Is(err, ErrFileLocked) {
+	if _, err := boltfile.Open(path, boltfile.Options{}); !errors.Is(err, ErrFileLocked) {
 		t.Errorf("the new file is open for others: %v", err)
 	}
 	if beside := filesBeside(t, path); len(beside) > 0 {
@@ -133,7 +119,7 @@ func TestBoltCopy_TakesThePlaceOfTheFile(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if f, err = OpenBoltFile(path, BoltOptions{}); err != nil {
+	if f, err = boltfile.Open(path, boltfile.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
@@ -148,7 +134,7 @@ func TestBoltCopy_CrashAtEachStepLeavesAGoodDatabase(t *testing.T) {
 	for step := CopyBeforeSync; step <= CopyAfterSync; step++ {
 		t.Run(fmt.Sprint("step ", step), func(t *testing.T) {
 			dir, image := t.TempDir(), t.TempDir()
-			f, err := OpenBoltFile(filepath.Join(dir, "db"), BoltOptions{
+			f, err := boltfile.Open(filepath.Join(dir, "db"), boltfile.Options{
 				AddressBytes: 64 << 20,
 				AtCopyStep: func(now CopyStep) error {
 					if now == step {
@@ -167,7 +153,7 @@ func TestBoltCopy_CrashAtEachStepLeavesAGoodDatabase(t *testing.T) {
 				t.Fatal(renamed, err)
 			}
 			path := filepath.Join(image, "crashed", "db")
-			crashed, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20})
+			crashed, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -191,7 +177,7 @@ func TestBoltCopy_ErrorBeforeTheRenameChangesNothing(t *testing.T) {
 	broken := errors.New("input/output error")
 	for step := CopyBeforeSync; step < CopyAfterRename; step++ {
 		path := filepath.Join(t.TempDir(), "db")
-		f, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20, AtCopyStep: func(now CopyStep) error {
+		f, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20, AtCopyStep: func(now CopyStep) error {
 			if now == step {
 				return broken
 			}
@@ -221,7 +207,7 @@ func TestBoltCopy_ErrorBeforeTheRenameChangesNothing(t *testing.T) {
 
 // TestCopier_RoundsFollowTheFile brings a copy up to a file that changes between the rounds in every way a file may.
 func TestCopier_RoundsFollowTheFile(t *testing.T) {
-	f := openTestFile(t, BoltOptions{NoSync: true})
+	f := openTestFile(t, boltfile.Options{NoSync: true})
 	fillFile(t, f, 300, 100)
 	to, err := f.Copy()
 	if err != nil {
@@ -378,7 +364,7 @@ func TestDefragmentation_CompactionWaitsWhenTooMuchIsRemembered(t *testing.T) {
 func TestBackend_DefragmentationThatFailsLeavesNothing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	broken := errors.New("input/output error")
-	file, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20, NoSync: true, AtCopyStep: func(CopyStep) error {
+	file, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20, NoSync: true, AtCopyStep: func(CopyStep) error {
 		return broken
 	}})
 	if err != nil {
@@ -403,7 +389,7 @@ func TestBackend_DefragmentationThatFailsLeavesNothing(t *testing.T) {
 // TestBackend_StopEndsADefragmentation: a member that stops does not wait for a copy.
 func TestBackend_StopEndsADefragmentation(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
-	file, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20, NoSync: true})
+	file, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20, NoSync: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -448,7 +434,7 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 // TestBackend_SnapshotsAreBoundedAndGivenBack: more than the bound are refused, and a closed one makes room; a caller
 // that has gone takes none.
 func TestBackend_SnapshotsAreBoundedAndGivenBack(t *testing.T) {
-	file := openTestFile(t, BoltOptions{NoSync: true})
+	file := openTestFile(t, boltfile.Options{NoSync: true})
 	fillFile(t, file, 100, 1000)
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
 	ask := func() *snapshotFile {
@@ -511,7 +497,7 @@ func openCopy(t *testing.T, s *Snapshot) File {
 	if err := out.Close(); err != nil {
 		t.Fatal(err)
 	}
-	f, err := OpenBoltFile(path, BoltOptions{AddressBytes: 64 << 20})
+	f, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -104,9 +103,7 @@ func TestBackend_FullDiskIsWaitedFor(t *testing.T) {
 	}
 	receive(t, log.questions)(nil)
 	receive(t, log.views).Release()
-	if err := handle.stop(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, handle.stop(testContext(t)))
 	view, err := disk.View()
 	if err != nil {
 		t.Fatal(err)
@@ -114,16 +111,6 @@ func TestBackend_FullDiskIsWaitedFor(t *testing.T) {
 	defer view.Release()
 	if index, _, err := view.Append(nil, proto.BucketMeta, metaConsistentIndex); err != nil || index[7] != 3 {
 		t.Errorf("the file is at %v: %v", index, err)
-	}
-}
-
-// waitUntil waits for a condition that a goroutine brings about.
-func waitUntil(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
-		}
 	}
 }
 

@@ -311,18 +311,17 @@ func (m *machine) recycle(o *output) {
 	}
 }
 
-// newMachine makes the state machine from what was restored.
-func newMachine(cfg *Config) *machine {
-	r := cfg.Restored
+// newMachine makes the state machine from what was restored. A quota of 0 is QuotaBytesDefault, a negative one none.
+func newMachine(r *Restored, leaseTTLMin, quota int64) *machine {
 	m := &machine{
 		reader: reader{
 			tree: r.Keys.tree, dead: r.Keys.dead, cache: r.Keys.cache, file: r.View,
-			revision: r.revision(), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: r.revision()},
+			revision: restoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: restoredRevision(r)},
 		},
 		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
-		leaseTTLMin: cfg.LeaseTTLMin, quota: cfg.QuotaBytes,
+		leaseTTLMin: leaseTTLMin, quota: quota,
 	}
 	if r.Membership != nil {
 		m.clusterVersion = r.Membership.ClusterVersion
@@ -344,3 +343,21 @@ func newMachine(cfg *Config) *machine {
 	}
 	return m
 }
+
+// successor makes the machine of an installed snapshot, with this one's settings.
+func (m *machine) successor(r *Restored) *machine {
+	next := newMachine(r, m.leaseTTLMin, m.quota)
+	next.attach(m.now, m.reopen)
+	return next
+}
+
+// attach gives the machine the shell's clock, and its way to a new file handle when the present one is cut off.
+func (m *machine) attach(now func() time.Time, reopen func() (FileView, error)) {
+	m.now, m.reopen = now, reopen
+}
+
+// handle is the file handle that the machine reads through.
+func (m *machine) handle() FileView { return m.file }
+
+// outputBytes is what the writes of this turn count for in the credit.
+func (m *machine) outputBytes() int { return m.out.bytes }

@@ -2,7 +2,6 @@ package storeactor
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -13,41 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/proto"
-	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/boltfile"
 )
-
-// openTestFile opens a bbolt file in a directory of its own, with a small address space that all but one test stay
-// below.
-func openTestFile(t testing.TB, options BoltOptions) File {
-	t.Helper()
-	if options.AddressBytes == 0 {
-		options.AddressBytes = 64 << 20
-	}
-	f, err := OpenBoltFile(filepath.Join(t.TempDir(), "db"), options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = f.Close() })
-	return f
-}
-
-// dump gives all records of a view as text, for comparisons.
-func dump(view FileView) (string, error) {
-	var out bytes.Buffer
-	for _, name := range dbfile.Buckets {
-		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
-			if len(value) > 4096 { // formatting megabytes is slow under the race detector
-				value = fmt.Appendf(nil, "%d bytes, SHA-256 %x", len(value), sha256.Sum256(value))
-			}
-			fmt.Fprintf(&out, "%s %x=%x\n", name, key, value)
-			return true
-		})
-		if err != nil {
-			return "", err
-		}
-	}
-	return out.String(), nil
-}
 
 // TestFile_ContractOfBothImplementations runs bbolt and the model through the same random histories: every handle, old
 // or new, and every answer must be the same.
@@ -240,7 +206,7 @@ func (p *filePair) check(rt *rapid.T) {
 // handle race with them; run with -race.
 func TestBoltFile_OneHandleForManyReaders(t *testing.T) {
 	for name, f := range map[string]File{
-		"bbolt": openTestFile(t, BoltOptions{NoSync: true}), "model": NewModelFile(ModelOptions{}),
+		"bbolt": openTestFile(t, boltfile.Options{NoSync: true}), "model": NewModelFile(ModelOptions{}),
 	} {
 		t.Run(name, func(t *testing.T) { shareHandles(t, f) })
 	}

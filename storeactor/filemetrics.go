@@ -102,6 +102,7 @@ func sizeCollectors(file File, status *atomic.Pointer[FileStatus]) []prometheus.
 	}
 }
 
+// histogram makes an unregistered histogram.
 func histogram(name, help string, bounds []float64) prometheus.Histogram {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: bounds})
 }
@@ -113,4 +114,5 @@ func (m *fileMetrics) committed(s CommitStats) {
 	m.write.Observe(s.Write.Seconds())
 }
 
+// milliseconds gives whole milliseconds, as etcd's histograms count them.
 func milliseconds(d time.Duration) float64 { return float64(d.Milliseconds()) }

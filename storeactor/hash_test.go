@@ -149,20 +149,3 @@ func TestStoredHashes_KeepTheNewestTen(t *testing.T) {
 		}
 	}
 }
-
-func TestCompactionHashes_AreTheLastTen(t *testing.T) {
-	s := newBoltStore(t, Config{})
-	for range 12 {
-		s.do(putOf("a", 1))
-		s.compactAll()
-	}
-	hashes, err := s.CompactionHashes(s.ctx)
-	if err != nil || len(hashes) != 10 {
-		t.Fatalf("%v, %v", hashes, err)
-	}
-	for i, got := range hashes {
-		if want, err := s.HashKV(s.ctx, proto.Revision(4+i)); err != nil || got != want {
-			t.Errorf("hash %d is %+v, HashKV answers %+v, %v", i, got, want, err)
-		}
-	}
-}

@@ -60,7 +60,7 @@ func (r *reader) visit(keys KeyRange, f func(e *keyEntry) bool) {
 		return
 	}
 	r.pivot.key = keys.From
-	if keys.kind == rangeOpen {
+	if openEnded(keys) {
 		r.tree.Ascend(&r.pivot, f)
 		return
 	}

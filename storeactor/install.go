@@ -32,7 +32,7 @@ type installation struct {
 func (s *store) forwardInstall() {
 	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
 		in.forwarded = true
-		in.request.cacheBytes = s.machine.cache.max
+		in.request.cacheBytes = s.machine.cacheBytes()
 		s.backend.install(in.request)
 	}
 }
@@ -53,22 +53,19 @@ func (s *store) forwardHash(m *hashRequest) {
 // finishInstall switches to a state machine built from the new database, publishes it and notifies everybody.
 func (s *store) finishInstall(m *installed) {
 	old, in := s.machine, s.installing
-	s.machine = newMachine(&Config{Restored: m.restored, LeaseTTLMin: old.leaseTTLMin, QuotaBytes: old.quota})
+	s.machine = old.successor(m.restored)
 	err := s.machine.loadAuth(s.loadAuth, m.restored)
 	actors.Must(err == nil, "install snapshot %s: %v", in.request.Path, err)
-	s.machine.reopen, s.machine.now = old.reopen, old.now
 	s.installing, s.indexCompaction = nil, 0
-	s.replaced = append(s.replaced, old.file)
+	s.replaced = append(s.replaced, old.handle())
 	// The snapshot includes the interrupted compactions: they are done when its own unfinished one is, if it has one.
-	for _, c := range old.compactions {
-		s.interrupted = append(s.interrupted, c.done)
-	}
-	if len(s.machine.compactions) == 0 {
+	s.interrupted = old.appendUnfinished(s.interrupted)
+	if !s.machine.compacting() {
 		s.compacted, s.interrupted = append(s.compacted, s.interrupted...), nil
 	}
 	s.changed = true // finish answers those who wait for a compaction
 
-	state := s.publish(&output{authChanged: s.machine.auth != nil})
+	state := s.publish(&output{authChanged: s.loadAuth != nil})
 	if s.notify.Installed != nil {
 		s.notify.Installed(state.Revision)
 	}

@@ -38,6 +38,9 @@ func NewKeyRange(key, rangeEnd []byte) KeyRange {
 // Single reports whether the range is one key by its form.
 func (r KeyRange) Single() bool { return r.kind == rangeSingle }
 
+// openEnded reports whether the range is all keys from From on.
+func openEnded(r KeyRange) bool { return r.kind == rangeOpen }
+
 // Empty reports whether no key can be in the range.
 func (r KeyRange) Empty() bool { return r.kind == rangeBounded && bytes.Compare(r.From, r.To) >= 0 }
 
@@ -87,7 +90,7 @@ func prefixRange(prefix []byte) KeyRange {
 }
 
 // startingAt is the part of the range at or behind a key inside it; nil is the whole range.
-func (r KeyRange) startingAt(from []byte) KeyRange {
+func startingAt(r KeyRange, from []byte) KeyRange {
 	if from != nil && r.kind != rangeSingle {
 		r.From = from
 	}

@@ -50,7 +50,7 @@ func FuzzKeyRange(f *testing.F) {
 			if r.Contains(k) != in {
 				t.Fatalf("%q in [%q, %q): %v", k, key, end, !in)
 			}
-			if !r.Empty() && r.kind != rangeOpen && intervalOf(r).contains(string(k)) != in {
+			if !r.Empty() && !openEnded(r) && intervalOf(r).contains(string(k)) != in {
 				t.Fatalf("%q in the interval of [%q, %q): %v", k, key, end, !in)
 			}
 			both, some = both || in && in2, some || in
@@ -67,7 +67,7 @@ func FuzzKeyRange(f *testing.F) {
 		}}
 		nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{put}}}}
 		for _, ops := range [][]*pb.RequestOp{{put, del}, {del, put}, {nested, del}, {del, nested}} {
-			if err := CheckChanges(ops); (err != nil) != (s.kind != rangeOpen && inRange(key2, end2, key)) {
+			if err := CheckChanges(ops); (err != nil) != (!openEnded(s) && inRange(key2, end2, key)) {
 				t.Fatalf("put %q and delete [%q, %q): %v", key, key2, end2, err)
 			}
 		}

@@ -2,8 +2,6 @@ package storeactor
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -198,27 +196,5 @@ func TestKeyspace_OneKeyWithALongPastIsWalkedInPiecesToo(t *testing.T) {
 	report := walkAll(t, func() *View { pieces++; return r.view() }, KeyspaceQuery{Depth: 1, Top: 1}, 5)
 	if use := report.Total; use.Revisions != 220 || use.Keys != 0 || pieces < 40 {
 		t.Errorf("%+v in %d pieces", use, pieces)
-	}
-}
-
-// TestKeyspace_EndsWithItsCaller and does not go on for nobody.
-func TestKeyspace_EndsWithItsCaller(t *testing.T) {
-	s := newStage(t)
-	answered := 0
-	for i := range 2 * keyspacePieceVersions {
-		s.apply(s.batch(&answered, putOf(fmt.Sprint(i), 1)))
-		if i%100 == 0 {
-			s.run()
-		}
-	}
-	s.run()
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := s.client.Keyspace(ctx, KeyspaceQuery{Depth: 2, Top: 5}); !errors.Is(err, context.Canceled) {
-		t.Errorf("after the caller left: %v", err)
-	}
-	report, err := s.client.Keyspace(testContext(t), KeyspaceQuery{})
-	if err != nil || report.Total.Keys != 2*keyspacePieceVersions || report.Through != s.client.State().Revision {
-		t.Errorf("%+v, %v", report.Total, err)
 	}
 }

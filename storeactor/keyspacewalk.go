@@ -11,6 +11,7 @@ type keyspaceWalk struct {
 	bytes []byte // for the keys of versions
 }
 
+// newKeyspaceWalk begins a walk, with the query's numbers brought within their limits.
 func newKeyspaceWalk(q KeyspaceQuery) *keyspaceWalk {
 	return &keyspaceWalk{keys: prefixRange(q.Within), sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
 		depth: min(max(q.Depth, 1), KeyspaceDepthMax), top: min(max(q.Top, 1), KeyspaceTopMax)}}
@@ -76,3 +77,6 @@ func (w *keyspaceWalk) count(v *View, use *PrefixUse, e *keyEntry, version proto
 	}
 	return nil
 }
+
+// finish gives the report of a walk that is done.
+func (w *keyspaceWalk) finish() Keyspace { return w.sums.finish() }

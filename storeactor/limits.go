@@ -19,6 +19,8 @@ const (
 
 	// cacheBytesDefault bounds the encoded current values held in memory.
 	cacheBytesDefault = 128 << 20
+	// cacheSweepKeys is how many keys one turn examines, beside four for each put, while the cache is over its bound.
+	cacheSweepKeys = 256
 	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file.
 	cacheValueShare = 16
 

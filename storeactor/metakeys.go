@@ -8,7 +8,7 @@ import (
 	"troupe/proto"
 )
 
-// Keys of the meta, auth and cluster buckets that backend and restore use themselves. The names and formats are etcd's.
+// Keys of the meta, auth and cluster buckets that the store uses itself. The names and formats are etcd's.
 var (
 	metaConsistentIndex = []byte("consistent_index")    // 8 bytes big endian
 	metaTerm            = []byte("term")                // 8 bytes big endian, never written when 0
@@ -34,6 +34,7 @@ type compactionRecords struct {
 	scheduled, finished proto.Revision
 }
 
+// readCompactions reads the two compaction records.
 func readCompactions(view FileView) (compactionRecords, error) {
 	records := compactionRecords{scheduled: -1, finished: -1}
 	for _, r := range []struct {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	gproto "google.golang.org/protobuf/proto"
 
+	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -139,28 +140,6 @@ func (h *history) keep(rev proto.Revision) func([]byte, proto.Version) bool {
 	}
 }
 
-// state is what a store publishes at the index, as far as hashes look at it.
-func (h *history) state(index proto.Index) *State {
-	tree := newKeyTree()
-	for i := range h.records {
-		record := &h.records[i]
-		if record.index > index {
-			break
-		}
-		entry, found := tree.Get(&keyEntry{key: []byte(record.key)})
-		if !found {
-			entry = &keyEntry{key: []byte(record.key)}
-		}
-		if record.tombstone {
-			tree.Set(entry.withTombstone(record.version))
-		} else {
-			tree.Set(entry.withPut(record.version, 0, 0))
-		}
-	}
-	step := h.at(index)
-	return &State{Applied: index, Revision: step.revision, Compacted: step.compacted, tree: tree}
-}
-
 // hashKeepsAny says whether a hash at the revision keeps any record of any key.
 func (h *history) hashKeepsAny(index proto.Index, rev proto.Revision) bool {
 	for i := range h.records {
@@ -272,4 +251,21 @@ func (h *history) checkRecords(view FileView, index proto.Index, compactions com
 		}
 	}
 	return bad
+}
+
+// state is what a store publishes at the index, as far as hashes look at it.
+func (h *history) state(index proto.Index) *State {
+	var writes []proto.BucketWrite
+	for i := range h.records {
+		if r := &h.records[i]; r.index <= index {
+			writes = append(writes, proto.BucketWrite{Bucket: proto.BucketKey, Key: r.stored, Value: r.value})
+		}
+	}
+	file := NewModelFile(ModelOptions{})
+	actors.Must(commitWrites(file, writes) == nil, "the model refuses the history")
+	restored, err := Restore(file, 0)
+	actors.Must(err == nil, "restore the history: %v", err)
+	s, step := newMachine(restored, 0, -1).state(), h.at(index)
+	s.Applied, s.Revision, s.Compacted = index, step.revision, step.compacted
+	return s
 }

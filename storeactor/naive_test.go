@@ -23,14 +23,17 @@ type naive struct {
 	leases    map[int64]int64
 }
 
+// naiveChange is one put or deletion.
 type naiveChange struct {
 	main, sub int64
 	kv        *mvccpb.KeyValue // of a deletion the key alone
 	deleted   bool
 }
 
+// newNaive makes an empty store.
 func newNaive() *naive { return &naive{revision: 1, compacted: -1, leases: map[int64]int64{}} }
 
+// naiveIn reports whether k is in the range of key and end.
 func naiveIn(key, end, k string) bool {
 	switch end {
 	case "":
@@ -59,6 +62,7 @@ func (n *naive) at(rev int64, key, end string) []*mvccpb.KeyValue {
 	return kvs
 }
 
+// one gives a key at a revision, nil if it does not exist.
 func (n *naive) one(rev int64, key string) *mvccpb.KeyValue {
 	if kvs := n.at(rev, key, ""); len(kvs) > 0 {
 		return kvs[0]
@@ -416,9 +420,13 @@ func (n *naive) kept() []string {
 	return all
 }
 
+// versionText prints a version, a tombstone with a t.
 func versionText(v proto.Version, tombstone bool) string {
 	if tombstone {
 		return fmt.Sprintf("%d/%dt", v.Main, v.Sub)
 	}
 	return fmt.Sprintf("%d/%d", v.Main, v.Sub)
 }
+
+// rigLeaseTTLMin is the least time to live that the stores of the tests grant.
+const rigLeaseTTLMin = 2

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
@@ -47,25 +45,4 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 			proto.BucketWrite{Bucket: proto.BucketMeta, Key: metaScheduled, Value: revision})
 	}
 	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
-}
-
-// RemoveLeftovers removes from the directory of the file what a crash has left there: half-received snapshots (tmp*)
-// and half-made copies of a defragmentation (db.tmp*). It gives the names removed. Only the process that holds the lock
-// of the file may call it.
-func RemoveLeftovers(directory string) (removed []string, err error) {
-	entries, err := os.ReadDir(directory)
-	if err != nil {
-		return nil, err
-	}
-	for _, entry := range entries {
-		name := entry.Name()
-		if entry.IsDir() || !strings.HasPrefix(name, "tmp") && !strings.HasPrefix(name, "db.tmp") {
-			continue
-		}
-		if err := os.Remove(filepath.Join(directory, name)); err != nil {
-			return removed, err
-		}
-		removed = append(removed, name)
-	}
-	return removed, nil
 }

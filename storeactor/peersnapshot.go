@@ -3,6 +3,8 @@ package storeactor
 import (
 	"errors"
 	"io"
+
+	"troupe/proto"
 )
 
 // PeerSnapshot is the database for a follower: raw bbolt pages, without the checksum that ends a backup. The caller
@@ -15,6 +17,14 @@ type PeerSnapshot struct {
 
 	reader io.Reader
 	copied *Snapshot
+}
+
+// newPeerSnapshot takes over a snapshot that was made for a peer. The cluster ID is that of m, which may be nil.
+func newPeerSnapshot(s *Snapshot, m *proto.Membership) *PeerSnapshot {
+	if m != nil {
+		s.info.Membership.ClusterID = m.ClusterID
+	}
+	return &PeerSnapshot{Info: s.info, Size: s.size, reader: io.NewSectionReader(s, 0, s.size), copied: s}
 }
 
 // Read implements io.Reader. It releases the snapshot at the end, so that nothing is held while the follower checks

@@ -34,7 +34,7 @@ func (w *backendWrite) Size() int { return w.bytes }
 // hashRequest asks for the hash of all key records at or below revision (0: the state's revision), as HashKV defines
 // it. Sent by store to backend behind all writes of the state, so the backend flushes first and then hashes in a
 // worker. Answered once. `revision` has not been checked: ErrCompacted and ErrFutureRevision are the backend's to
-// give, by state.Compacted and state.Revision; which records survive is state.hashKeep(revision).
+// give, by state.Compacted and state.Revision; which records survive is hashKeep(state, revision).
 type hashRequest struct {
 	// whole asks for Hash instead: that of everything in the file. The revision is 0 then.
 	whole    bool
@@ -187,10 +187,23 @@ type installed struct {
 // Abort releases the read handle when the store has already stopped.
 func (m *installed) Abort(error) { m.restored.View.Release() }
 
-func (*hashRequest) storeMessage()         {}
-func (*snapshotFile) storeMessage()        {}
-func (*defragmentFile) storeMessage()      {}
-func (*checkpointed) storeMessage()        {}
+// storeMessage implements storeMessage.
+func (*hashRequest) storeMessage() {}
+
+// storeMessage implements storeMessage.
+func (*snapshotFile) storeMessage() {}
+
+// storeMessage implements storeMessage.
+func (*defragmentFile) storeMessage() {}
+
+// storeMessage implements storeMessage.
+func (*checkpointed) storeMessage() {}
+
+// storeMessage implements storeMessage.
 func (*compactedPhysically) storeMessage() {}
-func (*installRequest) storeMessage()      {}
-func (*installed) storeMessage()           {}
+
+// storeMessage implements storeMessage.
+func (*installRequest) storeMessage() {}
+
+// storeMessage implements storeMessage.
+func (*installed) storeMessage() {}

@@ -16,6 +16,7 @@ type quotaRaises struct {
 	last []proto.RequestID
 }
 
+// note remembers a request; 0 is none.
 func (q *quotaRaises) note(id proto.RequestID) {
 	if id == 0 {
 		return // nothing was proposed

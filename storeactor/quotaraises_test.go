@@ -15,7 +15,9 @@ import (
 // alarmWorld is a caretaker over a real state machine whose NOSPACE alarm the quota and operators raise and end. There
 // is always space, so the caretaker ends whatever alarm it may.
 type alarmWorld struct {
-	*rig
+	tb     testing.TB
+	file   File
+	m      *machine
 	seed   uint64
 	random *rand.Rand
 	steps  *actorstest.Stepper
@@ -31,9 +33,9 @@ type alarmWorld struct {
 const alarmedMember = 7
 
 func newAlarmWorld(t *testing.T, seed uint64) *alarmWorld {
-	w := &alarmWorld{rig: newRig(t), seed: seed, random: rand.New(rand.NewPCG(seed, 9)),
+	w := &alarmWorld{tb: t, file: NewModelFile(ModelOptions{}), seed: seed, random: rand.New(rand.NewPCG(seed, 9)),
 		steps: actorstest.NewStepper(seed), clock: actorstest.NewManualClock(), client: &Client{out: &published{}}}
-	w.publish()
+	w.restart()
 	_, err := w.client.SpawnCaretaker(actors.NewSystem(actors.Config{Name: "alarms", Clock: w.clock, Dispatcher: w.steps}),
 		CareConfig{AutoDisarm: true, Member: alarmedMember, Proposer: w, LeaderTerm: func() proto.Term { return 0 }})
 	if err != nil {
@@ -42,20 +44,26 @@ func newAlarmWorld(t *testing.T, seed uint64) *alarmWorld {
 	return w
 }
 
+// restart makes the machine from the file.
+func (w *alarmWorld) restart() {
+	w.m = machineOn(w.tb, w.file, 0)
+	w.publish()
+}
+
 func (w *alarmWorld) publish() { w.client.out.state.Store(w.m.state()) }
 
 // apply executes a request about the alarm, as one that somebody proposed.
 func (w *alarmWorld) apply(action pb.AlarmRequest_AlarmAction, member uint64) proto.RequestID {
 	w.ids++
-	w.must(&pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: w.ids},
+	executeOn(w.tb, w.m, w.file, &pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: w.ids},
 		Alarm: &pb.AlarmRequest{Action: action, MemberID: member, Alarm: pb.AlarmType_NOSPACE}})
 	w.publish()
 	return proto.RequestID(w.ids)
 }
 
 func (w *alarmWorld) raised() bool {
-	for _, a := range w.m.alarms {
-		if a.is(alarmedMember, pb.AlarmType_NOSPACE) {
+	for _, a := range w.client.State().Alarms {
+		if alarmIs(a, alarmedMember, pb.AlarmType_NOSPACE) {
 			return true
 		}
 	}
@@ -113,7 +121,8 @@ func (w *alarmWorld) ProposeInTerm(proto.Term, *pb.InternalRaftRequest, actors.R
 // ProposeTo is part of Proposer: the caretaker ends an alarm.
 func (w *alarmWorld) ProposeTo(r *pb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
 	if !w.raised() || w.byHand || r.Alarm.MemberID != alarmedMember {
-		w.tb.Errorf("seed %d: the caretaker proposes %v; raised is %v, by hand: %v", w.seed, r.Alarm, w.m.alarms, w.byHand)
+		w.tb.Errorf("seed %d: the caretaker proposes %v; raised is %v, by hand: %v",
+			w.seed, r.Alarm, w.client.State().Alarms, w.byHand)
 	}
 	w.apply(r.Alarm.Action, r.Alarm.MemberID)
 	w.ended++
@@ -138,8 +147,8 @@ func TestQuotaRaises_OnlyTheQuotasAlarmsAreEnded(t *testing.T) {
 			w.apply(pb.AlarmRequest_ACTIVATE, 8)
 			w.client.NoteQuotaRaise(w.apply(pb.AlarmRequest_ACTIVATE, alarmedMember))
 			w.look(int(2 * quotaHealPauseMax / careInterval))
-			if w.raised() || len(w.m.alarms) != 1 {
-				t.Errorf("seed %d: in the end %v are raised", seed, w.m.alarms)
+			if w.raised() || len(w.client.State().Alarms) != 1 {
+				t.Errorf("seed %d: in the end %v are raised", seed, w.client.State().Alarms)
 			}
 		})
 	}
@@ -152,7 +161,7 @@ func TestQuotaRaises_OnlyTheQuotasAlarmsAreEnded(t *testing.T) {
 // it, if the member adopts it before it serves clients.
 func TestQuotaRaises_WhatIsThereAtTheStartIsTheQuotas(t *testing.T) {
 	for name, restart := range map[string]func(w *alarmWorld){
-		"in the file": func(w *alarmWorld) { w.restart(); w.publish() },
+		"in the file": func(w *alarmWorld) { w.restart() },
 		"in the log":  func(w *alarmWorld) { w.client.AdoptAlarm(alarmedMember) },
 	} {
 		w := newAlarmWorld(t, 1)
@@ -166,19 +175,7 @@ func TestQuotaRaises_WhatIsThereAtTheStartIsTheQuotas(t *testing.T) {
 		w.byHand = false // that is what is forgotten
 		w.look(2)
 		if w.raised() {
-			t.Errorf("%s: %v is raised after the start", name, w.m.alarms)
+			t.Errorf("%s: %v is raised after the start", name, w.client.State().Alarms)
 		}
-	}
-}
-
-// TestQuotaRaises_AreBounded: the last ones are known.
-func TestQuotaRaises_AreBounded(t *testing.T) {
-	var q quotaRaises
-	for id := range proto.RequestID(quotaRaisesMax + 2) {
-		q.note(id) // 0 is none
-	}
-	if len(q.last) != quotaRaisesMax || q.raised(Alarm{By: 1}) || !q.raised(Alarm{By: 2}) ||
-		!q.raised(Alarm{By: quotaRaisesMax + 1}) {
-		t.Errorf("%d are known: %v", len(q.last), q.last)
 	}
 }

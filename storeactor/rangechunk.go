@@ -34,7 +34,8 @@ func CheckRangeStream(q *pb.RangeRequest) error {
 	return nil
 }
 
-func (v *View) rangeChunk(q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
+// readChunk reads at most limit keys of the range of q, beginning with the key from.
+func readChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
 	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
 	if err != nil {
 		return RangeChunk{}, err
@@ -45,7 +46,7 @@ func (v *View) rangeChunk(q *pb.RangeRequest, from []byte, limit int64) (RangeCh
 	var found chunkBody
 	found.borrow()
 	defer found.giveBack()
-	keys := NewKeyRange(q.Key, q.RangeEnd).startingAt(from)
+	keys := startingAt(NewKeyRange(q.Key, q.RangeEnd), from)
 	var next []byte
 	if q.SortTarget == pb.RangeRequest_KEY {
 		next, err = v.chunkInKeyOrder(&found, q, keys, at, limit)
@@ -119,4 +120,13 @@ func (c *chunkBody) write(w *bodyWriter) {
 	for _, kv := range c.kvs {
 		w.field(tagRangeKeyValue, kv)
 	}
+}
+
+// countFrom counts the keys of the range of q from a key on, at q.Revision.
+func countFrom(v *View, q *pb.RangeRequest, from []byte) (int64, error) {
+	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
+	if err != nil {
+		return 0, err
+	}
+	return v.counted(startingAt(NewKeyRange(q.Key, q.RangeEnd), from), at).count, nil
 }

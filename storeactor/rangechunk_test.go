@@ -30,7 +30,7 @@ func TestRangeChunk_PiecesAreTheRangeAtOneRevision(t *testing.T) {
 		var got []*mvccpb.KeyValue
 		pinned, from := gproto.CloneOf(q), []byte(nil)
 		for more := true; more; more = from != nil {
-			chunk, err := view().rangeChunk(pinned, from, limit)
+			chunk, err := readChunk(view(), pinned, from, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,21 +56,7 @@ func TestRangeChunk_PiecesAreTheRangeAtOneRevision(t *testing.T) {
 	}
 	q.Revision = int64(r.m.revision) - 1
 	r.must(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: int64(r.m.revision)}})
-	if _, err := view().rangeChunk(q, []byte("k30"), 5); !errors.Is(err, ErrCompacted) {
+	if _, err := readChunk(view(), q, []byte("k30"), 5); !errors.Is(err, ErrCompacted) {
 		t.Errorf("a chunk below the compact revision: %v", err)
-	}
-}
-
-func TestKeyRange_StartingAt(t *testing.T) {
-	for _, c := range []struct{ key, end, from, inside, before string }{
-		{"a", "z", "m", "m", "l"}, {"a", "\x00", "m", "zz", "l"},
-	} {
-		r := NewKeyRange([]byte(c.key), []byte(c.end)).startingAt([]byte(c.from))
-		if !r.Contains([]byte(c.inside)) || r.Contains([]byte(c.before)) {
-			t.Errorf("%q to %q from %q: %v", c.key, c.end, c.from, r)
-		}
-	}
-	if r := NewKeyRange([]byte("a"), nil).startingAt(nil); !r.Single() || !r.Contains([]byte("a")) {
-		t.Errorf("a single key became %v", r)
 	}
 }

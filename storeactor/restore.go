@@ -18,8 +18,8 @@ import (
 	"troupe/storeactor/internal/boltfile"
 )
 
-// Restored is everything a start reads from the file, and the read handle that belongs to it. Restore (restore.go)
-// makes it; Spawn takes it over, with the handle's one reference.
+// Restored is everything a start reads from the file, and the read handle that belongs to it. Restore makes
+// it; Spawn takes it over, with the handle's one reference.
 //
 // Order matters while it is read: leases first, then the records of the key bucket in order through an indexBuilder,
 // because a key's lease is attached when the index is finished.
@@ -99,8 +99,10 @@ func (r *Restored) read(cacheBytes int64) error {
 	return r.readKeys(cacheBytes)
 }
 
-// revision is the store's revision: a compaction may have deleted the last record.
-func (r *Restored) revision() proto.Revision { return max(r.Keys.revision, r.Scheduled, r.Finished, 1) }
+// restoredRevision is the store's revision: a compaction may have deleted the last record.
+func restoredRevision(r *Restored) proto.Revision {
+	return max(r.Keys.revision, r.Scheduled, r.Finished, 1)
+}
 
 // record reads one record; nil when there is none, not when it is empty.
 func (r *Restored) record(bucket proto.Bucket, key []byte) ([]byte, error) {
@@ -344,6 +346,7 @@ func commitRecord(file File, record proto.BucketWrite) error {
 	return err
 }
 
+// warnOfUnsoundKeys logs what the index builder found wrong.
 func warnOfUnsoundKeys(log zerolog.Logger, k *restoredKeys) {
 	if k.unknownLeases > 0 || k.damaged > 0 {
 		log.Error().Int("keys-with-unknown-lease", k.unknownLeases).Int("damaged-values", k.damaged).

@@ -9,12 +9,13 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // A start with a million keys of 64 bytes, each put once, and values of 256.
 func BenchmarkRestore_AMillionKeys(b *testing.B) {
 	const keys, perCommit = 1_000_000, 10_000
-	file, err := OpenBoltFile(filepath.Join(b.TempDir(), "db"), BoltOptions{})
+	file, err := boltfile.Open(filepath.Join(b.TempDir(), "db"), boltfile.Options{})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -3,8 +3,6 @@ package storeactor
 import (
 	"encoding/binary"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,24 +13,6 @@ import (
 
 	"troupe/proto"
 )
-
-func fileWith(t *testing.T, writes ...proto.BucketWrite) *ModelFile {
-	t.Helper()
-	file := NewModelFile(ModelOptions{})
-	w, err := file.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	apply(w, writes)
-	if _, err := w.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
-
-func record(bucket proto.Bucket, key, value string) proto.BucketWrite {
-	return proto.BucketWrite{Bucket: bucket, Key: []byte(key), Value: []byte(value)}
-}
 
 func big(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 
@@ -131,32 +111,6 @@ func TestRestore_DamagedRecordIsNamed(t *testing.T) {
 				t.Fatalf("%d handles are left", n)
 			}
 		})
-	}
-}
-
-// TestRemoveLeftovers_TakesOnlyWhatACrashLeft.
-func TestRemoveLeftovers_TakesOnlyWhatACrashLeft(t *testing.T) {
-	dir := t.TempDir()
-	keep := []string{"0000000000000001-0000000000000005.snap", "0000000000000005.snap.db", "db", "x.broken"}
-	for _, name := range append([]string{"tmp123", "db.tmp.456"}, keep...) {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	removed, err := RemoveLeftovers(dir)
-	if err != nil || !slices.Equal(removed, []string{"db.tmp.456", "tmp123"}) {
-		t.Fatalf("removed %q: %v", removed, err)
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var left []string
-	for _, e := range entries {
-		left = append(left, e.Name())
-	}
-	if !slices.Equal(left, keep) {
-		t.Fatalf("left %q", left)
 	}
 }
 

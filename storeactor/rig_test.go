@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 )
@@ -23,8 +22,6 @@ type rig struct {
 	overQuota bool
 }
 
-const rigLeaseTTLMin = 2
-
 func newRig(tb testing.TB) *rig {
 	r := &rig{tb: tb, file: NewModelFile(ModelOptions{}), cache: 1 << 20}
 	r.start()
@@ -37,7 +34,7 @@ func (r *rig) start() {
 	if err != nil {
 		r.tb.Fatal(err)
 	}
-	r.m = newMachine(&Config{File: r.file, Restored: restored, LeaseTTLMin: rigLeaseTTLMin, QuotaBytes: -1})
+	r.m = newMachine(restored, rigLeaseTTLMin, -1)
 }
 
 // mustRun executes a request that must succeed.
@@ -54,12 +51,6 @@ func (r *rig) tallyOf(request *pb.InternalRaftRequest) tally {
 		{Index: r.m.applied + 1, Term: 1, Request: request, Answer: discard{}}}})
 	return r.m.takeOutput().tally
 }
-
-// discard is a waiter that does not look.
-type discard struct{}
-
-func (discard) Send(*proto.Result) {}
-func (discard) Fail(error)         {}
 
 // run executes one request as an entry of its own.
 func (r *rig) run(request *pb.InternalRaftRequest, waited bool) (*proto.Result, error) {
@@ -102,30 +93,12 @@ func (r *rig) delete(key string) proto.Revision {
 // write commits writes to the file and gives the machine the new handle.
 func (r *rig) write(writes []proto.BucketWrite) {
 	r.tb.Helper()
-	w, err := r.file.Begin()
-	if err != nil {
-		r.tb.Fatal(err)
-	}
-	for _, one := range writes {
-		if one.Delete {
-			err = w.Delete(one.Bucket, one.Key)
-		} else {
-			err = w.Put(one.Bucket, one.Key, one.Value)
-		}
-		if err != nil {
-			r.tb.Fatal(err)
-		}
-	}
-	if _, err := w.Commit(); err != nil {
-		r.tb.Fatal(err)
-	}
+	noError(r.tb, commitWrites(r.file, writes))
 	view, err := r.file.View()
 	if err != nil {
 		r.tb.Fatal(err)
 	}
-	old := r.m.checkpointed(&checkpointed{
-		index: r.m.applied, revision: r.m.revision, view: view, sizes: r.file.Sizes(),
-	})
+	old := r.m.checkpointed(r.m.applied, r.m.revision, view, r.file.Sizes())
 	old.Release()
 }
 
@@ -185,17 +158,6 @@ func (r *rig) restart() {
 // view reads the present state; the handle is the machine's.
 func (r *rig) view() *View { return newView(r.m.state()) }
 
-// stored lists the versions in the key bucket of the file, tombstones with a t.
-func (r *rig) stored() []string {
-	var all []string
-	_ = r.m.file.Scan(proto.BucketKey, nil, nil, func(key, record []byte) bool {
-		v, tombstone, _ := parseVersionKey(key)
-		all = append(all, versionText(v, tombstone)+"="+string(keyOfRecord(record)))
-		return true
-	})
-	return all
-}
-
 func (r *rig) get(key string) (string, bool) {
 	r.tb.Helper()
 	answer := &pb.RangeResponse{}
@@ -206,26 +168,4 @@ func (r *rig) get(key string) (string, bool) {
 	return string(answer.Kvs[0].Value), true
 }
 
-// decode reads the body of a result with the official types, and gives the pooled pieces back.
-func decode(tb testing.TB, result *proto.Result, into gproto.Message) {
-	tb.Helper()
-	var body []byte
-	for _, piece := range result.Body.Pieces {
-		body = append(body, piece...)
-	}
-	if len(body) != result.Body.Len() {
-		tb.Fatalf("the body has %d bytes and says %d", len(body), result.Body.Len())
-	}
-	if err := gproto.Unmarshal(body, into); err != nil {
-		tb.Fatalf("%T: %v", into, err)
-	}
-	if again, _ := gproto.Marshal(into); string(again) != string(body) {
-		tb.Fatalf("%T does not come out as it went in:\n%x\n%x", into, again, body)
-	}
-	if result.Body.Release != nil {
-		for _, piece := range result.Body.Pieces {
-			_ = piece[len(piece)-1]
-		}
-		result.Body.Release()
-	}
-}
+func (r *rig) stored() []string { return storedVersions(r.m.file) }

@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/actors/actorstest"
+	"troupe/storeactor/internal/boltfile"
 )
 
 func TestSnapshotJob_OnlyASlowReaderCausesACopy(t *testing.T) {
@@ -53,7 +54,7 @@ func TestStreamSnapshot_AStalledReaderLosesItsTransaction(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			opened, clock := make(chan *Snapshot, 1), actorstest.NewManualClock()
-			file := &scratchHook{openTestFile(t, BoltOptions{NoSync: true}), func() error { return c.atCopy(<-opened) }}
+			file := &scratchHook{openTestFile(t, boltfile.Options{NoSync: true}), func() error { return c.atCopy(<-opened) }}
 			fillFile(t, file, 100, 1000)
 			want := dumpFile(t, file)
 			log, handle := startStill(t, clock, file, func(reason any) { t.Error(reason) })

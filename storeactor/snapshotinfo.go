@@ -60,6 +60,7 @@ func checkKeyRecord(key, value []byte) error {
 	return nil
 }
 
+// readSnapshotInfo reads what a database says about itself.
 func readSnapshotInfo(view FileView) (SnapshotInfo, error) {
 	r := &Restored{View: view}
 	for _, read := range []func() error{r.readMeta, r.readMembers, r.readCluster, r.readAuth} {

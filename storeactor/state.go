@@ -69,7 +69,7 @@ func (s *State) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return s.lease
 // hashKeep gives the rule by which HashKV at rev counts records at or below the compact revision. If no key has a
 // version to keep, all that the compaction leaves count, which is etcd's rule once it has deleted the others. The
 // function is pure and may be called from any goroutine.
-func (s *State) hashKeep(rev proto.Revision) func(key []byte, v proto.Version) bool {
+func hashKeep(s *State, rev proto.Revision) func(key []byte, v proto.Version) bool {
 	none := true
 	s.tree.Scan(func(e *keyEntry) bool {
 		none = !e.keepsForHash(rev)
@@ -109,3 +109,6 @@ func (v leaseView) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
 		v.keys.Ascend(attachment{lease: id}, func(a attachment) bool { return a.lease == id && yield(a.key) })
 	}
 }
+
+// retain takes one reference on the file handle of the state; false when that has been released.
+func retain(s *State) bool { return s.file.Retain() }

@@ -38,6 +38,11 @@ func raiseStorageVersion(now string, m *proto.Membership, after proto.Index) str
 	return now
 }
 
+// decidedStorageVersion gives the storage version that a file of that status has once it holds the membership.
+func decidedStorageVersion(s FileStatus, m *proto.Membership) string {
+	return raiseStorageVersion(s.StorageVersion, m, s.lowered)
+}
+
 // lowering is how far the storage version is on its way down.
 type lowering struct {
 	// passed is the highest entry that the log said no start reads it up to.

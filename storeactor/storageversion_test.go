@@ -71,7 +71,7 @@ func (w *versionWorld) start() {
 	sys := actors.NewSystem(actors.Config{Name: "test", Clock: w.clock, Dispatcher: w.steps})
 	handle, err := spawnBackend(sys, backendConfig{
 		File: w.file, Log: w, Store: w, Index: index, Term: 1, Revision: 1,
-		Notify: Notify{
+		Notify: raftNotify{
 			Checkpointed: func(index proto.Index, _ proto.Term, _ []byte, _ *proto.Membership) { w.told = index },
 			SnapshotPast: w.snapshotPast,
 		},

@@ -21,7 +21,7 @@ import (
 type storeWorld struct {
 	tb      testing.TB
 	random  *rand.Rand
-	stage   *backendStage
+	stage   *crashStage
 	file    *ModelFile
 	log     []*pb.InternalRaftRequest
 	durable proto.Index // confirmed: no crash takes it back
@@ -225,7 +225,7 @@ func (w *storeWorld) crash() error {
 		w.client.backend.(*backendRef).ref.Stop(context.Background()))
 }
 
-func runStoreWorld(t *testing.T, stage *backendStage, seed uint64) error {
+func runStoreWorld(t *testing.T, stage *crashStage, seed uint64) error {
 	w := &storeWorld{tb: t, random: rand.New(rand.NewPCG(seed, 5)), stage: stage}
 	w.log = drawLog(w.random, 40)
 	lives, life := 4, 0
@@ -258,8 +258,7 @@ func (w *storeWorld) compareFile() error {
 		return err
 	}
 	defer view.Release()
-	r := &rig{m: &machine{reader: reader{file: view}}}
-	if got, want := r.stored(), w.naiveAt(proto.Index(len(w.log))).kept(); !slices.Equal(got, want) {
+	if got, want := storedVersions(view), w.naiveAt(proto.Index(len(w.log))).kept(); !slices.Equal(got, want) {
 		return fmt.Errorf("the file has %v\nshould have %v", got, want)
 	}
 	return nil
@@ -271,7 +270,7 @@ func (w *storeWorld) compareFile() error {
 // and in the end the file is compacted to the record.
 func TestStore_CrashesInTheMiddleOfEverything(t *testing.T) {
 	seeds := shortened(500, 50)
-	stage := newBackendStage()
+	stage := newCrashStage()
 	for seed := range seeds {
 		if err := runStoreWorld(t, stage, seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)

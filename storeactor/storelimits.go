@@ -17,8 +17,6 @@ const (
 	// report per write and per compaction outstanding, and those are bounded by the credit.
 	storeControlMessages = 1 << 16
 	storeControlBytes    = 64 << 20
-	// cacheSweepKeys is how many keys one turn examines, beside four for each put, while the cache is over its bound.
-	cacheSweepKeys = 256
 	// compactionStepKeys is how many keys of the index one turn examines for a compaction, about a tenth of a
 	// millisecond, and compactionStepPause is the pause to the next: nobody waits for a compaction, and every write waits
 	// for the turn it meets. A million keys take ten seconds.

@@ -56,7 +56,7 @@ func checkPairs(ops []*pb.RequestOp) error {
 func closedDeletion(op *pb.RequestOp) (KeyRange, bool) {
 	del := op.GetRequestDeleteRange()
 	r := NewKeyRange(del.GetKey(), del.GetRangeEnd())
-	return r, del != nil && r.kind != rangeOpen && !r.Empty()
+	return r, del != nil && !openEnded(r) && !r.Empty()
 }
 
 // interval is a set of keys from <= key < to. A single key k is the interval from k to k+"\0", the next byte string
@@ -64,7 +64,7 @@ func closedDeletion(op *pb.RequestOp) (KeyRange, bool) {
 type interval struct{ from, to string }
 
 func intervalOf(r KeyRange) interval {
-	if r.kind == rangeSingle {
+	if r.Single() {
 		return interval{string(r.From), string(r.From) + "\x00"}
 	}
 	return interval{string(r.From), string(r.To)}

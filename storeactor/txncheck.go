@@ -73,6 +73,7 @@ func allRanges(ops []*pb.RequestOp, serializable bool) bool {
 	return true
 }
 
+// knownEnum reports whether the protocol has a name for the number.
 func knownEnum[E ~int32](names map[int32]string, e E) bool {
 	_, ok := names[int32(e)]
 	return ok

@@ -9,26 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-func opOfPut(key string) *pb.RequestOp {
-	put := &pb.PutRequest{Key: []byte(key), Value: []byte("v")}
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}}
-}
-
-func opOfDelete(key, end string) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{
-		RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(key), RangeEnd: []byte(end)},
-	}}
-}
-
-func opOfRange(key string, rev int64) *pb.RequestOp {
-	ranged := &pb.RangeRequest{Key: []byte(key), Revision: rev}
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: ranged}}
-}
-
-func opOfTxn(success, failure []*pb.RequestOp) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: success, Failure: failure}}}
-}
-
 // TestCheckTxn_OverlapInEverySpelling: a deletion that covers a put of the same txn is refused as by etcd, which
 // accepts an open end, and a nested deletion behind a nested put.
 func TestCheckTxn_OverlapInEverySpelling(t *testing.T) {

@@ -2,7 +2,6 @@ package storeactor
 
 import (
 	"sort"
-	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -20,22 +19,20 @@ type View struct {
 	state *State
 }
 
+// newView makes a view of a state. It takes over one reference on the state's handle.
 func newView(s *State) *View {
 	v := &View{}
-	v.show(s)
+	show(v, s)
 	return v
 }
 
 // show makes the view one of that state.
-func (v *View) show(s *State) {
+func show(v *View, s *State) {
 	*v = View{state: s, reader: reader{
 		tree: s.tree, dead: s.dead, counts: s.counts, recent: s.recent, cache: s.cache, file: s.file,
 		revision: s.Revision, compacted: s.Compacted,
 	}}
 }
-
-// views are for reads that end before their view could escape.
-var views = sync.Pool{New: func() any { return &View{} }}
 
 // State gives the state the view reads.
 func (v *View) State() *State { return v.state }
@@ -55,6 +52,11 @@ func (v *View) Txn(t *pb.TxnRequest) (*proto.Result, error) {
 	actors.Must(TxnReadOnly(t), "a txn that writes was given to a view")
 	reads := 0
 	return v.readOnlyTxn(t, &reads)
+}
+
+// countedTxn is View.Txn without its assertion. What counts as a range is added to reads.
+func countedTxn(v *View, t *pb.TxnRequest, reads *int) (*proto.Result, error) {
+	return v.readOnlyTxn(t, reads)
 }
 
 // Lease gives a lease and a function for its keys, sorted; ok is false when there is no such lease.

@@ -11,11 +11,10 @@ import (
 
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
 )
 
 // pairsWritten is how many keys every txn of the race writes with one value: a reader must see all of one txn.
@@ -37,21 +36,20 @@ func pairTxn(i int) *pb.InternalRaftRequest {
 func TestViews_ReadWhileTheStoreWrites(t *testing.T) {
 	for name, open := range map[string]func() File{
 		"model": func() File { return NewModelFile(ModelOptions{}) },
-		"bbolt": func() File { return openTestFile(t, BoltOptions{}) },
+		"bbolt": func() File { return openTestFile(t, boltfile.Options{}) },
 	} {
 		t.Run(name, func(t *testing.T) { raceViews(t, open()) })
 	}
 }
 
 func raceViews(t *testing.T, file File) {
-	restored, err := Restore(file, 1<<20)
+	restored, err := Restore(file, pairsWritten*250/2) // half of it has to be read from the file
 	if err != nil {
 		t.Fatal(err)
 	}
-	restored.Keys.cache.max = pairsWritten * 250 / 2 // half of it has to be read from the file
 	sys := actors.NewSystem(actors.Config{Name: t.Name()})
 	c, err := Spawn(sys, Config{
-		File: file, Restored: restored, Log: realStore{}, QuotaBytes: -1, Logger: zerolog.Nop(),
+		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, Logger: zerolog.Nop(),
 		CheckpointInterval: time.Millisecond, CheckpointWrites: 50, CompactionBatch: 100, CompactionPause: time.Microsecond,
 	})
 	if err != nil {
@@ -147,63 +145,22 @@ func readPair(t *testing.T, v *View, at proto.Revision) string {
 	return string(answer.Kvs[0].Value)
 }
 
-// TestView_StaysWhatItWasWhileAllIsCompacted: a view opened before a compaction still reads the past, in memory and
-// in the file, after everything below has been deleted.
-func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
-	r := newRig(t)
-	for i := range 5 {
-		r.put("a", fmt.Sprint(i))
-	}
-	r.delete("a")
-	r.checkpoint()
-	r.m.cache.max = 0
-	s := r.m.state()
-	if !s.file.Retain() {
-		t.Fatal("no handle")
-	}
-	before := newView(s)
-	defer before.Release()
-	r.must(compactAt(7))
-	r.compactAll()
-	r.put("b", "1")
-	r.must(compactAt(8))
-	r.compactAll()
-	wantList(t, "file", r.stored(), "8/0=b")
-	for i := range 5 {
-		result, err := before.Range(&pb.RangeRequest{Key: []byte("a"), Revision: int64(2 + i)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer := &pb.RangeResponse{}
-		decode(t, result, answer)
-		if len(answer.Kvs) != 1 || string(answer.Kvs[0].Value) != fmt.Sprint(i) {
-			t.Fatalf("at %d: %v", 2+i, answer)
-		}
-	}
-	events, _, err := before.Events(NewKeyRange([]byte("a"), nil), 1, 99, 1<<20)
-	if err != nil || len(events) != 6 {
-		t.Fatalf("%d events, %v", len(events), err)
-	}
-	kv := &mvccpb.KeyValue{}
-	if b, ok := before.Value(proto.Version{Main: 3}); !ok || gproto.Unmarshal(b, kv) != nil || string(kv.Value) != "1" {
-		t.Fatalf("value at 3: %v", kv)
-	}
-}
-
 // TestClientRange_BeginsAgainAfterACutOff: a reader whose handle was taken away waits for the next state and answers
 // from that; the store itself goes on with a new handle at once.
 func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
-	s := newStage(t)
+	s := newStage(t, func(cfg *Config) {
+		cfg.Restored.View.Release()
+		restored, err := Restore(cfg.File, 1) // no cache: reads go to the file
+		noError(t, err)
+		cfg.Restored = restored
+	})
 	answered := 0
 	s.apply(s.batch(&answered, putOf("a", 3)))
 	s.run()
 	w := s.backend.writes[0]
-	(&rig{tb: t, file: s.file, m: &machine{reader: reader{file: noView{}}}}).write(w.batch)
+	noError(t, commitWrites(s.file, w.batch))
 	s.checkpoint(w.index, w.revision)
 	s.run()
-	state := s.client.State()
-	state.cache.max = 0
-	state.cache.sweep(state.tree, 10)
 	s.file.CutOff()
 	q := &pb.RangeRequest{Key: []byte("a")}
 	if _, err := s.client.View().Range(q); !errors.Is(err, ErrViewCutOff) {
@@ -224,8 +181,3 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 		t.Fatal(result, err)
 	}
 }
-
-// noView is a handle that is only released.
-type noView struct{ FileView }
-
-func (noView) Release() {}
