@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // TestApplyHistogram_CountsAsEtcdDoes: labels and success of what a batch applied, each with its own time.
@@ -21,7 +22,7 @@ func TestApplyHistogram_CountsAsEtcdDoes(t *testing.T) {
 		return clock
 	}
 	r.m.lap()
-	version := proto.BucketWrite{Bucket: proto.BucketCluster, Key: clusterVersionKey, Value: []byte("3.7.0")}
+	version := proto.BucketWrite{Bucket: proto.BucketCluster, Key: schema.ClusterVersionKey, Value: []byte("3.7.0")}
 	member := proto.BucketWrite{Bucket: proto.BucketMembers, Key: []byte("1"), Value: []byte("{}")}
 	r.m.execute(&proto.Batch{Commands: []proto.Command{
 		{Index: 1, Term: 1},

@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // backend is the shell of the actor that owns the file. Nobody else writes it. It does these things, in one order:
@@ -112,19 +113,19 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 
 // readStart reads what the commits and compactions to come go on from.
 func (b *backend) readStart(view FileView) error {
-	start, err := readCompactions(view)
+	start, err := schema.ReadCompactions(view)
 	if err != nil {
 		return err
 	}
-	b.scheduled, b.previous = start.scheduled, start.finished
-	confState, found, err := view.Append(nil, proto.BucketMeta, metaConfState)
+	b.scheduled, b.previous = start.Scheduled, start.Finished
+	confState, found, err := view.Append(nil, proto.BucketMeta, schema.MetaConfState)
 	if err != nil {
 		return err
 	}
 	if found {
 		b.core.position.confState = confState
 	}
-	version, _, err := view.Append(nil, proto.BucketMeta, metaStorageVersion)
+	version, _, err := view.Append(nil, proto.BucketMeta, schema.MetaStorageVersion)
 	if err != nil {
 		return err
 	}

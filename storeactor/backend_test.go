@@ -14,6 +14,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/schema"
 )
 
 var backendRuns = flag.Uint64("backend.runs", 300, "number of seeds of the backend's crash test")
@@ -99,7 +100,7 @@ func (w *backendWorld) start(seed uint64) error {
 	if err != nil {
 		return err
 	}
-	compactions, err := readCompactions(view)
+	compactions, err := schema.ReadCompactions(view)
 	view.Release()
 	if err != nil {
 		return err
@@ -121,8 +122,8 @@ func (w *backendWorld) start(seed uint64) error {
 	if err != nil {
 		return err
 	}
-	if compactions.scheduled > compactions.finished {
-		life.sendCompaction(compactions.scheduled)
+	if compactions.Scheduled > compactions.Finished {
+		life.sendCompaction(compactions.Scheduled)
 	}
 	return nil
 }
@@ -430,7 +431,7 @@ func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
 	cutOff := 0
 	for index := proto.Index(1); index <= 10; index++ {
 		value := make([]byte, 8<<20)
-		key := appendVersionKey(nil, proto.Version{Main: proto.Revision(index)})
+		key := schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(index)})
 		handle.write(&backendWrite{
 			index: index, term: 1, bytes: len(value),
 			batch: []proto.BucketWrite{{Bucket: proto.BucketKey, Key: key, Value: value}},
@@ -438,7 +439,7 @@ func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
 		receive(t, log.questions)(nil)
 		view := receive(t, log.views)
 		if held != nil {
-			if _, _, err := held.Append(nil, proto.BucketMeta, metaTerm); err != nil {
+			if _, _, err := held.Append(nil, proto.BucketMeta, schema.MetaTerm); err != nil {
 				cutOff++
 			}
 			held.Release()

@@ -67,7 +67,8 @@ func (b *backend) switchDatabase(m *installRequest) (*Restored, error) {
 	}
 	r.Term, r.Membership = m.Term, m.Membership
 	b.cfg.Index = r.Index
-	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: restoredRevision(r), membership: r.Membership}
+	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: restoredRevision(r),
+		membership: r.Membership}
 	if err := b.readStart(r.View); err != nil {
 		r.View.Release()
 		return nil, err

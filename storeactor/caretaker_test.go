@@ -73,7 +73,8 @@ func newCareWorld(t *testing.T, seed uint64) *careWorld {
 	w.calmSince = w.began
 	w.write(1)
 	_, err := spawnCaretaker(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
-		CareConfig{Retention: w.keep, Proposer: w, QuotaBytes: -1, LeaderTerm: func() proto.Term { return w.term }}, caredStore{State: w.shown.Load})
+		CareConfig{Retention: w.keep, Proposer: w, QuotaBytes: -1,
+			LeaderTerm: func() proto.Term { return w.term }}, caredStore{State: w.shown.Load})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 func txnOf(ops ...*pb.RequestOp) *pb.InternalRaftRequest {
@@ -148,7 +149,7 @@ func TestRestart_CompactedHeadDeletion(t *testing.T) {
 	}
 	r = newRig(t) // etcd before 3.5.16 leaves no record of a compacted head deletion, a crash no finished revision
 	r.write([]proto.BucketWrite{{
-		Bucket: proto.BucketMeta, Key: metaScheduled, Value: appendVersionKey(nil, proto.Version{Main: 9}),
+		Bucket: proto.BucketMeta, Key: schema.MetaScheduled, Value: schema.AppendVersionKey(nil, proto.Version{Main: 9}),
 	}})
 	r.restart()
 	if r.m.revision != 9 || r.m.compacted != 9 {
@@ -284,7 +285,7 @@ func TestLease_EdgesOfTheTable(t *testing.T) {
 		t.Errorf("stored before cluster version 3.6: %+v", l)
 	}
 	// The gate is that of the entry: here the version is set behind the first checkpoint of a batch and before the second.
-	set := proto.BucketWrite{Bucket: proto.BucketCluster, Key: clusterVersionKey, Value: []byte("3.6.0")}
+	set := proto.BucketWrite{Bucket: proto.BucketCluster, Key: schema.ClusterVersionKey, Value: []byte("3.6.0")}
 	other := &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
 		Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: 1}},
 	}}

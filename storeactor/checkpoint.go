@@ -6,6 +6,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // checkpointLimits says when writes must go into the file.
@@ -170,23 +171,23 @@ func (c *checkpointer) take() *checkpointPlan {
 // metaWrites are the records that say what the commit holds. They go into the very transaction that holds it.
 func (p *checkpointPlan) metaWrites() []proto.BucketWrite {
 	writes := []proto.BucketWrite{{
-		Bucket: proto.BucketMeta, Key: metaConsistentIndex,
+		Bucket: proto.BucketMeta, Key: schema.MetaConsistentIndex,
 		Value: binary.BigEndian.AppendUint64(nil, uint64(p.position.index)),
 	}}
 	if p.position.term != 0 {
 		writes = append(writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: metaTerm,
+			Bucket: proto.BucketMeta, Key: schema.MetaTerm,
 			Value: binary.BigEndian.AppendUint64(nil, uint64(p.position.term)),
 		})
 	}
 	if p.confStateDirty {
 		writes = append(writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: metaConfState, Value: p.position.confState,
+			Bucket: proto.BucketMeta, Key: schema.MetaConfState, Value: p.position.confState,
 		})
 	}
 	if p.storageVersionDirty {
 		writes = append(writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: metaStorageVersion, Value: []byte(p.position.storageVersion),
+			Bucket: proto.BucketMeta, Key: schema.MetaStorageVersion, Value: []byte(p.position.storageVersion),
 		})
 	}
 	return writes

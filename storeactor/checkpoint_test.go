@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 func newTestCheckpointer() *checkpointer {
@@ -184,7 +185,7 @@ func TestBackend_StopReportsWhatTheLogRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer view.Release()
-	if _, found, _ := view.Append(nil, proto.BucketMeta, metaConsistentIndex); found {
+	if _, found, _ := view.Append(nil, proto.BucketMeta, schema.MetaConsistentIndex); found {
 		t.Fatal("an unconfirmed index is in the file")
 	}
 	if n := file.OpenViews(); n != 1 {
@@ -227,15 +228,15 @@ func TestBackend_HandleHeldTooLongIsCutOff(t *testing.T) {
 	first := commitEmpty(t, handle, log, 1)
 	second := commitEmpty(t, handle, log, 2)
 	clock.Advance(viewAgeMax + time.Second)
-	if _, _, err := first.Append(nil, proto.BucketMeta, metaTerm); err != nil {
+	if _, _, err := first.Append(nil, proto.BucketMeta, schema.MetaTerm); err != nil {
 		t.Fatalf("cut off without a newer commit: %v", err)
 	}
 	third := commitEmpty(t, handle, log, 3)
-	if _, _, err := first.Append(nil, proto.BucketMeta, metaTerm); !errors.Is(err, ErrViewCutOff) {
+	if _, _, err := first.Append(nil, proto.BucketMeta, schema.MetaTerm); !errors.Is(err, ErrViewCutOff) {
 		t.Fatalf("the old handle answers %v", err)
 	}
 	for _, v := range []FileView{second, third} {
-		if _, _, err := v.Append(nil, proto.BucketMeta, metaTerm); err != nil {
+		if _, _, err := v.Append(nil, proto.BucketMeta, schema.MetaTerm); err != nil {
 			t.Fatalf("a handle that was replaced just now: %v", err)
 		}
 	}

@@ -3,6 +3,7 @@ package storeactor
 import (
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // compaction is one compaction on its way: answered logically at once, then the index is compacted in steps between
@@ -32,7 +33,7 @@ func (m *machine) compact(rev proto.Revision) (*proto.Result, error) {
 	m.compacted = rev
 	m.out.compacted = true
 	m.out.tally.ranges++ // etcd reads a key to learn the revision
-	m.out.put(proto.BucketMeta, metaScheduled, appendVersionKey(nil, proto.Version{Main: rev}))
+	m.out.put(proto.BucketMeta, schema.MetaScheduled, schema.AppendVersionKey(nil, proto.Version{Main: rev}))
 	c := m.schedule(rev)
 	return &proto.Result{Revision: m.revision, Done: c.done}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // The number of keys in a range, without a walk over them.
@@ -55,7 +56,7 @@ func (r *reader) livingAt(keys KeyRange, at proto.Revision) int64 {
 // entriesOf counts the entries of a tree in a range of more than one key.
 func entriesOf(t *keyTree, keys KeyRange) int64 {
 	end := t.Len()
-	if !openEnded(keys) {
+	if !schema.OpenEnded(keys) {
 		end = position(t, keys.To)
 	}
 	return int64(max(0, end-position(t, keys.From)))

@@ -16,6 +16,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // fillFile puts records into the key bucket and deletes every second one again, so that a copy is smaller.
@@ -27,7 +28,7 @@ func fillFile(t *testing.T, f File, records, bytes int) {
 			t.Fatal(err)
 		}
 		for i := range records {
-			key := appendVersionKey(nil, proto.Version{Main: proto.Revision(i + 2)})
+			key := schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(i + 2)})
 			switch {
 			case !remove:
 				err = w.Put(proto.BucketKey, key, make([]byte, bytes))
@@ -38,7 +39,7 @@ func fillFile(t *testing.T, f File, records, bytes int) {
 				t.Fatal(err)
 			}
 		}
-		if err := w.Put(proto.BucketMeta, metaTerm, []byte("12345678")); err != nil {
+		if err := w.Put(proto.BucketMeta, schema.MetaTerm, []byte("12345678")); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := w.Commit(); err != nil {
@@ -255,16 +256,16 @@ func changeFile(t *testing.T, f File, round int) (deleted [][]byte) {
 		t.Fatal(err)
 	}
 	for i := range 100 {
-		key := appendVersionKey(nil, proto.Version{Main: proto.Revision(1000*(round+1) + i)})
+		key := schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(1000*(round+1) + i)})
 		lease := fmt.Appendf(nil, "lease%03d", (i*7+round*13)%50)
 		errs := []error{
 			w.Put(proto.BucketKey, key, make([]byte, 60_000)),
 			w.Put(proto.BucketLease, lease, fmt.Append(nil, round, i)),
 			w.Delete(proto.BucketLease, fmt.Appendf(nil, "lease%03d", (i*3+round*5)%50)),
-			w.Put(proto.BucketMeta, metaConsistentIndex, fmt.Appendf(nil, "%08d", round)),
+			w.Put(proto.BucketMeta, schema.MetaConsistentIndex, fmt.Appendf(nil, "%08d", round)),
 		}
 		if i%3 == 0 {
-			gone := appendVersionKey(nil, proto.Version{Main: proto.Revision(2 + 30*round + i)})
+			gone := schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(2 + 30*round + i)})
 			errs = append(errs, w.Delete(proto.BucketKey, gone))
 			deleted = append(deleted, gone)
 		}
@@ -347,11 +348,11 @@ func TestDefragmentation_CompactionWaitsWhenTooMuchIsRemembered(t *testing.T) {
 		t.Fatal("no run holds a compaction back")
 	}
 	d := &defragmentation{}
-	key := appendVersionKey(nil, proto.Version{Main: 1})
+	key := schema.AppendVersionKey(nil, proto.Version{Main: 1})
 	steps := 0
 	for ; !d.full(); steps++ {
 		d.forget([]proto.BucketWrite{
-			{Bucket: proto.BucketKey, Key: key, Delete: true}, {Bucket: proto.BucketMeta, Key: metaFinished, Value: key},
+			{Bucket: proto.BucketKey, Key: key, Delete: true}, {Bucket: proto.BucketMeta, Key: schema.MetaFinished, Value: key},
 		})
 	}
 	if d.deletedBytes < copyDeletionsMax || len(d.deleted) != steps || d.deletedBytes > copyDeletionsMax+len(key) {
@@ -364,9 +365,10 @@ func TestDefragmentation_CompactionWaitsWhenTooMuchIsRemembered(t *testing.T) {
 func TestBackend_DefragmentationThatFailsLeavesNothing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	broken := errors.New("input/output error")
-	file, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20, NoSync: true, AtCopyStep: func(CopyStep) error {
-		return broken
-	}})
+	file, err := boltfile.Open(path, boltfile.Options{AddressBytes: 64 << 20, NoSync: true,
+		AtCopyStep: func(CopyStep) error {
+			return broken
+		}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -514,7 +516,7 @@ func TestDeletion_LargeRecordsMakeSmallSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range records {
-		if err := w.Put(proto.BucketKey, appendVersionKey(nil, proto.Version{Main: proto.Revision(i + 1)}),
+		if err := w.Put(proto.BucketKey, schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(i + 1)}),
 			make([]byte, each)); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // deletion is the pure core of one physical compaction: it walks the key bucket up to the compacted revision in small
@@ -56,7 +57,7 @@ func (d *deletion) step(view FileView) (deletionStep, error) {
 	var result deletionStep
 	var damaged error
 	seen, size, more := 0, 0, false
-	end := appendVersionKey(nil, proto.Version{Main: d.request.revision + 1})
+	end := schema.AppendVersionKey(nil, proto.Version{Main: d.request.revision + 1})
 	err := view.Scan(proto.BucketKey, d.next, end, func(key, value []byte) bool {
 		if seen == d.limit || size >= compactionBatchBytes {
 			d.next, more = append(d.next[:0], key...), true
@@ -64,12 +65,12 @@ func (d *deletion) step(view FileView) (deletionStep, error) {
 		}
 		seen++
 		size += len(key) + len(value)
-		version, tombstone, ok := parseVersionKey(key)
+		version, tombstone, ok := schema.ParseVersionKey(key)
 		if !ok {
 			damaged = fmt.Errorf("%w: key bucket holds the key %x", ErrFileDamaged, key)
 			return false
 		}
-		keep := d.request.keep(keyOfRecord(value), version)
+		keep := d.request.keep(schema.KeyOfRecord(value), version)
 		if !keep {
 			result.writes = append(result.writes, proto.BucketWrite{
 				Bucket: proto.BucketKey, Key: append([]byte(nil), key...), Delete: true,
@@ -90,8 +91,8 @@ func (d *deletion) step(view FileView) (deletionStep, error) {
 	result.done = !more
 	if result.done {
 		result.writes = append(result.writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: metaFinished,
-			Value: appendVersionKey(nil, proto.Version{Main: d.request.revision}),
+			Bucket: proto.BucketMeta, Key: schema.MetaFinished,
+			Value: schema.AppendVersionKey(nil, proto.Version{Main: d.request.revision}),
 		})
 	}
 	actors.Must(d.request.revision > 0 || result.deletes == 0, "compaction at %d deletes", d.request.revision)

@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // fullDisk is a model file whose disk has no space while full is set.
@@ -109,7 +110,7 @@ func TestBackend_FullDiskIsWaitedFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer view.Release()
-	if index, _, err := view.Append(nil, proto.BucketMeta, metaConsistentIndex); err != nil || index[7] != 3 {
+	if index, _, err := view.Append(nil, proto.BucketMeta, schema.MetaConsistentIndex); err != nil || index[7] != 3 {
 		t.Errorf("the file is at %v: %v", index, err)
 	}
 }
@@ -139,11 +140,11 @@ func TestBackend_FullDiskTakesNoHandleAway(t *testing.T) {
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
 	receive(t, log.questions)(nil)
 	fresh := receive(t, log.views)
-	if _, _, err := held.Append(nil, proto.BucketMeta, metaConsistentIndex); !errors.Is(err, ErrViewCutOff) {
+	if _, _, err := held.Append(nil, proto.BucketMeta, schema.MetaConsistentIndex); !errors.Is(err, ErrViewCutOff) {
 		t.Fatalf("the handle from before was not cut off: %v", err)
 	}
 	held.Release()
-	if index, _, err := fresh.Append(nil, proto.BucketMeta, metaConsistentIndex); err != nil || index[7] != 1 {
+	if index, _, err := fresh.Append(nil, proto.BucketMeta, schema.MetaConsistentIndex); err != nil || index[7] != 1 {
 		t.Errorf("the new handle reads index %v: %v", index, err)
 	}
 	fresh.Release()

@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // machine is the state machine: the store's own, changing state, and the pure core of the actor. It has no clock, no
@@ -133,13 +134,13 @@ const versionKeySlab = 64
 
 // versionKey gives the key of the key bucket for a version.
 func (o *output) versionKey(v proto.Version, tombstone bool) []byte {
-	if cap(o.versionKeys)-len(o.versionKeys) < tombstoneKeyBytes {
-		o.versionKeys = make([]byte, 0, versionKeySlab*tombstoneKeyBytes)
+	if cap(o.versionKeys)-len(o.versionKeys) < schema.TombstoneKeyBytes {
+		o.versionKeys = make([]byte, 0, versionKeySlab*schema.TombstoneKeyBytes)
 	}
 	from := len(o.versionKeys)
-	o.versionKeys = appendVersionKey(o.versionKeys, v)
+	o.versionKeys = schema.AppendVersionKey(o.versionKeys, v)
 	if tombstone {
-		o.versionKeys = append(o.versionKeys, tombstoneMark)
+		o.versionKeys = append(o.versionKeys, schema.TombstoneMark)
 	}
 	to := len(o.versionKeys)
 	return o.versionKeys[from:to:to]
@@ -199,7 +200,7 @@ func (m *machine) command(c *proto.Command) (*proto.Result, error) {
 
 // isClusterVersion reports whether a write sets the cluster's version.
 func isClusterVersion(w *proto.BucketWrite) bool {
-	return w.Bucket == proto.BucketCluster && !w.Delete && bytes.Equal(w.Key, clusterVersionKey)
+	return w.Bucket == proto.BucketCluster && !w.Delete && bytes.Equal(w.Key, schema.ClusterVersionKey)
 }
 
 // request executes a decoded entry. Without a waiter, what changes nothing is not executed. The order of the tests is

@@ -11,6 +11,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // openTestFile opens a bbolt file in a directory of its own, with a small address space that all but one test stay
@@ -66,8 +67,8 @@ func filesBeside(t *testing.T, path string) []string {
 func storedVersions(view FileView) []string {
 	var all []string
 	_ = view.Scan(proto.BucketKey, nil, nil, func(key, record []byte) bool {
-		v, tombstone, _ := parseVersionKey(key)
-		all = append(all, versionText(v, tombstone)+"="+string(keyOfRecord(record)))
+		v, tombstone, _ := schema.ParseVersionKey(key)
+		all = append(all, versionText(v, tombstone)+"="+string(schema.KeyOfRecord(record)))
 		return true
 	})
 	return all

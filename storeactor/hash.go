@@ -8,6 +8,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // castagnoli is the polynomial of etcd's hashes.
@@ -53,14 +54,14 @@ func hashKeyValues(view FileView, rule hashRule) (uint32, error) {
 		return h.sum, nil // etcd takes a negative revision as "before everything"
 	}
 	var damaged error
-	end := appendVersionKey(nil, proto.Version{Main: rule.revision + 1})
+	end := schema.AppendVersionKey(nil, proto.Version{Main: rule.revision + 1})
 	err := view.Scan(proto.BucketKey, nil, end, func(key, value []byte) bool {
-		v, tombstone, ok := parseVersionKey(key)
+		v, tombstone, ok := schema.ParseVersionKey(key)
 		if !ok {
 			damaged = fmt.Errorf("%w: key bucket holds the key %x", ErrFileDamaged, key)
 			return false
 		}
-		h.addJudged(key, value, v, tombstone, v.Main > rule.compacted || rule.keep(keyOfRecord(value), v))
+		h.addJudged(key, value, v, tombstone, v.Main > rule.compacted || rule.keep(schema.KeyOfRecord(value), v))
 		return true
 	})
 	if err == nil {
@@ -76,7 +77,7 @@ func hashWholeFile(view FileView) (uint32, error) {
 	for _, name := range dbfile.Buckets {
 		sum = crc32.Update(sum, castagnoli, []byte(name))
 		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
-			if name == proto.BucketMeta && metaOutsideHash(key) {
+			if name == proto.BucketMeta && schema.MetaOutsideHash(key) {
 				return true
 			}
 			sum = crc32.Update(sum, castagnoli, key)

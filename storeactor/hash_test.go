@@ -7,6 +7,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // goldenFile holds what this session leaves behind: put a 1, put b 1, del a, put a 2 (revisions 2 to 5). All hashes
@@ -23,7 +24,7 @@ func goldenFile(t *testing.T) *ModelFile {
 		if err != nil {
 			t.Fatal(err)
 		}
-		key := append(appendVersionKey(nil, proto.Version{Main: proto.Revision(rev)}), mark...)
+		key := append(schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(rev)}), mark...)
 		if err := w.Put(proto.BucketKey, key, value); err != nil {
 			t.Fatal(err)
 		}
@@ -124,13 +125,13 @@ func TestHash_WholeFileLeavesOutWhatDiffersBetweenEqualMembers(t *testing.T) {
 		}
 	}
 	before := hash()
-	for _, key := range [][]byte{metaTerm, metaConsistentIndex, metaStorageVersion} {
+	for _, key := range [][]byte{schema.MetaTerm, schema.MetaConsistentIndex, schema.MetaStorageVersion} {
 		change(proto.BucketMeta, key)
 	}
 	if after := hash(); after != before {
 		t.Errorf("hash %d, was %d", after, before)
 	}
-	change(proto.BucketMeta, metaConfState)
+	change(proto.BucketMeta, schema.MetaConfState)
 	if after := hash(); after == before {
 		t.Error("confState does not count")
 	}

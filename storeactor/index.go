@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // keyTree is the ordered index of all keys, the deleted ones too until a compaction drops them. The tree copies on
@@ -38,7 +39,7 @@ type reader struct {
 
 	// What searches need beside their result; fields, so that a search does not allocate.
 	pivot      keyEntry
-	versionKey [revisionKeyBytes]byte
+	versionKey [schema.RevisionKeyBytes]byte
 }
 
 // entry gives the entry of the key, or nil.
@@ -60,7 +61,7 @@ func (r *reader) visit(keys KeyRange, f func(e *keyEntry) bool) {
 		return
 	}
 	r.pivot.key = keys.From
-	if openEnded(keys) {
+	if schema.OpenEnded(keys) {
 		r.tree.Ascend(&r.pivot, f)
 		return
 	}
@@ -108,7 +109,7 @@ func (r *reader) stored(v proto.Version) ([]byte, error) {
 
 // lookup reads the value of a put from the file, if it is there.
 func (r *reader) lookup(v proto.Version) ([]byte, bool, error) {
-	key := appendVersionKey(r.versionKey[:0], v)
+	key := schema.AppendVersionKey(r.versionKey[:0], v)
 	b, ok, err := r.file.Append(nil, proto.BucketKey, key)
 	if err != nil && r.reopen != nil {
 		if r.file, err = r.reopen(); err == nil {

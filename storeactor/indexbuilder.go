@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // indexBuilder makes the index out of the records of the key bucket, which are added in the order of their versions.
@@ -34,7 +35,7 @@ type keyRecord struct {
 // parseKeyRecord reads a record of the key bucket; ok is false when its key is not that of a revision. The key of the
 // result is a part of value.
 func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
-	if r.version, r.tombstone, ok = parseVersionKey(key); !ok {
+	if r.version, r.tombstone, ok = schema.ParseVersionKey(key); !ok {
 		return r, false
 	}
 	kv, whole := parseKeyValue(value)

@@ -17,6 +17,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // newLeader returns a store that is ahead of every follower in these tests. Followers hold other keys, so that
@@ -142,8 +143,8 @@ func stallCompaction(t *testing.T, key string, puts int) (*boltStore, <-chan str
 		v, err := s.file.View()
 		noError(t, err)
 		defer v.Release()
-		_, first, _ := v.ValueSize(proto.BucketKey, appendVersionKey(nil, proto.Version{Main: 2}))
-		_, later, _ := v.ValueSize(proto.BucketKey, appendVersionKey(nil, proto.Version{Main: 6}))
+		_, first, _ := v.ValueSize(proto.BucketKey, schema.AppendVersionKey(nil, proto.Version{Main: 2}))
+		_, later, _ := v.ValueSize(proto.BucketKey, schema.AppendVersionKey(nil, proto.Version{Main: 6}))
 		return !first && later
 	})
 	return s, done

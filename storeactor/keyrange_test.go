@@ -8,6 +8,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"pgregory.net/rapid"
+
+	"troupe/storeactor/internal/schema"
 )
 
 // inRange is the API's description of (key, range_end), for the fuzz target to compare with.
@@ -50,7 +52,7 @@ func FuzzKeyRange(f *testing.F) {
 			if r.Contains(k) != in {
 				t.Fatalf("%q in [%q, %q): %v", k, key, end, !in)
 			}
-			if !r.Empty() && !openEnded(r) && intervalOf(r).contains(string(k)) != in {
+			if !r.Empty() && !schema.OpenEnded(r) && intervalOf(r).contains(string(k)) != in {
 				t.Fatalf("%q in the interval of [%q, %q): %v", k, key, end, !in)
 			}
 			both, some = both || in && in2, some || in
@@ -67,7 +69,7 @@ func FuzzKeyRange(f *testing.F) {
 		}}
 		nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{put}}}}
 		for _, ops := range [][]*pb.RequestOp{{put, del}, {del, put}, {nested, del}, {del, nested}} {
-			if err := CheckChanges(ops); (err != nil) != (!openEnded(s) && inRange(key2, end2, key)) {
+			if err := CheckChanges(ops); (err != nil) != (!schema.OpenEnded(s) && inRange(key2, end2, key)) {
 				t.Fatalf("put %q and delete [%q, %q): %v", key, key2, end2, err)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 func TestKeyspace_PrefixesOfKeys(t *testing.T) {
@@ -53,7 +54,7 @@ func naiveUses(t *testing.T, r *rig, q KeyspaceQuery) map[string]PrefixUse {
 	newest := map[string][]byte{}
 	sizes := map[string]int64{}
 	err := r.m.file.Scan(proto.BucketKey, nil, nil, func(key, record []byte) bool {
-		name := keyOfRecord(record)
+		name := schema.KeyOfRecord(record)
 		if !bytes.HasPrefix(name, q.Within) {
 			return true
 		}
@@ -68,7 +69,7 @@ func naiveUses(t *testing.T, r *rig, q KeyspaceQuery) map[string]PrefixUse {
 		t.Fatal(err)
 	}
 	for name, key := range newest {
-		if _, tombstone, _ := parseVersionKey(key); !tombstone {
+		if _, tombstone, _ := schema.ParseVersionKey(key); !tombstone {
 			use := uses[string(prefixOf([]byte(name), q.Depth))]
 			use.Keys++
 			use.LiveBytes += sizes[name]

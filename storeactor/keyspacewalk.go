@@ -1,6 +1,9 @@
 package storeactor
 
-import "troupe/proto"
+import (
+	"troupe/proto"
+	"troupe/storeactor/internal/schema"
+)
 
 // keyspaceWalk is a walk over the keys of a range and their versions, which may end and go on at any version.
 type keyspaceWalk struct {
@@ -13,7 +16,7 @@ type keyspaceWalk struct {
 
 // newKeyspaceWalk begins a walk, with the query's numbers brought within their limits.
 func newKeyspaceWalk(q KeyspaceQuery) *keyspaceWalk {
-	return &keyspaceWalk{keys: prefixRange(q.Within), sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
+	return &keyspaceWalk{keys: schema.PrefixRange(q.Within), sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
 		depth: min(max(q.Depth, 1), KeyspaceDepthMax), top: min(max(q.Top, 1), KeyspaceTopMax)}}
 }
 
@@ -55,14 +58,14 @@ func (w *keyspaceWalk) piece(v *View, most int) (done bool, err error) {
 
 // count adds one version to the sums.
 func (w *keyspaceWalk) count(v *View, use *PrefixUse, e *keyEntry, version proto.Version, kind versionKind) error {
-	size := revisionKeyBytes
+	size := schema.RevisionKeyBytes
 	if kind == versionTombstone {
 		kv := keyValue{key: e.key}
-		size = tombstoneKeyBytes + kv.size()
+		size = schema.TombstoneKeyBytes + kv.size()
 	} else if record := v.recent.find(version); record != nil {
 		size += len(record)
 	} else {
-		w.bytes = appendVersionKey(w.bytes[:0], version)
+		w.bytes = schema.AppendVersionKey(w.bytes[:0], version)
 		stored, _, err := v.file.ValueSize(proto.BucketKey, w.bytes)
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // history is what a store does, written down before it happens: the same index always makes the same writes, as a
@@ -67,7 +68,8 @@ func newHistory(r *rand.Rand, n int) *history {
 			compacted = max(compacted+1, revision-proto.Revision(r.IntN(4)))
 			step.compact = true
 			w.batch = append(w.batch, proto.BucketWrite{
-				Bucket: proto.BucketMeta, Key: metaScheduled, Value: appendVersionKey(nil, proto.Version{Main: compacted}),
+				Bucket: proto.BucketMeta, Key: schema.MetaScheduled,
+				Value: schema.AppendVersionKey(nil, proto.Version{Main: compacted}),
 			})
 		case kind < 9:
 			w.confState = fmt.Appendf(nil, `{"voters":[%d]}`, i)
@@ -89,10 +91,10 @@ func newHistory(r *rand.Rand, n int) *history {
 
 func (h *history) change(r *rand.Rand, w *backendWrite, v proto.Version, alive map[string]bool) {
 	key := string(rune('a' + r.IntN(5)))
-	record := historyRecord{index: w.index, version: v, key: key, stored: appendVersionKey(nil, v)}
+	record := historyRecord{index: w.index, version: v, key: key, stored: schema.AppendVersionKey(nil, v)}
 	kv := &mvccpb.KeyValue{Key: []byte(key)}
 	if alive[key] && r.IntN(2) == 0 {
-		record.tombstone, record.stored = true, append(record.stored, tombstoneMark)
+		record.tombstone, record.stored = true, append(record.stored, schema.TombstoneMark)
 	} else {
 		kv.Value, kv.ModRevision = fmt.Appendf(nil, "value %d", v.Main), int64(v.Main)
 	}
@@ -183,33 +185,33 @@ func (h *history) check(view FileView) (proto.Index, error) {
 		return value
 	}
 	index := proto.Index(0)
-	if value := meta(metaConsistentIndex); value != nil {
+	if value := meta(schema.MetaConsistentIndex); value != nil {
 		index = proto.Index(binary.BigEndian.Uint64(value))
 	}
 	if int(index) > len(h.steps) {
 		return index, fmt.Errorf("consistent index %d", index)
 	}
 	step := h.at(index)
-	if index > 0 && proto.Term(binary.BigEndian.Uint64(meta(metaTerm))) != step.write.term {
+	if index > 0 && proto.Term(binary.BigEndian.Uint64(meta(schema.MetaTerm))) != step.write.term {
 		return index, fmt.Errorf("the term is not that of index %d", index)
 	}
-	if got, want := string(meta(metaConfState)), step.others["conf"]; got != want {
+	if got, want := string(meta(schema.MetaConfState)), step.others["conf"]; got != want {
 		return index, fmt.Errorf("at index %d: confState %q, want %q", index, got, want)
 	}
-	compactions, err := readCompactions(view)
+	compactions, err := schema.ReadCompactions(view)
 	if err != nil {
 		return index, err
 	}
-	if compactions.scheduled != step.compacted {
-		return index, fmt.Errorf("at index %d: scheduled %d, want %d", index, compactions.scheduled, step.compacted)
+	if compactions.Scheduled != step.compacted {
+		return index, fmt.Errorf("at index %d: scheduled %d, want %d", index, compactions.Scheduled, step.compacted)
 	}
-	if compactions.finished > compactions.scheduled {
-		return index, fmt.Errorf("finished %d after scheduled %d", compactions.finished, compactions.scheduled)
+	if compactions.Finished > compactions.Scheduled {
+		return index, fmt.Errorf("finished %d after scheduled %d", compactions.Finished, compactions.Scheduled)
 	}
 	return index, h.checkRecords(view, index, compactions)
 }
 
-func (h *history) checkRecords(view FileView, index proto.Index, compactions compactionRecords) error {
+func (h *history) checkRecords(view FileView, index proto.Index, compactions schema.CompactionRecords) error {
 	var bad error
 	stored := map[string]string{}
 	err := view.Scan(proto.BucketKey, nil, nil, func(key, value []byte) bool {
@@ -230,11 +232,11 @@ func (h *history) checkRecords(view FileView, index proto.Index, compactions com
 			}
 		case found && value != string(record.value):
 			bad = fmt.Errorf("record %v has the value %q", record.version, value)
-		case !found && h.survives(record, compactions.scheduled):
+		case !found && h.survives(record, compactions.Scheduled):
 			bad = fmt.Errorf("record %v (key %s, tombstone %v) is lost; scheduled %d, finished %d",
-				record.version, record.key, record.tombstone, compactions.scheduled, compactions.finished)
-		case found && !h.survives(record, compactions.finished):
-			bad = fmt.Errorf("record %v is left after compaction %d", record.version, compactions.finished)
+				record.version, record.key, record.tombstone, compactions.Scheduled, compactions.Finished)
+		case found && !h.survives(record, compactions.Finished):
+			bad = fmt.Errorf("record %v is left after compaction %d", record.version, compactions.Finished)
 		}
 	}
 	for key := range stored {

@@ -8,6 +8,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // bumpedRevisionMax leaves half of all revisions for the writes after a restore.
@@ -32,17 +33,17 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 	}
 	number := func(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 	writes := append([]proto.BucketWrite{
-		{Bucket: proto.BucketMeta, Key: metaConsistentIndex, Value: number(uint64(start.Index))},
-		{Bucket: proto.BucketMeta, Key: metaTerm, Value: number(uint64(start.Term))},
+		{Bucket: proto.BucketMeta, Key: schema.MetaConsistentIndex, Value: number(uint64(start.Index))},
+		{Bucket: proto.BucketMeta, Key: schema.MetaTerm, Value: number(uint64(start.Term))},
 	}, members...)
 	if bump > uint64(max(0, bumpedRevisionMax-info.Revision)) {
 		return info, fmt.Errorf("revision %d plus %d exceeds the limit of %d", info.Revision, bump, bumpedRevisionMax)
 	}
 	if bump > 0 {
-		revision := appendVersionKey(nil, proto.Version{Main: info.Revision + proto.Revision(bump)})
+		revision := schema.AppendVersionKey(nil, proto.Version{Main: info.Revision + proto.Revision(bump)})
 		writes = append(writes,
 			proto.BucketWrite{Bucket: proto.BucketKey, Key: revision, Value: []byte{}},
-			proto.BucketWrite{Bucket: proto.BucketMeta, Key: metaScheduled, Value: revision})
+			proto.BucketWrite{Bucket: proto.BucketMeta, Key: schema.MetaScheduled, Value: revision})
 	}
 	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
 }

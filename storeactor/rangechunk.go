@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // RangeChunk is a piece of a range that is read bit by bit at one revision.
@@ -46,7 +47,7 @@ func readChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChun
 	var found chunkBody
 	found.borrow()
 	defer found.giveBack()
-	keys := startingAt(NewKeyRange(q.Key, q.RangeEnd), from)
+	keys := schema.StartingAt(NewKeyRange(q.Key, q.RangeEnd), from)
 	var next []byte
 	if q.SortTarget == pb.RangeRequest_KEY {
 		next, err = v.chunkInKeyOrder(&found, q, keys, at, limit)
@@ -128,5 +129,5 @@ func countFrom(v *View, q *pb.RangeRequest, from []byte) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.counted(startingAt(NewKeyRange(q.Key, q.RangeEnd), from), at).count, nil
+	return v.counted(schema.StartingAt(NewKeyRange(q.Key, q.RangeEnd), from), at).count, nil
 }

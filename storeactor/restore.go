@@ -16,6 +16,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // Restored is everything a start reads from the file, and the read handle that belongs to it. Restore makes
@@ -78,13 +79,13 @@ func writeAuthRevision(file File) error {
 	if err != nil {
 		return err
 	}
-	_, found, err := view.Append(nil, proto.BucketAuth, authRevisionKey)
+	_, found, err := view.Append(nil, proto.BucketAuth, schema.AuthRevisionKey)
 	view.Release()
 	if err != nil || found {
 		return err
 	}
 	first := binary.BigEndian.AppendUint64(nil, 1)
-	return commitRecord(file, proto.BucketWrite{Bucket: proto.BucketAuth, Key: authRevisionKey, Value: first})
+	return commitRecord(file, proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthRevisionKey, Value: first})
 }
 
 // read fills everything in. Leases come before keys, because a key's lease is attached while the index is finished.
@@ -130,27 +131,27 @@ func damagedRecord(bucket proto.Bucket, key []byte, err error) error {
 }
 
 func (r *Restored) readMeta() error {
-	index, err := r.number(proto.BucketMeta, metaConsistentIndex)
+	index, err := r.number(proto.BucketMeta, schema.MetaConsistentIndex)
 	if err != nil {
 		return err
 	}
-	term, err := r.number(proto.BucketMeta, metaTerm)
+	term, err := r.number(proto.BucketMeta, schema.MetaTerm)
 	if err != nil {
 		return err
 	}
 	r.Index, r.Term = proto.Index(index), proto.Term(term)
-	compactions, err := readCompactions(r.View)
+	compactions, err := schema.ReadCompactions(r.View)
 	if err != nil {
 		return err
 	}
-	r.Scheduled, r.Finished = compactions.scheduled, compactions.finished
-	conf, err := r.record(proto.BucketMeta, metaConfState)
+	r.Scheduled, r.Finished = compactions.Scheduled, compactions.Finished
+	conf, err := r.record(proto.BucketMeta, schema.MetaConfState)
 	if err != nil || conf == nil {
 		return err
 	}
 	r.ConfState = &raftpb.ConfState{}
 	if err := json.Unmarshal(conf, r.ConfState); err != nil {
-		return damagedRecord(proto.BucketMeta, metaConfState, err)
+		return damagedRecord(proto.BucketMeta, schema.MetaConfState, err)
 	}
 	return nil
 }
@@ -226,12 +227,12 @@ func (r *Restored) readMembers() error {
 }
 
 func (r *Restored) readCluster() error {
-	version, err := r.record(proto.BucketCluster, clusterVersionKey)
+	version, err := r.record(proto.BucketCluster, schema.ClusterVersionKey)
 	if err != nil {
 		return err
 	}
 	r.Membership.ClusterVersion = string(version)
-	value, err := r.record(proto.BucketCluster, clusterDowngradeKey)
+	value, err := r.record(proto.BucketCluster, schema.ClusterDowngradeKey)
 	if err != nil || value == nil {
 		return err
 	}
@@ -240,7 +241,7 @@ func (r *Restored) readCluster() error {
 		Enabled bool   `json:"enabled"`
 	}
 	if err := json.Unmarshal(value, &downgrade); err != nil {
-		return damagedRecord(proto.BucketCluster, clusterDowngradeKey, err)
+		return damagedRecord(proto.BucketCluster, schema.ClusterDowngradeKey, err)
 	}
 	if downgrade.Enabled {
 		r.Membership.DowngradeTarget = downgrade.Target
@@ -249,12 +250,12 @@ func (r *Restored) readCluster() error {
 }
 
 func (r *Restored) readAuth() error {
-	enabled, err := r.record(proto.BucketAuth, authEnabledKey)
+	enabled, err := r.record(proto.BucketAuth, schema.AuthEnabledKey)
 	if err != nil {
 		return err
 	}
 	r.AuthEnabled = len(enabled) == 1 && enabled[0] == 1
-	r.AuthRevision, err = r.number(proto.BucketAuth, authRevisionKey)
+	r.AuthRevision, err = r.number(proto.BucketAuth, schema.AuthRevisionKey)
 	return err
 }
 

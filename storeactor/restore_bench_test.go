@@ -10,6 +10,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // A start with a million keys of 64 bytes, each put once, and values of 256.
@@ -33,7 +34,7 @@ func BenchmarkRestore_AMillionKeys(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			key := appendVersionKey(nil, proto.Version{Main: proto.Revision(revision)})
+			key := schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(revision)})
 			if err := w.Put(proto.BucketKey, key, kv); err != nil {
 				b.Fatal(err)
 			}

@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // rig drives a machine without actors: it executes requests one by one and plays the backend itself, on the model
@@ -126,10 +127,10 @@ func (r *rig) compactAll() {
 func (r *rig) deletePhysically(request *compactFile) {
 	r.tb.Helper()
 	var gone []proto.BucketWrite
-	end := appendVersionKey(nil, proto.Version{Main: request.revision + 1})
+	end := schema.AppendVersionKey(nil, proto.Version{Main: request.revision + 1})
 	err := r.m.file.Scan(proto.BucketKey, nil, end, func(key, record []byte) bool {
-		v, _, _ := parseVersionKey(key)
-		if !request.keep(keyOfRecord(record), v) {
+		v, _, _ := schema.ParseVersionKey(key)
+		if !request.keep(schema.KeyOfRecord(record), v) {
 			gone = append(gone, proto.BucketWrite{
 				Bucket: proto.BucketKey, Key: append([]byte(nil), key...), Delete: true,
 			})
@@ -140,7 +141,8 @@ func (r *rig) deletePhysically(request *compactFile) {
 		r.tb.Fatal(err)
 	}
 	r.write(append(gone, proto.BucketWrite{
-		Bucket: proto.BucketMeta, Key: metaFinished, Value: appendVersionKey(nil, proto.Version{Main: request.revision}),
+		Bucket: proto.BucketMeta, Key: schema.MetaFinished,
+		Value: schema.AppendVersionKey(nil, proto.Version{Main: request.revision}),
 	}))
 }
 

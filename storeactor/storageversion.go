@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // The storage version: which members can read this file and the log behind it. It is the member's own, not a part of
@@ -103,7 +104,7 @@ func (b *backend) commitStorageVersion(m *proto.Membership) {
 	b.core.position.storageVersion = version
 	b.try(&fileCommit{
 		write: func(w FileWrite) {
-			mustWrite("put", w.Put(proto.BucketMeta, metaStorageVersion, []byte(version)))
+			mustWrite("put", w.Put(proto.BucketMeta, schema.MetaStorageVersion, []byte(version)))
 		},
 		done: func() {
 			b.filed.storageVersion = version

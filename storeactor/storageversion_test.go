@@ -12,6 +12,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // versionWorld is a member's disk through several lives in which the cluster version goes up and down: a model file,
@@ -56,7 +57,7 @@ func (w *versionWorld) record(bucket proto.Bucket, key []byte) []byte {
 }
 
 func (w *versionWorld) index() proto.Index {
-	if data := w.record(proto.BucketMeta, metaConsistentIndex); data != nil {
+	if data := w.record(proto.BucketMeta, schema.MetaConsistentIndex); data != nil {
 		return proto.Index(binary.BigEndian.Uint64(data))
 	}
 	return 0
@@ -67,7 +68,7 @@ func (w *versionWorld) start() {
 	index := w.index()
 	w.clock, w.steps = actorstest.NewManualClock(), actorstest.NewStepper(w.seed)
 	w.next, w.questions, w.told = index+1, nil, 0
-	w.membership = &proto.Membership{ClusterVersion: string(w.record(proto.BucketCluster, clusterVersionKey))}
+	w.membership = &proto.Membership{ClusterVersion: string(w.record(proto.BucketCluster, schema.ClusterVersionKey))}
 	sys := actors.NewSystem(actors.Config{Name: "test", Clock: w.clock, Dispatcher: w.steps})
 	handle, err := spawnBackend(sys, backendConfig{
 		File: w.file, Log: w, Store: w, Index: index, Term: 1, Revision: 1,
@@ -112,7 +113,8 @@ func (w *versionWorld) send() {
 			next.Lowered = proto.Lowering{At: w.next, From: w.membership.ClusterVersion}
 		}
 		w.membership = &next
-		write.batch = []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: clusterVersionKey, Value: []byte(version)}}
+		write.batch = []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: schema.ClusterVersionKey,
+			Value: []byte(version)}}
 	}
 	write.membership = w.membership
 	w.handle.write(write)
@@ -122,14 +124,14 @@ func (w *versionWorld) send() {
 // inspect checks that whoever may start by the storage version in the file can read what a start reads.
 func (w *versionWorld) inspect() {
 	w.t.Helper()
-	version, index := string(w.record(proto.BucketMeta, metaStorageVersion)), w.index()
+	version, index := string(w.record(proto.BucketMeta, schema.MetaStorageVersion)), w.index()
 	for at := w.snapshot + 1; at <= index; at++ {
 		if storageAbove(w.log[at-1], version) {
 			w.t.Fatalf("seed %d: the storage version is %q, and a start reads from %d the entry %d of version %s (file: %d)",
 				w.seed, version, w.snapshot, at, w.log[at-1], index)
 		}
 	}
-	if cluster := string(w.record(proto.BucketCluster, clusterVersionKey)); storageAbove(cluster, version) {
+	if cluster := string(w.record(proto.BucketCluster, schema.ClusterVersionKey)); storageAbove(cluster, version) {
 		w.t.Fatalf("seed %d: the storage version is %q, the cluster version %s", w.seed, version, cluster)
 	}
 }
@@ -192,7 +194,7 @@ func TestStorageVersion_IsNeverBelowWhatAStartReads(t *testing.T) {
 		w.log = append(w.log, []string{"3.6.0", "3.7.0"}[seed%2])
 		w.settle()
 		want := fmt.Sprintf("3.%d.0", 6+seed%2)
-		if got := string(w.record(proto.BucketMeta, metaStorageVersion)); got != want {
+		if got := string(w.record(proto.BucketMeta, schema.MetaStorageVersion)); got != want {
 			t.Fatalf("seed %d: the storage version is %q in the end, the cluster version %s", seed, got, want)
 		}
 		if got := w.handle.status().StorageVersion; got != want {
@@ -223,7 +225,7 @@ func TestStorageVersion_StaysWhenTheLogCannotBeAsked(t *testing.T) {
 		w.clock.Advance(checkpointIntervalDefault)
 		w.steps.Run(1000)
 	}
-	if got := string(w.record(proto.BucketMeta, metaStorageVersion)); got != "3.7.0" || len(w.questions) != 1 {
+	if got := string(w.record(proto.BucketMeta, schema.MetaStorageVersion)); got != "3.7.0" || len(w.questions) != 1 {
 		t.Errorf("storage version %q with %d questions out", got, len(w.questions))
 	}
 }

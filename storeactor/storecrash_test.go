@@ -13,6 +13,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // storeWorld is a whole store, both actors on the model file, through several crashes: a log of requests that is
@@ -210,8 +211,8 @@ func (w *storeWorld) rested() bool {
 		return false
 	}
 	defer view.Release()
-	c, err := readCompactions(view)
-	return err == nil && c.finished == w.client.State().Compacted
+	c, err := schema.ReadCompactions(view)
+	return err == nil && c.Finished == w.client.State().Compacted
 }
 
 // crash ends the process and the machine; what was not synced may be lost.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/storeactor/internal/schema"
 )
 
 // CheckChanges gives ErrDuplicateKey for the operations that etcd refuses because they might change one key twice.
@@ -56,7 +58,7 @@ func checkPairs(ops []*pb.RequestOp) error {
 func closedDeletion(op *pb.RequestOp) (KeyRange, bool) {
 	del := op.GetRequestDeleteRange()
 	r := NewKeyRange(del.GetKey(), del.GetRangeEnd())
-	return r, del != nil && !openEnded(r) && !r.Empty()
+	return r, del != nil && !schema.OpenEnded(r) && !r.Empty()
 }
 
 // interval is a set of keys from <= key < to. A single key k is the interval from k to k+"\0", the next byte string

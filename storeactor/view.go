@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // View reads one published state. It pins the file handle that belongs to the state until Release, so it must be
@@ -218,9 +219,9 @@ func (c *collector) scan(from proto.Revision) {
 	}
 	if start.Less(until) {
 		var damaged bool
-		err := c.view.file.Scan(proto.BucketKey, appendVersionKey(nil, start), appendVersionKey(nil, until),
+		err := c.view.file.Scan(proto.BucketKey, schema.AppendVersionKey(nil, start), schema.AppendVersionKey(nil, until),
 			func(key, record []byte) bool {
-				v, tombstone, ok := parseVersionKey(key)
+				v, tombstone, ok := schema.ParseVersionKey(key)
 				damaged = damaged || !ok
 				return ok && c.take(v, tombstone, record, true)
 			})
@@ -241,7 +242,7 @@ func (c *collector) take(v proto.Version, tombstone bool, record []byte, borrowe
 		return false
 	}
 	c.last = v.Main
-	key := keyOfRecord(record)
+	key := schema.KeyOfRecord(record)
 	if !c.keys.Contains(key) {
 		return v.Main <= c.through
 	}
@@ -256,7 +257,7 @@ func (c *collector) take(v proto.Version, tombstone bool, record []byte, borrowe
 	}
 	e := c.view.entry(key)
 	if e == nil {
-		e = &keyEntry{key: keyOfRecord(record)}
+		e = &keyEntry{key: schema.KeyOfRecord(record)}
 	}
 	c.add(e, v, tombstone, record)
 	return true

@@ -1,4 +1,4 @@
-package storeactor
+package schema
 
 import "testing"
 
@@ -6,12 +6,12 @@ func TestKeyRange_StartingAt(t *testing.T) {
 	for _, c := range []struct{ key, end, from, inside, before string }{
 		{"a", "z", "m", "m", "l"}, {"a", "\x00", "m", "zz", "l"},
 	} {
-		r := startingAt(NewKeyRange([]byte(c.key), []byte(c.end)), []byte(c.from))
+		r := StartingAt(NewKeyRange([]byte(c.key), []byte(c.end)), []byte(c.from))
 		if !r.Contains([]byte(c.inside)) || r.Contains([]byte(c.before)) {
 			t.Errorf("%q to %q from %q: %v", c.key, c.end, c.from, r)
 		}
 	}
-	if r := startingAt(NewKeyRange([]byte("a"), nil), nil); !r.Single() || !r.Contains([]byte("a")) {
+	if r := StartingAt(NewKeyRange([]byte("a"), nil), nil); !r.Single() || !r.Contains([]byte("a")) {
 		t.Errorf("a single key became %v", r)
 	}
 }

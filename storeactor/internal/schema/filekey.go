@@ -1,4 +1,4 @@
-package storeactor
+package schema
 
 import (
 	"encoding/binary"
@@ -10,23 +10,23 @@ import (
 
 // Layout of a key of the key bucket: 8 bytes main, `_`, 8 bytes sub, big endian; a `t` behind marks a tombstone.
 const (
-	revisionKeyBytes  = 17
-	tombstoneKeyBytes = 18
-	tombstoneMark     = 't'
+	RevisionKeyBytes  = 17
+	TombstoneKeyBytes = 18
+	TombstoneMark     = 't'
 )
 
-// appendVersionKey appends the key of a version, without the mark of a tombstone.
-func appendVersionKey(to []byte, v proto.Version) []byte {
+// AppendVersionKey appends the key of a version, without the mark of a tombstone.
+func AppendVersionKey(to []byte, v proto.Version) []byte {
 	to = binary.BigEndian.AppendUint64(to, uint64(v.Main))
 	to = append(to, '_')
 	return binary.BigEndian.AppendUint64(to, uint64(v.Sub))
 }
 
-// parseVersionKey reads a key of the key bucket; ok is false when it is none.
-func parseVersionKey(key []byte) (v proto.Version, tombstone, ok bool) {
+// ParseVersionKey reads a key of the key bucket; ok is false when it is none.
+func ParseVersionKey(key []byte) (v proto.Version, tombstone, ok bool) {
 	switch {
-	case len(key) == revisionKeyBytes:
-	case len(key) == tombstoneKeyBytes && key[revisionKeyBytes] == tombstoneMark:
+	case len(key) == RevisionKeyBytes:
+	case len(key) == TombstoneKeyBytes && key[RevisionKeyBytes] == TombstoneMark:
 		tombstone = true
 	default:
 		return proto.Version{}, false, false
@@ -39,9 +39,9 @@ func parseVersionKey(key []byte) (v proto.Version, tombstone, ok bool) {
 	return v, tombstone, true
 }
 
-// keyOfRecord gives the key of the key space out of an encoded mvccpb.KeyValue (its field 1), as a part of the record;
+// KeyOfRecord gives the key of the key space out of an encoded mvccpb.KeyValue (its field 1), as a part of the record;
 // nil for the empty record that etcdutl's --bump-revision leaves, and for one that cannot be read.
-func keyOfRecord(record []byte) []byte {
+func KeyOfRecord(record []byte) []byte {
 	for len(record) > 0 {
 		number, kind, n := protowire.ConsumeTag(record)
 		if n < 0 {

@@ -1,4 +1,4 @@
-package storeactor
+package schema
 
 import "bytes"
 
@@ -38,8 +38,8 @@ func NewKeyRange(key, rangeEnd []byte) KeyRange {
 // Single reports whether the range is one key by its form.
 func (r KeyRange) Single() bool { return r.kind == rangeSingle }
 
-// openEnded reports whether the range is all keys from From on.
-func openEnded(r KeyRange) bool { return r.kind == rangeOpen }
+// OpenEnded reports whether the range is all keys from From on.
+func OpenEnded(r KeyRange) bool { return r.kind == rangeOpen }
 
 // Empty reports whether no key can be in the range.
 func (r KeyRange) Empty() bool { return r.kind == rangeBounded && bytes.Compare(r.From, r.To) >= 0 }
@@ -77,8 +77,8 @@ func (r KeyRange) Intersects(s KeyRange) bool {
 	return !r.endsBefore(s.From) && !s.endsBefore(r.From)
 }
 
-// prefixRange is the keys that begin with a prefix.
-func prefixRange(prefix []byte) KeyRange {
+// PrefixRange is the keys that begin with a prefix.
+func PrefixRange(prefix []byte) KeyRange {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
 			to := append([]byte(nil), prefix[:i+1]...)
@@ -89,8 +89,8 @@ func prefixRange(prefix []byte) KeyRange {
 	return KeyRange{From: prefix, kind: rangeOpen}
 }
 
-// startingAt is the part of the range at or behind a key inside it; nil is the whole range.
-func startingAt(r KeyRange, from []byte) KeyRange {
+// StartingAt is the part of the range at or behind a key inside it; nil is the whole range.
+func StartingAt(r KeyRange, from []byte) KeyRange {
 	if from != nil && r.kind != rangeSingle {
 		r.From = from
 	}
