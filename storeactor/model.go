@@ -1,5 +1,52 @@
 package storeactor
 
+import "troupe/storeactor/internal/modelfile"
+
+// model is embedded under this name, which keeps the field private.
+type model = modelfile.ModelFile
+
+// ModelFile is File in memory, for crash simulations. Package internal/modelfile documents its other methods.
+type ModelFile struct{ *model }
+
+// NewModelFile makes an empty model with all its buckets.
+func NewModelFile(options ModelOptions) *ModelFile {
+	return &ModelFile{modelfile.NewModelFile(options)}
+}
+
+// LoadModelFile opens a model from the bytes of another model's snapshot. It returns ErrFileDamaged if a record cannot
+// be parsed.
+func LoadModelFile(snapshot []byte, options ModelOptions) (*ModelFile, error) {
+	m, err := modelfile.LoadModelFile(snapshot, options)
+	if err != nil {
+		return nil, err
+	}
+	return &ModelFile{m}, nil
+}
+
+// Crash ends this model as a crash of the machine does, and gives the one that a new start finds: the durable commits
+// and the first `keep` of those that were not synced, where keep is asked with their number.
+func (f *ModelFile) Crash(keep func(unsynced int) int) *ModelFile {
+	return &ModelFile{f.model.Crash(keep)}
+}
+
+// Kill ends this model as the end of the process does, and gives the one that a new start finds.
+func (f *ModelFile) Kill() *ModelFile { return &ModelFile{f.model.Kill()} }
+
+// Reopen closes this model cleanly, and gives the one that a new start finds.
+func (f *ModelFile) Reopen() *ModelFile { return &ModelFile{f.model.Reopen()} }
+
+// WithInstall returns the model as a File that can install snapshots. take consumes the received file at path and
+// returns its content, which becomes the model's durable state.
+func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) File {
+	return f.model.WithInstall(func(path string) (*model, error) {
+		received, err := take(path)
+		if err != nil {
+			return nil, err
+		}
+		return received.model, nil
+	})
+}
+
 // Inspect is InspectSnapshot for a model.
 func (f *ModelFile) Inspect() (SnapshotInfo, error) {
 	view, err := f.View()

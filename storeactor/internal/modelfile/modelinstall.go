@@ -1,4 +1,4 @@
-package storeactor
+package modelfile
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // LoadModelFile opens a model from the bytes of another model's snapshot. It returns ErrFileDamaged if a record cannot
@@ -21,7 +22,7 @@ func LoadModelFile(snapshot []byte, options ModelOptions) (*ModelFile, error) {
 		value, valueErr := hex.AppendDecode([]byte{}, hexValue)
 		tree := commit.buckets[proto.Bucket(bucket)]
 		if !whole || !paired || tree == nil || errors.Join(keyErr, valueErr) != nil {
-			return nil, fmt.Errorf("%w: invalid record %.60q", ErrFileDamaged, line)
+			return nil, fmt.Errorf("%w: invalid record %.60q", dbfile.ErrDamaged, line)
 		}
 		tree.Set(modelPair{key, value})
 		commit.bytes += int64(len(key) + len(value))
@@ -31,7 +32,7 @@ func LoadModelFile(snapshot []byte, options ModelOptions) (*ModelFile, error) {
 
 // WithInstall returns the model as a File that can install snapshots. take consumes the received file at path and
 // returns its content, which becomes the model's durable state.
-func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) File {
+func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) dbfile.File {
 	return &installableModel{f, take}
 }
 
@@ -41,7 +42,7 @@ type installableModel struct {
 }
 
 // Install implements dbfile.Installer.
-func (f *installableModel) Install(path string, check func(File) error) error {
+func (f *installableModel) Install(path string, check func(dbfile.File) error) error {
 	received, err := f.take(path)
 	if err != nil {
 		return err
@@ -52,7 +53,7 @@ func (f *installableModel) Install(path string, check func(File) error) error {
 	f.txs.Lock()
 	defer f.txs.Unlock()
 	if f.txs.Closed {
-		return ErrFileClosed
+		return dbfile.ErrClosed
 	}
 	f.durable, f.unsynced, f.highest = received.last(), nil, received.highest
 	return nil

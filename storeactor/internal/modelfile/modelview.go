@@ -1,4 +1,4 @@
-package storeactor
+package modelfile
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ type modelView struct {
 }
 
 // View implements File.
-func (f *ModelFile) View() (FileView, error) {
+func (f *ModelFile) View() (dbfile.FileView, error) {
 	v := &modelView{}
 	err := f.txs.OpenView(&v.Gate, func() error {
 		v.commit = f.last()
@@ -40,7 +40,7 @@ func (f *ModelFile) PrepareRemap() { f.txs.PrepareRemap() }
 // Append implements FileView.
 func (v *modelView) Append(to []byte, bucket proto.Bucket, key []byte) ([]byte, bool, error) {
 	if !v.Enter() {
-		return to, false, ErrViewCutOff
+		return to, false, dbfile.ErrViewCutOff
 	}
 	defer v.Leave()
 	tree := v.commit.buckets[bucket]
@@ -60,7 +60,7 @@ func (v *modelView) ValueSize(bucket proto.Bucket, key []byte) (int, bool, error
 // Scan implements FileView.
 func (v *modelView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
 	if !v.Enter() {
-		return ErrViewCutOff
+		return dbfile.ErrViewCutOff
 	}
 	defer v.Leave()
 	tree := v.commit.buckets[bucket]
@@ -79,7 +79,7 @@ func (v *modelView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value
 		return f(pair.key, pair.value)
 	})
 	if cutOff {
-		return ErrViewCutOff
+		return dbfile.ErrViewCutOff
 	}
 	return nil
 }

@@ -1,10 +1,11 @@
-package storeactor
+package modelfile
 
 import (
 	"bytes"
 	"io"
 
 	"troupe/actors"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // modelCopy is FileCopy over a second model. A crash leaves nothing of it until it has become the file.
@@ -14,11 +15,11 @@ type modelCopy struct {
 }
 
 // Copy implements File.
-func (f *ModelFile) Copy() (FileCopy, error) {
+func (f *ModelFile) Copy() (dbfile.FileCopy, error) {
 	f.txs.Lock()
 	defer f.txs.Unlock()
 	if f.txs.Closed {
-		return nil, ErrFileClosed
+		return nil, dbfile.ErrClosed
 	}
 	return &modelCopy{ModelFile: NewModelFile(f.options), of: f}, nil
 }
@@ -38,7 +39,7 @@ func (c *modelCopy) Become() (renamed bool, err error) {
 	c.of.txs.Lock()
 	defer c.of.txs.Unlock()
 	if c.of.txs.Closed {
-		return false, ErrFileClosed
+		return false, dbfile.ErrClosed
 	}
 	actors.Must(!c.of.txs.Writing && c.OpenViews() == 0, "the model was replaced in the middle of something")
 	was, is := c.of.last(), c.last()
@@ -49,7 +50,7 @@ func (c *modelCopy) Become() (renamed bool, err error) {
 }
 
 // Scratch implements File.
-func (f *ModelFile) Scratch() (Scratch, error) { return &modelScratch{}, nil }
+func (f *ModelFile) Scratch() (dbfile.Scratch, error) { return &modelScratch{}, nil }
 
 // modelScratch is Scratch in memory.
 type modelScratch struct {
@@ -79,6 +80,6 @@ func (s *modelScratch) Close() error {
 }
 
 var (
-	_ io.ReaderAt = (*modelScratch)(nil)
-	_ FileCopy    = (*modelCopy)(nil)
+	_ io.ReaderAt     = (*modelScratch)(nil)
+	_ dbfile.FileCopy = (*modelCopy)(nil)
 )

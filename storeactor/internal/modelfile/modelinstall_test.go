@@ -1,9 +1,11 @@
-package storeactor
+package modelfile
 
 import (
 	"bytes"
 	"errors"
 	"testing"
+
+	"troupe/storeactor/internal/dbfile"
 )
 
 func TestLoadModelFile(t *testing.T) {
@@ -16,7 +18,7 @@ func TestLoadModelFile(t *testing.T) {
 		t.Errorf("loaded %q with sizes %+v", got, model.Sizes())
 	}
 	for _, damaged := range []string{"key 02=ff", "key 02\n", "key 0=ff\n", "key 02=zz\n", "other 02=ff\n"} {
-		if _, err := LoadModelFile([]byte(damaged), ModelOptions{}); !errors.Is(err, ErrFileDamaged) {
+		if _, err := LoadModelFile([]byte(damaged), ModelOptions{}); !errors.Is(err, dbfile.ErrDamaged) {
 			t.Errorf("%q: got %v, want ErrFileDamaged", damaged, err)
 		}
 	}

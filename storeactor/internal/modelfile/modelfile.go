@@ -1,4 +1,4 @@
-package storeactor
+package modelfile
 
 import (
 	"bytes"
@@ -125,11 +125,11 @@ func (f *ModelFile) last() *modelCommit {
 }
 
 // Sizes implements File. The model counts keys and values; its high-water mark plays the part of bbolt's.
-func (f *ModelFile) Sizes() FileSizes {
+func (f *ModelFile) Sizes() dbfile.FileSizes {
 	f.txs.Lock()
 	defer f.txs.Unlock()
 	pending := f.last().pending()
-	return FileSizes{Total: f.highest, InUse: f.last().bytes + pending, Pending: pending}
+	return dbfile.FileSizes{Total: f.highest, InUse: f.last().bytes + pending, Pending: pending}
 }
 
 // NeedsRemap implements File.
@@ -148,7 +148,7 @@ func (f *ModelFile) Close() error {
 }
 
 // Begin implements File.
-func (f *ModelFile) Begin() (FileWrite, error) {
+func (f *ModelFile) Begin() (dbfile.FileWrite, error) {
 	if err := f.txs.BeginWrite(); err != nil {
 		return nil, err
 	}
@@ -211,28 +211,28 @@ func (c *modelCommit) giveUp(old modelPair) {
 }
 
 // Commit implements FileWrite.
-func (w *modelWrite) Commit() (CommitStats, error) {
+func (w *modelWrite) Commit() (dbfile.CommitStats, error) {
 	f := w.file
 	if err := f.step(ModelBeforeWrite); err != nil {
-		return CommitStats{}, f.ended(err)
+		return dbfile.CommitStats{}, f.ended(err)
 	}
 	f.txs.Lock()
 	if f.txs.Closed {
 		f.txs.Unlock()
-		return CommitStats{}, f.ended(ErrFileClosed)
+		return dbfile.CommitStats{}, f.ended(dbfile.ErrClosed)
 	}
 	f.unsynced = append(f.unsynced, w.next)
 	f.highest = max(f.highest, w.next.bytes+w.next.pending())
 	f.txs.Unlock()
 	if err := f.step(ModelBeforeSync); err != nil {
-		return CommitStats{}, f.ended(err)
+		return dbfile.CommitStats{}, f.ended(err)
 	}
 	if !f.options.NoSync {
 		f.txs.Lock()
 		f.durable, f.unsynced = w.next, nil
 		f.txs.Unlock()
 	}
-	return CommitStats{}, f.ended(f.step(ModelAfterSync))
+	return dbfile.CommitStats{}, f.ended(f.step(ModelAfterSync))
 }
 
 // Rollback implements FileWrite.
