@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // recordingBackend takes the place of the backend: it records, and reports only when told to.
@@ -67,7 +68,8 @@ func newStage(t *testing.T, edits ...func(*Config)) *stage {
 		t.Fatal(err)
 	}
 	cfg := Config{
-		File: s.file, Restored: restored, Log: confirmingLog{}, LeaseTTLMin: 2, QuotaBytes: -1, Logger: zerolog.Nop(),
+		File: s.file, Restored: restored, Log: storetest.ConfirmingLog{}, LeaseTTLMin: 2, QuotaBytes: -1,
+		Logger: zerolog.Nop(),
 	}
 	s.client = &Client{backend: s.backend, out: &published{}}
 	state := s.client.State
@@ -151,7 +153,7 @@ func grantOf(id int64) *pb.InternalRaftRequest {
 func TestStore_TellsInOrder(t *testing.T) {
 	s := newStage(t)
 	answered := 0
-	s.apply(s.batch(&answered, grantOf(1), putOf("a", 1)))
+	s.apply(s.batch(&answered, grantOf(1), storetest.PutOf("a", 1)))
 	s.run()
 	want := []string{"leases 1 at 2", "events 1 at 2", "write 2", "answer 1 at 2", "answer 2 at 2", "applied 2 at 2"}
 	if !slices.Equal(s.said, want) {
@@ -165,7 +167,7 @@ func TestStore_CreditHoldsExecution(t *testing.T) {
 	s := newStage(t)
 	answered, sent := 0, 0
 	for range 40 {
-		s.apply(s.batch(&answered, putOf("a", 4<<20)))
+		s.apply(s.batch(&answered, storetest.PutOf("a", 4<<20)))
 		sent++
 		s.run()
 	}
@@ -206,7 +208,7 @@ func TestStore_FullDiskDoesNotHoldWhatWasProposed(t *testing.T) {
 	s := newStage(t)
 	answered := 0
 	for range 40 {
-		s.apply(s.batch(&answered, putOf("a", 4<<20)))
+		s.apply(s.batch(&answered, storetest.PutOf("a", 4<<20)))
 		s.run()
 	}
 	held := s.client.State().Applied
@@ -225,7 +227,7 @@ func TestStore_MailboxFull(t *testing.T) {
 	s := newStage(t)
 	answered, admitted := 0, 0
 	for {
-		b := s.batch(&answered, putOf("a", 1))
+		b := s.batch(&answered, storetest.PutOf("a", 1))
 		if err := s.client.Apply(b); errors.Is(err, actors.ErrFull) {
 			break
 		} else if err != nil {
@@ -247,24 +249,24 @@ func TestStore_StopAnswersEverybody(t *testing.T) {
 	s := newStage(t)
 	answered, sent := 0, 30
 	for range sent {
-		s.apply(s.batch(&answered, putOf("a", 4<<20)))
+		s.apply(s.batch(&answered, storetest.PutOf("a", 4<<20)))
 	}
-	if err := s.client.Stop(testContext(t)); err != nil {
+	if err := s.client.Stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if answered != sent {
 		t.Fatalf("answered %d of %d", answered, sent)
 	}
-	if err := s.client.Apply(s.batch(&answered, putOf("a", 1))); !errors.Is(err, actors.ErrStopped) {
+	if err := s.client.Apply(s.batch(&answered, storetest.PutOf("a", 1))); !errors.Is(err, actors.ErrStopped) {
 		t.Fatalf("after the end: %v", err)
 	}
-	if err := s.client.WaitApplied(testContext(t), 1000); !errors.Is(err, ErrStopped) {
+	if err := s.client.WaitApplied(storetest.TestContext(t), 1000); !errors.Is(err, ErrStopped) {
 		t.Fatalf("waiting after the end: %v", err)
 	}
-	if err := s.client.WaitApplied(testContext(t), 1); err != nil {
+	if err := s.client.WaitApplied(storetest.TestContext(t), 1); err != nil {
 		t.Fatalf("waiting for what is applied: %v", err)
 	}
-	if _, err := s.client.HashKV(testContext(t), 0); !errors.Is(err, actors.ErrStopped) {
+	if _, err := s.client.HashKV(storetest.TestContext(t), 0); !errors.Is(err, actors.ErrStopped) {
 		t.Fatalf("hash after the end: %v", err)
 	}
 }
@@ -276,10 +278,10 @@ func TestStore_CompactionInStepsOneAfterTheOther(t *testing.T) {
 	answered := 0
 	var puts []*pb.InternalRaftRequest
 	for i := range 3*compactionStepKeys + 5 {
-		puts = append(puts, putOf(fmt.Sprint(i), 1))
+		puts = append(puts, storetest.PutOf(fmt.Sprint(i), 1))
 	}
 	s.apply(s.batch(&answered, puts...))
-	s.apply(s.batch(&answered, compactAt(5), compactAt(7)))
+	s.apply(s.batch(&answered, storetest.CompactAt(5), storetest.CompactAt(7)))
 	s.run()
 	if answered < len(puts)+2 {
 		t.Fatal("the compactions are not answered")
@@ -303,7 +305,7 @@ func (s *stage) rest(steps int) {
 	before := len(s.backend.compacts)
 	answered := 0
 	for range steps {
-		s.apply(s.batch(&answered, putOf("between", 1)))
+		s.apply(s.batch(&answered, storetest.PutOf("between", 1)))
 		s.run()
 		if len(s.backend.compacts) != before {
 			s.t.Fatal("the backend was asked before the index was compacted")
@@ -320,7 +322,7 @@ func (s *stage) rest(steps int) {
 func TestStore_HashCarriesThePublishedState(t *testing.T) {
 	s := newStage(t)
 	answered := 0
-	s.apply(s.batch(&answered, putOf("a", 1)))
+	s.apply(s.batch(&answered, storetest.PutOf("a", 1)))
 	s.run()
 	reply := actors.NewReply[HashResult]()
 	if err := s.client.ref.Tell(actors.Normal, &hashRequest{reply: reply}); err != nil {
@@ -341,27 +343,27 @@ func TestWaitApplied_WakesAtThePublish(t *testing.T) {
 	s := newStage(t)
 	answered := 0
 	done := make(chan error, 2)
-	go func() { done <- s.client.WaitApplied(testContext(t), 2) }()
+	go func() { done <- s.client.WaitApplied(storetest.TestContext(t), 2) }()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	why := errors.New("given up")
 	go func() { done <- s.client.WaitApplied(ctx, 99) }()
 	for s.client.out.waiters.waiting.Load() != 2 {
 		runtime.Gosched()
 	}
-	s.apply(s.batch(&answered, putOf("a", 1)))
+	s.apply(s.batch(&answered, storetest.PutOf("a", 1)))
 	s.run()
 	select {
 	case err := <-done:
 		t.Fatalf("woken at index 1: %v", err)
 	default:
 	}
-	s.apply(s.batch(&answered, putOf("a", 1)))
+	s.apply(s.batch(&answered, storetest.PutOf("a", 1)))
 	s.run()
-	if err := receive(t, done); err != nil {
+	if err := storetest.Receive(t, done); err != nil {
 		t.Fatal(err)
 	}
 	cancel(why)
-	if err := receive(t, done); !errors.Is(err, why) {
+	if err := storetest.Receive(t, done); !errors.Is(err, why) {
 		t.Fatal(err)
 	}
 	if n := s.client.out.waiters.waiting.Load(); n != 0 || len(s.client.out.waiters.queue) != 0 {
@@ -392,7 +394,7 @@ func TestKeyspace_EndsWithItsCaller(t *testing.T) {
 	s := newStage(t)
 	answered := 0
 	for i := range 2 * keyspacePieceVersions {
-		s.apply(s.batch(&answered, putOf(fmt.Sprint(i), 1)))
+		s.apply(s.batch(&answered, storetest.PutOf(fmt.Sprint(i), 1)))
 		if i%100 == 0 {
 			s.run()
 		}
@@ -403,7 +405,7 @@ func TestKeyspace_EndsWithItsCaller(t *testing.T) {
 	if _, err := s.client.Keyspace(ctx, KeyspaceQuery{Depth: 2, Top: 5}); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the caller left: %v", err)
 	}
-	report, err := s.client.Keyspace(testContext(t), KeyspaceQuery{})
+	report, err := s.client.Keyspace(storetest.TestContext(t), KeyspaceQuery{})
 	if err != nil || report.Total.Keys != 2*keyspacePieceVersions || report.Through != s.client.State().Revision {
 		t.Errorf("%+v, %v", report.Total, err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestApplyHistogram_CountsAsEtcdDoes: labels and success of what a batch applied, each with its own time.
@@ -28,8 +29,8 @@ func TestApplyHistogram_CountsAsEtcdDoes(t *testing.T) {
 		{Index: 1, Term: 1},
 		{Index: 2, Term: 1, Answered: &proto.Result{}, Writes: []proto.BucketWrite{member}},
 		{Index: 3, Term: 1, Answered: &proto.Result{}, Writes: []proto.BucketWrite{version}},
-		{Index: 4, Term: 1, Request: putOf("a", 1)},
-		{Index: 5, Term: 1, Request: putOf("a", 1), Answer: discard{}},
+		{Index: 4, Term: 1, Request: storetest.PutOf("a", 1)},
+		{Index: 5, Term: 1, Request: storetest.PutOf("a", 1), Answer: storetest.Discard{}},
 		{Index: 6, Term: 1, Request: &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a"), Lease: 9}}},
 		{Index: 7, Term: 1, Request: &pb.InternalRaftRequest{Range: &pb.RangeRequest{Key: []byte("a")}}},
 		{Index: 8, Term: 1, Request: &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: 2}}},
@@ -87,7 +88,7 @@ func histogramsOf(t *testing.T, c prometheus.Collector) string {
 
 func BenchmarkApplyHistogram(b *testing.B) {
 	h := newApplyHistogram()
-	c := &proto.Command{Request: putOf("a", 1)}
+	c := &proto.Command{Request: storetest.PutOf("a", 1)}
 	for _, size := range []int{1, 100} {
 		b.Run(fmt.Sprintf("batch=%d", size), func(b *testing.B) {
 			var list []applied

@@ -12,34 +12,37 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 func TestAuth_PolicyIsPublishedInstalledAndRestored(t *testing.T) {
 	said := make(chan string, 8)
 	var s *boltStore
-	s = newBoltStore(t, Config{LoadAuth: loadCountingPolicy, Notify: Notify{
+	s = newBoltStore(t, Config{LoadAuth: storetest.LoadCountingPolicy, Notify: Notify{
 		Logins:      func(l []proto.Login) { said <- fmt.Sprintf("login %d at %d", l[0].Index, s.State().Applied) },
 		AuthChanged: func() { said <- fmt.Sprint("policy ", s.State().Auth) },
 	}})
 	login := &pb.InternalRaftRequest{Authenticate: &pb.InternalAuthenticateRequest{}}
-	if s.do(roleAddOf("a"), login).Login == nil {
+	if s.do(storetest.RoleAddOf("a"), login).Login == nil {
 		t.Error("the result has no login")
 	}
-	leader := newBoltStore(t, Config{LoadAuth: loadCountingPolicy})
-	leader.do(roleAddOf("b"), roleAddOf("c"), roleAddOf("d"))
+	leader := newBoltStore(t, Config{LoadAuth: storetest.LoadCountingPolicy})
+	leader.do(storetest.RoleAddOf("b"), storetest.RoleAddOf("c"), storetest.RoleAddOf("d"))
 	s.install(leader.snapshotFor(s))
-	s.do(roleAddOf("e"))
-	wantList(t, "notifications", []string{receive(t, said), receive(t, said), receive(t, said), receive(t, said)},
+	s.do(storetest.RoleAddOf("e"))
+	storetest.WantList(t, "notifications", []string{storetest.Receive(t, said), storetest.Receive(t, said),
+		storetest.Receive(t, said), storetest.Receive(t, said)},
 		"policy 2", "login 2 at 1", "policy 4", "policy 5")
-	noError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
-	if got := openBoltStore(t, s.path, Config{LoadAuth: loadCountingPolicy}, nil).State(); got.AuthRevision != 5 {
+	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
+	if got := openBoltStore(t, s.path, Config{LoadAuth: storetest.LoadCountingPolicy},
+		nil).State(); got.AuthRevision != 5 {
 		t.Errorf("auth revision %d after a restart", got.AuthRevision)
 	}
 }
 
 // switchedPolicy is a policy that may be off.
 type switchedPolicy struct {
-	countingPolicy
+	storetest.CountingPolicy
 	enabled bool
 }
 
@@ -51,7 +54,7 @@ func TestAuth_EachSwitchIsLoggedOnce(t *testing.T) {
 	s.out.state.Store(s.machine.state())
 	for _, enabled := range []bool{false, true, true, false, false} {
 		load := func([]proto.BucketWrite) (proto.AuthPolicy, error) { return switchedPolicy{enabled: enabled}, nil }
-		noError(t, s.machine.loadAuth(load, &Restored{}))
+		storetest.NoError(t, s.machine.loadAuth(load, &Restored{}))
 		s.publish(&output{})
 	}
 	for _, want := range []string{"enabled authentication", "disabled authentication"} {
@@ -63,18 +66,18 @@ func TestAuth_EachSwitchIsLoggedOnce(t *testing.T) {
 
 func TestAuth_DamagedRecordsAreRefused(t *testing.T) {
 	for _, damage := range []proto.BucketWrite{
-		record(proto.BucketAuthUsers, "u", "\xffsecret"), record(proto.BucketAuthRoles, "r", "\xff"),
-		record(proto.BucketAuthUsers, "u", "\x0a\x06secret"),
+		storetest.Record(proto.BucketAuthUsers, "u", "\xffsecret"), storetest.Record(proto.BucketAuthRoles, "r", "\xff"),
+		storetest.Record(proto.BucketAuthUsers, "u", "\x0a\x06secret"),
 	} {
 		s := newBoltStore(t, Config{})
 		s.send(nil, damage)
-		s.do(putOf("k", 1))
+		s.do(storetest.PutOf("k", 1))
 		snapshot, err := s.PeerSnapshot(s.ctx)
-		noError(t, err)
+		storetest.NoError(t, err)
 		content, err := io.ReadAll(snapshot)
-		noError(t, errors.Join(err, snapshot.Close(), os.WriteFile(s.path+".received", content, 0o600)))
+		storetest.NoError(t, errors.Join(err, snapshot.Close(), os.WriteFile(s.path+".received", content, 0o600)))
 		_, inspected := InspectSnapshot(s.path + ".received")
-		_, restored := Restore(fileWith(t, damage), 0)
+		_, restored := Restore(storetest.FileWith(t, damage), 0)
 		for _, err := range []error{inspected, restored} {
 			if !errors.Is(err, ErrFileDamaged) || !strings.Contains(err.Error(), string(damage.Bucket)) ||
 				strings.Contains(err.Error(), "secret") {

@@ -15,6 +15,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 var backendRuns = flag.Uint64("backend.runs", 300, "number of seeds of the backend's crash test")
@@ -39,16 +40,16 @@ type backendWorld struct {
 	life  *backendLife
 }
 
-// backendStage is a crashStage that counts over all its worlds.
+// backendStage is a storetest.CrashStage that counts over all its worlds.
 type backendStage struct {
-	*crashStage
+	*storetest.CrashStage
 	// defragmentations, snapshots and fulls are the sums of all worlds'.
 	defragmentations, snapshots, fulls int
 	// fullOneIn is how rarely a commit finds the disk full; 0 is never.
 	fullOneIn int
 }
 
-func newBackendStage() *backendStage { return &backendStage{crashStage: newCrashStage()} }
+func newBackendStage() *backendStage { return &backendStage{CrashStage: storetest.NewCrashStage()} }
 
 // backendLife is one run of the backend between two crashes.
 type backendLife struct {
@@ -82,7 +83,7 @@ func newBackendWorld(stage *backendStage, seed uint64, options ModelOptions) *ba
 		}
 		if w.random.IntN(60) == 0 && w.life != nil {
 			w.life.crashed = true
-			return errCrash
+			return storetest.ErrCrash
 		}
 		return nil
 	}
@@ -107,13 +108,13 @@ func (w *backendWorld) start(seed uint64) error {
 	}
 	life := &backendLife{world: w, next: index + 1}
 	w.life = life
-	w.stage.reset(seed)
-	w.stage.died = life.died
+	w.stage.Reset(seed)
+	w.stage.Died = life.died
 	var term proto.Term
 	if index > 0 {
 		term = w.history.at(index).write.term
 	}
-	life.handle, err = spawnBackend(w.stage.sys, backendConfig{
+	life.handle, err = spawnBackend(w.stage.Sys, backendConfig{
 		File: w.file, Log: life, Store: life, Index: index, Term: term, Revision: w.history.at(index).revision,
 		Notify:          raftNotify{Checkpointed: life.notified},
 		CompactionBatch: 1 + w.random.IntN(4), CompactionPending: 1, CheckpointWrites: 12,
@@ -129,7 +130,7 @@ func (w *backendWorld) start(seed uint64) error {
 }
 
 func (l *backendLife) died(reason any) {
-	if err, ok := reason.(error); !ok || !errors.Is(err, errCrash) {
+	if err, ok := reason.(error); !ok || !errors.Is(err, storetest.ErrCrash) {
 		l.failure = fmt.Errorf("the backend died: %v", reason)
 	}
 	l.crashed = true
@@ -221,7 +222,7 @@ func (l *backendLife) defragmented(_ struct{}, err error) {
 	switch {
 	case err == nil:
 		l.world.defragmentations++
-	case errors.Is(err, errCrash), errors.Is(err, actors.ErrStopped), errors.Is(err, ErrFileClosed):
+	case errors.Is(err, storetest.ErrCrash), errors.Is(err, actors.ErrStopped), errors.Is(err, ErrFileClosed):
 	case l.world.fulls > 0 && errors.Is(err, ErrDiskFull):
 	default:
 		l.failure = fmt.Errorf("a defragmentation failed: %w", err)
@@ -287,7 +288,7 @@ func (w *backendWorld) crash() error {
 	old := w.file
 	w.file = w.file.Crash(func(unsynced int) int { return w.random.IntN(unsynced + 1) })
 	// What is left of the old process can do no harm: its file is closed.
-	w.stage.died = func(any) {}
+	w.stage.Died = func(any) {}
 	finishJobs := func() {
 		for len(l.jobs) > 0 {
 			l.work(0)
@@ -357,7 +358,7 @@ func runBackendWorld(
 // writes of a commit among them: what a start finds is exactly one earlier commit, never newer than the log has
 // confirmed, never older than store and raft were told.
 func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
-	seeds := shortened(*backendRuns, 40)
+	seeds := storetest.Shortened(*backendRuns, 40)
 	stage := newBackendStage()
 	compactions, hashes := 0, 0
 	for seed := range seeds {
@@ -379,7 +380,7 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 // TestBackend_FullDiskLosesNothing adds a disk that is full now and then, for checkpoints, compactions and copies: the
 // rules are the same, and work goes on.
 func TestBackend_FullDiskLosesNothing(t *testing.T) {
-	seeds := int(shortened(200, 30))
+	seeds := int(storetest.Shortened(200, 30))
 	stage := newBackendStage()
 	stage.fullOneIn = 4
 	compactions := 0
@@ -425,7 +426,7 @@ func TestBackend_MutationsAreCaught(t *testing.T) {
 // TestBackend_FileOutgrowsItsAddressSpace: commits that make the file map again go through while the store holds the
 // last handle, and it gets new ones.
 func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
-	file := openTestFile(t, boltfile.Options{AddressBytes: 32 << 20, NoSync: true})
+	file := storetest.OpenTestFile(t, boltfile.Options{AddressBytes: 32 << 20, NoSync: true})
 	log, handle := startStill(t, nil, file, func(reason any) { t.Error(reason) })
 	var held FileView
 	cutOff := 0
@@ -436,8 +437,8 @@ func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
 			index: index, term: 1, bytes: len(value),
 			batch: []proto.BucketWrite{{Bucket: proto.BucketKey, Key: key, Value: value}},
 		})
-		receive(t, log.questions)(nil)
-		view := receive(t, log.views)
+		storetest.Receive(t, log.questions)(nil)
+		view := storetest.Receive(t, log.views)
 		if held != nil {
 			if _, _, err := held.Append(nil, proto.BucketMeta, schema.MetaTerm); err != nil {
 				cutOff++
@@ -453,7 +454,7 @@ func TestBackend_FileOutgrowsItsAddressSpace(t *testing.T) {
 	if cutOff == 0 {
 		t.Fatal("the file never outgrew its address space")
 	}
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }

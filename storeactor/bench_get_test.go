@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/storeactor/internal/storetest"
 )
 
 // BenchmarkGet reads one key, as a handler does.
@@ -18,7 +20,7 @@ func BenchmarkGet(b *testing.B) {
 			}
 			puts := make([]*pb.InternalRaftRequest, 100_000)
 			for i := range puts {
-				puts[i] = putOf(string(benchKey(i)), 256)
+				puts[i] = storetest.PutOf(string(storetest.BenchKey(i)), 256)
 			}
 			executeOn(b, machineOn(b, file, cacheBytes), file, puts...)
 			out := &published{}
@@ -45,7 +47,7 @@ func BenchmarkGet(b *testing.B) {
 var benchKeys = func() [][]byte {
 	keys := make([][]byte, 10_000)
 	for i := range keys {
-		keys[i] = benchKey(i * 7919 % 100_000)
+		keys[i] = storetest.BenchKey(i * 7919 % 100_000)
 	}
 	return keys
 }()

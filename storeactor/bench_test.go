@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // filledRig has n keys of 256 bytes, all in memory unless cold.
@@ -15,7 +16,7 @@ func filledRig(b *testing.B, n int, cold bool) *rig {
 	r := newRig(b)
 	value := bytes.Repeat([]byte("v"), 256)
 	for i := range n {
-		_, _ = r.run(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: benchKey(i), Value: value}}, false)
+		_, _ = r.run(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: storetest.BenchKey(i), Value: value}}, false)
 	}
 	r.cache = 1 << 30
 	r.restart()
@@ -34,7 +35,8 @@ func BenchmarkPut(b *testing.B) {
 			value := bytes.Repeat([]byte("v"), 256)
 			requests := make([]*pb.InternalRaftRequest, 100_000)
 			for i := range requests {
-				requests[i] = &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: benchKey(i * 7919 % 100_000), Value: value}}
+				requests[i] = &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: storetest.BenchKey(i * 7919 % 100_000),
+					Value: value}}
 			}
 			var keep *State
 			b.ReportAllocs()
@@ -43,7 +45,8 @@ func BenchmarkPut(b *testing.B) {
 				commands := make([]proto.Command, size)
 				for j := range commands {
 					commands[j] = proto.Command{
-						Index: r.m.applied + 1 + proto.Index(j), Term: 1, Request: requests[(i+j)%len(requests)], Answer: discard{},
+						Index: r.m.applied + 1 + proto.Index(j), Term: 1, Request: requests[(i+j)%len(requests)],
+						Answer: storetest.Discard{},
 					}
 				}
 				r.m.execute(&proto.Batch{Commands: commands})

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/storetest"
 )
 
 func explainsDamage(err error, path string) bool {
@@ -24,16 +25,16 @@ func TestBoltFile_AZeroedPageIsExplainedAndLeftAlone(t *testing.T) {
 	s.fill("k", 100, 500)
 	s.sum()
 	whole, err := os.ReadFile(s.path)
-	noError(t, err)
+	storetest.NoError(t, err)
 	whole = whole[:s.file.Sizes().Total]
 	size, refused := os.Getpagesize(), 0
 	for page := range len(whole) / size {
 		content, path := bytes.Clone(whole), filepath.Join(t.TempDir(), "db")
 		clear(content[page*size:][:size])
-		noError(t, os.WriteFile(path, content, 0o600))
+		storetest.NoError(t, os.WriteFile(path, content, 0o600))
 		f, err := OpenBoltFile(path, BoltOptions{NoSync: true})
 		if err == nil {
-			noError(t, f.Close())
+			storetest.NoError(t, f.Close())
 			continue
 		}
 		refused++
@@ -50,7 +51,7 @@ func TestBoltFile_AZeroedPageIsExplainedAndLeftAlone(t *testing.T) {
 }
 
 func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
-	f := openTestFile(t, boltfile.Options{NoSync: true})
+	f := storetest.OpenTestFile(t, boltfile.Options{NoSync: true})
 	putRecords(t, f.Begin, 1)
 	if _, err := Restore(f, 0); !explainsDamage(err, f.(*boltfile.File).Path()) {
 		t.Error(err)
@@ -58,9 +59,9 @@ func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
 }
 
 func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
-	f := openTestFile(t, boltfile.Options{NoSync: true})
+	f := storetest.OpenTestFile(t, boltfile.Options{NoSync: true})
 	putRecords(t, f.Begin, 1)
-	noError(t, f.Close())
+	storetest.NoError(t, f.Close())
 	_, err := InspectSnapshot(f.(*boltfile.File).Path())
 	if !errors.Is(err, ErrFileDamaged) || !strings.Contains(err.Error(), "move-leader") {
 		t.Error(err)
@@ -71,10 +72,10 @@ func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
 func putRecords(t *testing.T, begin func() (FileWrite, error), n int) {
 	t.Helper()
 	w, err := begin()
-	noError(t, err)
+	storetest.NoError(t, err)
 	for i := range n {
-		noError(t, w.Put(proto.BucketKey, fmt.Appendf(nil, "%08d", i), make([]byte, 1000)))
+		storetest.NoError(t, w.Put(proto.BucketKey, fmt.Appendf(nil, "%08d", i), make([]byte, 1000)))
 	}
 	_, err = w.Commit()
-	noError(t, err)
+	storetest.NoError(t, err)
 }

@@ -13,6 +13,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // boltStore is a running store on a real bbolt file. It commits only when something asks for it, or after 2 MiB.
@@ -36,21 +37,21 @@ func openBoltStore(t *testing.T, path string, cfg Config, atStep func(CopyStep) 
 	s := &boltStore{t: t, ctx: ctx, path: path, fatal: make(chan string, 8)}
 	var err error
 	s.file, err = OpenBoltFile(path, BoltOptions{NoSync: true, AtCopyStep: atStep})
-	noError(t, err)
+	storetest.NoError(t, err)
 	cfg.Restored, err = Restore(s.file, 1) // no cache: reads go to the database
-	noError(t, err)
+	storetest.NoError(t, err)
 	cfg.File, cfg.CheckpointInterval, s.index = s.file, time.Hour, cfg.Restored.Index
 	if cfg.Log == nil {
-		cfg.Log = confirmingLog{}
+		cfg.Log = storetest.ConfirmingLog{}
 	}
 	s.Client, err = Spawn(actors.NewSystem(actors.Config{
 		Name: "test", Fatal: func(_ string, reason any, _ []byte) { s.fatal <- fmt.Sprint(reason) },
 	}), cfg)
-	noError(t, err)
+	storetest.NoError(t, err)
 	t.Cleanup(func() {
 		defer cancel()
 		_ = s.Stop(ctx) // the test may have stopped it, or made it fail
-		noError(t, s.file.Close())
+		storetest.NoError(t, s.file.Close())
 		if len(s.fatal) > 0 {
 			t.Error(<-s.fatal)
 		}
@@ -63,7 +64,7 @@ func (s *boltStore) send(r *pb.InternalRaftRequest, writes ...proto.BucketWrite)
 	s.t.Helper()
 	s.index++
 	reply := actors.NewReply[*proto.Result]()
-	noError(s.t, s.Apply(&proto.Batch{
+	storetest.NoError(s.t, s.Apply(&proto.Batch{
 		Commands:   []proto.Command{{Index: s.index, Term: 3, Request: r, Answer: reply, Writes: writes}},
 		Membership: &proto.Membership{ClusterID: 7, ClusterVersion: "3.7.0"}, ConfState: []byte(`{"voters":[1]}`),
 	}))
@@ -76,7 +77,7 @@ func (s *boltStore) do(requests ...*pb.InternalRaftRequest) (result *proto.Resul
 	for _, r := range requests {
 		var err error
 		result, err = s.send(r).Wait(s.ctx)
-		noError(s.t, err)
+		storetest.NoError(s.t, err)
 	}
 	return result
 }
@@ -85,7 +86,7 @@ func (s *boltStore) do(requests ...*pb.InternalRaftRequest) (result *proto.Resul
 func (s *boltStore) fill(key string, n, size int) {
 	s.t.Helper()
 	for range n {
-		s.do(putOf(key, size))
+		s.do(storetest.PutOf(key, size))
 	}
 }
 
@@ -98,13 +99,13 @@ func (s *boltStore) await(done <-chan struct{}) {
 	}
 }
 
-func (s *boltStore) compactAll() { s.await(s.do(compactAt(s.State().Revision)).Done) }
+func (s *boltStore) compactAll() { s.await(s.do(storetest.CompactAt(s.State().Revision)).Done) }
 
 // sum commits everything and hashes the whole database.
 func (s *boltStore) sum() HashResult {
 	s.t.Helper()
 	h, err := s.Hash(s.ctx)
-	noError(s.t, err)
+	storetest.NoError(s.t, err)
 	return h
 }
 
@@ -112,7 +113,7 @@ func (s *boltStore) sum() HashResult {
 func (s *boltStore) snapshotFor(receiver *boltStore) *proto.Install {
 	s.t.Helper()
 	snapshot, err := s.PeerSnapshot(s.ctx)
-	noError(s.t, err)
+	storetest.NoError(s.t, err)
 	return receiver.save(snapshot)
 }
 
@@ -121,13 +122,13 @@ func (s *boltStore) save(snapshot *PeerSnapshot) *proto.Install {
 	info := snapshot.Info
 	path := filepath.Join(filepath.Dir(s.path), fmt.Sprintf("%016x.snap.db", uint64(info.Index)))
 	f, err := os.Create(path)
-	noError(s.t, err)
+	storetest.NoError(s.t, err)
 	n, err := io.Copy(f, snapshot)
-	noError(s.t, err)
-	noError(s.t, f.Close())
-	noError(s.t, snapshot.Close())
+	storetest.NoError(s.t, err)
+	storetest.NoError(s.t, f.Close())
+	storetest.NoError(s.t, snapshot.Close())
 	found, err := InspectSnapshot(path)
-	noError(s.t, err)
+	storetest.NoError(s.t, err)
 	if n != snapshot.Size || found.Index != info.Index || found.Term != info.Term {
 		s.t.Fatalf("received %d bytes with %+v, announced were %d with %+v", n, found, snapshot.Size, info)
 	}
@@ -136,8 +137,8 @@ func (s *boltStore) save(snapshot *PeerSnapshot) *proto.Install {
 
 func (s *boltStore) install(in *proto.Install) {
 	s.t.Helper()
-	noError(s.t, s.Install(in))
-	noError(s.t, s.WaitApplied(s.ctx, in.Index))
+	storetest.NoError(s.t, s.Install(in))
+	storetest.NoError(s.t, s.WaitApplied(s.ctx, in.Index))
 	s.index = in.Index
 }
 

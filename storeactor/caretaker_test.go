@@ -14,6 +14,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 var (
@@ -25,7 +26,7 @@ var (
 // machines in virtual time. Nothing that is to be kept is compacted, only the leader compacts, one at a time, and while
 // one member leads and proposals succeed the history does not grow beyond what is to be kept by much.
 func TestCaretaker_CompactsInTimeAndNeverTooMuch(t *testing.T) {
-	first, last := uint64(1), shortened(uint64(*careRuns), 15)
+	first, last := uint64(1), storetest.Shortened(uint64(*careRuns), 15)
 	if *careSeed != 0 {
 		first, last = *careSeed, *careSeed
 	}

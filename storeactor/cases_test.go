@@ -13,6 +13,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 func txnOf(ops ...*pb.RequestOp) *pb.InternalRaftRequest {
@@ -28,7 +29,7 @@ func eventsOf(t *testing.T, r *rig, from proto.Revision) []string {
 	}
 	var all []string
 	for _, e := range events {
-		all = append(all, versionText(e.Version, e.Kind == proto.EventDelete)+"="+string(e.Key))
+		all = append(all, storetest.VersionText(e.Version, e.Kind == proto.EventDelete)+"="+string(e.Key))
 	}
 	return all
 }
@@ -41,18 +42,18 @@ func TestCompact_DeletionAtItsRevisionStaysWatchable(t *testing.T) {
 		r.put(k, "v")
 	}
 	r.delete("a") // revision 6
-	r.must(compactAt(6))
-	wantList(t, "logically", eventsOf(t, r, 6), "6/0t=a")
+	r.must(storetest.CompactAt(6))
+	storetest.WantList(t, "logically", eventsOf(t, r, 6), "6/0t=a")
 	r.restart() // the scheduled revision is in the file, the deletions are not
 	if !r.m.compactionDue() || r.m.compacted != 6 {
 		t.Fatalf("the compaction does not go on: compacted %d", r.m.compacted)
 	}
-	wantList(t, "after the restart", eventsOf(t, r, 6), "6/0t=a")
+	storetest.WantList(t, "after the restart", eventsOf(t, r, 6), "6/0t=a")
 	r.compactAll()
-	wantList(t, "physically", eventsOf(t, r, 6), "6/0t=a")
-	wantList(t, "file", r.stored(), "3/0=b", "4/0=c", "5/0=d", "6/0t=a")
+	storetest.WantList(t, "physically", eventsOf(t, r, 6), "6/0t=a")
+	storetest.WantList(t, "file", r.stored(), "3/0=b", "4/0=c", "5/0=d", "6/0t=a")
 	r.restart()
-	wantList(t, "after another restart", eventsOf(t, r, 6), "6/0t=a")
+	storetest.WantList(t, "after another restart", eventsOf(t, r, 6), "6/0t=a")
 	if _, _, err := r.view().Events(NewKeyRange([]byte("a"), nil), 5, 1<<60, 1); !errors.Is(err, ErrCompacted) {
 		t.Fatalf("from below the compact revision: %v", err)
 	}
@@ -61,28 +62,29 @@ func TestCompact_DeletionAtItsRevisionStaysWatchable(t *testing.T) {
 // TestCompact_KeyCreatedAgainInItsRevisionSurvives (etcd#22376): apply gets such a txn from an etcd leader that did
 // not refuse it, deletion and put side by side or nested.
 func TestCompact_KeyCreatedAgainInItsRevisionSurvives(t *testing.T) {
-	all := opOfDelete("\x00", "\x00")
+	all := storetest.OpOfDelete("\x00", "\x00")
 	for name, second := range map[string]*pb.RequestOp{
-		"side by side": opOfPut("cfg/a"), "nested": opOfTxn([]*pb.RequestOp{opOfPut("cfg/a")}, nil),
+		"side by side": storetest.OpOfPut("cfg/a"),
+		"nested":       storetest.OpOfTxn([]*pb.RequestOp{storetest.OpOfPut("cfg/a")}, nil),
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.put("cfg/a", "old")
 			rev := r.must(txnOf(all, second)).Revision
-			r.must(compactAt(rev))
+			r.must(storetest.CompactAt(rev))
 			r.compactAll()
 			for range 2 {
 				if v, _ := r.get("cfg/a"); v != "v" {
 					t.Fatalf("the value is %q", v)
 				}
-				wantList(t, "file", r.stored(), "3/0t=cfg/a", "3/1=cfg/a")
-				wantList(t, "events", eventsOf(t, r, rev), "3/0t=cfg/a", "3/1=cfg/a")
+				storetest.WantList(t, "file", r.stored(), "3/0t=cfg/a", "3/1=cfg/a")
+				storetest.WantList(t, "events", eventsOf(t, r, rev), "3/0t=cfg/a", "3/1=cfg/a")
 				r.restart()
 			}
 			r.put("cfg/a", "next")
-			r.must(compactAt(rev + 1))
+			r.must(storetest.CompactAt(rev + 1))
 			r.compactAll()
-			wantList(t, "file after the next compaction", r.stored(), "4/0=cfg/a")
+			storetest.WantList(t, "file after the next compaction", r.stored(), "4/0=cfg/a")
 		})
 	}
 }
@@ -95,14 +97,15 @@ func TestTxn_RangeBelowTheCompactRevisionChangesNothing(t *testing.T) {
 		for range 20 {
 			r.put("k2", "old")
 		}
-		negative := txnOf(opOfRange("k1", -1), opOfPut("k3"))
+		negative := txnOf(storetest.OpOfRange("k1", -1), storetest.OpOfPut("k3"))
 		if _, err := r.run(negative, true); err != nil {
 			t.Fatalf("a negative revision before any compaction: %v", err)
 		}
-		r.must(compactAt(21))
+		r.must(storetest.CompactAt(21))
 		for _, request := range []*pb.InternalRaftRequest{
-			txnOf(opOfPut("k2"), opOfRange("k1", 10)), txnOf(opOfPut("k2"), opOfTxn([]*pb.RequestOp{opOfRange("k1", 10)}, nil)),
-			txnOf(opOfRange("k1", -1), opOfPut("k2")),
+			txnOf(storetest.OpOfPut("k2"), storetest.OpOfRange("k1", 10)),
+			txnOf(storetest.OpOfPut("k2"), storetest.OpOfTxn([]*pb.RequestOp{storetest.OpOfRange("k1", 10)}, nil)),
+			txnOf(storetest.OpOfRange("k1", -1), storetest.OpOfPut("k2")),
 		} {
 			before := r.m.revision
 			if _, err := r.run(request, waited); waited && !errors.Is(err, ErrCompacted) {
@@ -112,7 +115,8 @@ func TestTxn_RangeBelowTheCompactRevisionChangesNothing(t *testing.T) {
 				t.Fatalf("k2=%q at revision %d", v, r.m.revision)
 			}
 		}
-		if _, err := r.run(txnOf(opOfPut("k2"), opOfRange("k1", 99)), true); !errors.Is(err, ErrFutureRevision) {
+		if _, err := r.run(txnOf(storetest.OpOfPut("k2"), storetest.OpOfRange("k1", 99)), true); !errors.Is(err,
+			ErrFutureRevision) {
 			t.Fatalf("got %v", err)
 		}
 	}
@@ -120,12 +124,13 @@ func TestTxn_RangeBelowTheCompactRevisionChangesNothing(t *testing.T) {
 
 // TestTxn_WithoutWaiterChangesTheSame (etcd#18667): a member that nobody waits on skips the ranges and ends up equal.
 func TestTxn_WithoutWaiterChangesTheSame(t *testing.T) {
-	request := txnOf(opOfRange("a", 0), opOfPut("a"), opOfRange("a", 0), opOfDelete("b", ""))
+	request := txnOf(storetest.OpOfRange("a", 0), storetest.OpOfPut("a"), storetest.OpOfRange("a", 0),
+		storetest.OpOfDelete("b", ""))
 	a, b := newRig(t), newRig(t)
 	for _, r := range []*rig{a, b} {
 		r.put("b", "1")
 		_, err := r.run(request, r == a)
-		noError(t, err)
+		storetest.NoError(t, err)
 		r.checkpoint()
 	}
 	if a.m.revision != b.m.revision || !slices.Equal(a.stored(), b.stored()) {
@@ -139,7 +144,7 @@ func TestRestart_CompactedHeadDeletion(t *testing.T) {
 	r := newRig(t)
 	r.put("foo", "1")
 	r.delete("foo")
-	r.must(compactAt(3))
+	r.must(storetest.CompactAt(3))
 	r.compactAll()
 	for range 2 {
 		if _, ok := r.get("foo"); ok || r.m.revision != 3 || r.m.compacted != 3 {
@@ -162,7 +167,7 @@ func TestRestart_CompactedHeadDeletion(t *testing.T) {
 	}
 	r = newRig(t)
 	r.put("abc", "1")
-	r.must(compactAt(2))
+	r.must(storetest.CompactAt(2))
 	r.compactAll()
 	r.restart()
 	at := func(rev int64) error {
@@ -191,7 +196,7 @@ func TestRange_CountMoreAndKeysOnly(t *testing.T) {
 		q := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte{0}}
 		change(q)
 		answer := &pb.RangeResponse{}
-		decode(t, r.must(&pb.InternalRaftRequest{Range: q}), answer)
+		storetest.Decode(t, r.must(&pb.InternalRaftRequest{Range: q}), answer)
 		return answer
 	}
 	if a := ask(func(q *pb.RangeRequest) { q.Limit = 2 }); a.Count != 4 || !a.More || len(a.Kvs) != 2 {
@@ -220,13 +225,14 @@ func TestRange_CountMoreAndKeysOnly(t *testing.T) {
 func TestAlarms_GateWhatTheyMust(t *testing.T) {
 	key := []byte("k")
 	requests := map[string]*pb.InternalRaftRequest{
-		"put":        {Put: &pb.PutRequest{Key: key}},
-		"range":      {Range: &pb.RangeRequest{Key: key}},
-		"delete":     {DeleteRange: &pb.DeleteRangeRequest{Key: key}},
-		"reading":    txnOf(opOfRange("k", 0)),
-		"deleting":   txnOf(opOfDelete("k", "")),
-		"putting":    {Txn: &pb.TxnRequest{Failure: []*pb.RequestOp{opOfTxn(nil, []*pb.RequestOp{opOfPut("k")})}}},
-		"compact":    compactAt(1),
+		"put":      {Put: &pb.PutRequest{Key: key}},
+		"range":    {Range: &pb.RangeRequest{Key: key}},
+		"delete":   {DeleteRange: &pb.DeleteRangeRequest{Key: key}},
+		"reading":  txnOf(storetest.OpOfRange("k", 0)),
+		"deleting": txnOf(storetest.OpOfDelete("k", "")),
+		"putting": {Txn: &pb.TxnRequest{Failure: []*pb.RequestOp{storetest.OpOfTxn(nil,
+			[]*pb.RequestOp{storetest.OpOfPut("k")})}}},
+		"compact":    storetest.CompactAt(1),
 		"grant":      {LeaseGrant: &pb.LeaseGrantRequest{ID: 9}},
 		"revoke":     {LeaseRevoke: &pb.LeaseRevokeRequest{ID: 8}},
 		"checkpoint": {LeaseCheckpoint: &pb.LeaseCheckpointRequest{}},
@@ -251,7 +257,7 @@ func TestAlarms_GateWhatTheyMust(t *testing.T) {
 			}
 		}
 		slices.Sort(got)
-		wantList(t, kind.String(), got, want...)
+		storetest.WantList(t, kind.String(), got, want...)
 	}
 }
 
@@ -306,7 +312,7 @@ func TestLease_EdgesOfTheTable(t *testing.T) {
 	if l, _ := r.m.state().Lease(2); l.Remaining != 33 || r.m.state().LeaseCount() != 3 {
 		t.Errorf("lease %+v of %d", l, r.m.state().LeaseCount())
 	}
-	if l, _ := r.m.state().Lease(1); l.TTL != rigLeaseTTLMin {
+	if l, _ := r.m.state().Lease(1); l.TTL != storetest.RigLeaseTTLMin {
 		t.Errorf("lease %+v", l)
 	}
 }
@@ -318,8 +324,9 @@ func TestExecute_RefusedAndForeignEntriesMoveTheIndex(t *testing.T) {
 	mine := proto.BucketWrite{Bucket: proto.BucketMembers, Key: []byte("1"), Value: []byte("{}")}
 	why := errors.New("refused")
 	r.m.execute(&proto.Batch{Commands: []proto.Command{
-		{Index: 1, Term: 1}, {Index: 2, Term: 1, Refused: why, Answer: discard{}},
-		{Index: 3, Term: 2, Answered: &proto.Result{Revision: 7}, Answer: discard{}, Writes: []proto.BucketWrite{mine}},
+		{Index: 1, Term: 1}, {Index: 2, Term: 1, Refused: why, Answer: storetest.Discard{}},
+		{Index: 3, Term: 2, Answered: &proto.Result{Revision: 7}, Answer: storetest.Discard{},
+			Writes: []proto.BucketWrite{mine}},
 	}})
 	o := r.m.takeOutput()
 	if r.m.applied != 3 || r.m.term != 2 || len(o.writes) != 1 || string(o.writes[0].Key) != "1" {
@@ -338,7 +345,7 @@ func TestQuota_TheWriteThatCrossesItSucceedsAndRaisesTheAlarm(t *testing.T) {
 	if err != nil || !r.overQuota || r.m.revision != 2 {
 		t.Fatalf("%v at revision %d", err, r.m.revision)
 	}
-	if _, err := r.run(txnOf(opOfDelete("k", "")), true); err != nil || r.m.revision != 3 {
+	if _, err := r.run(txnOf(storetest.OpOfDelete("k", "")), true); err != nil || r.m.revision != 3 {
 		t.Fatalf("a txn without cost: %v at revision %d", err, r.m.revision)
 	}
 }
@@ -347,7 +354,7 @@ func TestQuota_TheWriteThatCrossesItSucceedsAndRaisesTheAlarm(t *testing.T) {
 func TestQuota_EveryMemberRaisesItsOwnAlarm(t *testing.T) {
 	r := newRig(t)
 	r.m.quota = 1
-	r.m.execute(&proto.Batch{Commands: []proto.Command{{Index: 1, Term: 1, Request: putOf("k", 1)}}})
+	r.m.execute(&proto.Batch{Commands: []proto.Command{{Index: 1, Term: 1, Request: storetest.PutOf("k", 1)}}})
 	if !r.m.takeOutput().overQuota {
 		t.Error("a write of another member's client exceeded the quota, and nobody is told")
 	}
@@ -358,7 +365,7 @@ func TestAuthDisable_OfWhatIsOffSucceeds(t *testing.T) {
 	r := newRig(t)
 	disable := &pb.InternalRaftRequest{AuthDisable: &pb.AuthDisableRequest{}}
 	answer := &pb.AuthDisableResponse{}
-	decode(t, r.must(disable), answer)
+	storetest.Decode(t, r.must(disable), answer)
 	if o := r.m.takeOutput(); len(o.writes) != 0 || r.m.authRevision != 1 {
 		t.Errorf("it wrote %v", o.writes)
 	}
@@ -414,7 +421,7 @@ func TestQuota_CountsWhatTheFileWillGrowByNotWhatMemoryTakes(t *testing.T) {
 	batch := &proto.Batch{}
 	for i := range 250 {
 		put := &pb.PutRequest{Key: fmt.Appendf(nil, "key%03d", i), Value: make([]byte, 60)}
-		batch.Commands = append(batch.Commands, proto.Command{Index: proto.Index(i + 1), Term: 1, Answer: discard{},
+		batch.Commands = append(batch.Commands, proto.Command{Index: proto.Index(i + 1), Term: 1, Answer: storetest.Discard{},
 			Request: &pb.InternalRaftRequest{Put: put}})
 	}
 	r.m.execute(batch)
@@ -441,8 +448,8 @@ func TestQuota_FreePagesTakeWhatIsNotWrittenYet(t *testing.T) {
 	r.m.quota = 100 << 10
 	r.m.sizes = FileSizes{Total: 90 << 10, InUse: 10 << 10}
 	exceeds := func(bytes int) bool {
-		_, err := r.run(putOf("k", bytes), true)
-		noError(t, err)
+		_, err := r.run(storetest.PutOf("k", bytes), true)
+		storetest.NoError(t, err)
 		return r.overQuota
 	}
 	for range 5 {
@@ -460,15 +467,16 @@ func TestQuota_FreePagesTakeWhatIsNotWrittenYet(t *testing.T) {
 }
 
 func TestAuth_AlarmsComeBeforePermissionsAndAllowAuthChanges(t *testing.T) {
-	r, put := newRig(t), putOf("k", 1)
-	r.m.setAuth(countingPolicy(1))
+	r, put := newRig(t), storetest.PutOf("k", 1)
+	r.m.setAuth(storetest.CountingPolicy(1))
 	put.Header, put.Put.Lease = &pb.RequestHeader{Username: "stranger"}, 9
-	for alarm, want := range []error{errStranger, pb.AlarmType_NOSPACE: ErrNoSpace, pb.AlarmType_CORRUPT: ErrCorrupt} {
+	for alarm, want := range []error{storetest.ErrStranger, pb.AlarmType_NOSPACE: ErrNoSpace,
+		pb.AlarmType_CORRUPT: ErrCorrupt} {
 		r.must(&pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType(alarm)}})
 		if _, err := r.run(put, true); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
-		r.must(roleAddOf("r"))
+		r.must(storetest.RoleAddOf("r"))
 	}
 }
 
@@ -488,19 +496,19 @@ func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
 	}
 	before := newView(s)
 	defer before.Release()
-	r.must(compactAt(7))
+	r.must(storetest.CompactAt(7))
 	r.compactAll()
 	r.put("b", "1")
-	r.must(compactAt(8))
+	r.must(storetest.CompactAt(8))
 	r.compactAll()
-	wantList(t, "file", r.stored(), "8/0=b")
+	storetest.WantList(t, "file", r.stored(), "8/0=b")
 	for i := range 5 {
 		result, err := before.Range(&pb.RangeRequest{Key: []byte("a"), Revision: int64(2 + i)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		answer := &pb.RangeResponse{}
-		decode(t, result, answer)
+		storetest.Decode(t, result, answer)
 		if len(answer.Kvs) != 1 || string(answer.Kvs[0].Value) != fmt.Sprint(i) {
 			t.Fatalf("at %d: %v", 2+i, answer)
 		}
@@ -521,7 +529,7 @@ func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 	r := newRig(t)
 	r.m.cache.max = bound
 	for i := range 8 * bound / valueBytes {
-		r.mustRun(putOf(strconv.Itoa(i), valueBytes))
+		r.mustRun(storetest.PutOf(strconv.Itoa(i), valueBytes))
 		if held := r.m.cache.bytes.Load(); held > bound {
 			t.Fatalf("the cache holds %d bytes", held)
 		}
@@ -533,7 +541,7 @@ func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 		return true
 	})
 	r.m.cache.sweep(r.m.tree, 2*r.m.tree.Len())
-	r.mustRun(putOf("new", valueBytes))
+	r.mustRun(storetest.PutOf("new", valueBytes))
 	if r.m.cache.load(r.m.entry([]byte("new")).head) == nil {
 		t.Error("the sweep has left no space for a write")
 	}

@@ -11,6 +11,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 func newTestCheckpointer() *checkpointer {
@@ -159,8 +160,8 @@ func TestBackend_FailedCommitEndsTheProcess(t *testing.T) {
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { died <- reason })
 	handle.write(testWrite(1, 0, 0))
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
-	receive(t, log.questions)(nil)
-	if err, ok := receive(t, died).(error); !ok || !errors.Is(err, full) {
+	storetest.Receive(t, log.questions)(nil)
+	if err, ok := storetest.Receive(t, died).(error); !ok || !errors.Is(err, full) {
 		t.Fatalf("died of %v", err)
 	}
 	if commits != 1 {
@@ -174,10 +175,10 @@ func TestBackend_StopReportsWhatTheLogRefused(t *testing.T) {
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
 	handle.write(&backendWrite{index: 1, term: 1, batch: make([]proto.BucketWrite, 0)})
 	stopped := make(chan error, 1)
-	go func() { stopped <- handle.stop(testContext(t)) }()
+	go func() { stopped <- handle.stop(storetest.TestContext(t)) }()
 	refused := errors.New("the log is closed")
-	receive(t, log.questions)(refused)
-	if err := receive(t, stopped); !errors.Is(err, refused) {
+	storetest.Receive(t, log.questions)(refused)
+	if err := storetest.Receive(t, stopped); !errors.Is(err, refused) {
 		t.Fatalf("stop: %v", err)
 	}
 	view, err := file.View()
@@ -205,17 +206,17 @@ func TestBackend_HashQueueIsBounded(t *testing.T) {
 		replies = append(replies, reply)
 	}
 	for i := hashesWaitingMax; i < len(replies); i++ {
-		if _, err := replies[i].Wait(testContext(t)); !errors.Is(err, ErrHashesWaiting) {
+		if _, err := replies[i].Wait(storetest.TestContext(t)); !errors.Is(err, ErrHashesWaiting) {
 			t.Fatalf("request %d: %v", i, err)
 		}
 	}
-	receive(t, log.questions)(nil)
+	storetest.Receive(t, log.questions)(nil)
 	for i := range hashesWaitingMax {
-		if _, err := replies[i].Wait(testContext(t)); err != nil {
+		if _, err := replies[i].Wait(storetest.TestContext(t)); err != nil {
 			t.Fatalf("request %d: %v", i, err)
 		}
 	}
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -243,7 +244,7 @@ func TestBackend_HandleHeldTooLongIsCutOff(t *testing.T) {
 	for _, v := range []FileView{first, second, third} {
 		v.Release()
 	}
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -254,8 +255,8 @@ func commitEmpty(t *testing.T, handle backendHandle, log stillLog, index proto.I
 	t.Helper()
 	handle.write(testWrite(index, 0, 0))
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
-	receive(t, log.questions)(nil)
-	return receive(t, log.views)
+	storetest.Receive(t, log.questions)(nil)
+	return storetest.Receive(t, log.views)
 }
 
 // TestBackend_FullMailboxIsABrokenInvariant: the store's credit is far below the bound, so a write that does not fit is
@@ -271,9 +272,10 @@ func TestBackend_FullMailboxIsABrokenInvariant(t *testing.T) {
 		return nil
 	}})
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
-	handle.write(&backendWrite{index: 1, term: 1, batch: []proto.BucketWrite{record(proto.BucketMeta, "a", "b")}})
-	receive(t, log.questions)(nil)
-	receive(t, commits) // the backend is inside a commit and takes nothing
+	handle.write(&backendWrite{index: 1, term: 1,
+		batch: []proto.BucketWrite{storetest.Record(proto.BucketMeta, "a", "b")}})
+	storetest.Receive(t, log.questions)(nil)
+	storetest.Receive(t, commits) // the backend is inside a commit and takes nothing
 	handle.write(testWrite(2, 0, backendBytesMax))
 	reply := actors.NewReply[HashResult]()
 	handle.hash(emptyHash(reply))
@@ -289,8 +291,8 @@ func TestBackend_FullMailboxIsABrokenInvariant(t *testing.T) {
 		handle.write(testWrite(3, 0, 1))
 	}()
 	close(goOn)
-	receive(t, log.questions)(nil)
-	if err := handle.stop(testContext(t)); err != nil {
+	storetest.Receive(t, log.questions)(nil)
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -340,8 +342,8 @@ func TestBackend_LargeValuesAreCommittedBeforeTheInterval(t *testing.T) {
 		}
 		handle.write(testWrite(proto.Index(sent+2), 0, value))
 		if (sent+1)*value == most {
-			receive(t, log.questions)(nil)
-			receive(t, log.views).Release()
+			storetest.Receive(t, log.questions)(nil)
+			storetest.Receive(t, log.views).Release()
 		}
 	}
 	go func() { // what is left is committed at the end
@@ -349,7 +351,7 @@ func TestBackend_LargeValuesAreCommittedBeforeTheInterval(t *testing.T) {
 			question(nil)
 		}
 	}()
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	close(log.questions)
@@ -366,15 +368,16 @@ func TestBackend_TakesAWriteFarAboveTheCredit(t *testing.T) {
 		return nil
 	}})
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
-	handle.write(&backendWrite{index: 1, term: 1, batch: []proto.BucketWrite{record(proto.BucketMeta, "a", "b")}})
-	receive(t, log.questions)(nil)
-	receive(t, entered)
+	handle.write(&backendWrite{index: 1, term: 1,
+		batch: []proto.BucketWrite{storetest.Record(proto.BucketMeta, "a", "b")}})
+	storetest.Receive(t, log.questions)(nil)
+	storetest.Receive(t, entered)
 	handle.write(testWrite(2, 0, 1))
 	handle.write(testWrite(3, 0, 10_000_000*backendWriteOverhead))
 	handle.write(testWrite(4, 0, 1))
 	close(resume)
 	stopped := make(chan error, 1)
-	go func() { stopped <- handle.stop(testContext(t)) }()
+	go func() { stopped <- handle.stop(storetest.TestContext(t)) }()
 	for {
 		select {
 		case confirm := <-log.questions:

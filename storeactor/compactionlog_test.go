@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/storetest"
 )
 
 // compactAfter executes puts and a compaction to their last revision, and waits until that is over.
@@ -29,11 +30,11 @@ func compactAfter(t *testing.T, c *Client, puts ...*pb.InternalRaftRequest) {
 	if err := c.Apply(b); err != nil {
 		t.Fatal(err)
 	}
-	result, err := answer.Wait(testContext(t))
+	result, err := answer.Wait(storetest.TestContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	receive(t, result.Done)
+	storetest.Receive(t, result.Done)
 }
 
 // TestCompaction_LogLineHasTheFieldsThatAreWaitedFor: scripts wait for `finished scheduled compaction` and read etcd's
@@ -46,14 +47,14 @@ func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
 	}
 	var out bytes.Buffer
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
+		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
 		CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	compactAfter(t, c, putOf("a", 1), putOf("a", 1))
-	if err := c.Stop(testContext(t)); err != nil { // after it nobody writes to the buffer
+	compactAfter(t, c, storetest.PutOf("a", 1), storetest.PutOf("a", 1))
+	if err := c.Stop(storetest.TestContext(t)); err != nil { // after it nobody writes to the buffer
 		t.Fatal(err)
 	}
 	for line := range bytes.Lines(out.Bytes()) {
@@ -78,18 +79,18 @@ func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
 // TestCompaction_EndsWhenWhatItGaveUpIsFree: bbolt frees the pages that a commit gave up two commits later. Who puts
 // when the compaction is over must not be refused for pages that it has just emptied.
 func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
-	file := openTestFile(t, boltfile.Options{AddressBytes: 64 << 20})
+	file := storetest.OpenTestFile(t, boltfile.Options{AddressBytes: 64 << 20})
 	restored, err := Restore(file, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, CheckpointInterval: time.Millisecond,
+		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1, CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = c.Stop(testContext(t)) }()
+	defer func() { _ = c.Stop(storetest.TestContext(t)) }()
 	const values, valueBytes = 40, 64 << 10
 	put := &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a"), Value: make([]byte, valueBytes)}}
 	compactAfter(t, c, slices.Repeat([]*pb.InternalRaftRequest{put}, values)...)
@@ -105,7 +106,7 @@ func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
 func TestCompactionHashes_AreTheLastTen(t *testing.T) {
 	s := newBoltStore(t, Config{})
 	for range 12 {
-		s.do(putOf("a", 1))
+		s.do(storetest.PutOf("a", 1))
 		s.compactAll()
 	}
 	hashes, err := s.CompactionHashes(s.ctx)

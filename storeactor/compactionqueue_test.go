@@ -10,6 +10,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestCompaction_ManyAtOnceAreDoneAsTwo: whoever asks for one compaction after the other does not make the index be
@@ -23,7 +24,7 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 	}
 	var out strings.Builder
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
+		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
 		CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
@@ -36,7 +37,7 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 		})
 	}
 	for range puts {
-		add(putOf("a", 1), nil)
+		add(storetest.PutOf("a", 1), nil)
 	}
 	var answers []actors.Reply[*proto.Result]
 	for revision := int64(2); revision <= puts; revision++ {
@@ -48,16 +49,16 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, answer := range answers {
-		result, err := answer.Wait(testContext(t))
+		result, err := answer.Wait(storetest.TestContext(t))
 		if err != nil {
 			t.Fatal(err)
 		}
-		receive(t, result.Done)
+		storetest.Receive(t, result.Done)
 	}
 	if compacted := c.State().Compacted; compacted != puts {
 		t.Errorf("compacted through %d, want %d", compacted, puts)
 	}
-	if err := c.Stop(testContext(t)); err != nil { // after it nobody writes to the text
+	if err := c.Stop(storetest.TestContext(t)); err != nil { // after it nobody writes to the text
 		t.Fatal(err)
 	}
 	if n := strings.Count(out.String(), `"finished scheduled compaction"`); n != compactionsQueuedMax {

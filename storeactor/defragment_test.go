@@ -17,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // fillFile puts records into the key bucket and deletes every second one again, so that a copy is smaller.
@@ -55,7 +56,7 @@ func dumpFile(t *testing.T, f File) string {
 		t.Fatal(err)
 	}
 	defer view.Release()
-	text, err := dump(view)
+	text, err := storetest.Dump(view)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,14 +107,14 @@ func TestBoltCopy_TakesThePlaceOfTheFile(t *testing.T) {
 		t.Error("the copy has other records")
 	}
 	fillFile(t, f, 100, 100) // the new file takes writes
-	if text, err := dump(old); err != nil || text != want {
+	if text, err := storetest.Dump(old); err != nil || text != want {
 		t.Errorf("a handle on the old file: %v, same records: %v", err, text == want)
 	}
 	old.Release()
 	if _, err := boltfile.Open(path, boltfile.Options{}); !errors.Is(err, ErrFileLocked) {
 		t.Errorf("the new file is open for others: %v", err)
 	}
-	if beside := filesBeside(t, path); len(beside) > 0 {
+	if beside := storetest.FilesBeside(t, path); len(beside) > 0 {
 		t.Errorf("left beside the file: %v", beside)
 	}
 	want = dumpFile(t, f)
@@ -166,7 +167,7 @@ func TestBoltCopy_CrashAtEachStepLeavesAGoodDatabase(t *testing.T) {
 			if dumpFile(t, crashed) != want {
 				t.Error("the database of the crash has other records")
 			}
-			if beside := filesBeside(t, path); len(beside) > 0 {
+			if beside := storetest.FilesBeside(t, path); len(beside) > 0 {
 				t.Errorf("left beside the file: %v", beside)
 			}
 		})
@@ -196,7 +197,7 @@ func TestBoltCopy_ErrorBeforeTheRenameChangesNothing(t *testing.T) {
 		if err := to.Discard(); err != nil {
 			t.Fatal(err)
 		}
-		if beside := filesBeside(t, path); len(beside) > 0 || dumpFile(t, f) != want {
+		if beside := storetest.FilesBeside(t, path); len(beside) > 0 || dumpFile(t, f) != want {
 			t.Errorf("step %d: left %v", step, beside)
 		}
 		fillFile(t, f, 10, 10)
@@ -208,7 +209,7 @@ func TestBoltCopy_ErrorBeforeTheRenameChangesNothing(t *testing.T) {
 
 // TestCopier_RoundsFollowTheFile brings a copy up to a file that changes between the rounds in every way a file may.
 func TestCopier_RoundsFollowTheFile(t *testing.T) {
-	f := openTestFile(t, boltfile.Options{NoSync: true})
+	f := storetest.OpenTestFile(t, boltfile.Options{NoSync: true})
 	fillFile(t, f, 300, 100)
 	to, err := f.Copy()
 	if err != nil {
@@ -222,7 +223,7 @@ func TestCopier_RoundsFollowTheFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want, err := dump(view)
+		want, err := storetest.Dump(view)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -234,7 +235,7 @@ func TestCopier_RoundsFollowTheFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := dump(copied); err != nil || got != want {
+		if got, err := storetest.Dump(copied); err != nil || got != want {
 			t.Fatalf("round %d: the copy has %d bytes of records, the file %d: %v", round, len(got), len(want), err)
 		}
 		copied.Release()
@@ -292,34 +293,34 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 		return m.reply
 	}
 	first := ask()
-	begun := receive(t, jobs)
+	begun := storetest.Receive(t, jobs)
 	var waiting []actors.Reply[struct{}]
 	for range defragmentationsWaitingMax - 1 {
 		waiting = append(waiting, ask())
 	}
-	if _, err := ask().Wait(testContext(t)); !errors.Is(err, ErrDefragmentationsWaiting) {
+	if _, err := ask().Wait(storetest.TestContext(t)); !errors.Is(err, ErrDefragmentationsWaiting) {
 		t.Fatalf("one more than the bound: %v", err)
 	}
 	finish := func(round func()) {
-		round()            // the first round of a run
-		receive(t, jobs)() // a model's round is short, so that the second is the last
-		receive(t, log.views).Release()
+		round()                      // the first round of a run
+		storetest.Receive(t, jobs)() // a model's round is short, so that the second is the last
+		storetest.Receive(t, log.views).Release()
 	}
 	finish(begun)
-	if _, err := first.Wait(testContext(t)); err != nil {
+	if _, err := first.Wait(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	next := receive(t, jobs)
+	next := storetest.Receive(t, jobs)
 	if _, _, done := waiting[0].Poll(); done {
 		t.Fatal("answered by a run that began before it asked")
 	}
 	finish(next)
 	for _, reply := range waiting {
-		if _, err := reply.Wait(testContext(t)); err != nil {
+		if _, err := reply.Wait(storetest.TestContext(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if len(jobs) > 0 {
@@ -376,14 +377,15 @@ func TestBackend_DefragmentationThatFailsLeavesNothing(t *testing.T) {
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
 	m := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(m)
-	if _, err := m.reply.Wait(testContext(t)); !errors.Is(err, broken) || !strings.Contains(err.Error(), "as it was") {
+	if _, err := m.reply.Wait(storetest.TestContext(t)); !errors.Is(err, broken) ||
+		!strings.Contains(err.Error(), "as it was") {
 		t.Fatalf("answer: %v", err)
 	}
-	if beside := filesBeside(t, path); len(beside) > 0 {
+	if beside := storetest.FilesBeside(t, path); len(beside) > 0 {
 		t.Errorf("left beside the file: %v", beside)
 	}
 	commitEmpty(t, handle, log, 1).Release()
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -408,11 +410,11 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 	}})
 	m := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(m)
-	receive(t, resting)
+	storetest.Receive(t, resting)
 	stopped := make(chan error, 1)
-	go func() { stopped <- handle.stop(testContext(t)) }()
+	go func() { stopped <- handle.stop(storetest.TestContext(t)) }()
 	var late []actors.Reply[struct{}]
-	waitUntil(t, "the backend turns callers away", func() bool {
+	storetest.WaitUntil(t, "the backend turns callers away", func() bool {
 		m := &defragmentFile{reply: actors.NewReply[struct{}]()}
 		late = append(late, m.reply)
 		handle.defragment(m)
@@ -422,13 +424,13 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 		})
 	})
 	close(proceed)
-	if err := receive(t, stopped); err != nil {
+	if err := storetest.Receive(t, stopped); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.reply.Wait(testContext(t)); !errors.Is(err, actors.ErrStopped) {
+	if _, err := m.reply.Wait(storetest.TestContext(t)); !errors.Is(err, actors.ErrStopped) {
 		t.Errorf("the caller got %v", err)
 	}
-	if beside := filesBeside(t, path); len(beside) > 0 {
+	if beside := storetest.FilesBeside(t, path); len(beside) > 0 {
 		t.Errorf("left beside the file: %v", beside)
 	}
 }
@@ -436,7 +438,7 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 // TestBackend_SnapshotsAreBoundedAndGivenBack: more than the bound are refused, and a closed one makes room; a caller
 // that has gone takes none.
 func TestBackend_SnapshotsAreBoundedAndGivenBack(t *testing.T) {
-	file := openTestFile(t, boltfile.Options{NoSync: true})
+	file := storetest.OpenTestFile(t, boltfile.Options{NoSync: true})
 	fillFile(t, file, 100, 1000)
 	log, handle := startStill(t, actorstest.NewManualClock(), file, func(reason any) { t.Error(reason) })
 	ask := func() *snapshotFile {
@@ -446,13 +448,13 @@ func TestBackend_SnapshotsAreBoundedAndGivenBack(t *testing.T) {
 	}
 	var open []*Snapshot
 	for range SnapshotsOpenMax {
-		s, err := ask().reply.Wait(testContext(t))
+		s, err := ask().reply.Wait(storetest.TestContext(t))
 		if err != nil {
 			t.Fatal(err)
 		}
 		open = append(open, s)
 	}
-	if _, err := ask().reply.Wait(testContext(t)); !errors.Is(err, ErrSnapshotsOpen) {
+	if _, err := ask().reply.Wait(storetest.TestContext(t)); !errors.Is(err, ErrSnapshotsOpen) {
 		t.Fatalf("one more than the bound: %v", err)
 	}
 	commitEmpty(t, handle, log, 1).Release() // an open snapshot holds nothing but disk
@@ -472,15 +474,15 @@ func TestBackend_SnapshotsAreBoundedAndGivenBack(t *testing.T) {
 		gone := &snapshotFile{reply: actors.NewReply[*Snapshot]()}
 		gone.abandon()
 		handle.snapshot(gone)
-		if _, err := gone.reply.Wait(testContext(t)); !errors.Is(err, errSnapshotAbandoned) {
+		if _, err := gone.reply.Wait(storetest.TestContext(t)); !errors.Is(err, errSnapshotAbandoned) {
 			t.Fatalf("a caller that has gone got %v", err)
 		}
 	}
-	s, err := ask().reply.Wait(testContext(t))
+	s, err := ask().reply.Wait(storetest.TestContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.Close(), handle.stop(testContext(t))); err != nil {
+	if err := errors.Join(s.Close(), handle.stop(storetest.TestContext(t))); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // leasedRig has n keys on one lease and as many on none, all of which the file holds.
@@ -65,9 +66,9 @@ func BenchmarkDeleteAll(b *testing.B) {
 func TestDeleteAll_IsManyDeletions(t *testing.T) {
 	leases := []int64{0, 1, 2, math.MinInt64, math.MaxInt64}
 	rapid.Check(t, func(rt *rapid.T) {
-		r, n := newRig(t), newNaive()
+		r, n := newRig(t), storetest.NewNaive()
 		for _, id := range leases[1:] {
-			_, err := n.apply(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: id, TTL: 60}})
+			_, err := n.Apply(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: id, TTL: 60}})
 			if err != nil {
 				rt.Fatal(err)
 			}
@@ -81,13 +82,13 @@ func TestDeleteAll_IsManyDeletions(t *testing.T) {
 			case 1:
 				r.restart()
 			case 2:
-				compareStep(rt, r, n, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: n.revision}})
+				compareStep(rt, r, n, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: n.Revision}})
 				r.compactAll()
 			}
 			checkState(rt, r, n)
 			compareStep(rt, r, n, &pb.InternalRaftRequest{Range: &pb.RangeRequest{
 				Key: []byte("k"), RangeEnd: []byte("l"),
-				Revision: rapid.Int64Range(max(n.compacted, 1), n.revision).Draw(rt, "revision"),
+				Revision: rapid.Int64Range(max(n.Compacted, 1), n.Revision).Draw(rt, "revision"),
 			}})
 		}
 		r.compactAll()
@@ -98,7 +99,7 @@ func TestDeleteAll_IsManyDeletions(t *testing.T) {
 // bulkKeys is several times bulkDeletionMin, so that whole nodes of the trees go.
 const bulkKeys = 12 * bulkDeletionMin
 
-func bulkRound(rt *rapid.T, r *rig, n *naive, leases []int64) {
+func bulkRound(rt *rapid.T, r *rig, n *storetest.Naive, leases []int64) {
 	one := rapid.SampledFrom(leases)
 	number := rapid.IntRange(0, bulkKeys)
 	key := func(i int) []byte { return fmt.Appendf(nil, "k%04d", i) }
@@ -109,7 +110,7 @@ func bulkRound(rt *rapid.T, r *rig, n *naive, leases []int64) {
 	lease, every := one.Draw(rt, "lease"), rapid.IntRange(1, 3).Draw(rt, "every")
 	for i := from; i < to; i += every {
 		p := &pb.PutRequest{Key: key(i), Value: []byte("v"), Lease: lease}
-		if _, ok := n.leases[lease]; !ok {
+		if _, ok := n.Leases[lease]; !ok {
 			p.Lease = 0
 		}
 		compareStep(rt, r, n, &pb.InternalRaftRequest{Put: p})
@@ -134,15 +135,15 @@ func bulkRound(rt *rapid.T, r *rig, n *naive, leases []int64) {
 }
 
 // compareStep executes a request on both and compares answer, events and revision.
-func compareStep(rt *rapid.T, r *rig, n *naive, request *pb.InternalRaftRequest) {
-	before := len(n.log)
+func compareStep(rt *rapid.T, r *rig, n *storetest.Naive, request *pb.InternalRaftRequest) {
+	before := len(n.Log)
 	r.events = nil
 	got, err := r.run(request, true)
-	want, wantErr := n.apply(request)
+	want, wantErr := n.Apply(request)
 	compareAnswers(rt, r, request, got, err, want, wantErr)
-	changes := n.log[before:]
-	if r.m.revision != proto.Revision(n.revision) || len(changes) != len(r.events) {
-		rt.Fatalf("%v\nrevision %d with %d events, want %d with %d", request, r.m.revision, len(r.events), n.revision,
+	changes := n.Log[before:]
+	if r.m.revision != proto.Revision(n.Revision) || len(changes) != len(r.events) {
+		rt.Fatalf("%v\nrevision %d with %d events, want %d with %d", request, r.m.revision, len(r.events), n.Revision,
 			len(changes))
 	}
 	for i := range changes {

@@ -14,6 +14,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // fullDisk is a model file whose disk has no space while full is set.
@@ -64,47 +65,48 @@ func TestBackend_FullDiskIsWaitedFor(t *testing.T) {
 	disk.full.Store(true)
 	handle.write(testWrite(2, 0, 100))
 	handle.hash(emptyHash(actors.NewReply[HashResult]())) // wakes it; see below for the answer
-	receive(t, log.questions)(nil)
-	if line := receive(t, lines.lines); !strings.Contains(line, "no space left") || !strings.Contains(line, "error") {
+	storetest.Receive(t, log.questions)(nil)
+	if line := storetest.Receive(t, lines.lines); !strings.Contains(line, "no space left") ||
+		!strings.Contains(line, "error") {
 		t.Fatalf("log: %s", line)
 	}
 	reply := actors.NewReply[HashResult]()
 	handle.hash(emptyHash(reply))
-	if _, err := reply.Wait(testContext(t)); !errors.Is(err, ErrDiskFull) {
+	if _, err := reply.Wait(storetest.TestContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a hash while the disk is full: %v", err)
 	}
 	snapshot := &snapshotFile{reply: actors.NewReply[*Snapshot]()}
 	handle.snapshot(snapshot)
-	if _, err := snapshot.reply.Wait(testContext(t)); !errors.Is(err, ErrDiskFull) {
+	if _, err := snapshot.reply.Wait(storetest.TestContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a snapshot while the disk is full: %v", err)
 	}
 	if s := handle.status(); !s.Full() || s.Crowded() || s.Backlog != 100 {
 		t.Errorf("status %+v", s)
 	}
 	handle.write(testWrite(3, 0, diskFullBacklogMax))
-	waitUntil(t, "the backlog is published", func() bool { return handle.status().Crowded() })
+	storetest.WaitUntil(t, "the backlog is published", func() bool { return handle.status().Crowded() })
 	for tries := disk.tries.Load(); tries < 6; tries++ {
-		waitUntil(t, "it is tried again", func() bool {
+		storetest.WaitUntil(t, "it is tried again", func() bool {
 			clock.Advance(diskFullRetryMin)
 			return disk.tries.Load() > tries
 		})
 	}
 	disk.full.Store(false)
-	waitUntil(t, "there is space", func() bool {
+	storetest.WaitUntil(t, "there is space", func() bool {
 		clock.Advance(diskFullRetryMax)
 		return !handle.status().Full()
 	})
-	receive(t, log.views).Release() // index 2
-	waitUntil(t, "the log says so", func() bool {
+	storetest.Receive(t, log.views).Release() // index 2
+	storetest.WaitUntil(t, "the log says so", func() bool {
 		clock.Advance(diskFullRetryMax)
 		return len(lines.lines) > 0
 	})
-	if line := receive(t, lines.lines); !strings.Contains(line, "there is space again") || len(lines.lines) > 0 {
+	if line := storetest.Receive(t, lines.lines); !strings.Contains(line, "there is space again") || len(lines.lines) > 0 {
 		t.Errorf("log: %s and %d more lines", line, len(lines.lines))
 	}
-	receive(t, log.questions)(nil)
-	receive(t, log.views).Release()
-	noError(t, handle.stop(testContext(t)))
+	storetest.Receive(t, log.questions)(nil)
+	storetest.Receive(t, log.views).Release()
+	storetest.NoError(t, handle.stop(storetest.TestContext(t)))
 	view, err := disk.View()
 	if err != nil {
 		t.Fatal(err)
@@ -122,8 +124,8 @@ func TestBackend_StopDoesNotWaitForAFullDisk(t *testing.T) {
 	disk.full.Store(true)
 	handle.write(testWrite(1, 0, 100))
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
-	receive(t, log.questions)(nil)
-	if err := handle.stop(testContext(t)); !errors.Is(err, ErrDiskFull) {
+	storetest.Receive(t, log.questions)(nil)
+	if err := handle.stop(storetest.TestContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("stop: %v", err)
 	}
 }
@@ -138,8 +140,8 @@ func TestBackend_FullDiskTakesNoHandleAway(t *testing.T) {
 	disk.full.Store(true)
 	handle.write(testWrite(2, 0, 100))
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
-	receive(t, log.questions)(nil)
-	fresh := receive(t, log.views)
+	storetest.Receive(t, log.questions)(nil)
+	fresh := storetest.Receive(t, log.views)
 	if _, _, err := held.Append(nil, proto.BucketMeta, schema.MetaConsistentIndex); !errors.Is(err, ErrViewCutOff) {
 		t.Fatalf("the handle from before was not cut off: %v", err)
 	}
@@ -150,19 +152,19 @@ func TestBackend_FullDiskTakesNoHandleAway(t *testing.T) {
 	fresh.Release()
 	copied := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(copied)
-	if _, err := copied.reply.Wait(testContext(t)); !errors.Is(err, ErrDiskFull) {
+	if _, err := copied.reply.Wait(storetest.TestContext(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a copy that does not fit: %v", err)
 	}
 	disk.full.Store(false)
-	waitUntil(t, "there is space", func() bool {
+	storetest.WaitUntil(t, "there is space", func() bool {
 		clock.Advance(diskFullRetryMax)
 		return !handle.status().Full()
 	})
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	for len(log.views) > 0 {
-		receive(t, log.views).Release()
+		storetest.Receive(t, log.views).Release()
 	}
 }
 
@@ -173,24 +175,24 @@ func TestBackend_DefragmentationMakesTheSpaceItself(t *testing.T) {
 	disk.full.Store(true)
 	handle.write(testWrite(1, 0, 100))
 	handle.hash(emptyHash(actors.NewReply[HashResult]()))
-	receive(t, log.questions)(nil)
-	waitUntil(t, "the disk is full", func() bool { return handle.status().Full() })
+	storetest.Receive(t, log.questions)(nil)
+	storetest.WaitUntil(t, "the disk is full", func() bool { return handle.status().Full() })
 	failed := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(failed)
-	if _, err := failed.reply.Wait(testContext(t)); err != nil && !errors.Is(err, ErrDiskFull) {
+	if _, err := failed.reply.Wait(storetest.TestContext(t)); err != nil && !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("a copy that does not fit: %v", err)
 	}
 	disk.full.Store(false)
 	made := &defragmentFile{reply: actors.NewReply[struct{}]()}
 	handle.defragment(made)
-	if _, err := made.reply.Wait(testContext(t)); err != nil {
+	if _, err := made.reply.Wait(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(t, "there is space", func() bool { return !handle.status().Full() })
+	storetest.WaitUntil(t, "there is space", func() bool { return !handle.status().Full() })
 	for range 2 { // that of the new file, and that of the commit that waited
-		receive(t, log.views).Release()
+		storetest.Receive(t, log.views).Release()
 	}
-	if err := handle.stop(testContext(t)); err != nil {
+	if err := handle.stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestKeyValue_IsTheOfficialEncoding: what is stored is hashed and compared between members, so it has to be the same
@@ -64,18 +65,18 @@ func FuzzParseKeyValue(f *testing.F) {
 func TestAnswers_RoundTripThroughTheOfficialTypes(t *testing.T) {
 	r := newRig(t)
 	grant := &pb.LeaseGrantResponse{}
-	decode(t, r.must(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 60}}), grant)
+	storetest.Decode(t, r.must(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 60}}), grant)
 	if grant.ID != 7 || grant.TTL != 60 {
 		t.Error(grant)
 	}
 	status := &pb.AuthStatusResponse{}
-	decode(t, r.must(&pb.InternalRaftRequest{AuthStatus: &pb.AuthStatusRequest{}}), status)
+	storetest.Decode(t, r.must(&pb.InternalRaftRequest{AuthStatus: &pb.AuthStatusRequest{}}), status)
 	if status.Enabled || status.AuthRevision != 1 {
 		t.Error(status)
 	}
 	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 1 << 63, Alarm: pb.AlarmType_NOSPACE}
 	alarms := &pb.AlarmResponse{}
-	decode(t, r.must(&pb.InternalRaftRequest{Alarm: raise}), alarms)
+	storetest.Decode(t, r.must(&pb.InternalRaftRequest{Alarm: raise}), alarms)
 	if len(alarms.Alarms) != 1 || alarms.Alarms[0].MemberID != 1<<63 || alarms.Alarms[0].Alarm != pb.AlarmType_NOSPACE {
 		t.Error(alarms)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestFile_ContractOfBothImplementations runs bbolt and the model through the same random histories: every handle, old
@@ -108,7 +109,7 @@ func (p *filePair) openViews(rt *rapid.T) {
 	if err != nil {
 		rt.Fatal(err)
 	}
-	want, err := dump(model)
+	want, err := storetest.Dump(model)
 	if err != nil {
 		rt.Fatal(err)
 	}
@@ -180,11 +181,11 @@ func (p *filePair) check(rt *rapid.T) {
 	p.openViews(rt)
 	bucket, key := drawRecord(rt)
 	for i := range p.boltViews {
-		bolt, err := dump(p.boltViews[i])
+		bolt, err := storetest.Dump(p.boltViews[i])
 		if err != nil {
 			rt.Fatal(err)
 		}
-		model, err := dump(p.modelViews[i])
+		model, err := storetest.Dump(p.modelViews[i])
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -206,7 +207,7 @@ func (p *filePair) check(rt *rapid.T) {
 // handle race with them; run with -race.
 func TestBoltFile_OneHandleForManyReaders(t *testing.T) {
 	for name, f := range map[string]File{
-		"bbolt": openTestFile(t, boltfile.Options{NoSync: true}), "model": NewModelFile(ModelOptions{}),
+		"bbolt": storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), "model": NewModelFile(ModelOptions{}),
 	} {
 		t.Run(name, func(t *testing.T) { shareHandles(t, f) })
 	}

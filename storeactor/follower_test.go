@@ -9,16 +9,17 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // Only the member that proposed an entry has a waiter, and each has its own quota. Neither may change the effect.
 func TestFollower_AppliesLikeTheProposer(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		proposer, follower, model := newRig(t), newRig(t), newNaive()
+		proposer, follower, model := newRig(t), newRig(t), storetest.NewNaive()
 		follower.m.quota = 1
 		for range 40 {
-			request := drawRequest(rt, model)
-			_, _ = model.apply(request)
+			request := storetest.DrawRequest(rt, model)
+			_, _ = model.Apply(request)
 			_, _ = proposer.run(request, true)
 			_, _ = follower.run(request, false)
 			if proposer.m.revision != follower.m.revision || !reflect.DeepEqual(proposer.unsent, follower.unsent) ||
@@ -35,9 +36,9 @@ func TestFollower_RefusesATxnWithAnUnreadableRange(t *testing.T) {
 		for _, waited := range []bool{true, false} {
 			r := newRig(t)
 			r.put("a", "1")
-			r.must(compactAt(r.put("a", "2")))
+			r.must(storetest.CompactAt(r.put("a", "2")))
 			r.checkpoint()
-			_, err := r.run(txnOf(opOfPut("b"), opOfRange("a", revision)), waited)
+			_, err := r.run(txnOf(storetest.OpOfPut("b"), storetest.OpOfRange("a", revision)), waited)
 			if waited && !errors.Is(err, want) || r.m.revision != 3 || len(r.unsent) != 0 {
 				t.Errorf("range at %d, waiter %t: %v, %d writes", revision, waited, err, len(r.unsent))
 			}

@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestEvents_ReadingAKeyThatChangesAllTheTimeIsProportional: what one call gathers does not depend on how long the
@@ -22,7 +23,7 @@ func TestEvents_ReadingAKeyThatChangesAllTheTimeIsProportional(t *testing.T) {
 				case i%keys == 0 && i%11 == 10: // ends a generation, if there is one
 					_, _ = r.run(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte(key)}}, false)
 				default:
-					_, _ = r.run(putOf(key, 1), false)
+					_, _ = r.run(storetest.PutOf(key, 1), false)
 				}
 			}
 			v := r.view()

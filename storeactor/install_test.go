@@ -18,6 +18,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // newLeader returns a store that is ahead of every follower in these tests. Followers hold other keys, so that
@@ -34,10 +35,10 @@ func TestInstall_ReplacesAllState(t *testing.T) {
 	leader.do(grantOf(5), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("leased"), Lease: 5}},
 		&pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}})
 	s := newBoltStore(t, Config{})
-	s.do(grantOf(4), putOf("old", 1))
+	s.do(grantOf(4), storetest.PutOf("old", 1))
 	s.compactAll()
 	in := leader.snapshotFor(s)
-	queued := s.send(putOf("uncommitted", 1))
+	queued := s.send(storetest.PutOf("uncommitted", 1))
 	s.install(in)
 	if _, err, done := queued.Poll(); !done || err != nil {
 		t.Errorf("the batch before the install: answered %t, %v", done, err)
@@ -62,9 +63,9 @@ func TestInstall_ReplacesAllState(t *testing.T) {
 	if _, err := OpenBoltFile(s.path, BoltOptions{LockWait: time.Millisecond}); !errors.Is(err, ErrFileLocked) {
 		t.Errorf("the installed database is not locked: %v", err)
 	}
-	waitUntil(t, "the old handles are released", func() bool { return s.file.OpenViews() == 1 })
-	noError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
-	wantList(t, "other files", filesBeside(t, s.path))
+	storetest.WaitUntil(t, "the old handles are released", func() bool { return s.file.OpenViews() == 1 })
+	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
+	storetest.WantList(t, "other files", storetest.FilesBeside(t, s.path))
 	openBoltStore(t, s.path, Config{}, nil).mustEqual(leader)
 }
 
@@ -79,16 +80,17 @@ func TestInstall_NotifiesInOrder(t *testing.T) {
 		},
 	}})
 	s.install(newLeader(t).snapshotFor(s))
-	wantList(t, "notifications", []string{receive(t, said), receive(t, said), receive(t, said)},
+	storetest.WantList(t, "notifications", []string{storetest.Receive(t, said), storetest.Receive(t, said),
+		storetest.Receive(t, said)},
 		"installed 101 at 100", "applied 100, 3.7.0", `checkpointed 100 3 {"voters":[1]} 7`)
 }
 
 func TestInstall_WaitsForBatchesThatWaitForCredit(t *testing.T) {
 	s, answered := newStage(t), 0
 	s.client.installable = true
-	s.apply(s.batch(&answered, putOf("a", backendBytesOutstandingMax)))
-	s.apply(s.batch(&answered, putOf("b", 1)))
-	noError(t, s.client.Install(&proto.Install{Index: 9}))
+	s.apply(s.batch(&answered, storetest.PutOf("a", backendBytesOutstandingMax)))
+	s.apply(s.batch(&answered, storetest.PutOf("b", 1)))
+	storetest.NoError(t, s.client.Install(&proto.Install{Index: 9}))
 	s.run()
 	if answered != 1 || slices.Contains(s.said, "install") {
 		t.Fatalf("without credit: %q", s.said)
@@ -117,20 +119,20 @@ func (l *heldLog) ConfirmCommit(_ proto.Index, done func(error)) {
 func TestInstall_WhileAHashWaitsForTheWAL(t *testing.T) {
 	leader, log := newLeader(t), &heldLog{first: make(chan func(error), 1)}
 	s := newBoltStore(t, Config{Log: log})
-	s.do(putOf("old", 1))
+	s.do(storetest.PutOf("old", 1))
 	hashed := make(chan HashResult, 1)
 	go func() {
 		h, _ := s.Hash(s.ctx)
 		hashed <- h
 	}()
-	confirm := receive(t, log.first)
+	confirm := storetest.Receive(t, log.first)
 	s.install(leader.snapshotFor(s))
-	if got, want := receive(t, hashed), leader.sum(); got != want {
+	if got, want := storetest.Receive(t, hashed), leader.sum(); got != want {
 		t.Errorf("hash %+v, want %+v", got, want)
 	}
 	confirm(nil)
-	s.do(putOf("next", 1))
-	leader.do(putOf("next", 1))
+	s.do(storetest.PutOf("next", 1))
+	leader.do(storetest.PutOf("next", 1))
 	s.mustEqual(leader)
 }
 
@@ -138,10 +140,10 @@ func TestInstall_WhileAHashWaitsForTheWAL(t *testing.T) {
 func stallCompaction(t *testing.T, key string, puts int) (*boltStore, <-chan struct{}) {
 	s := newBoltStore(t, Config{CompactionBatch: 2, CompactionPause: time.Hour})
 	s.fill(key, puts, 10)
-	done := s.do(compactAt(s.State().Revision)).Done
-	waitUntil(t, "the first deletion", func() bool {
+	done := s.do(storetest.CompactAt(s.State().Revision)).Done
+	storetest.WaitUntil(t, "the first deletion", func() bool {
 		v, err := s.file.View()
-		noError(t, err)
+		storetest.NoError(t, err)
 		defer v.Release()
 		_, first, _ := v.ValueSize(proto.BucketKey, schema.AppendVersionKey(nil, proto.Version{Main: 2}))
 		_, later, _ := v.ValueSize(proto.BucketKey, schema.AppendVersionKey(nil, proto.Version{Main: 6}))
@@ -162,8 +164,8 @@ func TestInstall_FinishesTheLeadersCompaction(t *testing.T) {
 	leader, _ := stallCompaction(t, "new", 100)
 	log := &heldLog{first: make(chan func(error), 1)}
 	s := newBoltStore(t, Config{Log: log})
-	done := s.do(putOf("old", 1), compactAt(2)).Done
-	confirm := receive(t, log.first)
+	done := s.do(storetest.PutOf("old", 1), storetest.CompactAt(2)).Done
+	confirm := storetest.Receive(t, log.first)
 	s.install(leader.snapshotFor(s))
 	confirm(nil)
 	s.await(done)
@@ -194,30 +196,30 @@ func TestInstall_DuringADefragmentation(t *testing.T) {
 		work, held := holdJob(round + 1)
 		s := newBoltStore(t, Config{Work: work})
 		s.fill("old", 6, 1<<20)
-		s.await(s.do(compactAt(1)).Done) // commits without a job
+		s.await(s.do(storetest.CompactAt(1)).Done) // commits without a job
 		defragmented := make(chan error, 1)
 		go func() { defragmented <- s.Defragment(s.ctx) }()
-		job, in := receive(t, held), leader.snapshotFor(s)
-		noError(t, s.Install(in))
+		job, in := storetest.Receive(t, held), leader.snapshotFor(s)
+		storetest.NoError(t, s.Install(in))
 		for range 2 { // the second backup is certain to reach the backend behind the install
 			backup, err := s.Snapshot(s.ctx)
-			noError(t, err)
-			noError(t, backup.Close())
+			storetest.NoError(t, err)
+			storetest.NoError(t, backup.Close())
 		}
 		job()
-		noError(t, receive(t, defragmented))
+		storetest.NoError(t, storetest.Receive(t, defragmented))
 		s.mustEqual(leader)
-		wantList(t, "other files", filesBeside(t, s.path))
+		storetest.WantList(t, "other files", storetest.FilesBeside(t, s.path))
 	}
 }
 
 func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 	work, held := holdJob(1)
 	s := newBoltStore(t, Config{Work: work})
-	s.do(putOf("old", 1))
+	s.do(storetest.PutOf("old", 1))
 	snapshot, err := s.PeerSnapshot(s.ctx)
-	noError(t, err)
-	job := receive(t, held) // it is copied because nobody reads it
+	storetest.NoError(t, err)
+	job := storetest.Receive(t, held) // it is copied because nobody reads it
 	s.install(newLeader(t).snapshotFor(s))
 	job()
 	if in := s.save(snapshot); in.Index != 1 {
@@ -229,7 +231,7 @@ func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 func TestInstall_UnderConcurrentReadersAndMaintenance(t *testing.T) {
 	leader, s := newBoltStore(t, Config{}), newBoltStore(t, Config{})
 	advance := func() {
-		leader.do(putOf("k", int(leader.State().Revision)+1))
+		leader.do(storetest.PutOf("k", int(leader.State().Revision)+1))
 		leader.compactAll()
 		s.install(leader.snapshotFor(s))
 	}
@@ -239,7 +241,7 @@ func TestInstall_UnderConcurrentReadersAndMaintenance(t *testing.T) {
 			return err
 		}
 		var r pb.RangeResponse
-		if decode(t, result, &r); len(r.Kvs) != 1 || len(r.Kvs[0].Value) != int(result.Revision) {
+		if storetest.Decode(t, result, &r); len(r.Kvs) != 1 || len(r.Kvs[0].Value) != int(result.Revision) {
 			return fmt.Errorf("at revision %d: %v", result.Revision, r.Kvs)
 		}
 		return nil
@@ -283,17 +285,17 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 			}
 			return nil
 		})
-		s.do(putOf("uncommitted", 1))
-		noError(t, s.Install(leader.snapshotFor(s)))
-		receive(t, reached)
+		s.do(storetest.PutOf("uncommitted", 1))
+		storetest.NoError(t, s.Install(leader.snapshotFor(s)))
+		storetest.Receive(t, reached)
 		hash := &hashRequest{reply: actors.NewReply[HashResult]()}
-		noError(t, s.ref.Tell(actors.Normal, hash))
-		noError(t, s.ref.Stop(s.ctx))
+		storetest.NoError(t, s.ref.Tell(actors.Normal, hash))
+		storetest.NoError(t, s.ref.Stop(s.ctx))
 		if closeFirst {
-			noError(t, s.file.Close())
+			storetest.NoError(t, s.file.Close())
 		}
 		close(resume)
-		noError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
+		storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
 		if _, err := hash.reply.Wait(s.ctx); !errors.Is(err, actors.ErrStopped) {
 			t.Errorf("the waiting hash: %v", err)
 		}
@@ -304,21 +306,21 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 func TestInstall_AFailureStopsTheMember(t *testing.T) {
 	leader := newLeader(t)
 	for want, spoil := range map[string]func(*proto.Install){
-		"no such file":          func(in *proto.Install) { noError(t, os.Remove(in.Path)) },
-		"damaged":               func(in *proto.Install) { noError(t, os.Truncate(in.Path, 9000)) },
+		"no such file":          func(in *proto.Install) { storetest.NoError(t, os.Remove(in.Path)) },
+		"damaged":               func(in *proto.Install) { storetest.NoError(t, os.Truncate(in.Path, 9000)) },
 		"snapshot at index 101": func(in *proto.Install) { in.Index++ },
 		syscall.EIO.Error():     func(*proto.Install) {},
 	} {
 		s := openBoltStore(t, filepath.Join(t.TempDir(), "db"), Config{}, func(CopyStep) error { return syscall.EIO })
-		s.do(putOf("old", 1))
+		s.do(storetest.PutOf("old", 1))
 		s.sum()
 		in := leader.snapshotFor(s)
 		spoil(in)
-		noError(t, s.Install(in))
-		if got := receive(t, s.fatal); !strings.Contains(got, want) || !strings.Contains(got, in.Path) {
+		storetest.NoError(t, s.Install(in))
+		if got := storetest.Receive(t, s.fatal); !strings.Contains(got, want) || !strings.Contains(got, in.Path) {
 			t.Errorf("stopped with %q, want %q and the path", got, want)
 		}
-		noError(t, s.file.Close())
+		storetest.NoError(t, s.file.Close())
 		if info, err := InspectSnapshot(s.path); err != nil || info.Index != 1 {
 			t.Errorf("%s: the old database has %+v, %v", want, info, err)
 		}

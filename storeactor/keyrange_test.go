@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // inRange is the API's description of (key, range_end), for the fuzz target to compare with.
@@ -120,7 +121,7 @@ func (put write) refuses(other write) bool {
 // TestCheckChanges_AgreesWithAllPairs compares the check with the rule applied to every pair of writes.
 func TestCheckChanges_AgreesWithAllPairs(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		ops := drawOps(rt, newNaive(), 2)
+		ops := storetest.DrawOps(rt, storetest.NewNaive(), 2)
 		writes := writesOf(ops, nil)
 		want := slices.ContainsFunc(writes, func(put write) bool { return slices.ContainsFunc(writes, put.refuses) })
 		err := CheckChanges(ops)

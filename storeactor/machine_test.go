@@ -6,14 +6,15 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // machineOn starts a state machine from the file.
 func machineOn(tb testing.TB, file File, cacheBytes int64) *machine {
 	tb.Helper()
 	restored, err := Restore(file, cacheBytes)
-	noError(tb, err)
-	return newMachine(restored, rigLeaseTTLMin, -1)
+	storetest.NoError(tb, err)
+	return newMachine(restored, storetest.RigLeaseTTLMin, -1)
 }
 
 // executeOn executes requests that must succeed, and commits their writes to the file.
@@ -22,12 +23,12 @@ func executeOn(tb testing.TB, m *machine, file File, requests ...*pb.InternalRaf
 	b, applied := &proto.Batch{}, m.state().Applied
 	for _, r := range requests {
 		applied++
-		b.Commands = append(b.Commands, proto.Command{Index: applied, Term: 1, Request: r, Answer: discard{}})
+		b.Commands = append(b.Commands, proto.Command{Index: applied, Term: 1, Request: r, Answer: storetest.Discard{}})
 	}
 	m.execute(b)
 	o := m.takeOutput()
 	for _, a := range o.answers {
-		noError(tb, a.err)
+		storetest.NoError(tb, a.err)
 	}
-	noError(tb, commitWrites(file, o.writes))
+	storetest.NoError(tb, storetest.CommitWrites(file, o.writes))
 }

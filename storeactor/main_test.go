@@ -1,5 +1,9 @@
 package storeactor
 
-import "testing"
+import (
+	"testing"
 
-func TestMain(m *testing.M) { runSeeded(m) }
+	"troupe/storeactor/internal/storetest"
+)
+
+func TestMain(m *testing.M) { storetest.RunSeeded(m) }

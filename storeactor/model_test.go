@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestMachine_IsTheNaiveStore executes random requests on the store and on the list of all changes, while
@@ -24,7 +25,7 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 		if rapid.Bool().Draw(rt, "tiny cache") {
 			r.m.cache.max = 40
 		}
-		n := newNaive()
+		n := storetest.NewNaive()
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
 			switch rapid.IntRange(0, 9).Draw(rt, "between") {
 			case 0:
@@ -62,23 +63,23 @@ func (r *rig) stepOnly() {
 	}
 }
 
-func step(rt *rapid.T, r *rig, n *naive) {
-	request := drawRequest(rt, n)
-	before := len(n.log)
+func step(rt *rapid.T, r *rig, n *storetest.Naive) {
+	request := storetest.DrawRequest(rt, n)
+	before := len(n.Log)
 	r.events = nil
 	waited := rapid.IntRange(0, 4).Draw(rt, "waited") > 0
 	got, err := r.run(request, waited)
-	want, wantErr := n.apply(request)
-	if r.m.revision != proto.Revision(n.revision) {
-		rt.Fatalf("%v\nrevision %d, want %d", request, r.m.revision, n.revision)
+	want, wantErr := n.Apply(request)
+	if r.m.revision != proto.Revision(n.Revision) {
+		rt.Fatalf("%v\nrevision %d, want %d", request, r.m.revision, n.Revision)
 	}
 	if waited {
 		compareAnswers(rt, r, request, got, err, want, wantErr)
-		if wantErr == nil && got.Revision != proto.Revision(n.revision) {
-			rt.Fatalf("%v\nheader revision %d, want %d", request, got.Revision, n.revision)
+		if wantErr == nil && got.Revision != proto.Revision(n.Revision) {
+			rt.Fatalf("%v\nheader revision %d, want %d", request, got.Revision, n.Revision)
 		}
 	}
-	changes := n.log[before:]
+	changes := n.Log[before:]
 	if len(changes) != len(r.events) {
 		rt.Fatalf("%v\n%d events, want %d", request, len(r.events), len(changes))
 	}
@@ -97,29 +98,29 @@ func compareAnswers(rt *rapid.T, r *rig, request *pb.InternalRaftRequest, got *p
 		return
 	}
 	into := want.ProtoReflect().New().Interface()
-	decode(r.tb, got, into)
+	storetest.Decode(r.tb, got, into)
 	if !gproto.Equal(into, want) {
 		rt.Fatalf("%v\ngot  %v\nwant %v", request, into, want)
 	}
 }
 
-func compareEvent(rt *rapid.T, n *naive, e *proto.Event, c naiveChange) {
-	want := gproto.Clone(c.kv).(*mvccpb.KeyValue)
-	want.ModRevision = c.main
+func compareEvent(rt *rapid.T, n *storetest.Naive, e *proto.Event, c storetest.NaiveChange) {
+	want := gproto.Clone(c.Kv).(*mvccpb.KeyValue)
+	want.ModRevision = c.Main
 	kv := &mvccpb.KeyValue{}
 	if err := gproto.Unmarshal(e.KeyValue, kv); err != nil || !gproto.Equal(kv, want) {
 		rt.Fatalf("event %v %v, want %v", err, kv, want)
 	}
-	if e.Version != (proto.Version{Main: proto.Revision(c.main), Sub: proto.SubRevision(c.sub)}) ||
-		(e.Kind == proto.EventDelete) != c.deleted || !bytes.Equal(e.Key, c.kv.Key) ||
-		e.Created != (!c.deleted && kv.CreateRevision == c.main) {
+	if e.Version != (proto.Version{Main: proto.Revision(c.Main), Sub: proto.SubRevision(c.Sub)}) ||
+		(e.Kind == proto.EventDelete) != c.Deleted || !bytes.Equal(e.Key, c.Kv.Key) ||
+		e.Created != (!c.Deleted && kv.CreateRevision == c.Main) {
 		rt.Fatalf("event %+v, want %+v", e, c)
 	}
-	previous := n.one(c.main-1, string(c.kv.Key))
+	previous := n.One(c.Main-1, string(c.Kv.Key))
 	if e.Created {
 		previous = nil // a created key has none, also when the same revision deleted it before
 	}
-	if c.main-1 < n.compacted {
+	if c.Main-1 < n.Compacted {
 		return
 	}
 	if previous == nil != (e.Previous == proto.Version{}) {
@@ -140,27 +141,27 @@ func compareEvent(rt *rapid.T, n *naive, e *proto.Event, c naiveChange) {
 }
 
 // checkState compares what a reader of the published state sees, at a random revision and of all leases.
-func checkState(rt *rapid.T, r *rig, n *naive) {
+func checkState(rt *rapid.T, r *rig, n *storetest.Naive) {
 	s := r.m.state()
 	v := newView(s)
-	q := drawRange(rt, n)
-	want, wantErr := n.ranged(q, n.revision)
+	q := storetest.DrawRange(rt, n)
+	want, wantErr := n.Ranged(q, n.Revision)
 	if wantErr == nil {
 		want.Header = nil
 	}
 	got, err := v.Range(q)
 	compareAnswers(rt, r, &pb.InternalRaftRequest{Range: q}, got, err, want, wantErr)
 	checkCache(rt, r)
-	if s.Keys != len(n.at(n.revision, "\x00", "\x00")) || s.LeaseCount() != len(n.leases) {
+	if s.Keys != len(n.At(n.Revision, "\x00", "\x00")) || s.LeaseCount() != len(n.Leases) {
 		rt.Fatalf("%d keys and %d leases", s.Keys, s.LeaseCount())
 	}
-	for id := range n.leases {
+	for id := range n.Leases {
 		var keys []string
 		for _, k := range s.LeaseKeys(proto.LeaseID(id)) {
 			keys = append(keys, string(k))
 		}
-		if !slices.Equal(keys, n.attached(id)) {
-			rt.Fatalf("keys of lease %d: %q, want %q", id, keys, n.attached(id))
+		if !slices.Equal(keys, n.Attached(id)) {
+			rt.Fatalf("keys of lease %d: %q, want %q", id, keys, n.Attached(id))
 		}
 	}
 }
@@ -180,10 +181,10 @@ func checkCache(rt *rapid.T, r *rig) {
 }
 
 // checkFile compares the key bucket with what must be left of it.
-func checkFile(rt *rapid.T, r *rig, n *naive) {
+func checkFile(rt *rapid.T, r *rig, n *storetest.Naive) {
 	r.checkpoint()
-	if got, want := r.stored(), n.kept(); !slices.Equal(got, want) {
-		rt.Fatalf("compacted at %d\nfile has %v\nshould   %v", n.compacted, got, want)
+	if got, want := r.stored(), n.Kept(); !slices.Equal(got, want) {
+		rt.Fatalf("compacted at %d\nfile has %v\nshould   %v", n.Compacted, got, want)
 	}
 }
 
@@ -201,14 +202,14 @@ func checkPiece(rt *rapid.T, piece []proto.Event, size int) {
 }
 
 // checkEvents reads the whole surviving history through a view, in pieces of a random size, and compares it.
-func checkEvents(rt *rapid.T, r *rig, n *naive) {
+func checkEvents(rt *rapid.T, r *rig, n *storetest.Naive) {
 	v := r.view()
-	key, end := drawKey(rt), drawEnd(rt)
-	from := max(n.compacted+1, 1)
+	key, end := storetest.DrawKey(rt), storetest.DrawEnd(rt)
+	from := max(n.Compacted+1, 1)
 	size := rapid.SampledFrom([]int{1, 300, 1 << 20}).Draw(rt, "piece")
 	scan := rapid.Bool().Draw(rt, "scan")
 	var got []proto.Event
-	for next := proto.Revision(from); next <= proto.Revision(n.revision); {
+	for next := proto.Revision(from); next <= proto.Revision(n.Revision); {
 		var piece []proto.Event
 		if scan {
 			c := collector{view: v, keys: NewKeyRange(key, end), through: v.revision, bytes: size}
@@ -227,8 +228,8 @@ func checkEvents(rt *rapid.T, r *rig, n *naive) {
 		got = append(got, piece...)
 	}
 	i := 0
-	for _, c := range n.log {
-		if c.main < from || !naiveIn(string(key), string(end), string(c.kv.Key)) {
+	for _, c := range n.Log {
+		if c.Main < from || !storetest.NaiveIn(string(key), string(end), string(c.Kv.Key)) {
 			continue
 		}
 		if i == len(got) {

@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // history is what a store does, written down before it happens: the same index always makes the same writes, as a
@@ -264,7 +265,7 @@ func (h *history) state(index proto.Index) *State {
 		}
 	}
 	file := NewModelFile(ModelOptions{})
-	actors.Must(commitWrites(file, writes) == nil, "the model refuses the history")
+	actors.Must(storetest.CommitWrites(file, writes) == nil, "the model refuses the history")
 	restored, err := Restore(file, 0)
 	actors.Must(err == nil, "restore the history: %v", err)
 	s, step := newMachine(restored, 0, -1).state(), h.at(index)

@@ -13,6 +13,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // runPeer runs one of etcd's tools, which must succeed, and returns its standard output.
@@ -185,7 +186,7 @@ func TestPeers_ASnapshotOfEtcdIsInstalled(t *testing.T) {
 	path := s.path + ".received"
 	e.ctl("", "snapshot", "save", path)
 	info, err := InspectSnapshot(path)
-	noError(t, err)
+	storetest.NoError(t, err)
 	s.install(&proto.Install{Index: info.Index, Term: info.Term, Path: path, Membership: info.Membership})
 	got, err := s.HashKV(s.ctx, 0)
 	if want := e.hash(0); err != nil || got != want || len(info.Membership.Members) != 1 {

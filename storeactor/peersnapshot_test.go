@@ -12,21 +12,23 @@ import (
 	"go.etcd.io/bbolt"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 func TestPeerSnapshot_HasItsOwnSlotsAndBlocksNothing(t *testing.T) {
 	s := newLeader(t)
-	s.send(nil, record(proto.BucketMembers, "a", `{"id":10}`), record(proto.BucketAuth, "authEnabled", "\x01"))
-	noError(t, s.WaitApplied(s.ctx, 101))
+	s.send(nil, storetest.Record(proto.BucketMembers, "a", `{"id":10}`),
+		storetest.Record(proto.BucketAuth, "authEnabled", "\x01"))
+	storetest.NoError(t, s.WaitApplied(s.ctx, 101))
 	for range SnapshotsOpenMax {
 		backup, err := s.Snapshot(s.ctx)
-		noError(t, err)
-		t.Cleanup(func() { noError(t, backup.Close()) })
+		storetest.NoError(t, err)
+		t.Cleanup(func() { storetest.NoError(t, backup.Close()) })
 	}
 	var unread []*PeerSnapshot
 	for range peerSnapshotsMax {
 		snapshot, err := s.PeerSnapshot(s.ctx)
-		noError(t, err)
+		storetest.NoError(t, err)
 		unread = append(unread, snapshot)
 	}
 	if _, err := s.PeerSnapshot(s.ctx); !errors.Is(err, ErrSnapshotsOpen) {
@@ -34,7 +36,7 @@ func TestPeerSnapshot_HasItsOwnSlotsAndBlocksNothing(t *testing.T) {
 	}
 	s.fill("later", 5, 1000)
 	s.compactAll()
-	noError(t, s.Defragment(s.ctx))
+	storetest.NoError(t, s.Defragment(s.ctx))
 	for _, snapshot := range unread {
 		if in := s.save(snapshot); in.Index != 101 || in.Membership.Member(10) == nil || !snapshot.Info.AuthEnabled {
 			t.Errorf("%+v", snapshot.Info)
@@ -63,10 +65,10 @@ func TestPeerSnapshot_SendingAndInspectingAllocateLittle(t *testing.T) {
 func sampleSnapshot(t *testing.T) (path string, content []byte) {
 	s := newLeader(t)
 	s.fill("more", 30, 300)
-	s.do(grantOf(1), putOf("large", 20_000))
+	s.do(grantOf(1), storetest.PutOf("large", 20_000))
 	path = s.snapshotFor(s).Path
 	content, err := os.ReadFile(path)
-	noError(t, err)
+	storetest.NoError(t, err)
 	return path, content
 }
 
@@ -81,7 +83,7 @@ func TestInspectSnapshot_RefusesBadFiles(t *testing.T) {
 		"bad confState":  bytes.ReplaceAll(good, []byte(`{"voters"`), []byte(`["voters"`)),
 		"bad record":     bytes.ReplaceAll(good, []byte("\x03new"), []byte("\x7fnew")),
 	} {
-		noError(t, os.WriteFile(path, content, 0o600))
+		storetest.NoError(t, os.WriteFile(path, content, 0o600))
 		if _, err := InspectSnapshot(path); !errors.Is(err, ErrFileDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -98,29 +100,29 @@ func TestInspectSnapshot_RefusesBadFiles(t *testing.T) {
 func TestInspectSnapshot_SurvivesDamagedPages(t *testing.T) {
 	path, good := sampleSnapshot(t)
 	db, err := bbolt.Open(path, 0o600, nil) // stores a freelist, as offline tools do
-	noError(t, err)
-	noError(t, db.Close())
+	storetest.NoError(t, err)
+	storetest.NoError(t, db.Close())
 	_, err = InspectSnapshot(path)
-	noError(t, err)
+	storetest.NoError(t, err)
 	withFreelist, err := os.ReadFile(path)
-	noError(t, err)
+	storetest.NoError(t, err)
 	random, page, refused := rand.New(rand.NewPCG(1, 2)), os.Getpagesize(), 0
 	const rounds = 600
 	for i := range rounds {
 		content := bytes.Clone([][]byte{good, withFreelist}[i%2])
 		content[random.IntN(len(good)/page)*page+random.IntN(16<<random.IntN(7))] ^= 1 << random.IntN(8)
-		noError(t, os.Remove(path))
-		noError(t, os.WriteFile(path, content, 0o600))
+		storetest.NoError(t, os.Remove(path))
+		storetest.NoError(t, os.WriteFile(path, content, 0o600))
 		_, err := InspectSnapshot(path)
 		if errors.Is(err, ErrFileDamaged) {
 			refused++
 			continue
 		}
-		noError(t, err)
+		storetest.NoError(t, err)
 		file, err := OpenBoltFile(path, BoltOptions{NoSync: true, AddressBytes: 1 << 20})
-		noError(t, err)
+		storetest.NoError(t, err)
 		_, err = Restore(file, 0)
-		noError(t, errors.Join(err, file.Close()))
+		storetest.NoError(t, errors.Join(err, file.Close()))
 	}
 	if refused < rounds/10 {
 		t.Errorf("only %d of %d damaged files were refused", refused, rounds)

@@ -3,6 +3,8 @@ package storeactor
 import (
 	"sync/atomic"
 	"testing"
+
+	"troupe/storeactor/internal/storetest"
 )
 
 // The file is at its quota after the compaction, and an old reader may keep bbolt from reusing the freed pages.
@@ -16,7 +18,7 @@ func TestQuota_CompactedPagesCountForTheNextPut(t *testing.T) {
 			t.Fatal("more data than the quota, and no alarm")
 		}
 		// From here on the size does not depend on how the puts were grouped into commits.
-		noError(t, s.Defragment(s.ctx))
+		storetest.NoError(t, s.Defragment(s.ctx))
 		view := s.View()
 		if !pinned {
 			view.Release()
@@ -25,7 +27,7 @@ func TestQuota_CompactedPagesCountForTheNextPut(t *testing.T) {
 		if sizes := s.Sizes(); sizes.Total < quota {
 			t.Fatalf("the file is below its quota, which proves nothing: %+v", sizes)
 		}
-		s.do(putOf("a", value))
+		s.do(storetest.PutOf("a", value))
 		if s.sum(); exceeded.Load() {
 			t.Error("the put after the compaction exceeds the quota")
 		}

@@ -8,6 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	gproto "google.golang.org/protobuf/proto"
+
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestRangeChunk_PiecesAreTheRangeAtOneRevision: whatever the size of the pieces, and whatever is written between them,
@@ -26,7 +28,7 @@ func TestRangeChunk_PiecesAreTheRangeAtOneRevision(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		decode(t, result, whole)
+		storetest.Decode(t, result, whole)
 		var got []*mvccpb.KeyValue
 		pinned, from := gproto.CloneOf(q), []byte(nil)
 		for more := true; more; more = from != nil {
@@ -35,7 +37,7 @@ func TestRangeChunk_PiecesAreTheRangeAtOneRevision(t *testing.T) {
 				t.Fatal(err)
 			}
 			piece := &pb.RangeResponse{}
-			decode(t, chunk.Result, piece)
+			storetest.Decode(t, chunk.Result, piece)
 			if int64(len(piece.Kvs)) != chunk.Keys || piece.Count != 0 || piece.More {
 				t.Fatalf("limit %d: a chunk of %d keys has %v", limit, chunk.Keys, piece)
 			}

@@ -12,6 +12,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 func big(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
@@ -26,19 +27,23 @@ func TestRestore_ReadsEveryBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := fileWith(t,
-		record(proto.BucketMeta, "consistent_index", big(42)), record(proto.BucketMeta, "term", big(3)),
-		record(proto.BucketMeta, "confState", `{"voters":[2748,18446744073709551615],"auto_leave":false}`),
-		record(proto.BucketMeta, "scheduledCompactRev", big(9)+"_"+big(0)),
-		record(proto.BucketLease, big(7), string(lease)), record(proto.BucketAlarm, string(alarm), ""),
-		record(proto.BucketMembers, "abc", `{"id":2748,"peerURLs":["http://a"],"name":"one","clientURLs":["http://b"]}`),
-		record(proto.BucketMembers, "ffffffffffffffff", `{"id":18446744073709551615,"peerURLs":[],"isLearner":true}`),
-		record(proto.BucketMembersRemoved, "10", "removed"), record(proto.BucketMembersRemoved, "9", "removed"),
-		record(proto.BucketCluster, "clusterVersion", "3.7.0"),
-		record(proto.BucketCluster, "downgrade", `{"target-version":"3.6.0","enabled":true}`),
-		record(proto.BucketAuth, "authEnabled", "\x01"), record(proto.BucketAuth, "authRevision", big(8)),
-		record(proto.BucketKey, big(5)+"_"+big(0), "\n\x01a"), record(proto.BucketKey, big(6)+"_"+big(0)+"t", "\n\x01a"),
-		record(proto.BucketKey, big(8)+"_"+big(0), ""), // what etcdutl --bump-revision leaves
+	file := storetest.FileWith(t,
+		storetest.Record(proto.BucketMeta, "consistent_index", big(42)), storetest.Record(proto.BucketMeta, "term", big(3)),
+		storetest.Record(proto.BucketMeta, "confState", `{"voters":[2748,18446744073709551615],"auto_leave":false}`),
+		storetest.Record(proto.BucketMeta, "scheduledCompactRev", big(9)+"_"+big(0)),
+		storetest.Record(proto.BucketLease, big(7), string(lease)), storetest.Record(proto.BucketAlarm, string(alarm), ""),
+		storetest.Record(proto.BucketMembers, "abc",
+			`{"id":2748,"peerURLs":["http://a"],"name":"one","clientURLs":["http://b"]}`),
+		storetest.Record(proto.BucketMembers, "ffffffffffffffff",
+			`{"id":18446744073709551615,"peerURLs":[],"isLearner":true}`),
+		storetest.Record(proto.BucketMembersRemoved, "10", "removed"),
+		storetest.Record(proto.BucketMembersRemoved, "9", "removed"),
+		storetest.Record(proto.BucketCluster, "clusterVersion", "3.7.0"),
+		storetest.Record(proto.BucketCluster, "downgrade", `{"target-version":"3.6.0","enabled":true}`),
+		storetest.Record(proto.BucketAuth, "authEnabled", "\x01"), storetest.Record(proto.BucketAuth, "authRevision", big(8)),
+		storetest.Record(proto.BucketKey, big(5)+"_"+big(0), "\n\x01a"),
+		storetest.Record(proto.BucketKey, big(6)+"_"+big(0)+"t", "\n\x01a"),
+		storetest.Record(proto.BucketKey, big(8)+"_"+big(0), ""), // what etcdutl --bump-revision leaves
 	)
 	r, err := Restore(file, 0)
 	if err != nil {
@@ -85,25 +90,25 @@ func TestRestore_FreshFileGetsTheFirstAuthRevision(t *testing.T) {
 // TestRestore_DamagedRecordIsNamed: the error says where, no handle is left open.
 func TestRestore_DamagedRecordIsNamed(t *testing.T) {
 	for name, damage := range map[string]proto.BucketWrite{
-		"short index":             record(proto.BucketMeta, "consistent_index", "\x01"),
-		"short compact revision":  record(proto.BucketMeta, "finishedCompactRev", big(1)),
-		"confState is no JSON":    record(proto.BucketMeta, "confState", "{"),
-		"lease key of 3 bytes":    record(proto.BucketLease, "abc", ""),
-		"lease is no message":     record(proto.BucketLease, big(1), "\xff"),
-		"alarm is no message":     record(proto.BucketAlarm, "\xff", ""),
-		"member id is no hex":     record(proto.BucketMembers, "xyz", "{}"),
-		"member of another id":    record(proto.BucketMembers, "1", `{"id":2}`),
-		"member is no JSON":       record(proto.BucketMembers, "1", "nonsense"),
-		"removed id is no hex":    record(proto.BucketMembersRemoved, "xyz", "removed"),
-		"downgrade is no JSON":    record(proto.BucketCluster, "downgrade", "nonsense"),
-		"revision key too short":  record(proto.BucketKey, "abc", ""),
-		"revision key, no mark":   record(proto.BucketKey, big(1)+"-"+big(0), ""),
-		"revision key, odd mark":  record(proto.BucketKey, big(1)+"_"+big(0)+"x", ""),
-		"short auth revision":     record(proto.BucketAuth, "authRevision", ""),
-		"auth revision too large": record(proto.BucketAuth, "authRevision", big(1)+"x"),
+		"short index":             storetest.Record(proto.BucketMeta, "consistent_index", "\x01"),
+		"short compact revision":  storetest.Record(proto.BucketMeta, "finishedCompactRev", big(1)),
+		"confState is no JSON":    storetest.Record(proto.BucketMeta, "confState", "{"),
+		"lease key of 3 bytes":    storetest.Record(proto.BucketLease, "abc", ""),
+		"lease is no message":     storetest.Record(proto.BucketLease, big(1), "\xff"),
+		"alarm is no message":     storetest.Record(proto.BucketAlarm, "\xff", ""),
+		"member id is no hex":     storetest.Record(proto.BucketMembers, "xyz", "{}"),
+		"member of another id":    storetest.Record(proto.BucketMembers, "1", `{"id":2}`),
+		"member is no JSON":       storetest.Record(proto.BucketMembers, "1", "nonsense"),
+		"removed id is no hex":    storetest.Record(proto.BucketMembersRemoved, "xyz", "removed"),
+		"downgrade is no JSON":    storetest.Record(proto.BucketCluster, "downgrade", "nonsense"),
+		"revision key too short":  storetest.Record(proto.BucketKey, "abc", ""),
+		"revision key, no mark":   storetest.Record(proto.BucketKey, big(1)+"-"+big(0), ""),
+		"revision key, odd mark":  storetest.Record(proto.BucketKey, big(1)+"_"+big(0)+"x", ""),
+		"short auth revision":     storetest.Record(proto.BucketAuth, "authRevision", ""),
+		"auth revision too large": storetest.Record(proto.BucketAuth, "authRevision", big(1)+"x"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			file := fileWith(t, damage)
+			file := storetest.FileWith(t, damage)
 			if _, err := Restore(file, 0); !errors.Is(err, ErrFileDamaged) {
 				t.Fatalf("restored with %v", err)
 			}
@@ -127,10 +132,10 @@ func TestRestore_KeysOfManyPiecesAreWhole(t *testing.T) {
 		return "\n" + string(rune(len(key))) + key
 	}
 	for i := range records {
-		writes = append(writes, record(proto.BucketKey, big(uint64(i+2))+"_"+big(0), encoded(i)))
+		writes = append(writes, storetest.Record(proto.BucketKey, big(uint64(i+2))+"_"+big(0), encoded(i)))
 	}
-	writes = append(writes, record(proto.BucketKey, big(records+2)+"_"+big(0)+"t", encoded(0)))
-	r, err := Restore(fileWith(t, writes...), 0)
+	writes = append(writes, storetest.Record(proto.BucketKey, big(records+2)+"_"+big(0)+"t", encoded(0)))
+	r, err := Restore(storetest.FileWith(t, writes...), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,13 +159,13 @@ func TestRestore_DamagedRecordEndsBothSides(t *testing.T) {
 	const good = keyPieceRecords*keyPieces + 5
 	var writes []proto.BucketWrite
 	for i := range good {
-		writes = append(writes, record(proto.BucketKey, big(uint64(i+2))+"_"+big(0), "\n\x01a"))
+		writes = append(writes, storetest.Record(proto.BucketKey, big(uint64(i+2))+"_"+big(0), "\n\x01a"))
 	}
-	writes = append(writes, record(proto.BucketKey, big(good+2)+"?", "\n\x01a"))
+	writes = append(writes, storetest.Record(proto.BucketKey, big(good+2)+"?", "\n\x01a"))
 	for i := range good {
-		writes = append(writes, record(proto.BucketKey, big(uint64(good+3+i))+"_"+big(0), "\n\x01a"))
+		writes = append(writes, storetest.Record(proto.BucketKey, big(uint64(good+3+i))+"_"+big(0), "\n\x01a"))
 	}
-	if _, err := Restore(fileWith(t, writes...), 0); !errors.Is(err, ErrFileDamaged) {
+	if _, err := Restore(storetest.FileWith(t, writes...), 0); !errors.Is(err, ErrFileDamaged) {
 		t.Errorf("the error is %v, want %v", err, ErrFileDamaged)
 	}
 }

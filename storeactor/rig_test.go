@@ -7,6 +7,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // rig drives a machine without actors: it executes requests one by one and plays the backend itself, on the model
@@ -35,7 +36,7 @@ func (r *rig) start() {
 	if err != nil {
 		r.tb.Fatal(err)
 	}
-	r.m = newMachine(restored, rigLeaseTTLMin, -1)
+	r.m = newMachine(restored, storetest.RigLeaseTTLMin, -1)
 }
 
 // mustRun executes a request that must succeed.
@@ -49,7 +50,7 @@ func (r *rig) mustRun(request *pb.InternalRaftRequest) {
 // tallyOf executes a request and gives what it counted.
 func (r *rig) tallyOf(request *pb.InternalRaftRequest) tally {
 	r.m.execute(&proto.Batch{Commands: []proto.Command{
-		{Index: r.m.applied + 1, Term: 1, Request: request, Answer: discard{}}}})
+		{Index: r.m.applied + 1, Term: 1, Request: request, Answer: storetest.Discard{}}}})
 	return r.m.takeOutput().tally
 }
 
@@ -57,7 +58,7 @@ func (r *rig) tallyOf(request *pb.InternalRaftRequest) tally {
 func (r *rig) run(request *pb.InternalRaftRequest, waited bool) (*proto.Result, error) {
 	c := proto.Command{Index: r.m.applied + 1, Term: 1, Request: request}
 	if waited {
-		c.Answer = discard{}
+		c.Answer = storetest.Discard{}
 	}
 	r.m.execute(&proto.Batch{Commands: []proto.Command{c}})
 	o := r.m.takeOutput()
@@ -94,7 +95,7 @@ func (r *rig) delete(key string) proto.Revision {
 // write commits writes to the file and gives the machine the new handle.
 func (r *rig) write(writes []proto.BucketWrite) {
 	r.tb.Helper()
-	noError(r.tb, commitWrites(r.file, writes))
+	storetest.NoError(r.tb, storetest.CommitWrites(r.file, writes))
 	view, err := r.file.View()
 	if err != nil {
 		r.tb.Fatal(err)
@@ -163,11 +164,11 @@ func (r *rig) view() *View { return newView(r.m.state()) }
 func (r *rig) get(key string) (string, bool) {
 	r.tb.Helper()
 	answer := &pb.RangeResponse{}
-	decode(r.tb, r.must(&pb.InternalRaftRequest{Range: &pb.RangeRequest{Key: []byte(key)}}), answer)
+	storetest.Decode(r.tb, r.must(&pb.InternalRaftRequest{Range: &pb.RangeRequest{Key: []byte(key)}}), answer)
 	if len(answer.Kvs) == 0 {
 		return "", false
 	}
 	return string(answer.Kvs[0].Value), true
 }
 
-func (r *rig) stored() []string { return storedVersions(r.m.file) }
+func (r *rig) stored() []string { return storetest.StoredVersions(r.m.file) }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"path/filepath"
 	"testing"
+
+	"troupe/storeactor/internal/storetest"
 )
 
 // Apply's credit lets one entry of any size follow a small one.
@@ -11,7 +13,7 @@ func TestStore_TakesTheLargestEntryBehindAnother(t *testing.T) {
 	s := newStage(t)
 	answered := 0
 	for _, bytes := range []int{100, 512 << 20} {
-		b := s.batch(&answered, putOf("a", 1))
+		b := s.batch(&answered, storetest.PutOf("a", 1))
 		b.Bytes = bytes
 		s.apply(b)
 	}
@@ -36,7 +38,7 @@ func TestStore_ASmallCreditPassesOneLargerWriteAtATime(t *testing.T) {
 	s := newStage(t, func(cfg *Config) { cfg.UnwrittenBytes = 1 << 10 })
 	answered := 0
 	for range 2 {
-		s.apply(s.batch(&answered, putOf("a", 4<<10)))
+		s.apply(s.batch(&answered, storetest.PutOf("a", 4<<10)))
 		s.run()
 	}
 	if answered != 1 {

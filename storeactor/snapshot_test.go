@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/storetest"
 )
 
 func TestSnapshotJob_OnlyASlowReaderCausesACopy(t *testing.T) {
@@ -54,20 +55,21 @@ func TestStreamSnapshot_AStalledReaderLosesItsTransaction(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			opened, clock := make(chan *Snapshot, 1), actorstest.NewManualClock()
-			file := &scratchHook{openTestFile(t, boltfile.Options{NoSync: true}), func() error { return c.atCopy(<-opened) }}
+			file := &scratchHook{storetest.OpenTestFile(t, boltfile.Options{NoSync: true}),
+				func() error { return c.atCopy(<-opened) }}
 			fillFile(t, file, 100, 1000)
 			want := dumpFile(t, file)
 			log, handle := startStill(t, clock, file, func(reason any) { t.Error(reason) })
 			m := &snapshotFile{streamed: true, reply: actors.NewReply[*Snapshot]()}
 			handle.snapshot(m)
-			s, err := m.reply.Wait(testContext(t))
-			noError(t, err)
+			s, err := m.reply.Wait(storetest.TestContext(t))
+			storetest.NoError(t, err)
 			opened <- s
 			commitEmpty(t, handle, log, 1).Release()
 			if dumpFile(t, openCopy(t, s)) != want || len(opened) == 0 {
 				t.Fatal("the snapshot was not served from its transaction")
 			}
-			waitUntil(t, "the transaction ends", func() bool {
+			storetest.WaitUntil(t, "the transaction ends", func() bool {
 				clock.Advance(snapshotGrace)
 				return file.OpenViews() == 1
 			})
@@ -77,7 +79,7 @@ func TestStreamSnapshot_AStalledReaderLosesItsTransaction(t *testing.T) {
 			if c.want == nil && dumpFile(t, openCopy(t, s)) != want {
 				t.Error("the copy has other records")
 			}
-			noError(t, errors.Join(s.Close(), handle.stop(testContext(t))))
+			storetest.NoError(t, errors.Join(s.Close(), handle.stop(storetest.TestContext(t))))
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // storeWorld is a whole store, both actors on the model file, through several crashes: a log of requests that is
@@ -22,7 +23,7 @@ import (
 type storeWorld struct {
 	tb      testing.TB
 	random  *rand.Rand
-	stage   *crashStage
+	stage   *storetest.CrashStage
 	file    *ModelFile
 	log     []*pb.InternalRaftRequest
 	durable proto.Index // confirmed: no crash takes it back
@@ -37,7 +38,7 @@ type storeWorld struct {
 // drawLog makes requests that stress compactions: many of them at the head, at a deletion, at a key that was deleted
 // and created again in one revision, and with several in a row.
 func drawLog(r *rand.Rand, n int) []*pb.InternalRaftRequest {
-	model := newNaive()
+	model := storetest.NewNaive()
 	key := func() []byte { return []byte{byte('a' + r.IntN(4))} }
 	put := func() *pb.PutRequest { return &pb.PutRequest{Key: key(), Value: fmt.Appendf(nil, "v%d", r.IntN(1000))} }
 	var log []*pb.InternalRaftRequest
@@ -59,22 +60,22 @@ func drawLog(r *rand.Rand, n int) []*pb.InternalRaftRequest {
 				{Request: &pb.RequestOp_RequestPut{RequestPut: put()}},
 			}}
 		case kind < 10:
-			request.Compaction = &pb.CompactionRequest{Revision: model.revision - r.Int64N(2)}
+			request.Compaction = &pb.CompactionRequest{Revision: model.Revision - r.Int64N(2)}
 		case kind < 11:
 			request.LeaseGrant = &pb.LeaseGrantRequest{ID: 1 + r.Int64N(2), TTL: 10}
 		default:
 			request.LeaseRevoke = &pb.LeaseRevokeRequest{ID: 1 + r.Int64N(2)}
 		}
-		_, _ = model.apply(request)
+		_, _ = model.Apply(request)
 		log = append(log, request)
 	}
 	return log
 }
 
-func (w *storeWorld) naiveAt(index proto.Index) *naive {
-	n := newNaive()
+func (w *storeWorld) naiveAt(index proto.Index) *storetest.Naive {
+	n := storetest.NewNaive()
 	for _, request := range w.log[:index] {
-		_, _ = n.apply(request)
+		_, _ = n.Apply(request)
 	}
 	return n
 }
@@ -98,16 +99,16 @@ func (w *storeWorld) start(seed uint64) (proto.Index, error) {
 		return index, fmt.Errorf("the file is at %d, confirmed %d, told %d", index, w.durable, w.told)
 	}
 	w.told = max(w.told, index) // Spawn's caller knows it from Restored
-	w.stage.reset(seed)
-	w.stage.died = func(reason any) {
+	w.stage.Reset(seed)
+	w.stage.Died = func(reason any) {
 		w.crashed = true
-		if err, ok := reason.(error); !ok || !errors.Is(err, errCrash) {
+		if err, ok := reason.(error); !ok || !errors.Is(err, storetest.ErrCrash) {
 			w.failure = fmt.Errorf("an actor died: %v", reason)
 		}
 	}
 	w.questions, w.crashed = nil, false
-	w.client, err = Spawn(w.stage.sys, Config{
-		File: w.file, Restored: restored, Log: w, LeaseTTLMin: rigLeaseTTLMin, QuotaBytes: -1,
+	w.client, err = Spawn(w.stage.Sys, Config{
+		File: w.file, Restored: restored, Log: w, LeaseTTLMin: storetest.RigLeaseTTLMin, QuotaBytes: -1,
 		Notify: Notify{Checkpointed: func(index proto.Index, _ proto.Term, _ []byte, _ *proto.Membership) {
 			w.told = max(w.told, index)
 		}},
@@ -125,45 +126,45 @@ func (w *storeWorld) start(seed uint64) (proto.Index, error) {
 func (w *storeWorld) compare(index proto.Index) error {
 	n := w.naiveAt(index)
 	s := w.client.State()
-	if s.Applied != index || int64(s.Revision) != n.revision || int64(s.Compacted) != n.compacted {
+	if s.Applied != index || int64(s.Revision) != n.Revision || int64(s.Compacted) != n.Compacted {
 		return fmt.Errorf("at index %d: applied %d, revision %d, compacted %d; want revision %d, compacted %d",
-			index, s.Applied, s.Revision, s.Compacted, n.revision, n.compacted)
+			index, s.Applied, s.Revision, s.Compacted, n.Revision, n.Compacted)
 	}
 	view := w.client.View()
 	defer view.Release()
 	every := []byte{0}
-	for rev := max(n.compacted, 1); rev <= n.revision; rev++ {
+	for rev := max(n.Compacted, 1); rev <= n.Revision; rev++ {
 		result, err := view.Range(&pb.RangeRequest{Key: every, RangeEnd: every, Revision: rev})
 		if err != nil {
 			return fmt.Errorf("range at %d: %w", rev, err)
 		}
 		got := &pb.RangeResponse{}
-		decode(w.tb, result, got)
-		want := n.at(rev, "\x00", "\x00")
+		storetest.Decode(w.tb, result, got)
+		want := n.At(rev, "\x00", "\x00")
 		if !gproto.Equal(got, &pb.RangeResponse{Kvs: want, Count: int64(len(want))}) {
 			return fmt.Errorf("at index %d, revision %d:\ngot  %v\nwant %v", index, rev, got, want)
 		}
 	}
-	from := proto.Revision(max(n.compacted, 1))
+	from := proto.Revision(max(n.Compacted, 1))
 	events, _, err := view.Events(NewKeyRange(every, every), from, s.Revision, 1<<30)
 	if err != nil {
 		return err
 	}
 	var got, want []string
 	for _, e := range events {
-		got = append(got, versionText(e.Version, e.Kind == proto.EventDelete)+"="+string(e.Key))
+		got = append(got, storetest.VersionText(e.Version, e.Kind == proto.EventDelete)+"="+string(e.Key))
 	}
-	for _, change := range n.kept() {
+	for _, change := range n.Kept() {
 		var main int64
 		if _, _ = fmt.Sscan(change, &main); main >= int64(from) {
 			want = append(want, change)
 		}
 	}
 	if !slices.Equal(got, want) {
-		return fmt.Errorf("at index %d, compacted %d: events %v, want %v", index, n.compacted, got, want)
+		return fmt.Errorf("at index %d, compacted %d: events %v, want %v", index, n.Compacted, got, want)
 	}
-	if s.LeaseCount() != len(n.leases) {
-		return fmt.Errorf("at index %d: %d leases, want %d", index, s.LeaseCount(), len(n.leases))
+	if s.LeaseCount() != len(n.Leases) {
+		return fmt.Errorf("at index %d: %d leases, want %d", index, s.LeaseCount(), len(n.Leases))
 	}
 	return nil
 }
@@ -221,18 +222,18 @@ func (w *storeWorld) crash() error {
 		return w.failure
 	}
 	w.file = w.file.Crash(func(unsynced int) int { return w.random.IntN(unsynced + 1) })
-	w.stage.died = func(any) {}
+	w.stage.Died = func(any) {}
 	return errors.Join(w.client.ref.Stop(context.Background()),
 		w.client.backend.(*backendRef).ref.Stop(context.Background()))
 }
 
-func runStoreWorld(t *testing.T, stage *crashStage, seed uint64) error {
+func runStoreWorld(t *testing.T, stage *storetest.CrashStage, seed uint64) error {
 	w := &storeWorld{tb: t, random: rand.New(rand.NewPCG(seed, 5)), stage: stage}
 	w.log = drawLog(w.random, 40)
 	lives, life := 4, 0
 	w.file = NewModelFile(ModelOptions{AtStep: func(ModelStep) error {
 		if life < lives-1 && w.client != nil && w.random.IntN(40) == 0 {
-			return errCrash
+			return storetest.ErrCrash
 		}
 		return nil
 	}})
@@ -259,7 +260,7 @@ func (w *storeWorld) compareFile() error {
 		return err
 	}
 	defer view.Release()
-	if got, want := storedVersions(view), w.naiveAt(proto.Index(len(w.log))).kept(); !slices.Equal(got, want) {
+	if got, want := storetest.StoredVersions(view), w.naiveAt(proto.Index(len(w.log))).Kept(); !slices.Equal(got, want) {
 		return fmt.Errorf("the file has %v\nshould have %v", got, want)
 	}
 	return nil
@@ -270,8 +271,8 @@ func (w *storeWorld) compareFile() error {
 // is missing, the revision never went down, deletions at the compacted revision and keys created again in it are there,
 // and in the end the file is compacted to the record.
 func TestStore_CrashesInTheMiddleOfEverything(t *testing.T) {
-	seeds := shortened(500, 50)
-	stage := newCrashStage()
+	seeds := storetest.Shortened(500, 50)
+	stage := storetest.NewCrashStage()
 	for seed := range seeds {
 		if err := runStoreWorld(t, stage, seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestTally_CountsWhatEtcdCounts: the numbers are what etcd's counters moved by for the same request.
@@ -32,7 +34,7 @@ func TestTally_CountsWhatEtcdCounts(t *testing.T) {
 		request *pb.InternalRaftRequest
 		want    tally // without putBytes
 	}{
-		{"put", putOf("a", 0), tally{puts: 1}},
+		{"put", storetest.PutOf("a", 0), tally{puts: 1}},
 		{"put with the value before", &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: a, PrevKv: true}},
 			tally{puts: 1, ranges: 1, txns: 1}},
 		{"put without a value and none there", &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: none, IgnoreValue: true}},
@@ -64,7 +66,7 @@ func TestTally_CountsWhatEtcdCounts(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t)
 			r.mustRun(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 100}})
-			r.mustRun(putOf("a", 0))
+			r.mustRun(storetest.PutOf("a", 0))
 			for _, key := range []string{"leased 1", "leased 2"} {
 				r.mustRun(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Lease: 1}})
 			}

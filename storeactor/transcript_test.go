@@ -12,6 +12,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestTranscripts plays the files of testdata/machine. Each line of a `do` is one entry of the log, in words:
@@ -107,14 +108,14 @@ func (r *rig) sentence(line string) string {
 	if err != nil {
 		return fmt.Sprintf("%s\n", strings.TrimPrefix(err.Error(), "storeactor: "))
 	}
-	decode(r.tb, result, answer)
+	storetest.Decode(r.tb, result, answer)
 	return fmt.Sprintf("@%d%s\n", result.Revision, answerText(answer))
 }
 
 func parseEntry(line string, w words) (*pb.InternalRaftRequest, gproto.Message) {
 	switch w.at(0) {
 	case "compact":
-		return compactAt(proto.Revision(numberOf(w.at(1)))), &pb.CompactionResponse{}
+		return storetest.CompactAt(proto.Revision(numberOf(w.at(1)))), &pb.CompactionResponse{}
 	case "grant":
 		grant := &pb.LeaseGrantRequest{ID: numberOf(w.at(1)), TTL: numberOf(w.at(2))}
 		return &pb.InternalRaftRequest{LeaseGrant: grant}, &pb.LeaseGrantResponse{}

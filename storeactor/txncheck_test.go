@@ -7,6 +7,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestCheckTxn_OverlapInEverySpelling: a deletion that covers a put of the same txn is refused as by etcd, which
@@ -21,8 +23,8 @@ func TestCheckTxn_OverlapInEverySpelling(t *testing.T) {
 		"zero to from key": {"a", "\x00"},
 	}
 	for name, r := range spellings {
-		del, put := opOfDelete(r[0], r[1]), opOfPut("cfg/a")
-		nested := func(op *pb.RequestOp) *pb.RequestOp { return opOfTxn(nil, []*pb.RequestOp{op}) }
+		del, put := storetest.OpOfDelete(r[0], r[1]), storetest.OpOfPut("cfg/a")
+		nested := func(op *pb.RequestOp) *pb.RequestOp { return storetest.OpOfTxn(nil, []*pb.RequestOp{op}) }
 		places := map[string][]*pb.RequestOp{
 			"side by side":     {del, put},
 			"put first":        {put, del},
@@ -30,7 +32,7 @@ func TestCheckTxn_OverlapInEverySpelling(t *testing.T) {
 			"delete nested":    {nested(del), put},
 			"siblings":         {nested(put), nested(del)},
 			"siblings, turned": {nested(del), nested(put)},
-			"deeper":           {nested(nested(put)), opOfPut("x"), del},
+			"deeper":           {nested(nested(put)), storetest.OpOfPut("x"), del},
 		}
 		for place, ops := range places {
 			t.Run(name+", "+place, func(t *testing.T) {
@@ -49,21 +51,24 @@ func TestCheckTxn_OverlapInEverySpelling(t *testing.T) {
 }
 
 func TestCheckTxn_LegalPairs(t *testing.T) {
-	both := opOfTxn([]*pb.RequestOp{opOfPut("a")}, []*pb.RequestOp{opOfPut("a"), opOfDelete("b", "")})
+	both := storetest.OpOfTxn([]*pb.RequestOp{storetest.OpOfPut("a")},
+		[]*pb.RequestOp{storetest.OpOfPut("a"), storetest.OpOfDelete("b", "")})
 	legal := map[string][]*pb.RequestOp{
 		"the same key in both branches": {both},
-		"two deletions of one key":      {opOfDelete("a", ""), opOfDelete("a", "c"), opOfDelete("\x00", "\x00")},
-		"a range and a put":             {opOfRange("a", 0), opOfPut("a")},
-		"a deletion up to the put":      {opOfDelete("a", "b"), opOfPut("b")},
-		"an empty range over the put":   {opOfDelete("c", "a"), opOfPut("b")},
-		"the successor of a point":      {opOfDelete("a", ""), opOfPut("a\x00")},
+		"two deletions of one key": {storetest.OpOfDelete("a", ""), storetest.OpOfDelete("a", "c"),
+			storetest.OpOfDelete("\x00", "\x00")},
+		"a range and a put":           {storetest.OpOfRange("a", 0), storetest.OpOfPut("a")},
+		"a deletion up to the put":    {storetest.OpOfDelete("a", "b"), storetest.OpOfPut("b")},
+		"an empty range over the put": {storetest.OpOfDelete("c", "a"), storetest.OpOfPut("b")},
+		"the successor of a point":    {storetest.OpOfDelete("a", ""), storetest.OpOfPut("a\x00")},
 	}
 	for name, ops := range legal {
 		if err := CheckTxn(&pb.TxnRequest{Success: ops}, 128); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	branches := &pb.TxnRequest{Success: []*pb.RequestOp{opOfPut("a")}, Failure: []*pb.RequestOp{opOfPut("a")}}
+	branches := &pb.TxnRequest{Success: []*pb.RequestOp{storetest.OpOfPut("a")},
+		Failure: []*pb.RequestOp{storetest.OpOfPut("a")}}
 	if err := CheckTxn(branches, 128); err != nil {
 		t.Errorf("then and else: %v", err)
 	}
@@ -72,7 +77,7 @@ func TestCheckTxn_LegalPairs(t *testing.T) {
 func TestCheckTxn_Form(t *testing.T) {
 	many := func(n int) (ops []*pb.RequestOp) {
 		for i := range n {
-			ops = append(ops, opOfPut(fmt.Sprint(i)))
+			ops = append(ops, storetest.OpOfPut(fmt.Sprint(i)))
 		}
 		return ops
 	}
@@ -86,8 +91,9 @@ func TestCheckTxn_Form(t *testing.T) {
 		{"as many as allowed", &pb.TxnRequest{Success: many(128), Failure: many(128)}, nil},
 		{"one too many", &pb.TxnRequest{Failure: many(129)}, ErrTooManyOps},
 		{"too many compares", &pb.TxnRequest{Compare: make([]*pb.Compare, 129)}, ErrTooManyOps},
-		{"the nested txn has what is left", &pb.TxnRequest{Success: []*pb.RequestOp{opOfTxn(many(127), nil)}}, nil},
-		{"the nested txn has more", &pb.TxnRequest{Success: []*pb.RequestOp{opOfTxn(many(128), nil)}}, ErrTooManyOps},
+		{"the nested txn has what is left", &pb.TxnRequest{Success: []*pb.RequestOp{storetest.OpOfTxn(many(127), nil)}}, nil},
+		{"the nested txn has more", &pb.TxnRequest{Success: []*pb.RequestOp{storetest.OpOfTxn(many(128), nil)}},
+			ErrTooManyOps},
 		{"compare without key", &pb.TxnRequest{Compare: []*pb.Compare{{}}}, ErrKeyEmpty},
 		{"nil compare", &pb.TxnRequest{Compare: []*pb.Compare{nil}}, ErrKeyEmpty},
 		{"unknown result", &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Result: 99}}}, ErrUnknownEnum},
@@ -99,7 +105,7 @@ func TestCheckTxn_Form(t *testing.T) {
 		{"nil delete", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{}}}}, ErrKeyEmpty},
 		{"nil txn", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{}}}}, nil},
 		{"form before overlap", &pb.TxnRequest{Success: []*pb.RequestOp{
-			opOfPut("a"), opOfPut("a"), opOfPut(""),
+			storetest.OpOfPut("a"), storetest.OpOfPut("a"), storetest.OpOfPut(""),
 		}}, ErrKeyEmpty},
 	}
 	for _, c := range cases {
@@ -129,9 +135,9 @@ func TestCheckTxn_CostOfManyNestedRanges(t *testing.T) {
 	build = func(width, depth int) (ops []*pb.RequestOp) {
 		for range width {
 			n++
-			ops = append(ops, opOfDelete(fmt.Sprintf("%07d", 2*n), ""))
+			ops = append(ops, storetest.OpOfDelete(fmt.Sprintf("%07d", 2*n), ""))
 			if depth > 0 {
-				ops = append(ops, opOfTxn(build(width, depth-1), nil))
+				ops = append(ops, storetest.OpOfTxn(build(width, depth-1), nil))
 			}
 		}
 		return ops

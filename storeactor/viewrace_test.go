@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/storetest"
 )
 
 // pairsWritten is how many keys every txn of the race writes with one value: a reader must see all of one txn.
@@ -36,7 +37,7 @@ func pairTxn(i int) *pb.InternalRaftRequest {
 func TestViews_ReadWhileTheStoreWrites(t *testing.T) {
 	for name, open := range map[string]func() File{
 		"model": func() File { return NewModelFile(ModelOptions{}) },
-		"bbolt": func() File { return openTestFile(t, boltfile.Options{}) },
+		"bbolt": func() File { return storetest.OpenTestFile(t, boltfile.Options{}) },
 	} {
 		t.Run(name, func(t *testing.T) { raceViews(t, open()) })
 	}
@@ -49,7 +50,7 @@ func raceViews(t *testing.T, file File) {
 	}
 	sys := actors.NewSystem(actors.Config{Name: t.Name()})
 	c, err := Spawn(sys, Config{
-		File: file, Restored: restored, Log: confirmingLog{}, QuotaBytes: -1, Logger: zerolog.Nop(),
+		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1, Logger: zerolog.Nop(),
 		CheckpointInterval: time.Millisecond, CheckpointWrites: 50, CompactionBatch: 100, CompactionPause: time.Microsecond,
 	})
 	if err != nil {
@@ -64,7 +65,7 @@ func raceViews(t *testing.T, file File) {
 	for i := 1; i <= writes; i++ {
 		request := pairTxn(i)
 		if i%50 == 0 {
-			request = compactAt(c.State().Revision)
+			request = storetest.CompactAt(c.State().Revision)
 		}
 		b := &proto.Batch{Commands: []proto.Command{{Index: proto.Index(i), Term: 1, Request: request}}, Bytes: 4000}
 		if err := c.Apply(b); err != nil {
@@ -72,7 +73,7 @@ func raceViews(t *testing.T, file File) {
 			break
 		}
 		if i%20 == 0 {
-			if err := c.WaitApplied(testContext(t), proto.Index(i)); err != nil {
+			if err := c.WaitApplied(storetest.TestContext(t), proto.Index(i)); err != nil {
 				t.Error(err)
 				break
 			}
@@ -80,7 +81,7 @@ func raceViews(t *testing.T, file File) {
 	}
 	stop.Store(true)
 	readers.Wait()
-	if err := c.Stop(testContext(t)); err != nil {
+	if err := c.Stop(storetest.TestContext(t)); err != nil {
 		t.Error(err)
 	}
 	if n := file.OpenViews(); n > 1 {
@@ -133,7 +134,7 @@ func readPair(t *testing.T, v *View, at proto.Revision) string {
 		return ""
 	}
 	answer := &pb.RangeResponse{}
-	decode(t, result, answer)
+	storetest.Decode(t, result, answer)
 	for _, kv := range answer.Kvs {
 		if string(kv.Value) != string(answer.Kvs[0].Value) || len(answer.Kvs) != pairsWritten {
 			t.Errorf("%d keys, %q beside %q", len(answer.Kvs), kv.Value, answer.Kvs[0].Value)
@@ -151,14 +152,14 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 	s := newStage(t, func(cfg *Config) {
 		cfg.Restored.View.Release()
 		restored, err := Restore(cfg.File, 1) // no cache: reads go to the file
-		noError(t, err)
+		storetest.NoError(t, err)
 		cfg.Restored = restored
 	})
 	answered := 0
-	s.apply(s.batch(&answered, putOf("a", 3)))
+	s.apply(s.batch(&answered, storetest.PutOf("a", 3)))
 	s.run()
 	w := s.backend.writes[0]
-	noError(t, commitWrites(s.file, w.batch))
+	storetest.NoError(t, storetest.CommitWrites(s.file, w.batch))
 	s.checkpoint(w.index, w.revision)
 	s.run()
 	s.file.CutOff()
@@ -177,7 +178,7 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 	if answered != 2 {
 		t.Fatal("the store did not get past the handle that was cut off")
 	}
-	if result, err := s.client.Range(testContext(t), q); err != nil || result.Body.Len() == 0 {
+	if result, err := s.client.Range(storetest.TestContext(t), q); err != nil || result.Body.Len() == 0 {
 		t.Fatal(result, err)
 	}
 }

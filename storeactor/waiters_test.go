@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/storetest"
 )
 
 // TestWaiters_EachIsWokenByItsIndexAndNoEarlier: thousands that wait for different indexes, some of which give up.
@@ -18,7 +19,7 @@ func TestWaiters_EachIsWokenByItsIndexAndNoEarlier(t *testing.T) {
 	const count, last = 2000, 100
 	random := rand.New(rand.NewPCG(1, 1))
 	var group sync.WaitGroup
-	deadline := testContext(t)
+	deadline := storetest.TestContext(t)
 	for i := range count {
 		index := proto.Index(1 + random.IntN(last))
 		ctx, giveUp := context.WithCancel(deadline)
@@ -48,12 +49,12 @@ func TestWaiters_APublishLooksOnlyAtThoseItWakes(t *testing.T) {
 	var w waiters
 	var group sync.WaitGroup
 	never := func() bool { return false }
-	ctx := testContext(t)
+	ctx := storetest.TestContext(t)
 	for _, index := range []proto.Index{70, 10, 90, 30, 50} {
 		group.Go(func() { _ = w.wait(ctx, index, never) })
 	}
 	for queued := 0; queued < 5; {
-		noError(t, ctx.Err())
+		storetest.NoError(t, ctx.Err())
 		w.mu.Lock()
 		queued = len(w.queue)
 		w.mu.Unlock()
@@ -66,7 +67,7 @@ func TestWaiters_APublishLooksOnlyAtThoseItWakes(t *testing.T) {
 	w.mu.Unlock()
 	w.stop()
 	group.Wait()
-	noError(t, ctx.Err()) // the stop has woken them, not the deadline
+	storetest.NoError(t, ctx.Err()) // the stop has woken them, not the deadline
 	if err := w.wait(ctx, 1, never); !errors.Is(err, ErrStopped) {
 		t.Errorf("after the stop: %v", err)
 	}

@@ -1,4 +1,4 @@
-package storeactor
+package storetest
 
 import (
 	"bytes"
@@ -12,29 +12,30 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
-// naive is what the store should be, in the plainest form: the list of all changes ever made, from which every answer
+// Naive is what the store should be, in the plainest form: the list of all changes ever made, from which every answer
 // is computed by the words of the API's description. It shares no code with the store.
-type naive struct {
-	log       []naiveChange
-	revision  int64
-	compacted int64
-	leases    map[int64]int64
+type Naive struct {
+	Log       []NaiveChange
+	Revision  int64
+	Compacted int64
+	Leases    map[int64]int64
 }
 
-// naiveChange is one put or deletion.
-type naiveChange struct {
-	main, sub int64
-	kv        *mvccpb.KeyValue // of a deletion the key alone
-	deleted   bool
+// NaiveChange is one put or deletion.
+type NaiveChange struct {
+	Main, Sub int64
+	Kv        *mvccpb.KeyValue // of a deletion the key alone
+	Deleted   bool
 }
 
-// newNaive makes an empty store.
-func newNaive() *naive { return &naive{revision: 1, compacted: -1, leases: map[int64]int64{}} }
+// NewNaive makes an empty store.
+func NewNaive() *Naive { return &Naive{Revision: 1, Compacted: -1, Leases: map[int64]int64{}} }
 
-// naiveIn reports whether k is in the range of key and end.
-func naiveIn(key, end, k string) bool {
+// NaiveIn reports whether k is in the range of key and end.
+func NaiveIn(key, end, k string) bool {
 	switch end {
 	case "":
 		return k == key
@@ -44,27 +45,27 @@ func naiveIn(key, end, k string) bool {
 	return k >= key && k < end
 }
 
-// at gives what exists at a revision, in key order. The log may hold changes of an unfinished revision.
-func (n *naive) at(rev int64, key, end string) []*mvccpb.KeyValue {
-	newest := map[string]naiveChange{}
-	for _, c := range n.log {
-		if c.main <= rev && naiveIn(key, end, string(c.kv.Key)) {
-			newest[string(c.kv.Key)] = c
+// At gives what exists at a revision, in key order. The log may hold changes of an unfinished revision.
+func (n *Naive) At(rev int64, key, end string) []*mvccpb.KeyValue {
+	newest := map[string]NaiveChange{}
+	for _, c := range n.Log {
+		if c.Main <= rev && NaiveIn(key, end, string(c.Kv.Key)) {
+			newest[string(c.Kv.Key)] = c
 		}
 	}
 	var kvs []*mvccpb.KeyValue
 	for _, c := range newest {
-		if !c.deleted {
-			kvs = append(kvs, gproto.Clone(c.kv).(*mvccpb.KeyValue))
+		if !c.Deleted {
+			kvs = append(kvs, gproto.Clone(c.Kv).(*mvccpb.KeyValue))
 		}
 	}
 	slices.SortFunc(kvs, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) })
 	return kvs
 }
 
-// one gives a key at a revision, nil if it does not exist.
-func (n *naive) one(rev int64, key string) *mvccpb.KeyValue {
-	if kvs := n.at(rev, key, ""); len(kvs) > 0 {
+// One gives a key at a revision, nil if it does not exist.
+func (n *Naive) One(rev int64, key string) *mvccpb.KeyValue {
+	if kvs := n.At(rev, key, ""); len(kvs) > 0 {
 		return kvs[0]
 	}
 	return nil
@@ -72,43 +73,43 @@ func (n *naive) one(rev int64, key string) *mvccpb.KeyValue {
 
 // naiveTxn is one revision in the making.
 type naiveTxn struct {
-	*naive
+	*Naive
 	sub int64
 }
 
 func (n *naiveTxn) current() int64 {
 	if n.sub > 0 {
-		return n.revision + 1
+		return n.Revision + 1
 	}
-	return n.revision
+	return n.Revision
 }
 
-func (n *naive) write(f func(t *naiveTxn)) {
-	t := &naiveTxn{naive: n}
+func (n *Naive) write(f func(t *naiveTxn)) {
+	t := &naiveTxn{Naive: n}
 	f(t)
-	n.revision = t.current()
+	n.Revision = t.current()
 }
 
 func (n *naiveTxn) add(kv *mvccpb.KeyValue, deleted bool) {
-	n.log = append(n.log, naiveChange{n.revision + 1, n.sub, kv, deleted})
+	n.Log = append(n.Log, NaiveChange{n.Revision + 1, n.sub, kv, deleted})
 	n.sub++
 }
 
-func (n *naive) checkPut(p *pb.PutRequest) error {
-	if _, ok := n.leases[p.Lease]; p.Lease != 0 && !ok {
-		return ErrLeaseNotFound
+func (n *Naive) checkPut(p *pb.PutRequest) error {
+	if _, ok := n.Leases[p.Lease]; p.Lease != 0 && !ok {
+		return schema.ErrLeaseNotFound
 	}
-	if (p.IgnoreLease || p.IgnoreValue) && n.one(n.revision, string(p.Key)) == nil {
-		return ErrKeyNotFound
+	if (p.IgnoreLease || p.IgnoreValue) && n.One(n.Revision, string(p.Key)) == nil {
+		return schema.ErrKeyNotFound
 	}
 	return nil
 }
 
 func (n *naiveTxn) put(p *pb.PutRequest) *pb.PutResponse {
-	before := n.one(n.current(), string(p.Key))
+	before := n.One(n.current(), string(p.Key))
 	kv := &mvccpb.KeyValue{
 		Key: p.Key, Value: p.Value, Lease: p.Lease,
-		CreateRevision: n.revision + 1, ModRevision: n.revision + 1, Version: 1,
+		CreateRevision: n.Revision + 1, ModRevision: n.Revision + 1, Version: 1,
 	}
 	answer := &pb.PutResponse{}
 	if before != nil {
@@ -124,13 +125,13 @@ func (n *naiveTxn) put(p *pb.PutRequest) *pb.PutResponse {
 		}
 	}
 	n.add(kv, false)
-	answer.Header = &pb.ResponseHeader{Revision: n.revision + 1}
+	answer.Header = &pb.ResponseHeader{Revision: n.Revision + 1}
 	return answer
 }
 
 func (n *naiveTxn) delete(d *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
 	answer := &pb.DeleteRangeResponse{}
-	for _, kv := range n.at(n.current(), string(d.Key), string(d.RangeEnd)) {
+	for _, kv := range n.At(n.current(), string(d.Key), string(d.RangeEnd)) {
 		if d.PrevKv {
 			answer.PrevKvs = append(answer.PrevKvs, kv)
 		}
@@ -141,19 +142,19 @@ func (n *naiveTxn) delete(d *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
 	return answer
 }
 
-// ranged follows the description of a range step by step, sort after limit where that is the quirk.
-func (n *naive) ranged(q *pb.RangeRequest, current int64) (*pb.RangeResponse, error) {
+// Ranged follows the description of a range step by step, sort after limit where that is the quirk.
+func (n *Naive) Ranged(q *pb.RangeRequest, current int64) (*pb.RangeResponse, error) {
 	rev := q.Revision
 	if rev > current {
-		return nil, ErrFutureRevision
+		return nil, schema.ErrFutureRevision
 	}
 	if rev <= 0 {
 		rev = current
 	}
-	if rev < n.compacted {
-		return nil, ErrCompacted
+	if rev < n.Compacted {
+		return nil, schema.ErrCompacted
 	}
-	kvs := n.at(rev, string(q.Key), string(q.RangeEnd))
+	kvs := n.At(rev, string(q.Key), string(q.RangeEnd))
 	answer := &pb.RangeResponse{Count: int64(len(kvs)), Header: &pb.ResponseHeader{Revision: current}}
 	if q.CountOnly {
 		return answer, nil
@@ -220,7 +221,7 @@ func (l naiveList) Swap(i, j int)      { l.kvs[i], l.kvs[j] = l.kvs[j], l.kvs[i]
 func (l naiveList) Less(i, j int) bool { return l.by(l.kvs[i], l.kvs[j]) < 0 }
 
 // choose evaluates the compares of the whole path.
-func (n *naive) choose(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) {
+func (n *Naive) choose(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) {
 	path[t] = true
 	ops := t.Success
 	for _, c := range t.Compare {
@@ -236,8 +237,8 @@ func (n *naive) choose(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) {
 	}
 }
 
-func (n *naive) compare(c *pb.Compare) bool {
-	kvs := n.at(n.revision, string(c.Key), string(c.RangeEnd))
+func (n *Naive) compare(c *pb.Compare) bool {
+	kvs := n.At(n.Revision, string(c.Key), string(c.RangeEnd))
 	if len(kvs) == 0 {
 		if c.Target == pb.Compare_VALUE {
 			return false
@@ -275,14 +276,14 @@ func naiveOps(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) []*pb.RequestOp {
 	return t.Failure
 }
 
-func (n *naive) check(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) error {
+func (n *Naive) check(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) error {
 	for _, op := range naiveOps(t, path) {
 		var err error
 		if q := op.GetRequestRange(); q != nil && q.Revision != 0 {
-			if q.Revision > n.revision {
-				err = ErrFutureRevision
-			} else if q.Revision < n.compacted {
-				err = ErrCompacted
+			if q.Revision > n.Revision {
+				err = schema.ErrFutureRevision
+			} else if q.Revision < n.Compacted {
+				err = schema.ErrCompacted
 			}
 		} else if p := op.GetRequestPut(); p != nil {
 			err = n.checkPut(p)
@@ -302,7 +303,7 @@ func (n *naiveTxn) txn(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) *pb.TxnRe
 		one := &pb.ResponseOp{}
 		switch v := op.Request.(type) {
 		case *pb.RequestOp_RequestRange:
-			ranged, err := n.ranged(v.RequestRange, n.current())
+			ranged, err := n.Ranged(v.RequestRange, n.current())
 			if err != nil {
 				panic(fmt.Sprint("a checked range failed: ", err))
 			}
@@ -319,8 +320,8 @@ func (n *naiveTxn) txn(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) *pb.TxnRe
 	return answer
 }
 
-// apply executes a request and gives the answer without header.
-func (n *naive) apply(r *pb.InternalRaftRequest) (answer gproto.Message, err error) {
+// Apply executes a request and gives the answer without header.
+func (n *Naive) Apply(r *pb.InternalRaftRequest) (answer gproto.Message, err error) {
 	switch {
 	case r.Put != nil:
 		if err = n.checkPut(r.Put); err == nil {
@@ -330,7 +331,7 @@ func (n *naive) apply(r *pb.InternalRaftRequest) (answer gproto.Message, err err
 		n.write(func(t *naiveTxn) { a := t.delete(r.DeleteRange); a.Header = nil; answer = a })
 	case r.Range != nil:
 		var a *pb.RangeResponse
-		if a, err = n.ranged(r.Range, n.revision); err == nil {
+		if a, err = n.Ranged(r.Range, n.Revision); err == nil {
 			a.Header, answer = nil, a
 		}
 	case r.Txn != nil:
@@ -341,20 +342,20 @@ func (n *naive) apply(r *pb.InternalRaftRequest) (answer gproto.Message, err err
 		}
 	case r.Compaction != nil:
 		switch {
-		case r.Compaction.Revision <= n.compacted:
-			err = ErrCompacted
-		case r.Compaction.Revision > n.revision:
-			err = ErrFutureRevision
+		case r.Compaction.Revision <= n.Compacted:
+			err = schema.ErrCompacted
+		case r.Compaction.Revision > n.Revision:
+			err = schema.ErrFutureRevision
 		default:
-			n.compacted, answer = r.Compaction.Revision, &pb.CompactionResponse{}
+			n.Compacted, answer = r.Compaction.Revision, &pb.CompactionResponse{}
 		}
 	case r.LeaseGrant != nil:
-		if _, ok := n.leases[r.LeaseGrant.ID]; ok {
-			err = ErrLeaseExists
+		if _, ok := n.Leases[r.LeaseGrant.ID]; ok {
+			err = schema.ErrLeaseExists
 			break
 		}
-		ttl := max(r.LeaseGrant.TTL, rigLeaseTTLMin)
-		n.leases[r.LeaseGrant.ID] = ttl
+		ttl := max(r.LeaseGrant.TTL, RigLeaseTTLMin)
+		n.Leases[r.LeaseGrant.ID] = ttl
 		answer = &pb.LeaseGrantResponse{ID: r.LeaseGrant.ID, TTL: ttl}
 	case r.LeaseRevoke != nil:
 		answer, err = n.revoke(r.LeaseRevoke.ID)
@@ -362,23 +363,23 @@ func (n *naive) apply(r *pb.InternalRaftRequest) (answer gproto.Message, err err
 	return answer, err
 }
 
-func (n *naive) revoke(id int64) (gproto.Message, error) {
-	if _, ok := n.leases[id]; !ok {
-		return nil, ErrLeaseNotFound
+func (n *Naive) revoke(id int64) (gproto.Message, error) {
+	if _, ok := n.Leases[id]; !ok {
+		return nil, schema.ErrLeaseNotFound
 	}
 	n.write(func(t *naiveTxn) {
-		for _, key := range n.attached(id) {
+		for _, key := range n.Attached(id) {
 			t.delete(&pb.DeleteRangeRequest{Key: []byte(key)})
 		}
 	})
-	delete(n.leases, id)
+	delete(n.Leases, id)
 	return &pb.LeaseRevokeResponse{}, nil
 }
 
-// attached lists the keys of a lease in order.
-func (n *naive) attached(id int64) []string {
+// Attached lists the keys of a lease in order.
+func (n *Naive) Attached(id int64) []string {
 	var keys []string
-	for _, kv := range n.at(n.revision, "\x00", "\x00") {
+	for _, kv := range n.At(n.Revision, "\x00", "\x00") {
 		if kv.Lease == id {
 			keys = append(keys, string(kv.Key))
 		}
@@ -386,47 +387,47 @@ func (n *naive) attached(id int64) []string {
 	return keys
 }
 
-// kept lists the versions that a file compacted at n.compacted must still have: all above it, and per key the newest
+// Kept lists the versions that a file compacted at n.compacted must still have: all above it, and per key the newest
 // at or below it unless that is an older tombstone; and of a key deleted and created again at it, the first tombstone
 // there too.
-func (n *naive) kept() []string {
+func (n *Naive) Kept() []string {
 	newest := map[string]int{}
 	tombstone := map[string]int{}
 	keep := map[int]bool{}
-	for i, c := range n.log {
-		key := string(c.kv.Key)
-		if c.main > n.compacted {
+	for i, c := range n.Log {
+		key := string(c.Kv.Key)
+		if c.Main > n.Compacted {
 			keep[i] = true
 			continue
 		}
 		newest[key] = i
-		if _, ok := tombstone[key]; c.deleted && c.main == n.compacted && !ok {
+		if _, ok := tombstone[key]; c.Deleted && c.Main == n.Compacted && !ok {
 			tombstone[key] = i
 		}
 	}
 	for _, i := range newest {
-		keep[i] = !n.log[i].deleted
+		keep[i] = !n.Log[i].Deleted
 	}
 	for _, i := range tombstone {
 		keep[i] = true
 	}
 	var all []string
-	for i, c := range n.log {
+	for i, c := range n.Log {
 		if keep[i] {
-			v := proto.Version{Main: proto.Revision(c.main), Sub: proto.SubRevision(c.sub)}
-			all = append(all, versionText(v, c.deleted)+"="+string(c.kv.Key))
+			v := proto.Version{Main: proto.Revision(c.Main), Sub: proto.SubRevision(c.Sub)}
+			all = append(all, VersionText(v, c.Deleted)+"="+string(c.Kv.Key))
 		}
 	}
 	return all
 }
 
-// versionText prints a version, a tombstone with a t.
-func versionText(v proto.Version, tombstone bool) string {
+// VersionText prints a version, a tombstone with a t.
+func VersionText(v proto.Version, tombstone bool) string {
 	if tombstone {
 		return fmt.Sprintf("%d/%dt", v.Main, v.Sub)
 	}
 	return fmt.Sprintf("%d/%d", v.Main, v.Sub)
 }
 
-// rigLeaseTTLMin is the least time to live that the stores of the tests grant.
-const rigLeaseTTLMin = 2
+// RigLeaseTTLMin is the least time to live that the stores of the tests grant.
+const RigLeaseTTLMin = 2

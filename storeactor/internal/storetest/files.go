@@ -1,4 +1,4 @@
-package storeactor
+package storetest
 
 import (
 	"bytes"
@@ -11,12 +11,13 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/schema"
 )
 
-// openTestFile opens a bbolt file in a directory of its own, with a small address space that all but one test stay
+// OpenTestFile opens a bbolt file in a directory of its own, with a small address space that all but one test stay
 // below.
-func openTestFile(t testing.TB, options boltfile.Options) File {
+func OpenTestFile(t testing.TB, options boltfile.Options) dbfile.File {
 	t.Helper()
 	if options.AddressBytes == 0 {
 		options.AddressBytes = 64 << 20
@@ -29,8 +30,8 @@ func openTestFile(t testing.TB, options boltfile.Options) File {
 	return f
 }
 
-// dump gives all records of a view as text, for comparisons.
-func dump(view FileView) (string, error) {
+// Dump gives all records of a view as text, for comparisons.
+func Dump(view dbfile.FileView) (string, error) {
 	var out bytes.Buffer
 	for _, name := range dbfile.Buckets {
 		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
@@ -47,8 +48,8 @@ func dump(view FileView) (string, error) {
 	return out.String(), nil
 }
 
-// filesBeside lists the other files in the directory of path.
-func filesBeside(t *testing.T, path string) []string {
+// FilesBeside lists the other files in the directory of path.
+func FilesBeside(t *testing.T, path string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil {
@@ -63,19 +64,19 @@ func filesBeside(t *testing.T, path string) []string {
 	return names
 }
 
-// storedVersions lists the versions in the key bucket of the file, tombstones with a t.
-func storedVersions(view FileView) []string {
+// StoredVersions lists the versions in the key bucket of the file, tombstones with a t.
+func StoredVersions(view dbfile.FileView) []string {
 	var all []string
 	_ = view.Scan(proto.BucketKey, nil, nil, func(key, record []byte) bool {
 		v, tombstone, _ := schema.ParseVersionKey(key)
-		all = append(all, versionText(v, tombstone)+"="+string(schema.KeyOfRecord(record)))
+		all = append(all, VersionText(v, tombstone)+"="+string(schema.KeyOfRecord(record)))
 		return true
 	})
 	return all
 }
 
-// commitWrites puts the writes into the file in one transaction.
-func commitWrites(file File, writes []proto.BucketWrite) error {
+// CommitWrites puts the writes into the file in one transaction.
+func CommitWrites(file dbfile.File, writes []proto.BucketWrite) error {
 	w, err := file.Begin()
 	if err != nil {
 		return err
@@ -96,10 +97,10 @@ func commitWrites(file File, writes []proto.BucketWrite) error {
 	return nil
 }
 
-// fileWith makes a model file that holds the records.
-func fileWith(t *testing.T, writes ...proto.BucketWrite) *ModelFile {
+// FileWith makes a model file that holds the records.
+func FileWith(t *testing.T, writes ...proto.BucketWrite) *modelfile.ModelFile {
 	t.Helper()
-	file := NewModelFile(ModelOptions{})
-	noError(t, commitWrites(file, writes))
+	file := modelfile.NewModelFile(modelfile.ModelOptions{})
+	NoError(t, CommitWrites(file, writes))
 	return file
 }

@@ -1,4 +1,4 @@
-package storeactor
+package storetest
 
 import (
 	"context"
@@ -13,23 +13,23 @@ import (
 	"troupe/proto"
 )
 
-// noError ends the test at an error.
-func noError(t testing.TB, err error) {
+// NoError ends the test at an error.
+func NoError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// testContext ends long after a correct store would have answered.
-func testContext(t testing.TB) context.Context {
+// TestContext ends long after a correct store would have answered.
+func TestContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// receive waits for a value, and ends the test if none comes.
-func receive[T any](t *testing.T, from <-chan T) T {
+// Receive waits for a value, and ends the test if none comes.
+func Receive[T any](t *testing.T, from <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-from:
@@ -40,8 +40,8 @@ func receive[T any](t *testing.T, from <-chan T) T {
 	}
 }
 
-// waitUntil waits for a condition that a goroutine brings about.
-func waitUntil(t *testing.T, what string, is func() bool) {
+// WaitUntil waits for a condition that a goroutine brings about.
+func WaitUntil(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -50,16 +50,16 @@ func waitUntil(t *testing.T, what string, is func() bool) {
 	}
 }
 
-// wantList ends the test unless the lists are equal.
-func wantList(t *testing.T, what string, got []string, want ...string) {
+// WantList ends the test unless the lists are equal.
+func WantList(t *testing.T, what string, got []string, want ...string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Fatalf("%s: %v, want %v", what, got, want)
 	}
 }
 
-// decode reads the body of a result with the official types, and gives the pooled pieces back.
-func decode(tb testing.TB, result *proto.Result, into gproto.Message) {
+// Decode reads the body of a result with the official types, and gives the pooled pieces back.
+func Decode(tb testing.TB, result *proto.Result, into gproto.Message) {
 	tb.Helper()
 	var body []byte
 	for _, piece := range result.Body.Pieces {
@@ -82,17 +82,17 @@ func decode(tb testing.TB, result *proto.Result, into gproto.Message) {
 	}
 }
 
-// shortened returns n, or at most short with -short. CI passes that with the race detector, which learns nothing from
+// Shortened returns n, or at most short with -short. CI passes that with the race detector, which learns nothing from
 // more seeds on one goroutine.
-func shortened(n, short uint64) uint64 {
+func Shortened(n, short uint64) uint64 {
 	if testing.Short() {
 		return min(n, short)
 	}
 	return n
 }
 
-// runSeeded fixes the seed of the property tests, unless RAPID_SEED or -rapid.seed gives one; 0 draws a random seed.
-func runSeeded(m *testing.M) {
+// RunSeeded fixes the seed of the property tests, unless RAPID_SEED or -rapid.seed gives one; 0 draws a random seed.
+func RunSeeded(m *testing.M) {
 	if os.Getenv("RAPID_SEED") == "" {
 		// The command line is parsed later, by m.Run, and so overrides this.
 		if err := flag.Set("rapid.seed", "1"); err != nil {

@@ -1,4 +1,4 @@
-package storeactor
+package storetest
 
 import (
 	"bytes"
@@ -12,21 +12,21 @@ var modelKeys = []string{"a", "a\x00", "aa", "ab", "b", "c\xff", "d"}
 
 var modelEnds = []string{"", "", "\x00", "a", "a\x00", "ab", "b", "c", "e"}
 
-// drawKey draws one of a few related keys.
-func drawKey(t *rapid.T) []byte { return []byte(rapid.SampledFrom(modelKeys).Draw(t, "key")) }
+// DrawKey draws one of a few related keys.
+func DrawKey(t *rapid.T) []byte { return []byte(rapid.SampledFrom(modelKeys).Draw(t, "key")) }
 
-// drawEnd draws the end of a range.
-func drawEnd(t *rapid.T) []byte { return []byte(rapid.SampledFrom(modelEnds).Draw(t, "end")) }
+// DrawEnd draws the end of a range.
+func DrawEnd(t *rapid.T) []byte { return []byte(rapid.SampledFrom(modelEnds).Draw(t, "end")) }
 
-func drawRevision(t *rapid.T, n *naive) int64 {
+func drawRevision(t *rapid.T, n *Naive) int64 {
 	if rapid.IntRange(0, 2).Draw(t, "now") > 0 {
 		return 0
 	}
-	return rapid.Int64Range(max(n.compacted-1, -1), n.revision+1).Draw(t, "rev")
+	return rapid.Int64Range(max(n.Compacted-1, -1), n.Revision+1).Draw(t, "rev")
 }
 
 func drawPut(t *rapid.T) *pb.PutRequest {
-	p := &pb.PutRequest{Key: drawKey(t), PrevKv: rapid.Bool().Draw(t, "prev")}
+	p := &pb.PutRequest{Key: DrawKey(t), PrevKv: rapid.Bool().Draw(t, "prev")}
 	if rapid.IntRange(0, 5).Draw(t, "ignore value") == 0 {
 		p.IgnoreValue = true
 	} else {
@@ -42,13 +42,13 @@ func drawPut(t *rapid.T) *pb.PutRequest {
 }
 
 func drawDelete(t *rapid.T) *pb.DeleteRangeRequest {
-	return &pb.DeleteRangeRequest{Key: drawKey(t), RangeEnd: drawEnd(t), PrevKv: rapid.Bool().Draw(t, "prev")}
+	return &pb.DeleteRangeRequest{Key: DrawKey(t), RangeEnd: DrawEnd(t), PrevKv: rapid.Bool().Draw(t, "prev")}
 }
 
-// drawRange draws a range with any options.
-func drawRange(t *rapid.T, n *naive) *pb.RangeRequest {
+// DrawRange draws a range with any options.
+func DrawRange(t *rapid.T, n *Naive) *pb.RangeRequest {
 	q := &pb.RangeRequest{
-		Key: drawKey(t), RangeEnd: drawEnd(t), Revision: drawRevision(t, n),
+		Key: DrawKey(t), RangeEnd: DrawEnd(t), Revision: drawRevision(t, n),
 		Limit:     rapid.SampledFrom([]int64{0, 0, 1, 2, 5}).Draw(t, "limit"),
 		KeysOnly:  rapid.Bool().Draw(t, "keys only"),
 		CountOnly: rapid.IntRange(0, 5).Draw(t, "count") == 0,
@@ -58,20 +58,20 @@ func drawRange(t *rapid.T, n *naive) *pb.RangeRequest {
 		q.SortTarget = pb.RangeRequest_SortTarget(rapid.IntRange(0, 4).Draw(t, "target"))
 	}
 	if rapid.IntRange(0, 3).Draw(t, "filtered") == 0 {
-		bound := func(name string) int64 { return rapid.Int64Range(0, n.revision).Draw(t, name) }
+		bound := func(name string) int64 { return rapid.Int64Range(0, n.Revision).Draw(t, name) }
 		q.MinModRevision, q.MaxModRevision = bound("min mod"), bound("max mod")
 		q.MinCreateRevision, q.MaxCreateRevision = bound("min create"), bound("max create")
 	}
 	return q
 }
 
-func drawCompare(t *rapid.T, n *naive) *pb.Compare {
+func drawCompare(t *rapid.T, n *Naive) *pb.Compare {
 	c := &pb.Compare{
-		Key: drawKey(t), RangeEnd: drawEnd(t),
+		Key: DrawKey(t), RangeEnd: DrawEnd(t),
 		Result: pb.Compare_CompareResult(rapid.IntRange(0, 3).Draw(t, "result")),
 		Target: pb.Compare_CompareTarget(rapid.IntRange(0, 4).Draw(t, "target")),
 	}
-	number := rapid.Int64Range(0, n.revision).Draw(t, "number")
+	number := rapid.Int64Range(0, n.Revision).Draw(t, "number")
 	switch rapid.IntRange(0, 5).Draw(t, "union") {
 	case 0:
 		c.TargetUnion = &pb.Compare_Version{Version: rapid.Int64Range(0, 3).Draw(t, "version")}
@@ -87,14 +87,14 @@ func drawCompare(t *rapid.T, n *naive) *pb.Compare {
 	return c
 }
 
-// drawOps draws the operations of one branch of a txn.
-func drawOps(t *rapid.T, n *naive, depth int) []*pb.RequestOp {
+// DrawOps draws the operations of one branch of a txn.
+func DrawOps(t *rapid.T, n *Naive, depth int) []*pb.RequestOp {
 	var ops []*pb.RequestOp
 	for range rapid.IntRange(0, 3).Draw(t, "operations") {
 		op := &pb.RequestOp{}
 		switch kind := rapid.IntRange(0, 6).Draw(t, "kind"); {
 		case kind < 2:
-			op.Request = &pb.RequestOp_RequestRange{RequestRange: drawRange(t, n)}
+			op.Request = &pb.RequestOp_RequestRange{RequestRange: DrawRange(t, n)}
 		case kind < 4:
 			op.Request = &pb.RequestOp_RequestPut{RequestPut: drawPut(t)}
 		case kind < 5 || depth == 0:
@@ -107,17 +107,17 @@ func drawOps(t *rapid.T, n *naive, depth int) []*pb.RequestOp {
 	return ops
 }
 
-func drawTxn(t *rapid.T, n *naive, depth int) *pb.TxnRequest {
+func drawTxn(t *rapid.T, n *Naive, depth int) *pb.TxnRequest {
 	x := &pb.TxnRequest{}
 	for range rapid.IntRange(0, 2).Draw(t, "compares") {
 		x.Compare = append(x.Compare, drawCompare(t, n))
 	}
-	x.Success, x.Failure = drawOps(t, n, depth), drawOps(t, n, depth)
+	x.Success, x.Failure = DrawOps(t, n, depth), DrawOps(t, n, depth)
 	return x
 }
 
-// drawRequest draws a request that can enter the log.
-func drawRequest(t *rapid.T, n *naive) *pb.InternalRaftRequest {
+// DrawRequest draws a request that can enter the log.
+func DrawRequest(t *rapid.T, n *Naive) *pb.InternalRaftRequest {
 	switch kind := rapid.IntRange(0, 19).Draw(t, "request"); {
 	case kind < 5:
 		return &pb.InternalRaftRequest{Put: drawPut(t)}
@@ -126,9 +126,9 @@ func drawRequest(t *rapid.T, n *naive) *pb.InternalRaftRequest {
 	case kind < 12:
 		return &pb.InternalRaftRequest{Txn: drawTxn(t, n, 2)}
 	case kind < 16:
-		return &pb.InternalRaftRequest{Range: drawRange(t, n)}
+		return &pb.InternalRaftRequest{Range: DrawRange(t, n)}
 	case kind < 17:
-		rev := rapid.Int64Range(max(n.compacted, 1), n.revision+1).Draw(t, "compact")
+		rev := rapid.Int64Range(max(n.Compacted, 1), n.Revision+1).Draw(t, "compact")
 		return &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: rev}}
 	case kind < 19:
 		return &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{
