@@ -1,7 +1,10 @@
 package storeactor
 
 import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/storeactor/internal/modelfile"
+	"troupe/storeactor/internal/requestcheck"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -55,3 +58,26 @@ const (
 	// ModelBeforeCopy is outside of commits: before the copy of a defragmentation takes the place of the file.
 	ModelBeforeCopy = modelfile.ModelBeforeCopy
 )
+
+// CheckChanges gives ErrDuplicateKey for the operations that etcd refuses because they might change one key twice.
+func CheckChanges(ops []*pb.RequestOp) error { return requestcheck.CheckChanges(ops) }
+
+// CheckRange says what is wrong with the form of a range: ErrKeyEmpty or ErrSortOption.
+func CheckRange(r *pb.RangeRequest) error { return requestcheck.CheckRange(r) }
+
+// CheckPut says what is wrong with the form of a put: ErrKeyEmpty, ErrValueProvided or ErrLeaseProvided.
+func CheckPut(r *pb.PutRequest) error { return requestcheck.CheckPut(r) }
+
+// CheckDeleteRange says what is wrong with the form of a deletion: ErrKeyEmpty.
+func CheckDeleteRange(r *pb.DeleteRangeRequest) error { return requestcheck.CheckDeleteRange(r) }
+
+// CheckTxn says what is wrong with the form of a txn.
+func CheckTxn(r *pb.TxnRequest, operationsMax int) error {
+	return requestcheck.CheckTxn(r, operationsMax)
+}
+
+// TxnReadOnly reports whether a txn consists of ranges alone at its top level.
+func TxnReadOnly(r *pb.TxnRequest) bool { return requestcheck.TxnReadOnly(r) }
+
+// TxnSerializable reports whether a txn consists of serializable ranges alone, so that it needs no quorum.
+func TxnSerializable(r *pb.TxnRequest) bool { return requestcheck.TxnSerializable(r) }

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/requestcheck"
 )
 
 // rangeItem is one visible key of a range, before its value is needed.
@@ -78,7 +79,7 @@ func limitPushed(q *pb.RangeRequest) bool {
 }
 
 func knownOrder(o pb.RangeRequest_SortOrder) bool {
-	return knownEnum(pb.RangeRequest_SortOrder_name, o)
+	return requestcheck.KnownEnum(pb.RangeRequest_SortOrder_name, o)
 }
 
 func filtersRevisions(q *pb.RangeRequest) bool {

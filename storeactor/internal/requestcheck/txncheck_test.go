@@ -1,4 +1,4 @@
-package storeactor
+package requestcheck
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -36,7 +37,7 @@ func TestCheckTxn_OverlapInEverySpelling(t *testing.T) {
 		}
 		for place, ops := range places {
 			t.Run(name+", "+place, func(t *testing.T) {
-				want := ErrDuplicateKey
+				want := schema.ErrDuplicateKey
 				if r[1] == "\x00" || place == "siblings" {
 					want = nil
 				}
@@ -89,24 +90,25 @@ func TestCheckTxn_Form(t *testing.T) {
 	}{
 		{"empty", &pb.TxnRequest{}, nil},
 		{"as many as allowed", &pb.TxnRequest{Success: many(128), Failure: many(128)}, nil},
-		{"one too many", &pb.TxnRequest{Failure: many(129)}, ErrTooManyOps},
-		{"too many compares", &pb.TxnRequest{Compare: make([]*pb.Compare, 129)}, ErrTooManyOps},
+		{"one too many", &pb.TxnRequest{Failure: many(129)}, schema.ErrTooManyOps},
+		{"too many compares", &pb.TxnRequest{Compare: make([]*pb.Compare, 129)}, schema.ErrTooManyOps},
 		{"the nested txn has what is left", &pb.TxnRequest{Success: []*pb.RequestOp{storetest.OpOfTxn(many(127), nil)}}, nil},
 		{"the nested txn has more", &pb.TxnRequest{Success: []*pb.RequestOp{storetest.OpOfTxn(many(128), nil)}},
-			ErrTooManyOps},
-		{"compare without key", &pb.TxnRequest{Compare: []*pb.Compare{{}}}, ErrKeyEmpty},
-		{"nil compare", &pb.TxnRequest{Compare: []*pb.Compare{nil}}, ErrKeyEmpty},
-		{"unknown result", &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Result: 99}}}, ErrUnknownEnum},
-		{"unknown target", &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Target: 99}}}, ErrUnknownEnum},
-		{"empty operation", &pb.TxnRequest{Success: []*pb.RequestOp{{}}}, ErrKeyNotFound},
-		{"nil operation", &pb.TxnRequest{Failure: []*pb.RequestOp{nil}}, ErrKeyNotFound},
-		{"nil range", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{}}}}, ErrKeyEmpty},
-		{"nil put", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{}}}}, ErrKeyEmpty},
-		{"nil delete", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{}}}}, ErrKeyEmpty},
+			schema.ErrTooManyOps},
+		{"compare without key", &pb.TxnRequest{Compare: []*pb.Compare{{}}}, schema.ErrKeyEmpty},
+		{"nil compare", &pb.TxnRequest{Compare: []*pb.Compare{nil}}, schema.ErrKeyEmpty},
+		{"unknown result", &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Result: 99}}}, schema.ErrUnknownEnum},
+		{"unknown target", &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, Target: 99}}}, schema.ErrUnknownEnum},
+		{"empty operation", &pb.TxnRequest{Success: []*pb.RequestOp{{}}}, schema.ErrKeyNotFound},
+		{"nil operation", &pb.TxnRequest{Failure: []*pb.RequestOp{nil}}, schema.ErrKeyNotFound},
+		{"nil range", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{}}}}, schema.ErrKeyEmpty},
+		{"nil put", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{}}}}, schema.ErrKeyEmpty},
+		{"nil delete", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{}}}},
+			schema.ErrKeyEmpty},
 		{"nil txn", &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{}}}}, nil},
 		{"form before overlap", &pb.TxnRequest{Success: []*pb.RequestOp{
 			storetest.OpOfPut("a"), storetest.OpOfPut("a"), storetest.OpOfPut(""),
-		}}, ErrKeyEmpty},
+		}}, schema.ErrKeyEmpty},
 	}
 	for _, c := range cases {
 		if err := CheckTxn(c.txn, 128); !errors.Is(err, c.want) || c.want == nil && err != nil {
@@ -116,14 +118,14 @@ func TestCheckTxn_Form(t *testing.T) {
 	for _, q := range []*pb.RangeRequest{
 		{Key: key, SortOrder: 99}, {Key: key, SortTarget: 99}, {Key: key, SortTarget: -1},
 	} {
-		if err := CheckRange(q); !errors.Is(err, ErrSortOption) {
+		if err := CheckRange(q); !errors.Is(err, schema.ErrSortOption) {
 			t.Errorf("%v: %v", q, err)
 		}
 	}
-	if err := CheckPut(&pb.PutRequest{Key: key, Value: key, IgnoreValue: true}); !errors.Is(err, ErrValueProvided) {
+	if err := CheckPut(&pb.PutRequest{Key: key, Value: key, IgnoreValue: true}); !errors.Is(err, schema.ErrValueProvided) {
 		t.Error(err)
 	}
-	if err := CheckPut(&pb.PutRequest{Key: key, Lease: 1, IgnoreLease: true}); !errors.Is(err, ErrLeaseProvided) {
+	if err := CheckPut(&pb.PutRequest{Key: key, Lease: 1, IgnoreLease: true}); !errors.Is(err, schema.ErrLeaseProvided) {
 		t.Error(err)
 	}
 }

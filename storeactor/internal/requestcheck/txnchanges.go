@@ -1,4 +1,4 @@
-package storeactor
+package requestcheck
 
 import (
 	"bytes"
@@ -44,10 +44,10 @@ func checkPairs(ops []*pb.RequestOp) error {
 		}
 		for j, other := range ops {
 			if second := other.GetRequestPut(); second != nil && j > i && bytes.Equal(put.Key, second.Key) {
-				return ErrDuplicateKey
+				return schema.ErrDuplicateKey
 			}
 			if r, ok := closedDeletion(other); ok && r.Contains(put.Key) {
-				return ErrDuplicateKey
+				return schema.ErrDuplicateKey
 			}
 		}
 	}
@@ -55,9 +55,9 @@ func checkPairs(ops []*pb.RequestOp) error {
 }
 
 // closedDeletion returns the keys that an operation deletes, unless there are none or the range has an open end.
-func closedDeletion(op *pb.RequestOp) (KeyRange, bool) {
+func closedDeletion(op *pb.RequestOp) (schema.KeyRange, bool) {
 	del := op.GetRequestDeleteRange()
-	r := NewKeyRange(del.GetKey(), del.GetRangeEnd())
+	r := schema.NewKeyRange(del.GetKey(), del.GetRangeEnd())
 	return r, del != nil && !schema.OpenEnded(r) && !r.Empty()
 }
 
@@ -65,7 +65,7 @@ func closedDeletion(op *pb.RequestOp) (KeyRange, bool) {
 // after it; so all closed ranges have one form, and uniting them is exact.
 type interval struct{ from, to string }
 
-func intervalOf(r KeyRange) interval {
+func intervalOf(r schema.KeyRange) interval {
 	if r.Single() {
 		return interval{string(r.From), string(r.From) + "\x00"}
 	}
@@ -109,7 +109,7 @@ func changesOf(ops []*pb.RequestOp) (*changes, error) {
 		}
 		nested, err := changesOfTxn(txn)
 		if err != nil || all.forbids(nested) {
-			return nil, ErrDuplicateKey
+			return nil, schema.ErrDuplicateKey
 		}
 		all = all.merge(nested)
 	}
@@ -117,7 +117,7 @@ func changesOf(ops []*pb.RequestOp) (*changes, error) {
 		if put := op.GetRequestPut(); put != nil {
 			key := string(put.Key)
 			if all.changesKey(key) {
-				return nil, ErrDuplicateKey
+				return nil, schema.ErrDuplicateKey
 			}
 			all.puts.Insert(key)
 		}

@@ -1,4 +1,4 @@
-package storeactor
+package requestcheck
 
 import (
 	"bytes"
@@ -46,7 +46,7 @@ func FuzzKeyRange(f *testing.F) {
 	f.Add([]byte("b"), []byte("a"), []byte("a"), []byte("c"))
 	f.Add([]byte("a"), []byte{}, []byte("a\x00"), []byte("a\x00\x00"))
 	f.Fuzz(func(t *testing.T, key, end, key2, end2 []byte) {
-		r, s := NewKeyRange(key, end), NewKeyRange(key2, end2)
+		r, s := schema.NewKeyRange(key, end), schema.NewKeyRange(key2, end2)
 		both, some := false, false
 		for _, k := range probes(key, end, key2, end2) {
 			in, in2 := inRange(key, end, k), inRange(key2, end2, k)
@@ -125,7 +125,7 @@ func TestCheckChanges_AgreesWithAllPairs(t *testing.T) {
 		writes := writesOf(ops, nil)
 		want := slices.ContainsFunc(writes, func(put write) bool { return slices.ContainsFunc(writes, put.refuses) })
 		err := CheckChanges(ops)
-		if (err != nil) != want || err != nil && !errors.Is(err, ErrDuplicateKey) {
+		if (err != nil) != want || err != nil && !errors.Is(err, schema.ErrDuplicateKey) {
 			rt.Fatalf("%v\ngot %v, want refused: %v", ops, err, want)
 		}
 		if _, bySets := changesOf(ops); (bySets != nil) != want {

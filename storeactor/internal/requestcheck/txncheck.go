@@ -1,18 +1,20 @@
-package storeactor
+package requestcheck
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/storeactor/internal/schema"
 )
 
 // CheckRange says what is wrong with the form of a range: ErrKeyEmpty or ErrSortOption. Like all checks in this file
 // it is pure, looks at nothing but the request, and belongs before the proposal: apply does not repeat it.
 func CheckRange(r *pb.RangeRequest) error {
 	if len(r.GetKey()) == 0 {
-		return ErrKeyEmpty
+		return schema.ErrKeyEmpty
 	}
-	if !knownEnum(pb.RangeRequest_SortOrder_name, r.SortOrder) ||
-		!knownEnum(pb.RangeRequest_SortTarget_name, r.SortTarget) {
-		return ErrSortOption
+	if !KnownEnum(pb.RangeRequest_SortOrder_name, r.SortOrder) ||
+		!KnownEnum(pb.RangeRequest_SortTarget_name, r.SortTarget) {
+		return schema.ErrSortOption
 	}
 	return nil
 }
@@ -21,11 +23,11 @@ func CheckRange(r *pb.RangeRequest) error {
 func CheckPut(r *pb.PutRequest) error {
 	switch {
 	case len(r.GetKey()) == 0:
-		return ErrKeyEmpty
+		return schema.ErrKeyEmpty
 	case r.IgnoreValue && len(r.Value) != 0:
-		return ErrValueProvided
+		return schema.ErrValueProvided
 	case r.IgnoreLease && r.Lease != 0:
-		return ErrLeaseProvided
+		return schema.ErrLeaseProvided
 	}
 	return nil
 }
@@ -33,7 +35,7 @@ func CheckPut(r *pb.PutRequest) error {
 // CheckDeleteRange says what is wrong with the form of a deletion: ErrKeyEmpty.
 func CheckDeleteRange(r *pb.DeleteRangeRequest) error {
 	if len(r.GetKey()) == 0 {
-		return ErrKeyEmpty
+		return schema.ErrKeyEmpty
 	}
 	return nil
 }
@@ -73,8 +75,8 @@ func allRanges(ops []*pb.RequestOp, serializable bool) bool {
 	return true
 }
 
-// knownEnum reports whether the protocol has a name for the number.
-func knownEnum[E ~int32](names map[int32]string, e E) bool {
+// KnownEnum reports whether the protocol has a name for the number.
+func KnownEnum[E ~int32](names map[int32]string, e E) bool {
 	_, ok := names[int32(e)]
 	return ok
 }
@@ -82,14 +84,14 @@ func knownEnum[E ~int32](names map[int32]string, e E) bool {
 func checkTxnForm(r *pb.TxnRequest, operationsMax int) error {
 	n := max(len(r.GetCompare()), len(r.GetSuccess()), len(r.GetFailure()))
 	if n > operationsMax {
-		return ErrTooManyOps
+		return schema.ErrTooManyOps
 	}
 	for _, c := range r.GetCompare() {
 		if len(c.GetKey()) == 0 {
-			return ErrKeyEmpty
+			return schema.ErrKeyEmpty
 		}
-		if !knownEnum(pb.Compare_CompareResult_name, c.Result) || !knownEnum(pb.Compare_CompareTarget_name, c.Target) {
-			return ErrUnknownEnum
+		if !KnownEnum(pb.Compare_CompareResult_name, c.Result) || !KnownEnum(pb.Compare_CompareTarget_name, c.Target) {
+			return schema.ErrUnknownEnum
 		}
 	}
 	for _, ops := range [...][]*pb.RequestOp{r.GetSuccess(), r.GetFailure()} {
@@ -113,5 +115,5 @@ func checkOpForm(op *pb.RequestOp, operationsMax int) error {
 	case *pb.RequestOp_RequestTxn:
 		return checkTxnForm(v.RequestTxn, operationsMax)
 	}
-	return ErrKeyNotFound
+	return schema.ErrKeyNotFound
 }
