@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // store is the shell around the machine: it takes messages, lets the machine work, and executes what that says, in
@@ -20,14 +21,14 @@ import (
 //  5. tell raft the applied index
 type store struct {
 	slowApply time.Duration // an entry that takes longer is counted and logged
-	machine   *machine
+	machine   *mvcc.Machine
 	backend   backendClient
 	notify    Notify
 	out       *published
 	metrics   *storeMetrics
 	log       zerolog.Logger
 	file      File
-	loadAuth  authLoader
+	loadAuth  mvcc.AuthLoader
 	// unwrittenMax is the backend's credit.
 	unwrittenMax int64
 
@@ -61,15 +62,15 @@ type published struct {
 
 // Start implements actors.Behavior.
 func (s *store) Start(self actors.Self[storeMessage]) error {
-	s.machine.attach(self.Now, func() (FileView, error) {
+	s.machine.Attach(self.Now, func() (FileView, error) {
 		v, err := s.file.View()
 		if err == nil {
-			s.replaced = append(s.replaced, s.machine.handle())
+			s.replaced = append(s.replaced, s.machine.Handle())
 			s.changed = true
 		}
 		return v, err
 	})
-	if s.machine.compactionDue() {
+	if s.machine.CompactionDue() {
 		self.Ref().Tick()
 	}
 	return nil
@@ -88,11 +89,11 @@ func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
 		case *installed:
 			s.finishInstall(m)
 		case *checkpointed:
-			s.replaced = append(s.replaced, s.machine.checkpointed(m.index, m.revision, m.view, m.sizes))
+			s.replaced = append(s.replaced, s.machine.Checkpointed(m.index, m.revision, m.view, m.sizes))
 			s.defragmented = append(s.defragmented, m.callers...)
 			s.changed = true
 		case *compactedPhysically:
-			s.compacted = append(s.compacted, s.machine.compactedPhysically(m.revision))
+			s.compacted = append(s.compacted, s.machine.CompactedPhysically(m.revision))
 			s.compacted, s.interrupted = append(s.compacted, s.interrupted...), nil
 			s.changed = true
 		case *hashRequest:
@@ -108,11 +109,11 @@ func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
 	}
 	s.execute()
 	request := s.compact()
-	s.machine.sweepCache()
+	s.machine.SweepCache()
 	s.finish(request)
 	s.forwardInstall()
-	s.out.compacting.Store(s.machine.compacting() || s.installing != nil)
-	if s.machine.compactionDue() && !s.resting && s.installing == nil {
+	s.out.compacting.Store(s.machine.Compacting() || s.installing != nil)
+	if s.machine.CompactionDue() && !s.resting && s.installing == nil {
 		s.resting = true
 		self.After(compactionStepPause, indexStepDue{})
 	}
@@ -142,15 +143,15 @@ func (s *store) open() bool {
 	if s.backend.status().Full() {
 		bound += diskFullBytesExtra
 	}
-	return s.machine.outstanding() < bound
+	return s.machine.Outstanding() < bound
 }
 
 // execute runs queued batches while the credit lasts and the turn is not too long.
 func (s *store) execute() {
 	n := 0
-	s.machine.lap()
-	for n < len(s.queue) && s.open() && s.machine.outputBytes() < storeTurnBytes {
-		s.machine.execute(s.queue[n])
+	s.machine.Lap()
+	for n < len(s.queue) && s.open() && s.machine.OutputBytes() < storeTurnBytes {
+		s.machine.Execute(s.queue[n])
 		s.queue[n] = nil
 		n++
 	}
@@ -161,14 +162,14 @@ func (s *store) execute() {
 }
 
 // compact does one step of the compaction under way, when the pause after the last one is over.
-func (s *store) compact() *compactFile {
-	if s.resting || s.installing != nil || !s.machine.compactionDue() {
+func (s *store) compact() *mvcc.CompactFile {
+	if s.resting || s.installing != nil || !s.machine.CompactionDue() {
 		return nil
 	}
 	s.changed = true
-	s.machine.lap()
-	request := s.machine.compactStep(compactionStepKeys)
-	s.indexCompaction += s.machine.lap()
+	s.machine.Lap()
+	request := s.machine.CompactStep(compactionStepKeys)
+	s.indexCompaction += s.machine.Lap()
 	if request != nil {
 		s.metrics.indexCompaction.Observe(milliseconds(s.indexCompaction))
 		s.indexCompaction = 0
@@ -177,41 +178,41 @@ func (s *store) compact() *compactFile {
 }
 
 // finish makes what the turn did known, in the order above.
-func (s *store) finish(request *compactFile) {
+func (s *store) finish(request *mvcc.CompactFile) {
 	if !s.changed {
 		return
 	}
 	s.changed = false
 	m := s.machine
-	o := m.takeOutput()
-	m.charge(&o)
+	o := m.TakeOutput()
+	m.Charge(&o)
 	state := s.publish(&o)
 	for _, v := range s.replaced {
 		v.Release()
 	}
 	clear(s.replaced)
 	s.replaced = s.replaced[:0]
-	if len(o.leases) > 0 && s.notify.Leases != nil {
-		s.notify.Leases(o.leases)
+	if len(o.Leases) > 0 && s.notify.Leases != nil {
+		s.notify.Leases(o.Leases)
 	}
-	if (len(o.events) > 0 || o.compacted) && s.notify.Events != nil {
-		s.notify.Events(&proto.EventBatch{Events: o.events, Revision: state.Revision, Compacted: state.Compacted})
+	if (len(o.Events) > 0 || o.Compacted) && s.notify.Events != nil {
+		s.notify.Events(&proto.EventBatch{Events: o.Events, Revision: state.Revision, Compacted: state.Compacted})
 	}
 	s.out.waiters.notify(state.Applied)
-	if o.executed {
+	if o.Executed {
 		s.backend.write(&backendWrite{
-			batch: o.writes, index: state.Applied, term: state.Term, confState: o.confState,
-			membership: state.Membership, revision: state.Revision, bytes: o.bytes,
+			batch: o.Writes, index: state.Applied, term: state.Term, confState: o.ConfState,
+			membership: state.Membership, revision: state.Revision, bytes: o.Bytes,
 		})
 	}
 	if request != nil {
 		s.backend.compact(request)
 	}
-	for i := range o.answers {
-		if a := &o.answers[i]; a.err != nil {
-			a.to.Fail(a.err)
+	for i := range o.Answers {
+		if a := &o.Answers[i]; a.Err != nil {
+			a.To.Fail(a.Err)
 		} else {
-			a.to.Send(a.result)
+			a.To.Send(a.Result)
 		}
 	}
 	for _, c := range s.defragmented {
@@ -221,39 +222,39 @@ func (s *store) finish(request *compactFile) {
 		close(done)
 	}
 	s.defragmented, s.compacted = nil, nil
-	if o.executed && s.notify.Applied != nil {
+	if o.Executed && s.notify.Applied != nil {
 		s.notify.Applied(state.Applied)
 	}
-	if o.overQuota && s.notify.NoSpace != nil {
+	if o.OverQuota && s.notify.NoSpace != nil {
 		s.notify.NoSpace()
 	}
 	s.measure(&o)
-	m.recycle(&o)
+	m.Recycle(&o)
 }
 
 // publish makes the machine's state visible. Logins are reported first, so that a reader who has seen an index finds
 // its token.
-func (s *store) publish(o *output) *State {
-	if len(o.logins) > 0 && s.notify.Logins != nil {
-		s.notify.Logins(o.logins)
+func (s *store) publish(o *mvcc.Output) *State {
+	if len(o.Logins) > 0 && s.notify.Logins != nil {
+		s.notify.Logins(o.Logins)
 	}
-	state := s.machine.state()
+	state := s.machine.State()
 	if before := s.out.state.Swap(state); before.AuthEnabled != state.AuthEnabled {
 		s.logAuthSwitch(state)
 	}
-	if o.authChanged && s.notify.AuthChanged != nil {
+	if o.AuthChanged && s.notify.AuthChanged != nil {
 		s.notify.AuthChanged()
 	}
 	return state
 }
 
-func (s *store) measure(o *output) {
-	s.metrics.add(&o.tally)
-	slow, slowest := s.metrics.applies.add(o.applied, s.slowApply)
+func (s *store) measure(o *mvcc.Output) {
+	s.metrics.add(&o.Tally)
+	slow, slowest := s.metrics.applies.Add(o.Applied, s.slowApply)
 	if slow > 0 {
 		s.metrics.slowApplies.Add(float64(slow))
 		s.log.Warn().Str("took", slowest.String()).Str("expected-duration", s.slowApply.String()).
-			Int("requests", slow).Int("changes", len(o.events)).Msg("apply request took too long")
+			Int("requests", slow).Int("changes", len(o.Events)).Msg("apply request took too long")
 	}
 }
 

@@ -15,13 +15,14 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
 // recordingBackend takes the place of the backend: it records, and reports only when told to.
 type recordingBackend struct {
 	writes   []*backendWrite
-	compacts []*compactFile
+	compacts []*mvcc.CompactFile
 	hashes   []*hashRequest
 	said     *[]string
 	disk     FileStatus
@@ -32,7 +33,7 @@ func (b *recordingBackend) write(w *backendWrite) {
 	*b.said = append(*b.said, fmt.Sprintf("write %d", w.index))
 }
 
-func (b *recordingBackend) compact(c *compactFile)       { b.compacts = append(b.compacts, c) }
+func (b *recordingBackend) compact(c *mvcc.CompactFile)  { b.compacts = append(b.compacts, c) }
 func (b *recordingBackend) hash(r *hashRequest)          { b.hashes = append(b.hashes, r) }
 func (b *recordingBackend) snapshot(m *snapshotFile)     { m.Abort(actors.ErrStopped) }
 func (b *recordingBackend) defragment(m *defragmentFile) { m.reply.Fail(actors.ErrStopped) }
@@ -82,8 +83,8 @@ func newStage(t *testing.T, edits ...func(*Config)) *stage {
 	for _, edit := range edits {
 		edit(&cfg)
 	}
-	m := newMachine(cfg.Restored, cfg.LeaseTTLMin, cfg.QuotaBytes)
-	s.client.out.state.Store(m.state())
+	m := mvcc.NewMachine(cfg.Restored.internal(), cfg.LeaseTTLMin, cfg.QuotaBytes)
+	s.client.out.state.Store(m.State())
 	if s.client.metrics, err = newStoreMetrics(nil, state); err != nil {
 		t.Fatal(err)
 	}
@@ -287,13 +288,13 @@ func TestStore_CompactionInStepsOneAfterTheOther(t *testing.T) {
 		t.Fatal("the compactions are not answered")
 	}
 	s.rest(3)
-	if len(s.backend.compacts) != 1 || s.backend.compacts[0].revision != 5 {
+	if len(s.backend.compacts) != 1 || s.backend.compacts[0].Revision != 5 {
 		t.Fatalf("asked for %+v", s.backend.compacts)
 	}
 	s.link.compactedPhysically(&compactedPhysically{revision: 5})
 	s.run()
 	s.rest(3)
-	if len(s.backend.compacts) != 2 || s.backend.compacts[1].revision != 7 || s.client.State().Compacted != 7 {
+	if len(s.backend.compacts) != 2 || s.backend.compacts[1].Revision != 7 || s.client.State().Compacted != 7 {
 		t.Fatalf("asked for %+v", s.backend.compacts)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/storeactor/internal/modelfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/requestcheck"
 	"troupe/storeactor/internal/schema"
 )
@@ -81,3 +82,58 @@ func TxnReadOnly(r *pb.TxnRequest) bool { return requestcheck.TxnReadOnly(r) }
 
 // TxnSerializable reports whether a txn consists of serializable ranges alone, so that it needs no quorum.
 func TxnSerializable(r *pb.TxnRequest) bool { return requestcheck.TxnSerializable(r) }
+
+// Types of package internal/mvcc, which documents their fields and methods.
+type (
+	// Alarm is one raised alarm: which member, which kind.
+	Alarm = mvcc.Alarm
+	// KeyspaceQuery asks which prefixes take the space.
+	KeyspaceQuery = mvcc.KeyspaceQuery
+	// PrefixUse is what the keys of one prefix take.
+	PrefixUse = mvcc.PrefixUse
+	// Keyspace is a report of which prefixes take the space.
+	Keyspace = mvcc.Keyspace
+	// RangeChunk is a piece of a range that is read bit by bit at one revision.
+	RangeChunk = mvcc.RangeChunk
+	// SnapshotInfo is what a database says about itself.
+	SnapshotInfo = mvcc.SnapshotInfo
+	// DatabaseInfo describes a database that passed its checks.
+	DatabaseInfo = mvcc.DatabaseInfo
+	// State is everything a reader may need of the store at one applied index.
+	State = mvcc.State
+	// View reads one published state.
+	View = mvcc.View
+)
+
+// Constants of package internal/mvcc.
+const (
+	// LeaseTTLMax is the longest time to live that a lease may be granted, in seconds.
+	LeaseTTLMax = mvcc.LeaseTTLMax
+	// QuotaBytesDefault is the size of the file above which writes are refused when the operator names none.
+	QuotaBytesDefault = mvcc.QuotaBytesDefault
+	// LeaseCost is what a lease is estimated to add to the file.
+	LeaseCost = mvcc.LeaseCost
+	// KeyspaceDepthMax and KeyspaceTopMax bound a report on the keys: more rows are a list that nobody reads, and each
+	// level of depth may hold one prefix of the length of a key.
+	KeyspaceDepthMax = mvcc.KeyspaceDepthMax
+	KeyspaceTopMax   = mvcc.KeyspaceTopMax
+)
+
+// EncodeAlarms gives the body, without header, of an AlarmResponse that lists the alarms of the type; NONE lists all.
+func EncodeAlarms(alarms []Alarm, kind pb.AlarmType) []byte { return mvcc.EncodeAlarms(alarms, kind) }
+
+// QuotaCost estimates how many bytes a request adds to the file: PutCost, TxnCost, LeaseCost, otherwise 0.
+func QuotaCost(r *pb.InternalRaftRequest) int { return mvcc.QuotaCost(r) }
+
+// PutCost is 256 bytes and those of key and value.
+func PutCost(r *pb.PutRequest) int { return mvcc.PutCost(r) }
+
+// TxnCost is the cost of the puts in the dearer branch, nested ones too; 0 if nothing in it puts.
+func TxnCost(r *pb.TxnRequest) int { return mvcc.TxnCost(r) }
+
+// CheckRangeStream says whether a range can be read in chunks: only in key order, or sorted within each chunk when it
+// names a target without an order, as etcd has it, and without filters.
+func CheckRangeStream(q *pb.RangeRequest) error { return mvcc.CheckRangeStream(q) }
+
+// InspectSnapshot checks a database received from a peer, without changing it.
+func InspectSnapshot(path string) (SnapshotInfo, error) { return mvcc.InspectSnapshot(path) }

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -51,11 +52,11 @@ func (p switchedPolicy) Enabled() bool { return p.enabled }
 func TestAuth_EachSwitchIsLoggedOnce(t *testing.T) {
 	var lines strings.Builder
 	s := &store{machine: machineOn(t, NewModelFile(ModelOptions{}), 0), out: new(published), log: zerolog.New(&lines)}
-	s.out.state.Store(s.machine.state())
+	s.out.state.Store(s.machine.State())
 	for _, enabled := range []bool{false, true, true, false, false} {
 		load := func([]proto.BucketWrite) (proto.AuthPolicy, error) { return switchedPolicy{enabled: enabled}, nil }
-		storetest.NoError(t, s.machine.loadAuth(load, &Restored{}))
-		s.publish(&output{})
+		storetest.NoError(t, s.machine.LoadAuth(load, &mvcc.Restored{}))
+		s.publish(&mvcc.Output{})
 	}
 	for _, want := range []string{"enabled authentication", "disabled authentication"} {
 		if strings.Count(lines.String(), want) != 1 {

@@ -14,6 +14,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -175,7 +176,7 @@ func (l *backendLife) compactedPhysically(c *compactedPhysically) {
 }
 
 func (l *backendLife) sendCompaction(rev proto.Revision) {
-	l.handle.compact(&compactFile{revision: rev, keep: l.world.history.keep(rev)})
+	l.handle.compact(&mvcc.CompactFile{Revision: rev, Keep: l.world.history.keep(rev)})
 }
 
 // act does one random thing.
@@ -504,7 +505,7 @@ func writeHistory(t *testing.T, file File, h *history) {
 		h.steps[i].write.membership = &proto.Membership{ClusterVersion: "3.7.0"}
 		handle.write(h.steps[i].write)
 		if h.steps[i].compact {
-			handle.compact(&compactFile{revision: h.steps[i].compacted, keep: h.keep(h.steps[i].compacted)})
+			handle.compact(&mvcc.CompactFile{Revision: h.steps[i].compacted, Keep: h.keep(h.steps[i].compacted)})
 			compactions++
 		}
 		if i%5 == 0 {

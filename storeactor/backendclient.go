@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"troupe/actors"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // backendRef implements backendHandle.
@@ -50,7 +51,7 @@ func (c *backendRef) write(w *backendWrite) {
 }
 
 // compact implements backendClient.
-func (c *backendRef) compact(m *compactFile) { c.tell(compactRequest{m}) }
+func (c *backendRef) compact(m *mvcc.CompactFile) { c.tell(compactRequest{m}) }
 
 // install implements backendClient.
 func (c *backendRef) install(m *installRequest) { c.tell(m) }

@@ -7,6 +7,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // errSuperseded ends the defragmentation of a database that is about to be replaced. No caller sees it.
@@ -31,8 +32,9 @@ func (b *backend) install() {
 		return // a shutdown timed out and closed the database; the next start finds the snapshot under either name
 	}
 	mustWrite("install snapshot "+m.Path, err)
-	warnOfUnsoundKeys(b.cfg.Logger, restored.Keys)
-	b.cfg.Logger.Info().Uint64("snapshot-index", uint64(m.Index)).Int64("revision", int64(restoredRevision(restored))).
+	mvcc.WarnOfUnsoundKeys(b.cfg.Logger, restored.Keys)
+	b.cfg.Logger.Info().Uint64("snapshot-index", uint64(m.Index)).Int64("revision",
+		int64(mvcc.RestoredRevision(restored))).
 		Int64("current-db-size-bytes", restored.Sizes.Total).Str("took", b.self.Now().Sub(started).String()).
 		Msg("restored mvcc store")
 	sayReady(b.cfg.Logger, m.Membership, b.filed.storageVersion)
@@ -56,18 +58,18 @@ func (b *backend) dropOldWork() {
 }
 
 // switchDatabase makes the snapshot the database and reads it as a start does.
-func (b *backend) switchDatabase(m *installRequest) (*Restored, error) {
+func (b *backend) switchDatabase(m *installRequest) (*mvcc.Restored, error) {
 	check := func(received File) error { return checkConsistentIndex(received, m.Index) }
 	if err := b.cfg.File.(dbfile.Installer).Install(m.Path, check); err != nil {
 		return nil, err
 	}
-	r, err := Restore(b.cfg.File, m.cacheBytes)
+	r, err := mvcc.Restore(b.cfg.File, m.cacheBytes)
 	if err != nil {
 		return nil, err
 	}
 	r.Term, r.Membership = m.Term, m.Membership
 	b.cfg.Index = r.Index
-	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: restoredRevision(r),
+	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: mvcc.RestoredRevision(r),
 		membership: r.Membership}
 	if err := b.readStart(r.View); err != nil {
 		r.View.Release()
@@ -87,7 +89,7 @@ func checkConsistentIndex(file File, index proto.Index) error {
 		return err
 	}
 	defer view.Release()
-	info, err := readSnapshotInfo(view)
+	info, err := mvcc.ReadSnapshotInfo(view)
 	if err == nil && info.Index != index {
 		return fmt.Errorf("the database is at index %d, the snapshot at index %d", info.Index, index)
 	}

@@ -7,14 +7,15 @@ import (
 
 	"troupe/actors"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // admitCompaction queues a compaction behind the commit of everything sent before it, its scheduled revision included.
-func (b *backend) admitCompaction(m *compactFile) {
+func (b *backend) admitCompaction(m *mvcc.CompactFile) {
 	actors.Must(len(b.compactions) < compactionsWaitingMax, "%d compactions wait", len(b.compactions))
 	d := newDeletion(m, b.previous, b.core.want(), b.cfg.CompactionBatch)
-	d.resumed = m.revision <= b.scheduled
-	b.previous = m.revision
+	d.resumed = m.Revision <= b.scheduled
+	b.previous = m.Revision
 	b.compactions = append(b.compactions, d)
 }
 
@@ -123,12 +124,12 @@ func (b *backend) compacted(d *deletion, now time.Time) {
 	b.metrics.compactionLast.Set(float64(now.Unix()))
 	if !d.resumed {
 		b.cfg.stored.add(HashResult{
-			Hash: d.hash.sum, CompactRevision: d.hash.rule.compacted, HashRevision: d.request.revision,
+			Hash: d.hash.sum, CompactRevision: d.hash.rule.compacted, HashRevision: d.request.Revision,
 		})
 	}
 	sizes := b.cfg.File.Sizes()
 	b.cfg.Logger.Info().
-		Int64("compact-revision", int64(d.request.revision)).
+		Int64("compact-revision", int64(d.request.Revision)).
 		Str("took", took.String()).
 		Int("number-of-keys-compacted", d.deleted).
 		Uint32("hash", d.hash.sum).
@@ -137,7 +138,7 @@ func (b *backend) compacted(d *deletion, now time.Time) {
 		Int64("current-db-size-in-use-bytes", sizes.InUse).
 		Str("current-db-size-in-use", sizeText(sizes.InUse)).
 		Msg("finished scheduled compaction")
-	b.cfg.Store.compactedPhysically(&compactedPhysically{revision: d.request.revision})
+	b.cfg.Store.compactedPhysically(&compactedPhysically{revision: d.request.Revision})
 }
 
 // sizeText prints a number of bytes for an operator as etcd does: decimal units, one digit behind the point below 10.
@@ -207,7 +208,7 @@ func hashRuleOf(m *hashRequest) hashRule {
 	if revision == 0 {
 		revision = m.state.Revision
 	}
-	return hashRule{revision: revision, compacted: m.state.Compacted, keep: hashKeep(m.state, revision)}
+	return hashRule{revision: revision, compacted: m.state.Compacted, keep: mvcc.HashKeep(m.state, revision)}
 }
 
 // hashJob is all a hash worker needs; it shares nothing with the actor but immutable values.

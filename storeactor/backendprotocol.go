@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // backendMessage is anything the backend understands. backendWrite, compactRequest, hashRequest, snapshotFile and
@@ -23,8 +24,8 @@ func (*snapshotFile) backendMessage()   {}
 func (*defragmentFile) backendMessage() {}
 func (*installRequest) backendMessage() {}
 
-// compactRequest carries a compactFile through the mailbox.
-type compactRequest struct{ file *compactFile }
+// compactRequest carries a mvcc.CompactFile through the mailbox.
+type compactRequest struct{ file *mvcc.CompactFile }
 
 // commitConfirmed is the log's answer to ConfirmCommit. Told by the log's actor.
 type commitConfirmed struct {

@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // Who has the right to the answer of a snapshot request: the worker that has one, or the caller that has gone.
@@ -132,7 +133,7 @@ func (b *backend) openSnapshot(w waitingSnapshot) error {
 	image, err := copyable.Image()
 	var info SnapshotInfo
 	if err == nil && w.request.forPeer {
-		info, err = readSnapshotInfo(view)
+		info, err = mvcc.ReadSnapshotInfo(view)
 	}
 	if err != nil {
 		view.Release()

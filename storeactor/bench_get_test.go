@@ -24,7 +24,7 @@ func BenchmarkGet(b *testing.B) {
 			}
 			executeOn(b, machineOn(b, file, cacheBytes), file, puts...)
 			out := &published{}
-			out.state.Store(machineOn(b, file, cacheBytes).state())
+			out.state.Store(machineOn(b, file, cacheBytes).State())
 			metrics, err := newStoreMetrics(nil, out.state.Load)
 			if err != nil {
 				b.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // CareConfig says what a caretaker does. Proposer and LeaderTerm must be set.
@@ -246,7 +247,7 @@ func (c *caretaker) facts() quotaFacts {
 	s := c.store.State()
 	facts := quotaFacts{sizes: s.Sizes, unwritten: s.Unwritten}
 	for _, a := range s.Alarms {
-		if !alarmIs(a, c.cfg.Member, pb.AlarmType_NOSPACE) {
+		if !mvcc.AlarmIs(a, c.cfg.Member, pb.AlarmType_NOSPACE) {
 			continue
 		}
 		facts.alarmed = c.store.Raises.raised(a)
@@ -340,7 +341,7 @@ func newCareMetrics(registry prometheus.Registerer, quota int64, state func() *S
 				return 0
 			}
 			s := state()
-			return float64(totalAfter(s.Sizes, s.Unwritten)) / float64(quota)
+			return float64(mvcc.TotalAfter(s.Sizes, s.Unwritten)) / float64(quota)
 		})
 	for _, c := range []prometheus.Collector{m.compactions, m.compactionsFailed, m.disarmed, m.warning, used} {
 		if err := registry.Register(c); err != nil {

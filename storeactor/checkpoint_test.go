@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -373,7 +374,7 @@ func TestBackend_TakesAWriteFarAboveTheCredit(t *testing.T) {
 	storetest.Receive(t, log.questions)(nil)
 	storetest.Receive(t, entered)
 	handle.write(testWrite(2, 0, 1))
-	handle.write(testWrite(3, 0, 10_000_000*backendWriteOverhead))
+	handle.write(testWrite(3, 0, 10_000_000*mvcc.BackendWriteOverhead))
 	handle.write(testWrite(4, 0, 1))
 	close(resume)
 	stopped := make(chan error, 1)

@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // Config is what a store needs. File, Restored and Log must be set.
@@ -77,13 +78,14 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		return nil, errors.New("storeactor: File, Restored and Log are needed")
 	}
 	out := &published{}
-	m := newMachine(cfg.Restored, cfg.LeaseTTLMin, cfg.QuotaBytes)
-	if err := m.loadAuth(cfg.LoadAuth, cfg.Restored); err != nil {
+	restored := cfg.Restored.internal()
+	m := mvcc.NewMachine(restored, cfg.LeaseTTLMin, cfg.QuotaBytes)
+	if err := m.LoadAuth(cfg.LoadAuth, restored); err != nil {
 		return nil, err
 	}
-	state := m.state()
+	state := m.State()
 	out.state.Store(state)
-	warnOfUnsoundKeys(cfg.Logger, cfg.Restored.Keys)
+	mvcc.WarnOfUnsoundKeys(cfg.Logger, restored.Keys)
 	metrics, err := newStoreMetrics(cfg.Metrics, out.state.Load)
 	if err != nil {
 		return nil, err
@@ -111,7 +113,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 }
 
 // spawn starts the store's actor for a client that has everything else.
-func (c *Client) spawn(sys *actors.System, cfg *Config, m *machine, link *storeLink) error {
+func (c *Client) spawn(sys *actors.System, cfg *Config, m *mvcc.Machine, link *storeLink) error {
 	s := &store{
 		machine: m, slowApply: c.slowApply, backend: c.backend, notify: cfg.Notify, out: c.out,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth,
@@ -208,13 +210,13 @@ func (c *Client) WaitApplied(ctx context.Context, index proto.Index) error {
 }
 
 // View gives a view of the published state. The caller releases it soon.
-func (c *Client) View() *View { return newView(c.retained()) }
+func (c *Client) View() *View { return mvcc.NewView(c.retained()) }
 
 // retained gives the published state, with one reference on its handle.
 func (c *Client) retained() *State {
 	for {
 		s := c.State()
-		if retain(s) {
+		if mvcc.Retain(s) {
 			return s
 		}
 		// The state has just been replaced: its handle is released only after that.
@@ -233,10 +235,10 @@ func (c *Client) Txn(ctx context.Context, t *pb.TxnRequest) (*proto.Result, erro
 	reads := 0
 	result, err := c.read(ctx, func(v *View) (*proto.Result, error) {
 		reads = 0
-		return countedTxn(v, t, &reads)
+		return mvcc.CountedTxn(v, t, &reads)
 	})
-	var counted tally
-	counted.read(reads)
+	var counted mvcc.Tally
+	counted.Read(reads)
 	c.metrics.add(&counted)
 	return result, err
 }
@@ -262,7 +264,7 @@ func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error
 		views.Put(v)
 	}()
 	for {
-		show(v, c.retained())
+		mvcc.Show(v, c.retained())
 		result, err := f(v)
 		v.Release()
 		if !errors.Is(err, ErrViewCutOff) {

@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // SpawnCaretaker starts the actor that does what a store needs from time to time without being asked: compactions by
@@ -30,7 +31,7 @@ func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.note(id) }
 // and no client was served yet, nobody knows any more who raised it.
 func (c *Client) AdoptAlarm(member proto.MemberID) {
 	for _, a := range c.State().Alarms {
-		if alarmIs(a, member, pb.AlarmType_NOSPACE) {
+		if mvcc.AlarmIs(a, member, pb.AlarmType_NOSPACE) {
 			c.raises.note(a.By)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // RangeChunk reads at most limit keys of the range of q, beginning with the key from (nil: the range's first), at the
@@ -17,7 +18,7 @@ func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte
 	var chunk RangeChunk
 	_, err := c.read(ctx, func(v *View) (*proto.Result, error) {
 		var err error
-		chunk, err = readChunk(v, q, from, limit)
+		chunk, err = mvcc.ReadChunk(v, q, from, limit)
 		return chunk.Result, err
 	})
 	return chunk, err
@@ -27,21 +28,21 @@ func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte
 func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 	v := c.View()
 	defer v.Release()
-	return countFrom(v, q, from)
+	return mvcc.CountFrom(v, q, from)
 }
 
 // Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
 // a millisecond, each with a view of its own, and rests thrice as long after each: it takes a quarter of a processor
 // at most, and nothing waits for it. Values are not read, only their lengths. Errors: the context's cause.
 func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
-	walk := newKeyspaceWalk(q)
+	walk := mvcc.NewKeyspaceWalk(q)
 	from := c.State().Revision
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		began := time.Now()
 		v := c.View()
-		done, err := walk.piece(v, keyspacePieceVersions)
+		done, err := walk.Piece(v, keyspacePieceVersions)
 		v.Release()
 		pause := min(keyspaceRest*time.Since(began), keyspaceRestMax)
 		switch {
@@ -50,7 +51,7 @@ func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error
 		case err != nil:
 			return Keyspace{}, err
 		case done:
-			report, state := walk.finish(), c.State()
+			report, state := walk.Finish(), c.State()
 			report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
 			report.Sizes = state.Sizes
 			return report, nil

@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -98,7 +99,7 @@ func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
 	if s.Total < values*valueBytes {
 		t.Fatalf("%d values of %d bytes made a file of %d", values, valueBytes, s.Total)
 	}
-	if left := (values - 2) * int64(valueBytes); totalAfter(s, left) != s.Total {
+	if left := (values - 2) * int64(valueBytes); mvcc.TotalAfter(s, left) != s.Total {
 		t.Errorf("after the compaction %d bytes do not fit into %+v", left, s)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -61,8 +62,8 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 	if err := c.Stop(storetest.TestContext(t)); err != nil { // after it nobody writes to the text
 		t.Fatal(err)
 	}
-	if n := strings.Count(out.String(), `"finished scheduled compaction"`); n != compactionsQueuedMax {
-		t.Errorf("%d compactions were done, want %d", n, compactionsQueuedMax)
+	if n := strings.Count(out.String(), `"finished scheduled compaction"`); n != mvcc.CompactionsQueuedMax {
+		t.Errorf("%d compactions were done, want %d", n, mvcc.CompactionsQueuedMax)
 	}
 	if !strings.Contains(out.String(), `"compact-revision":200`) {
 		t.Errorf("the last one was not done:\n%s", out.String())

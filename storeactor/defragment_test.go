@@ -16,6 +16,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -532,7 +533,7 @@ func TestDeletion_LargeRecordsMakeSmallSteps(t *testing.T) {
 	}
 	defer view.Release()
 	all := func([]byte, proto.Version) bool { return false }
-	d := newDeletion(&compactFile{revision: records, keep: all}, -1, 0, compactionBatchDefault)
+	d := newDeletion(&mvcc.CompactFile{Revision: records, Keep: all}, -1, 0, compactionBatchDefault)
 	steps := 0
 	for done := false; !done; steps++ {
 		step, err := d.step(view)

@@ -6,6 +6,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -15,7 +16,7 @@ import (
 // Everything at or below the compacted revision is in the file before the first step and never changes again, except by
 // the steps themselves; so each step may read the newest handle, and go on where the last one ended.
 type deletion struct {
-	request *compactFile
+	request *mvcc.CompactFile
 	// after is the index that must be in the file before the first step: that of the write with the scheduled revision.
 	after proto.Index
 	// resumed says that an earlier process began it: then its hash would miss what is gone already.
@@ -33,11 +34,11 @@ type deletion struct {
 
 // newDeletion prepares a compaction. previous is the compact revision before it, -1 when there was none: the hash over
 // what the compaction saw is made at that one.
-func newDeletion(request *compactFile, previous proto.Revision, after proto.Index, limit int) *deletion {
+func newDeletion(request *mvcc.CompactFile, previous proto.Revision, after proto.Index, limit int) *deletion {
 	return &deletion{
 		request: request, after: after, limit: limit,
 		hash: newKeyValueHash(hashRule{
-			revision: request.revision, compacted: previous, keep: request.keep,
+			revision: request.Revision, compacted: previous, keep: request.Keep,
 		}),
 	}
 }
@@ -57,7 +58,7 @@ func (d *deletion) step(view FileView) (deletionStep, error) {
 	var result deletionStep
 	var damaged error
 	seen, size, more := 0, 0, false
-	end := schema.AppendVersionKey(nil, proto.Version{Main: d.request.revision + 1})
+	end := schema.AppendVersionKey(nil, proto.Version{Main: d.request.Revision + 1})
 	err := view.Scan(proto.BucketKey, d.next, end, func(key, value []byte) bool {
 		if seen == d.limit || size >= compactionBatchBytes {
 			d.next, more = append(d.next[:0], key...), true
@@ -70,7 +71,7 @@ func (d *deletion) step(view FileView) (deletionStep, error) {
 			damaged = fmt.Errorf("%w: key bucket holds the key %x", ErrFileDamaged, key)
 			return false
 		}
-		keep := d.request.keep(schema.KeyOfRecord(value), version)
+		keep := d.request.Keep(schema.KeyOfRecord(value), version)
 		if !keep {
 			result.writes = append(result.writes, proto.BucketWrite{
 				Bucket: proto.BucketKey, Key: append([]byte(nil), key...), Delete: true,
@@ -92,9 +93,9 @@ func (d *deletion) step(view FileView) (deletionStep, error) {
 	if result.done {
 		result.writes = append(result.writes, proto.BucketWrite{
 			Bucket: proto.BucketMeta, Key: schema.MetaFinished,
-			Value: schema.AppendVersionKey(nil, proto.Version{Main: d.request.revision}),
+			Value: schema.AppendVersionKey(nil, proto.Version{Main: d.request.Revision}),
 		})
 	}
-	actors.Must(d.request.revision > 0 || result.deletes == 0, "compaction at %d deletes", d.request.revision)
+	actors.Must(d.request.Revision > 0 || result.deletes == 0, "compaction at %d deletes", d.request.Revision)
 	return result, nil
 }

@@ -7,6 +7,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -74,7 +75,7 @@ func TestHash_GoldenNumbersOfEtcd(t *testing.T) {
 	}
 	defer view.Release()
 	for limit := 1; limit <= 5; limit++ {
-		d := newDeletion(&compactFile{revision: 4, keep: goldenKeep}, -1, 0, limit)
+		d := newDeletion(&mvcc.CompactFile{Revision: 4, Keep: goldenKeep}, -1, 0, limit)
 		var step deletionStep
 		for !step.done {
 			if step, err = d.step(view); err != nil {

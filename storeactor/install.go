@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // Install replaces the database and all state derived from it with a received snapshot. It never waits, and takes
@@ -32,7 +33,7 @@ type installation struct {
 func (s *store) forwardInstall() {
 	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
 		in.forwarded = true
-		in.request.cacheBytes = s.machine.cacheBytes()
+		in.request.cacheBytes = s.machine.CacheBytes()
 		s.backend.install(in.request)
 	}
 }
@@ -53,19 +54,19 @@ func (s *store) forwardHash(m *hashRequest) {
 // finishInstall switches to a state machine built from the new database, publishes it and notifies everybody.
 func (s *store) finishInstall(m *installed) {
 	old, in := s.machine, s.installing
-	s.machine = old.successor(m.restored)
-	err := s.machine.loadAuth(s.loadAuth, m.restored)
+	s.machine = old.Successor(m.restored)
+	err := s.machine.LoadAuth(s.loadAuth, m.restored)
 	actors.Must(err == nil, "install snapshot %s: %v", in.request.Path, err)
 	s.installing, s.indexCompaction = nil, 0
-	s.replaced = append(s.replaced, old.handle())
+	s.replaced = append(s.replaced, old.Handle())
 	// The snapshot includes the interrupted compactions: they are done when its own unfinished one is, if it has one.
-	s.interrupted = old.appendUnfinished(s.interrupted)
-	if !s.machine.compacting() {
+	s.interrupted = old.AppendUnfinished(s.interrupted)
+	if !s.machine.Compacting() {
 		s.compacted, s.interrupted = append(s.compacted, s.interrupted...), nil
 	}
 	s.changed = true // finish answers those who wait for a compaction
 
-	state := s.publish(&output{authChanged: s.loadAuth != nil})
+	state := s.publish(&mvcc.Output{AuthChanged: s.loadAuth != nil})
 	if s.notify.Installed != nil {
 		s.notify.Installed(state.Revision)
 	}

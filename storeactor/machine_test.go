@@ -6,29 +6,30 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
 // machineOn starts a state machine from the file.
-func machineOn(tb testing.TB, file File, cacheBytes int64) *machine {
+func machineOn(tb testing.TB, file File, cacheBytes int64) *mvcc.Machine {
 	tb.Helper()
 	restored, err := Restore(file, cacheBytes)
 	storetest.NoError(tb, err)
-	return newMachine(restored, storetest.RigLeaseTTLMin, -1)
+	return mvcc.NewMachine(restored.internal(), storetest.RigLeaseTTLMin, -1)
 }
 
 // executeOn executes requests that must succeed, and commits their writes to the file.
-func executeOn(tb testing.TB, m *machine, file File, requests ...*pb.InternalRaftRequest) {
+func executeOn(tb testing.TB, m *mvcc.Machine, file File, requests ...*pb.InternalRaftRequest) {
 	tb.Helper()
-	b, applied := &proto.Batch{}, m.state().Applied
+	b, applied := &proto.Batch{}, m.State().Applied
 	for _, r := range requests {
 		applied++
 		b.Commands = append(b.Commands, proto.Command{Index: applied, Term: 1, Request: r, Answer: storetest.Discard{}})
 	}
-	m.execute(b)
-	o := m.takeOutput()
-	for _, a := range o.answers {
-		storetest.NoError(tb, a.err)
+	m.Execute(b)
+	o := m.TakeOutput()
+	for _, a := range o.Answers {
+		storetest.NoError(tb, a.Err)
 	}
-	storetest.NoError(tb, storetest.CommitWrites(file, o.writes))
+	storetest.NoError(tb, storetest.CommitWrites(file, o.Writes))
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"troupe/storeactor/internal/mvcc"
 )
 
 // storeMetrics are the counters of the store, under etcd's names. Those that follow the published state are functions
@@ -13,7 +15,7 @@ type storeMetrics struct {
 	ranges, puts, deletes, txns prometheus.Counter
 	putBytes                    prometheus.Gauge
 	slowApplies                 prometheus.Counter
-	applies                     *applyHistogram
+	applies                     *mvcc.ApplyHistogram
 	indexCompaction             prometheus.Histogram
 }
 
@@ -34,7 +36,7 @@ func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*stor
 		}),
 		slowApplies: counter("server", "slow_apply_total",
 			"The total number of slow apply requests (likely overloaded from slow disk)."),
-		applies: newApplyHistogram(),
+		applies: mvcc.NewApplyHistogram(),
 		indexCompaction: histogram("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
 			"Bucketed histogram of index compaction pause duration.", prometheus.ExponentialBuckets(0.5, 2, 14)),
 	}
@@ -68,18 +70,18 @@ func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*stor
 	return m, nil
 }
 
-func (m *storeMetrics) add(t *tally) {
+func (m *storeMetrics) add(t *mvcc.Tally) {
 	for _, c := range [...]struct {
 		counter prometheus.Counter
 		n       int
 	}{
-		{m.ranges, t.ranges}, {m.puts, t.puts}, {m.deletes, t.deletes}, {m.txns, t.txns},
+		{m.ranges, t.Ranges}, {m.puts, t.Puts}, {m.deletes, t.Deletes}, {m.txns, t.Txns},
 	} {
 		if c.n > 0 {
 			c.counter.Add(float64(c.n))
 		}
 	}
-	if t.putBytes > 0 {
-		m.putBytes.Add(float64(t.putBytes))
+	if t.PutBytes > 0 {
+		m.putBytes.Add(float64(t.PutBytes))
 	}
 }

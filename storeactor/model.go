@@ -1,6 +1,9 @@
 package storeactor
 
-import "troupe/storeactor/internal/modelfile"
+import (
+	"troupe/storeactor/internal/modelfile"
+	"troupe/storeactor/internal/mvcc"
+)
 
 // model is embedded under this name, which keeps the field private.
 type model = modelfile.ModelFile
@@ -54,5 +57,5 @@ func (f *ModelFile) Inspect() (SnapshotInfo, error) {
 		return SnapshotInfo{}, err
 	}
 	defer view.Release()
-	return readSnapshotInfo(view)
+	return mvcc.ReadSnapshotInfo(view)
 }

@@ -12,6 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -268,7 +269,7 @@ func (h *history) state(index proto.Index) *State {
 	actors.Must(storetest.CommitWrites(file, writes) == nil, "the model refuses the history")
 	restored, err := Restore(file, 0)
 	actors.Must(err == nil, "restore the history: %v", err)
-	s, step := newMachine(restored, 0, -1).state(), h.at(index)
+	s, step := mvcc.NewMachine(restored.internal(), 0, -1).State(), h.at(index)
 	s.Applied, s.Revision, s.Compacted = index, step.revision, step.compacted
 	return s
 }

@@ -13,6 +13,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -142,7 +143,7 @@ func compareWithEtcd(t *testing.T, seed uint64) {
 		m.Members[0].ClientURLs[0] != e.URL {
 		t.Fatalf("restored membership %+v", m)
 	}
-	state := newMachine(r, 0, -1).state()
+	state := mvcc.NewMachine(r.internal(), 0, -1).State()
 	if len(live) == 0 || state.Revision != compacted+proto.Revision(len(live)) {
 		t.Fatalf("restored revision %d; etcd had %d revisions after %d", state.Revision, len(live), compacted)
 	}
@@ -150,7 +151,7 @@ func compareWithEtcd(t *testing.T, seed uint64) {
 		r.Index, state.Revision, compacted, len(r.Leases), len(live))
 	ours := map[proto.Revision]uint32{}
 	for rev := compacted; rev <= state.Revision; rev++ {
-		rule := hashRule{revision: rev, compacted: compacted, keep: hashKeep(state, rev)}
+		rule := hashRule{revision: rev, compacted: compacted, keep: mvcc.HashKeep(state, rev)}
 		if ours[rev], err = hashKeyValues(r.View, rule); err != nil {
 			t.Fatal(err)
 		}

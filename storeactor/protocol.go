@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // backendWrite is everything one applied batch changes in the file: it is committed as a whole and in order, together
@@ -34,7 +35,7 @@ func (w *backendWrite) Size() int { return w.bytes }
 // hashRequest asks for the hash of all key records at or below revision (0: the state's revision), as HashKV defines
 // it. Sent by store to backend behind all writes of the state, so the backend flushes first and then hashes in a
 // worker. Answered once. `revision` has not been checked: ErrCompacted and ErrFutureRevision are the backend's to
-// give, by state.Compacted and state.Revision; which records survive is hashKeep(state, revision).
+// give, by state.Compacted and state.Revision; which records survive is mvcc.HashKeep(state, revision).
 type hashRequest struct {
 	// whole asks for Hash instead: that of everything in the file. The revision is 0 then.
 	whole    bool
@@ -79,8 +80,8 @@ func (c *checkpointed) Abort(error) {
 }
 
 // compactedPhysically says that the deletions of a compaction are done, its finished revision is stored, and what they
-// gave up is free, unless somebody still reads it. Sent by backend to store on the Control lane, once per compactFile,
-// in their order.
+// gave up is free, unless somebody still reads it. Sent by backend to store on the Control lane, once per
+// mvcc.CompactFile, in their order.
 type compactedPhysically struct {
 	revision proto.Revision
 }
@@ -97,7 +98,7 @@ type storeSink interface {
 // full mailbox is a broken invariant for write and compact.
 type backendClient interface {
 	write(w *backendWrite)
-	compact(c *compactFile)
+	compact(c *mvcc.CompactFile)
 	hash(r *hashRequest)
 	snapshot(m *snapshotFile)
 	defragment(m *defragmentFile)
@@ -180,7 +181,7 @@ type installRequest struct {
 // installed reports that the snapshot is now the database. The backend sends it on the Control lane, after its last
 // report about the old database and before its first about the new one.
 type installed struct {
-	restored  *Restored
+	restored  *mvcc.Restored
 	confState []byte
 }
 

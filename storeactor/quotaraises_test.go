@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // alarmWorld is a caretaker over a real state machine whose NOSPACE alarm the quota and operators raise and end. There
@@ -17,7 +18,7 @@ import (
 type alarmWorld struct {
 	tb     testing.TB
 	file   File
-	m      *machine
+	m      *mvcc.Machine
 	seed   uint64
 	random *rand.Rand
 	steps  *actorstest.Stepper
@@ -50,7 +51,7 @@ func (w *alarmWorld) restart() {
 	w.publish()
 }
 
-func (w *alarmWorld) publish() { w.client.out.state.Store(w.m.state()) }
+func (w *alarmWorld) publish() { w.client.out.state.Store(w.m.State()) }
 
 // apply executes a request about the alarm, as one that somebody proposed.
 func (w *alarmWorld) apply(action pb.AlarmRequest_AlarmAction, member uint64) proto.RequestID {
@@ -63,7 +64,7 @@ func (w *alarmWorld) apply(action pb.AlarmRequest_AlarmAction, member uint64) pr
 
 func (w *alarmWorld) raised() bool {
 	for _, a := range w.client.State().Alarms {
-		if alarmIs(a, alarmedMember, pb.AlarmType_NOSPACE) {
+		if mvcc.AlarmIs(a, alarmedMember, pb.AlarmType_NOSPACE) {
 			return true
 		}
 	}

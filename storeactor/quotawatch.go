@@ -1,6 +1,10 @@
 package storeactor
 
-import "time"
+import (
+	"time"
+
+	"troupe/storeactor/internal/mvcc"
+)
 
 // quotaWatch warns before the quota is reached and, if it may, ends this member's NOSPACE alarm when there is space
 // again. It is pure.
@@ -53,7 +57,7 @@ func (w *quotaWatch) look(now time.Duration, f quotaFacts) quotaStep {
 	if w.quota <= 0 {
 		return quotaNothing
 	}
-	low, projected := w.ofQuota(quotaLowPercent), totalAfter(f.sizes, f.unwritten)
+	low, projected := w.ofQuota(quotaLowPercent), mvcc.TotalAfter(f.sizes, f.unwritten)
 	switch {
 	case !w.high && projected >= w.ofQuota(quotaHighPercent):
 		w.high = true

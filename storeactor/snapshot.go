@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"troupe/storeactor/internal/mvcc"
 )
 
 // Snapshot is the whole database as of one commit, in the format that etcd and its tools open. It is backed by a read
@@ -89,5 +91,5 @@ func (s *Snapshot) Inspect() (DatabaseInfo, error) {
 	if err != nil {
 		return DatabaseInfo{}, err
 	}
-	return inspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
+	return mvcc.InspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
 }

@@ -1,0 +1,134 @@
+package mvcc
+
+import (
+	"bytes"
+	"math"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/schema"
+)
+
+// RangeChunk is a piece of a range that is read bit by bit at one revision.
+type RangeChunk struct {
+	// Result has the revision of the state read and a body with the KeyValues alone, without `more` and `count`.
+	Result *proto.Result
+	// Keys is how many there are, Bytes their encoded size.
+	Keys  int64
+	Bytes int
+	// Next is the key to go on with; nil at the end of the range.
+	Next []byte
+	// At is the revision that was read; the chunks that follow are read at the same.
+	At proto.Revision
+}
+
+// CheckRangeStream says whether a range can be read in chunks: only in key order, or sorted within each chunk when it
+// names a target without an order, as etcd has it, and without filters. Errors: ErrChunkOrder, ErrChunkFilters.
+func CheckRangeStream(q *pb.RangeRequest) error {
+	if q.SortOrder != pb.RangeRequest_NONE && !defaultOrder(q) {
+		return schema.ErrChunkOrder
+	}
+	if filtersRevisions(q) {
+		return schema.ErrChunkFilters
+	}
+	return nil
+}
+
+// ReadChunk reads at most limit keys of the range of q, beginning with the key from.
+func ReadChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
+	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
+	if err != nil {
+		return RangeChunk{}, err
+	}
+	if limit <= 0 {
+		limit = math.MaxInt64
+	}
+	var found chunkBody
+	found.borrow()
+	defer found.giveBack()
+	keys := schema.StartingAt(schema.NewKeyRange(q.Key, q.RangeEnd), from)
+	var next []byte
+	if q.SortTarget == pb.RangeRequest_KEY {
+		next, err = v.chunkInKeyOrder(&found, q, keys, at, limit)
+	} else {
+		next, err = v.chunkSorted(&found, q, keys, at, limit)
+	}
+	if err != nil {
+		return RangeChunk{}, err
+	}
+	return RangeChunk{
+		Result: newResult(v.revision, &found, found.bytes), Keys: int64(len(found.kvs)), Bytes: found.bytes,
+		Next: next, At: at,
+	}, nil
+}
+
+// chunkInKeyOrder is the common case: one walk over the index. It gives the key after the last one taken.
+func (v *View) chunkInKeyOrder(into *chunkBody, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
+	limit int64) (
+	next []byte, failed error) {
+	v.visit(keys, func(e *keyEntry) bool {
+		f, ok := e.get(at)
+		if !ok {
+			return true
+		}
+		if int64(len(into.kvs)) == limit {
+			next = bytes.Clone(e.key)
+			return false
+		}
+		kv, err := v.shown(q, e, f)
+		if err != nil {
+			failed = err
+			return false
+		}
+		into.add(kv)
+		return true
+	})
+	return next, failed
+}
+
+// chunkSorted sorts within the chunk.
+func (v *View) chunkSorted(into *chunkBody, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision, limit int64) (
+	next []byte, err error) {
+	var items []rangeItem
+	v.visit(keys, func(e *keyEntry) bool {
+		f, ok := e.get(at)
+		if ok && int64(len(items)) == limit {
+			next = bytes.Clone(e.key)
+			return false
+		}
+		if ok {
+			items = append(items, rangeItem{entry: e, found: f})
+		}
+		return true
+	})
+	if err := v.sortItems(q, items); err != nil {
+		return nil, err
+	}
+	for i := range items {
+		kv, err := v.shown(q, items[i].entry, items[i].found)
+		if err != nil {
+			return nil, err
+		}
+		into.add(kv)
+	}
+	return next, nil
+}
+
+// chunkBody is the KeyValues of a chunk, as a message without more and count.
+type chunkBody struct{ rangeResult }
+
+func (c *chunkBody) write(w *bodyWriter) {
+	for _, kv := range c.kvs {
+		w.field(tagRangeKeyValue, kv)
+	}
+}
+
+// CountFrom counts the keys of the range of q from a key on, at q.Revision.
+func CountFrom(v *View, q *pb.RangeRequest, from []byte) (int64, error) {
+	at, err := v.readRevision(proto.Revision(q.Revision), v.revision)
+	if err != nil {
+		return 0, err
+	}
+	return v.counted(schema.StartingAt(schema.NewKeyRange(q.Key, q.RangeEnd), from), at).count, nil
+}

@@ -1,0 +1,117 @@
+package mvcc
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// SnapshotInfo is what a database says about itself.
+type SnapshotInfo struct {
+	// Index and Term identify the last entry that it includes.
+	Index proto.Index
+	Term  proto.Term
+	// Membership is the membership as of Index. The database has no cluster ID, so InspectSnapshot leaves that 0.
+	Membership *proto.Membership
+	// AuthEnabled reports whether authentication is on.
+	AuthEnabled bool
+}
+
+// InspectSnapshot checks a database received from a peer, without changing it. It returns ErrFileDamaged if the file is
+// truncated, its pages do not form a valid tree, or a record cannot be decoded. bbolt has no checksums for data, so a
+// changed byte inside a client's key or value goes unnoticed.
+func InspectSnapshot(path string) (SnapshotInfo, error) {
+	info, err := inspectSnapshot(path)
+	if err != nil {
+		return SnapshotInfo{}, fmt.Errorf("snapshot %s: %w", path, err)
+	}
+	return info, nil
+}
+
+func inspectSnapshot(path string) (info SnapshotInfo, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return info, err
+	}
+	err = boltfile.Inspect(f, func(view dbfile.FileView, tornHeader bool) error {
+		if tornHeader {
+			return fmt.Errorf("%w: one of the two bbolt headers is invalid", dbfile.ErrDamaged)
+		}
+		r := &Restored{View: view}
+		err := errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords(), r.each(proto.BucketKey, checkKeyRecord))
+		if err == nil {
+			info, err = ReadSnapshotInfo(view)
+		}
+		return err
+	})
+	return info, err
+}
+
+func checkKeyRecord(key, value []byte) error {
+	if record, ok := parseKeyRecord(key, value); !ok || record.damaged {
+		return errors.New("not a revision of a key; if this repeats, the sender's database is damaged: choose another " +
+			"leader with `troupectl move-leader`, or overwrite the affected key and compact")
+	}
+	return nil
+}
+
+// ReadSnapshotInfo reads what a database says about itself.
+func ReadSnapshotInfo(view dbfile.FileView) (SnapshotInfo, error) {
+	r := &Restored{View: view}
+	for _, read := range []func() error{r.readMeta, r.readMembers, r.readCluster, r.readAuth} {
+		if err := read(); err != nil {
+			return SnapshotInfo{}, err
+		}
+	}
+	return SnapshotInfo{Index: r.Index, Term: r.Term, Membership: r.Membership, AuthEnabled: r.AuthEnabled}, nil
+}
+
+// DatabaseInfo describes a database that passed its checks.
+type DatabaseInfo struct {
+	SnapshotInfo
+	// Revision is the revision at which a member would start.
+	Revision proto.Revision
+	Leases   int
+	Alarms   []Alarm
+	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
+	TornHeader bool
+	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.
+	ConfState *raftpb.ConfState
+}
+
+// InspectDatabase checks f and closes it.
+func InspectDatabase(f *os.File) (info DatabaseInfo, err error) {
+	err = boltfile.Inspect(f, func(view dbfile.FileView, tornHeader bool) (err error) {
+		info, err = readDatabaseInfo(view)
+		info.TornHeader = tornHeader
+		return err
+	})
+	return info, err
+}
+
+func readDatabaseInfo(view dbfile.FileView) (info DatabaseInfo, err error) {
+	r := &Restored{View: view}
+	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {
+		return info, err
+	}
+	info = DatabaseInfo{Revision: max(r.Scheduled, r.Finished, 1), Leases: len(r.Leases), Alarms: r.Alarms}
+	info.ConfState = r.ConfState
+	if info.SnapshotInfo, err = ReadSnapshotInfo(view); err != nil {
+		return info, err
+	}
+	err = r.each(proto.BucketKey, func(key, value []byte) error {
+		record, ok := parseKeyRecord(key, value)
+		if !ok || record.damaged {
+			return errors.New("not a revision of a key")
+		}
+		info.Revision = max(info.Revision, record.version.Main)
+		return nil
+	})
+	return info, err
+}
