@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -22,7 +23,7 @@ import (
 type store struct {
 	slowApply time.Duration // an entry that takes longer is counted and logged
 	machine   *mvcc.Machine
-	backend   backendClient
+	backend   backend.Client
 	notify    Notify
 	out       *published
 	metrics   *storeMetrics
@@ -37,7 +38,7 @@ type store struct {
 	replaced []FileView
 	// defragmented are to be answered after the next publish, and compacted to be closed: who waits for either may look
 	// at the size of the file.
-	defragmented []*defragmentFile
+	defragmented []*backend.DefragmentFile
 	compacted    []chan struct{}
 	resting      bool // a timer runs to the next step of a compaction
 	changed      bool // something a reader can see differs from the published state
@@ -57,11 +58,11 @@ type published struct {
 	compacting atomic.Bool
 	jobs       atomic.Int32
 	// stored is written by the backend.
-	stored storedHashes
+	stored backend.StoredHashes
 }
 
 // Start implements actors.Behavior.
-func (s *store) Start(self actors.Self[storeMessage]) error {
+func (s *store) Start(self actors.Self[backend.StoreMessage]) error {
 	s.machine.Attach(self.Now, func() (FileView, error) {
 		v, err := s.file.View()
 		if err == nil {
@@ -77,31 +78,31 @@ func (s *store) Start(self actors.Self[storeMessage]) error {
 }
 
 // Handle implements actors.Behavior.
-func (s *store) Handle(self actors.Self[storeMessage], batch []storeMessage) {
+func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.StoreMessage) {
 	for _, m := range batch {
 		switch m := m.(type) {
 		case *applyBatch:
 			actors.Must(s.installing == nil, "entries to apply during an install")
 			s.queue = append(s.queue, m.batch)
-		case *installRequest:
+		case *backend.InstallRequest:
 			actors.Must(s.installing == nil, "a second snapshot during an install")
 			s.installing = &installation{request: m}
-		case *installed:
+		case *backend.Installed:
 			s.finishInstall(m)
-		case *checkpointed:
-			s.replaced = append(s.replaced, s.machine.Checkpointed(m.index, m.revision, m.view, m.sizes))
-			s.defragmented = append(s.defragmented, m.callers...)
+		case *backend.Checkpointed:
+			s.replaced = append(s.replaced, s.machine.Checkpointed(m.Index, m.Revision, m.View, m.Sizes))
+			s.defragmented = append(s.defragmented, m.Callers...)
 			s.changed = true
-		case *compactedPhysically:
-			s.compacted = append(s.compacted, s.machine.CompactedPhysically(m.revision))
+		case *backend.CompactedPhysically:
+			s.compacted = append(s.compacted, s.machine.CompactedPhysically(m.Revision))
 			s.compacted, s.interrupted = append(s.compacted, s.interrupted...), nil
 			s.changed = true
-		case *hashRequest:
+		case *backend.HashRequest:
 			s.forwardHash(m)
-		case *snapshotFile:
-			s.backend.snapshot(m)
-		case *defragmentFile:
-			s.backend.defragment(m)
+		case *backend.SnapshotFile:
+			s.backend.Snapshot(m)
+		case *backend.DefragmentFile:
+			s.backend.Defragment(m)
 		case indexStepDue:
 			s.resting = false
 		case workDue:
@@ -140,8 +141,8 @@ func (s *store) Stop() {
 // proposed then, but what was proposed before must be applied, because reads wait for it.
 func (s *store) open() bool {
 	bound := s.unwrittenMax
-	if s.backend.status().Full() {
-		bound += diskFullBytesExtra
+	if s.backend.Status().Full() {
+		bound += backend.DiskFullBytesExtra
 	}
 	return s.machine.Outstanding() < bound
 }
@@ -171,7 +172,7 @@ func (s *store) compact() *mvcc.CompactFile {
 	request := s.machine.CompactStep(compactionStepKeys)
 	s.indexCompaction += s.machine.Lap()
 	if request != nil {
-		s.metrics.indexCompaction.Observe(milliseconds(s.indexCompaction))
+		s.metrics.indexCompaction.Observe(backend.Milliseconds(s.indexCompaction))
 		s.indexCompaction = 0
 	}
 	return request
@@ -200,13 +201,13 @@ func (s *store) finish(request *mvcc.CompactFile) {
 	}
 	s.out.waiters.notify(state.Applied)
 	if o.Executed {
-		s.backend.write(&backendWrite{
-			batch: o.Writes, index: state.Applied, term: state.Term, confState: o.ConfState,
-			membership: state.Membership, revision: state.Revision, bytes: o.Bytes,
+		s.backend.Write(&backend.Write{
+			Batch: o.Writes, Index: state.Applied, Term: state.Term, ConfState: o.ConfState,
+			Membership: state.Membership, Revision: state.Revision, Bytes: o.Bytes,
 		})
 	}
 	if request != nil {
-		s.backend.compact(request)
+		s.backend.Compact(request)
 	}
 	for i := range o.Answers {
 		if a := &o.Answers[i]; a.Err != nil {
@@ -216,7 +217,7 @@ func (s *store) finish(request *mvcc.CompactFile) {
 		}
 	}
 	for _, c := range s.defragmented {
-		c.reply.Send(struct{}{})
+		c.Reply.Send(struct{}{})
 	}
 	for _, done := range s.compacted {
 		close(done)

@@ -15,31 +15,32 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
 // recordingBackend takes the place of the backend: it records, and reports only when told to.
 type recordingBackend struct {
-	writes   []*backendWrite
+	writes   []*backend.Write
 	compacts []*mvcc.CompactFile
-	hashes   []*hashRequest
+	hashes   []*backend.HashRequest
 	said     *[]string
 	disk     FileStatus
 }
 
-func (b *recordingBackend) write(w *backendWrite) {
+func (b *recordingBackend) Write(w *backend.Write) {
 	b.writes = append(b.writes, w)
-	*b.said = append(*b.said, fmt.Sprintf("write %d", w.index))
+	*b.said = append(*b.said, fmt.Sprintf("write %d", w.Index))
 }
 
-func (b *recordingBackend) compact(c *mvcc.CompactFile)  { b.compacts = append(b.compacts, c) }
-func (b *recordingBackend) hash(r *hashRequest)          { b.hashes = append(b.hashes, r) }
-func (b *recordingBackend) snapshot(m *snapshotFile)     { m.Abort(actors.ErrStopped) }
-func (b *recordingBackend) defragment(m *defragmentFile) { m.reply.Fail(actors.ErrStopped) }
-func (b *recordingBackend) install(*installRequest)      { *b.said = append(*b.said, "install") }
-func (b *recordingBackend) status() FileStatus           { return b.disk }
-func (b *recordingBackend) stop(context.Context) error   { return nil }
+func (b *recordingBackend) Compact(c *mvcc.CompactFile)          { b.compacts = append(b.compacts, c) }
+func (b *recordingBackend) Hash(r *backend.HashRequest)          { b.hashes = append(b.hashes, r) }
+func (b *recordingBackend) Snapshot(m *backend.SnapshotFile)     { m.Abort(actors.ErrStopped) }
+func (b *recordingBackend) Defragment(m *backend.DefragmentFile) { m.Reply.Fail(actors.ErrStopped) }
+func (b *recordingBackend) Install(*backend.InstallRequest)      { *b.said = append(*b.said, "install") }
+func (b *recordingBackend) Status() FileStatus                   { return b.disk }
+func (b *recordingBackend) Stop(context.Context) error           { return nil }
 
 // stage is a store with a recording backend, stepped by the test.
 type stage struct {
@@ -142,7 +143,7 @@ func (s *stage) checkpoint(index proto.Index, revision proto.Revision) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.link.checkpointed(&checkpointed{index: index, revision: revision, view: view})
+	s.link.Checkpointed(&backend.Checkpointed{Index: index, Revision: revision, View: view})
 }
 
 func grantOf(id int64) *pb.InternalRaftRequest {
@@ -177,7 +178,7 @@ func TestStore_CreditHoldsExecution(t *testing.T) {
 		t.Fatalf("applied %d, answered %d", held, answered)
 	}
 	out := s.client.State().Unwritten
-	if out < backendBytesOutstandingMax-64<<10 || out > backendBytesOutstandingMax+8<<20 {
+	if out < backend.BackendBytesOutstandingMax-64<<10 || out > backend.BackendBytesOutstandingMax+8<<20 {
 		t.Fatalf("%d bytes are on their way", out)
 	}
 	for round := 0; s.client.State().Applied < 40; round++ {
@@ -185,11 +186,11 @@ func TestStore_CreditHoldsExecution(t *testing.T) {
 			t.Fatal("checkpoints do not let it go on")
 		}
 		last := s.backend.writes[len(s.backend.writes)-1]
-		s.checkpoint(last.index, last.revision)
+		s.checkpoint(last.Index, last.Revision)
 		s.run()
 	}
 	last := s.backend.writes[len(s.backend.writes)-1]
-	s.checkpoint(last.index, last.revision)
+	s.checkpoint(last.Index, last.Revision)
 	s.run()
 	state := s.client.State()
 	view := s.client.View()
@@ -214,11 +215,11 @@ func TestStore_FullDiskDoesNotHoldWhatWasProposed(t *testing.T) {
 	}
 	held := s.client.State().Applied
 	s.backend.disk = FileStatus{FullSince: time.Unix(1, 0)}
-	s.link.diskFull()
+	s.link.DiskFull()
 	s.run()
 	applied, out := s.client.State().Applied, s.client.State().Unwritten
-	if applied <= held || out > backendBytesOutstandingMax+diskFullBytesExtra+8<<20 ||
-		out < backendBytesOutstandingMax+diskFullBytesExtra-64<<10 {
+	if applied <= held || out > backend.BackendBytesOutstandingMax+backend.DiskFullBytesExtra+8<<20 ||
+		out < backend.BackendBytesOutstandingMax+backend.DiskFullBytesExtra-64<<10 {
 		t.Fatalf("applied %d, before %d; %d bytes are on their way", applied, held, out)
 	}
 }
@@ -291,7 +292,7 @@ func TestStore_CompactionInStepsOneAfterTheOther(t *testing.T) {
 	if len(s.backend.compacts) != 1 || s.backend.compacts[0].Revision != 5 {
 		t.Fatalf("asked for %+v", s.backend.compacts)
 	}
-	s.link.compactedPhysically(&compactedPhysically{revision: 5})
+	s.link.CompactedPhysically(&backend.CompactedPhysically{Revision: 5})
 	s.run()
 	s.rest(3)
 	if len(s.backend.compacts) != 2 || s.backend.compacts[1].Revision != 7 || s.client.State().Compacted != 7 {
@@ -326,14 +327,14 @@ func TestStore_HashCarriesThePublishedState(t *testing.T) {
 	s.apply(s.batch(&answered, storetest.PutOf("a", 1)))
 	s.run()
 	reply := actors.NewReply[HashResult]()
-	if err := s.client.ref.Tell(actors.Normal, &hashRequest{reply: reply}); err != nil {
+	if err := s.client.ref.Tell(actors.Normal, &backend.HashRequest{Reply: reply}); err != nil {
 		t.Fatal(err)
 	}
 	s.run()
-	if len(s.backend.hashes) != 1 || s.backend.hashes[0].state != s.client.State() {
+	if len(s.backend.hashes) != 1 || s.backend.hashes[0].State != s.client.State() {
 		t.Fatalf("%+v", s.backend.hashes)
 	}
-	s.backend.hashes[0].reply.Send(HashResult{Hash: 5})
+	s.backend.hashes[0].Reply.Send(HashResult{Hash: 5})
 	if h, err, ok := reply.Poll(); !ok || err != nil || h.Hash != 5 {
 		t.Fatal(h, err, ok)
 	}
@@ -381,8 +382,9 @@ func TestStore_DefragmentationIsAnsweredWhenItsSizesArePublished(t *testing.T) {
 		t.Fatal(err)
 	}
 	var published FileSizes
-	caller := &defragmentFile{reply: actors.ReplyTo(func(struct{}, error) { published = s.client.Sizes() })}
-	s.link.checkpointed(&checkpointed{view: view, sizes: FileSizes{Total: 77}, callers: []*defragmentFile{caller}})
+	caller := &backend.DefragmentFile{Reply: actors.ReplyTo(func(struct{}, error) { published = s.client.Sizes() })}
+	s.link.Checkpointed(&backend.Checkpointed{View: view, Sizes: FileSizes{Total: 77},
+		Callers: []*backend.DefragmentFile{caller}})
 	for s.steps.Step() {
 	}
 	if published.Total != 77 {

@@ -3,6 +3,7 @@ package storeactor
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/requestcheck"
@@ -137,3 +138,37 @@ func CheckRangeStream(q *pb.RangeRequest) error { return mvcc.CheckRangeStream(q
 
 // InspectSnapshot checks a database received from a peer, without changing it.
 func InspectSnapshot(path string) (SnapshotInfo, error) { return mvcc.InspectSnapshot(path) }
+
+// Types of package internal/backend, which documents their fields and methods.
+type (
+	// PeerSnapshot is the database for a follower: raw bbolt pages, without the checksum that ends a backup.
+	PeerSnapshot = backend.PeerSnapshot
+	// HashResult is the answer to HashKV.
+	HashResult = backend.HashResult
+	// FileStatus is what the backend tells of the disk under the file.
+	FileStatus = backend.FileStatus
+	// CommitLog is the log as the store needs it; raftactor's client implements it.
+	CommitLog = backend.CommitLog
+	// Snapshot is the whole database as of one commit, in the format that etcd and its tools open.
+	Snapshot = backend.Snapshot
+)
+
+// Constants of package internal/backend.
+const (
+	// SnapshotsOpenMax bounds the snapshots that wait, are being made, or are being downloaded: each may take as much
+	// disk as the database.
+	SnapshotsOpenMax = backend.SnapshotsOpenMax
+)
+
+// Errors of package internal/backend, which documents them.
+var (
+	ErrDefragmentationsWaiting = backend.ErrDefragmentationsWaiting
+	ErrSnapshotsOpen           = backend.ErrSnapshotsOpen
+	ErrHashesWaiting           = backend.ErrHashesWaiting
+)
+
+// RemoveLeftovers removes from the directory of the file what a crash has left there: half-received snapshots (tmp*)
+// and half-made copies of a defragmentation (db.tmp*).
+func RemoveLeftovers(directory string) (removed []string, err error) {
+	return backend.RemoveLeftovers(directory)
+}

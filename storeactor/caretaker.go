@@ -12,6 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -86,15 +87,15 @@ func sayQuota(log zerolog.Logger, quota int64) int64 {
 		return quota
 	case quota == 0:
 		quota = QuotaBytesDefault
-		log.Info().Int64("quota-size-bytes", quota).Str("quota-size", sizeText(quota)).
+		log.Info().Int64("quota-size-bytes", quota).Str("quota-size", backend.SizeText(quota)).
 			Msg("enabled backend quota with default value")
 		return quota
 	case quota > quotaBytesAdvised:
-		log.Warn().Int64("quota-size-bytes", quota).Str("quota-size", sizeText(quota)).
-			Int64("quota-maximum-size-bytes", quotaBytesAdvised).Str("quota-maximum-size", sizeText(quotaBytesAdvised)).
+		log.Warn().Int64("quota-size-bytes", quota).Str("quota-size", backend.SizeText(quota)).
+			Int64("quota-maximum-size-bytes", quotaBytesAdvised).Str("quota-maximum-size", backend.SizeText(quotaBytesAdvised)).
 			Msg("quota exceeds the maximum value: starts, snapshots and defragmentations of so large a file take long")
 	}
-	log.Info().Int64("quota-size-bytes", quota).Str("quota-size", sizeText(quota)).Msg("enabled backend quota")
+	log.Info().Int64("quota-size-bytes", quota).Str("quota-size", backend.SizeText(quota)).Msg("enabled backend quota")
 	return quota
 }
 
@@ -278,8 +279,8 @@ func (c *caretaker) remedy(f *quotaFacts) string {
 
 func (c *caretaker) size(line *zerolog.Event, f *quotaFacts) *zerolog.Event {
 	return line.Int64("quota-backend-bytes", c.quota.quota).
-		Int64("current-db-size-bytes", f.sizes.Total).Str("current-db-size", sizeText(f.sizes.Total)).
-		Int64("current-db-size-in-use-bytes", f.sizes.InUse).Str("current-db-size-in-use", sizeText(f.sizes.InUse)).
+		Int64("current-db-size-bytes", f.sizes.Total).Str("current-db-size", backend.SizeText(f.sizes.Total)).
+		Int64("current-db-size-in-use-bytes", f.sizes.InUse).Str("current-db-size-in-use", backend.SizeText(f.sizes.InUse)).
 		Int64("unwritten-bytes", f.unwritten)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 )
@@ -59,8 +60,8 @@ type Config struct {
 // Client is how everybody speaks to the store and the backend. Its methods may be called from any goroutine; those
 // with a context wait, and must not be called from an actor's turn.
 type Client struct {
-	ref     actors.Ref[storeMessage]
-	backend backendHandle
+	ref     actors.Ref[backend.StoreMessage]
+	backend backend.Handle
 	out     *published
 	metrics *storeMetrics
 	// slowApply is the time above which an entry or a read is slow.
@@ -91,22 +92,22 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	link := &storeLink{}
-	handle, err := spawnBackend(sys, backendConfig{
+	handle, err := backend.Spawn(sys, backend.Config{
 		File: cfg.File, Log: cfg.Log, Store: link,
-		Notify: raftNotify{Checkpointed: cfg.Notify.Checkpointed, SnapshotPast: cfg.Notify.SnapshotPast},
+		Notify: backend.RaftNotify{Checkpointed: cfg.Notify.Checkpointed, SnapshotPast: cfg.Notify.SnapshotPast},
 		Index:  state.Applied, Term: state.Term, Revision: state.Revision, Metrics: cfg.Metrics, Logger: cfg.Logger,
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
-		CompactionPause: cfg.CompactionPause, Work: cfg.Work, jobs: &out.jobs, stored: &out.stored,
+		CompactionPause: cfg.CompactionPause, Work: cfg.Work, Jobs: &out.jobs, Stored: &out.stored,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
 	}
-	sayReady(cfg.Logger, state.Membership, handle.status().StorageVersion)
+	backend.SayReady(cfg.Logger, state.Membership, handle.Status().StorageVersion)
 	c := &Client{backend: handle, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
 	_, c.installable = cfg.File.(dbfile.Installer)
 	if err := c.spawn(sys, &cfg, m, link); err != nil {
-		_ = handle.stop(context.Background())
+		_ = handle.Stop(context.Background())
 		return nil, err
 	}
 	return c, nil
@@ -117,21 +118,21 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, m *mvcc.Machine, link *s
 	s := &store{
 		machine: m, slowApply: c.slowApply, backend: c.backend, notify: cfg.Notify, out: c.out,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth,
-		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backendBytesOutstandingMax),
+		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax),
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[storeMessage]{
+	ref, err := actors.Spawn(sys, actors.Spec[backend.StoreMessage]{
 		Name: "store",
 		Policy: actors.Lanes(
-			actors.Batch[storeMessage](
+			actors.Batch[backend.StoreMessage](
 				actors.Bound{Messages: storeControlMessages, Bytes: storeControlBytes},
 				actors.Bound{Messages: storeTurnMessages, Bytes: storeTurnBytes}),
-			actors.Batch[storeMessage](
+			actors.Batch[backend.StoreMessage](
 				actors.Bound{Messages: storeMessagesMax, Bytes: storeBytesMax},
 				actors.Bound{Messages: storeTurnMessages, Bytes: storeTurnBytes})),
-		Behavior: func() actors.Behavior[storeMessage] { return s },
+		Behavior: func() actors.Behavior[backend.StoreMessage] { return s },
 		OnPanic:  actors.FailStop,
 		Pinned:   true, // on the path of every write
-		Tick:     func(int) storeMessage { return workDue{} },
+		Tick:     func(int) backend.StoreMessage { return workDue{} },
 	})
 	if err != nil {
 		return fmt.Errorf("spawn store: %w", err)
@@ -145,12 +146,12 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, m *mvcc.Machine, link *s
 // it goes on with a compaction that an earlier process left unfinished as soon as it starts.
 type storeLink struct {
 	mu    sync.Mutex
-	ref   actors.Ref[storeMessage]
-	early []storeMessage
+	ref   actors.Ref[backend.StoreMessage]
+	early []backend.StoreMessage
 }
 
 // bind connects the store and hands over what was reported before.
-func (l *storeLink) bind(ref actors.Ref[storeMessage]) {
+func (l *storeLink) bind(ref actors.Ref[backend.StoreMessage]) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ref = ref
@@ -160,16 +161,16 @@ func (l *storeLink) bind(ref actors.Ref[storeMessage]) {
 	l.early = nil
 }
 
-func (l *storeLink) checkpointed(c *checkpointed) {
+func (l *storeLink) Checkpointed(c *backend.Checkpointed) {
 	if !l.tell(c) {
 		c.Abort(ErrStopped)
 	}
 }
 
-func (l *storeLink) compactedPhysically(c *compactedPhysically) { l.tell(c) }
+func (l *storeLink) CompactedPhysically(c *backend.CompactedPhysically) { l.tell(c) }
 
-// diskFull wakes the store. Before it is there it has no work that could wait.
-func (l *storeLink) diskFull() {
+// DiskFull wakes the store. Before it is there it has no work that could wait.
+func (l *storeLink) DiskFull() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ref.Valid() {
@@ -177,7 +178,7 @@ func (l *storeLink) diskFull() {
 	}
 }
 
-func (l *storeLink) tell(m storeMessage) bool {
+func (l *storeLink) tell(m backend.StoreMessage) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.ref.Valid() {
@@ -188,7 +189,7 @@ func (l *storeLink) tell(m storeMessage) bool {
 }
 
 // pass hands a report to the store; false when the store has ended.
-func (l *storeLink) pass(m storeMessage) bool {
+func (l *storeLink) pass(m backend.StoreMessage) bool {
 	err := l.ref.Tell(actors.Control, m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "store refused a %T: %v", m, err)
 	return err == nil
@@ -290,7 +291,7 @@ func (c *Client) CompactionHashes(ctx context.Context) ([]HashResult, error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	hashes, revision := c.out.stored.all(), c.State().Revision
+	hashes, revision := c.out.stored.All(), c.State().Revision
 	for i := range hashes {
 		hashes[i].Revision = revision
 	}
@@ -303,11 +304,11 @@ func (c *Client) Hash(ctx context.Context) (HashResult, error) { return c.hash(c
 
 func (c *Client) hash(ctx context.Context, revision proto.Revision, whole bool) (HashResult, error) {
 	for {
-		r := &hashRequest{whole: whole, revision: revision, reply: actors.NewReply[HashResult]()}
+		r := &backend.HashRequest{Whole: whole, Revision: revision, Reply: actors.NewReply[HashResult]()}
 		if err := c.ref.Tell(actors.Normal, r); err != nil {
 			return HashResult{}, err
 		}
-		result, err := actors.Await(ctx, c.ref, r.reply)
+		result, err := actors.Await(ctx, c.ref, r.Reply)
 		if !errors.Is(err, ErrViewCutOff) || ctx.Err() != nil {
 			return result, err
 		}
@@ -320,44 +321,44 @@ func (c *Client) hash(ctx context.Context, revision proto.Revision, whole bool) 
 // calls. Errors, after which the file is as before: ErrDiskFull, ErrDefragmentationsWaiting, ErrViewCutOff (the file
 // had to grow beyond its address space; try again), the context's cause, actors.ErrStopped.
 func (c *Client) Defragment(ctx context.Context) error {
-	m := &defragmentFile{reply: actors.NewReply[struct{}]()}
+	m := &backend.DefragmentFile{Reply: actors.NewReply[struct{}]()}
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
 		return err
 	}
-	_, err := actors.Await(ctx, c.ref, m.reply)
+	_, err := actors.Await(ctx, c.ref, m.Reply)
 	return err
 }
 
 // Snapshot gives a copy of the whole file that holds at least everything applied before the call. The caller closes it.
 // Errors: ErrSnapshotsOpen, ErrDiskFull, ErrViewCutOff (as for Defragment), the context's cause, actors.ErrStopped.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
-	return c.snapshot(ctx, &snapshotFile{})
+	return c.snapshot(ctx, &backend.SnapshotFile{})
 }
 
 // StreamSnapshot is like Snapshot, but returns without copying the database. A copy is made in the background only if
 // the caller reads slowly, and its errors are returned by ReadAt. The result is not meant for Inspect.
 func (c *Client) StreamSnapshot(ctx context.Context) (*Snapshot, error) {
-	return c.snapshot(ctx, &snapshotFile{streamed: true})
+	return c.snapshot(ctx, &backend.SnapshotFile{Streamed: true})
 }
 
-func (c *Client) snapshot(ctx context.Context, m *snapshotFile) (*Snapshot, error) {
-	m.reply = actors.NewReply[*Snapshot]()
+func (c *Client) snapshot(ctx context.Context, m *backend.SnapshotFile) (*Snapshot, error) {
+	m.Reply = actors.NewReply[*Snapshot]()
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
 		return nil, err
 	}
-	s, err := actors.Await(ctx, c.ref, m.reply)
-	if ctx.Err() == nil || s != nil || m.abandon() {
+	s, err := actors.Await(ctx, c.ref, m.Reply)
+	if ctx.Err() == nil || s != nil || m.Abandon() {
 		return s, err
 	}
 	// The answer came at the same time. It is there, or about to be.
-	if s, late := actors.Await(context.WithoutCancel(ctx), c.ref, m.reply); late == nil {
+	if s, late := actors.Await(context.WithoutCancel(ctx), c.ref, m.Reply); late == nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return nil, err
 }
 
 // FileStatus tells whether the disk of the file has space. It is published by the backend and does not wait.
-func (c *Client) FileStatus() FileStatus { return c.backend.status() }
+func (c *Client) FileStatus() FileStatus { return c.backend.Status() }
 
 // Tidying reports whether housekeeping is under way: a compaction, a defragmentation, a snapshot or a hash. It does not
 // wait.
@@ -369,7 +370,7 @@ func (c *Client) Sizes() FileSizes { return c.State().Sizes }
 // Stop ends the store after what was admitted, then lets the backend write all of it and ends that too. What apply
 // sends later gets actors.ErrStopped. The published state stays readable until the file is closed.
 func (c *Client) Stop(ctx context.Context) error {
-	return errors.Join(c.ref.Stop(ctx), c.backend.stop(ctx))
+	return errors.Join(c.ref.Stop(ctx), c.backend.Stop(ctx))
 }
 
 // StorageVersion is the version of the file's schema, empty while it has none. A version that rises is in the file
@@ -377,7 +378,7 @@ func (c *Client) Stop(ctx context.Context) error {
 func (c *Client) StorageVersion() string {
 	s := c.FileStatus()
 	if m := c.State().Membership; m != nil {
-		return decidedStorageVersion(s, m)
+		return backend.DecidedStorageVersion(s, m)
 	}
 	return s.StorageVersion
 }
@@ -385,9 +386,9 @@ func (c *Client) StorageVersion() string {
 // PeerSnapshot is StreamSnapshot for a follower. Four may be open at a time, regardless of clients' backups. The
 // context does not cover the reading.
 func (c *Client) PeerSnapshot(ctx context.Context) (*PeerSnapshot, error) {
-	s, err := c.snapshot(ctx, &snapshotFile{forPeer: true, streamed: true})
+	s, err := c.snapshot(ctx, &backend.SnapshotFile{ForPeer: true, Streamed: true})
 	if err != nil {
 		return nil, err
 	}
-	return newPeerSnapshot(s, c.State().Membership), nil
+	return backend.NewPeerSnapshot(s, c.State().Membership), nil
 }

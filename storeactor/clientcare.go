@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -17,7 +18,7 @@ func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker,
 
 // defragmentTo is Defragment for an actor: it never waits.
 func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {
-	m := &defragmentFile{reply: reply}
+	m := &backend.DefragmentFile{Reply: reply}
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
 		m.Abort(err)
 	}

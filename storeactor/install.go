@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -18,44 +19,44 @@ func (c *Client) Install(install *proto.Install) error {
 	if !c.installable {
 		return fmt.Errorf("install %s: the store does not run on a bbolt database", install.Path)
 	}
-	return c.ref.Tell(actors.Normal, &installRequest{Install: install, store: c.ref})
+	return c.ref.Tell(actors.Normal, &backend.InstallRequest{Install: install, Store: c.ref})
 }
 
 // installation is the store's record of an install in progress.
 type installation struct {
-	request   *installRequest
+	request   *backend.InstallRequest
 	forwarded bool
 	// hashes wait for the new state, because a hash combines the index with the database.
-	hashes []*hashRequest
+	hashes []*backend.HashRequest
 }
 
 // forwardInstall passes a pending install to the backend once every earlier batch has been executed and answered.
 func (s *store) forwardInstall() {
 	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
 		in.forwarded = true
-		in.request.cacheBytes = s.machine.CacheBytes()
-		s.backend.install(in.request)
+		in.request.CacheBytes = s.machine.CacheBytes()
+		s.backend.Install(in.request)
 	}
 }
 
 // forwardHash passes a hash request to the backend, or holds it until the install in progress has finished.
-func (s *store) forwardHash(m *hashRequest) {
+func (s *store) forwardHash(m *backend.HashRequest) {
 	switch in := s.installing; {
 	case in == nil:
-		m.state = s.out.state.Load()
-		s.backend.hash(m)
-	case len(in.hashes) >= hashesWaitingMax:
-		m.reply.Fail(ErrHashesWaiting)
+		m.State = s.out.state.Load()
+		s.backend.Hash(m)
+	case len(in.hashes) >= backend.HashesWaitingMax:
+		m.Reply.Fail(ErrHashesWaiting)
 	default:
 		in.hashes = append(in.hashes, m)
 	}
 }
 
 // finishInstall switches to a state machine built from the new database, publishes it and notifies everybody.
-func (s *store) finishInstall(m *installed) {
+func (s *store) finishInstall(m *backend.Installed) {
 	old, in := s.machine, s.installing
-	s.machine = old.Successor(m.restored)
-	err := s.machine.LoadAuth(s.loadAuth, m.restored)
+	s.machine = old.Successor(m.Restored)
+	err := s.machine.LoadAuth(s.loadAuth, m.Restored)
 	actors.Must(err == nil, "install snapshot %s: %v", in.request.Path, err)
 	s.installing, s.indexCompaction = nil, 0
 	s.replaced = append(s.replaced, old.Handle())
@@ -75,7 +76,7 @@ func (s *store) finishInstall(m *installed) {
 	}
 	s.out.waiters.notify(state.Applied)
 	if s.notify.Checkpointed != nil {
-		s.notify.Checkpointed(state.Applied, state.Term, m.confState, state.Membership)
+		s.notify.Checkpointed(state.Applied, state.Term, m.ConfState, state.Membership)
 	}
 	for _, h := range in.hashes {
 		s.forwardHash(h)

@@ -17,6 +17,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -88,7 +89,7 @@ func TestInstall_NotifiesInOrder(t *testing.T) {
 func TestInstall_WaitsForBatchesThatWaitForCredit(t *testing.T) {
 	s, answered := newStage(t), 0
 	s.client.installable = true
-	s.apply(s.batch(&answered, storetest.PutOf("a", backendBytesOutstandingMax)))
+	s.apply(s.batch(&answered, storetest.PutOf("a", backend.BackendBytesOutstandingMax)))
 	s.apply(s.batch(&answered, storetest.PutOf("b", 1)))
 	storetest.NoError(t, s.client.Install(&proto.Install{Index: 9}))
 	s.run()
@@ -288,7 +289,7 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 		s.do(storetest.PutOf("uncommitted", 1))
 		storetest.NoError(t, s.Install(leader.snapshotFor(s)))
 		storetest.Receive(t, reached)
-		hash := &hashRequest{reply: actors.NewReply[HashResult]()}
+		hash := &backend.HashRequest{Reply: actors.NewReply[HashResult]()}
 		storetest.NoError(t, s.ref.Tell(actors.Normal, hash))
 		storetest.NoError(t, s.ref.Stop(s.ctx))
 		if closeFirst {
@@ -296,7 +297,7 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 		}
 		close(resume)
 		storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
-		if _, err := hash.reply.Wait(s.ctx); !errors.Is(err, actors.ErrStopped) {
+		if _, err := hash.Reply.Wait(s.ctx); !errors.Is(err, actors.ErrStopped) {
 			t.Errorf("the waiting hash: %v", err)
 		}
 		openBoltStore(t, s.path, Config{}, nil).mustEqual(leader)

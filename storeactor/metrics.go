@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -37,7 +38,7 @@ func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*stor
 		slowApplies: counter("server", "slow_apply_total",
 			"The total number of slow apply requests (likely overloaded from slow disk)."),
 		applies: mvcc.NewApplyHistogram(),
-		indexCompaction: histogram("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
+		indexCompaction: backend.Histogram("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
 			"Bucketed histogram of index compaction pause duration.", prometheus.ExponentialBuckets(0.5, 2, 14)),
 	}
 	follow := func(name, help string, f func(*State) int64) prometheus.Collector {

@@ -13,6 +13,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -151,8 +152,8 @@ func compareWithEtcd(t *testing.T, seed uint64) {
 		r.Index, state.Revision, compacted, len(r.Leases), len(live))
 	ours := map[proto.Revision]uint32{}
 	for rev := compacted; rev <= state.Revision; rev++ {
-		rule := hashRule{revision: rev, compacted: compacted, keep: mvcc.HashKeep(state, rev)}
-		if ours[rev], err = hashKeyValues(r.View, rule); err != nil {
+		rule := backend.HashRule{Revision: rev, Compacted: compacted, Keep: mvcc.HashKeep(state, rev)}
+		if ours[rev], err = backend.HashKeyValues(r.View, rule); err != nil {
 			t.Fatal(err)
 		}
 		if l, ok := live[rev]; ok && (l.Hash != ours[rev] || l.CompactRevision != compacted) {

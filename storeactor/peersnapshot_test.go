@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -26,7 +27,7 @@ func TestPeerSnapshot_HasItsOwnSlotsAndBlocksNothing(t *testing.T) {
 		t.Cleanup(func() { storetest.NoError(t, backup.Close()) })
 	}
 	var unread []*PeerSnapshot
-	for range peerSnapshotsMax {
+	for range backend.PeerSnapshotsMax {
 		snapshot, err := s.PeerSnapshot(s.ctx)
 		storetest.NoError(t, err)
 		unread = append(unread, snapshot)

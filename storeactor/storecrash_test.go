@@ -13,6 +13,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -224,7 +225,7 @@ func (w *storeWorld) crash() error {
 	w.file = w.file.Crash(func(unsynced int) int { return w.random.IntN(unsynced + 1) })
 	w.stage.Died = func(any) {}
 	return errors.Join(w.client.ref.Stop(context.Background()),
-		w.client.backend.(*backendRef).ref.Stop(context.Background()))
+		w.client.backend.(*backend.Ref).Ref.Stop(context.Background()))
 }
 
 func runStoreWorld(t *testing.T, stage *storetest.CrashStage, seed uint64) error {

@@ -1,6 +1,10 @@
 package storeactor
 
-import "time"
+import (
+	"time"
+
+	"troupe/storeactor/internal/backend"
+)
 
 // Limits of the store actor and its client.
 const (
@@ -37,7 +41,7 @@ const (
 )
 
 func init() {
-	if storeTurnBytes > backendBytesOutstandingMax {
+	if storeTurnBytes > backend.BackendBytesOutstandingMax {
 		panic("storeactor: limits contradict each other")
 	}
 }

@@ -3,6 +3,7 @@ package storeactor
 import (
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 )
 
 // applyBatch brings the next committed entries. Sent by apply, in log order without a gap; never dropped or
@@ -29,9 +30,9 @@ type workDue struct{}
 // indexStepDue is the store's timer: the pause between two steps of a compaction of the index is over.
 type indexStepDue struct{}
 
-func (*applyBatch) storeMessage()  {}
-func (workDue) storeMessage()      {}
-func (indexStepDue) storeMessage() {}
+func (*applyBatch) StoreMessage()  {}
+func (workDue) StoreMessage()      {}
+func (indexStepDue) StoreMessage() {}
 
 // Notify is whom the store and the backend tell about what happened. All functions run in a turn and must only tell;
 // a nil one is left out.
@@ -62,8 +63,8 @@ type Notify struct {
 var (
 	_ actors.Aborter = (*applyBatch)(nil)
 	_ actors.Sized   = (*applyBatch)(nil)
-	_ actors.Aborter = (*checkpointed)(nil)
-	_ actors.Aborter = (*hashRequest)(nil)
-	_ actors.Aborter = (*snapshotFile)(nil)
-	_ actors.Aborter = (*defragmentFile)(nil)
+	_ actors.Aborter = (*backend.Checkpointed)(nil)
+	_ actors.Aborter = (*backend.HashRequest)(nil)
+	_ actors.Aborter = (*backend.SnapshotFile)(nil)
+	_ actors.Aborter = (*backend.DefragmentFile)(nil)
 )

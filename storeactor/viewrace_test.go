@@ -159,8 +159,8 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 	s.apply(s.batch(&answered, storetest.PutOf("a", 3)))
 	s.run()
 	w := s.backend.writes[0]
-	storetest.NoError(t, storetest.CommitWrites(s.file, w.batch))
-	s.checkpoint(w.index, w.revision)
+	storetest.NoError(t, storetest.CommitWrites(s.file, w.Batch))
+	s.checkpoint(w.Index, w.Revision)
 	s.run()
 	s.file.CutOff()
 	q := &pb.RangeRequest{Key: []byte("a")}

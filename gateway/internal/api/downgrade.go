@@ -11,7 +11,7 @@ import (
 )
 
 // downgrade checks, begins or cancels a downgrade of the cluster by one minor version. What follows from one that has
-// begun is the leader's to do (raftactor.Versions), and then each member's own (storeactor/storageversion.go).
+// begun is the leader's to do (raftactor.Versions), and then each member's own (storeactor/internal/backend).
 func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
 	if err := s.cfg.Guard.RequireRoot(ctx, "Downgrade"); err != nil {
 		return nil, err

@@ -184,7 +184,7 @@ func (m *Machine) Checkpointed(
 // CompactFile asks the backend to delete, in small steps, every record of the key bucket at or below revision that
 // `keep` does not want, and then to store the finished revision. Sent by store to backend when the index has been
 // compacted; several are done one after the other. The deletions start only after the transaction that stored the
-// scheduled revision, which came in an earlier backendWrite. Nothing but compactedPhysically comes back.
+// scheduled revision, which came in an earlier backend.Write. Nothing but backend.CompactedPhysically comes back.
 type CompactFile struct {
 	Revision proto.Revision
 	// Keep is pure, may be called from any goroutine and looks only at an immutable index. The record's key of the key

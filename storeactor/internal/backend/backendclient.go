@@ -1,0 +1,99 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"troupe/actors"
+	"troupe/storeactor/internal/mvcc"
+)
+
+// Ref implements Handle.
+type Ref struct {
+	Ref       actors.Ref[backendMessage]
+	published *atomic.Pointer[FileStatus]
+}
+
+// Spawn starts the actor that owns the file. It reads the compaction records and opens the first read handle
+// before it returns.
+func Spawn(sys *actors.System, cfg Config) (Handle, error) {
+	cfg.fillIn()
+	metrics, err := newFileMetrics(cfg.Metrics, cfg.File, cfg.status)
+	if err != nil {
+		return nil, fmt.Errorf("register the metrics of the file: %w", err)
+	}
+	ref, err := actors.Spawn(sys, actors.Spec[backendMessage]{
+		Name: "backend",
+		Policy: actors.Lanes(
+			actors.Batch[backendMessage](
+				actors.Bound{Messages: backendControlMax, Bytes: backendTurnBytesMax},
+				actors.Bound{Messages: backendControlMax, Bytes: backendTurnBytesMax}),
+			actors.Batch[backendMessage](
+				actors.Bound{Messages: backendMessagesMax, Bytes: backendBytesMax},
+				actors.Bound{Messages: backendTurnMessagesMax, Bytes: backendTurnBytesMax})),
+		Behavior: func() actors.Behavior[backendMessage] { return newBackend(cfg, metrics) },
+		OnPanic:  actors.FailStop,
+		Pinned:   true, // its turns wait for the disk
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Ref{Ref: ref, published: cfg.status}, nil
+}
+
+// Write implements Client. The backend need not wake for each write: between two checkpoints it only collects
+// them.
+func (c *Ref) Write(w *Write) {
+	err := c.Ref.Whisper(actors.Normal, w)
+	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "backend refused a write: %v", err)
+}
+
+// Compact implements Client.
+func (c *Ref) Compact(m *mvcc.CompactFile) { c.tell(compactRequest{m}) }
+
+// Install implements Client.
+func (c *Ref) Install(m *InstallRequest) { c.tell(m) }
+
+// tell brings in what may not be lost. The store's credit keeps the mailbox from filling; after the end nothing is lost
+// either, because the log has it.
+func (c *Ref) tell(m backendMessage) {
+	err := c.Ref.Tell(actors.Normal, m)
+	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "backend refused a %T: %v", m, err)
+}
+
+// Hash implements Client.
+func (c *Ref) Hash(r *HashRequest) {
+	if err := c.Ref.Tell(actors.Normal, r); err != nil {
+		r.Reply.Fail(err)
+	}
+}
+
+// Snapshot implements Client.
+func (c *Ref) Snapshot(m *SnapshotFile) {
+	if err := c.Ref.Tell(actors.Normal, m); err != nil {
+		m.fail(err)
+	}
+}
+
+// Defragment implements Client.
+func (c *Ref) Defragment(m *DefragmentFile) {
+	if err := c.Ref.Tell(actors.Normal, m); err != nil {
+		m.Reply.Fail(err)
+	}
+}
+
+// Status implements Handle.
+func (c *Ref) Status() FileStatus { return *c.published.Load() }
+
+// Stop commits what was admitted and ends the actor. The error says what stays out of the file, and why; the log still
+// has it.
+func (c *Ref) Stop(ctx context.Context) error {
+	last := &finishBackend{reply: actors.NewReply[struct{}]()}
+	if err := c.Ref.Tell(actors.Normal, last); err != nil {
+		return c.Ref.Stop(ctx)
+	}
+	_, err := actors.Await(ctx, c.Ref, last.reply)
+	return errors.Join(err, c.Ref.Stop(ctx))
+}

@@ -1,0 +1,97 @@
+package backend
+
+import (
+	"errors"
+	"fmt"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
+)
+
+// errSuperseded ends the defragmentation of a database that is about to be replaced. No caller sees it.
+var errSuperseded = errors.New("storeactor: the database is being replaced by a snapshot")
+
+// install carries out a pending install. A running defragmentation has to end first, or it would rename a copy of the
+// old database over the new one. Hashes and backups that already have a read handle finish on the old database.
+func (b *backend) install() {
+	m := b.installing
+	if m == nil || b.finishing != nil {
+		return
+	}
+	if b.copying != nil {
+		b.copying.superseded.Store(true)
+		return
+	}
+	b.installing = nil
+	started := b.self.Now()
+	b.dropOldWork()
+	restored, err := b.switchDatabase(m)
+	if errors.Is(err, dbfile.ErrClosed) || errors.Is(err, dbfile.ErrViewCutOff) {
+		return // a shutdown timed out and closed the database; the next start finds the snapshot under either name
+	}
+	mustWrite("install snapshot "+m.Path, err)
+	mvcc.WarnOfUnsoundKeys(b.cfg.Logger, restored.Keys)
+	b.cfg.Logger.Info().Uint64("snapshot-index", uint64(m.Index)).Int64("revision",
+		int64(mvcc.RestoredRevision(restored))).
+		Int64("current-db-size-bytes", restored.Sizes.Total).Str("took", b.self.Now().Sub(started).String()).
+		Msg("restored mvcc store")
+	SayReady(b.cfg.Logger, m.Membership, b.filed.storageVersion)
+	report := &Installed{Restored: restored, ConfState: b.filed.confState}
+	if err := m.Store.Tell(actors.Control, report); err != nil {
+		actors.Must(errors.Is(err, actors.ErrStopped), "store refused an installed snapshot: %v", err)
+		report.Abort(err)
+	}
+}
+
+// dropOldWork forgets everything that was meant for the old database. The snapshot includes the dropped writes.
+func (b *backend) dropOldWork() {
+	// The WAL still answers an outstanding question.
+	b.core = checkpointer{limits: b.core.limits, asking: b.core.asking}
+	b.stuck, b.compactions = nil, nil
+	b.cfg.Stored.clear()
+	for _, h := range b.hashes {
+		h.request.Reply.Fail(dbfile.ErrViewCutOff) // the client asks again
+	}
+	b.hashes = nil
+}
+
+// switchDatabase makes the snapshot the database and reads it as a start does.
+func (b *backend) switchDatabase(m *InstallRequest) (*mvcc.Restored, error) {
+	check := func(received dbfile.File) error { return checkConsistentIndex(received, m.Index) }
+	if err := b.cfg.File.(dbfile.Installer).Install(m.Path, check); err != nil {
+		return nil, err
+	}
+	r, err := mvcc.Restore(b.cfg.File, m.CacheBytes)
+	if err != nil {
+		return nil, err
+	}
+	r.Term, r.Membership = m.Term, m.Membership
+	b.cfg.Index = r.Index
+	b.core.position = checkpointPosition{index: r.Index, term: r.Term, revision: mvcc.RestoredRevision(r),
+		membership: r.Membership}
+	if err := b.readStart(r.View); err != nil {
+		r.View.Release()
+		return nil, err
+	}
+	actors.Must(r.View.Retain(), "the handle of the installed snapshot is gone")
+	b.setView(r.View)
+	b.filed = b.core.position
+	b.foundSpace()
+	b.tellStatus(FileStatus{})
+	return r, nil
+}
+
+func checkConsistentIndex(file dbfile.File, index proto.Index) error {
+	view, err := file.View()
+	if err != nil {
+		return err
+	}
+	defer view.Release()
+	info, err := mvcc.ReadSnapshotInfo(view)
+	if err == nil && info.Index != index {
+		return fmt.Errorf("the database is at index %d, the snapshot at index %d", info.Index, index)
+	}
+	return err
+}

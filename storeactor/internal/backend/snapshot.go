@@ -1,0 +1,96 @@
+package backend
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
+)
+
+// Snapshot is the whole database as of one commit, in the format that etcd and its tools open. It is backed by a read
+// transaction until the backend has copied it to an unlinked file. The caller must close it.
+type Snapshot struct {
+	size    int64
+	info    mvcc.SnapshotInfo // set for a peer only
+	onClose func()
+	read    atomic.Int64 // bytes read so far
+	closed  atomic.Bool
+
+	mu      sync.RWMutex // held for reading during a read
+	source  io.ReaderAt  // the image of view, or scratch
+	view    dbfile.FileView
+	scratch dbfile.Scratch
+	err     error // why reads fail
+}
+
+// Size returns the length in bytes.
+func (s *Snapshot) Size() int64 { return s.size }
+
+// ReadAt implements io.ReaderAt.
+func (s *Snapshot) ReadAt(b []byte, offset int64) (int, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.err != nil {
+		return 0, s.err
+	}
+	n, err := s.source.ReadAt(b, offset)
+	s.read.Add(int64(n))
+	return n, err
+}
+
+// Close releases the transaction or the disk space. It may be called more than once, and during a read.
+func (s *Snapshot) Close() error {
+	if s.closed.Swap(true) {
+		return nil
+	}
+	defer s.onClose()
+	return s.fail(os.ErrClosed)
+}
+
+// fail releases the source. Later reads return the first reason.
+func (s *Snapshot) fail(reason error) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.view != nil {
+		s.view.Release()
+	}
+	if s.scratch != nil {
+		err = s.scratch.Close()
+	}
+	s.source, s.view, s.scratch, s.err = nil, nil, nil, cmp.Or(s.err, reason)
+	return err
+}
+
+// switchTo replaces the transaction with a complete copy, which the snapshot then owns.
+func (s *Snapshot) switchTo(copied dbfile.Scratch) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err != nil {
+		return errors.Join(s.err, copied.Close())
+	}
+	s.view.Release()
+	s.source, s.view, s.scratch = copied, nil, copied
+	return nil
+}
+
+// Inspect runs the checks of InspectDatabase on the copy. It must not run concurrently with Close.
+func (s *Snapshot) Inspect() (mvcc.DatabaseInfo, error) {
+	s.mu.RLock()
+	f, ok := s.scratch.(interface{ Fd() uintptr })
+	s.mu.RUnlock()
+	if !ok {
+		return mvcc.DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
+	}
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return mvcc.DatabaseInfo{}, err
+	}
+	return mvcc.InspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
+}
