@@ -4,6 +4,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/requestcheck"
@@ -172,3 +173,15 @@ var (
 func RemoveLeftovers(directory string) (removed []string, err error) {
 	return backend.RemoveLeftovers(directory)
 }
+
+// Types of package internal/caretaker, which documents their fields and methods.
+type (
+	// Retention is how much history is kept before it is compacted without being asked.
+	Retention = caretaker.Retention
+	// CareConfig says what a caretaker does.
+	CareConfig = caretaker.CareConfig
+	// Proposer is the log as the caretaker needs it; raftactor's client implements it.
+	Proposer = caretaker.Proposer
+	// Caretaker is the running caretaker.
+	Caretaker = caretaker.Caretaker
+)

@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 )
@@ -67,7 +68,7 @@ type Client struct {
 	// slowApply is the time above which an entry or a read is slow.
 	slowApply time.Duration
 	// raises are the requests with which this member's quota has raised its alarm.
-	raises quotaRaises
+	raises caretaker.QuotaRaises
 	// installable reports whether the File can be replaced by a snapshot.
 	installable bool
 }

@@ -6,6 +6,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -13,7 +14,7 @@ import (
 // age or number of revisions, the warning before the quota is reached, and the end of the alarm. It reads the published
 // state and asks through the log like everybody else.
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
-	return spawnCaretaker(sys, cfg, caredStore{State: c.State, Defragment: c.defragmentTo, Raises: &c.raises})
+	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{State: c.State, Defragment: c.defragmentTo, Raises: &c.raises})
 }
 
 // defragmentTo is Defragment for an actor: it never waits.
@@ -26,14 +27,14 @@ func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {
 
 // NoteQuotaRaise says with which request the quota of this member raised its NOSPACE alarm, or tried to; 0 is none.
 // --quota-auto-disarm ends no other alarm.
-func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.note(id) }
+func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.Note(id) }
 
 // AdoptAlarm makes the member's NOSPACE alarm, if it is raised now, the quota's: at a start, when the log is applied
 // and no client was served yet, nobody knows any more who raised it.
 func (c *Client) AdoptAlarm(member proto.MemberID) {
 	for _, a := range c.State().Alarms {
 		if mvcc.AlarmIs(a, member, pb.AlarmType_NOSPACE) {
-			c.raises.note(a.By)
+			c.raises.Note(a.By)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -94,7 +95,7 @@ func (w *alarmWorld) step() {
 	case n < 9:
 		w.look(1)
 	default: // the pauses between attempts become long
-		w.clock.Advance(2 * quotaHealPauseMax)
+		w.clock.Advance(2 * caretaker.QuotaHealPauseMax)
 		w.look(1)
 	}
 }
@@ -109,7 +110,7 @@ func (w *alarmWorld) learn() {
 
 func (w *alarmWorld) look(times int) {
 	for range times {
-		w.clock.Advance(careInterval)
+		w.clock.Advance(caretaker.CareInterval)
 		w.steps.Run(100)
 	}
 }
@@ -147,7 +148,7 @@ func TestQuotaRaises_OnlyTheQuotasAlarmsAreEnded(t *testing.T) {
 			w.byHand = false
 			w.apply(pb.AlarmRequest_ACTIVATE, 8)
 			w.client.NoteQuotaRaise(w.apply(pb.AlarmRequest_ACTIVATE, alarmedMember))
-			w.look(int(2 * quotaHealPauseMax / careInterval))
+			w.look(int(2 * caretaker.QuotaHealPauseMax / caretaker.CareInterval))
 			if w.raised() || len(w.client.State().Alarms) != 1 {
 				t.Errorf("seed %d: in the end %v are raised", seed, w.client.State().Alarms)
 			}

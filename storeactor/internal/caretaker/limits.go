@@ -1,4 +1,4 @@
-package storeactor
+package caretaker
 
 import "time"
 
@@ -17,15 +17,15 @@ const (
 
 	// quotaBytesAdvised is the largest quota that is not warned of at start: etcd's.
 	quotaBytesAdvised = 8 << 30
-	// careInterval is how often the caretaker looks at the quota.
-	careInterval = time.Second
+	// CareInterval is how often the caretaker looks at the quota.
+	CareInterval = time.Second
 	// quotaHighPercent of the quota are worth a warning; quotaLowPercent is where it is taken back, and where an alarm may
 	// end. They lie apart, so that a file about as large as a mark does not fill the log.
 	quotaHighPercent = 80
 	quotaLowPercent  = 75
-	// quotaHealPauseMin and quotaHealPauseMax bound the pause between two attempts to end the alarm; it doubles.
+	// quotaHealPauseMin and QuotaHealPauseMax bound the pause between two attempts to end the alarm; it doubles.
 	quotaHealPauseMin = time.Second
-	quotaHealPauseMax = 10 * time.Minute
+	QuotaHealPauseMax = 10 * time.Minute
 
 	// quotaRaisesMax is how many requests of the quota to raise the alarm are known. One raises it and ends the others;
 	// those before it are attempts that failed, of which each place that raises it makes one at a time.
@@ -38,7 +38,7 @@ const (
 )
 
 func init() {
-	if quotaLowPercent >= quotaHighPercent || quotaHealPauseMin >= quotaHealPauseMax {
+	if quotaLowPercent >= quotaHighPercent || quotaHealPauseMin >= QuotaHealPauseMax {
 		panic("storeactor: the limits of the caretaker contradict each other")
 	}
 }

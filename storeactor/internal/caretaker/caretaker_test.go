@@ -1,4 +1,4 @@
-package storeactor
+package caretaker
 
 import (
 	"errors"
@@ -14,6 +14,8 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -42,10 +44,10 @@ type careWorld struct {
 	random   *rand.Rand
 	steps    *actorstest.Stepper
 	clock    *actorstest.ManualClock
-	shown    atomic.Pointer[State]
+	shown    atomic.Pointer[mvcc.State]
 	keep     Retention
 	interval time.Duration // of the notes
-	state    State
+	state    mvcc.State
 	term     proto.Term
 	began    time.Time
 	// history is which revision was current when; calmSince is when this member began to lead without a refusal.
@@ -73,9 +75,9 @@ func newCareWorld(t *testing.T, seed uint64) *careWorld {
 	w.state.Compacted, w.began = -1, w.clock.Now()
 	w.calmSince = w.began
 	w.write(1)
-	_, err := spawnCaretaker(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
+	_, err := Spawn(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
 		CareConfig{Retention: w.keep, Proposer: w, QuotaBytes: -1,
-			LeaderTerm: func() proto.Term { return w.term }}, caredStore{State: w.shown.Load})
+			LeaderTerm: func() proto.Term { return w.term }}, CaredStore{State: w.shown.Load})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +154,7 @@ func (w *careWorld) settle() {
 		w.answer.Send(&proto.Result{})
 	case n < 8:
 		w.state.Compacted = max(w.state.Compacted, upTo) // somebody else was faster
-		w.answer.Fail(ErrCompacted)
+		w.answer.Fail(schema.ErrCompacted)
 	default:
 		w.calmSince = w.clock.Now()
 		w.answer.Fail(errors.New("refused"))
@@ -226,9 +228,9 @@ func TestAutoCompactor_NotesAreBounded(t *testing.T) {
 // TestCaretaker_MailboxIsBounded: what does not fit is rejected at once.
 func TestCaretaker_MailboxIsBounded(t *testing.T) {
 	steps := actorstest.NewStepper(1)
-	store := caredStore{State: func() *State { return &State{Revision: 1} }}
+	store := CaredStore{State: func() *mvcc.State { return &mvcc.State{Revision: 1} }}
 	sys := actors.NewSystem(actors.Config{Name: "care", Clock: actorstest.NewManualClock(), Dispatcher: steps})
-	c, err := spawnCaretaker(sys, CareConfig{QuotaBytes: -1, LeaderTerm: func() proto.Term { return 0 }}, store)
+	c, err := Spawn(sys, CareConfig{QuotaBytes: -1, LeaderTerm: func() proto.Term { return 0 }}, store)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,12 +247,12 @@ func TestCaretaker_MailboxIsBounded(t *testing.T) {
 
 // TestQuotaRaises_AreBounded: the last ones are known.
 func TestQuotaRaises_AreBounded(t *testing.T) {
-	var q quotaRaises
+	var q QuotaRaises
 	for id := range proto.RequestID(quotaRaisesMax + 2) {
-		q.note(id) // 0 is none
+		q.Note(id) // 0 is none
 	}
-	if len(q.last) != quotaRaisesMax || q.raised(Alarm{By: 1}) || !q.raised(Alarm{By: 2}) ||
-		!q.raised(Alarm{By: quotaRaisesMax + 1}) {
+	if len(q.last) != quotaRaisesMax || q.raised(mvcc.Alarm{By: 1}) || !q.raised(mvcc.Alarm{By: 2}) ||
+		!q.raised(mvcc.Alarm{By: quotaRaisesMax + 1}) {
 		t.Errorf("%d are known: %v", len(q.last), q.last)
 	}
 }

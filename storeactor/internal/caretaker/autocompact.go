@@ -1,4 +1,4 @@
-package storeactor
+package caretaker
 
 import (
 	"time"

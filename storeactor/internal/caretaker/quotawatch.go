@@ -1,8 +1,9 @@
-package storeactor
+package caretaker
 
 import (
 	"time"
 
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -28,7 +29,7 @@ type quotaWatch struct {
 
 // quotaFacts are what the watch looks at.
 type quotaFacts struct {
-	sizes     FileSizes
+	sizes     dbfile.FileSizes
 	unwritten int64
 	alarmed   bool // this member's NOSPACE alarm is raised, by the quota
 }
@@ -80,7 +81,7 @@ func (w *quotaWatch) look(now time.Duration, f quotaFacts) quotaStep {
 // would be copied for nothing.
 func (w *quotaWatch) tried(now time.Duration, step quotaStep, err error) {
 	w.busy = false
-	if now > w.again+quotaHealPauseMax {
+	if now > w.again+QuotaHealPauseMax {
 		w.pause = 0
 	}
 	if w.pause == 0 && step == quotaDefragment && err == nil {
@@ -88,6 +89,6 @@ func (w *quotaWatch) tried(now time.Duration, step quotaStep, err error) {
 		w.again = now // what the copy has made of the file is looked at right away
 		return
 	}
-	w.pause = min(max(2*w.pause, quotaHealPauseMin), quotaHealPauseMax)
+	w.pause = min(max(2*w.pause, quotaHealPauseMin), QuotaHealPauseMax)
 	w.again = now + w.pause
 }

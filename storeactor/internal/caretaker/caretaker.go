@@ -1,4 +1,4 @@
-package storeactor
+package caretaker
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
 )
 
 // CareConfig says what a caretaker does. Proposer and LeaderTerm must be set.
@@ -48,15 +49,15 @@ type Proposer interface {
 // Caretaker is the running caretaker.
 type Caretaker struct{ ref actors.Ref[careMessage] }
 
-// caredStore is the store as the caretaker sees it. None of the calls waits.
-type caredStore struct {
-	State      func() *State
+// CaredStore is the store as the caretaker sees it. None of the calls waits.
+type CaredStore struct {
+	State      func() *mvcc.State
 	Defragment func(actors.Reply[struct{}])
-	Raises     *quotaRaises
+	Raises     *QuotaRaises
 }
 
-// spawnCaretaker starts the caretaker of a store.
-func spawnCaretaker(sys *actors.System, cfg CareConfig, store caredStore) (*Caretaker, error) {
+// Spawn starts the caretaker of a store.
+func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, error) {
 	cfg.QuotaBytes = sayQuota(cfg.Logger, cfg.QuotaBytes)
 	metrics, err := newCareMetrics(cfg.Metrics, cfg.QuotaBytes, store.State)
 	if err != nil {
@@ -86,7 +87,7 @@ func sayQuota(log zerolog.Logger, quota int64) int64 {
 		log.Info().Int64("quota-size-bytes", quota).Msg("disabled backend quota")
 		return quota
 	case quota == 0:
-		quota = QuotaBytesDefault
+		quota = mvcc.QuotaBytesDefault
 		log.Info().Int64("quota-size-bytes", quota).Str("quota-size", backend.SizeText(quota)).
 			Msg("enabled backend quota with default value")
 		return quota
@@ -125,7 +126,7 @@ func (quotaTried) careMessage()    {}
 // caretaker is the shell around the two cores.
 type caretaker struct {
 	cfg     CareConfig
-	store   caredStore
+	store   CaredStore
 	metrics *careMetrics
 	began   time.Time // moment 0
 
@@ -147,7 +148,7 @@ func (c *caretaker) Stop() {}
 
 // wait arms the timer. It does so only from Start and from the timer itself, so that there is one.
 func (c *caretaker) wait(self actors.Self[careMessage]) {
-	pause := careInterval
+	pause := CareInterval
 	if c.compactor.on() {
 		pause = max(min(pause, c.compactor.due-c.now(self)), notesIntervalMin)
 	}
@@ -192,7 +193,7 @@ func (c *caretaker) compact(self actors.Self[careMessage]) {
 
 func (c *caretaker) compacted(self actors.Self[careMessage], err error) {
 	upTo := c.compactor.asked
-	done := err == nil || errors.Is(err, ErrCompacted)
+	done := err == nil || errors.Is(err, schema.ErrCompacted)
 	c.compactor.answered(c.now(self), done)
 	if !done {
 		c.metrics.compactionsFailed.Inc()
@@ -260,7 +261,7 @@ func (c *caretaker) facts() quotaFacts {
 }
 
 // leave says once that an alarm which the quota did not raise stays.
-func (c *caretaker) leave(a Alarm) {
+func (c *caretaker) leave(a mvcc.Alarm) {
 	if c.left == a.By || !c.cfg.AutoDisarm {
 		return
 	}
@@ -317,7 +318,7 @@ type careMetrics struct {
 	warning                                  prometheus.Gauge
 }
 
-func newCareMetrics(registry prometheus.Registerer, quota int64, state func() *State) (*careMetrics, error) {
+func newCareMetrics(registry prometheus.Registerer, quota int64, state func() *mvcc.State) (*careMetrics, error) {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
