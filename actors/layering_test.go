@@ -38,6 +38,21 @@ const protoactor = "github.com/asynkron/protoactor-go"
 // rooms are the packages of the actors. They import actors, proto and outside libraries.
 var rooms = []string{"raftactor", "storeactor", "watchactor", "leaseactor", "authactor"}
 
+// storeLayers orders the packages under storeactor/internal. Each imports only lower layers.
+var storeLayers = [][]string{
+	{"dbfile"}, {"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"}, {"backend"}, {"caretaker"},
+}
+
+// breaksStoreLayers reports whether a package under storeactor/internal imports one of the store that is not lower.
+func breaksStoreLayers(file, imported string) bool {
+	from, internal := strings.CutPrefix(path.Dir(file), "storeactor/internal/")
+	to, toInternal := strings.CutPrefix(imported, "storeactor/internal/")
+	layer := func(name string) int {
+		return slices.IndexFunc(storeLayers, func(names []string) bool { return slices.Contains(names, name) })
+	}
+	return internal && (imported == "storeactor" || toInternal && from != to && layer(to) >= layer(from))
+}
+
 // gatewayLayers orders the gateway's packages. Each imports only its own sub-packages and lower layers.
 var gatewayLayers = [][]string{
 	{"conn", "clusterview", "backend"}, {"admission"}, {"rpcerr", "httpserver"}, {"wire", "telemetry"},
@@ -253,6 +268,8 @@ func checkImport(file, imported string) string {
 	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto") && !within(ours, "internal"):
 		return fmt.Sprintf("imports %s; a room imports only actors and proto: declare the small interface you need here "+
 			"and let cmd/node pass the other room's client in", imported)
+	case breaksStoreLayers(file, ours):
+		return fmt.Sprintf("imports %s, which is not lower in storeLayers: let package storeactor pass it in", imported)
 	case room == "proto" && !own:
 		return fmt.Sprintf("imports %s; proto imports nothing of ours: move the type here or the code there", imported)
 	case room == "internal" && !own:
@@ -477,6 +494,7 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/pages/health"), ""},
 		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/jsonapi"), "not lower"},
 		{"imports", "gateway/internal/conn/a.go", imports("troupe/gateway"), "not lower"},
+		{"imports", "storeactor/internal/mvcc/a.go", imports("troupe/storeactor/internal/backend"), "not lower"},
 		{"imports", "gateway/a.go", "package", "does not parse"},
 		{
 			"protoactor", "actors/a.go", imports(protoactor+"/actor") + "var _ = actor.NewFuture\n",
