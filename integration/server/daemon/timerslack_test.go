@@ -39,7 +39,7 @@ func main() {
 // the whole daemon without cgo would compile most dependencies a second time.
 func startTimerCodeWithoutCgo(t *testing.T) int {
 	t.Helper()
-	source, err := os.ReadFile("../../../cmd/node/internal/process")
+	source, err := os.ReadFile("../../../cmd/node/internal/process/timerslack_linux.go")
 	if err != nil {
 		t.Fatal(err)
 	}
