@@ -44,7 +44,7 @@ func startTimerCodeWithoutCgo(t *testing.T) int {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "timers")
-	text := strings.Replace(string(source), "package node", "package main", 1) + timerMain
+	text := strings.Replace(string(source), "package process", "package main", 1) + timerMain
 	if err := os.WriteFile(program+".go", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
