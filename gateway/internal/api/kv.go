@@ -128,9 +128,9 @@ func (s *Server) countedResponse(ctx context.Context, result *proto.Result) *wir
 // compact answers when the compaction is decided, or, if the client asks, when its deletions are done.
 func (s *Server) compact(ctx context.Context, r *pb.CompactionRequest) (*wire.Response, error) {
 	result, err := s.cfg.Guard.Propose(ctx, &pb.InternalRaftRequest{Compaction: r})
-	if store, ok := s.cfg.Store.(backend.Compactions); ok && r.Physical && errors.Is(err, storeactor.ErrCompacted) {
+	if r.Physical && errors.Is(err, storeactor.ErrCompacted) {
 		// As on etcd, repeating a physical compaction on a member waits for that member's deletions.
-		if done := store.Compacting(); done != nil {
+		if done := s.cfg.Guard.Compacting(); done != nil {
 			err = cmp.Or(s.waitDone(ctx, done), err)
 		}
 	}

@@ -93,6 +93,14 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (backend.Ha
 	return g.cfg.Store.HashKV(ctx, revision)
 }
 
+// Compacting returns a channel that is closed when the compactions under way are done, or nil if there are none.
+func (g *Guard) Compacting() <-chan struct{} {
+	if store, ok := g.cfg.Store.(backend.Compactions); ok {
+		return store.Compacting()
+	}
+	return nil
+}
+
 // Housekeeping gives root access to the whole database, and audits that.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (backend.Housekeeping, error) {
 	who, err := g.checkLocal(ctx, rootOnly)
