@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"troupe/cmd/node/internal/config"
 )
 
 // dropRoot makes permissions apply for the rest of the test, which must not be parallel.
@@ -49,7 +51,8 @@ func TestRun_UnusableDirectoryNamesFlagPathAndCause(t *testing.T) {
 	} {
 		root, cfg := t.TempDir(), Default()
 		cfg.DataDir, cfg.WALDir = filepath.Join(root, "a/data"), filepath.Join(root, "wal")
-		cfg.ListenClientURLs, cfg.ListenPeerURLs = mustURLs("http://127.0.0.1:0"), mustURLs("http://127.0.0.1:0")
+		cfg.ListenClientURLs, cfg.ListenPeerURLs = config.MustURLs("http://127.0.0.1:0"),
+			config.MustURLs("http://127.0.0.1:0")
 		path := filepath.Join(root, c.path)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), createWithMode(path, c.mode)); err != nil {
 			t.Fatal(err)

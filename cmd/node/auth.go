@@ -7,22 +7,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/crypto/bcrypt"
-
 	"troupe/authactor"
 	"troupe/authactor/audit"
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/config"
 	"troupe/gateway"
 	"troupe/proto"
 )
-
-// bcryptCost is the effective cost. As in etcd, a value out of range means the default.
-func (c *Config) bcryptCost() uint {
-	if cost := c.Waiting.BcryptCost; uint(bcrypt.MinCost) <= cost && cost <= uint(bcrypt.MaxCost) {
-		return cost
-	}
-	return uint(bcrypt.DefaultCost)
-}
 
 // prepareAuth reads the token keys and starts the audit log. It runs before the data directory is opened.
 func (t *Troupe) prepareAuth() (err error) {
@@ -38,8 +29,8 @@ func (t *Troupe) prepareAuth() (err error) {
 	if t.cfg.AuditLog == "" {
 		return nil
 	}
-	if dir := filepath.Dir(t.cfg.AuditLog); dir == filepath.Clean(t.cfg.dataDir()) {
-		if err := ensureDir(dir); err != nil {
+	if dir := filepath.Dir(t.cfg.AuditLog); dir == filepath.Clean(config.DataDir(&t.cfg)) {
+		if err := config.EnsureDir(dir); err != nil {
 			return err
 		}
 	}
@@ -52,7 +43,7 @@ func (t *Troupe) prepareAuth() (err error) {
 
 func (t *Troupe) spawnAuth(l *links) (err error) {
 	t.Auth, err = authactor.Spawn(t.System, authactor.Config{
-		State: t.authState, CatchUp: t.catchUp, Tokens: t.tokens, BcryptCost: int(t.cfg.bcryptCost()),
+		State: t.authState, CatchUp: t.catchUp, Tokens: t.tokens, BcryptCost: int(config.BcryptCost(&t.cfg)),
 		SimpleTokenTTL: time.Duration(min(t.cfg.Waiting.AuthTokenTTL, math.MaxInt32)) * time.Second,
 		Metrics:        t.Registry,
 	})

@@ -8,14 +8,15 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/cmd/node/internal/config"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/transport"
 )
 
 // dialConfig says how this member connects to its peers.
-func (c *Config) dialConfig(tls transport.Connector) transport.DialConfig {
-	return transport.DialConfig{Timeout: time.Second + c.Election, LocalAddr: c.localAddr(), TLS: tls}
+func dialConfig(c *Config, tls transport.Connector) transport.DialConfig {
+	return transport.DialConfig{Timeout: time.Second + c.Election, LocalAddr: config.LocalAddr(c), TLS: tls}
 }
 
 // newTransport makes the transport, which does nothing until raft is bound to it. seeds are the peers that a new member
@@ -25,7 +26,7 @@ func (t *Troupe) newTransport(seeds []proto.Member, l *links) error {
 	t.transport, err = transport.New(t.System, transport.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster, PeerURLs: URLStrings(t.cfg.AdvertisePeerURLs),
 		Version: CompatibleVersion, Seeds: seeds,
-		Dial: t.cfg.dialConfig(t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
+		Dial: dialConfig(&t.cfg, t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
 		Snapshots: raftSnapshots{l},
 		Removed:   func() { t.fail(raftactor.ErrRemovedFromCluster) },
 		Logger:    t.log, Metrics: t.Registry,

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"troupe/authactor"
+	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/forward"
 	"troupe/gateway"
 	"troupe/leaseactor"
@@ -22,7 +23,7 @@ const (
 
 func (t *Troupe) forwarder(calls int) *forward.Forwarder {
 	return forward.New(forward.Config{Status: t.Raft.Status, Membership: t.Membership,
-		Timeout: t.cfg.requestTimeout(), CallsMax: calls, Log: t.log})
+		Timeout: config.RequestTimeout(&t.cfg), CallsMax: calls, Log: t.log})
 }
 
 // leaderRaft is raft with promotions forwarded: only the leader knows whether a learner has caught up.

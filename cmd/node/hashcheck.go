@@ -2,11 +2,14 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/hashcheck"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
@@ -67,7 +70,7 @@ func (c hashedCluster) Peers() []proto.Member {
 }
 
 func (c hashedCluster) PeerHashKV(ctx context.Context, peerURL string, revision proto.Revision) (peerapi.Hash, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.t.cfg.requestTimeout())
+	ctx, cancel := context.WithTimeout(ctx, config.RequestTimeout(&c.t.cfg))
 	defer cancel()
 	return c.t.peers.HashKV(ctx, peerURL, c.t.Meta.Cluster, revision)
 }
@@ -95,5 +98,13 @@ func (c hashedCluster) RaiseAlarm(ctx context.Context, id proto.MemberID) error 
 	end := c.t.timer.start(r)
 	_, err := c.t.Raft.Propose(ctx, r)
 	end(err)
+	return err
+}
+
+// markInconsistent marks an error of the initial corruption check.
+func markInconsistent(err error) error {
+	if errors.Is(err, hashcheck.ErrInconsistent) {
+		return fatal.Mark(err)
+	}
 	return err
 }

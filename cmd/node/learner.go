@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"troupe/cmd/node/internal/config"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -12,7 +13,7 @@ import (
 var errLearnerUnreachable = errors.New("the learner is not connected")
 
 // LearnerPolicy is what this member answers when the leader asks for its role.
-func (t *Troupe) LearnerPolicy() proto.LearnerPolicy { return t.cfg.Learner.policy() }
+func (t *Troupe) LearnerPolicy() proto.LearnerPolicy { return config.Policy(t.cfg.Learner) }
 
 // LearnerPolicy implements peerapi.Learner.
 func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
@@ -93,7 +94,7 @@ func (t *Troupe) canSpareNewVoter() bool {
 
 // warnOfUnusedRole only warns, because the quorum may depend on this member.
 func (t *Troupe) warnOfUnusedRole() {
-	if t.cfg.Learner.staysLearner() && !t.Raft.Status().Learner {
+	if config.StaysLearner(t.cfg.Learner) && !t.Raft.Status().Learner {
 		t.log.Warn().Str("role", string(t.cfg.Learner.Role)).Msg("--learner-role has no effect: this member is a voter")
 	}
 }

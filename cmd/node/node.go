@@ -14,51 +14,54 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/cmd/node/internal/certs"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/process"
+	"troupe/cmd/node/internal/sockets"
 	"troupe/gateway"
 )
 
 // Run runs a member until ctx ends or it fails. A context that ends is a clean stop: the answer is nil then. The
 // configuration must be valid (Config.Validate).
 func Run(ctx context.Context, cfg Config, seams Seams) error {
-	logConfiguration(seams.Log, &cfg)
+	config.LogConfiguration(seams.Log, &cfg)
 	if seams.SharedProcess {
-		cfg.memory = process.BudgetFor(debug.SetMemoryLimit(-1))
+		seams.memory = process.BudgetFor(debug.SetMemoryLimit(-1))
 	} else {
 		process.TuneTimers(&seams.Log)
-		cfg.memory = process.TuneMemory(&seams.Log, memlimit.FromCgroup)
+		seams.memory = process.TuneMemory(&seams.Log, memlimit.FromCgroup)
 		tuning, endTuning := context.WithCancel(context.Background())
 		defer endTuning()
 		process.GiveMemoryBack(tuning)
 	}
 	if seams.Disk == nil {
-		if err := checkAccess(&cfg); err != nil {
+		if err := datafiles.CheckAccess(&cfg); err != nil {
 			return err
 		}
 	}
-	sockets, err := listen(&cfg)
+	bound, err := sockets.Listen(&cfg)
 	if err != nil {
 		return err
 	}
 	seams = seams.withDefaults(&cfg)
 	countLostLines(seams)
-	seams.Registry.MustRegister(settingsGauge(&cfg))
+	seams.Registry.MustRegister(config.SettingsGauge(&cfg))
 	t, err := assemble(ctx, cfg, seams)
 	if err != nil {
-		return errors.Join(ignoreEnd(ctx, err), sockets.close())
+		return errors.Join(ignoreEnd(ctx, err), bound.Close())
 	}
-	edge, err := newGateway(t, seams.LogLevel)
+	edge, err := newGateway(t, seams)
 	if err != nil {
-		return errors.Join(err, t.Stop(context.Background()), sockets.close())
+		return errors.Join(err, t.Stop(context.Background()), bound.Close())
 	}
 	t.edge.Store(edge)
-	t.serveAll(edge, sockets)
+	t.serveAll(edge, bound)
 	err = t.run(ctx, func() {
 		edge.SetReady()
 		if !seams.SharedProcess {
 			process.ForgetStart()
 		}
-		logServing(seams.Log, t, sockets)
+		logServing(seams.Log, t, bound)
 		seams.Ready()
 	})
 	return t.shutDown(ctx, edge, err)
@@ -108,7 +111,7 @@ func (t *Troupe) prepare(ctx context.Context) error {
 	if t.restarted {
 		for _, m := range t.Membership().Members {
 			if m.ID == t.Meta.Member {
-				t.cfg.warnOfStoredPeerURLs(t.log, m)
+				config.WarnOfStoredPeerURLs(&t.cfg, t.log, m)
 			}
 		}
 		if err := t.checkHashAtStart(ctx); err != nil {
@@ -119,7 +122,7 @@ func (t *Troupe) prepare(ctx context.Context) error {
 	if err := t.join(ctx); err != nil {
 		return err
 	}
-	t.cfg.warnOfOtherCluster(t.log, t.Membership())
+	config.WarnOfOtherCluster(&t.cfg, t.log, t.Membership())
 	t.defragmentAtStart(ctx)
 	return nil
 }
@@ -133,7 +136,7 @@ func ignoreEnd(ctx context.Context, err error) error {
 }
 
 // newGateway puts the gateway in front of the actors.
-func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
+func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 	c := &t.cfg
 	return gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
@@ -142,26 +145,28 @@ func newGateway(t *Troupe, level gateway.LogLevel) (*gateway.Server, error) {
 		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
 		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
-		RequestBytesMax: c.requestBytes(), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
-		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: c.memory.Gateway,
+		RequestBytesMax: config.RequestBytes(c), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
+		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: seams.memory.Gateway,
 		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
-		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof, LogLevel: level,
+		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
+		LogLevel:       seams.LogLevel,
 		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment,
-		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: c.Learner.readOnly(),
+		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
 		Peers: t.peers, Reporter: localMember{t},
-		RequestTimeout: c.requestTimeout(), SyncingVote: t.Raft.SyncingVote, LeaderHasSpace: (&leaderSpace{t: t}).available,
-		MayServeAlone: t.mayServeAlone, PeerApplied: t.peerApplied,
-		ProbeQuorum: true, HideLearner: c.Learner.awaitsPromotion(),
+		RequestTimeout: config.RequestTimeout(c), SyncingVote: t.Raft.SyncingVote,
+		LeaderHasSpace: (&leaderSpace{t: t}).available,
+		MayServeAlone:  t.mayServeAlone, PeerApplied: t.peerApplied,
+		ProbeQuorum: true, HideLearner: config.AwaitsPromotion(c.Learner),
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",
 	})
 }
 
 // serveAll serves every socket in its own goroutine; a failure of one ends the member.
-func (t *Troupe) serveAll(edge *gateway.Server, sockets *listeners) {
+func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 	serve := func(l net.Listener, with func(net.Listener) error) {
 		go func() {
 			if err := with(l); err != nil {
@@ -170,26 +175,26 @@ func (t *Troupe) serveAll(edge *gateway.Server, sockets *listeners) {
 		}()
 	}
 	peerAPI, peers := t.peerHandler(), t.tls.peer.NewAcceptor(certs.PeerPort)
-	for _, s := range sockets.peers {
+	for _, s := range bound.Peers {
 		serve(s.Listener, func(l net.Listener) error {
-			if s.secure {
+			if s.Secure {
 				return t.transport.ServeTLS(l, peers, peerAPI)
 			}
 			return t.transport.Serve(l, peerAPI)
 		})
 	}
-	serveGroup := func(group []*socket, h gateway.Handshaker, with func(net.Listener) error) {
+	serveGroup := func(group []*sockets.Socket, h gateway.Handshaker, with func(net.Listener) error) {
 		for _, s := range group {
 			l := s.Listener
-			if s.secure {
-				l = gateway.WithTLS(l, h, s.plain)
+			if s.Secure {
+				l = gateway.WithTLS(l, h, s.Plain)
 			}
 			serve(l, with)
 		}
 	}
 	clients := t.tls.client.NewAcceptor(certs.ClientPort)
-	serveGroup(sockets.clients, clients, edge.ServeClients)
-	serveGroup(sockets.pages, clients, edge.ServePages)
-	serveGroup(sockets.metrics, t.tls.client.NewAcceptor(certs.MetricsPort), edge.ServeMetrics)
-	serveGroup(sockets.debug, t.tls.client.NewAcceptor(certs.DebugPort), edge.ServeDebug)
+	serveGroup(bound.Clients, clients, edge.ServeClients)
+	serveGroup(bound.Pages, clients, edge.ServePages)
+	serveGroup(bound.Metrics, t.tls.client.NewAcceptor(certs.MetricsPort), edge.ServeMetrics)
+	serveGroup(bound.Debug, t.tls.client.NewAcceptor(certs.DebugPort), edge.ServeDebug)
 }

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/transport/peerapi"
@@ -32,7 +34,7 @@ func (m localMember) Versions() peerapi.Versions {
 }
 
 func (m localMember) Linearize(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, m.t.cfg.requestTimeout(), raftactor.ErrTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, config.RequestTimeout(&m.t.cfg), raftactor.ErrTimeout)
 	defer cancel()
 	index, err := m.t.Raft.ReadIndex(ctx)
 	if err != nil {
@@ -84,7 +86,7 @@ func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool
 // waitApplied waits as long as any request. With a shorter limit, a leader that lags by a slow sync would fail every
 // attempt, because each waits for a newer index.
 func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, m.t.cfg.requestTimeout(), raftactor.ErrTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, config.RequestTimeout(&m.t.cfg), raftactor.ErrTimeout)
 	defer cancel()
 	return m.t.Store.WaitApplied(ctx, index)
 }
@@ -103,4 +105,13 @@ func (m localMember) HashKV(ctx context.Context, revision proto.Revision) (peera
 
 func peerHash(h storeactor.HashResult) peerapi.Hash {
 	return peerapi.Hash{Sum: h.Hash, Revision: h.HashRevision, Compacted: h.CompactRevision, Current: h.Revision}
+}
+
+// peerApplied is gateway.Config.PeerApplied. An etcd member does not say how far it is, and counts if it answers.
+func (t *Troupe) peerApplied(ctx context.Context, index proto.Index) bool {
+	return peers.AnyOtherVoter(ctx, t.Membership(), t.Meta.Member, t.cfg.Election,
+		func(ctx context.Context, id proto.MemberID, url string) bool {
+			s, err := t.peers.Status(ctx, url, t.Meta.Cluster, id)
+			return err == nil && (s.ID == 0 || s.Applied >= index && !s.Behind)
+		})
 }

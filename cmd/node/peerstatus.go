@@ -1,6 +1,7 @@
 package node
 
 import (
+	"troupe/cmd/node/internal/config"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -12,7 +13,7 @@ func (m localMember) Status() peerapi.Status {
 		ID: m.t.Meta.Member, Versions: m.Versions(), LearnerRole: m.t.LearnerPolicy().Role,
 		Leads: raft.Leader == raft.Member, Follows: raft.Leader != 0 && raft.Leader != raft.Member,
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
-		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: m.t.cfg.quota(),
+		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
 		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(),
 	}
 	if edge := m.t.edge.Load(); edge != nil {

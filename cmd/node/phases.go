@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"troupe/actors"
+	"troupe/cmd/node/internal/config"
 	"troupe/storeactor"
 )
 
@@ -54,7 +55,7 @@ func (t *Troupe) stopStore(ctx context.Context) error {
 	if !errors.Is(err, storeactor.ErrDiskFull) {
 		return err
 	}
-	t.log.Warn().Err(err).Str("file", filePathOf(&t.cfg)).
+	t.log.Warn().Err(err).Str("file", config.FilePathOf(&t.cfg)).
 		Msg("the database file was not brought up to date, its disk is full; nothing is lost: the log has everything, and " +
 			"the next start goes on from it")
 	return nil

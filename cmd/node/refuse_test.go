@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/cmd/node/internal/config"
 	"troupe/raftactor"
 )
 
@@ -66,9 +67,9 @@ func TestAssemble_RefusesALogThatEndsBeforeTheDatabase(t *testing.T) {
 	cfg := testConfig(t)
 	old := filepath.Join(t.TempDir(), "wal")
 	live(t, cfg, 1)
-	copyDir(t, walDirOf(&cfg), old)
+	copyDir(t, config.WalDirOf(&cfg), old)
 	live(t, cfg, 20)
-	copyDir(t, old, walDirOf(&cfg))
+	copyDir(t, old, config.WalDirOf(&cfg))
 	if err := refused(t, cfg); !errors.Is(err, raftactor.ErrFileAheadOfLog) {
 		t.Errorf("the reason is %v", err)
 	}
@@ -77,13 +78,13 @@ func TestAssemble_RefusesALogThatEndsBeforeTheDatabase(t *testing.T) {
 func TestAssemble_RefusesTheDatabaseOfAnotherMember(t *testing.T) {
 	mine, other := testConfig(t), testConfig(t)
 	other.Name = "other"
-	other.AdvertisePeerURLs = mustURLs("http://127.0.0.1:4711")
+	other.AdvertisePeerURLs = config.MustURLs("http://127.0.0.1:4711")
 	other.Complete()
 	live(t, mine, 1)
 	live(t, other, 1)
-	copyDir(t, snapDirOf(&other), snapDirOf(&mine))
+	copyDir(t, config.SnapDirOf(&other), config.SnapDirOf(&mine))
 	err := refused(t, mine)
-	for _, path := range []string{walDirOf(&mine), filePathOf(&mine)} {
+	for _, path := range []string{config.WalDirOf(&mine), config.FilePathOf(&mine)} {
 		if !strings.Contains(err.Error(), path) {
 			t.Errorf("the reason does not name %s: %v", path, err)
 		}
@@ -97,13 +98,13 @@ func TestAssemble_ANewMemberMustBeInItsClusterAnOldOneNeedNot(t *testing.T) {
 	if err := refused(t, cfg); !strings.Contains(err.Error(), `couldn't find local name "stranger"`) {
 		t.Errorf("the reason is %v", err)
 	}
-	cfg.Name = nameDefault
+	cfg.Name = "default"
 	unreadable := cfg
-	unreadable.InitialCluster = nameDefault + "=2380"
+	unreadable.InitialCluster = "default" + "=2380"
 	if err := refused(t, unreadable); !strings.Contains(err.Error(), "--initial-cluster") {
 		t.Errorf("the reason is %v", err)
 	}
-	if made, err := os.ReadDir(cfg.dataDir()); err != nil || len(made) > 0 {
+	if made, err := os.ReadDir(config.DataDir(&cfg)); err != nil || len(made) > 0 {
 		t.Errorf("members that were refused have made %v, %v", made, err)
 	}
 	live(t, cfg, 1)

@@ -1,15 +1,12 @@
 package node
 
 import (
-	"errors"
-	"fmt"
-	"path/filepath"
-	"strings"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/cmd/node/internal/process"
 	"troupe/gateway"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -53,8 +50,8 @@ type Seams struct {
 	// Simulation replaces the peer network.
 	Simulation *Simulation
 
-	// realDatabase is set by withDefaults if OpenFile opens a file of the operating system.
-	realDatabase bool
+	// memory is set by Run, from the process's memory limit.
+	memory process.MemoryBudget
 }
 
 // withDefaults fills in the real things.
@@ -62,32 +59,7 @@ func (s Seams) withDefaults(cfg *Config) Seams {
 	if s.Disk == nil {
 		s.Disk = raftactor.OSDisk()
 		if cfg.UnsafeNoFsync {
-			s.Disk = unsyncedDisk{s.Disk}
-		}
-	}
-	if s.OpenFile == nil {
-		s.realDatabase = true
-		s.OpenFile = func(path string) (storeactor.File, error) {
-			if err := ensureDir(filepath.Dir(path)); err != nil {
-				return nil, err
-			}
-			file, err := storeactor.OpenBoltFile(path, storeactor.BoltOptions{
-				QuotaBytes:    cfg.QuotaBytes,
-				NoSync:        cfg.UnsafeNoFsync,
-				ArrayFreelist: cfg.FreelistType == freelistArray,
-				Locked:        cfg.MemoryLock,
-			})
-			switch {
-			case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):
-				return nil, fmt.Errorf("%w (with --memory-mlock, which needs CAP_IPC_LOCK or a limit of locked memory, "+
-					"ulimit -l, above the file's size)", err)
-			case err != nil:
-				return nil, err
-			}
-			if err := removeLeftovers(filepath.Dir(path), s); err != nil {
-				return nil, errors.Join(err, file.Close())
-			}
-			return file, nil
+			s.Disk = datafiles.Unsynced(s.Disk)
 		}
 	}
 	if s.Registry == nil {
@@ -118,4 +90,10 @@ func (s Seams) system(name string) *actors.System {
 		Dispatcher: s.Dispatcher,
 		Fatal:      fatal,
 	})
+}
+
+// files is the part that the data directory needs.
+func (s Seams) files() datafiles.Seams {
+	return datafiles.Seams{Log: s.Log, Disk: s.Disk, OpenFile: s.OpenFile, Memory: s.memory,
+		Inspect: s.Simulation.database(database{}).Inspect}
 }

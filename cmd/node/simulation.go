@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -30,13 +31,13 @@ type Simulation struct {
 }
 
 // planner returns how a member without a WAL finds its cluster.
-func (t *Troupe) planner(ctx context.Context, seams Seams) planner {
+func (t *Troupe) planner(ctx context.Context, seams Seams) datafiles.Planner {
 	return func() (bootstrap.Plan, error) {
 		if s := seams.Simulation; s != nil {
 			return bootstrap.Plan{Member: s.Identity.Member, Cluster: s.Identity.Cluster, Members: s.Members,
 				Joining: t.cfg.InitialClusterState == "existing"}, nil
 		}
-		return t.cfg.plan(ctx, t.peers, seams.Log)
+		return bootstrap.For(ctx, &t.cfg, t.peers, seams.Log)
 	}
 }
 

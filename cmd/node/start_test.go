@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/node/internal/config"
 	"troupe/raftactor"
 )
 
@@ -33,7 +34,7 @@ func TestAssemble_InitialClusterMustSayWhatIsAdvertised(t *testing.T) {
 		{"default=http://localhost:1", "http://127.0.0.1:1", false},
 	} {
 		cfg := testConfig(t)
-		cfg.InitialCluster, cfg.AdvertisePeerURLs = c.cluster, mustURLs(c.advertised)
+		cfg.InitialCluster, cfg.AdvertisePeerURLs = c.cluster, config.MustURLs(c.advertised)
 		member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
 		if refused := err != nil; refused != c.refused {
 			t.Errorf("%s advertised as %s: error %v", c.cluster, c.advertised, err)
@@ -54,7 +55,7 @@ func TestAssemble_InitialClusterMustSayWhatIsAdvertised(t *testing.T) {
 func TestJoin_EndsWithWhatTimeDoesNotChange(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.Name = "not text \xff"
-	cfg.InitialCluster = cfg.Name + "=" + peerURLDefault
+	cfg.InitialCluster = cfg.Name + "=" + "http://localhost:2380"
 	member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
 	if err != nil {
 		t.Fatal(err)

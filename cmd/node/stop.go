@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"troupe/cmd/node/internal/config"
 	"troupe/gateway"
 	"troupe/raftactor"
 )
@@ -41,7 +42,7 @@ func (t *Troupe) shutDown(ctx context.Context, edge *gateway.Server, cause error
 	drain, planned := drainMax, cause == nil
 	if errors.Is(cause, raftactor.ErrRemovedFromCluster) {
 		t.log.Warn().Err(cause).Msg("server error")
-		t.log.Warn().Str("data-dir", t.cfg.dataDir()).Str("wal-dir", walDirOf(&t.cfg)).
+		t.log.Warn().Str("data-dir", config.DataDir(&t.cfg)).Str("wal-dir", config.WalDirOf(&t.cfg)).
 			Msg("data-dir used by this member must be removed")
 		cause, drain = nil, removedDrainMax
 		select {

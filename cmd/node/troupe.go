@@ -14,6 +14,8 @@ import (
 	"troupe/actors"
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
 	"troupe/gateway"
 	"troupe/leaseactor"
 	"troupe/proto"
@@ -83,39 +85,39 @@ func assemble(ctx context.Context, cfg Config, seams Seams) (*Troupe, error) {
 		}
 		return nil, err
 	}
-	t.Meta, t.file, t.restarted = f.meta, f.file, f.begun()
+	t.Meta, t.file, t.restarted = f.Meta, f.File, f.Begun()
 	l := &links{}
-	l.alarms = &alarmRaiser{member: f.meta.Member, raft: l.bound, timer: &t.timer,
+	l.alarms = &alarmRaiser{member: f.Meta.Member, raft: l.bound, timer: &t.timer,
 		note: func(id proto.RequestID) { t.Store.NoteQuotaRaise(id) }}
 	if err := t.spawn(f, l, seams); err != nil {
 		l.abandon()
-		return nil, errors.Join(err, t.stopActors(context.Background()), f.close())
+		return nil, errors.Join(err, t.stopActors(context.Background()), f.Close())
 	}
 	return t, nil
 }
 
 // open opens the files that flags name and then the data directory, which a mistake in a flag thus leaves untouched.
-func (t *Troupe) open(ctx context.Context, seams Seams) (*files, error) {
+func (t *Troupe) open(ctx context.Context, seams Seams) (*datafiles.Files, error) {
 	err := t.prepareAuth()
 	if err != nil {
 		return nil, err
 	}
 	if t.tls, err = loadTLS(&t.cfg, seams); err != nil {
-		return nil, t.cfg.markTLS(err)
+		return nil, config.MarkTLS(&t.cfg, err)
 	}
-	t.peerHTTP = transport.NewHTTPClient(t.cfg.dialConfig(t.tls.peer))
+	t.peerHTTP = transport.NewHTTPClient(dialConfig(&t.cfg, t.tls.peer))
 	t.peers = peerapi.NewClient(t.peerHTTP)
-	f, err := openFiles(&t.cfg, seams, t.planner(ctx, seams))
+	f, err := datafiles.Open(&t.cfg, seams.files(), t.planner(ctx, seams))
 	if err != nil || seams.Simulation != nil {
-		return f, t.markReplaceable(ctx, err)
+		return f, datafiles.MarkReplaceable(ctx, &t.cfg, t.peers, err)
 	}
-	if err := t.checkRestoredAlone(ctx, f); err != nil {
-		return nil, errors.Join(err, f.close())
+	if err := f.CheckRestoredAlone(ctx, t.peers); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
 
-func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
+func (t *Troupe) spawn(f *datafiles.Files, l *links, seams Seams) error {
 	cfg := &t.cfg
 	times, err := gateway.NewRequestTimes(t.Registry)
 	if err != nil {
@@ -123,20 +125,20 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	}
 	t.timer = timer{t.System.Clock(), times}
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
-		File: f.file, Restored: f.restored, Log: seams.CommitLog(l), Notify: seams.Simulation.notify(l.notify()),
+		File: f.File, Restored: f.Restored, Log: seams.CommitLog(l), Notify: seams.Simulation.notify(l.notify()),
 		LoadAuth:    authactor.LoadPolicy,
-		LeaseTTLMin: cfg.leaseTTLMin(), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
+		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
-		UnwrittenBytes: cfg.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
+		UnwrittenBytes: seams.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
 	})
 	if err != nil {
 		return fmt.Errorf("start the store: %w", err)
 	}
-	f.restored.View = nil // the store's now
+	f.Restored.View = nil // the store's now
 	t.Watch, err = watchactor.Spawn(t.System, watchactor.Config{
-		History: history{t.Store}, MaxRequestBytes: cfg.requestBytes(), ProgressInterval: cfg.WatchProgressInterval,
-		OutboxTotalBytes: cfg.memory.WatchRings, QueueBytes: cfg.memory.WatchQueues,
+		History: history{t.Store}, MaxRequestBytes: config.RequestBytes(cfg), ProgressInterval: cfg.WatchProgressInterval,
+		OutboxTotalBytes: seams.memory.WatchRings, QueueBytes: seams.memory.WatchQueues,
 		Random: seams.Random, Metrics: t.Registry, Log: t.log,
 	})
 	if err != nil {
@@ -150,7 +152,7 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 		return err
 	}
 	if seams.Simulation == nil {
-		if err := t.newTransport(f.plan.Members, l); err != nil {
+		if err := t.newTransport(f.Plan.Members, l); err != nil {
 			return err
 		}
 	}
@@ -168,18 +170,18 @@ func (t *Troupe) spawn(f *files, l *links, seams Seams) error {
 	return err
 }
 
-func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
+func (t *Troupe) spawnRaft(f *datafiles.Files, l *links, seams Seams) error {
 	cfg := &t.cfg
 	var err error
 	t.Raft, err = raftactor.Spawn(t.System, seams.Simulation.raftConfig(l, raftactor.Config{
-		Meta: f.meta, Disk: seams.Disk, Log: f.log, SnapDir: f.snapDir, Recovered: f.recovered,
-		Bootstrap: f.plan.Members, Joining: f.plan.Joining,
-		AppliedAtStart: f.restored.Index, Membership: f.restored.Membership,
-		ElectionTicks: cfg.electionTicks(), HeartbeatTicks: 1, TickInterval: cfg.Heartbeat,
+		Meta: f.Meta, Disk: seams.Disk, Log: f.Log, SnapDir: f.SnapDir, Recovered: f.Recovered,
+		Bootstrap: f.Plan.Members, Joining: f.Plan.Joining,
+		AppliedAtStart: f.Restored.Index, Membership: f.Restored.Membership,
+		ElectionTicks: config.ElectionTicks(cfg), HeartbeatTicks: 1, TickInterval: cfg.Heartbeat,
 		NoPreVote: !cfg.PreVote, Patient: !cfg.ElectionTickAdvance, MaxLearners: noneIsNegative(cfg.MaxLearners),
 		NoStrictReconfig: !cfg.StrictReconfigCheck, NoFastFailover: !cfg.FastFailover,
-		SnapshotCount: cfg.SnapshotCount, CatchUpEntries: cfg.CatchUpEntries, RequestTimeout: cfg.requestTimeout(),
-		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: cfg.memory.Raft(),
+		SnapshotCount: cfg.SnapshotCount, CatchUpEntries: cfg.CatchUpEntries, RequestTimeout: config.RequestTimeout(cfg),
+		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: seams.memory.Raft(),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport, Expelled: t.fail,
 		AskLearner:   t.learnerAsker(),
@@ -193,7 +195,7 @@ func (t *Troupe) spawnRaft(f *files, l *links, seams Seams) error {
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
-	f.log = nil // the wal actor's now
+	f.Log = nil // the wal actor's now
 	return nil
 }
 

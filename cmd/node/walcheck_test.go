@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -43,7 +45,7 @@ func ownVolume(t *testing.T) Config {
 func backupOf(t *testing.T, cfg Config) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "copy")
-	copyDir(t, snapDirOf(&cfg), dir)
+	copyDir(t, config.SnapDirOf(&cfg), dir)
 	return filepath.Join(dir, "db")
 }
 
@@ -70,7 +72,7 @@ func removeSegments(t *testing.T, dir string) {
 func describeFiles(t *testing.T, cfg Config) string {
 	t.Helper()
 	var text strings.Builder
-	for _, dir := range []string{cfg.DataDir, walDirOf(&cfg) + "/"} {
+	for _, dir := range []string{cfg.DataDir, config.WalDirOf(&cfg) + "/"} {
 		noError(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 			if err == nil {
 				_, err = fmt.Fprintln(&text, path, info.Size(), info.ModTime())
@@ -96,7 +98,7 @@ func wantRefusal(t *testing.T, cfg Config, text string) {
 func wantPuts(t *testing.T, cfg Config, puts proto.Revision) {
 	t.Helper()
 	live(t, cfg, 0)
-	db, err := storeactor.InspectDatabase(filePathOf(&cfg))
+	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg))
 	noError(t, err)
 	if db.Revision != puts+1 {
 		t.Errorf("revision %d, want %d", db.Revision, puts+1)
@@ -115,11 +117,11 @@ func TestAssemble_RefusesTheWALFromBeforeARestore(t *testing.T) {
 			live(t, cfg, 5)
 			live(t, cfg, 5)
 			restoreInto(t, cfg, backup, "")
-			wantRefusal(t, cfg, "remove the *.wal files from "+walDirOf(&cfg))
+			wantRefusal(t, cfg, "remove the *.wal files from "+config.WalDirOf(&cfg))
 			removeSegments(t, cfg.WALDir)
 			wantPuts(t, cfg, 2)
 		}
-		if info, err := os.Lstat(walDirOf(&cfg)); err != nil || info.Mode().Type() != fs.ModeSymlink {
+		if info, err := os.Lstat(config.WalDirOf(&cfg)); err != nil || info.Mode().Type() != fs.ModeSymlink {
 			t.Errorf("--wal-dir was replaced: %v, %v", info, err)
 		}
 	}
@@ -148,9 +150,9 @@ func TestAssemble_RefusesAnOldWALAfterARunWithoutIt(t *testing.T) {
 	inside := cfg
 	inside.WALDir = ""
 	live(t, inside, 1)
-	wantRefusal(t, cfg, "move those from "+walDirOf(&inside))
+	wantRefusal(t, cfg, "move those from "+config.WalDirOf(&inside))
 	removeSegments(t, cfg.WALDir)
-	wantRefusal(t, cfg, "move the *.wal files from "+walDirOf(&inside))
+	wantRefusal(t, cfg, "move the *.wal files from "+config.WalDirOf(&inside))
 }
 
 func TestAssemble_AcceptsTheOriginalOfACopiedWAL(t *testing.T) {
@@ -162,7 +164,7 @@ func TestAssemble_AcceptsTheOriginalOfACopiedWAL(t *testing.T) {
 		if runsFirst {
 			live(t, cfg, 0)
 		}
-		original := walDirOf(&cfg)
+		original := config.WalDirOf(&cfg)
 		cfg.WALDir = filepath.Join(t.TempDir(), "wal")
 		copyDir(t, original, cfg.WALDir)
 		live(t, cfg, 1)
@@ -182,7 +184,7 @@ func TestAssemble_AWALWithoutADatabase(t *testing.T) {
 	restoreInto(t, cfg, backupOf(t, cfg), cfg.WALDir)
 	wantPuts(t, cfg, 3)
 	noError(t, os.RemoveAll(filepath.Join(cfg.DataDir, "member")))
-	wantRefusal(t, cfg, "remove the *.wal files from "+walDirOf(&cfg))
+	wantRefusal(t, cfg, "remove the *.wal files from "+config.WalDirOf(&cfg))
 }
 
 func TestAssemble_RefusesTheWALOfAPeer(t *testing.T) {
@@ -191,8 +193,8 @@ func TestAssemble_RefusesTheWALOfAPeer(t *testing.T) {
 	live(t, a, 1)
 	backup := backupOf(t, a)
 	removeSegments(t, a.WALDir)
-	a.Name, a.AdvertisePeerURLs = "a", mustURLs("http://127.0.0.1:1")
-	b.Name, b.AdvertisePeerURLs = "b", mustURLs("http://127.0.0.1:2")
+	a.Name, a.AdvertisePeerURLs = "a", config.MustURLs("http://127.0.0.1:1")
+	b.Name, b.AdvertisePeerURLs = "b", config.MustURLs("http://127.0.0.1:2")
 	for _, cfg := range []*Config{&a, &b} {
 		cfg.InitialCluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:2"
 		restoreInto(t, *cfg, backup, cfg.WALDir)
@@ -208,25 +210,28 @@ func TestOpenFiles_CorrectsTheRecordedVoters(t *testing.T) {
 	live(t, cfg, 1)
 	restoreInto(t, cfg, backupOf(t, cfg), "")
 	live(t, cfg, 1)
-	log, wal, err := raftactor.OpenLog(disk.OS(), walDirOf(&cfg))
+	log, wal, err := raftactor.OpenLog(disk.OS(), config.WalDirOf(&cfg))
 	noError(t, err)
 	wal.Start.ConfState = &raftpb.ConfState{Voters: []uint64{7}}
 	noError(t, log.AppendSnapshot(wal.Start))
 	noError(t, log.Close())
 	seams := Seams{Log: zerolog.Nop()}.withDefaults(&cfg)
-	f := &files{}
-	noError(t, f.openDatabase(&cfg, seams))
-	noError(t, f.restored.Put(f.file, raftactor.ConfStateRecord(&proto.Membership{Members: []proto.Member{{ID: 7}}})))
-	noError(t, f.close())
+	f := &datafiles.Files{}
+	f.File, err = storeactor.OpenBoltFile(config.FilePathOf(&cfg), storeactor.BoltOptions{})
+	noError(t, err)
+	f.Restored, err = storeactor.Restore(f.File, 0)
+	noError(t, err)
+	noError(t, f.Restored.Put(f.File, raftactor.ConfStateRecord(&proto.Membership{Members: []proto.Member{{ID: 7}}})))
+	noError(t, f.Close())
 
-	f, err = openFiles(&cfg, seams, (&Troupe{cfg: cfg}).planner(context.Background(), seams))
+	f, err = datafiles.Open(&cfg, seams.files(), (&Troupe{cfg: cfg}).planner(context.Background(), seams))
 	noError(t, err)
-	noError(t, f.close())
-	wal, err = raftactor.InspectLog(disk.OS(), walDirOf(&cfg), 0)
+	noError(t, f.Close())
+	wal, err = raftactor.InspectLog(disk.OS(), config.WalDirOf(&cfg), 0)
 	noError(t, err)
-	file, err := raftactor.LoadSnapFile(disk.OS(), snapDirOf(&cfg))
+	file, err := raftactor.LoadSnapFile(disk.OS(), config.SnapDirOf(&cfg))
 	noError(t, err)
-	db, err := storeactor.InspectDatabase(filePathOf(&cfg))
+	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg))
 	noError(t, err)
 	for name, got := range map[string]*raftpb.ConfState{
 		"WAL": wal.Start.ConfState, ".snap file": file.GetMetadata().GetConfState(), "database": db.ConfState,

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"maps"
@@ -9,14 +9,14 @@ import (
 	"troupe/proto"
 )
 
-// warnOfOtherCluster warns if --initial-cluster lists other members, and the stored cluster has never had any. A
+// WarnOfOtherCluster warns if --initial-cluster lists other members, and the stored cluster has never had any. A
 // restart ignores the flag, so such a member serves a cluster of its own beside the one that the operator means.
-func (c *Config) warnOfOtherCluster(log zerolog.Logger, stored *proto.Membership) {
+func WarnOfOtherCluster(c *Config, log zerolog.Logger, stored *proto.Membership) {
 	listed, err := ParseCluster(c.InitialCluster)
 	if err != nil || len(listed) < 2 || len(stored.Members) != 1 || len(stored.Removed) > 0 {
 		return
 	}
-	log.Warn().Strs("initial-cluster-members", slices.Sorted(maps.Keys(listed))).Str("data-dir", c.dataDir()).
+	log.Warn().Strs("initial-cluster-members", slices.Sorted(maps.Keys(listed))).Str("data-dir", DataDir(c)).
 		Str("hint", "it was created or restored without these flags, and the other members do not get its writes. To join "+
 			"them, stop this member, move the data directory away, and replace it with `member remove` and `member add`; "+
 			"to go back to a backup, restore every member with --name, --initial-cluster and --initial-advertise-peer-urls").

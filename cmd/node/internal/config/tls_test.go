@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"strings"
@@ -12,7 +12,7 @@ import (
 const plainURL, secureURL = "http://127.0.0.1:1", "https://127.0.0.1:1"
 
 func TestTLS_Warnings(t *testing.T) {
-	plain, secure := mustURLs(plainURL), mustURLs(secureURL)
+	plain, secure := MustURLs(plainURL), MustURLs(secureURL)
 	auto, checked := TLSConfig{AutoTLS: true}, TLSConfig{AutoTLS: true, ClientCertAuth: true}
 	for name, c := range map[string]struct {
 		cfg  Config
@@ -23,7 +23,7 @@ func TestTLS_Warnings(t *testing.T) {
 		"no TLS":        {Config{ListenDebugURLs: plain}, ""},
 		"system CAs":    {Config{ClientTLS: checked, ListenClientURLs: secure}, "system CAs, unlike in etcd"},
 		"peer checks":   {Config{PeerTLS: checked, ListenPeerURLs: secure}, "--peer-auto-tls turns off"},
-		"open peers":    {Config{PeerTLS: checked, ListenPeerURLs: mustURLs("https://0.0.0.0:1")}, "peer URLs are open"},
+		"open peers":    {Config{PeerTLS: checked, ListenPeerURLs: MustURLs("https://0.0.0.0:1")}, "peer URLs are open"},
 		"CRL alone":     {Config{ClientTLS: TLSConfig{AutoTLS: true, CRLFile: "r"}, ListenClientURLs: secure}, "no caller"},
 		"unused checks": {Config{PeerTLS: checked, ListenPeerURLs: plain}, "do not apply to the peer URL"},
 		"client scheme": {Config{ListenClientURLs: plain, AdvertiseClientURLs: secure}, "other scheme"},
@@ -42,8 +42,8 @@ func TestTLS_StoredPeerURLWithTheOtherScheme(t *testing.T) {
 		secureURL: true, plainURL: false, "https://127.0.0.1:2": false, "https://127.0.0.2:1," + plainURL: false,
 	} {
 		var log strings.Builder
-		cfg := Config{ListenPeerURLs: mustURLs(listen)}
-		cfg.warnOfStoredPeerURLs(zerolog.New(&log), proto.Member{PeerURLs: []string{plainURL}})
+		cfg := Config{ListenPeerURLs: MustURLs(listen)}
+		WarnOfStoredPeerURLs(&cfg, zerolog.New(&log), proto.Member{PeerURLs: []string{plainURL}})
 		if strings.Contains(log.String(), "member update") != want {
 			t.Errorf("listening on %s logs %q", listen, &log)
 		}

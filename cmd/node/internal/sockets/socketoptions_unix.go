@@ -1,17 +1,19 @@
 //go:build unix
 
-package node
+package sockets
 
 import (
 	"net"
 	"syscall"
+
+	"troupe/cmd/node/internal/config"
 
 	"golang.org/x/sys/unix"
 )
 
 // socketOptions makes the sockets of a member as its flags ask. Go sets SO_REUSEADDR by itself on most systems; that is
 // not left to it when the flag is given.
-func socketOptions(cfg *Config) net.ListenConfig {
+func socketOptions(cfg *config.Config) net.ListenConfig {
 	if !cfg.ReusePort && !cfg.ReuseAddress {
 		return net.ListenConfig{}
 	}

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"strconv"
@@ -7,9 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// settingsGauge publishes the flags that should be equal on all members. /metrics needs no user, so it must hold no
+// SettingsGauge publishes the flags that should be equal on all members. /metrics needs no user, so it must hold no
 // secrets or paths.
-func settingsGauge(c *Config) prometheus.Collector {
+func SettingsGauge(c *Config) prometheus.Collector {
 	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "troupe_setting_info", Help: "1 for the value of each flag that should be equal on all members.",
 	}, []string{"flag", "value"})
@@ -17,7 +17,7 @@ func settingsGauge(c *Config) prometheus.Collector {
 	if strings.HasPrefix(c.AuthToken, "jwt") {
 		token = "jwt"
 	}
-	keep, _ := c.retention() // Validate reports the error
+	keep, _ := Retention(c) // Validate reports the error
 	if keep.Revisions > 0 {
 		mode, retention = compactionRevision, strconv.FormatInt(keep.Revisions, 10)
 	} else if keep.Period > 0 {

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"strings"
@@ -23,7 +23,7 @@ func TestWarnOfOtherCluster(t *testing.T) {
 		"grown":          {one, proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2}}}, false},
 	} {
 		var log strings.Builder
-		(&Config{InitialCluster: c.flag}).warnOfOtherCluster(zerolog.New(&log), &c.stored)
+		WarnOfOtherCluster(&Config{InitialCluster: c.flag}, zerolog.New(&log), &c.stored)
 		if (log.Len() > 0) != c.warns {
 			t.Errorf("%s: logged %q", name, &log)
 		}

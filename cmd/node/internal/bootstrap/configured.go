@@ -1,4 +1,4 @@
-package node
+package bootstrap
 
 import (
 	"context"
@@ -11,7 +11,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/fatal"
-	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/internal/version"
+	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/discovery"
 	"troupe/raftactor"
 	"troupe/raftactor/transport/peerapi"
@@ -23,16 +24,16 @@ const (
 	bootstrapRetryTimeout  = 30 * time.Second
 )
 
-// plan determines the identity and the cluster of a member that has no WAL. It writes nothing to disk.
-func (c *Config) plan(ctx context.Context, peers *peerapi.Client, log zerolog.Logger) (bootstrap.Plan, error) {
-	if err := c.validateNewLearner(); err != nil {
-		return bootstrap.Plan{}, err
+// For determines the identity and the cluster of a member that has no WAL. It writes nothing to disk.
+func For(ctx context.Context, c *config.Config, peers *peerapi.Client, log zerolog.Logger) (Plan, error) {
+	if err := config.ValidateNewLearner(c); err != nil {
+		return Plan{}, err
 	}
-	cfg := &bootstrap.Config{
+	cfg := &Config{
 		Name:              c.Name,
-		AdvertisePeerURLs: URLStrings(c.AdvertisePeerURLs),
+		AdvertisePeerURLs: config.URLStrings(c.AdvertisePeerURLs),
 		Token:             c.InitialClusterToken,
-		Version:           CompatibleVersion,
+		Version:           version.Compatible,
 		MaxLearners:       c.MaxLearners,
 		RequestTimeout:    2*time.Second + c.Election,
 		RetryInterval:     bootstrapRetryInterval,
@@ -44,36 +45,36 @@ func (c *Config) plan(ctx context.Context, peers *peerapi.Client, log zerolog.Lo
 	var err error
 	switch d := &c.Discovery; {
 	case d.SRVDomain != "":
-		cfg.Cluster, err = bootstrap.LookupSRV(ctx, cfg, d.SRVDomain, d.SRVName)
+		cfg.Cluster, err = LookupSRV(ctx, cfg, d.SRVDomain, d.SRVName)
 	case len(d.Endpoints) > 0:
 		cfg.Token = d.Token
-		cfg.Cluster, err = c.discoverCluster(ctx, log)
+		cfg.Cluster, err = discoverCluster(ctx, c, log)
 	default:
-		cfg.Cluster, err = c.staticCluster()
+		cfg.Cluster, err = staticCluster(c)
 	}
 	if err != nil {
-		return bootstrap.Plan{}, fatal.Mark(err)
+		return Plan{}, fatal.Mark(err)
 	}
-	if c.Discovery.enabled() {
+	if config.Enabled(&c.Discovery) {
 		log.Info().Interface("members", cfg.Cluster).Msg("discovered the initial cluster")
 	}
 	if c.InitialClusterState == "existing" {
-		return bootstrap.Join(ctx, cfg)
+		return Join(ctx, cfg)
 	}
-	return bootstrap.NewCluster(ctx, cfg)
+	return NewCluster(ctx, cfg)
 }
 
 // staticCluster returns the peer URLs in InitialCluster by member name.
-func (c *Config) staticCluster() (map[string][]string, error) {
-	if err := c.checkName(); err != nil {
+func staticCluster(c *config.Config) (map[string][]string, error) {
+	if err := config.CheckName(c); err != nil {
 		return nil, err
 	}
-	return ParseCluster(c.InitialCluster)
+	return config.ParseCluster(c.InitialCluster)
 }
 
 // discoverCluster returns the peer URLs by member name, from the v3 discovery service. The member is checked before
 // it registers, because a registration takes a slot for good.
-func (c *Config) discoverCluster(ctx context.Context, log zerolog.Logger) (map[string][]string, error) {
+func discoverCluster(ctx context.Context, c *config.Config, log zerolog.Logger) (map[string][]string, error) {
 	switch {
 	case c.InitialClusterState == "existing":
 		return nil, errors.New("discovery URL should not be set when joining existing initial cluster: replace " +
@@ -83,19 +84,19 @@ func (c *Config) discoverCluster(ctx context.Context, log zerolog.Logger) (map[s
 	case strings.ContainsAny(c.Name, "=,"):
 		return nil, fmt.Errorf("--name=%q must not contain an equals sign or a comma", c.Name)
 	}
-	spec, err := c.Discovery.clientSpec()
+	spec, err := config.ClientSpec(&c.Discovery)
 	if err != nil {
 		return nil, err
 	}
-	urls, token := URLStrings(c.AdvertisePeerURLs), c.Discovery.Token
-	found := Config{Name: c.Name}
+	urls, token := config.URLStrings(c.AdvertisePeerURLs), c.Discovery.Token
+	found := config.Config{Name: c.Name}
 	found.InitialCluster, err = discovery.Discover(ctx, &discovery.Config{
 		Client: spec, Token: token, Member: raftactor.NewMemberID(urls, token), Name: c.Name, PeerURLs: urls, Logger: log,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("discovery failed: %w", err)
 	}
-	cluster, err := found.staticCluster()
+	cluster, err := staticCluster(&found)
 	if err != nil {
 		return nil, fmt.Errorf("discovery failed: invalid registration under --discovery-token=%s: %w", token, err)
 	}

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"math"
@@ -37,7 +37,7 @@ func TestRetention_IsReadAsEtcdReadsIt(t *testing.T) {
 	} {
 		cfg := Default()
 		cfg.AutoCompactionMode, cfg.AutoCompactionRetention = c.mode, c.retention
-		got, err := cfg.retention()
+		got, err := Retention(&cfg)
 		if (err != nil) != (c.wrong != "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
 			t.Errorf("%s %q: error %v, want %q", c.mode, c.retention, err, c.wrong)
 		} else if err == nil && got != c.want {

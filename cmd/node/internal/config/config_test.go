@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ func TestDefault_IsValid(t *testing.T) {
 	if err := c.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.dataDir(); got != "default.etcd" {
+	if got := DataDir(&c); got != "default.etcd" {
 		t.Errorf("data directory %q", got)
 	}
 }
@@ -27,7 +27,7 @@ func TestLeaseTTLMin_IsOneAndAHalfElectionTimeoutsRoundedUp(t *testing.T) {
 		{500 * time.Millisecond, 50 * time.Second, 75},
 	} {
 		c.Heartbeat, c.Election = x.heartbeat, x.election
-		if got := c.leaseTTLMin(); got != x.want {
+		if got := LeaseTTLMin(&c); got != x.want {
 			t.Errorf("heartbeat %v, election %v: minimum %d s, want %d s", x.heartbeat, x.election, got, x.want)
 		}
 	}
@@ -35,12 +35,12 @@ func TestLeaseTTLMin_IsOneAndAHalfElectionTimeoutsRoundedUp(t *testing.T) {
 
 func TestLocalAddr_IsTheFirstAdvertisedNonLoopbackIP(t *testing.T) {
 	c := Default()
-	c.AdvertisePeerURLs = mustURLs("http://a.test:1,http://127.0.0.1:1,http://0.0.0.0:1,http://192.0.2.1:1")
-	if got := c.localAddr(); got != nil {
+	c.AdvertisePeerURLs = MustURLs("http://a.test:1,http://127.0.0.1:1,http://0.0.0.0:1,http://192.0.2.1:1")
+	if got := LocalAddr(&c); got != nil {
 		t.Errorf("without the feature gate: %v", got)
 	}
 	c.SetMemberLocalAddr = true
-	if got := c.localAddr(); got == nil || got.String() != "192.0.2.1:0" {
+	if got := LocalAddr(&c); got == nil || got.String() != "192.0.2.1:0" {
 		t.Errorf("with the feature gate: %v", got)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"cmp"
@@ -26,7 +26,8 @@ type LearnerConfig struct {
 	PromoteAfter, ReplaceAfter time.Duration
 }
 
-func (l LearnerConfig) policy() proto.LearnerPolicy {
+// Policy is what the member answers when the leader asks for its role.
+func Policy(l LearnerConfig) proto.LearnerPolicy {
 	switch l.Role {
 	case proto.LearnerAuto:
 		return proto.LearnerPolicy{Role: l.Role, Delay: cmp.Or(l.PromoteAfter, promoteAfterDefault)}
@@ -37,18 +38,19 @@ func (l LearnerConfig) policy() proto.LearnerPolicy {
 	}
 }
 
-func (l LearnerConfig) readOnly() bool { return l.Role == proto.LearnerReadOnly }
+// ReadOnly reports whether the member serves reads and is never promoted.
+func ReadOnly(l LearnerConfig) bool { return l.Role == proto.LearnerReadOnly }
 
-// awaitsPromotion reports whether the leader promotes this role by itself, so that clients list the member beforehand.
-func (l LearnerConfig) awaitsPromotion() bool {
+// AwaitsPromotion reports whether the leader promotes this role by itself, so that clients list the member beforehand.
+func AwaitsPromotion(l LearnerConfig) bool {
 	return l.Role == proto.LearnerAuto || l.Role == proto.LearnerStandby
 }
 
-// staysLearner reports whether the role is meant for a member that does not vote in a healthy cluster.
-func (l LearnerConfig) staysLearner() bool { return l.readOnly() || l.Role == proto.LearnerStandby }
+// StaysLearner reports whether the role is meant for a member that does not vote in a healthy cluster.
+func StaysLearner(l LearnerConfig) bool { return ReadOnly(l) || l.Role == proto.LearnerStandby }
 
 func (c *Config) validateLearner() error {
-	l, role := c.Learner, c.Learner.policy().Role
+	l, role := c.Learner, Policy(c.Learner).Role
 	roles := []proto.LearnerRole{proto.LearnerManual, proto.LearnerAuto, proto.LearnerStandby, proto.LearnerReadOnly}
 	switch {
 	case !slices.Contains(roles, role):
@@ -68,15 +70,15 @@ func (c *Config) validateLearner() error {
 	case l.ReplaceAfter != 0 && l.ReplaceAfter < 2*c.Election:
 		return fmt.Errorf("--learner-replace-after must be at least two election timeouts, %v (set to %v)",
 			2*c.Election, l.ReplaceAfter)
-	case l.readOnly() && c.ForceNewCluster:
+	case ReadOnly(l) && c.ForceNewCluster:
 		return errors.New("--learner-role=read-only contradicts --force-new-cluster, which needs a voter")
 	}
 	return nil
 }
 
-// validateNewLearner checks the role of a member that has no data directory yet.
-func (c *Config) validateNewLearner() error {
-	if c.Learner.staysLearner() && c.InitialClusterState == "new" {
+// ValidateNewLearner checks the role of a member that has no data directory yet.
+func ValidateNewLearner(c *Config) error {
+	if StaysLearner(c.Learner) && c.InitialClusterState == "new" {
 		return fmt.Errorf("--learner-role=%s cannot bootstrap a cluster, whose first members all vote: run "+
 			"`troupectl member add --learner` and start with --initial-cluster-state=existing", c.Learner.Role)
 	}

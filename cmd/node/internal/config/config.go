@@ -1,17 +1,16 @@
-package node
+package config
 
 import (
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"os"
-	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"troupe/cmd/internal/fatal"
-	"troupe/cmd/node/internal/process"
 	"troupe/raftactor"
 )
 
@@ -166,9 +165,6 @@ type Config struct {
 	PriorityRequest bool
 	// StopServingOnDefragment makes the gRPC health service say NOT_SERVING during a defragmentation.
 	StopServingOnDefragment bool
-
-	// memory is set by Run, from the process's memory limit.
-	memory process.MemoryBudget
 }
 
 // WaitingConfig holds settings that stay in this struct for compatibility.
@@ -202,7 +198,9 @@ const (
 	batchIntervalDefault = 500 * time.Millisecond
 	batchLimitDefault    = 10_000
 
-	freelistMap, freelistArray = "map", "array"
+	freelistMap = "map"
+	// FreelistArray is the other value of Config.FreelistType.
+	FreelistArray = "array"
 
 	compactionBatchDefault = 1_000
 	compactionSleepDefault = 10 * time.Millisecond
@@ -212,10 +210,10 @@ const (
 func Default() Config {
 	return Config{
 		Name:                  nameDefault,
-		ListenClientURLs:      mustURLs(clientURLDefault),
-		ListenPeerURLs:        mustURLs(peerURLDefault),
-		AdvertiseClientURLs:   mustURLs(clientURLDefault),
-		AdvertisePeerURLs:     mustURLs(peerURLDefault),
+		ListenClientURLs:      MustURLs(clientURLDefault),
+		ListenPeerURLs:        MustURLs(peerURLDefault),
+		AdvertiseClientURLs:   MustURLs(clientURLDefault),
+		AdvertisePeerURLs:     MustURLs(peerURLDefault),
 		InitialCluster:        nameDefault + "=" + peerURLDefault,
 		InitialClusterState:   "new",
 		InitialClusterToken:   "etcd-cluster",
@@ -265,22 +263,22 @@ func Default() Config {
 	}
 }
 
-// quota is the effective quota in bytes; negative when there is none.
-func (c *Config) quota() int64 {
+// Quota is the effective quota in bytes; negative when there is none.
+func Quota(c *Config) int64 {
 	if c.QuotaBytes == 0 {
 		return quotaBytesDefault
 	}
 	return c.QuotaBytes
 }
 
-// requestBytes is the effective --max-request-bytes.
-func (c *Config) requestBytes() int { return min(c.MaxRequestBytes, raftactor.EntryBytesMax) }
+// RequestBytes is the effective --max-request-bytes.
+func RequestBytes(c *Config) int { return min(c.MaxRequestBytes, raftactor.EntryBytesMax) }
 
-// requestTimeout is how long a proposal or a linearizable read may take: five seconds and two election timeouts.
-func (c *Config) requestTimeout() time.Duration { return 5*time.Second + 2*c.Election }
+// RequestTimeout is how long a proposal or a linearizable read may take: five seconds and two election timeouts.
+func RequestTimeout(c *Config) time.Duration { return 5*time.Second + 2*c.Election }
 
-// localAddr is the source address of connections to peers; nil leaves the choice to the operating system.
-func (c *Config) localAddr() net.Addr {
+// LocalAddr is the source address of connections to peers; nil leaves the choice to the operating system.
+func LocalAddr(c *Config) net.Addr {
 	if !c.SetMemberLocalAddr {
 		return nil
 	}
@@ -292,13 +290,13 @@ func (c *Config) localAddr() net.Addr {
 	return nil
 }
 
-// electionTicks is the election timeout in heartbeats.
-func (c *Config) electionTicks() int { return int(c.Election / c.Heartbeat) }
+// ElectionTicks is the election timeout in heartbeats.
+func ElectionTicks(c *Config) int { return int(c.Election / c.Heartbeat) }
 
-// leaseTTLMin is the shortest time to live a lease may have, in whole seconds: one and a half election timeouts,
+// LeaseTTLMin is the shortest time to live a lease may have, in whole seconds: one and a half election timeouts,
 // rounded up. It is read at apply, so every member of a cluster must run with the same timing.
-func (c *Config) leaseTTLMin() int64 {
-	ticks := 3 * c.electionTicks() / 2
+func LeaseTTLMin(c *Config) int64 {
+	ticks := 3 * ElectionTicks(c) / 2
 	return int64((time.Duration(ticks)*c.Heartbeat + time.Second - 1) / time.Second)
 }
 
@@ -320,8 +318,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("unexpected clusterState %q: --initial-cluster-state is new or existing",
 			c.InitialClusterState)
 	}
-	_, err := c.retention()
-	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), c.markTLS(c.validateTLS()),
+	_, err := Retention(c)
+	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), MarkTLS(c, c.validateTLS()),
 		c.validateLearner(), c.validateBackup())
 }
 
@@ -375,162 +373,10 @@ func (c *Config) validateLimits() error {
 		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", c.CompactHashCheckTime)
 	case c.MaxLearners < 0:
 		return fatal.Mark(fmt.Errorf("--max-learners must not be negative (set to %d)", c.MaxLearners))
-	case c.FreelistType != freelistMap && c.FreelistType != freelistArray:
-		return fmt.Errorf("--backend-bbolt-freelist-type=%q: must be %s or %s", c.FreelistType, freelistMap, freelistArray)
+	case c.FreelistType != freelistMap && c.FreelistType != FreelistArray:
+		return fmt.Errorf("--backend-bbolt-freelist-type=%q: must be %s or %s", c.FreelistType, freelistMap, FreelistArray)
 	}
 	return nil
-}
-
-func (c *Config) validateURLs() error {
-	if len(c.ListenClientURLs) == 0 || len(c.ListenPeerURLs) == 0 {
-		return errors.New("--listen-client-urls and --listen-peer-urls must each name at least one URL")
-	}
-	if len(c.AdvertiseClientURLs) == 0 {
-		return errors.New("--advertise-client-urls is required when --listen-client-urls is set explicitly")
-	}
-	for _, u := range slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenPeerURLs, c.ListenMetricsURLs,
-		c.ListenDebugURLs) {
-		if err := checkListenURL(u); err != nil {
-			return err
-		}
-	}
-	for _, u := range c.ListenClientHTTPURLs {
-		if slices.Contains(c.ListenClientURLs, u) {
-			return fatal.Mark(fmt.Errorf("cannot bind both --listen-client-urls and --listen-client-http-urls on the same "+
-				"url %s: give them different ports", u.String()))
-		}
-	}
-	return nil
-}
-
-// checkName refuses a new member that --initial-cluster does not name. A member that has been in a cluster before is
-// not asked: --initial-cluster does not count for it.
-func (c *Config) checkName() error {
-	members, err := ParseCluster(c.InitialCluster)
-	if err != nil {
-		return err
-	}
-	if _, ok := members[c.Name]; !ok {
-		return fmt.Errorf("couldn't find local name %q in the initial cluster configuration: --name must be one of the "+
-			"names in --initial-cluster (%s)", c.Name, c.InitialCluster)
-	}
-	owners := map[string]string{}
-	for name, urls := range members {
-		for _, u := range urls {
-			if other, taken := owners[u]; taken && other != name {
-				return fmt.Errorf("initial cluster %s has duplicate url: %s is that of %s and of %s", c.InitialCluster, u,
-					min(name, other), max(name, other))
-			}
-			owners[u] = name
-		}
-	}
-	return nil
-}
-
-// checkListenURL refuses what one cannot bind to.
-func checkListenURL(u url.URL) error {
-	switch u.Scheme {
-	case "unix", "unixs":
-		return nil
-	case "http", "https":
-	default:
-		return fmt.Errorf("listen URL %q: the scheme must be http, https, unix or unixs", u.String())
-	}
-	host, _, err := net.SplitHostPort(u.Host)
-	if err != nil {
-		return fmt.Errorf("listen URL %q: %w", u.String(), err)
-	}
-	if host != "localhost" && host != "" && net.ParseIP(host) == nil {
-		return fmt.Errorf("expected IP in URL for binding (%s)", u.String())
-	}
-	return nil
-}
-
-// ParseCluster reads "name=url,name=url"; a name may be given several times, once for each of its URLs.
-func ParseCluster(s string) (map[string][]string, error) {
-	members := map[string][]string{}
-	for part := range strings.SplitSeq(s, ",") {
-		part = strings.TrimSpace(part)
-		if part == "" {
-			continue
-		}
-		name, address, ok := strings.Cut(part, "=")
-		if !ok {
-			return nil, fmt.Errorf("error setting up initial cluster: %q is not name=url (--initial-cluster)", part)
-		}
-		if _, err := ParseURLs(address); err != nil {
-			return nil, fmt.Errorf("error setting up initial cluster: %w (--initial-cluster)", err)
-		}
-		members[name] = append(members[name], address)
-	}
-	if len(members) == 0 {
-		return nil, fmt.Errorf("--initial-cluster %q names no member: give name=peer-url", s)
-	}
-	return members, nil
-}
-
-// ParseURLs reads a comma-separated list of URLs and says which one is wrong. An empty list gives nil.
-func ParseURLs(s string) ([]url.URL, error) {
-	var urls []url.URL
-	for part := range strings.SplitSeq(s, ",") {
-		part = strings.TrimSpace(part)
-		if part == "" {
-			continue
-		}
-		u, err := url.Parse(part)
-		if err == nil {
-			err = checkURLForm(u)
-		}
-		if err != nil && !strings.Contains(part, "://") {
-			return nil, fmt.Errorf("%w: a URL begins with its scheme, as in http://%s", err, part)
-		}
-		if err != nil {
-			return nil, err
-		}
-		urls = append(urls, *u)
-	}
-	return urls, nil
-}
-
-func checkURLForm(u *url.URL) error {
-	switch u.Scheme {
-	case "http", "https":
-		if _, _, err := net.SplitHostPort(u.Host); err != nil {
-			return fmt.Errorf("URL address does not have the form \"host:port\": %s", u.String())
-		}
-		if u.Path != "" && u.Path != "/" {
-			return fmt.Errorf("URL must not contain a path: %s", u.String())
-		}
-	case "unix", "unixs":
-	default:
-		return fmt.Errorf("URL scheme must be http, https, unix, or unixs: %s", u.String())
-	}
-	return nil
-}
-
-func mustURLs(s string) []url.URL {
-	urls, err := ParseURLs(s)
-	if err != nil {
-		panic(err)
-	}
-	return urls
-}
-
-// URLStrings is the inverse of ParseURLs, one string for each URL.
-func URLStrings(urls []url.URL) []string {
-	out := make([]string, len(urls))
-	for i := range urls {
-		out[i] = urls[i].String()
-	}
-	return out
-}
-
-// dataDir is where the member's files are.
-func (c *Config) dataDir() string {
-	if c.DataDir != "" {
-		return c.DataDir
-	}
-	return c.Name + ".etcd"
 }
 
 // hostIsDefault reports whether neither names nor URLs of the cluster were chosen, so that InitialCluster follows Name.
@@ -540,7 +386,7 @@ func (c *Config) hostIsDefault() bool {
 
 // Complete fills what follows from other fields: the initial cluster from the name and the advertised peer URLs.
 func (c *Config) Complete() {
-	if c.hostIsDefault() && c.Discovery.enabled() {
+	if c.hostIsDefault() && Enabled(&c.Discovery) {
 		c.InitialCluster = ""
 	}
 	if c.hostIsDefault() && c.Name != "" && (c.Name != nameDefault || len(c.AdvertisePeerURLs) > 0) {
@@ -552,10 +398,10 @@ func (c *Config) Complete() {
 	}
 }
 
-// ensureDir makes a directory that only its owner may read.
-func ensureDir(path string) error {
-	if err := os.MkdirAll(path, 0o700); err != nil {
-		return fmt.Errorf("data directory %s: %w", path, err)
+// BcryptCost is the effective cost. As in etcd, a value out of range means the default.
+func BcryptCost(c *Config) uint {
+	if cost := c.Waiting.BcryptCost; uint(bcrypt.MinCost) <= cost && cost <= uint(bcrypt.MaxCost) {
+		return cost
 	}
-	return nil
+	return uint(bcrypt.DefaultCost)
 }

@@ -1,15 +1,17 @@
 //go:build !unix
 
-package node
+package sockets
 
 import (
 	"errors"
 	"net"
 	"syscall"
+
+	"troupe/cmd/node/internal/config"
 )
 
 // socketOptions refuses what only Unix has.
-func socketOptions(cfg *Config) net.ListenConfig {
+func socketOptions(cfg *config.Config) net.ListenConfig {
 	if !cfg.ReusePort && !cfg.ReuseAddress {
 		return net.ListenConfig{}
 	}

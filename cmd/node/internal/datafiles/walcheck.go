@@ -1,4 +1,4 @@
-package node
+package datafiles
 
 import (
 	"context"
@@ -14,9 +14,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/datadir"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/transport/peerapi"
 )
 
 const replaceAdvice = "if the other members have a quorum, remove this member and add it again with both directories " +
@@ -25,41 +28,42 @@ const replaceAdvice = "if the other members have a quorum, remove this member an
 // restoredProbeTimeout is how long the first start after a restore waits for peers that are starting too.
 const restoredProbeTimeout = time.Second
 
-func dirOf(cfg *Config, d raftactor.Disk) datadir.Dir {
-	return datadir.Dir{Disk: d, Data: cfg.dataDir(), WAL: cfg.WALDir}
+func dirOf(cfg *config.Config, d raftactor.Disk) datadir.Dir {
+	return datadir.Dir{Disk: d, Data: config.DataDir(cfg), WAL: cfg.WALDir}
 }
 
 // checkLoneWAL handles a WAL without a database, before an empty database is created for it. As in etcd, a WAL that
 // holds the whole history rebuilds the database.
-func checkLoneWAL(cfg *Config, log zerolog.Logger) error {
-	if _, err := os.Lstat(filePathOf(cfg)); !errors.Is(err, fs.ErrNotExist) {
+func checkLoneWAL(cfg *config.Config, log zerolog.Logger) error {
+	if _, err := os.Lstat(config.FilePathOf(cfg)); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	wal, err := raftactor.InspectLog(disk.ReadOnly(), walDirOf(cfg), math.MaxUint64)
+	wal, err := raftactor.InspectLog(disk.ReadOnly(), config.WalDirOf(cfg), math.MaxUint64)
 	if errors.Is(err, raftactor.ErrLogMissing) {
 		return nil
 	}
 	if err != nil {
-		return describeLogError(err, walDirOf(cfg))
+		return describeLogError(err, config.WalDirOf(cfg))
 	}
 	empty := raftactor.DatabaseState{Membership: &proto.Membership{}}
 	if installing, err := dirOf(cfg, disk.ReadOnly()).Installing(wal, empty); installing || err != nil {
 		return err
 	}
-	advice := fmt.Sprintf("to start as a new member, remove the *.wal files from %s", walDirOf(cfg))
+	advice := fmt.Sprintf("to start as a new member, remove the *.wal files from %s", config.WalDirOf(cfg))
 	if err := datadir.Match(wal, empty); err != nil {
 		return fmt.Errorf("the database %s is missing, but %s holds the WAL of member %s: %w. Check --data-dir and that "+
-			"its volume is mounted; %s. If the database is lost: %s", filePathOf(cfg), walDirOf(cfg), wal.Meta.Member, err,
+			"its volume is mounted; %s. If the database is lost: %s", config.FilePathOf(cfg), config.WalDirOf(cfg),
+			wal.Meta.Member, err,
 			advice, replaceAdvice)
 	}
-	log.Warn().Str("wal-dir", walDirOf(cfg)).Stringer("local-member-id", wal.Meta.Member).
+	log.Warn().Str("wal-dir", config.WalDirOf(cfg)).Stringer("local-member-id", wal.Meta.Member).
 		Str("hint", advice+", and the data directory").Msg("the database is missing; rebuilding it from the WAL")
 	return nil
 }
 
 // checkWAL refuses a WAL that does not belong to the database or to this member. It accepts any database that a
 // leader's snapshot is about to replace.
-func (f *files) checkWAL(cfg *Config, seams Seams, wal *raftactor.Recovered) error {
+func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recovered) error {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
 	if installing, err := dir.Installing(wal, db); installing || err != nil {
 		return err
@@ -76,26 +80,28 @@ func (f *files) checkWAL(cfg *Config, seams Seams, wal *raftactor.Recovered) err
 	case datadir.JustRestored(db):
 		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. If other members still hold the cluster's "+
 			"data, do not start from the backup: remove this member and add it again with both directories empty. If all "+
-			"members were restored from it, remove the *.wal files from %s", walDirOf(cfg))
+			"members were restored from it, remove the *.wal files from %s", config.WalDirOf(cfg))
 	case second != nil:
-		advice = fmt.Sprintf("Remove the *.wal files from %s, and move those from %s there", walDirOf(cfg), dir.DefaultWAL())
+		advice = fmt.Sprintf("Remove the *.wal files from %s, and move those from %s there", config.WalDirOf(cfg),
+			dir.DefaultWAL())
 	}
-	return fmt.Errorf("the WAL in %s and the database %s do not belong together: %w. %s", walDirOf(cfg),
-		filePathOf(cfg), err, advice)
+	return fmt.Errorf("the WAL in %s and the database %s do not belong together: %w. %s", config.WalDirOf(cfg),
+		config.FilePathOf(cfg), err, advice)
 }
 
 // checkIdentity refuses a --wal-dir of another member of the same cluster, whose vote this process would cast a second
 // time. It takes both the name and the peer URLs of a different member as proof: either alone can be changed.
-func checkIdentity(cfg *Config, id proto.MemberID, m *proto.Membership) error {
+func checkIdentity(cfg *config.Config, id proto.MemberID, m *proto.Membership) error {
 	owner := m.Member(id)
 	if cfg.WALDir == "" || cfg.ForceNewCluster || owner == nil || owner.Name == cfg.Name {
 		return nil
 	}
-	urls := slices.Sorted(slices.Values(URLStrings(cfg.AdvertisePeerURLs)))
+	urls := slices.Sorted(slices.Values(config.URLStrings(cfg.AdvertisePeerURLs)))
 	for _, other := range m.Members {
 		if other.Name == cfg.Name && slices.Equal(urls, slices.Sorted(slices.Values(other.PeerURLs))) {
 			return fmt.Errorf("the WAL in %s belongs to member %s (%q), but --name and --initial-advertise-peer-urls are "+
-				"those of member %s: pass this member's own --wal-dir. If its WAL is lost: %s", walDirOf(cfg), id, owner.Name,
+				"those of member %s: pass this member's own --wal-dir. If its WAL is lost: %s", config.WalDirOf(cfg), id,
+				owner.Name,
 				other.ID, replaceAdvice)
 		}
 	}
@@ -104,7 +110,7 @@ func checkIdentity(cfg *Config, id proto.MemberID, m *proto.Membership) error {
 
 // supplyRestoredWAL creates the WAL of a restored database that has none, which is what a restore without --wal-dir
 // leaves. It reports false if the database has been used, or if the member's identity is in doubt.
-func (f *files) supplyRestoredWAL(cfg *Config, seams Seams, plan planner) (bool, error) {
+func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner) (bool, error) {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
 	if !datadir.JustRestored(db) {
 		return false, nil
@@ -123,33 +129,33 @@ func (f *files) supplyRestoredWAL(cfg *Config, seams Seams, plan planner) (bool,
 		}
 		meta.Member = p.Member
 	}
-	if _, _, err := raftactor.CreateRestoredLog(seams.Disk, walDirOf(cfg), f.snapDir, meta,
+	if _, _, err := raftactor.CreateRestoredLog(seams.Disk, config.WalDirOf(cfg), f.SnapDir, meta,
 		db.Membership.Members); err != nil {
 		return false, fmt.Errorf("create the WAL of the restored database: %w", err)
 	}
-	seams.Log.Info().Str("wal-dir", walDirOf(cfg)).Msg("created the WAL of the restored database")
+	seams.Log.Info().Str("wal-dir", config.WalDirOf(cfg)).Msg("created the WAL of the restored database")
 	return true, nil
 }
 
-// checkRestoredAlone refuses the first start after a restore if a peer with the same cluster ID knows this member from
+// CheckRestoredAlone refuses the first start after a restore if a peer with the same cluster ID knows this member from
 // before. That peer was not restored, and its leader would replay the old log over the backup.
-func (t *Troupe) checkRestoredAlone(ctx context.Context, f *files) error {
-	if f.recovered == nil || !datadir.JustRestored(f.database()) || !datadir.Unused(f.recovered) {
+func (f *Files) CheckRestoredAlone(ctx context.Context, client *peerapi.Client) error {
+	if f.Recovered == nil || !datadir.JustRestored(f.database()) || !datadir.Unused(f.Recovered) {
 		return nil
 	}
 	knowsThisMember := func(ctx context.Context, _ proto.MemberID, url string) bool {
-		members, cluster, err := t.peers.Members(ctx, url)
-		return err == nil && cluster == f.meta.Cluster && slices.ContainsFunc(members, func(m proto.Member) bool {
-			return m.ID == f.meta.Member && len(m.ClientURLs) > 0
+		members, cluster, err := client.Members(ctx, url)
+		return err == nil && cluster == f.Meta.Cluster && slices.ContainsFunc(members, func(m proto.Member) bool {
+			return m.ID == f.Meta.Member && len(m.ClientURLs) > 0
 		})
 	}
-	if !anyOtherVoter(ctx, f.restored.Membership, f.meta.Member, restoredProbeTimeout, knowsThisMember) {
+	if !peers.AnyOtherVoter(ctx, f.Restored.Membership, f.Meta.Member, restoredProbeTimeout, knowsThisMember) {
 		return nil
 	}
 	return fmt.Errorf("member %s was restored from a backup, but other members of cluster %s still run on their old "+
 		"data, and they would diverge. To keep their data, remove this member and add it again with empty directories. To "+
 		"go back to the backup, stop and restore all members, with a new --initial-cluster-token",
-		f.meta.Member, f.meta.Cluster)
+		f.Meta.Member, f.Meta.Cluster)
 }
 
 // removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.
@@ -168,7 +174,7 @@ func removeDuplicateWAL(dir datadir.Dir) error {
 }
 
 // missingWAL explains why a database that has applied entries does not start without its WAL.
-func (f *files) missingWAL(cfg *Config, seams Seams) error {
+func (f *Files) missingWAL(cfg *config.Config, seams Seams) error {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
 	advice := "check --wal-dir and that its volume is mounted, or bring the log back, or "
 	switch {
@@ -183,5 +189,5 @@ func (f *files) missingWAL(cfg *Config, seams Seams) error {
 		advice += "restore from a snapshot"
 	}
 	return fmt.Errorf("the log directory %s is missing or empty, but the database %s holds index %d: %s",
-		walDirOf(cfg), filePathOf(cfg), db.Index, advice)
+		config.WalDirOf(cfg), config.FilePathOf(cfg), db.Index, advice)
 }

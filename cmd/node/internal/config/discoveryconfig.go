@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"cmp"
@@ -45,7 +45,8 @@ func defaultDiscovery() DiscoveryConfig {
 	}
 }
 
-func (d *DiscoveryConfig) enabled() bool { return d.SRVDomain != "" || len(d.Endpoints) > 0 }
+// Enabled reports whether discovery is configured.
+func Enabled(d *DiscoveryConfig) bool { return d.SRVDomain != "" || len(d.Endpoints) > 0 }
 
 func (d *DiscoveryConfig) credentials() (user, password string) {
 	if d.Password != "" {
@@ -59,7 +60,7 @@ func (c *Config) validateDiscovery() error {
 	d := &c.Discovery
 	static, v3 := c.InitialCluster != "" && !c.hostIsDefault(), len(d.Endpoints) > 0
 	switch {
-	case static && d.enabled(), v3 && d.SRVDomain != "":
+	case static && Enabled(d), v3 && d.SRVDomain != "":
 		return errors.New(`multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", ` +
 			`"discovery-endpoints" or "discovery-srv"`)
 	case v3 != (d.Token != ""):
@@ -70,8 +71,8 @@ func (c *Config) validateDiscovery() error {
 	return nil
 }
 
-// clientSpec returns the settings of the client. It refuses those with which no connection attempt can succeed.
-func (d *DiscoveryConfig) clientSpec() (clientv3.ConfigSpec, error) {
+// ClientSpec returns the settings of the client. It refuses those with which no connection attempt can succeed.
+func ClientSpec(d *DiscoveryConfig) (clientv3.ConfigSpec, error) {
 	user, password := d.credentials()
 	switch {
 	case (user == "") != (password == ""):

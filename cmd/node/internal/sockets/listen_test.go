@@ -1,4 +1,4 @@
-package node
+package sockets
 
 import (
 	"net"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"troupe/cmd/node/internal/config"
 )
 
 func TestListen_PortInUseNamesFlagAndAddress(t *testing.T) {
@@ -15,12 +17,12 @@ func TestListen_PortInUseNamesFlagAndAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	cfg := Default()
-	cfg.ListenPeerURLs = mustURLs("http://127.0.0.1:0")
-	cfg.ListenClientURLs = mustURLs("http://" + taken.Addr().String())
+	cfg := config.Default()
+	cfg.ListenPeerURLs = config.MustURLs("http://127.0.0.1:0")
+	cfg.ListenClientURLs = config.MustURLs("http://" + taken.Addr().String())
 	names := func(flag string) {
 		t.Helper()
-		_, err := listen(&cfg)
+		_, err := Listen(&cfg)
 		if err == nil {
 			t.Fatal("two listeners on one port")
 		}
@@ -31,7 +33,7 @@ func TestListen_PortInUseNamesFlagAndAddress(t *testing.T) {
 		}
 	}
 	names("--listen-client-urls")
-	cfg.ListenClientURLs, cfg.ListenDebugURLs = mustURLs("http://127.0.0.1:0"), cfg.ListenClientURLs
+	cfg.ListenClientURLs, cfg.ListenDebugURLs = config.MustURLs("http://127.0.0.1:0"), cfg.ListenClientURLs
 	names("--debug-listen-urls")
 }
 
@@ -55,18 +57,18 @@ func TestListen_SocketFileOfAKilledProcessIsReplacedALiveOneIsNot(t *testing.T) 
 }
 
 func TestListen_PlainAndTLSShareOnlyTheSameAddress(t *testing.T) {
-	dir, cfg := t.TempDir(), Default()
+	dir, cfg := t.TempDir(), config.Default()
 	t.Chdir(dir)
-	cfg.ListenPeerURLs = mustURLs("unixs://peer:1")
-	cfg.ListenClientURLs = mustURLs("https://127.0.0.1:0,unixs://./a,unix://./b,http://127.0.0.1:0")
-	l, err := listen(&cfg)
+	cfg.ListenPeerURLs = config.MustURLs("unixs://peer:1")
+	cfg.ListenClientURLs = config.MustURLs("https://127.0.0.1:0,unixs://./a,unix://./b,http://127.0.0.1:0")
+	l, err := Listen(&cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = l.close() }()
+	defer func() { _ = l.Close() }()
 	var got [][2]bool
-	for _, s := range slices.Concat(l.peers, l.clients) {
-		got = append(got, [2]bool{s.plain, s.secure})
+	for _, s := range slices.Concat(l.Peers, l.Clients) {
+		got = append(got, [2]bool{s.Plain, s.Secure})
 	}
 	if want := [][2]bool{{false, true}, {true, true}, {false, true}, {true, false}}; !slices.Equal(got, want) {
 		t.Errorf("plaintext and TLS of each socket: %v, want %v", got, want)

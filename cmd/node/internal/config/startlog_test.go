@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"strings"
@@ -22,28 +22,28 @@ func TestDangers_EachIsNamedAndNothingElse(t *testing.T) {
 		"all segments":  {func(c *Config) { c.MaxWALs = 0 }, []string{"--max-wals"}},
 		"lazy file":     {func(c *Config) { c.BatchInterval = time.Minute }, []string{"--backend-batch-interval"}},
 		"open to all": {func(c *Config) {
-			c.ListenClientURLs = mustURLs("http://0.0.0.0:2379,http://127.0.0.1:2379")
-			c.AdvertiseClientURLs = mustURLs("http://10.0.0.1:2379")
+			c.ListenClientURLs = MustURLs("http://0.0.0.0:2379,http://127.0.0.1:2379")
+			c.AdvertiseClientURLs = MustURLs("http://10.0.0.1:2379")
 		}, []string{"require no client certificate"}},
-		"open, told as local": {func(c *Config) { c.ListenClientURLs = mustURLs("http://10.0.0.1:2379") },
+		"open, told as local": {func(c *Config) { c.ListenClientURLs = MustURLs("http://10.0.0.1:2379") },
 			[]string{"require no client certificate", "addresses of this machine only"}},
-		"told as every address": {func(c *Config) { c.AdvertiseClientURLs = mustURLs("http://[::]:2379") },
+		"told as every address": {func(c *Config) { c.AdvertiseClientURLs = MustURLs("http://[::]:2379") },
 			[]string{"means every address"}},
-		"open debug pages": {func(c *Config) { c.ListenDebugURLs = mustURLs("http://0.0.0.0:1") },
+		"open debug pages": {func(c *Config) { c.ListenDebugURLs = MustURLs("http://0.0.0.0:1") },
 			[]string{"--debug-listen-urls"}},
-		"no host": {func(c *Config) { c.ListenMetricsURLs = mustURLs("http://:2381") },
+		"no host": {func(c *Config) { c.ListenMetricsURLs = MustURLs("http://:2381") },
 			[]string{"--listen-metrics-urls http://:2381 has no host and binds every interface"}},
-		"no port": {func(c *Config) { c.ListenClientURLs = mustURLs("http://127.0.0.1:") }, []string{"has no port"}},
+		"no port": {func(c *Config) { c.ListenClientURLs = MustURLs("http://127.0.0.1:") }, []string{"has no port"}},
 		"advertised without a host": {func(c *Config) {
-			c.AdvertiseClientURLs, c.AdvertisePeerURLs = mustURLs("http://:2379"), mustURLs("http://:2380")
+			c.AdvertiseClientURLs, c.AdvertisePeerURLs = MustURLs("http://:2379"), MustURLs("http://:2380")
 		}, []string{"--advertise-client-urls", "--initial-advertise-peer-urls"}},
 		"mutual TLS": {func(c *Config) {
-			c.ListenPeerURLs, c.PeerTLS = mustURLs("https://10.0.0.1:1"), TLSConfig{CertFile: "c", TrustedCAFile: "ca"}
+			c.ListenPeerURLs, c.PeerTLS = MustURLs("https://10.0.0.1:1"), TLSConfig{CertFile: "c", TrustedCAFile: "ca"}
 		}, nil},
 		"certificates beside http": {func(c *Config) {
-			c.ListenPeerURLs, c.PeerTLS = mustURLs("http://10.0.0.1:1"), TLSConfig{CertFile: "c", TrustedCAFile: "ca"}
+			c.ListenPeerURLs, c.PeerTLS = MustURLs("http://10.0.0.1:1"), TLSConfig{CertFile: "c", TrustedCAFile: "ca"}
 		}, []string{"may act as a member", "do not apply to the peer URL"}},
-		"a socket file": {func(c *Config) { c.ListenClientURLs = mustURLs("unix://localhost:1") }, nil},
+		"a socket file": {func(c *Config) { c.ListenClientURLs = MustURLs("unix://localhost:1") }, nil},
 	} {
 		cfg := Default()
 		c.change(&cfg)

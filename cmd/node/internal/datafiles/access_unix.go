@@ -1,6 +1,6 @@
 //go:build unix
 
-package node
+package datafiles
 
 import (
 	"cmp"
@@ -15,20 +15,22 @@ import (
 	"golang.org/x/sys/unix"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/config"
 )
 
-// checkAccess explains why the data or WAL directory cannot be used. It also finds directories that would only fail
+// CheckAccess explains why the data or WAL directory cannot be used. It also finds directories that would only fail
 // later, at the next snapshot or WAL segment. It changes nothing.
-func checkAccess(cfg *Config) error {
-	setting := "--data-dir " + cfg.dataDir()
-	err := cmp.Or(fatal.Mark(checkDirectory(snapDirOf(cfg))), checkPermissions(filePathOf(cfg), unix.R_OK|unix.W_OK))
+func CheckAccess(cfg *config.Config) error {
+	setting := "--data-dir " + config.DataDir(cfg)
+	err := cmp.Or(fatal.Mark(checkDirectory(config.SnapDirOf(cfg))), checkPermissions(config.FilePathOf(cfg),
+		unix.R_OK|unix.W_OK))
 	if err != nil {
 		return fmt.Errorf("%s: %w", setting, err)
 	}
 	if cfg.WALDir != "" {
 		setting = "--wal-dir " + cfg.WALDir
 	}
-	if err := checkWALAccess(filepath.Clean(walDirOf(cfg))); err != nil {
+	if err := checkWALAccess(filepath.Clean(config.WalDirOf(cfg))); err != nil {
 		return fmt.Errorf("%s: %w", setting, err)
 	}
 	return nil

@@ -1,4 +1,4 @@
-package node
+package datafiles
 
 import "troupe/raftactor/disk"
 
@@ -21,3 +21,6 @@ func unsynced(f disk.File, err error) (disk.File, error) {
 	}
 	return unsyncedFile{f}, nil
 }
+
+// Unsynced returns d without fsync.
+func Unsynced(d disk.Disk) disk.Disk { return unsyncedDisk{d} }

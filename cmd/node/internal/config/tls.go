@@ -1,0 +1,104 @@
+package config
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/certs"
+	"troupe/proto"
+)
+
+// TLSConfig holds the TLS settings for clients or for peers. They apply to URLs with the scheme https or unixs. All
+// files are reloaded when they change.
+type TLSConfig struct {
+	// CertFile and KeyFile are the certificate chain and the private key that listeners present, in PEM.
+	CertFile, KeyFile string
+	// ClientCertFile and ClientKeyFile replace them when dialing. Only peers are dialed.
+	ClientCertFile, ClientKeyFile string
+	// TrustedCAFile verifies the other end and implies ClientCertAuth. CRLFile lists revoked certificates.
+	TrustedCAFile, CRLFile string
+	// ClientCertAuth requires a certificate of callers. Without TrustedCAFile, the system's CAs verify it.
+	ClientCertAuth bool
+	// AllowedCNs or AllowedHostnames, if not empty, admit only certificates with one of these names.
+	AllowedCNs, AllowedHostnames []string
+	// SkipClientSANVerification admits callers of the peer or metrics port from addresses their certificate lacks.
+	SkipClientSANVerification bool
+	// AutoTLS creates a self-signed certificate if CertFile is empty. Peers are not verified then.
+	AutoTLS bool
+}
+
+// TLSSides returns the TLS configuration for clients and for peers.
+func TLSSides(c *Config) (client, peer certs.Config) {
+	side := func(side certs.Side, flags TLSConfig, listen, advertise []url.URL) certs.Config {
+		return certs.Config{
+			Side: side, Flags: certs.Flags(flags), Listen: listen, Advertise: advertise,
+			Protocol: certs.Protocol{MinVersion: c.TLSMinVersion, MaxVersion: c.TLSMaxVersion, CipherSuites: c.CipherSuites},
+			AutoDir:  filepath.Join(DataDir(c), "fixtures", string(side)), AutoYears: c.Waiting.SelfSignedCertValidity,
+			Resolver: net.DefaultResolver,
+		}
+	}
+	// Plain metrics URLs beside TLS for clients are usual and deserve no warning.
+	metrics := slices.DeleteFunc(slices.Clone(c.ListenMetricsURLs), func(u url.URL) bool { return !certs.IsTLS(u) })
+	clientURLs := slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenDebugURLs, metrics)
+	return side(certs.Client, c.ClientTLS, clientURLs, c.AdvertiseClientURLs),
+		side(certs.Peer, c.PeerTLS, c.ListenPeerURLs, c.AdvertisePeerURLs)
+}
+
+func (c *Config) validateTLS() error {
+	client, peer := TLSSides(c)
+	return cmp.Or(client.Check(), client.Validate(), peer.Validate())
+}
+
+// WarnOfStoredPeerURLs checks the URLs that peers dial. After the first start, the flags no longer change them.
+func WarnOfStoredPeerURLs(c *Config, log zerolog.Logger, self proto.Member) {
+	_, peer := TLSSides(c)
+	for _, stored := range self.PeerURLs {
+		if u, err := url.Parse(stored); err == nil && peer.WrongScheme(*u) {
+			log.Warn().Str("url", stored).Stringer("local-member-id", self.ID).
+				Msg("the member's stored peer URL has a port that is served only with the other scheme, so peers cannot " +
+					"connect; change it with `troupectl member update`, or change --listen-peer-urls")
+		}
+	}
+}
+
+// MarkTLS marks an error of the TLS settings. troupe checks more than etcd, so it repeats etcd's checks.
+func MarkTLS(c *Config, err error) error {
+	if err == nil {
+		return nil
+	}
+	etcds := *c
+	etcds.ListenDebugURLs = nil
+	client, peer := TLSSides(&etcds)
+	versions := certs.Protocol{MinVersion: c.TLSMinVersion, MaxVersion: c.TLSMaxVersion}
+	if versions.Check() != nil || c.TLSMinVersion == "TLS1.3" && len(c.CipherSuites) > 0 {
+		return err // etcd stops earlier, with a warning
+	}
+	if client.Check() != nil || lacksFiles(client) || lacksFiles(peer) {
+		return fatal.Mark(err)
+	}
+	return err
+}
+
+// lacksFiles reports whether a side lacks a file that etcd loads at its start.
+func lacksFiles(side certs.Config) bool {
+	switch {
+	case !slices.ContainsFunc(side.Listen, certs.IsTLS):
+		_, err := tls.LoadX509KeyPair(side.CertFile, side.KeyFile)
+		return side.Side == certs.Peer && side.CertFile != "" && err != nil // it is needed for dialing
+	case side.AutoTLS && side.CertFile == "":
+		return side.AutoYears == 0
+	}
+	if _, err := os.ReadFile(side.TrustedCAFile); side.TrustedCAFile != "" && err != nil {
+		return true
+	}
+	_, err := tls.LoadX509KeyPair(side.CertFile, side.KeyFile)
+	return err != nil
+}

@@ -1,0 +1,292 @@
+package datafiles
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/process"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+	"troupe/storeactor"
+)
+
+// Seams are what the files are opened with.
+type Seams struct {
+	Log  zerolog.Logger
+	Disk raftactor.Disk
+	// OpenFile replaces the database file of the operating system. It may be nil.
+	OpenFile func(path string) (storeactor.File, error)
+	// Inspect describes the database of a leader's snapshot.
+	Inspect func(path string) (raftactor.DatabaseState, error)
+	Memory  process.MemoryBudget
+}
+
+// Files is a member's data directory, opened: the database file with what it holds, and the log with what it holds.
+type Files struct {
+	File      storeactor.File
+	Restored  *storeactor.Restored
+	Log       *raftactor.Log
+	Recovered *raftactor.Recovered // nil when the log was just created
+	Meta      raftactor.LogMeta
+	Plan      bootstrap.Plan // zero on a restart
+	SnapDir   string
+	// duplicateWAL says that the data directory holds an unused copy of the WAL in --wal-dir.
+	duplicateWAL bool
+}
+
+// Planner finds the identity and the cluster of a member that has no history.
+type Planner func() (bootstrap.Plan, error)
+
+// Open opens or makes the data directory. The database file comes first: its lock is what keeps a second process
+// out, and a crash between the two leaves an empty file without a log, which is a fresh start again.
+func Open(cfg *config.Config, seams Seams, plan Planner) (*Files, error) {
+	plan = sync.OnceValues(plan)
+	if err := checkCluster(cfg, seams, plan); err != nil {
+		return nil, err
+	}
+	if seams.OpenFile == nil {
+		if err := checkLoneWAL(cfg, seams.Log); err != nil {
+			return nil, err
+		}
+	}
+	f := &Files{SnapDir: config.SnapDirOf(cfg)}
+	if err := seams.Disk.MakeDir(f.SnapDir); err != nil {
+		return nil, fmt.Errorf("data directory %s: %w", config.DataDir(cfg), err)
+	}
+	if err := f.openBoth(cfg, seams, plan); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// checkCluster refuses a new member that cannot find its cluster, before anything is made for it. Where there is a log
+// already --initial-cluster does not count, whatever it says; where there is a database only, something else is wrong.
+func checkCluster(cfg *config.Config, seams Seams, plan Planner) error {
+	exists, err := raftactor.LogExists(seams.Disk, config.WalDirOf(cfg))
+	if err != nil || exists {
+		return err
+	}
+	if _, err := os.Stat(config.FilePathOf(cfg)); err == nil {
+		return nil
+	}
+	_, err = plan()
+	return err
+}
+
+// removeLeftovers deletes what a crash has left beside the database file. Only the holder of the file's lock may.
+func removeLeftovers(dir string, seams Seams) error {
+	removed, err := storeactor.RemoveLeftovers(dir)
+	for _, name := range removed {
+		seams.Log.Info().Str("directory", dir).Str("file", name).Msg("removed a file that a crash had left half written")
+	}
+	if err != nil {
+		return fmt.Errorf("clean up %s: %w", dir, err)
+	}
+	return nil
+}
+
+func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
+	if err := f.openDatabase(cfg, seams); err != nil {
+		return err
+	}
+	exists, err := raftactor.LogExists(seams.Disk, config.WalDirOf(cfg))
+	if err == nil && !exists {
+		exists, err = f.supplyRestoredWAL(cfg, seams, plan)
+	}
+	if err != nil {
+		return err
+	}
+	if exists {
+		err = f.openLog(cfg, seams, plan)
+	} else {
+		err = f.createLog(cfg, seams, plan)
+	}
+	if err != nil {
+		return describeLogError(err, config.WalDirOf(cfg))
+	}
+	f.logOpened(cfg, seams.Log)
+	f.Restored.Membership.ClusterID = f.Meta.Cluster
+	if err := f.correctConfStates(seams); err != nil {
+		return err
+	}
+	if cfg.ForceNewCluster && f.Begun() {
+		return f.forceAlone(seams.Log)
+	}
+	return nil
+}
+
+func (f *Files) openDatabase(cfg *config.Config, seams Seams) error {
+	open := seams.OpenFile
+	if open == nil {
+		open = func(path string) (storeactor.File, error) { return openBolt(cfg, seams, path) }
+	}
+	file, err := open(config.FilePathOf(cfg))
+	if err != nil {
+		return err
+	}
+	f.File = file
+	f.Restored, err = storeactor.Restore(f.File, seams.Memory.ValueCache)
+	return err
+}
+
+// openLog opens an existing WAL and brings the database up to its start.
+func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
+	var err error
+	f.Log, f.Recovered, err = raftactor.OpenLogWithin(seams.Disk, config.WalDirOf(cfg), f.Restored.Index,
+		seams.Memory.Raft(),
+		func(wal *raftactor.Recovered) error { return f.checkWAL(cfg, seams, wal) })
+	if err != nil {
+		return f.noteReplaceable(err)
+	}
+	if f.duplicateWAL {
+		if err := removeDuplicateWAL(dirOf(cfg, seams.Disk)); err != nil {
+			seams.Log.Warn().Err(err).Msg("could not delete the unused WAL in the data directory")
+		}
+	}
+	f.Meta = f.Recovered.Meta
+	if f.Recovered.Repaired {
+		seams.Log.Warn().Str("directory", config.WalDirOf(cfg)).
+			Msg("the end of the log was torn by a crash and has been cut off; nothing acknowledged was in it")
+	}
+	if err := f.finishInstall(cfg, seams); err != nil {
+		return err
+	}
+	if f.Begun() {
+		return nil
+	}
+	// The first start ended before anything was written. A joiner has its ids, and the leader will find it.
+	if f.Plan.Joining = cfg.InitialClusterState == "existing"; f.Plan.Joining {
+		return nil
+	}
+	if f.Plan, err = plan(); err == nil && (f.Plan.Member != f.Meta.Member || f.Plan.Cluster != f.Meta.Cluster) {
+		err = fmt.Errorf("the log belongs to member %v of cluster %v, which --initial-cluster %q does not name",
+			f.Meta.Member, f.Meta.Cluster, cfg.InitialCluster)
+	}
+	return fatal.Unmark(err) // with a WAL, etcd does not look at the initial cluster
+}
+
+// logOpened writes what a start goes by: how far the file and the log are, and so how much is applied again.
+func (f *Files) logOpened(cfg *config.Config, log zerolog.Logger) {
+	r := f.Recovered
+	if r == nil {
+		log.Info().Str("data-dir", config.DataDir(cfg)).Stringer("local-member-id", f.Meta.Member).
+			Stringer("cluster-id", f.Meta.Cluster).Msg("made a new data directory")
+		return
+	}
+	commit := r.HardState.GetCommit()
+	log.Info().Str("data-dir", config.DataDir(cfg)).Stringer("local-member-id", f.Meta.Member).
+		Stringer("cluster-id", f.Meta.Cluster).Uint64("applied-index", uint64(f.Restored.Index)).
+		Uint64("commit-index", commit).Uint64("entries-to-apply", commit-min(commit, uint64(f.Restored.Index))).
+		Uint64("snapshot-index", uint64(r.Start.Index)).Int64("db-size-bytes", f.Restored.Sizes.Total).
+		Int("leases", len(f.Restored.Leases)).Msg("opened the data directory")
+}
+
+// forceAlone is --force-new-cluster.
+func (f *Files) forceAlone(log zerolog.Logger) error {
+	last := f.Recovered.Last()
+	removed, err := raftactor.ForceAlone(f.Log, f.Recovered, f.Restored.Index, f.Restored.Membership)
+	if err != nil {
+		return fmt.Errorf("--force-new-cluster: %w", err)
+	}
+	if len(removed) > 0 {
+		names := make([]string, len(removed))
+		for i, id := range removed {
+			names[i] = f.Restored.Membership.NameOf(id)
+		}
+		log.Warn().Stringers("removed", stringers(removed)).Strs("removed-names", names).
+			Stringer("local-member-id", f.Meta.Member).
+			Uint64("dropped-entries", uint64(last)+uint64(len(removed))-uint64(f.Recovered.Last())).
+			Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
+				"their data, and leave the flag out from now on")
+	}
+	return nil
+}
+
+func stringers[T fmt.Stringer](values []T) []fmt.Stringer {
+	out := make([]fmt.Stringer, len(values))
+	for i := range values {
+		out[i] = values[i]
+	}
+	return out
+}
+
+// Begun reports whether the log holds a cluster already, so that --initial-cluster does not count any more.
+func (f *Files) Begun() bool {
+	r := f.Recovered
+	return r != nil && (r.Start.Index > 0 || r.HardState.GetTerm() > 0)
+}
+
+func (f *Files) createLog(cfg *config.Config, seams Seams, plan Planner) error {
+	if f.Restored.Index > 0 {
+		return markMissingWAL(cfg, f.missingWAL(cfg, seams), plan)
+	}
+	var err error
+	if f.Plan, err = plan(); err != nil {
+		return err
+	}
+	f.Meta = raftactor.LogMeta{Member: f.Plan.Member, Cluster: f.Plan.Cluster}
+	f.Log, err = raftactor.CreateLog(seams.Disk, config.WalDirOf(cfg), f.Meta)
+	return err
+}
+
+// describeLogError says what to do about a log that cannot be opened.
+func describeLogError(err error, dir string) error {
+	if errors.Is(err, disk.ErrLocked) {
+		err = fmt.Errorf("%w (is another member running on %s?)", err, dir)
+	}
+	return markWAL(err)
+}
+
+// Close gives everything back that was opened and has no other owner yet.
+func (f *Files) Close() error {
+	var logErr error
+	if f.Log != nil {
+		logErr = f.Log.Close()
+	}
+	return errors.Join(logErr, f.closeDatabase())
+}
+
+func (f *Files) closeDatabase() error {
+	if f.File == nil {
+		return nil
+	}
+	if f.Restored != nil && f.Restored.View != nil {
+		f.Restored.View.Release()
+	}
+	file := f.File
+	f.File, f.Restored = nil, nil
+	return file.Close()
+}
+
+// openBolt opens the database file of the operating system.
+func openBolt(cfg *config.Config, s Seams, path string) (storeactor.File, error) {
+	if err := config.EnsureDir(filepath.Dir(path)); err != nil {
+		return nil, err
+	}
+	file, err := storeactor.OpenBoltFile(path, storeactor.BoltOptions{
+		QuotaBytes:    cfg.QuotaBytes,
+		NoSync:        cfg.UnsafeNoFsync,
+		ArrayFreelist: cfg.FreelistType == config.FreelistArray,
+		Locked:        cfg.MemoryLock,
+	})
+	switch {
+	case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):
+		return nil, fmt.Errorf("%w (with --memory-mlock, which needs CAP_IPC_LOCK or a limit of locked memory, "+
+			"ulimit -l, above the file's size)", err)
+	case err != nil:
+		return nil, err
+	}
+	if err := removeLeftovers(filepath.Dir(path), s); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}

@@ -1,0 +1,90 @@
+package datafiles
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/transport/peerapi"
+)
+
+// The functions of this file mark an error if etcd logs the same situation at level fatal. See package fatal.
+
+// markWAL marks an error of opening the WAL.
+func markWAL(err error) error {
+	damage, damaged := errors.AsType[*raftactor.LogDamage](err)
+	// etcd panics if it finds no record at all.
+	if damaged && damage.Garbled && damage.Offset > 0 || errors.Is(err, raftactor.ErrLogLocked) {
+		return fatal.Mark(err)
+	}
+	return err
+}
+
+// quorumProbeTimeout is how long a start with a damaged WAL waits for the other voters.
+const quorumProbeTimeout = 3 * time.Second
+
+// replaceableError is the damage of a WAL that has lost applied entries, with the members that the database lists.
+type replaceableError struct {
+	error
+	members *proto.Membership
+}
+
+func (e replaceableError) Unwrap() error { return e.error }
+
+// noteReplaceable prepares an error of opening the WAL for MarkReplaceable.
+func (f *Files) noteReplaceable(err error) error {
+	if damage, ok := errors.AsType[*raftactor.LogDamage](err); ok && damage.HidesApplied {
+		return replaceableError{err, f.Restored.Membership}
+	}
+	return err
+}
+
+// MarkReplaceable marks a WAL whose damage hides applied entries, if the other voters have a quorum without it. etcd
+// cuts such a WAL off and then panics at the leader's first heartbeat. This is the only mark that etcd does not share:
+// the member can only be replaced, and the cluster has its data.
+func MarkReplaceable(ctx context.Context, cfg *config.Config, client *peerapi.Client, err error) error {
+	lost, ok := errors.AsType[replaceableError](err)
+	if !ok || cfg.ForceNewCluster || lost.members == nil {
+		return err
+	}
+	var mu sync.Mutex
+	running, voters := map[proto.MemberID]bool{}, 0
+	for _, m := range lost.members.Members {
+		if !m.IsLearner {
+			voters++
+		}
+	}
+	// This member's own port is not served yet, so it does not count.
+	completesQuorum := func(ctx context.Context, id proto.MemberID, url string) bool {
+		members, _, err := client.Members(ctx, url)
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil && slices.ContainsFunc(members, func(m proto.Member) bool { return m.ID == id }) {
+			running[id] = true
+		}
+		return len(running) > voters/2
+	}
+	if peers.AnyOtherVoter(ctx, lost.members, 0, quorumProbeTimeout, completesQuorum) {
+		return fatal.Mark(err)
+	}
+	return err
+}
+
+// markMissingWAL marks the refusal of a database without a WAL. etcd takes such a member for a new one, and fails
+// only if a new one would. Discovery and joining are not tried for this: one registers, and both wait.
+func markMissingWAL(c *config.Config, err error, plan Planner) error {
+	if config.Enabled(&c.Discovery) || c.InitialClusterState != "new" {
+		return err
+	}
+	if _, planErr := plan(); fatal.Is(planErr) {
+		return fatal.Mark(err)
+	}
+	return err
+}

@@ -1,0 +1,36 @@
+package peers
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"troupe/proto"
+)
+
+// AnyOtherVoter asks all other voters at all their peer URLs at once, and reports whether one says yes within the
+// timeout.
+func AnyOtherVoter(ctx context.Context, members *proto.Membership, self proto.MemberID, timeout time.Duration,
+	ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) (yes bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	found := sync.OnceFunc(func() {
+		yes = true
+		cancel()
+	})
+	var asking sync.WaitGroup
+	for _, m := range members.Members {
+		if m.ID == self || m.IsLearner {
+			continue
+		}
+		for _, url := range m.PeerURLs {
+			asking.Go(func() {
+				if ask(ctx, m.ID, url) {
+					found()
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return yes
+}

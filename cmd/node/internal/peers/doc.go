@@ -1,0 +1,2 @@
+// Package peers asks the other members for their versions and their status.
+package peers

@@ -1,0 +1,2 @@
+// Package sockets binds the listen URLs of a member.
+package sockets
