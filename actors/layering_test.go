@@ -40,7 +40,8 @@ var rooms = []string{"raftactor", "storeactor", "watchactor", "leaseactor", "aut
 
 // storeLayers orders the packages under storeactor/internal. Each imports only lower layers.
 var storeLayers = [][]string{
-	{"dbfile"}, {"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"}, {"backend"}, {"caretaker"},
+	{"dbfile", "keytree"}, {"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"}, {"backend"},
+	{"caretaker"},
 }
 
 // breaksStoreLayers reports whether a package under storeactor/internal imports one of the store that is not lower.

@@ -22,7 +22,7 @@ func filledRig(b *testing.B, n int, cold bool) *rig {
 	r.restart()
 	if cold {
 		r.m.cache.max = 0
-		r.m.cache.sweep(r.m.tree, 4*n)
+		r.m.cache.sweep(4 * n)
 	}
 	return r
 }
@@ -92,5 +92,25 @@ func BenchmarkRange(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// BenchmarkGet reads one of 100,000 cached keys.
+func BenchmarkGet(b *testing.B) {
+	const keys = 100_000
+	v := filledRig(b, keys, false).view()
+	requests := make([]*pb.RangeRequest, keys)
+	get := func(i int) {
+		if _, err := v.Range(requests[i%keys]); err != nil {
+			b.Fatal(err)
+		}
+	}
+	for i := range requests {
+		requests[i] = &pb.RangeRequest{Key: storetest.BenchKey(i * 7919 % keys)}
+		get(i)
+	}
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		get(i)
 	}
 }

@@ -534,19 +534,19 @@ func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 	r.m.cache.max = bound
 	for i := range 8 * bound / valueBytes {
 		r.mustRun(storetest.PutOf(strconv.Itoa(i), valueBytes))
-		if held := r.m.cache.bytes.Load(); held > bound {
+		if held := r.m.cache.table.Load().bytes.Load(); held > bound {
 			t.Fatalf("the cache holds %d bytes", held)
 		}
 	}
-	r.m.tree.Scan(func(e *keyEntry) bool {
+	r.m.tree.Ascend(nil, func(e *keyEntry) bool {
 		if got := len(mustParse(r.m.mustHead(e), e.live.last()).value); got != valueBytes {
 			t.Errorf("%s has %d bytes", e.key, got)
 		}
 		return true
 	})
-	r.m.cache.sweep(r.m.tree, 2*r.m.tree.Len())
+	r.m.cache.sweep(2 * r.m.tree.Len())
 	r.mustRun(storetest.PutOf("new", valueBytes))
-	if r.m.cache.load(r.m.entry([]byte("new")).head) == nil {
+	if r.m.cache.load(r.m.entry([]byte("new")).live.last()) == nil {
 		t.Error("the sweep has left no space for a write")
 	}
 }

@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"bytes"
+
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
@@ -83,10 +85,9 @@ func (m *Machine) CompactStep(keys int) *CompactFile {
 	var changes []change
 	visited := 0
 	end := true
-	m.pivot.key = c.cursor
-	m.tree.Ascend(&m.pivot, func(e *keyEntry) bool {
+	m.tree.Ascend(c.cursor, func(e *keyEntry) bool {
 		if visited == keys {
-			c.cursor, end = e.key, false
+			c.cursor, end = bytes.Clone(e.key), false
 			return false
 		}
 		visited++
@@ -98,10 +99,10 @@ func (m *Machine) CompactStep(keys int) *CompactFile {
 	for _, ch := range changes {
 		switch {
 		case ch.after == nil:
-			m.tree.Delete(ch.before)
+			m.tree.Delete(ch.before.key)
 			m.unbury(ch.before)
 		case ch.after.alive():
-			m.tree.Set(ch.after.apart())
+			m.tree.Set(ch.after)
 		default:
 			m.tree.Set(ch.after)
 			m.bury(ch.after)
@@ -113,8 +114,8 @@ func (m *Machine) CompactStep(keys int) *CompactFile {
 	c.sent = true
 	tree := m.tree.Copy()
 	return &CompactFile{Revision: c.revision, Keep: func(key []byte, v proto.Version) bool {
-		e, ok := tree.Get(&keyEntry{key: key})
-		return ok && e.has(v)
+		e := tree.Get(key)
+		return e != nil && e.has(v)
 	}}
 }
 

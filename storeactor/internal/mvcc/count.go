@@ -1,9 +1,8 @@
 package mvcc
 
 import (
-	"sort"
-
 	"troupe/proto"
+	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -14,20 +13,20 @@ import (
 // subtraction; those of deleted keys, which wait in the index for a compaction, are known by a tree of their own. That
 // gives the newest revision's count, and the countLog leads from it to recent ones. Older revisions are walked.
 
-// bury enters an entry that is dead, in the place of an older one of the same key.
+// bury enters the key of an entry that is dead.
 func (m *Machine) bury(e *keyEntry) {
-	m.dead.Set(e)
+	m.dead.Set(e.key, nil, struct{}{})
 	m.deadPublished = nil
 }
 
 // unbury takes out the entry of a key that lives again, or that the index drops.
 func (m *Machine) unbury(e *keyEntry) {
-	m.dead.Delete(e)
+	m.dead.Delete(e.key)
 	m.deadPublished = nil
 }
 
 // publishDead gives a tree of the dead entries that does not change any more.
-func (m *Machine) publishDead() *keyTree {
+func (m *Machine) publishDead() *keySet {
 	if m.deadPublished == nil {
 		m.deadPublished = m.dead.Copy()
 	}
@@ -40,12 +39,12 @@ func (r *reader) living(keys schema.KeyRange) int64 {
 	case keys.Empty():
 		return 0
 	case keys.Single():
-		if e := r.entry(keys.From); e != nil && e.alive() {
+		if e := r.peek(keys.From); e != nil && e.alive() {
 			return 1
 		}
 		return 0
 	}
-	return entriesOf(r.tree, keys) - entriesOf(r.dead, keys)
+	return entriesOf(r.tree.keys(), keys) - entriesOf(r.dead, keys)
 }
 
 // livingAt counts the keys of the range at a revision that the countLog reaches.
@@ -54,20 +53,12 @@ func (r *reader) livingAt(keys schema.KeyRange, at proto.Revision) int64 {
 }
 
 // entriesOf counts the entries of a tree in a range of more than one key.
-func entriesOf(t *keyTree, keys schema.KeyRange) int64 {
+func entriesOf[R comparable](t *keytree.Tree[R], keys schema.KeyRange) int64 {
 	end := t.Len()
 	if !schema.OpenEnded(keys) {
-		end = position(t, keys.To)
+		end = t.Rank(keys.To)
 	}
-	return int64(max(0, end-position(t, keys.From)))
-}
-
-// position gives how many entries come before a key. It takes about log2(n) descents.
-func position(t *keyTree, key []byte) int {
-	return sort.Search(t.Len(), func(i int) bool {
-		e, _ := t.GetAt(i)
-		return string(e.key) >= string(key)
-	})
+	return int64(max(0, end-t.Rank(keys.From)))
 }
 
 // counting decides when a walk that goes on only to count ends early.

@@ -68,10 +68,10 @@ func TestCount_ByPositionsIsWhatAWalkCounts(t *testing.T) {
 func checkCounts(t *testing.T, r *reader, random *rand.Rand) {
 	t.Helper()
 	dead := 0
-	r.tree.Scan(func(e *keyEntry) bool {
+	r.tree.Ascend(nil, func(e *keyEntry) bool {
 		if !e.alive() {
 			dead++
-			if b, ok := r.dead.Get(e); !ok || b != e {
+			if _, _, ok := r.dead.Get(e.key); !ok {
 				t.Fatalf("the dead entry of %s is not known", e.key)
 			}
 		}

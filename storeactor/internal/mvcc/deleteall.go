@@ -3,8 +3,6 @@ package mvcc
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"troupe/proto"
 )
 
@@ -13,46 +11,38 @@ import (
 // drops them all.
 type slab[T any] struct {
 	free  []T
-	chunk int
+	taken int
 }
 
-// take gives a zeroed slice of n items, which nobody can append to in place.
-func (s *slab[T]) take(n int) []T {
+// take gives a zeroed slice of n items, which nobody can append to in place. Chunks double in size up to chunkMax.
+func (s *slab[T]) take(n, chunkMax int) []T {
 	if len(s.free) < n {
-		s.free = make([]T, max(s.chunk, n))
+		s.free = make([]T, max(min(s.taken, chunkMax), n))
 	}
 	taken := s.free[:n:n]
-	s.free = s.free[n:]
+	s.free, s.taken = s.free[n:], s.taken+n
 	return taken
 }
 
-// bulkDeletion deletes many keys in one revision. What deleting one key costs beyond its place in the index are half a
-// dozen small allocations and two searches from the root; for a hundred thousand keys that is half a second in which
-// nothing else is executed. Here allocations are shared, and since the keys come in order, each search begins where the
-// last one ended.
+// bulkDeletion deletes many keys in one revision, during which nothing else is executed. Deleting one key takes half a
+// dozen small allocations; here they are shared.
 type bulkDeletion struct {
 	entries     slab[keyEntry]
 	generations slab[generation]
 	versions    slab[proto.Version]
 	bytes       slab[byte]
-	place       btree.PathHint
-	placeDead   btree.PathHint // in the tree of the dead
 }
 
-// deleteAll stores tombstones for entries of the index, all alive, in ascending order. They lose their leases, except
-// that keys of the lease `detached` stay attached: the caller takes them all away at once.
-func (w *writing) deleteAll(doomed []*keyEntry, detached proto.LeaseID) {
+// deleteAll stores tombstones for entries of the index, all alive, in ascending order. They lose their leases.
+func (w *writing) deleteAll(doomed []*keyEntry) {
 	if len(doomed) < bulkDeletionMin {
 		for _, e := range doomed {
-			w.delete(e, detached)
+			w.delete(e)
 		}
 		return
 	}
 	m := w.m
-	b := bulkDeletion{
-		entries: slab[keyEntry]{chunk: bulkChunkKeys}, generations: slab[generation]{chunk: bulkChunkKeys},
-		versions: slab[proto.Version]{chunk: 2 * bulkChunkKeys}, bytes: slab[byte]{chunk: bulkChunkBytes},
-	}
+	var b bulkDeletion
 	m.out.Events = slices.Grow(m.out.Events, len(doomed))
 	m.out.Writes = slices.Grow(m.out.Writes, len(doomed))
 	for _, e := range doomed {
@@ -61,33 +51,25 @@ func (w *writing) deleteAll(doomed []*keyEntry, detached proto.LeaseID) {
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 		kv := keyValue{key: e.key}
 		n := kv.size()
-		event.KeyValue = appendTombstone(b.bytes.take(n + sizeVarintField(uint64(v.Main)))[:0], e.key, v.Main)
-		m.cache.retire(e.head)
-		dead := b.withTombstone(e, v)
-		m.tree.SetHint(dead, &b.place)
-		m.dead.SetHint(dead, &b.placeDead)
-		if lease := e.head.lease; lease != detached {
-			m.leases.move(e.key, lease, 0)
-		}
+		event.KeyValue = appendTombstone(b.bytes.take(n+sizeVarintField(uint64(v.Main)), bulkChunkBytes)[:0], e.key, v.Main)
+		m.replaceByTombstone(e, b.withTombstone(e, v))
 		m.record(v, true, event.KeyValue[:n:n], event)
 	}
-	m.deadPublished = nil
-	m.keys -= len(doomed)
 }
 
 // withTombstone is keyEntry.withTombstone with the memory of the bulk.
 func (b *bulkDeletion) withTombstone(e *keyEntry, v proto.Version) *keyEntry {
-	n := &b.entries.take(1)[0]
+	n := &b.entries.take(1, bulkChunkKeys)[0]
 	n.key, n.closed = e.key, e.closed
 	g := e.live
 	if old := g.versions; cap(old) == len(old) && len(old) < bulkVersionsMax {
-		g.versions = b.versions.take(len(old) + 1)[:len(old)]
+		g.versions = b.versions.take(len(old)+1, 2*bulkChunkKeys)[:len(old)]
 		copy(g.versions, old)
 	}
 	g.versions = append(g.versions, v)
 	g.number++
 	if cap(n.closed) == 0 {
-		n.closed = b.generations.take(1)[:0]
+		n.closed = b.generations.take(1, bulkChunkKeys)[:0]
 	}
 	n.closed = append(n.closed, g)
 	return n

@@ -19,9 +19,10 @@ func (m *Machine) deleteRange(r *pb.DeleteRangeRequest) (*proto.Result, error) {
 func (w *writing) deleteRequest(r *pb.DeleteRangeRequest) opResult {
 	op := opResult{kind: opDelete}
 	var doomed []*keyEntry
+	var copier entryCopier
 	w.m.visit(schema.NewKeyRange(r.Key, r.RangeEnd), func(e *keyEntry) bool {
 		if e.alive() {
-			doomed = append(doomed, e)
+			doomed = append(doomed, copier.keep(e))
 		}
 		return true
 	})
@@ -32,7 +33,7 @@ func (w *writing) deleteRequest(r *pb.DeleteRangeRequest) opResult {
 			op.previous[i] = w.m.mustHead(e)
 		}
 	}
-	w.deleteAll(doomed, 0)
+	w.deleteAll(doomed)
 	op.deleted = int64(len(doomed))
 	op.revision = w.current()
 	w.m.out.Tally.Deletes++

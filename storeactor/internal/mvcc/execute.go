@@ -23,7 +23,7 @@ type Machine struct {
 	leases leaseTable
 	alarms []Alarm
 	// deadPublished is a copy of dead that readers have; nil when dead has changed since.
-	deadPublished *keyTree
+	deadPublished *keySet
 	// noSpace and corrupt follow alarms.
 	noSpace, corrupt bool
 
@@ -325,6 +325,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
 		leaseTTLMin: leaseTTLMin, quota: quota,
 	}
+	m.cache.growFor(m.keys)
 	if r.Membership != nil {
 		m.clusterVersion = r.Membership.ClusterVersion
 	}

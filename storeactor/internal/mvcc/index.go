@@ -1,33 +1,17 @@
 package mvcc
 
 import (
-	"github.com/tidwall/btree"
-
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
 )
 
-// keyTree is the ordered index of all keys, the deleted ones too until a compaction drops them. The tree copies on
-// write: a copy shares the nodes, and whoever changes its own tree copies the nodes on the path first. So published
-// copies may be read by any number of goroutines without a lock while the store goes on changing its own. It has no
-// lock of its own.
-type keyTree = btree.BTreeG[*keyEntry]
-
-// indexDegree makes nodes of up to 31 entries: a larger node makes the copies on write dearer, a smaller one the tree
-// deeper. Measured for a million keys, 16 to 32 are equal; with 100,000 keys and puts of 100 clients, 16 copies less.
-const indexDegree = 16
-
-func newKeyTree() *keyTree {
-	return btree.NewBTreeGOptions(lessEntry, btree.Options{Degree: indexDegree, NoLocks: true})
-}
-
 // reader reads keys and values of one state: a published one, or the store's own in its turn. It belongs to one
 // goroutine.
 type reader struct {
 	tree   *keyTree
-	dead   *keyTree // the entries of it that are not alive, as of the same state
+	dead   *keySet // the keys of it that are not alive, as of the same state
 	counts countLog
 	recent recent
 	cache  *valueCache
@@ -39,21 +23,27 @@ type reader struct {
 	revision, compacted proto.Revision
 
 	// What searches need beside their result; fields, so that a search does not allocate.
-	pivot      keyEntry
+	lent       singleEntry
 	versionKey [schema.RevisionKeyBytes]byte
 }
 
 // entry gives the entry of the key, or nil.
-func (r *reader) entry(key []byte) *keyEntry {
-	r.pivot.key = key
-	e, _ := r.tree.Get(&r.pivot)
+func (r *reader) entry(key []byte) *keyEntry { return r.tree.Get(key) }
+
+// peek is entry without an allocation. The result is valid until the next peek or visit, and may refer to key.
+func (r *reader) peek(key []byte) *keyEntry {
+	packed, e, found := r.tree.keys().Get(key)
+	if found && e == nil {
+		return r.lent.unpack(key, packed)
+	}
 	return e
 }
 
-// visit calls f for each entry of the range in order, dead ones too, until f gives false.
+// visit calls f for each entry of the range in order, dead ones too, until f gives false. Entries are lent, as by
+// keyTree.Ascend.
 func (r *reader) visit(keys schema.KeyRange, f func(e *keyEntry) bool) {
 	if keys.Single() {
-		if e := r.entry(keys.From); e != nil {
+		if e := r.peek(keys.From); e != nil {
 			f(e)
 		}
 		return
@@ -61,19 +51,19 @@ func (r *reader) visit(keys schema.KeyRange, f func(e *keyEntry) bool) {
 	if keys.Empty() {
 		return
 	}
-	r.pivot.key = keys.From
-	if schema.OpenEnded(keys) {
-		r.tree.Ascend(&r.pivot, f)
-		return
-	}
-	to := string(keys.To)
-	r.tree.Ascend(&r.pivot, func(e *keyEntry) bool { return string(e.key) < to && f(e) })
+	open := schema.OpenEnded(keys)
+	r.tree.keys().Ascend(keys.From, func(key, packed []byte, e *keyEntry) bool {
+		if e == nil {
+			e = r.lent.unpack(key, packed)
+		}
+		return (open || string(key) < string(keys.To)) && f(e)
+	})
 }
 
 // value gives the encoded KeyValue of a version that the index has. The bytes are shared and must not be written to.
-func (r *reader) value(e *keyEntry, f found) ([]byte, error) {
+func (r *reader) value(f found) ([]byte, error) {
 	if f.head {
-		if b := r.cache.load(e.head); b != nil {
+		if b := r.cache.load(f.version); b != nil {
 			return b, nil
 		}
 	}
@@ -85,17 +75,17 @@ func (r *reader) value(e *keyEntry, f found) ([]byte, error) {
 		return nil, err
 	}
 	if f.head {
-		r.cache.fill(e.head, b)
+		r.cache.fill(f.version, b)
 	}
 	return b, nil
 }
 
 // cached gives the bytes of a head if they are in memory, else nil.
-func (r *reader) cached(e *keyEntry) []byte {
-	if b := r.cache.load(e.head); b != nil {
+func (r *reader) cached(v proto.Version) []byte {
+	if b := r.cache.load(v); b != nil {
 		return b
 	}
-	return r.recent.find(e.live.last())
+	return r.recent.find(v)
 }
 
 // stored reads the value of a put that the index has from the file. A value that is in neither is lost data: the

@@ -1,8 +1,6 @@
 package mvcc
 
 import (
-	"github.com/tidwall/btree"
-
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 )
@@ -12,11 +10,7 @@ type indexBuilder struct {
 	tree     *keyTree
 	cache    *valueCache
 	revision proto.Revision
-	pivot    keyEntry
 	damaged  int
-	// hint remembers the place of the last key: what was written together is often near each other, and the place that
-	// was looked up is the one that is set.
-	hint btree.PathHint
 }
 
 // keyRecord is what the index wants of a record of the key bucket. An empty value, which etcdutl's --bump-revision
@@ -29,7 +23,6 @@ type keyRecord struct {
 	created   proto.Revision
 	number    int64
 	lease     proto.LeaseID
-	bytes     int32 // of the value as stored
 }
 
 // parseKeyRecord reads a record of the key bucket; ok is false when its key is not that of a revision. The key of the
@@ -39,7 +32,7 @@ func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
 		return r, false
 	}
 	kv, whole := parseKeyValue(value)
-	r.damaged, r.bytes = !whole, int32(len(value))
+	r.damaged = !whole
 	r.key, r.created, r.number, r.lease = kv.key, kv.create, kv.version, kv.lease
 	return r, true
 }
@@ -47,7 +40,7 @@ func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
 // RestoredKeys is a finished index.
 type RestoredKeys struct {
 	tree  *keyTree
-	dead  *keyTree // the entries of it that are not alive
+	dead  *keySet // the keys of it that are not alive
 	cache *valueCache
 	// revision is the main revision of the last record, 1 when there is none.
 	revision proto.Revision
@@ -75,33 +68,27 @@ func (b *indexBuilder) add(r *keyRecord) {
 	if r.damaged {
 		b.damaged++
 	}
-	b.pivot.key = r.key
-	e, known := b.tree.GetHint(&b.pivot, &b.hint)
+	e := b.tree.Get(r.key)
+	known := e != nil
 	switch {
 	case r.tombstone && !known:
 		// A key whose first surviving record is a tombstone gets a life that is nothing else.
 		closed := generation{number: 1, versions: []proto.Version{r.version}}
-		b.set(&keyEntry{key: exactly(r.key), closed: []generation{closed}})
+		b.tree.Set(&keyEntry{key: exactly(r.key), closed: []generation{closed}})
 	case r.tombstone:
 		if e.alive() { // else a second tombstone in a row, which only a damaged history could hold, is left out
-			b.cache.retire(e.head)
-			b.set(e.withTombstone(r.version))
+			b.tree.Set(e.withTombstone(r.version))
 		}
 	case !known:
 		// The oldest surviving record of a key tells when its life began; what was before it has been compacted.
 		unborn := keyEntry{key: exactly(r.key)}
-		n := unborn.withPut(r.version, r.bytes, r.lease)
+		n := unborn.withPut(r.version, r.lease)
 		n.live.created, n.live.number = proto.Version{Main: r.created}, r.number
-		b.set(n)
+		b.tree.Set(n)
 	default:
-		if e.head != nil {
-			b.cache.retire(e.head)
-		}
-		b.set(e.withPut(r.version, r.bytes, r.lease))
+		b.tree.Set(e.withPut(r.version, r.lease))
 	}
 }
-
-func (b *indexBuilder) set(e *keyEntry) { b.tree.SetHint(e, &b.hint) }
 
 // exactly copies b into as much room as it needs.
 func exactly(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
@@ -109,18 +96,18 @@ func exactly(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
 // finish attaches keys to the leases, which must all be given, and ends the building.
 func (b *indexBuilder) finish(leases []proto.Lease) *RestoredKeys {
 	r := &RestoredKeys{
-		tree: b.tree, dead: newKeyTree(), cache: b.cache, revision: b.revision, leases: newLeaseTable(), damaged: b.damaged,
+		tree: b.tree, dead: newKeySet(), cache: b.cache, revision: b.revision, leases: newLeaseTable(), damaged: b.damaged,
 	}
 	for _, l := range leases {
 		r.leases.table.Set(l)
 	}
-	b.tree.Scan(func(e *keyEntry) bool {
+	b.tree.Ascend(nil, func(e *keyEntry) bool {
 		if !e.alive() {
-			r.dead.Set(e)
+			r.dead.Set(e.key, nil, struct{}{})
 			return true
 		}
 		r.keys++
-		if id := e.head.lease; id != 0 {
+		if id := e.lease; id != 0 {
 			if _, ok := r.leases.lease(id); !ok {
 				r.unknownLeases++
 			}

@@ -13,7 +13,7 @@ import (
 // length, and only the newest entry of a key is ever appended to, by the store in its turn. So a key with a million
 // versions does not cost a copy of a million versions for each put.
 type generation struct {
-	// created is the version that created the key. After a restart its sub-revision is lost and 0, and for a generation
+	// created is the version that created the key. Its sub-revision may be lost and 0, and for a generation
 	// whose first surviving record is a tombstone it is zero.
 	created proto.Version
 	// number is the version number of the newest version, counted from 1 at creation; a tombstone counts as one.
@@ -42,7 +42,7 @@ type found struct {
 	created proto.Revision
 	// number is the version of the API: 1 for the created key.
 	number int64
-	// head is true for the newest version of a living key: then the entry's head is this value.
+	// head is true for the newest version of a living key, the only one that is cached.
 	head bool
 }
 
@@ -54,11 +54,9 @@ type keyEntry struct {
 	closed []generation
 	// live is the present life of the key; it has no versions while the key is deleted.
 	live generation
-	// head is the newest value; nil while the key is deleted.
-	head *headValue
+	// lease is that of the newest value; 0 while the key is deleted.
+	lease proto.LeaseID
 }
-
-func lessEntry(a, b *keyEntry) bool { return string(a.key) < string(b.key) }
 
 // alive reports whether the key exists now.
 func (e *keyEntry) alive() bool { return len(e.live.versions) > 0 }
@@ -84,57 +82,24 @@ func (g *generation) found(i int, head bool) found {
 	return found{version: g.versions[i], created: g.created.Main, number: g.number - behind, head: head}
 }
 
-// headedEntry is an entry and the head that it was made with in one piece, bornEntry also the only version of a new
-// life: the index is most of what the collector has to walk over, and so a put of a new key is one object for it.
-type (
-	headedEntry struct {
-		keyEntry
-		value headValue
-	}
-	bornEntry struct {
-		headedEntry
-		first [1]proto.Version
-	}
-)
-
-// withPut gives the entry after a put at v of a value that takes so many bytes encoded and is attached to the lease.
-// The old entry must be the newest of its key.
-func (e *keyEntry) withPut(v proto.Version, bytes int32, lease proto.LeaseID) *keyEntry {
-	var n *headedEntry
-	if e.alive() {
-		n = new(headedEntry)
-		n.live = e.live
-		n.live.versions = append(n.live.versions, v)
-		n.live.number++
-	} else {
-		born := &bornEntry{first: [1]proto.Version{v}}
-		n = &born.headedEntry
-		n.live = generation{created: v, number: 1, versions: born.first[:]}
-	}
-	n.key, n.closed, n.head = e.key, e.closed, &n.value
-	n.value.bytes, n.value.lease = bytes, lease
-	return &n.keyEntry
+// singleEntry is an entry and the only version of its living generation in one allocation.
+type singleEntry struct {
+	keyEntry
+	only [1]proto.Version
 }
 
-// apart gives a living entry that a compaction made of another as a piece of its own: its head, and its only version,
-// are parts of the other one and would hold all that the compaction has dropped. The cached bytes move to the new
-// head. Store's turn only, before the entry takes the other one's place.
-func (e *keyEntry) apart() *keyEntry {
-	var n *headedEntry
-	if len(e.live.versions) == 1 {
-		single := &bornEntry{first: [1]proto.Version{e.live.versions[0]}}
-		n = &single.headedEntry
-		n.live.versions = single.first[:]
-	} else {
-		n = new(headedEntry)
-		n.live.versions = e.live.versions
+// withPut gives the entry after a put at v of a value that is attached to the lease. The old entry must be the newest
+// of its key.
+func (e *keyEntry) withPut(v proto.Version, lease proto.LeaseID) *keyEntry {
+	if !e.alive() {
+		s := &singleEntry{keyEntry{key: e.key, closed: e.closed, lease: lease}, [1]proto.Version{v}}
+		s.live = generation{created: v, number: 1, versions: s.only[:]}
+		return &s.keyEntry
 	}
-	n.key, n.closed, n.head = e.key, e.closed, &n.value
-	n.live.created, n.live.number = e.live.created, e.live.number
-	n.value.bytes, n.value.lease = e.head.bytes, e.head.lease
-	n.value.used.Store(e.head.used.Load())
-	n.value.data.Store(e.head.data.Swap(&retired))
-	return &n.keyEntry
+	n := *e
+	n.live.versions, n.lease = append(n.live.versions, v), lease
+	n.live.number++
+	return &n
 }
 
 // withTombstone gives the entry after a deletion at v. The old entry must be the newest of its key, and alive.
@@ -248,7 +213,7 @@ func (e *keyEntry) compacted(rev proto.Revision) *keyEntry {
 		}
 		return e
 	}
-	n := &keyEntry{key: e.key, head: e.head}
+	n := &keyEntry{key: e.key, lease: e.lease}
 	for c := cut; c <= len(e.closed); c++ {
 		g := *e.generation(c)
 		i := g.at(rev)

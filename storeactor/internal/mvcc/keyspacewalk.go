@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"bytes"
+
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 )
@@ -16,7 +18,9 @@ type KeyspaceWalk struct {
 
 // NewKeyspaceWalk begins a walk, with the query's numbers brought within their limits.
 func NewKeyspaceWalk(q KeyspaceQuery) *KeyspaceWalk {
-	return &KeyspaceWalk{keys: schema.PrefixRange(q.Within), sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
+	keys := schema.PrefixRange(q.Within)
+	keys.From = bytes.Clone(keys.From) // overwritten as the walk goes on
+	return &KeyspaceWalk{keys: keys, sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
 		depth: min(max(q.Depth, 1), KeyspaceDepthMax), top: min(max(q.Top, 1), KeyspaceTopMax)}}
 }
 
@@ -29,7 +33,7 @@ func (w *KeyspaceWalk) Piece(v *View, most int) (done bool, err error) {
 			return true
 		}
 		if string(e.key) != string(w.keys.From) {
-			w.keys.From, w.after = e.key, proto.Version{}
+			w.keys.From, w.after = append(w.keys.From[:0], e.key...), proto.Version{}
 		}
 		if done = most > 0; !done {
 			return false

@@ -2,7 +2,6 @@ package mvcc
 
 import (
 	"encoding/binary"
-	"math"
 
 	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,12 +11,6 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 )
-
-// attachment is one key attached to one lease.
-type attachment struct {
-	lease proto.LeaseID
-	key   []byte
-}
 
 // leaseTable is the store's own lease table: which leases exist and which keys are attached to them. A key is
 // attached to at most one, the lease of its newest value; so the index knows from which lease to detach. Both trees
@@ -29,15 +22,14 @@ type leaseTable struct {
 	leaseView
 	published leaseView
 	dirty     bool
+	buffer    []byte // for attachment
 }
 
 func newLeaseTable() leaseTable {
 	options := btree.Options{NoLocks: true}
 	return leaseTable{dirty: true, leaseView: leaseView{
 		table: btree.NewBTreeGOptions(func(a, b proto.Lease) bool { return a.ID < b.ID }, options),
-		keys: btree.NewBTreeGOptions(func(a, b attachment) bool {
-			return a.lease < b.lease || a.lease == b.lease && string(a.key) < string(b.key)
-		}, options),
+		keys:  newKeySet(),
 	}}
 }
 
@@ -57,22 +49,28 @@ func (t *leaseTable) move(key []byte, from, to proto.LeaseID) {
 		return
 	}
 	if from != 0 {
-		t.keys.Delete(attachment{from, key})
+		t.keys.Delete(t.attachment(from, key))
 		t.dirty = true
 	}
 	if to != 0 {
 		if _, ok := t.lease(to); ok {
-			t.keys.Set(attachment{to, key})
+			t.keys.Set(t.attachment(to, key), nil, struct{}{})
 			t.dirty = true
 		}
 	}
 }
 
+// attachment returns the element of keys for a key on a lease. It is valid until the next call.
+func (t *leaseTable) attachment(id proto.LeaseID, key []byte) []byte {
+	t.buffer = append(binary.BigEndian.AppendUint64(t.buffer[:0], uint64(id)), key...)
+	return t.buffer
+}
+
 // LeaseKeyCount counts the keys attached to the lease, up to `most`.
 func (s *State) LeaseKeyCount(id proto.LeaseID, most int) int {
 	n := 0
-	s.leases.keys.Ascend(attachment{lease: id}, func(a attachment) bool {
-		if a.lease != id || n == most {
+	s.leases.visitKeys(id, func([]byte) bool {
+		if n == most {
 			return false
 		}
 		n++
@@ -103,19 +101,6 @@ func (m *Machine) leaseGrant(r *pb.LeaseGrantRequest) (*proto.Result, error) {
 	return newBytesResult(m.revision, appendVarintField(body, tagLeaseTTL, uint64(l.TTL))), nil
 }
 
-// detachAll takes all keys from a lease at once. They are neighbours, so whole subtrees go.
-func (t *leaseTable) detachAll(id proto.LeaseID) {
-	from, to := attachment{lease: id}, attachment{lease: id + 1}
-	if id == math.MaxInt64 {
-		for _, key := range t.keysOf(id) { // nothing is behind them that could be named
-			t.keys.Delete(attachment{id, key})
-		}
-	} else {
-		t.keys.DeleteRange(from, to, &btree.DeleteRangeOptions{NoReturn: true})
-	}
-	t.dirty = true
-}
-
 // leaseRevoke executes a revocation: the attached keys are deleted in order in one revision, and the lease with them.
 func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 	id := proto.LeaseID(r.ID)
@@ -125,10 +110,9 @@ func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 	}
 	if doomed := m.entriesOf(id); len(doomed) > 0 {
 		w := m.begin()
-		w.deleteAll(doomed, id)
+		w.deleteAll(doomed)
 		m.out.Tally.Deletes += len(doomed)
 		w.end()
-		m.leases.detachAll(id)
 	}
 	m.leases.table.Delete(l)
 	m.leases.dirty = true
@@ -138,32 +122,17 @@ func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 }
 
 // entriesOf gives the index entries of the keys attached to a lease, in order. All of them are alive, as a deletion
-// detaches. Keys of one lease tend to be neighbours in the index too, so it is searched for the first, and then walked
-// through as long as it does not show too many keys that are others'.
-func (m *Machine) entriesOf(id proto.LeaseID) []*keyEntry {
-	var entries []*keyEntry
-	keys := m.leases.keys.Iter()
-	defer keys.Release()
-	more := keys.Seek(attachment{lease: id}) && keys.Item().lease == id
-	for more {
-		key := keys.Item().key
-		found, others := len(entries), 0
-		m.pivot.key = key
-		m.tree.Ascend(&m.pivot, func(e *keyEntry) bool {
-			if string(e.key) != string(key) {
-				others++
-				return others <= leaseNeighboursMax
-			}
-			entries, others = append(entries, e), 0
-			if more = keys.Next() && keys.Item().lease == id; more {
-				key = keys.Item().key
-			}
-			return more
-		})
-		if len(entries) == found || !entries[found].alive() {
+// detaches.
+func (m *Machine) entriesOf(id proto.LeaseID) (entries []*keyEntry) {
+	var copier entryCopier
+	m.leases.visitKeys(id, func(key []byte) bool {
+		e := m.peek(key)
+		if e == nil || !e.alive() {
 			actors.Must(false, "lease %d has the key %q, which does not exist", id, key)
 		}
-	}
+		entries = append(entries, copier.keep(e))
+		return true
+	})
 	return entries
 }
 

@@ -19,8 +19,17 @@ const (
 
 	// cacheBytesDefault bounds the encoded current values held in memory.
 	cacheBytesDefault = 128 << 20
-	// cacheSweepKeys is how many keys one turn examines, beside four for each put, while the cache is over its bound.
-	cacheSweepKeys = 256
+	// cacheSweepValues is how many values one turn examines, beside four for each put, while the cache is over its
+	// target. cacheSweepEmptySlots empty slots count as one value.
+	cacheSweepValues     = 256
+	cacheSweepEmptySlots = 64
+	// cachedValueBytes is the size of a cachedValue.
+	cachedValueBytes = 48
+	// The cache has at least cacheSlotsMin slots, and at most about one for cacheBytesPerSlot of its bound. With
+	// cacheProbes places for each value, about 1 % of the values find none free in a table that is half full.
+	cacheSlotsMin     = 1024
+	cacheBytesPerSlot = 128
+	cacheProbes       = 4
 	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file.
 	cacheValueShare = 16
 
@@ -38,10 +47,6 @@ const (
 	bulkChunkKeys   = 64
 	bulkChunkBytes  = 4 << 10
 	bulkVersionsMax = 8
-
-	// leaseNeighboursMax is how many keys of others are walked over to the next key of a lease before it is searched for:
-	// about what a search compares.
-	leaseNeighboursMax = 16
 
 	// countWalkMax is how many entries are walked over for a count before it is taken from their positions: about what two
 	// positions in each tree cost.

@@ -41,7 +41,7 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 					r.stepOnly()
 				}
 			case 4:
-				r.m.cache.sweep(r.m.tree, 5)
+				r.m.cache.sweep(5)
 			}
 			step(rt, r, n)
 			checkState(rt, r, n)
@@ -167,16 +167,19 @@ func checkState(rt *rapid.T, r *rig, n *storetest.Naive) {
 	}
 }
 
-// checkCache compares what the cache believes to hold with what hangs at the living keys.
+// checkCache compares what the cache believes to hold with its values, which must be those of living keys.
 func checkCache(rt *rapid.T, r *rig) {
 	held := int64(0)
-	r.m.tree.Scan(func(e *keyEntry) bool {
-		if e.head != nil && e.head.data.Load() != nil {
-			held += int64(e.head.bytes)
+	r.m.tree.Ascend(nil, func(e *keyEntry) bool {
+		if !e.alive() {
+			return true
+		}
+		if value, _ := r.m.cache.table.Load().find(e.live.last()); value != nil {
+			held += cacheCost(value.encoded)
 		}
 		return true
 	})
-	if counted := r.m.cache.bytes.Load(); counted != held {
+	if counted := r.m.cache.table.Load().bytes.Load(); counted != held {
 		rt.Fatalf("the cache counts %d bytes and holds %d", counted, held)
 	}
 }

@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"bytes"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -47,7 +49,7 @@ func (w *writing) next() proto.Version {
 	return v
 }
 
-// put stores a value. e is the key's entry, nil when the index has none. The key is copied for a new entry only; the
+// put stores a value. e is the key's entry, nil when the index has none. The key is copied for a new life only; the
 // value is copied once, into its encoding, which then is at the same time what the file stores, what watchers get,
 // what readers get and what the cache holds.
 func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
@@ -55,32 +57,30 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	v := w.next()
 	kv := keyValue{key: key, value: value, create: v.Main, mod: v.Main, version: 1, lease: lease}
 	event := proto.Event{Version: v, Kind: proto.EventPut}
-	var before proto.LeaseID
 	switch {
 	case e == nil:
-		e = &keyEntry{key: append(make([]byte, 0, len(key)), key...)}
-		m.keys++
+		e = &keyEntry{key: bytes.Clone(key)}
 	case e.alive():
 		kv.create, kv.version = e.live.created.Main, e.live.number+1
-		before = e.head.lease
 	default:
-		m.keys++
 		m.unbury(e)
+		e = &keyEntry{key: bytes.Clone(key), closed: e.closed} // the old key may be part of a slab
 	}
 	if !e.alive() {
+		m.keys++
 		m.counts.add(e.key, v.Main, +1)
 	}
 	if event.Created = kv.create == v.Main; !event.Created {
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 	}
 	encoded := kv.encode()
-	if e.head != nil {
-		m.cache.retire(e.head)
+	if e.alive() {
+		m.cache.retire(e.live.last())
 	}
-	n := e.withPut(v, int32(len(encoded)), lease)
-	m.cache.keep(n.head, encoded)
+	n := e.withPut(v, lease)
+	m.cache.keep(v, encoded)
 	m.tree.Set(n)
-	m.leases.move(n.key, before, lease)
+	m.leases.move(n.key, e.lease, lease)
 	event.Key, event.KeyValue = n.key, encoded
 	m.record(v, false, encoded, event)
 	m.out.puts++
@@ -96,29 +96,30 @@ func (m *Machine) previous(e *keyEntry, main proto.Revision) (proto.Version, []b
 		return proto.Version{}, nil
 	}
 	if f.head {
-		return f.version, m.cached(e)
+		return f.version, m.cached(f.version)
 	}
 	return f.version, m.recent.find(f.version)
 }
 
-// delete stores a tombstone. The entry must be the index's and alive. The key loses its lease, unless that is
-// `detached`, which the caller takes all keys from.
-func (w *writing) delete(e *keyEntry, detached proto.LeaseID) {
+// delete stores a tombstone. The entry must be the index's and alive. The key loses its lease.
+func (w *writing) delete(e *keyEntry) {
 	m := w.m
 	v := w.next()
 	event := proto.Event{Version: v, Kind: proto.EventDelete, Key: e.key}
 	event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 	stored, shown := encodeTombstone(e.key, v.Main)
 	event.KeyValue = shown
-	m.cache.retire(e.head)
-	n := e.withTombstone(v)
-	m.tree.Set(n)
-	m.bury(n)
-	if lease := e.head.lease; lease != detached {
-		m.leases.move(e.key, lease, 0)
-	}
-	m.keys--
+	m.replaceByTombstone(e, e.withTombstone(v))
 	m.record(v, true, stored, event)
+}
+
+// replaceByTombstone puts the dead successor of a living entry into the index, and detaches the key from its lease.
+func (m *Machine) replaceByTombstone(e, dead *keyEntry) {
+	m.cache.retire(e.live.last())
+	m.tree.Set(dead)
+	m.bury(dead)
+	m.leases.move(e.key, e.lease, 0)
+	m.keys--
 }
 
 // record hands one change to the file, to readers and to watchers.
@@ -173,7 +174,7 @@ func (w *writing) putRequest(r *pb.PutRequest, e *keyEntry) (previous []byte) {
 	}
 	if e != nil && e.alive() {
 		if r.IgnoreLease {
-			lease = e.head.lease
+			lease = e.lease
 		}
 		if r.PrevKv || r.IgnoreValue {
 			encoded := w.m.mustHead(e)
@@ -192,7 +193,7 @@ func (w *writing) putRequest(r *pb.PutRequest, e *keyEntry) (previous []byte) {
 // mustHead reads the newest value of a living key in the store's own turn, where a failure of the file cannot be
 // answered with anything but the end: other members execute the entry.
 func (m *Machine) mustHead(e *keyEntry) []byte {
-	b, err := m.value(e, e.live.found(len(e.live.versions)-1, true))
+	b, err := m.value(e.live.found(len(e.live.versions)-1, true))
 	actors.Must(err == nil, "read the value of a key: %v", err)
 	return b
 }

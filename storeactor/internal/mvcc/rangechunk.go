@@ -76,7 +76,7 @@ func (v *View) chunkInKeyOrder(into *chunkBody, q *pb.RangeRequest, keys schema.
 			next = bytes.Clone(e.key)
 			return false
 		}
-		kv, err := v.shown(q, e, f)
+		kv, err := v.shown(q, e.key, f)
 		if err != nil {
 			failed = err
 			return false
@@ -91,6 +91,7 @@ func (v *View) chunkInKeyOrder(into *chunkBody, q *pb.RangeRequest, keys schema.
 func (v *View) chunkSorted(into *chunkBody, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision, limit int64) (
 	next []byte, err error) {
 	var items []rangeItem
+	var copier entryCopier
 	v.visit(keys, func(e *keyEntry) bool {
 		f, ok := e.get(at)
 		if ok && int64(len(items)) == limit {
@@ -98,7 +99,7 @@ func (v *View) chunkSorted(into *chunkBody, q *pb.RangeRequest, keys schema.KeyR
 			return false
 		}
 		if ok {
-			items = append(items, rangeItem{entry: e, found: f})
+			items = append(items, rangeItem{key: copier.keepKey(e), found: f})
 		}
 		return true
 	})
@@ -106,7 +107,7 @@ func (v *View) chunkSorted(into *chunkBody, q *pb.RangeRequest, keys schema.KeyR
 		return nil, err
 	}
 	for i := range items {
-		kv, err := v.shown(q, items[i].entry, items[i].found)
+		kv, err := v.shown(q, items[i].key, items[i].found)
 		if err != nil {
 			return nil, err
 		}

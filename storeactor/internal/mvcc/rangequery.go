@@ -14,7 +14,7 @@ import (
 
 // rangeItem is one visible key of a range, before its value is needed.
 type rangeItem struct {
-	entry *keyEntry
+	key   []byte
 	found found
 	kv    []byte // encoded, once loaded
 	value []byte // for sorting by value
@@ -106,7 +106,7 @@ func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.R
 			result.more = true
 			return count.goOn()
 		}
-		kv, err := r.shown(q, e, f)
+		kv, err := r.shown(q, e.key, f)
 		if err != nil {
 			failed = err
 			return false
@@ -145,7 +145,7 @@ func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := r.entry(q.Key)
+	e := r.peek(q.Key)
 	if e == nil {
 		return &proto.Result{Revision: r.revision}, nil
 	}
@@ -153,7 +153,7 @@ func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
 	if !ok {
 		return &proto.Result{Revision: r.revision}, nil
 	}
-	kv, err := r.value(e, f)
+	kv, err := r.value(f)
 	size := sizeBytesField(len(kv)) + sizeVarintField(1)
 	if err != nil || size > answerSmallBytes {
 		return nil, err
@@ -163,15 +163,15 @@ func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
 }
 
 // shown gives the encoded KeyValue as the range shows it.
-func (r *reader) shown(q *pb.RangeRequest, e *keyEntry, f found) ([]byte, error) {
+func (r *reader) shown(q *pb.RangeRequest, key []byte, f found) ([]byte, error) {
 	if !q.KeysOnly {
-		return r.value(e, f)
+		return r.value(f)
 	}
 	if q.SortTarget != pb.RangeRequest_VALUE {
-		kv := keyValue{key: e.key, create: f.created, mod: f.version.Main, version: f.number}
+		kv := keyValue{key: key, create: f.created, mod: f.version.Main, version: f.number}
 		return kv.encode(), nil
 	}
-	b, err := r.value(e, f)
+	b, err := r.value(f)
 	if err != nil {
 		return nil, err
 	}
@@ -186,6 +186,7 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at 
 	var result rangeResult
 	count := counting{recent: at >= r.counts.since}
 	var items []rangeItem
+	var copier entryCopier
 	pushed := limitPushed(q) && q.Limit > 0
 	r.visit(keys, func(e *keyEntry) bool {
 		if f, ok := e.get(at); ok {
@@ -193,7 +194,7 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at 
 			if pushed && int64(len(items)) > q.Limit {
 				return count.goOn()
 			}
-			items = append(items, rangeItem{entry: e, found: f})
+			items = append(items, rangeItem{key: copier.keepKey(e), found: f})
 		}
 		return true
 	})
@@ -212,7 +213,7 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at 
 		kv := items[i].kv
 		if kv == nil || q.KeysOnly {
 			var err error
-			if kv, err = r.shown(q, items[i].entry, items[i].found); err != nil {
+			if kv, err = r.shown(q, items[i].key, items[i].found); err != nil {
 				return rangeResult{}, err
 			}
 		}
@@ -261,7 +262,7 @@ func (r *reader) sortItems(q *pb.RangeRequest, items []rangeItem) error {
 	}
 	if q.SortTarget == pb.RangeRequest_VALUE {
 		for i := range items {
-			kv, err := r.value(items[i].entry, items[i].found)
+			kv, err := r.value(items[i].found)
 			if err != nil {
 				return err
 			}
@@ -277,7 +278,7 @@ func (r *reader) sortItems(q *pb.RangeRequest, items []rangeItem) error {
 }
 
 var itemLess = map[pb.RangeRequest_SortTarget]func(a, b *rangeItem) bool{
-	pb.RangeRequest_KEY:     func(a, b *rangeItem) bool { return bytes.Compare(a.entry.key, b.entry.key) < 0 },
+	pb.RangeRequest_KEY:     func(a, b *rangeItem) bool { return bytes.Compare(a.key, b.key) < 0 },
 	pb.RangeRequest_VERSION: func(a, b *rangeItem) bool { return a.found.number < b.found.number },
 	pb.RangeRequest_CREATE:  func(a, b *rangeItem) bool { return a.found.created < b.found.created },
 	pb.RangeRequest_MOD:     func(a, b *rangeItem) bool { return a.found.version.Main < b.found.version.Main },

@@ -148,8 +148,8 @@ func TestRestore_KeysOfManyPiecesAreWhole(t *testing.T) {
 	}
 	for i := range records {
 		kv, _ := parseKeyValue([]byte(encoded(i)))
-		e, ok := r.Keys.tree.Get(&keyEntry{key: kv.key})
-		if !ok || !e.has(proto.Version{Main: proto.Revision(i + 2)}) || e.alive() == (string(kv.key) == "often") {
+		e := r.Keys.tree.Get(kv.key)
+		if e == nil || !e.has(proto.Version{Main: proto.Revision(i + 2)}) || e.alive() == (string(kv.key) == "often") {
 			t.Fatalf("record %d, key %q: %+v", i, kv.key, e)
 		}
 	}

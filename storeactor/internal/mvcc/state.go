@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"bytes"
 	"iter"
 	"slices"
 
@@ -38,7 +39,7 @@ type State struct {
 	Keys int
 
 	tree   *keyTree
-	dead   *keyTree
+	dead   *keySet
 	counts countLog
 	recent recent
 	leases leaseView
@@ -72,30 +73,31 @@ func (s *State) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return s.lease
 // function is pure and may be called from any goroutine.
 func HashKeep(s *State, rev proto.Revision) func(key []byte, v proto.Version) bool {
 	none := true
-	s.tree.Scan(func(e *keyEntry) bool {
+	s.tree.Ascend(nil, func(e *keyEntry) bool {
 		none = !e.keepsForHash(rev)
 		return none
 	})
 	tree, compacted := s.tree, s.Compacted
 	if none {
 		return func(key []byte, v proto.Version) bool {
-			e, ok := tree.Get(&keyEntry{key: key})
-			if ok {
+			e := tree.Get(key)
+			if e != nil {
 				e = e.compacted(compacted)
 			}
 			return e != nil && e.has(v)
 		}
 	}
 	return func(key []byte, v proto.Version) bool {
-		e, ok := tree.Get(&keyEntry{key: key})
-		return ok && e.keptForHash(rev, v)
+		e := tree.Get(key)
+		return e != nil && e.keptForHash(rev, v)
 	}
 }
 
 // leaseView is the lease table with the attached keys; leaseTable makes copies of itself for it.
 type leaseView struct {
 	table *btree.BTreeG[proto.Lease]
-	keys  *btree.BTreeG[attachment]
+	// keys has the ID of a lease followed by the key, for each attached key.
+	keys *keySet
 }
 
 func (v leaseView) lease(id proto.LeaseID) (proto.Lease, bool) {
@@ -107,8 +109,17 @@ func (v leaseView) keysOf(id proto.LeaseID) [][]byte { return slices.Collect(v.A
 // AttachedKeys implements proto.LeaseKeys.
 func (v leaseView) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		v.keys.Ascend(attachment{lease: id}, func(a attachment) bool { return a.lease == id && yield(a.key) })
+		v.visitKeys(id, func(key []byte) bool { return yield(bytes.Clone(key)) })
 	}
+}
+
+// visitKeys calls f for the keys of a lease in order, until it returns false. A key is valid during the call.
+func (v leaseView) visitKeys(id proto.LeaseID, f func(key []byte) bool) {
+	prefix := leaseKey(id)
+	v.keys.Ascend(prefix, func(attachment, _ []byte, _ struct{}) bool {
+		key, ours := bytes.CutPrefix(attachment, prefix)
+		return ours && f(key)
+	})
 }
 
 // Retain takes one reference on the file handle of the state; false when that has been released.

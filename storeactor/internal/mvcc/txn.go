@@ -98,13 +98,13 @@ func (r *reader) compare(c *pb.Compare) (bool, error) {
 func (r *reader) compareEntry(c *pb.Compare, e *keyEntry) (bool, error) {
 	f := e.live.found(len(e.live.versions)-1, true)
 	if c.Target == pb.Compare_VALUE {
-		b, err := r.value(e, f)
+		b, err := r.value(f)
 		if err != nil {
 			return false, err
 		}
 		return compareHolds(c, bytes.Compare(mustParse(b, f.version).value, c.GetValue())), nil
 	}
-	kv := keyValue{create: f.created, mod: f.version.Main, version: f.number, lease: e.head.lease}
+	kv := keyValue{create: f.created, mod: f.version.Main, version: f.number, lease: e.lease}
 	return compareHolds(c, compareNumber(c, kv)), nil
 }
 
@@ -186,7 +186,7 @@ func (r *reader) checkTxnPut(put *pb.PutRequest, lease func(proto.LeaseID) (prot
 		*reads++
 	}
 	if put.IgnoreValue || put.IgnoreLease {
-		if e := r.entry(put.Key); e == nil || !e.alive() {
+		if e := r.peek(put.Key); e == nil || !e.alive() {
 			return schema.ErrKeyNotFound
 		}
 	}

@@ -121,9 +121,10 @@ type keyChange struct {
 // fewEntries gives the entries of the range when they are few; few is false when they are many.
 func (v *View) fewEntries(r schema.KeyRange) (entries []*keyEntry, few bool) {
 	few = true
+	var copier entryCopier
 	v.visit(r, func(e *keyEntry) bool {
 		few = len(entries) < eventKeysByIndex
-		entries = append(entries, e)
+		entries = append(entries, copier.keep(e))
 		return few
 	})
 	return entries, few
@@ -204,7 +205,7 @@ func (c *collector) addChanges(changes []keyChange) {
 			continue
 		}
 		f := found{version: ch.version, head: ch.entry.alive() && ch.entry.live.last() == ch.version}
-		b, err := c.view.value(ch.entry, f)
+		b, err := c.view.value(f)
 		if err != nil {
 			c.err = err
 			return
