@@ -46,13 +46,18 @@ func startCluster(kind harness.Kind, dir string, n int, tls bool, args []string)
 
 func memberName(i int) string { return fmt.Sprintf("m%d", i+1) }
 
-func (c cluster) bootstrap(args []string) error {
-	peers := make([]string, len(c))
+// peers returns the value of --initial-cluster.
+func (c cluster) peers() string {
+	all := make([]string, len(c))
 	for i, s := range c {
-		peers[i] = memberName(i) + "=" + s.PeerURL
+		all[i] = memberName(i) + "=" + s.PeerURL
 	}
+	return strings.Join(all, ",")
+}
+
+func (c cluster) bootstrap(args []string) error {
 	for i, s := range c {
-		s.SetArgs(append([]string{"--name", memberName(i), "--initial-cluster", strings.Join(peers, ",")}, args...)...)
+		s.SetArgs(append([]string{"--name", memberName(i), "--initial-cluster", c.peers()}, args...)...)
 		start := s.Launch
 		if i == len(c)-1 {
 			start = s.Run // also waits for the cluster version

@@ -14,6 +14,8 @@
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
+//	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also kubernetes-30k
+//	go run ./integration/bench -scenario gigabytes           load, compact, hash and restart at 3 GB and 30 GB
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
@@ -65,7 +67,8 @@ type options struct {
 	binary, baseline                         string
 	rounds, nodes                            int
 	scale                                    float64
-	list, readers, tls                       bool
+	list, readers, tls, settle               bool
+	capacity                                 capacityOptions
 }
 
 func parseOptions() options {
@@ -85,6 +88,8 @@ func parseOptions() options {
 	flag.StringVar(&o.pgo, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
 	flag.BoolVar(&o.list, "list", false, "list the rows and scenarios and stop")
 	flag.BoolVar(&o.readers, strings.TrimPrefix(readersFlag, "-"), false, "for this program's own use: the second process")
+	flag.BoolVar(&o.settle, "settle", true, "wait for an idle machine before each trial of a scenario")
+	o.capacity.declare(flag.CommandLine)
 	flag.Parse()
 	return o
 }
@@ -113,7 +118,8 @@ func (o options) validate() error {
 func (o options) place() place {
 	switch {
 	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName, o.scenario == slowDiskName,
-		o.scenario == workloadsName, o.scenario == scaleName, strings.HasPrefix(o.scenario, authName):
+		o.scenario == workloadsName, o.scenario == scaleName, strings.HasPrefix(o.scenario, authName),
+		slices.Contains(capacityNames, o.scenario):
 		return namedPlace(o.scenario)
 	case o.scenario != "":
 		return scenarioPlace
@@ -154,7 +160,7 @@ func run() error {
 		}
 		named := append(authScenarios(), snapshotScenario(), idleTLSScenario(), failoverScenario(), scaleScenario(),
 			slowDiskScenario())
-		for _, s := range slices.Concat(allScenarios(), workloadScenarios(), named) {
+		for _, s := range slices.Concat(allScenarios(), workloadScenarios(), named, o.capacity.scenarios()) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}
 		return nil
@@ -226,12 +232,15 @@ func (o options) kinds() []harness.Kind {
 // file.
 func runScenarios(o options) error {
 	scenarios, err := chooseScenarios(o.scenario)
+	if slices.Contains(capacityNames, o.scenario) {
+		scenarios, err = o.capacity.choose(o.scenario)
+	}
 	if err != nil {
 		return err
 	}
 	p := plan{
 		scenarios: scenarios, kinds: o.kinds(), scale: o.scale, rounds: cmp.Or(o.rounds, 1), profiles: o.profiles,
-		reference: o.reference(), settles: true,
+		reference: o.reference(), settles: o.settle,
 	}
 	// An interrupted trial still stops its servers and removes their data.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

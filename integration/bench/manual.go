@@ -42,6 +42,10 @@ var headlines = map[string][]string{
 	snapshotName: {"saved"},
 	scaleName:    {"restart at " + largeSize, "catch-up at " + largeSize},
 	failoverName: {killKey + "-p90", "stop-p90", "etcd-leader-p90"},
+
+	kubeSmallName: kubeHeadlines,
+	kubeLargeName: kubeHeadlines,
+	gigabytesName: gigabytesHeadlines(),
 }
 
 // loses reports whether troupe's value is worse than etcd's by more than noise.

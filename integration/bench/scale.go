@@ -69,16 +69,9 @@ func playScale(t *trial) error {
 	if err := requireSpace(dir, float64(keys)*scaleDiskPerKey+walAllowance+diskReserve); err != nil {
 		return err
 	}
-	ctx, abort := context.WithCancelCause(t.ctx)
-	defer abort(nil)
-	t.ctx = ctx
-	defer repeat(func() {
-		if err := requireSpace(dir, diskReserve); err != nil {
-			abort(err)
-		}
-	})()
+	defer t.guardSpace()()
 	if err := playSize(t, smallSize, keys/10); err != nil {
-		return errors.Join(context.Cause(ctx), err)
+		return errors.Join(context.Cause(t.ctx), err)
 	}
 	if err := stopServer(t, syscall.SIGKILL); err != nil {
 		return err
@@ -87,12 +80,27 @@ func playScale(t *trial) error {
 		return err
 	}
 	if err := playSize(t, largeSize, keys); err != nil {
-		return errors.Join(context.Cause(ctx), err)
+		return errors.Join(context.Cause(t.ctx), err)
 	}
 	for _, step := range scaleSteps {
 		t.set(step.name+factorSuffix, t.values[step.name+" at "+largeSize]/t.values[step.name+" at "+smallSize])
 	}
 	return nil
+}
+
+// guardSpace aborts the trial when less than diskReserve is free, until the returned function is called.
+func (t *trial) guardSpace() (stop func()) {
+	ctx, abort := context.WithCancelCause(t.ctx)
+	t.ctx = ctx
+	end := repeat(func() {
+		if err := requireSpace(filepath.Dir(t.server.Dir), diskReserve); err != nil {
+			abort(err)
+		}
+	})
+	return func() {
+		end()
+		abort(nil)
+	}
 }
 
 // playSize loads an empty server and runs every step on it.

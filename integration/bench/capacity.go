@@ -1,0 +1,82 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/integration/harness"
+)
+
+const (
+	kubeSmallName, kubeLargeName, gigabytesName = "kubernetes-5k", "kubernetes-30k", "gigabytes"
+	// capacityQuotaFlag is far above any database here: the free disk is the limit.
+	capacityQuotaFlag = "--quota-backend-bytes=100000000000"
+	// retainedWAL is how much WAL a member may keep under these loads.
+	retainedWAL = 4 * gigabyte
+)
+
+// capacityNames are the scenarios that take capacityOptions.
+var capacityNames = []string{kubeSmallName, kubeLargeName, gigabytesName}
+
+// capacityOptions are the flags of the scenarios with large clusters and databases.
+type capacityOptions struct {
+	phases, troupeFlags   string
+	interval, down, limit time.Duration
+	compactions, patience int
+	rate, joinGB          float64
+	smallGB, largeGB      float64
+}
+
+func (o *capacityOptions) declare(set *flag.FlagSet) {
+	const kube = "kubernetes-5k and -30k: "
+	set.StringVar(&o.phases, "phases", "",
+		kube+"some of load,outage,join,hash,restart; empty: all with three members, load,restart with one")
+	set.DurationVar(&o.interval, "interval", time.Minute, kube+"time between compactions")
+	set.IntVar(&o.compactions, "compactions", 5, kube+"compactions during the load")
+	set.Float64Var(&o.rate, "rate", 1, kube+"factor on the write rate alone")
+	set.IntVar(&o.patience, "patience", 2, kube+"end the load after so many slow intervals in a row; 0: never")
+	set.DurationVar(&o.down, "down", time.Minute, kube+"length of the follower's outage")
+	set.Float64Var(&o.joinGB, "outlast", 1.05, kube+"GB of writes that a new member's snapshot takes, times -scale")
+	set.Float64Var(&o.smallGB, "small", 3, "gigabytes: size of the first database")
+	set.Float64Var(&o.largeGB, "large", 30, "gigabytes: size of the second database")
+	set.DurationVar(&o.limit, "limit", time.Hour, "kubernetes-5k, -30k and gigabytes: time limit for each server")
+	set.StringVar(&o.troupeFlags, "troupe-flags", "",
+		"kubernetes-5k, -30k and gigabytes: more flags for troupe, separated by commas")
+}
+
+func (o capacityOptions) scenarios() []scenario {
+	return []scenario{o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.gigabytesScenario()}
+}
+
+// choose checks the options and returns the scenario with one of capacityNames.
+func (o capacityOptions) choose(name string) ([]scenario, error) {
+	if o.interval <= 0 || o.compactions <= 0 || o.limit <= 0 || min(o.rate, o.joinGB, o.smallGB, o.largeGB) <= 0 {
+		return nil, errors.New("-interval, -compactions, -rate, -outlast, -small, -large and -limit must be positive")
+	}
+	for _, wanted := range commaList(o.phases) {
+		if !slices.ContainsFunc(kubePhases, func(p kubePhase) bool { return p.name == wanted }) {
+			return nil, fmt.Errorf("-phases: no phase %q; there are load, outage, join, hash and restart", wanted)
+		}
+		if wanted == outagePhase && name == kubeLargeName {
+			return nil, fmt.Errorf("-phases: %s has one member, and so no follower for an outage", name)
+		}
+	}
+	return slices.DeleteFunc(o.scenarios(), func(s scenario) bool { return s.letter != name }), nil
+}
+
+func commaList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+// serverArgs returns the flags of every member of a trial.
+func (o capacityOptions) serverArgs(t *trial) []string {
+	args := []string{capacityQuotaFlag, pprofFlag}
+	if t.server.Kind == harness.Troupe {
+		args = append(args, commaList(o.troupeFlags)...)
+	}
+	return args
+}

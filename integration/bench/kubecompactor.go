@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// compaction is the outcome of one physical compaction. Both figures are infinite if it failed or is still running.
+type compaction struct{ seconds, megabytes float64 }
+
+// compactor compacts now and after every interval, each time to the revision of one interval earlier. Like
+// kube-apiserver, it does not wait for one compaction before it asks for the next.
+type compactor struct {
+	stop, cancel context.CancelFunc
+	group        sync.WaitGroup
+
+	mu      sync.Mutex
+	results map[int]compaction
+}
+
+func (k *kubeRun) startCompactor(target int64) *compactor {
+	calls, cancel := context.WithCancel(k.ctx)
+	ticks, stop := context.WithCancel(calls)
+	c := &compactor{stop: stop, cancel: cancel, results: map[int]compaction{}}
+	c.group.Go(func() {
+		ticker := time.NewTicker(k.interval)
+		defer ticker.Stop()
+		for n := 1; ticks.Err() == nil; n++ {
+			to, now := target, k.revision.Load()
+			c.group.Go(func() { c.compact(calls, k.trial, n, to) })
+			target = now
+			select {
+			case <-ticker.C:
+			case <-ticks.Done():
+			}
+		}
+	})
+	return c
+}
+
+func (c *compactor) compact(ctx context.Context, t *trial, n int, to int64) {
+	begin := time.Now()
+	err := t.withConn(func(conn *grpc.ClientConn) error {
+		if err := compact(ctx, pb.NewKVClient(conn), to); err != nil {
+			return err
+		}
+		seconds := time.Since(begin).Seconds()
+		status, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.results[n] = compaction{seconds, float64(status.DbSize) / megabyte}
+		t.note("compaction %d: %.1f s, database %.0f MB, in use %.0f MB",
+			n, seconds, c.results[n].megabytes, float64(status.DbSizeInUse)/megabyte)
+		return nil
+	})
+	if err != nil {
+		t.note("compaction %d: not finished after %.1f s: %v", n, time.Since(begin).Seconds(), err)
+	}
+}
+
+// result returns the outcome of the n-th compaction, counted from 1.
+func (c *compactor) result(n int) (result compaction, finished bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if result, finished = c.results[n]; !finished {
+		return compaction{math.Inf(1), math.Inf(1)}, false
+	}
+	return result, true
+}
+
+// finish starts no more compactions, and waits up to writeLimit for the running ones.
+func (c *compactor) finish() {
+	c.stop()
+	defer c.cancel()
+	defer time.AfterFunc(writeLimit, c.cancel).Stop()
+	c.group.Wait()
+}
