@@ -58,6 +58,30 @@ func TestRestore_ADamagedRecordIsExplained(t *testing.T) {
 	}
 }
 
+// The database is large enough for a start to store its freelist.
+func TestRestore_ADamagedRecordLeavesALargeDatabaseAlone(t *testing.T) {
+	for _, bucket := range []proto.Bucket{proto.BucketKey, proto.BucketLease} {
+		path := filepath.Join(t.TempDir(), "db")
+		f, err := OpenBoltFile(path, BoltOptions{NoSync: true})
+		storetest.NoError(t, err)
+		r, err := Restore(f, 0)
+		storetest.NoError(t, err)
+		storetest.NoError(t, r.Put(f, proto.BucketWrite{Bucket: bucket, Key: []byte("bad"), Value: make([]byte, 17<<20)}))
+		storetest.NoError(t, f.Close())
+		before, err := os.ReadFile(path)
+		storetest.NoError(t, err)
+		f, err = OpenBoltFile(path, BoltOptions{NoSync: true})
+		storetest.NoError(t, err)
+		if _, err := Restore(f, 0); !explainsDamage(err, path) {
+			t.Errorf("bucket %s: %v", bucket, err)
+		}
+		storetest.NoError(t, f.Close())
+		if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, before) {
+			t.Errorf("bucket %s: the database was changed (%v)", bucket, err)
+		}
+	}
+}
+
 func TestInspectSnapshot_ADamagedRecordComesWithARemedy(t *testing.T) {
 	f := storetest.OpenTestFile(t, boltfile.Options{NoSync: true})
 	putRecords(t, f.Begin, 1)

@@ -146,7 +146,7 @@ func (f *File) replace(copied *File) {
 	}
 	actors.Must(!f.txs.Writing && copied.OpenViews() == 0, "file %s replaced in the middle of something", f.path)
 	old := f.generation
-	f.generation, f.address = copied.generation, copied.address
+	f.generation, f.address, f.loaded = copied.generation, copied.address, copied.loaded
 	f.sizes.Store(copied.sizes.Load())
 	old.retire(&f.closing, &f.reclaimer)
 }

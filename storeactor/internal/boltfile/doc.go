@@ -2,7 +2,8 @@
 // the records mean. It adds three things to bbolt:
 //
 //   - Validation. bbolt trusts its pages and crashes on a damaged one, so they are checked before a database is opened
-//     (header.go, pages.go).
+//     (open.go, header.go, walk.go, pages.go). That one pass over the file also yields the records for the index and
+//     the list of free pages (freelist.go).
 //   - Shared, revocable read transactions, so that a stalled reader cannot pin pages or block a remap (view.go).
 //     A snapshot reads one as a complete file (image.go).
 //   - Online replacement. A defragmented copy or a received snapshot is renamed over the database while open views

@@ -68,31 +68,8 @@ type File struct {
 	sizes      atomic.Pointer[dbfile.FileSizes]
 	reclaimer  reclaimer
 	closing    sync.WaitGroup // databases that were replaced and whose views are not all released
-}
-
-// Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
-// holds the lock, and dbfile.ErrDamaged, without writing, if the file is not a valid bbolt database.
-func Open(path string, options Options) (*File, error) {
-	if err := checkBeforeOpen(path, options); err != nil {
-		return nil, WithRecoveryAdvice(err)
-	}
-	return openUnchecked(path, options)
-}
-
-// checkBeforeOpen finds the damage that would crash bbolt when it opens a database for writing. A read-only open looks
-// only at the meta pages, and its lock keeps another process from writing during the check.
-func checkBeforeOpen(path string, options Options) error {
-	if info, err := os.Stat(path); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
-		return nil
-	}
-	if err := checkHeader(path); err != nil {
-		return err
-	}
-	db, err := openBolt(path, &bbolt.Options{ReadOnly: true, Timeout: options.lockWait()})
-	if err == nil {
-		err = errors.Join(checkPages(path), db.Close())
-	}
-	return describeOpenError(path, err)
+	newLoader  func() Loader  // nil if nobody wants the records
+	loaded     Loader         // has seen the database as it is now; nil if none has
 }
 
 // Path returns the path of the database.
@@ -127,16 +104,19 @@ func (o Options) lockWait() time.Duration {
 	return o.LockWait
 }
 
+func (o Options) openFile() func(string, int, os.FileMode) (*os.File, error) {
+	if o.OpenFile == nil {
+		return os.OpenFile
+	}
+	return o.OpenFile
+}
+
 // openUnchecked opens a database that is new or has been checked.
 func openUnchecked(path string, options Options) (*File, error) {
 	address := mappedBytes(addressBytes(path, options))
 	freelist := bbolt.FreelistMapType
 	if options.ArrayFreelist {
 		freelist = bbolt.FreelistArrayType
-	}
-	openFile := options.OpenFile
-	if openFile == nil {
-		openFile = os.OpenFile
 	}
 	var file *os.File
 	db, err := openBolt(path, &bbolt.Options{
@@ -145,10 +125,9 @@ func openUnchecked(path string, options Options) (*File, error) {
 		FreelistType:    freelist,
 		Mlock:           options.Locked,
 		InitialMmapSize: int(address),
-		MmapFlags:       mmapFlags,
 		NoSync:          options.NoSync,
 		OpenFile: func(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
-			file, err = openFile(path, flags, mode)
+			file, err = options.openFile()(path, flags, mode)
 			return file, err
 		},
 	})
@@ -291,6 +270,7 @@ func (f *File) Begin() (dbfile.FileWrite, error) {
 	if err := f.txs.BeginWrite(); err != nil {
 		return nil, err
 	}
+	f.loaded = nil
 	tx, err := f.generation.db.Begin(true)
 	if err != nil {
 		f.txs.EndWrite()

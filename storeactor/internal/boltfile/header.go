@@ -74,6 +74,7 @@ type boltMeta struct {
 	version                            uint32
 	pageSize                           int64
 	root, freelist, pages, transaction uint64
+	record                             [boltMetaSize]byte // as read
 }
 
 // readBoltMeta reads the meta page at offset, and reports whether there is a valid one.
@@ -85,10 +86,30 @@ func readBoltMeta(f io.ReaderAt, offset int64) (boltMeta, bool) {
 	le := binary.LittleEndian
 	meta := boltMeta{
 		version: le.Uint32(b[4:]), pageSize: int64(le.Uint32(b[8:])), root: le.Uint64(b[16:]),
-		freelist: le.Uint64(b[32:]), pages: le.Uint64(b[40:]), transaction: le.Uint64(b[48:]),
+		freelist: le.Uint64(b[32:]), pages: le.Uint64(b[40:]), transaction: le.Uint64(b[48:]), record: b,
 	}
-	sum := fnv.New64a()
-	sum.Write(b[:boltChecksumFrom])
-	return meta, le.Uint32(b[:]) == boltMagic && sum.Sum64() == le.Uint64(b[boltChecksumFrom:]) &&
+	return meta, le.Uint32(b[:]) == boltMagic && metaChecksum(b[:]) == le.Uint64(b[boltChecksumFrom:]) &&
 		meta.pageSize >= boltPageSizeMin && meta.pageSize <= boltPageSizeMax
+}
+
+func metaChecksum(record []byte) uint64 {
+	sum := fnv.New64a()
+	sum.Write(record[:boltChecksumFrom])
+	return sum.Sum64()
+}
+
+// encode returns the meta page for m's freelist, pages and transaction, and its place: commits alternate between the
+// first two pages.
+func (m *boltMeta) encode() (page []byte, offset int64) {
+	le, id := binary.LittleEndian, m.transaction%2
+	page = make([]byte, m.pageSize)
+	le.PutUint64(page, id)
+	le.PutUint16(page[8:], boltMetaPage)
+	record := page[boltMetaOffset:]
+	copy(record, m.record[:])
+	le.PutUint64(record[32:], m.freelist)
+	le.PutUint64(record[40:], m.pages)
+	le.PutUint64(record[48:], m.transaction)
+	le.PutUint64(record[boltChecksumFrom:], metaChecksum(record))
+	return page, int64(id) * m.pageSize
 }

@@ -13,10 +13,7 @@ func (f *File) Install(path string, check func(dbfile.File) error) error {
 	if _, err := os.Stat(path); err != nil { // bbolt would create it
 		return err
 	}
-	if err := checkHeader(path); err != nil {
-		return err
-	}
-	received, err := openUnchecked(path, f.options)
+	received, err := openChecked(path, f.options, f.newLoader)
 	if err != nil {
 		return err
 	}

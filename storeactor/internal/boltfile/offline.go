@@ -13,9 +13,10 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// Inspect checks the pages and buckets of the database in f, calls read with a view of it, and closes f. It writes
-// nothing. tornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
-func Inspect(f *os.File, read func(view dbfile.FileView, tornHeader bool) error) (err error) {
+// Inspect checks the pages and buckets of the database in f, passes its key bucket to records, calls read with a view
+// of it, and closes f. It writes nothing. tornHeader reports that one of the two meta pages is invalid, as after a
+// crash during a commit.
+func Inspect(f *os.File, records Records, read func(view dbfile.FileView, tornHeader bool) error) (err error) {
 	defer f.Close()
 	// A bad sector under a mapped page raises SIGBUS.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -24,18 +25,18 @@ func Inspect(f *os.File, read func(view dbfile.FileView, tornHeader bool) error)
 			err = fmt.Errorf("%w: %v", dbfile.ErrDamaged, reason)
 		}
 	}()
-	if err := checkOpenPages(f); err != nil {
+	if _, err := checkPages(f, records); err != nil {
 		return err
 	}
 	_, metas := newestBoltMeta(f, math.MaxInt64)
 	db, err := openBolt(f.Name(), &bbolt.Options{
-		ReadOnly: true, Timeout: lockWaitDefault, MmapFlags: mmapFlags,
+		ReadOnly: true, Timeout: lockWaitDefault,
 		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil },
 	})
 	if err != nil {
 		return describeOpenError(f.Name(), err)
 	}
-	file := &File{txs: dbfile.NewTracker(), generation: &generation{db: db, file: f}, path: f.Name()}
+	file := readOnlyFile(db, f)
 	defer func() { err = errors.Join(err, file.Close()) }()
 	if err := db.View(checkBuckets); err != nil {
 		return err

@@ -3,14 +3,13 @@ package boltfile
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"math"
-	"os"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -22,61 +21,50 @@ const (
 	boltBucketHeader = 16
 	boltBranchPage   = 0x01
 	boltLeafPage     = 0x02
+	boltMetaPage     = 0x04
 	boltFreelistPage = 0x10
 	boltBucketFlag   = 0x01
 	boltNoFreelist   = math.MaxUint64
-	// boltDepthMax bounds the recursion. Branch pages have two children or more, so no real tree comes close.
+	// boltDepthMax bounds the walk. Branch pages have two children or more, so no real tree comes close.
 	boltDepthMax = 64
 )
 
-// checkPages verifies the page structure of a bbolt file, checking all bounds. bbolt's own check trusts the offsets
-// in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
-// One valid meta page is enough, because a crash may tear the other.
-func checkPages(path string) (err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	return checkOpenPages(f)
+// treeKind says which tree a page belongs to.
+type treeKind uint8
+
+const (
+	rootTree  treeKind = iota // holds only buckets; no other tree holds any
+	keyTree                   // the key bucket
+	otherTree                 // any other bucket
+)
+
+// parent is what a branch page requires of its children. Above the top page of a tree is a parent without keys.
+type parent struct {
+	keys []byte // the first key of each child, then the limit of the last
+	tree treeKind
 }
 
-func checkOpenPages(f *os.File) error {
-	stat, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	meta, valid := newestBoltMeta(f, stat.Size())
-	if valid == 0 {
-		return fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, stat.Size())
-	}
-	if have := uint64(stat.Size() / meta.pageSize); have < meta.pages {
-		return fmt.Errorf("%w: truncated after %d of %d pages", dbfile.ErrDamaged, have, meta.pages)
-	}
-	c := &pageChecker{file: f, meta: meta, seen: make([]byte, meta.pages/8+1)}
-	var unmap func()
-	c.mapped, unmap = mapForReading(f, int64(meta.pages)*meta.pageSize)
-	defer unmap()
-	if err := c.tree(meta.root, subtree{root: true}); err != nil {
-		return err
-	}
-	return c.freelist()
+// pageRef is a page that has been claimed and is still to be checked. There is one for every leaf of the file at the
+// same time, so it is small: its keys k must satisfy parent.keys[low:high] <= k < parent.keys[high:high+highSize].
+type pageRef struct {
+	id        uint64
+	parent    *parent
+	low, high uint32
+	highSize  uint32
 }
 
-// pageChecker walks all reachable pages. It keeps one bit per page, and one buffer per level of the tree.
+// limits returns the range of the page's keys. An empty limit is none.
+func (r pageRef) limits() (low, high []byte) {
+	return r.parent.keys[r.low:r.high], r.parent.keys[r.high:][:r.highSize]
+}
+
+// pageChecker is one worker of a walk.
 type pageChecker struct {
-	file    io.ReaderAt
-	mapped  []byte // the whole file, which saves a system call per page; nil if it cannot be mapped
-	meta    boltMeta
-	seen    []byte
-	buffers [boltDepthMax][]byte
-}
-
-// subtree is what a parent page requires of the pages below it.
-type subtree struct {
-	low, high []byte // low <= key < high; nil is no limit
-	depth     int
-	root      bool // the root bucket holds only buckets, and no other bucket holds any
+	*walk
+	record   func(key, value []byte) // nil if nobody wants the records
+	children []pageRef               // of the pages checked on this level
+	buffer   []byte                  // the current span
+	value    []byte                  // a value that reaches beyond it
 }
 
 // boltPage is a page with its overflow pages, or the page inside an inline bucket.
@@ -101,46 +89,52 @@ func damagedPage(id uint64, problem string) error {
 	return fmt.Errorf("%w: page %d %s", dbfile.ErrDamaged, id, problem)
 }
 
-// claim records the one permitted use of a page.
-func (c *pageChecker) claim(id uint64) error {
-	if id < 2 || id >= c.meta.pages {
-		return damagedPage(id, "is outside the file")
+// load reads the pages from first to before end into the buffer.
+func (c *pageChecker) load(first, end uint64) error {
+	size := int(int64(end-first) * c.meta.pageSize)
+	c.buffer = slices.Grow(c.buffer[:0], size)[:size]
+	if _, err := c.file.ReadAt(c.buffer, int64(first)*c.meta.pageSize); err != nil {
+		return fmt.Errorf("pages %d to %d: %w", first, end-1, err)
 	}
-	if c.seen[id/8]&(1<<(id%8)) != 0 {
-		return damagedPage(id, "is used twice")
-	}
-	c.seen[id/8] |= 1 << (id % 8)
 	return nil
 }
 
-// load claims a page and reads its beginning into the buffer of that depth.
-func (c *pageChecker) load(id uint64, depth int) (*boltPage, error) {
-	if depth >= boltDepthMax {
-		return nil, damagedPage(id, "is too deep in the tree")
+func (c *pageChecker) checkSpan(s *span) error {
+	first := s.refs[0].id
+	if err := c.load(first, s.end); err != nil {
+		return err
 	}
-	if err := c.claim(id); err != nil {
-		return nil, err
-	}
-	if c.buffers[depth] == nil {
-		c.buffers[depth] = make([]byte, min(c.meta.pageSize, 64<<10))
-	}
-	p := &boltPage{id: id, offset: int64(id) * c.meta.pageSize, head: c.buffers[depth]}
-	if c.mapped != nil {
-		p.head = c.mapped[p.offset:]
-	} else if _, err := c.file.ReadAt(p.head, p.offset); err != nil {
-		return nil, err
-	}
-	if binary.LittleEndian.Uint64(p.head) != id {
-		return nil, damagedPage(id, "has a wrong header")
-	}
-	overflow := uint64(binary.LittleEndian.Uint32(p.head[12:]))
-	for i := range overflow {
-		if err := c.claim(id + 1 + i); err != nil {
-			return nil, err
+	for _, ref := range s.refs {
+		p, err := c.page(ref.id, c.buffer[int64(ref.id-first)*c.meta.pageSize:])
+		switch {
+		case err != nil:
+		case p.kind() != boltLeafPage && p.kind() != boltBranchPage:
+			err = damagedPage(p.id, "is neither a branch nor a leaf")
+		case p.count() == 0 && (p.kind() == boltBranchPage || ref.low != ref.high):
+			err = damagedPage(p.id, "is empty")
+		default:
+			err = c.checkElements(&p, ref)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	p.size = int64(1+overflow) * c.meta.pageSize
-	return p, nil
+	return nil
+}
+
+// page checks the header of a page and claims its overflow pages.
+func (c *pageChecker) page(id uint64, head []byte) (p boltPage, err error) {
+	if binary.LittleEndian.Uint64(head) != id {
+		return p, damagedPage(id, "has a wrong header")
+	}
+	overflow := uint64(binary.LittleEndian.Uint32(head[12:]))
+	for i := range overflow {
+		if err := c.claim(id + 1 + i); err != nil {
+			return p, err
+		}
+	}
+	size := c.meta.pageSize
+	return boltPage{id: id, offset: int64(id) * size, size: int64(1+overflow) * size, head: head}, nil
 }
 
 // read returns n bytes of a page.
@@ -179,87 +173,92 @@ func (c *pageChecker) element(p *boltPage, i int64) (e boltElement, err error) {
 	return e, err
 }
 
-func (c *pageChecker) tree(id uint64, s subtree) error {
-	p, err := c.load(id, s.depth)
-	if err != nil {
-		return err
+// checkElements checks the entries of a page, and queues the pages that they name.
+func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
+	low, high := ref.limits()
+	tree := ref.parent.tree
+	var branch *parent
+	if p.kind() == boltBranchPage {
+		branch = &parent{tree: tree}
 	}
-	if p.kind() != boltLeafPage && p.kind() != boltBranchPage {
-		return damagedPage(id, "is neither a branch nor a leaf")
-	}
-	if p.count() == 0 && (p.kind() == boltBranchPage || s.low != nil) {
-		return damagedPage(id, "is empty")
-	}
-	return c.elements(p, s)
-}
-
-// elements checks the entries of a page and everything below them, last first: each key limits the entry before it.
-func (c *pageChecker) elements(p *boltPage, s subtree) error {
-	for i := p.count() - 1; i >= 0; i-- {
+	for i := range p.count() {
 		e, err := c.element(p, i)
+		order := bytes.Compare(e.key, low)
 		switch {
 		case err != nil:
-		case bytes.Compare(e.key, s.low) < 0 || s.high != nil && bytes.Compare(e.key, s.high) >= 0:
+		case order < 0 || order == 0 && i > 0 || len(high) > 0 && bytes.Compare(e.key, high) >= 0:
 			err = damagedPage(p.id, "has keys out of order")
-		case p.kind() == boltBranchPage:
-			err = c.tree(e.child, subtree{low: e.key, high: s.high, depth: s.depth + 1, root: s.root})
-		case s.root && e.flags == boltBucketFlag:
-			err = c.bucket(p, e, s.depth+1)
-		case s.root || e.flags != 0:
+		case branch != nil:
+			if i > 0 {
+				c.limitLastChild(e.key)
+			}
+			err = c.queue(e.child, branch, e.key)
+		case tree == rootTree && e.flags == boltBucketFlag:
+			err = c.checkBucket(p, e)
+		case tree == rootTree || e.flags != 0:
 			err = damagedPage(p.id, "has an element of the wrong type")
+		case tree == keyTree && c.record != nil:
+			err = c.passRecord(p, e)
 		}
 		if err != nil {
 			return err
 		}
-		s.high = e.key
+		low = e.key
+	}
+	if branch != nil {
+		c.limitLastChild(high)
+		branch.keys = append(branch.keys, high...)
 	}
 	return nil
 }
 
-// bucket checks a bucket: its value names a root page, or contains a leaf page.
-func (c *pageChecker) bucket(p *boltPage, e boltElement, depth int) error {
+// queue claims a page for the next level. Its keys begin at low.
+func (c *pageChecker) queue(id uint64, above *parent, low []byte) error {
+	at := len(above.keys)
+	above.keys = append(above.keys, low...)
+	c.children = append(c.children, pageRef{id: id, parent: above, low: uint32(at), high: uint32(len(above.keys))})
+	return c.claim(id)
+}
+
+// limitLastChild ends the keys of the page queued last at high, which must be appended to its parent's keys next.
+func (c *pageChecker) limitLastChild(high []byte) {
+	c.children[len(c.children)-1].highSize = uint32(len(high))
+}
+
+// passRecord hands over an element of the key bucket.
+func (c *pageChecker) passRecord(p *boltPage, e boltElement) error {
+	if end := e.valueAt + e.valueSize; end <= int64(len(p.head)) {
+		c.record(e.key, p.head[e.valueAt:end])
+		return nil
+	}
+	c.value = slices.Grow(c.value[:0], int(e.valueSize))[:e.valueSize]
+	if _, err := c.file.ReadAt(c.value, p.offset+e.valueAt); err != nil {
+		return fmt.Errorf("page %d: %w", p.id, err)
+	}
+	c.record(e.key, c.value)
+	return nil
+}
+
+// checkBucket checks a bucket: its value names a root page, or contains a leaf page.
+func (c *pageChecker) checkBucket(p *boltPage, e boltElement) error {
+	top := &parent{tree: otherTree}
+	if string(e.key) == string(proto.BucketKey) {
+		top.tree = keyTree
+	}
 	value := &boltPage{id: p.id, offset: p.offset + e.valueAt, size: e.valueSize}
 	header, err := c.read(value, 0, boltBucketHeader)
 	if err != nil {
 		return err
 	}
 	if root := binary.LittleEndian.Uint64(header); root != 0 {
-		return c.tree(root, subtree{depth: depth})
+		return c.queue(root, top, nil)
 	}
 	inline := &boltPage{id: p.id, offset: value.offset + boltBucketHeader, size: value.size - boltBucketHeader}
-	if inline.head, err = c.read(inline, 0, boltPageHeader); err != nil {
+	if inline.head, err = c.read(inline, 0, max(boltPageHeader, min(inline.size, c.meta.pageSize))); err != nil {
 		return err
 	}
 	if inline.kind() != boltLeafPage || inline.count() == 0 && inline.size != boltPageHeader {
 		return damagedPage(p.id, "has an invalid inline bucket")
 	}
-	return c.elements(inline, subtree{depth: depth})
-}
-
-// freelist checks that a stored list of free pages names no page in use. Servers store none, but offline tools may.
-func (c *pageChecker) freelist() error {
-	if c.meta.freelist == boltNoFreelist {
-		return nil
-	}
-	p, err := c.load(c.meta.freelist, 0)
-	if err != nil {
-		return err
-	}
-	if p.kind() != boltFreelistPage {
-		return damagedPage(p.id, "is not a freelist")
-	}
-	at, count := int64(boltPageHeader), uint64(p.count())
-	if count == math.MaxUint16 { // the real count comes first
-		at, count = at+8, binary.LittleEndian.Uint64(p.head[at:])
-	}
-	for i := range count {
-		b, err := c.read(p, at+8*int64(i), 8)
-		if err != nil {
-			return err
-		}
-		if err := c.claim(binary.LittleEndian.Uint64(b)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.checkElements(inline, pageRef{parent: top})
 }

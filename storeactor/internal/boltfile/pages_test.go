@@ -33,6 +33,9 @@ func TestCheckPages_AcceptsEveryTreeThatBwriteTxs(t *testing.T) {
 		}
 		_, err = w.Commit()
 		noError(t, err)
-		noError(t, checkPages(path))
+		loader := &testLoader{}
+		_, err = checkPages(file.generation.file, loader)
+		noError(t, err)
+		loader.mustEqual(t, file)
 	}
 }

@@ -44,8 +44,9 @@ func TestReclaim_LeavesWhatOthersHold(t *testing.T) {
 			f, err := os.Open(path)
 			noError(t, err)
 			defer f.Close()
-			data, unmap := mapForReading(f, 2*reclaimStepBytes+1)
-			t.Cleanup(unmap)
+			data, err := unix.Mmap(int(f.Fd()), 0, 2*reclaimStepBytes+1, unix.PROT_READ, unix.MAP_SHARED)
+			noError(t, err)
+			t.Cleanup(func() { _ = unix.Munmap(data) })
 			return func() ([]byte, error) { return data, nil }
 		},
 	} {

@@ -37,3 +37,21 @@ func TestFile_StaysLockedInMemoryAfterDefragmentation(t *testing.T) {
 		t.Errorf("%d of %d bytes are locked", locked, size)
 	}
 }
+
+func TestOpenLoading_NeedsNoSpaceForTheFreelist(t *testing.T) {
+	path := writeDatabase(t, largeSizes(), nil)
+	opens := 0
+	full := func(path string, flags int, mode os.FileMode) (*os.File, error) {
+		if opens++; opens == 1 {
+			path = "/dev/full"
+		}
+		return os.OpenFile(path, flags, mode)
+	}
+	f, err := OpenLoading(path, Options{NoSync: true, OpenFile: full}, newTestLoader)
+	noError(t, err)
+	defer func() { noError(t, f.Close()) }()
+	if opens != 2 || metaOf(t, path).freelist != boltNoFreelist {
+		t.Errorf("%d opens, or the freelist was stored", opens)
+	}
+	f.TakeLoader().(*testLoader).mustEqual(t, f)
+}

@@ -5,7 +5,7 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// indexBuilder makes the index out of the records of the key bucket, which are added in the order of their versions.
+// indexBuilder makes the index out of the records of the key bucket, which are added by key, then by version.
 type indexBuilder struct {
 	tree     *keyTree
 	cache    *valueCache

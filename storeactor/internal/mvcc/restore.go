@@ -22,9 +22,6 @@ import (
 
 // Restored is everything a start reads from the file, and the read handle that belongs to it. Restore makes
 // it; Spawn takes it over, with the handle's one reference.
-//
-// Order matters while it is read: leases first, then the records of the key bucket in order through an indexBuilder,
-// because a key's lease is attached when the index is finished.
 type Restored struct {
 	// Index and Term are the consistent index and its term; both 0 in a fresh file.
 	Index proto.Index
@@ -52,11 +49,14 @@ type Restored struct {
 	AuthRecords []proto.BucketWrite
 }
 
-// Restore reads everything a start needs out of the file, written by us or by etcd 3.5 or later, in bounded memory
-// beside what the index keeps. cacheBytes bounds the values that are kept in memory later; 0 is the default. On success
-// the caller owns the read handle in the answer. A file without auth revision gets revision 1, as etcd does at its
-// start.
+// Restore reads everything a start needs out of the file, written by us or by etcd 3.5 or later. cacheBytes bounds
+// the values that are kept in memory later; 0 is the default. On success the caller owns the read handle in the answer.
+// A file without auth revision gets revision 1, as etcd does at its start.
 func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {
+	var keys *keyLoader
+	if f, ok := file.(*boltfile.File); ok {
+		keys, _ = f.TakeLoader().(*keyLoader)
+	}
 	if err := writeAuthRevision(file); err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {
 		return nil, err
 	}
 	r := &Restored{View: view, Sizes: file.Sizes()}
-	if err := r.read(cacheBytes); err != nil {
+	if err := r.read(keys, cacheBytes); err != nil {
 		view.Release()
 		if f, ok := file.(*boltfile.File); ok {
 			err = boltfile.WithRecoveryAdvice(fmt.Errorf("read %s: %w", f.Path(), err))
@@ -90,8 +90,34 @@ func writeAuthRevision(file dbfile.File) error {
 	return CommitRecord(file, proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthRevisionKey, Value: first})
 }
 
-// read fills everything in. Leases come before keys, because a key's lease is attached while the index is finished.
-func (r *Restored) read(cacheBytes int64) error {
+// read fills everything in. keys has the key bucket already, unless it is nil. Leases come before keys, because a key's
+// lease is attached while the index is finished.
+func (r *Restored) read(keys *keyLoader, cacheBytes int64) error {
+	if err := r.readSmallBuckets(); err != nil {
+		return err
+	}
+	if keys == nil {
+		keys = &keyLoader{}
+		add := keys.Part()
+		err := r.View.Scan(proto.BucketKey, nil, nil, func(key, value []byte) bool {
+			add(key, value)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := keys.damage(); err != nil {
+		return err
+	}
+	builder := newIndexBuilder(cacheBytes)
+	mergeRuns(keys.takeRuns(), builder.add)
+	r.Keys = builder.finish(r.Leases)
+	return nil
+}
+
+// readSmallBuckets reads all buckets but the key bucket.
+func (r *Restored) readSmallBuckets() error {
 	for _, part := range []func() error{
 		r.readMeta, r.readLeases, r.readAlarms, r.readMembers, r.readCluster, r.readAuth, r.readAuthRecords,
 	} {
@@ -99,7 +125,7 @@ func (r *Restored) read(cacheBytes int64) error {
 			return err
 		}
 	}
-	return r.readKeys(cacheBytes)
+	return nil
 }
 
 // RestoredRevision is the store's revision: a compaction may have deleted the last record.
@@ -259,67 +285,6 @@ func (r *Restored) readAuth() error {
 	r.AuthEnabled = len(enabled) == 1 && enabled[0] == 1
 	r.AuthRevision, err = r.number(proto.BucketAuth, schema.AuthRevisionKey)
 	return err
-}
-
-// Records travel from the file to the index in pieces of this many, and so many pieces are made: one is filled, one is
-// read, and one may wait. Their memory is that of their keys.
-const (
-	keyPieceRecords = 1024
-	keyPieces       = 3
-)
-
-// keyPiece is a run of records with copies of their keys: the file's bytes stay with the transaction that gave them.
-type keyPiece struct {
-	records []keyRecord
-	keys    []byte
-}
-
-func (p *keyPiece) add(r keyRecord) {
-	at := len(p.keys)
-	p.keys = append(p.keys, r.key...)
-	r.key = p.keys[at:len(p.keys):len(p.keys)] // when keys moves, this stays where it was
-	p.records = append(p.records, r)
-}
-
-func (p *keyPiece) clear() { p.records, p.keys = p.records[:0], p.keys[:0] }
-
-// readKeys streams the key bucket through the index builder. Reading the file, which waits for the disk and for pages,
-// and building the index take as long as each other, so each has a goroutine.
-func (r *Restored) readKeys(cacheBytes int64) error {
-	filled, free := make(chan *keyPiece, keyPieces), make(chan *keyPiece, keyPieces)
-	for range keyPieces {
-		free <- &keyPiece{}
-	}
-	scanned := make(chan error, 1)
-	go func() {
-		defer close(filled)
-		piece := <-free
-		scanned <- r.each(proto.BucketKey, func(key, value []byte) error {
-			record, ok := parseKeyRecord(key, value)
-			if !ok {
-				return errors.New("not the key of a revision")
-			}
-			if piece.add(record); len(piece.records) == keyPieceRecords {
-				filled <- piece
-				piece = <-free
-			}
-			return nil
-		})
-		filled <- piece
-	}()
-	builder := newIndexBuilder(cacheBytes)
-	for piece := range filled {
-		for i := range piece.records {
-			builder.add(&piece.records[i])
-		}
-		piece.clear()
-		free <- piece
-	}
-	if err := <-scanned; err != nil {
-		return err
-	}
-	r.Keys = builder.finish(r.Leases)
-	return nil
 }
 
 // CommitRecord puts one record into the file in a commit of its own.

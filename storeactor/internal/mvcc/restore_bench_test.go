@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -13,10 +14,11 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// A start with a million keys of 64 bytes, each put once, and values of 256.
+// A start with a million keys of 64 bytes, each put once in no order, and values of 256.
 func BenchmarkRestore_AMillionKeys(b *testing.B) {
 	const keys, perCommit = 1_000_000, 10_000
-	file, err := boltfile.Open(filepath.Join(b.TempDir(), "db"), boltfile.Options{})
+	path := filepath.Join(b.TempDir(), "db")
+	file, err := boltfile.Open(path, boltfile.Options{NoSync: true})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -29,7 +31,7 @@ func BenchmarkRestore_AMillionKeys(b *testing.B) {
 		}
 		for n := i; n < i+perCommit; n++ {
 			revision := int64(n + 2)
-			kv, err := gproto.Marshal(&mvccpb.KeyValue{Key: fmt.Appendf(nil, "%064d", n), Value: value,
+			kv, err := gproto.Marshal(&mvccpb.KeyValue{Key: fmt.Appendf(nil, "%064d", n*7919%keys), Value: value,
 				CreateRevision: revision, ModRevision: revision, Version: 1})
 			if err != nil {
 				b.Fatal(err)
@@ -45,6 +47,16 @@ func BenchmarkRestore_AMillionKeys(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
+		b.StopTimer()
+		// A commit drops the stored freelist, as a running member does.
+		record := proto.BucketWrite{Bucket: proto.BucketMeta, Key: schema.MetaTerm, Value: make([]byte, 8)}
+		if err := errors.Join(CommitRecord(file, record), file.Close()); err != nil {
+			b.Fatal(err)
+		}
+		b.StartTimer()
+		if file, err = boltfile.OpenLoading(path, boltfile.Options{NoSync: true}, NewLoader); err != nil {
+			b.Fatal(err)
+		}
 		r, err := Restore(file, 0)
 		if err != nil || r.Keys.keys != keys {
 			b.Fatal(err)

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.uber.org/goleak"
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
@@ -121,14 +120,13 @@ func TestRestore_DamagedRecordIsNamed(t *testing.T) {
 	}
 }
 
-// Keys survive the pieces in which they travel: more of them than there are pieces, of different lengths, one put in
-// each piece and deleted in the last.
-func TestRestore_KeysOfManyPiecesAreWhole(t *testing.T) {
-	const records = keyPieceRecords*(keyPieces+2) + 17
+// Keys of different lengths fill several runs. One key is put in each run and deleted in the last.
+func TestRestore_KeysOfManyRunsAreWhole(t *testing.T) {
+	const records = 2*runRecordsMax + 17
 	writes := make([]proto.BucketWrite, 0, records+1)
 	encoded := func(i int) string {
 		key := strings.Repeat("k", i%50) + big(uint64(i))
-		if i%keyPieceRecords == 0 {
+		if i%runRecordsMax == 0 {
 			key = "often"
 		}
 		return "\n" + string(rune(len(key))) + key
@@ -142,7 +140,7 @@ func TestRestore_KeysOfManyPiecesAreWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.View.Release()
-	often := records/keyPieceRecords + 1
+	often := records/runRecordsMax + 1
 	if r.Keys.keys != records-often || r.Keys.revision != records+2 || r.Keys.damaged != 0 {
 		t.Errorf("%d keys at revision %d, %d damaged", r.Keys.keys, r.Keys.revision, r.Keys.damaged)
 	}
@@ -155,10 +153,8 @@ func TestRestore_KeysOfManyPiecesAreWhole(t *testing.T) {
 	}
 }
 
-// A damaged record ends the reading, wherever it is, and what reads ahead ends too.
-func TestRestore_DamagedRecordEndsBothSides(t *testing.T) {
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	const good = keyPieceRecords*keyPieces + 5
+func TestRestore_DamagedRecordAmongGoodOnesIsFound(t *testing.T) {
+	const good = 100
 	var writes []proto.BucketWrite
 	for i := range good {
 		writes = append(writes, storetest.Record(proto.BucketKey, big(uint64(i+2))+"_"+big(0), "\n\x01a"))

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -39,12 +40,17 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 	if err != nil {
 		return info, err
 	}
-	err = boltfile.Inspect(f, func(view dbfile.FileView, tornHeader bool) error {
+	var keys keyInspector
+	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, tornHeader bool) error {
 		if tornHeader {
 			return fmt.Errorf("%w: one of the two bbolt headers is invalid", dbfile.ErrDamaged)
 		}
+		if _, err := keys.result(); err != nil {
+			return fmt.Errorf("%w; if this repeats, the sender's database is damaged: choose another leader with "+
+				"`troupectl move-leader`, or overwrite the affected key and compact", err)
+		}
 		r := &Restored{View: view}
-		err := errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords(), r.each(proto.BucketKey, checkKeyRecord))
+		err := errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords())
 		if err == nil {
 			info, err = ReadSnapshotInfo(view)
 		}
@@ -53,12 +59,34 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 	return info, err
 }
 
-func checkKeyRecord(key, value []byte) error {
-	if record, ok := parseKeyRecord(key, value); !ok || record.damaged {
-		return errors.New("not a revision of a key; if this repeats, the sender's database is damaged: choose another " +
-			"leader with `troupectl move-leader`, or overwrite the affected key and compact")
+// keyInspector checks the records of the key bucket and keeps none. It implements boltfile.Records.
+type keyInspector struct{ parts []*inspectedKeys }
+
+// inspectedKeys is what one goroutine found.
+type inspectedKeys struct {
+	revision proto.Revision
+	err      error
+}
+
+// Part implements boltfile.Records.
+func (k *keyInspector) Part() func(key, value []byte) {
+	part := &inspectedKeys{}
+	k.parts = append(k.parts, part)
+	return func(key, value []byte) {
+		record, ok := parseKeyRecord(key, value)
+		if (!ok || record.damaged) && part.err == nil {
+			part.err = damagedRecord(proto.BucketKey, key, errors.New("not a revision of a key"))
+		}
+		part.revision = max(part.revision, record.version.Main)
 	}
-	return nil
+}
+
+// result returns the highest revision, or names a damaged record.
+func (k *keyInspector) result() (revision proto.Revision, err error) {
+	for _, part := range k.parts {
+		revision, err = max(revision, part.revision), cmp.Or(err, part.err)
+	}
+	return revision, err
 }
 
 // ReadSnapshotInfo reads what a database says about itself.
@@ -87,15 +115,16 @@ type DatabaseInfo struct {
 
 // InspectDatabase checks f and closes it.
 func InspectDatabase(f *os.File) (info DatabaseInfo, err error) {
-	err = boltfile.Inspect(f, func(view dbfile.FileView, tornHeader bool) (err error) {
-		info, err = readDatabaseInfo(view)
+	var keys keyInspector
+	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, tornHeader bool) (err error) {
+		info, err = readDatabaseInfo(view, &keys)
 		info.TornHeader = tornHeader
 		return err
 	})
 	return info, err
 }
 
-func readDatabaseInfo(view dbfile.FileView) (info DatabaseInfo, err error) {
+func readDatabaseInfo(view dbfile.FileView, keys *keyInspector) (info DatabaseInfo, err error) {
 	r := &Restored{View: view}
 	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {
 		return info, err
@@ -105,13 +134,7 @@ func readDatabaseInfo(view dbfile.FileView) (info DatabaseInfo, err error) {
 	if info.SnapshotInfo, err = ReadSnapshotInfo(view); err != nil {
 		return info, err
 	}
-	err = r.each(proto.BucketKey, func(key, value []byte) error {
-		record, ok := parseKeyRecord(key, value)
-		if !ok || record.damaged {
-			return errors.New("not a revision of a key")
-		}
-		info.Revision = max(info.Revision, record.version.Main)
-		return nil
-	})
+	revision, err := keys.result()
+	info.Revision = max(info.Revision, revision)
 	return info, err
 }

@@ -1,0 +1,133 @@
+package boltfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"os"
+
+	"troupe/storeactor/internal/dbfile"
+)
+
+const (
+	// freelistFileBytesMin is the smallest database whose freelist is stored at a start. bbolt walks a smaller one in
+	// less time than the syncs take.
+	freelistFileBytesMin = 16 << 20
+	// boltLongFreelist is the element count of a freelist page whose real count is its first element.
+	boltLongFreelist = math.MaxUint16
+)
+
+// checkFreelist checks that a stored list of free pages names no page in use.
+func (c *pageChecker) checkFreelist() error {
+	id := c.meta.freelist
+	if id == boltNoFreelist {
+		return nil
+	}
+	if err := c.claim(id); err != nil {
+		return err
+	}
+	if err := c.load(id, id+1); err != nil {
+		return err
+	}
+	p, err := c.page(id, c.buffer)
+	if err != nil {
+		return err
+	}
+	if p.kind() != boltFreelistPage {
+		return damagedPage(id, "is not a freelist")
+	}
+	at, count := int64(boltPageHeader), uint64(p.count())
+	if count == boltLongFreelist {
+		at, count = at+8, binary.LittleEndian.Uint64(p.head[at:])
+	}
+	if count > c.meta.pages {
+		return damagedPage(id, "points beyond its end")
+	}
+	list, err := c.read(&p, at, 8*int64(count))
+	for ; err == nil && len(list) > 0; list = list[8:] {
+		err = c.claim(binary.LittleEndian.Uint64(list))
+	}
+	return err
+}
+
+func (w *walk) worthStoringFreelist() bool {
+	return w.meta.freelist == boltNoFreelist && int64(w.meta.pages)*w.meta.pageSize >= freelistFileBytesMin
+}
+
+// storeFreelist commits the list of the pages that the walk did not reach. Without one, bbolt walks the whole file
+// again when it opens it: in key order, without read-ahead, and with a map entry for every page. bbolt's next commit
+// drops the list, as it does with one that an offline tool has left.
+//
+// It is a commit like bbolt's own, so a crash leaves the old transaction or the new one: the list goes to unused pages,
+// and only when those are synced to the other meta page. On a full disk it gives up, and bbolt walks.
+func (w *walk) storeFreelist(path string, options Options) (err error) {
+	f, err := options.openFile()(path, os.O_RDWR, fileMode)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	next := w.meta
+	list, first := w.encodeFreelist()
+	next.freelist, next.pages = first, max(next.pages, first+uint64(int64(len(list))/next.pageSize))
+	next.transaction++
+	meta, metaOffset := next.encode()
+	flush := func() error {
+		if options.NoSync {
+			return nil
+		}
+		return syncData(f)
+	}
+	write := func(b []byte, offset int64) error {
+		if _, err := f.WriteAt(b, offset); err != nil {
+			return describeWriteError(err)
+		}
+		return flush()
+	}
+	// A killed process may have left its last meta page unsynced. The one before it needs pages that now look free.
+	if err = flush(); err == nil {
+		err = write(list, int64(first)*next.pageSize)
+	}
+	if err == nil {
+		err = write(meta, metaOffset)
+	}
+	if errors.Is(err, dbfile.ErrDiskFull) {
+		return nil
+	}
+	if err == nil {
+		w.meta = next
+	}
+	return err
+}
+
+// encodeFreelist returns the pages of the list and the first of their ids: that of enough consecutive free pages, or
+// else the end of the database.
+func (w *walk) encodeFreelist() (list []byte, first uint64) {
+	var free int64
+	for id := uint64(2); id < w.meta.pages; id++ {
+		if w.isFree(id) {
+			free++
+		}
+	}
+	pages := uint64((boltPageHeader + 8*(1+free) + w.meta.pageSize - 1) / w.meta.pageSize)
+	first = 2
+	for id := first; id < first+pages && id < w.meta.pages; id++ {
+		if !w.isFree(id) {
+			first = id + 1
+		}
+	}
+	count := uint64(free) - min(pages, w.meta.pages-first)
+	le := binary.LittleEndian
+	list = le.AppendUint64(make([]byte, 0, int64(pages)*w.meta.pageSize), first)
+	list = le.AppendUint16(list, boltFreelistPage)
+	list = le.AppendUint16(list, uint16(min(count, boltLongFreelist)))
+	list = le.AppendUint32(list, uint32(pages-1))
+	if count >= boltLongFreelist {
+		list = le.AppendUint64(list, count)
+	}
+	for id := uint64(2); id < w.meta.pages; id++ {
+		if w.isFree(id) && (id < first || id >= first+pages) {
+			list = le.AppendUint64(list, id)
+		}
+	}
+	return list[:cap(list)], first
+}

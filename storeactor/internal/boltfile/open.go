@@ -1,0 +1,110 @@
+package boltfile
+
+import (
+	"errors"
+	"os"
+
+	"go.etcd.io/bbolt"
+
+	"troupe/storeactor/internal/dbfile"
+)
+
+// Loader collects the key bucket while a database is checked, before it is opened for writing.
+type Loader interface {
+	Records
+	// Accepts is called after the last record. It reports whether the database will be used. If not, opening it leaves
+	// it unchanged.
+	Accepts(view dbfile.FileView) bool
+}
+
+// Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
+// holds the lock, and dbfile.ErrDamaged, without writing, if the file is not a valid bbolt database.
+func Open(path string, options Options) (*File, error) { return OpenLoading(path, options, nil) }
+
+// OpenLoading is Open for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
+// passed to a new Loader, which TakeLoader then returns.
+func OpenLoading(path string, options Options, newLoader func() Loader) (*File, error) {
+	f, err := openChecked(path, options, newLoader)
+	return f, WithRecoveryAdvice(err)
+}
+
+// TakeLoader returns, once, the Loader that has seen the database. It returns nil if there is none, or if the database
+// may have changed since. Only the owner calls it.
+func (f *File) TakeLoader() Loader {
+	loader := f.loaded
+	f.loaded = nil
+	return loader
+}
+
+func openChecked(path string, options Options, newLoader func() Loader) (*File, error) {
+	var loader Loader
+	if newLoader != nil {
+		loader = newLoader()
+	}
+	var checked uint64
+	if info, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) && (err != nil || info.Size() > 0) {
+		if err := checkHeader(path); err != nil {
+			return nil, err
+		}
+		if checked, err = prepare(path, options, loader); err != nil {
+			return nil, describeOpenError(path, err)
+		}
+	}
+	f, err := openUnchecked(path, options)
+	if err != nil {
+		return nil, err
+	}
+	f.newLoader = newLoader
+	// The lock was free for a moment, and missing buckets may have been created.
+	err = f.generation.db.View(func(tx *bbolt.Tx) error {
+		if uint64(tx.ID()) == checked {
+			f.loaded = loader
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// prepare reads the file once. It finds the damage that would crash bbolt when it opens a database for writing, feeds
+// the loader, and stores the freelist. It returns the number of the file's last transaction.
+//
+// A read-only open looks only at the meta pages, and its lock keeps other processes from committing meanwhile.
+func prepare(path string, options Options, loader Loader) (transaction uint64, err error) {
+	var f *os.File
+	db, err := openBolt(path, &bbolt.Options{
+		ReadOnly: true, Timeout: options.lockWait(),
+		OpenFile: func(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
+			f, err = os.OpenFile(path, flags, mode)
+			return f, err
+		},
+	})
+	if err != nil {
+		return 0, err
+	}
+	file := readOnlyFile(db, f)
+	defer func() { err = errors.Join(err, file.Close()) }()
+	w, err := checkPages(f, loader)
+	if err != nil {
+		return 0, err
+	}
+	if loader == nil || !w.worthStoringFreelist() {
+		return w.meta.transaction, nil
+	}
+	view, err := file.View()
+	if err != nil {
+		return 0, err
+	}
+	defer view.Release()
+	if loader.Accepts(view) {
+		err = w.storeFreelist(path, options)
+	}
+	return w.meta.transaction, err
+}
+
+// readOnlyFile wraps a database that is only viewed and closed.
+func readOnlyFile(db *bbolt.DB, f *os.File) *File {
+	return &File{txs: dbfile.NewTracker(), generation: &generation{db: db, file: f}, path: f.Name()}
+}

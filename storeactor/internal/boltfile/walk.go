@@ -1,0 +1,145 @@
+package boltfile
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"troupe/storeactor/internal/dbfile"
+)
+
+const (
+	// walkWorkers is how many goroutines read and check pages. It is also the depth of the disk's queue, which is why it
+	// does not follow the number of cores.
+	walkWorkers = 8
+	// spanBytesMax is the part of the file that a worker reads with one call.
+	spanBytesMax = 1 << 20
+	// gapBytesMax is the longest distance between two wanted pages that is read through rather than skipped. What lies
+	// between two leaves is mostly the overflow of the first, which is needed too.
+	gapBytesMax = 128 << 10
+)
+
+// Records receives the records of the key bucket while the pages are checked, so that nobody has to read them again.
+type Records interface {
+	// Part is called once per worker, never concurrently. The worker passes its share of the records to the result, in
+	// no particular order. The slices are valid only during the call.
+	Part() func(key, value []byte)
+}
+
+// walk visits all reachable pages of a file, one level of the tree at a time. Each level is read in the order of the
+// file and not of the keys: once bbolt has reused freed pages the two are unrelated, and a depth-first walk of a
+// database that is not cached would cost one disk seek per page.
+type walk struct {
+	file    *os.File
+	meta    boltMeta
+	records Records         // nil if nobody wants them
+	used    []atomic.Uint64 // one bit per page
+	workers []*pageChecker
+}
+
+// checkPages verifies the page structure of a bbolt file, checking all bounds. bbolt's own check trusts the offsets
+// in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
+// One valid meta page is enough, because a crash may tear the other.
+func checkPages(f *os.File, records Records) (*walk, error) {
+	stat, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	meta, valid := newestBoltMeta(f, stat.Size())
+	if valid == 0 {
+		return nil, fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, stat.Size())
+	}
+	if have := uint64(stat.Size() / meta.pageSize); have < meta.pages {
+		return nil, fmt.Errorf("%w: truncated after %d of %d pages", dbfile.ErrDamaged, have, meta.pages)
+	}
+	w := &walk{file: f, meta: meta, records: records, used: make([]atomic.Uint64, meta.pages/64+1)}
+	if err := w.claim(meta.root); err != nil {
+		return nil, err
+	}
+	level := []pageRef{{id: meta.root, parent: &parent{tree: rootTree}}}
+	for depth := 0; len(level) > 0; depth++ {
+		if depth == boltDepthMax {
+			return nil, damagedPage(level[0].id, "is too deep in the tree")
+		}
+		if level, err = w.checkLevel(level); err != nil {
+			return nil, err
+		}
+	}
+	return w, w.workers[0].checkFreelist()
+}
+
+// claim records the one permitted use of a page.
+func (w *walk) claim(id uint64) error {
+	if id < 2 || id >= w.meta.pages {
+		return damagedPage(id, "is outside the file")
+	}
+	if bit := uint64(1) << (id % 64); w.used[id/64].Or(bit)&bit != 0 {
+		return damagedPage(id, "is used twice")
+	}
+	return nil
+}
+
+func (w *walk) isFree(id uint64) bool { return w.used[id/64].Load()&(1<<(id%64)) == 0 }
+
+// span is a part of the file that is read at once, and the pages that begin in it.
+type span struct {
+	refs []pageRef
+	end  uint64 // the first page that is not read
+	err  error
+}
+
+// spans sorts the pages of a level and groups them.
+func (w *walk) spans(level []pageRef) (spans []span) {
+	slices.SortFunc(level, func(a, b pageRef) int { return cmp.Compare(a.id, b.id) })
+	spanPages, gapPages := uint64(spanBytesMax/w.meta.pageSize), uint64(gapBytesMax/w.meta.pageSize)
+	first := 0
+	for i, ref := range level {
+		end := ref.id + 1
+		if i+1 < len(level) && level[i+1].id-ref.id <= gapPages {
+			if end = level[i+1].id; end-level[first].id < spanPages {
+				continue
+			}
+		}
+		spans = append(spans, span{refs: level[first : i+1], end: end})
+		first = i + 1
+	}
+	return spans
+}
+
+// checkLevel checks the pages of one level and returns their children. Of several damaged pages it names the first.
+func (w *walk) checkLevel(level []pageRef) (children []pageRef, err error) {
+	spans := w.spans(level)
+	workers := min(walkWorkers, len(spans))
+	for len(w.workers) < workers {
+		c := &pageChecker{walk: w}
+		if w.records != nil {
+			c.record = w.records.Part()
+		}
+		w.workers = append(w.workers, c)
+	}
+	var next atomic.Int64
+	var running sync.WaitGroup
+	for _, c := range w.workers[:workers] {
+		running.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(spans)); i = next.Add(1) - 1 {
+				if spans[i].err = c.checkSpan(&spans[i]); spans[i].err != nil {
+					next.Store(int64(len(spans)))
+				}
+			}
+		})
+	}
+	running.Wait()
+	for i := range spans {
+		if spans[i].err != nil {
+			return nil, spans[i].err
+		}
+	}
+	found := make([][]pageRef, workers)
+	for i, c := range w.workers[:workers] {
+		found[i], c.children = c.children, nil
+	}
+	return slices.Concat(found...), nil
+}

@@ -1,0 +1,177 @@
+package mvcc
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"troupe/proto"
+)
+
+// A start reads the records in the order of the file's pages, and the index needs each key's versions in order. So they
+// are merge-sorted in memory: each reading goroutine sorts runs that fit the processor's cache and packs them, and one
+// merge feeds the index. Filling the index in key order is also several times faster than inserting at random.
+const (
+	// runRecordsMax and runKeyBytesMax bound the records that wait unpacked for their run.
+	runRecordsMax  = 16 << 10
+	runKeyBytesMax = 2 << 20
+	// runBlockBytes is the unit in which the merge gives the memory of a run back, while the index grows.
+	runBlockBytes = 16 << 10
+	// packedNumbersBytesMax is the most that a packed record takes beside its key.
+	packedNumbersBytesMax = 9 * binary.MaxVarintLen64
+)
+
+// Flags of a packed record.
+const (
+	packedTombstone = 1 << iota
+	packedDamaged
+)
+
+// compareRecords orders records by key, then by version.
+func compareRecords(a, b *keyRecord) int {
+	if order := bytes.Compare(a.key, b.key); order != 0 {
+		return order
+	}
+	switch {
+	case a.version != b.version:
+		return cmp.Or(cmp.Compare(a.version.Main, b.version.Main), cmp.Compare(a.version.Sub, b.version.Sub))
+	case a.tombstone == b.tombstone:
+		return 0
+	case a.tombstone:
+		return 1
+	}
+	return -1
+}
+
+// recordSorter turns records into sorted runs. The zero value is ready.
+type recordSorter struct {
+	runs    []*sortedRun
+	waiting []keyRecord
+	keys    []byte // of the waiting records
+	order   []*keyRecord
+}
+
+// add copies a record.
+func (s *recordSorter) add(r *keyRecord) {
+	at := len(s.keys)
+	s.keys = append(s.keys, r.key...)
+	waiting := *r
+	waiting.key = s.keys[at:] // stays valid when keys moves
+	s.waiting = append(s.waiting, waiting)
+	if len(s.waiting) == runRecordsMax || len(s.keys) >= runKeyBytesMax {
+		s.flush()
+	}
+}
+
+// flush makes a run of the waiting records.
+func (s *recordSorter) flush() {
+	if len(s.waiting) == 0 {
+		return
+	}
+	s.order = slices.Grow(s.order[:0], len(s.waiting))
+	for i := range s.waiting {
+		s.order = append(s.order, &s.waiting[i])
+	}
+	slices.SortFunc(s.order, compareRecords)
+	run := &sortedRun{}
+	var previous []byte
+	for _, r := range s.order {
+		run.pack(r, previous)
+		previous = r.key
+	}
+	s.runs = append(s.runs, run)
+	s.waiting, s.keys = s.waiting[:0], s.keys[:0]
+}
+
+// sortedRun is a sequence of packed records: varints, and the part of the key that differs from the key before it. It
+// is written once and read once.
+type sortedRun struct {
+	blocks [][]byte // no record spans two
+	// record is the one that next has unpacked.
+	record keyRecord
+}
+
+func (s *sortedRun) pack(r *keyRecord, previous []byte) {
+	shared := 0
+	for shared < len(previous) && shared < len(r.key) && previous[shared] == r.key[shared] {
+		shared++
+	}
+	suffix, last := r.key[shared:], len(s.blocks)-1
+	if need := packedNumbersBytesMax + len(suffix); last < 0 || cap(s.blocks[last])-len(s.blocks[last]) < need {
+		s.blocks = append(s.blocks, make([]byte, 0, max(need, runBlockBytes)))
+		last++
+	}
+	var flags int64
+	if r.tombstone {
+		flags |= packedTombstone
+	}
+	if r.damaged {
+		flags |= packedDamaged
+	}
+	b := s.blocks[last]
+	for _, n := range [...]int64{
+		int64(shared), int64(len(suffix)), flags, int64(r.version.Main), int64(r.version.Sub),
+		int64(r.version.Main - r.created), r.number, int64(r.lease), int64(r.bytes),
+	} {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	s.blocks[last] = append(b, suffix...)
+}
+
+// next unpacks the next record, and reports whether there is one.
+func (s *sortedRun) next() bool {
+	if len(s.blocks) == 0 {
+		return false
+	}
+	b, r := s.blocks[0], &s.record
+	number := func() int64 {
+		n, size := binary.Uvarint(b)
+		b = b[size:]
+		return int64(n)
+	}
+	shared, suffix, flags := number(), number(), number()
+	r.tombstone, r.damaged = flags&packedTombstone != 0, flags&packedDamaged != 0
+	r.version = proto.Version{Main: proto.Revision(number()), Sub: proto.SubRevision(number())}
+	r.created = r.version.Main - proto.Revision(number())
+	r.number, r.lease, r.bytes = number(), proto.LeaseID(number()), int32(number())
+	r.key = append(r.key[:shared], b[:suffix]...)
+	if s.blocks[0] = b[suffix:]; len(s.blocks[0]) == 0 {
+		s.blocks[0] = nil
+		s.blocks = s.blocks[1:]
+	}
+	return true
+}
+
+// mergeRuns passes the records of all runs to f, by key and then by version. A record is valid only during the call.
+func mergeRuns(runs []*sortedRun, f func(*keyRecord)) {
+	heap := slices.DeleteFunc(runs, func(s *sortedRun) bool { return !s.next() })
+	slices.SortFunc(heap, func(a, b *sortedRun) int { return compareRecords(&a.record, &b.record) })
+	for len(heap) > 0 {
+		top := heap[0]
+		f(&top.record)
+		if !top.next() {
+			last := len(heap) - 1
+			if top, heap = heap[last], heap[:last]; last == 0 {
+				return
+			}
+		}
+		replaceTop(heap, top)
+	}
+}
+
+// replaceTop puts run in the place of the heap's first element. Its record mostly belongs near the bottom, so the hole
+// sinks all the way first, at one comparison per level, and the run then rises.
+func replaceTop(heap []*sortedRun, run *sortedRun) {
+	hole := 0
+	for child := 1; child < len(heap); child = 2*hole + 1 {
+		if child+1 < len(heap) && compareRecords(&heap[child+1].record, &heap[child].record) < 0 {
+			child++
+		}
+		heap[hole], hole = heap[child], child
+	}
+	for above := (hole - 1) / 2; hole > 0 && compareRecords(&run.record, &heap[above].record) < 0; above = (hole - 1) / 2 {
+		heap[hole], hole = heap[above], above
+	}
+	heap[hole] = run
+}
