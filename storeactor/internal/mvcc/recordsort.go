@@ -19,7 +19,7 @@ const (
 	// runBlockBytes is the unit in which the merge gives the memory of a run back, while the index grows.
 	runBlockBytes = 16 << 10
 	// packedNumbersBytesMax is the most that a packed record takes beside its key.
-	packedNumbersBytesMax = 9 * binary.MaxVarintLen64
+	packedNumbersBytesMax = 8 * binary.MaxVarintLen64
 )
 
 // Flags of a packed record.
@@ -112,7 +112,7 @@ func (s *sortedRun) pack(r *keyRecord, previous []byte) {
 	b := s.blocks[last]
 	for _, n := range [...]int64{
 		int64(shared), int64(len(suffix)), flags, int64(r.version.Main), int64(r.version.Sub),
-		int64(r.version.Main - r.created), r.number, int64(r.lease), int64(r.bytes),
+		int64(r.version.Main - r.created), r.number, int64(r.lease),
 	} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
@@ -134,7 +134,7 @@ func (s *sortedRun) next() bool {
 	r.tombstone, r.damaged = flags&packedTombstone != 0, flags&packedDamaged != 0
 	r.version = proto.Version{Main: proto.Revision(number()), Sub: proto.SubRevision(number())}
 	r.created = r.version.Main - proto.Revision(number())
-	r.number, r.lease, r.bytes = number(), proto.LeaseID(number()), int32(number())
+	r.number, r.lease = number(), proto.LeaseID(number())
 	r.key = append(r.key[:shared], b[:suffix]...)
 	if s.blocks[0] = b[suffix:]; len(s.blocks[0]) == 0 {
 		s.blocks[0] = nil

@@ -20,7 +20,7 @@ func TestMergeRuns_YieldsEveryRecordByKeyThenVersion(t *testing.T) {
 				version:   proto.Version{Main: proto.Revision(i / 3), Sub: proto.SubRevision(i % 3)},
 				tombstone: random.IntN(5) == 0, damaged: random.IntN(5) == 0,
 				created: proto.Revision(random.Uint64()), number: int64(random.Uint64()),
-				lease: proto.LeaseID(random.Uint64()), bytes: random.Int32(),
+				lease: proto.LeaseID(random.Uint64()),
 			}
 			for range random.IntN(6) {
 				r.key = append(r.key, byte(random.IntN(3)))
