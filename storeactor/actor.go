@@ -44,6 +44,8 @@ type store struct {
 	changed      bool // something a reader can see differs from the published state
 	// indexCompaction is how long the steps of the compaction under way have taken.
 	indexCompaction time.Duration
+	// changesInPause counts the changes to keys since the last of those steps.
+	changesInPause int
 
 	installing *installation // nil unless a snapshot is being installed
 	// interrupted are the done channels of compactions that an install cut short; the next one to finish closes them.
@@ -169,7 +171,8 @@ func (s *store) compact() *mvcc.CompactFile {
 	}
 	s.changed = true
 	s.machine.Lap()
-	request := s.machine.CompactStep(compactionStepKeys)
+	request := s.machine.CompactStep(min(compactionStepKeys+compactionStepLead*s.changesInPause, compactionStepKeysMax))
+	s.changesInPause = 0
 	s.indexCompaction += s.machine.Lap()
 	if request != nil {
 		s.metrics.indexCompaction.Observe(backend.Milliseconds(s.indexCompaction))
@@ -187,6 +190,9 @@ func (s *store) finish(request *mvcc.CompactFile) {
 	m := s.machine
 	o := m.TakeOutput()
 	m.Charge(&o)
+	if s.resting {
+		s.changesInPause += len(o.Events)
+	}
 	state := s.publish(&o)
 	for _, v := range s.replaced {
 		v.Release()

@@ -279,23 +279,25 @@ func TestStore_CompactionInStepsOneAfterTheOther(t *testing.T) {
 	s := newStage(t)
 	answered := 0
 	var puts []*pb.InternalRaftRequest
-	for i := range 3*compactionStepKeys + 5 {
-		puts = append(puts, storetest.PutOf(fmt.Sprint(i), 1))
+	const keys = 3*compactionStepKeys + 64
+	for i := range 3 * keys {
+		puts = append(puts, storetest.PutOf(fmt.Sprint(i%keys), 1))
 	}
+	const first, second = 2*keys + 1, 3*keys + 1
 	s.apply(s.batch(&answered, puts...))
-	s.apply(s.batch(&answered, storetest.CompactAt(5), storetest.CompactAt(7)))
+	s.apply(s.batch(&answered, storetest.CompactAt(first), storetest.CompactAt(second)))
 	s.run()
 	if answered < len(puts)+2 {
 		t.Fatal("the compactions are not answered")
 	}
 	s.rest(3)
-	if len(s.backend.compacts) != 1 || s.backend.compacts[0].Revision != 5 {
+	if len(s.backend.compacts) != 1 || s.backend.compacts[0].Revision != first {
 		t.Fatalf("asked for %+v", s.backend.compacts)
 	}
-	s.link.CompactedPhysically(&backend.CompactedPhysically{Revision: 5})
+	s.link.CompactedPhysically(&backend.CompactedPhysically{Revision: first})
 	s.run()
 	s.rest(3)
-	if len(s.backend.compacts) != 2 || s.backend.compacts[1].Revision != 7 || s.client.State().Compacted != 7 {
+	if len(s.backend.compacts) != 2 || s.backend.compacts[1].Revision != second || s.client.State().Compacted != second {
 		t.Fatalf("asked for %+v", s.backend.compacts)
 	}
 }

@@ -47,8 +47,8 @@ type Config struct {
 	// UnwrittenBytes is how much may wait for the file before the store stops executing; zero is the default. It should be
 	// above CheckpointBytes.
 	UnwrittenBytes int64
-	// CompactionBatch is how many revisions one step of a physical compaction looks at, CompactionPause the pause
-	// between two steps; zero is the default.
+	// CompactionBatch is how many revisions one step of a physical compaction deletes, CompactionPause the pause
+	// between two steps; zero is the default. A compaction that falls behind the writes scales both by up to 8.
 	CompactionBatch int
 	CompactionPause time.Duration
 	// Work runs a hash job beside the actors; nil: in a goroutine of its own.
@@ -283,12 +283,14 @@ func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error
 // HashKV gives the hash of all keys and values up to a revision, 0 meaning the current one. Errors: ErrCompacted,
 // ErrFutureRevision, the context's cause, ErrHashesWaiting, ErrDiskFull, actors.ErrStopped.
 func (c *Client) HashKV(ctx context.Context, revision proto.Revision) (HashResult, error) {
-	return c.hash(ctx, revision, false)
+	return c.hash(ctx, backend.HashRequest{Revision: revision})
 }
 
-// CompactionHashes returns the hashes of the last 10 compactions that ran from beginning to end since the last start or
-// snapshot install, oldest first. It does not wait; the only error is the context's cause.
+// CompactionHashes returns the known hashes of the last 10 compactions that ran from beginning to end since the last
+// start or snapshot install, oldest first. In a large database, it first waits until that of the last one has been
+// computed, and the next compactions compute theirs unasked. The only error is the context's cause.
 func (c *Client) CompactionHashes(ctx context.Context) ([]HashResult, error) {
+	_, _ = c.hash(ctx, backend.HashRequest{LastCompaction: true}) // if it fails, that hash is left out
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
@@ -301,11 +303,14 @@ func (c *Client) CompactionHashes(ctx context.Context) ([]HashResult, error) {
 
 // Hash gives the hash of everything in the file but what differs between equal members, once it holds what was applied
 // before the call. Errors: the context's cause, ErrHashesWaiting, ErrDiskFull, actors.ErrStopped.
-func (c *Client) Hash(ctx context.Context) (HashResult, error) { return c.hash(ctx, 0, true) }
+func (c *Client) Hash(ctx context.Context) (HashResult, error) {
+	return c.hash(ctx, backend.HashRequest{Whole: true})
+}
 
-func (c *Client) hash(ctx context.Context, revision proto.Revision, whole bool) (HashResult, error) {
+func (c *Client) hash(ctx context.Context, request backend.HashRequest) (HashResult, error) {
 	for {
-		r := &backend.HashRequest{Whole: whole, Revision: revision, Reply: actors.NewReply[HashResult]()}
+		r := new(request)
+		r.Reply = actors.NewReply[HashResult]()
 		if err := c.ref.Tell(actors.Normal, r); err != nil {
 			return HashResult{}, err
 		}

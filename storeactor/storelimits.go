@@ -21,11 +21,15 @@ const (
 	// report per write and per compaction outstanding, and those are bounded by the credit.
 	storeControlMessages = 1 << 16
 	storeControlBytes    = 64 << 20
-	// compactionStepKeys is how many keys of the index one turn examines for a compaction, about a tenth of a
-	// millisecond, and compactionStepPause is the pause to the next: nobody waits for a compaction, and every write waits
-	// for the turn it meets. A million keys take ten seconds.
+	// compactionStepKeys is how many keys one turn compacts in the index, in less than a millisecond, and
+	// compactionStepPause is the pause to the next: nobody waits for a compaction, and every write waits for the turn it
+	// meets.
 	compactionStepKeys  = 128
 	compactionStepPause = time.Millisecond
+	// A step takes compactionStepLead more keys for each change since the last step, up to compactionStepKeysMax, so
+	// that a compaction outruns the writes also when turns are long.
+	compactionStepLead    = 4
+	compactionStepKeysMax = 2048
 	// slowApplyDefault is the time above which an entry or a read counts as a slow apply. etcd's default.
 	slowApplyDefault = 100 * time.Millisecond
 	// cutOffRetry is how long a reader whose handle was cut off waits for the next published state. The checkpoint that

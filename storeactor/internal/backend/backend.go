@@ -51,9 +51,13 @@ type backend struct {
 	compactions         []*deletion
 	deletionTimer       bool
 
-	hashes   []waitingHash // wait for a commit
-	hashJobs []hashJob     // have their handle, wait for the worker
-	hashing  bool          // the worker runs
+	hashes   []waitingHash   // wait for a commit
+	hashJobs []*hashJob      // have their handle, wait for the worker
+	hashing  dbfile.FileView // the handle that the worker reads; nil while it does not run
+	// unhashed is the last compaction while its hash is not known and the next compaction has not begun.
+	unhashed *compactionHash
+	// hashAhead is how many more compactions start their hash unasked.
+	hashAhead int
 
 	snapshots     []waitingSnapshot // wait for a commit
 	snapshotJobs  []*snapshotJob    // hold a transaction and have not been copied
@@ -160,7 +164,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 		case deletionDue:
 			b.deletionTimer = false
 		case hashDone:
-			b.hashing = false
+			b.hashEnded()
 		case snapshotsDue:
 			b.snapshotTimer = false
 		case snapshotDone:
@@ -207,7 +211,7 @@ func (b *backend) Stop() {
 	}
 	for _, j := range b.hashJobs {
 		j.view.Release()
-		j.request.Reply.Fail(actors.ErrStopped)
+		j.reply.Fail(actors.ErrStopped)
 	}
 	b.abandon.Store(true)
 	b.failSnapshots(actors.ErrStopped)
@@ -286,6 +290,7 @@ func (b *backend) commit(plan *checkpointPlan) {
 		},
 		done: func() {
 			b.filed = plan.position
+			b.countWritten(plan)
 			b.lowering.refused = false
 			b.tellStatus(*b.cfg.status.Load())
 			if plan.storageVersionDirty {
@@ -346,7 +351,7 @@ func (b *backend) endOldViews(now time.Time) {
 		v, endable := r.view.(dbfile.Revocable)
 		switch {
 		case !endable || v.Ended():
-		case now.Sub(r.since) > viewAgeMax:
+		case now.Sub(r.since) > viewAgeMax && r.view != b.hashing:
 			v.Revoke()
 			b.metrics.viewsCutOff.Inc()
 			b.cfg.Logger.Warn().Str("age", now.Sub(r.since).String()).Msg("a read handle on an old commit was cut off")

@@ -16,7 +16,6 @@ import (
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
-	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -48,6 +47,8 @@ type backendStage struct {
 	*storetest.CrashStage
 	// defragmentations, snapshots and fulls are the sums of all worlds'.
 	defragmentations, snapshots, fulls int
+	// compactionHashes counts the hashes of compactions that were compared.
+	compactionHashes int
 	// fullOneIn is how rarely a commit finds the disk full; 0 is never.
 	fullOneIn int
 }
@@ -122,7 +123,8 @@ func (w *backendWorld) start(seed uint64) error {
 		File: w.file, Log: life, Store: life, Index: index, Term: term, Revision: w.history.at(index).revision,
 		Notify:          RaftNotify{Checkpointed: life.notified},
 		CompactionBatch: 1 + w.random.IntN(4), CompactionPending: 1, CheckpointWrites: 12,
-		Work: func(job func()) { life.jobs = append(life.jobs, job) },
+		HashAtOnceBytes: []int64{0, -1, -1}[w.random.IntN(3)],
+		Work:            func(job func()) { life.jobs = append(life.jobs, job) },
 	})
 	if err != nil {
 		return err
@@ -179,7 +181,7 @@ func (l *backendLife) CompactedPhysically(c *CompactedPhysically) {
 }
 
 func (l *backendLife) sendCompaction(rev proto.Revision) {
-	l.handle.Compact(&mvcc.CompactFile{Revision: rev, Keep: l.world.history.keep(rev)})
+	l.handle.Compact(l.world.history.compaction(rev))
 }
 
 // act does one random thing.
@@ -251,7 +253,9 @@ func (l *backendLife) askHash() {
 	index := l.next - 1
 	step := l.world.history.at(index)
 	rev := step.revision - proto.Revision(l.world.random.IntN(3))
-	if rev < step.compacted || rev < 1 {
+	if n := len(l.finished); n > 0 && l.finished[n-1] > 0 && l.world.random.IntN(2) == 0 {
+		rev = l.finished[n-1]
+	} else if rev < step.compacted || rev < 1 {
 		return
 	}
 	reply := actors.NewReply[HashResult]()
@@ -268,6 +272,7 @@ func (l *backendLife) checkHashes() {
 			waiting = append(waiting, h)
 		case errors.Is(err, dbfile.ErrViewCutOff), errors.Is(err, actors.ErrStopped), errors.Is(err, ErrHashesWaiting):
 		case l.world.fulls > 0 && errors.Is(err, dbfile.ErrDiskFull):
+		case errors.Is(err, schema.ErrCompacted) && h.rev < l.world.history.at(h.index).compacted:
 		case err != nil:
 			l.failure = err
 		case got.CompactRevision == l.world.history.at(h.index).compacted:
@@ -277,6 +282,11 @@ func (l *backendLife) checkHashes() {
 			}
 		case got.HashRevision != h.rev:
 			l.failure = fmt.Errorf("hash %+v, asked for %d", got, h.rev)
+		default:
+			l.world.stage.compactionHashes++
+			if want := l.world.history.wantCompactionHash(h.rev, got.CompactRevision); got.Hash != want {
+				l.failure = fmt.Errorf("the hash of a compaction is %+v, want %d", got, want)
+			}
 		}
 	}
 	l.hashes = waiting
@@ -376,8 +386,8 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 	t.Logf("%d seeds, %d finished compactions, %d hashes, %d defragmentations, %d snapshots", seeds, compactions, hashes,
 		stage.defragmentations, stage.snapshots)
 	if compactions < int(seeds) || hashes < int(seeds) || stage.defragmentations < int(seeds) ||
-		stage.snapshots < int(seeds) {
-		t.Fatal("too few compactions or hashes to prove anything")
+		stage.snapshots < int(seeds) || stage.compactionHashes < int(seeds)/4 {
+		t.Fatalf("too few compactions or hashes to prove anything; %d hashes of compactions", stage.compactionHashes)
 	}
 }
 
@@ -508,7 +518,7 @@ func writeHistory(t *testing.T, file dbfile.File, h *history) {
 		h.steps[i].write.Membership = &proto.Membership{ClusterVersion: "3.7.0"}
 		handle.Write(h.steps[i].write)
 		if h.steps[i].compact {
-			handle.Compact(&mvcc.CompactFile{Revision: h.steps[i].compacted, Keep: h.keep(h.steps[i].compacted)})
+			handle.Compact(h.compaction(h.steps[i].compacted))
 			compactions++
 		}
 		if i%5 == 0 {

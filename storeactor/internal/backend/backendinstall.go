@@ -49,7 +49,7 @@ func (b *backend) install() {
 func (b *backend) dropOldWork() {
 	// The WAL still answers an outstanding question.
 	b.core = checkpointer{limits: b.core.limits, asking: b.core.asking}
-	b.stuck, b.compactions = nil, nil
+	b.stuck, b.compactions, b.unhashed = nil, nil, nil
 	b.cfg.Stored.clear()
 	for _, h := range b.hashes {
 		h.request.Reply.Fail(dbfile.ErrViewCutOff) // the client asks again

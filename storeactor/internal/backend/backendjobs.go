@@ -8,14 +8,15 @@ import (
 	"troupe/actors"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
-	"troupe/storeactor/internal/schema"
 )
 
 // admitCompaction queues a compaction behind the commit of everything sent before it, its scheduled revision included.
 func (b *backend) admitCompaction(m *mvcc.CompactFile) {
 	actors.Must(len(b.compactions) < compactionsWaitingMax, "%d compactions wait", len(b.compactions))
 	d := newDeletion(m, b.previous, b.core.want(), b.cfg.CompactionBatch)
-	d.resumed = m.Revision <= b.scheduled
+	if m.Revision <= b.scheduled {
+		d.hash = nil
+	}
 	b.previous = m.Revision
 	b.compactions = append(b.compactions, d)
 }
@@ -31,7 +32,7 @@ func (b *backend) compact() {
 	}
 	start := b.self.Now()
 	if d.started.IsZero() {
-		d.started = start
+		d.started, b.unhashed = start, nil
 	}
 	if b.viewEnded() {
 		return // the file is being closed
@@ -42,10 +43,6 @@ func (b *backend) compact() {
 	}
 	step, err := d.step(b.view)
 	mustWrite("read for a compaction", err)
-	if len(step.writes) == 0 {
-		b.stepped(d, &step, start)
-		return
-	}
 	b.try(&fileCommit{
 		bytes: int64(step.bytes),
 		write: func(w dbfile.FileWrite) { apply(w, step.writes) },
@@ -68,11 +65,17 @@ func (b *backend) stepped(d *deletion, step *deletionStep, start time.Time) {
 		b.armSettling(d)
 		return
 	}
-	pause := b.cfg.CompactionPause
-	if step.deletes == 0 {
-		pause = 0 // nothing was written, so nobody needs to be let through
+	b.armDeletion(d.pace(b.cfg.CompactionPause))
+}
+
+// countWritten tells the running compaction how much a checkpoint has written.
+func (b *backend) countWritten(plan *checkpointPlan) {
+	if len(b.compactions) == 0 || b.compactions[0].started.IsZero() {
+		return
 	}
-	b.armDeletion(pause)
+	for _, w := range plan.writes {
+		b.compactions[0].written += len(w.Batch)
+	}
 }
 
 // settle makes an empty commit for the pages that a compaction without steps left gave up, if they are not free yet.
@@ -123,17 +126,15 @@ func (b *backend) compacted(d *deletion, now time.Time) {
 	b.metrics.compactionAll.Observe(Milliseconds(took))
 	b.metrics.compactionKeys.Add(float64(d.deleted))
 	b.metrics.compactionLast.Set(float64(now.Unix()))
-	if !d.resumed {
-		b.cfg.Stored.add(HashResult{
-			Hash: d.hash.sum, CompactRevision: d.hash.rule.Compacted, HashRevision: d.request.Revision,
-		})
+	b.hashCompaction(d.hash)
+	sizes, line := b.cfg.File.Sizes(), b.cfg.Logger.Info()
+	if h, known := b.cfg.Stored.at(d.request.Revision); known {
+		line = line.Uint32("hash", h.Hash)
 	}
-	sizes := b.cfg.File.Sizes()
-	b.cfg.Logger.Info().
+	line.
 		Int64("compact-revision", int64(d.request.Revision)).
 		Str("took", took.String()).
 		Int("number-of-keys-compacted", d.deleted).
-		Uint32("hash", d.hash.sum).
 		Int64("current-db-size-bytes", sizes.Total).
 		Str("current-db-size", SizeText(sizes.Total)).
 		Int64("current-db-size-in-use-bytes", sizes.InUse).
@@ -158,94 +159,6 @@ func SizeText(bytes int64) string {
 }
 
 var sizeUnits = [...]string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
-
-// admitHash answers what needs no file, and queues the rest behind the commit of everything sent before it.
-func (b *backend) admitHash(m *HashRequest) {
-	if h, found := b.cfg.Stored.at(m.Revision); found && !m.Whole {
-		h.Revision = m.State.Revision
-		m.Reply.Send(h)
-		return
-	}
-	switch {
-	case m.Revision > 0 && m.Revision < m.State.Compacted:
-		m.Reply.Fail(schema.ErrCompacted)
-	case m.Revision > m.State.Revision:
-		m.Reply.Fail(schema.ErrFutureRevision)
-	case len(b.hashes)+len(b.hashJobs) >= HashesWaitingMax:
-		m.Reply.Fail(ErrHashesWaiting)
-	default:
-		b.hashes = append(b.hashes, waitingHash{request: m, after: b.core.want()})
-	}
-}
-
-// startHash gives every hash whose writes are in the file its handle, at once and before a later compaction can delete
-// what it counts, and hands all of them to the worker when that is free.
-func (b *backend) startHash() {
-	for len(b.hashes) > 0 && b.filed.index >= b.hashes[0].after && !b.viewEnded() {
-		request := b.hashes[0].request
-		b.hashes = b.hashes[1:]
-		actors.Must(b.view.Retain(), "the handle of the last commit is gone")
-		b.hashJobs = append(b.hashJobs, hashJob{
-			request: request, view: b.view, now: b.self.Now, metrics: b.metrics,
-			rest: newRest(b.abandon, b.self.Now, b.cfg.Rest),
-		})
-	}
-	if b.hashing || len(b.hashJobs) == 0 {
-		return
-	}
-	b.hashing = true
-	jobs, ref := b.hashJobs, b.self.Ref()
-	b.hashJobs = nil
-	b.cfg.Work(func() {
-		for i := range jobs {
-			jobs[i].run()
-		}
-		tellSelf(ref, hashDone{})
-	})
-}
-
-func hashRuleOf(m *HashRequest) HashRule {
-	revision := m.Revision
-	if revision == 0 {
-		revision = m.State.Revision
-	}
-	return HashRule{Revision: revision, Compacted: m.State.Compacted, Keep: mvcc.HashKeep(m.State, revision)}
-}
-
-// hashJob is all a hash worker needs; it shares nothing with the actor but immutable values.
-type hashJob struct {
-	request *HashRequest
-	view    dbfile.FileView // one reference
-	now     func() time.Time
-	metrics *fileMetrics
-	rest    *rest
-}
-
-func (j *hashJob) run() {
-	defer j.view.Release()
-	start := j.now()
-	view := &restingView{FileView: j.view, rest: j.rest}
-	if j.request.Whole {
-		sum, err := hashWholeFile(view)
-		if err != nil {
-			j.request.Reply.Fail(err)
-			return
-		}
-		j.metrics.hash.Observe(j.now().Sub(start).Seconds())
-		j.request.Reply.Send(HashResult{Hash: sum, Revision: j.request.State.Revision})
-		return
-	}
-	rule := hashRuleOf(j.request) // looks through the index for what it keeps, so not in the actor's turn
-	sum, err := HashKeyValues(view, rule)
-	if err != nil {
-		j.request.Reply.Fail(err)
-		return
-	}
-	j.metrics.hashRevision.Observe(j.now().Sub(start).Seconds())
-	j.request.Reply.Send(HashResult{
-		Hash: sum, CompactRevision: rule.Compacted, HashRevision: rule.Revision, Revision: j.request.State.Revision,
-	})
-}
 
 func (b *backend) viewEnded() bool {
 	v, endable := b.view.(dbfile.Revocable)

@@ -102,11 +102,13 @@ type Config struct {
 	// CheckpointInterval, CheckpointWrites and CheckpointBytes bound what may stay out of the file.
 	CheckpointInterval                time.Duration
 	CheckpointWrites, CheckpointBytes int
-	// CompactionBatch is how many revisions one step of a compaction looks at, CompactionPause the pause between two.
+	// CompactionBatch is how many revisions one step of a compaction deletes, CompactionPause the pause between two.
 	CompactionBatch int
 	CompactionPause time.Duration
 	// CompactionPending is how much of the file a compaction may leave pending at its end.
 	CompactionPending int64
+	// HashAtOnceBytes is the size in use up to which a compaction computes its hash at once; negative: never.
+	HashAtOnceBytes int64
 	// Work runs a hash, a snapshot or a round of a defragmentation beside the actor; nil: in a goroutine. A seeded run
 	// passes one that runs it at once.
 	Work func(job func())
@@ -138,6 +140,9 @@ func (cfg *Config) fillIn() {
 	}
 	if cfg.CompactionPending <= 0 {
 		cfg.CompactionPending = compactionPendingMax
+	}
+	if cfg.HashAtOnceBytes == 0 {
+		cfg.HashAtOnceBytes = hashAtOnceBytes
 	}
 	if cfg.Rest == nil {
 		cfg.Rest = time.Sleep

@@ -18,7 +18,6 @@ import (
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
-	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -510,43 +509,6 @@ func openCopy(t *testing.T, s *Snapshot) dbfile.File {
 	}
 	t.Cleanup(func() { _ = f.Close() })
 	return f
-}
-
-// TestDeletion_LargeRecordsMakeSmallSteps: a step ends after so many bytes, and the steps together see every record.
-func TestDeletion_LargeRecordsMakeSmallSteps(t *testing.T) {
-	file := modelfile.NewModelFile(modelfile.ModelOptions{})
-	const records, each = 12, compactionBatchBytes / 3
-	w, err := file.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range records {
-		if err := w.Put(proto.BucketKey, schema.AppendVersionKey(nil, proto.Version{Main: proto.Revision(i + 1)}),
-			make([]byte, each)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := w.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	view, err := file.View()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Release()
-	all := func([]byte, proto.Version) bool { return false }
-	d := newDeletion(&mvcc.CompactFile{Revision: records, Keep: all}, -1, 0, compactionBatchDefault)
-	steps := 0
-	for done := false; !done; steps++ {
-		step, err := d.step(view)
-		if err != nil || step.deletes > 4 {
-			t.Fatalf("step %d deletes %d: %v", steps, step.deletes, err)
-		}
-		done = step.done
-	}
-	if steps < 3 || d.deleted != records {
-		t.Errorf("%d records were deleted in %d steps", d.deleted, steps)
-	}
 }
 
 // TestRestingView_RestsAndStops: a hash of a large file lets others through, and ends when the member stops.

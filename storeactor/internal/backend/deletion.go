@@ -1,46 +1,44 @@
 package backend
 
 import (
-	"fmt"
+	"bytes"
 	"time"
 
-	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
 
-// deletion is the pure core of one physical compaction: it walks the key bucket up to the compacted revision in small
-// steps, and says which records of each step go.
+// deletion is the pure core of one physical compaction: it deletes the records of the versions that the index dropped,
+// in small steps, and sets the pace of those steps.
 //
-// Everything at or below the compacted revision is in the file before the first step and never changes again, except by
-// the steps themselves; so each step may read the newest handle, and go on where the last one ended.
+// It deletes in ascending order, so a crash never leaves a value without the tombstone that ended it. Everything at or
+// below the compacted revision is in the file before the first step and changes only by the steps themselves, so each
+// step may read the newest handle.
 type deletion struct {
 	request *mvcc.CompactFile
 	// after is the index that must be in the file before the first step: that of the write with the scheduled revision.
 	after proto.Index
-	// resumed says that an earlier process began it: then its hash would miss what is gone already.
-	resumed bool
-	// limit is how many records one step looks at; it ends earlier when they are large.
+	// hash is nil if an earlier process began the compaction: it would miss what is gone already.
+	hash *compactionHash
+	// limit is how many records one step deletes at speed 1; it ends earlier when they are large or scattered.
 	limit int
+	// speed multiplies the size of a step and divides the pause after it.
+	speed int
 
 	started time.Time
-	next    []byte // where the next step begins; nil: at the first record
-	deleted int
-	hash    *keyValueHash
+	// deleted counts the records deleted, and written those that checkpoints have written since the first step.
+	deleted, written int
 	// settling counts down the empty commits after the last step.
 	settling int
 }
 
-// newDeletion prepares a compaction. previous is the compact revision before it, -1 when there was none: the hash over
-// what the compaction saw is made at that one.
+// newDeletion prepares a compaction. previous is the compact revision before it, -1 when there was none.
 func newDeletion(request *mvcc.CompactFile, previous proto.Revision, after proto.Index, limit int) *deletion {
 	return &deletion{
-		request: request, after: after, limit: limit,
-		hash: newKeyValueHash(HashRule{
-			Revision: request.Revision, Compacted: previous, Keep: request.Keep,
-		}),
+		request: request, after: after, limit: limit, speed: 1,
+		hash: &compactionHash{revision: request.Revision, previous: previous},
 	}
 }
 
@@ -50,53 +48,71 @@ type deletionStep struct {
 	writes []proto.BucketWrite
 	// deletes is how many records go, bytes what the writes hold.
 	deletes, bytes int
+	// cost estimates the bytes that the step reads and that its commit rewrites.
+	cost int
 	// done says that nothing is left behind this step.
 	done bool
 }
 
-// step looks at the next records of the view.
+// step takes the next records to delete.
 func (d *deletion) step(view dbfile.FileView) (deletionStep, error) {
-	var result deletionStep
-	var damaged error
-	seen, size, more := 0, 0, false
-	end := schema.AppendVersionKey(nil, proto.Version{Main: d.request.Revision + 1})
-	err := view.Scan(proto.BucketKey, d.next, end, func(key, value []byte) bool {
-		if seen == d.limit || size >= compactionBatchBytes {
-			d.next, more = append(d.next[:0], key...), true
-			return false
+	var s deletionStep
+	next, more := d.request.Removed.First()
+	for ; more && !d.full(&s); next, more = d.request.Removed.First() {
+		if err := d.takeAdjacent(view, next, &s); err != nil {
+			return deletionStep{}, err
 		}
-		seen++
-		size += len(key) + len(value)
-		version, tombstone, ok := schema.ParseVersionKey(key)
-		if !ok {
-			damaged = fmt.Errorf("%w: key bucket holds the key %x", dbfile.ErrDamaged, key)
-			return false
-		}
-		keep := d.request.Keep(schema.KeyOfRecord(value), version)
-		if !keep {
-			result.writes = append(result.writes, proto.BucketWrite{
-				Bucket: proto.BucketKey, Key: append([]byte(nil), key...), Delete: true,
-			})
-			result.bytes += len(key)
-		}
-		d.hash.addJudged(key, value, version, tombstone, keep)
-		return true
-	})
-	if err == nil {
-		err = damaged
 	}
-	if err != nil {
-		return deletionStep{}, err
-	}
-	result.deletes = len(result.writes)
-	d.deleted += result.deletes
-	result.done = !more
-	if result.done {
-		result.writes = append(result.writes, proto.BucketWrite{
+	d.deleted += s.deletes
+	if s.done = !more; s.done {
+		s.writes = append(s.writes, proto.BucketWrite{
 			Bucket: proto.BucketMeta, Key: schema.MetaFinished,
 			Value: schema.AppendVersionKey(nil, proto.Version{Main: d.request.Revision}),
 		})
 	}
-	actors.Must(d.request.Revision > 0 || result.deletes == 0, "compaction at %d deletes", d.request.Revision)
-	return result, nil
+	return s, nil
+}
+
+func (d *deletion) full(s *deletionStep) bool {
+	return s.deletes/d.speed >= d.limit || s.cost/d.speed >= compactionBatchBytes
+}
+
+// takeAdjacent adds the record of the first removed version to the step, and the removed records that directly follow
+// it in the file.
+func (d *deletion) takeAdjacent(view dbfile.FileView, first proto.Version, s *deletionStep) error {
+	removed, next, adjacent := d.request.Removed, first, deletedRun{}
+	before := s.deletes
+	s.cost += compactionSeekBytes
+	err := view.Scan(proto.BucketKey, schema.AppendVersionKey(nil, first), nil, func(key, value []byte) (more bool) {
+		s.cost += len(key) + len(value) // a record that stays is rewritten with the page
+		if v, _, ok := schema.ParseVersionKey(key); !ok || v != next {
+			return false
+		}
+		s.writes = append(s.writes, proto.BucketWrite{Bucket: proto.BucketKey, Key: bytes.Clone(key), Delete: true})
+		s.deletes++
+		s.bytes += len(key)
+		if d.hash.counts(next) {
+			adjacent.add(next, key, value)
+		}
+		removed.DropFirst()
+		next, more = removed.First()
+		return more && !d.full(s)
+	})
+	if s.deletes == before {
+		removed.DropFirst() // the file does not have it
+	}
+	if adjacent.size > 0 {
+		d.hash.deleted = append(d.hash.deleted, adjacent)
+	}
+	return err
+}
+
+// pace adjusts the speed after a step, and returns the pause before the next one.
+func (d *deletion) pace(pause time.Duration) time.Duration {
+	if d.deleted < compactionLead*d.written {
+		d.speed = min(2*d.speed, compactionSpeedMax)
+	} else {
+		d.speed = max(d.speed/2, 1)
+	}
+	return pause / time.Duration(d.speed)
 }

@@ -16,11 +16,18 @@ const (
 	// the disk full: the rest up to diskFullBacklogMax is for deletions.
 	checkpointBytesMax = 2 << 20
 
-	// compactionBatchDefault is how many revisions one step of a compaction looks at: etcd's 1,000.
+	// compactionBatchDefault is how many revisions one step of a compaction deletes: etcd's 1,000.
 	compactionBatchDefault = 1_000
-	// compactionBatchBytes ends a step earlier when its records are large: all of them are read, for the hash, in the turn
-	// that checkpoints wait for.
+	// compactionBatchBytes ends a step earlier when its records are large or scattered: checkpoints wait while they are
+	// read, and the WAL's fsync waits behind the pages that the commit rewrites. Each place in the file counts for
+	// compactionSeekBytes, one page.
 	compactionBatchBytes = 4 << 20
+	compactionSeekBytes  = 4 << 10
+	// A compaction is behind while it has deleted less than compactionLead records for each one written since it began.
+	// Under a steady load it therefore takes at most a third of the time between two compactions. To catch up, it makes
+	// its steps larger and its pauses shorter, by up to compactionSpeedMax.
+	compactionLead     = 3
+	compactionSpeedMax = 8
 	// compactionPauseDefault is the pause between two steps: etcd's 10 ms.
 	compactionPauseDefault = 10 * time.Millisecond
 	// compactionSettleMax bounds the empty commits that end a compaction which deleted something. What its last steps gave
@@ -29,8 +36,7 @@ const (
 	// of compactionPendingMax is left alone: every checkpoint gives up the pages on its path.
 	compactionSettleMax  = 4
 	compactionPendingMax = 256 << 10
-	// compactionsWaitingMax bounds the compactions that wait for their turn. Each holds a snapshot of the index; the API
-	// allows no more than one per revision and the daemon's own compactor starts them minutes apart.
+	// compactionsWaitingMax bounds the compactions that wait for their turn. The store sends one at a time.
 	compactionsWaitingMax = 1_024
 
 	// HashesWaitingMax bounds the hash requests that wait for their turn; one runs at a time, because each reads the whole
@@ -40,6 +46,15 @@ const (
 	hashBatchBytes = 4 << 20
 	// hashesStoredMax is how many hashes of finished compactions are kept for HashKV: etcd's 10.
 	hashesStoredMax = 10
+	// hashAtOnceBytes is the size in use up to which a compaction computes its hash in its last turn, which takes some
+	// tens of milliseconds. Above it the hash is computed on request.
+	hashAtOnceBytes = 32 << 20
+	// hashesAhead is how many compactions start their hash unasked after a request for one. A leader that checks them
+	// waits only seconds for the answer, and may ask while the next compaction is deleting.
+	hashesAhead = 3
+	// hashRunsMax bounds what is remembered of deleted records for a hash on request, 24 bytes each. A compaction that
+	// leaves more starts its hash unasked.
+	hashRunsMax = 1 << 20
 
 	// copyBatchBytes and copyBatchRecords bound one write transaction of a defragmentation, and so its memory.
 	copyBatchBytes   = 4 << 20
@@ -87,7 +102,8 @@ const (
 	DiskFullBytesExtra = BackendBytesOutstandingMax
 
 	// viewAgeMax is how long a read handle may live after a newer commit replaced it. Every page freed since then stays in
-	// the file while it is open, so a reader that stalls would let the file grow without end.
+	// the file while it is open, so a reader that stalls would let the file grow without end. The handle of
+	// the running hash is exempt: that hash waits for nobody, and would take as long again on a new handle.
 	viewAgeMax = 2 * time.Minute
 
 	// backendMessagesMax and backendBytesMax bound the Normal lane. They are above what the store's credit allows, so that

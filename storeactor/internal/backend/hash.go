@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -27,47 +28,41 @@ type HashRule struct {
 	Keep func(key []byte, v proto.Version) bool
 }
 
-// keyValueHash is HashKV in the making: CRC32-C over the bucket's name and then key and value of every record that
-// counts, in order.
-type keyValueHash struct {
-	rule HashRule
-	sum  uint32
-}
-
-func newKeyValueHash(rule HashRule) *keyValueHash {
-	return &keyValueHash{rule: rule, sum: crc32.Update(0, castagnoli, []byte(proto.BucketKey))}
-}
-
-// addJudged adds a record at or below the rule's revision, for which keep has been asked already where it matters.
-func (h *keyValueHash) addJudged(key, value []byte, v proto.Version, tombstone, keep bool) {
-	if v.Main <= h.rule.Compacted && !keep || v.Main == h.rule.Compacted && tombstone {
-		return
-	}
-	h.sum = crc32.Update(h.sum, castagnoli, key)
-	h.sum = crc32.Update(h.sum, castagnoli, value)
-}
+// emptyKeyHash is HashKV without records: CRC32-C over the bucket's name. Key and value of every record that counts are
+// added to it, in order.
+var emptyKeyHash = crc32.Update(0, castagnoli, []byte(proto.BucketKey))
 
 // HashKeyValues computes HashKV over a view by the rule. It reads all of the key bucket up to the rule's revision.
 func HashKeyValues(view dbfile.FileView, rule HashRule) (uint32, error) {
-	h := newKeyValueHash(rule)
-	if rule.Revision < 0 {
-		return h.sum, nil // etcd takes a negative revision as "before everything"
+	sum := emptyKeyHash
+	err := scanVersions(view, rule.Revision, func(key, value []byte, v proto.Version, tombstone bool) {
+		if v.Main == rule.Compacted && tombstone || v.Main <= rule.Compacted && !rule.Keep(schema.KeyOfRecord(value), v) {
+			return
+		}
+		sum = crc32.Update(crc32.Update(sum, castagnoli, key), castagnoli, value)
+	})
+	return sum, err
+}
+
+// scanVersions calls f for each record of the key bucket at or below a revision.
+func scanVersions(
+	view dbfile.FileView, through proto.Revision, f func(key, value []byte, v proto.Version, tombstone bool),
+) error {
+	if through < 0 {
+		return nil // etcd takes a negative revision as "before everything"
 	}
 	var damaged error
-	end := schema.AppendVersionKey(nil, proto.Version{Main: rule.Revision + 1})
+	end := schema.AppendVersionKey(nil, proto.Version{Main: through + 1})
 	err := view.Scan(proto.BucketKey, nil, end, func(key, value []byte) bool {
 		v, tombstone, ok := schema.ParseVersionKey(key)
 		if !ok {
 			damaged = fmt.Errorf("%w: key bucket holds the key %x", dbfile.ErrDamaged, key)
 			return false
 		}
-		h.addJudged(key, value, v, tombstone, v.Main > rule.Compacted || rule.Keep(schema.KeyOfRecord(value), v))
+		f(key, value, v, tombstone)
 		return true
 	})
-	if err == nil {
-		err = damaged
-	}
-	return h.sum, err
+	return cmp.Or(err, damaged)
 }
 
 // hashWholeFile computes Hash over a view: CRC32-C over the name of every bucket and all keys and values in it, in
@@ -117,6 +112,7 @@ func (s *StoredHashes) add(h HashResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hashes = append(s.hashes, h)
+	slices.SortFunc(s.hashes, func(a, b HashResult) int { return cmp.Compare(a.HashRevision, b.HashRevision) })
 	if extra := len(s.hashes) - hashesStoredMax; extra > 0 {
 		s.hashes = append([]HashResult(nil), s.hashes[extra:]...)
 	}

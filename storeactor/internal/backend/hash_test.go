@@ -10,6 +10,7 @@ import (
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
 )
 
 // goldenFile holds what this session leaves behind: put a 1, put b 1, del a, put a 2 (revisions 2 to 5). All hashes
@@ -70,30 +71,12 @@ func TestHash_GoldenNumbersOfEtcd(t *testing.T) {
 		}
 	}
 	check("before the deletions")
-	view, err := file.View()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Release()
-	for limit := 1; limit <= 5; limit++ {
-		d := newDeletion(&mvcc.CompactFile{Revision: 4, Keep: goldenKeep}, -1, 0, limit)
-		var step deletionStep
-		for !step.done {
-			if step, err = d.step(view); err != nil {
-				t.Fatal(err)
-			}
-			w, err := file.Begin()
-			if err != nil {
-				t.Fatal(err)
-			}
-			apply(w, step.writes)
-			if _, err := w.Commit(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if d.hash.sum != compactionHash || d.deleted != 1 {
-			t.Errorf("steps of %d: hash %d of %d deletions, etcd's is %d", limit, d.hash.sum, d.deleted, compactionHash)
-		}
+	d := newDeletion(&mvcc.CompactFile{Revision: 4, Removed: mvcc.NewRemoved([]proto.Version{{Main: 2}})}, -1, 0, 1)
+	step, err := d.step(viewOf(t, file))
+	storetest.NoError(t, err)
+	storetest.NoError(t, storetest.CommitWrites(file, step.writes))
+	if got, err := d.hash.compute(viewOf(t, file)); err != nil || got.Hash != compactionHash || !step.done {
+		t.Errorf("hash %+v (%v) after %+v, etcd's is %d", got, err, step, compactionHash)
 	}
 	check("after the deletions")
 }

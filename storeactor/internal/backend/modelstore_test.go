@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"sort"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	gproto "google.golang.org/protobuf/proto"
@@ -131,19 +130,27 @@ func (h *history) survives(record *historyRecord, rev proto.Revision) bool {
 	return !record.tombstone && (record.replaced == 0 || record.replaced > rev)
 }
 
-func (h *history) find(v proto.Version) *historyRecord {
-	i := sort.Search(len(h.records), func(i int) bool { return !h.records[i].version.Less(v) })
-	return &h.records[i]
+// compaction returns the request for a compaction at rev. It also names what earlier ones have deleted.
+func (h *history) compaction(rev proto.Revision) *mvcc.CompactFile {
+	var removed []proto.Version
+	for i := range h.records {
+		if !h.survives(&h.records[i], rev) {
+			removed = append(removed, h.records[i].version)
+		}
+	}
+	return &mvcc.CompactFile{Revision: rev, Removed: mvcc.NewRemoved(removed)}
 }
 
-func (h *history) keep(rev proto.Revision) func([]byte, proto.Version) bool {
-	return func(key []byte, v proto.Version) bool {
-		record := h.find(v)
-		if record.key != string(key) {
-			panic(fmt.Sprintf("asked for key %q at %v, which is %q", key, v, record.key))
+// wantCompactionHash is what etcd stores for a compaction at rev after one at previous, by its definition.
+func (h *history) wantCompactionHash(rev, previous proto.Revision) uint32 {
+	sum := crc32.Update(0, castagnoli, []byte("key"))
+	for i := range h.records {
+		if r := &h.records[i]; r.version.Main <= rev && (r.version.Main > previous || h.survives(r, rev)) {
+			sum = crc32.Update(sum, castagnoli, r.stored)
+			sum = crc32.Update(sum, castagnoli, r.value)
 		}
-		return h.survives(record, rev)
 	}
+	return sum
 }
 
 // hashKeepsAny says whether a hash at the revision keeps any record of any key.

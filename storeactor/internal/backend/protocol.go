@@ -39,10 +39,13 @@ func (w *Write) Size() int { return w.Bytes }
 // give, by state.Compacted and state.Revision; which records survive is mvcc.HashKeep(state, revision).
 type HashRequest struct {
 	// Whole asks for Hash instead: that of everything in the file. The revision is 0 then.
-	Whole    bool
-	Revision proto.Revision
-	State    *mvcc.State
-	Reply    actors.Reply[HashResult]
+	Whole bool
+	// LastCompaction asks that the hash of the last compaction be stored, if it can still be computed. The answer only
+	// says that this is done.
+	LastCompaction bool
+	Revision       proto.Revision
+	State          *mvcc.State
+	Reply          actors.Reply[HashResult]
 }
 
 // Abort answers a hash request that nobody will serve.

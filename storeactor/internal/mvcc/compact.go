@@ -1,8 +1,6 @@
 package mvcc
 
 import (
-	"bytes"
-
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
@@ -17,8 +15,8 @@ import (
 // opened before go on with the tree and the file handle they have.
 type compaction struct {
 	revision proto.Revision
-	// cursor is the key the next step begins with; nil: the first.
-	cursor []byte
+	// removed is what the steps so far have dropped from the index.
+	removed Removed
 	// sent says that the backend has been asked to delete.
 	sent bool
 	// done is closed when the deletions are finished and the sizes after them are published.
@@ -42,15 +40,14 @@ func (m *Machine) compact(rev proto.Revision) (*proto.Result, error) {
 }
 
 // schedule queues a compaction. One that waits behind the one being worked on is not done for itself when a later one
-// comes: that deletes all it would have deleted. So two are the most, however fast clients ask, each of which would
-// walk over the whole index.
+// comes: that deletes all it would have deleted. So two are the most, however fast clients ask.
 func (m *Machine) schedule(rev proto.Revision) *compaction {
 	if n := len(m.compactions); n >= CompactionsQueuedMax {
 		last := m.compactions[n-1]
 		last.revision = rev
 		return last
 	}
-	c := &compaction{revision: rev, done: make(chan struct{})}
+	c := &compaction{revision: rev, removed: NewRemoved(nil), done: make(chan struct{})}
 	m.compactions = append(m.compactions, c)
 	return c
 }
@@ -77,46 +74,45 @@ func (m *Machine) AppendUnfinished(done []chan struct{}) []chan struct{} {
 // CompactionDue reports whether there is a step to do.
 func (m *Machine) CompactionDue() bool { return len(m.compactions) > 0 && !m.compactions[0].sent }
 
-// CompactStep examines the next keys of the index. After the last ones it gives the request for the backend, whose
-// keep looks at the compacted index: what that has is kept.
+// CompactStep compacts the next entries that have something to drop. It ends after about that many keys; dropping
+// versionsPerKey versions counts as one more. After the last entry it returns the request for the backend.
 func (m *Machine) CompactStep(keys int) *CompactFile {
 	c := m.compactions[0]
-	type change struct{ before, after *keyEntry }
-	var changes []change
-	visited := 0
-	end := true
-	m.tree.Ascend(c.cursor, func(e *keyEntry) bool {
-		if visited == keys {
-			c.cursor, end = bytes.Clone(e.key), false
-			return false
-		}
-		visited++
-		if after := e.compacted(c.revision); after != e {
-			changes = append(changes, change{e, after})
-		}
-		return true
-	})
-	for _, ch := range changes {
-		switch {
-		case ch.after == nil:
-			m.tree.Delete(ch.before.key)
-			m.unbury(ch.before)
-		case ch.after.alive():
-			m.tree.Set(ch.after)
-		default:
-			m.tree.Set(ch.after)
-			m.bury(ch.after)
-		}
+	var dropped []proto.Version
+	for n := 0; n+len(dropped)/versionsPerKey < keys && m.obsolete.due(c.revision); n++ {
+		dropped = m.compactEntry(m.entry(m.obsolete.take()), c.revision, dropped)
 	}
-	if !end {
+	c.removed.add(dropped)
+	if m.obsolete.due(c.revision) {
 		return nil
 	}
 	c.sent = true
-	tree := m.tree.Copy()
-	return &CompactFile{Revision: c.revision, Keep: func(key []byte, v proto.Version) bool {
-		e := tree.Get(key)
-		return e != nil && e.has(v)
-	}}
+	return &CompactFile{Revision: c.revision, Removed: c.removed}
+}
+
+// compactEntry replaces an entry by what a compaction at rev leaves of it, and appends the versions that it drops.
+func (m *Machine) compactEntry(e *keyEntry, rev proto.Revision, dropped []proto.Version) []proto.Version {
+	after := e.compacted(rev)
+	e.eachAfter(proto.Version{}, func(v proto.Version, _ versionKind) bool {
+		if after == nil || !after.has(v) {
+			dropped = append(dropped, v)
+		}
+		return v.Main <= rev
+	})
+	switch {
+	case after == e:
+	case after == nil:
+		m.tree.Delete(e.key)
+		m.unbury(e)
+		return dropped
+	case after.alive():
+		m.tree.Set(after)
+	default:
+		m.tree.Set(after)
+		m.bury(after)
+	}
+	m.obsolete.add(after, rev+1)
+	return dropped
 }
 
 // CompactedPhysically takes the backend's report and lets the next compaction begin. The caller closes done.
@@ -182,13 +178,12 @@ func (m *Machine) Checkpointed(
 	return old
 }
 
-// CompactFile asks the backend to delete, in small steps, every record of the key bucket at or below revision that
-// `keep` does not want, and then to store the finished revision. Sent by store to backend when the index has been
-// compacted; several are done one after the other. The deletions start only after the transaction that stored the
-// scheduled revision, which came in an earlier backend.Write. Nothing but backend.CompactedPhysically comes back.
+// CompactFile asks the backend to delete the records of the removed versions, in small steps, and then to store the
+// finished revision. Sent by store to backend when the index has been compacted; several are done one after the other.
+// The deletions start only after the transaction that stored the scheduled revision, which came in an earlier
+// backend.Write. Nothing but backend.CompactedPhysically comes back.
 type CompactFile struct {
 	Revision proto.Revision
-	// Keep is pure, may be called from any goroutine and looks only at an immutable index. The record's key of the key
-	// space is in its value (field 1 of mvccpb.KeyValue, empty for the record that etcdutl's --bump-revision leaves).
-	Keep func(key []byte, v proto.Version) bool
+	// Removed belongs to the backend, which empties it.
+	Removed Removed
 }

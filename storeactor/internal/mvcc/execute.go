@@ -46,6 +46,7 @@ type Machine struct {
 	quota int64
 
 	compactions []*compaction // in order; the first one is being worked on
+	obsolete    obsoleteKeys
 
 	credit credit
 	out    Output
@@ -323,7 +324,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
-		leaseTTLMin: leaseTTLMin, quota: quota,
+		leaseTTLMin: leaseTTLMin, quota: quota, obsolete: newObsoleteKeys(r.Keys.tree),
 	}
 	m.cache.growFor(m.keys)
 	if r.Membership != nil {

@@ -75,10 +75,12 @@ func (b *indexBuilder) add(r *keyRecord) {
 		// A key whose first surviving record is a tombstone gets a life that is nothing else.
 		closed := generation{number: 1, versions: []proto.Version{r.version}}
 		b.tree.Set(&keyEntry{key: exactly(r.key), closed: []generation{closed}})
+	case r.tombstone && !e.alive():
+		// So does a second tombstone in a row: a compaction deletes only the records that the index has.
+		closed := generation{number: 1, versions: []proto.Version{r.version}}
+		b.tree.Set(&keyEntry{key: e.key, closed: append(e.closed, closed)})
 	case r.tombstone:
-		if e.alive() { // else a second tombstone in a row, which only a damaged history could hold, is left out
-			b.tree.Set(e.withTombstone(r.version))
-		}
+		b.tree.Set(e.withTombstone(r.version))
 	case !known:
 		// The oldest surviving record of a key tells when its life began; what was before it has been compacted.
 		unborn := keyEntry{key: exactly(r.key)}

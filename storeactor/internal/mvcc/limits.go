@@ -62,6 +62,9 @@ const (
 	// what came meanwhile.
 	CompactionsQueuedMax = 2
 
+	// versionsPerKey is how many versions a compaction drops from an entry in the time that replacing the entry takes.
+	versionsPerKey = 32
+
 	// eventKeysByIndex is how many keys a range may have for its history to be read key by key through the index; above
 	// it the log of changes is scanned, whose cost does not depend on the number of keys.
 	eventKeysByIndex = 1024

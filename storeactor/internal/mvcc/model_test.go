@@ -37,9 +37,7 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 			case 2:
 				r.restart()
 			case 3:
-				if r.m.CompactionDue() && len(r.m.compactions) == 1 {
-					r.stepOnly()
-				}
+				r.stepOrCrash(rt)
 			case 4:
 				r.m.cache.sweep(5)
 			}
@@ -55,12 +53,16 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 	})
 }
 
-// stepOnly does one step of a compaction unless it would be the last.
-func (r *rig) stepOnly() {
-	if r.m.tree.Len() > 3 && r.m.compactions[0].cursor == nil {
-		if request := r.m.CompactStep(2); request != nil {
-			r.tb.Fatal("a step of two keys finished a compaction of more")
-		}
+// stepOrCrash does one step of a compaction. If that was the last, it deletes some of the records and restarts.
+func (r *rig) stepOrCrash(rt *rapid.T) {
+	if !r.m.CompactionDue() {
+		return
+	}
+	if request := r.m.CompactStep(2); request != nil {
+		r.checkpoint()
+		gone := r.deletions(request)
+		r.write(gone[:rapid.IntRange(0, len(gone)).Draw(rt, "deleted before the crash")])
+		r.restart()
 	}
 }
 
@@ -153,6 +155,7 @@ func checkState(rt *rapid.T, r *rig, n *storetest.Naive) {
 	got, err := v.Range(q)
 	compareAnswers(rt, r, &pb.InternalRaftRequest{Range: q}, got, err, want, wantErr)
 	checkCache(rt, r)
+	checkObsolete(rt, r.m)
 	if s.Keys != len(n.At(n.Revision, "\x00", "\x00")) || s.LeaseCount() != len(n.Leases) {
 		rt.Fatalf("%d keys and %d leases", s.Keys, s.LeaseCount())
 	}

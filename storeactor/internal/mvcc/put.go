@@ -77,6 +77,7 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	if e.alive() {
 		m.cache.retire(e.live.last())
 	}
+	m.obsolete.replacing(e, v.Main)
 	n := e.withPut(v, lease)
 	m.cache.keep(v, encoded)
 	m.tree.Set(n)
@@ -115,6 +116,7 @@ func (w *writing) delete(e *keyEntry) {
 
 // replaceByTombstone puts the dead successor of a living entry into the index, and detaches the key from its lease.
 func (m *Machine) replaceByTombstone(e, dead *keyEntry) {
+	m.obsolete.replacing(e, dead.closed[len(dead.closed)-1].last().Main)
 	m.cache.retire(e.live.last())
 	m.tree.Set(dead)
 	m.bury(dead)

@@ -128,24 +128,31 @@ func (r *rig) compactAll() {
 
 func (r *rig) deletePhysically(request *CompactFile) {
 	r.tb.Helper()
-	var gone []proto.BucketWrite
-	end := schema.AppendVersionKey(nil, proto.Version{Main: request.Revision + 1})
-	err := r.m.file.Scan(proto.BucketKey, nil, end, func(key, record []byte) bool {
-		v, _, _ := schema.ParseVersionKey(key)
-		if !request.Keep(schema.KeyOfRecord(record), v) {
-			gone = append(gone, proto.BucketWrite{
-				Bucket: proto.BucketKey, Key: append([]byte(nil), key...), Delete: true,
-			})
-		}
-		return true
-	})
-	if err != nil {
-		r.tb.Fatal(err)
-	}
-	r.write(append(gone, proto.BucketWrite{
+	r.write(append(r.deletions(request), proto.BucketWrite{
 		Bucket: proto.BucketMeta, Key: schema.MetaFinished,
 		Value: schema.AppendVersionKey(nil, proto.Version{Main: request.Revision}),
 	}))
+}
+
+// deletions returns the writes that delete what a compaction removed, all of which the file must have.
+func (r *rig) deletions(request *CompactFile) []proto.BucketWrite {
+	r.tb.Helper()
+	var gone []proto.BucketWrite
+	var last proto.Version
+	for v, ok := request.Removed.First(); ok; v, ok = request.Removed.First() {
+		request.Removed.DropFirst()
+		key := schema.AppendVersionKey(nil, v)
+		_, found, _ := r.m.file.ValueSize(proto.BucketKey, key)
+		if !found {
+			key = append(key, schema.TombstoneMark)
+			_, found, _ = r.m.file.ValueSize(proto.BucketKey, key)
+		}
+		if !found || !last.Less(v) {
+			r.tb.Fatalf("the compaction at %d removes %v after %v; in the file: %v", request.Revision, v, last, found)
+		}
+		gone, last = append(gone, proto.BucketWrite{Bucket: proto.BucketKey, Key: key, Delete: true}), v
+	}
+	return gone
 }
 
 // restart ends the machine with everything written, and starts anew from the file. The applied index is the rig's

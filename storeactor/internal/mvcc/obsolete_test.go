@@ -1,0 +1,92 @@
+package mvcc
+
+import (
+	"fmt"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/storetest"
+)
+
+// checkObsolete requires one item for each key with history, due no later than the first compaction that changes it.
+func checkObsolete(rt *rapid.T, m *Machine) {
+	queued := map[string]proto.Revision{}
+	m.obsolete.queue.Scan(func(o obsoleteKey) bool {
+		queued[string(o.key)] = o.due
+		return true
+	})
+	withHistory := 0
+	m.tree.Ascend(nil, func(e *keyEntry) bool {
+		due, ok := queued[string(e.key)]
+		if ok {
+			withHistory++
+		} else {
+			due = m.revision + 2
+		}
+		if ok != e.hasHistory() || e.compacted(due-1) != e {
+			rt.Fatalf("key %q: queued %v, due at %d, entry %+v", e.key, ok, due, e)
+		}
+		return true
+	})
+	if m.obsolete.queue.Len() != withHistory {
+		rt.Fatalf("%d items for %d keys with history", m.obsolete.queue.Len(), withHistory)
+	}
+}
+
+func TestCompact_VisitsOnlyKeysWithSomethingToDrop(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		r := newRig(t)
+		for i := range 300 {
+			r.put(fmt.Sprint(i), "v")
+		}
+		r.put("7", "v")
+		r.delete("8")
+		rev := r.put("new", "v")
+		for i := range 900 {
+			r.put(fmt.Sprint(100+i%100), "above the compaction")
+		}
+		if r.checkpoint(); restart {
+			r.restart()
+		}
+		if n := r.m.obsolete.queue.Len(); n != 102 {
+			t.Errorf("%d keys are queued, want 102", n)
+		}
+		r.must(storetest.CompactAt(rev))
+		request := r.m.CompactStep(2)
+		if request == nil || len(r.deletions(request)) != 3 {
+			t.Errorf("restart %v: one step of two keys did not remove the three records", restart)
+		}
+	}
+}
+
+// A bulk deletion takes another path than a single one.
+func TestCompact_RemovesARangeDeletion(t *testing.T) {
+	r := newRig(t)
+	for i := range 3 * bulkDeletionMin {
+		r.put(fmt.Sprint(i%(2*bulkDeletionMin)), "v")
+	}
+	r.must(txnOf(storetest.OpOfDelete("\x00", "\x00")))
+	rev := r.put("last", "v")
+	r.must(storetest.CompactAt(rev))
+	r.compactAll()
+	storetest.WantList(t, "file", r.stored(), fmt.Sprintf("%d/0=last", rev))
+}
+
+// etcd leaves two tombstones in a row when it loses a re-created key (etcd#22376) that is deleted later.
+func TestCompact_RemovesTwoTombstonesInARow(t *testing.T) {
+	r := newRig(t)
+	r.put("a", "v")
+	r.delete("a")
+	lost := r.put("a", "v")
+	r.delete("a")
+	r.checkpoint()
+	key := schema.AppendVersionKey(nil, proto.Version{Main: lost})
+	r.write([]proto.BucketWrite{{Bucket: proto.BucketKey, Key: key, Delete: true}})
+	r.restart()
+	r.must(storetest.CompactAt(r.put("b", "v")))
+	r.compactAll()
+	storetest.WantList(t, "file", r.stored(), "6/0=b")
+}
