@@ -7,36 +7,46 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/rs/zerolog"
 )
 
-// The collector's share of the work is largest while the live heap is small: with Go's default of 100 % a member that
-// holds 20 MB collects after every 20 MB of requests. So the percentage is chosen after each collection, such that
-// about heapSlackBytes may be allocated until the next one; a large heap falls back to Go's default, which keeps the
-// overhead at twice the live heap and no more. More slack would save CPU, but take a small member above kubeadm's
-// request of 100 MiB. Where memory is scarce the container's limit makes the collector come sooner,
-// and BudgetFor allows less slack.
+// With Go's default of 100 %, a busy member that holds 10 MB collects after every 10 MB of requests, and spends much
+// of its CPU on that. Fixed slack would save the CPU, but also double the memory of a member with little to do. So the
+// percentage is chosen after each collection, to last gcInterval at the current rate of allocation. The slack is at
+// most heapSlackBytes, which keeps a small member near kubeadm's request of 100 MiB, and never less than Go's default.
+// Where memory is scarce the container's limit makes the collector come sooner, and BudgetFor allows less slack.
 const (
+	gcInterval       = 2 * time.Second
 	heapSlackBytes   = 44 << 20
 	gcPercentMin     = 100
 	gcPercentMax     = 800
 	liveHeapMetric   = "/gc/heap/live:bytes"
+	allocatedMetric  = "/gc/heap/allocs:bytes"
 	memoryLimitShare = 0.9 // of the container's limit; the rest is for the kernel's pages and thread stacks
 )
 
-// gcPercent is the percentage for a live heap of that size.
-func gcPercent(live, slack uint64) int {
-	if live == 0 {
-		return gcPercentMax
-	}
-	return int(min(gcPercentMax, max(gcPercentMin, slack*100/live)))
+// gcTuner chooses the collector's percentage.
+type gcTuner struct {
+	slackMax int64
+	// at and allocated are the time and the bytes allocated so far, as of the last collection.
+	at        time.Time
+	allocated uint64
 }
 
-// TuneMemory sets the memory limit from the container's and keeps the collector's percentage in step with the live
-// heap. It leaves alone what the operator has set by GOMEMLIMIT or GOGC, and says once what is in force. It returns
-// the budget that follows from the limit.
+// collected returns the percentage that holds until the next collection.
+func (g *gcTuner) collected(now time.Time, allocated, live uint64) int {
+	rate := float64(allocated-g.allocated) / max(now.Sub(g.at), time.Millisecond).Seconds()
+	g.at, g.allocated = now, allocated
+	slack := min(rate*gcInterval.Seconds(), float64(g.slackMax))
+	return int(min(gcPercentMax, max(gcPercentMin, 100*slack/float64(max(live, 1)))))
+}
+
+// TuneMemory sets the memory limit from the container's and keeps the collector's percentage in step with the heap
+// and the load. It leaves alone what the operator has set by GOMEMLIMIT or GOGC, and says once what is in force. It
+// returns the budget that follows from the limit.
 func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBudget {
 	line := log.Info()
 	if text := os.Getenv("GOMEMLIMIT"); text != "" {
@@ -56,8 +66,7 @@ func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBud
 	if text := os.Getenv("GOGC"); text != "" {
 		line.Str("gc-percent", text)
 	} else {
-		debug.SetGCPercent(gcPercentMax)
-		retuneAfterCollection(uint64(budget.gcSlack))
+		retuneAfterCollection(&gcTuner{slackMax: budget.gcSlack, at: time.Now()})
 		line.Str("gc-percent", "by heap size")
 	}
 	line.Msg("memory settings")
@@ -67,13 +76,13 @@ func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBud
 // collectionMark becomes garbage at once, so its cleanup runs after each collection.
 type collectionMark struct{ _ [16]byte }
 
-func retuneAfterCollection(slack uint64) {
+func retuneAfterCollection(g *gcTuner) {
 	runtime.AddCleanup(&collectionMark{}, func(struct{}) {
-		sample := []metrics.Sample{{Name: liveHeapMetric}}
+		sample := []metrics.Sample{{Name: allocatedMetric}, {Name: liveHeapMetric}}
 		metrics.Read(sample)
-		if sample[0].Value.Kind() == metrics.KindUint64 {
-			debug.SetGCPercent(gcPercent(sample[0].Value.Uint64(), slack))
+		if sample[0].Value.Kind() == metrics.KindUint64 && sample[1].Value.Kind() == metrics.KindUint64 {
+			debug.SetGCPercent(g.collected(time.Now(), sample[0].Value.Uint64(), sample[1].Value.Uint64()))
 		}
-		retuneAfterCollection(slack)
+		retuneAfterCollection(g)
 	}, struct{}{})
 }

@@ -14,19 +14,27 @@ import (
 	"github.com/rs/zerolog"
 )
 
-func TestGCPercent_HighForASmallHeapAndGosDefaultForALargeOne(t *testing.T) {
-	cases := map[uint64]int{0: gcPercentMax, 1 << 20: gcPercentMax, 16 << 20: 275, 1 << 30: gcPercentMin}
-	for live, want := range cases {
-		if got := gcPercent(live, heapSlackBytes); got != want {
-			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
-		}
-	}
-	last := gcPercentMax
-	for live := uint64(1 << 20); live < 1<<34; live *= 2 {
-		if got := gcPercent(live, heapSlackBytes); got > last {
-			t.Errorf("the percentage rises to %d with a heap of %d", got, live)
-		} else {
-			last = got
+func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
+	const mib = 1 << 20
+	now, allocated := time.Unix(1, 0), uint64(0)
+	g := gcTuner{slackMax: heapSlackBytes, at: now}
+	for _, c := range []struct {
+		name            string
+		after           time.Duration
+		allocated, live uint64
+		want            int
+	}{
+		{"light load", 10 * time.Second, 16 * mib, 16 * mib, gcPercentMin},
+		{"moderate load", time.Second, 16 * mib, 16 * mib, 200},
+		{"heavy load", 100 * time.Millisecond, 32 * mib, 16 * mib, 275},
+		{"no time between collections", 0, 32 * mib, 16 * mib, 275},
+		{"tiny heap", 100 * time.Millisecond, 32 * mib, mib, gcPercentMax},
+		{"large heap", time.Second, 1024 * mib, 1024 * mib, gcPercentMin},
+		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},
+	} {
+		now, allocated = now.Add(c.after), allocated+c.allocated
+		if got := g.collected(now, allocated, c.live); got != c.want {
+			t.Errorf("%s: %d %%, want %d", c.name, got, c.want)
 		}
 	}
 }
@@ -101,6 +109,7 @@ func TestTuneMemory_ThePercentageFallsAsTheHeapGrows(t *testing.T) {
 	debug.SetMemoryLimit(math.MaxInt64)
 	log := zerolog.Nop()
 	TuneMemory(&log, oneGigabyte)
+	debug.SetGCPercent(gcPercentMax)
 	ballast = make([]byte, 2*heapSlackBytes)
 	defer func() { ballast = nil }()
 	for end := time.Now().Add(30 * time.Second); ; {
