@@ -27,12 +27,12 @@ type cacheTable struct {
 }
 
 // slot returns a version's slot for one probe. The first follows the revision, so the sweep meets values by age. The
-// others are scattered, and share a CPU cache line.
+// others are scattered, because the first slots fill up in runs.
 func (t *cacheTable) slot(v proto.Version, probe int) *cacheSlot {
 	const golden = 0x9e3779b97f4a7c15
 	i := uint64(v.Main) + uint64(v.Sub)*golden
 	if probe > 0 {
-		i = i*golden>>32 ^ uint64(probe)
+		i = (i*cacheProbes + uint64(probe)) * golden >> 32
 	}
 	return &t.slots[i&uint64(len(t.slots)-1)]
 }

@@ -30,14 +30,14 @@ func kubernetesKey(i int) (key []byte, event bool) {
 	return key, kind == "events"
 }
 
-// putKubernetesKeys writes the keys from..to in batches of ten, and publishes a state after each. A thousand
+// putKubernetesKeys writes so many keys in batches of ten, and publishes a state after each. A thousand
 // consecutive events share a lease. The values are discarded, so that only the index stays in memory.
-func putKubernetesKeys(m *Machine, from, to int) {
+func putKubernetesKeys(m *Machine, keys int) {
 	var commands []proto.Command
 	add := func(r *pb.InternalRaftRequest) {
 		commands = append(commands, proto.Command{Index: m.applied + 1 + proto.Index(len(commands)), Term: 1, Request: r})
 	}
-	for i := from; i < to; i++ {
+	for i := range keys {
 		lease := 0x694d<<48 + int64(i/1000)
 		if i%1000 == 0 {
 			add(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: lease, TTL: 3600}})
@@ -47,7 +47,7 @@ func putKubernetesKeys(m *Machine, from, to int) {
 			lease = 0
 		}
 		add(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: key, Lease: lease}})
-		if len(commands) >= 10 || i == to-1 {
+		if len(commands) >= 10 || i == keys-1 {
 			m.Execute(&proto.Batch{Commands: commands})
 			m.TakeOutput()
 			m.State()
@@ -78,6 +78,19 @@ func processCPU(tb testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
+func TestHeap_AKeyTakesFewBytesAndNoObject(t *testing.T) {
+	const keys = 30_000
+	m := emptyMachine(t)
+	before := liveHeap()
+	putKubernetesKeys(m, keys)
+	m.counts = countLog{} // bounded, but large beside so few keys
+	after := liveHeap()
+	bytes, objects := int64(after.HeapAlloc-before.HeapAlloc), int64(after.HeapObjects-before.HeapObjects)
+	if m.keys != keys || bytes > 100*keys || objects > keys/3 {
+		t.Errorf("%d keys take %d bytes in %d objects", m.keys, bytes, objects)
+	}
+}
+
 // BenchmarkHeap reports, per key, what the index and the lease table keep on the heap, the CPU time of one garbage
 // collection, and the CPU time and allocations of the put.
 func BenchmarkHeap(b *testing.B) {
@@ -85,7 +98,7 @@ func BenchmarkHeap(b *testing.B) {
 	for b.Loop() {
 		m := emptyMachine(b)
 		before, start := liveHeap(), processCPU(b)
-		putKubernetesKeys(m, 0, keys)
+		putKubernetesKeys(m, keys)
 		written := processCPU(b)
 		after, collected := liveHeap(), processCPU(b)
 		runtime.GC()

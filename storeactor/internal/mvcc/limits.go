@@ -48,9 +48,9 @@ const (
 	bulkChunkBytes  = 4 << 10
 	bulkVersionsMax = 8
 
-	// countWalkMax is how many entries are walked over for a count before it is taken from their positions: about what two
-	// positions in each tree cost.
-	countWalkMax = 512
+	// countWalkMax is how many entries are walked over for a count before it is taken from their positions, which costs
+	// less than that, and from the countLog, which may cost more.
+	countWalkMax = 128
 
 	// answerChunkBytes is the size of a pooled piece of an answer, answerSmallBytes the size up to which an answer is
 	// one allocation of its own, and answerReferenceBytes the size from which a value is referenced instead of copied.
