@@ -12,7 +12,7 @@ const (
 
 // node is a leaf or a branch. Only the root may be empty, and then it is a leaf.
 type node[R comparable] struct {
-	// owner identifies the one tree that may change the node in place.
+	// owner identifies the one tree that may change the node in place; 0 is none.
 	owner uint64
 	// keys counts the keys in and below the node.
 	keys int

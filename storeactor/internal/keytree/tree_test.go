@@ -180,3 +180,32 @@ func TestTree_LongKeysGetLeavesOfTheirOwn(t *testing.T) {
 		t.Errorf("%d leaves for 100 keys", leaves)
 	}
 }
+
+// The sizes include those at which a leaf or a branch is left with one child.
+func TestBuilder_MakesATreeThatCanBeChanged(t *testing.T) {
+	const leaf, branch = leafKeysMax * 3 / 4, childrenMax * 3 / 4
+	random := rand.New(rand.NewPCG(3, 4))
+	for _, size := range []int{0, 1, leaf, leaf + 1, leaf * branch, leaf*branch + 1, 3000} {
+		want := map[string]value{}
+		for i := range size {
+			key := fmt.Sprintf("%04d", i)
+			if size == 3000 {
+				key = randomKey(random)
+			}
+			want[key] = value{strings.Repeat("d", i%5), i % 3}
+		}
+		keys := slices.Sorted(maps.Keys(want))
+		var b Builder[int]
+		for _, key := range keys {
+			b.Add([]byte(key), []byte(want[key].data), want[key].ref)
+		}
+		m := modelled{b.Tree(), want}
+		m.check(t, keys...)
+		for i, key := range slices.Backward(keys) {
+			if m.delete(key); i%3 == 0 {
+				m.set(key+"+", value{"new", i})
+			}
+		}
+		m.check(t, keys...)
+	}
+}

@@ -1,16 +1,26 @@
 package mvcc
 
 import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
 	"troupe/proto"
+	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
 )
 
 // indexBuilder makes the index out of the records of the key bucket, which are added by key, then by version.
 type indexBuilder struct {
-	tree     *keyTree
-	cache    *valueCache
-	revision proto.Revision
-	damaged  int
+	restored RestoredKeys
+	index    keytree.Builder[*keyEntry]
+	dead     keytree.Builder[struct{}]
+	attached map[proto.LeaseID]*keytree.Builder[struct{}]
+	// open is the entry of the latest key, nil before the first. While it has one version it is first, and its key is in a
+	// buffer that the next key reuses.
+	open  *keyEntry
+	first singleEntry
 }
 
 // keyRecord is what the index wants of a record of the key bucket. An empty value, which etcdutl's --bump-revision
@@ -58,64 +68,89 @@ func newIndexBuilder(cacheBytes int64) *indexBuilder {
 	if cacheBytes <= 0 {
 		cacheBytes = cacheBytesDefault
 	}
-	return &indexBuilder{tree: newKeyTree(), cache: newValueCache(cacheBytes), revision: 1}
+	return &indexBuilder{
+		restored: RestoredKeys{cache: newValueCache(cacheBytes), revision: 1, leases: newLeaseTable()},
+		attached: map[proto.LeaseID]*keytree.Builder[struct{}]{},
+	}
 }
 
 // add takes the next record and copies what it keeps. That is not the value: what readers want is read again when they
 // want it, and a start with a large file would hold up to the whole cache that nobody has asked for.
 func (b *indexBuilder) add(r *keyRecord) {
-	b.revision = max(b.revision, r.version.Main)
+	b.restored.revision = max(b.restored.revision, r.version.Main)
 	if r.damaged {
-		b.damaged++
+		b.restored.damaged++
 	}
-	e := b.tree.Get(r.key)
-	known := e != nil
-	switch {
-	case r.tombstone && !known:
-		// A key whose first surviving record is a tombstone gets a life that is nothing else.
-		closed := generation{number: 1, versions: []proto.Version{r.version}}
-		b.tree.Set(&keyEntry{key: exactly(r.key), closed: []generation{closed}})
-	case r.tombstone && !e.alive():
-		// So does a second tombstone in a row: a compaction deletes only the records that the index has.
-		closed := generation{number: 1, versions: []proto.Version{r.version}}
-		b.tree.Set(&keyEntry{key: e.key, closed: append(e.closed, closed)})
-	case r.tombstone:
-		b.tree.Set(e.withTombstone(r.version))
-	case !known:
-		// The oldest surviving record of a key tells when its life began; what was before it has been compacted.
-		unborn := keyEntry{key: exactly(r.key)}
-		n := unborn.withPut(r.version, r.lease)
-		n.live.created, n.live.number = proto.Version{Main: r.created}, r.number
-		b.tree.Set(n)
+	if b.open == nil || string(b.open.key) != string(r.key) {
+		b.closeEntry()
+		b.first.keyEntry = keyEntry{key: append(b.first.key[:0], r.key...)}
+		if b.open = &b.first.keyEntry; !r.tombstone {
+			// The oldest surviving record of a key tells when its life began; what was before it has been compacted.
+			b.first.only[0], b.first.lease = r.version, r.lease
+			b.first.live = generation{created: proto.Version{Main: r.created}, number: r.number, versions: b.first.only[:]}
+			return
+		}
+	}
+	switch e := b.open; {
+	case !r.tombstone:
+		b.open = e.withPut(r.version, r.lease)
+	case e.alive():
+		b.open = e.withTombstone(r.version)
 	default:
-		b.tree.Set(e.withPut(r.version, r.lease))
+		// A tombstone that is a key's first surviving record gets a life that is nothing else. So does a second one in a
+		// row: a compaction deletes only the records that the index has.
+		b.open = &keyEntry{key: e.key, closed: append(e.closed, generation{number: 1, versions: []proto.Version{r.version}})}
 	}
 }
 
-// exactly copies b into as much room as it needs.
-func exactly(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
+// closeEntry adds the open entry to the trees.
+func (b *indexBuilder) closeEntry() {
+	e := b.open
+	switch {
+	case e == nil:
+		return
+	case e.packable():
+		var buffer [packedBytesMax]byte
+		b.index.Add(e.key, e.appendPacked(buffer[:0]), nil)
+	default:
+		e.key = bytes.Clone(e.key)
+		b.index.Add(e.key, nil, e)
+	}
+	if !e.alive() {
+		b.dead.Add(e.key, nil, struct{}{})
+		return
+	}
+	if b.restored.keys++; e.lease != 0 {
+		keys := b.attached[e.lease]
+		if keys == nil {
+			keys = new(keytree.Builder[struct{}])
+			b.attached[e.lease] = keys
+		}
+		keys.Add(e.key, nil, struct{}{})
+	}
+}
 
 // finish attaches keys to the leases, which must all be given, and ends the building.
 func (b *indexBuilder) finish(leases []proto.Lease) *RestoredKeys {
-	r := &RestoredKeys{
-		tree: b.tree, dead: newKeySet(), cache: b.cache, revision: b.revision, leases: newLeaseTable(), damaged: b.damaged,
-	}
+	b.closeEntry()
+	r := b.restored
+	r.tree, r.dead = (*keyTree)(b.index.Tree()), b.dead.Tree()
 	for _, l := range leases {
 		r.leases.table.Set(l)
 	}
-	b.tree.Ascend(nil, func(e *keyEntry) bool {
-		if !e.alive() {
-			r.dead.Set(e.key, nil, struct{}{})
+	var attachments keytree.Builder[struct{}]
+	byEncoding := func(a, b proto.LeaseID) int { return cmp.Compare(uint64(a), uint64(b)) }
+	for _, id := range slices.SortedFunc(maps.Keys(b.attached), byEncoding) {
+		keys := b.attached[id].Tree()
+		if _, ok := r.leases.lease(id); !ok {
+			r.unknownLeases += keys.Len()
+			continue
+		}
+		keys.Ascend(nil, func(key, _ []byte, none struct{}) bool {
+			attachments.Add(r.leases.attachment(id, key), nil, none)
 			return true
-		}
-		r.keys++
-		if id := e.lease; id != 0 {
-			if _, ok := r.leases.lease(id); !ok {
-				r.unknownLeases++
-			}
-			r.leases.move(e.key, 0, id)
-		}
-		return true
-	})
-	return r
+		})
+	}
+	r.leases.keys = attachments.Tree()
+	return &r
 }

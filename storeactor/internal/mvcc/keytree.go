@@ -20,8 +20,6 @@ func newKeySet() *keySet { return keytree.New[struct{}]() }
 // keyEntry exists only while somebody looks at it. For any other key, the leaf refers to the entry.
 type keyTree keytree.Tree[*keyEntry]
 
-func newKeyTree() *keyTree { return (*keyTree)(keytree.New[*keyEntry]()) }
-
 func (t *keyTree) keys() *keytree.Tree[*keyEntry] { return (*keytree.Tree[*keyEntry])(t) }
 
 // Copy returns a tree that later changes of t do not affect.

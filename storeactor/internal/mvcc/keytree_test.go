@@ -13,7 +13,7 @@ import (
 // because a walk reuses one entry.
 func TestKeyTree_PacksAnyNumbers(t *testing.T) {
 	numbers := []int64{0, 1, 127, 128, 1 << 14, 1 << 40, math.MaxInt64, -1, math.MinInt64}
-	tree := newKeyTree()
+	tree := newRig(t).m.tree
 	var want []*keyEntry
 	for _, a := range numbers {
 		for i, b := range numbers {
