@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/raftcore"
+	"troupe/raftactor/internal/wal"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -132,6 +133,10 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 			a.tellWAL(e.Confirm)
 		case raftcore.SaveSnapshot:
 			a.tellWAL(e.Snapshot)
+		case raftcore.RetainLog:
+			a.tellWAL(e.Retain)
+		case raftcore.ReadLog:
+			a.readLog(e.Read)
 		case raftcore.HandOver:
 			err := a.apply.Tell(actors.Normal, e.Work)
 			actors.Must(err == nil, "apply refused entries within its credit: %v", err)
@@ -184,6 +189,13 @@ func (a *raftActor) tellWAL(m walactor.Message) {
 	if len(a.unsent) > 0 || !a.told(m) {
 		a.unsent = append(a.unsent, m)
 	}
+}
+
+// readLog has the WAL's reader answer raft.
+func (a *raftActor) readLog(m *walactor.Read) {
+	own := owner{a.self.Ref()}
+	m.Done = func(found wal.Committed, err error) { own.tell(&raftcore.LogRead{Found: found, Err: err}) }
+	a.tellWAL(m)
 }
 
 // flush hands wal what did not fit before. It runs at the beginning of each turn; as wal is busy then, its completion

@@ -94,6 +94,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		AppliedAtStart:  cfg.AppliedAtStart,
 		SnapshotCount:   cfg.SnapshotCount,
 		CatchUpEntries:  cfg.CatchUpEntries,
+		CatchUpBytes:    max(0, cfg.CatchUpBytes),
+		DatabaseBytes:   cfg.DatabaseBytes,
 		SnapshotAtStart: r.Start.Index,
 		Log:             raftcore.NewMemLog(r.After, r.AfterTerm, r.HardState, cfg.confState(), r.Entries),
 		Room:            cfg.room(),

@@ -25,29 +25,34 @@ func touches(m *rigMember) func(*raftpb.Message) bool {
 	return func(p *raftpb.Message) bool { return p.GetTo() == uint64(m.id) || p.GetFrom() == uint64(m.id) }
 }
 
+// disturb does one random thing to a member or the network, and lets a tick pass.
+func (r *clusterRig) disturb() {
+	m := r.members[r.random.IntN(3)]
+	switch n := r.random.IntN(60); {
+	case !m.up && n < 10:
+		m.start()
+	case !m.up:
+	case m.disk.Stopped():
+		m.crash()
+	case n == 0:
+		m.disk.StopAt(1 + r.random.IntN(12))
+	case n == 1:
+		r.lose = touches(m)
+	case n < 4:
+		r.lose = func(*raftpb.Message) bool { return r.random.IntN(10) == 0 }
+	default:
+		m.put(r.random.IntN(20))
+	}
+	r.tick()
+}
+
 func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
 	installs, acked := 0, 0
 	for seed := range fixture.Shortened(*clusterSeeds, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newClusterRig(t, seed)
 			for range 400 {
-				m := r.members[r.random.IntN(3)]
-				switch n := r.random.IntN(60); {
-				case !m.up && n < 10:
-					m.start()
-				case !m.up:
-				case m.disk.Stopped():
-					m.crash()
-				case n == 0:
-					m.disk.StopAt(1 + r.random.IntN(12))
-				case n == 1:
-					r.lose = touches(m)
-				case n < 4:
-					r.lose = func(*raftpb.Message) bool { return r.random.IntN(10) == 0 }
-				default:
-					m.put(r.random.IntN(20))
-				}
-				r.tick()
+				r.disturb()
 			}
 			r.lose = nil
 			for _, m := range r.members {

@@ -43,7 +43,9 @@ type clusterRig struct {
 	members []*rigMember
 	network []rigPacket
 	// lose decides which messages the network drops.
-	lose     func(*raftpb.Message) bool
+	lose func(*raftpb.Message) bool
+	// hold takes messages out of the network without telling the sender.
+	hold     func(*raftpb.Message) bool
 	acked    []string
 	puts     int
 	installs int
@@ -204,6 +206,7 @@ func (r *clusterRig) deliver(p rigPacket) {
 	m, to := p.message, r.members[p.message.GetTo()-1]
 	lost := !to.up || r.lose != nil && r.lose(m)
 	switch {
+	case r.hold != nil && r.hold(m):
 	case m.GetType() == raftpb.MsgSnap:
 		snapshot, database, _, err := p.from.client.Snapshots().Open(r.t.Context())
 		r.check(err)

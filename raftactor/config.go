@@ -48,6 +48,11 @@ type Config struct {
 	// SnapshotCount is the number of entries between snapshots, CatchUpEntries how many applied ones stay in memory for
 	// slow followers.
 	SnapshotCount, CatchUpEntries uint64
+	// CatchUpBytes bounds the WAL that is kept for a member that is behind, and sent to it in place of a snapshot. With 0,
+	// the WAL serves only followers that have stayed connected, and the entries after a snapshot.
+	CatchUpBytes int64
+	// DatabaseBytes, if set, returns the size of the database, and so of a snapshot. It must not wait.
+	DatabaseBytes func() int64
 	// SegmentsKept and SnapFilesKept are how many log segments and .snap files a snapshot leaves; 0 means etcd's default
 	// of 5, a negative number keeps all.
 	SegmentsKept, SnapFilesKept int

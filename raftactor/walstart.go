@@ -16,6 +16,7 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, metrics *LogM
 		return cfg.startWAL(own)
 	}
 	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().RaisedBy))
+	_, hasTransport := cfg.Peers.(Transport)
 	return walactor.Spawn(sys, walactor.Config{
 		Log:     cfg.Log,
 		Disk:    cfg.Disk,
@@ -23,6 +24,7 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, metrics *LogM
 
 		SegmentsKept:  cfg.SegmentsKept,
 		SnapFilesKept: cfg.SnapFilesKept,
+		Reads:         hasTransport,
 		Owner:         own,
 		Metrics:       metrics,
 		Logger:        cfg.Logger,

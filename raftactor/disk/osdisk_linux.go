@@ -70,6 +70,16 @@ func freeBytes(fd int) int64 {
 	return int64(free) * block
 }
 
+// FreeBytes implements the function of that name.
+func (osDisk) FreeBytes(dir string) int64 {
+	d, err := os.Open(dir)
+	if err != nil {
+		return math.MaxInt64
+	}
+	defer func() { _ = d.Close() }()
+	return freeBytes(int(d.Fd()))
+}
+
 // lockedByEtcd looks for the open file description lock that etcd puts on its WAL, which flock does not see.
 func (o *osFile) lockedByEtcd() bool {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}

@@ -81,6 +81,13 @@ func (d *Disk) SetSpace(bytes int64) {
 	}
 }
 
+// FreeBytes is what disk.FreeBytes reports.
+func (d *Disk) FreeBytes(string) int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.free()
+}
+
 // free is how many bytes files may still grow by. The lock is held.
 func (d *Disk) free() int64 {
 	if d.capacity < 0 {

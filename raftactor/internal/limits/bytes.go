@@ -16,7 +16,7 @@ type Memory struct {
 	Proposals int64
 	// Log bounds the applied entries that are kept for slow followers.
 	Log int64
-	// Backlog bounds the log in memory while a live follower, or this member's apply, is behind.
+	// Backlog bounds a follower's log in memory while its apply is behind.
 	Backlog int64
 }
 

@@ -78,14 +78,18 @@ const (
 	LogEntriesSlack = 1024
 	// LogEntriesSlackMin is the same when few entries are kept, and the copy is small. etcd's number.
 	LogEntriesSlackMin = 100
-	// logBytesBacklogMax bounds the log in memory while somebody is behind: a leader keeps that much for a live follower
-	// or during a snapshot, and a follower that much for its own apply.
+	// logBytesBacklogMax bounds a follower's log in memory while its apply is behind.
 	logBytesBacklogMax = 256 << 20
 	// LogBytesMax bounds the applied entries kept in memory for slow followers, whatever their number. One that is
-	// further behind gets a snapshot.
+	// further behind is served from the WAL or gets a snapshot.
 	LogBytesMax = wal.AppliedBytesMax
-	// LogBytesAlone is the same for a member that is alone: a member that joins later gets a snapshot in any case.
+	// LogBytesAlone is the same while no live follower needs them, if the member is alone or serves others from its WAL.
 	LogBytesAlone = 8 << 20
+	// CatchUpDatabaseFactor is how many times the database's size a follower is sent from the WAL. Beyond that a snapshot
+	// is clearly cheaper, although it needs disk space and interrupts the follower's watches.
+	CatchUpDatabaseFactor = 4
+	// CatchUpBytesMin is what is sent from the WAL however small the database is. The default --max-wals keeps as much.
+	CatchUpBytesMin = 256 << 20
 
 	// ReadRetryPart is the part of the request timeout after which a round without an answer is asked again. etcd asks
 	// again after 500 ms of 7 s.

@@ -21,6 +21,8 @@ type outstandingAppend struct {
 	// that entry committed. Both are 0 otherwise.
 	replicated  uint64
 	committedAt int
+	// commit is the commit index that the WAL holds once it is written.
+	commit uint64
 }
 
 // appendQueue is the one FIFO of what waits for the disk. Answers leave only when their append and all before it are
@@ -31,6 +33,8 @@ type appendQueue struct {
 	last, durable uint64
 	// overwrote is the newest append that replaced entries.
 	overwrote uint64
+	// commit is the commit index of the last hard state that wal has written.
+	commit uint64
 	// bytes is what all that wait take of the log's room.
 	bytes int64
 }
@@ -48,6 +52,7 @@ func (q *appendQueue) next() (outstandingAppend, bool) {
 	}
 	oldest := q.waiting[0]
 	q.bytes -= q.waiting[0].bytes
+	q.commit = max(q.commit, oldest.commit)
 	q.waiting[0] = outstandingAppend{}
 	q.waiting = q.waiting[1:]
 	if len(q.waiting) == 0 {
@@ -99,7 +104,7 @@ func (c *Core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 	}
 	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries) // with the hard state
 	c.appends.bytes += bytes
-	waiting := outstandingAppend{seq: a.Seq, issued: c.now, responses: responses, bytes: bytes}
+	waiting := outstandingAppend{seq: a.Seq, issued: c.now, responses: responses, bytes: bytes, commit: c.hard.GetCommit()}
 	if c.leads() && len(entries) > 0 {
 		waiting.replicated = entries[len(entries)-1].GetIndex()
 	}

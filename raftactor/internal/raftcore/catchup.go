@@ -9,11 +9,11 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/walactor"
 )
 
-// catchUp is what a leader knows about followers that are behind. It keeps the entries that a live follower still
-// needs, up to Memory.Backlog. Otherwise a follower that is late by a fraction of a second under load would need a
-// snapshot, and another one as soon as it has installed that.
+// catchUp is what a leader knows about followers that are behind. The entries that a live follower still needs stay in
+// memory, up to Memory.Log. Older ones come from the WAL (backfill.go), and failing that the follower gets a snapshot.
 type catchUp struct {
 	// expected is the tick until which each follower counts as live.
 	expected map[proto.MemberID]int
@@ -24,6 +24,20 @@ type catchUp struct {
 	failed []failedSnapshot
 	// pauses holds the last such pause of each follower, in ticks. It doubles while the follower is live.
 	pauses map[proto.MemberID]int
+	// following are the followers that have stayed live since their entries were last in memory.
+	following map[proto.MemberID]bool
+	// snapshots holds, for each follower that is sent a snapshot and has not caught up since, the least index it can have.
+	snapshots map[proto.MemberID]uint64
+	backfills map[proto.MemberID]*backfill
+	read      pendingRead
+	// retained is what wal was last told to keep.
+	retained *walactor.Retain
+}
+
+func newCatchUp() catchUp {
+	return catchUp{expected: map[proto.MemberID]int{}, pauses: map[proto.MemberID]int{},
+		following: map[proto.MemberID]bool{}, snapshots: map[proto.MemberID]uint64{},
+		backfills: map[proto.MemberID]*backfill{}}
 }
 
 type failedSnapshot struct {
@@ -47,6 +61,7 @@ func (c *Core) expectUntil(id proto.MemberID, tick int) {
 func (c *Core) onSnapshotSent(to proto.MemberID, delivered bool) {
 	u := &c.catchUp
 	if !delivered {
+		delete(u.snapshots, to)
 		u.pauses[to] = min(max(2*u.pauses[to], c.cfg.ElectionTicks), limits.SnapshotPauseElectionsMax*c.cfg.ElectionTicks)
 		u.failed = append(u.failed, failedSnapshot{to, c.now + u.pauses[to]})
 		return
@@ -67,22 +82,30 @@ func (c *Core) watchFollowers() {
 	})
 	maps.DeleteFunc(u.pauses, func(id proto.MemberID, _ int) bool { return !c.live(id) })
 	maps.DeleteFunc(u.expected, func(_ proto.MemberID, until int) bool { return until < c.now })
+	c.tickBackfills()
 	c.findFloor()
+	c.retainLog()
 }
 
 // findFloor works out which entries the live followers still need.
 func (c *Core) findFloor() {
 	u := &c.catchUp
+	maps.DeleteFunc(u.following, func(id proto.MemberID, _ bool) bool { return !c.live(id) })
 	if u.floor = 0; !c.leads() {
 		return
 	}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		from := p.Next - 1
-		if p.State == tracker.StateReplicate {
+		if b := u.backfills[proto.MemberID(id)]; b != nil {
+			from = b.sent
+		} else if p.State != tracker.StateProbe {
 			from = p.Match
 		}
-		if from >= max(c.log.offset, 1) && (p.State == tracker.StateSnapshot || c.live(proto.MemberID(id))) {
+		if from >= max(c.log.offset, 1) && c.live(proto.MemberID(id)) {
 			u.keepFrom(from)
+			if p.State == tracker.StateReplicate { // the position of a probed follower is only a guess
+				u.following[proto.MemberID(id)] = true
+			}
 		}
 	})
 }
@@ -99,7 +122,9 @@ func (c *Core) trimLog() {
 	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.CatchUpEntries {
 		c.findFloor() // its follower may have caught up or disconnected since the last tick
 	}
-	if floor := c.catchUp.floor; floor != 0 && c.log.bytes <= c.cfg.Bytes.BacklogBytes() {
+	bytesMax := c.cfg.Bytes.LogBytes()
+	if floor := c.catchUp.floor; floor != 0 &&
+		(c.log.bytes <= bytesMax || c.log.bytes-uint64(c.log.bytesAfter(upTo)) <= bytesMax) {
 		upTo = min(upTo, floor)
 	}
 	c.log.trim(upTo, c.cfg.CatchUpEntries, c.logBytes())

@@ -23,6 +23,9 @@ type Config struct {
 	AppliedAtStart proto.Index
 	SnapshotCount  uint64
 	CatchUpEntries uint64
+	// CatchUpBytes and DatabaseBytes are those of raftactor.Config.
+	CatchUpBytes  int64
+	DatabaseBytes func() int64
 	// SnapshotAtStart is the index of the last valid snapshot record.
 	SnapshotAtStart proto.Index
 	Log             *MemLog
@@ -170,9 +173,9 @@ func New(cfg Config) (*Core, error) {
 		published:     cfg.AppliedAtStart,
 		snapshotIndex: cfg.SnapshotAtStart,
 		members:       cfg.Members,
-		catchUp:       catchUp{expected: map[proto.MemberID]int{}, pauses: map[proto.MemberID]int{}},
+		catchUp:       newCatchUp(),
 	}
-	c.applies.released, c.applies.given = applied, applied
+	c.applies.released, c.applies.given, c.appends.commit = applied, applied, hard.GetCommit()
 	c.room, c.disk.sound = cfg.Room, map[proto.MemberID]bool{}
 	if cfg.HasTransport {
 		c.log.offered = applied
@@ -202,6 +205,8 @@ func (c *Core) Handle(m Message) {
 		c.onCampaignTurn(m.Turn)
 	case *SnapshotSent:
 		c.onSnapshotSent(m.To, m.Delivered)
+	case *LogRead:
+		c.catchUp.read.result = m
 	case *OfferSnapshot:
 		c.onOfferSnapshot(m)
 	case *Tick:
@@ -248,6 +253,7 @@ func (c *Core) Advance() []Effect {
 	c.stepProposals()
 	c.startRound()
 	c.absorbReady()
+	c.runBackfills()
 	c.endFailover()
 	c.changes.forwarded = false
 	c.handOverHeld()
@@ -321,8 +327,10 @@ func (c *Core) send(messages []*raftpb.Message) {
 		case m.GetType() != raftpb.MsgSnap:
 		case c.rolledBack:
 			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)
+		case c.startBackfill(m):
+			return true
 		default:
-			c.catchUp.keepFrom(m.GetSnapshot().GetMetadata().GetIndex())
+			c.noteSnapshotSent(m)
 		}
 		return c.rolledBack
 	})
@@ -398,9 +406,9 @@ func (c *Core) campaignAtStart() {
 }
 
 // logBytes is how many bytes of applied entries stay in memory. Alone, or as long as the others are only on paper,
-// there is nobody to catch up.
+// there is nobody to catch up. With CatchUpBytes, the WAL serves those who return.
 func (c *Core) logBytes() uint64 {
-	if c.alone() || c.cfg.Peerless {
+	if c.alone() || c.cfg.Peerless || c.cfg.CatchUpBytes > 0 {
 		return min(limits.LogBytesAlone, c.cfg.Bytes.LogBytes())
 	}
 	return c.cfg.Bytes.LogBytes()

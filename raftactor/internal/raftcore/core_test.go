@@ -30,6 +30,7 @@ func TestCore_Transcripts(t *testing.T) {
 // election whatever the draw. Commands of one directive make one turn:
 //
 //	start voters=(1,2) term= commit= applied= last= snapshot= request-ticks=   a core whose log has entries 1..last
+//	      catch-up-bytes= database-bytes=                                      with a transport, and a WAL to read
 //	turn          one message per line of input, then the effects of the turn
 //	stop
 //	tally         what was counted since the last time
@@ -37,6 +38,7 @@ func TestCore_Transcripts(t *testing.T) {
 // Lines of a turn: propose NAME [size=N] [in-term=T] | conf ID | change add|learner|remove|update|promote ID |
 // members N[l][n]... | reached N=TICKS | transfer TO NAME | read NAME | tick N | persisted N | published N |
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
+// log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
 // recv TYPE from=N term=N [index=] [commit=] [reject] [change=N]
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
@@ -106,6 +108,9 @@ func (s *coreScript) start(t *testing.T, d *datadriven.TestData) {
 		}
 	}
 	s.begin(t, voters, term, commit, applied, last, snapshot, requestTicks, lax)
+	if d.HasArg("catch-up-bytes") {
+		s.withTransport(t, d)
+	}
 }
 
 // newCoreScript is a script of a lone member whose log has one entry, which is applied.
@@ -215,6 +220,8 @@ func (s *coreScript) message(t *testing.T, line string) {
 		s.core.Handle(&SnapshotFailed{proto.Index(number(t, words[1]))})
 	case "offer":
 		s.offer(proto.Index(number(t, words[1])))
+	case "log-read":
+		s.logRead(args, arg)
 	case "pass":
 		s.pass(number(t, words[1]))
 	case "confirm":
@@ -436,7 +443,7 @@ func (s *coreScript) print(effects []Effect) {
 		case NoteInstalled:
 			fmt.Fprintf(&s.out, "note installed %d\n", e.Index)
 		default:
-			fmt.Fprintf(&s.out, "unknown effect %T\n", e)
+			s.printWALEffect(e)
 		}
 	}
 }

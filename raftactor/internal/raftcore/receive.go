@@ -37,6 +37,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		}
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.ElectionTicks)
 		c.onDiskReport(m)
+		c.onAppendResponse(m)
 	case raftpb.MsgVoteResp:
 		if c.holdVote(m) {
 			return

@@ -97,6 +97,7 @@ func (c *Core) takeSnapshot(m *Checkpointed) {
 		return // a record without voters would not be a place to start from
 	}
 	c.snapshotting = true
+	c.retainLog()
 	c.flushHardState() // a record counts only if a hard state with that commit index is in the log
 	c.emit(SaveSnapshot{&walactor.Snapshot{
 		Record: wal.SnapshotRecord{Index: m.Index, Term: m.Term, ConfState: conf},

@@ -3,6 +3,7 @@
 //
 // [Create] and [Open] return a [Log]. [Log.Append] buffers entries and a hard state, and [Log.Sync] makes them durable.
 // To shorten the log, call [SaveSnapFile], [Log.AppendSnapshot], [Log.Release] and [Log.Purge], in this order.
+// A [Reader] returns committed entries from all segments that are still on disk, concurrently with the Log.
 //
 // # Segments
 //

@@ -26,6 +26,10 @@ const (
 	writeBufferBytesKept = 8 << 20
 	// readWindowBytes is the size of the read buffer. It grows for a longer record.
 	readWindowBytes = 1 << 20
+	// readMarksMax is how many positions a Reader remembers: enough for several followers to repeat all that is in flight.
+	readMarksMax = 128
+	// openSegmentsMin is how many segments Open reads even if it needs fewer: the default of --max-wals.
+	openSegmentsMin = 5
 )
 
 // EntryBytes returns an upper bound of the space that an entry takes.

@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 
 	"troupe/proto"
@@ -292,7 +293,8 @@ func (l *Log) Release(upTo proto.Index) error {
 // error. Deletions are not synced: recovery does not need the segments that reappear after a crash.
 func (l *Log) Purge(keep int) error {
 	for len(l.released) > 0 && l.Segments() > keep {
-		if err := l.disk.Remove(path.Join(l.dir, l.released[0].name())); err != nil {
+		err := l.disk.Remove(path.Join(l.dir, l.released[0].name()))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("purge the log: %w", err)
 		}
 		l.released = l.released[1:]

@@ -65,7 +65,7 @@ func (r *Recovered) AddedBy(index proto.Index) bool {
 
 // Open locks and reads the log in dir and opens it for appending. It truncates a torn tail, after copying the segment
 // to a .broken file. It returns a LogDamage for corruption, disk.ErrLocked if another process has the log open, and
-// ErrMissing if there is none.
+// ErrMissing if there is none. Of the segments before the last snapshot, it reads only those among the newest five.
 //
 // applied is the database's consistent index. Only the newest committed entries up to it are returned, at most
 // AppliedBytesMax of them, so that a restart needs no more memory than the run before it.
@@ -80,7 +80,7 @@ func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error
 // error without having written anything.
 func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64, accept func(*Recovered) error) (*Log,
 	*Recovered, error) {
-	log, recovered, err := load(d, dir, applied, appliedBytes)
+	log, recovered, err := loadNewest(d, dir, applied, appliedBytes)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -96,9 +96,14 @@ func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint6
 	return log, recovered, nil
 }
 
-// Inspect reads a log as Open does, but writes nothing: Repaired means that Open would truncate its tail.
+// Inspect reads a log as Open does, but reads every segment and writes nothing: Repaired means that Open would truncate
+// its tail.
 func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
-	log, recovered, err := load(d, dir, applied, AppliedBytesMax)
+	segments, err := listSegments(d, dir)
+	if err != nil {
+		return nil, err
+	}
+	log, recovered, err := loadSegments(d, dir, segments, applied, AppliedBytesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +113,9 @@ func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
 	return recovered, nil
 }
 
-// load locks and reads all segments without changing them. The log is positioned after the last valid record.
-func load(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64) (*Log, *Recovered, error) {
-	segments, err := listSegments(d, dir)
-	if err != nil {
-		return nil, nil, err
-	}
+// loadSegments locks and reads segments without changing them. The log is positioned after the last valid record.
+func loadSegments(d disk.Disk, dir string, segments []segment, applied proto.Index, appliedBytes uint64) (*Log,
+	*Recovered, error) {
 	if len(segments) == 0 {
 		return nil, nil, fmt.Errorf("%w: %s", ErrMissing, dir)
 	}

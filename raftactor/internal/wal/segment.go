@@ -59,6 +59,12 @@ func nextSegmentTemporary(number uint64) string { return strconv.FormatUint(numb
 // listSegments returns the last run of consecutively numbered segments, or none for a missing directory. A crash during
 // Purge can leave older segments before a gap. Replay decides whether the run is sufficient.
 func listSegments(d disk.Disk, dir string) ([]segment, error) {
+	all, err := listAllSegments(d, dir)
+	return lastRun(all), err
+}
+
+// listAllSegments returns the segments in dir, oldest first.
+func listAllSegments(d disk.Disk, dir string) ([]segment, error) {
 	names, err := d.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -66,18 +72,23 @@ func listSegments(d disk.Disk, dir string) ([]segment, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the log: %w", err)
 	}
-	var run []segment
+	var all []segment
 	for _, name := range names {
-		s, ok := parseSegmentName(name)
-		if !ok {
-			continue
+		if s, ok := parseSegmentName(name); ok {
+			all = append(all, s)
 		}
-		if n := len(run); n > 0 && s.number != run[n-1].number+1 {
-			run = run[:0]
-		}
-		run = append(run, s)
 	}
-	return run, nil
+	return all, nil
+}
+
+// lastRun returns the segments after the last gap in their numbers.
+func lastRun(all []segment) []segment {
+	for i := len(all) - 1; i > 0; i-- {
+		if all[i].number != all[i-1].number+1 {
+			return all[i:]
+		}
+	}
+	return all
 }
 
 // Exists reports whether dir holds at least one segment.

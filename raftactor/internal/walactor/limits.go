@@ -16,6 +16,12 @@ const (
 	// purgeInterval is the pause between deletions of segments. One takes about 30 ms on a file system that discards
 	// freed blocks. This pace keeps up with over 200 MB/s of writes.
 	purgeInterval = 250 * time.Millisecond
+	// freeSegmentsMin is the free space, in segments, that retention leaves beyond the database's size: about 1 GB, which
+	// is more than a member writes in a purgeInterval.
+	freeSegmentsMin = 16
+	// readerInboxMessagesMax and readerInboxBytesMax bound the reader's mailbox: one read is out at a time.
+	readerInboxMessagesMax = 4
+	readerInboxBytesMax    = 1 << 20
 	// snapFilesKept is how many .snap files are kept: etcd's --max-snapshots default.
 	snapFilesKept = 5
 	// walInboxMessagesMax bounds what waits for the disk. raft keeps what does not fit, so this is not a limit on

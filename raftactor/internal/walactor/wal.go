@@ -34,6 +34,8 @@ type Config struct {
 	Owner Owner
 	// SegmentsKept and SnapFilesKept are how much a snapshot leaves; 0 means the defaults, negative all.
 	SegmentsKept, SnapFilesKept int
+	// Reads starts the reader actor, without which no Read may be sent.
+	Reads bool
 	// Metrics may be nil.
 	Metrics *LogMetrics
 	// meter is set by Spawn if there are metrics.
@@ -47,15 +49,28 @@ type Config struct {
 type Client struct {
 	ref    actors.Ref[Message]
 	spares actors.Ref[spareMessage]
+	reader actors.Ref[*Read]
 }
 
 // Tell never waits. actors.ErrFull when the mailbox has no room: the caller keeps the message, and must not let a
 // later one overtake it.
-func (c Client) Tell(m Message) error { return c.ref.Tell(actors.Normal, m) }
+func (c Client) Tell(m Message) error {
+	if read, ok := m.(*Read); ok {
+		return c.reader.Tell(actors.Normal, read)
+	}
+	return c.ref.Tell(actors.Normal, m)
+}
 
 // Stop writes and syncs what was told, answers it, and closes the log.
 func (c Client) Stop(ctx context.Context) error {
-	return errors.Join(c.ref.Stop(ctx), c.spares.Stop(ctx))
+	return errors.Join(c.ref.Stop(ctx), c.stopHelpers(ctx))
+}
+
+func (c Client) stopHelpers(ctx context.Context) error {
+	if !c.reader.Valid() {
+		return c.spares.Stop(ctx)
+	}
+	return errors.Join(c.spares.Stop(ctx), c.reader.Stop(ctx))
 }
 
 // Spawn starts the wal actor. It has a goroutine of its own, because its turns wait for the disk.
@@ -74,13 +89,19 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 	if err != nil {
 		return Client{}, fmt.Errorf("raftactor: %w", err)
 	}
+	c := Client{spares: spares}
+	if cfg.Reads {
+		if c.reader, err = spawnReader(sys, &cfg); err != nil {
+			return Client{}, errors.Join(fmt.Errorf("raftactor: %w", err), spares.Stop(context.Background()))
+		}
+	}
 	cfg.Log.UseSpares(true)
 	cfg.order = func(o spareOrder) {
 		// The helper stops after the actor, or beside it when a stalled disk has used up the time of a shutdown.
 		err := spares.Tell(actors.Normal, o)
 		actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "an order for a segment was refused: %v", err)
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[Message]{
+	c.ref, err = actors.Spawn(sys, actors.Spec[Message]{
 		Name:   walName,
 		Policy: walPolicy,
 		Pinned: true,
@@ -91,9 +112,9 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 	})
 	if err != nil {
 		cfg.Log.UseSpares(false)
-		return Client{}, errors.Join(fmt.Errorf("raftactor: %w", err), spares.Stop(context.Background()))
+		return Client{}, errors.Join(fmt.Errorf("raftactor: %w", err), c.stopHelpers(context.Background()))
 	}
-	return Client{ref, spares}, nil
+	return c, nil
 }
 
 // walActor is the shell of the wal actor. A failed write or fsync ends the process: what is on disk is unknown then,
@@ -114,6 +135,11 @@ type walActor struct {
 	snapFails bool
 	// purgeScheduled is set while a walPurge is pending.
 	purgeScheduled bool
+	// purgeFailed is set from a failed deletion until the next snapshot, which tries again.
+	purgeFailed bool
+	// retain is raft's last Retain. retained is set from when it holds back a surplus segment until none is left.
+	retain   Retain
+	retained bool
 }
 
 // Start is part of actors.Behavior.
@@ -143,7 +169,9 @@ func (a *walActor) Handle(_ actors.Self[Message], batch []Message) {
 			a.onRetry(e.retry)
 		case purgeNext:
 			a.purgeScheduled = false
-			a.purgeSegments()
+			a.purgeSegments(1)
+		case setRetention:
+			a.onRetain(e.retain)
 		default:
 			actors.Must(false, "wal has no way to execute a %T", e)
 		}
@@ -239,38 +267,16 @@ func (a *walActor) snapshotFailed(s *Snapshot, cause error) {
 
 // purge gives back what a start at the snapshot does not need. Its failure costs space, not truth.
 func (a *walActor) purge(upTo proto.Index) {
+	before := a.cfg.Log.Released()
 	if err := a.cfg.Log.Release(upTo); err != nil {
 		a.cfg.Logger.Warn().Err(err).Msg("a released segment could not be closed")
 	}
-	if a.cfg.SegmentsKept > 0 {
-		a.purgeSegments()
-	}
+	a.purgeFailed = false
+	a.purgeReleased(a.cfg.Log.Released() - before)
 	if keep := a.cfg.SnapFilesKept; keep > 0 {
 		if err := wal.PurgeSnapFiles(a.cfg.Disk, a.cfg.SnapDir, keep); err != nil {
 			a.cfg.Logger.Warn().Err(err).Msg("old snapshot files could not be deleted")
 		}
-	}
-}
-
-// purgeSegments deletes one surplus segment and schedules the next, because each deletion delays appends. It deletes
-// all of them if the disk is full, or if snapshots release segments faster than the timer deletes them.
-func (a *walActor) purgeSegments() {
-	log, keep := a.cfg.Log, a.cfg.SegmentsKept
-	before := log.Segments()
-	switch {
-	case a.spares.full():
-		keep = 1
-	case !a.purgeScheduled:
-		keep = max(keep, before-1)
-	}
-	if err := log.Purge(keep); err != nil {
-		a.cfg.Logger.Warn().Err(err).Msg("old segments could not be deleted")
-	} else if !a.purgeScheduled && log.Released() > 0 && log.Segments() > a.cfg.SegmentsKept {
-		a.purgeScheduled = true
-		a.after(purgeInterval, walPurge{})
-	}
-	if log.Segments() < before {
-		a.spares.again()
 	}
 }
 

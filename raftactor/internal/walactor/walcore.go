@@ -40,6 +40,10 @@ type (
 // purgeNext deletes the next surplus segment.
 type purgeNext struct{}
 
+// setRetention changes which segments are surplus.
+type setRetention struct{ retain Retain }
+
+func (setRetention) walEffect()  {}
 func (purgeNext) walEffect()     {}
 func (takeSpare) walEffect()     {}
 func (orderAgain) walEffect()    {}
@@ -83,6 +87,8 @@ func (c *walCore) plan(batch []Message) []walEffect {
 			c.effects = append(c.effects, takeSpare{m})
 		case *walRetry:
 			c.effects = append(c.effects, orderAgain{m})
+		case Retain:
+			c.effects = append(c.effects, setRetention{m})
 		case walPurge:
 			c.effects = append(c.effects, purgeNext{})
 		}

@@ -179,6 +179,9 @@ func (c *crashRun) open() error {
 	if err := c.check(recovered); err != nil {
 		return err
 	}
+	if err := c.checkReader(log, recovered); err != nil {
+		return err
+	}
 	c.created = true
 	c.spawn(log)
 	return c.checkBroken()

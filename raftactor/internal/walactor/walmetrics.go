@@ -17,6 +17,9 @@ type LogMetrics struct {
 	snapMarshal prometheus.Histogram
 	// snapFileFsync and snapFileSave measure database files that other members send.
 	snapFileFsync, snapFileSave prometheus.Histogram
+
+	catchUpBytes  prometheus.Counter
+	retainedBytes prometheus.Gauge
 }
 
 // diskBuckets are etcd's: 1 ms doubling to 8.192 s.
@@ -41,6 +44,12 @@ func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
 			Namespace: "etcd", Name: "snap_db_save_total_duration_seconds",
 			Help: "Latency of taking a database file from another member.", Buckets: prometheus.ExponentialBuckets(0.1, 2, 10),
 		}),
+		catchUpBytes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "troupe_wal_catchup_bytes_total", Help: "Bytes of entries read from the WAL for members that are behind.",
+		}),
+		retainedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "troupe_wal_retained_bytes", Help: "Bytes of WAL segments beyond --max-wals that no start needs.",
+		}),
 		bytes: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "etcd", Name: "disk_wal_write_bytes_total", Help: "Bytes written to the log.",
 		}),
@@ -50,6 +59,7 @@ func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
 	}
 	for _, c := range []prometheus.Collector{
 		m.fsync, m.write, m.bytes, m.snapFsync, m.snapSave, m.snapMarshal, m.snapFileFsync, m.snapFileSave,
+		m.catchUpBytes, m.retainedBytes,
 	} {
 		if err := r.Register(c); err != nil {
 			return nil, err

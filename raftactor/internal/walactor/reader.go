@@ -1,0 +1,102 @@
+package walactor
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/wal"
+)
+
+// Read asks for one append message's worth of committed entries from the segments on disk. Sent by raft, one at a time.
+// It goes to the reader actor, so that it delays no append, and is answered through Done unless that actor stops.
+type Read struct {
+	// For is the follower that needs the entries.
+	For proto.MemberID
+	// After and Through are as in wal.Reader.Read.
+	After, Through proto.Index
+	// BacklogBytesMax is set on a follower's first read, which fails if more of the log than that follows After.
+	BacklogBytesMax int64
+	// Done runs in the reader's turn and must only tell.
+	Done func(wal.Committed, error)
+}
+
+func (*Read) walMessage() {}
+
+// Size is a fixed share.
+func (*Read) Size() int { return walMessageOverheadBytes }
+
+var errBacklog = errors.New("the member is too far behind")
+
+// readerActor reads entries for followers that are behind the log in memory.
+type readerActor struct {
+	reader  *wal.Reader
+	metrics *LogMetrics
+	log     zerolog.Logger
+}
+
+func spawnReader(sys *actors.System, cfg *Config) (actors.Ref[*Read], error) {
+	a := &readerActor{reader: wal.NewReader(cfg.Log), metrics: cfg.Metrics, log: cfg.Logger}
+	return actors.Spawn(sys, actors.Spec[*Read]{
+		Name:     walName + "/reader",
+		Policy:   actors.Reject[*Read](actors.Bound{Messages: readerInboxMessagesMax, Bytes: readerInboxBytesMax}),
+		Behavior: func() actors.Behavior[*Read] { return a },
+	})
+}
+
+// Start is part of actors.Behavior.
+func (a *readerActor) Start(actors.Self[*Read]) error { return nil }
+
+// Stop is part of actors.Behavior.
+func (a *readerActor) Stop() {}
+
+// Handle is part of actors.Behavior.
+func (a *readerActor) Handle(_ actors.Self[*Read], batch []*Read) {
+	for _, m := range batch {
+		found, err := a.read(m)
+		a.report(m, found, err)
+		m.Done(found, err)
+	}
+}
+
+func (a *readerActor) read(m *Read) (wal.Committed, error) {
+	if m.BacklogBytesMax > 0 {
+		bytes, err := a.reader.BytesAfter(m.After)
+		if err != nil {
+			return wal.Committed{}, err
+		}
+		if bytes > m.BacklogBytesMax {
+			return wal.Committed{}, fmt.Errorf("%w: about %d bytes, the limit is %d", errBacklog, bytes, m.BacklogBytesMax)
+		}
+	}
+	return a.reader.Read(m.After, m.Through, limits.MessageBytesMax)
+}
+
+func (a *readerActor) report(m *Read, found wal.Committed, err error) {
+	if a.metrics != nil {
+		bytes := 0
+		for _, e := range found.Entries {
+			bytes += len(e.GetData())
+		}
+		a.metrics.catchUpBytes.Add(float64(bytes))
+	}
+	level, text := zerolog.InfoLevel, "member cannot catch up from the WAL and needs a snapshot"
+	switch {
+	case err == nil && m.BacklogBytesMax == 0:
+		return
+	case err == nil:
+		text = "member is catching up from the WAL"
+	case !errors.Is(err, wal.ErrNotRetained) && !errors.Is(err, errBacklog):
+		level = zerolog.WarnLevel
+	}
+	if damage, ok := errors.AsType[*wal.LogDamage](err); ok {
+		// Without LogDamage's advice to replace the member, which is meant for a failed start.
+		err = fmt.Errorf("%s is damaged at offset %d: %s", damage.File, damage.Offset, damage.Reason)
+	}
+	a.log.WithLevel(level).Err(err).Stringer("remote-peer-id", m.For).Uint64("remote-peer-index", uint64(m.After)).
+		Uint64("commit-index", uint64(m.Through)).Msg(text)
+}

@@ -1,0 +1,83 @@
+package walactor
+
+import (
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+// Retain says which segments other members may still need, beyond Config.SegmentsKept. Sent by raft when it changes,
+// and not answered. The zero value retains none.
+type Retain struct {
+	// After is the index after which entries are needed.
+	After proto.Index
+	// Bytes bounds the segments before the one that is being written.
+	Bytes int64
+	// DatabaseBytes is left free on the disk, since a defragmentation or a snapshot may need that much.
+	DatabaseBytes int64
+}
+
+func (Retain) walMessage() {}
+
+// Size is a fixed share.
+func (Retain) Size() int { return walMessageOverheadBytes }
+
+// onRetain leaves the deletions to the timer if it is running.
+func (a *walActor) onRetain(m Retain) {
+	if a.retain = m; !a.purgeScheduled && !a.purgeFailed {
+		a.purgeSegments(1)
+	}
+}
+
+// purgeReleased follows a snapshot that released so many segments. If the timer has not finished since the last one,
+// it deletes all surplus segments. Retained ones can be many, so they stay with the timer.
+func (a *walActor) purgeReleased(released int) {
+	switch {
+	case !a.purgeScheduled:
+		a.purgeSegments(1)
+	case a.retained:
+		a.purgeSegments(released)
+	default:
+		a.purgeSegments(a.cfg.Log.Released())
+	}
+}
+
+// purgeSegments deletes up to n surplus segments and schedules the next, because each deletion delays appends. The
+// timer also runs while segments are retained, so that they go as soon as the disk is short of space.
+func (a *walActor) purgeSegments(n int) {
+	log, configured := a.cfg.Log, a.cfg.SegmentsKept
+	if configured < 0 {
+		return
+	}
+	before := log.Segments()
+	wanted := max(configured, min(log.SegmentsFrom(a.retain.After), int(a.retain.Bytes/log.SegmentBytes())+1))
+	surplus := func() int { return max(0, min(log.Released(), log.Segments()-configured)) }
+	a.retained = surplus() > 0 && (a.retained || wanted > configured)
+	keep := max(wanted, before-n)
+	switch {
+	case a.spares.full():
+		keep = 1
+	case a.retained:
+		keep = max(configured, min(keep, before-a.segmentsShort()))
+	}
+	if err := log.Purge(keep); err != nil {
+		a.cfg.Logger.Warn().Err(err).Msg("old segments could not be deleted")
+		a.purgeFailed = true
+	} else if !a.purgeScheduled && surplus() > 0 {
+		a.purgeScheduled = true
+		a.after(purgeInterval, walPurge{})
+	}
+	a.retained = a.retained && surplus() > 0
+	if a.cfg.Metrics != nil {
+		a.cfg.Metrics.retainedBytes.Set(float64(int64(surplus()) * log.SegmentBytes()))
+	}
+	if log.Segments() < before {
+		a.spares.again()
+	}
+}
+
+// segmentsShort returns how many segments must go to restore the free space that retention must leave.
+func (a *walActor) segmentsShort() int {
+	size := a.cfg.Log.SegmentBytes()
+	missing := a.retain.DatabaseBytes + freeSegmentsMin*size - disk.FreeBytes(a.cfg.Disk, a.cfg.Log.Dir())
+	return int((max(0, missing) + size - 1) / size)
+}
