@@ -186,7 +186,8 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, l *links, seams Seams) error {
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport, Expelled: t.fail,
 		AskLearner:   t.learnerAsker(),
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
-		Logger:       t.log, Metrics: t.Registry,
+		CatchUpBytes: config.WALCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
+		Logger: t.log, Metrics: t.Registry,
 		Bind: func(c *raftactor.Client) {
 			l.bind(c)
 			t.transport.Bind(c)

@@ -21,6 +21,7 @@ type setting struct {
 var addedFlags = []string{
 	"audit-log", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls", "fast-failover",
 	"learner-by-default", "learner-promote-after", "learner-replace-after", "learner-role", "quota-auto-disarm",
+	"wal-catchup-bytes",
 }
 
 // group names the optional settings that depend on each other, and so are applied or dropped together.

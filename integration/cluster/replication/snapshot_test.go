@@ -82,6 +82,11 @@ func wantRevisions(t *testing.T, stream pb.Watch_WatchClient, from, through int6
 func isolate(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {
 	t.Helper()
 	c.Isolate(m)
+	waitDisconnected(t, c, m)
+}
+
+func waitDisconnected(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {
+	t.Helper()
 	harness.Eventually(t, clustertest.Timeout, "the cut is noticed", func() error {
 		for _, other := range c.Others(m) {
 			if other.Metric(t, "etcd_network_active_peers", fmt.Sprintf(`Remote="%x"`, m.ID)) != 0 {

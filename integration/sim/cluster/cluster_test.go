@@ -60,6 +60,7 @@ var coverage = []string{
 	"false report to some", "living leader replaced", "member added", "member removed",
 	"manual learner promoted", "auto learner promoted", "standby learner promoted",
 	"snapshot installed", "snapshot cut short", "exit during an install", "install finished by a start",
+	"catch-up from the WAL", "snapshot in place of the WAL",
 	"write acknowledged", "write refused", "write denied", "write with unknown outcome", "read", "auth change",
 	"lease renewed", "lease expired", "lock acquired", "watch event", "watch progress", "watch compacted",
 	"lease holder stranded", "hash compared", "history linearized by search",

@@ -26,6 +26,21 @@ type link struct {
 	refuses bool
 	// lastArrival keeps messages in order, except those that are delayed on purpose.
 	lastArrival time.Duration
+	// asked means that the last append or snapshot was the empty append that begins a catch-up from the WAL.
+	asked bool
+}
+
+// noteCatchUp counts how the catch-ups from the WAL go on.
+func (w *world) noteCatchUp(l *link, m *raftpb.Message) {
+	switch kind := m.GetType(); {
+	case kind != raftpb.MsgApp && kind != raftpb.MsgSnap:
+		return
+	case l.asked && kind == raftpb.MsgSnap:
+		w.count["snapshot in place of the WAL"]++
+	case l.asked && len(m.GetEntries()) > 0:
+		w.count["catch-up from the WAL"]++
+	}
+	l.asked = m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) == 0
 }
 
 func (w *world) link(from, to proto.MemberID) *link { return &w.links[from-1][to-1] }
@@ -56,6 +71,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 	for _, m := range messages {
 		to := proto.MemberID(m.GetTo())
 		w.traceMessage(m)
+		w.noteCatchUp(w.link(p.ID, to), m)
 		switch peer := w.listener(to); {
 		case p.intercept(m):
 		case m.GetType() == raftpb.MsgSnap:

@@ -119,7 +119,8 @@ func (w *world) found(size int) {
 	w.configurations = []*proto.Membership{{Members: w.founders}}
 }
 
-// configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs a snapshot.
+// configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs the WAL
+// or a snapshot.
 func (w *world) configure(seed uint64) {
 	w.latency, w.syncTime, w.glitchOdds = w.upTo(15*time.Millisecond), w.upTo(15*time.Millisecond), 15<<w.random.IntN(6)
 	w.cfg = node.Default()
@@ -127,6 +128,7 @@ func (w *world) configure(seed uint64) {
 	c.DataDir, c.MaxWALs, c.MaxSnapshots = dataDir, 2, 2
 	c.Election = time.Duration(5+w.random.IntN(6)) * c.Heartbeat
 	c.SnapshotCount, c.CatchUpEntries = uint64(5+w.random.IntN(40)), uint64(1+w.random.IntN(8))
+	c.WALCatchUpBytes = [7]int64{2: 16 << 10, 5: 1 << 30}[seed%7]
 	c.BatchInterval, c.CompactionBatchLimit = w.upTo(500*time.Millisecond), 2+w.random.IntN(20)
 	c.WatchProgressInterval = time.Second
 	c.PreVote, c.FastFailover, c.StrictReconfigCheck = !w.oneIn(10), !w.oneIn(10), w.oneIn(4)

@@ -78,6 +78,9 @@ type Config struct {
 	// kept in memory behind the applied index for slow members.
 	SnapshotCount  uint64
 	CatchUpEntries uint64
+	// WALCatchUpBytes bounds the WAL that is kept for a member that is behind. Negative means none. 0 means 4 GiB, or
+	// none if CatchUpEntries is below its default.
+	WALCatchUpBytes int64
 	// MaxWALs and MaxSnapshots bound the files kept; 0 keeps all.
 	MaxWALs      int
 	MaxSnapshots int
@@ -192,6 +195,8 @@ const (
 
 	snapshotCountDefault  = 10_000
 	catchUpEntriesDefault = 5_000
+	// walCatchUpBytesDefault lasts four minutes at 18 MB/s, the writes of a Kubernetes cluster of 30,000 nodes.
+	walCatchUpBytesDefault = 4 << 30
 
 	// batchIntervalDefault is five times etcd's: the log has what the file lacks, and each commit of the file costs as
 	// much as many puts.
@@ -269,6 +274,15 @@ func Quota(c *Config) int64 {
 		return quotaBytesDefault
 	}
 	return c.QuotaBytes
+}
+
+// WALCatchUpBytes is the effective --wal-catchup-bytes. Whoever has lowered --snapshot-catchup-entries has asked for
+// earlier snapshots, and gets them.
+func WALCatchUpBytes(c *Config) int64 {
+	if c.WALCatchUpBytes == 0 && (c.CatchUpEntries == 0 || c.CatchUpEntries >= catchUpEntriesDefault) {
+		return walCatchUpBytesDefault
+	}
+	return max(0, c.WALCatchUpBytes)
 }
 
 // RequestBytes is the effective --max-request-bytes.

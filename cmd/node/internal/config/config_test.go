@@ -44,3 +44,14 @@ func TestLocalAddr_IsTheFirstAdvertisedNonLoopbackIP(t *testing.T) {
 		t.Errorf("with the feature gate: %v", got)
 	}
 }
+
+func TestWALCatchUpBytes_IsOffByDefaultOnlyWithFewerCatchUpEntries(t *testing.T) {
+	for _, x := range []struct {
+		entries    uint64
+		flag, want int64
+	}{{5000, 0, 4 << 30}, {0, 0, 4 << 30}, {9000, 0, 4 << 30}, {100, 0, 0}, {100, 7, 7}, {5000, -1, 0}} {
+		if got := WALCatchUpBytes(&Config{CatchUpEntries: x.entries, WALCatchUpBytes: x.flag}); got != x.want {
+			t.Errorf("%+v: got %d", x, got)
+		}
+	}
+}

@@ -5,6 +5,9 @@ import "troupe/raftactor/disk"
 // unsyncedDisk is a disk without fsync, for --unsafe-no-fsync.
 type unsyncedDisk struct{ disk.Disk }
 
+// FreeBytes passes disk.FreeBytes through.
+func (d unsyncedDisk) FreeBytes(dir string) int64 { return disk.FreeBytes(d.Disk, dir) }
+
 func (d unsyncedDisk) Open(path string) (disk.File, error) { return unsynced(d.Disk.Open(path)) }
 
 func (d unsyncedDisk) Create(path string) (disk.File, error) { return unsynced(d.Disk.Create(path)) }

@@ -1,0 +1,19 @@
+//go:build compat
+
+package replication
+
+import (
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+func TestCatchUp_AReturningEtcdNeedsNoSnapshot(t *testing.T) {
+	t.Parallel()
+	returnsWithoutASnapshot(t, harness.Etcd, beyondMemory)
+}
+
+func TestCatchUp_ANewEtcdNeedsOneSnapshotOnASlowLink(t *testing.T) {
+	t.Parallel()
+	joinsWithOneSnapshot(t, harness.Etcd, beyondMemory, beyondMemory)
+}
