@@ -3,6 +3,7 @@
 package kubernetes
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"flag"
@@ -28,14 +29,23 @@ func TestControlPlane(t *testing.T) {
 	for _, n := range nodes[1:] {
 		n.join(t, admin)
 	}
+	collections := loadThroughKills(t, admin, nodes)
+	apiServer.waitProbes(t)
+	compareHashes(t, nodes, collections[0].list(t).meta.ResourceVersion)
+}
+
+// loadThroughKills creates, pages and watches ConfigMaps and Secrets while each of the members is killed as the leader.
+func loadThroughKills(t *testing.T, admin *node, nodes []*node) []*collection {
 	run(t, admin.command(t.Context(), "kubectl", "create", "namespace", namespace))
 	var watchers sync.WaitGroup
-	t.Cleanup(watchers.Wait)
+	defer watchers.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	var collections []*collection
 	for _, kind := range []string{"ConfigMap", "Secret"} { // Secrets pass through the API server's watch cache
 		c := &collection{kind: kind, admin: admin, acknowledged: map[string]int64{}, watched: map[string]object{}}
 		c.revision = c.list(t).meta.ResourceVersion
-		watchers.Go(func() { c.watch(t) })
+		watchers.Go(func() { c.watch(ctx, t) })
 		collections = append(collections, c)
 	}
 
@@ -55,8 +65,7 @@ func TestControlPlane(t *testing.T) {
 	for _, l := range listings {
 		l.check(t)
 	}
-	apiServer.waitProbes(t)
-	compareHashes(t, nodes, collections[0].list(t).meta.ResourceVersion)
+	return collections
 }
 
 // killLeader makes the victim the leader, kills it while kubectl adds objects to each collection, and restarts it once

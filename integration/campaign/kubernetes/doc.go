@@ -8,6 +8,9 @@
 // calls its probes. kubectl then creates, pages and watches objects through a kube-apiserver while each member in turn
 // is killed as the leader.
 //
+// A second test gives some resource types a cluster of their own, with --etcd-servers-overrides. It kills that
+// cluster's leaders under the same load, and checks where each type is stored and that both clusters are compacted.
+//
 // The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
 // stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user
 // namespaces, unshare, nsenter, ip and curl. kubeadm, kube-apiserver and kubectl come from PATH; if one is missing,

@@ -44,21 +44,26 @@ timeouts: {discovery: 30s}
 
 func (n *node) clientURL() string { return "https://" + n.ip + ":2379" }
 
+func clientURLs(nodes []*node, separator string) string {
+	var urls []string
+	for _, n := range nodes {
+		urls = append(urls, n.clientURL())
+	}
+	return strings.Join(urls, separator)
+}
+
 func (n *node) kubeadm(t *testing.T, args string) *exec.Cmd {
 	t.Logf("%s: kubeadm %s", n.name, args)
 	return n.command(harness.Context(t, limit), strings.Fields("kubeadm "+args+" -v=1 --config "+configPath)...)
 }
 
-// initCluster starts etcd and the API server on the first node.
-func initCluster(t *testing.T, nodes []*node) (apiServer *pod) {
+// initCluster starts etcd and the API server on the first node. moreArgs are further lines of its extraArgs.
+func initCluster(t *testing.T, nodes []*node, moreArgs ...string) (apiServer *pod) {
 	n := nodes[0]
 	version := run(t, n.command(t.Context(), "kubeadm", "version", "-o", "short"))
 	t.Log("Kubernetes", version)
-	var urls []string
-	for _, member := range nodes {
-		urls = append(urls, member.clientURL())
-	}
-	n.write(t, configPath, fmt.Appendf(nil, initConfig, n.name, n.ip, version, strings.Join(urls, ",")))
+	config := fmt.Sprintf(initConfig, n.name, n.ip, version, clientURLs(nodes, ","))
+	n.write(t, configPath, []byte(config+strings.Join(moreArgs, "")))
 	for _, phase := range []string{"certs all", "kubeconfig all", "etcd local", "control-plane apiserver"} {
 		run(t, n.kubeadm(t, "init phase "+phase))
 	}

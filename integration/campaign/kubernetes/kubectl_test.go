@@ -3,6 +3,7 @@
 package kubernetes
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -107,12 +108,12 @@ func stream(cmd *exec.Cmd, next func(*json.Decoder) error) error {
 	return errors.Join(err, cmd.Wait())
 }
 
-// watch records events until the test ends. If the API server ends the watch, it resumes after the last event. It
+// watch records events until ctx ends. If the API server ends the watch, it resumes after the last event. It
 // never lists, which would hide a gap.
-func (c *collection) watch(t *testing.T) {
+func (c *collection) watch(ctx context.Context, t *testing.T) {
 	for {
 		path := fmt.Sprint(c.path(), "?watch=true&resourceVersion=", c.revision)
-		err := stream(c.admin.command(t.Context(), "kubectl", "get", "--raw", path), func(d *json.Decoder) error {
+		err := stream(c.admin.command(ctx, "kubectl", "get", "--raw", path), func(d *json.Decoder) error {
 			var event struct {
 				Type   string
 				Object struct {
@@ -135,7 +136,7 @@ func (c *collection) watch(t *testing.T) {
 			c.watched[m.Name], c.revision = event.Object.object, m.ResourceVersion
 			return nil
 		})
-		if t.Context().Err() != nil {
+		if ctx.Err() != nil {
 			return
 		}
 		t.Logf("resuming the %s watch: %v", c.kind, err)

@@ -32,6 +32,7 @@ type node struct {
 func newNodes(t *testing.T, count int) (nodes []*node) {
 	run(t, exec.Command("sh", "-ec", `ip link set lo up; ip link add br0 type bridge
 		ip addr add 192.0.2.254/24 dev br0; ip link set br0 up`))
+	t.Cleanup(func() { run(t, exec.Command("ip", "link", "delete", "br0")) })
 	for i := 1; i <= count; i++ {
 		n := &node{name: fmt.Sprint("node", i), ip: fmt.Sprint("192.0.2.", i), root: t.TempDir()}
 		n.write(t, "/etc/hosts", []byte("127.0.0.1 localhost\n"))
@@ -47,7 +48,7 @@ func newNodes(t *testing.T, count int) (nodes []*node) {
 		must(t, err)
 		n.pid = strconv.Itoa(holder.Process.Pid)
 		run(t, exec.Command("sh", "-ec", `ip link add $0 type veth peer name eth0 netns $1; ip link set $0 master br0 up`,
-			n.name, n.pid))
+			"veth"+n.pid, n.pid))
 		run(t, n.command(t.Context(), "sh", "-ec", `ip link set lo up; ip addr add $0/24 dev eth0; ip link set eth0 up
 			ip route add default via 192.0.2.254`, n.ip))
 		nodes = append(nodes, n)
