@@ -38,7 +38,7 @@ func (o *capacityOptions) declare(set *flag.FlagSet) {
 	set.DurationVar(&o.interval, "interval", time.Minute, kube+"time between compactions")
 	set.IntVar(&o.compactions, "compactions", 5, kube+"compactions during the load")
 	set.Float64Var(&o.rate, "rate", 1, kube+"factor on the write rate alone")
-	set.IntVar(&o.patience, "patience", 2, kube+"end the load after so many slow intervals in a row; 0: never")
+	set.IntVar(&o.patience, "patience", 2, kube+"slow intervals in a row that end all load; 0: no limit")
 	set.DurationVar(&o.down, "down", time.Minute, kube+"length of the follower's outage")
 	set.Float64Var(&o.joinGB, "outlast", 1.05, kube+"GB of writes that a new member's snapshot takes, times -scale")
 	set.Float64Var(&o.smallGB, "small", 3, "gigabytes: size of the first database")

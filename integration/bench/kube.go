@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,7 +64,7 @@ var kubePhases = []kubePhase{
 	{restartPhase, capacityOptions.restartFigures, (*kubeRun).restart},
 }
 
-// errDiverged fails a trial. Other errors of a phase leave its figures infinite, so that the rest is still compared.
+// errDiverged fails the whole trial, unlike other errors of a phase.
 var errDiverged = errors.New("the members' hashes differ")
 
 func (o capacityOptions) selects(phase string, size kubeSize) bool {
@@ -102,6 +103,9 @@ type kubeRun struct {
 	// firstTarget is the revision of the first compaction. The compactor starts with the first traffic.
 	firstTarget int64
 	compactor   *compactor
+	// intervals counts those of the load phase, and overloaded tells that -patience ended it.
+	intervals  int
+	overloaded bool
 }
 
 func (k *kubeRun) play() error {
@@ -120,22 +124,39 @@ func (k *kubeRun) play() error {
 		if !k.selects(phase.name, k.size) {
 			continue
 		}
-		shown := scenario{figures: phase.figures(k.capacityOptions, k.size)}
+		if err := k.runPhase(phase); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runPhase runs a phase and prints its figures. Those that it does not get to stay infinite, so that the others can
+// still be compared.
+func (k *kubeRun) runPhase(phase kubePhase) error {
+	shown := scenario{figures: phase.figures(k.capacityOptions, k.size)}
+	setAll := func(value float64) {
 		for _, f := range shown.figures {
-			k.set(f.key, math.Inf(1))
+			k.set(f.key, value)
 		}
-		err := phase.run(k)
-		if k.ctx.Err() != nil || errors.Is(err, errDiverged) {
-			return errors.Join(context.Cause(k.ctx), err)
-		}
-		k.note("%s: %s", phase.name, shown.line(k.values))
-		if err != nil {
-			k.note("%s did not finish: %v", phase.name, err)
-		}
-		for i, s := range k.members {
-			if !s.Running() {
-				return fmt.Errorf("%s has ended:\n%s", memberName(i), s.Log().Ending())
-			}
+	}
+	if k.overloaded && (phase.name == outagePhase || phase.name == joinPhase) {
+		k.note("%s: skipped, because the members do not keep up with the load", phase.name)
+		setAll(math.NaN())
+		return nil
+	}
+	setAll(math.Inf(1))
+	err := phase.run(k)
+	if k.ctx.Err() != nil || errors.Is(err, errDiverged) {
+		return cmp.Or(context.Cause(k.ctx), err)
+	}
+	k.note("%s: %s", phase.name, shown.line(k.values))
+	if err != nil {
+		k.note("%s did not finish: %v", phase.name, err)
+	}
+	for i, s := range k.members {
+		if !s.Running() {
+			return fmt.Errorf("%s has ended:\n%s", memberName(i), s.Log().Ending())
 		}
 	}
 	return nil

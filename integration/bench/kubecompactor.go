@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// compaction is the outcome of one physical compaction. Both figures are infinite if it failed or is still running.
+// compaction is the outcome of one physical compaction.
 type compaction struct{ seconds, megabytes float64 }
 
 // compactor compacts now and after every interval, each time to the revision of one interval earlier. Like
@@ -66,12 +66,12 @@ func (c *compactor) compact(ctx context.Context, t *trial, n int, to int64) {
 	}
 }
 
-// result returns the outcome of the n-th compaction, counted from 1.
+// result returns the outcome of the n-th compaction, counted from 1. One that failed or still runs takes forever.
 func (c *compactor) result(n int) (result compaction, finished bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if result, finished = c.results[n]; !finished {
-		return compaction{math.Inf(1), math.Inf(1)}, false
+		return compaction{math.Inf(1), math.NaN()}, false
 	}
 	return result, true
 }

@@ -99,7 +99,7 @@ func (k *kubeRun) steadyLoad() error {
 // runIntervals reports on each interval of the load, and returns the usage at its end.
 func (k *kubeRun) runIntervals(f *traffic, last usage) (usage, error) {
 	var writes, lags, slow int
-	for n := 1; n <= k.compactions && (k.patience == 0 || slow < k.patience); n++ {
+	for n := 1; n <= k.compactions && !k.overloaded; n++ {
 		if err := k.awaitInterval(f.begin.Add(time.Duration(n-1)*k.interval), n); err != nil {
 			return last, err
 		}
@@ -118,12 +118,13 @@ func (k *kubeRun) runIntervals(f *traffic, last usage) (usage, error) {
 		if slow++; rate >= keepingUp*k.writesPerSecond() {
 			slow = 0
 		}
+		k.intervals, k.overloaded = n, k.patience > 0 && slow >= k.patience
 		last, writes, lags = now, writes+len(w), lags+len(l)
 	}
 	return last, nil
 }
 
-// awaitInterval waits for the end of the n-th interval. It profiles each half that is long enough for a profile.
+// awaitInterval waits for the end of the n-th interval. It takes profiles at its start and in its middle.
 func (k *kubeRun) awaitInterval(begin time.Time, n int) error {
 	half := k.interval / 2
 	finish := k.members.profile(k.profiles, fmt.Sprintf("compaction-%d", n))
@@ -150,11 +151,15 @@ func (k *kubeRun) awaitInterval(begin time.Time, n int) error {
 
 func (k *kubeRun) setCompactions() {
 	longest, size, growth := 0.0, k.values["size"], 0.0
-	for n := 1; n <= k.compactions; n++ {
+	for n := k.intervals + 1; n <= k.compactions; n++ {
+		k.set(compactionKey(n), math.NaN())
+		k.set(compactionKey(n)+" size", math.NaN())
+	}
+	for n := 1; n <= k.intervals; n++ {
 		c, finished := k.compactor.result(n)
 		k.set(compactionKey(n), c.seconds)
 		k.set(compactionKey(n)+" size", c.megabytes)
-		longest, growth = max(longest, c.seconds), math.Inf(1)
+		longest, growth = max(longest, c.seconds), math.NaN()
 		if finished {
 			growth, size = 100*(c.megabytes/size-1), c.megabytes
 		}

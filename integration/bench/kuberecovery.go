@@ -211,13 +211,25 @@ func (capacityOptions) hashFigures(kubeSize) []figure {
 // compareHashes compares HashKV of all members at the current revision.
 func (k *kubeRun) compareHashes() error {
 	k.stopCompactor()
+	// Members may answer differently at the compacted revision itself, so there must be a later one.
+	var last int64
+	err := k.withConn(func(conn *grpc.ClientConn) error {
+		return retry(k.ctx, recoveryLimit, func(ctx context.Context) error {
+			put, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(hashPhase)})
+			last = put.GetHeader().GetRevision()
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(k.ctx, recoveryLimit)
 	defer cancel()
 	hashes, begin := make([]harness.Hash, len(k.members)), time.Now()
 	var group errgroup.Group
 	for i, s := range k.members {
 		group.Go(func() (err error) {
-			hashes[i], err = hashAt(ctx, s, k.revision.Load())
+			hashes[i], err = hashAt(ctx, s, last)
 			return err
 		})
 	}
@@ -241,7 +253,7 @@ func hashAt(ctx context.Context, s *harness.Server, revision int64) (harness.Has
 		return harness.Hash{}, err
 	}
 	defer conn.Close()
-	if _, err := currentRevision(ctx, conn); err != nil {
+	if err := awaitCurrent(ctx, conn); err != nil {
 		return harness.Hash{}, err
 	}
 	r, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
@@ -295,8 +307,5 @@ func awaitServing(t *trial) error {
 	if err := awaitReady(t.ctx, t.server); err != nil {
 		return err
 	}
-	return t.withConn(func(conn *grpc.ClientConn) error {
-		_, err := currentRevision(t.ctx, conn)
-		return err
-	})
+	return t.withConn(func(conn *grpc.ClientConn) error { return awaitCurrent(t.ctx, conn) })
 }

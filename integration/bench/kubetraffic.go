@@ -55,8 +55,9 @@ func (r *recorder) since(n int) latencies {
 // their latency and their events' lag count from then.
 type traffic struct {
 	begin time.Time
-	// end is the time since begin after which no write is due; 0 until finish is called.
-	end               atomic.Int64
+	// ended is closed once end is set. No write is due after end.
+	ended             chan struct{}
+	end               time.Time
 	cancel            context.CancelFunc
 	conns             connections
 	writers, watchers sync.WaitGroup
@@ -79,7 +80,7 @@ type feed struct {
 // startTraffic spreads the API servers over the members. Like kube-apiserver, each has a connection per resource.
 func (k *kubeRun) startTraffic(members cluster) (*traffic, error) {
 	ctx, cancel := context.WithCancel(k.ctx)
-	f := &traffic{cancel: cancel}
+	f := &traffic{cancel: cancel, ended: make(chan struct{})}
 	for _, r := range k.resources {
 		one := &feed{resource: r}
 		if r.watched {
@@ -110,7 +111,7 @@ func (k *kubeRun) startTraffic(members cluster) (*traffic, error) {
 
 // connect waits until the member is up to date, and starts the API server's watch if the resource has one.
 func (f *traffic) connect(ctx context.Context, conn *grpc.ClientConn, one *feed, server int) error {
-	if _, err := currentRevision(ctx, conn); err != nil || !one.watched {
+	if err := awaitCurrent(ctx, conn); err != nil || !one.watched {
 		return err
 	}
 	stream, err := openWatchStream(ctx, conn)
@@ -137,13 +138,19 @@ func (f *traffic) connect(ctx context.Context, conn *grpc.ClientConn, one *feed,
 
 // write is one client. It takes the next write of the schedule, waits until that is due, and sends it.
 func (f *traffic) write(ctx context.Context, kv pb.KVClient, one *feed, latest *atomic.Int64) {
-	value := randomValue(one.valueBytes)
+	value, timer := randomValue(one.valueBytes), time.NewTimer(0)
 	for ctx.Err() == nil {
 		offset := time.Duration(float64(one.scheduled.Add(1)-1) / one.perSecond * float64(time.Second))
 		due := f.begin.Add(offset.Truncate(writeTick))
-		time.Sleep(time.Until(due))
-		if end := f.end.Load(); end > 0 && int64(offset) > end {
+		timer.Reset(time.Until(due))
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
 			return
+		case <-f.ended:
+			if due.After(f.end) {
+				return
+			}
 		}
 		revision, err := int64(0), errNotSent
 		if time.Since(due) < writeLimit {
@@ -198,7 +205,8 @@ func (r *resource) update(ctx context.Context, kv pb.KVClient, value []byte) (in
 // finish waits for the writes that are due and for their events. Events that take writeLimit longer count as lost.
 func (f *traffic) finish(t *trial) {
 	defer f.close()
-	f.end.Store(max(int64(time.Since(f.begin)), 1))
+	f.end = time.Now()
+	close(f.ended)
 	f.writers.Wait()
 	for deadline := time.Now().Add(writeLimit); f.missingEvents() > 0 && time.Now().Before(deadline); {
 		if t.rest(sampleInterval) != nil {
@@ -254,14 +262,12 @@ func eachNested(data []byte, path []protowire.Number, visit func([]byte)) error 
 	})
 }
 
-// currentRevision makes a linearizable read. It tries again for recoveryLimit, since a member may be far behind.
-func currentRevision(ctx context.Context, conn *grpc.ClientConn) (revision int64, err error) {
-	err = retry(ctx, recoveryLimit, func(ctx context.Context) error {
-		response, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("revision")})
-		revision = response.GetHeader().GetRevision()
+// awaitCurrent makes a linearizable read. It tries again for recoveryLimit, since a member may be far behind.
+func awaitCurrent(ctx context.Context, conn *grpc.ClientConn) error {
+	return retry(ctx, recoveryLimit, func(ctx context.Context) error {
+		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("revision")})
 		return err
 	})
-	return revision, err
 }
 
 // retry calls attempt until it succeeds, for at most limit.

@@ -56,9 +56,9 @@ func (d direction) loses(troupe, etcd float64) bool {
 // show renders troupe's value, in bold if it loses.
 func (d direction) show(troupe, etcd float64, digits int) string {
 	if d.loses(troupe, etcd) {
-		return fmt.Sprintf("**%.*f**", digits, troupe)
+		return "**" + formatValue(troupe, digits) + "**"
 	}
-	return fmt.Sprintf("%.*f", digits, troupe)
+	return formatValue(troupe, digits)
 }
 
 func conditions(rounds int) string {
@@ -107,9 +107,9 @@ func (p plan) brief(result *played) string {
 		}
 		title := s.title
 		for _, f := range s.figures {
-			ours, theirs := fmt.Sprintf("%.*f", f.digits, troupe[f.key]), "-"
+			ours, theirs := formatValue(troupe[f.key], f.digits), "-"
 			if etcd != nil {
-				ours, theirs = f.better.show(troupe[f.key], etcd[f.key], f.digits), fmt.Sprintf("%.*f", f.digits, etcd[f.key])
+				ours, theirs = f.better.show(troupe[f.key], etcd[f.key], f.digits), formatValue(etcd[f.key], f.digits)
 			}
 			if slices.Contains(headlines[s.letter], f.key) || etcd != nil && f.better.loses(troupe[f.key], etcd[f.key]) {
 				fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", title, f.title, ours, theirs)

@@ -10,6 +10,7 @@ import (
 
 func TestHeadlines_NameFiguresOfEveryScenario(t *testing.T) {
 	named := []scenario{snapshotScenario(), idleTLSScenario(), failoverScenario(), scaleScenario()}
+	named = append(named, capacityOptions{phases: "load,outage,join,restart"}.scenarios()...)
 	for _, s := range slices.Concat(allScenarios(), workloadScenarios(), authScenarios(), named) {
 		if len(headlines[s.letter]) == 0 {
 			t.Errorf("%s has no headline", s.letter)

@@ -203,7 +203,7 @@ func (s scenario) line(v values) string {
 	}
 	var parts []string
 	for _, f := range s.figures {
-		parts = append(parts, fmt.Sprintf("%s %.*f", f.key, f.digits, v[f.key]))
+		parts = append(parts, f.key+" "+formatValue(v[f.key], f.digits))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 
@@ -45,16 +46,29 @@ func (f figure) line(troupe, etcd values) string {
 		if v == nil {
 			return "-"
 		}
-		return fmt.Sprintf("%.*f", f.digits, v[f.key])
+		return formatValue(v[f.key], f.digits)
 	}
 	ratio, met := "", ""
-	if troupe != nil && etcd != nil && etcd[f.key] > 0 {
+	if troupe != nil && etcd != nil && etcd[f.key] > 0 && finite(troupe[f.key]+etcd[f.key]) {
 		ratio = fmt.Sprintf("%.2f", troupe[f.key]/etcd[f.key])
 	}
 	if f.target.met != nil && troupe != nil {
 		met = metWord(f.target.met(troupe, etcd))
 	}
 	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", f.title, show(troupe), show(etcd), ratio, f.target.text, met)
+}
+
+func finite(value float64) bool { return !math.IsNaN(value) && !math.IsInf(value, 0) }
+
+// formatValue renders a figure. NaN stands for a step that was skipped, and infinity for one that did not finish.
+func formatValue(value float64, digits int) string {
+	switch {
+	case math.IsNaN(value):
+		return "-"
+	case math.IsInf(value, 1):
+		return "unfinished"
+	}
+	return fmt.Sprintf("%.*f", digits, value)
 }
 
 // medians gives the median of each figure over the rounds, nil without any round.
