@@ -71,6 +71,8 @@ type Client struct {
 	raises caretaker.QuotaRaises
 	// installable reports whether the File can be replaced by a snapshot.
 	installable bool
+	// file is only asked for its disk's free space.
+	file File
 }
 
 // Spawn starts the store and the backend. The restored state is published before it returns; a compaction that an
@@ -106,6 +108,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	backend.SayReady(cfg.Logger, state.Membership, handle.Status().StorageVersion)
 	c := &Client{backend: handle, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
+	c.file = cfg.File
 	_, c.installable = cfg.File.(dbfile.Installer)
 	if err := c.spawn(sys, &cfg, m, link); err != nil {
 		_ = handle.Stop(context.Background())

@@ -1,20 +1,33 @@
 package storeactor
 
 import (
+	"math"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/mvcc"
 )
 
 // SpawnCaretaker starts the actor that does what a store needs from time to time without being asked: compactions by
-// age or number of revisions, the warning before the quota is reached, and the end of the alarm. It reads the published
-// state and asks through the log like everybody else.
+// age or number of revisions, defragmentations, the warning before the quota is reached, and the end of the alarm. It
+// reads the published state and asks through the log like everybody else.
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
-	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{State: c.State, Defragment: c.defragmentTo, Raises: &c.raises})
+	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{
+		State: c.State, Defragment: c.defragmentTo, DiskFree: c.diskFree, Raises: &c.raises,
+	})
+}
+
+// diskFree returns the free space on the disk of the database. One that is not on a disk has no limit.
+func (c *Client) diskFree() int64 {
+	if f, ok := c.file.(*boltfile.File); ok {
+		return f.DiskFree()
+	}
+	return math.MaxInt64
 }
 
 // defragmentTo is Defragment for an actor: it never waits.

@@ -18,7 +18,7 @@ func (t *Troupe) spawnCaretaker() error {
 	t.Care, err = t.Store.SpawnCaretaker(t.System, storeactor.CareConfig{
 		Retention: keep, QuotaBytes: t.cfg.QuotaBytes, AutoDisarm: t.cfg.QuotaAutoDisarm, Member: t.Meta.Member,
 		Proposer: raft, LeaderTerm: func() proto.Term { return raft.Status().LeaderTerm },
-		Metrics: t.Registry, Logger: t.log,
+		DefragPercent: t.cfg.AutoDefragPercent, Metrics: t.Registry, Logger: t.log,
 	})
 	return err
 }

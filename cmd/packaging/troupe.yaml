@@ -39,6 +39,9 @@ data-dir: /var/lib/troupe/data
 #auto-compaction-retention: 1h
 #quota-backend-bytes: 8589934592
 
+# Shrink the database when this percentage of it has stayed unused through three compactions. 0 turns it off.
+auto-defrag-percent: 40
+
 # Scheduled backups. Copy them to another machine. A directory outside /var/lib/troupe needs ReadWritePaths= in
 # `systemctl edit troupe`.
 #backup-dir: /var/lib/troupe/backups

@@ -125,6 +125,9 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 		"\"periodic\" or \"revision\": what auto-compaction-retention counts.")
 	fs.StringVar(&c.AutoCompactionRetention, "auto-compaction-retention", c.AutoCompactionRetention,
 		"History to keep: hours, or a duration such as 30m; in revision mode a number of revisions. 0 never compacts.")
+	fs.IntVar(&c.AutoDefragPercent, "auto-defrag-percent", c.AutoDefragPercent,
+		"Defragment, one member at a time, when this percentage of the database has stayed unused through three "+
+			"compactions. 0 never does.")
 	fs.UintVar(&c.BootstrapDefragMegabytes, "bootstrap-defrag-threshold-megabytes", c.BootstrapDefragMegabytes,
 		"Defragment at start if that gives back at least so many MiB; 0 never does.")
 	fs.DurationVar(&c.BatchInterval, "backend-batch-interval", 0, "How long the file may lag (0 means 500ms).")

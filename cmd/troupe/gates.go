@@ -31,7 +31,8 @@ const (
 	gateStopOnDefragment  = "StopGRPCServiceOnDefrag"
 )
 
-// knownGates are those of etcd 3.7. TxnModeWriteWithSharedBuffer is about how etcd copies: both values are fine.
+// knownGates are those of etcd 3.7, and NonBlockingDefrag, which is proposed for etcd 3.8. Both values are fine for it
+// and for TxnModeWriteWithSharedBuffer: troupe's defragmentation never blocks, and the other is about how etcd copies.
 var knownGates = []gate{
 	{gateAllAlpha, stageAlpha, false},
 	{gateAllBeta, stageBeta, false},
@@ -40,6 +41,7 @@ var knownGates = []gate{
 	{gateInitialCorrupt, stageAlpha, false},
 	{gateCheckpoint, stageAlpha, false},
 	{gateCheckpointPersist, stageAlpha, false},
+	{"NonBlockingDefrag", stageBeta, true},
 	{gatePriority, stageAlpha, false},
 	{gateLocalAddr, stageAlpha, false},
 	{gateStopOnDefragment, stageAlpha, false},

@@ -13,6 +13,7 @@ func TestGates_AreDecidedAsByEtcd(t *testing.T) {
 	}{
 		{"", "FastLeaseKeepAlive", true},
 		{"", gateCheckpoint, false},
+		{"NonBlockingDefrag=false", "NonBlockingDefrag", false},
 		{"LeaseCheckpoint=true", gateCheckpoint, true},
 		{"LeaseCheckpoint=true,LeaseCheckpoint=false", gateCheckpoint, false},
 		{" LeaseCheckpoint = t , ", gateCheckpoint, true},

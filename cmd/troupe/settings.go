@@ -19,9 +19,9 @@ type setting struct {
 
 // addedFlags are the flags that etcd does not have.
 var addedFlags = []string{
-	"audit-log", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls", "fast-failover",
-	"learner-by-default", "learner-promote-after", "learner-replace-after", "learner-role", "quota-auto-disarm",
-	"wal-catchup-bytes",
+	"audit-log", "auto-defrag-percent", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls",
+	"fast-failover", "learner-by-default", "learner-promote-after", "learner-replace-after", "learner-role",
+	"quota-auto-disarm", "wal-catchup-bytes",
 }
 
 // group names the optional settings that depend on each other, and so are applied or dropped together.

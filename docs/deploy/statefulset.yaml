@@ -89,6 +89,7 @@ spec:
             - --initial-cluster=troupe-0=http://troupe-0.$(DOMAIN):2380,troupe-1=http://troupe-1.$(DOMAIN):2380,troupe-2=http://troupe-2.$(DOMAIN):2380
             - --initial-cluster-token=$(DOMAIN)
             - --auto-compaction-retention=1h
+            - --auto-defrag-percent=40
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

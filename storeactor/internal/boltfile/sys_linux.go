@@ -2,6 +2,7 @@ package boltfile
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"syscall"
 
@@ -37,6 +38,16 @@ func availableBytes(f *os.File) int64 {
 		return 0
 	}
 	return int64(fs.Bavail * uint64(fs.Bsize))
+}
+
+// DiskFree returns the free space on the disk of the database, or math.MaxInt64 if the file system does not say. Any
+// goroutine may call it.
+func (f *File) DiskFree() int64 {
+	var fs unix.Statfs_t
+	if unix.Statfs(f.path, &fs) != nil || fs.Blocks == 0 {
+		return math.MaxInt64
+	}
+	return int64(min(fs.Bavail*uint64(fs.Bsize), math.MaxInt64))
 }
 
 // reopen opens a file again, even if it is unlinked. Unlike a duplicate, the result shares nothing with f, so

@@ -26,7 +26,9 @@ type CareConfig struct {
 	// AutoDisarm ends this member's NOSPACE alarm when there is space again, if the quota raised it (NoteQuotaRaise) or it
 	// was there at the start.
 	AutoDisarm bool
-	// Member is whose alarm that is.
+	// DefragPercent is how much of the file must have stayed unused for it to be defragmented; 0 never does that.
+	DefragPercent int
+	// Member is this member.
 	Member proto.MemberID
 	// Proposer is the log.
 	Proposer Proposer
@@ -53,6 +55,7 @@ type Caretaker struct{ ref actors.Ref[careMessage] }
 type CaredStore struct {
 	State      func() *mvcc.State
 	Defragment func(actors.Reply[struct{}])
+	DiskFree   func() int64 // bytes, on the disk of the database
 	Raises     *QuotaRaises
 }
 
@@ -67,6 +70,12 @@ func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, er
 		cfg: cfg, store: store, metrics: metrics,
 		compactor: newAutoCompactor(cfg.Retention, store.State().Revision),
 		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
+	}
+	if actor.defragResults, err = newDefragCounter(cfg.Metrics); err != nil {
+		return nil, err
+	}
+	if cfg.DefragPercent > 0 {
+		actor.planner = newDefragPlanner(cfg.DefragPercent, cfg.QuotaBytes, actor.defragFacts())
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[careMessage]{
 		Name:     "store/caretaker",
@@ -123,7 +132,7 @@ func (lookDue) careMessage()       {}
 func (autoCompacted) careMessage() {}
 func (quotaTried) careMessage()    {}
 
-// caretaker is the shell around the two cores.
+// caretaker is the shell around the three cores.
 type caretaker struct {
 	cfg     CareConfig
 	store   CaredStore
@@ -134,6 +143,9 @@ type caretaker struct {
 	asked     time.Time // when the compaction under way was
 	quota     *quotaWatch
 	left      proto.RequestID // the alarm of which was said that it stays
+
+	planner       *defragPlanner // nil if it is off
+	defragResults *prometheus.CounterVec
 }
 
 // Start implements actors.Behavior.
@@ -164,11 +176,16 @@ func (c *caretaker) Handle(self actors.Self[careMessage], batch []careMessage) {
 		case lookDue:
 			c.compact(self)
 			c.watch(self)
+			c.defragment(self)
 			c.wait(self)
 		case autoCompacted:
 			c.compacted(self, m.err)
 		case quotaTried:
 			c.tried(self, m)
+		case defragNoticed:
+			c.noticed(self, m.err)
+		case defragmented:
+			c.defragmented(self, m.err)
 		}
 	}
 }

@@ -31,8 +31,30 @@ const (
 	// those before it are attempts that failed, of which each place that raises it makes one at a time.
 	quotaRaisesMax = 64
 
+	// defragCycles is through how many whole compaction cycles space must have been unused. A cycle lasts between
+	// defragCycleMin and defragCycleMax, which is longer than the interval of a daily compaction.
+	defragCycles   = 3
+	defragCycleMin = time.Minute
+	defragCycleMax = 25 * time.Hour
+	// defragBytesMin is the least that is worth a defragmentation, unless the quota divided by defragQuotaDivisor is less.
+	defragBytesMin     = 64 << 20
+	defragQuotaDivisor = 20
+	// defragNoSpacePercent of the file are worth a defragmentation under NOSPACE.
+	defragNoSpacePercent = 10
+	// defragDiskReserve stays free beside the copy: four segments of the WAL.
+	defragDiskReserve = 256 << 20
+	// defragRenewal is the interval of a running member's notices, and defragQuiet how long the others wait after one. So
+	// several in a row may be lost, as in an election. Each member waits defragStagger longer than the one before it, so
+	// that rivals who both backed off do not meet again.
+	defragRenewal = 5 * time.Second
+	defragQuiet   = 30 * time.Second
+	defragStagger = 3 * time.Second
+	// defragPauseMin is the pause after an attempt. It doubles with each failure, up to defragPauseMax.
+	defragPauseMin = time.Minute
+	defragPauseMax = time.Hour
+
 	// caretakerMessagesMax bounds its mailbox: its own timer and an answer to each thing that it has asked for,
-	// of which there are three.
+	// of which there are four.
 	caretakerMessagesMax = 64
 	caretakerBytesMax    = 64 << 10
 )

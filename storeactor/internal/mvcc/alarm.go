@@ -63,6 +63,9 @@ func (m *Machine) alarm(r *pb.AlarmRequest, by proto.RequestID) (*proto.Result, 
 	var listed []Alarm
 	switch r.Action {
 	case pb.AlarmRequest_GET:
+		if r.MemberID == defragNoticeID {
+			m.defragNotices++
+		}
 		return newBytesResult(m.revision, EncodeAlarms(m.alarms, r.Alarm)), nil
 	case pb.AlarmRequest_ACTIVATE:
 		if a.Type == pb.AlarmType_NONE {

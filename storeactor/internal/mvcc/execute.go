@@ -24,6 +24,8 @@ type Machine struct {
 	alarms []Alarm
 	// deadPublished is a copy of dead that readers have; nil when dead has changed since.
 	deadPublished *keySet
+	// defragNotices counts the entries made by DefragNotice.
+	defragNotices uint64
 	// noSpace and corrupt follow alarms.
 	noSpace, corrupt bool
 
@@ -292,7 +294,8 @@ func (m *Machine) State() *State {
 	return &State{
 		Applied: m.applied, Term: m.term, Revision: m.revision, Compacted: m.compacted,
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
-		Sizes: m.sizes, Unwritten: m.credit.payload, Keys: m.keys,
+		defragNotices: m.defragNotices,
+		Sizes:         m.sizes, Unwritten: m.credit.payload, Keys: m.keys,
 		tree: m.tree.Copy(), dead: m.publishDead(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
 		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
 	}

@@ -45,6 +45,8 @@ type State struct {
 	leases leaseView
 	cache  *valueCache
 	file   dbfile.FileView // counted by the store; whoever else uses it retains it first
+	// defragNotices is the Machine's.
+	defragNotices uint64
 	// compacting is the done channel of the last compaction that is under way.
 	compacting <-chan struct{}
 }

@@ -108,6 +108,8 @@ type Config struct {
 	// AutoCompactionMode is "periodic" or "revision"; AutoCompactionRetention is what to keep, as the flag spells it.
 	AutoCompactionMode      string
 	AutoCompactionRetention string
+	// AutoDefragPercent is how much of the database must have stayed unused for it to be defragmented; 0 never does that.
+	AutoDefragPercent int
 	// BootstrapDefragMegabytes is how many MiB a defragmentation must give back for one to be made at start; 0: none is.
 	BootstrapDefragMegabytes uint
 	// BatchInterval and BatchLimit say how long, and for how many writes, the file may lag behind the log.
@@ -328,6 +330,8 @@ func (c *Config) Validate() error {
 	case c.Election > electionMax:
 		return fmt.Errorf("--election-timeout[%vms] is too long, and should be set less than 50000ms",
 			c.Election.Milliseconds())
+	case c.AutoDefragPercent < 0 || c.AutoDefragPercent > 99:
+		return fmt.Errorf("--auto-defrag-percent must be from 1 to 99, or 0 to turn it off (set to %d)", c.AutoDefragPercent)
 	case c.InitialClusterState != "new" && c.InitialClusterState != "existing":
 		return fmt.Errorf("unexpected clusterState %q: --initial-cluster-state is new or existing",
 			c.InitialClusterState)

@@ -1,0 +1,124 @@
+package caretaker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
+)
+
+type (
+	// defragNoticed is the result of a claim. Told in raft's or the store's turn.
+	defragNoticed struct{ err error }
+	// defragmented is the result of an automatic defragmentation. Told in the store's or the backend's turn.
+	defragmented struct{ err error }
+)
+
+func (defragNoticed) careMessage() {}
+func (defragmented) careMessage()  {}
+
+// Values of the label result.
+const (
+	resultDone   = "done"
+	resultFailed = "failed"
+	resultNoDisk = "no_disk_space"
+)
+
+func newDefragCounter(registry prometheus.Registerer) (*prometheus.CounterVec, error) {
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "troupe_store_auto_defragmentations_total",
+		Help: "Defragmentations that --auto-defrag-percent called for, by result: done, failed or no_disk_space.",
+	}, []string{"result"})
+	for _, result := range []string{resultDone, resultFailed, resultNoDisk} {
+		counter.WithLabelValues(result)
+	}
+	if registry != nil {
+		if err := registry.Register(counter); err != nil {
+			return nil, fmt.Errorf("register the caretaker's metrics: %w", err)
+		}
+	}
+	return counter, nil
+}
+
+func (c *caretaker) defragFacts() *defragFacts {
+	s := c.store.State()
+	f := &defragFacts{
+		total: s.Sizes.Total, used: s.Sizes.InUse + s.Unwritten, compacted: s.Compacted, settling: c.quota.busy,
+		noSpace: slices.ContainsFunc(s.Alarms, func(a mvcc.Alarm) bool { return a.Type == pb.AlarmType_NOSPACE }),
+		notices: mvcc.DefragNotices(s), diskFree: c.store.DiskFree,
+	}
+	if done := s.Compacting(); done != nil {
+		select {
+		case <-done:
+		default:
+			f.settling = true
+		}
+	}
+	if m := s.Membership; m != nil {
+		f.members = len(m.Members)
+		f.rank = max(0, slices.IndexFunc(m.Members, func(m proto.Member) bool { return m.ID == c.cfg.Member }))
+	}
+	return f
+}
+
+// defragment does what the planner asks for.
+func (c *caretaker) defragment(self actors.Self[careMessage]) {
+	if c.planner == nil {
+		return
+	}
+	f, ref := c.defragFacts(), self.Ref()
+	switch c.planner.look(c.now(self), f) {
+	case defragNothing:
+	case defragClaim:
+		reply := actors.ReplyTo(func(_ *proto.Result, err error) { _ = ref.Tell(actors.Control, defragNoticed{err}) })
+		if err := c.cfg.Proposer.ProposeTo(mvcc.DefragNotice(), reply); err != nil {
+			c.noticed(self, err)
+		}
+	case defragRenew:
+		// The next one follows before the others give up waiting.
+		_ = c.cfg.Proposer.ProposeTo(mvcc.DefragNotice(), actors.ReplyTo(func(*proto.Result, error) {}))
+	case defragStart:
+		c.describeWaste(c.cfg.Logger.Info(), f).Msg("starting auto defragmentation")
+		c.store.Defragment(actors.ReplyTo(func(_ struct{}, err error) { _ = ref.Tell(actors.Control, defragmented{err}) }))
+	case defragNoDisk:
+		c.defragResults.WithLabelValues(resultNoDisk).Inc()
+		c.describeWaste(c.cfg.Logger.Warn(), f).Int64("free-disk-bytes", f.diskFree()).
+			Int64("needed-disk-bytes", diskNeeded(f.used)).Str("retry-after", c.planner.backoff.String()).
+			Msg("postponed auto defragmentation: the disk has no space for a copy of the database")
+	}
+}
+
+func (c *caretaker) describeWaste(line *zerolog.Event, f *defragFacts) *zerolog.Event {
+	return line.Int64("current-db-size-bytes", f.total).Int64("current-db-size-in-use-bytes", f.used).
+		Int64("highest-db-size-in-use-bytes", c.planner.peak()).Bool("nospace", f.noSpace)
+}
+
+func (c *caretaker) noticed(self actors.Self[careMessage], err error) {
+	c.planner.claimed(c.now(self), err == nil)
+	if err != nil {
+		c.cfg.Logger.Info().Err(err).Msg("postponed auto defragmentation: the other members could not be told")
+		return
+	}
+	c.defragment(self)
+}
+
+func (c *caretaker) defragmented(self actors.Self[careMessage], err error) {
+	c.planner.finished(c.now(self), err == nil)
+	switch {
+	case errors.Is(err, actors.ErrStopped):
+	case err != nil:
+		c.defragResults.WithLabelValues(resultFailed).Inc()
+		c.cfg.Logger.Warn().Err(err).Str("retry-after", c.planner.backoff.String()).Msg("failed auto defragmentation")
+	default:
+		c.defragResults.WithLabelValues(resultDone).Inc()
+		c.cfg.Logger.Info().Int64("current-db-size-bytes", c.store.State().Sizes.Total).
+			Msg("completed auto defragmentation")
+	}
+}
