@@ -290,17 +290,17 @@ func (w *writeTx) bucket(name proto.Bucket) *bbolt.Bucket {
 	if b == nil {
 		actors.Must(false, "file %s has no bucket %s", w.file.path, name)
 	}
+	if name == proto.BucketKey {
+		// Revisions only grow, so nothing is inserted into a page once it has been split, and it may be filled. That also
+		// holds for the pages that a compaction merges.
+		b.FillPercent = revisionFillPercent
+	}
 	return b
 }
 
 // Put implements dbfile.FileWrite.
 func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
-	b := w.bucket(bucket)
-	if bucket == proto.BucketKey {
-		// Revisions only grow: pages at the right edge are never split again, so they may be filled.
-		b.FillPercent = revisionFillPercent
-	}
-	if err := b.Put(key, value); err != nil {
+	if err := w.bucket(bucket).Put(key, value); err != nil {
 		return fmt.Errorf("put %x into bucket %s: %w", key, bucket, err)
 	}
 	return nil
