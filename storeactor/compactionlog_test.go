@@ -104,6 +104,22 @@ func TestCompaction_EndsWhenWhatItGaveUpIsFree(t *testing.T) {
 	}
 }
 
+func TestCompactionHashes_OfALargeDatabaseWaitForTheLast(t *testing.T) {
+	s := newBoltStore(t, Config{})
+	s.do(storetest.PutOf("large", 33<<20))
+	var want HashResult
+	for range 2 {
+		s.fill("a", 3, 1)
+		var err error
+		want, err = s.HashKV(s.ctx, 0) // before a compaction at the current revision, this covers the same records
+		storetest.NoError(t, err)
+		s.compactAll()
+	}
+	if hashes, err := s.CompactionHashes(s.ctx); err != nil || !slices.Equal(hashes, []HashResult{want}) {
+		t.Errorf("got %+v, %v; want only %+v", hashes, err, want)
+	}
+}
+
 func TestCompactionHashes_AreTheLastTen(t *testing.T) {
 	s := newBoltStore(t, Config{})
 	for range 12 {
