@@ -12,8 +12,11 @@ func Await[M, R any](ctx context.Context, ref Ref[M], reply Reply[R]) (R, error)
 		if value, err, done := reply.Poll(); done {
 			return value, err
 		}
+		var none R
+		if ctx.Err() != nil {
+			return none, context.Cause(ctx)
+		}
 		if !ref.b.sys.step() {
-			var none R
 			return none, ErrStopped
 		}
 	}

@@ -11,6 +11,11 @@
 //	sender --Tell--> [ Normal lane  ]--+--> turn: Handle(batch) --> Reply, Tell
 //	Ref.Tick ------> ( counter )     --+
 //
+// # Addresses before start
+//
+// Reserve makes an actor's Ref and mailbox without starting it, so that two actors can be given each other's address.
+// System.Wire does the same for every actor that a function spawns, and starts them when it returns.
+//
 // # Mailboxes
 //
 // A lane is bounded in messages and in bytes, and its policy says what the sender experiences at the bound:

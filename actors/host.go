@@ -56,6 +56,9 @@ type starting[M any] struct {
 	factory func() Behavior[M]
 	ready   chan struct{} // closed after a successful Start, or at the end
 	err     error
+	// pinned and takeTurn are the Spec's.
+	pinned   bool
+	takeTurn func(turn func()) (taken bool)
 }
 
 // Receive adapts the library's lifecycle to Behavior. It runs in the actor's turn.

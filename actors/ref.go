@@ -101,6 +101,7 @@ func (r Ref[M]) Name() string {
 
 // stop is Ref.Stop.
 func (b *box[M]) stop(ctx context.Context) error {
+	b.discard()
 	done := b.doneChannel()
 	b.retire()
 	if step := b.sys.step; step != nil {

@@ -41,46 +41,57 @@ type Spec[M any] struct {
 // Spawn starts an actor and waits for its Start, whose error it returns; then the actor is gone and its name is free.
 // Messages can be told from the moment Spawn returns. Under a Stepping dispatcher Spawn returns at once, messages
 // wait for the start, and only Stopped learns of a failed one.
+//
+// Inside System.Wire it only reserves the actor.
 func Spawn[M any](sys *System, spec Spec[M]) (Ref[M], error) {
-	if err := check(sys, &spec); err != nil {
+	ref, start, err := Reserve(sys, spec)
+	if err == nil {
+		err = start()
+	}
+	if err != nil {
 		return Ref[M]{}, err
 	}
-	if spec.Kind == "" {
-		spec.Kind = spec.Name
+	return ref, nil
+}
+
+// launch gives a reserved actor its name and runs its Start.
+func (b *box[M]) launch() error {
+	sys, first := b.sys, b.starting
+	if first == nil {
+		return fmt.Errorf("start %s: %w", b.name, ErrStopped)
 	}
-	b := newBox(sys, &spec)
 	d := sys.dispatcher
 	var own *pinned
-	if spec.Pinned && sys.labelled {
+	if first.pinned && sys.labelled {
 		own = newPinned(b.kind.labels)
 		b.pinned = true
 		d = own
 	}
-	if spec.TakeTurn != nil && sys.labelled {
-		d = offering{spec.TakeTurn}
+	if first.takeTurn != nil && sys.labelled {
+		d = offering{first.takeTurn}
 	}
-	first := b.starting
-	if err := sys.launch(spec.Name, b, d, d != sys.dispatcher || spec.OnPanic == RestartActor); err != nil {
+	if err := sys.launch(b.name, b, d, d != sys.dispatcher || b.panics == RestartActor); err != nil {
 		if own != nil {
 			own.Schedule(own.close)
 		}
 		if errors.Is(err, actor.ErrNameExists) {
 			err = ErrNameTaken
 		}
-		return Ref[M]{}, fmt.Errorf("spawn %s: %w", spec.Name, err)
+		b.discard()
+		return fmt.Errorf("spawn %s: %w", b.name, err)
 	}
 	sys.remember(b)
 	b.mu.Lock()
 	b.open = true
 	b.unlockAndWake()
 	if first.ready == nil {
-		return Ref[M]{b}, nil
+		return nil
 	}
 	<-first.ready
 	if first.err != nil {
-		return Ref[M]{}, fmt.Errorf("start %s: %w", spec.Name, first.err)
+		return fmt.Errorf("start %s: %w", b.name, first.err)
 	}
-	return Ref[M]{b}, nil
+	return nil
 }
 
 func check[M any](sys *System, spec *Spec[M]) error {
@@ -108,7 +119,7 @@ func newBox[M any](sys *System, spec *Spec[M]) *box[M] {
 		kind:     sys.kindOf(spec.Kind),
 		policy:   spec.Policy.p,
 		name:     spec.Name,
-		starting: &starting[M]{factory: spec.Behavior},
+		starting: &starting[M]{factory: spec.Behavior, pinned: spec.Pinned, takeTurn: spec.TakeTurn},
 		panics:   spec.OnPanic,
 	}
 	b.turn = b.run

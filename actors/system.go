@@ -51,6 +51,8 @@ type System struct {
 	mu      sync.Mutex
 	members []member
 	kinds   map[string]*kind
+	// reserved is not nil inside Wire.
+	reserved []startable
 }
 
 // member is an actor of any message type.
