@@ -50,7 +50,7 @@ type stage struct {
 	file    *ModelFile
 	steps   *actorstest.Stepper
 	clock   *actorstest.ManualClock
-	link    *storeLink
+	link    backend.StoreRef
 	said    []string
 	next    proto.Index
 }
@@ -58,7 +58,7 @@ type stage struct {
 func newStage(t *testing.T, edits ...func(*Config)) *stage {
 	s := &stage{
 		t: t, file: NewModelFile(ModelOptions{}), steps: actorstest.NewStepper(1), clock: actorstest.NewManualClock(),
-		link: &storeLink{}, next: 1,
+		next: 1,
 	}
 	s.backend = &recordingBackend{said: &s.said}
 	sys := actors.NewSystem(actors.Config{
@@ -89,7 +89,12 @@ func newStage(t *testing.T, edits ...func(*Config)) *stage {
 	if s.client.metrics, err = newStoreMetrics(nil, state); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.spawn(sys, &cfg, m, s.link); err != nil {
+	start, err := s.client.reserve(sys, &cfg, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.link.Ref = s.client.ref
+	if err := start(); err != nil {
 		t.Fatal(err)
 	}
 	return s

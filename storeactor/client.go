@@ -62,7 +62,7 @@ type Config struct {
 // with a context wait, and must not be called from an actor's turn.
 type Client struct {
 	ref     actors.Ref[backend.StoreMessage]
-	backend backend.Handle
+	backend backend.Client
 	out     *published
 	metrics *storeMetrics
 	// slowApply is the time above which an entry or a read is slow.
@@ -94,9 +94,15 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	link := &storeLink{}
-	handle, err := backend.Spawn(sys, backend.Config{
-		File: cfg.File, Log: cfg.Log, Store: link,
+	c := &Client{out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
+	c.file = cfg.File
+	_, c.installable = cfg.File.(dbfile.Installer)
+	start, err := c.reserve(sys, &cfg, m)
+	if err != nil {
+		return nil, err
+	}
+	c.backend, err = backend.Spawn(sys, backend.Config{
+		File: cfg.File, Log: cfg.Log, Store: backend.StoreRef{Ref: c.ref}, Membership: state.Membership,
 		Notify: backend.RaftNotify{Checkpointed: cfg.Notify.Checkpointed, SnapshotPast: cfg.Notify.SnapshotPast},
 		Index:  state.Applied, Term: state.Term, Revision: state.Revision, Metrics: cfg.Metrics, Logger: cfg.Logger,
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
@@ -106,25 +112,21 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
 	}
-	backend.SayReady(cfg.Logger, state.Membership, handle.Status().StorageVersion)
-	c := &Client{backend: handle, out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
-	c.file = cfg.File
-	_, c.installable = cfg.File.(dbfile.Installer)
-	if err := c.spawn(sys, &cfg, m, link); err != nil {
-		_ = handle.Stop(context.Background())
-		return nil, err
+	if err := start(); err != nil {
+		_ = c.backend.Stop(context.Background())
+		return nil, fmt.Errorf("spawn store: %w", err)
 	}
 	return c, nil
 }
 
-// spawn starts the store's actor for a client that has everything else.
-func (c *Client) spawn(sys *actors.System, cfg *Config, m *mvcc.Machine, link *storeLink) error {
+// reserve makes the store's mailbox. Its start needs the client's backend.
+func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (start func() error, err error) {
 	s := &store{
-		machine: m, slowApply: c.slowApply, backend: c.backend, notify: cfg.Notify, out: c.out,
+		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth,
 		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax),
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[backend.StoreMessage]{
+	c.ref, start, err = actors.Reserve(sys, actors.Spec[backend.StoreMessage]{
 		Name: "store",
 		Policy: actors.Lanes(
 			actors.Batch[backend.StoreMessage](
@@ -133,70 +135,15 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, m *mvcc.Machine, link *s
 			actors.Batch[backend.StoreMessage](
 				actors.Bound{Messages: storeMessagesMax, Bytes: storeBytesMax},
 				actors.Bound{Messages: storeTurnMessages, Bytes: storeTurnBytes})),
-		Behavior: func() actors.Behavior[backend.StoreMessage] { return s },
-		OnPanic:  actors.FailStop,
-		Pinned:   true, // on the path of every write
-		Tick:     func(int) backend.StoreMessage { return workDue{} },
+		Behavior: func() actors.Behavior[backend.StoreMessage] {
+			s.backend = c.backend
+			return s
+		},
+		OnPanic: actors.FailStop,
+		Pinned:  true, // on the path of every write
+		Tick:    func(int) backend.StoreMessage { return workDue{} },
 	})
-	if err != nil {
-		return fmt.Errorf("spawn store: %w", err)
-	}
-	link.bind(ref)
-	c.ref = ref
-	return nil
-}
-
-// storeLink is the backend's way to the store, which is spawned after it. What the backend reports before that waits:
-// it goes on with a compaction that an earlier process left unfinished as soon as it starts.
-type storeLink struct {
-	mu    sync.Mutex
-	ref   actors.Ref[backend.StoreMessage]
-	early []backend.StoreMessage
-}
-
-// bind connects the store and hands over what was reported before.
-func (l *storeLink) bind(ref actors.Ref[backend.StoreMessage]) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.ref = ref
-	for _, m := range l.early {
-		l.pass(m)
-	}
-	l.early = nil
-}
-
-func (l *storeLink) Checkpointed(c *backend.Checkpointed) {
-	if !l.tell(c) {
-		c.Abort(ErrStopped)
-	}
-}
-
-func (l *storeLink) CompactedPhysically(c *backend.CompactedPhysically) { l.tell(c) }
-
-// DiskFull wakes the store. Before it is there it has no work that could wait.
-func (l *storeLink) DiskFull() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ref.Valid() {
-		l.ref.Tick()
-	}
-}
-
-func (l *storeLink) tell(m backend.StoreMessage) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.ref.Valid() {
-		l.early = append(l.early, m)
-		return true
-	}
-	return l.pass(m)
-}
-
-// pass hands a report to the store; false when the store has ended.
-func (l *storeLink) pass(m backend.StoreMessage) bool {
-	err := l.ref.Tell(actors.Control, m)
-	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "store refused a %T: %v", m, err)
-	return err == nil
+	return start, err
 }
 
 // Apply hands over the next committed entries. It never waits; apply's own bound on what is outstanding keeps the

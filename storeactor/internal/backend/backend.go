@@ -112,6 +112,7 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	}
 	b.view, b.filed = view, b.core.position
 	b.tellStatus(FileStatus{})
+	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }
 

@@ -58,7 +58,7 @@ func newBackendStage() *backendStage { return &backendStage{CrashStage: storetes
 // backendLife is one run of the backend between two crashes.
 type backendLife struct {
 	world     *backendWorld
-	handle    Handle
+	handle    Client
 	next      proto.Index // the next index to send
 	questions []func()
 	jobs      []func() // of the workers, not begun

@@ -8,9 +8,10 @@ import (
 
 	"troupe/actors"
 	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
 )
 
-// Ref implements Handle.
+// Ref implements Client.
 type Ref struct {
 	Ref       actors.Ref[backendMessage]
 	published *atomic.Pointer[FileStatus]
@@ -18,7 +19,7 @@ type Ref struct {
 
 // Spawn starts the actor that owns the file. It reads the compaction records and opens the first read handle
 // before it returns.
-func Spawn(sys *actors.System, cfg Config) (Handle, error) {
+func Spawn(sys *actors.System, cfg Config) (Client, error) {
 	cfg.fillIn()
 	metrics, err := newFileMetrics(cfg.Metrics, cfg.File, cfg.status)
 	if err != nil {
@@ -84,7 +85,7 @@ func (c *Ref) Defragment(m *DefragmentFile) {
 	}
 }
 
-// Status implements Handle.
+// Status implements Client.
 func (c *Ref) Status() FileStatus { return *c.published.Load() }
 
 // Stop commits what was admitted and ends the actor. The error says what stays out of the file, and why; the log still
@@ -96,4 +97,27 @@ func (c *Ref) Stop(ctx context.Context) error {
 	}
 	_, err := actors.Await(ctx, c.Ref, last.reply)
 	return errors.Join(err, c.Ref.Stop(ctx))
+}
+
+// StoreRef is the store's mailbox as Config.Store.
+type StoreRef struct{ Ref actors.Ref[StoreMessage] }
+
+// Checkpointed reports a commit.
+func (s StoreRef) Checkpointed(c *Checkpointed) {
+	if !s.tell(c) {
+		c.Abort(schema.ErrStopped)
+	}
+}
+
+// CompactedPhysically reports the end of a compaction.
+func (s StoreRef) CompactedPhysically(c *CompactedPhysically) { s.tell(c) }
+
+// DiskFull wakes the store.
+func (s StoreRef) DiskFull() { s.Ref.Tick() }
+
+// tell hands a report to the store; false when the store has ended.
+func (s StoreRef) tell(m StoreMessage) bool {
+	err := s.Ref.Tell(actors.Control, m)
+	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "store refused a %T: %v", m, err)
+	return err == nil
 }

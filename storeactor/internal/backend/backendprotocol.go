@@ -94,8 +94,9 @@ type Config struct {
 	// Index and Term are those of the file at start.
 	Index proto.Index
 	Term  proto.Term
-	// Revision is the store's revision at start.
-	Revision proto.Revision
+	// Revision and Membership are the store's at start.
+	Revision   proto.Revision
+	Membership *proto.Membership
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 	Logger  zerolog.Logger

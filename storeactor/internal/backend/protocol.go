@@ -98,7 +98,7 @@ type storeSink interface {
 	DiskFull()
 }
 
-// Client is the backend as the store sees it. None of the calls waits; because the store keeps its credit, a
+// Client is the backend as the store sees it. Only Stop waits; because the store keeps its credit, a
 // full mailbox is a broken invariant for Write and Compact.
 type Client interface {
 	Write(w *Write)
@@ -109,12 +109,7 @@ type Client interface {
 	Install(m *InstallRequest)
 	// Status is what the backend has published about the file. Callable from any goroutine.
 	Status() FileStatus
-}
-
-// Handle is a running backend as the store's Spawn and Client see it. Stop commits what was admitted,
-// then ends; it does not close the file.
-type Handle interface {
-	Client
+	// Stop commits what was admitted, then ends; it does not close the file.
 	Stop(ctx context.Context) error
 }
 

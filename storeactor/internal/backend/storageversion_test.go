@@ -29,7 +29,7 @@ type versionWorld struct {
 	log      []string
 	snapshot proto.Index
 
-	handle     Handle
+	handle     Client
 	next       proto.Index // to send
 	membership *proto.Membership
 	told       proto.Index // checkpointed
