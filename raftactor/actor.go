@@ -43,6 +43,10 @@ type raftActor struct {
 	wal   walLink
 	apply actors.Ref[*raftcore.ApplyWork]
 	peers Peers
+	// leader and complete are the Client's, and changed is Config.LeadershipChanged.
+	complete func(raftcore.Message)
+	leader   *atomic.Pointer[reign]
+	changed  func()
 	// member and heartbeatTicks are those of the Config.
 	member         proto.MemberID
 	heartbeatTicks int
@@ -61,7 +65,6 @@ type raftActor struct {
 	deaf [2]bool
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
 	unsent  []walactor.Message
-	started func(actors.Self[raftcore.Message])
 	metrics *metrics
 	log     zerolog.Logger
 }
@@ -69,7 +72,6 @@ type raftActor struct {
 // Start is part of actors.Behavior. The first turn begins here: a sole voter campaigns at once.
 func (a *raftActor) Start(self actors.Self[raftcore.Message]) error {
 	a.self = self
-	a.started(self)
 	a.lastTick = self.Now()
 	a.followMembers()
 	a.execute(a.core.Advance())
@@ -126,7 +128,7 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case raftcore.PublishStatus:
-			a.view.Store(e.View)
+			a.publish(e.View)
 		case raftcore.PersistLog:
 			a.tellWAL(e.Append)
 		case raftcore.ConfirmLog:
@@ -193,8 +195,7 @@ func (a *raftActor) tellWAL(m walactor.Message) {
 
 // readLog has the WAL's reader answer raft.
 func (a *raftActor) readLog(m *walactor.Read) {
-	own := owner{a.self.Ref()}
-	m.Done = func(found wal.Committed, err error) { own.tell(&raftcore.LogRead{Found: found, Err: err}) }
+	m.Done = func(found wal.Committed, err error) { a.complete(&raftcore.LogRead{Found: found, Err: err}) }
 	a.tellWAL(m)
 }
 
@@ -212,24 +213,22 @@ func (a *raftActor) told(m walactor.Message) bool {
 	return err == nil
 }
 
-// owner tells raft what wal and apply have done. ref is set when raft starts, before anything is given to the two.
-type owner struct{ ref actors.Ref[raftcore.Message] }
+// walReports tells raft what wal has done.
+type walReports struct{ raft *Client }
 
 // Persisted is part of walactor.Owner.
-func (o *owner) Persisted(upToSeq uint64, room walactor.Room) {
-	o.tell(&raftcore.Persisted{UpTo: upToSeq, Room: room})
+func (o walReports) Persisted(upToSeq uint64, room walactor.Room) {
+	o.raft.complete(&raftcore.Persisted{UpTo: upToSeq, Room: room})
 }
 
 // SnapshotSaved is part of walactor.Owner.
-func (o *owner) SnapshotSaved(index proto.Index) { o.tell(&raftcore.SnapshotSaved{Index: index}) }
+func (o walReports) SnapshotSaved(index proto.Index) {
+	o.raft.complete(&raftcore.SnapshotSaved{Index: index})
+}
 
 // SnapshotFailed is part of walactor.Owner.
-func (o *owner) SnapshotFailed(index proto.Index) { o.tell(&raftcore.SnapshotFailed{Index: index}) }
-
-// tell gives raft a completion. There is room for every completion of what raft itself has begun; raft may have ended.
-func (o *owner) tell(m raftcore.Message) {
-	err := o.ref.Tell(actors.Control, m)
-	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "raft lost a completion: %v", err)
+func (o walReports) SnapshotFailed(index proto.Index) {
+	o.raft.complete(&raftcore.SnapshotFailed{Index: index})
 }
 
 func (a *raftActor) armCampaign(e raftcore.ArmCampaign) {

@@ -46,7 +46,9 @@ type Client struct {
 	appendBytes atomic.Int64
 	// syncingVote is what raft said last about its vote.
 	syncingVote atomic.Bool
-	snapshots   *Snapshots
+	snapshots   Snapshots
+	// leader is the reign of the leader that raft published last.
+	leader atomic.Pointer[reign]
 	// invalidLog takes at most one line a second about invalid messages.
 	invalidLog zerolog.Logger
 	// invalidRate is separate because Logger.Sample would replace the sampler that implements the log level.
@@ -56,15 +58,33 @@ type Client struct {
 // Spawn starts the three actors. A new cluster's first entries are durable when it returns. The member then campaigns
 // at once if it is the only voter, unless Config.Patient.
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
-	if err := cfg.complete(); err != nil {
+	c := NewClient()
+	if err := c.Spawn(sys, cfg); err != nil {
 		return nil, err
+	}
+	return c, nil
+}
+
+// NewClient returns the address of a raft that is not spawned yet, for the machine and the transport that Config needs.
+// Until Client.Spawn has returned, only Snapshots and Stop may be called.
+func NewClient() *Client {
+	c := new(Client)
+	c.snapshots.client = c
+	c.leader.Store(newReign(0))
+	return c
+}
+
+// Spawn is the function Spawn for a client from NewClient. It is called once.
+func (c *Client) Spawn(sys *actors.System, cfg Config) error {
+	if err := cfg.complete(); err != nil {
+		return err
 	}
 	r, err := recovered(&cfg)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := recovery.CheckRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
-		return nil, err
+		return err
 	}
 	if r.Uncopied {
 		cfg.Logger.Warn().Msg("the torn end of the log was cut off without a copy, the disk is full")
@@ -73,17 +93,12 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		cfg.Logger.Info().Str("target-cluster-version", m.DowngradeTarget).Str("cluster-version", m.ClusterVersion).
 			Str("current-server-version", cfg.Version).Msg("cluster is downgrading to target version")
 	}
-	c := &Client{
-		ids:             logentry.NewRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries),
-		window:          newWindow(cfg.RequestTimeout),
-		requestBytesMax: cfg.MaxRequestBytes,
-		priority:        cfg.PriorityRequest,
-		invalidLog:      cfg.Logger,
-		invalidRate:     &zerolog.BurstSampler{Burst: 1, Period: time.Second},
-	}
+	c.ids = logentry.NewRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries)
+	c.window, c.requestBytesMax, c.priority = newWindow(cfg.RequestTimeout), cfg.MaxRequestBytes, cfg.PriorityRequest
+	c.invalidLog, c.invalidRate = cfg.Logger, &zerolog.BurstSampler{Burst: 1, Period: time.Second}
 	c.view.Store(&raftcore.View{Status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {
-		return nil, err
+		return err
 	}
 	_, hasTransport := cfg.Peers.(Transport)
 	core, err := raftcore.New(raftcore.Config{
@@ -116,51 +131,21 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		Bytes:           cfg.byteLimits(),
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	core.RecoverVacancy(r.Entries)
-	if err := c.spawn(sys, &cfg, core); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c.spawn(sys, &cfg, core)
 }
 
-// spawn starts the actors: those that raft tells before raft. They learn raft's address when raft starts, which is
-// before raft gives them anything. After an error none of them is left.
-func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) (err error) {
-	own := &owner{}
-	logMetrics, err := NewLogMetrics(cfg.Metrics)
-	if err != nil {
-		return fmt.Errorf("metrics of the log: %w", err)
-	}
-	c.snapshots = newSnapshots(c, cfg, &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now})
-	if c.wal, err = startWAL(sys, cfg, own, logMetrics); err != nil {
-		return err
-	}
-	defer func() {
-		if err == nil {
-			return
-		}
-		if c.apply.Valid() {
-			_ = c.apply.Stop(context.Background()) // it has nothing to do
-		}
-		_ = c.wal.Stop(context.Background()) // nothing was appended; its error would hide the cause
-	}()
-	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version}
-	c.apply, err = applyactor.Spawn(sys, applies, cfg.Machine, cfg.Logger, own.tell)
-	if err != nil {
-		return err
-	}
-	promoter, err := newPromoter(cfg, core, c.metrics, own.tell)
-	if err != nil {
-		return err
-	}
+// spawn reserves raft's mailbox and starts the actors: those that raft tells before raft. After an error none of them
+// is left.
+func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) error {
 	shell := &raftActor{
-		promoter:       promoter,
 		core:           core,
 		view:           &c.view,
-		wal:            c.wal,
-		apply:          c.apply,
+		leader:         &c.leader,
+		complete:       c.complete,
+		changed:        cfg.LeadershipChanged,
 		peers:          cfg.Peers,
 		expelled:       cfg.Expelled,
 		appendBytes:    &c.appendBytes,
@@ -170,14 +155,8 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) (er
 		tickInterval:   cfg.TickInterval,
 		metrics:        c.metrics,
 		log:            cfg.Logger,
-		started: func(self actors.Self[raftcore.Message]) {
-			own.ref, c.ref = self.Ref(), self.Ref()
-			if cfg.Bind != nil {
-				cfg.Bind(c)
-			}
-		},
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[raftcore.Message]{
+	ref, start, err := actors.Reserve(sys, actors.Spec[raftcore.Message]{
 		Name:     "raft",
 		Policy:   raftPolicy(cfg.byteLimits()),
 		Behavior: func() actors.Behavior[raftcore.Message] { return shell },
@@ -188,8 +167,30 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) (er
 	if err != nil {
 		return err
 	}
-	if !c.ref.Valid() {
-		c.ref = ref // under a seeded dispatcher raft has not started yet
+	c.ref = ref
+	if shell.promoter, err = newPromoter(cfg, core, c.metrics, c.complete); err != nil {
+		return err
+	}
+	logMetrics, err := NewLogMetrics(cfg.Metrics)
+	if err != nil {
+		return fmt.Errorf("metrics of the log: %w", err)
+	}
+	c.snapshots.configure(cfg, &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now})
+	if c.wal, err = startWAL(sys, cfg, walReports{c}, logMetrics); err != nil {
+		return err
+	}
+	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version}
+	if c.apply, err = applyactor.Spawn(sys, applies, cfg.Machine, cfg.Logger, c.complete); err == nil {
+		shell.wal, shell.apply = c.wal, c.apply
+		if cfg.Bind != nil {
+			cfg.Bind(c)
+		}
+		err = start()
+	}
+	if err != nil {
+		_ = c.apply.Stop(context.Background()) // it has nothing to do
+		_ = c.wal.Stop(context.Background())   // nothing was appended; its error would hide the cause
+		return err
 	}
 	c.stopTicks = sys.Every(cfg.TickInterval, ref.Tick)
 	return nil
@@ -224,7 +225,7 @@ func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 		c.metrics.failed.Inc()
 		return nil, rafterr.FromRuntime(err)
 	}
-	result, err := reply.Wait(ctx)
+	result, err := actors.Await(ctx, c.ref, reply)
 	if err != nil && ctx.Err() != nil {
 		c.metrics.failed.Inc()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -314,7 +315,7 @@ func (c *Client) ReadIndex(ctx context.Context) (proto.Index, error) {
 		c.metrics.failedReads.Inc()
 		return 0, rafterr.FromRuntime(err)
 	}
-	index, err := reply.Wait(ctx)
+	index, err := actors.Await(ctx, c.ref, reply)
 	return index, rafterr.FromRuntime(err)
 }
 
@@ -393,6 +394,9 @@ func (c *Client) SnapshotPast(index proto.Index, done func(error)) {
 // which hands the machine what it has; wal, which closes the log. The machine must be stopped after it, so that it can
 // publish and checkpoint what it was given.
 func (c *Client) Stop(ctx context.Context) error {
+	if c.stopTicks == nil {
+		return nil // never spawned
+	}
 	c.stopTicks()
 	raftErr := c.ref.Stop(ctx)
 	applyErr := c.apply.Stop(ctx)

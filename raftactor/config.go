@@ -85,8 +85,13 @@ type Config struct {
 	// Expelled, if set, is told why this member must stop: ErrRemovedFromCluster or ErrDataRolledBack. It is called in
 	// raft's turn, perhaps more than once, and must not wait.
 	Expelled func(error)
+	// LeadershipChanged, if set, is called in raft's turn once Client.Status has another Leader, Term, LeaderTerm or
+	// Learner. It must not wait.
+	LeadershipChanged func()
 	// Bind, if set, is called once in Spawn with the client, before anything happens that could make the machine call
 	// it. It is for a machine that was started before.
+	//
+	// Deprecated: give the machine the result of NewClient.
 	Bind func(*Client)
 
 	Logger zerolog.Logger

@@ -103,6 +103,6 @@ func (c *Client) transfer(ctx context.Context, lane actors.Lane, m *raftcore.Tra
 	if err := c.ref.Tell(lane, m); err != nil {
 		return rafterr.FromRuntime(err)
 	}
-	_, err := reply.Wait(ctx)
+	_, err := actors.Await(ctx, c.ref, reply)
 	return rafterr.FromRuntime(err)
 }

@@ -44,7 +44,7 @@ var (
 )
 
 // Snapshots returns this member's end of snapshot transfers.
-func (c *Client) Snapshots() *Snapshots { return c.snapshots }
+func (c *Client) Snapshots() *Snapshots { return &c.snapshots }
 
 // Open returns a snapshot of the present state and the database that goes with it.
 func (s *Snapshots) Open(ctx context.Context) (*raftpb.Snapshot, io.ReadCloser, int64, error) {
@@ -124,7 +124,7 @@ func FinishInstall(d Disk, snapDir, database string, index proto.Index, check fu
 	return nil
 }
 
-func newSnapshots(c *Client, cfg *Config, meter *walactor.Meter) *Snapshots {
+func (s *Snapshots) configure(cfg *Config, meter *walactor.Meter) {
 	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: meter.StartDatabaseSync}
 	if cfg.Database != nil {
 		// The database has reached the start of the WAL, so nothing refers to what a crash left here.
@@ -132,5 +132,5 @@ func newSnapshots(c *Client, cfg *Config, meter *walactor.Meter) *Snapshots {
 			cfg.Logger.Warn().Err(err).Msg("could not delete an unused database snapshot")
 		}
 	}
-	return &Snapshots{client: c, database: cfg.Database, cluster: cfg.Meta.Cluster, dir: dir, meter: meter}
+	s.database, s.cluster, s.dir, s.meter = cfg.Database, cfg.Meta.Cluster, dir, meter
 }

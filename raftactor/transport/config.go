@@ -47,7 +47,9 @@ type Config struct {
 	Dial  DialConfig
 	// ReadTimeout and WriteTimeout limit how long a connection may make no progress. Zero means 5 s.
 	ReadTimeout, WriteTimeout time.Duration
-	Snapshots                 Snapshots
+	// Raft receives messages and reports.
+	Raft      Raft
+	Snapshots Snapshots
 	// Removed is called at most once, when a peer answers that this member was removed. It must not wait. It may be nil.
 	Removed func()
 	Logger  zerolog.Logger

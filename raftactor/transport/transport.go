@@ -19,7 +19,7 @@ import (
 	"troupe/proto"
 )
 
-// Transport connects one member to its peers. Its methods are safe for concurrent use after Bind.
+// Transport connects one member to its peers. Its methods are safe for concurrent use.
 type Transport struct {
 	cfg          Config
 	system       *actors.System
@@ -64,7 +64,7 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 	cfg.ReadTimeout, cfg.WriteTimeout = read, write
 	log := newLimitedLog(cfg.Logger.With().Stringer("local-member-id", cfg.Member).Logger())
 	t := &Transport{
-		cfg: cfg, system: system, version: v, seeds: slices.Clone(cfg.Seeds), flushTimeout: flushTimeout,
+		cfg: cfg, system: system, raft: cfg.Raft, version: v, seeds: slices.Clone(cfg.Seeds), flushTimeout: flushTimeout,
 		log:          log,
 		unattributed: newPeerMetrics(cfg.Member, 0),
 		streams:      newRoundTripper(cfg.Dial, connectionOptions{read: read, write: write}, log),
@@ -85,6 +85,8 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 }
 
 // Bind sets the receiver of messages and reports. Call it once, before any other method.
+//
+// Deprecated: set Config.Raft.
 func (t *Transport) Bind(r Raft) { t.raft = r }
 
 // Send queues the messages and never waits. It does not keep the slice. The messages must not change afterwards.

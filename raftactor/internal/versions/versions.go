@@ -152,7 +152,7 @@ const (
 	// versionsInterval is how often the leader looks at the versions. etcd does every 4 s; a look costs nothing here, and
 	// an operator waits for it.
 	versionsInterval = time.Second
-	// versionsRetryPause is the same while the start of this member waits for the versions.
+	// versionsRetryPause follows a failed proposal.
 	versionsRetryPause = 50 * time.Millisecond
 	// downgradeEndIntervalDefault is etcd's --downgrade-check-time.
 	downgradeEndIntervalDefault = 5 * time.Second

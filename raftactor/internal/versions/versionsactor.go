@@ -52,6 +52,7 @@ func Spawn(sys *actors.System, cfg Config) (*Versions, error) {
 		Policy:   actors.Reject[versionsMessage](actors.Bound{Messages: versionsMessagesMax, Bytes: versionsBytesMax}),
 		Behavior: func() actors.Behavior[versionsMessage] { return actor },
 		OnPanic:  actors.FailStop,
+		Tick:     func(int) versionsMessage { return factsChanged{} },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn the keeper of versions: %w", err)
@@ -69,6 +70,10 @@ func (v *Versions) Settle(ctx context.Context) error {
 	return rafterr.FromRuntime(err)
 }
 
+// Changed says that leadership or the membership has changed, so that the actor need not wait for its next regular
+// look. It never waits.
+func (v *Versions) Changed() { v.ref.Tick() }
+
 // Stop ends the actor. What it has proposed goes on.
 func (v *Versions) Stop(ctx context.Context) error { return v.ref.Stop(ctx) }
 
@@ -78,8 +83,8 @@ type versionsMessage interface{ versionsMessage() }
 type (
 	// versionsDue is the timer, armed at the start and by itself.
 	versionsDue struct{}
-	// settlingDue is the timer while somebody waits for settled versions.
-	settlingDue struct{}
+	// factsChanged is Versions.Changed, and the end of the pause after a failed proposal.
+	factsChanged struct{}
 	// versionsProposed is the end of a proposal. Told in raft's or the store's turn.
 	versionsProposed struct {
 		step versionStep
@@ -91,7 +96,7 @@ type (
 )
 
 func (versionsDue) versionsMessage()      {}
-func (settlingDue) versionsMessage()      {}
+func (factsChanged) versionsMessage()     {}
 func (versionsProposed) versionsMessage() {}
 func (*settleVersions) versionsMessage()  {}
 
@@ -104,8 +109,6 @@ type versionsActor struct {
 	core    versionKeeper
 	began   time.Time // moment 0
 	waiting []*settleVersions
-	// settling says that a settlingDue is on its way.
-	settling bool
 }
 
 // Start implements actors.Behavior.
@@ -128,8 +131,6 @@ func (a *versionsActor) Handle(self actors.Self[versionsMessage], batch []versio
 		switch m := m.(type) {
 		case versionsDue:
 			self.After(versionsInterval, versionsDue{})
-		case settlingDue:
-			a.settling = false
 		case versionsProposed:
 			a.proposed(self, m)
 		case *settleVersions:
@@ -141,10 +142,6 @@ func (a *versionsActor) Handle(self actors.Self[versionsMessage], batch []versio
 		}
 	}
 	a.look(self)
-	if len(a.waiting) > 0 && !a.settling {
-		a.settling = true
-		self.After(versionsRetryPause, settlingDue{})
-	}
 }
 
 // look does what there is to do, in the term in which this member leads, and answers who waits when there is nothing.
@@ -211,6 +208,9 @@ func (a *versionsActor) proposed(self actors.Self[versionsMessage], m versionsPr
 		return
 	}
 	a.core.failed(self.Now().Sub(a.began))
+	if len(a.waiting) > 0 {
+		self.After(versionsRetryPause, factsChanged{})
+	}
 	if errors.Is(m.err, rafterr.ErrStopped) {
 		return
 	}

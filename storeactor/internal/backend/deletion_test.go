@@ -87,7 +87,7 @@ type steppedBackend struct {
 	realStore
 	t      *testing.T
 	stage  *storetest.CrashStage
-	handle Handle
+	handle Client
 	index  proto.Index
 	jobs   []func()
 }
