@@ -57,7 +57,7 @@ func breaksStoreLayers(file, imported string) bool {
 // gatewayLayers orders the gateway's packages. Each imports only its own sub-packages and lower layers.
 var gatewayLayers = [][]string{
 	{"conn", "clusterview", "backend"}, {"admission"}, {"rpcerr", "httpserver"}, {"wire", "telemetry"},
-	{"guard", "serving"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"},
+	{"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"},
 }
 
 // gatewayLayer returns the package under gateway/internal that holds p, and its layer. One that is not listed is the
@@ -85,6 +85,30 @@ func breaksRaftLayers(file, imported string) bool {
 		return slices.IndexFunc(raftLayers, func(names []string) bool { return slices.Contains(names, name) })
 	}
 	return fromInternal && toInternal && from != to && layer(to) >= layer(from)
+}
+
+// nodeLayers orders the packages under cmd/node/internal. Each imports only lower layers.
+var nodeLayers = [][]string{
+	{"backup", "certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config"}, {"bootstrap", "sockets"},
+	{"datafiles"},
+}
+
+// breaksNodeLayers reports whether a package under cmd/node/internal imports one of node's that is not lower.
+func breaksNodeLayers(file, imported string) bool {
+	from, internal := strings.CutPrefix(path.Dir(file), "cmd/node/internal/")
+	to, toInternal := strings.CutPrefix(imported, "cmd/node/internal/")
+	layer := func(name string) int {
+		return slices.IndexFunc(nodeLayers, func(names []string) bool { return slices.Contains(names, name) })
+	}
+	return internal && (imported == "cmd/node" || toInternal && from != to && layer(to) >= layer(from))
+}
+
+// aboveRooms are the packages under internal that gateway and cmd/node share, with what each may import of ours. No
+// room imports them.
+var aboveRooms = map[string][]string{
+	"internal/nospace": {"proto"},
+	"internal/serving": {"proto", "raftactor"},
+	"internal/member":  {"proto", "raftactor", "actors", "internal"},
 }
 
 // protoactorBanned are names of the library that are broken or break our rules, with what to use instead.
@@ -266,6 +290,11 @@ func checkImport(file, imported string) string {
 		return fmt.Sprintf("imports %s, which is not lower in gatewayLayers: let package gateway pass it in", imported)
 	case breaksRaftLayers(file, ours):
 		return fmt.Sprintf("imports %s, which is not lower in raftLayers: let package raftactor pass it in", imported)
+	case breaksNodeLayers(file, ours):
+		return fmt.Sprintf("imports %s, which is not lower in nodeLayers: let package node pass it in", imported)
+	case isRoom && aboveRooms[ours] != nil:
+		return fmt.Sprintf("imports %s, which is above the rooms: let cmd/node pass in what you need", imported)
+	case slices.ContainsFunc(aboveRooms[path.Dir(file)], func(root string) bool { return within(ours, root) }):
 	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto") && !within(ours, "internal"):
 		return fmt.Sprintf("imports %s; a room imports only actors and proto: declare the small interface you need here "+
 			"and let cmd/node pass the other room's client in", imported)
@@ -496,6 +525,10 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/jsonapi"), "not lower"},
 		{"imports", "gateway/internal/conn/a.go", imports("troupe/gateway"), "not lower"},
 		{"imports", "storeactor/internal/mvcc/a.go", imports("troupe/storeactor/internal/backend"), "not lower"},
+		{"imports", "cmd/node/internal/config/a.go", imports("troupe/cmd/node/internal/datafiles"), "not lower"},
+		{"imports", "storeactor/a.go", imports("troupe/internal/member"), "above the rooms"},
+		{"imports", "internal/member/a.go", imports("troupe/gateway"), "imports nothing of ours"},
+		{"imports", "internal/member/a.go", imports("troupe/actors"), ""},
 		{"imports", "gateway/a.go", "package", "does not parse"},
 		{
 			"protoactor", "actors/a.go", imports(protoactor+"/actor") + "var _ = actor.NewFuture\n",

@@ -32,6 +32,7 @@ func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	exempt := map[string][]string{
 		"aliases.go":     {"Raft", "Store", "Watch", "Leases"},
 		"server.go":      {"Raft", "Store", "Watch", "Leases"},        // passes them on
+		"standalone.go":  {"Raft", "Store"},                           // leadership and the state of the disk
 		"pagesmember.go": {"Store.Range", "Store", "Leases", "Watch"}, // probes, and debug pages, which need root
 	}
 	port := regexp.MustCompile(`(?:cfg|backend)\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)`)

@@ -50,7 +50,7 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 		s.cfg.Store.NoteRead(took)
 	}(time.Now())
 	if linearizable {
-		if err := s.state.Linearize(ctx); err != nil {
+		if err := s.linearize(ctx); err != nil {
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = raftactor.ErrTimeout // the probe's deadline is shorter than a request's, and means the same
 			}

@@ -19,7 +19,7 @@ type memberInfo struct{ s *Server }
 
 func (m memberInfo) Membership() *proto.Membership { return m.s.cfg.Store.State().Membership }
 
-func (m memberInfo) Linearize(ctx context.Context) error { return m.s.state.Linearize(ctx) }
+func (m memberInfo) Linearize(ctx context.Context) error { return m.s.linearize(ctx) }
 
 func (m memberInfo) Versions() peerapi.Versions {
 	cluster, _ := m.s.api.ClusterVersion()

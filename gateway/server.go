@@ -22,9 +22,9 @@ import (
 	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
-	"troupe/gateway/internal/serving"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
+	"troupe/internal/serving"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -71,6 +71,9 @@ type Config struct {
 	Reporter peerapi.Reporter
 	// Registry collects the metrics of the whole member; it is served at /metrics.
 	Registry *prometheus.Registry
+	// Serving is the readiness that package node's member actor publishes. Without it the server runs such an actor
+	// itself, from HideLearner, SyncingVote, MayServeAlone, PeerApplied and ProbeQuorum.
+	Serving *serving.State
 	// Log must not block: a slow log would be a slow request.
 	Log zerolog.Logger
 
@@ -238,6 +241,9 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
 	}
+	if s.state = cfg.Serving; s.state == nil {
+		s.state = s.ownState()
+	}
 	s.setUpAPI()
 	s.setUpPages()
 	client, err := s.clientMux()
@@ -246,7 +252,11 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.client = s.http.New(client)
 	s.peer = s.http.New(s.peerMux())
-	s.background.Go(s.state.MonitorQuorum)
+	if cfg.Serving == nil {
+		if err := s.spawnMember(); err != nil {
+			return nil, err
+		}
+	}
 	return s, nil
 }
 
@@ -255,19 +265,15 @@ func (s *Server) setUpAPI() {
 	cfg := &s.cfg
 	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
 		Extensive: cfg.ExtensiveMetrics})
-	s.state = serving.New(serving.Config{Raft: cfg.Raft, Store: cfg.Store, Log: cfg.Log,
-		ElectionTimeout: cfg.ElectionTimeout, ProbeQuorum: cfg.ProbeQuorum, HideLearner: cfg.HideLearner,
-		RequestTimeout: cfg.RequestTimeout, SyncingVote: cfg.SyncingVote, DatabaseBlocked: s.databaseBlocked,
-		MayServeAlone: cfg.MayServeAlone, PeerApplied: cfg.PeerApplied})
 	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Watch: cfg.Watch,
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
-		Linearize: s.state.Linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
+		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
 		CannotLogIn: s.state.CannotLogIn,
 		WatchOwner:  func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
-		Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
+		Linearize: s.linearize, Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
 		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
 		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest})
@@ -321,7 +327,13 @@ func (s *Server) LimitWait(ctx context.Context, wait func(context.Context) error
 // Behind reports whether this member cannot keep up with the cluster, and sends its clients away.
 func (s *Server) Behind() bool { return s.state.Behind() }
 
-func (s *Server) databaseBlocked() bool {
-	h, ok := s.cfg.Store.(backend.Housekeeping)
-	return ok && h.FileStatus().Crowded()
+// linearize times the two phases of a linearizable read's wait.
+func (s *Server) linearize(ctx context.Context) error {
+	c, phase := telemetry.CallOf(ctx), telemetry.PhaseReadIndex
+	err := s.state.Linearize(ctx, func() {
+		c.Lap(phase)
+		phase = telemetry.PhaseApplyWait
+	})
+	c.Lap(phase)
+	return err
 }

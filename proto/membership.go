@@ -1,5 +1,7 @@
 package proto
 
+import "slices"
+
 // Member is one member of the cluster, as the members bucket and the peer protocol have it.
 type Member struct {
 	ID         MemberID `json:"id"`
@@ -47,4 +49,9 @@ func (m *Membership) Member(id MemberID) *Member {
 		}
 	}
 	return nil
+}
+
+// HasOtherVoters reports whether a quorum depends on another member than self. m may be nil.
+func (m *Membership) HasOtherVoters(self MemberID) bool {
+	return m != nil && slices.ContainsFunc(m.Members, func(v Member) bool { return !v.IsLearner && v.ID != self })
 }

@@ -41,7 +41,7 @@ func (t *Troupe) prepareAuth() (err error) {
 	return nil
 }
 
-func (t *Troupe) spawnAuth(l *links) (err error) {
+func (t *Troupe) spawnAuth() (err error) {
 	t.Auth, err = authactor.Spawn(t.System, authactor.Config{
 		State: t.authState, CatchUp: t.catchUp, Tokens: t.tokens, BcryptCost: int(config.BcryptCost(&t.cfg)),
 		SimpleTokenTTL: time.Duration(min(t.cfg.Waiting.AuthTokenTTL, math.MaxInt32)) * time.Second,
@@ -50,7 +50,6 @@ func (t *Troupe) spawnAuth(l *links) (err error) {
 	if err != nil {
 		return fmt.Errorf("start the auth actor: %w", err)
 	}
-	l.auth = t.Auth
 	return nil
 }
 
@@ -62,17 +61,10 @@ func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
 
 // catchUp is authactor.Config.CatchUp. An index that does not exist costs one read round.
 func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
-	local := localMember{t}
-	wait := func(ctx context.Context) error {
-		if index <= t.Raft.Status().Commit {
-			return local.waitApplied(ctx, index)
-		}
-		return local.Linearize(ctx)
+	if index > t.Raft.Status().Commit {
+		return localMember{t}.Linearize(ctx)
 	}
-	if edge := t.edge.Load(); edge != nil {
-		return edge.LimitWait(ctx, wait)
-	}
-	return wait(ctx)
+	return t.Serving.LimitWait(ctx, time.Now(), func(ctx context.Context) error { return t.Store.WaitApplied(ctx, index) })
 }
 
 // requireRoot checks the token of a call that another member has forwarded.

@@ -94,6 +94,7 @@ func TestForwardPromotion_LeaderChecksTheToken(t *testing.T) {
 	follower.forwarder = forward.New(forward.Config{
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: 2} },
 		Membership: func() *proto.Membership { return members }, Timeout: time.Minute, CallsMax: 1,
+		WhileLeader: sameLeader,
 	})
 	for token, want := range map[string]error{
 		tokens["root"]: raftactor.ErrMemberNotFound, tokens["alice"]: authactor.ErrPermissionDenied,

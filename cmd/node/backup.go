@@ -10,18 +10,17 @@ import (
 
 	"troupe/cmd/node/internal/backup"
 	"troupe/cmd/node/internal/config"
+	"troupe/internal/member"
 )
 
-// scheduleBackups publishes the age of the newest backup. New ones are taken from the call of begin until ctx ends.
-func (t *Troupe) scheduleBackups(ctx context.Context) (begin func()) {
-	ready := make(chan struct{})
-	if b := t.cfg.Backup; b.Dir != "" {
-		go backup.New(backup.Config{
-			Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{t}, Log: t.log,
-			SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"),
-		}, t.Registry).Run(ctx, ready)
-	}
-	return func() { close(ready) }
+// backups publishes the age of the newest backup, and takes new ones once the member is ready.
+func (t *Troupe) backups() member.Duty {
+	b := t.cfg.Backup
+	scheduler := backup.New(backup.Config{
+		Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{t}, Log: t.log,
+		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"),
+	}, t.Registry)
+	return member.Duty{Run: func(ctx context.Context) { scheduler.Run(ctx, t.Serving.WhenReady()) }}
 }
 
 // backupSource implements backup.Source.

@@ -22,7 +22,7 @@ const (
 )
 
 func (t *Troupe) forwarder(calls int) *forward.Forwarder {
-	return forward.New(forward.Config{Status: t.Raft.Status, Membership: t.Membership,
+	return forward.New(forward.Config{Status: t.Raft.Status, Membership: t.Membership, WhileLeader: t.Raft.WhileLeader,
 		Timeout: config.RequestTimeout(&t.cfg), CallsMax: calls, Log: t.log})
 }
 

@@ -11,6 +11,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/hashcheck"
+	"troupe/internal/member"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -23,34 +24,23 @@ func (t *Troupe) checkHashAtStart(ctx context.Context) error {
 	return t.hashChecker().Initial(ctx)
 }
 
-// runHashChecks runs the enabled periodic and compaction checks whenever this member leads, until ctx ends.
-func (t *Troupe) runHashChecks(ctx context.Context) {
-	var periodic, compactions <-chan time.Time
+// hashChecks are the enabled periodic and compaction checks.
+func (t *Troupe) hashChecks() (duties []member.Duty) {
+	add := func(every time.Duration, check func(context.Context) error) {
+		duties = append(duties, member.Duty{Every: every, Run: func(ctx context.Context) {
+			if err := check(ctx); err != nil && ctx.Err() == nil {
+				t.log.Warn().Err(err).Msg("failed to compare the hashes of the members")
+			}
+		}})
+	}
 	if t.cfg.CorruptCheckTime > 0 {
 		t.log.Info().Stringer("interval", t.cfg.CorruptCheckTime).Msg("enabled corruption checking")
-		periodic = time.Tick(t.cfg.CorruptCheckTime)
+		add(t.cfg.CorruptCheckTime, t.hashChecker().Periodic)
 	}
 	if t.cfg.CompactHashCheck {
-		compactions = time.Tick(t.cfg.CompactHashCheckTime)
+		add(t.cfg.CompactHashCheckTime, t.hashChecker().Compactions)
 	}
-	checker := t.hashChecker()
-	for {
-		var check func(context.Context) error
-		select {
-		case <-periodic:
-			check = checker.Periodic
-		case <-compactions:
-			check = checker.Compactions
-		case <-ctx.Done():
-			return
-		}
-		if t.Raft.Status().LeaderTerm == 0 {
-			continue
-		}
-		if err := check(ctx); err != nil && ctx.Err() == nil {
-			t.log.Warn().Err(err).Msg("failed to compare the hashes of the members")
-		}
-	}
+	return duties
 }
 
 func (t *Troupe) hashChecker() *hashcheck.Checker {

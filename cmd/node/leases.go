@@ -8,7 +8,6 @@ import (
 	"troupe/actors"
 	"troupe/leaseactor"
 	"troupe/proto"
-	"troupe/raftactor"
 )
 
 // leaseTable is the store's published lease table as the lease room reads it.
@@ -32,43 +31,29 @@ func (l leaseTable) KeyCount(id proto.LeaseID, most int) int {
 	return l.troupe.Store.State().LeaseKeyCount(id, most)
 }
 
-// leaseProposer is raft as the lease room sees it, which is spawned before raft. Until raft is bound there is no term
-// to propose in.
-type leaseProposer struct {
-	links *links
-	timer timer
-}
+// leaseProposer is raft as the lease room sees it.
+type leaseProposer struct{ t *Troupe }
 
 // ProposeInTerm is part of leaseactor.Proposer.
 func (p leaseProposer) ProposeInTerm(t proto.Term, r *pb.InternalRaftRequest,
 	answer actors.Reply[*proto.Result]) error {
-	raft := p.links.bound()
-	if raft == nil {
-		return raftactor.ErrNotLeader
-	}
 	// Members check a revocation's user at apply. The lease actor retries a refused one, which is stamped again.
-	if policy := p.links.auth.Policy(); r.LeaseRevoke != nil && policy.Enabled() {
+	if policy := p.t.Auth.Policy(); r.LeaseRevoke != nil && policy.Enabled() {
 		r.Header = &pb.RequestHeader{Username: "root", AuthRevision: policy.Revision()}
 	}
-	return raft.ProposeInTerm(t, r, p.timer.answered(r, answer))
+	return timedRaft{p.t.Raft, p.t.timer}.ProposeInTerm(t, r, answer)
 }
 
 // spawnLeases starts the lease room. It decides who is primary by raft's published status.
-func (t *Troupe) spawnLeases(l *links, seams Seams) error {
-	none := &proto.RaftStatus{Member: t.Meta.Member}
+func (t *Troupe) spawnLeases(seams Seams) error {
 	var err error
 	t.Leases, err = leaseactor.Spawn(t.System, leaseactor.Config{
 		Table:    leaseTable{t},
-		Proposer: leaseProposer{l, t.timer},
-		Status: func() *proto.RaftStatus {
-			if raft := l.bound(); raft != nil {
-				return raft.Status()
-			}
-			return none
-		},
+		Proposer: leaseProposer{t},
+		Status:   t.Raft.Status,
 		ConfirmLeader: seams.Simulation.readIndex(func(done func(error)) {
 			answer := actors.ReplyTo(func(_ proto.Index, err error) { done(err) })
-			if err := l.bound().ReadIndexTo(answer); err != nil {
+			if err := t.Raft.ReadIndexTo(answer); err != nil {
 				done(err)
 			}
 		}),
@@ -82,6 +67,5 @@ func (t *Troupe) spawnLeases(l *links, seams Seams) error {
 	if err != nil {
 		return fmt.Errorf("start the lease room: %w", err)
 	}
-	l.leases = t.Leases
 	return nil
 }

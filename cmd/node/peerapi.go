@@ -33,15 +33,13 @@ func (m localMember) Versions() peerapi.Versions {
 	return v
 }
 
+// Linearize also waits for the commit index: the read index of a sole voter is its applied index, which a learner may
+// have passed.
 func (m localMember) Linearize(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, config.RequestTimeout(&m.t.cfg), raftactor.ErrTimeout)
-	defer cancel()
-	index, err := m.t.Raft.ReadIndex(ctx)
-	if err != nil {
+	if err := m.t.Serving.Linearize(ctx, func() {}); err != nil {
 		return err
 	}
-	// The read index of a sole voter is its applied index, which a learner may have passed.
-	return m.t.Store.WaitApplied(ctx, max(index, m.t.Raft.Status().Commit))
+	return m.waitApplied(ctx, m.t.Raft.Status().Commit)
 }
 
 func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error) {
@@ -107,7 +105,7 @@ func peerHash(h storeactor.HashResult) peerapi.Hash {
 	return peerapi.Hash{Sum: h.Hash, Revision: h.HashRevision, Compacted: h.CompactRevision, Current: h.Revision}
 }
 
-// peerApplied is gateway.Config.PeerApplied. An etcd member does not say how far it is, and counts if it answers.
+// peerApplied is member.Config.PeerApplied. An etcd member does not say how far it is, and counts if it answers.
 func (t *Troupe) peerApplied(ctx context.Context, index proto.Index) bool {
 	return peers.AnyOtherVoter(ctx, t.Membership(), t.Meta.Member, t.cfg.Election,
 		func(ctx context.Context, id proto.MemberID, url string) bool {

@@ -14,10 +14,7 @@ func (m localMember) Status() peerapi.Status {
 		Leads: raft.Leader == raft.Member, Follows: raft.Leader != 0 && raft.Leader != raft.Member,
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
-		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(),
-	}
-	if edge := m.t.edge.Load(); edge != nil {
-		s.Behind = edge.Behind()
+		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(), Behind: m.t.Serving.Behind(),
 	}
 	if members := m.Membership(); members != nil && m.t.transport != nil {
 		for _, peer := range members.Members {
@@ -28,3 +25,6 @@ func (m localMember) Status() peerapi.Status {
 	}
 	return s
 }
+
+// diskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database.
+func (t *Troupe) diskFull() bool { return t.Raft.Status().LogFull || t.Store.FileStatus().Full() }

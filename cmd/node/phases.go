@@ -16,6 +16,9 @@ func (t *Troupe) phases() []actors.Phase {
 	add := func(name string, timeout time.Duration, why string, stop func(context.Context) error) {
 		all = append(all, actors.Phase{Name: name, Timeout: timeout, Why: why, Stop: stop})
 	}
+	if t.Member != nil {
+		add("member", time.Second, "starts no task any more", t.Member.Stop)
+	}
 	if t.Care != nil {
 		add("caretaker", time.Second, "asks for nothing more", t.Care.Stop)
 	}

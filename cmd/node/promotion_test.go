@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -29,6 +30,7 @@ func TestForwardPromotion_ALostResponseIsNotARefusal(t *testing.T) {
 	r := leaderRaft{peers: peerapi.NewClient(leader.Client()), forwarder: forward.New(forward.Config{
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: 2} },
 		Membership: func() *proto.Membership { return members }, Timeout: time.Minute, CallsMax: 1,
+		WhileLeader: sameLeader,
 	})}
 	r.policy = func() *authactor.Policy { return nil }
 	for _, want := range []error{raftactor.ErrTimeout, raftactor.ErrMemberNotLearner} {
@@ -36,4 +38,8 @@ func TestForwardPromotion_ALostResponseIsNotARefusal(t *testing.T) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
+}
+
+func sameLeader(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
+	return context.WithCancel(ctx)
 }

@@ -43,9 +43,9 @@ func (t *Troupe) planner(ctx context.Context, seams Seams) datafiles.Planner {
 
 // The methods below take the production value, and return it unchanged if s is nil.
 
-func (s *Simulation) raftConfig(l *links, cfg raftactor.Config) raftactor.Config {
+func (s *Simulation) raftConfig(cfg raftactor.Config) raftactor.Config {
 	if s != nil {
-		cfg.Peers, cfg.Expelled, cfg.Bind, cfg.Database = s.Transport, s.Expelled, l.bind, s.database(cfg.Database)
+		cfg.Peers, cfg.Expelled, cfg.Database = s.Transport, s.Expelled, s.database(cfg.Database)
 		cfg.AskLearner = s.AskLearner
 	}
 	return cfg

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/node/internal/config"
@@ -68,4 +69,26 @@ func TestJoin_EndsWithWhatTimeDoesNotChange(t *testing.T) {
 	if err := member.Stop(context.Background()); err != nil {
 		t.Error(err)
 	}
+}
+
+// join begins the member's life, and waits until it serves or has failed.
+func (t *Troupe) join(ctx context.Context) error {
+	if t.Member.Begin(nil); t.Member.AwaitServing(ctx) {
+		return nil
+	}
+	return t.Member.AwaitStopped(ctx).Failure
+}
+
+// A failure while the actors are wired must leave none running, and the data directory unlocked.
+func TestAssemble_AFailedWiringGivesEverythingBack(t *testing.T) {
+	cfg := testConfig(t)
+	live(t, cfg, 1)
+	for _, taken := range []string{"etcd_server_has_leader", "troupe_member_state"} {
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: taken}))
+		if _, err := Assemble(cfg, Seams{Registry: registry}); err == nil || !strings.Contains(err.Error(), taken) {
+			t.Fatalf("with %s taken: %v", taken, err)
+		}
+	}
+	wantPuts(t, cfg, 1)
 }

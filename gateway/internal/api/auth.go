@@ -51,7 +51,7 @@ func (s *Server) authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*
 }
 
 func (s *Server) readAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	err := s.cfg.State.Linearize(ctx)
+	err := s.cfg.Linearize(ctx)
 	s.cfg.Recorder.Requests.Proposed(r, telemetry.CallOf(ctx).Took(), err) // as etcd, where these are entries
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ import (
 // of the Cluster service have no revision.
 func (s *Server) memberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	if r.Linearizable {
-		if err := s.cfg.State.Linearize(ctx); err != nil {
+		if err := s.cfg.Linearize(ctx); err != nil {
 			return nil, err
 		}
 	}

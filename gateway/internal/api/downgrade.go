@@ -28,7 +28,7 @@ func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.Dow
 		}
 		return s.setDowngrade(ctx, version, &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: target.String()})
 	case pb.DowngradeRequest_CANCEL:
-		if err := s.cfg.State.Linearize(ctx); err != nil {
+		if err := s.cfg.Linearize(ctx); err != nil {
 			return nil, err
 		}
 		version, running := s.ClusterVersion()
@@ -72,7 +72,7 @@ func (s *Server) checkDowngrade(ctx context.Context, text string) (
 	if !ok {
 		return target, "", rpcerr.ErrDowngradeFormat
 	}
-	if err := s.cfg.State.Linearize(ctx); err != nil {
+	if err := s.cfg.Linearize(ctx); err != nil {
 		return target, "", err
 	}
 	version, running := s.ClusterVersion()

@@ -12,9 +12,9 @@ import (
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/backend"
-	"troupe/gateway/internal/serving"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
+	"troupe/internal/serving"
 	"troupe/proto"
 )
 

@@ -40,7 +40,7 @@ func (s *Server) read(ctx context.Context, label string, serializable bool,
 	c.Lap(telemetry.PhaseQueue)
 	before := c.Took()
 	if !serializable {
-		err = s.cfg.State.Linearize(ctx)
+		err = s.cfg.Linearize(ctx)
 	}
 	if err == nil {
 		out, err = run(ctx)

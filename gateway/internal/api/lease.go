@@ -73,7 +73,7 @@ func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 	id := proto.LeaseID(r.ID)
 	remaining, granted, ok, err := s.cfg.Guard.Remaining(ctx, id)
 	if err == nil && ok && r.Keys {
-		err = s.cfg.State.Linearize(ctx) // the time is the leader's, but the keys come from this member, which may be behind
+		err = s.cfg.Linearize(ctx) // the time is the leader's, but the keys come from this member, which may be behind
 	}
 	if err != nil && !errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
 		return nil, err

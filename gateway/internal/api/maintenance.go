@@ -66,7 +66,7 @@ func (s *Server) refreshAlarms(ctx context.Context) error {
 	}
 	telemetry.CallOf(ctx).Lap(telemetry.PhaseReadIndex)
 	if err != nil && s.cfg.Raft.Status().Leader == 0 {
-		return s.cfg.State.Linearize(ctx)
+		return s.cfg.Linearize(ctx)
 	}
 	return nil
 }

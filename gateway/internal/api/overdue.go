@@ -91,7 +91,7 @@ func (s *Server) transfer(ctx context.Context, to proto.MemberID) error {
 	}
 	patient, cancel := s.patience(ctx)
 	defer cancel()
-	if poll(patient, func() bool { return s.cfg.Raft.Status().Leader != 0 }) && s.cfg.Raft.Status().Leader == to {
+	if s.cfg.State.AwaitLeader(patient) == to {
 		return nil
 	}
 	return err

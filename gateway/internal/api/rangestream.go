@@ -52,7 +52,7 @@ func (s *Server) rangeStream(stream *stream, q *pb.RangeRequest) error {
 func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	ctx := stream.call
 	if !q.Serializable {
-		if err := s.cfg.State.Linearize(ctx); err != nil {
+		if err := s.cfg.Linearize(ctx); err != nil {
 			return err
 		}
 	}

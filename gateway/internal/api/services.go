@@ -16,9 +16,9 @@ import (
 	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/concurrency"
 	"troupe/gateway/internal/guard"
-	"troupe/gateway/internal/serving"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
+	"troupe/internal/serving"
 	"troupe/proto"
 )
 
@@ -29,10 +29,12 @@ type Config struct {
 	// Version is the etcd version that Status reports.
 	Version string
 
-	Raft      backend.RaftInfo
-	Store     backend.StoreInfo
-	Guard     *guard.Guard
-	State     *serving.State
+	Raft  backend.RaftInfo
+	Store backend.StoreInfo
+	Guard *guard.Guard
+	State *serving.State
+	// Linearize is the State's, with its phases timed.
+	Linearize func(context.Context) error
 	Admission *admission.Gateway
 	Recorder  *telemetry.Recorder
 	Log       zerolog.Logger

@@ -3,7 +3,6 @@ package guard
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -15,6 +14,7 @@ import (
 	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/internal/nospace"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -51,14 +51,14 @@ type Config struct {
 type Guard struct {
 	cfg Config
 	// raft refuses what a full disk cannot take.
-	raft         backend.Raft
-	leases       proto.LeaseKeys
-	raisingAlarm atomic.Bool
+	raft   backend.Raft
+	leases proto.LeaseKeys
+	alarm  *nospace.Alarm
 }
 
 // New returns a Guard.
 func New(cfg Config) *Guard {
-	g := &Guard{cfg: cfg, raft: cfg.Raft, leases: leaseKeysOf(cfg.Store)}
+	g := &Guard{cfg: cfg, raft: cfg.Raft, leases: leaseKeysOf(cfg.Store), alarm: newAlarm(&cfg)}
 	if h, ok := cfg.Store.(backend.Housekeeping); ok {
 		g.raft = Disk(g.raft, h)
 	}
@@ -204,7 +204,7 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 
 // submit checks quota and disk space, proposes a permitted request and times it.
 func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	if err := g.checkQuota(ctx, storeactor.QuotaCost(r)); err != nil {
+	if err := g.checkQuota(storeactor.QuotaCost(r)); err != nil {
 		return nil, err
 	}
 	c := telemetry.CallOf(ctx)
@@ -234,7 +234,7 @@ func (g *Guard) Withdraw(ctx context.Context, key []byte, created int64) error {
 // enabled: then only a permitted request may raise the alarm.
 func (g *Guard) RefuseInvalid(ctx context.Context, cost int, invalid error) error {
 	if g.policy() == nil {
-		if err := g.checkQuota(ctx, cost); err != nil {
+		if err := g.checkQuota(cost); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/gateway/internal/admission"
+	"troupe/internal/serving"
 	"troupe/raftactor"
 )
 
@@ -24,7 +25,7 @@ var (
 	// ErrNoSpace refuses a write that would exceed the quota.
 	ErrNoSpace = errors.New("gateway: database space exceeded")
 	// ErrNoLeader refuses a request that asked for a leader when there is none, and ends streams that did.
-	ErrNoLeader = errors.New("gateway: no leader")
+	ErrNoLeader = serving.ErrNoLeader
 	// ErrNotForLearner refuses what a learner does not serve.
 	ErrNotForLearner = errors.New("gateway: rpc not supported for learner")
 	// ErrTooManyAnswers refuses a read while too many large responses wait for memory.
@@ -32,11 +33,11 @@ var (
 	// ErrTooManyCalls refuses a call while as many of its kind, or on its connection, are in flight as there may be.
 	ErrTooManyCalls = admission.ErrTooManyCalls
 	// ErrNotReady refuses a request while too many wait for the member to become ready.
-	ErrNotReady = errors.New("gateway: member is not ready")
+	ErrNotReady = serving.ErrNotReady
 	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
-	ErrTryElsewhere = errors.New("gateway: this member cannot serve the request; try another")
+	ErrTryElsewhere = serving.ErrTryElsewhere
 	// ErrDraining ends requests and streams because the member stops.
-	ErrDraining = errors.New("gateway: server stopped")
+	ErrDraining = serving.ErrDraining
 	// ErrWatchCanceled ends a watch stream that its client left.
 	ErrWatchCanceled = errors.New("gateway: watch canceled")
 	// ErrWatchPermissionLost ends a watch stream so that its client logs in again and resumes its watches.

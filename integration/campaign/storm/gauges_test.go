@@ -31,6 +31,7 @@ var standingGauges = map[string]string{
 	"troupe_version":                      "a fact",
 	"*_bound":                             "a fact",
 	"troupe_gateway_open_bound":           "a fact",
+	"troupe_member_state":                 "it goes on",
 	"etcd_server_has_leader":              "it goes on",
 	"etcd_server_is_leader":               "it goes on",
 	"etcd_debugging_auth_revision":        "etcd begins with 1",

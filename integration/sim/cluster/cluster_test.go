@@ -69,6 +69,7 @@ var coverage = []string{
 	"hand-over from a slow disk", "hand-over from a hung disk", "hand-over from a full disk",
 	"restore of 1 into 3 members", "restore of 3 into 5 members", "restore of 5 into 3 members",
 	"snapshot after a restore", "power loss before a term was synced",
+	"member degraded", "member recovered", "member handing-over", "member draining",
 }
 
 // uncovered returns the events of coverage and the disk plans that have not occurred.

@@ -1,9 +1,11 @@
 // Package cluster simulates clusters of three and five members with their clients, in virtual time. It has no code
 // outside its tests.
 //
-// Each member is node.Assemble on a simulated disk, database and transport. Actor turns, request handlers and clients
-// are coroutines that run one at a time, so a seed decides everything and replays on any machine, given the same commit
-// and Go version. A run starts a cluster, injects faults under load, heals it and waits for it to recover.
+// Each member is node.Assemble on a simulated disk, database and transport; its member actor joins, watches the quorum,
+// hands over and stops as in production. Actor turns, tasks, request handlers and clients are coroutines that run one
+// at a time, so a seed decides everything and replays on any machine, given the same commit and Go version.
+//
+// A run starts a cluster, injects faults under load, heals it and waits for it to recover.
 //
 // Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock, as
 // three users whose access changes meanwhile.
@@ -35,7 +37,8 @@
 //     or is cancelled as compacted.
 //   - No lease ends before the TTL its holder was told, counted from the request. A lock has one owner.
 //   - A request is applied at most once, and never if it was refused.
-//   - After healing, all requests are answered, every member writes and reads, and abandoned leases expire.
+//   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
+//     leases expire.
 //
 // Where only disks fail, and their syncs fit the request timeout:
 //
@@ -49,7 +52,7 @@
 //
 // # Limits
 //
-// The gateway (tokens, its permission checks, the Lock service, health, draining), the HTTP transport with its failure
+// The gateway (tokens, its permission checks, the Lock service, connections), the HTTP transport with its failure
 // detection and forwarded renewals, and bbolt do not run here. Clocks do not drift. Leaked goroutines, gauges after a
 // stop and memory bounds are not checked. A full disk refuses new files and commits, but never a write to an open WAL
 // segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.

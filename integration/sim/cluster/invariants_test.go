@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
 
+	lifecycle "troupe/internal/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -165,6 +166,7 @@ func (p *process) checkPublished() {
 		return
 	}
 	p.checkLeadership()
+	p.checkLife()
 	s := p.troupe.Store.State()
 	if p.serving {
 		if s.Revision < p.served {
@@ -180,6 +182,29 @@ func (p *process) checkPublished() {
 		p.readKeys()
 	}
 	p.checked = s
+}
+
+// checkLife compares the member actor's state with what it publishes.
+func (p *process) checkLife() {
+	state, published := p.troupe.Member.State(), p.troupe.Serving
+	if state == p.life {
+		return
+	}
+	p.w.note("member "+state.String(), p.member)
+	if p.life == lifecycle.Degraded && state == lifecycle.Serving {
+		p.w.note("member recovered", p.member)
+	}
+	p.life = state
+	switch state {
+	case lifecycle.Serving:
+		if self := p.troupe.Membership().Member(p.ID); !published.Ready() || self != nil && self.Name != p.Name {
+			p.w.fail(liveness, "%s serves as %+v, ready: %t", p.Name, self, published.Ready())
+		}
+	case lifecycle.Draining:
+		if !published.Stopping() {
+			p.w.fail(liveness, "%s drains, but has not turned unready", p.Name)
+		}
+	}
 }
 
 func (p *process) checkLeadership() {
@@ -290,7 +315,7 @@ func (w *world) requireOfAll(what string, condition func(*process) bool) {
 
 // checkRecovery runs after the faults have ended.
 func (w *world) checkRecovery() {
-	w.requireOfAll("all members serve", func(*process) bool { return true })
+	w.requireOfAll("all members serve", func(p *process) bool { return p.life == lifecycle.Serving })
 	w.requireOfAll("all members write and read", func(p *process) bool {
 		return w.writeRegisters(p, "root", w.newPut()) && w.readRegisters(p, "root")
 	})

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/membershippb"
 
 	"troupe/actors"
 	"troupe/cmd/node"
+	lifecycle "troupe/internal/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disktest"
@@ -51,7 +51,10 @@ type process struct {
 	startedAt    time.Duration
 	dead, paused bool
 	serving      bool
-	stopping     bool
+	// drained is set when the clients are gone, and stopping when the actors stop.
+	drained, stopping bool
+	// life is the member actor's state after the last turn.
+	life lifecycle.State
 	// deferred holds the timers, messages and tasks that came due during a pause.
 	deferred []func()
 	waiters  []waiter
@@ -106,21 +109,27 @@ func (p *process) main() {
 		w.fail(noFailStop, "%s does not start: %v", p.Name, err)
 		return
 	}
-	for !p.serving && !p.stopping {
-		w.spawn(p, p.publish)
-		w.sleep(cfg.Election)
+	life := p.troupe.Member
+	if life.Begin(p); life.AwaitServing(context.Background()) && !p.drained {
+		p.serving = true
+		w.spawn(p, p.watch)
 	}
+	outcome := life.AwaitStopped(context.Background())
+	p.stopping = true
+	if err := errors.Join(outcome.Failure, p.troupe.Stop(context.Background())); err != nil {
+		w.fail(noFailStop, "%s does not stop: %v", p.Name, err)
+	}
+	w.note("clean stop", p.member)
+	p.exit(false, w.upTo(time.Second))
 }
 
-// publish proposes the member's attributes. As in node.Run, clients are served once that entry is applied.
-func (p *process) publish() {
-	_, err := p.propose(&pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
-		Member_ID: uint64(p.ID), MemberAttributes: &membershippb.Attributes{Name: p.Name, ClientUrls: p.PeerURLs},
-	}})
-	if err == nil && !p.serving && !p.stopping {
-		p.serving = true
-		p.watch()
-	}
+// GoAway implements the member actor's Clients, which take a while to leave.
+func (p *process) GoAway(context.Context) { p.w.sleep(p.w.upTo(100 * time.Millisecond)) }
+
+// Stop implements the member actor's Clients.
+func (p *process) Stop(context.Context) error {
+	p.serving, p.drained = false, true
+	return nil
 }
 
 func (p *process) propose(r *pb.InternalRaftRequest) (*proto.Result, error) {
@@ -132,20 +141,14 @@ func (p *process) expelled(err error) {
 		p.w.fail(noFailStop, "%s was expelled: %v", p.Name, err)
 	}
 	p.retired = true
-	p.w.spawn(p, p.stop)
+	p.troupe.Member.Fail(err)
 }
 
-// stop is a clean shutdown. It runs in a task of p.
+// stop signals the process. It runs in a task of p.
 func (p *process) stop() {
-	if p.stopping || p.troupe == nil {
-		return
+	if p.troupe != nil {
+		p.troupe.Member.Shutdown(context.Canceled)
 	}
-	p.stopping, p.serving = true, false
-	if err := p.troupe.Stop(context.Background()); err != nil {
-		p.w.fail(noFailStop, "%s does not stop: %v", p.Name, err)
-	}
-	p.w.note("clean stop", p.member)
-	p.exit(false, p.w.upTo(time.Second))
 }
 
 // exit ends the process wherever its tasks are, and starts the next one after the downtime.

@@ -129,7 +129,7 @@ func (l stillLog) Checkpointed(c *Checkpointed) {
 	}
 }
 
-func startStill(t *testing.T, clock actors.Clock, file dbfile.File, died func(any)) (stillLog, Handle) {
+func startStill(t *testing.T, clock actors.Clock, file dbfile.File, died func(any)) (stillLog, Client) {
 	t.Helper()
 	log := stillLog{questions: make(chan func(error), 100), views: make(chan dbfile.FileView, 100)}
 	sys := actors.NewSystem(actors.Config{
@@ -255,7 +255,7 @@ func TestBackend_HandleHeldTooLongIsCutOff(t *testing.T) {
 
 // commitEmpty brings an entry that writes nothing into the file and gives the handle of that commit. The hash makes the
 // backend commit without waiting for a limit.
-func commitEmpty(t *testing.T, handle Handle, log stillLog, index proto.Index) dbfile.FileView {
+func commitEmpty(t *testing.T, handle Client, log stillLog, index proto.Index) dbfile.FileView {
 	t.Helper()
 	handle.Write(testWrite(index, 0, 0))
 	handle.Hash(emptyHash(actors.NewReply[HashResult]()))

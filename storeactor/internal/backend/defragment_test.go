@@ -331,7 +331,7 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 }
 
 // startWith starts a backend with a manual clock.
-func startWith(t *testing.T, cfg Config) Handle {
+func startWith(t *testing.T, cfg Config) Client {
 	t.Helper()
 	sys := actors.NewSystem(actors.Config{
 		Name: "test", Clock: actorstest.NewManualClock(), Fatal: func(_ string, reason any, _ []byte) { t.Error(reason) },

@@ -17,8 +17,6 @@ import (
 const (
 	// retryPause separates two attempts on the same leader. It is etcd's value.
 	retryPause = 50 * time.Millisecond
-	// leaderPoll is how often a running call checks for a new leader. Raft publishes its status without notifying.
-	leaderPoll = 10 * time.Millisecond
 	// warningPeriod is the least time between two log lines about calls that timed out.
 	warningPeriod = 5 * time.Second
 )
@@ -27,6 +25,8 @@ const (
 type Config struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
+	// WhileLeader is raftactor.Client.WhileLeader.
+	WhileLeader func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
 	// Timeout limits a call with all its attempts.
 	Timeout time.Duration
 	// CallsMax is how many calls run at a time. Others wait in order, within Timeout.
@@ -93,7 +93,7 @@ func (f *Forwarder) Do(ctx context.Context, call Call) error {
 // attempt tries the current leader once and pauses after a failure. A leader change ends a remote call or a pause.
 func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err error) {
 	status := f.cfg.Status()
-	sameLeader, cancel := f.whileLeader(ctx, status.Leader)
+	sameLeader, cancel := f.cfg.WhileLeader(ctx, status.Leader)
 	defer cancel()
 	if status.IsLeader() {
 		err = call.Local(ctx)
@@ -126,20 +126,4 @@ func (f *Forwarder) remote(ctx context.Context, leader proto.MemberID, call Call
 		}
 	}
 	return err
-}
-
-// whileLeader returns a context that ends when the leader is no longer the given one, which may be 0 for none.
-func (f *Forwarder) whileLeader(ctx context.Context, leader proto.MemberID) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer cancel()
-		for ticks := time.Tick(leaderPoll); f.cfg.Status().Leader == leader; {
-			select {
-			case <-ticks:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return ctx, cancel
 }

@@ -22,9 +22,24 @@ var (
 	errNotLeader = errors.New("not leader")
 )
 
+// leadership is who member 1 takes for the leader.
+type leadership struct {
+	atomic.Uint64
+	reign context.Context
+	end   context.CancelFunc
+}
+
+// change may be called once.
+func (l *leadership) change(to uint64) {
+	if l.Swap(to) != to {
+		l.end()
+	}
+}
+
 // newForwarder returns the forwarder of member 1 and its view of who leads.
-func newForwarder(first uint64) (*Forwarder, *atomic.Uint64) {
-	leader := new(atomic.Uint64)
+func newForwarder(first uint64) (*Forwarder, *leadership) {
+	leader := new(leadership)
+	leader.reign, leader.end = context.WithCancel(context.Background())
 	leader.Store(first)
 	members := &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2, PeerURLs: []string{"frozen"}},
 		{ID: 3, PeerURLs: []string{"down", "up"}}, {ID: 4, PeerURLs: []string{"down"}}}}
@@ -32,6 +47,13 @@ func newForwarder(first uint64) (*Forwarder, *atomic.Uint64) {
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: proto.MemberID(leader.Load())} },
 		Membership: func() *proto.Membership { return members },
 		Timeout:    3*retryPause - time.Millisecond, CallsMax: 2,
+		WhileLeader: func(ctx context.Context, id proto.MemberID) (context.Context, context.CancelFunc) {
+			ctx, cancel := context.WithCancel(ctx)
+			if uint64(id) == first {
+				context.AfterFunc(leader.reign, cancel)
+			}
+			return ctx, cancel
+		},
 	}), leader
 }
 
@@ -77,7 +99,7 @@ func TestDo(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f, leader := newForwarder(c.first)
-				time.AfterFunc(time.Millisecond, func() { leader.Store(c.then) })
+				time.AfterFunc(time.Millisecond, func() { leader.change(c.then) })
 				var attempts []string
 				if err := f.Do(t.Context(), recorded(&attempts)); !errors.Is(err, c.err) || !slices.Equal(attempts, c.attempts) {
 					t.Errorf("%v after %v, want %v after %v", err, attempts, c.err, c.attempts)

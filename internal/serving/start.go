@@ -2,42 +2,11 @@ package serving
 
 import (
 	"context"
-	"sync"
 	"time"
-
-	"troupe/gateway/internal/rpcerr"
 )
 
-// awaitStart waits until the member is ready or drains. A member that finds no leader may never become ready, so it
-// releases the held connections: the health service and Introspect must be able to say so. If it has data, it then
-// serves local calls. It does not earlier, because that data may be older than what it served before the restart.
-func (s *State) awaitStart(ticks <-chan time.Time) {
-	release := sync.OnceFunc(func() { close(s.Started) })
-	defer release()
-	for leaderless := 0; ; {
-		select {
-		case <-s.ready:
-			return
-		case <-s.Lifetime.Done():
-			return
-		case <-ticks:
-		}
-		if s.cfg.Raft.Status().Leader != 0 {
-			leaderless = 0
-		} else if leaderless++; leaderless >= quorumLostTicks {
-			if !s.isAlone.Load() && !s.cfg.SyncingVote() && s.cfg.MayServeAlone() {
-				s.cfg.Log.Warn().Msg("found no quorum; serving serializable reads, status and snapshots from local data, " +
-					"which may be stale")
-				s.isAlone.Store(true)
-				close(s.alone)
-			}
-			release()
-		}
-	}
-}
-
 // Alone reports whether the member has failed to find a quorum and is not ready yet. It serves local calls only.
-func (s *State) Alone() bool { return s.isAlone.Load() && !s.Ready() }
+func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 
 // AwaitReady waits until the member is ready. It fails if too many calls wait or the member drains.
 //
@@ -47,14 +16,14 @@ func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 	if !s.Ready() {
 		defer s.readyWaiters.Add(-1)
 		if s.readyWaiters.Add(1) > readyWaitersMax {
-			return rpcerr.ErrNotReady
+			return ErrNotReady
 		}
 		if err := s.awaitReadyOrAlone(ctx, local); err != nil {
 			return err
 		}
 	}
 	if s.Draining() {
-		return rpcerr.ErrDraining
+		return ErrDraining
 	}
 	return nil
 }
@@ -69,7 +38,7 @@ func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error 
 			}
 			paused = time.After(s.cfg.ElectionTimeout / 2)
 		case <-paused:
-			return rpcerr.ErrTryElsewhere
+			return ErrTryElsewhere
 		case <-s.ready:
 			return nil
 		case <-s.Lifetime.Done():

@@ -1,4 +1,4 @@
-package serving
+package member
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"troupe/gateway/internal/backend"
-	"troupe/gateway/internal/rpcerr"
+	"troupe/actors"
+	"troupe/internal/serving"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -28,16 +28,17 @@ type facts struct {
 	// othersLag says that no other voter is further.
 	othersLag bool
 	// dropping says that the WAL takes no entry since stuckAt, and silent that read rounds get no answer.
-	logFull, dropping, databaseBlocked, silent, syncingVote, soleVoter bool
+	logFull, dropping, databaseBlocked, silent, syncingVote, soleVoter, hasData, overloaded bool
 }
 
-// member is the raft and the store of a State.
+// member is the actor with a made-up raft and store.
 type member struct {
-	backend.RaftInfo
-	backend.StoreInfo
-	t     *testing.T
-	s     *State
-	began time.Time
+	t      *testing.T
+	s      *serving.State
+	client *Client
+	// prepared lets the start end.
+	prepared chan struct{}
+	began    time.Time
 
 	mu    sync.Mutex
 	facts facts
@@ -45,18 +46,25 @@ type member struct {
 
 func newMember(t *testing.T) *member {
 	m := &member{t: t, began: time.Now().Add(-time.Hour), facts: facts{leader: 2, term: 1}}
-	m.s = New(Config{Raft: m, Store: m, ElectionTimeout: time.Second, RequestTimeout: testRequestTimeout,
-		ProbeQuorum: true, SyncingVote: func() bool { return m.get().syncingVote },
-		PeerApplied:     func(context.Context, proto.Index) bool { return !m.get().othersLag },
-		DatabaseBlocked: func() bool { return m.get().databaseBlocked }})
-	t.Cleanup(m.s.Drain)
+	m.prepared = make(chan struct{})
+	m.s = serving.New(serving.Config{Raft: m, WaitApplied: m.WaitApplied, ElectionTimeout: time.Second,
+		RequestTimeout: testRequestTimeout})
+	var err error
+	m.client, err = Spawn(actors.NewSystem(actors.Config{}), Config{Serving: m.s, Observe: m.observe, Confirm: m.ReadIndex,
+		Election: time.Second, RequestTimeout: testRequestTimeout,
+		PeerApplied: func(context.Context, proto.Index) bool { return !m.get().othersLag },
+		Tasks:       map[Task]func(context.Context) error{Prepare: func(context.Context) error { <-m.prepared; return nil }}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { wantError(t, "stop", m.client.Stop(context.Background()), nil) })
+	m.client.Begin(nil)
 	return m
 }
 
 func readyMember(t *testing.T) *member {
 	m := newMember(t)
-	m.s.SetReady()
-	go m.s.MonitorQuorum()
+	close(m.prepared)
 	time.Sleep(time.Second + 10*time.Millisecond)
 	return m
 }
@@ -79,7 +87,7 @@ func (m *member) indexAt(at time.Time) proto.Index {
 
 func (m *member) Status() *proto.RaftStatus {
 	f := m.get()
-	s := &proto.RaftStatus{Member: 1, Leader: f.leader, Term: f.term, LogFull: f.logFull, Applied: m.State().Applied,
+	s := &proto.RaftStatus{Member: 1, Leader: f.leader, Term: f.term, LogFull: f.logFull, Applied: m.applied(),
 		Commit: m.indexAt(time.Now())}
 	if f.dropping {
 		s.Commit = m.indexAt(f.stuckAt)
@@ -87,14 +95,19 @@ func (m *member) Status() *proto.RaftStatus {
 	return s
 }
 
-func (m *member) State() backend.State {
+func (m *member) applied() proto.Index {
 	f := m.get()
-	at := time.Now().Add(-f.lag)
 	if !f.stuckAt.IsZero() {
-		at = f.stuckAt
+		return m.indexAt(f.stuckAt)
 	}
-	return backend.State{Applied: m.indexAt(at),
-		Membership: &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2, IsLearner: f.soleVoter}}}}
+	return m.indexAt(time.Now().Add(-f.lag))
+}
+
+func (m *member) observe() Facts {
+	f := m.get()
+	return Facts{Raft: m.Status(), Applied: m.applied(), SyncingVote: f.syncingVote, DatabaseBlocked: f.databaseBlocked,
+		MayServeAlone: f.hasData, Members: &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2,
+			IsLearner: f.soleVoter}}}}
 }
 
 func poll(ctx context.Context, done func() bool) error {
@@ -109,12 +122,15 @@ func poll(ctx context.Context, done func() bool) error {
 }
 
 func (m *member) ReadIndex(ctx context.Context) (proto.Index, error) {
+	if m.get().overloaded {
+		return 0, raftactor.ErrTooManyRequests
+	}
 	err := poll(ctx, func() bool { return !m.get().silent })
 	return m.indexAt(time.Now()), err
 }
 
 func (m *member) WaitApplied(ctx context.Context, index proto.Index) error {
-	return poll(ctx, func() bool { return m.State().Applied >= index })
+	return poll(ctx, func() bool { return m.applied() >= index })
 }
 
 func (m *member) serving(service string) bool {
@@ -126,8 +142,8 @@ func (m *member) serving(service string) bool {
 func (m *member) after(d time.Duration, serving bool) {
 	m.t.Helper()
 	time.Sleep(d)
-	if m.serving("") != serving || !m.serving(livenessService) {
-		m.t.Errorf("serving: %v, live: %v", m.serving(""), m.serving(livenessService))
+	if m.serving("") != serving || !m.serving("liveness") {
+		m.t.Errorf("serving: %v, live: %v", m.serving(""), m.serving("liveness"))
 	}
 }
 
@@ -160,24 +176,24 @@ func TestProgress_AMemberThatCannotKeepUpSendsClientsAway(t *testing.T) {
 				m.set(func(f *facts) { *f = c.fault; f.leader, f.term, f.stuckAt = 2, 1, time.Now() })
 				m.after(c.before, true)
 				read := make(chan error, 1)
-				go func() { read <- m.s.Linearize(t.Context()) }()
+				go func() { read <- m.s.Linearize(t.Context(), func() {}) }()
 				m.after(c.after-c.before, false)
-				wantError(t, "waiting read", <-read, rpcerr.ErrTryElsewhere)
-				wantError(t, "new read", m.s.Linearize(t.Context()), rpcerr.ErrTryElsewhere)
-				wantError(t, "watch", context.Cause(watch), rpcerr.ErrTryElsewhere)
-				wantError(t, "renewals", context.Cause(renewals), rpcerr.ErrTryElsewhere)
+				wantError(t, "waiting read", <-read, serving.ErrTryElsewhere)
+				wantError(t, "new read", m.s.Linearize(t.Context(), func() {}), serving.ErrTryElsewhere)
+				wantError(t, "watch", context.Cause(watch), serving.ErrTryElsewhere)
+				wantError(t, "renewals", context.Cause(renewals), serving.ErrTryElsewhere)
 
 				renewals = m.stream(m.s.EndRenewalsWhenBehind)
 				m.after(900*time.Millisecond, false)
 				wantError(t, "renewals of a client that came back", renewals.Err(), nil)
 				m.after(time.Minute, false)
-				wantError(t, "those renewals later", context.Cause(renewals), rpcerr.ErrTryElsewhere)
+				wantError(t, "those renewals later", context.Cause(renewals), serving.ErrTryElsewhere)
 
 				m.set(func(f *facts) { *f = facts{leader: 2, term: 1, lag: 20 * time.Second} })
 				m.after(time.Minute, false) // it moves, but too far behind
 				m.set(func(f *facts) { f.lag = 0 })
 				m.after(time.Second, true)
-				wantError(t, "read after the recovery", m.s.Linearize(t.Context()), nil)
+				wantError(t, "read after the recovery", m.s.Linearize(t.Context(), func() {}), nil)
 				wantError(t, "new watch", m.s.KeepingUp().Err(), nil)
 			})
 		})
@@ -197,7 +213,7 @@ func TestProgress_ClientsStayIfNoMemberIsBetter(t *testing.T) {
 				watch := m.stream(m.s.EndWhenBehind)
 				m.set(change)
 				m.after(time.Minute, true)
-				wantError(t, "read", m.s.Linearize(t.Context()), nil)
+				wantError(t, "read", m.s.Linearize(t.Context(), func() {}), nil)
 				wantError(t, "watch", watch.Err(), nil)
 			})
 		})
@@ -211,7 +227,7 @@ func TestProgress_NoMemberLeavesIfAllLag(t *testing.T) {
 		m.set(func(f *facts) { f.stuckAt, f.othersLag = time.Now(), true })
 		m.after(time.Minute, true)
 		wantError(t, "watch", watch.Err(), nil)
-		wantError(t, "read", m.s.Linearize(t.Context()), raftactor.ErrTimeout)
+		wantError(t, "read", m.s.Linearize(t.Context(), func() {}), raftactor.ErrTimeout)
 		m.set(func(f *facts) { f.othersLag = false })
 		m.after(time.Second, false)
 	})
@@ -222,7 +238,7 @@ func TestLinearize_EndsAtTheRequestTimeout(t *testing.T) {
 		m, began := readyMember(t), time.Now()
 		m.set(func(f *facts) { f.silent, f.stuckAt = true, began })
 		time.AfterFunc(2*time.Second, func() { m.set(func(f *facts) { f.silent = false }) })
-		wantError(t, "read", m.s.Linearize(t.Context()), raftactor.ErrTimeout)
+		wantError(t, "read", m.s.Linearize(t.Context(), func() {}), raftactor.ErrTimeout)
 		if took := time.Since(began); took != testRequestTimeout {
 			t.Errorf("it took %v", took)
 		}
@@ -265,4 +281,37 @@ func TestQuorumMonitor_OutlastsAnElectionOnSlowDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestQuorumMonitor_OutlastsElectionsButNotPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t)
+		close(m.prepared)
+		open := func(register func(context.CancelCauseFunc) func()) context.Context {
+			ctx, end := context.WithCancelCause(t.Context())
+			register(end)
+			return ctx
+		}
+		keepalive, watch := open(m.s.EndWithoutQuorum), open(m.s.EndWithoutLeader)
+		want := func(what string, milliseconds time.Duration, lost, keepaliveEnded, watchEnded bool) {
+			time.Sleep(milliseconds * time.Millisecond)
+			got := [3]bool{m.client.State() == Degraded, keepalive.Err() != nil, watch.Err() != nil}
+			if got != [3]bool{lost, keepaliveEnded, watchEnded} {
+				t.Errorf("%s: quorum lost, keepalive ended, watch ended: %v", what, got)
+			}
+		}
+		m.set(func(f *facts) { f.overloaded = true })
+		want("overload", 10_240, false, false, false)
+		m.set(func(f *facts) { f.overloaded, f.silent = false, true })
+		want("slow election", 2400, false, false, false)
+		m.set(func(f *facts) { f.silent = false })
+		want("new leader", 10, false, false, false)
+		m.set(func(f *facts) { f.silent = true })
+		want("partition", 2750, true, true, false)
+		keepalive = open(m.s.EndWithoutQuorum)
+		want("client reconnects at once", 1000, true, false, true)
+		want("and is shed again", 250, true, true, true)
+		m.set(func(f *facts) { f.silent = false })
+		want("healed", 10, false, true, true)
+	})
 }

@@ -1,0 +1,75 @@
+package node
+
+import (
+	"fmt"
+	"net"
+
+	"troupe/cmd/node/internal/certs"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
+	"troupe/cmd/node/internal/sockets"
+	"troupe/gateway"
+)
+
+// newGateway puts the gateway in front of the actors.
+func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
+	c := &t.cfg
+	space := &peers.LeaderSpace{Client: t.peers, Cluster: t.Meta.Cluster, Status: t.Raft.Status, Membership: t.Membership}
+	return gateway.New(gateway.Config{
+		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
+		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
+		Raft:     t.forwardingRaft(),
+		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
+		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
+		Actors: t.System, Registry: t.Registry, Log: t.log,
+		RequestBytesMax: config.RequestBytes(c), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
+		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: seams.memory.Gateway,
+		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
+		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
+		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
+		LogLevel:       seams.LogLevel,
+		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,
+		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
+		StopServingOnDefragment: c.StopServingOnDefragment,
+		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
+		Peers: t.peers, Reporter: localMember{t},
+		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
+		LeaderHasSpace: space.Available,
+		// A member that joins does not know the voters yet.
+		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",
+	})
+}
+
+// serveAll serves every socket in its own goroutine; a failure of one ends the member.
+func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
+	serve := func(l net.Listener, with func(net.Listener) error) {
+		go func() {
+			if err := with(l); err != nil {
+				t.Member.Fail(fmt.Errorf("serve %s: %w", l.Addr(), err))
+			}
+		}()
+	}
+	peerAPI, acceptor := t.peerHandler(), t.tls.peer.NewAcceptor(certs.PeerPort)
+	for _, s := range bound.Peers {
+		serve(s.Listener, func(l net.Listener) error {
+			if s.Secure {
+				return t.transport.ServeTLS(l, acceptor, peerAPI)
+			}
+			return t.transport.Serve(l, peerAPI)
+		})
+	}
+	serveGroup := func(group []*sockets.Socket, h gateway.Handshaker, with func(net.Listener) error) {
+		for _, s := range group {
+			l := s.Listener
+			if s.Secure {
+				l = gateway.WithTLS(l, h, s.Plain)
+			}
+			serve(l, with)
+		}
+	}
+	clients := t.tls.client.NewAcceptor(certs.ClientPort)
+	serveGroup(bound.Clients, clients, edge.ServeClients)
+	serveGroup(bound.Pages, clients, edge.ServePages)
+	serveGroup(bound.Metrics, t.tls.client.NewAcceptor(certs.MetricsPort), edge.ServeMetrics)
+	serveGroup(bound.Debug, t.tls.client.NewAcceptor(certs.DebugPort), edge.ServeDebug)
+}

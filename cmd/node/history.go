@@ -1,0 +1,42 @@
+package node
+
+import (
+	"errors"
+
+	"troupe/proto"
+	"troupe/storeactor"
+	"troupe/watchactor"
+)
+
+// history is the store's published state as the watch room reads it.
+type history struct{ store *storeactor.Client }
+
+// Position is part of watchactor.History.
+func (h history) Position() (revision, compacted proto.Revision) {
+	s := h.store.State()
+	return s.Revision, s.Compacted
+}
+
+// Events is part of watchactor.History. When the file's owner has just cut the handle off there is nothing to read for
+// a moment: the stream comes again, because its turn must not wait.
+func (h history) Events(r watchactor.Range, from, through proto.Revision, bytes int) (
+	[]proto.Event, proto.Revision, error) {
+	v := h.store.View()
+	defer v.Release()
+	events, next, err := v.Events(storeactor.NewKeyRange([]byte(r.Key), []byte(r.End)), from, through, bytes)
+	switch {
+	case errors.Is(err, storeactor.ErrViewCutOff):
+		return nil, from, nil
+	case errors.Is(err, storeactor.ErrCompacted):
+		return nil, 0, watchactor.ErrCompacted
+	default:
+		return events, next, err
+	}
+}
+
+// Value is part of watchactor.History.
+func (h history) Value(version proto.Version) ([]byte, bool) {
+	v := h.store.View()
+	defer v.Release()
+	return v.Value(version)
+}

@@ -1,0 +1,129 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
+
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
+	"troupe/internal/member"
+	"troupe/internal/serving"
+	"troupe/raftactor"
+)
+
+// spawnMember gives the member actor its facts, tasks and duties.
+func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) {
+	c := &t.cfg
+	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
+		WaitApplied: t.Store.WaitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c)})
+	cfg := member.Config{
+		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,
+		Tasks: map[member.Task]func(context.Context) error{
+			member.CheckData: t.checkData, member.Publish: t.publish, member.SettleVersion: t.Versions.Settle,
+			member.Prepare: t.prepare, member.HandOver: t.stepDown,
+		},
+		Duties:    t.hashChecks(),
+		Heartbeat: c.Heartbeat, Election: c.Election, RequestTimeout: config.RequestTimeout(c),
+		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
+		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry,
+	}
+	if seams.Simulation == nil {
+		cfg.PeerApplied = t.peerApplied
+		cfg.Tasks[member.PollVersions] = func(ctx context.Context) error {
+			versions.Poll(ctx)
+			t.Versions.Changed()
+			return nil
+		}
+		cfg.Duties = append(cfg.Duties, member.Duty{Run: t.tls.client.Watch}, member.Duty{Run: t.tls.peer.Watch})
+	}
+	if c.Backup.Dir != "" {
+		cfg.Duties = append(cfg.Duties, t.backups())
+	}
+	t.Member, err = member.Spawn(t.System, cfg)
+	return err
+}
+
+// facts is member.Config.Observe.
+//
+// A member that lacks its own client URLs has never caught up, and must not serve alone: its data is an arbitrary part
+// of the history, possibly from before authentication was enabled. A sole voter needs nobody else to become ready.
+func (t *Troupe) facts() member.Facts {
+	state, raft := t.Store.State(), t.Raft.Status()
+	self := state.Membership.Member(t.Meta.Member)
+	return member.Facts{Raft: raft, Members: state.Membership, Applied: state.Applied,
+		SyncingVote: t.Raft.SyncingVote(), DatabaseBlocked: t.Store.FileStatus().Crowded(),
+		MayServeAlone: t.restarted && t.hasOtherVoters() && self != nil && len(self.ClientURLs) > 0 &&
+			state.Applied >= raft.Commit}
+}
+
+func (t *Troupe) checkData(ctx context.Context) error {
+	if !t.restarted {
+		return nil
+	}
+	if self := t.Membership().Member(t.Meta.Member); self != nil {
+		config.WarnOfStoredPeerURLs(&t.cfg, t.log, *self)
+	}
+	return markInconsistent(t.checkHashAtStart(ctx))
+}
+
+func (t *Troupe) publish(ctx context.Context) error {
+	r := &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
+		Member_ID: uint64(t.Meta.Member),
+		MemberAttributes: &membershippb.Attributes{
+			Name: t.cfg.Name, ClientUrls: URLStrings(t.cfg.AdvertiseClientURLs),
+		},
+	}}
+	end := t.timer.start(r)
+	_, err := t.Raft.Propose(ctx, r)
+	end(err)
+	return err
+}
+
+func (t *Troupe) prepare(ctx context.Context) error {
+	config.WarnOfOtherCluster(&t.cfg, t.log, t.Membership())
+	t.defragmentAtStart(ctx)
+	t.Store.AdoptAlarm(t.Meta.Member)
+	return nil
+}
+
+func (t *Troupe) stepDown(ctx context.Context) error {
+	t.log.Info().Msg("leadership transfer starting")
+	err := t.Raft.StepDown(ctx)
+	switch {
+	case err == nil:
+		leader := t.Raft.Status().Leader
+		t.log.Info().Stringer("new-leader-member-id", leader).Str("new-leader-member-name", t.Membership().NameOf(leader)).
+			Msg("leadership transfer finished")
+	case errors.Is(err, raftactor.ErrBadTransferee):
+		t.log.Info().Msg("skipped leadership transfer; no other voter is connected")
+	default:
+		t.log.Warn().Err(err).Msg("leadership transfer failed")
+	}
+	return err
+}
+
+func (t *Troupe) peerVersions() *peers.Versions {
+	return &peers.Versions{Status: t.Raft.Status, Membership: t.Membership, Lifetime: max(time.Second, t.cfg.Election),
+		Ask: func(ctx context.Context, peerURL string) (string, error) {
+			versions, err := t.peers.Version(ctx, peerURL)
+			if err != nil {
+				t.log.Debug().Err(err).Msg("failed to get the version of a peer")
+			}
+			return versions.Server, err
+		}}
+}
+
+// explainNoLeader advises --force-new-cluster only if no peer is known to be running: it would split the cluster.
+func (t *Troupe) explainNoLeader() string {
+	if t.transport != nil {
+		if obstacle := t.transport.Obstacle(); obstacle != "" {
+			return "this member cannot reach a leader: " + obstacle
+		}
+	}
+	return "there is no leader: start a majority of the voters; only if they are lost for good, " +
+		"--force-new-cluster makes this member the only one again"
+}

@@ -1,0 +1,170 @@
+package node
+
+import (
+	"fmt"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/authactor"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/gateway"
+	"troupe/internal/nospace"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+	"troupe/watchactor"
+)
+
+// wire connects the actors. None runs before it returns, and they then start in this order: whoever is told before
+// whoever tells.
+func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
+	times, err := gateway.NewRequestTimes(t.Registry)
+	if err != nil {
+		return err
+	}
+	t.timer, t.Raft = timer{t.System.Clock(), times}, raftactor.NewClient()
+	versions := t.peerVersions()
+	for _, spawn := range []func() error{
+		func() error { return t.spawnStore(f, seams) },
+		func() error { return t.spawnWatch(seams) },
+		t.spawnAuth,
+		func() error { return t.spawnLeases(seams) },
+		func() error { return t.spawnRaft(f, seams) },
+		t.spawnCaretaker,
+		func() error { return t.spawnVersions(seams.Simulation.peerVersion(versions.Of)) },
+		func() error { return t.spawnMember(versions, seams) },
+	} {
+		if err := spawn(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// notify is what the store tells the other actors.
+func (t *Troupe) notify() storeactor.Notify {
+	alarm := &nospace.Alarm{Member: t.Meta.Member, QuotaBytes: config.Quota(&t.cfg), Log: t.log,
+		Note: func(id proto.RequestID) { t.Store.NoteQuotaRaise(id) },
+		Propose: func(r *pb.InternalRaftRequest, done func(error)) {
+			answer := actors.ReplyTo(func(_ *proto.Result, err error) { done(err) })
+			if err := t.Raft.ProposeTo(r, t.timer.answered(r, answer)); err != nil {
+				done(err)
+			}
+		}}
+	var members *proto.Membership // belongs to the store's turn
+	return storeactor.Notify{
+		Leases: func(changes []proto.LeaseChange) { t.Leases.Changed(changes) },
+		Events: func(b *proto.EventBatch) { t.Watch.Publish(b) },
+		Applied: func(index proto.Index) {
+			t.Raft.Applied(index)
+			t.Member.Applied(index)
+			if now := t.Membership(); now != members {
+				members = now
+				t.announceChange()
+			}
+		},
+		Checkpointed: t.Raft.Checkpointed,
+		SnapshotPast: t.Raft.SnapshotPast,
+		Installed: func(revision proto.Revision) {
+			t.Leases.Reload()
+			t.Watch.Reset(revision)
+		},
+		Logins: func(logins []proto.Login) { t.Auth.LoginsApplied(logins) },
+		AuthChanged: func() {
+			t.Auth.PolicyChanged()
+			t.Watch.AccessChanged()
+		},
+		NoSpace: alarm.Raise,
+	}
+}
+
+// announceChange wakes the actors that follow leadership and the membership.
+func (t *Troupe) announceChange() {
+	t.Member.Changed()
+	t.Versions.Changed()
+}
+
+func (t *Troupe) spawnStore(f *datafiles.Files, seams Seams) (err error) {
+	cfg := &t.cfg
+	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
+		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: seams.Simulation.notify(t.notify()),
+		LoadAuth:    authactor.LoadPolicy,
+		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
+		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
+		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
+		UnwrittenBytes: seams.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
+	})
+	if err != nil {
+		return fmt.Errorf("start the store: %w", err)
+	}
+	return nil
+}
+
+func (t *Troupe) spawnWatch(seams Seams) (err error) {
+	cfg := &t.cfg
+	t.Watch, err = watchactor.Spawn(t.System, watchactor.Config{
+		History: history{t.Store}, MaxRequestBytes: config.RequestBytes(cfg), ProgressInterval: cfg.WatchProgressInterval,
+		OutboxTotalBytes: seams.memory.WatchRings, QueueBytes: seams.memory.WatchQueues,
+		Random: seams.Random, Metrics: t.Registry, Log: t.log,
+	})
+	if err != nil {
+		return fmt.Errorf("start the watch hub: %w", err)
+	}
+	return nil
+}
+
+func (t *Troupe) spawnVersions(ofPeer func(*proto.Member) string) (err error) {
+	t.Versions, err = t.Raft.SpawnVersions(t.System, raftactor.VersionsConfig{
+		Membership: t.Membership, Member: t.Meta.Member, Version: CompatibleVersion,
+		ServerVersion: ofPeer,
+		EndInterval:   t.cfg.DowngradeCheckTime, Raft: timedRaft{t.Raft, t.timer}, Logger: t.log,
+	})
+	return err
+}
+
+func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
+	cfg := &t.cfg
+	if seams.Simulation == nil {
+		if err := t.newTransport(f.Plan.Members); err != nil {
+			return err
+		}
+	}
+	err := t.Raft.Spawn(t.System, seams.Simulation.raftConfig(raftactor.Config{
+		Meta: f.Meta, Disk: seams.Disk, Log: f.Log, SnapDir: f.SnapDir, Recovered: f.Recovered,
+		Bootstrap: f.Plan.Members, Joining: f.Plan.Joining,
+		AppliedAtStart: f.Restored.Index, Membership: f.Restored.Membership,
+		ElectionTicks: config.ElectionTicks(cfg), HeartbeatTicks: 1, TickInterval: cfg.Heartbeat,
+		NoPreVote: !cfg.PreVote, Patient: !cfg.ElectionTickAdvance, MaxLearners: noneIsNegative(cfg.MaxLearners),
+		NoStrictReconfig: !cfg.StrictReconfigCheck, NoFastFailover: !cfg.FastFailover,
+		SnapshotCount: cfg.SnapshotCount, CatchUpEntries: cfg.CatchUpEntries, RequestTimeout: config.RequestTimeout(cfg),
+		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: seams.memory.Raft(),
+		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
+		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport,
+		Expelled:     func(err error) { t.Member.Fail(err) },
+		AskLearner:   t.learnerAsker(),
+		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
+		CatchUpBytes: config.WALCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
+		Logger: t.log, Metrics: t.Registry,
+		LeadershipChanged: func() {
+			t.announceChange()
+			t.Leases.Led(t.Raft.Status().LeaderTerm)
+		},
+	}))
+	if err != nil {
+		return fmt.Errorf("start raft: %w", err)
+	}
+	return nil
+}
+
+// noneIsNegative turns a flag's "0 means none" into raftactor's negative number.
+func noneIsNegative(n int) int {
+	if n == 0 {
+		return -1
+	}
+	return n
+}
+
+// kept turns the flags' "0 keeps all" into raftactor's negative number.
+func kept(files int) int { return noneIsNegative(files) }

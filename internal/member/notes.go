@@ -1,0 +1,53 @@
+package member
+
+type noteKind uint8
+
+const (
+	noteUnpublished noteKind = iota
+	noteAlone
+	noteQuorumLost
+	noteQuorumRegained
+	noteSlowApply
+	noteDiskFull
+	noteCaughtUp
+	noteRemoved
+	noteStopping
+	noteCutOff
+)
+
+// log writes the line of a note.
+func (a *actor) log(n note) {
+	const behind = "this member cannot keep up with the cluster; reporting NOT_SERVING and sending clients to " +
+		"other members"
+	log, raft := &a.cfg.Log, a.core.facts.Raft
+	switch n.kind {
+	case noteUnpublished:
+		line := log.Warn().Err(n.err)
+		if raft.Leader == 0 && a.cfg.ExplainNoLeader != nil {
+			line = line.Str("hint", a.cfg.ExplainNoLeader())
+		}
+		line.Msg("could not publish this member to the cluster yet, trying again")
+	case noteAlone:
+		log.Warn().Msg("found no quorum; serving serializable reads, status and snapshots from local data, " +
+			"which may be stale")
+	case noteQuorumLost:
+		log.Warn().Bool("disk-stalled", raft.DiskStalledTicks > 0).
+			Msg("lost contact with the quorum; reporting NOT_SERVING and ending streams that need a leader")
+	case noteQuorumRegained:
+		log.Info().Msg("regained contact with the quorum")
+	case noteSlowApply:
+		log.Warn().Str("reason", "it has not applied committed entries within the request timeout").Msg(behind)
+	case noteDiskFull:
+		log.Warn().Str("reason", "its disk is full").Msg(behind)
+	case noteCaughtUp:
+		log.Info().Msg("this member has caught up with the cluster")
+	case noteRemoved:
+		log.Warn().Err(n.err).Msg("server error")
+		log.Warn().Str("data-dir", a.cfg.DataDir).Str("wal-dir", a.cfg.WALDir).
+			Msg("data-dir used by this member must be removed")
+	case noteStopping:
+		log.Info().AnErr("error", a.core.stop.cause).AnErr("signal", a.core.stop.signal).Msg("stopping")
+	case noteCutOff:
+		log.Warn().Err(n.err).Msg("requests were cut off")
+	}
+}

@@ -1,0 +1,57 @@
+package serving
+
+import (
+	"context"
+	"time"
+
+	"troupe/raftactor"
+)
+
+// period is a time during which the member keeps up. Its context ends with ErrTryElsewhere.
+type period struct {
+	ctx context.Context
+	end context.CancelCauseFunc
+}
+
+func newPeriod() *period {
+	ctx, end := context.WithCancelCause(context.Background())
+	return &period{ctx, end}
+}
+
+// Behind reports whether the member cannot keep up with the cluster.
+func (s *State) Behind() bool { return s.published.Load().Behind }
+
+// KeepingUp returns a context that ends when the member is behind, with ErrTryElsewhere as its cause.
+func (s *State) KeepingUp() context.Context { return s.period.Load().ctx }
+
+// EndWhenBehind ends a stream or a wait with ErrTryElsewhere when the member is behind, until stop is called.
+func (s *State) EndWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
+	return context.AfterFunc(s.KeepingUp(), func() { end(ErrTryElsewhere) })
+}
+
+// EndRenewalsWhenBehind is EndWhenBehind, but leaves a stream that opens on such a member one election timeout.
+// Renewals are forwarded to the leader, so a client that knows no other member keeps its leases.
+func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
+	if !s.Behind() {
+		return s.EndWhenBehind(end)
+	}
+	return time.AfterFunc(s.cfg.ElectionTimeout, func() { end(ErrTryElsewhere) }).Stop
+}
+
+// LimitWait runs a wait for an index that is part of a call which began at the given time. The wait fails with
+// ErrTimeout at the request timeout, and with ErrTryElsewhere when the member is behind or alone.
+func (s *State) LimitWait(ctx context.Context, began time.Time, wait func(context.Context) error) error {
+	if err := s.refuseIfAlone(ctx); err != nil {
+		return err
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	defer s.EndWhenBehind(end)()
+	timeout := time.AfterFunc(s.cfg.RequestTimeout-time.Since(began), func() { end(raftactor.ErrTimeout) })
+	defer timeout.Stop()
+	err := wait(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}

@@ -1,0 +1,168 @@
+package serving
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+// transferWait is the shortest wait of a call that requires a leader: a transfer takes a round trip and two syncs.
+const transferWait = 200 * time.Millisecond
+
+// The member actor counts the time without a confirmation by the quorum in ticks.
+const (
+	// TicksPerElection is the number of ticks in an election timeout.
+	TicksPerElection = 4
+	// QuorumLostTicks without a confirmation mean that the quorum is lost. An election starts within two timeouts.
+	QuorumLostTicks = 10
+	// leaderLostTicks end the watches that require a leader. clientv3 does not resume them, so they outlast a split vote.
+	leaderLostTicks = 14
+)
+
+// quorumStreams are the streams that need a quorum.
+type quorumStreams struct {
+	mu      sync.Mutex
+	streams map[*quorumStream]struct{}
+}
+
+// quorumStream is a stream that ends when the quorum has been unconfirmed for a number of ticks.
+type quorumStream struct {
+	end   context.CancelCauseFunc
+	after int
+	// spared is the number of ticks that it survives in any case.
+	spared int
+}
+
+// register adds a stream and returns the function that removes it.
+func (s *State) register(end context.CancelCauseFunc, after int) (remove func()) {
+	q := &s.streams
+	stream := &quorumStream{end: end, after: after}
+	if s.quorumLost() {
+		stream.spared = TicksPerElection // paces a client that reconnects without a pause
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.streams == nil {
+		q.streams = make(map[*quorumStream]struct{})
+	}
+	q.streams[stream] = struct{}{}
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		delete(q.streams, stream)
+	}
+}
+
+// Shed ends the streams that do not outlast so many ticks without a quorum. The member actor calls it at each.
+func (s *State) Shed(unconfirmed int) {
+	q := &s.streams
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for stream := range q.streams {
+		if stream.spared > 0 {
+			stream.spared--
+		} else if unconfirmed >= stream.after {
+			stream.end(ErrNoLeader)
+		}
+	}
+}
+
+func (s *State) quorumLost() bool { return s.published.Load().QuorumLost }
+
+// RequireLeader returns ErrNoLeader for a call that asked for a leader when none can be reached. It waits through a
+// leadership transfer, which leaves every member without a leader for a moment. It uses at most half of the caller's
+// time, so that the caller learns the reason and can try another member.
+func (s *State) RequireLeader(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	for began := time.Now(); ctx.Err() == nil; {
+		r, leader := s.published.Load(), s.cfg.Raft.Status().Leader
+		var wait time.Duration
+		switch {
+		case leader != 0 && !r.QuorumLost:
+			return nil
+		case leader != 0:
+			wait = transferWait // a partition may have just healed
+		case !r.QuorumLost:
+			wait = max(transferWait, s.cfg.ElectionTimeout)
+		}
+		if time.Since(began) >= wait {
+			break
+		}
+		same, cancel := s.cfg.WhileLeader(ctx, leader)
+		select {
+		case <-same.Done():
+		case <-r.replaced:
+		case <-time.After(wait - time.Since(began)):
+		}
+		cancel()
+	}
+	return ErrNoLeader
+}
+
+// AwaitLeader returns the leader once one is known, or 0 if ctx ends first.
+func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
+	for s.cfg.Raft.Status().Leader == 0 && ctx.Err() == nil {
+		none, cancel := s.cfg.WhileLeader(ctx, 0)
+		<-none.Done()
+		cancel()
+	}
+	return s.cfg.Raft.Status().Leader
+}
+
+// readIndex times out early while the quorum is lost, so that clientv3 retries the read on its next endpoint. Refusing
+// at once would make clients spin, and use up their retries, when no member has a quorum.
+func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
+	if !s.quorumLost() {
+		return s.cfg.Raft.ReadIndex(ctx)
+	}
+	limited, cancel := context.WithTimeout(ctx, s.cfg.ElectionTimeout/2)
+	defer cancel()
+	index, err := s.cfg.Raft.ReadIndex(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = raftactor.ErrTimeout
+	}
+	return index, err
+}
+
+// Linearize waits until the published state holds everything that was acknowledged before the call, for at most
+// the request timeout. It calls confirmed between the read round and the wait for its index.
+func (s *State) Linearize(ctx context.Context, confirmed func()) error {
+	if s.Behind() {
+		return ErrTryElsewhere
+	}
+	if err := s.refuseIfAlone(ctx); err != nil {
+		return err
+	}
+	began := time.Now()
+	index, err := s.readIndex(ctx)
+	if err != nil {
+		return err
+	}
+	confirmed()
+	if s.cfg.Raft.Status().Applied >= index {
+		return s.cfg.WaitApplied(ctx, index) // returns at once, so it needs no timer
+	}
+	return s.LimitWait(ctx, began, func(ctx context.Context) error { return s.cfg.WaitApplied(ctx, index) })
+}
+
+// HasLeader reports whether a leader is known and the quorum is not lost.
+func (s *State) HasLeader(status *proto.RaftStatus) bool {
+	return status.Leader != 0 && !s.quorumLost()
+}
+
+// EndWithoutQuorum ends a stream as soon as the quorum is lost, until remove is called.
+func (s *State) EndWithoutQuorum(end context.CancelCauseFunc) (remove func()) {
+	return s.register(end, QuorumLostTicks)
+}
+
+// EndWithoutLeader is EndWithoutQuorum one election timeout later, for streams that clients do not resume.
+func (s *State) EndWithoutLeader(end context.CancelCauseFunc) (remove func()) {
+	return s.register(end, leaderLostTicks)
+}
