@@ -8,7 +8,7 @@ import (
 
 // Builder makes a tree from keys in ascending order, several times faster than Set. It fills nodes to three quarters,
 // so that the first insertions do not split them. The zero value is ready.
-type Builder[R comparable] struct {
+type Builder[R Ref] struct {
 	// leaves are finished, and each is followed by its separator.
 	leaves     []*node[R]
 	separators []string
@@ -37,7 +37,9 @@ func (b *Builder[R]) Add(key, data []byte, ref R) {
 }
 
 func (b *Builder[R]) finishLeaf() {
-	b.leaves = append(b.leaves, &node[R]{keys: b.keys, records: slices.Clone(b.records), refs: slices.Concat(b.refs)})
+	b.leaves = append(b.leaves, &node[R]{
+		keys: b.keys, deleted: countDeleted(b.refs...), records: slices.Clone(b.records), refs: slices.Concat(b.refs),
+	})
 	b.records, b.refs, b.keys = b.records[:0], b.refs[:0], 0
 }
 

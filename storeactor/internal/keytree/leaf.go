@@ -114,8 +114,8 @@ func (n *node[R]) splice(from, to int, with []byte) {
 	copy(n.records[from:], with)
 }
 
-// setInLeaf inserts or replaces a key, and reports whether it is new.
-func (n *node[R]) setInLeaf(key, data []byte, ref R) bool {
+// setInLeaf inserts or replaces a key, and returns the reference that it had.
+func (n *node[R]) setInLeaf(key, data []byte, ref R) (replaced R, found bool) {
 	var none R
 	var buffer [editBytes]byte
 	p := n.seek(key)
@@ -125,10 +125,14 @@ func (n *node[R]) setInLeaf(key, data []byte, ref R) bool {
 	if end < len(n.records) {
 		old, end = decode(n.records, end)
 	}
-	switch hadRef := p.found && old.hasRef; {
+	hadRef := p.found && old.hasRef
+	if hadRef {
+		replaced = n.refs[p.refs]
+	}
+	switch {
 	case hadRef && r.hasRef:
 		if n.refs[p.refs] = ref; string(old.data) == string(data) {
-			return false
+			return replaced, true
 		}
 	case hadRef:
 		n.deleteRef(p.refs)
@@ -143,7 +147,7 @@ func (n *node[R]) setInLeaf(key, data []byte, ref R) bool {
 		edit = old.sharing(p.after).appendTo(edit)
 	}
 	n.splice(p.offset, end, edit)
-	return !p.found
+	return replaced, p.found
 }
 
 // deleteInLeaf removes a key that the leaf has.
@@ -194,10 +198,10 @@ func (n *node[R]) splitLeaf() (separator string, right *node[R]) {
 	separator = string(key[:first.shared+1])
 	first.shared, first.suffix = 0, key
 	right = &node[R]{
-		owner: n.owner, keys: n.keys - half, refs: slices.Concat(n.refs[refs:]),
+		owner: n.owner, keys: n.keys - half, deleted: countDeleted(n.refs[refs:]...), refs: slices.Concat(n.refs[refs:]),
 		records: slices.Concat(first.appendTo(buffer[:0]), n.records[next:]),
 	}
-	n.keys, n.refs = half, slices.Concat(n.refs[:refs])
+	n.keys, n.deleted, n.refs = half, n.deleted-right.deleted, slices.Concat(n.refs[:refs])
 	n.records, n.borrowed = slices.Clone(n.records[:offset]), false
 	return separator, right
 }

@@ -11,11 +11,11 @@ const (
 )
 
 // node is a leaf or a branch. Only the root may be empty, and then it is a leaf.
-type node[R comparable] struct {
+type node[R Ref] struct {
 	// owner identifies the one tree that may change the node in place; 0 is none.
 	owner uint64
-	// keys counts the keys in and below the node.
-	keys int
+	// keys counts the keys in and below the node, and deleted those of them whose reference says so.
+	keys, deleted int
 
 	// children is nil in a leaf. The keys below children[i+1] are at least separators[i], and those below children[i]
 	// are less. Copies of a node share separators, which is therefore never changed in place.
@@ -37,7 +37,7 @@ func (n *node[R]) ownedBy(owner uint64) *node[R] {
 		return n
 	}
 	return &node[R]{
-		owner: owner, keys: n.keys, children: slices.Clone(n.children), separators: n.separators,
+		owner: owner, keys: n.keys, deleted: n.deleted, children: slices.Clone(n.children), separators: n.separators,
 		records: n.records, refs: slices.Clone(n.refs), borrowed: true,
 	}
 }
@@ -63,23 +63,24 @@ func (n *node[R]) childFor(key []byte) int {
 	return low
 }
 
-// set inserts or replaces a key, and reports whether it is new. The caller splits the node if it is then too large.
-func (n *node[R]) set(key, data []byte, ref R) (added bool) {
+// set inserts or replaces a key, and returns the changes of the counts. The caller splits a node that is too large.
+func (n *node[R]) set(key, data []byte, ref R) (keys, deleted int) {
 	if n.leaf() {
-		added = n.setInLeaf(key, data, ref)
+		replaced, found := n.setInLeaf(key, data, ref)
+		if deleted = countDeleted(ref) - countDeleted(replaced); !found {
+			keys = 1
+		}
 	} else {
 		i := n.childFor(key)
 		child := n.ownChild(i)
-		if added = child.set(key, data, ref); child.tooLarge() {
+		if keys, deleted = child.set(key, data, ref); child.tooLarge() {
 			separator, right := child.split()
 			n.children = slices.Insert(n.children, i+1, right)
 			n.separators = slices.Concat(n.separators[:i], []string{separator}, n.separators[i:])
 		}
 	}
-	if added {
-		n.keys++
-	}
-	return added
+	n.keys, n.deleted = n.keys+keys, n.deleted+deleted
+	return keys, deleted
 }
 
 func (n *node[R]) tooLarge() bool {
@@ -101,23 +102,24 @@ func (n *node[R]) split() (separator string, right *node[R]) {
 }
 
 // newBranch makes a branch from copies of the slices.
-func newBranch[R comparable](owner uint64, children []*node[R], separators []string) *node[R] {
+func newBranch[R Ref](owner uint64, children []*node[R], separators []string) *node[R] {
 	n := &node[R]{owner: owner, children: slices.Clone(children), separators: slices.Clone(separators)}
 	for _, child := range children {
-		n.keys += child.keys
+		n.keys, n.deleted = n.keys+child.keys, n.deleted+child.deleted
 	}
 	return n
 }
 
-// delete removes a key that is in or below the node. The caller drops the node if it is then empty.
-func (n *node[R]) delete(key []byte) {
-	if n.keys--; n.leaf() {
+// delete removes a key that is in or below the node; deleted is 1 if it counts as deleted. The caller drops the node
+// if it is then empty.
+func (n *node[R]) delete(key []byte, deleted int) {
+	if n.keys, n.deleted = n.keys-1, n.deleted-deleted; n.leaf() {
 		n.deleteInLeaf(key)
 		return
 	}
 	i := n.childFor(key)
 	child := n.ownChild(i)
-	switch child.delete(key); {
+	switch child.delete(key, deleted); {
 	case child.keys == 0:
 		n.dropChild(i)
 	case !child.small():
@@ -151,7 +153,7 @@ func (n *node[R]) joinChildren(i int) {
 		left.children = slices.Concat(left.children, right.children)
 		left.separators = slices.Concat(left.separators, n.separators[i:i+1], right.separators)
 	}
-	left.keys += right.keys
+	left.keys, left.deleted = left.keys+right.keys, left.deleted+right.deleted
 	n.dropChild(i + 1)
 }
 

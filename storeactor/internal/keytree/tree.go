@@ -2,9 +2,34 @@ package keytree
 
 import "sync/atomic"
 
+// Ref is the reference of a key.
+type Ref interface {
+	comparable
+	// Deleted reports whether Rank and Live leave the key out. The result must never change. It is not called on the zero
+	// value.
+	Deleted() bool
+}
+
+// NoRef is the Ref of a tree without references.
+type NoRef struct{}
+
+// Deleted implements Ref.
+func (NoRef) Deleted() bool { return false }
+
+// countDeleted returns how many of the references are deleted.
+func countDeleted[R Ref](refs ...R) (n int) {
+	var none R
+	for _, ref := range refs {
+		if ref != none && ref.Deleted() {
+			n++
+		}
+	}
+	return n
+}
+
 // Tree maps each key to a few bytes of data and a reference; the zero R means no reference. It has no lock: one
 // goroutine changes a tree, while any number may read the copies that it has made.
-type Tree[R comparable] struct {
+type Tree[R Ref] struct {
 	root  *node[R]
 	owner uint64
 }
@@ -13,7 +38,7 @@ type Tree[R comparable] struct {
 var owners atomic.Uint64
 
 // New returns an empty tree.
-func New[R comparable]() *Tree[R] { return &Tree[R]{root: &node[R]{}, owner: owners.Add(1)} }
+func New[R Ref]() *Tree[R] { return &Tree[R]{root: &node[R]{}, owner: owners.Add(1)} }
 
 // Copy returns an independent tree in constant time. It counts as a change of t.
 func (t *Tree[R]) Copy() *Tree[R] {
@@ -23,6 +48,9 @@ func (t *Tree[R]) Copy() *Tree[R] {
 
 // Len returns the number of keys.
 func (t *Tree[R]) Len() int { return t.root.keys }
+
+// Live returns the number of keys that are not deleted.
+func (t *Tree[R]) Live() int { return t.root.keys - t.root.deleted }
 
 // Get looks a key up. The data is read-only, and valid until the tree changes.
 func (t *Tree[R]) Get(key []byte) (data []byte, ref R, found bool) {
@@ -41,17 +69,18 @@ func (t *Tree[R]) Get(key []byte) (data []byte, ref R, found bool) {
 	return r.data, ref, true
 }
 
-// Rank returns the number of keys that are less than key.
+// Rank returns the number of keys that are less than key and not deleted.
 func (t *Tree[R]) Rank(key []byte) int {
 	n, rank := t.root, 0
 	for !n.leaf() {
 		i := n.childFor(key)
 		for _, child := range n.children[:i] {
-			rank += child.keys
+			rank += child.keys - child.deleted
 		}
 		n = n.children[i]
 	}
-	return rank + n.seek(key).keys
+	p := n.seek(key)
+	return rank + p.keys - countDeleted(n.refs[:p.refs]...)
 }
 
 // Ascend calls f for each key that is at least from, in order, until f returns false. Key and data are read-only, and
@@ -71,11 +100,12 @@ func (t *Tree[R]) Set(key, data []byte, ref R) {
 
 // Delete removes a key, if the tree has it.
 func (t *Tree[R]) Delete(key []byte) {
-	if _, _, found := t.Get(key); !found {
+	_, ref, found := t.Get(key)
+	if !found {
 		return
 	}
 	t.root = t.root.ownedBy(t.owner)
-	t.root.delete(key)
+	t.root.delete(key, countDeleted(ref))
 	for len(t.root.children) == 1 {
 		t.root = t.root.children[0]
 	}

@@ -10,14 +10,19 @@ import (
 	"testing"
 )
 
+// number is a reference. Multiples of three are deleted.
+type number int
+
+func (n number) Deleted() bool { return n%3 == 0 }
+
 type value struct {
 	data string
-	ref  int
+	ref  number
 }
 
 // modelled is a tree and the map that it must equal.
 type modelled struct {
-	tree *Tree[int]
+	tree *Tree[number]
 	want map[string]value
 }
 
@@ -37,8 +42,9 @@ func (m modelled) delete(key string) {
 func (m modelled) check(t *testing.T, probes ...string) {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(m.want))
-	if checkNode(t, m.tree.root); m.tree.Len() != len(keys) {
-		t.Fatalf("%d keys, want %d", m.tree.Len(), len(keys))
+	live := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return countDeleted(m.want[key].ref) == 1 })
+	if checkNode(t, m.tree.root); m.tree.Len() != len(keys) || m.tree.Live() != len(live) {
+		t.Fatalf("%d keys and %d live, want %d and %d", m.tree.Len(), m.tree.Live(), len(keys), len(live))
 	}
 	m.checkWalk(t, "", keys)
 	for _, probe := range probes {
@@ -46,8 +52,8 @@ func (m modelled) check(t *testing.T, probes ...string) {
 		if data, ref, found := m.tree.Get([]byte(probe)); found != want || (value{string(data), ref}) != m.want[probe] {
 			t.Fatalf("Get(%q) = %q, %d, %t; want %v, %t", probe, data, ref, found, m.want[probe], want)
 		}
-		if got := m.tree.Rank([]byte(probe)); got != rank {
-			t.Fatalf("Rank(%q) = %d, want %d", probe, got, rank)
+		if want, _ := slices.BinarySearch(live, probe); m.tree.Rank([]byte(probe)) != want {
+			t.Fatalf("Rank(%q) = %d, want %d", probe, m.tree.Rank([]byte(probe)), want)
 		}
 		m.checkWalk(t, probe, keys[rank:min(rank+2*leafKeysMax, len(keys))])
 	}
@@ -55,7 +61,7 @@ func (m modelled) check(t *testing.T, probes ...string) {
 
 func (m modelled) checkWalk(t *testing.T, from string, keys []string) {
 	t.Helper()
-	m.tree.Ascend([]byte(from), func(key, data []byte, ref int) bool {
+	m.tree.Ascend([]byte(from), func(key, data []byte, ref number) bool {
 		if len(keys) == 0 || string(key) != keys[0] || (value{string(data), ref}) != m.want[keys[0]] {
 			t.Fatalf("from %q: got %q = %q, %d; want %q", from, key, data, ref, keys[:min(1, len(keys))])
 		}
@@ -68,7 +74,7 @@ func (m modelled) checkWalk(t *testing.T, from string, keys []string) {
 }
 
 // checkNode checks the counts and sizes, and that each shared prefix is the longest possible, which seek relies on.
-func checkNode(t *testing.T, n *node[int]) {
+func checkNode(t *testing.T, n *node[number]) {
 	keys := 0
 	for _, child := range n.children {
 		if checkNode(t, child); child.keys == 0 {
@@ -107,12 +113,12 @@ func randomKey(random *rand.Rand) string {
 // their own contents.
 func TestTree_EqualsAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	m := modelled{New[int](), map[string]value{}}
+	m := modelled{New[number](), map[string]value{}}
 	var copies []modelled
 	step := func(i int) {
 		if i%500 == 0 {
 			copies = append(copies, m.copy())
-			copies[random.IntN(len(copies))].set(randomKey(random), value{"copy", i})
+			copies[random.IntN(len(copies))].set(randomKey(random), value{"copy", number(i)})
 		} else if random.IntN(20) == 0 {
 			m.tree.Copy()
 		}
@@ -123,7 +129,8 @@ func TestTree_EqualsAMap(t *testing.T) {
 				m.delete(randomKey(random))
 				continue
 			}
-			m.set(randomKey(random), value{strings.Repeat("d", random.IntN(4)*random.IntN(30)), random.IntN(2) * i})
+			data := strings.Repeat("d", random.IntN(4)*random.IntN(30))
+			m.set(randomKey(random), value{data, number(random.IntN(2) * i)})
 		}
 		if m.tree.root.children[0].leaf() {
 			t.Fatal("the tree has only two levels")
@@ -145,7 +152,7 @@ func TestTree_EqualsAMap(t *testing.T) {
 	}
 }
 
-func countLeaves(n *node[int]) (leaves int) {
+func countLeaves(n *node[number]) (leaves int) {
 	for _, child := range n.children {
 		leaves += countLeaves(child)
 	}
@@ -154,7 +161,7 @@ func countLeaves(n *node[int]) (leaves int) {
 
 func TestTree_ScatteredDeletionsJoinLeaves(t *testing.T) {
 	const keys, every = 20_000, 50
-	m := modelled{New[int](), map[string]value{}}
+	m := modelled{New[number](), map[string]value{}}
 	for i := range keys {
 		m.set(fmt.Sprintf("%06d", i), value{})
 	}
@@ -171,7 +178,7 @@ func TestTree_ScatteredDeletionsJoinLeaves(t *testing.T) {
 
 // A write next to a very long key must not keep copying it.
 func TestTree_LongKeysGetLeavesOfTheirOwn(t *testing.T) {
-	m := modelled{New[int](), map[string]value{}}
+	m := modelled{New[number](), map[string]value{}}
 	for i := range 100 {
 		m.set(fmt.Sprintf("%03d%s", i*37%100, strings.Repeat("k", leafBytesMax)), value{})
 	}
@@ -192,10 +199,10 @@ func TestBuilder_MakesATreeThatCanBeChanged(t *testing.T) {
 			if size == 3000 {
 				key = randomKey(random)
 			}
-			want[key] = value{strings.Repeat("d", i%5), i % 3}
+			want[key] = value{strings.Repeat("d", i%5), number(i % 4)}
 		}
 		keys := slices.Sorted(maps.Keys(want))
-		var b Builder[int]
+		var b Builder[number]
 		for _, key := range keys {
 			b.Add([]byte(key), []byte(want[key].data), want[key].ref)
 		}
@@ -203,7 +210,7 @@ func TestBuilder_MakesATreeThatCanBeChanged(t *testing.T) {
 		m.check(t, keys...)
 		for i, key := range slices.Backward(keys) {
 			if m.delete(key); i%3 == 0 {
-				m.set(key+"+", value{"new", i})
+				m.set(key+"+", value{"new", number(i)})
 			}
 		}
 		m.check(t, keys...)

@@ -103,13 +103,9 @@ func (m *Machine) compactEntry(e *keyEntry, rev proto.Revision, dropped []proto.
 	case after == e:
 	case after == nil:
 		m.tree.Delete(e.key)
-		m.unbury(e)
 		return dropped
-	case after.alive():
-		m.tree.Set(after)
 	default:
 		m.tree.Set(after)
-		m.bury(after)
 	}
 	m.obsolete.add(after, rev+1)
 	return dropped

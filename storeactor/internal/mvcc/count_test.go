@@ -71,14 +71,11 @@ func checkCounts(t *testing.T, r *reader, random *rand.Rand) {
 	r.tree.Ascend(nil, func(e *keyEntry) bool {
 		if !e.alive() {
 			dead++
-			if _, _, ok := r.dead.Get(e.key); !ok {
-				t.Fatalf("the dead entry of %s is not known", e.key)
-			}
 		}
 		return true
 	})
-	if r.dead.Len() != dead {
-		t.Fatalf("%d entries are called dead, %d are", r.dead.Len(), dead)
+	if called := r.tree.Len() - r.tree.keys().Live(); called != dead {
+		t.Fatalf("%d entries are called dead, %d are", called, dead)
 	}
 	for range 20 {
 		from, end := []byte(countKey(random.IntN(3*countWalkMax))), []byte(countKey(random.IntN(3*countWalkMax)))

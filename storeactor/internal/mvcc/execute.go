@@ -19,11 +19,9 @@ import (
 //
 // A turn is: execute any number of batches, then publish once. What execution has to say to others collects in `out`.
 type Machine struct {
-	reader // tree, dead, recent, cache, file, revision, compacted: the live ones
+	reader // tree, recent, cache, file, revision, compacted: the live ones
 	leases leaseTable
 	alarms []Alarm
-	// deadPublished is a copy of dead that readers have; nil when dead has changed since.
-	deadPublished *keySet
 	// defragNotices counts the entries made by DefragNotice.
 	defragNotices uint64
 	// noSpace and corrupt follow alarms.
@@ -296,7 +294,7 @@ func (m *Machine) State() *State {
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
 		defragNotices: m.defragNotices,
 		Sizes:         m.sizes, Unwritten: m.credit.payload, Keys: m.keys,
-		tree: m.tree.Copy(), dead: m.publishDead(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
+		tree: m.tree.Copy(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
 		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
 	}
 }
@@ -321,7 +319,7 @@ func (m *Machine) Recycle(o *Output) {
 func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 	m := &Machine{
 		reader: reader{
-			tree: r.Keys.tree, dead: r.Keys.dead, cache: r.Keys.cache, file: r.View,
+			tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
 			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: RestoredRevision(r)},
 		},
 		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,

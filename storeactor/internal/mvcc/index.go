@@ -11,7 +11,6 @@ import (
 // goroutine.
 type reader struct {
 	tree   *keyTree
-	dead   *keySet // the keys of it that are not alive, as of the same state
 	counts countLog
 	recent recent
 	cache  *valueCache

@@ -15,8 +15,7 @@ import (
 type indexBuilder struct {
 	restored RestoredKeys
 	index    keytree.Builder[*keyEntry]
-	dead     keytree.Builder[struct{}]
-	attached map[proto.LeaseID]*keytree.Builder[struct{}]
+	attached map[proto.LeaseID]*keytree.Builder[keytree.NoRef]
 	// open is the entry of the latest key, nil before the first. While it has one version it is first, and its key is in a
 	// buffer that the next key reuses.
 	open  *keyEntry
@@ -50,7 +49,6 @@ func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
 // RestoredKeys is a finished index.
 type RestoredKeys struct {
 	tree  *keyTree
-	dead  *keySet // the keys of it that are not alive
 	cache *valueCache
 	// revision is the main revision of the last record, 1 when there is none.
 	revision proto.Revision
@@ -70,7 +68,7 @@ func newIndexBuilder(cacheBytes int64) *indexBuilder {
 	}
 	return &indexBuilder{
 		restored: RestoredKeys{cache: newValueCache(cacheBytes), revision: 1, leases: newLeaseTable()},
-		attached: map[proto.LeaseID]*keytree.Builder[struct{}]{},
+		attached: map[proto.LeaseID]*keytree.Builder[keytree.NoRef]{},
 	}
 }
 
@@ -117,16 +115,15 @@ func (b *indexBuilder) closeEntry() {
 		b.index.Add(e.key, nil, e)
 	}
 	if !e.alive() {
-		b.dead.Add(e.key, nil, struct{}{})
 		return
 	}
 	if b.restored.keys++; e.lease != 0 {
 		keys := b.attached[e.lease]
 		if keys == nil {
-			keys = new(keytree.Builder[struct{}])
+			keys = new(keytree.Builder[keytree.NoRef])
 			b.attached[e.lease] = keys
 		}
-		keys.Add(e.key, nil, struct{}{})
+		keys.Add(e.key, nil, keytree.NoRef{})
 	}
 }
 
@@ -134,11 +131,11 @@ func (b *indexBuilder) closeEntry() {
 func (b *indexBuilder) finish(leases []proto.Lease) *RestoredKeys {
 	b.closeEntry()
 	r := b.restored
-	r.tree, r.dead = (*keyTree)(b.index.Tree()), b.dead.Tree()
+	r.tree = (*keyTree)(b.index.Tree())
 	for _, l := range leases {
 		r.leases.table.Set(l)
 	}
-	var attachments keytree.Builder[struct{}]
+	var attachments keytree.Builder[keytree.NoRef]
 	byEncoding := func(a, b proto.LeaseID) int { return cmp.Compare(uint64(a), uint64(b)) }
 	for _, id := range slices.SortedFunc(maps.Keys(b.attached), byEncoding) {
 		keys := b.attached[id].Tree()
@@ -146,7 +143,7 @@ func (b *indexBuilder) finish(leases []proto.Lease) *RestoredKeys {
 			r.unknownLeases += keys.Len()
 			continue
 		}
-		keys.Ascend(nil, func(key, _ []byte, none struct{}) bool {
+		keys.Ascend(nil, func(key, _ []byte, none keytree.NoRef) bool {
 			attachments.Add(r.leases.attachment(id, key), nil, none)
 			return true
 		})

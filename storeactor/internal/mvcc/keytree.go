@@ -8,11 +8,6 @@ import (
 	"troupe/storeactor/internal/keytree"
 )
 
-// keySet is an ordered set of keys that copies on write.
-type keySet = keytree.Tree[struct{}]
-
-func newKeySet() *keySet { return keytree.New[struct{}]() }
-
 // keyTree is the ordered index of all keys, including deleted ones until a compaction drops them. It copies on write,
 // so any number of goroutines may read a published copy without a lock while the store changes its own.
 //
@@ -61,6 +56,9 @@ func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
 		return f(e)
 	})
 }
+
+// Deleted implements keytree.Ref.
+func (e *keyEntry) Deleted() bool { return !e.alive() }
 
 func (e *keyEntry) packable() bool { return len(e.closed) == 0 && len(e.live.versions) == 1 }
 

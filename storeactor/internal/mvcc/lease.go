@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -29,7 +30,7 @@ func newLeaseTable() leaseTable {
 	options := btree.Options{NoLocks: true}
 	return leaseTable{dirty: true, leaseView: leaseView{
 		table: btree.NewBTreeGOptions(func(a, b proto.Lease) bool { return a.ID < b.ID }, options),
-		keys:  newKeySet(),
+		keys:  keytree.New[keytree.NoRef](),
 	}}
 }
 
@@ -54,7 +55,7 @@ func (t *leaseTable) move(key []byte, from, to proto.LeaseID) {
 	}
 	if to != 0 {
 		if _, ok := t.lease(to); ok {
-			t.keys.Set(t.attachment(to, key), nil, struct{}{})
+			t.keys.Set(t.attachment(to, key), nil, keytree.NoRef{})
 			t.dirty = true
 		}
 	}

@@ -63,7 +63,6 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	case e.alive():
 		kv.create, kv.version = e.live.created.Main, e.live.number+1
 	default:
-		m.unbury(e)
 		e = &keyEntry{key: bytes.Clone(key), closed: e.closed} // the old key may be part of a slab
 	}
 	if !e.alive() {
@@ -119,7 +118,6 @@ func (m *Machine) replaceByTombstone(e, dead *keyEntry) {
 	m.obsolete.replacing(e, dead.closed[len(dead.closed)-1].last().Main)
 	m.cache.retire(e.live.last())
 	m.tree.Set(dead)
-	m.bury(dead)
 	m.leases.move(e.key, e.lease, 0)
 	m.keys--
 }

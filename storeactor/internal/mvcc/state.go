@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/keytree"
 )
 
 // State is everything a reader may need of the store at one applied index. The store publishes a new one after each
@@ -39,7 +40,6 @@ type State struct {
 	Keys int
 
 	tree   *keyTree
-	dead   *keySet
 	counts countLog
 	recent recent
 	leases leaseView
@@ -99,7 +99,7 @@ func HashKeep(s *State, rev proto.Revision) func(key []byte, v proto.Version) bo
 type leaseView struct {
 	table *btree.BTreeG[proto.Lease]
 	// keys has the ID of a lease followed by the key, for each attached key.
-	keys *keySet
+	keys *keytree.Tree[keytree.NoRef]
 }
 
 func (v leaseView) lease(id proto.LeaseID) (proto.Lease, bool) {
@@ -118,7 +118,7 @@ func (v leaseView) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
 // visitKeys calls f for the keys of a lease in order, until it returns false. A key is valid during the call.
 func (v leaseView) visitKeys(id proto.LeaseID, f func(key []byte) bool) {
 	prefix := leaseKey(id)
-	v.keys.Ascend(prefix, func(attachment, _ []byte, _ struct{}) bool {
+	v.keys.Ascend(prefix, func(attachment, _ []byte, _ keytree.NoRef) bool {
 		key, ours := bytes.CutPrefix(attachment, prefix)
 		return ours && f(key)
 	})

@@ -31,7 +31,7 @@ func NewView(s *State) *View {
 // Show makes the view one of that state.
 func Show(v *View, s *State) {
 	*v = View{state: s, reader: reader{
-		tree: s.tree, dead: s.dead, counts: s.counts, recent: s.recent, cache: s.cache, file: s.file,
+		tree: s.tree, counts: s.counts, recent: s.recent, cache: s.cache, file: s.file,
 		revision: s.Revision, compacted: s.Compacted,
 	}}
 }
