@@ -5,7 +5,7 @@
 //     (open.go, header.go, walk.go, pages.go). That one pass over the file also yields the records for the index and
 //     the list of free pages (freelist.go).
 //   - Shared, revocable read transactions, so that a stalled reader cannot pin pages or block a remap (view.go).
-//     A snapshot reads one as a complete file (image.go).
+//     A snapshot reads one as a complete file (image.go), and a long scan reads ahead (readahead.go).
 //   - Online replacement. A defragmented copy or a received snapshot is renamed over the database while open views
 //     finish on the old one (copy.go, install.go), whose disk space is then freed gradually (reclaim.go).
 //

@@ -9,6 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// prefetchBytesMax is the kernel's default limit for one request to read ahead. It drops the rest of a longer one.
+const prefetchBytesMax = 128 << 10
+
+// prefetch starts to read a part of a file into the page cache, and does not wait for it.
+func prefetch(f *os.File, from, to int64) {
+	for ; from < to; from += prefetchBytesMax {
+		_ = unix.Fadvise(int(f.Fd()), from, min(to-from, prefetchBytesMax), unix.FADV_WILLNEED)
+	}
+}
+
 // syncData syncs the data of a file without its timestamps.
 func syncData(file *os.File) error { return syscall.Fdatasync(int(file.Fd())) }
 

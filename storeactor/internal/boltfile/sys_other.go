@@ -8,6 +8,9 @@ import (
 	"os"
 )
 
+// prefetch does nothing on these systems.
+func prefetch(*os.File, int64, int64) {}
+
 // syncData syncs the data of a file.
 func syncData(file *os.File) error { return file.Sync() }
 

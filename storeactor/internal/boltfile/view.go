@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"unsafe"
 
 	"go.etcd.io/bbolt"
 
@@ -100,6 +101,8 @@ func (v *view) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []by
 	}
 	c := b.Cursor()
 	n := 0
+	var ahead readAhead
+	mapping := v.tx.DB().Info().Data
 	for key, value := c.Seek(from); key != nil; key, value = c.Next() {
 		// A long scan must not block CutOff.
 		if n++; n%scanGateRecords == 0 && v.Ended() {
@@ -107,6 +110,11 @@ func (v *view) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []by
 		}
 		if to != nil && bytes.Compare(key, to) >= 0 {
 			return nil
+		}
+		// The records of a small bucket may be a copy outside the mapping.
+		if offset := uintptr(unsafe.Pointer(unsafe.SliceData(key))) - mapping; uint64(offset) < uint64(v.tx.Size()) {
+			first, end := ahead.next(int64(offset), int64(len(key)+len(value)))
+			prefetch(v.file, first, end)
 		}
 		if !f(key, value) {
 			return nil
