@@ -318,15 +318,6 @@ func (s *Server) options() []grpc.ServerOption {
 // Config.MayServeAlone applies.
 func (s *Server) SetReady() { s.state.SetReady() }
 
-// LimitWait runs a wait for an index on behalf of a client's call, such as the check of a new token. It ends the wait
-// at the request timeout, or when this member cannot keep up, with an error that makes the client try another member.
-func (s *Server) LimitWait(ctx context.Context, wait func(context.Context) error) error {
-	return s.state.LimitWait(ctx, time.Now(), wait)
-}
-
-// Behind reports whether this member cannot keep up with the cluster, and sends its clients away.
-func (s *Server) Behind() bool { return s.state.Behind() }
-
 // linearize times the two phases of a linearizable read's wait.
 func (s *Server) linearize(ctx context.Context) error {
 	c, phase := telemetry.CallOf(ctx), telemetry.PhaseReadIndex

@@ -61,10 +61,12 @@ func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
 
 // catchUp is authactor.Config.CatchUp. An index that does not exist costs one read round.
 func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
-	if index > t.Raft.Status().Commit {
+	return t.Serving.LimitWait(ctx, time.Now(), func(ctx context.Context) error {
+		if index <= t.Raft.Status().Commit {
+			return t.Store.WaitApplied(ctx, index)
+		}
 		return localMember{t}.Linearize(ctx)
-	}
-	return t.Serving.LimitWait(ctx, time.Now(), func(ctx context.Context) error { return t.Store.WaitApplied(ctx, index) })
+	})
 }
 
 // requireRoot checks the token of a call that another member has forwarded.

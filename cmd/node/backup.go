@@ -28,7 +28,7 @@ type backupSource struct{ t *Troupe }
 
 func (s backupSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
 	if err := localMember(s).Linearize(ctx); err != nil {
-		return nil, fmt.Errorf("no quorum has confirmed that this member is up to date: %w", err)
+		return nil, fmt.Errorf("this member is behind, or no quorum has confirmed that it is up to date: %w", err)
 	}
 	for _, alarm := range s.t.Store.State().Alarms {
 		if alarm.Type == pb.AlarmType_CORRUPT {

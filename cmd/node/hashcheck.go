@@ -34,7 +34,6 @@ func (t *Troupe) hashChecks() (duties []member.Duty) {
 		}})
 	}
 	if t.cfg.CorruptCheckTime > 0 {
-		t.log.Info().Stringer("interval", t.cfg.CorruptCheckTime).Msg("enabled corruption checking")
 		add(t.cfg.CorruptCheckTime, t.hashChecker().Periodic)
 	}
 	if t.cfg.CompactHashCheck {

@@ -87,6 +87,9 @@ func (t *Troupe) prepare(ctx context.Context) error {
 	config.WarnOfOtherCluster(&t.cfg, t.log, t.Membership())
 	t.defragmentAtStart(ctx)
 	t.Store.AdoptAlarm(t.Meta.Member)
+	if t.cfg.CorruptCheckTime > 0 {
+		t.log.Info().Stringer("interval", t.cfg.CorruptCheckTime).Msg("enabled corruption checking")
+	}
 	return nil
 }
 

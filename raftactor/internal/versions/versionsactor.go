@@ -142,6 +142,9 @@ func (a *versionsActor) Handle(self actors.Self[versionsMessage], batch []versio
 		}
 	}
 	a.look(self)
+	if pause := a.core.retryAt - self.Now().Sub(a.began); pause > 0 && len(a.waiting) > 0 {
+		self.After(pause, factsChanged{})
+	}
 }
 
 // look does what there is to do, in the term in which this member leads, and answers who waits when there is nothing.
@@ -208,9 +211,6 @@ func (a *versionsActor) proposed(self actors.Self[versionsMessage], m versionsPr
 		return
 	}
 	a.core.failed(self.Now().Sub(a.began))
-	if len(a.waiting) > 0 {
-		self.After(versionsRetryPause, factsChanged{})
-	}
 	if errors.Is(m.err, rafterr.ErrStopped) {
 		return
 	}
