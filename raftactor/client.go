@@ -117,6 +117,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		Members:         cfg.Membership,
 		Strict:          !cfg.NoStrictReconfig,
 		Reached:         cfg.reached(),
+		IsEtcd:          cfg.isEtcd(),
 		Peerless:        cfg.Peers == nil,
 		DatabaseFull:    cfg.DatabaseFull,
 		HasTransport:    hasTransport,

@@ -175,6 +175,14 @@ func (cfg *Config) reached() func(proto.MemberID) (int, bool) {
 	}
 }
 
+// isEtcd asks the links whether a member is known to run etcd; nil when they cannot tell.
+func (cfg *Config) isEtcd() func(proto.MemberID) bool {
+	if p, ok := cfg.Peers.(interface{ IsEtcd(id proto.MemberID) bool }); ok {
+		return p.IsEtcd
+	}
+	return nil
+}
+
 // room is what the log takes before the wal actor has said more, without a limit when there is no log.
 func (cfg *Config) room() walactor.Room {
 	if cfg.Log == nil {

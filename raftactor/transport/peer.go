@@ -32,9 +32,10 @@ type peer struct {
 	name     atomic.Pointer[string] // nil until the membership has one
 	obstacle atomic.Pointer[string] // why requests fail although the peer is running
 
-	member          atomic.Bool // false for a remote
-	isTroupe        atomic.Bool // as of its latest stream
-	suspected       atomic.Bool // a check whether it is down is running
+	member          atomic.Bool  // false for a remote
+	isTroupe        atomic.Bool  // as of its latest stream
+	etcdStreams     atomic.Int32 // open streams from it without headerTroupe
+	suspected       atomic.Bool  // a check whether it is down is running
 	sendingSnapshot atomic.Bool
 	writers         [codec.Kinds]atomic.Pointer[streamWriter]
 	pipelineFailed  atomic.Pointer[time.Time]

@@ -75,7 +75,11 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 		return p.responseError(resp)
 	}
 	if r.read != nil {
-		p.isTroupe.Store(resp.Header.Get(headerTroupe) != "")
+		isTroupe := resp.Header.Get(headerTroupe) != ""
+		if p.isTroupe.Store(isTroupe); !isTroupe {
+			p.etcdStreams.Add(1)
+			defer p.etcdStreams.Add(-1)
+		}
 		r.read(resp.Body)
 	}
 	return nil

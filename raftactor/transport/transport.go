@@ -121,6 +121,12 @@ func (t *Transport) Reached(id proto.MemberID) (time.Duration, bool) {
 	return 0, false
 }
 
+// IsEtcd reports whether a stream from a peer is open that does not come from troupe.
+func (t *Transport) IsEtcd(id proto.MemberID) bool {
+	p := t.peer(id)
+	return p != nil && p.etcdStreams.Load() > 0
+}
+
 // Stop gives queued messages up to a second to leave, closes all listeners and connections, and waits for the
 // transport's goroutines. If ctx ends first, it closes everything without waiting and returns an error.
 func (t *Transport) Stop(ctx context.Context) error {

@@ -90,6 +90,8 @@ const (
 	CatchUpDatabaseFactor = 4
 	// CatchUpBytesMin is what is sent from the WAL however small the database is. The default --max-wals keeps as much.
 	CatchUpBytesMin = 256 << 20
+	// CatchUpBytesEtcd is what a returning etcd member is sent from the WAL. It needs about three times as much memory.
+	CatchUpBytesEtcd = 64 << 20
 
 	// ReadRetryPart is the part of the request timeout after which a round without an answer is asked again. etcd asks
 	// again after 500 ms of 7 s.

@@ -27,6 +27,8 @@ type backfill struct {
 	snapshot *raftpb.Message
 	// located means that the follower has answered, and started that a read has succeeded.
 	located, started bool
+	// etcd means that the follower is known to run etcd, which may turn out only after its first answers.
+	etcd bool
 	// acked is the highest index that the follower has acknowledged. sent and sentTerm identify the last entry sent.
 	acked, sent, sentTerm uint64
 	inFlight              []sentAppend
@@ -187,8 +189,11 @@ func (c *Core) readAhead(b *backfill) {
 	}
 	id := proto.MemberID(b.snapshot.GetTo())
 	read := &walactor.Read{For: id, After: proto.Index(b.sent), Through: proto.Index(through)}
+	if !b.etcd && c.cfg.IsEtcd != nil && c.cfg.IsEtcd(id) {
+		b.etcd, b.started = true, false
+	}
 	if !b.started {
-		read.BacklogBytesMax = max(1, c.catchUpBytes(id))
+		read.BacklogBytesMax = max(1, c.backlogBytes(id, b.etcd))
 	}
 	c.catchUp.read = pendingRead{backfill: b, after: b.sent}
 	c.emit(ReadLog{read})

@@ -20,6 +20,11 @@ func (s *coreScript) withTransport(t *testing.T, d *datadriven.TestData) {
 	c := s.core
 	c.cfg.HasTransport, c.cfg.CatchUpBytes, c.cfg.DatabaseBytes = true, catchUp, func() int64 { return database }
 	c.log.offered = c.applies.released
+	if d.HasArg("etcd-from-tick") {
+		var tick int
+		d.ScanArgs(t, "etcd-from-tick", &tick)
+		c.cfg.IsEtcd = func(proto.MemberID) bool { return c.now >= tick }
+	}
 }
 
 // logRead answers the read that is under way.

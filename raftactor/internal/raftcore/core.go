@@ -42,6 +42,8 @@ type Config struct {
 	DatabaseFull func() bool
 	// HasTransport says that the peers are a Transport.
 	HasTransport bool
+	// IsEtcd, if set, reports whether a member is known to run etcd.
+	IsEtcd func(proto.MemberID) bool
 	// LearnersMax is --max-learners.
 	LearnersMax int
 	// NoPreVote leaves out the question before an election; Patient lets the only voter wait for an election timeout.

@@ -31,6 +31,19 @@ func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 	return bytes
 }
 
+// backlogBytes is how far behind a member may be to be served from the WAL. etcd accepts appends as fast as they come
+// and keeps them in memory until they are applied, so it gets little, unless a snapshot has already been tried.
+func (c *Core) backlogBytes(id proto.MemberID, etcd bool) int64 {
+	bytes := c.catchUpBytes(id)
+	if _, ok := c.catchUp.snapshots[id]; ok || !etcd {
+		return bytes
+	}
+	if c.catchUp.following[id] {
+		return limits.CatchUpBytesMin
+	}
+	return min(bytes, limits.CatchUpBytesEtcd)
+}
+
 func (c *Core) databaseBytes() int64 {
 	if c.cfg.DatabaseBytes == nil {
 		return 0
