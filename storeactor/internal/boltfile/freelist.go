@@ -3,6 +3,7 @@ package boltfile
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 
@@ -66,6 +67,9 @@ func (w *walk) storeFreelist(path string, options Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := w.checkNotReplaced(path); err != nil { // after the open, so that it holds for f
+		return err
+	}
 	next := w.meta
 	list, first := w.encodeFreelist()
 	next.freelist, next.pages = first, max(next.pages, first+uint64(int64(len(list))/next.pageSize))
@@ -97,6 +101,18 @@ func (w *walk) storeFreelist(path string, options Options) (err error) {
 		w.meta = next
 	}
 	return err
+}
+
+// checkNotReplaced fails unless path still names the file that was walked and is locked. A running member gives up its
+// lock when it renames a new database over the old one, and this walk's list would destroy the new one.
+func (w *walk) checkNotReplaced(path string) error {
+	walked, walkedErr := w.file.Stat()
+	named, namedErr := os.Stat(path)
+	if err := errors.Join(walkedErr, namedErr); err != nil || os.SameFile(walked, named) {
+		return err
+	}
+	return fmt.Errorf("%w, which has just replaced it (is another member running on this data directory?)",
+		dbfile.ErrLocked)
 }
 
 // encodeFreelist returns the pages of the list and the first of their ids: that of enough consecutive free pages, or

@@ -242,3 +242,34 @@ func TestInstall_PassesTheSnapshotToANewLoader(t *testing.T) {
 	f.TakeLoader().(*testLoader).mustEqual(t, f)
 	mustPassBboltCheck(t, f)
 }
+
+// interruptedLoader runs a function between the check of the pages and the storing of the freelist.
+type interruptedLoader struct {
+	testLoader
+	interrupt func()
+}
+
+func (l *interruptedLoader) Accepts(dbfile.FileView) bool {
+	l.interrupt()
+	return true
+}
+
+// A second process that waits for the lock gets it on the old file when the running member defragments or installs a
+// snapshot. The path then names the member's new database.
+func TestOpenLoading_DoesNotWriteToADatabaseThatReplacedTheCheckedOne(t *testing.T) {
+	path, replacement := writeDatabase(t, largeSizes(), nil), writeDatabase(t, []int{100}, nil)
+	content, err := os.ReadFile(replacement)
+	noError(t, err)
+	running, err := Open(replacement, Options{NoSync: true})
+	noError(t, err)
+	defer func() { noError(t, running.Close()) }()
+	_, err = OpenLoading(path, Options{NoSync: true}, func() Loader {
+		return &interruptedLoader{interrupt: func() { noError(t, os.Rename(replacement, path)) }}
+	})
+	if !errors.Is(err, dbfile.ErrLocked) {
+		t.Errorf("got %v, want ErrLocked", err)
+	}
+	if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, content) {
+		t.Errorf("the running member's database was changed (%v)", err)
+	}
+}
