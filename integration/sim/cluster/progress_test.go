@@ -184,7 +184,8 @@ func (w *world) checkHandOver(from, to *member) {
 // checkSettled runs at the end of the faults.
 func (w *world) checkSettled(kept *lease) {
 	p := w.leader()
-	if w.majorityWorks() && (!p.leads() || p.brokenAt != 0 && w.now() > p.brokenAt+w.requestTimeout()) {
+	// A leader whose disk has just broken has the request timeout to hand over, during which nobody may lead.
+	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || p.brokenAt != 0 && w.now() > p.brokenAt+w.requestTimeout()) {
 		w.fail(leadershipSettles, "%s: no working member leads%s", w.disks.name, w.describe())
 	}
 	// Renewals write nothing, so full disks do not stop them.
