@@ -3,6 +3,7 @@ package storeactor
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -63,4 +64,11 @@ func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error
 			return Keyspace{}, context.Cause(ctx)
 		}
 	}
+}
+
+// Prefetch announces calls of View.Value. It may wait for the disk, but for less time than they would.
+func (c *Client) Prefetch(versions iter.Seq[proto.Version]) {
+	v := c.View()
+	defer v.Release()
+	mvcc.Prefetch(mvcc.FileOf(v), versions, false)
 }

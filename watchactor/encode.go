@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"encoding/binary"
+	"iter"
 	"math/bits"
 	"slices"
 
@@ -40,7 +41,8 @@ type previousOf func(e *proto.Event) []byte
 
 // previousAfter finds previous values as a read of the revision before the event would: they are absent once that
 // revision is compacted, even if the value is still in memory.
-func previousAfter(compacted proto.Revision, history History) previousOf {
+func previousAfter(compacted proto.Revision, history History, events []proto.Event) previousOf {
+	prefetcher, _ := history.(Prefetcher)
 	return func(e *proto.Event) []byte {
 		if e.Version.Main-1 < compacted {
 			return nil
@@ -48,10 +50,25 @@ func previousAfter(compacted proto.Revision, history History) previousOf {
 		if e.PreviousKeyValue != nil {
 			return e.PreviousKeyValue
 		}
+		if prefetcher != nil {
+			prefetcher.Prefetch(missingPrevious(events))
+			prefetcher = nil
+		}
 		if kv, ok := history.Value(e.Previous); ok {
 			return kv
 		}
 		return nil
+	}
+}
+
+// missingPrevious lists the previous versions whose values the events do not carry.
+func missingPrevious(events []proto.Event) iter.Seq[proto.Version] {
+	return func(yield func(proto.Version) bool) {
+		for i := range events {
+			if e := &events[i]; e.PreviousKeyValue == nil && e.Previous != (proto.Version{}) && !yield(e.Previous) {
+				return
+			}
+		}
 	}
 }
 

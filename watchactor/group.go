@@ -132,7 +132,7 @@ func (g *group) encode(t *topic, events []proto.Event) {
 			continue
 		}
 		if runs[as] == nil {
-			runs[as] = encodeRun(events, as, previousAfter(0, g.client.cfg.History), math.MaxInt)
+			runs[as] = encodeRun(events, as, previousAfter(0, g.client.cfg.History, events), math.MaxInt)
 			runs[as].header = g.revision
 			g.client.metrics.encoded.Inc()
 		}

@@ -81,7 +81,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 	}
 	_, p.compacted = history.Position()
 	bytesMax := 2 * c.cfg.bounds.catchupBytes // Events does not count previous values
-	if p.run = encodeRun(events, w.as, previousAfter(p.compacted, history), bytesMax); p.run != nil {
+	if p.run = encodeRun(events, w.as, previousAfter(p.compacted, history, events), bytesMax); p.run != nil {
 		if p.run.bytes >= bytesMax && p.run.last < events[len(events)-1].Version.Main {
 			p.through = p.run.last
 		}

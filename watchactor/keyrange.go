@@ -1,6 +1,7 @@
 package watchactor
 
 import (
+	"iter"
 	"strings"
 
 	"troupe/proto"
@@ -89,4 +90,10 @@ type History interface {
 	Events(r Range, from, through proto.Revision, bytes int) (events []proto.Event, next proto.Revision, err error)
 	// Value gives the encoded KeyValue of a version, false when it has been compacted away.
 	Value(v proto.Version) (keyValue []byte, ok bool)
+}
+
+// Prefetcher is a History that reads values faster if it knows them beforehand.
+type Prefetcher interface {
+	// Prefetch announces calls of Value.
+	Prefetch(versions iter.Seq[proto.Version])
 }

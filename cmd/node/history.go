@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"iter"
 
 	"troupe/proto"
 	"troupe/storeactor"
@@ -40,3 +41,6 @@ func (h history) Value(version proto.Version) ([]byte, bool) {
 	defer v.Release()
 	return v.Value(version)
 }
+
+// Prefetch is watchactor.Prefetcher.
+func (h history) Prefetch(versions iter.Seq[proto.Version]) { h.store.Prefetch(versions) }

@@ -41,7 +41,7 @@ func (b *backend) compact() {
 		b.settle(d)
 		return
 	}
-	step, err := d.step(b.view)
+	step, err := d.step(b.view, func() bool { return b.self.Now().Sub(start) > compactionStepTime })
 	mustWrite("read for a compaction", err)
 	b.try(&fileCommit{
 		bytes: int64(step.bytes),

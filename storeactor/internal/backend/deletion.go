@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"troupe/proto"
@@ -26,6 +27,8 @@ type deletion struct {
 	limit int
 	// speed multiplies the size of a step and divides the pause after it.
 	speed int
+	// ahead are the next versions, taken from the request so that their pages can be read together.
+	ahead []proto.Version
 
 	started time.Time
 	// deleted counts the records deleted, and written those that checkpoints have written since the first step.
@@ -54,17 +57,19 @@ type deletionStep struct {
 	done bool
 }
 
-// step takes the next records to delete.
-func (d *deletion) step(view dbfile.FileView) (deletionStep, error) {
+// step takes the next records to delete. It ends early when overdue says so.
+func (d *deletion) step(view dbfile.FileView, overdue func() bool) (deletionStep, error) {
 	var s deletionStep
-	next, more := d.request.Removed.First()
-	for ; more && !d.full(&s); next, more = d.request.Removed.First() {
-		if err := d.takeAdjacent(view, next, &s); err != nil {
+	for d.lookAhead(view) && !d.full(&s) {
+		if s.cost > 0 && overdue() {
+			break
+		}
+		if err := d.takeAdjacent(view, &s); err != nil {
 			return deletionStep{}, err
 		}
 	}
 	d.deleted += s.deletes
-	if s.done = !more; s.done {
+	if s.done = len(d.ahead) == 0; s.done {
 		s.writes = append(s.writes, proto.BucketWrite{
 			Bucket: proto.BucketMeta, Key: schema.MetaFinished,
 			Value: schema.AppendVersionKey(nil, proto.Version{Main: d.request.Revision}),
@@ -73,17 +78,31 @@ func (d *deletion) step(view dbfile.FileView) (deletionStep, error) {
 	return s, nil
 }
 
+// lookAhead fills ahead if it is empty, and reports whether a version is left.
+func (d *deletion) lookAhead(view dbfile.FileView) bool {
+	if len(d.ahead) > 0 {
+		return true
+	}
+	removed := d.request.Removed
+	for next, more := removed.First(); more && len(d.ahead) < compactionAhead; next, more = removed.First() {
+		d.ahead = append(d.ahead, next)
+		removed.DropFirst()
+	}
+	mvcc.Prefetch(view, slices.Values(d.ahead), true)
+	return len(d.ahead) > 0
+}
+
 func (d *deletion) full(s *deletionStep) bool {
 	return s.deletes/d.speed >= d.limit || s.cost/d.speed >= compactionBatchBytes
 }
 
 // takeAdjacent adds the record of the first removed version to the step, and the removed records that directly follow
 // it in the file.
-func (d *deletion) takeAdjacent(view dbfile.FileView, first proto.Version, s *deletionStep) error {
-	removed, next, adjacent := d.request.Removed, first, deletedRun{}
-	before := s.deletes
+func (d *deletion) takeAdjacent(view dbfile.FileView, s *deletionStep) error {
+	first, before, adjacent := d.ahead[0], s.deletes, deletedRun{}
 	s.cost += compactionSeekBytes
-	err := view.Scan(proto.BucketKey, schema.AppendVersionKey(nil, first), nil, func(key, value []byte) (more bool) {
+	err := view.Scan(proto.BucketKey, schema.AppendVersionKey(nil, first), nil, func(key, value []byte) bool {
+		next := d.ahead[0]
 		s.cost += len(key) + len(value) // a record that stays is rewritten with the page
 		if v, _, ok := schema.ParseVersionKey(key); !ok || v != next {
 			return false
@@ -94,12 +113,11 @@ func (d *deletion) takeAdjacent(view dbfile.FileView, first proto.Version, s *de
 		if d.hash.counts(next) {
 			adjacent.add(next, key, value)
 		}
-		removed.DropFirst()
-		next, more = removed.First()
-		return more && !d.full(s)
+		d.ahead = d.ahead[1:]
+		return len(d.ahead) > 0 && !d.full(s)
 	})
 	if s.deletes == before {
-		removed.DropFirst() // the file does not have it
+		d.ahead = d.ahead[1:] // the file does not have it
 	}
 	if adjacent.size > 0 {
 		d.hash.deleted = append(d.hash.deleted, adjacent)

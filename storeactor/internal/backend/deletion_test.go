@@ -72,12 +72,50 @@ func TestDeletion_StepsAreBoundedAndReadWhatTheyDelete(t *testing.T) {
 		d := newDeletion(removing(proto.Revision(c.records), proto.Revision(c.nth)), -1, 0, c.limit)
 		var got []int
 		for done := false; !done && len(got) < 10; {
-			step, err := d.step(view)
+			step, err := d.step(view, inTime)
 			storetest.NoError(t, err)
 			got, done = append(got, step.deletes), step.done
 		}
 		if !slices.Equal(got, c.want) || view.read > 2*d.deleted {
 			t.Errorf("%s: steps of %v read %d records, want steps of %v", name, got, view.read, c.want)
+		}
+	}
+}
+
+func inTime() bool { return false }
+
+// prefetchingView requires that a record is announced before it is read.
+type prefetchingView struct {
+	dbfile.FileView
+	announced map[string]bool
+	t         *testing.T
+}
+
+func (prefetchingView) Paging() bool { return true }
+
+func (v prefetchingView) Prefetch(_ proto.Bucket, keys [][]byte, deleting bool) {
+	for _, key := range keys {
+		v.announced[string(key)] = deleting
+	}
+}
+
+func (v prefetchingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
+	if !v.announced[string(from)] {
+		v.t.Errorf("%x is read unannounced", from)
+	}
+	return v.FileView.Scan(bucket, from, to, f)
+}
+
+func TestDeletion_OnASlowDiskStepsEndEarlyAndAnnounceTheirRecords(t *testing.T) {
+	const records = 4*compactionAhead + 2
+	file := modelfile.NewModelFile(modelfile.ModelOptions{})
+	storetest.NoError(t, storetest.CommitWrites(file, recordsOf(records, 1)))
+	view := prefetchingView{viewOf(t, file), map[string]bool{}, t}
+	d := newDeletion(removing(records, 2), -1, 0, records)
+	for n := 1; n <= records/2; n++ {
+		step, err := d.step(view, func() bool { return true })
+		if err != nil || step.deletes != 1 || step.done != (n == records/2) {
+			t.Fatalf("step %d deletes %d, done: %t, %v", n, step.deletes, step.done, err)
 		}
 	}
 }

@@ -23,6 +23,10 @@ const (
 	// compactionSeekBytes, one page.
 	compactionBatchBytes = 4 << 20
 	compactionSeekBytes  = 4 << 10
+	// compactionStepTime ends a step whose records are not cached, before the store's credit runs out and writes wait.
+	compactionStepTime = 50 * time.Millisecond
+	// compactionAhead is how many records have their pages read together.
+	compactionAhead = 256
 	// A compaction is behind while it has deleted less than compactionLead records for each one written since it began.
 	// Under a steady load it therefore takes at most a third of the time between two compactions. To catch up, it makes
 	// its steps larger and its pauses shorter, by up to compactionSpeedMax.

@@ -72,7 +72,7 @@ func TestHash_GoldenNumbersOfEtcd(t *testing.T) {
 	}
 	check("before the deletions")
 	d := newDeletion(&mvcc.CompactFile{Revision: 4, Removed: mvcc.NewRemoved([]proto.Version{{Main: 2}})}, -1, 0, 1)
-	step, err := d.step(viewOf(t, file))
+	step, err := d.step(viewOf(t, file), inTime)
 	storetest.NoError(t, err)
 	storetest.NoError(t, storetest.CommitWrites(file, step.writes))
 	if got, err := d.hash.compute(viewOf(t, file)); err != nil || got.Hash != compactionHash || !step.done {

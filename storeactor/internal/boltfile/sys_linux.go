@@ -19,6 +19,13 @@ func prefetch(f *os.File, from, to int64) {
 	}
 }
 
+// majorFaults returns how many page faults of this process have waited for a disk.
+func majorFaults() int64 {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // fails only for bad arguments
+	return int64(usage.Majflt)                   //nolint:unconvert // it has 32 bits on some processors
+}
+
 // syncData syncs the data of a file without its timestamps.
 func syncData(file *os.File) error { return syscall.Fdatasync(int(file.Fd())) }
 

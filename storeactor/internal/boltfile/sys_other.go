@@ -11,6 +11,9 @@ import (
 // prefetch does nothing on these systems.
 func prefetch(*os.File, int64, int64) {}
 
+// majorFaults is not needed without prefetch.
+func majorFaults() int64 { return 0 }
+
 // syncData syncs the data of a file.
 func syncData(file *os.File) error { return file.Sync() }
 

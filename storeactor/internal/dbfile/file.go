@@ -71,6 +71,14 @@ type FileView interface {
 	Release()
 }
 
+// Prefetcher is a view that can read pages from the disk together, instead of one page fault after the other.
+type Prefetcher interface {
+	// Paging reports whether page faults have lately waited for the disk. Otherwise Prefetch is not worth its cost.
+	Paging() bool
+	// Prefetch asks for the pages that reading or deleting the keys will need. They are in ascending order.
+	Prefetch(bucket proto.Bucket, keys [][]byte, deleting bool)
+}
+
 // Revocable is a view that can be ended while others hold references to it.
 type Revocable interface {
 	// Revoke ends the view without waiting for calls in progress.
