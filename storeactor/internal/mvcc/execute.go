@@ -322,7 +322,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 			tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
 			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: RestoredRevision(r)},
 		},
-		leases: r.Keys.leases, alarms: nil, keys: r.Keys.keys,
+		leases: *r.Keys.leases, alarms: nil, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
 		leaseTTLMin: leaseTTLMin, quota: quota, obsolete: newObsoleteKeys(r.Keys.tree),

@@ -54,7 +54,7 @@ type RestoredKeys struct {
 	revision proto.Revision
 	// keys is the number of living keys.
 	keys   int
-	leases leaseTable
+	leases *leaseTable // a pointer, because the released API has this type comparable
 	// unknownLeases counts keys whose lease is not in the lease bucket: they are not attached to any.
 	unknownLeases int
 	// damaged counts values that could not be decoded; what they were is unknown.
@@ -67,7 +67,7 @@ func newIndexBuilder(cacheBytes int64) *indexBuilder {
 		cacheBytes = cacheBytesDefault
 	}
 	return &indexBuilder{
-		restored: RestoredKeys{cache: newValueCache(cacheBytes), revision: 1, leases: newLeaseTable()},
+		restored: RestoredKeys{cache: newValueCache(cacheBytes), revision: 1, leases: new(newLeaseTable())},
 		attached: map[proto.LeaseID]*keytree.Builder[keytree.NoRef]{},
 	}
 }
