@@ -36,7 +36,7 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 		cfg.Tasks[member.PollVersions] = func(ctx context.Context) error {
 			versions.Poll(ctx)
 			t.Versions.Changed()
-			return nil
+			return ctx.Err()
 		}
 		cfg.Duties = append(cfg.Duties, member.Duty{Run: t.tls.client.Watch}, member.Duty{Run: t.tls.peer.Watch})
 	}
