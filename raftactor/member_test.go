@@ -418,20 +418,28 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	gate := make(chan struct{})
 	n := startNode(t, t.TempDir(), func(cfg *Config, _ *testMachine) { cfg.PriorityRequest = true })
-	n.put(t, "a")
+	before := proto.Index(n.put(t, "a").Revision) // testMachine answers with the index
 	n.machine.mu.Lock()
 	n.machine.gate = gate
 	n.machine.mu.Unlock()
+	const puts = limits.ApplyGapMax + 100
 	var wg sync.WaitGroup
-	for i := range limits.ApplyGapMax + 100 {
+	var refused atomic.Uint64
+	for i := range puts {
 		wg.Go(func() {
 			_, err := n.client.Propose(context.Background(), fixture.PutRequest(fmt.Sprint(i)))
-			if err != nil && !errors.Is(err, ErrTooManyRequests) { // the last ones may find the gap already
+			if errors.Is(err, ErrTooManyRequests) { // the last ones may find the gap already
+				refused.Add(1)
+			} else if err != nil {
 				t.Errorf("taken and then %v", err)
 			}
 		})
 	}
-	eventually(t, "a gap", func() bool { s := n.client.Status(); return s.Commit > s.Applied+limits.ApplyGapMax })
+	var full proto.Index
+	eventually(t, "every put is committed or refused", func() bool {
+		full = before + puts - proto.Index(refused.Load())
+		return n.client.Status().Commit == full
+	})
 	if _, err := n.client.Propose(fixture.Context(t), fixture.PutRequest("one more")); !errors.Is(err,
 		ErrTooManyRequests) {
 		t.Errorf("got %v", err)
@@ -441,8 +449,10 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 		_, err := n.client.Propose(context.Background(), fixture.RevokeRequest(1))
 		revoked <- err
 	}()
-	full := n.client.Status().Commit
 	eventually(t, "a revocation in the log", func() bool { return n.client.Status().Commit > full || len(revoked) > 0 })
+	if s := n.client.Status(); s.Commit != full+1 || s.Commit <= s.Applied+limits.ApplyGapMax {
+		t.Errorf("the revocation was not committed at %d, beyond a full gap: %+v", full+1, s)
+	}
 	close(gate)
 	wg.Wait()
 	if err := fixture.Await(t, revoked); err != nil {
