@@ -51,6 +51,8 @@ type Config struct {
 	// CatchUpBytes bounds the WAL that is kept for a member that is behind, and sent to it in place of a snapshot. With 0,
 	// the WAL serves only followers that have stayed connected, and the entries after a snapshot.
 	CatchUpBytes int64
+	// WALAvailablePercent is the share of the WAL's file system that segments beyond SegmentsKept leave available.
+	WALAvailablePercent int64
 	// DatabaseBytes, if set, returns the size of the database, and so of a snapshot. It must not wait.
 	DatabaseBytes func() int64
 	// SegmentsKept and SnapFilesKept are how many log segments and .snap files a snapshot leaves; 0 means etcd's default

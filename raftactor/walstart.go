@@ -22,12 +22,13 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, metrics *LogM
 		Disk:    cfg.Disk,
 		SnapDir: cfg.SnapDir,
 
-		SegmentsKept:  cfg.SegmentsKept,
-		SnapFilesKept: cfg.SnapFilesKept,
-		Reads:         hasTransport,
-		Owner:         own,
-		Metrics:       metrics,
-		Logger:        cfg.Logger,
+		SegmentsKept:     cfg.SegmentsKept,
+		SnapFilesKept:    cfg.SnapFilesKept,
+		AvailablePercent: cfg.WALAvailablePercent,
+		Reads:            hasTransport,
+		Owner:            own,
+		Metrics:          metrics,
+		Logger:           cfg.Logger,
 	})
 }
 

@@ -146,7 +146,7 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		AskLearner:   t.learnerAsker(),
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
 		CatchUpBytes: config.WALCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
-		Logger: t.log, Metrics: t.Registry,
+		WALAvailablePercent: config.WALAvailablePercent(cfg), Logger: t.log, Metrics: t.Registry,
 		LeadershipChanged: func() {
 			t.announceChange()
 			t.Leases.Led(t.Raft.Status().LeaderTerm)

@@ -10,3 +10,17 @@ func FreeBytes(d Disk, dir string) int64 {
 	}
 	return math.MaxInt64
 }
+
+// Usage describes a file system as df and the kubelet see it. The zero value means that it is unknown.
+type Usage struct {
+	// AvailableBytes leaves out what is reserved for root.
+	AvailableBytes, TotalBytes int64
+}
+
+// UsageOf describes the file system of dir, if d has a method Usage(dir string) Usage.
+func UsageOf(d Disk, dir string) Usage {
+	if m, ok := d.(interface{ Usage(dir string) Usage }); ok {
+		return m.Usage(dir)
+	}
+	return Usage{}
+}

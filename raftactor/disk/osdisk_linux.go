@@ -80,6 +80,17 @@ func (osDisk) FreeBytes(dir string) int64 {
 	return freeBytes(int(d.Fd()))
 }
 
+// Usage implements UsageOf.
+func (osDisk) Usage(dir string) Usage {
+	var space unix.Statfs_t
+	err := retryInterrupted(func() error { return unix.Statfs(dir, &space) })
+	block := int64(space.Bsize) //nolint:unconvert // of 32 bits on some architectures
+	if err != nil || block <= 0 || max(space.Blocks, space.Bavail) > uint64(math.MaxInt64/block) {
+		return Usage{}
+	}
+	return Usage{AvailableBytes: int64(space.Bavail) * block, TotalBytes: int64(space.Blocks) * block}
+}
+
 // lockedByEtcd looks for the open file description lock that etcd puts on its WAL, which flock does not see.
 func (o *osFile) lockedByEtcd() bool {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}

@@ -106,3 +106,13 @@ func TestLock_ExcludesEtcdsKindOfLock(t *testing.T) {
 		t.Errorf("etcd's lock while troupe holds the file: %v", err)
 	}
 }
+
+func TestUsageOf_DescribesTheFileSystem(t *testing.T) {
+	dir := t.TempDir()
+	if u := UsageOf(OS(), dir); u.AvailableBytes <= 0 || u.TotalBytes < u.AvailableBytes {
+		t.Errorf("got %+v", u)
+	}
+	if u := UsageOf(OS(), filepath.Join(dir, "missing")); u != (Usage{}) {
+		t.Errorf("for a missing directory: %+v", u)
+	}
+}

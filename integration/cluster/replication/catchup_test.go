@@ -17,7 +17,8 @@ import (
 
 const (
 	catchUpMetric = "troupe_wal_catchup_bytes_total"
-	// beyondMemory is a number of megabytes that no member keeps in memory for one that is away.
+	// beyondMemory is a number of megabytes that no member keeps in memory for one that is away. It fits the
+	// segments of --max-wals, which are kept however little disk space is free.
 	beyondMemory = 10
 )
 
@@ -30,9 +31,10 @@ func writeMegabytes(t *testing.T, m *clustertest.Member, n int) {
 	}
 }
 
-// returnsWithoutASnapshot has the last member miss some writes, with default settings.
-func returnsWithoutASnapshot(t *testing.T, kind harness.Kind, megabytes int) {
-	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, kind}})
+// returnsWithoutASnapshot has the last member miss some writes, with default settings but for args.
+func returnsWithoutASnapshot(t *testing.T, kind harness.Kind, megabytes int, args ...string) {
+	kinds := []harness.Kind{harness.Troupe, harness.Troupe, kind}
+	c := clustertest.Start(t, clustertest.Options{Kinds: kinds, Args: args})
 	away, others := c.Members[2], c.Members[:2]
 	away.Kill(t)
 	waitDisconnected(t, c, away)
@@ -97,8 +99,8 @@ func forwardRequests(t *testing.T, out io.Writer, in *bufio.Reader, fast <-chan 
 }
 
 // joinsWithOneSnapshot has a learner join a database of some megabytes, while others are written during the transfer.
-func joinsWithOneSnapshot(t *testing.T, kind harness.Kind, database, during int) {
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+func joinsWithOneSnapshot(t *testing.T, kind harness.Kind, database, during int, args ...string) {
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: args})
 	leader, learner, fast := c.Members[0], c.NewMember(t, kind), make(chan struct{})
 	writeMegabytes(t, leader, database)
 	learner.PeerURL = slowSnapshots(t, learner.Server.PeerURL, fast)

@@ -19,6 +19,9 @@ const (
 	// freeSegmentsMin is the free space, in segments, that retention leaves beyond the database's size: about 1 GB, which
 	// is more than a member writes in a purgeInterval.
 	freeSegmentsMin = 16
+	// retainedPercentMin is the part of the available space that retention may use despite Config.AvailablePercent. At
+	// 15 % available, it is 0.3 % of the file system.
+	retainedPercentMin = 2
 	// readerInboxMessagesMax and readerInboxBytesMax bound the reader's mailbox: one read is out at a time.
 	readerInboxMessagesMax = 4
 	readerInboxBytesMax    = 1 << 20

@@ -79,5 +79,18 @@ func (a *walActor) purgeSegments(n int) {
 func (a *walActor) segmentsShort() int {
 	size := a.cfg.Log.SegmentBytes()
 	missing := a.retain.DatabaseBytes + freeSegmentsMin*size - disk.FreeBytes(a.cfg.Disk, a.cfg.Log.Dir())
-	return int((max(0, missing) + size - 1) / size)
+	return int((max(0, missing, a.shareShortBytes()) + size - 1) / size)
+}
+
+// shareShortBytes returns how much must go to make Config.AvailablePercent of the file system available. If something
+// else has filled it, deleting everything would gain next to nothing, so retainedPercentMin stays.
+func (a *walActor) shareShortBytes() int64 {
+	if a.cfg.AvailablePercent == 0 {
+		return 0
+	}
+	log := a.cfg.Log
+	usage := disk.UsageOf(a.cfg.Disk, log.Dir())
+	retained := int64(min(log.Released(), log.Segments()-a.cfg.SegmentsKept)) * log.SegmentBytes()
+	missing := usage.TotalBytes/100*a.cfg.AvailablePercent - usage.AvailableBytes
+	return min(missing, retained-(usage.AvailableBytes+retained)/100*retainedPercentMin)
 }

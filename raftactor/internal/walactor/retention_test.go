@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -80,6 +81,42 @@ func TestRetention_YieldsWhenSpaceIsShort(t *testing.T) {
 		if w.turn(walPurge{}); w.segments() != step.segments {
 			t.Errorf("%d segments with %d bytes free, want %d", w.segments(), step.free, step.segments)
 		}
+	}
+}
+
+// sizedDisk is a file system of a known size. Its numbers are segments, and forLog is what it has for the log.
+type sizedDisk struct {
+	disk.Disk
+	log           *wal.Log
+	total, forLog int64
+}
+
+func (d sizedDisk) FreeBytes(string) int64 {
+	return (d.forLog - int64(d.log.Segments())) * retentionSegmentBytes
+}
+
+func (d sizedDisk) Usage(dir string) disk.Usage {
+	return disk.Usage{AvailableBytes: d.FreeBytes(dir), TotalBytes: d.total * retentionSegmentBytes}
+}
+
+func TestRetention_LeavesAShareOfTheFileSystem(t *testing.T) {
+	for name, c := range map[string]struct{ percent, total, available, retained int64 }{ // in segments
+		"enough is available":        {15, 1000, 150, 15},
+		"a little is missing":        {15, 1000, 146, 11},
+		"filled by something else":   {15, 1000, 110, 2},
+		"a large disk, nearly full":  {15, 100_000, 1000, 15},
+		"no share is asked for":      {0, 1000, 110, 15},
+		"the size is unknown":        {15, 0, 110, 15},
+		"the reserve is still first": {15, 100, freeSegmentsMin - 15, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := retainingWAL(t, Retain{Bytes: 1 << 20})
+			w.actor.cfg.Disk = sizedDisk{w.disk, w.actor.cfg.Log, c.total, c.available + int64(w.segments())}
+			w.actor.cfg.AvailablePercent = c.percent
+			if got := int64(w.purgeAll() - w.actor.cfg.SegmentsKept); got != c.retained {
+				t.Errorf("%d segments are retained, want %d", got, c.retained)
+			}
+		})
 	}
 }
 

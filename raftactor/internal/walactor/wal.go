@@ -34,6 +34,8 @@ type Config struct {
 	Owner Owner
 	// SegmentsKept and SnapFilesKept are how much a snapshot leaves; 0 means the defaults, negative all.
 	SegmentsKept, SnapFilesKept int
+	// AvailablePercent is the share of the file system that retained segments leave available. It may be 0.
+	AvailablePercent int64
 	// Reads starts the reader actor, without which no Read may be sent.
 	Reads bool
 	// Metrics may be nil.

@@ -199,6 +199,8 @@ const (
 	catchUpEntriesDefault = 5_000
 	// walCatchUpBytesDefault lasts four minutes at 18 MB/s, the writes of a Kubernetes cluster of 30,000 nodes.
 	walCatchUpBytesDefault = 4 << 30
+	// walAvailablePercent is the higher of the kubelet's default eviction thresholds, imagefs.available.
+	walAvailablePercent = 15
 
 	// batchIntervalDefault is five times etcd's: the log has what the file lacks, and each commit of the file costs as
 	// much as many puts.
@@ -285,6 +287,15 @@ func WALCatchUpBytes(c *Config) int64 {
 		return walCatchUpBytesDefault
 	}
 	return max(0, c.WALCatchUpBytes)
+}
+
+// WALAvailablePercent is the share of the file system that retained WAL segments leave available. Whoever has set
+// --wal-catchup-bytes has sized the disk for it.
+func WALAvailablePercent(c *Config) int64 {
+	if c.WALCatchUpBytes > 0 {
+		return 0
+	}
+	return walAvailablePercent
 }
 
 // RequestBytes is the effective --max-request-bytes.

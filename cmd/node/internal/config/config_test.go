@@ -55,3 +55,11 @@ func TestWALCatchUpBytes_IsOffByDefaultOnlyWithFewerCatchUpEntries(t *testing.T)
 		}
 	}
 }
+
+func TestWALAvailablePercent_DoesNotLimitAnExplicitSize(t *testing.T) {
+	for flag, want := range map[int64]int64{-1: 15, 0: 15, 4 << 30: 0} {
+		if got := WALAvailablePercent(&Config{WALCatchUpBytes: flag}); got != want {
+			t.Errorf("with %d: got %d", flag, got)
+		}
+	}
+}

@@ -8,6 +8,9 @@ type unsyncedDisk struct{ disk.Disk }
 // FreeBytes passes disk.FreeBytes through.
 func (d unsyncedDisk) FreeBytes(dir string) int64 { return disk.FreeBytes(d.Disk, dir) }
 
+// Usage passes disk.UsageOf through.
+func (d unsyncedDisk) Usage(dir string) disk.Usage { return disk.UsageOf(d.Disk, dir) }
+
 func (d unsyncedDisk) Open(path string) (disk.File, error) { return unsynced(d.Disk.Open(path)) }
 
 func (d unsyncedDisk) Create(path string) (disk.File, error) { return unsynced(d.Disk.Create(path)) }
