@@ -23,7 +23,7 @@ import (
 func steppedRoom(t testing.TB, change func(*Config, *bounds)) (*Client, *model, *actorstest.Stepper) {
 	t.Helper()
 	step, m, b := actorstest.NewStepper(1), newModel(), boundsDefault
-	b.eventCost, b.mebibyteCost = 0, 0
+	b.eventCost, b.mebibyteCost, b.extraBytes = 0, 0, 0
 	cfg := Config{History: m, bounds: &b}
 	if change != nil {
 		change(&cfg, &b)
@@ -240,6 +240,7 @@ func TestLimits_Fit(t *testing.T) {
 		"the cache holds pieces":     8*catchupBytesMax < cacheBytesMax,
 		"pieces are small responses": catchupBytesMax < responseBytesWanted && responseBytesWanted < requestBytesDefault,
 		"joined frames are small":    joinedFrameBytesMax <= catchupBytesMax,
+		"a long pause ends growth":   sendRateWindow <= pauseMax,
 		"progress fits the requests": progressWantedMax < requestsMax,
 	} {
 		if !ok {

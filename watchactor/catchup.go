@@ -49,6 +49,7 @@ func (s *Stream) catchUp(p *pull) {
 	from := proto.Revision(position) + 1
 	revision, compacted := c.cfg.History.Position()
 	s.catchup.step(c.sys.Clock().Now(), revision)
+	extra := s.extraBytes()
 	switch {
 	case s.progress.barrier != nil: // history would be ahead of the progress response
 	case !behind: // it has ended, and leaves its turn to the next
@@ -61,13 +62,14 @@ func (s *Stream) catchUp(p *pull) {
 		s.reportCompacted(w.id, compacted)
 	case read != nil: // history is unavailable for a moment
 		s.pause(catchupRetryDelay)
-	case p.covers(c.cfg.bounds.catchupBytes):
+	case p.covers(c.cfg.bounds.catchupBytes + extra):
 		if cached := c.cache.find(w, from, compacted); cached != nil {
 			s.sendPiece(p, w, cached, from, revision)
 			return
 		}
 		s.catchup.busy.Store(true)
-		s.catchup.read = &historyRead{stream: s, watch: w, from: from}
+		// Previous values double a piece. With a third of extra, it still fits one response.
+		s.catchup.read = &historyRead{stream: s, watch: w, from: from, extra: extra / 3}
 		if c.history.Tell(actors.Normal, s.catchup.read) != nil {
 			s.catchup.read = nil
 			s.pause(catchupRetryDelay)
@@ -80,11 +82,11 @@ func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision pro
 	c, f, through := s.client, Frame{HeaderRevision: max(revision, history.revision)}, history.through
 	var events span
 	if r := history.run; r != nil && from <= r.last {
-		if events = r.response(from-1, c.limit); events.last() < r.last {
+		if events = r.response(from-1, c.limit, s.extraBytes()); events.last() < r.last {
 			through = events.last()
 		}
 		if f.add(events); f.bytes > responseBytesWanted && !p.covers(f.bytes) {
-			return // one revision, far larger than what was reserved for a piece
+			return // far larger than what was reserved for a piece
 		}
 	}
 	s.catchup.pop()

@@ -63,6 +63,7 @@ func (c *Config) complete() error {
 	if c.QueueBytes > 0 {
 		b := *c.bounds
 		b.hub.Bytes, b.group.Bytes, b.cacheBytes = c.QueueBytes, c.QueueBytes/2, int(c.QueueBytes/4)
+		b.extraBytes = min(b.extraBytes, b.cacheBytes/4)
 		c.bounds = &b
 	}
 	if c.Random == nil {

@@ -155,7 +155,7 @@ func TestEncodeRun_CopiesNoLargeValue(t *testing.T) {
 // responses divides the events after a revision as a stream does.
 func (r *run) responses(sent proto.Revision, limit int, fragment bool, visit func(Frame)) {
 	for sent < r.last {
-		events := r.response(sent, limit)
+		events := r.response(sent, limit, 0)
 		for sent = events.last(); events.run != nil; {
 			first, rest := events, span{}
 			if fragment {

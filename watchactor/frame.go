@@ -78,10 +78,10 @@ func (r *run) fitting(start, limit int) int {
 }
 
 // response returns the events for the next response of a watch that was sent everything up to a revision below r.last.
-// These are whole revisions: as many as stay below limit and responseBytesWanted, and at least one.
-func (r *run) response(sent proto.Revision, limit int) span {
+// These are whole revisions: as many as stay below limit and responseBytesWanted plus extra, and at least one.
+func (r *run) response(sent proto.Revision, limit, extra int) span {
 	start := r.after(sent)
-	end := r.fitting(start, min(limit, responseBytesWanted))
+	end := r.fitting(start, min(limit, responseBytesWanted+extra))
 	if end < len(r.marks) {
 		end = r.after(max(r.marks[end].revision-1, r.marks[start].revision))
 	}

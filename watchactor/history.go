@@ -15,6 +15,7 @@ type historyRead struct {
 	stream *Stream // nil in the timer message that empties the cache
 	watch  *watch
 	from   proto.Revision
+	extra  int    // bytes to read beyond the usual size of a piece
 	result *piece // set before the stream resumes; nil if history is compacted or unavailable
 }
 
@@ -65,7 +66,8 @@ func (h *historyReader) read(m *historyRead) *piece {
 	if p := c.cache.find(w, m.from, compacted); p != nil {
 		return p // read for another stream while this one waited
 	}
-	events, next, err := history.Events(w.keys, m.from, revision, c.cfg.bounds.catchupBytes)
+	wanted := c.cfg.bounds.catchupBytes + m.extra
+	events, next, err := history.Events(w.keys, m.from, revision, wanted)
 	if err != nil && !errors.Is(err, ErrCompacted) {
 		c.cfg.Log.Error().Err(err).Str("range", w.keys.name()).Int64("revision", int64(m.from)).
 			Msg("history cannot be read; the watch streams that need it end, and clients open them again")
@@ -80,7 +82,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 		bytes: len(w.keys.Key) + len(w.keys.End),
 	}
 	_, p.compacted = history.Position()
-	bytesMax := 2 * c.cfg.bounds.catchupBytes // Events does not count previous values
+	bytesMax := 2 * wanted // Events does not count previous values
 	if p.run = encodeRun(events, w.as, previousAfter(p.compacted, history, events), bytesMax); p.run != nil {
 		if p.run.bytes >= bytesMax && p.run.last < events[len(events)-1].Version.Main {
 			p.through = p.run.last

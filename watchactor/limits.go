@@ -71,6 +71,11 @@ const (
 	cacheBytesMax  = 8 << 20
 	cachePiecesMax = 128
 	cacheLifetime  = 10 * time.Second
+	// extraBytesMax is how much a response may grow for a client that reads fast. The cache holds four such pieces.
+	extraBytesMax = cacheBytesMax / 4
+	// sendRateWindow is how long a sent response counts for that growth. It is not above pauseMax, so that streams cannot
+	// make up for the longest pause with larger pieces.
+	sendRateWindow = 250 * time.Millisecond
 	// eventCost and mebibyteCost estimate the processor time to send history and to decode it in a client.
 	eventCost    = 8 * time.Microsecond
 	mebibyteCost = 12 * time.Millisecond
@@ -107,6 +112,7 @@ const (
 type bounds struct {
 	hub, group, history      actors.Bound
 	catchupBytes, cacheBytes int
+	extraBytes               int
 	eventCost, mebibyteCost  time.Duration
 }
 
@@ -116,4 +122,5 @@ var boundsDefault = bounds{
 	group:        actors.Bound{Messages: groupInboxMessages, Bytes: groupInboxBytes},
 	history:      actors.Bound{Messages: historyInboxMessages, Bytes: historyInboxBytes},
 	catchupBytes: catchupBytesMax, cacheBytes: cacheBytesMax, eventCost: eventCost, mebibyteCost: mebibyteCost,
+	extraBytes: extraBytesMax,
 }

@@ -68,7 +68,7 @@ func TestRings_AreBoundedTogether(t *testing.T) {
 func TestCache_IsBounded(t *testing.T) {
 	const most = 30_000
 	m, step, clock, b := newModel(), actorstest.NewStepper(1), actorstest.NewManualClock(), boundsDefault
-	b.cacheBytes, b.catchupBytes, b.eventCost, b.mebibyteCost = most, 4000, 0, 0
+	b.cacheBytes, b.extraBytes, b.catchupBytes, b.eventCost, b.mebibyteCost = most, most/4, 4000, 0, 0
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: "room", Clock: clock, Dispatcher: step}),
 		Config{History: m, bounds: &b})
 	if err != nil {

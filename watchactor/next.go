@@ -166,8 +166,8 @@ func (s *Stream) beginRound() bool {
 
 // readRing builds a response of what has queued up for a watch.
 func (s *Stream) readRing(p *pull, w *watch) {
-	limit, b := s.client.limit, s.progress.barrier
-	mergeMax := min(joinedFrameBytesMax, limit)
+	limit, extra, b := s.client.limit, s.extraBytes(), s.progress.barrier
+	mergeMax := min(joinedFrameBytesMax+extra, limit)
 	if p.reserved > 0 {
 		mergeMax = min(mergeMax-1, p.reserved) + 1
 	}
@@ -178,7 +178,7 @@ func (s *Stream) readRing(p *pull, w *watch) {
 		if deferred = b != nil && r.first > b.revision; deferred || f.events > 0 && f.bytes+r.bytes >= mergeMax {
 			return false
 		}
-		last = r.response(proto.Revision(sent), limit)
+		last = r.response(proto.Revision(sent), limit, extra)
 		f.add(last)
 		return last.end == len(r.marks)
 	})
@@ -203,6 +203,9 @@ func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto
 	w.cursor.Advance(int64(through))
 	w.quiet = false
 	s.client.metrics.events.Add(float64(f.events))
+	if f.bytes >= reserveBytesMin { // small responses are spared the clock
+		s.rate.add(s.client.sys.Clock().Now(), f.bytes)
+	}
 	s.header = max(s.header, f.HeaderRevision)
 	if w.fragment && f.bytes >= s.client.limit { // such a frame is one revision, and last is all of it
 		s.fragments, s.fragmentID = last, w.id

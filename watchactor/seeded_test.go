@@ -89,7 +89,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	low := bounds{
 		hub: w.lowBound(20), group: w.lowBound(10), history: w.lowBound(2),
 		catchupBytes: 1 + w.random.IntN(4000), cacheBytes: w.random.IntN(8000),
-		eventCost: time.Duration(w.random.IntN(2)) * time.Millisecond,
+		eventCost: time.Duration(w.random.IntN(2)) * time.Millisecond, extraBytes: 6000,
 	}
 	sys := actors.NewSystem(actors.Config{Name: "seeded", Clock: w.clock, Dispatcher: w.step})
 	c, err := Spawn(sys, Config{

@@ -47,6 +47,7 @@ type Stream struct {
 	fragments  span           // the rest of a revision that is partly sent
 	fragmentID int64          // the watch it is for
 	header     proto.Revision // the highest sent
+	rate       sendRate
 	progress   progressState
 	catchup    catchupState
 }
