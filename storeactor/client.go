@@ -258,6 +258,7 @@ func (c *Client) Hash(ctx context.Context) (HashResult, error) {
 }
 
 func (c *Client) hash(ctx context.Context, request backend.HashRequest) (HashResult, error) {
+	request.Left = func() error { return context.Cause(ctx) }
 	for {
 		r := new(request)
 		r.Reply = actors.NewReply[HashResult]()

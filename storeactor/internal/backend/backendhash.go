@@ -67,7 +67,7 @@ func (b *backend) hashCompaction(c *compactionHash) {
 // queueCompactionHash has the hash of the last compaction computed and stored, even if the caller leaves.
 func (b *backend) queueCompactionHash(reply actors.Reply[HashResult], current proto.Revision) {
 	c, stored := b.unhashed, b.cfg.Stored
-	b.queueHash(reply, current, b.metrics.hashRevision, func(view dbfile.FileView) (HashResult, error) {
+	b.queueHash(reply, nil, current, b.metrics.hashRevision, func(view dbfile.FileView) (HashResult, error) {
 		if h, found := stored.at(c.revision); found { // by the job before this one
 			return h, nil
 		}
@@ -82,13 +82,14 @@ func (b *backend) queueCompactionHash(reply actors.Reply[HashResult], current pr
 // queueRequestedHash has Hash or HashKV computed for the state of the request.
 func (b *backend) queueRequestedHash(m *HashRequest) {
 	if m.Whole {
-		b.queueHash(m.Reply, m.State.Revision, b.metrics.hash, func(view dbfile.FileView) (HashResult, error) {
+		b.queueHash(m.Reply, m.Left, m.State.Revision, b.metrics.hash, func(view dbfile.FileView) (HashResult, error) {
 			sum, err := hashWholeFile(view)
 			return HashResult{Hash: sum}, err
 		})
 		return
 	}
-	b.queueHash(m.Reply, m.State.Revision, b.metrics.hashRevision, func(view dbfile.FileView) (HashResult, error) {
+	seconds := b.metrics.hashRevision
+	b.queueHash(m.Reply, m.Left, m.State.Revision, seconds, func(view dbfile.FileView) (HashResult, error) {
 		rule := HashRule{Revision: m.Revision, Compacted: m.State.Compacted}
 		if rule.Revision == 0 {
 			rule.Revision = m.State.Revision
@@ -101,12 +102,12 @@ func (b *backend) queueRequestedHash(m *HashRequest) {
 
 // queueHash gives a hash the handle of the last commit.
 func (b *backend) queueHash(
-	reply actors.Reply[HashResult], current proto.Revision, seconds prometheus.Observer,
+	reply actors.Reply[HashResult], left func() error, current proto.Revision, seconds prometheus.Observer,
 	compute func(dbfile.FileView) (HashResult, error),
 ) {
 	actors.Must(b.view.Retain(), "the handle of the last commit is gone")
 	b.hashJobs = append(b.hashJobs, &hashJob{
-		compute: compute, view: b.view, reply: reply, current: current, seconds: seconds,
+		compute: compute, view: b.view, reply: reply, left: left, current: current, seconds: seconds,
 	})
 }
 
@@ -146,6 +147,7 @@ type hashJob struct {
 	compute func(dbfile.FileView) (HashResult, error)
 	view    dbfile.FileView // one reference
 	reply   actors.Reply[HashResult]
+	left    func() error   // nil if the result is of use without the caller
 	current proto.Revision // for the header
 	seconds prometheus.Observer
 }
@@ -153,7 +155,11 @@ type hashJob struct {
 func (j *hashJob) run(pause *rest) {
 	defer j.view.Release()
 	start := pause.now()
-	h, err := j.compute(&restingView{FileView: j.view, rest: pause})
+	view := &restingView{FileView: j.view, rest: pause, left: j.left}
+	h, err := HashResult{}, view.callerLeft()
+	if err == nil {
+		h, err = j.compute(view)
+	}
 	if err != nil {
 		j.reply.Fail(err)
 		return

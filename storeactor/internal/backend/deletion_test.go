@@ -248,6 +248,43 @@ func TestHash_KeepsItsHandleWhileItRuns(t *testing.T) {
 	}
 }
 
+func TestHash_EndsWhenItsCallerLeavesUnlessItIsStored(t *testing.T) {
+	const records = 4
+	stored, left := new(StoredHashes), errors.New("the caller has left")
+	var rests int
+	b := newSteppedBackend(t, Config{HashAtOnceBytes: -1, Stored: stored, CompactionPending: 1 << 30,
+		Rest: func(time.Duration) { rests++ }})
+	b.write(recordsOf(records, hashBatchBytes))
+	b.handle.Compact(removing(records, records))
+	b.pass(time.Second)
+	b.pass(time.Second)
+	storetest.Receive(t, b.compacted)
+	state := new(history).state(0)
+	state.Revision, state.Compacted = records, records
+	for name, c := range map[string]struct {
+		request           HashRequest
+		leavesAfter, want int // rests
+		err               error
+	}{
+		"while it runs":    {HashRequest{Whole: true}, 1, 1, left},
+		"before it runs":   {HashRequest{}, 0, 0, left},
+		"the compaction's": {HashRequest{Revision: records}, 0, records - 1, nil},
+	} {
+		m := c.request
+		rests, m.State, m.Reply = 0, state, actors.NewReply[HashResult]()
+		m.Left = func() error { return map[bool]error{true: left}[rests >= c.leavesAfter] }
+		b.handle.Hash(&m)
+		b.pass(0)
+		b.work()
+		if _, err, done := m.Reply.Poll(); !done || !errors.Is(err, c.err) || rests != c.want {
+			t.Errorf("%s: done %t after %d rests: %v", name, done, rests, err)
+		}
+	}
+	if _, known := stored.at(records); !known {
+		t.Error("the compaction's hash is not stored")
+	}
+}
+
 func TestConcatCRC(t *testing.T) {
 	data := make([]byte, 1<<21)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)

@@ -46,6 +46,8 @@ type HashRequest struct {
 	Revision       proto.Revision
 	State          *mvcc.State
 	Reply          actors.Reply[HashResult]
+	// Left, if set, returns an error once the caller has left, which ends a hash that is not stored. Any goroutine.
+	Left func() error
 }
 
 // Abort answers a hash request that nobody will serve.

@@ -37,7 +37,15 @@ func (r *rest) rest() error {
 type restingView struct {
 	dbfile.FileView
 	rest    *rest
-	pending int // bytes since the last rest
+	left    func() error // if set, its error ends a scan at the next rest
+	pending int          // bytes since the last rest
+}
+
+func (v *restingView) callerLeft() error {
+	if v.left == nil {
+		return nil
+	}
+	return v.left()
 }
 
 // Scan implements FileView.
@@ -46,7 +54,7 @@ func (v *restingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, val
 	err := v.FileView.Scan(bucket, from, to, func(key, value []byte) bool {
 		if v.pending += len(key) + len(value); v.pending >= hashBatchBytes {
 			v.pending = 0
-			if stopped = v.rest.rest(); stopped != nil {
+			if stopped = cmp.Or(v.rest.rest(), v.callerLeft()); stopped != nil {
 				return false
 			}
 		}
