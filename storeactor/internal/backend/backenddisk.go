@@ -14,6 +14,8 @@ type fileCommit struct {
 	bytes int64
 	// write puts everything into a transaction. It may run more than once.
 	write func(w dbfile.FileWrite)
+	// shrink, if set, makes the next write smaller after the disk was found full.
+	shrink func()
 	// done runs once, when the file holds it and the backend's handle shows it.
 	done func()
 }
@@ -44,6 +46,9 @@ func (b *backend) attempt(c *fileCommit) bool {
 	stats, err := w.Commit()
 	if errors.Is(err, dbfile.ErrDiskFull) {
 		b.foundFull(err)
+		if c.shrink != nil {
+			c.shrink()
+		}
 		if b.viewEnded() { // begin cut all handles off; readers and copies must not wait for space to get another one
 			b.renewView()
 			b.tellStore()

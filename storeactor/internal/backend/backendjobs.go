@@ -41,24 +41,28 @@ func (b *backend) compact() {
 		b.settle(d)
 		return
 	}
-	step, err := d.step(b.view, func() bool { return b.self.Now().Sub(start) > compactionStepTime })
-	mustWrite("read for a compaction", err)
+	if len(d.current.writes) == 0 {
+		var err error
+		d.current, err = d.step(b.view, func() bool { return b.self.Now().Sub(start) > compactionStepTime })
+		mustWrite("read for a compaction", err)
+	}
 	b.try(&fileCommit{
-		bytes: int64(step.bytes),
-		write: func(w dbfile.FileWrite) { apply(w, step.writes) },
+		bytes:  int64(d.current.bytes),
+		write:  func(w dbfile.FileWrite) { apply(w, d.piece()) },
+		shrink: d.shrink,
 		done: func() {
-			b.copying.forget(step.writes)
+			b.copying.forget(d.piece())
 			b.tellStore()
-			b.stepped(d, &step, start)
+			b.stepped(d, start)
 		},
 	})
 }
 
-// stepped ends a step of a compaction and arms the next one.
-func (b *backend) stepped(d *deletion, step *deletionStep, start time.Time) {
+// stepped follows a commit of a compaction and arms the next one.
+func (b *backend) stepped(d *deletion, start time.Time) {
 	now := b.self.Now()
 	b.metrics.compactionPause.Observe(Milliseconds(now.Sub(start)))
-	if step.done {
+	if last := d.committed(); last {
 		if d.deleted > 0 {
 			d.settling = compactionSettleMax
 		}

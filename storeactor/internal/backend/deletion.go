@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"time"
 
@@ -29,6 +30,10 @@ type deletion struct {
 	speed int
 	// ahead are the next versions, taken from the request so that their pages can be read together.
 	ahead []proto.Version
+	// current is what the last step found and the file does not hold yet. A commit takes up to pieceMax of its writes,
+	// which is all of them unless the disk was full.
+	current  deletionStep
+	pieceMax int
 
 	started time.Time
 	// deleted counts the records deleted, and written those that checkpoints have written since the first step.
@@ -40,7 +45,7 @@ type deletion struct {
 // newDeletion prepares a compaction. previous is the compact revision before it, -1 when there was none.
 func newDeletion(request *mvcc.CompactFile, previous proto.Revision, after proto.Index, limit int) *deletion {
 	return &deletion{
-		request: request, after: after, limit: limit, speed: 1,
+		request: request, after: after, limit: limit, speed: 1, pieceMax: math.MaxInt,
 		hash: &compactionHash{revision: request.Revision, previous: previous},
 	}
 }
@@ -123,6 +128,24 @@ func (d *deletion) takeAdjacent(view dbfile.FileView, s *deletionStep) error {
 		d.hash.deleted = append(d.hash.deleted, adjacent)
 	}
 	return err
+}
+
+// piece returns the writes of the next commit.
+func (d *deletion) piece() []proto.BucketWrite {
+	return d.current.writes[:min(len(d.current.writes), d.pieceMax)]
+}
+
+// shrink follows a piece for which the disk had no space. A deletion needs new pages before it frees any, and fewer
+// deletions may do with the free pages that the file has.
+func (d *deletion) shrink() { d.pieceMax = max(len(d.piece())/compactionShrink, 1) }
+
+// committed drops the piece, lets the next one grow, and reports whether it was the compaction's last.
+func (d *deletion) committed() (last bool) {
+	n := len(d.piece())
+	if d.current.writes = d.current.writes[n:]; n == d.pieceMax {
+		d.pieceMax *= 2
+	}
+	return d.current.done && len(d.current.writes) == 0
 }
 
 // pace adjusts the speed after a step, and returns the pause before the next one.

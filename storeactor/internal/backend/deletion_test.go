@@ -133,7 +133,10 @@ type steppedBackend struct {
 func newSteppedBackend(t *testing.T, cfg Config) *steppedBackend {
 	b := &steppedBackend{realStore: realStore{make(chan proto.Revision, 100)}, t: t, stage: storetest.NewCrashStage()}
 	b.stage.Died = func(reason any) { t.Errorf("the backend died: %v", reason) }
-	cfg.File, cfg.Log, cfg.Store, cfg.CheckpointWrites = modelfile.NewModelFile(modelfile.ModelOptions{}), b, b, 1
+	if cfg.File == nil {
+		cfg.File = modelfile.NewModelFile(modelfile.ModelOptions{})
+	}
+	cfg.Log, cfg.Store, cfg.CheckpointWrites = b, b, 1
 	cfg.Work = func(job func()) { b.jobs = append(b.jobs, job) }
 	var err error
 	b.handle, err = Spawn(b.stage.Sys, cfg)

@@ -3,6 +3,7 @@ package backend
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -196,5 +197,65 @@ func TestBackend_DefragmentationMakesTheSpaceItself(t *testing.T) {
 	}
 	if err := handle.Stop(storetest.TestContext(t)); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// tightFile is on a full disk. Its free pages suffice for so many deletions in a commit, and each adds those for one more.
+type tightFile struct {
+	dbfile.File
+	free, deletes int
+}
+
+func newTightFile(free int) *tightFile {
+	f := &tightFile{free: free}
+	f.File = modelfile.NewModelFile(modelfile.ModelOptions{AtStep: func(s modelfile.ModelStep) error {
+		if s != modelfile.ModelBeforeWrite {
+			return nil
+		}
+		if f.deletes > f.free {
+			return dbfile.ErrDiskFull
+		}
+		f.free += f.deletes
+		return nil
+	}})
+	return f
+}
+
+func (f *tightFile) Begin() (dbfile.FileWrite, error) {
+	w, err := f.File.Begin()
+	f.deletes = 0
+	return tightWrite{w, f}, err
+}
+
+type tightWrite struct {
+	dbfile.FileWrite
+	file *tightFile
+}
+
+func (w tightWrite) Delete(bucket proto.Bucket, key []byte) error {
+	w.file.deletes++
+	return w.FileWrite.Delete(bucket, key)
+}
+
+func TestCompaction_OnAFullDiskGoesOnInSmallerCommits(t *testing.T) {
+	const records, retriesMax = 1500, 50
+	compact := func(free int) (uint32, []HashResult) {
+		file, stored := newTightFile(free), new(StoredHashes)
+		b := newSteppedBackend(t, Config{File: file, Stored: stored, CompactionPending: 1 << 30})
+		b.write(recordsOf(2*records, 1))
+		b.handle.Compact(removing(2*records, 2))
+		for i := 0; i < retriesMax && len(b.compacted) == 0; i++ {
+			b.pass(diskFullRetryMax)
+		}
+		if len(b.compacted) == 0 || b.handle.Status().Full() || file.free != free+records {
+			t.Fatalf("with space for %d: %d of %d records are deleted, %+v", free, file.free-free, records, b.handle.Status())
+		}
+		sum, err := hashWholeFile(viewOf(t, file))
+		storetest.NoError(t, err)
+		return sum, stored.All()
+	}
+	want, wantStored := compact(records)
+	if got, stored := compact(1); got != want || len(stored) != 1 || !slices.Equal(stored, wantStored) {
+		t.Errorf("the hashes are %d and %v, with enough space %d and %v", got, stored, want, wantStored)
 	}
 }

@@ -32,6 +32,9 @@ const (
 	// its steps larger and its pauses shorter, by up to compactionSpeedMax.
 	compactionLead     = 3
 	compactionSpeedMax = 8
+	// compactionShrink divides a commit of deletions that found the disk full. Four retries reach one record from the
+	// default step. They keep their pauses, because bbolt may walk the file after a failed commit.
+	compactionShrink = 8
 	// compactionPauseDefault is the pause between two steps: etcd's 10 ms.
 	compactionPauseDefault = 10 * time.Millisecond
 	// compactionSettleMax bounds the empty commits that end a compaction which deleted something. What its last steps gave
