@@ -48,8 +48,8 @@ func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
 	}
 	var out bytes.Buffer
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
-		CheckpointInterval: time.Millisecond,
+		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1,
+		Logger: zerolog.New(zerolog.SyncWriter(&out)), CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

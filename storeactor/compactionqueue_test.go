@@ -25,8 +25,8 @@ func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 	}
 	var out strings.Builder
 	c, err := Spawn(actors.NewSystem(actors.Config{Name: t.Name()}), Config{
-		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1, Logger: zerolog.New(&out),
-		CheckpointInterval: time.Millisecond,
+		File: file, Restored: restored, Log: storetest.ConfirmingLog{}, QuotaBytes: -1,
+		Logger: zerolog.New(zerolog.SyncWriter(&out)), CheckpointInterval: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
