@@ -8,7 +8,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
+	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/transport"
 )
 
 // newCatchUpRig returns a cluster whose members keep two segments unless somebody is behind.
@@ -137,6 +140,34 @@ func TestCatchUp_FallsBackToASnapshot(t *testing.T) {
 			follower.start()
 			r.wantInstalls(1)
 		})
+	}
+}
+
+// etcdPeers is a transport whose peers all run etcd.
+type etcdPeers struct{ *rigMember }
+
+func (etcdPeers) IsEtcd(proto.MemberID) bool { return true }
+
+// A backlog is counted in segments, so declaring them large exceeds etcd's limit without writing that much.
+func TestCatchUp_TheTransportSaysWhoGetsEtcdsLimit(t *testing.T) {
+	if cfg := (Config{Peers: new(transport.Transport)}); cfg.isEtcd() == nil {
+		t.Error("raft does not find the transport's IsEtcd")
+	}
+	for etcd, installs := range map[bool]int{false: 0, true: 1} {
+		r := newCatchUpRig(t, 1, 1<<30)
+		if configure := r.configure; etcd {
+			r.configure = func(cfg *Config) { configure(cfg); cfg.Peers = etcdPeers{cfg.Peers.(*rigMember)} }
+		}
+		for _, m := range r.members {
+			m.crash()
+			m.start()
+		}
+		leader, follower, _ := r.roles()
+		follower.crash()
+		r.advance(8)
+		leader.disk.SetSegmentBytes(2 * limits.CatchUpBytesEtcd / int64(len(leader.segments())))
+		follower.start()
+		r.wantInstalls(installs)
 	}
 }
 

@@ -71,6 +71,31 @@ func TestStreamsDeliverInOrder(t *testing.T) {
 	}
 }
 
+func TestIsEtcdWhileItsStreamIsOpen(t *testing.T) {
+	t.Parallel()
+	var closed atomic.Bool
+	fake := fakePeer(t, func(w http.ResponseWriter, r *http.Request) {
+		if closed.Load() {
+			http.NotFound(w, r)
+		} else if err := http.NewResponseController(w).Flush(); err == nil {
+			for !closed.Load() && r.Context().Err() == nil {
+				time.Sleep(time.Millisecond)
+			}
+		}
+	})
+	a := startNode(t, 1)
+	a.know(fake)
+	eventually(t, "a peer without troupe's header to count as etcd", func() bool { return a.IsEtcd(2) })
+	closed.Store(true)
+	eventually(t, "its streams to end", func() bool { return !a.IsEtcd(2) })
+
+	a, b := startPair(t)
+	b.send(message(raftpb.MsgProp, 2, 1))
+	if a.received.wait(t, 1); a.IsEtcd(2) || a.IsEtcd(9) {
+		t.Errorf("counted as etcd: troupe %t, an unknown member %t", a.IsEtcd(2), a.IsEtcd(9))
+	}
+}
+
 func TestStalledPeerDelaysNobody(t *testing.T) {
 	t.Parallel()
 	a, b := startPair(t)
