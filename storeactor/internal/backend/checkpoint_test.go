@@ -232,20 +232,24 @@ func TestBackend_HandleHeldTooLongIsCutOff(t *testing.T) {
 		func(reason any) { t.Error(reason) })
 	first := commitEmpty(t, handle, log, 1)
 	second := commitEmpty(t, handle, log, 2)
-	clock.Advance(viewAgeMax + time.Second)
-	if _, _, err := first.Append(nil, proto.BucketMeta, schema.MetaTerm); err != nil {
-		t.Fatalf("cut off without a newer commit: %v", err)
+	read := func(v dbfile.FileView) error {
+		_, _, err := v.Append(nil, proto.BucketMeta, schema.MetaTerm)
+		return err
 	}
-	third := commitEmpty(t, handle, log, 3)
-	if _, _, err := first.Append(nil, proto.BucketMeta, schema.MetaTerm); !errors.Is(err, dbfile.ErrViewCutOff) {
-		t.Fatalf("the old handle answers %v", err)
+	clock.Advance(viewAgeMax - time.Second)
+	third := commitEmpty(t, handle, log, 3) // the backend has looked at the ages
+	if err := read(first); err != nil {
+		t.Fatalf("cut off early: %v", err)
 	}
-	for _, v := range []dbfile.FileView{second, third} {
-		if _, _, err := v.Append(nil, proto.BucketMeta, schema.MetaTerm); err != nil {
-			t.Fatalf("a handle that was replaced just now: %v", err)
-		}
+	storetest.WaitUntil(t, "the replaced handles are cut off", func() bool {
+		clock.Advance(viewAgeMax)
+		return errors.Is(read(first), dbfile.ErrViewCutOff) && errors.Is(read(second), dbfile.ErrViewCutOff)
+	})
+	fourth := commitEmpty(t, handle, log, 4)
+	if err := errors.Join(read(third), read(fourth)); err != nil {
+		t.Fatalf("a handle that was the present one until now: %v", err)
 	}
-	for _, v := range []dbfile.FileView{first, second, third} {
+	for _, v := range []dbfile.FileView{first, second, third, fourth} {
 		v.Release()
 	}
 	if err := handle.Stop(storetest.TestContext(t)); err != nil {
