@@ -28,9 +28,9 @@ var gigabytesSteps = []struct {
 }{{"load", loadRecords}, {"compact", compactAll}, {"hash", hashAll}, {"restart", startAndCount}}
 
 func gigabytesHeadlines() []string {
-	keys := []string{"small", "large"}
+	keys := []string{"small anonymous", "large anonymous"}
 	for _, step := range gigabytesSteps {
-		keys = append(keys, "large "+step.name, step.name+factorSuffix)
+		keys = append(keys, "small "+step.name, "large "+step.name)
 	}
 	return keys
 }
