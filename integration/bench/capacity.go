@@ -15,8 +15,8 @@ const (
 	kubeSmallName, kubeLargeName, gigabytesName = "kubernetes-5k", "kubernetes-30k", "gigabytes"
 	// capacityQuotaFlag is far above any database here: the free disk is the limit.
 	capacityQuotaFlag = "--quota-backend-bytes=100000000000"
-	// retainedWAL is how much WAL a member may keep under these loads.
-	retainedWAL = 4 * gigabyte
+	// retainedWAL is how much WAL a member may keep under these loads: the default size.
+	retainedWAL = 4 << 30
 )
 
 // capacityNames are the scenarios that take capacityOptions.
@@ -76,6 +76,8 @@ func commaList(list string) []string {
 func (o capacityOptions) serverArgs(t *trial) []string {
 	args := []string{capacityQuotaFlag, pprofFlag}
 	if t.server.Kind == harness.Troupe {
+		// An explicit size is kept whatever share of the disk is available.
+		args = append(args, fmt.Sprintf("--wal-catchup-bytes=%d", int64(retainedWAL)))
 		args = append(args, commaList(o.troupeFlags)...)
 	}
 	return args
