@@ -200,7 +200,8 @@ func TestBackend_DefragmentationMakesTheSpaceItself(t *testing.T) {
 	}
 }
 
-// tightFile is on a full disk. Its free pages suffice for so many deletions in a commit, and each adds those for one more.
+// tightFile is on a full disk. Its free pages suffice for so many deletions in a commit, and each makes space for one
+// more.
 type tightFile struct {
 	dbfile.File
 	free, deletes int
