@@ -1,0 +1,45 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"io"
+)
+
+// Base describes a copy of the database. The object has no payload, and is written after the parts and after the
+// segment that holds the entry At.Index.
+type Base struct {
+	At Moment `json:"at"`
+	// Bytes is the size of the database, which Parts objects hold.
+	Bytes int64  `json:"bytes"`
+	Parts uint64 `json:"parts"`
+	// Segment, SegmentChecksum and LogBytes are those of a segment that ends at or before At. A replay starts after it.
+	Segment         uint64 `json:"segment"`
+	SegmentChecksum string `json:"segment_checksum"`
+	LogBytes        int64  `json:"log_bytes"`
+	// LeaseTTLMin is the cluster's least TTL of a lease, in seconds. A replay needs it to grant the same TTLs.
+	LeaseTTLMin int64 `json:"lease_ttl_min"`
+}
+
+// ReadBase writes the database of a base to w, without the checksum that ends a snapshot file. What it has written is
+// valid only if it returns nil.
+func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer) error {
+	name := func(n uint64) string { return PartName(base.Chain(), base.baseID(), n) }
+	previous, written := "", int64(0)
+	for part, err := range a.fetch(ctx, 1, base.Base.Parts, name) {
+		if err != nil {
+			return err
+		}
+		if err := part.follows(base.Series, previous); err != nil {
+			return err
+		}
+		if _, err := w.Write(part.plain); err != nil {
+			return err
+		}
+		previous, written = part.Checksum, written+int64(len(part.plain))
+	}
+	if previous != base.Previous || written != base.Base.Bytes {
+		return faulty(name(base.Base.Parts), ErrForeign, fmt.Sprintf("it is not the last part of %s", base.Name))
+	}
+	return nil
+}

@@ -1,0 +1,45 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"filippo.io/age"
+)
+
+// ParseRecipients reads age public keys that are separated by commas. Its error does not repeat the text, which may be
+// a secret key given by mistake.
+func ParseRecipients(list string) ([]age.Recipient, error) {
+	if strings.TrimSpace(list) == "" {
+		return nil, nil
+	}
+	if strings.Contains(strings.ToUpper(list), "AGE-SECRET-KEY-") {
+		return nil, errors.New("this is a secret key: give its public key, which begins with age1")
+	}
+	recipients, err := age.ParseRecipients(strings.NewReader(strings.Join(strings.Fields(
+		strings.ReplaceAll(list, ",", " ")), "\n")))
+	if err != nil {
+		return nil, errors.New("this is not a list of age public keys, which begin with age1")
+	}
+	// age refuses some mixtures, such as post-quantum keys with others.
+	if _, err := age.Encrypt(io.Discard, recipients...); err != nil {
+		return nil, err
+	}
+	return recipients, nil
+}
+
+// ReadIdentities reads a file of age secret keys.
+func ReadIdentities(path string) ([]age.Identity, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	identities, err := age.ParseIdentities(strings.NewReader(strings.TrimPrefix(string(text), "\ufeff")))
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a file of age secret keys, which begin with AGE-SECRET-KEY-", path)
+	}
+	return identities, nil
+}

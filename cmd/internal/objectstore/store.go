@@ -1,0 +1,39 @@
+// Package objectstore keeps small immutable objects in a directory or an S3 bucket.
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"iter"
+)
+
+// Errors of a Store. They are wrapped.
+var (
+	ErrNotFound = errors.New("the object does not exist")
+	ErrExists   = errors.New("the object exists already")
+)
+
+// Store holds objects under names such as a/b/c. It is safe for concurrent use. A call ends with its context, unless it
+// is blocked in a file system. No error holds a credential.
+type Store interface {
+	// Create stores a whole object durably, or nothing. It returns ErrExists if the name is taken. Some S3 servers cannot
+	// check that, and replace the object.
+	Create(ctx context.Context, name string, data []byte) error
+	// Read returns the first limit bytes of an object, or all of a shorter one, or ErrNotFound.
+	Read(ctx context.Context, name string, limit int64) ([]byte, error)
+	// List yields what lies directly in a directory, in no particular order; "" is the top. A directory that does not
+	// exist is empty. An error is the last thing yielded.
+	List(ctx context.Context, dir string) iter.Seq2[Item, error]
+	// Delete removes an object, if it exists.
+	Delete(ctx context.Context, name string) error
+	// String returns the location, for messages.
+	String() string
+}
+
+// Item is an object or a directory in a listing. A directory may be empty.
+type Item struct {
+	// Name is the last element of the name.
+	Name  string
+	Dir   bool
+	Bytes int64
+}
