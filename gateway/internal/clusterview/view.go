@@ -24,6 +24,8 @@ type View struct {
 	// Members is sorted by name. Omitted counts those beyond the limit.
 	Members []Member `json:"members"`
 	Omitted int      `json:"members_omitted"`
+	// Backup is nil unless a member that answered has --backup-url.
+	Backup *Backup `json:"continuous_backup"`
 }
 
 // Member is one member of a View. Nil means unknown.
@@ -100,6 +102,7 @@ func (v *View) combine(answers []*answer, health Health) {
 		}
 		v.Members = append(v.Members, m)
 	}
+	v.Backup = describeBackup(answers)
 	v.Problems = v.problems(health)
 	v.Healthy = len(v.Problems) == 0
 }

@@ -36,6 +36,9 @@ type clusterView struct{ *clusterview.View }
 
 func (v clusterView) writeText(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "%s | %s\n", cmp.Or(strings.Join(v.Problems, " | "), "Healthy"), v.QuorumLine())
+	if v.Backup != nil {
+		_, _ = fmt.Fprintln(w, v.Backup.Line)
+	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "name\tid\trole\tversion\tlag\tdatabase\talarms\tlinks")
 	for _, m := range v.Members {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"troupe/internal/archivehealth"
 	"troupe/proto"
 )
 
@@ -34,6 +35,8 @@ type Status struct {
 	Behind bool `json:"behind,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
+	// Archive is nil unless the member has --backup-url.
+	Archive *archivehealth.Report `json:"archive,omitempty"`
 }
 
 // Reporter is a Member that reports its status.

@@ -1,0 +1,53 @@
+package clusterview
+
+import (
+	"strings"
+
+	"troupe/internal/archivehealth"
+)
+
+// Backup is the state of the continuous backup. It is no part of Problems, because the cluster serves without it.
+type Backup struct {
+	// Revision and AgeSeconds are those of the newest restorable moment, and nil while there is none.
+	Revision   *int64   `json:"revision"`
+	AgeSeconds *float64 `json:"age_seconds"`
+	Writer     *string  `json:"writer"`
+	Stale      bool     `json:"stale"`
+	// Failing names the members whose latest attempt failed.
+	Failing []string `json:"failing"`
+	// Line says all that in words.
+	Line string `json:"-"`
+}
+
+// Warns reports whether the backup needs attention.
+func (b *Backup) Warns() bool { return b.Stale || len(b.Failing) > 0 }
+
+// describeBackup returns nil if no member that answered has --backup-url.
+func describeBackup(answers []*answer) *Backup {
+	var members []archivehealth.Member
+	for _, a := range answers {
+		if report := a.status.Archive; report != nil {
+			members = append(members, archivehealth.Member{Name: Name(&a.member), Report: *report})
+		}
+	}
+	if len(members) == 0 {
+		return nil
+	}
+	s := archivehealth.Summarize(members)
+	b := &Backup{Writer: known(s.Writer), Stale: s.Stale, Failing: s.Failing, Line: "Continuous backup"}
+	if s.Restorable {
+		b.Revision, b.AgeSeconds = &s.Revision, new(s.Age.Seconds())
+	}
+	var warnings []string
+	if s.Stale {
+		warnings = append(warnings, "stale")
+	}
+	if len(s.Failing) > 0 {
+		warnings = append(warnings, "failing on "+strings.Join(s.Failing, ", "))
+	}
+	if b.Warns() {
+		b.Line += " is " + strings.Join(warnings, " and ")
+	}
+	b.Line += ": " + s.String()
+	return b
+}

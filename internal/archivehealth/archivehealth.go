@@ -1,0 +1,92 @@
+// Package archivehealth judges a cluster's continuous backup by what its members report, so that the cluster page and
+// troupectl doctor agree. The rules in docs/deploy/alerts.yaml have the same thresholds.
+package archivehealth
+
+import (
+	"fmt"
+	"time"
+)
+
+const (
+	// A healthy age is under three flush intervals. staleMargin leaves time for a retry or for a standby to take over.
+	staleFlushes = 3
+	staleMargin  = time.Minute
+	// firstBaseMax is generous because the first base of a large database may take an hour.
+	firstBaseMax = 2 * time.Hour
+)
+
+// Report is what a member with --backup-url knows of the archive. Members send it to their peers.
+type Report struct {
+	// Restorable says that the member knows of a complete base.
+	Restorable bool `json:"restorable"`
+	// Revision and Age are those of the newest restorable moment. Without one, Age is how long the member has waited.
+	Revision      int64         `json:"revision"`
+	Age           time.Duration `json:"ageNanos"`
+	FlushInterval time.Duration `json:"flushIntervalNanos"`
+	// Writer says that this member wrote the last segment it knows of.
+	Writer bool `json:"writer"`
+	// Failing says that its latest attempt at a segment, a base or pruning failed.
+	Failing bool `json:"failing"`
+}
+
+func (r Report) fresh() bool {
+	return r.Restorable && r.Age <= staleFlushes*r.FlushInterval+staleMargin
+}
+
+// Member is a member's name and its report.
+type Member struct {
+	Name string
+	Report
+}
+
+// Summary is the state of the archive for the whole cluster.
+type Summary struct {
+	// Restorable, Revision and Age are those of the freshest report, or of the longest wait if nothing is restorable.
+	Restorable bool
+	Revision   int64
+	Age        time.Duration
+	// Stale says that the newest restorable moment is too old, or that the first one is overdue.
+	Stale bool
+	// Writer is the member that wrote that moment, or empty if it did not report.
+	Writer string
+	// Failing names the members whose latest attempt failed.
+	Failing []string
+}
+
+// Summarize combines one or more reports. The freshest counts, because a standby may lag or be cut off from the store.
+func Summarize(members []Member) Summary {
+	s, fresh := Summary{Failing: []string{}}, false
+	for _, m := range members {
+		switch {
+		case m.Restorable && (!s.Restorable || m.Age < s.Age):
+			s.Restorable, s.Revision, s.Age = true, m.Revision, m.Age
+		case !s.Restorable:
+			s.Age = max(s.Age, m.Age)
+		}
+		if m.Failing {
+			s.Failing = append(s.Failing, m.Name)
+		}
+		fresh = fresh || m.fresh()
+	}
+	s.Stale = !fresh && (s.Restorable || s.Age > firstBaseMax)
+	for _, m := range members {
+		// A former writer that cannot read the store does not know that another has taken over.
+		if m.Writer && m.Restorable && m.Revision >= s.Revision && m.fresh() == fresh {
+			s.Writer = m.Name
+		}
+	}
+	return s
+}
+
+// String says what can be restored, such as "restorable to revision 1234, 2s ago (written by m2)".
+func (s Summary) String() string {
+	age := s.Age.Round(time.Second)
+	if !s.Restorable {
+		return fmt.Sprintf("nothing is restorable yet, after %s", age)
+	}
+	text := fmt.Sprintf("restorable to revision %d, %s ago", s.Revision, age)
+	if s.Writer != "" {
+		text += " (written by " + s.Writer + ")"
+	}
+	return text
+}
