@@ -45,6 +45,8 @@ type check struct {
 	Name    string   `json:"name"`
 	Status  outcome  `json:"status"`
 	Skipped []string `json:"skipped,omitempty"`
+	// Note is a fact worth showing that is not a problem.
+	Note string `json:"note,omitempty"`
 }
 
 type finding struct {
@@ -103,6 +105,9 @@ func (r report) write(w io.Writer) {
 	var reasons []string
 	checks := map[string][]string{}
 	for _, c := range r.Checks {
+		if c.Note != "" {
+			_, _ = fmt.Fprintln(w, cli.Text(c.Note))
+		}
 		for _, reason := range c.Skipped {
 			if checks[reason] == nil {
 				reasons = append(reasons, reason)

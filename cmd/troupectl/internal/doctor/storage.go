@@ -137,7 +137,9 @@ func (m *member) diskFull() bool {
 
 func (j *judgement) backups() {
 	j.check.Status = notApplicable
-	for _, m := range j.scraped() {
+	scraped := j.scraped()
+	j.continuousBackup(scraped)
+	for _, m := range scraped {
 		interval := m.metrics.number("troupe_backup_interval_seconds")
 		if interval == 0 {
 			continue
@@ -152,6 +154,11 @@ func (j *judgement) backups() {
 		}
 		j.find(warning, m, fmt.Sprintf("%s; none has succeeded for %s", problem, time.Duration(age)*time.Second),
 			"Check the space and permissions of its --backup-dir; its log has the reason. Take a backup now:",
-			j.command(m, "snapshot", "save", j.now.UTC().Format("backup-20060102-150405-")+m.ID+".db"))
+			j.saveBackup(m))
 	}
+}
+
+// saveBackup returns the command that saves a snapshot of m.
+func (f facts) saveBackup(m *member) string {
+	return f.command(m, "snapshot", "save", f.now.UTC().Format("backup-20060102-150405-")+m.ID+".db")
 }
