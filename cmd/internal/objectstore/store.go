@@ -4,7 +4,12 @@ package objectstore
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"iter"
+	"math/rand/v2"
+	"strings"
+	"time"
 )
 
 // Errors of a Store. They are wrapped.
@@ -36,4 +41,37 @@ type Item struct {
 	Name  string
 	Dir   bool
 	Bytes int64
+}
+
+// checkName refuses names that would leave the top, or that stores would treat differently.
+func checkName(name string) error {
+	if !fs.ValidPath(name) || name == "." || strings.HasPrefix(name, temporaryPrefix) {
+		return fmt.Errorf("%q is not a valid name of an object", name)
+	}
+	return nil
+}
+
+// listing makes the result of List from a function that stops when yield returns false.
+func listing(dir string, list func(yield func(Item) bool) error) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
+		var err error
+		if dir != "" {
+			err = checkName(dir)
+		}
+		if err == nil {
+			err = list(func(item Item) bool { return yield(item, nil) })
+		}
+		if err != nil {
+			yield(Item{}, err)
+		}
+	}
+}
+
+// pause waits for between half of d and d, so that rivals do not retry in step.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d/2 + rand.N(d/2)):
+	}
+	return ctx.Err()
 }

@@ -1,0 +1,146 @@
+package objectstore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf16"
+)
+
+const (
+	defaultProfile  = "default"
+	keyFileBytesMax = 1 << 20
+)
+
+var (
+	sectionPattern = regexp.MustCompile(`^\[\s*(?:profile\s+)?(.*?)\s*\]`)
+	settingPattern = regexp.MustCompile(`^(?:export\s+)?(\w+)\s*[=:](.*)$`)
+	quotedPattern  = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)'|“([^”]*)”)\s*(?:[#;].*)?$`)
+	commentPattern = regexp.MustCompile(`\s+[#;].*$`)
+)
+
+// keyFile is a profile in a file like ~/.aws/credentials.
+type keyFile struct {
+	path, profile string
+
+	mu sync.Mutex
+	// last is what the file last held. It is final for a pipe, which can be read only once.
+	last  keys
+	final bool
+}
+
+// read reads the file for every request: that costs little, and misses no change, as comparing its time could.
+func (f *keyFile) read(context.Context) (keys, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.final {
+		return f.last, nil
+	}
+	k, regular, err := f.load()
+	if err != nil && f.last.id != "" {
+		return k, &requestError{text: err.Error(), transient: true} // it may be in the middle of a rewrite
+	} else if err != nil {
+		return k, err
+	}
+	f.last, f.final = k, !regular
+	return k, nil
+}
+
+func (f *keyFile) load() (k keys, regular bool, err error) {
+	file, err := os.Open(f.path)
+	if err != nil {
+		return k, false, fmt.Errorf("credentials file: %w", err)
+	}
+	defer file.Close()
+	info, statErr := file.Stat()
+	data, err := io.ReadAll(io.LimitReader(file, keyFileBytesMax))
+	if err = cmp.Or(statErr, err); err != nil {
+		return k, false, fmt.Errorf("credentials file: %w", err)
+	}
+	if k, err = parseKeys(decodeText(data), f.profile); err != nil {
+		return k, false, fmt.Errorf("credentials file %s: %w", f.path, err)
+	}
+	return k, info.Mode().IsRegular(), nil
+}
+
+// parseKeys finds a profile's keys. Settings before any section belong to the default profile, so a file of shell
+// variables works too. Its errors quote nothing from the file.
+func parseKeys(text, profile string) (keys, error) {
+	settings := map[string]string{}
+	section, found := defaultProfile, profile == defaultProfile
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimSpace(line)
+		if m := sectionPattern.FindStringSubmatch(line); m != nil {
+			if section = strings.Trim(m[1], `"'`); strings.EqualFold(section, defaultProfile) {
+				section = defaultProfile
+			}
+			found = found || section == profile
+		} else if m := settingPattern.FindStringSubmatch(line); m != nil && section == profile {
+			name, value := strings.ToLower(m[1]), parseValue(m[2])
+			if old, twice := settings[name]; twice && old != value && strings.HasPrefix(name, "aws_") {
+				return keys{}, fmt.Errorf("line %d gives a setting of [%s] a second value: remove one", i+1, profile)
+			}
+			settings[name] = value
+		}
+	}
+	k := keys{
+		settings["aws_access_key_id"], settings["aws_secret_access_key"],
+		cmp.Or(settings["aws_session_token"], settings["aws_security_token"]),
+	}
+	switch {
+	case !found:
+		return keys{}, fmt.Errorf("it has no profile [%s], which AWS_PROFILE names", profile)
+	case k.id != "" && k.secret != "":
+		return k, nil
+	case settings["credential_process"] != "":
+		return keys{}, errors.New("credential_process is not supported: write the keys into the file")
+	}
+	return keys{}, fmt.Errorf("it needs the lines aws_access_key_id = ... and aws_secret_access_key = ... under [%s]; "+
+		"AWS_PROFILE selects another profile", profile)
+}
+
+func parseValue(text string) string {
+	text = strings.TrimSpace(text)
+	if m := quotedPattern.FindStringSubmatch(text); m != nil {
+		return m[1] + m[2] + m[3]
+	}
+	return commentPattern.ReplaceAllString(text, "")
+}
+
+// decodeText undoes what editors and pasting add: UTF-16, byte order marks, other line ends, and invisible characters.
+func decodeText(data []byte) string {
+	text := string(data)
+	var order binary.ByteOrder
+	if bytes.HasPrefix(data, []byte{0xff, 0xfe}) {
+		order = binary.LittleEndian
+	} else if bytes.HasPrefix(data, []byte{0xfe, 0xff}) {
+		order = binary.BigEndian
+	}
+	if order != nil {
+		units := make([]uint16, len(data)/2)
+		for i := range units {
+			units[i] = order.Uint16(data[2*i:])
+		}
+		text = string(utf16.Decode(units))
+	}
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == '\r':
+			return '\n'
+		case r == '\x1a' || unicode.Is(unicode.Cf, r):
+			return -1
+		case unicode.Is(unicode.Zs, r):
+			return ' '
+		}
+		return r
+	}, strings.ReplaceAll(text, "\r\n", "\n"))
+}

@@ -1,0 +1,131 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+)
+
+// listBatch is the number of directory entries held in memory.
+const listBatch = 1024
+
+// directory is a Store with one file per object. Several processes may share it.
+type directory struct {
+	top string
+	// link is os.Link, except in tests.
+	link func(from, to string) error
+	// swept is when this process last looked for abandoned temporary files, in Unix seconds.
+	swept atomic.Int64
+}
+
+func newDirectory(top string) *directory { return &directory{top: top, link: os.Link} }
+
+func (d *directory) String() string { return d.top }
+
+func (d *directory) path(name string) string { return filepath.Join(d.top, name) }
+
+func (d *directory) Read(ctx context.Context, name string, limit int64) ([]byte, error) {
+	if err := errors.Join(checkName(name), ctx.Err()); err != nil {
+		return nil, err
+	}
+	// Without O_NONBLOCK, opening a named pipe would wait for a writer.
+	f, err := os.OpenFile(d.path(name), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s: %w", d.path(name), ErrNotFound)
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s: %w", f.Name(), ErrNotFound)
+	}
+	data := make([]byte, max(0, min(limit, info.Size())))
+	if _, err := io.ReadFull(f, data); err != nil {
+		return nil, fmt.Errorf("reading %s: %w", f.Name(), err)
+	}
+	return data, nil
+}
+
+func (d *directory) List(ctx context.Context, dir string) iter.Seq2[Item, error] {
+	return listing(dir, func(yield func(Item) bool) error {
+		err := d.list(ctx, d.path(dir), yield)
+		if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+}
+
+func (d *directory) list(ctx context.Context, dir string, yield func(Item) bool) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for ctx.Err() == nil {
+		entries, err := f.ReadDir(listBatch)
+		if err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			if item, ok, err := describe(dir, entry); err != nil || ok && !yield(item) {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// describe returns the item for an entry, unless it is temporary, special or gone. Only a file's size needs a stat.
+func describe(dir string, entry fs.DirEntry) (item Item, ok bool, err error) {
+	item.Name = entry.Name()
+	if strings.HasPrefix(item.Name, temporaryPrefix) {
+		return item, false, nil
+	}
+	if item.Dir = entry.IsDir(); item.Dir {
+		return item, true, nil
+	}
+	info, err := os.Stat(filepath.Join(dir, item.Name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return item, false, nil
+	} else if err != nil {
+		return item, false, err
+	}
+	if item.Dir = info.IsDir(); !item.Dir {
+		item.Bytes = info.Size()
+	}
+	return item, item.Dir || info.Mode().IsRegular(), nil
+}
+
+// Delete does not sync: an object that returns after a power failure can be deleted again.
+func (d *directory) Delete(ctx context.Context, name string) error {
+	if err := errors.Join(checkName(name), ctx.Err()); err != nil {
+		return err
+	}
+	err := os.Remove(d.path(name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTEMPTY) {
+		return err
+	}
+	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+		if err := syscall.Rmdir(d.path(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return nil
+}

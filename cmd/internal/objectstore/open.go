@@ -1,0 +1,57 @@
+package objectstore
+
+import (
+	"errors"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// Options are the settings of a store that do not belong in its URL.
+type Options struct {
+	// CredentialsFile holds S3 keys in the format of ~/.aws/credentials. A directory ignores it.
+	CredentialsFile string
+}
+
+var (
+	schemePattern = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*:`)
+	errLocation   = errors.New("the URL must be a path, file:///PATH or s3://BUCKET/PREFIX")
+)
+
+// Open returns the store at a path, file:///PATH or s3://BUCKET/PREFIX?PARAMETERS. It does not touch the store and
+// reads no credentials. Its errors do not repeat the URL, in which a user may have put a secret.
+func Open(location string, o Options) (Store, error) {
+	if strings.EqualFold(schemePattern.FindString(location), "s3:") {
+		return openBucket(location, o)
+	}
+	top, err := parseDir(location)
+	if err != nil {
+		return nil, err
+	}
+	return newDirectory(top), nil
+}
+
+// LocalDir returns the absolute path of the directory that a URL names, if it names one.
+func LocalDir(location string) (path string, ok bool) {
+	path, err := parseDir(location)
+	return path, err == nil
+}
+
+func parseDir(location string) (string, error) {
+	scheme := schemePattern.FindString(location)
+	switch {
+	case strings.EqualFold(scheme, "file:"):
+		u, err := url.Parse(location)
+		if err != nil || u.User != nil || u.Host != "" && u.Host != "localhost" || u.Path == "" ||
+			strings.ContainsAny(location, "?#") {
+			return "", errors.New("a file URL must be file:///PATH, with three slashes and no parameters")
+		}
+		return filepath.Clean(u.Path), nil
+	case scheme != "" || strings.Contains(location, "://") || strings.TrimSpace(location) == "":
+		return "", errLocation
+	case strings.HasPrefix(location, "~/"):
+		return "", errors.New("~ is not expanded in the path: give the full path")
+	}
+	return filepath.Abs(location)
+}

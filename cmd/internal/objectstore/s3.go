@@ -1,0 +1,235 @@
+package objectstore
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	// rangeBytesMax keeps the end of a range within what every server can parse.
+	rangeBytesMax = 1<<31 - 1
+	// reserveBytesMax bounds the memory that a response gets before its data has arrived.
+	reserveBytesMax = 16 << 20
+)
+
+// bucket is a Store under a prefix of an S3 bucket.
+type bucket struct {
+	config    s3Config
+	keys      keySource
+	transport *http.Transport
+	// stallTimeout and firstPause are the defaults, except in tests.
+	stallTimeout, firstPause time.Duration
+	// region is the configured one until the server names another.
+	region atomic.Pointer[string]
+	// unconditional is set once the server has refused If-None-Match and accepted the same request without it.
+	unconditional atomic.Bool
+}
+
+func openBucket(location string, o Options) (Store, error) {
+	config, err := parseS3(location)
+	if err != nil {
+		return nil, err
+	}
+	b := &bucket{config: config, stallTimeout: defaultStallTimeout, firstPause: defaultFirstPause}
+	b.region.Store(&config.region)
+	if b.transport, err = newTransport(config); err != nil {
+		return nil, err
+	}
+	if b.keys, err = chooseKeys(o.CredentialsFile, config.instance, b.transport); err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+func (b *bucket) String() string { return b.url("") }
+
+func (b *bucket) url(name string) string {
+	return strings.TrimSuffix("s3://"+b.config.bucket+"/"+b.config.prefix+name, "/")
+}
+
+func (b *bucket) wrap(verb, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s %s: %w", verb, b.url(name), err)
+}
+
+func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	conditional := !b.unconditional.Load()
+	err := b.put(ctx, name, data, conditional)
+	if conditional && hasStatus(err, http.StatusNotImplemented) {
+		if err = b.put(ctx, name, data, false); err == nil {
+			b.unconditional.Store(true)
+		}
+	}
+	return b.wrap("writing", name, err)
+}
+
+// put stores an object if its name is free. The server checks that if conditional is set.
+func (b *bucket) put(ctx context.Context, name string, data []byte, conditional bool) error {
+	// This turns off chunked signatures, which many servers lack. The hash of the whole body is signed instead.
+	options := minio.PutObjectOptions{DisableContentSha256: true}
+	if conditional {
+		options.SetMatchETagExcept("*")
+	}
+	md5Sum, sha256Sum := md5.Sum(data), sha256.Sum256(data)
+	sent, maybeStored := false, false
+	err := b.call(ctx, func(ctx context.Context, c minio.Core) error {
+		maybeStored = sent
+		if !conditional {
+			if _, err := b.get(ctx, c, name, 0); err == nil {
+				return ErrExists
+			} else if !errors.Is(err, ErrNotFound) {
+				return err
+			}
+		}
+		sent = true
+		_, err := c.PutObject(ctx, b.config.bucket, b.config.prefix+name, bytes.NewReader(data), int64(len(data)),
+			base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(sha256Sum[:]), options)
+		if minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
+			return ErrExists
+		}
+		return err
+	})
+	if !errors.Is(err, ErrExists) || !maybeStored {
+		return err
+	}
+	// The object may be our own, from an attempt whose response was lost.
+	stored, err := b.read(ctx, name, int64(len(data))+1)
+	if errors.Is(err, ErrNotFound) || err == nil && !bytes.Equal(stored, data) {
+		return ErrExists
+	}
+	return err
+}
+
+func (b *bucket) Read(ctx context.Context, name string, limit int64) ([]byte, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	data, err := b.read(ctx, name, limit)
+	return data, b.wrap("reading", name, err)
+}
+
+func (b *bucket) read(ctx context.Context, name string, limit int64) (data []byte, err error) {
+	err = b.call(ctx, func(ctx context.Context, c minio.Core) (err error) {
+		data, err = b.get(ctx, c, name, max(0, limit))
+		return err
+	})
+	return data, err
+}
+
+// get also serves to see whether an object exists: a response to HEAD would not tell a missing bucket from it.
+func (b *bucket) get(ctx context.Context, c minio.Core, name string, limit int64) ([]byte, error) {
+	var options minio.GetObjectOptions
+	options.Set("Range", fmt.Sprintf("bytes=0-%d", min(max(limit, 1), rangeBytesMax)-1))
+	body, info, header, err := c.GetObject(ctx, b.config.bucket, b.config.prefix+name, options)
+	switch {
+	case isNoSuchKey(err):
+		return nil, ErrNotFound
+	case minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		return []byte{}, nil // only an empty object has no first byte
+	case err != nil:
+		return nil, err
+	}
+	defer body.Close()
+	size := info.Size // negative if unknown
+	if _, total, ok := strings.Cut(header.Get("Content-Range"), "/"); ok {
+		if n, err := strconv.ParseInt(total, 10, 64); err == nil {
+			size = n
+		}
+	}
+	want := min(size, limit)
+	data := bytes.NewBuffer(make([]byte, 0, min(max(want, 0), reserveBytesMax)+bytes.MinRead))
+	if n, err := data.ReadFrom(io.LimitReader(body, limit)); err != nil {
+		return nil, err
+	} else if n < want {
+		return nil, io.ErrUnexpectedEOF
+	}
+	return data.Bytes(), nil
+}
+
+func (b *bucket) List(ctx context.Context, dir string) iter.Seq2[Item, error] {
+	prefix := b.config.prefix + strings.TrimPrefix(dir+"/", "/")
+	return listing(dir, func(yield func(Item) bool) error {
+		for token := ""; ; {
+			page, err := b.page(ctx, prefix, token)
+			if err != nil {
+				return b.wrap("listing", dir, err)
+			}
+			for _, item := range pageItems(page, prefix) {
+				if !yield(item) {
+					return nil
+				}
+			}
+			if token = page.NextContinuationToken; !page.IsTruncated {
+				return nil
+			}
+		}
+	})
+}
+
+func (b *bucket) page(ctx context.Context, prefix, token string) (page minio.ListBucketV2Result, err error) {
+	err = b.call(ctx, func(_ context.Context, c minio.Core) (err error) {
+		page, err = c.ListObjectsV2(b.config.bucket, prefix, "", token, "/", 0)
+		return err
+	})
+	switch {
+	case err != nil:
+		return page, err
+	case page.Name == "": // any XML document parses as an empty listing
+		return page, errors.New("the response is not a listing: check that the endpoint is an S3 server")
+	case page.IsTruncated && page.NextContinuationToken == token:
+		return page, errors.New("the server repeats a page of the listing")
+	}
+	return page, nil
+}
+
+func pageItems(page minio.ListBucketV2Result, prefix string) []Item {
+	items := make([]Item, 0, len(page.Contents)+len(page.CommonPrefixes))
+	add := func(key string, size int64) {
+		rest, inside := strings.CutPrefix(key, prefix)
+		// Consoles mark a folder with an object that is named like the prefix.
+		if name, _, dir := strings.Cut(rest, "/"); inside && name != "" {
+			items = append(items, Item{Name: name, Dir: dir, Bytes: size})
+		}
+	}
+	for _, object := range page.Contents {
+		add(object.Key, object.Size)
+	}
+	for _, dir := range page.CommonPrefixes {
+		add(dir.Prefix, 0)
+	}
+	return items
+}
+
+func (b *bucket) Delete(ctx context.Context, name string) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	return b.wrap("deleting", name, b.call(ctx, func(ctx context.Context, c minio.Core) error {
+		err := c.RemoveObject(ctx, b.config.bucket, b.config.prefix+name, minio.RemoveObjectOptions{})
+		// Not every server responds with 204, as the library expects.
+		if isNoSuchKey(err) || minio.ToErrorResponse(err).StatusCode == http.StatusOK {
+			return nil
+		}
+		return err
+	}))
+}

@@ -1,0 +1,96 @@
+package objectstore
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// unsentBytesMax bounds what waits in the kernel to be sent. With its default of megabytes, an upload over a slow
+	// link would look stalled while the buffer drains.
+	unsentBytesMax = 64 << 10
+	// idleConnectionsMax covers the parallel reads of a restore.
+	idleConnectionsMax = 32
+	idleTimeout        = 30 * time.Second
+)
+
+// newTransport speaks only HTTP/1.1, where cancelling a stalled request also drops its connection.
+func newTransport(c s3Config) (*http.Transport, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if c.caFile != "" && c.endpoint.Scheme == "https" {
+		pem, err := os.ReadFile(c.caFile)
+		if err != nil {
+			return nil, fmt.Errorf("the CA file, from the URL or AWS_CA_BUNDLE: %w", err)
+		}
+		if config.RootCAs, err = x509.SystemCertPool(); err != nil {
+			config.RootCAs = x509.NewCertPool()
+		}
+		if !config.RootCAs.AppendCertsFromPEM([]byte(decodeText(pem))) {
+			return nil, fmt.Errorf("the CA file %s holds no PEM certificate", c.caFile)
+		}
+	}
+	// A dial outlives its request, so it needs timeouts of its own.
+	dialer := &net.Dialer{Timeout: 2 * defaultStallTimeout, Control: limitUnsent}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, TLSClientConfig: config,
+		TLSHandshakeTimeout: 2 * defaultStallTimeout, DisableCompression: true,
+		MaxIdleConnsPerHost: idleConnectionsMax, IdleConnTimeout: idleTimeout,
+	}, nil
+}
+
+func limitUnsent(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) // sandboxes may lack it
+	})
+}
+
+// watchedTransport runs requests under a context, and reports whenever they move data.
+type watchedTransport struct {
+	ctx      context.Context
+	next     http.RoundTripper
+	progress func()
+}
+
+func (t *watchedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	request = request.WithContext(t.ctx)
+	if request.Body != nil {
+		request.Body = &watchedBody{request.Body, t.progress}
+	}
+	response, err := t.next.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	if request.Header.Get("Range") != "" && response.StatusCode == http.StatusOK && response.ContentLength < 0 &&
+		len(response.TransferEncoding) == 0 {
+		response.Body.Close()
+		return nil, errors.New("the response has no length, so a part of the object would pass for all of it")
+	}
+	t.progress()
+	response.Body = &watchedBody{response.Body, t.progress}
+	return response, nil
+}
+
+type watchedBody struct {
+	io.ReadCloser
+	progress func()
+}
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	// A read of a chunked body returns only when the chunk ends or p is full.
+	n, err := b.ReadCloser.Read(p[:min(len(p), unsentBytesMax)])
+	if n > 0 {
+		b.progress()
+	}
+	return n, err
+}
