@@ -22,7 +22,7 @@ type Reader struct {
 	disk disk.Disk
 	dir  string
 	meta []byte
-	// marks are where the latest calls ended, oldest first. A read that starts elsewhere scans its segment from the start.
+	// marks are where the latest calls ended, oldest first. A read scans from the nearest one in its segment.
 	marks []mark
 }
 
@@ -51,8 +51,10 @@ func (r *Reader) Read(after, through proto.Index, bytesMax uint64) (Committed, e
 	if !ok {
 		return Committed{}, ErrNotRetained
 	}
-	s := &selection{meta: r.meta, after: after, through: through, bytesMax: bytesMax, at: from,
-		prevTerm: from.term, last: from.index}
+	s := &selection{meta: r.meta, after: after, through: through, bytesMax: bytesMax, at: from, last: from.index}
+	if from.index == after {
+		s.prevTerm = from.term
+	}
 	for _, segment := range segments[from.segment-segments[0].number:] {
 		if segment.number != s.at.segment {
 			s.at.segment, s.at.offset, s.at.records = segment.number, 0, 0
@@ -92,7 +94,13 @@ func (r *Reader) start(segments []segment, after proto.Index) (mark, bool) {
 	if i < 0 {
 		return mark{}, false
 	}
-	return mark{segment: segments[i].number}, true
+	from := mark{segment: segments[i].number}
+	for _, m := range r.marks {
+		if m.segment == from.segment && m.index < after && m.offset > from.offset {
+			from = m
+		}
+	}
+	return from, true
 }
 
 // scan feeds s the records of a segment until either ends.

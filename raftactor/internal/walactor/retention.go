@@ -8,6 +8,8 @@ import (
 // Retain says which segments other members may still need, beyond Config.SegmentsKept. Sent by raft when it changes,
 // and not answered. The zero value retains none.
 type Retain struct {
+	// Tail marks the needs of the Tail, which are kept beside raft's.
+	Tail bool
 	// After is the index after which entries are needed.
 	After proto.Index
 	// Bytes bounds the segments before the one that is being written.
@@ -23,7 +25,12 @@ func (Retain) Size() int { return walMessageOverheadBytes }
 
 // onRetain leaves the deletions to the timer if it is running.
 func (a *walActor) onRetain(m Retain) {
-	if a.retain = m; !a.purgeScheduled && !a.purgeFailed {
+	if m.Tail {
+		a.tail = m
+	} else {
+		a.retain = m
+	}
+	if !a.purgeScheduled && !a.purgeFailed {
 		a.purgeSegments(1)
 	}
 }
@@ -49,7 +56,7 @@ func (a *walActor) purgeSegments(n int) {
 		return
 	}
 	before := log.Segments()
-	wanted := max(configured, min(log.SegmentsFrom(a.retain.After), int(a.retain.Bytes/log.SegmentBytes())+1))
+	wanted := max(configured, a.segmentsFor(a.retain), a.segmentsFor(a.tail))
 	surplus := func() int { return max(0, min(log.Released(), log.Segments()-configured)) }
 	a.retained = surplus() > 0 && (a.retained || wanted > configured)
 	keep := max(wanted, before-n)
@@ -75,10 +82,16 @@ func (a *walActor) purgeSegments(n int) {
 	}
 }
 
+// segmentsFor returns how many of the newest segments r asks for.
+func (a *walActor) segmentsFor(r Retain) int {
+	return min(a.cfg.Log.SegmentsFrom(r.After), int(r.Bytes/a.cfg.Log.SegmentBytes())+1)
+}
+
 // segmentsShort returns how many segments must go to restore the free space that retention must leave.
 func (a *walActor) segmentsShort() int {
 	size := a.cfg.Log.SegmentBytes()
-	missing := a.retain.DatabaseBytes + freeSegmentsMin*size - disk.FreeBytes(a.cfg.Disk, a.cfg.Log.Dir())
+	missing := max(a.retain.DatabaseBytes, a.tail.DatabaseBytes) + freeSegmentsMin*size - disk.FreeBytes(a.cfg.Disk,
+		a.cfg.Log.Dir())
 	return int((max(0, missing, a.shareShortBytes()) + size - 1) / size)
 }
 

@@ -139,9 +139,10 @@ type walActor struct {
 	purgeScheduled bool
 	// purgeFailed is set from a failed deletion until the next snapshot, which tries again.
 	purgeFailed bool
-	// retain is raft's last Retain. retained is set from when it holds back a surplus segment until none is left.
-	retain   Retain
-	retained bool
+	// retain is raft's last Retain, and tail the Tail's. retained is set from when they hold back a surplus segment until
+	// none is left.
+	retain, tail Retain
+	retained     bool
 }
 
 // Start is part of actors.Behavior.

@@ -1,0 +1,27 @@
+package raftactor
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/wal"
+	"troupe/raftactor/internal/walactor"
+)
+
+// Tail reads committed entries from the WAL of a running member, and keeps them from being purged.
+type Tail = walactor.Tail
+
+// ErrNotRetained means that entries were purged, or that a leader's snapshot took their place.
+var ErrNotRetained = wal.ErrNotRetained
+
+// Tail returns a reader of the log that Spawn was given. A member has at most one.
+func (c *Client) Tail(log *Log) *Tail { return walactor.NewTail(log, c.ConfirmCommit, c.wal.Tell) }
+
+// RequestIDOf returns the ID of the request in an entry, or 0 if it holds none.
+func RequestIDOf(e *raftpb.Entry) proto.RequestID {
+	if e.GetType() != raftpb.EntryNormal {
+		return 0
+	}
+	return proto.RequestID(logentry.RequestIDOf(e.GetData()))
+}
