@@ -13,6 +13,12 @@ import (
 
 const baseTimeLayout = "20060102T150405Z"
 
+// Marker is the content of the object MarkerName, with which a writer tests the store. No reader needs it.
+const (
+	MarkerName = "troupe-archive.txt"
+	Marker     = "A continuous backup made by troupe. Read it with `troupectl backup list`.\n"
+)
+
 var (
 	chainPattern  = regexp.MustCompile(`^([0-9a-f]{1,16}(?:-[0-9a-f]{1,16})?)-(\d{4,9})$`)
 	basePattern   = regexp.MustCompile(`^(\d{8}T\d{6}Z)-[a-z2-7]{10}$`)

@@ -25,6 +25,8 @@ type Segment struct {
 	End Moment `json:"end"`
 	// LogBytes is the size of the chain's segments up to this one, before compression.
 	LogBytes int64 `json:"log_bytes"`
+	// Final marks the last segment of a member that stops. Another takes over at once.
+	Final bool `json:"final,omitempty"`
 	// Gap says, in the first segment of a chain, why the chain before it could not be continued.
 	Gap string `json:"gap,omitempty"`
 }
