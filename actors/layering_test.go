@@ -89,8 +89,8 @@ func breaksRaftLayers(file, imported string) bool {
 
 // nodeLayers orders the packages under cmd/node/internal. Each imports only lower layers.
 var nodeLayers = [][]string{
-	{"backup", "certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config"}, {"bootstrap", "sockets"},
-	{"datafiles"},
+	{"backup", "certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"archiver", "config"},
+	{"bootstrap", "sockets"}, {"datafiles"},
 }
 
 // breaksNodeLayers reports whether a package under cmd/node/internal imports one of node's that is not lower.

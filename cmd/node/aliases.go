@@ -20,6 +20,8 @@ type (
 	LearnerConfig = config.LearnerConfig
 	// BackupConfig holds the --backup-* flags.
 	BackupConfig = config.BackupConfig
+	// ArchiveConfig holds the flags of continuous backup.
+	ArchiveConfig = config.ArchiveConfig
 )
 
 // Default is the configuration of `troupe` without any flag.

@@ -43,6 +43,9 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 	if c.Backup.Dir != "" {
 		cfg.Duties = append(cfg.Duties, t.backups())
 	}
+	if c.Archive.URL != "" {
+		cfg.Duties = append(cfg.Duties, member.Duty{Run: t.archiveWhenReady})
+	}
 	t.Member, err = member.Spawn(t.System, cfg)
 	return err
 }

@@ -34,6 +34,9 @@ func (t *Troupe) phases() []actors.Phase {
 	if t.Watch != nil {
 		add("watch", 2*time.Second, "streams are gone by now, the hub only reads the store", t.Watch.Stop)
 	}
+	if t.archive != nil {
+		add("archive", 2*time.Second, "the last entries are read from the WAL, which is still open", t.archive.Stop)
+	}
 	if t.Raft != nil {
 		add("raft", 5*time.Second, "pending proposals fail, the last batch is synced and the log closed; "+
 			"the store is alive to publish what was committed", t.Raft.Stop)

@@ -12,6 +12,7 @@ import (
 	"troupe/actors"
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/cmd/node/internal/archiver"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/internal/member"
@@ -43,6 +44,7 @@ type Troupe struct {
 	// Meta is the identity of member and cluster.
 	Meta raftactor.LogMeta
 
+	archive   *archiver.Client // nil without --backup-url
 	transport *transport.Transport
 	tls       tlsSets
 	tokens    authactor.TokenOptions

@@ -35,6 +35,7 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 		t.spawnCaretaker,
 		func() error { return t.spawnVersions(seams.Simulation.peerVersion(versions.Of)) },
 		func() error { return t.spawnMember(versions, seams) },
+		func() error { return t.spawnArchive(f, seams) },
 	} {
 		if err := spawn(); err != nil {
 			return err
@@ -60,6 +61,9 @@ func (t *Troupe) notify() storeactor.Notify {
 		Applied: func(index proto.Index) {
 			t.Raft.Applied(index)
 			t.Member.Applied(index)
+			if t.archive != nil {
+				t.archive.Applied(index, t.Store.State().Revision)
+			}
 			if now := t.Membership(); now != members {
 				members = now
 				t.announceChange()

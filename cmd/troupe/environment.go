@@ -19,6 +19,11 @@ import (
 func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
 	for _, v := range variables {
 		optional := strings.HasPrefix(v.key, "ETCD_") && slices.Contains(addedFlags, v.flag)
+		if optional && slices.Contains(archiveFlagNames, v.flag) {
+			o.warn("environment variable %s is ignored: --%s is read only from TROUPE_%s", v.key, v.flag,
+				strings.TrimPrefix(v.standardKey(), "ETCD_"))
+			continue
+		}
 		shadowed := slices.Contains(given, v.flag)
 		if shadowed && (optional || v.misspelled() && strings.HasPrefix(v.key, "ETCD_")) {
 			o.warn("environment variable %s is ignored, because --%s is given", v.key, v.flag)

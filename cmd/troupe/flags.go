@@ -34,6 +34,7 @@ var flagGroups = []flagGroup{
 	{"Authentication and audit", authFlags},
 	{"Storage", storageFlags},
 	{"Scheduled backups", backupFlags},
+	{"Continuous backup", archiveFlags},
 	{"Requests and clients", limitFlags},
 	{"Plain HTTP", httpFlags},
 	{"Monitoring", monitoringFlags},

@@ -35,33 +35,43 @@ type Snapshot interface {
 	Inspect() (storeactor.DatabaseInfo, error)
 }
 
-// attempt takes one backup and reports whether it succeeded. A stall is counted when it is noticed, but attempt
-// returns only once the disk does, so that blocked goroutines cannot pile up.
-func (s *Scheduler) attempt(running context.Context) bool {
-	ctx, cancel := context.WithCancelCause(running)
+// Watch runs a job that copies the source, and cancels it if it stalls or the member's disk is full. failed is called
+// as soon as that is noticed, but Watch returns only once the job does, so that blocked goroutines cannot pile up.
+func Watch(ctx context.Context, source Source, failed func(error),
+	job func(context.Context, snapshotfile.Progress) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no progress for %v", stallTimeout)) })
 	defer stalled.Stop()
 	done := make(chan error, 1)
-	go func() { done <- s.take(ctx, func(_, _ int64) { stalled.Reset(stallTimeout) }) }()
+	go func() { done <- job(ctx, func(_, _ int64) { stalled.Reset(stallTimeout) }) }()
 	for check := time.Tick(diskCheckInterval); ; {
 		select {
 		case <-check:
-			if s.cfg.Source.DiskFull() {
+			if source.DiskFull() {
 				cancel(errDiskFull)
 			}
 		case <-ctx.Done():
-			s.recordFailure(running, context.Cause(ctx))
-			return <-done == nil
+			if failed(context.Cause(ctx)); <-done == nil {
+				return nil
+			}
+			return context.Cause(ctx)
 		case err := <-done:
-			s.recordFailure(running, err)
-			return err == nil
+			if err != nil {
+				failed(err)
+			}
+			return err
 		}
 	}
 }
 
+// attempt takes one backup and reports whether it succeeded.
+func (s *Scheduler) attempt(running context.Context) bool {
+	return Watch(running, s.cfg.Source, func(err error) { s.recordFailure(running, err) }, s.take) == nil
+}
+
 func (s *Scheduler) recordFailure(running context.Context, err error) {
-	if err == nil || running.Err() != nil {
+	if running.Err() != nil {
 		return
 	}
 	s.failing.Set(1)

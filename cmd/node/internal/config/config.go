@@ -126,6 +126,8 @@ type Config struct {
 	UnsafeNoFsync bool
 	// Backup configures scheduled backups.
 	Backup BackupConfig
+	// Archive configures continuous backup.
+	Archive ArchiveConfig
 
 	// MaxTxnOps bounds the operations of one transaction; MaxRequestBytes bounds one encoded request.
 	MaxTxnOps       int
@@ -229,6 +231,7 @@ func Default() Config {
 		TLSMinVersion:         "TLS1.2",
 		Discovery:             defaultDiscovery(),
 		Backup:                defaultBackup(),
+		Archive:               defaultArchive(),
 		Heartbeat:             heartbeatDefault,
 		Election:              electionDefault,
 		ElectionTickAdvance:   true,
@@ -349,7 +352,7 @@ func (c *Config) Validate() error {
 	}
 	_, err := Retention(c)
 	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), MarkTLS(c, c.validateTLS()),
-		c.validateLearner(), c.validateBackup())
+		c.validateLearner(), c.validateBackup(), c.validateArchive())
 }
 
 func (c *Config) validateLimits() error {

@@ -1,0 +1,24 @@
+package main
+
+import "flag"
+
+// archiveFlagNames are not read from ETCD_* variables, which backup scripts commonly define for themselves.
+var archiveFlagNames = []string{
+	"backup-base-interval", "backup-credentials-file", "backup-encrypt-to", "backup-flush-interval", "backup-retention",
+	"backup-url",
+}
+
+func archiveFlags(fs *flag.FlagSet, o *options) {
+	c := &o.node.Archive
+	fs.StringVar(&c.URL, "backup-url", c.URL,
+		"Directory or s3://bucket/prefix for continuous backup; empty turns it off. Give all members the same.")
+	fs.StringVar(&c.CredentialsFile, "backup-credentials-file", c.CredentialsFile,
+		"File with the keys for S3, in AWS's format; by default they come from the AWS_* variables.")
+	fs.StringVar(&c.EncryptTo, "backup-encrypt-to", c.EncryptTo,
+		"Public age keys, separated by commas, to which the archive is encrypted.")
+	fs.DurationVar(&c.FlushInterval, "backup-flush-interval", c.FlushInterval,
+		"Time between uploads of new entries. The loss of all members loses at most three times that.")
+	fs.DurationVar(&c.BaseInterval, "backup-base-interval", c.BaseInterval,
+		"Longest time between two copies of the whole database.")
+	fs.DurationVar(&c.Retention, "backup-retention", c.Retention, "Age of the oldest moment that is kept; 0 keeps all.")
+}
