@@ -83,7 +83,7 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[place]bool{}
 	for _, o := range []options{
 		{nodes: 1}, {nodes: 3}, {scenario: "all"}, {scenario: snapshotName},
-		{scenario: workloadsName}, {scenario: scaleName}, {scenario: slowDiskName},
+		{scenario: workloadsName}, {scenario: scaleName}, {scenario: slowDiskName}, {scenario: backupName},
 	} {
 		at := o.place()
 		before, rest, _ := strings.Cut(string(manual), at.begin)
@@ -108,6 +108,7 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 		"troupe or etcd":   {nodes: 1, scale: 1, only: "both"},
 		"with -baseline":   {nodes: 1, scale: 1, baseline: "old", out: "page.md"},
 		"whole table":      {nodes: 1, scale: 1, scenario: "a,watch-lag", out: "page.md"},
+		"with itself":      {nodes: 1, scale: 1, scenario: backupName, only: "troupe"},
 		"positive":         {nodes: 1},
 	} {
 		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {
@@ -127,6 +128,18 @@ func TestTable_ShowsMedianSpreadAndRatio(t *testing.T) {
 	for _, want := range []string{"| load a | troupe | 20 (10 - 30) | - | - |", "**2.00**"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("no %q in\n%s", want, table)
+		}
+	}
+}
+
+func TestBackupTable_JudgesCPUAndP99(t *testing.T) {
+	table, verdicts := backupTable([]sample{{cpu: 105, p99: 30}}, []sample{{cpu: 100, p99: 20}})
+	for _, want := range []string{
+		"| server CPU us/op | 105.0 | 100.0 | 1.05 |", "| p99 ms | **30.0** | 20.0 | 1.50 |",
+		"p99 ms at most 1.10: **missed**\nserver CPU us/op at most 1.10: met\n",
+	} {
+		if !strings.Contains(table+verdicts, want) {
+			t.Errorf("no %q in\n%s%s", want, table, verdicts)
 		}
 	}
 }

@@ -16,6 +16,7 @@
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also kubernetes-30k
 //	go run ./integration/bench -scenario gigabytes           load, compact, hash and restart at 3 GB and 30 GB
+//	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
@@ -108,6 +109,8 @@ func (o options) validate() error {
 		return errors.New("-out records comparisons with etcd and cannot be combined with -baseline")
 	case o.out != "" && namesWorkload(o.scenario):
 		return errors.New("-out replaces the whole table of workloads: use -scenario workloads")
+	case o.scenario == backupName && (o.only != "" || o.baseline != ""):
+		return errors.New("-scenario backup compares one troupe binary with itself: leave out -only and -baseline")
 	case o.rounds < 0 || o.scale <= 0:
 		return errors.New("-rounds and -scale must be positive")
 	}
@@ -119,7 +122,7 @@ func (o options) place() place {
 	switch {
 	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName, o.scenario == slowDiskName,
 		o.scenario == workloadsName, o.scenario == scaleName, strings.HasPrefix(o.scenario, authName),
-		slices.Contains(capacityNames, o.scenario):
+		o.scenario == backupName, slices.Contains(capacityNames, o.scenario):
 		return namedPlace(o.scenario)
 	case o.scenario != "":
 		return scenarioPlace
@@ -163,9 +166,12 @@ func run() error {
 		for _, s := range slices.Concat(allScenarios(), workloadScenarios(), named, o.capacity.scenarios()) {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}
+		fmt.Printf("%-16s %s\n", backupName, backupTitle)
 		return nil
 	case o.pgo != "":
 		return makeProfile(o)
+	case o.scenario == backupName:
+		return runBackup(o)
 	case o.scenario != "":
 		return runScenarios(o)
 	default:
