@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/cmd/internal/archive"
+	"troupe/cmd/internal/objectstore"
 	"troupe/cmd/node/internal/archiver"
 	"troupe/cmd/node/internal/backup"
 	"troupe/cmd/node/internal/config"
@@ -29,6 +30,11 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	if err != nil {
 		return err
 	}
+	source := archiveSource{backupSource{t}, t.Raft.Tail(f.Log), seams.Disk}
+	if dir, local := objectstore.LocalDir(c.Archive.URL); local {
+		store = archiver.SameDisk{Store: store, Dir: dir, MemberDirs: []string{config.DataDir(c), config.WalDirOf(c)},
+			SpareBytes: source.spareBytes}
+	}
 	recipients, err := archive.ParseRecipients(c.Archive.EncryptTo)
 	if err != nil {
 		return err
@@ -37,7 +43,7 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 		FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval, Retention: c.Archive.Retention,
 		Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
 		ChainsFile: filepath.Join(config.DataDir(c), "member", "backup-chains"),
-		Source:     archiveSource{backupSource{t}, t.Raft.Tail(f.Log), seams.Disk}, Log: t.log, Metrics: t.Registry})
+		Source:     source, Log: t.log, Metrics: t.Registry})
 	return err
 }
 
@@ -57,10 +63,14 @@ type archiveSource struct {
 	disk raftactor.Disk
 }
 
+// spareBytes is the free space beyond what a copy of the database needs.
+func (s archiveSource) spareBytes(dir string) int64 {
+	return disk.FreeBytes(s.disk, dir) - s.DatabaseBytes() - copyMarginBytes
+}
+
 func (s archiveSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
-	needed, free := s.DatabaseBytes()+copyMarginBytes, disk.FreeBytes(s.disk, config.DataDir(&s.t.cfg))
-	if free < needed {
-		return nil, fmt.Errorf("a copy of the database needs %d bytes in the data directory, and %d are free", needed, free)
+	if spare := s.spareBytes(config.DataDir(&s.t.cfg)); spare < 0 {
+		return nil, fmt.Errorf("the data directory lacks %d bytes for a copy of the database", -spare)
 	}
 	return s.backupSource.Snapshot(ctx)
 }
