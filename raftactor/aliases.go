@@ -104,6 +104,11 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 	return applyactor.ReplayForRestore(entries, m, version, apply)
 }
 
+// ReplayEntry is ReplayForRestore for one entry. It returns the entry's command and the membership after it.
+func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Command, *proto.Membership, error) {
+	return applyactor.ReplayEntry(e, m, version)
+}
+
 type (
 	// Versions is the running actor that keeps the versions of the cluster.
 	Versions = versions.Versions

@@ -32,6 +32,7 @@ type store struct {
 	loadAuth  mvcc.AuthLoader
 	// unwrittenMax is the backend's credit.
 	unwrittenMax int64
+	revisionMax  proto.Revision
 
 	queue []*proto.Batch // admitted, waiting for credit
 	// replaced are handles that the published state may still name; they are released after the next publish.
@@ -188,6 +189,12 @@ func (s *store) finish(request *mvcc.CompactFile) {
 	}
 	s.changed = false
 	m := s.machine
+	if s.revisionMax > 0 && m.Revision() > s.revisionMax {
+		if s.notify.Halted != nil {
+			s.notify.Halted()
+		}
+		return
+	}
 	o := m.TakeOutput()
 	m.Charge(&o)
 	if s.resting {

@@ -51,6 +51,9 @@ type Config struct {
 	// between two steps; zero is the default. A compaction that falls behind the writes scales both by up to 8.
 	CompactionBatch int
 	CompactionPause time.Duration
+	// RevisionMax, if positive, ends an offline replay. The turn that passes it, and every later one, is neither
+	// published nor written, and answers nobody. The store can then only be read and stopped.
+	RevisionMax proto.Revision
 	// Work runs a hash job beside the actors; nil: in a goroutine of its own.
 	Work func(job func())
 	// Metrics is where the metrics are registered; nil: nowhere.
@@ -123,7 +126,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (start func() error, err error) {
 	s := &store{
 		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out,
-		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth,
+		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
 		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax),
 	}
 	c.ref, start, err = actors.Reserve(sys, actors.Spec[backend.StoreMessage]{

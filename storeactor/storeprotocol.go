@@ -58,6 +58,8 @@ type Notify struct {
 	Logins func([]proto.Login)
 	// AuthChanged is called when a state with another auth policy has been published, before that turn's Events.
 	AuthChanged func()
+	// Halted is called in each turn that is dropped because of Config.RevisionMax.
+	Halted func()
 }
 
 var (

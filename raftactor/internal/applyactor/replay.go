@@ -5,10 +5,10 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/raftcore"
 )
 
@@ -17,13 +17,13 @@ import (
 // when its batch is published.
 func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
 	apply func(*proto.Batch) error) error {
-	core, batch := Core{Membership: m, Version: version}, &proto.Batch{}
+	batch := &proto.Batch{}
 	for i, e := range entries {
-		command, err := core.replay(e)
+		command, next, err := ReplayEntry(e, m, version)
 		if err != nil {
-			return fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
+			return err
 		}
-		batch.Commands, batch.Membership = append(batch.Commands, command), core.Membership
+		batch.Commands, batch.Membership, m = append(batch.Commands, command), next, next
 		if batch.Bytes += len(e.GetData()); batch.Bytes < limits.CommittedBytesMax && i < len(entries)-1 {
 			continue
 		}
@@ -33,6 +33,16 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 		batch = &proto.Batch{}
 	}
 	return nil
+}
+
+// ReplayEntry is ReplayForRestore for one entry. It returns the entry's command and the membership after it.
+func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Command, *proto.Membership, error) {
+	core := Core{Membership: m, Version: version}
+	command, err := core.replay(e)
+	if err != nil {
+		return command, m, fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
+	}
+	return command, core.Membership, nil
 }
 
 // replay returns the command of one entry. An entry that would stop a member is an error.
@@ -47,7 +57,8 @@ func (a *Core) replay(e *raftpb.Entry) (c proto.Command, err error) {
 		return c, nil
 	}
 	request := &etcdserverpb.InternalRaftRequest{}
-	if err := pb.Unmarshal(e.GetData(), request); err != nil || request.GetClusterMemberAttrSet() != nil {
+	err = logentry.CommittedDecoder.Unmarshal(e.GetData(), request)
+	if err != nil || request.GetClusterMemberAttrSet() != nil {
 		return c, err
 	}
 	a.normal(&c, e, &raftcore.Propose{Request: request})

@@ -41,7 +41,7 @@ type Options struct {
 	QuotaBytes int64
 	// LockWait is how long to wait for another process's lock; 0 is 500 ms.
 	LockWait time.Duration
-	// NoSync leaves out every fsync. For mutation tests only: a crash of the machine then loses commits.
+	// NoSync leaves out every fsync. A crash of the machine then loses commits, so it is for replays and tests.
 	NoSync bool
 	// ArrayFreelist makes bbolt keep its free pages in an array instead of a map.
 	ArrayFreelist bool

@@ -361,6 +361,9 @@ func (m *Machine) Attach(now func() time.Time, reopen func() (dbfile.FileView, e
 	m.now, m.reopen = now, reopen
 }
 
+// Revision is the revision after the last executed entry.
+func (m *Machine) Revision() proto.Revision { return m.revision }
+
 // Handle is the file handle that the machine reads through.
 func (m *Machine) Handle() dbfile.FileView { return m.file }
 
