@@ -43,3 +43,9 @@ func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer) error 
 	}
 	return nil
 }
+
+// Encrypted reports whether the database of a base is encrypted.
+func (a Archive) Encrypted(ctx context.Context, base *Header) (bool, error) {
+	part, _, err := a.read(ctx, PartName(base.Chain(), base.baseID(), 1), headerBytesMax)
+	return err == nil && part.Payload.Encrypted, err
+}

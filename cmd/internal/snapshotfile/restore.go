@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"troupe/raftactor"
@@ -40,10 +41,39 @@ type Restored struct {
 }
 
 // Restore creates the data directory of one member of a new cluster. After a failure nothing of it is left.
-func Restore(ctx context.Context, path string, o RestoreOptions, progress Progress) (r Restored, err error) {
+func Restore(ctx context.Context, path string, o RestoreOptions, progress Progress) (Restored, error) {
 	if err := o.checkWALOptions(); err != nil {
-		return r, err
+		return Restored{}, err
 	}
+	return restore(ctx, o, func(database string, members int, r *Restored) error {
+		err := Write(ctx, database, func(w io.Writer) (err error) {
+			r.Snapshot, err = extract(ctx, w, path, o.SkipHashCheck, progress)
+			return err
+		}, nil)
+		if err == nil {
+			r.SourceWAL, err = o.applySourceWAL(ctx, path, database, r.Snapshot, members)
+		}
+		return err
+	})
+}
+
+// RestoreFrom is Restore for a database that build creates, and need not sync. members is the size of the new cluster.
+func RestoreFrom(ctx context.Context, o RestoreOptions, build func(database string, members int) error) (
+	Restored, error) {
+	return restore(ctx, o, func(database string, members int, r *Restored) error {
+		if err := build(database, members); err != nil {
+			return err
+		}
+		info, err := os.Stat(database)
+		if err == nil {
+			r.Snapshot.Bytes = info.Size()
+		}
+		return err
+	})
+}
+
+func restore(ctx context.Context, o RestoreOptions, build func(database string, members int, r *Restored) error) (
+	r Restored, err error) {
 	members, self, err := o.members(ctx)
 	if err != nil {
 		return r, err
@@ -62,14 +92,10 @@ func Restore(ctx context.Context, path string, o RestoreOptions, progress Progre
 	}
 	r = Restored{DataDir: s.dataDir, WALDir: s.walDir, MemberID: self.Member.String(), ClusterID: self.Cluster.String()}
 	database := filepath.Join(s.snap(), "db")
-	err = Write(ctx, database, func(w io.Writer) (err error) {
-		r.Snapshot, err = extract(ctx, w, path, o.SkipHashCheck, progress)
-		return err
-	}, nil)
-	if err != nil {
+	if err := build(database, len(members), &r); err != nil {
 		return r, err
 	}
-	if r.SourceWAL, err = o.applySourceWAL(ctx, path, database, r.Snapshot, len(members)); err != nil {
+	if err := errors.Join(syncPath(database), syncPath(s.snap())); err != nil {
 		return r, err
 	}
 	start, writes, err := raftactor.CreateRestoredLog(disk.OS(), s.wal(), s.snap(), self, members)

@@ -117,7 +117,7 @@ func (s *staging) move(from, to string) error {
 		return err
 	}
 	s.owned = append(s.owned, to)
-	return syncDir(filepath.Dir(to))
+	return syncPath(filepath.Dir(to))
 }
 
 func (s *staging) discard() (err error) {

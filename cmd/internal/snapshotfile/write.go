@@ -37,7 +37,7 @@ func Write(ctx context.Context, path string, fill func(io.Writer) error, check f
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return syncDir(filepath.Dir(path))
+	return syncPath(filepath.Dir(path))
 }
 
 type syncingWriter struct {
@@ -54,10 +54,10 @@ func (w *syncingWriter) Write(b []byte) (int, error) {
 	return n, w.file.Sync()
 }
 
-func syncDir(path string) error {
-	dir, err := os.Open(path)
+func syncPath(path string) error {
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(f.Sync(), f.Close())
 }

@@ -1,0 +1,164 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/authactor"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+const (
+	// fullDiskPoll is how often a wait looks for a full disk, on which the store would wait for space.
+	fullDiskPoll = 100 * time.Millisecond
+	// unwrittenBytes is the backend's credit. No commit waits for a sync, so more would only take memory.
+	unwrittenBytes = 16 << 20
+	// Nobody else waits for the disk, so compactions delete in large steps and hardly pause.
+	compactionBatch = 10_000
+	compactionPause = time.Microsecond
+)
+
+var (
+	errHalted  = errors.New("the entry passes the target revision")
+	errCrashed = errors.New("the state machine has stopped")
+)
+
+// StoreOptions configures OpenStore.
+type StoreOptions struct {
+	// LeaseTTLMin is the least TTL in seconds that the cluster granted.
+	LeaseTTLMin int64
+	// revisionMax is storeactor.Config.RevisionMax.
+	revisionMax proto.Revision
+}
+
+// Store is a member's state machine on a database that nobody else uses. It never syncs. It is not safe for concurrent
+// use.
+type Store struct {
+	client  *storeactor.Client
+	file    storeactor.File
+	poll    *time.Ticker
+	alive   context.Context // ends when an actor has panicked
+	applied chan struct{}
+	halted  chan struct{}
+	// events belongs to the store actor from Apply until applied is signalled.
+	events []proto.Event
+	stop   func() error
+
+	backendCrashed atomic.Bool
+}
+
+// confirmedLog lets the store commit at once: a failed replay is discarded as a whole.
+type confirmedLog struct{}
+
+func (confirmedLog) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
+
+// OpenStore checks the pages of the database at path and loads its index. It creates a database that does not exist.
+func OpenStore(path string, o StoreOptions) (*Store, error) {
+	file, err := storeactor.OpenBoltFile(path, storeactor.BoltOptions{NoSync: true})
+	if err != nil {
+		return nil, err
+	}
+	restored, err := storeactor.Restore(file, 1)
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	alive, fail := context.WithCancelCause(context.Background())
+	s := &Store{file: file, alive: alive, applied: make(chan struct{}, 1), halted: make(chan struct{})}
+	system := actors.NewSystem(actors.Config{
+		Name: "restore", Log: zerolog.Nop(),
+		Fatal: func(actor string, reason any, _ []byte) {
+			if actor == "backend" {
+				s.backendCrashed.Store(true)
+			}
+			fail(fmt.Errorf("%w: %s: %v", errCrashed, actor, reason))
+		},
+	})
+	s.client, err = storeactor.Spawn(system, storeactor.Config{
+		File: file, Restored: restored, Log: confirmedLog{}, LoadAuth: authactor.LoadPolicy, Logger: zerolog.Nop(),
+		LeaseTTLMin: o.LeaseTTLMin, QuotaBytes: -1, RevisionMax: o.revisionMax, UnwrittenBytes: unwrittenBytes,
+		CompactionBatch: compactionBatch, CompactionPause: compactionPause,
+		Notify: storeactor.Notify{
+			Events:  func(b *proto.EventBatch) { s.events = b.Events },
+			Applied: func(proto.Index) { s.applied <- struct{}{} }, // one batch is outstanding, so there is room
+			Halted:  sync.OnceFunc(func() { close(s.halted) }),
+		},
+	})
+	if err != nil {
+		restored.View.Release()
+		return nil, errors.Join(err, file.Close())
+	}
+	s.poll = time.NewTicker(fullDiskPoll)
+	s.stop = sync.OnceValue(func() error {
+		err := s.client.Stop(context.Background())
+		return cmp.Or(context.Cause(alive), err)
+	})
+	return s, nil
+}
+
+// State returns the state after the last batch.
+func (s *Store) State() *storeactor.State { return s.client.State() }
+
+// Apply executes a batch that is not empty, answers its commands and returns its events. After an error the store can
+// only be closed.
+func (s *Store) Apply(ctx context.Context, b *proto.Batch) ([]proto.Event, error) {
+	s.events = nil
+	if err := s.client.Apply(b); err != nil {
+		return nil, cmp.Or(context.Cause(s.alive), err)
+	}
+	if err := s.wait(ctx, s.applied); err != nil {
+		return nil, err
+	}
+	return s.events, nil
+}
+
+// settle waits until compactions have deleted their records, so that the database depends only on the entries.
+func (s *Store) settle(ctx context.Context) error {
+	if done := s.State().Compacting(); done != nil {
+		return s.wait(ctx, done)
+	}
+	return nil
+}
+
+func (s *Store) wait(ctx context.Context, done <-chan struct{}) error {
+	for !s.client.FileStatus().Full() {
+		select {
+		case <-done:
+			return nil
+		case <-s.halted:
+			return errHalted
+		case <-s.alive.Done():
+			return context.Cause(s.alive)
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-s.poll.C:
+		}
+	}
+	return storeactor.ErrDiskFull
+}
+
+// Snapshot returns the database as of the last batch, which the caller closes.
+func (s *Store) Snapshot(ctx context.Context) (*storeactor.Snapshot, error) {
+	return s.client.StreamSnapshot(ctx)
+}
+
+// Stop writes all that was applied to the database. The store stays readable.
+func (s *Store) Stop() error { return s.stop() }
+
+// Close releases the database, which is complete only if Stop has succeeded.
+func (s *Store) Close() error {
+	_ = s.stop() // a caller that keeps the database has seen this error
+	s.poll.Stop()
+	if s.backendCrashed.Load() {
+		return context.Cause(s.alive) // it may be inside a write transaction, so the file cannot be closed
+	}
+	return s.file.Close()
+}
