@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/internal/version"
+	"troupe/cmd/troupectl/internal/backup"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/doctor"
@@ -37,7 +38,7 @@ func main() {
 	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e))
 	root.AddCommand(member.Command(e))
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
-	root.AddCommand(snapshot.Command(e), data.Command(e))
+	root.AddCommand(snapshot.Command(e), backup.Command(e), data.Command(e))
 	root.AddCommand(doctor.Command(e), top.Command(e))
 	root.AddCommand(maintenance.Compact(e), maintenance.Defrag(e), maintenance.Alarm(e), maintenance.MoveLeader(e))
 	root.AddCommand(elsewhere.Commands()...)

@@ -33,11 +33,23 @@ func IsTerminal(w io.Writer) bool {
 
 // Print writes value as one line of JSON with -w json, and otherwise calls text. It returns any write error.
 func Print[T any](e *Env, value T, text func(io.Writer)) error {
+	return PrintEach(e, []T{value}, func(w io.Writer, _ T) { text(w) })
+}
+
+// PrintEach is Print for several values.
+func PrintEach[T any](e *Env, values []T, text func(io.Writer, T)) error {
 	out := bufio.NewWriter(e.Out)
-	if !e.JSON() {
-		text(out)
-		return out.Flush()
+	for _, value := range values {
+		if !e.JSON() {
+			text(out, value)
+		} else if err := printJSON(e, out, value); err != nil {
+			return err
+		}
 	}
+	return out.Flush()
+}
+
+func printJSON[T any](e *Env, out *bufio.Writer, value T) error {
 	encoded, err := json.Marshal(value)
 	if err != nil {
 		return err
@@ -52,7 +64,7 @@ func Print[T any](e *Env, value T, text func(io.Writer)) error {
 		}
 	}
 	fmt.Fprintln(out)
-	return out.Flush()
+	return nil
 }
 
 // Text makes s safe for a terminal: control characters, line breaks and invalid UTF-8 become Go escapes.
@@ -85,6 +97,18 @@ func (e *Env) Data(s string) string {
 		return Text(s)
 	}
 	return s
+}
+
+// Bytes returns a key or a value as get prints it: with --hex as \xNN, and otherwise as Data does.
+func (e *Env) Bytes(data []byte) string {
+	if !e.hex {
+		return e.Data(string(data))
+	}
+	var text strings.Builder
+	for _, b := range data {
+		fmt.Fprintf(&text, `\x%02x`, b)
+	}
+	return text.String()
 }
 
 // Table writes rows in aligned columns, with every cell escaped.

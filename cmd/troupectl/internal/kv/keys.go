@@ -63,13 +63,4 @@ func printPairs(e *cli.Env, w io.Writer, pairs ...*mvccpb.KeyValue) {
 	}
 }
 
-func printBytes(e *cli.Env, w io.Writer, data []byte) {
-	if !e.Hex() {
-		fmt.Fprintln(w, e.Data(string(data)))
-		return
-	}
-	for _, b := range data {
-		fmt.Fprintf(w, `\x%02x`, b)
-	}
-	fmt.Fprintln(w)
-}
+func printBytes(e *cli.Env, w io.Writer, data []byte) { fmt.Fprintln(w, e.Bytes(data)) }

@@ -6,14 +6,14 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"troupe/cmd/internal/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
 func restoreCommand(e *cli.Env) *cobra.Command {
-	var o snapshotfile.RestoreOptions
-	var markCompacted bool
+	var o RestoreFlags
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Create a member's data directory from a backup", Args: cli.Args(1, 1),
 		Long: "Creates the data directory of one member of a new cluster. Run it for every member with the same file,\n" +
@@ -21,12 +21,12 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 			"If FILE is the member/snap/db of a stopped member, the writes that only its WAL holds are applied too.\n" +
 			"For a development cluster, use `troupe dev --restore FILE`.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if markCompacted != (o.BumpRevision > 0) {
-				return errors.New("--mark-compacted and a positive --bump-revision must be used together")
+			if err := o.Check(); err != nil {
+				return err
 			}
-			bar := newProgressBar(e.Err)
-			r, err := snapshotfile.Restore(cmd.Context(), args[0], o, bar.phase("Restoring"))
-			bar.clear()
+			bar := cli.NewProgressBar(e.Err)
+			r, err := snapshotfile.Restore(cmd.Context(), args[0], o.RestoreOptions, bar.Phase("Restoring"))
+			bar.Clear()
 			if err != nil {
 				return fmt.Errorf("%s was not restored: %w", args[0], withHint(err))
 			}
@@ -39,27 +39,52 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 					fmt.Fprintf(w, "Requests from the WAL in %s: %d applied, %d dropped\n", cli.Text(wal.Dir), wal.Applied,
 						wal.Dropped)
 				}
-				fmt.Fprintf(w, "Member %s of cluster %s will start at revision %d\n", r.MemberID, r.ClusterID, r.Revision)
-				if len(r.Snapshot.Alarms) > 0 {
-					fmt.Fprintln(w, "The alarms block writes; once the cluster runs, `troupectl doctor` shows how to clear them")
-				}
+				PrintMember(w, r)
 			})
 		},
 	}
 	f := cmd.Flags()
+	o.Add(f)
+	f.BoolVar(&o.SkipHashCheck, "skip-hash-check", false, skipHashUsage)
+	f.StringVar(&o.SourceWALDir, "source-wal-dir", "", "For a member's db file: its WAL, if that is not in member/wal")
+	f.StringVar((*string)(&o.WALEntries), "wal-entries", string(snapshotfile.WALAuto),
+		"For a member's db file: the WAL entries to apply (auto, all, committed or none)")
+	return cmd
+}
+
+// RestoreFlags describe the member that a restore creates.
+type RestoreFlags struct {
+	snapshotfile.RestoreOptions
+	markCompacted bool
+}
+
+// Add declares the flags that do not depend on the source of the data.
+func (o *RestoreFlags) Add(f *pflag.FlagSet) {
 	f.StringVar(&o.Name, "name", "default", "Name of this member")
 	f.StringVar(&o.DataDir, "data-dir", "", "Data directory to create; must be empty or absent (default NAME.etcd)")
 	f.StringVar(&o.WALDir, "wal-dir", "", "Separate WAL directory; must be empty or absent")
 	f.StringVar(&o.InitialCluster, "initial-cluster", "default=http://localhost:2380", "All members, as name=peer-url,...")
 	f.StringVar(&o.PeerURLs, "initial-advertise-peer-urls", "http://localhost:2380", "Peer URLs of this member")
 	f.StringVar(&o.Token, "initial-cluster-token", "etcd-cluster", "Part of the new IDs; a new one keeps old members out")
-	f.BoolVar(&o.SkipHashCheck, "skip-hash-check", false, skipHashUsage)
-	f.StringVar(&o.SourceWALDir, "source-wal-dir", "", "For a member's db file: its WAL, if that is not in member/wal")
-	f.StringVar((*string)(&o.WALEntries), "wal-entries", string(snapshotfile.WALAuto),
-		"For a member's db file: the WAL entries to apply (auto, all, committed or none)")
 	f.Uint64Var(&o.BumpRevision, "bump-revision", 0, "Add this to the revision, so that clients never see it go back")
-	f.BoolVar(&markCompacted, "mark-compacted", false, "Compact at the bumped revision, so that old watches are canceled")
+	f.BoolVar(&o.markCompacted, "mark-compacted", false,
+		"Compact at the bumped revision, so that old watches are canceled")
 	f.Uint64("initial-memory-map-size", 0, "No effect; accepted for scripts written for etcdutl")
 	f.Duration("timeout", 0, "No effect; accepted for scripts written for etcdutl")
-	return cmd
+}
+
+// Check refuses flags that contradict each other.
+func (o *RestoreFlags) Check() error {
+	if o.markCompacted != (o.BumpRevision > 0) {
+		return errors.New("--mark-compacted and a positive --bump-revision must be used together")
+	}
+	return nil
+}
+
+// PrintMember describes a restored member.
+func PrintMember(w io.Writer, r snapshotfile.Restored) {
+	fmt.Fprintf(w, "Member %s of cluster %s will start at revision %d\n", r.MemberID, r.ClusterID, r.Revision)
+	if len(r.Snapshot.Alarms) > 0 {
+		fmt.Fprintln(w, "The alarms block writes; once the cluster runs, `troupectl doctor` shows how to clear them")
+	}
 }

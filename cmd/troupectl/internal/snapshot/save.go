@@ -60,15 +60,15 @@ func save(ctx context.Context, e *cli.Env, path string) (report, error) {
 		return report{}, err
 	}
 	defer client.Close()
-	r, bar := report{Path: path, Endpoint: endpoint}, newProgressBar(e.Err)
-	defer bar.clear()
-	bar.show("Waiting for the member to prepare the snapshot")
+	r, bar := report{Path: path, Endpoint: endpoint}, cli.NewProgressBar(e.Err)
+	defer bar.Clear()
+	bar.Show("Waiting for the member to prepare the snapshot")
 	err = snapshotfile.Write(ctx, path, func(w io.Writer) error {
 		ctx, cancel := e.TimeoutOr(ctx, downloadTimeout)
 		defer cancel()
-		return download(ctx, client, w, bar.phase("Saving"))
+		return download(ctx, client, w, bar.Phase("Saving"))
 	}, func(temporary string) (err error) {
-		r.Info, err = snapshotfile.Verify(ctx, temporary, false, bar.phase("Verifying"))
+		r.Info, err = snapshotfile.Verify(ctx, temporary, false, bar.Phase("Verifying"))
 		return err
 	})
 	return r, err

@@ -41,13 +41,13 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE", Short: "Check a backup's checksum, pages and records", Args: cli.Args(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bar := newProgressBar(e.Err)
-			info, err := snapshotfile.Verify(cmd.Context(), args[0], skipHash, bar.phase("Verifying"))
+			bar := cli.NewProgressBar(e.Err)
+			info, err := snapshotfile.Verify(cmd.Context(), args[0], skipHash, bar.Phase("Verifying"))
 			var d digest
 			if err == nil {
 				d, err = readDigest(cmd.Context(), args[0])
 			}
-			bar.clear()
+			bar.Clear()
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], withHint(err))
 			}
