@@ -105,15 +105,16 @@ func TestConformance(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			conform(t, newStore)
+			conform(t, newStore, 10)
 		})
 	}
 }
 
 // conform checks the contract of Store. newStore returns an empty one.
-func conform(t *testing.T, newStore func(*testing.T) objectstore.Store) {
+func conform(t *testing.T, newStore func(*testing.T) objectstore.Store, races int) {
 	for name, check := range map[string]func(*testing.T, objectstore.Store){
-		"read": conformRead, "list": conformList, "delete": conformDelete, "race": conformRace,
+		"read": conformRead, "list": conformList, "delete": conformDelete,
+		"race": func(t *testing.T, s objectstore.Store) { conformRace(t, s, races) },
 	} {
 		t.Run(name, func(t *testing.T) { check(t, newStore(t)) })
 	}
@@ -171,9 +172,9 @@ func conformDelete(t *testing.T, s objectstore.Store) {
 	wantObject(t, s, "a/1", 10, []byte("new"))
 }
 
-func conformRace(t *testing.T, s objectstore.Store) {
+func conformRace(t *testing.T, s objectstore.Store, races int) {
 	content := func(writer int) []byte { return bytes.Repeat([]byte{byte(writer)}, 1000) }
-	for round := range 10 {
+	for round := range races {
 		name := fmt.Sprint("race/", round)
 		results := make([]error, 4)
 		var writers sync.WaitGroup
