@@ -101,3 +101,27 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "There has been no good backup for two intervals."
+      # The freshest member counts. One that knows of no base reports how long it has waited, so it is left out.
+      - alert: TroupeArchiveStale
+        expr: >-
+          min by (job) (
+            troupe_archive_age_seconds{job=~".*troupe.*"} - 3 * troupe_archive_flush_interval_seconds{job=~".*troupe.*"}
+            and troupe_archive_restorable{job=~".*troupe.*"} == 1
+          ) > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The continuous backup has stopped advancing, so recent writes cannot be restored. Run troupectl doctor."
+      # The first base of a large database may take an hour.
+      - alert: TroupeArchiveNotRestorable
+        expr: max by (job) (troupe_archive_restorable{job=~".*troupe.*"}) == 0
+        for: 2h
+        labels: {severity: critical}
+        annotations:
+          summary: "The continuous backup has had no complete base for 2 hours. The server log has the reason."
+      - alert: TroupeArchiveFailing
+        expr: troupe_archive_failing{job=~".*troupe.*"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The member's attempts at the continuous backup keep failing. The server log has the reason."

@@ -100,7 +100,8 @@ func TestMonitoring_MetricsAreExported(t *testing.T) {
 	t.Parallel()
 	// Some metrics exist only with peers, TLS, backups or an alarm.
 	cluster := clustertest.Start(t, clustertest.Options{})
-	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"), Args: []string{"--backup-dir", t.TempDir()}})
+	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"),
+		Args: []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir()}})
 	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, timeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
 	must(t, err)

@@ -151,3 +151,47 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeBackupOld",instance="bad"}', value: 1}]
+  # The next two alerts are about a whole cluster, so they fire for a job.
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_archive_age_seconds{job="troupe-good",instance="writer"}', values: 2x40}
+      - {series: 'troupe_archive_flush_interval_seconds{job="troupe-good",instance="writer"}', values: 3x40}
+      - {series: 'troupe_archive_restorable{job="troupe-good",instance="writer"}', values: 1x40}
+      - {series: 'troupe_archive_age_seconds{job="troupe-good",instance="cut-off"}', values: 0+60x40}
+      - {series: 'troupe_archive_flush_interval_seconds{job="troupe-good",instance="cut-off"}', values: 3x40}
+      - {series: 'troupe_archive_restorable{job="troupe-good",instance="cut-off"}', values: 1x40}
+      - {series: 'troupe_archive_age_seconds{job="troupe-slow",instance="writer"}', values: 1500x40}
+      - {series: 'troupe_archive_flush_interval_seconds{job="troupe-slow",instance="writer"}', values: 600x40}
+      - {series: 'troupe_archive_restorable{job="troupe-slow",instance="writer"}', values: 1x40}
+      - {series: 'troupe_archive_age_seconds{job="troupe-bad",instance="writer"}', values: 0+60x40}
+      - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="writer"}', values: 3x40}
+      - {series: 'troupe_archive_restorable{job="troupe-bad",instance="writer"}', values: 1x40}
+      - {series: 'troupe_archive_age_seconds{job="troupe-bad",instance="restarting"}', values: 5x40}
+      - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="restarting"}', values: 3x40}
+      - {series: 'troupe_archive_restorable{job="troupe-bad",instance="restarting"}', values: 0x40}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeArchiveStale",job="troupe-bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_archive_restorable{job="troupe-good",instance="writer"}', values: 0x70 1x70}
+      - {series: 'troupe_archive_restorable{job="troupe-good",instance="cut-off"}', values: 0x140}
+      - {series: 'troupe_archive_age_seconds{job="troupe-bad",instance="writer"}', values: 0+60x140}
+      - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="writer"}', values: 3x140}
+      - {series: 'troupe_archive_restorable{job="troupe-bad",instance="writer"}', values: 0x140}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples: []
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 130m
+        exp_samples: [{labels: '{alertname="TroupeArchiveNotRestorable",job="troupe-bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_archive_failing{job="troupe",instance="good"}', values: 0x26 1x13}
+      - {series: 'troupe_archive_failing{job="troupe",instance="bad"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeArchiveFailing",instance="bad"}', value: 1}]
