@@ -2,6 +2,7 @@ package node
 
 import (
 	"troupe/cmd/node/internal/config"
+	"troupe/internal/archivehealth"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -22,6 +23,11 @@ func (m localMember) Status() peerapi.Status {
 				_, s.Links[peer.ID] = m.t.transport.Reached(peer.ID)
 			}
 		}
+	}
+	if m.t.archive != nil {
+		a := m.t.archive.Status()
+		s.Archive = &archivehealth.Report{Restorable: a.Restorable, Revision: int64(a.Newest.Revision), Age: a.Age,
+			FlushInterval: a.FlushInterval, Writer: a.Writer, Failing: a.Failing}
 	}
 	return s
 }
