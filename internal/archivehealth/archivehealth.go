@@ -82,7 +82,7 @@ func Summarize(members []Member) Summary {
 func (s Summary) String() string {
 	age := s.Age.Round(time.Second)
 	if !s.Restorable {
-		return fmt.Sprintf("nothing is restorable yet, after %s", age)
+		return fmt.Sprintf("no complete base is known yet, after %s", age)
 	}
 	text := fmt.Sprintf("restorable to revision %d, %s ago", s.Revision, age)
 	if s.Writer != "" {

@@ -29,8 +29,8 @@ func TestSummarize(t *testing.T) {
 		"a restart hides nothing": {at("a", 9, 70*time.Second, true), waiting(time.Second),
 			"restorable to revision 9, 1m10s ago (written by a)", true},
 		"long flush interval": {slow, slow, "restorable to revision 9, 20m0s ago", false},
-		"first base":          {waiting(time.Hour), waiting(0), "nothing is restorable yet, after 1h0m0s", false},
-		"first base overdue":  {waiting(3 * time.Hour), waiting(0), "nothing is restorable yet, after 3h0m0s", true},
+		"first base":          {waiting(time.Hour), waiting(0), "no complete base is known yet, after 1h0m0s", false},
+		"first base overdue":  {waiting(3 * time.Hour), waiting(0), "no complete base is known yet, after 3h0m0s", true},
 	} {
 		for _, members := range [][]Member{{c.a, c.b}, {c.b, c.a}} {
 			if s := Summarize(members); s.String() != c.want || s.Stale != c.stale {

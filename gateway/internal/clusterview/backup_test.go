@@ -8,7 +8,7 @@ import (
 func TestView_ShowsTheBackupOfAPeer(t *testing.T) {
 	for _, c := range []struct{ archive, line, json string }{
 		{`null`, "", `null`},
-		{`{"ageNanos":5000000000}`, "Continuous backup: nothing is restorable yet, after 5s",
+		{`{"ageNanos":5000000000}`, "Continuous backup: no complete base is known yet, after 5s",
 			`{"revision":null,"age_seconds":null,"writer":null,"stale":false,"failing":[]}`},
 		{`{"restorable":true,"revision":7,"ageNanos":2000000000,"writer":true}`,
 			"Continuous backup: restorable to revision 7, 2s ago (written by b)",

@@ -45,7 +45,7 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	case s.Restorable:
 		j.check.Note = "continuous backup: " + s.String()
 	default:
-		j.skip(nil, "continuous backup: "+s.String()+"; the first base is not complete")
+		j.skip(nil, "continuous backup: "+s.String())
 	}
 	for i, m := range archiving {
 		if reports[i].Failing {

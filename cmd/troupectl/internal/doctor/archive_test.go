@@ -16,8 +16,8 @@ func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
 		{1, 2, 1, failed, "WARNING [backups] m3: its latest attempt", "stale"},
 		{1, 70, 0, failed, "CRITICAL [backups] cluster: the continuous backup is stale", "WARNING"},
 		{1, 70, 1, failed, "--endpoints=e0 snapshot save", "e3 snapshot"},
-		{0, 3600, 0, incomplete, "the first base is not complete", "stale"},
-		{0, 7300, 0, failed, "stale: nothing is restorable yet, after 2h1m40s", "revision"},
+		{0, 3600, 0, incomplete, "no complete base is known yet, after 1h0m0s", "stale"},
+		{0, 7300, 0, failed, "stale: no complete base is known yet, after 2h1m40s", "revision"},
 	} {
 		f := cluster(t, 4, 4)
 		f.members[3].Learner = true
