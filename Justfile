@@ -41,6 +41,7 @@ long: release release-test
     just sim-cluster
     just differential
     just durability 12
+    just archive
     just stability
 
 # the race detector on the rooms
@@ -131,6 +132,11 @@ restarts count="30":
 # peak memory of saving and restoring a large backup (Linux; needs four times the size on disk)
 backup-memory megabytes="2000":
     go test -tags compat,long -count=1 -v -timeout 30m ./integration/storage/backup -run Memory -backup.megabytes {{megabytes}}
+
+# continuous backup: etcd on 20 restores from each kind of store, and what a disaster loses: just archive seed=17
+archive *args:
+    flags=(-archive.restores=20); for a in {{args}}; do flags+=("-archive.$a"); done; \
+    go test -pgo=off -tags compat,long -count=1 -v -timeout 30m ./integration/storage/archive "${flags[@]}"
 
 # simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
 sim-cluster *args:

@@ -1,0 +1,41 @@
+package archive
+
+import (
+	"fmt"
+	"testing"
+
+	"troupe/integration/clustertest"
+)
+
+// The restored cluster has the old one's cluster ID and archives to the same URL, yet must leave its chain alone.
+func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
+	t.Parallel()
+	b := newBackup(t, t.TempDir())
+	c := clustertest.Start(t, clustertest.Options{Args: b.flags()})
+	awaitMetric(t, c, "troupe_archive_restorable", 1)
+	for i := range 30 {
+		put(t, c.Members[i%3], fmt.Sprint("key/", i%20))
+	}
+	before := observe(t, c.Members[0])
+	awaitArchived(t, c, before.revision)
+	destroy(t, c)
+	old := b.unbrokenChains(t, 1)[0]
+
+	// Several members must be restored to a fixed entry, so that they start with the same data.
+	end := old.Spans[0].To.Index
+	for _, m := range c.Members {
+		b.run(t, "restore", append(into(c, m), "--chain", old.Chain, "--to-index", fmt.Sprint(end))...)
+	}
+	c.Start(t)
+	requireState(t, c.Members[1], before)
+	awaitArchived(t, c, put(t, c.Members[2], "after"))
+	destroy(t, c)
+
+	chains := b.unbrokenChains(t, 2)
+	if chains[0].Spans[0].To.Index != end || chains[1].Series == old.Series {
+		t.Errorf("the old chain was %+v, and now there are %+v", old, chains)
+	}
+	for _, chain := range chains {
+		b.run(t, "verify", "--chain", chain.Chain)
+	}
+}
