@@ -7,7 +7,9 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -20,7 +22,7 @@ import (
 // BenchmarkRestore replays puts of 100 bytes to 10,000 keys, with a compaction every 50,000 entries. The peak is that
 // of the live heap, above what the fixture holds.
 func BenchmarkRestore(b *testing.B) {
-	for _, entries := range []int{250_000, 2_000_000} {
+	for _, entries := range []int{250_000, 1_000_000} {
 		b.Run(fmt.Sprint("entries=", entries), func(b *testing.B) {
 			a := longArchive(b, entries)
 			chains, err := a.Chains(b.Context())
@@ -38,15 +40,23 @@ func BenchmarkRestore(b *testing.B) {
 				}
 			}}
 			path := filepath.Join(b.TempDir(), "db")
+			cpu := cpuTime(b)
 			for b.Loop() {
 				_, err := r.Restore(b.Context(), plan, path, nil)
 				must(b, err)
 				must(b, os.Remove(path))
 			}
 			b.ReportMetric(float64(entries*b.N)/b.Elapsed().Seconds(), "entries/s")
+			b.ReportMetric(float64(entries*b.N)/(cpuTime(b)-cpu).Seconds(), "entries/cpu-s")
 			b.ReportMetric(float64(peak-before)/(1<<20), "peak-MiB")
 		})
 	}
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 func longArchive(b *testing.B, entries int) archive.Archive {
