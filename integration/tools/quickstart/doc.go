@@ -1,2 +1,2 @@
-// Package quickstart runs the README's quick start.
+// Package quickstart runs the README's quick start, and the guide to point-in-time restore.
 package quickstart
