@@ -59,6 +59,23 @@ func TestRetention_KeepsWhatIsNeededWithinItsBytes(t *testing.T) {
 	}
 }
 
+func TestRetention_KeepsTheMoreOfWhatRaftAndTheTailNeed(t *testing.T) {
+	w := retainingWAL(t, Retain{Tail: true, Bytes: 1 << 20})
+	for _, step := range []struct {
+		retain   Retain
+		segments int
+	}{
+		{Retain{}, 20},
+		{Retain{Bytes: 9 * retentionSegmentBytes}, 20},
+		{Retain{Tail: true, Bytes: 14 * retentionSegmentBytes}, 15},
+		{Retain{Tail: true, After: proto.Index(w.seq), Bytes: 1 << 20}, 10},
+	} {
+		if w.turn(step.retain); w.purgeAll() != step.segments {
+			t.Errorf("%d segments after %+v, want %d", w.segments(), step.retain, step.segments)
+		}
+	}
+}
+
 func TestRetention_ASnapshotDoesNotDeleteAllRetainedSegmentsAtOnce(t *testing.T) {
 	w := retainingWAL(t, Retain{Bytes: 1 << 20})
 	w.turn(Retain{})

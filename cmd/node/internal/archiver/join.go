@@ -190,13 +190,13 @@ func (w *writer) adopt(ctx context.Context, h *archive.Header) {
 	w.gap, w.waitingSince, w.waitedFor = "", time.Time{}, ""
 	w.cfg.Log.Info().Str("chain", h.Chain()).Str("series", h.Series).Uint64("segment", h.Segment.Number).
 		Msg("joined a chain of the backup archive")
-	if h.Segment.Gap != "" {
-		w.metrics.gaps.Inc()
-		w.cfg.Log.Warn().Str("reason", h.Segment.Gap).Msg("the backup archive has a gap, and goes on with a new base")
-	}
 	l := link{h.Chain(), h.Series}
 	if n := len(w.links); n > 0 && w.links[n-1] == l {
 		return
+	}
+	if h.Segment.Gap != "" && w.writing() {
+		w.metrics.gaps.Inc()
+		w.cfg.Log.Warn().Str("reason", h.Segment.Gap).Msg("the backup archive has a gap, and goes on with a new base")
 	}
 	kept := slices.DeleteFunc(slices.Clone(w.links), func(old link) bool { return old.chain == l.chain })
 	w.links = append(kept[max(0, len(kept)+1-chainsMax):], l)

@@ -32,7 +32,7 @@ func newMetrics(registry prometheus.Registerer, status func() Status) (m *metric
 		func(s Status) float64 { return s.FlushInterval.Seconds() })
 	m = &metrics{
 		failures: counter("troupe_archive_failures_total", "Failed attempts at a segment, a base or pruning."),
-		gaps:     counter("troupe_archive_gaps_total", "Chains that began after a gap."),
+		gaps:     counter("troupe_archive_gaps_total", "Chains that this member began after a gap."),
 		written:  counter("troupe_archive_written_bytes_total", "Bytes that this member has stored in the archive."),
 	}
 	return m, err
