@@ -19,6 +19,9 @@ import (
 func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
 	for _, v := range variables {
 		optional := strings.HasPrefix(v.key, "ETCD_") && slices.Contains(addedFlags, v.flag)
+		if v.flag == "backup-encrypt-to" && archiving(variables, given) {
+			optional = false // ignoring it would store the data unencrypted
+		}
 		if optional && slices.Contains(archiveFlagNames, v.flag) {
 			o.warn("environment variable %s is ignored: --%s is read only from TROUPE_%s", v.key, v.flag,
 				strings.TrimPrefix(v.standardKey(), "ETCD_"))

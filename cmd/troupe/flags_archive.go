@@ -1,11 +1,22 @@
 package main
 
-import "flag"
+import (
+	"flag"
+	"slices"
+	"strings"
+)
 
 // archiveFlagNames are not read from ETCD_* variables, which backup scripts commonly define for themselves.
 var archiveFlagNames = []string{
 	"backup-base-interval", "backup-credentials-file", "backup-encrypt-to", "backup-flush-interval", "backup-retention",
 	"backup-url",
+}
+
+// archiving reports whether a flag or a TROUPE_* variable turns the archive on.
+func archiving(variables []variable, given []string) bool {
+	return slices.Contains(given, "backup-url") || slices.ContainsFunc(variables, func(v variable) bool {
+		return v.flag == "backup-url" && !strings.HasPrefix(v.key, "ETCD_")
+	})
 }
 
 func archiveFlags(fs *flag.FlagSet, o *options) {

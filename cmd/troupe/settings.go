@@ -29,9 +29,6 @@ func (s setting) group() string {
 	if section := tlsSectionOf(s.flag); section != "" {
 		return section
 	}
-	if slices.Contains(archiveFlagNames, s.flag) {
-		return "archive"
-	}
 	word, _, _ := strings.Cut(s.flag, "-")
 	return word
 }
