@@ -19,6 +19,8 @@ type search struct {
 	// owner begins the names of the chains that it may continue. It is empty until the store has been probed.
 	owner string
 	links []link
+	// broken is a chain in which it has met a damaged segment. No replay gets past that, so it is not joined again.
+	broken link
 	// gap says why the member has left its last chain.
 	gap string
 	// waitingSince is when it began to wait for a chain that it cannot check, or saw its own grow to waitedFor.
@@ -108,7 +110,7 @@ func (w *writer) join(ctx context.Context) (more bool, err error) {
 // try adopts a chain if it is the member's.
 func (w *writer) try(ctx context.Context, chain string) (verdict, error) {
 	h, err := w.archive.Head(ctx, chain)
-	if h == nil && (err == nil || archive.Unusable(err)) {
+	if h == nil && (err == nil || archive.Unusable(err)) || h != nil && w.broken == (link{chain, h.Series}) {
 		return foreign, nil
 	} else if err != nil {
 		return unconfirmed, err

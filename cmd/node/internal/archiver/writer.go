@@ -216,6 +216,9 @@ func (w *writer) follow(ctx context.Context) (atEnd bool, err error) {
 		if err == nil {
 			err = next.Follows(h)
 		}
+		if archive.Unusable(err) {
+			w.broken = link{h.Chain(), h.Series}
+		}
 		if err != nil {
 			return false, w.leaveIfUnusable(err)
 		}

@@ -230,6 +230,22 @@ func TestWriter_StoreWithoutConditionalWritesGetsAChainPerMember(t *testing.T) {
 	b.wantComplete("c1-2-0001")
 }
 
+// Some servers refuse a second Create but let concurrent ones replace each other.
+func TestWriter_BrokenLinkBeginsAnotherChain(t *testing.T) {
+	w, h := newWorld(t), newHistory(1)
+	a, b := w.member(h, 1), w.member(h, 2)
+	w.intervals(2, true, a, b)
+	w.intervals(1, true, a)
+	_ = w.store.Delete(t.Context(), a.last.head.Name)
+	w.intervals(3, true, b)
+	_ = w.store.Delete(t.Context(), archive.SegmentName("c1-0001", a.last.head.Segment.Number+1))
+	w.intervals(1, true, a) // links to a segment that b has replaced
+	w.intervals(3, true, b)
+	if b.wantComplete("c1-0002"); b.last.head.Series != a.last.head.Series {
+		t.Error("the series has changed")
+	}
+}
+
 func TestWriter_StandbyDoesNotWriteIntoThePrunedPast(t *testing.T) {
 	w, h := newWorld(t), newHistory(1)
 	a, b := w.member(h, 1), w.member(h, 2)
