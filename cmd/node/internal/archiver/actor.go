@@ -65,6 +65,8 @@ type actor struct {
 	// nextUpkeep is when the job runs at the latest, and nextBase when it may run for a base.
 	nextUpkeep, nextBase time.Time
 	retry                time.Duration
+	// nextPrune is when the job may run again while segments fail.
+	nextPrune time.Time
 
 	// stopping is set from finish on; finalRun once a flush has begun after it.
 	stopping *finish
@@ -161,7 +163,11 @@ func (a *actor) onHead(before flushed) {
 	a.answerAwaited()
 	now := a.self.Now()
 	baseDue := (a.last.writing || a.base == nil) && !now.Before(a.nextBase) && a.cfg.baseDue(a.base, head, now)
-	if a.cancelUpkeep == nil && a.stopping == nil && a.last.err == nil && (baseDue || !now.Before(a.nextUpkeep)) {
+	due := baseDue || !now.Before(a.nextUpkeep)
+	if a.last.err != nil { // the store may be full, and then only pruning helps
+		due = !now.Before(a.nextUpkeep) && !now.Before(a.nextPrune)
+	}
+	if due && a.cancelUpkeep == nil && a.stopping == nil {
 		a.startUpkeep()
 	}
 }
@@ -169,11 +175,11 @@ func (a *actor) onHead(before flushed) {
 func (a *actor) startUpkeep() {
 	ctx, cancel := context.WithCancelCause(a.ctx)
 	u := &upkeep{cfg: a.cfg, archive: a.writer.archive, metrics: a.client.metrics, now: a.writer.now,
-		await: a.client.await, head: a.last.head, links: a.last.links, writing: a.last.writing}
+		await: a.client.await, head: a.last.head, links: a.last.links, writing: a.last.writing, pruneOnly: a.last.err != nil}
 	a.cancelUpkeep = cancel
 	a.start(func() message {
 		r := u.run(ctx)
-		r.head = u.head
+		r.head, r.pruneOnly = u.head, u.pruneOnly
 		return r
 	})
 }
@@ -193,16 +199,17 @@ func (a *actor) onUpkept(r upkept) {
 	if a.stopping != nil || a.upkeepChain != r.head.Chain()+r.head.Series {
 		return
 	}
+	now := a.self.Now()
+	if r.pruneOnly { // its failure is not news, and must not delay the run that follows the recovery
+		a.nextPrune = now.Add(a.cfg.upkeepPeriod())
+		return
+	}
 	if r.checked {
 		a.base = r.base
 	}
 	a.report("failed to maintain the backup archive; it is tried again", a.upkeepErr, r.err)
 	a.upkeepErr = r.err
-	now := a.self.Now()
-	a.nextUpkeep = now.Add(upkeepInterval)
-	if a.cfg.Retention > 0 {
-		a.nextUpkeep = now.Add(min(upkeepInterval, a.cfg.Retention/4))
-	}
+	a.nextUpkeep = now.Add(a.cfg.upkeepPeriod())
 	switch {
 	case r.err != nil || a.base == nil:
 		limit := basePause // of a standby that waits for the first base

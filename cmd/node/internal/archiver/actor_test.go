@@ -3,6 +3,7 @@ package archiver
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -154,6 +155,32 @@ func TestActor_ResumesAfterTheStoreWasAway(t *testing.T) {
 	})
 }
 
+func TestActor_FullStoreIsPruned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var room atomic.Int64
+		room.Store(1000)
+		memory := &storetest.Memory{}
+		store := hooked{memory, func(_ context.Context, _ string, store func() error) error {
+			if int64(len(memory.Names())) >= room.Load() {
+				return errAway
+			}
+			return store()
+		}}
+		a := spawn(t, store, newHistory(1), 1, func(c *Config) { c.BaseInterval, c.Retention = 2*time.Minute, 8*time.Minute })
+		write(5*time.Minute, a)
+		room.Store(int64(len(memory.Names())))
+		write(4*time.Minute, a)
+		if s := a.Status(); !s.Failing || onlySpan(t, store, "c1-0001").Bases[0].Base.Segment != 1 {
+			t.Fatalf("before anything has expired: %+v", s)
+		}
+		write(4*time.Minute, a)
+		if span := onlySpan(t, store, "c1-0001"); time.Since(span.To.Time) > 2*time.Minute ||
+			time.Since(span.From.Time) < 8*time.Minute {
+			t.Errorf("after the first base has expired: %+v", span)
+		}
+	})
+}
+
 func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var accept atomic.Bool
@@ -228,6 +255,9 @@ func TestSameDisk_LeavesTheMemberItsSpace(t *testing.T) {
 	}
 	if err := s.Create(t.Context(), "b", make([]byte, 11)); err == nil {
 		t.Error("the member's space was taken")
+	}
+	if err := s.Create(t.Context(), "a", make([]byte, 11)); !errors.Is(err, objectstore.ErrExists) {
+		t.Errorf("a name that is taken gives %v", err)
 	}
 	s.Dir = "/dev" // only its device is looked at
 	if err := s.Create(t.Context(), "c", make([]byte, 11)); err != nil {

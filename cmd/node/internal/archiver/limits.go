@@ -43,3 +43,11 @@ func (c *Config) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2 
 
 // patience outlasts a takeover.
 func (c *Config) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }
+
+// upkeepPeriod is upkeepInterval, or less for a short retention.
+func (c *Config) upkeepPeriod() time.Duration {
+	if c.Retention > 0 {
+		return min(upkeepInterval, c.Retention/4)
+	}
+	return upkeepInterval
+}

@@ -27,6 +27,10 @@ func (s SameDisk) Create(ctx context.Context, name string, data []byte) error {
 	if i := slices.IndexFunc(s.MemberDirs, func(dir string) bool {
 		return s.SpareBytes(dir) < int64(len(data)) && sameFileSystem(dir, s.Dir)
 	}); i >= 0 {
+		// A member that starts probes the store with a name that is taken. It must get on, so that it can prune.
+		if _, err := s.Read(ctx, name, 0); err == nil {
+			return fmt.Errorf("%s: %w", name, objectstore.ErrExists)
+		}
 		return fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", s.Dir, s.MemberDirs[i])
 	}
 	return s.Store.Create(ctx, name, data)

@@ -28,12 +28,15 @@ type upkeep struct {
 	head    *archive.Header
 	links   []link
 	writing bool
+	// pruneOnly is set while segments fail, without which no base can be completed.
+	pruneOnly bool
 }
 
 // upkept is the result of a run.
 type upkept struct {
-	// head is the one that the run began with.
-	head *archive.Header
+	// head and pruneOnly are those that the run began with.
+	head      *archive.Header
+	pruneOnly bool
 	// checked is set if the chain could be listed. base is then the newest one from which its end can be restored, or nil.
 	checked bool
 	base    *archive.Header
@@ -51,7 +54,7 @@ func (u *upkeep) run(ctx context.Context) (r upkept) {
 		r.base = span.Bases[len(span.Bases)-1]
 	}
 	r.checked = true
-	if r.took = u.writing && u.cfg.baseDue(r.base, u.head, u.now()); r.took {
+	if r.took = u.writing && !u.pruneOnly && u.cfg.baseDue(r.base, u.head, u.now()); r.took {
 		if r.base == nil && len(chain.Faults) > 0 {
 			u.cfg.Log.Warn().Err(errors.Join(chain.Faults...)).Msg("the backup archive is damaged, and gets a new base")
 		}
