@@ -36,7 +36,7 @@ const (
 	unconfirmed verdict = iota
 	ours
 	foreign
-	// forgotten: the WAL does not reach back to the chain's end.
+	// forgotten: the WAL does not reach back to the chain's end, or the chain is empty.
 	forgotten
 )
 
@@ -110,9 +110,12 @@ func (w *writer) join(ctx context.Context) (more bool, err error) {
 // try adopts a chain if it is the member's.
 func (w *writer) try(ctx context.Context, chain string) (verdict, error) {
 	h, err := w.archive.Head(ctx, chain)
-	if h == nil && (err == nil || archive.Unusable(err)) || h != nil && w.broken == (link{chain, h.Series}) {
+	switch {
+	case h == nil && err == nil:
+		return forgotten, nil // another member may have made the directory, and be about to add the first segment
+	case archive.Unusable(err) || h != nil && w.broken == (link{chain, h.Series}):
 		return foreign, nil
-	} else if err != nil {
+	case err != nil:
 		return unconfirmed, err
 	}
 	verdict, err := w.compare(ctx, h)

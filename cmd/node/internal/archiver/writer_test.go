@@ -108,6 +108,30 @@ func TestWriter_StandbyTakesOverWithinThreeIntervals(t *testing.T) {
 	}
 }
 
+func TestWriter_ChainIsListedBeforeItsFirstSegment(t *testing.T) {
+	w, h := newWorld(t), newHistory(1)
+	memory, b := w.store, w.member(h, 2)
+	w.store = hooked{memory, func(ctx context.Context, name string, store func() error) error {
+		if name == archive.SegmentName("c1-0001", 1) {
+			_ = memory.Create(ctx, "c1-0001/log/other", nil) // makes the directory appear
+			b.flush(false)
+		}
+		return store()
+	}}
+	a := w.member(h, 1)
+	w.intervals(3, true, a, b)
+	a.wantComplete("c1-0001")
+	b.wantComplete("c1-0001")
+}
+
+func TestWriter_ChainThatStaysEmptyIsPassedOver(t *testing.T) {
+	w := newWorld(t)
+	_ = w.store.Create(t.Context(), "c1-0001/log/other", nil)
+	a := w.member(newHistory(1), 1)
+	w.intervals(6, true, a)
+	a.wantComplete("c1-0002")
+}
+
 func TestWriter_StopHandsOverAtOnce(t *testing.T) {
 	w, h := newWorld(t), newHistory(1)
 	a, b := w.member(h, 1), w.member(h, 2)
