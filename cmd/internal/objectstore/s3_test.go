@@ -127,6 +127,20 @@ func TestS3_ServersWithoutConditionalWrites(t *testing.T) {
 	wantList(t, s, "", "0:3 1:5 2:14")
 }
 
+func TestS3_ExclusiveDespiteRetries(t *testing.T) {
+	t.Parallel()
+	for _, conditions := range []s3test.Conditions{s3test.Enforce, s3test.Ignore, s3test.Reject} {
+		f, selected := s3test.NewFake(t), everyOther()
+		f.Set(s3test.Behavior{Conditions: conditions, Fault: s3test.Fail, Only: func(r *http.Request) bool {
+			return r.Method == http.MethodPut && selected(r)
+		}})
+		got, err := objectstore.Exclusive(t.Context(), open(t, f.URL("")), "marker", []byte("data"))
+		if err != nil || got != (conditions == s3test.Enforce) {
+			t.Errorf("conditions %d: got %t, %v", conditions, got, err)
+		}
+	}
+}
+
 func TestS3_RefusalsAreNotMissingObjects(t *testing.T) {
 	t.Parallel()
 	f := s3test.NewFake(t)
