@@ -71,7 +71,7 @@ func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to
 		return err
 	}
 	h := history{Replayer: r, from: from, to: to, path: path, changed: f}
-	for _, s := range spans {
+	for _, s := range byStart(spans) {
 		if err := h.walk(ctx, s); err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to
 	if last := spans[len(spans)-1]; !to.Latest() && to.compare(last.To) > 0 {
 		r.warn(fmt.Errorf("the backup has no changes after %v", last.To))
 	}
-	return errors.Join(h.faults...)
+	return withKeyAdvice(errors.Join(h.faults...))
 }
 
 // spansBetween returns the spans of the one series that has moments between the bounds.

@@ -41,6 +41,25 @@ func spansOf(series []*archive.Chain) (spans []span) {
 	return spans
 }
 
+// byStart sorts spans by their starts, which is another order if chains overlap.
+func byStart(spans []span) []span {
+	return slices.SortedStableFunc(slices.Values(spans), func(a, b span) int {
+		return cmp.Compare(a.From.Index, b.From.Index)
+	})
+}
+
+// surrounds reports whether a series has moments on both sides of a target, which may be in one of its gaps.
+func surrounds(series []*archive.Chain, t Target) bool {
+	began, continued := false, false
+	for _, c := range series {
+		continued = continued || c.Head != nil && t.compare(c.Head.Segment.End) <= 0
+	}
+	for _, s := range spansOf(series) {
+		began, continued = began || t.compare(s.From) >= 0, continued || s.covers(t) || t.compare(s.To) <= 0
+	}
+	return began && continued
+}
+
 // bySeries groups chains. One whose series cannot be read is a group of its own.
 func bySeries(chains []*archive.Chain) (all [][]*archive.Chain) {
 	for _, c := range chains {
@@ -66,6 +85,8 @@ type Plan struct {
 	starts []start
 	// earlier ends before the starts. It is offered if no base is sound.
 	earlier *span
+	// rivals are the chains of other series that did not end before the chosen one began. The user may have meant them.
+	rivals []string
 }
 
 // End returns the chain that holds the target, and the last moment of its span.
@@ -77,7 +98,7 @@ func (p Plan) End() (chain string, last archive.Moment) {
 // Its errors name the flags of `troupectl backup` that would work.
 func Choose(chains []*archive.Chain, t Target) (Plan, error) {
 	series := slices.DeleteFunc(bySeries(chains), func(s []*archive.Chain) bool {
-		return !t.Latest() && !slices.ContainsFunc(spansOf(s), func(s span) bool { return s.covers(t) })
+		return !t.Latest() && !surrounds(s, t)
 	})
 	if len(series) > 1 {
 		return Plan{}, ambiguous(t.String(), series)
@@ -96,6 +117,14 @@ func Choose(chains []*archive.Chain, t Target) (Plan, error) {
 			p.starts = append(p.starts, s.startsBefore(t)...)
 		} else if p.earlier == nil && t.compare(s.To) > 0 {
 			p.earlier = &s
+		}
+	}
+	if len(p.starts) == 0 {
+		return Plan{}, uncovered(chains, t)
+	}
+	for _, c := range chains {
+		if c.Series != series[0][0].Series && (c.Head == nil || !c.Head.Segment.End.Time.Before(p.starts[0].From.Time)) {
+			p.rivals = append(p.rivals, c.Name)
 		}
 	}
 	return p, nil
@@ -153,6 +182,7 @@ func uncovered(chains []*archive.Chain, t Target) error {
 				break
 			}
 		}
+		spans = byStart(spans)
 		if i := slices.IndexFunc(spans, func(s span) bool { return t.compare(s.From) < 0 }); i >= 0 {
 			s := spans[i]
 			fmt.Fprintf(&sides, "\n  the first moment after it is %v: %s", s.From, flagsFor(s.chain.Name, s.From.Revision))

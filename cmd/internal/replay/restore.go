@@ -4,11 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"troupe/cmd/internal/archive"
 )
 
 const keyAdvice = "nothing can be restored without the secret key: pass it with --identity-file"
+
+// withKeyAdvice keeps an object that only lacks its key from passing for a lost one.
+func withKeyAdvice(err error) error {
+	if !lacksKey(err) {
+		return err
+	}
+	return fmt.Errorf("%w\n  to read it, pass --identity-file with a file that holds its secret key", err)
+}
 
 // Replayer replays an archive. Its methods build a database at a path that must not exist.
 type Replayer struct {
@@ -50,7 +60,7 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 		return Result{}, p.withoutBase(err)
 	}
 	run := r.newRun(store, from, p.target)
-	err = r.reach(ctx, run)
+	err = p.withOtherChain(r.reach(ctx, run), from)
 	if err == nil {
 		err = store.settle(ctx)
 	}
@@ -63,10 +73,23 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 	if err = errors.Join(err, store.Close()); err != nil {
 		return Result{}, errors.Join(err, removeFile(path))
 	}
+	if len(p.rivals) > 0 {
+		r.warn(fmt.Errorf("%v was taken from chain %s; the backup has another history that does not cover it, in %s",
+			p.target, from.chain.Name, strings.Join(p.rivals, ", ")))
+	}
 	return Result{
 		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, Moment: run.at,
 		Open: !run.reached && p.target.Index == 0,
 	}, nil
+}
+
+// withOtherChain adds to the fault of one chain that another covers the target too.
+func (p Plan) withOtherChain(err error, from start) error {
+	i := slices.IndexFunc(p.starts, func(s start) bool { return s.chain != from.chain })
+	if i < 0 || !archive.Unusable(err) {
+		return err
+	}
+	return fmt.Errorf("%w\n  another chain also covers %v: try --chain %s", err, p.target, p.starts[i].chain.Name)
 }
 
 // withoutBase adds what else can be restored to the errors of all of a plan's bases.
@@ -92,7 +115,7 @@ func (r Replayer) reach(ctx context.Context, run *run) error {
 	crashed := errors.Is(err, errCrashed)
 	if err != nil && (crashed || t.compare(run.checked) > 0 && t.Index != run.at.Index) {
 		if !crashed {
-			return withLastMoment(err, chain.Name, run.checked)
+			return withLastMoment(withKeyAdvice(err), chain.Name, run.checked)
 		}
 		// To find the last moment of a revision, a replay would execute the entry again.
 		return fmt.Errorf("%w\n  the last moment that can be restored is %v: --chain %s --to-index %d", err,

@@ -108,6 +108,9 @@ func (h *History) Apply(requests ...*pb.InternalRaftRequest) archive.Moment {
 	return h.Moment()
 }
 
+// EncryptTo changes the keys for the objects that follow.
+func (h *History) EncryptTo(recipients ...age.Recipient) { h.builder = archive.NewBuilder(recipients) }
+
 // Replace changes the data with which the last entry will be archived.
 func (h *History) Replace(data []byte) { h.pending[len(h.pending)-1].Data = data }
 
