@@ -70,6 +70,9 @@ func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
 	if err != nil {
 		return nil, err
 	}
+	if segments, err = a.addUnlisted(ctx, name, segments); err != nil {
+		return nil, err
+	}
 	c.segments, c.Bytes = segments, c.Bytes+bytes
 	if len(segments) > 0 {
 		if err := a.readEnds(ctx, c); err != nil {
@@ -82,6 +85,22 @@ func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
 		}
 	}
 	return c, nil
+}
+
+// addUnlisted looks for the last segments that a listing has skipped. That of a directory has no order, so it can miss
+// a segment that is created meanwhile and yet show the next.
+func (a Archive) addUnlisted(ctx context.Context, chain string, numbers []uint64) ([]uint64, error) {
+	for i := len(numbers) - 1; i > 0; i-- {
+		for numbers[i]-1 > numbers[i-1] {
+			if _, err := a.SegmentHeader(ctx, chain, numbers[i]-1); Unusable(err) {
+				return numbers, nil
+			} else if err != nil {
+				return nil, err
+			}
+			numbers = slices.Insert(numbers, i, numbers[i]-1)
+		}
+	}
+	return numbers, nil
 }
 
 // note records an ObjectError, and returns any other error.
