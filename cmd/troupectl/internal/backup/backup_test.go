@@ -190,6 +190,16 @@ func TestExport(t *testing.T) {
 	}
 }
 
+func TestImportRefusesTheLog(t *testing.T) {
+	t.Parallel()
+	_, url := accident(t, "")
+	changes := expect(t, 0, `"value"`, "log", "/a/00", url, "--values", "-w=json")
+	err := new(importer).run(t.Context(), strings.NewReader(changes))
+	if err == nil || !strings.Contains(err.Error(), "record 1 is not from") {
+		t.Errorf("got %v", err)
+	}
+}
+
 type closedPipe struct{}
 
 func (closedPipe) Write([]byte) (int, error) { return 0, syscall.EPIPE }

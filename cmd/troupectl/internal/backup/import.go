@@ -75,13 +75,19 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 	puts.SetLimit(importsAtOnce)
 	decoder := json.NewDecoder(in)
 	for n := 1; failed.Err() == nil; n++ {
-		var pair exported
-		err := decoder.Decode(&pair)
+		var record struct {
+			exported
+			Operation string `json:"operation"`
+		}
+		err := decoder.Decode(&record)
+		pair := record.exported
 		switch {
 		case errors.Is(err, io.EOF) && n == 1: // usually the command before the pipe has failed
 			return errors.New("the input is empty")
 		case errors.Is(err, io.EOF):
 			return puts.Wait()
+		case err == nil && record.Operation != "": // it has every old value of a key, and they would race
+			err = errors.New("it is a change from `troupectl backup log`")
 		case err == nil && (len(pair.Key) == 0 || pair.Value == nil):
 			err = errors.New("it lacks a key or a value")
 		}
