@@ -9,8 +9,8 @@ import (
 	"troupe/integration/harness"
 )
 
-// TestPointInTimeGuide types the guide's code blocks into one shell. Only ports and timing differ from what a reader
-// gets. It then imports keys that exist, are binary, or have leases.
+// TestPointInTimeGuide types the guide's code blocks into one shell. Only ports, timing and order differ from what a
+// reader gets. It then imports keys that exist, are binary, or have leases.
 func TestPointInTimeGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
@@ -20,6 +20,8 @@ func TestPointInTimeGuide(t *testing.T) {
 		`4 +DELETE +- +/app/colour\n\S+ +4 +DELETE +- +/app/size\n$`,
 		`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`,
 		`start at revision 1000000003\n/app/colour\nblue\n/app/size\nlarge\n$`,
+		`Restored revision \d+ .* into latest.db\n$`,
+		`(?s)/n1.etcd\n.*/n2.etcd\n.*/n3.etcd\n.*start at revision 100000000\d\n$`,
 	}
 	guide, err := os.ReadFile("../../../docs/point-in-time-restore.md")
 	must(t, err)
@@ -35,8 +37,9 @@ func TestPointInTimeGuide(t *testing.T) {
 export ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:%[2]d ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:%[2]d
 export ETCD_LISTEN_PEER_URLS=http://127.0.0.1:%[3]d TROUPE_BACKUP_FLUSH_INTERVAL=50ms
 sleep() { command sleep 0.1; }`, troupe, base, base+1))
-	for i, block := range blocks {
-		sh.enter(t, block[1], outcomes[i])
+	// The lost cluster is restored while the backup has only one series.
+	for _, i := range []int{0, 1, 2, 3, 5, 6, 4} {
+		sh.enter(t, blocks[i][1], outcomes[i])
 	}
 
 	// The keys are /app/size, and two of the form /l\xff? whose lease has ended.
