@@ -104,7 +104,8 @@ func (w *writer) join(ctx context.Context) (more bool, err error) {
 	if len(numbers) > 0 {
 		next += numbers[len(numbers)-1]
 	}
-	return true, w.begin(ctx, archive.ChainName(w.owner, next))
+	err = w.begin(ctx, archive.ChainName(w.owner, next))
+	return w.head != nil, err
 }
 
 // try adopts a chain if it is the member's.

@@ -89,7 +89,9 @@ func (u *upkeep) takeBase(ctx context.Context) (*archive.Header, error) {
 	})
 	if err == nil {
 		// Until then the chain could still continue with the entries of a copy of this cluster.
-		err = u.await(ctx, base.At.Index)
+		limited, cancel := context.WithTimeout(ctx, upkeepInterval) // a full store takes no segment until it is pruned
+		err = u.await(limited, base.At.Index)
+		cancel()
 	}
 	var complete *archive.Header
 	if err == nil {

@@ -76,7 +76,8 @@ func (w *writer) run(ctx context.Context, f flush) (r flushed) {
 
 func (w *writer) step(ctx context.Context, f flush) (more bool, err error) {
 	if w.pending != nil {
-		return true, w.send(ctx)
+		err := w.send(ctx)
+		return w.head != nil, err
 	}
 	if w.head == nil {
 		return w.join(ctx)
@@ -224,7 +225,11 @@ func (w *writer) follow(ctx context.Context) (atEnd bool, err error) {
 		}
 		h = next
 	}
-	if w.overtaken = false; h == w.head {
+	overtaken := w.overtaken
+	if w.overtaken = false; h == w.head && overtaken {
+		return false, fmt.Errorf("the store has %s, but does not return it",
+			archive.SegmentName(h.Chain(), h.Segment.Number+1))
+	} else if h == w.head {
 		return true, nil
 	}
 	switch verdict, err := w.compare(ctx, h); verdict {

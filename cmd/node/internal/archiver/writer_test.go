@@ -270,6 +270,27 @@ func TestWriter_BrokenLinkBeginsAnotherChain(t *testing.T) {
 	}
 }
 
+func TestWriter_StoreThatContradictsItselfIsNotHammered(t *testing.T) {
+	w, contradicts := newWorld(t), true
+	w.store = hooked{w.store, func(_ context.Context, _ string, store func() error) error {
+		if contradicts {
+			return objectstore.ErrExists
+		}
+		return store()
+	}}
+	a := w.member(newHistory(1), 1)
+	w.intervals(2, true, a)
+	contradicts = false
+	w.intervals(1, true, a)
+	contradicts = true
+	if w.intervals(1, true, a); a.last.err == nil {
+		t.Error("no failure is reported")
+	}
+	contradicts = false
+	w.intervals(1, true, a)
+	a.wantComplete("c1-0001")
+}
+
 func TestWriter_StandbyDoesNotWriteIntoThePrunedPast(t *testing.T) {
 	w, h := newWorld(t), newHistory(1)
 	a, b := w.member(h, 1), w.member(h, 2)
