@@ -59,4 +59,5 @@ troupectl get /app/size`, `Keys written: 2\n.*left alone: 1 .*\n/app/size\nlarge
 	sh.enter(t, "troupectl backup import --overwrite <keys; troupectl get /app/size", `Keys written: 3\n/app/size\n\n$`)
 	sh.enter(t, "! troupectl backup import </dev/null", "the input is empty")
 	sh.enter(t, "! troupectl get /app/ --prefix -w json | troupectl backup import", "record 1 is not from")
+	sh.enter(t, "kill $MEMBER; wait $MEMBER || true") // it must not write while its directory is removed
 }
