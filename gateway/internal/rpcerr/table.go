@@ -84,6 +84,7 @@ var errorLines = []mapping{
 	{"raftactor.ErrLogMissing", raftactor.ErrLogMissing, nil},
 	{"raftactor.ErrLogExists", raftactor.ErrLogExists, nil},
 	{"raftactor.ErrLogDirNotEmpty", raftactor.ErrLogDirNotEmpty, nil},
+	{"raftactor.ErrNotRetained", raftactor.ErrNotRetained, nil},
 	{"raftactor.ErrNoSnapshotFile", raftactor.ErrNoSnapshotFile, nil},
 	{"raftactor.ErrSnapshotFileDamaged", raftactor.ErrSnapshotFileDamaged, nil},
 
