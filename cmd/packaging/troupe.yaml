@@ -48,10 +48,9 @@ auto-defrag-percent: 40
 #backup-interval: 1h
 #backup-keep: 24
 
-# Continuous backup, restorable to any moment. `troupectl backup keygen` makes the key.
-#backup-url: s3://bucket/prefix
-#backup-credentials-file: /etc/troupe/s3-credentials
-#backup-encrypt-to: age1...
+# Continuous backup, restorable to any moment. Mount another machine's disk here, or use S3 and encryption: see
+# docs/continuous-backup.md.
+#backup-url: /var/lib/troupe/archive
 
 # A port for metrics and health checks only.
 #listen-metrics-urls: http://192.0.2.1:2381

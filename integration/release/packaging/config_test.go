@@ -30,6 +30,7 @@ func uncomment(t *testing.T, config string, i int, client string, peers []string
 func TestConfig_ExamplesFormACluster(t *testing.T) {
 	t.Parallel()
 	ca := testpki.NewCA("ca")
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()} // made first, so that they outlast the members
 	var members []*harness.Server
 	var peers []string
 	for range 3 {
@@ -37,7 +38,7 @@ func TestConfig_ExamplesFormACluster(t *testing.T) {
 		members, peers = append(members, s), append(peers, s.PeerURL)
 	}
 	for i, s := range members {
-		dir := t.TempDir()
+		dir := dirs[i]
 		config := strings.NewReplacer(
 			"/var/lib/troupe", dir, "/var/log/troupe", dir, "/etc/troupe/ca.crt", s.Certs.CA,
 			"/etc/troupe/server.crt", s.Certs.Cert, "/etc/troupe/server.key", s.Certs.Key,
