@@ -168,6 +168,8 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.Index)).Msg("applied snapshot")
 		case raftcore.ArmCampaign:
 			a.armCampaign(e)
+		case raftcore.ArmOverlap:
+			a.self.After(time.Duration(e.Rounds)*a.tickInterval/limits.ReadOverlapsPerTick, &raftcore.OverlapDue{})
 		case raftcore.NoteFailover:
 			a.noteFailover(e)
 		case raftcore.NoteLeader:

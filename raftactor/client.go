@@ -305,7 +305,7 @@ func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest) (*proposal, error)
 // ReadIndex gives an index at which a read that starts now is linearizable: the reader waits until the store has
 // published that index and reads what is published *then*, not what was published at that index: a sole voter's index
 // may be lower than that of a write that was acknowledged, because the store publishes before raft hears of it. Reads
-// that arrive while one round to the other members is out share the next one. ErrTimeout, ErrTimeoutLeaderFail,
+// that arrive close together share one round to the other members. ErrTimeout, ErrTimeoutLeaderFail,
 // ErrDiskStalled, ErrTooManyRequests, ErrStopped, or the cause of ctx.
 func (c *Client) ReadIndex(ctx context.Context) (proto.Index, error) {
 	if v := c.view.Load(); v.Readable {

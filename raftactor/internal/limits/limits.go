@@ -96,6 +96,8 @@ const (
 	// ReadRetryPart is the part of the request timeout after which a round without an answer is asked again. etcd asks
 	// again after 500 ms of 7 s.
 	ReadRetryPart = 14
+	// ReadOverlapsPerTick bounds the rounds that start in one tick while another is out.
+	ReadOverlapsPerTick = 20
 	// SnapshotPauseElectionsMax is the longest pause after a snapshot that could not be sent, in election timeouts.
 	SnapshotPauseElectionsMax = 32
 	// SnapshotsAskedMax is how many may wait for a snapshot that is taken before its time. backend asks for one at a time.

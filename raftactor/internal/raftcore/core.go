@@ -194,10 +194,12 @@ func (c *Core) Handle(m Message) {
 		c.onPropose(m)
 	case *Read:
 		c.onRead(m)
+	case *OverlapDue:
+		c.reads.paused = false
 	case *Receive:
 		c.onReceive(m.Message)
 	case *Unreachable:
-		c.node.ReportUnreachable(uint64(m.ID))
+		c.onUnreachable(m.ID)
 	case *Undelivered:
 		c.onUndelivered(m.Message.GetEntries())
 		c.failover.spareUndelivered()

@@ -203,6 +203,10 @@ func (s *coreScript) message(t *testing.T, line string) {
 		s.core.Handle(&Transfer{To: proto.MemberID(number(t, words[1])), Answer: namedTransfer{s, words[2]}})
 	case "read":
 		s.core.Handle(&Read{Answer: namedRead{s, words[1]}})
+	case "overlap-due":
+		s.core.Handle(&OverlapDue{})
+	case "unreachable":
+		s.core.Handle(&Unreachable{proto.MemberID(number(t, words[1]))})
 	case "tick":
 		s.core.Handle(&Tick{int(number(t, words[1]))})
 	case "persisted":
@@ -418,6 +422,8 @@ func (s *coreScript) print(effects []Effect) {
 			e.Answer.Fail(e.Err)
 		case Accept:
 			e.Answer.Send(e.Result)
+		case ArmOverlap:
+			fmt.Fprintf(&s.out, "pause overlapping rounds x%d\n", e.Rounds)
 		case AnswerReads:
 			AnswerAll(e)
 		case AnswerTransfer:

@@ -5,66 +5,75 @@ import (
 	"slices"
 )
 
-// reads are the linearizable reads that wait for an index, and the one round that is out.
+// reads are the linearizable reads that wait for an index, and the rounds that are out.
 //
-// A round asks the leader once for all reads that had arrived when it started; what arrives while it is out shares the
-// next one. A read must never be answered by a round that started before the read did: the index of that round may be
-// older than a write that the reader has already seen acknowledged.
+// A round asks the leader once for all reads that had arrived when it started. A read must never be answered by a round
+// that started before the read did: the index of that round may be older than a write that the reader has already seen
+// acknowledged. Any later round will do, so an answer also completes the rounds before its own, and a retry is just
+// another round.
 //
-// A retry has a new ID. The answer to any attempt completes the round, because all of them began after its reads;
-// otherwise a round trip longer than the retry interval would never complete one. A round is void when the term or the
-// leader changes: raft may have lost it without a word. Its reads then join the next one.
+// The rounds are void when the term or the leader changes: raft may have lost them without a word. Their reads then
+// join the next one.
 type reads struct {
+	// waiting are the reads that no round covers yet.
 	waiting []*Read
-	// out are the reads of the round that is out, id its id (0: none), asked its tick.
-	out   []*Read
-	id    uint64
-	asked int
-	// attempts are all IDs of that round. The request timeout bounds their number.
-	attempts []uint64
+	// out are the rounds without an answer, oldest first. The first has at least one read.
+	out []round
+	// covered counts their reads.
+	covered int
+	// retryAt is the tick at which the newest round counts as lost.
+	retryAt int
+	// paused says that no round may overlap those that are out, until OverlapDue.
+	paused bool
 }
 
-// outstanding reports whether a round is out.
-func (r *reads) outstanding() bool { return r.id != 0 }
+// round holds the reads that arrived between the start of the previous round and its own.
+type round struct {
+	id    uint64
+	reads []*Read
+}
 
 // count is the number of reads without an answer.
-func (r *reads) count() int { return len(r.waiting) + len(r.out) }
+func (r *reads) count() int { return len(r.waiting) + r.covered }
 
-// start begins a round with id for all that wait and gives its context. Nothing may be out.
-func (r *reads) start(id uint64, now int) []byte {
-	r.out, r.waiting = r.waiting, nil
-	r.attempts = r.attempts[:0]
-	return r.again(id, now)
+// start begins a round for all reads and returns its context: the ID, big-endian, as in etcd.
+func (r *reads) start(id uint64) []byte {
+	r.out = append(r.out, round{id, r.waiting})
+	r.covered, r.waiting = r.count(), nil
+	return binary.BigEndian.AppendUint64(nil, id)
 }
 
-// again asks the round that is out under a new id.
-func (r *reads) again(id uint64, now int) []byte {
-	r.id, r.asked, r.attempts = id, now, append(r.attempts, id)
-	return roundContext(id)
-}
-
-// finish gives the reads of the round with that context; nil when it is not the one that is out.
+// finish removes and returns the reads that the round with this context covers.
 func (r *reads) finish(context []byte) []*Read {
-	if r.id == 0 || len(context) != 8 || !slices.Contains(r.attempts, binary.BigEndian.Uint64(context)) {
+	if len(context) != 8 {
 		return nil
 	}
-	done := r.out
-	r.out, r.id = nil, 0
-	return done
+	id := binary.BigEndian.Uint64(context)
+	return r.take(slices.IndexFunc(r.out, func(o round) bool { return o.id == id }) + 1)
 }
 
-// void ends the round that is out; its reads wait again, before those that came later.
-func (r *reads) void() {
-	if r.id == 0 {
-		return
+// take removes the n oldest rounds, and the retries that only they needed. It returns their reads.
+func (r *reads) take(n int) (taken []*Read) {
+	for n < len(r.out) && len(r.out[n].reads) == 0 {
+		n++
 	}
-	r.waiting = append(r.out, r.waiting...)
-	r.out, r.id = nil, 0
+	for _, o := range r.out[:n] {
+		if taken == nil {
+			taken = o.reads
+		} else {
+			taken = append(taken, o.reads...)
+		}
+	}
+	r.out = slices.Delete(r.out, 0, n)
+	r.covered -= len(taken)
+	return taken
 }
 
-// expire removes and gives the reads that arrived at or before tick since. Both lists are in the order of arrival.
-func (r *reads) expire(since int) []*Read {
-	var gone []*Read
+// void ends all rounds. Their reads wait again, before those that came later.
+func (r *reads) void() { r.waiting = append(r.take(len(r.out)), r.waiting...) }
+
+// expire removes and returns the reads that arrived at or before tick since. All lists are in the order of arrival.
+func (r *reads) expire(since int) (gone []*Read) {
 	cut := func(list []*Read) []*Read {
 		n := 0
 		for n < len(list) && list[n].since <= since {
@@ -73,13 +82,11 @@ func (r *reads) expire(since int) []*Read {
 		gone = append(gone, list[:n]...)
 		return list[n:]
 	}
-	r.out = cut(r.out)
-	r.waiting = cut(r.waiting)
-	if len(r.out) == 0 {
-		r.id = 0
+	for i := range r.out {
+		r.out[i].reads = cut(r.out[i].reads)
 	}
+	r.covered -= len(gone)
+	r.take(0)
+	r.waiting = cut(r.waiting)
 	return gone
 }
-
-// roundContext is the context of a round: its id, big-endian, as etcd's.
-func roundContext(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }

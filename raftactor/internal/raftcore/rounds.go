@@ -8,6 +8,19 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
+type (
+	// ArmOverlap asks for an OverlapDue after a pause that is in proportion to the rounds that were out.
+	ArmOverlap struct{ Rounds int }
+	// OverlapDue lets the next round overlap others. Lane Control; never dropped.
+	OverlapDue struct{}
+)
+
+func (ArmOverlap) effect()       {}
+func (*OverlapDue) raftMessage() {}
+
+// Size is a fixed share.
+func (*OverlapDue) Size() int { return limits.MessageOverheadBytes }
+
 // onRead takes a read, or refuses it. While the disk is stalled others may have elected another leader by now; a sole
 // voter knows that they have not, and its reads need no disk.
 func (c *Core) onRead(m *Read) {
@@ -37,27 +50,47 @@ func (c *Core) mayRead() bool {
 	return c.leader != 0
 }
 
-// startRound asks one round for all reads that wait, when none is out.
+// startRound asks one round for all reads that wait. On a fast network, reads share the round after the one that is
+// out, which keeps rounds few. On a slow one that would cost a second round trip, so a round may also overlap others.
+// The pause after such a round grows with their number: 5 ms for each at the default heartbeat interval, which makes
+// about 11 rounds at a round trip of 600 ms, and at most 200 more a second on any network.
 func (c *Core) startRound() {
-	if len(c.reads.waiting) > 0 && !c.reads.outstanding() && c.mayRead() {
-		c.node.ReadIndex(c.reads.start(c.cfg.NextID(), c.now))
-	}
-}
-
-// retryRound asks again when the answer is late: the question, or the answer, may be lost. It waits at most an
-// election timeout, so that one lost message does not look like a lost quorum.
-func (c *Core) retryRound() {
-	if !c.reads.outstanding() || !c.mayRead() {
+	r := &c.reads
+	if len(r.waiting) == 0 || len(r.out) > 0 && r.paused || !c.mayRead() {
 		return
 	}
-	if c.now-c.reads.asked >= max(1, min(c.cfg.RequestTicks/limits.ReadRetryPart, c.cfg.ElectionTicks)) {
-		c.node.ReadIndex(c.reads.again(c.cfg.NextID(), c.now))
+	if len(r.out) > 0 {
+		r.paused = true
+		c.emit(ArmOverlap{Rounds: len(r.out)})
+	}
+	c.askRound()
+}
+
+// askRound expects an answer within an election timeout at most, so that one lost message does not look like a lost
+// quorum.
+func (c *Core) askRound() {
+	c.reads.retryAt = c.now + max(1, min(c.cfg.RequestTicks/limits.ReadRetryPart, c.cfg.ElectionTicks))
+	c.node.ReadIndex(c.reads.start(c.cfg.NextID()))
+}
+
+// retryRound asks again when the answer is late: the question, or the answer, may be lost.
+func (c *Core) retryRound() {
+	if len(c.reads.out) > 0 && c.now >= c.reads.retryAt && c.mayRead() {
+		c.askRound()
 	}
 }
 
-// onReadState answers the round that is out, and starts the next one.
+// onUnreachable takes the report of a lost message. If that may have been a round, it is repeated at the next tick.
+func (c *Core) onUnreachable(id proto.MemberID) {
+	c.node.ReportUnreachable(uint64(id))
+	if id == c.leader {
+		c.reads.retryAt = c.now
+	}
+}
+
+// onReadState answers the reads of a round, and starts the next one.
 func (c *Core) onReadState(s *raft.ReadState) {
-	if done := c.reads.finish(s.RequestCtx); done != nil {
+	if done := c.reads.finish(s.RequestCtx); len(done) > 0 {
 		c.emit(AnswerReads{reads: done, index: proto.Index(s.Index)})
 		c.startRound()
 	}
