@@ -102,8 +102,10 @@ func (a *leaseActor) handle(m message) {
 		a.core.revoked(m.id, m.term, m.at, m.err == nil, !there)
 		a.learn(m.id)
 	case confirmed:
-		for _, r := range a.core.asked {
-			a.learn(r.id)
+		if i := a.core.find(m.round); i >= 0 {
+			for _, r := range a.core.out[i].asked {
+				a.learn(r.id)
+			}
 		}
 		a.core.confirmed(m.round, m.err)
 	case *renew:

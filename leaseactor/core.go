@@ -147,7 +147,11 @@ func (c *core) resign() {
 	for _, id := range sortedIDs(c.leases) {
 		c.refuse(c.leases[id].id, c.leases[id].waiters, ErrNotPrimary)
 	}
-	for _, r := range slices.Concat(c.asked, c.next) {
+	var asked []asking
+	for _, r := range c.out {
+		asked = append(asked, r.asked...)
+	}
+	for _, r := range append(asked, c.next...) {
 		c.refuse(r.id, r.replies, ErrNotPrimary)
 		c.report(r.id, r.left, ErrNotPrimary)
 	}
@@ -315,6 +319,7 @@ func (c *core) advance(now moment) {
 		c.wheel.advance(to, c.fire)
 		c.pump()
 		c.saveDue()
+		c.ask()
 	}
 }
 

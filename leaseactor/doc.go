@@ -13,10 +13,11 @@
 // bookkeeping of who waits for what. Time comes as a number of ticks, never from a clock.
 //
 // A positive TTL promises that the lease and its keys existed when the answer left, and that no leader expires it
-// before that many seconds have passed. It leaves only if:
+// before that many seconds have passed since the request was sent. It leaves only if:
 //
 //   - the lease has not expired (otherwise the renewal waits for the revocation and answers 0);
-//   - a quorum has confirmed this leader within half an election timeout (confirm.go);
+//   - a quorum has confirmed this leader in a round that began after the renewal arrived, or less than half an election
+//     timeout ago (confirm.go);
 //   - no checkpoint would give the lease less time on the next leader (checkpoint.go);
 //   - the published lease table still has the lease.
 //

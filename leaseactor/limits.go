@@ -32,6 +32,10 @@ const (
 	// revokeRetryTicks is the pause before a refused revocation is tried again.
 	revokeRetryTicks = 5
 
+	// roundsPerTrustMax spaces confirmations that overlap: 31 ms at the default election timeout. Raft answers each within
+	// the request timeout, so a few hundred are out at most.
+	roundsPerTrustMax = 16
+
 	// waitersMax bounds the renewals that wait for a revocation or for confirmation.
 	waitersMax = 65536
 	// waitersPerLeaseMax bounds the renewals of one lease that share a place in the mailbox.
