@@ -15,9 +15,11 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// The calls that a member forwards at a time. Each takes one connection to the leader.
+// The calls that a member forwards at a time. Others wait. Renewals share connections to the leader, and the rest take
+// one each.
 const (
-	leaseForwardsMax     = 256
+	renewalForwardsMax   = 65_536
+	lookupForwardsMax    = 1024
 	promotionForwardsMax = 4
 )
 
@@ -100,14 +102,16 @@ func promotionRefusal(err error) error {
 // leaderLeases is the lease actor with renewals and lookups forwarded: only the leader keeps the time of leases.
 type leaderLeases struct {
 	*leaseactor.Client
-	local     localMember
-	raft      *raftactor.Client
-	peers     *peerapi.Client
-	forwarder *forward.Forwarder
+	local             localMember
+	raft              *raftactor.Client
+	peers             *peerapi.Client
+	batches           *forward.Renewals
+	renewals, lookups *forward.Forwarder
 }
 
 func (t *Troupe) forwardingLeases() leaderLeases {
-	return leaderLeases{t.Leases, localMember{t}, t.Raft, t.peers, t.forwarder(leaseForwardsMax)}
+	return leaderLeases{t.Leases, localMember{t}, t.Raft, t.peers, forward.NewRenewals(t.peers),
+		t.forwarder(renewalForwardsMax), t.forwarder(lookupForwardsMax)}
 }
 
 // Renew is part of gateway.Leases.
@@ -118,14 +122,14 @@ func (l leaderLeases) Renew(ctx context.Context, id proto.LeaseID) (int64, error
 		}
 	}
 	var ttl int64
-	err := l.forwarder.Do(ctx, forward.Call{
+	err := l.renewals.Do(ctx, forward.Call{
 		NotLeader: leaseactor.ErrNotPrimary,
 		Local: func(ctx context.Context) (err error) {
 			ttl, err = l.renewHere(ctx, id)
 			return err
 		},
 		Remote: func(ctx context.Context, url string) (err error) {
-			ttl, err = l.peers.Renew(ctx, url, id)
+			ttl, err = l.batches.Renew(ctx, url, id)
 			return err
 		},
 	})
@@ -149,7 +153,7 @@ func (l leaderLeases) Remaining(ctx context.Context, id proto.LeaseID) (seconds,
 		}
 	}
 	var lease peerapi.Lease
-	err = l.forwarder.Do(ctx, forward.Call{
+	err = l.lookups.Do(ctx, forward.Call{
 		NotLeader: leaseactor.ErrNotPrimary,
 		Local: func(ctx context.Context) (err error) {
 			lease.Remaining, lease.Granted, lease.Found, err = l.Client.Remaining(ctx, id)

@@ -60,8 +60,13 @@ func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Mem
 func (m localMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	committed := m.t.Raft.Status().Commit
 	if m.t.Store.State().Applied < committed {
-		if ttl, err := m.t.Leases.Renew(ctx, id); err != nil || ttl == 0 {
+		ttl, err := m.t.Leases.Renew(ctx, id)
+		if err != nil || ttl == 0 {
 			return 0, err
+		}
+		if state := m.t.Store.State(); state.Applied >= committed {
+			lease, _ := state.Lease(id) // renewing again could take a second round trip
+			return min(ttl, lease.TTL), nil
 		}
 		if err := m.waitApplied(ctx, committed); err != nil {
 			return 0, err

@@ -1,6 +1,6 @@
 // Package peerapi is the HTTP API of the peer port apart from raft messages: the member list, versions, hashes, and the
 // calls that followers forward to the leader. It has a handler and a client, and either works with an etcd member on
-// the other side. Two routes, which report a learner's role and a member's status, exist only in troupe.
+// the other side. Three routes exist only in troupe: a learner's role, a member's status, and renewing many leases.
 //
 // etcd members draw strong conclusions from some responses, so the handler follows three rules:
 //

@@ -45,6 +45,7 @@ func NewHandler(cluster proto.ClusterID, m Member) http.Handler {
 	mux.handle(http.MethodGet, pathHashKV, members.hashKV)
 	leases := leaseHandler{leases: m, keyLists: make(chan struct{}, keyListsMax)}
 	mux.handle(http.MethodPost, pathRenew, leases.renew)
+	mux.handle(http.MethodPost, pathRenewMany, leases.renewMany)
 	mux.handle(http.MethodPost, pathTimeToLive, leases.timeToLive)
 	if l, ok := m.(Learner); ok {
 		mux.handle(http.MethodGet, pathLearner, learnerHandler(l))

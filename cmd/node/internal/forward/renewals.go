@@ -1,0 +1,169 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+const (
+	// batchPause is how long a batch gathers renewals, for each request that is out. At a round trip of 600 ms, and as
+	// much for the leader's confirmation, that makes about 35 requests and a wait of 35 ms.
+	batchPause = time.Millisecond
+	// singlesMax bounds the requests for one lease each, and so the connections to a leader that takes no batches.
+	singlesMax = 1024
+	// unsupportedFor is how long such a leader is not asked again.
+	unsupportedFor = 10 * time.Second
+)
+
+var errNotRenewed = errors.New("the leader could not renew the lease")
+
+// Leader is the part of peerapi.Client that Renewals uses.
+type Leader interface {
+	Renew(ctx context.Context, peerURL string, id proto.LeaseID) (int64, error)
+	RenewMany(ctx context.Context, peerURL string, ids []proto.LeaseID) ([]int64, error)
+}
+
+// Renewals sends lease renewals to the leader. Those that arrive while a request is out share one, so their number
+// does not depend on the round trip, and does not take a connection each. It is safe for concurrent use.
+type Renewals struct {
+	leader  Leader
+	singles chan struct{} // semaphore
+
+	mu  sync.Mutex
+	out int
+	// open is the batch that takes further renewals, or nil.
+	open *batch
+	// unsupported is the URL that last refused a batch.
+	unsupported   string
+	unsupportedAt time.Time
+}
+
+// batch is one request. Its context ends when nobody waits for it any more.
+type batch struct {
+	url     string
+	ids     []proto.LeaseID
+	waiting int
+	timer   *time.Timer
+	ctx     context.Context
+	cancel  context.CancelFunc
+	// done is closed when ttls or err is set.
+	done chan struct{}
+	ttls []int64
+	err  error
+}
+
+// NewRenewals returns Renewals that run no goroutine between calls.
+func NewRenewals(leader Leader) *Renewals {
+	return &Renewals{leader: leader, singles: make(chan struct{}, singlesMax)}
+}
+
+// Renew makes one attempt, as peerapi.Client.Renew does.
+func (r *Renewals) Renew(ctx context.Context, url string, id proto.LeaseID) (int64, error) {
+	b, position := r.join(url, id)
+	if b == nil {
+		defer r.ended()
+		return r.single(ctx, url, id)
+	}
+	defer r.leave(b)
+	select {
+	case <-b.done:
+	case <-ctx.Done():
+		return 0, context.Cause(ctx)
+	}
+	switch {
+	case errors.Is(b.err, errors.ErrUnsupported):
+		return r.single(ctx, url, id)
+	case b.err != nil:
+		return 0, b.err
+	case b.ttls[position] < 0:
+		return 0, errNotRenewed
+	}
+	return b.ttls[position], nil
+}
+
+func (r *Renewals) single(ctx context.Context, url string, id proto.LeaseID) (int64, error) {
+	select {
+	case r.singles <- struct{}{}:
+		defer func() { <-r.singles }()
+		return r.leader.Renew(ctx, url, id)
+	case <-ctx.Done():
+		return 0, context.Cause(ctx)
+	}
+}
+
+// join adds a renewal to the open batch. It returns nil if the caller is to send it alone, and counts that as out.
+func (r *Renewals) join(url string, id proto.LeaseID) (b *batch, position int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.out == 0 || url == r.unsupported && time.Since(r.unsupportedAt) < unsupportedFor {
+		r.out++
+		return nil, 0
+	}
+	if b = r.open; b != nil && (b.url != url || len(b.ids) == peerapi.RenewManyMax) {
+		r.send()
+	}
+	if r.open == nil {
+		r.open = r.newBatch(url)
+	}
+	b = r.open
+	b.ids = append(b.ids, id)
+	b.waiting++
+	return b, len(b.ids) - 1
+}
+
+func (r *Renewals) newBatch(url string) *batch {
+	b := &batch{url: url, done: make(chan struct{})}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.timer = time.AfterFunc(time.Duration(min(r.out, 100))*batchPause, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.open == b {
+			r.send()
+		}
+	})
+	return b
+}
+
+func (r *Renewals) leave(b *batch) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if b.waiting--; b.waiting > 0 {
+		return
+	}
+	b.cancel()
+	if r.open == b {
+		b.timer.Stop()
+		r.open = nil
+	}
+}
+
+// send starts the request of the open batch. The caller holds mu.
+func (r *Renewals) send() {
+	b := r.open
+	r.open = nil
+	r.out++
+	b.timer.Stop()
+	go func() {
+		defer close(b.done)
+		defer r.ended()
+		if b.ttls, b.err = r.leader.RenewMany(b.ctx, b.url, b.ids); errors.Is(b.err, errors.ErrUnsupported) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.unsupported, r.unsupportedAt = b.url, time.Now()
+		}
+	}()
+}
+
+// ended counts the end of a request. The open batch need not wait for the last one.
+func (r *Renewals) ended() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.out--; r.out == 0 && r.open != nil {
+		r.send()
+	}
+}
