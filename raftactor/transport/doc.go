@@ -9,11 +9,14 @@
 //
 // # Sending
 //
-// Each peer has one actor, raft/peer/ID, whose mailbox is the only queue. Appends and proposals use the Normal lane.
-// Everything else uses the Control lane, so entries cannot displace heartbeats and votes. A turn encodes its batch and
-// writes it to the connection itself. A slow peer therefore blocks only its own actor, where a heartbeat may wait for
-// one batch of entries. A message that does not fit in the mailbox, or cannot be written, is dropped and reported to
-// raft.
+// Each peer has an actor for each of its streams, whose mailbox is the only queue: raft/peer/ID/appends for appends,
+// and raft/peer/ID for the rest. Heartbeats and votes therefore never wait for appends on a slow link, and they take
+// the Control lane, where forwarded proposals cannot displace them. A turn encodes its batch and writes it to the
+// connection itself, so a slow peer blocks only its own actors. A message that does not fit in the mailbox, or cannot
+// be written, is dropped and reported to raft.
+//
+// A member that its peers cannot dial has no stream to them. Its pipeline requests overlap, appends leave in order, and
+// what waits meanwhile is condensed: stale heartbeats and responses are dropped, and entries are joined.
 //
 // No message is sent twice, because a repeated proposal would be applied twice. A proposal of which no byte was written
 // goes back to raft through ReportUndelivered.

@@ -28,11 +28,18 @@ const (
 	// logInterval is the period in which a repeated log line is written once, or a few times if it reports a change.
 	logInterval = 30 * time.Second
 
+	// pipelineSendsMax bounds the pipeline requests of each of a peer's two actors. etcd makes four in all.
+	pipelineSendsMax = 16
+	// pipelinePause follows a turn's pipeline requests, once for each that runs. It spreads them over the round trip.
+	pipelinePause = 2 * time.Millisecond
+	// slowLinkBytesPerSecond is the lowest rate at which a pipeline request is expected to arrive.
+	slowLinkBytesPerSecond = 16 << 10
+
 	remotesMax          = 16
 	remoteURLsMax       = 16
 	connectionsMax      = 4096 // not counting streams, of which each member has two
-	idleConnectionsMax  = 256  // per host; a follower forwards this many lease calls at a time
-	pipelineReceivesMax = 64   // an etcd peer makes four requests at a time
+	idleConnectionsMax  = 1024 // per host; a follower forwards this many lease calls at a time
+	pipelineReceivesMax = 64   // bodies that are being read
 	snapshotReceivesMax = 2    // a new leader need not wait for its predecessor's transfer to time out
 	headerBytesMax      = 32 << 10
 	replyBytesMax       = 1 << 10

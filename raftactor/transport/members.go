@@ -98,7 +98,7 @@ func (t *Transport) addRemote(id proto.MemberID, urls []string) *peer {
 	if len(remotes) >= remotesMax {
 		oldest := slices.MinFunc(remotes, func(a, b *peer) int { return a.lastHeard.Compare(b.lastHeard) })
 		oldest.cancel()
-		oldest.actor.Retire()
+		oldest.retire()
 		delete(next.peers, oldest.id)
 	}
 	p := t.newPeer(id)

@@ -15,13 +15,13 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// peer is the state that a peer's actor, stream readers and request handlers share.
+// peer is the state that a peer's actors, stream readers and request handlers share.
 type peer struct {
 	t       *Transport
 	id      proto.MemberID
 	log     *limitedLog
 	metrics *peerMetrics
-	actor   actors.Ref[outgoing]
+	senders [codec.Kinds]actors.Ref[outgoing]
 	urls    rotation
 	status  status
 
@@ -39,34 +39,45 @@ type peer struct {
 	sendingSnapshot atomic.Bool
 	writers         [codec.Kinds]atomic.Pointer[streamWriter]
 	pipelineFailed  atomic.Pointer[time.Time]
-	cancelPipeline  atomic.Pointer[context.CancelFunc] // of the running request
+	posted          atomic.Bool // the last pipeline request succeeded
+	epoch           atomic.Pointer[epoch]
+	stoppedSenders  atomic.Int32
 	cancelSnapshot  atomic.Pointer[context.CancelFunc] // of the latest transfer
 	lastHeard       time.Time                          // guarded by Transport.mu
 }
 
-// newPeer starts a peer's actor. The caller holds mu.
+// newPeer starts a peer's actors. The caller holds mu.
 func (t *Transport) newPeer(id proto.MemberID) *peer {
 	p := &peer{t: t, id: id, metrics: newPeerMetrics(t.cfg.Member, id)}
 	p.log = newLimitedLog(t.log.With().Stringer("remote-peer-id", id).Logger().
 		Hook(zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) { p.addName("remote-peer-name", e) })))
 	p.status.log, p.status.metrics = p.log, p.metrics
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
+	p.nextEpoch()
+	p.spawnSender(codec.Messages, "raft/peer/"+id.String())
+	p.spawnSender(codec.Appends, "raft/peer/"+id.String()+"/appends")
+	return p
+}
+
+func (p *peer) spawnSender(kind codec.Kind, name string) {
+	t := p.t
 	spec := actors.Spec[outgoing]{
-		Name: "raft/peer/" + id.String(), Kind: "raft/peer", Policy: mailbox, Pinned: true,
-		Behavior: func() actors.Behavior[outgoing] { return &sender{peer: p} },
-		Tick:     func(int) outgoing { return outgoing{} },
-		Stopped:  func(error) { t.tasks.Done() },
+		Name: name, Kind: "raft/peer", Policy: mailbox, Pinned: true,
+		Behavior: func() actors.Behavior[outgoing] {
+			return &sender{peer: p, kind: kind, posts: make(chan struct{}, pipelineSendsMax)}
+		},
+		Tick:    func(int) outgoing { return outgoing{} },
+		Stopped: func(error) { t.tasks.Done() },
 	}
 	t.tasks.Add(1)
 	t.spawned++
 	var err error
-	if p.actor, err = actors.Spawn(t.system, spec); errors.Is(err, actors.ErrNameTaken) {
+	if p.senders[kind], err = actors.Spawn(t.system, spec); errors.Is(err, actors.ErrNameTaken) {
 		// The peer was dropped a moment ago, and its previous actor is still stopping.
 		spec.Name = fmt.Sprintf("%s.%d", spec.Name, t.spawned)
-		p.actor, err = actors.Spawn(t.system, spec)
+		p.senders[kind], err = actors.Spawn(t.system, spec)
 	}
 	actors.Must(err == nil, "start peer actor: %v", err)
-	return p
 }
 
 // knownName returns the peer's name, or "". p may be nil.
@@ -104,9 +115,11 @@ func (p *peer) setMember(name string, urls []string) {
 	p.t.tasks.Go(p.runProbes)
 }
 
-// retire ends the peer when its mailbox is empty, or after flushTimeout.
+// retire ends the peer when its mailboxes are empty, or after flushTimeout.
 func (p *peer) retire() {
-	p.actor.Retire()
+	for _, s := range p.senders {
+		s.Retire()
+	}
 	time.AfterFunc(p.t.flushTimeout, p.cancel)
 }
 
@@ -116,7 +129,11 @@ func (p *peer) enqueue(m *raftpb.Message) bool {
 	if m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgProp {
 		lane = actors.Normal
 	}
-	err := p.actor.Tell(lane, outgoing{m})
+	kind := codec.Messages
+	if m.GetType() == raftpb.MsgApp && (p.writers[codec.Appends].Load() != nil || p.writers[kind].Load() == nil) {
+		kind = codec.Appends // unless only the other stream is open
+	}
+	err := p.senders[kind].Tell(lane, outgoing{m})
 	if errors.Is(err, actors.ErrFull) {
 		p.metrics.sent.failures.Inc()
 		p.log.problem("full").Stringer("message-type", m.GetType()).

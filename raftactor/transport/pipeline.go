@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,25 +20,88 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// sendByPipeline posts one message and reports whether the peer took it. For redialInterval after a failure it drops
-// messages without an attempt, which empties the mailbox of a dead peer.
-func (p *peer) sendByPipeline(m *raftpb.Message) bool {
-	if failed := p.pipelineFailed.Load(); p.ctx.Err() != nil || failed != nil && time.Since(*failed) < redialInterval {
-		p.t.undelivered(m)
-		return false
+// epoch is the context of the pipeline requests that began since the peer last opened a stream.
+type epoch struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+// nextEpoch begins an epoch and returns the previous one, or nil.
+func (p *peer) nextEpoch() *epoch {
+	ctx, cancel := context.WithCancel(p.ctx)
+	return p.epoch.Swap(&epoch{ctx, cancel})
+}
+
+// sendByPipeline posts the messages of a turn that found no stream. While the peer takes them, requests overlap, so the
+// round trip does not limit their number. Otherwise they go one at a time, and for redialInterval after a failure they
+// are dropped without an attempt, which empties the mailbox of a dead peer.
+//
+// The turn ends with a pause that grows with the running requests. What gathers in the mailbox meanwhile is condensed.
+func (s *sender) sendByPipeline(messages []*raftpb.Message) {
+	if s.posted.Load() {
+		messages = condense(messages)
 	}
+	for i, m := range messages {
+		if failed := s.pipelineFailed.Load(); s.ctx.Err() != nil || failed != nil && time.Since(*failed) < redialInterval {
+			s.t.undelivered(m)
+			s.lost++
+			continue
+		}
+		overlap := s.posted.Load()
+		written, done := s.startPost(m)
+		if !overlap {
+			<-done
+		} else if isAppend := m.GetType() == raftpb.MsgApp; isAppend || i == len(messages)-1 {
+			if isAppend {
+				<-written // an append that overtakes another is rejected, which costs a round trip
+			}
+			select {
+			case <-done:
+			case <-time.After(time.Duration(len(s.posts)) * pipelinePause):
+			}
+		}
+	}
+}
+
+// startPost waits for a free slot and posts m in the background. written is closed no later than done.
+func (s *sender) startPost(m *raftpb.Message) (written, done chan struct{}) {
+	s.posts <- struct{}{}
+	written, done = make(chan struct{}), make(chan struct{})
+	wrote := sync.OnceFunc(func() { close(written) })
+	go func() {
+		defer func() { <-s.posts }()
+		defer close(done)
+		defer wrote()
+		if !s.post(m, wrote) {
+			s.metrics.sent.failures.Inc()
+			s.t.raft.ReportUnreachable(s.id)
+		}
+	}()
+	return written, done
+}
+
+// post makes one request and reports whether the peer took the message.
+func (p *peer) post(m *raftpb.Message, wrote func()) bool {
 	data, err := pb.Marshal(m)
 	actors.Must(err == nil, "encode raft message: %v", err)
+	ctx, cancel := context.WithCancelCause(p.epoch.Load().ctx)
+	defer cancel(nil)
+	// A message that is written may still be in the socket's buffer, and take long to cross a slow link.
+	patience := p.t.cfg.ReadTimeout + time.Duration(len(data))*time.Second/slowLinkBytesPerSecond
+	timeout := time.AfterFunc(math.MaxInt64, func() { cancel(errNoResponse) })
+	defer timeout.Stop()
 	var connected atomic.Bool
-	ctx, cancel := context.WithCancel(httptrace.WithClientTrace(p.ctx,
-		&httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}))
-	defer cancel()
-	p.cancelPipeline.Store(&cancel)
-	defer p.cancelPipeline.Store(nil)
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) {
+			connected.Store(true)
+			timeout.Reset(patience)
+		},
+		WroteRequest: func(httptrace.WroteRequestInfo) { wrote() },
+	})
 	// net/http repeats a POST only if it wrote none of it.
 	err = p.do(ctx, request{via: p.t.pipeline, method: http.MethodPost, path: pathPipeline,
 		contentType: "application/protobuf", body: bytes.NewReader(data), status: http.StatusNoContent})
-	if err != nil {
+	if p.posted.Store(err == nil); err != nil {
 		p.status.failed(err)
 		p.pipelineFailed.Store(new(time.Now()))
 		if !connected.Load() {

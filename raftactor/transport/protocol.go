@@ -44,6 +44,7 @@ var (
 	errMisplacedSnap  = errors.New("MsgSnap is accepted only at " + pathSnapshot)
 	errInvalidPath    = errors.New("invalid path")
 	errInvalidSender  = errors.New("invalid from")
+	errNoResponse     = errors.New("timeout awaiting response headers")
 	errNoURL          = errors.New("member has no valid peer URL")
 	errSnapshotLength = errors.New("database snapshot differs from its announced size")
 )

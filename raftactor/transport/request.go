@@ -28,7 +28,7 @@ type request struct {
 func (p *peer) do(ctx context.Context, r request) error {
 	base := p.urls.current()
 	err := p.roundTrip(ctx, base, r)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil && !errors.Is(context.Cause(ctx), errNoResponse) {
 		return err
 	}
 	if !errors.Is(err, errUnknownSender) {

@@ -7,7 +7,7 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// outgoing is a message in a peer's mailbox. The zero value asks for link heartbeats.
+// outgoing is a message in a peer's mailbox. The zero value asks for a link heartbeat.
 type outgoing struct{ message *raftpb.Message }
 
 // Size estimates the encoded size.
@@ -20,12 +20,13 @@ func (o outgoing) Size() int {
 	return size
 }
 
-// sender is the behavior of a peer's actor.
+// sender is the behavior of a peer's actor. It is the only writer of the peer's stream of its kind.
 type sender struct {
 	*peer
+	kind      codec.Kind
 	stopTicks func()
-	// pending holds the streams that have unwritten frames from this turn.
-	pending [codec.Kinds]*streamWriter
+	// posts is the semaphore of its pipeline requests.
+	posts chan struct{}
 	// lost counts the messages of this turn that may not have arrived.
 	lost int
 }
@@ -36,26 +37,30 @@ func (s *sender) Start(self actors.Self[outgoing]) error {
 	return nil
 }
 
-// Stop implements actors.Behavior.
+// Stop implements actors.Behavior. It waits for the pipeline requests, which end with the peer's context at the latest.
 func (s *sender) Stop() {
 	s.stopTicks()
-	s.cancel()
+	for range cap(s.posts) {
+		s.posts <- struct{}{}
+	}
+	if s.stoppedSenders.Add(1) == int32(codec.Kinds) {
+		s.cancel()
+	}
 }
 
-// Handle sends a batch with one write per stream.
+// Handle sends a batch with one write, or by pipeline if no stream is open.
 func (s *sender) Handle(_ actors.Self[outgoing], batch []outgoing) {
-	for _, o := range batch {
-		if o.message != nil {
-			s.send(o.message)
-			continue
-		}
-		for kind := range codec.Kinds {
-			if w := s.stream(kind); w != nil {
-				w.addHeartbeat()
+	if w := s.writers[s.kind].Load(); w != nil {
+		s.sendByStream(w, batch)
+	} else {
+		var messages []*raftpb.Message
+		for _, o := range batch {
+			if o.message != nil {
+				messages = append(messages, o.message)
 			}
 		}
+		s.sendByPipeline(messages)
 	}
-	s.flush()
 	if s.lost > 0 {
 		s.metrics.sent.failures.Add(float64(s.lost))
 		s.t.raft.ReportUnreachable(s.id)
@@ -63,41 +68,19 @@ func (s *sender) Handle(_ actors.Self[outgoing], batch []outgoing) {
 	}
 }
 
-func (s *sender) send(m *raftpb.Message) {
-	var w *streamWriter
-	if m.GetType() == raftpb.MsgApp {
-		w = s.stream(codec.Appends)
-	}
-	if w == nil {
-		w = s.stream(codec.Messages)
-	}
-	if w != nil {
-		w.add(m)
-	} else if !s.sendByPipeline(m) {
-		s.lost++
-	}
-}
-
-// stream returns the stream of a kind to use for the rest of this turn, or nil if none is open.
-func (s *sender) stream(kind codec.Kind) *streamWriter {
-	if s.pending[kind] == nil {
-		s.pending[kind] = s.writers[kind].Load()
-	}
-	return s.pending[kind]
-}
-
-func (s *sender) flush() {
-	for kind, w := range s.pending {
-		if w == nil {
-			continue
+func (s *sender) sendByStream(w *streamWriter, batch []outgoing) {
+	for _, o := range batch {
+		if o.message != nil {
+			w.add(o.message)
+		} else {
+			w.addHeartbeat()
 		}
-		s.pending[kind] = nil
-		frames := len(w.frames)
-		written, err := w.flush(s.t.undelivered)
-		s.metrics.sent.bytes.Add(float64(written))
-		if err != nil {
-			s.lost += max(frames, 1)
-			s.detach(w, err)
-		}
+	}
+	frames := len(w.frames)
+	written, err := w.flush(s.t.undelivered)
+	s.metrics.sent.bytes.Add(float64(written))
+	if err != nil {
+		s.lost += max(frames, 1)
+		s.detach(w, err)
 	}
 }

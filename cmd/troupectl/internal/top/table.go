@@ -92,8 +92,8 @@ func (f *frame) actorLines(width int) []string {
 // actorName replaces a peer's ID by its name.
 func (f *frame) actorName(a actor, width int) string {
 	for _, m := range f.Members {
-		if a.Name == "raft/peer/"+m.ID {
-			return "raft/peer/" + shorten(cmp.Or(m.Name, m.ID), width)
+		if rest, ok := strings.CutPrefix(a.Name, "raft/peer/"+m.ID); ok && (rest == "" || rest[0] == '/') {
+			return "raft/peer/" + shorten(cmp.Or(m.Name, m.ID), width) + rest
 		}
 	}
 	return a.Name
