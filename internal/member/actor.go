@@ -48,7 +48,10 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 		}
 		a.step(m)
 	}
-	a.client.awaited.Store(uint64(a.core.lag.index)) // if it was applied just now, the next tick sees that
+	a.client.awaited.Store(uint64(a.core.lag.index))
+	if a.core.state == Degraded {
+		a.client.Applied(a.cfg.Observe().Applied) // it may have been applied during this turn
+	}
 }
 
 // Stop implements actors.Behavior.
@@ -77,7 +80,7 @@ func (a *actor) step(m message) {
 		case publish:
 			a.cfg.Serving.Publish(e.Readiness)
 		case shed:
-			a.cfg.Serving.Shed(e.ticks)
+			a.cfg.Serving.Shed()
 		case note:
 			a.log(e)
 		}

@@ -159,7 +159,7 @@ func (s *script) describe(e effect) string {
 			func(field string) bool { return strings.HasSuffix(field, ":false") })
 		return "publish [" + strings.ReplaceAll(strings.Join(set, " "), ":true", "") + "]"
 	case shed:
-		return fmt.Sprint("shed after ", e.ticks)
+		return "shed"
 	default:
 		return "log: " + noteNames[e.(note).kind]
 	}

@@ -16,8 +16,18 @@ import (
 // disks are full, nothing is committed that a majority lacks, and that majority keeps serving. If all members lag, the
 // one that is furthest does.
 
-// noSpaceTicks is how long a member without space may lack a confirmed index. It covers the way of the entries.
-const noSpaceTicks = 2
+const (
+	// noSpaceTicks is how long a member without space may lack a confirmed index. It covers the way of the entries.
+	noSpaceTicks = 2
+	// slowQuorumTicks replace serving.QuorumLostTicks while raft has a leader. A round needs four messages to arrive, and
+	// on a lossy or crowded link takes seconds while heartbeats still come. A client of a member that cannot answer its
+	// leader is still sent away in time to renew a lease of 10 s.
+	slowQuorumTicks = 20
+	// leaderLostTicks without a leader end the streams that require one. They are the most that etcd waits.
+	leaderLostTicks = 3 * serving.TicksPerElection
+	// leaderLostTimeouts without a confirmation do the same while raft has a leader, in request timeouts.
+	leaderLostTimeouts = 2
+)
 
 // contact is how long the quorum has been silent.
 type contact struct {
@@ -25,6 +35,8 @@ type contact struct {
 	term proto.Term
 	// unconfirmed counts the ticks since then, except those that were excused by an election.
 	unconfirmed, excused int
+	// leaderless counts the unconfirmed ticks since raft last had a leader.
+	leaderless int
 }
 
 // lag follows one confirmed index until it is applied.
@@ -60,12 +72,37 @@ func (c *core) monitor(m message) {
 		c.armTick()
 		c.countSilence()
 		c.lag.ticks++
-		if !c.running[confirm] {
-			c.running[confirm] = true
-			c.emit(run{task: confirm, overdue: c.overdue()})
-		}
+		c.askQuorum()
 	}
 	c.checkLag()
+	if _, ok := m.(observed); ok && c.facts.Raft.Leader != 0 {
+		c.leaderKnown()
+	}
+}
+
+func (c *core) askQuorum() {
+	if !c.running[confirm] {
+		c.running[confirm] = true
+		c.emit(run{task: confirm, overdue: c.overdue()})
+	}
+}
+
+// leaderKnown admits calls again as soon as a lost leader is back, as etcd does. The member stays degraded until it has
+// applied a confirmed index, and does not wait for a tick to ask for one.
+func (c *core) leaderKnown() {
+	if c.contact.leaderless > 0 && c.readiness.QuorumLost && c.facts.Raft.DiskStalledTicks == 0 {
+		c.contact.unconfirmed, c.lag = 0, lag{}
+		c.regainQuorum(true)
+	}
+	c.contact.leaderless = 0
+	if c.readiness.Degraded() && c.lag.index == 0 {
+		c.askQuorum()
+	}
+}
+
+func (c *core) regainQuorum(catchingUp bool) {
+	c.readiness.QuorumLost, c.readiness.LeaderLost, c.readiness.CatchingUp = false, false, catchingUp
+	c.emit(note{kind: noteQuorumRegained})
 }
 
 // confirmed takes the end of a read round. A member that was cut off stays degraded until it has applied that index.
@@ -83,27 +120,36 @@ func (c *core) confirmed(e ended) {
 		c.lag = lag{index: index}
 	}
 	if c.readiness.QuorumLost {
-		c.readiness.QuorumLost, c.readiness.CatchingUp = false, index != 0
-		c.emit(note{kind: noteQuorumRegained})
+		c.regainQuorum(index != 0)
+	} else if index == 0 {
+		c.readiness.CatchingUp = false // there is no index to wait for
 	}
 }
 
 // countSilence runs at each tick. On slow disks an election takes several syncs: the votes, and then the new leader's
 // first entry, before which it confirms nothing. That time does not count, up to the request timeout.
 func (c *core) countSilence() {
-	if c.contact.unconfirmed >= serving.QuorumLostTicks {
-		if !c.readiness.QuorumLost {
-			c.readiness.QuorumLost = true
-			c.emit(note{kind: noteQuorumLost})
-		}
-		c.publish() // first, so that clients that check health reconnect elsewhere
-		c.emit(shed{c.contact.unconfirmed})
+	raft, silence, patience := c.facts.Raft, &c.contact, slowQuorumTicks
+	if raft.Leader == 0 || raft.DiskStalledTicks > 0 {
+		patience = serving.QuorumLostTicks
 	}
-	raft := c.facts.Raft
-	if (c.facts.SyncingVote || raft.Leader != 0 && raft.Term > c.contact.term) && c.contact.excused < c.requestTicks() {
-		c.contact.excused++
-	} else {
-		c.contact.unconfirmed++
+	if silence.unconfirmed >= patience && !c.readiness.QuorumLost {
+		c.readiness.QuorumLost = true
+		c.emit(note{kind: noteQuorumLost})
+	}
+	if c.readiness.QuorumLost {
+		c.readiness.LeaderLost = silence.leaderless >= leaderLostTicks ||
+			silence.unconfirmed >= leaderLostTimeouts*c.requestTicks()
+		c.publish() // first, so that clients that check health reconnect elsewhere
+		c.emit(shed{})
+	}
+	if (c.facts.SyncingVote || raft.Leader != 0 && raft.Term > silence.term) && silence.excused < c.requestTicks() {
+		silence.excused++
+		return
+	}
+	silence.unconfirmed++
+	if raft.Leader == 0 {
+		silence.leaderless++
 	}
 }
 

@@ -135,8 +135,8 @@ type (
 		after time.Duration
 	}
 	publish struct{ serving.Readiness }
-	// shed ends the streams that do not outlast so many ticks without a quorum.
-	shed struct{ ticks int }
+	// shed ends the streams that do not outlast the published loss of the quorum or the leader.
+	shed struct{}
 	// note is a log line.
 	note struct {
 		kind noteKind

@@ -29,13 +29,14 @@ func (s *State) EndWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
 	return context.AfterFunc(s.KeepingUp(), func() { end(ErrTryElsewhere) })
 }
 
-// EndRenewalsWhenBehind is EndWhenBehind, but leaves a stream that opens on such a member one election timeout.
-// Renewals are forwarded to the leader, so a client that knows no other member keeps its leases.
+// EndRenewalsWhenBehind is EndWhenBehind, but leaves a stream that opens on such a member the request timeout.
+// Renewals are forwarded to the leader, so a client that knows no other member keeps its leases, however far away the
+// leader is.
 func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
 	if !s.Behind() {
 		return s.EndWhenBehind(end)
 	}
-	return time.AfterFunc(s.cfg.ElectionTimeout, func() { end(ErrTryElsewhere) }).Stop
+	return time.AfterFunc(s.cfg.RequestTimeout, func() { end(ErrTryElsewhere) }).Stop
 }
 
 // LimitWait runs a wait for an index that is part of a call which began at the given time. The wait fails with

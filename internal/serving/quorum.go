@@ -16,10 +16,9 @@ const transferWait = 200 * time.Millisecond
 const (
 	// TicksPerElection is the number of ticks in an election timeout.
 	TicksPerElection = 4
-	// QuorumLostTicks without a confirmation mean that the quorum is lost. An election starts within two timeouts.
+	// QuorumLostTicks without a confirmation mean that the quorum is lost, if raft has no leader. An election starts
+	// within two timeouts.
 	QuorumLostTicks = 10
-	// leaderLostTicks end the watches that require a leader. clientv3 does not resume them, so they outlast a split vote.
-	leaderLostTicks = 14
 )
 
 // quorumStreams are the streams that need a quorum.
@@ -28,18 +27,19 @@ type quorumStreams struct {
 	streams map[*quorumStream]struct{}
 }
 
-// quorumStream is a stream that ends when the quorum has been unconfirmed for a number of ticks.
+// quorumStream is a stream that ends when the quorum is lost.
 type quorumStream struct {
-	end   context.CancelCauseFunc
-	after int
+	end context.CancelCauseFunc
+	// patient says that it lasts until the leader is lost too.
+	patient bool
 	// spared is the number of ticks that it survives in any case.
 	spared int
 }
 
 // register adds a stream and returns the function that removes it.
-func (s *State) register(end context.CancelCauseFunc, after int) (remove func()) {
+func (s *State) register(end context.CancelCauseFunc, patient bool) (remove func()) {
 	q := &s.streams
-	stream := &quorumStream{end: end, after: after}
+	stream := &quorumStream{end: end, patient: patient}
 	if s.quorumLost() {
 		stream.spared = TicksPerElection // paces a client that reconnects without a pause
 	}
@@ -56,21 +56,24 @@ func (s *State) register(end context.CancelCauseFunc, after int) (remove func())
 	}
 }
 
-// Shed ends the streams that do not outlast so many ticks without a quorum. The member actor calls it at each.
-func (s *State) Shed(unconfirmed int) {
-	q := &s.streams
+// Shed ends the streams that do not outlast the loss of the quorum. The member actor calls it at each tick then.
+func (s *State) Shed() {
+	q, leaderLost := &s.streams, s.LeaderLost()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for stream := range q.streams {
 		if stream.spared > 0 {
 			stream.spared--
-		} else if unconfirmed >= stream.after {
+		} else if leaderLost || !stream.patient {
 			stream.end(ErrNoLeader)
 		}
 	}
 }
 
 func (s *State) quorumLost() bool { return s.published.Load().QuorumLost }
+
+// LeaderLost reports whether the member has been without a leader for as long as etcd keeps streams that require one.
+func (s *State) LeaderLost() bool { return s.published.Load().LeaderLost }
 
 // RequireLeader returns ErrNoLeader for a call that asked for a leader when none can be reached. It waits through a
 // leadership transfer, which leaves every member without a leader for a moment. It uses at most half of the caller's
@@ -159,10 +162,10 @@ func (s *State) HasLeader(status *proto.RaftStatus) bool {
 
 // EndWithoutQuorum ends a stream as soon as the quorum is lost, until remove is called.
 func (s *State) EndWithoutQuorum(end context.CancelCauseFunc) (remove func()) {
-	return s.register(end, QuorumLostTicks)
+	return s.register(end, false)
 }
 
-// EndWithoutLeader is EndWithoutQuorum one election timeout later, for streams that clients do not resume.
+// EndWithoutLeader ends a stream only when the leader is lost too. It is for streams that clients do not resume.
 func (s *State) EndWithoutLeader(end context.CancelCauseFunc) (remove func()) {
-	return s.register(end, leaderLostTicks)
+	return s.register(end, true)
 }

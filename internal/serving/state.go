@@ -43,6 +43,8 @@ type Readiness struct {
 	Leaderless, Alone bool
 	// QuorumLost, Behind and CatchingUp degrade a member. It is catching up after it has regained the quorum.
 	QuorumLost, Behind, CatchingUp bool
+	// LeaderLost says that the quorum has been lost for so long that the streams which require a leader end.
+	LeaderLost bool
 	// Hidden says that the member is a learner that clients should not choose yet.
 	Hidden bool
 }
