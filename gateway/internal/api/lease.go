@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/gateway/internal/inorder"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
@@ -45,27 +46,43 @@ func (s *Server) leaseKeepAlive(stream *stream) error {
 func (s *Server) renewLoop(stream *stream) (err error) {
 	defer s.cfg.Recorder.Recover("LeaseKeepAlive", &err)
 	defer stream.input.Release()
-	for {
+	renewals := inorder.New(&s.renewals, func(r *pb.LeaseKeepAliveResponse) error { return stream.send(r) }, stream.end)
+	for err == nil {
 		in := new(pb.LeaseKeepAliveRequest)
-		if err := stream.receive(in); err != nil {
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return err
-		}
-		// The header comes first: its revision must not be later than the renewal.
-		h := s.pbHeader(s.cfg.Store.State().Revision)
-		ttl, err := s.cfg.Guard.Renew(stream.ctx, proto.LeaseID(in.ID))
-		if err != nil {
-			if !errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
-				return err
-			}
-			ttl = 0 // an unknown lease is a response, not an error, and the stream goes on
-		}
-		if err := stream.send(&pb.LeaseKeepAliveResponse{Header: h, ID: in.ID, TTL: ttl}); err != nil {
-			return err
+		if err = stream.receive(in); err == nil {
+			err = renewals.Do(func() (*pb.LeaseKeepAliveResponse, error) { return s.renew(stream.ctx, in.ID) })
 		}
 	}
+	if errors.Is(err, io.EOF) {
+		return renewals.Wait()
+	}
+	return err
+}
+
+// spareLeases returns the error with which a stream ends. clientv3 requires a leader for every keepalive stream, and on
+// ErrNoLeader gives up the leases whose own context does. They get an error that it retries, until etcd would end the
+// stream too.
+func (s *Server) spareLeases(ctx context.Context, api string, err error) error {
+	state := s.cfg.State
+	if api == apiKeepAlive && errors.Is(err, rpcerr.ErrNoLeader) && wantsLeader(ctx) && state.Ready() &&
+		!state.LeaderLost() {
+		return rpcerr.ErrTryElsewhere
+	}
+	return err
+}
+
+func (s *Server) renew(ctx context.Context, id int64) (_ *pb.LeaseKeepAliveResponse, err error) {
+	defer s.cfg.Recorder.Recover("LeaseKeepAlive", &err)
+	// The header comes first: its revision must not be later than the renewal.
+	h := s.pbHeader(s.cfg.Store.State().Revision)
+	ttl, err := s.cfg.Guard.Renew(ctx, proto.LeaseID(id))
+	if err != nil {
+		if !errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
+			return nil, err
+		}
+		ttl = 0 // an unknown lease is a response, not an error, and the stream goes on
+	}
+	return &pb.LeaseKeepAliveResponse{Header: h, ID: id, TTL: ttl}, nil
 }
 
 // leaseTimeToLive tells how long a lease has still to live, and its keys. An unknown lease is TTL -1.

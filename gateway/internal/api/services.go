@@ -16,6 +16,7 @@ import (
 	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/concurrency"
 	"troupe/gateway/internal/guard"
+	"troupe/gateway/internal/inorder"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
 	"troupe/internal/serving"
@@ -63,6 +64,8 @@ type Server struct {
 	keyBytes atomic.Int64
 	// wholeReads bounds the large reads that cannot be split.
 	wholeReads *semaphore.Weighted
+	// renewals bounds the lease renewals that overlap on their streams.
+	renewals inorder.Budget
 }
 
 // New returns a Server and creates the metrics of its methods.

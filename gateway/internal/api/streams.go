@@ -51,7 +51,7 @@ func streaming(v service, kind telemetry.CallType, name, api string, handle func
 		m.counters.Started.Inc()
 		err := v.server.serveStream(raw, m, api, handle)
 		if err != nil {
-			err = rpcerr.Status(err)
+			err = rpcerr.Status(v.server.spareLeases(raw.Context(), api, err))
 		}
 		m.counters.Finished(err, time.Since(began))
 		return err

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -59,6 +60,10 @@ func TestT63_IsolatedLeaderIsLiveButNotReady(t *testing.T) {
 	c.Isolate(old)
 	time.Sleep(500 * time.Millisecond) // half an election timeout: it still leads, but its last confirmation has expired
 	_, err = renew(needsLeader, old, id)
+	for status.Convert(err).Message() == "there is no connection available" { // for three timeouts, as clientv3 retries
+		time.Sleep(100 * time.Millisecond)
+		_, err = renew(needsLeader, old, id)
+	}
 	wantStatus(t, "renewal", err, rpctypes.ErrGRPCNoLeader)
 	_, err = watch.Recv()
 	wantStatus(t, "watch", err, rpctypes.ErrGRPCNoLeader)
