@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -52,6 +53,8 @@ type Options struct {
 	CA *testpki.CA
 	// SlowDisk makes SetSyncDelay and SetDiskFull work. A test calls RequireSlowDisk first.
 	SlowDisk bool
+	// Prefix is a command that executes the server in its own place, such as nsenter with its arguments.
+	Prefix []string
 }
 
 // Server is one server process on ports of its own. It may be stopped and started again on the same directory and the
@@ -256,7 +259,8 @@ func (s *Server) Launch() error {
 	if !s.options.NoFlags {
 		args = s.Flags()
 	}
-	cmd := exec.Command(s.binary, append(args, s.options.Args...)...)
+	words := slices.Concat(s.options.Prefix, []string{s.binary}, args, s.options.Args)
+	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, s.options.Env...)
 	cmd.Dir = filepath.Dir(s.Dir)
 	cmd.SysProcAttr = childAttributes()

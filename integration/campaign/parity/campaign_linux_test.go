@@ -1,0 +1,179 @@
+//go:build long
+
+package parity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"troupe/integration/harness"
+)
+
+var (
+	seed     = flag.Uint64("parity.seed", 0, "the seed of the first scenario; 0 takes one from the clock")
+	count    = flag.Int("parity.count", 0, "how many scenarios to draw, from consecutive seeds")
+	with     = flag.String("parity.with", "", "draw only scenarios with one of these kinds of fault, such as volume,absence")
+	scenario = flag.String("parity.scenario", "", "run these scenarios, separated by +, and print every row")
+	parallel = flag.Int64("parity.parallel", 6, "how many scenarios run at once")
+	repeats  = flag.Int("parity.repeats", 2, "how often a difference must recur before it is reported")
+	logs     = flag.String("parity.logs", "", "where logs are kept; by default only those of findings, in a new directory")
+)
+
+// fixed are the scenarios that run when none are asked for. Each has been worse than etcd.
+var fixed = []string{
+	"members=3,at=leader,latency=harsh",
+	"members=3,rtt=60,at=follower,firewall=harsh@2",
+	"members=3,at=all,tls,cut=harsh@2",
+	"members=1,load=crowd,at=leader,tls,auth",
+}
+
+// campaign runs scenarios side by side.
+type campaign struct {
+	*testing.T
+	slots *semaphore.Weighted
+	dir   string
+}
+
+func TestParity(t *testing.T) {
+	requireNamespaces(t)
+	scenarios := chosen(t)
+	harness.Peer(t, "etcd")
+	if _, err := harness.BinaryPath(harness.Troupe); err != nil {
+		t.Fatal(err)
+	}
+	c := campaign{t, semaphore.NewWeighted(*parallel), logDir(t)}
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	verdicts := map[string]int{}
+	for i, s := range scenarios {
+		if err := c.slots.Acquire(t.Context(), weight(s)); err != nil {
+			t.Fatal(err)
+		}
+		all.Go(func() {
+			defer c.slots.Release(weight(s))
+			verdict := c.try(i+1, s)
+			mu.Lock()
+			defer mu.Unlock()
+			verdicts[verdict]++
+		})
+	}
+	all.Wait()
+	t.Logf("%d scenarios: %d no worse, %d with a difference that did not repeat, %d worse, "+
+		"%d uncertain because the machine was too busy, %d not run", len(scenarios),
+		verdicts["no worse"], verdicts["not repeated"], verdicts["WORSE"], verdicts["uncertain"], verdicts["NOT RUN"])
+}
+
+// chosen returns the scenarios that the flags ask for.
+func chosen(t *testing.T) (scenarios []Scenario) {
+	if *parallel < 1 || *repeats < 0 || *count < 0 {
+		t.Fatal("parallel must be positive, and count and repeats not negative")
+	}
+	kinds := strings.FieldsFunc(*with, func(r rune) bool { return r == ',' })
+	for _, kind := range kinds {
+		if !KnownFault(kind) {
+			t.Fatalf("with=%s: no such fault", kind)
+		}
+	}
+	texts := fixed
+	if *scenario != "" {
+		texts = strings.Split(*scenario, "+")
+	} else if *count > 0 {
+		first := cmp.Or(*seed, uint64(time.Now().Unix()))
+		t.Logf("seeds %d to %d; values are troupe / etcd", first, first+uint64(*count)-1)
+		for i := range uint64(*count) {
+			scenarios = append(scenarios, Draw(first+i, kinds...))
+		}
+		return scenarios
+	}
+	for _, text := range texts {
+		s, err := Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scenarios = append(scenarios, s)
+	}
+	return scenarios
+}
+
+func logDir(t *testing.T) string {
+	err := os.MkdirAll(cmp.Or(*logs, os.TempDir()), 0o755)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, err := os.MkdirTemp(*logs, "troupe-parity-")
+	if err == nil {
+		dir, err = filepath.Abs(dir)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Remove(dir) }) // it stays if it holds logs
+	return dir
+}
+
+// weight is how many slots a scenario takes. Many clients need the processor, which the others mostly do not.
+func weight(s Scenario) int64 {
+	return min(*parallel, max(1, map[string]int64{"thousands": 2, "crowd": 3}[s.Load]))
+}
+
+// try runs a scenario, again while troupe is worse, reports it, and returns the verdict.
+func (c campaign) try(number int, s Scenario) (verdict string) {
+	dir := filepath.Join(c.dir, fmt.Sprint(number))
+	var pairs []Pair
+	for len(pairs) == 0 || len(pairs) <= *repeats && len(Repeated(pairs)) > 0 {
+		pair, err := runPair(c.Context(), s, filepath.Join(dir, fmt.Sprint(len(pairs)+1)))
+		if errors.Is(err, errNoCgroup) {
+			c.Logf("%d NOT RUN %s: %v", number, &s, err)
+			return "NOT RUN"
+		} else if err != nil {
+			c.Errorf("%d NOT RUN %s: %v\n  logs: %s", number, &s, err, dir)
+			return "NOT RUN"
+		}
+		pairs = append(pairs, pair)
+	}
+	rows, verdict := Repeated(pairs), "WORSE"
+	if len(rows) == 0 {
+		rows, verdict = pairs[0].Worse(), "not repeated"
+	}
+	if len(rows) == 0 {
+		verdict = "no worse"
+	}
+	if last := pairs[len(pairs)-1]; verdict != "WORSE" && (last.Troupe.Starved || last.Etcd.Starved) {
+		verdict = "uncertain"
+	}
+	if *scenario != "" {
+		c.Logf("%d all rows of %s%s", number, &s, Describe(pairs, Rows()))
+	}
+	if verdict == "WORSE" {
+		c.Errorf("%d WORSE%s\n  replay: just parity scenario=%s\n  logs: %s", number, Describe(pairs, rows), &s, dir)
+		return verdict
+	}
+	c.Logf("%d %s: %s%s", number, verdict, &s, Describe(pairs, rows))
+	if *logs == "" {
+		if err := os.RemoveAll(dir); err != nil {
+			c.Error(err)
+		}
+	}
+	return verdict
+}
+
+// runPair runs both servers at the same time, so that whatever else loads the machine meets both.
+func runPair(ctx context.Context, s Scenario, dir string) (p Pair, err error) {
+	var both sync.WaitGroup
+	var ours, theirs error
+	both.Go(func() { p.Troupe, ours = runIsolated(ctx, s, harness.Troupe, filepath.Join(dir, "troupe")) })
+	both.Go(func() { p.Etcd, theirs = runIsolated(ctx, s, harness.Etcd, filepath.Join(dir, "etcd")) })
+	both.Wait()
+	return p, errors.Join(ours, theirs)
+}

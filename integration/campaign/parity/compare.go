@@ -1,0 +1,134 @@
+package parity
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Row is something that a run measures. Less is better.
+type Row string
+
+// The rows.
+const (
+	LostWrites    Row = "lost writes"
+	FailedWrites  Row = "failed writes"
+	FailedReads   Row = "failed reads"
+	FailedLocks   Row = "failed locks"
+	FailedClients Row = "clients that failed to start"
+	FailedEvents  Row = "failed operator calls"
+	LostLeases    Row = "lost leases"
+	EndedWatches  Row = "ended watches"
+	SilentWatches Row = "watches that fell silent"
+	Elections     Row = "elections"
+	Alarms        Row = "alarms"
+	Exits         Row = "members that exited"
+	WriteLatency  Row = "median write, ms"
+	ReadLatency   Row = "median read, ms"
+	UntilReady    Row = "until ready, ms"
+	Recovery      Row = "recovery, ms"
+	PeerBytes     Row = "between members, KiB"
+	PeakDisk      Row = "peak disk use, MiB"
+)
+
+// margin is the noise between two runs of one server: troupe is worse above factor times etcd's value, plus slack.
+type margin struct {
+	row           Row
+	factor, slack float64
+}
+
+var margins = []margin{
+	{LostWrites, 0, 0},
+	// Calls begin ten times a second, and an election's length varies by a second.
+	{FailedWrites, 1.1, 3}, {FailedReads, 1.1, 3}, {FailedLocks, 1.1, 1},
+	{FailedClients, 1.1, 0}, {FailedEvents, 1, 0},
+	{LostLeases, 1.1, 0}, {EndedWatches, 1.1, 0}, {SilentWatches, 1.1, 0},
+	{Elections, 1.1, 0}, {Alarms, 1, 0}, {Exits, 1, 0},
+	{WriteLatency, 1.25, 50}, {ReadLatency, 1.25, 50}, {UntilReady, 1.25, 1500}, {Recovery, 1.25, 1500},
+	{PeerBytes, 1.25, 512}, {PeakDisk, 1.1, 8},
+}
+
+// Result is what one server did in one run.
+type Result struct {
+	// Values lacks the rows that were not measured, such as the latency of calls that all failed.
+	Values map[Row]float64
+	// Reasons counts the errors behind each row.
+	Reasons map[Row]map[string]int
+	// Starved says that the machine was too busy to keep time, which can hide a difference as well as cause one.
+	Starved bool
+}
+
+// Pair is one scenario on both servers, at the same time.
+type Pair struct{ Troupe, Etcd Result }
+
+// Worse returns the rows in which troupe did worse.
+func (p Pair) Worse() (rows []Row) {
+	for _, m := range margins {
+		ours := p.Troupe.Values[m.row]
+		theirs, measured := p.Etcd.Values[m.row]
+		if measured && ours > m.factor*theirs+m.slack && !p.didMore(m.row) {
+			rows = append(rows, m.row)
+		}
+	}
+	return rows
+}
+
+// didMore reports whether a row is a cost of work that troupe did and etcd did not. Replicating takes bytes and space,
+// and the median of the few calls that etcd served says nothing about those that it failed.
+func (p Pair) didMore(row Row) bool {
+	var failures []Row
+	switch row {
+	case PeerBytes, PeakDisk:
+		failures = []Row{FailedWrites, FailedEvents, FailedClients, Exits}
+	case WriteLatency:
+		failures = []Row{FailedWrites}
+	case ReadLatency:
+		failures = []Row{FailedReads}
+	}
+	return slices.ContainsFunc(margins, func(m margin) bool {
+		return slices.Contains(failures, m.row) && p.Etcd.Values[m.row] > m.factor*p.Troupe.Values[m.row]+m.slack
+	})
+}
+
+// Repeated returns the rows in which troupe did worse in every pair.
+func Repeated(pairs []Pair) []Row {
+	rows := pairs[0].Worse()
+	for _, p := range pairs[1:] {
+		again := p.Worse()
+		rows = slices.DeleteFunc(rows, func(r Row) bool { return !slices.Contains(again, r) })
+	}
+	return rows
+}
+
+// Describe returns a line for each row with troupe's and etcd's value in each pair, and troupe's errors in the first.
+func Describe(pairs []Pair, rows []Row) string {
+	var b strings.Builder
+	for _, row := range rows {
+		fmt.Fprintf(&b, "\n  %-30s", row)
+		for _, p := range pairs {
+			fmt.Fprintf(&b, "  %s / %s", p.Troupe.text(row), p.Etcd.text(row))
+		}
+		var reasons []string
+		for reason, count := range pairs[0].Troupe.Reasons[row] {
+			reasons = append(reasons, fmt.Sprintf("\n      %d: %s", count, reason))
+		}
+		slices.Sort(reasons)
+		b.WriteString(strings.Join(reasons, ""))
+	}
+	return b.String()
+}
+
+func (r Result) text(row Row) string {
+	if value, measured := r.Values[row]; measured {
+		return fmt.Sprintf("%.0f", value)
+	}
+	return "-"
+}
+
+// Rows returns all rows.
+func Rows() (rows []Row) {
+	for _, m := range margins {
+		rows = append(rows, m.row)
+	}
+	return rows
+}

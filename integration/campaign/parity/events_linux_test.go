@@ -1,0 +1,200 @@
+//go:build long
+
+package parity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+)
+
+// event is what an operator does. prepare runs before the faults, and act among them.
+type event struct {
+	prepare, act func(r *run, ctx context.Context, f Fault) error
+}
+
+var eventActions = map[string]event{
+	"restart":         {nil, (*run).restart},
+	"absence":         {(*run).leave, (*run).comeBack},
+	"join":            {(*run).fill, (*run).join},
+	"backup":          {(*run).fill, (*run).backup},
+	"compaction":      {(*run).writeHistory, (*run).compact},
+	"defragmentation": {(*run).fill, (*run).defragment},
+}
+
+func (r *run) runEvent(ctx context.Context, e event, f Fault) {
+	ctx, cancel := context.WithTimeout(ctx, eventDelay+eventTimeout)
+	defer cancel()
+	sleep(ctx, eventDelay)
+	r.count(FailedEvents, e.act(r, ctx, f))
+}
+
+// write puts values of a size to so many keys in turn.
+func (r *run) write(ctx context.Context, puts, keys, size int) error {
+	value := strings.Repeat("v", size)
+	return r.once(ctx, func(ctx context.Context, client *clientv3.Client) error {
+		var all errgroup.Group
+		all.SetLimit(32)
+		for i := range puts {
+			all.Go(func() (err error) {
+				for range 3 { // an election in a busy machine is no reason to give the scenario up
+					if _, err = client.Put(ctx, fmt.Sprint("data/", i%keys), value); err == nil {
+						break
+					}
+				}
+				return err
+			})
+		}
+		return all.Wait()
+	}, r.running()[0])
+}
+
+// fill makes a database of 4 or 30 MB.
+func (r *run) fill(ctx context.Context, f Fault) error {
+	keys := level(f, 40, 300)
+	return r.write(ctx, keys, keys, 100_000)
+}
+
+func (r *run) writeHistory(ctx context.Context, f Fault) error {
+	return r.write(ctx, level(f, 500, 3000), 50, 4000)
+}
+
+func (r *run) compact(ctx context.Context, f Fault) error {
+	return r.once(ctx, compactAll, r.targets(f)...)
+}
+
+// compactAll compacts the history of the set-up, and none that a watch could still need.
+func compactAll(ctx context.Context, client *clientv3.Client) error {
+	last, err := client.Get(ctx, "data/", append(clientv3.WithLastRev(), clientv3.WithKeysOnly())...)
+	if err != nil {
+		return err
+	}
+	_, err = client.Compact(ctx, last.Kvs[0].ModRevision, clientv3.WithCompactPhysical())
+	return err
+}
+
+// leave stops a member, and has the others write and compact a history that is much larger than their database. The
+// harsh one is longer than what etcd keeps in its log.
+func (r *run) leave(ctx context.Context, f Fault) error {
+	r.targets(f)[0].stop(syscall.SIGTERM)
+	for range level(f, 1, 6) {
+		if err := r.write(ctx, 1000, 50, 2000); err != nil {
+			return err
+		}
+		if err := r.once(ctx, compactAll, r.running()[0]); err != nil {
+			return err
+		}
+	}
+	return r.elect(ctx, r.running()[0])
+}
+
+func (r *run) comeBack(ctx context.Context, f Fault) error { return r.start(ctx, r.targets(f)...) }
+
+// start launches members, and measures the time until all serve.
+func (r *run) start(ctx context.Context, members ...*member) error {
+	defer r.since(UntilReady, time.Now())
+	var all errgroup.Group
+	for _, m := range members {
+		if err := r.launch(m); err != nil {
+			return err
+		}
+		all.Go(func() error { return r.awaitServing(ctx, m) })
+	}
+	return all.Wait()
+}
+
+// restart stops members cleanly or kills them, and starts them a second later.
+func (r *run) restart(ctx context.Context, f Fault) error {
+	var all errgroup.Group
+	for _, m := range r.targets(f) {
+		all.Go(func() error {
+			m.stop(level(f, syscall.SIGTERM, syscall.SIGKILL))
+			return nil
+		})
+	}
+	err := all.Wait()
+	sleep(ctx, time.Second)
+	return errors.Join(err, r.start(ctx, r.targets(f)...))
+}
+
+// join adds a learner, starts it and promotes it.
+func (r *run) join(ctx context.Context, _ Fault) error {
+	m := r.members[len(r.members)-1]
+	var id uint64
+	// find returns whether the member has been added, and is still a learner. A call that failed may have had its effect.
+	find := func(ctx context.Context, client *clientv3.Client) (added, learner bool, err error) {
+		list, err := client.MemberList(ctx)
+		if err != nil {
+			return false, false, err
+		}
+		for _, listed := range list.Members {
+			if slices.Contains(listed.PeerURLs, m.peer) {
+				id = listed.ID
+				return true, listed.IsLearner, nil
+			}
+		}
+		return false, false, nil
+	}
+	err := r.insist(ctx, func(ctx context.Context, client *clientv3.Client) error {
+		added, _, err := find(ctx, client)
+		if err == nil && !added {
+			_, err = client.MemberAddAsLearner(ctx, []string{m.peer})
+		}
+		return err
+	}, r.founders()...)
+	if err != nil {
+		return fmt.Errorf("add: %w", err)
+	}
+	defer r.since(UntilReady, time.Now())
+	if err := r.launch(m); err != nil {
+		return err
+	}
+	err = r.insist(ctx, func(ctx context.Context, client *clientv3.Client) error {
+		_, learner, err := find(ctx, client)
+		if err == nil && learner {
+			_, err = client.MemberPromote(ctx, id)
+		}
+		return err
+	}, r.founders()...)
+	if err != nil {
+		return fmt.Errorf("promote: %w", err)
+	}
+	return r.awaitServing(ctx, m)
+}
+
+// backup downloads a snapshot at 3 MB/s.
+func (r *run) backup(ctx context.Context, f Fault) error {
+	return r.once(ctx, func(ctx context.Context, client *clientv3.Client) error {
+		response, err := client.SnapshotWithVersion(ctx)
+		if err != nil {
+			return err
+		}
+		defer response.Snapshot.Close()
+		for err == nil {
+			_, err = io.CopyN(io.Discard, response.Snapshot, 300_000)
+			sleep(ctx, 100*ms)
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	}, r.targets(f)...)
+}
+
+func (r *run) defragment(ctx context.Context, f Fault) (err error) {
+	for _, m := range r.targets(f) {
+		err = errors.Join(err, r.once(ctx, func(ctx context.Context, client *clientv3.Client) error {
+			_, err := client.Defragment(ctx, m.url)
+			return err
+		}, m))
+	}
+	return err
+}
