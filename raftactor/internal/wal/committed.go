@@ -22,7 +22,7 @@ type Reader struct {
 	disk disk.Disk
 	dir  string
 	meta []byte
-	// marks are where the latest calls ended, oldest first. A read scans from the nearest one in its segment.
+	// marks are where the latest calls began and ended, oldest first. A read scans from the nearest one in its segment.
 	marks []mark
 }
 
@@ -40,47 +40,65 @@ func NewReader(l *Log) *Reader { return &Reader{disk: l.disk, dir: l.dir, meta: 
 // must have flushed a hard state that commits through. Read stops there at the latest, so it never meets a write in
 // progress. Every record's checksum is verified; the error is ErrNotRetained, a LogDamage or the disk's.
 func (r *Reader) Read(after, through proto.Index, bytesMax uint64) (Committed, error) {
-	if after == 0 || through <= after {
-		return Committed{}, fmt.Errorf("%w: after %d through %d", ErrNotRetained, after, through)
-	}
-	segments, err := listSegments(r.disk, r.dir)
+	s, err := r.find(after, through, bytesMax)
 	if err != nil {
 		return Committed{}, err
 	}
+	return s.result(), nil
+}
+
+// BytesBetween returns about how much of the log lies after one index, up to another. It demands what Read does, and
+// scans up to two segments.
+func (r *Reader) BytesBetween(after, through proto.Index) (int64, error) {
+	first, err := r.find(after, through, 1)
+	if err != nil {
+		return 0, err
+	}
+	last, err := r.find(through-1, through, 1)
+	if err != nil {
+		return 0, err
+	}
+	from, to := first.begin, last.end()
+	return int64(to.segment-from.segment)*segmentBytesOf(r.disk) + to.offset - from.offset, nil
+}
+
+// find returns a complete selection, and remembers where it begins and ends.
+func (r *Reader) find(after, through proto.Index, bytesMax uint64) (*selection, error) {
+	if after == 0 || through <= after {
+		return nil, fmt.Errorf("%w: after %d through %d", ErrNotRetained, after, through)
+	}
+	segments, err := listSegments(r.disk, r.dir)
+	if err != nil {
+		return nil, err
+	}
 	from, ok := r.start(segments, after)
 	if !ok {
-		return Committed{}, ErrNotRetained
+		return nil, ErrNotRetained
 	}
 	s := &selection{meta: r.meta, after: after, through: through, bytesMax: bytesMax, at: from, last: from.index}
 	if from.index == after {
-		s.prevTerm = from.term
+		s.prevTerm, s.begin = from.term, from
 	}
 	for _, segment := range segments[from.segment-segments[0].number:] {
 		if segment.number != s.at.segment {
 			s.at.segment, s.at.offset, s.at.records = segment.number, 0, 0
 		}
 		if err := r.scan(segment.name(), s); err != nil {
-			return Committed{}, err
+			return nil, err
 		}
 		if s.complete() {
-			r.marks = append(r.marks[max(0, len(r.marks)+1-readMarksMax):], s.end())
-			return s.result(), nil
+			r.remember(s.begin) // for a follower that drops the entries, and needs them again
+			r.remember(s.end())
+			return s, nil
 		}
 	}
-	return Committed{}, ErrNotRetained
+	return nil, ErrNotRetained
 }
 
-// BytesAfter returns the size of the log after an index, to within a segment.
-func (r *Reader) BytesAfter(index proto.Index) (int64, error) {
-	segments, err := listSegments(r.disk, r.dir)
-	if err != nil {
-		return 0, err
-	}
-	i := segmentFor(segments, index)
-	if i < 0 {
-		return 0, ErrNotRetained
-	}
-	return int64(len(segments)-1-i) * segmentBytesOf(r.disk), nil
+// remember makes a mark the newest.
+func (r *Reader) remember(m mark) {
+	r.marks = slices.DeleteFunc(r.marks, func(old mark) bool { return old.index == m.index })
+	r.marks = append(r.marks[max(0, len(r.marks)+1-readMarksMax):], m)
 }
 
 // start returns a position from which a scan finds every entry after the index, and the term at it.

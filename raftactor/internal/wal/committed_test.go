@@ -299,3 +299,44 @@ func BenchmarkReader(b *testing.B) {
 		}
 	}
 }
+
+// largeLog has 100 committed entries of 100 kB, in segments of 4 MB.
+func largeLog(t *testing.T) *Reader {
+	d := disktest.New(1)
+	d.SetSegmentBytes(4e6)
+	h := newHistory(t, d, readDir, 1)
+	for i := range uint64(100) {
+		must(t, h.log.Append(logState(1, 1, i+1), []*raftpb.Entry{logEntry(1, i+1, make([]byte, 1e5))}))
+	}
+	must(t, h.log.Flush())
+	return NewReader(h.log)
+}
+
+func TestReader_RepeatsAReadWithoutScanningAgain(t *testing.T) {
+	r := largeLog(t)
+	var cost [2]int
+	for i, d := 0, r.disk; i < len(cost); i++ {
+		read := map[string]int{}
+		r.disk = countingDisk{d, read}
+		c, err := r.Read(35, 100, 1)
+		if must(t, err); c.Entries[0].GetIndex() != 36 || c.PrevTerm != 1 {
+			t.Fatalf("read entry %d after term %d", c.Entries[0].GetIndex(), c.PrevTerm)
+		}
+		for _, bytes := range read {
+			cost[i] += bytes
+		}
+	}
+	if cost[1] == 0 || cost[1] > cost[0]/2 {
+		t.Errorf("the first read took %d bytes, and the same again %d", cost[0], cost[1])
+	}
+}
+
+func TestReader_MeasuresABacklogWithinSegments(t *testing.T) {
+	r := largeLog(t)
+	for _, span := range [][2]proto.Index{{3, 4}, {10, 30}, {35, 45}, {1, 100}} {
+		got, err := r.BytesBetween(span[0], span[1])
+		if want := float64(span[1]-span[0]) * 1e5; err != nil || float64(got) < 0.85*want || float64(got) > 1.15*want {
+			t.Errorf("%v: %d bytes, want about %.0f: %v", span, got, want, err)
+		}
+	}
+}

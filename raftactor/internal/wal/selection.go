@@ -39,7 +39,8 @@ type selection struct {
 	after, through proto.Index
 	bytesMax       uint64
 
-	at mark
+	// at is the position of the scan, and begin the position behind the entry at after.
+	at, begin mark
 	// prevTerm is the term at after, or 0 while the log as scanned does not reach it.
 	prevTerm proto.Term
 	// last is the index of the last entry record.
@@ -149,6 +150,8 @@ func (s *selection) entry(data []byte) error {
 // restart discards what was found, because the log now ends at last, which is not beyond s.after.
 func (s *selection) restart(last proto.Index, prevTerm proto.Term) {
 	s.last, s.prevTerm, s.found = last, prevTerm, s.found[:0]
+	s.begin = s.at
+	s.begin.index, s.begin.term = last, prevTerm
 }
 
 func (s *selection) hardState(data []byte) error {

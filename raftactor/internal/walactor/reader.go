@@ -30,7 +30,7 @@ func (*Read) walMessage() {}
 // Size is a fixed share.
 func (*Read) Size() int { return walMessageOverheadBytes }
 
-var errBacklog = errors.New("the member is too far behind")
+var errBacklog = errors.New("the entries that it lacks are too many")
 
 // readerActor reads entries for followers that are behind the log in memory.
 type readerActor struct {
@@ -65,7 +65,7 @@ func (a *readerActor) Handle(_ actors.Self[*Read], batch []*Read) {
 
 func (a *readerActor) read(m *Read) (wal.Committed, error) {
 	if m.BacklogBytesMax > 0 {
-		bytes, err := a.reader.BytesAfter(m.After)
+		bytes, err := a.reader.BytesBetween(m.After, m.Through)
 		if err != nil {
 			return wal.Committed{}, err
 		}
