@@ -121,7 +121,7 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 		s.resting = true
 		self.After(compactionStepPause, indexStepDue{})
 	}
-	if len(s.queue) > 0 && s.open() {
+	if len(s.queue) > 0 && s.open(s.queue[0]) {
 		self.Ref().Tick()
 	}
 }
@@ -140,21 +140,21 @@ func (s *store) Stop() {
 	s.out.waiters.stop()
 }
 
-// open reports whether more may be executed. While the disk of the file is full the bound is higher: nothing new is
-// proposed then, but what was proposed before must be applied, because reads wait for it.
-func (s *store) open() bool {
-	bound := s.unwrittenMax
+// open reports whether the next batch may be executed. While the disk of the file is full the bound is higher: nothing
+// new is proposed then, but what was proposed before must be applied, because reads wait for it.
+func (s *store) open(next *proto.Batch) bool {
 	if s.backend.Status().Full() {
-		bound += backend.DiskFullBytesExtra
+		return s.machine.Outstanding() < s.unwrittenMax+backend.DiskFullBytesExtra
 	}
-	return s.machine.Outstanding() < bound
+	// An install waits for the queue, and stops the compaction.
+	return s.machine.Outstanding() < s.unwrittenMax && (s.installing != nil || !s.machine.AwaitsCompaction(next))
 }
 
 // execute runs queued batches while the credit lasts and the turn is not too long.
 func (s *store) execute() {
 	n := 0
 	s.machine.Lap()
-	for n < len(s.queue) && s.open() && s.machine.OutputBytes() < storeTurnBytes {
+	for n < len(s.queue) && s.open(s.queue[n]) && s.machine.OutputBytes() < storeTurnBytes {
 		s.machine.Execute(s.queue[n])
 		s.queue[n] = nil
 		n++

@@ -3,6 +3,7 @@ package mvcc
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -48,4 +49,20 @@ func costOps(ops []*pb.RequestOp) int {
 func (m *Machine) overQuota(r *pb.InternalRaftRequest) bool {
 	cost := QuotaCost(r)
 	return cost > 0 && m.sizes.Projected(m.credit.payload+int64(m.out.payload))+int64(cost) >= m.quota
+}
+
+// AwaitsCompaction reports whether a batch should wait, because it could take the file to the quota while a compaction
+// is freeing pages. A member that catches up gets its history faster than it can compact it. Waiting gives it the file
+// size that the others had. Pages may be half empty, so unwritten bytes count twice.
+func (m *Machine) AwaitsCompaction(b *proto.Batch) bool {
+	if m.quota <= 0 || !m.Compacting() || m.sizes.Projected(0) >= m.quota {
+		return false
+	}
+	cost := int64(0)
+	for i := range b.Commands {
+		if r := b.Commands[i].Request; r != nil {
+			cost += int64(QuotaCost(r))
+		}
+	}
+	return cost > 0 && m.sizes.InUse+2*(m.credit.payload+int64(m.out.payload)+cost) >= m.quota
 }
