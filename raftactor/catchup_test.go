@@ -155,8 +155,13 @@ func TestCatchUp_TheTransportSaysWhoGetsEtcdsLimit(t *testing.T) {
 	}
 	for etcd, installs := range map[bool]int{false: 0, true: 1} {
 		r := newCatchUpRig(t, 1, 1<<30)
-		if configure := r.configure; etcd {
-			r.configure = func(cfg *Config) { configure(cfg); cfg.Peers = etcdPeers{cfg.Peers.(*rigMember)} }
+		configure := r.configure
+		r.configure = func(cfg *Config) {
+			configure(cfg)
+			cfg.DatabaseBytes = func() int64 { return 1 << 30 } // so that the log is cheaper
+			if etcd {
+				cfg.Peers = etcdPeers{cfg.Peers.(*rigMember)}
+			}
 		}
 		for _, m := range r.members {
 			m.crash()

@@ -111,6 +111,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		CatchUpEntries:  cfg.CatchUpEntries,
 		CatchUpBytes:    max(0, cfg.CatchUpBytes),
 		DatabaseBytes:   cfg.DatabaseBytes,
+		QuotaBytes:      cfg.QuotaBytes,
 		SnapshotAtStart: r.Start.Index,
 		Log:             raftcore.NewMemLog(r.After, r.AfterTerm, r.HardState, cfg.confState(), r.Entries),
 		Room:            cfg.room(),

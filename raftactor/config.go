@@ -55,6 +55,8 @@ type Config struct {
 	WALAvailablePercent int64
 	// DatabaseBytes, if set, returns the size of the database, and so of a snapshot. It must not wait.
 	DatabaseBytes func() int64
+	// QuotaBytes, if positive, is the size that an etcd follower's database must not reach by catching up.
+	QuotaBytes int64
 	// SegmentsKept and SnapFilesKept are how many log segments and .snap files a snapshot leaves; 0 means etcd's default
 	// of 5, a negative number keeps all.
 	SegmentsKept, SnapFilesKept int

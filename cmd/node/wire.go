@@ -149,7 +149,8 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		Expelled:     func(err error) { t.Member.Fail(err) },
 		AskLearner:   t.learnerAsker(),
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
-		CatchUpBytes: config.WALCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
+		QuotaBytes:   config.Quota(cfg),
+		CatchUpBytes: config.MemberCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
 		WALAvailablePercent: config.WALAvailablePercent(cfg), Logger: t.log, Metrics: t.Registry,
 		LeadershipChanged: func() {
 			t.announceChange()

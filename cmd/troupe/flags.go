@@ -114,8 +114,8 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 	fs.IntVar(&c.MaxWALs, "max-wals", c.MaxWALs, "Log segments to keep; 0 keeps all.")
 	fs.Int64Var(&c.WALCatchUpBytes, "wal-catchup-bytes", c.WALCatchUpBytes,
 		"Most WAL to keep, beyond --max-wals, so that a member that is behind needs no snapshot. Negative means none; 0 "+
-			"means up to 4 GiB while 15% of the disk is available, or none if --snapshot-catchup-entries is below its "+
-			"default.")
+			"means up to 4 GiB while 15% of the disk is available, or none if --snapshot-catchup-entries or --max-wals is "+
+			"below its default.")
 	fs.IntVar(&c.MaxSnapshots, "max-snapshots", c.MaxSnapshots, "Snapshot files to keep; 0 keeps all (deprecated).")
 	fs.Int64Var(&c.QuotaBytes, "quota-backend-bytes", c.QuotaBytes,
 		"Bound of the database file; 0 means 2 GiB, negative means none.")

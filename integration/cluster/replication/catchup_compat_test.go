@@ -17,3 +17,8 @@ func TestCatchUp_ANewEtcdNeedsOneSnapshotOnASlowLink(t *testing.T) {
 	t.Parallel()
 	joinsWithOneSnapshot(t, harness.Etcd, beyondMemory, beyondMemory)
 }
+
+func TestCatchUp_AReturningEtcdStaysBelowTheQuota(t *testing.T) {
+	t.Parallel()
+	returnsBelowTheQuota(t, harness.Etcd)
+}

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -56,6 +59,53 @@ func returnsWithoutASnapshot(t *testing.T, kind harness.Kind, megabytes int, arg
 func TestCatchUp_AReturningMemberNeedsNoSnapshot(t *testing.T) {
 	t.Parallel()
 	returnsWithoutASnapshot(t, harness.Troupe, beyondMemory)
+}
+
+// returnsBelowTheQuota has the last member miss a history of several times the quota, which the others have compacted
+// as it was written. It returns that member.
+func returnsBelowTheQuota(t *testing.T, kind harness.Kind, args ...string) *clustertest.Member {
+	args = append(args, "--quota-backend-bytes=20000000")
+	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, kind}, Args: args})
+	away, m := c.Members[2], c.Members[0]
+	away.Kill(t)
+	waitDisconnected(t, c, away)
+	value := strings.Repeat("v", 500_000)
+	for range 25 {
+		for range 4 {
+			put(t, m.API, "large", value)
+		}
+		for _, other := range c.Others(away) {
+			clustertest.Retry(t, "compact", func(ctx context.Context) error {
+				written, err := other.API.Put(ctx, &pb.PutRequest{Key: []byte("mark")})
+				if err == nil {
+					_, err = other.API.Compact(ctx, &pb.CompactionRequest{Revision: written.Header.Revision, Physical: true})
+				}
+				return err
+			})
+		}
+	}
+	away.Start(t)
+	c.Converge(t)
+	put(t, away.API, "after", "its return")
+	if status := away.Status(t); len(status.Errors) > 0 {
+		t.Errorf("with a database of %d bytes: %q", status.DbSize, status.Errors)
+	}
+	return away
+}
+
+func TestCatchUp_ReplayingStaysBelowTheQuota(t *testing.T) {
+	t.Parallel()
+	if n := returnsBelowTheQuota(t, harness.Troupe).SnapshotsReceived(t); n != 0 {
+		t.Errorf("%d snapshots were received", n)
+	}
+}
+
+func TestCatchUp_ASmallDatabaseIsSentInPlaceOfALongLog(t *testing.T) {
+	t.Parallel()
+	away := returnsBelowTheQuota(t, harness.Troupe, "--snapshot-catchup-entries=100", "--wal-catchup-bytes=1000000000")
+	if n := away.SnapshotsReceived(t); n != 1 {
+		t.Errorf("%d snapshots were received", n)
+	}
 }
 
 // slowSnapshots forwards connections to a peer URL, and passes snapshots on at 160 KB/s until fast is closed.

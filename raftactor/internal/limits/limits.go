@@ -85,10 +85,10 @@ const (
 	LogBytesMax = wal.AppliedBytesMax
 	// LogBytesAlone is the same while no live follower needs them, if the member is alone or serves others from its WAL.
 	LogBytesAlone = 8 << 20
-	// CatchUpDatabaseFactor is how many times the database's size a follower is sent from the WAL. Beyond that a snapshot
-	// is clearly cheaper, although it needs disk space and interrupts the follower's watches.
-	CatchUpDatabaseFactor = 4
-	// CatchUpBytesMin is what is sent from the WAL however small the database is. The default --max-wals keeps as much.
+	// SnapshotBytesMin is what a snapshot counts for however small the database is: it takes round trips and syncs.
+	SnapshotBytesMin = 1 << 20
+	// CatchUpBytesMin is sent from the WAL to a follower that etcd would serve from memory. The default --max-wals keeps
+	// as much.
 	CatchUpBytesMin = 256 << 20
 	// CatchUpBytesEtcd is what a returning etcd member is sent from the WAL. It needs about three times as much memory.
 	CatchUpBytesEtcd = 64 << 20

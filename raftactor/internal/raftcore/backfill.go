@@ -32,8 +32,9 @@ type backfill struct {
 	// acked is the highest index that the follower has acknowledged. sent and sentTerm identify the last entry sent.
 	acked, sent, sentTerm uint64
 	inFlight              []sentAppend
-	// cautious allows one append in flight, until the follower accepts one. paused allows none until the next tick.
+	// cautious allows one append in flight, until the follower accepts one. paused allows none, since tick pausedAt.
 	cautious, paused bool
+	pausedAt         int
 	// checkDue asks for an empty append, whose answer shows whether the earlier ones arrived.
 	checkDue bool
 }
@@ -85,7 +86,7 @@ func (c *Core) onAppendResponse(m *raftpb.Message) {
 		b.acknowledge(index)
 	case index > b.acked && index <= b.sent:
 		// An append was lost, or dropped by a follower whose apply or disk is behind.
-		b.sent, b.inFlight, b.cautious, b.paused = b.acked, nil, true, true
+		b.sent, b.inFlight, b.cautious, b.paused, b.pausedAt = b.acked, nil, true, true, c.now
 	}
 }
 
@@ -106,10 +107,12 @@ func (b *backfill) hasWindow() bool {
 		(!b.cautious || len(b.inFlight) == 0)
 }
 
-// tickBackfills ends the backfills of silent followers. Raft asks for a snapshot again when they answer.
+// tickBackfills ends the backfills of silent followers. Raft asks for a snapshot again when they answer. A follower
+// that has dropped an append is tried again, but only once in a request timeout while it reports a bad disk.
 func (c *Core) tickBackfills() {
 	for id, b := range c.catchUp.backfills {
-		b.paused, b.checkDue = false, true
+		sound, reported := c.disk.sound[id]
+		b.paused, b.checkDue = b.paused && reported && !sound && c.now < b.pausedAt+c.cfg.RequestTicks, true
 		if !c.live(id) {
 			delete(c.catchUp.backfills, id)
 			c.node.ReportSnapshot(uint64(id), raft.SnapshotFailure)
@@ -193,7 +196,7 @@ func (c *Core) readAhead(b *backfill) {
 		b.etcd, b.started = true, false
 	}
 	if !b.started {
-		read.BacklogBytesMax = max(1, c.backlogBytes(id, b.etcd))
+		read.BacklogBytesMax = max(1, c.backlogBytes(id, through-b.sent, b.etcd))
 	}
 	c.catchUp.read = pendingRead{backfill: b, after: b.sent}
 	c.emit(ReadLog{read})

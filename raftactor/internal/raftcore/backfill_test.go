@@ -51,3 +51,25 @@ func (s *coreScript) printWALEffect(e Effect) {
 		fmt.Fprintf(&s.out, "unknown effect %T\n", e)
 	}
 }
+
+func TestBacklogBytes_IsWhatIsCheaperAndFits(t *testing.T) {
+	const mib, flag, quota = 1 << 20, 4096 << 20, 2048 << 20
+	for name, x := range map[string]struct {
+		database, entries int64
+		etcd              bool
+		want              int64
+	}{
+		"a small database":                  {5 * mib, 5001, false, 5 * mib},
+		"a large database":                  {1000 * mib, 5001, false, 1000 * mib},
+		"what etcd would send too":          {5 * mib, 5000, false, 256 * mib},
+		"etcd's memory":                     {1000 * mib, 5001, true, 64 * mib},
+		"etcd near its quota":               {2028 * mib, 100, true, 10 * mib},
+		"troupe waits for a compaction too": {2028 * mib, 100, false, 2028 * mib},
+	} {
+		c := &Core{cfg: Config{CatchUpBytes: flag, QuotaBytes: quota, CatchUpEntries: 5000,
+			DatabaseBytes: func() int64 { return x.database }}}
+		if got := c.backlogBytes(3, uint64(x.entries), x.etcd); got != x.want {
+			t.Errorf("%s: %d MiB, want %d", name, got/mib, x.want/mib)
+		}
+	}
+}

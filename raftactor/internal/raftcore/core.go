@@ -23,8 +23,9 @@ type Config struct {
 	AppliedAtStart proto.Index
 	SnapshotCount  uint64
 	CatchUpEntries uint64
-	// CatchUpBytes and DatabaseBytes are those of raftactor.Config.
+	// CatchUpBytes, QuotaBytes and DatabaseBytes are those of raftactor.Config.
 	CatchUpBytes  int64
+	QuotaBytes    int64
 	DatabaseBytes func() int64
 	// SnapshotAtStart is the index of the last valid snapshot record.
 	SnapshotAtStart proto.Index

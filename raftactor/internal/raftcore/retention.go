@@ -17,32 +17,46 @@ type RetainLog struct{ Retain walactor.Retain }
 
 func (RetainLog) effect() {}
 
-// catchUpBytes is how much of the WAL is kept for a member, and sent to it in place of a snapshot.
+// catchUpBytes is how much of the WAL is kept for a member. More than a snapshot's size would not be sent.
 func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 	if _, ok := c.catchUp.snapshots[id]; ok {
 		// Another snapshot would leave it as far behind. A link that outruns the writes, as it must for the member to
 		// catch up at all, carries the database before as many bytes are written.
 		return min(max(c.cfg.CatchUpBytes, limits.CatchUpBytesMin), math.MaxInt64/2) + c.databaseBytes()
 	}
-	bytes := min(c.cfg.CatchUpBytes, max(limits.CatchUpBytesMin, limits.CatchUpDatabaseFactor*c.databaseBytes()))
+	bytes := min(c.cfg.CatchUpBytes, c.snapshotBytes())
 	if c.catchUp.following[id] {
 		return max(bytes, limits.CatchUpBytesMin)
 	}
 	return bytes
 }
 
-// backlogBytes is how far behind a member may be to be served from the WAL. etcd accepts appends as fast as they come
-// and keeps them in memory until they are applied, so it gets little, unless a snapshot has already been tried.
-func (c *Core) backlogBytes(id proto.MemberID, etcd bool) int64 {
-	bytes := c.catchUpBytes(id)
-	if _, ok := c.catchUp.snapshots[id]; ok || !etcd {
-		return bytes
+// backlogBytes is how much of the WAL a member that lacks so many entries is sent in place of a snapshot: whichever is
+// smaller. Up to CatchUpEntries are sent anyway, as by etcd, because a snapshot needs room for a second database and
+// can cancel the member's watches.
+func (c *Core) backlogBytes(id proto.MemberID, entries uint64, etcd bool) int64 {
+	if _, ok := c.catchUp.snapshots[id]; ok {
+		return c.catchUpBytes(id)
 	}
+	allowed, forEtcd, worth := c.cfg.CatchUpBytes, int64(limits.CatchUpBytesEtcd), c.snapshotBytes()
 	if c.catchUp.following[id] {
-		return limits.CatchUpBytesMin
+		allowed, forEtcd = max(allowed, limits.CatchUpBytesMin), limits.CatchUpBytesMin
 	}
-	return min(bytes, limits.CatchUpBytesEtcd)
+	if entries <= c.cfg.CatchUpEntries {
+		worth = max(worth, limits.CatchUpBytesMin)
+	}
+	if !etcd {
+		return min(allowed, worth)
+	}
+	// etcd keeps appends in memory until they are applied, and applies them faster than it compacts. So they must fit
+	// under the quota, in pages that may be half empty.
+	if c.cfg.QuotaBytes > 0 {
+		forEtcd = min(forEtcd, (c.cfg.QuotaBytes-c.databaseBytes())/2)
+	}
+	return min(allowed, worth, forEtcd)
 }
+
+func (c *Core) snapshotBytes() int64 { return max(c.databaseBytes(), limits.SnapshotBytesMin) }
 
 func (c *Core) databaseBytes() int64 {
 	if c.cfg.DatabaseBytes == nil {

@@ -201,6 +201,7 @@ const (
 	catchUpEntriesDefault = 5_000
 	// walCatchUpBytesDefault lasts four minutes at 18 MB/s, the writes of a Kubernetes cluster of 30,000 nodes.
 	walCatchUpBytesDefault = 4 << 30
+	maxWALsDefault         = 5
 	// walAvailablePercent is the higher of the kubelet's default eviction thresholds, imagefs.available.
 	walAvailablePercent = 15
 
@@ -242,7 +243,7 @@ func Default() Config {
 		FreelistType:          freelistMap,
 		SnapshotCount:         snapshotCountDefault,
 		CatchUpEntries:        catchUpEntriesDefault,
-		MaxWALs:               5,
+		MaxWALs:               maxWALsDefault,
 		MaxSnapshots:          5,
 		BatchInterval:         batchIntervalDefault,
 		BatchLimit:            batchLimitDefault,
@@ -290,6 +291,15 @@ func WALCatchUpBytes(c *Config) int64 {
 		return walCatchUpBytesDefault
 	}
 	return max(0, c.WALCatchUpBytes)
+}
+
+// MemberCatchUpBytes is WALCatchUpBytes for other members, who can do with a snapshot. Whoever has lowered --max-wals
+// wants few segments, so none are added for them by default.
+func MemberCatchUpBytes(c *Config) int64 {
+	if c.WALCatchUpBytes == 0 && c.MaxWALs > 0 && c.MaxWALs < maxWALsDefault {
+		return 0
+	}
+	return WALCatchUpBytes(c)
 }
 
 // WALAvailablePercent is the share of the file system that retained WAL segments leave available. Whoever has set

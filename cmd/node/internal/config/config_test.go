@@ -63,3 +63,14 @@ func TestWALAvailablePercent_DoesNotLimitAnExplicitSize(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberCatchUpBytes_RespectsALoweredMaxWALs(t *testing.T) {
+	for _, x := range []struct {
+		segments   int
+		flag, want int64
+	}{{5, 0, 4 << 30}, {0, 0, 4 << 30}, {2, 0, 0}, {2, 7, 7}} {
+		if got := MemberCatchUpBytes(&Config{MaxWALs: x.segments, WALCatchUpBytes: x.flag}); got != x.want {
+			t.Errorf("%+v: got %d", x, got)
+		}
+	}
+}
