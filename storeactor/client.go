@@ -111,6 +111,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Work: cfg.Work, Jobs: &out.jobs, Stored: &out.stored,
+		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
@@ -296,7 +297,7 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 }
 
 // StreamSnapshot is like Snapshot, but returns without copying the database. A copy is made in the background only if
-// the caller reads slowly, and its errors are returned by ReadAt. The result is not meant for Inspect.
+// the caller reads so slowly that the read transaction costs more, and the disk has space for it.
 func (c *Client) StreamSnapshot(ctx context.Context) (*Snapshot, error) {
 	return c.snapshot(ctx, &backend.SnapshotFile{Streamed: true})
 }

@@ -1,15 +1,13 @@
 package storeactor
 
 import (
-	"math"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
-	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/caretaker"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -23,12 +21,7 @@ func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker,
 }
 
 // diskFree returns the free space on the disk of the database. One that is not on a disk has no limit.
-func (c *Client) diskFree() int64 {
-	if f, ok := c.file.(*boltfile.File); ok {
-		return f.DiskFree()
-	}
-	return math.MaxInt64
-}
+func (c *Client) diskFree() int64 { return dbfile.DiskFree(c.file) }
 
 // defragmentTo is Defragment for an actor: it never waits.
 func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {

@@ -220,7 +220,9 @@ func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 	s.do(storetest.PutOf("old", 1))
 	snapshot, err := s.PeerSnapshot(s.ctx)
 	storetest.NoError(t, err)
-	job := storetest.Receive(t, held) // it is copied because nobody reads it
+	s.fill("pinned", 4, 1<<20)
+	s.compactAll()
+	job := storetest.Receive(t, held) // it is copied because nobody reads it, and it has made the database grow
 	s.install(newLeader(t).snapshotFor(s))
 	job()
 	if in := s.save(snapshot); in.Index != 1 {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -10,7 +9,6 @@ import (
 	"troupe/cmd/internal/archive"
 	"troupe/cmd/internal/objectstore"
 	"troupe/cmd/node/internal/archiver"
-	"troupe/cmd/node/internal/backup"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
@@ -18,8 +16,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// copyMarginBytes is the space that the copy of the database for a base must leave free: two WAL segments.
-const copyMarginBytes = 128 << 20
+// archiveMarginBytes is the space that an archive on the member's disk must leave free: two WAL segments.
+const archiveMarginBytes = 128 << 20
 
 func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	c := &t.cfg
@@ -63,16 +61,9 @@ type archiveSource struct {
 	disk raftactor.Disk
 }
 
-// spareBytes is the free space beyond what a copy of the database needs.
+// spareBytes is the free space that an archive on the member's disk may use.
 func (s archiveSource) spareBytes(dir string) int64 {
-	return disk.FreeBytes(s.disk, dir) - s.DatabaseBytes() - copyMarginBytes
-}
-
-func (s archiveSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
-	if spare := s.spareBytes(config.DataDir(&s.t.cfg)); spare < 0 {
-		return nil, fmt.Errorf("the data directory lacks %d bytes for a copy of the database", -spare)
-	}
-	return s.backupSource.Snapshot(ctx)
+	return disk.FreeBytes(s.disk, dir) - archiveMarginBytes
 }
 
 func (s archiveSource) Ready() bool {

@@ -35,7 +35,7 @@ func (s backupSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
 			return nil, errors.New("the CORRUPT alarm is raised")
 		}
 	}
-	snapshot, err := s.t.Store.Snapshot(ctx)
+	snapshot, err := s.t.Store.StreamSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -144,9 +144,6 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	}
 	log.Int64("total-bytes", copied.Size()).Int64("sent-bytes", sender.sent.Load()).
 		Str("took", time.Since(started).String()).Msg(message)
-	if errors.Is(err, storeactor.ErrDiskFull) { // the copy for a slow client did not fit
-		return housekeepingError(stream.ctx, err)
-	}
 	return err
 }
 

@@ -135,8 +135,8 @@ func checkWithoutSpace(t *testing.T, s *harness.Server, f *filler) {
 	}
 }
 
-// TestBackendFull_CopiesThatDoNotFitChangeNothing: a defragmentation and a snapshot for which there is no room, at
-// several amounts of what is left, say so, leave nothing on the disk and disturb no write; with room both are done.
+// TestBackendFull_CopiesThatDoNotFitChangeNothing: without room for a copy, at several amounts of what is left, a
+// defragmentation says so and a slow snapshot does without. Neither leaves anything on the disk or disturbs a write.
 func TestBackendFull_CopiesThatDoNotFitChangeNothing(t *testing.T) {
 	t.Parallel()
 	s, disk := startOnSmallDisk(t)
@@ -160,7 +160,9 @@ func TestBackendFull_CopiesThatDoNotFitChangeNothing(t *testing.T) {
 		free := freeBytes(t, disk)
 		_, err := m.Defragment(ctx, &pb.DefragmentRequest{})
 		isFull("a defragmentation", err)
-		isFull("a stalled snapshot", stalledDownload(ctx, t, s))
+		if err := stalledDownload(ctx, t, s); !errors.Is(err, io.EOF) {
+			t.Errorf("a stalled snapshot without room: %v", err)
+		}
 		if left := snapFiles(t, s); len(left) > 0 {
 			t.Errorf("left beside the database: %v", left)
 		}
@@ -195,20 +197,14 @@ func writeOut(t *testing.T, s *harness.Server) {
 	}
 }
 
-// stalledDownload stops reading a snapshot until the server has ended its transaction, which requires a copy.
+// stalledDownload stops reading a snapshot for long enough to count as slow.
 func stalledDownload(ctx context.Context, t *testing.T, s *harness.Server) error {
 	t.Helper()
 	stream, err := pb.NewMaintenanceClient(s.Conn(t)).Snapshot(ctx, &pb.SnapshotRequest{})
 	if err == nil {
 		_, err = stream.Recv()
 	}
-	harness.Eventually(t, time.Minute, "the snapshot's transaction ends", func() error {
-		_, body := harness.Page(t, s.URL+"/metrics")
-		if !strings.Contains(body, "\netcd_mvcc_db_open_read_transactions 1\n") {
-			return errors.New("it is still open")
-		}
-		return nil
-	})
+	time.Sleep(2500 * time.Millisecond)
 	for err == nil {
 		_, err = stream.Recv()
 	}

@@ -144,6 +144,7 @@ func (b *backend) copied(m *roundCopied) {
 
 // replacedFile goes over to the new file. The old one takes disk until the last handle on it is released or too old.
 func (b *backend) replacedFile(d *defragmentation) {
+	b.detachSnapshots()
 	b.renewView()
 	b.tellStore(d.callers...)
 	now, sizes := b.self.Now(), b.cfg.File.Sizes()

@@ -51,6 +51,7 @@ func (b *backend) dropOldWork() {
 	b.core = checkpointer{limits: b.core.limits, asking: b.core.asking}
 	b.stuck, b.compactions, b.unhashed = nil, nil, nil
 	b.cfg.Stored.clear()
+	b.detachSnapshots()
 	for _, h := range b.hashes {
 		h.request.Reply.Fail(dbfile.ErrViewCutOff) // the client asks again
 	}

@@ -97,6 +97,8 @@ type Config struct {
 	// Revision and Membership are the store's at start.
 	Revision   proto.Revision
 	Membership *proto.Membership
+	// QuotaBytes is the size that snapshots must not make the database reach; not positive: none.
+	QuotaBytes int64
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 	Logger  zerolog.Logger

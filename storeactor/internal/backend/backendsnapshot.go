@@ -3,9 +3,8 @@ package backend
 import (
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"slices"
-	"time"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -103,11 +102,26 @@ func (b *backend) startSnapshot() {
 		}
 	}
 	b.snapshotJobs = slices.DeleteFunc(b.snapshotJobs, func(j *snapshotJob) bool { return j.snapshot.closed.Load() })
-	if b.snapshotting || len(b.snapshotJobs) == 0 {
+	if len(b.snapshotJobs) > 0 {
+		b.startSnapshotCopy()
+	}
+}
+
+// startSnapshotCopy hands the first copy that is due and fits to the worker.
+func (b *backend) startSnapshotCopy() {
+	now, sizes, belowQuota := b.self.Now(), b.cfg.File.Sizes(), int64(math.MaxInt64)
+	for _, j := range b.snapshotJobs {
+		j.measure(sizes)
+	}
+	if b.snapshotting {
 		return
 	}
-	now := b.self.Now()
-	i := slices.IndexFunc(b.snapshotJobs, func(j *snapshotJob) bool { return j.due(now) })
+	if b.cfg.QuotaBytes > 0 {
+		belowQuota = b.cfg.QuotaBytes - sizes.Total
+	}
+	i := slices.IndexFunc(b.snapshotJobs, func(j *snapshotJob) bool {
+		return j.due(now, belowQuota) && j.fits(b.cfg.File, j.snapshot.size)
+	})
 	if i < 0 {
 		if !b.snapshotTimer {
 			b.snapshotTimer = true
@@ -115,11 +129,15 @@ func (b *backend) startSnapshot() {
 		}
 		return
 	}
-	job, file, ref := b.snapshotJobs[i], b.cfg.File, b.self.Ref()
+	job, file, ref, log := b.snapshotJobs[i], b.cfg.File, b.self.Ref(), b.cfg.Logger
 	pause := newRest(b.abandon, b.self.Now, b.cfg.Rest)
 	b.snapshotJobs, b.snapshotting = slices.Delete(b.snapshotJobs, i, i+1), true
 	b.cfg.Work(func() {
-		job.finish(job.copy(file, pause))
+		if err := job.copy(file, pause); !job.request.Streamed {
+			job.finish(err)
+		} else if err != nil && !job.snapshot.closed.Load() {
+			log.Warn().Err(err).Msg("a slow snapshot could not be copied; it goes on from its read transaction")
+		}
 		tellSelf(ref, snapshotDone{})
 	})
 }
@@ -151,56 +169,9 @@ func (b *backend) openSnapshot(w waitingSnapshot) error {
 	return nil
 }
 
-// snapshotJob moves a snapshot from its transaction to a temporary file.
-type snapshotJob struct {
-	request  *SnapshotFile
-	snapshot *Snapshot
-	image    io.Reader // fails once the snapshot is closed
-	opened   time.Time
-}
-
-// due reports whether the copy has to be made. The reader of a streamed snapshot postpones it with every byte read.
-func (j *snapshotJob) due(now time.Time) bool {
-	read := min(j.snapshot.read.Load(), j.snapshot.size)
-	return !j.request.Streamed || float64(read) <= (now.Sub(j.opened)-snapshotGrace).Seconds()*snapshotRateMin
-}
-
-func (j *snapshotJob) copy(file dbfile.File, pause *rest) error {
-	scratch, err := file.Scratch()
-	if err != nil {
-		return err
-	}
-	if err := j.write(scratch, pause); err != nil {
-		return errors.Join(err, scratch.Close())
-	}
-	return j.snapshot.switchTo(scratch)
-}
-
-// write syncs and pauses between batches, so that the WAL gets its turn at the disk.
-func (j *snapshotJob) write(to dbfile.Scratch, pause *rest) error {
-	for left := j.snapshot.size; !j.request.abandoned(); {
-		n, err := io.CopyN(to, j.image, min(left, snapshotBatchBytes))
-		if left -= n; err != nil || left == 0 {
-			return err
-		}
-		if err := to.Flush(); err != nil {
-			return err
-		}
-		if err := pause.rest(); err != nil {
-			return err
-		}
-	}
-	return errSnapshotAbandoned
-}
-
-// finish reports the outcome of the copy to the waiting caller, or to the reader of a streamed snapshot.
-func (j *snapshotJob) finish(err error) {
-	switch {
-	case err != nil && j.request.Streamed:
-		_ = j.snapshot.fail(fmt.Errorf("snapshot: %w", err)) // it has no file to close
-	case err != nil:
-		j.request.fail(errors.Join(fmt.Errorf("snapshot: %w", err), j.snapshot.Close()))
-	case !j.request.Streamed:
-		j.request.deliver(j.snapshot)
+// detachSnapshots follows a replacement of the database: the open snapshots go on reading the old one.
+func (b *backend) detachSnapshots() {
+	for _, j := range b.snapshotJobs {
+		j.replaced = true
 	}
 }

@@ -89,10 +89,14 @@ const (
 	PeerSnapshotsMax = 4
 	// snapshotBatchBytes is how much of a snapshot is copied between two rests.
 	snapshotBatchBytes = 8 << 20
-	// A streamed snapshot is copied to a file once its reader is snapshotGrace behind snapshotRateMin bytes per second.
+	// A streamed snapshot is not copied unless its reader is snapshotGrace behind snapshotRateMin bytes per second.
 	// For a faster reader, a copy to a busy disk would not end the transaction much sooner.
 	snapshotRateMin = 32 << 20
 	snapshotGrace   = time.Second
+	// snapshotPinnedMin is the growth of the database below which a snapshot's transaction counts as free.
+	snapshotPinnedMin = 1 << 20
+	// snapshotSpareBytes is the space that the copy of a streamed snapshot leaves for writes: four WAL segments.
+	snapshotSpareBytes = 256 << 20
 
 	// diskFullRetryMin and diskFullRetryMax bound the pause after which a commit that found the disk full is tried again;
 	// it doubles. A failed commit makes bbolt read all its pages, so trying costs something.

@@ -15,7 +15,7 @@ import (
 )
 
 // Snapshot is the whole database as of one commit, in the format that etcd and its tools open. It is backed by a read
-// transaction until the backend has copied it to an unlinked file. The caller must close it.
+// transaction unless the backend has copied it to an unlinked file. The caller must close it.
 type Snapshot struct {
 	size    int64
 	info    mvcc.SnapshotInfo // set for a peer only
@@ -80,11 +80,20 @@ func (s *Snapshot) switchTo(copied dbfile.Scratch) error {
 	return nil
 }
 
-// Inspect runs the checks of InspectDatabase on the copy. It must not run concurrently with Close.
+// Inspect runs the checks of InspectDatabase on the snapshot. It must not run concurrently with Close.
 func (s *Snapshot) Inspect() (mvcc.DatabaseInfo, error) {
 	s.mu.RLock()
 	f, ok := s.scratch.(interface{ Fd() uintptr })
+	view, err := s.view, s.err
+	held := view != nil && view.Retain() // a copy may replace it meanwhile
 	s.mu.RUnlock()
+	if held {
+		defer view.Release()
+		return mvcc.InspectView(view)
+	}
+	if err != nil {
+		return mvcc.DatabaseInfo{}, err
+	}
 	if !ok {
 		return mvcc.DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
 	}

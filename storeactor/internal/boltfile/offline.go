@@ -49,6 +49,20 @@ func Inspect(f *os.File, records Records, read func(view dbfile.FileView, tornHe
 	return read(view, metas < 2)
 }
 
+// InspectView checks the pages that a view of an open database sees, and passes its key bucket to records.
+func InspectView(of dbfile.FileView, records Records) error {
+	v, ok := of.(*view)
+	if !ok {
+		return errors.New("the snapshot is not a bbolt file")
+	}
+	pages, err := v.Image()
+	if err != nil {
+		return err
+	}
+	_, err = checkImage(pages, pages.Size(), records)
+	return err
+}
+
 func checkBuckets(tx *bbolt.Tx) error {
 	for _, name := range dbfile.Buckets {
 		if tx.Bucket([]byte(name)) == nil {

@@ -93,7 +93,7 @@ func damagedPage(id uint64, problem string) error {
 func (c *pageChecker) load(first, end uint64) error {
 	size := int(int64(end-first) * c.meta.pageSize)
 	c.buffer = slices.Grow(c.buffer[:0], size)[:size]
-	if _, err := c.file.ReadAt(c.buffer, int64(first)*c.meta.pageSize); err != nil {
+	if _, err := c.pages.ReadAt(c.buffer, int64(first)*c.meta.pageSize); err != nil {
 		return fmt.Errorf("pages %d to %d: %w", first, end-1, err)
 	}
 	return nil
@@ -146,7 +146,7 @@ func (c *pageChecker) read(p *boltPage, at, n int64) ([]byte, error) {
 		return p.head[at : at+n], nil
 	}
 	b := make([]byte, n)
-	_, err := c.file.ReadAt(b, p.offset+at)
+	_, err := c.pages.ReadAt(b, p.offset+at)
 	return b, err
 }
 
@@ -232,7 +232,7 @@ func (c *pageChecker) passRecord(p *boltPage, e boltElement) error {
 		return nil
 	}
 	c.value = slices.Grow(c.value[:0], int(e.valueSize))[:e.valueSize]
-	if _, err := c.file.ReadAt(c.value, p.offset+e.valueAt); err != nil {
+	if _, err := c.pages.ReadAt(c.value, p.offset+e.valueAt); err != nil {
 		return fmt.Errorf("page %d: %w", p.id, err)
 	}
 	c.record(e.key, c.value)

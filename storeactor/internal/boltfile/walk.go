@@ -3,6 +3,7 @@ package boltfile
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"sync"
@@ -33,7 +34,8 @@ type Records interface {
 // file and not of the keys: once bbolt has reused freed pages the two are unrelated, and a depth-first walk of a
 // database that is not cached would cost one disk seek per page.
 type walk struct {
-	file    *os.File
+	file    *os.File // nil for the image of a view
+	pages   io.ReaderAt
 	meta    boltMeta
 	records Records         // nil if nobody wants them
 	used    []atomic.Uint64 // one bit per page
@@ -48,14 +50,24 @@ func checkPages(f *os.File, records Records) (*walk, error) {
 	if err != nil {
 		return nil, err
 	}
-	meta, valid := newestBoltMeta(f, stat.Size())
-	if valid == 0 {
-		return nil, fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, stat.Size())
+	w, err := checkImage(f, stat.Size(), records)
+	if err != nil {
+		return nil, err
 	}
-	if have := uint64(stat.Size() / meta.pageSize); have < meta.pages {
+	w.file = f
+	return w, nil
+}
+
+// checkImage is checkPages for the bytes of a file.
+func checkImage(pages io.ReaderAt, size int64, records Records) (_ *walk, err error) {
+	meta, valid := newestBoltMeta(pages, size)
+	if valid == 0 {
+		return nil, fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, size)
+	}
+	if have := uint64(size / meta.pageSize); have < meta.pages {
 		return nil, fmt.Errorf("%w: truncated after %d of %d pages", dbfile.ErrDamaged, have, meta.pages)
 	}
-	w := &walk{file: f, meta: meta, records: records, used: make([]atomic.Uint64, meta.pages/64+1)}
+	w := &walk{pages: pages, meta: meta, records: records, used: make([]atomic.Uint64, meta.pages/64+1)}
 	if err := w.claim(meta.root); err != nil {
 		return nil, err
 	}

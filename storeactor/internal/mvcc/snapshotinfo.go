@@ -124,6 +124,15 @@ func InspectDatabase(f *os.File) (info DatabaseInfo, err error) {
 	return info, err
 }
 
+// InspectView is InspectDatabase for the commit that a view of an open database sees.
+func InspectView(view dbfile.FileView) (DatabaseInfo, error) {
+	var keys keyInspector
+	if err := boltfile.InspectView(view, &keys); err != nil {
+		return DatabaseInfo{}, err
+	}
+	return readDatabaseInfo(view, &keys)
+}
+
 func readDatabaseInfo(view dbfile.FileView, keys *keyInspector) (info DatabaseInfo, err error) {
 	r := &Restored{View: view}
 	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {

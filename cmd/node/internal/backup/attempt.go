@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// stallTimeout must cover the store's copying of the largest database, which reports no progress.
+	// stallTimeout must cover the check of the largest database, which reports no progress.
 	stallTimeout      = 15 * time.Minute
 	diskCheckInterval = 250 * time.Millisecond
 )
@@ -21,13 +21,13 @@ var errDiskFull = errors.New("the member's disk is full, and writes need the spa
 
 // Source is the member that is backed up.
 type Source interface {
-	// Snapshot copies the database with every write that the cluster has acknowledged. It fails without a quorum.
+	// Snapshot returns the database with every write that the cluster has acknowledged. It fails without a quorum.
 	Snapshot(ctx context.Context) (Snapshot, error)
 	// DiskFull reports whether the WAL or the database is out of space.
 	DiskFull() bool
 }
 
-// Snapshot is a copy of the database on the member's disk. Close may be called twice, and during ReadAt.
+// Snapshot is the database as of one commit. Close may be called twice, and during ReadAt.
 type Snapshot interface {
 	io.ReaderAt
 	io.Closer

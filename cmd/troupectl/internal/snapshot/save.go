@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// firstChunkTimeout is long because troupe copies its database before it sends anything.
+	// firstChunkTimeout is long because a member commits its database before it sends anything.
 	firstChunkTimeout = 15 * time.Minute
 	nextChunkTimeout  = time.Minute
 	downloadTimeout   = 24 * time.Hour
