@@ -82,6 +82,11 @@ chaos *args:
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
     go test -tags long -count=1 -v -timeout 0 ./integration/campaign/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
 
+# the same scenarios on troupe and etcd, over bad links (Linux; see docs/parity.md): just parity seed=1 count=150
+parity *args:
+    flags=(-parity.count=40); for a in {{args}}; do flags+=("-parity.$a"); done; \
+    go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/parity -run Parity "${flags[@]}"
+
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
     rounds={{rounds}}; go test -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
