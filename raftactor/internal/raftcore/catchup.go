@@ -30,6 +30,7 @@ type catchUp struct {
 	snapshots map[proto.MemberID]uint64
 	backfills map[proto.MemberID]*backfill
 	read      pendingRead
+	lastLarge map[proto.MemberID]largeAppend
 	// retained is what wal was last told to keep.
 	retained *walactor.Retain
 }
@@ -37,7 +38,7 @@ type catchUp struct {
 func newCatchUp() catchUp {
 	return catchUp{expected: map[proto.MemberID]int{}, pauses: map[proto.MemberID]int{},
 		following: map[proto.MemberID]bool{}, snapshots: map[proto.MemberID]uint64{},
-		backfills: map[proto.MemberID]*backfill{}}
+		backfills: map[proto.MemberID]*backfill{}, lastLarge: map[proto.MemberID]largeAppend{}}
 }
 
 type failedSnapshot struct {

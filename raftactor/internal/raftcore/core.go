@@ -200,6 +200,7 @@ func (c *Core) Handle(m Message) {
 	case *Receive:
 		c.onReceive(m.Message)
 	case *Unreachable:
+		delete(c.catchUp.lastLarge, m.ID)
 		c.onUnreachable(m.ID)
 	case *Undelivered:
 		c.onUndelivered(m.Message.GetEntries())
@@ -329,6 +330,8 @@ func (c *Core) absorb(ready raft.Ready) {
 func (c *Core) send(messages []*raftpb.Message) {
 	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
 		switch {
+		case c.repeatsProbe(m):
+			return true
 		case m.GetType() != raftpb.MsgSnap:
 		case c.rolledBack:
 			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)

@@ -38,6 +38,9 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.ElectionTicks)
 		c.onDiskReport(m)
 		c.onAppendResponse(m)
+		if m.GetType() == raftpb.MsgAppResp && m.GetReject() {
+			delete(c.catchUp.lastLarge, proto.MemberID(m.GetFrom()))
+		}
 	case raftpb.MsgVoteResp:
 		if c.holdVote(m) {
 			return

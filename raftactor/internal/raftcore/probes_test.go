@@ -1,0 +1,50 @@
+package raftcore
+
+import (
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/raftactor/internal/fixture"
+)
+
+// The follower answers heartbeats at once, while its appends take long.
+func TestProbes_ALargeOneIsNotRepeatedAtEachHeartbeat(t *testing.T) {
+	r := newDiskRig(t, 3, 1)
+	leader, followers := r.awaitLeader(100)
+	slow := followers[0]
+	slow.dead = true
+	// copies lets ticks pass, and returns how many appends with entries the leader has sent the follower.
+	copies := func(ticks int) (n int) {
+		for range ticks {
+			leader.inbox = append(leader.inbox, &Receive{Message: &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(),
+				From: new(uint64(slow.cfg.Member)), To: new(uint64(leader.cfg.Member)), Term: new(uint64(leader.term))}})
+			r.tick()
+		}
+		for _, m := range slow.inbox {
+			if len(m.(*Receive).Message.GetEntries()) > 0 {
+				n++
+			}
+		}
+		slow.inbox = nil
+		return n
+	}
+	leader.inbox = append(leader.inbox, &Unreachable{ID: slow.cfg.Member},
+		&Propose{ID: 1e6, Entry: &raftpb.Entry{Data: fixture.EncodedPut(1e6, "k", 100_000)},
+			Request: &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{}}, Answer: &r.puts})
+	if n := copies(25); n != 3 {
+		t.Errorf("%d copies in two and a half election timeouts, want 3", n)
+	}
+	leader.inbox = append(leader.inbox, &Unreachable{ID: slow.cfg.Member})
+	if n := copies(2); n != 1 {
+		t.Errorf("%d copies after the transport has lost one, want 1", n)
+	}
+	slow.dead = false
+	for range 10 {
+		r.tick()
+	}
+	if slow.published != leader.published {
+		t.Errorf("the follower is at %d, and the leader at %d", slow.published, leader.published)
+	}
+}
