@@ -34,6 +34,8 @@ const (
 	// roomyVolume is the size of a volume that is not meant to be small.
 	roomyVolume = 2 << 30
 	password    = "secret"
+	// stopGrace is how long a member may take to stop.
+	stopGrace = 3 * time.Second
 )
 
 // cluster is the members of a run, each a host with a volume of its own.
@@ -181,7 +183,6 @@ func (c *cluster) launch(m *member) error {
 
 // stop signals a member and waits for its end. Like a supervisor, it kills one that takes too long.
 func (m *member) stop(signal syscall.Signal) {
-	const grace = 15 * time.Second
 	m.mu.Lock()
 	m.wanted = false
 	m.server.Signal(signal)
@@ -189,7 +190,7 @@ func (m *member) stop(signal syscall.Signal) {
 	m.mu.Unlock()
 	select {
 	case <-exited:
-	case <-time.After(grace):
+	case <-time.After(stopGrace):
 		m.signal(syscall.SIGKILL)
 		<-exited
 	}

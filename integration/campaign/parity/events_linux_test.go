@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -111,18 +112,16 @@ func (r *run) start(ctx context.Context, members ...*member) error {
 	return all.Wait()
 }
 
-// restart stops members cleanly or kills them, and starts them a second later.
+// restart stops members cleanly or kills them. Both servers start again at the same moment of the scenario, however
+// long they take to stop.
 func (r *run) restart(ctx context.Context, f Fault) error {
-	var all errgroup.Group
+	var all sync.WaitGroup
 	for _, m := range r.targets(f) {
-		all.Go(func() error {
-			m.stop(level(f, syscall.SIGTERM, syscall.SIGKILL))
-			return nil
-		})
+		all.Go(func() { m.stop(level(f, syscall.SIGTERM, syscall.SIGKILL)) })
 	}
-	err := all.Wait()
-	sleep(ctx, time.Second)
-	return errors.Join(err, r.start(ctx, r.targets(f)...))
+	sleep(ctx, level(f, stopGrace, time.Second))
+	all.Wait()
+	return r.start(ctx, r.targets(f)...)
 }
 
 // join adds a learner, starts it and promotes it.

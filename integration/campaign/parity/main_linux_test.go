@@ -78,6 +78,7 @@ func runIsolated(ctx context.Context, s Scenario, kind harness.Kind, dir string)
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin", scenarioVariable + "=" + s.String(), directoryVariable + "=" + dir,
 		cgroupVariable + "=" + cgroup, "TROUPE_TEST_BINARY=" + server, "TROUPE_TEST_LOGS=" + dir,
+		"GOMAXPROCS=1", // passing each packet between threads would cost more than the servers do
 	}
 	cmd.SysProcAttr = isolation()
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -70,7 +70,9 @@ func play(s Scenario, dir string) (Result, error) {
 	r.awaitRecovery(ctx)
 	calls.Wait()
 
-	r.atLeast(PeerBytes, float64(r.peerBytes()-before)/1024)
+	for link, bytes := range r.peerBytes() {
+		r.add(PeerBytes, int(bytes-before[link])>>10, link)
+	}
 	r.inspect(ctx, term)
 	clients.inspect(ctx)
 	return r.result(), nil
@@ -243,15 +245,13 @@ func (r *run) handOvers() (count int) {
 	return count
 }
 
-func (r *run) peerBytes() (sum int64) {
-	for _, from := range r.members {
-		for _, to := range r.members {
-			if from != to {
-				sum += r.network.Bytes(from.host, to.host)
-			}
-		}
+// peerBytes returns what each member has received from the others.
+func (r *run) peerBytes() map[string]int64 {
+	received := map[string]int64{}
+	for _, l := range r.links(0) {
+		received[fmt.Sprint("to m", l[1])] += r.network.Bytes(l[0], l[1])
 	}
-	return sum
+	return received
 }
 
 var handOverLine = regexp.MustCompile(`"msg":"[^"]*handing leadership`)

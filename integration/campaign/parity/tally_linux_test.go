@@ -34,17 +34,21 @@ func newTally() *tally {
 
 // count adds an error to a row, unless it is nil.
 func (t *tally) count(row Row, err error) {
-	if err == nil {
-		return
+	if err != nil {
+		t.add(row, 1, err.Error())
 	}
+}
+
+// add adds to a row, for a reason.
+func (t *tally) add(row Row, amount int, reason string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.values[row]++
+	t.values[row] += float64(amount)
 	if t.reasons[row] == nil {
 		t.reasons[row] = map[string]int{}
 	}
-	if reasons, text := t.reasons[row], err.Error(); len(reasons) < reasonsMax || reasons[text] > 0 {
-		reasons[text]++
+	if reasons := t.reasons[row]; len(reasons) < reasonsMax || reasons[reason] > 0 {
+		reasons[reason] += amount
 	}
 }
 
