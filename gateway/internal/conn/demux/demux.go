@@ -48,11 +48,14 @@ type shared struct {
 	lastStream   uint32
 	window       int64  // what the client accepts on the connection
 	streamWindow uint32 // the client's SETTINGS_INITIAL_WINDOW_SIZE
-	starved      int    // servers that wait for window
+	shrunk       bool   // by SETTINGS that are not acknowledged yet
+	starved      int    // servers that wait because too much is held
 	unacked      int    // SETTINGS of the client
 	goneAway     bool
 	goAwayStream uint32 // the last stream named in a GOAWAY, which must not grow
 	control      buffer // frames for the client that no server has written
+	held         heldStreams
+	releasing    bool // writeOwn is writing
 }
 
 // New returns the first server's connection. The client's preface must have been read from client, and nothing else.
@@ -84,13 +87,13 @@ type side struct {
 	// These belong to the goroutine that writes.
 	partial   buffer
 	responses decoder
-	sent      int // of the payload of the DATA frame that waits for window
 
 	// shared.mu guards the rest.
 	inbox    buffer
 	open     bool
 	draining bool   // takes no new streams, and may close without ending the connection
 	window   int64  // the client's connection window, as this server knows it
+	held     int64  // DATA that it has written, and that waits for window
 	withheld uint32 // credit that this server grants at its start, and the first has granted already
 	unacked  int    // SETTINGS in its inbox
 }
@@ -163,11 +166,16 @@ func (s *side) take(p []byte) int {
 }
 
 // Close implements net.Conn. It closes the client's connection, unless this server has drained and the other has not.
+// A server that has drained takes its responses for sent, so Close waits for those that are held.
 func (s *side) Close() error {
 	c := s.shared
 	c.mu.Lock()
 	s.open = false
 	s.inbox.drop(len(s.inbox.data))
+	c.changed.Broadcast()
+	for s.draining && (s.held > 0 || c.releasing) && c.err == nil {
+		c.changed.Wait()
+	}
 	last := !s.draining || !c.first.open && !c.second.open
 	if last {
 		c.fail(net.ErrClosed)

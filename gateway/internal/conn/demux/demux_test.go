@@ -224,7 +224,7 @@ func TestClose_OfAFailedServerEndsTheConnectionAndAWaitForWindow(t *testing.T) {
 	run(t, true, func(t *testing.T, f *fixture) {
 		f.split(t)
 		written := make(chan error, 1)
-		go func() { written <- f.grpc.WriteData(1, false, make([]byte, 1<<16)) }()
+		go func() { written <- f.grpc.WriteData(1, false, make([]byte, heldBytesMax)) }()
 		f.client.want(t, "data 1 65535 false")
 		_ = f.http.conn.Close()
 		f.client.want(t, "closed")

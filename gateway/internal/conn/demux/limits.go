@@ -15,6 +15,14 @@ const (
 	readBytes = 32 << 10
 	// spareBytesMax is the largest buffer that is kept for reuse.
 	spareBytesMax = 512 << 10
+	// creditBytes is the most connection window that a server is given after the split, and so the most DATA of it that
+	// can be held. It is renewed as the DATA leaves, without a round trip.
+	creditBytes = 256 << 10
+	// heldBytesMax is the memory of held frames from which a server that writes DATA must wait, with all its other frames.
+	// It takes a larger window from before the split, which cannot be withdrawn, or thousands of held streams, each of
+	// which counts heldStreamBytes.
+	heldBytesMax    = 4 << 20
+	heldStreamBytes = 192
 	// inboxBytes is how much input may wait for a server before reading pauses. Reading goes on while a server waits for
 	// the client's WINDOW_UPDATE, and the connection is closed at inboxBytesMax.
 	inboxBytes    = 256 << 10

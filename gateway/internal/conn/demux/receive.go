@@ -40,9 +40,9 @@ func (c *shared) distribute() {
 	defer c.mu.Unlock()
 	for c.err == nil {
 		switch backlog := max(len(c.first.inbox.data), len(c.second.inbox.data)); {
-		case len(c.control.data) > 0:
+		case len(c.control.data) > 0 || c.mayRelease():
 			c.mu.Unlock()
-			c.writeControl()
+			c.writeOwn()
 			c.mu.Lock()
 		case backlog > inboxBytesMax:
 			c.fail(errBacklog)
@@ -105,7 +105,8 @@ func (c *shared) follow(f frame) error {
 		c.second.unacked++
 		for ; len(p) >= settingBytes; p = p[settingBytes:] {
 			if http2.SettingID(binary.BigEndian.Uint16(p)) == http2.SettingInitialWindowSize {
-				c.streamWindow = binary.BigEndian.Uint32(p[2:])
+				window := binary.BigEndian.Uint32(p[2:])
+				c.streamWindow, c.shrunk = window, c.shrunk || c.split && window < c.streamWindow
 			}
 		}
 	}
@@ -146,11 +147,14 @@ func (c *shared) startSplit() {
 // route passes a frame of a split connection to the servers that it concerns.
 func (c *shared) route(f frame) {
 	switch kind := f.kind(); {
+	case kind == http2.FrameRSTStream && c.held.byID[f.stream()] != nil:
+		c.routeToStream(f)
+		c.held.remove(f.stream())
+		c.settle(&c.control)
 	case f.stream() != 0:
 		c.routeToStream(f)
 	case kind == http2.FrameWindowUpdate:
-		c.first.updateWindow()
-		c.second.updateWindow()
+		c.settle(&c.control)
 	case kind == http2.FramePing && c.grpc.open: // only grpc-go sends pings of its own
 		c.grpc.deliver(f)
 	case kind == http2.FramePing:
@@ -179,13 +183,5 @@ func (c *shared) routeToStream(f frame) {
 func (s *side) deliver(frames []byte) {
 	if s.open {
 		s.inbox.add(frames)
-	}
-}
-
-// updateWindow raises the server's connection window to the client's.
-func (s *side) updateWindow() {
-	if more := s.shared.window - s.window; more > 0 && s.open {
-		s.window += more
-		s.inbox.addNumbers(http2.FrameWindowUpdate, 0, uint32(more))
 	}
 }

@@ -19,13 +19,13 @@ func (s *side) sendAll(p []byte) (int, error) {
 		if n += more; err != nil || !starved {
 			return n, err
 		}
-		if err := s.shared.awaitWindow(); err != nil {
+		if err := s.shared.awaitSpace(); err != nil {
 			return n, err
 		}
 	}
 }
 
-// send sends frames until one is incomplete, or starved of window. It returns the length of those that it has finished.
+// send sends or holds frames until one is incomplete, or too much is held. It returns the length of those it has taken.
 func (s *side) send(p []byte) (n int, starved bool, err error) {
 	c := s.shared
 	c.writing.Lock()
@@ -33,7 +33,7 @@ func (s *side) send(p []byte) (n int, starved bool, err error) {
 	var translated buffer
 	defer func() { translated.drop(len(translated.data)) }()
 	c.mu.Lock()
-	split := c.split
+	split, held := c.split, c.held.bytes
 	for !starved {
 		var f frame
 		if f, err = firstFrame(p[n:], false); f == nil {
@@ -46,12 +46,19 @@ func (s *side) send(p []byte) (n int, starved bool, err error) {
 		}
 		if !split {
 			s.follow(f)
-		} else if starved = !s.translate(f, &translated); starved {
-			break
+		} else {
+			s.translate(f, &translated)
+			starved = c.held.bytes > heldBytesMax && f.kind() == http2.FrameData
 		}
 		if n += len(f); f.endsStream() || f.kind() == http2.FrameRSTStream {
 			delete(c.streams, f.stream())
 		}
+	}
+	if split {
+		c.settle(&translated)
+	}
+	if c.held.bytes < held {
+		c.changed.Broadcast()
 	}
 	c.mu.Unlock()
 	out := p[:n]
@@ -78,34 +85,30 @@ func (c *shared) write(p []byte) error {
 	return err
 }
 
-func (c *shared) writeControl() {
+// writeOwn writes the frames that no server is writing: the package's own, and held ones for which there is window.
+func (c *shared) writeOwn() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	c.mu.Lock()
 	frames := c.control
-	c.control = buffer{}
+	c.control, c.releasing = buffer{}, true
+	c.release(&frames)
+	c.settle(&frames)
 	c.mu.Unlock()
 	_ = c.write(frames.data) // it fails the connection
 	frames.drop(len(frames.data))
-}
-
-func (c *shared) awaitWindow() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.starved++
+	c.releasing = false
 	c.changed.Broadcast()
-	for c.window <= 0 && c.err == nil {
-		c.changed.Wait()
-	}
-	c.starved--
-	return c.err
 }
 
 // follow updates the connection's state for a frame that passes unchanged.
 func (s *side) follow(f frame) {
 	switch c := s.shared; {
 	case f.kind() == http2.FrameData:
-		s.spend(f.length())
+		s.window -= int64(f.length())
+		c.window -= int64(f.length())
 	case f.kind() == http2.FrameSettings && f.has(http2.FlagSettingsAck):
 		s.unacked--
 		c.unacked--
@@ -117,25 +120,27 @@ func (s *side) follow(f frame) {
 
 func goAwayCode(f frame) http2.ErrCode { return http2.ErrCode(uint31(f.payload()[4:])) }
 
-func (s *side) spend(bytes int) {
-	s.window -= int64(bytes)
-	s.shared.window -= int64(bytes)
-}
-
-// translate adds to out what the client of a split connection gets for a frame. It returns false if it needs window.
-func (s *side) translate(f frame, out *buffer) bool {
+// translate adds to out what the client of a split connection gets for a frame, or holds it.
+func (s *side) translate(f frame, out *buffer) {
 	switch c, kind := s.shared, f.kind(); {
 	case kind == http2.FrameData:
-		return s.translateData(f, out)
+		s.translateData(f, out)
+	case kind == http2.FrameHeaders && c.held.byID[f.stream()] != nil:
+		var trailers buffer
+		trailers.addHeaders(f, s.responses.fields)
+		c.held.add(s, trailers.data, 0)
+		trailers.drop(len(trailers.data))
 	case kind == http2.FrameHeaders:
 		out.addHeaders(f, s.responses.fields)
+	case kind == http2.FrameRSTStream && c.held.byID[f.stream()] != nil && c.streams[f.stream()] == nil:
+		c.held.add(s, f, 0) // the response is complete, and the reset only ends the request
+	case kind == http2.FrameRSTStream:
+		c.held.remove(f.stream())
+		out.add(f)
 	case kind == http2.FrameGoAway:
 		c.goAway(s, uint31(f.payload()), goAwayCode(f), out)
 	case kind == http2.FrameSettings && f.has(http2.FlagSettingsAck):
-		s.unacked--
-		for ; c.unacked > max(c.first.owedAcks(), c.second.owedAcks()); c.unacked-- {
-			out.add(f)
-		}
+		s.unacked-- // settle acknowledges
 	case kind == http2.FrameSettings && s == c.second:
 	case kind == http2.FrameWindowUpdate && f.stream() == 0 && s.withheld > 0:
 		credit := uint31(f.payload())
@@ -146,30 +151,6 @@ func (s *side) translate(f frame, out *buffer) bool {
 	default:
 		out.add(f)
 	}
-	return true
-}
-
-func (s *side) owedAcks() int {
-	if !s.open {
-		return 0
-	}
-	return s.unacked
-}
-
-// translateData adds as much of a DATA frame as the window allows. Neither server pads its frames.
-func (s *side) translateData(f frame, out *buffer) bool {
-	rest := f.payload()[s.sent:]
-	n := int(min(int64(len(rest)), s.shared.window))
-	s.spend(n)
-	if n < len(rest) {
-		if s.sent += n; n > 0 {
-			out.addFrame(http2.FrameData, 0, f.stream(), rest[:n])
-		}
-		return false
-	}
-	s.sent = 0
-	out.addFrame(http2.FrameData, http2.Flags(f[4]), f.stream(), rest)
-	return true
 }
 
 // goAway handles a server's announcement that it serves no stream after last.

@@ -1,0 +1,157 @@
+package demux
+
+import (
+	"container/list"
+
+	"golang.org/x/net/http2"
+)
+
+// heldStream is the output of a stream that waits for the client's connection window. Its first frame is DATA.
+type heldStream struct {
+	id     uint32
+	side   *side
+	frames []byte // translated already
+	sent   int    // of the first frame's payload
+	data   int64  // payload that has yet to be sent
+	place  *list.Element
+}
+
+// heldStreams are the streams that wait. Their frames are kept here, so that a server's other frames can pass them.
+type heldStreams struct {
+	byID  map[uint32]*heldStream
+	order list.List // of *heldStream, in the order of their turns
+	bytes int       // the memory of all
+}
+
+func (h *heldStreams) empty() bool { return h.order.Len() == 0 }
+
+// add queues frames behind those of their stream. They contain data bytes of DATA payload.
+func (h *heldStreams) add(s *side, frames []byte, data int) {
+	id := frame(frames).stream()
+	stream := h.byID[id]
+	if stream == nil {
+		if h.byID == nil {
+			h.byID = make(map[uint32]*heldStream)
+		}
+		stream = &heldStream{id: id, side: s}
+		h.byID[id], stream.place = stream, h.order.PushBack(stream)
+		h.bytes += heldStreamBytes
+	}
+	stream.frames = append(stream.frames, frames...)
+	stream.data += int64(data)
+	s.held += int64(data)
+	h.bytes += len(frames)
+}
+
+// remove forgets a stream, with whatever it has left.
+func (h *heldStreams) remove(id uint32) {
+	stream := h.byID[id]
+	if stream == nil {
+		return
+	}
+	stream.side.held -= stream.data
+	h.bytes -= heldStreamBytes + len(stream.frames)
+	h.order.Remove(stream.place)
+	if delete(h.byID, id); h.empty() {
+		h.byID = nil // a map never shrinks
+	}
+}
+
+// sendData adds as much of a DATA frame to out as the window allows, from an offset in its payload. It returns how much
+// that was, and whether it was all. Neither server pads its frames.
+func (c *shared) sendData(f frame, from int, out *buffer) (n int, all bool) {
+	rest := f.payload()[from:]
+	n = int(min(int64(len(rest)), c.window))
+	c.window -= int64(n)
+	switch {
+	case n == len(rest):
+		out.addFrame(http2.FrameData, http2.Flags(f[4]), f.stream(), rest)
+	case n > 0:
+		out.addFrame(http2.FrameData, 0, f.stream(), rest[:n])
+	}
+	return n, n == len(rest)
+}
+
+// translateData sends a server's DATA frame, and holds what does not fit.
+func (s *side) translateData(f frame, out *buffer) {
+	c := s.shared
+	s.window -= int64(f.length())
+	if c.held.byID[f.stream()] != nil || !c.held.empty() && f.length() > 0 { // those that wait go first
+		c.held.add(s, f, f.length())
+	} else if n, all := c.sendData(f, 0, out); !all {
+		c.held.add(s, f, f.length()-n)
+		c.held.byID[f.stream()].sent = n
+	}
+}
+
+// mayRelease reports whether release has anything to send.
+func (c *shared) mayRelease() bool { return !c.held.empty() && c.window > 0 }
+
+// release adds to out the held frames that the window allows. The streams take turns, one DATA frame each.
+func (c *shared) release(out *buffer) {
+	for c.mayRelease() {
+		stream := c.held.order.Front().Value.(*heldStream)
+		f := frame(stream.frames)
+		n, all := c.sendData(f, stream.sent, out)
+		stream.sent += n
+		stream.data -= int64(n)
+		stream.side.held -= int64(n)
+		if !all {
+			break
+		}
+		end := frameHeaderBytes + f.length()
+		for end < len(f) && (f[end:].kind() != http2.FrameData || f[end:].length() == 0) {
+			next := end + frameHeaderBytes + f[end:].length()
+			out.add(f[end:next])
+			end = next
+		}
+		stream.frames, stream.sent = f[end:], 0
+		c.held.bytes -= end
+		if c.held.order.MoveToBack(stream.place); len(stream.frames) == 0 {
+			c.held.remove(stream.id)
+		}
+	}
+}
+
+// settle tells the client and the servers what follows from a change of the window or of the held frames.
+func (c *shared) settle(out *buffer) {
+	if c.shrunk && !c.held.empty() {
+		return // what is held may exceed the new stream window, so it must arrive before the acknowledgement
+	}
+	for ; c.unacked > max(c.first.owedAcks(), c.second.owedAcks()); c.unacked-- {
+		out.addFrame(http2.FrameSettings, http2.FlagSettingsAck, 0, nil)
+	}
+	c.shrunk = c.shrunk && c.unacked > 0
+	c.first.updateWindow()
+	c.second.updateWindow()
+}
+
+func (s *side) owedAcks() int {
+	if !s.open {
+		return 0
+	}
+	return s.unacked
+}
+
+// updateWindow raises the server's connection window to the client's, but with its held DATA to creditBytes at most.
+func (s *side) updateWindow() {
+	has := s.window + s.held
+	if more := min(s.shared.window, creditBytes) - has; more > 0 && has < creditBytes/2 && s.open {
+		s.window += more
+		s.inbox.addNumbers(http2.FrameWindowUpdate, 0, uint32(more))
+		s.shared.changed.Broadcast()
+	}
+}
+
+// awaitSpace waits while heldBytesMax is exceeded.
+func (c *shared) awaitSpace() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.starved++
+	c.changed.Broadcast()
+	for c.held.bytes > heldBytesMax && c.err == nil {
+		c.changed.Wait()
+	}
+	c.starved--
+	return c.err
+}
