@@ -11,8 +11,15 @@ import (
 	"troupe/actors"
 )
 
-// waitingBound limits one lane of all workers together. It lets a thousand clients log in at once after a restart.
-var waitingBound = actors.Bound{Messages: 1024, Bytes: 4 << 20}
+// waitingBound limits one lane of all workers together. Further callers wait for space there.
+var waitingBound = actors.Bound{Messages: 4096, Bytes: 4 << 20}
+
+// Any number of callers may wait, but their names and passwords above inputBytesFree may take only inputBytesMax in all.
+// Otherwise strangers could fill the memory for requests with logins that wait.
+const (
+	inputBytesFree = 1 << 10
+	inputBytesMax  = 4 << 20
+)
 
 // New passwords overtake logins, so that root can change one during a flood.
 const (
@@ -44,7 +51,7 @@ func (j *job) Abort(err error) {
 	j.reply.Fail(err)
 }
 
-// worker is one actor of the pool. It runs one computation per turn, and its mailbox is the only queue.
+// worker is one actor of the pool. It runs one computation per turn.
 type worker struct {
 	client *Client
 	ref    actors.Ref[message]
@@ -54,7 +61,7 @@ type worker struct {
 
 func (c *Client) spawnWorkers(sys *actors.System) error {
 	n := c.cfg.Workers
-	lane := actors.Reject[message](actors.Bound{
+	lane := actors.Block[message](actors.Bound{
 		Messages: max(1, waitingBound.Messages/n), Bytes: waitingBound.Bytes / int64(n)})
 	policy := actors.Lanes(lane, lane)
 	for i := range n {
@@ -73,15 +80,11 @@ func (c *Client) spawnWorkers(sys *actors.System) error {
 	return nil
 }
 
-// submit gives a job to the worker that has the fewest.
+// submit gives a job to the worker that has the fewest, and waits for space in its mailbox.
 func (c *Client) submit(lane actors.Lane, j *job) {
 	j.worker = slices.MinFunc(c.workers, func(a, b *worker) int { return cmp.Compare(a.pending.Load(), b.pending.Load()) })
 	j.worker.pending.Add(1)
-	switch err := j.worker.ref.Tell(lane, j); {
-	case errors.Is(err, actors.ErrFull):
-		c.rejected.Inc()
-		j.Abort(ErrTooManyLogins)
-	case err != nil:
+	if err := j.worker.ref.Offer(j.ctx, lane, j); err != nil {
 		j.Abort(err)
 	}
 }
@@ -89,6 +92,13 @@ func (c *Client) submit(lane actors.Lane, j *job) {
 // compute runs a function on the pool; bytes is the size of its input. After an error the function may still be
 // running, so the caller must not read its results.
 func (c *Client) compute(ctx context.Context, lane actors.Lane, bytes int, run func()) error {
+	if bytes > inputBytesFree {
+		defer c.inputBytes.Add(-int64(bytes))
+		if c.inputBytes.Add(int64(bytes)) > inputBytesMax {
+			c.rejected.Inc()
+			return ErrTooManyLogins
+		}
+	}
 	j := &job{ctx: ctx, bytes: bytes, run: run, reply: actors.NewReply[struct{}]()}
 	c.submit(lane, j)
 	_, err := actors.Await(ctx, j.worker.ref, j.reply)

@@ -52,6 +52,7 @@ type Client struct {
 	simple             *simpleTokens
 	jwt                *jwtTokens // nil with simple tokens
 	stopping           atomic.Bool
+	inputBytes         atomic.Int64 // of the callers that count against inputBytesMax
 	computed, rejected prometheus.Counter
 }
 
@@ -82,7 +83,7 @@ func (c *Client) registerMetrics() {
 		Name: "troupe_auth_bcrypt_total", Help: "Passwords checked or hashed.",
 	})
 	c.rejected = metrics.NewCounter(prometheus.CounterOpts{
-		Name: "troupe_auth_bcrypt_rejected_total", Help: "Logins and password changes rejected because too many waited.",
+		Name: "troupe_auth_bcrypt_rejected_total", Help: "Logins rejected because too many long ones waited.",
 	})
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "troupe_auth_bcrypt_pending", Help: "Logins and password changes that run or wait for bcrypt.",

@@ -3,10 +3,13 @@ package authactor
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -14,6 +17,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"troupe/actors"
+	"troupe/proto"
 )
 
 func TestLogin_Refusals(t *testing.T) {
@@ -103,7 +107,10 @@ func TestActor_Flood(t *testing.T) {
 		submit(impatient, loginLane, "abandoned")
 	}
 	submit(t.Context(), loginLane, "patient")
-	m.login("alice", "pw", ErrTooManyLogins)
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, _, err := m.Login(gone, m, "alice", "pw")
+	check(t, err, context.Canceled)
 	submit(t.Context(), hashLane, "hash")
 	if len(ran) != 0 || m.reads != 0 || m.pending() == 0 {
 		t.Fatalf("ran %q, %d read rounds, busy %t", ran, m.reads, m.pending() > 0)
@@ -115,6 +122,42 @@ func TestActor_Flood(t *testing.T) {
 	if !slices.Equal(ran, []string{"hash", "patient"}) || m.pending() > 0 {
 		t.Errorf("ran %q, busy %t", ran, m.pending() > 0)
 	}
-	_, err, _ := last.Poll()
+	_, err, _ = last.Poll()
 	check(t, err, actors.ErrStopped)
+}
+
+func TestLogin_AnyNumberOfCallersWaitButTheirBytesAreBounded(t *testing.T) {
+	policy, _ := newTestMember(t, Config{}).cfg.State()
+	synctest.Test(t, func(t *testing.T) {
+		c, err := Spawn(actors.NewSystem(actors.Config{}), Config{Workers: 1, BcryptCost: bcrypt.MinCost,
+			State:   func() (*Policy, proto.Index) { return policy, 1 },
+			CatchUp: func(context.Context, proto.Index) error { return nil }})
+		check(t, err, nil)
+		defer func() { check(t, c.Stop(t.Context()), nil) }()
+		var callers sync.WaitGroup
+		var ran atomic.Int64
+		call := func(ctx context.Context, bytes int, run func(), want error) {
+			callers.Go(func() {
+				if err := c.compute(ctx, loginLane, bytes, run); !errors.Is(err, want) {
+					t.Errorf("got %v, want %v", err, want)
+				}
+			})
+		}
+		busy := make(chan struct{})
+		call(t.Context(), inputBytesMax, func() { <-busy }, nil)
+		synctest.Wait()
+		call(t.Context(), inputBytesFree+1, nil, ErrTooManyLogins)
+		impatient, leave := context.WithCancel(t.Context())
+		for range waitingBound.Messages {
+			call(t.Context(), inputBytesFree, func() { ran.Add(1) }, nil)
+			call(impatient, 1, func() { t.Error("a caller that has gone was checked") }, context.Canceled)
+		}
+		synctest.Wait()
+		leave()
+		close(busy)
+		callers.Wait()
+		if ran.Load() != int64(waitingBound.Messages) || c.inputBytes.Load() != 0 {
+			t.Errorf("%d were checked, and %d bytes stay counted", ran.Load(), c.inputBytes.Load())
+		}
+	})
 }

@@ -61,6 +61,16 @@ func fillRequests(t *testing.T, e *edge, kind admission.Kind, left int64) (relea
 	return r.Release
 }
 
+// fillQueue takes all the space for requests that wait, as another client. The share of the kind must be full.
+func fillQueue(t *testing.T, e *edge, kind admission.Kind) (release func()) {
+	t.Helper()
+	r := e.admission.Session(t.Context()).Reservation(kind)
+	if err := r.Buffer(budgetBytesDefault); err != nil || gateShown(e, "queued_bytes") == 0 {
+		t.Fatalf("the queue was not filled: %v", err)
+	}
+	return r.Release
+}
+
 // reserved returns the reservation of a response.
 func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
 	credit := g.Credit(context.Background(), admission.Response)

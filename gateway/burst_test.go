@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"troupe/gateway/internal/conn"
 )
 
 // The silent ones make room, one for each new connection, and it is counted and said.
 func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
 	const kind = "half_open_connection"
-	e := newReadyEdge(t, nil)
-	for range conn.PendingMax + 3 {
+	const limit = 1024
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Pending = limit })
+	e.SetReady()
+	for range limit + 3 {
 		say(t, e.addr, "")
 	}
 	for range 2 { // not more than the first: he who says nothing goes before he who comes

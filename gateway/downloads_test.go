@@ -22,8 +22,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/actors/actorstest"
-	"troupe/gateway/internal/rpcerr"
-	"troupe/storeactor"
 )
 
 // dialNarrow gives a connection with windows of 64 KiB, which do not grow, and tells its address.
@@ -92,29 +90,29 @@ func TestSnapshot_ClientsThatNeverReadDoNotLockOutBackups(t *testing.T) {
 		}
 		read = append(read, r.Blob...)
 	}
-	refused := 0
 	newcomer, _ := begin()
-	first, err := newcomer.Recv()
-	for ; err != nil; first, err = newcomer.Recv() {
-		wantStatus(t, err, codes.ResourceExhausted, status.Convert(rpcerr.Status(storeactor.ErrSnapshotsOpen)).Message())
-		if refused++; refused == 20 {
-			t.Fatal("no newcomer is let in")
+	admitted := make(chan struct{})
+	go func() {
+		_, _ = newcomer.Header() // Recv reports a failure
+		close(admitted)
+	}()
+	for tries := 0; !strings.Contains(e.log.String(), "client does not read its snapshot"); tries++ {
+		if tries == 30 {
+			t.Fatal("no download makes room")
 		}
-		clock.Advance(10 * time.Second) // the silent one may have been filling its window until now
-		for range 16 {                  // more than the windows hold
+		clock.Advance(3 * time.Second)
+		for range 16 { // more than the windows hold
 			take()
 		}
-		newcomer, _ = begin()
 	}
-	if refused == 0 {
-		t.Error("a newcomer was let in although all had just moved")
+	receive(t, admitted)
+	first, err := newcomer.Recv()
+	if err != nil {
+		t.Fatal(err)
 	}
-	wantPage(t, e, "/metrics", fmt.Sprintf(`troupe_gateway_rejected_total{kind="snapshot"} %d`, refused),
+	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="snapshot"} 0`,
 		`troupe_gateway_open{kind="snapshot"} 2`, `troupe_gateway_open_bound{kind="snapshot"} 2`)
 	log := e.log.String()
-	if !strings.Contains(log, `"kind":"snapshot"`) {
-		t.Error("the log does not tell of the refusals")
-	}
 	said := fmt.Sprintf(`"remote":%q`, address())
 	if strings.Count(log, "client does not read its snapshot") != 1 || !strings.Contains(log, said) {
 		t.Errorf("the log does not tell once that the download of %s made room", address())

@@ -90,6 +90,7 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 	eventually(t, "the body is read", func() bool {
 		return e.admission.Used(admission.JSONBody)-filled == int64(len(large))
 	})
+	fillQueue(t, e, admission.JSONBody)
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
@@ -118,6 +119,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	if n := e.admission.Used(admission.JSONBody) - filled; n < objects*jsonapi.ObjectBytes {
 		t.Errorf("%d bytes are counted", n)
 	}
+	fillQueue(t, e, admission.JSONBody)
 	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
 	close(letGo)
 	answer, err := http.ReadResponse(bufio.NewReader(hoarder), nil)

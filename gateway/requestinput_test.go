@@ -14,7 +14,7 @@ import (
 )
 
 // The number of calls bounds no memory: what large requests hold until they are answered is bounded together. Beyond it
-// more are refused, and everything that is small passes.
+// and its queue, more are refused, and everything that is small passes.
 func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
 	e := newReadyEdge(t, nil)
@@ -27,6 +27,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 		first <- err
 	}()
 	eventually(t, "the first is in flight", func() bool { return e.admission.Used(admission.Request) > size })
+	fillQueue(t, e, admission.Request)
 
 	_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
@@ -67,6 +68,7 @@ func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
 	e := newReadyEdge(t, nil)
 	release := fillRequests(t, e, admission.Control, 0)
+	fillQueue(t, e, admission.Control)
 	refused := openWatch(t, e, make([]byte, size))
 	e.watched(t)
 	_, err := refused.Recv()
@@ -128,6 +130,7 @@ func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
 	}
 	kv := pb.NewKVClient(e.conn)
 	release := fillRequests(t, e, admission.Request, 0)
+	fillQueue(t, e, admission.Request)
 	_, err := kv.Txn(within(t), large)
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := kv.Txn(within(t), small); err != nil {

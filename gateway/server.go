@@ -237,7 +237,7 @@ func New(cfg Config) (*Server, error) {
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
 	s.http = httpserver.Factory{Admission: admitter, Lifetime: s.pageLife, Pace: httpserver.DefaultPace,
 		StreamsMax: cfg.ConcurrentStreamsMax, Log: cfg.Log}
-	s.conns.NewSession, s.conns.UserTimeout = s.newConnection, cfg.KeepaliveTimeout
+	s.conns.NewSession = s.newConnection
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
 	}
@@ -287,8 +287,9 @@ func (s *Server) setUpAPI() {
 // sharedOptions let clients ping as they like. etcd enforces no keepalive policy on a TLS port that also serves HTTP,
 // so clients and proxies that have only met such a port may never have had to obey one.
 func (s *Server) sharedOptions() []grpc.ServerOption {
-	return append(s.options(), grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
-		MinTime: time.Nanosecond, PermitWithoutStream: true})) // 0 would mean 5 minutes
+	return append(s.options(), grpc.StaticConnWindowSize(windowBytes), // as demux requires
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime: time.Nanosecond, PermitWithoutStream: true})) // 0 would mean 5 minutes
 }
 
 // options are the options of the gRPC server. Buffers, workers and the shared write buffer belong together: measured,
@@ -301,7 +302,7 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.ReadBufferSize(connectionBufferBytes),
 		grpc.WriteBufferSize(connectionBufferBytes),
 		grpc.StaticStreamWindowSize(windowBytes),
-		grpc.StaticConnWindowSize(windowBytes),
+		grpc.StaticConnWindowSize(connectionWindowBytes),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(s.receivedBytesMax()),
 		grpc.MaxSendMsgSize(math.MaxInt32),

@@ -46,6 +46,9 @@ type budget struct {
 	max [shares]int64
 	// large is the size above which a response is bulk, and allowance a session's part of the reserve.
 	large, allowance int64
+	// queuedBytesMax bounds queuedBytes, the size of the requests that wait for their share.
+	queuedBytesMax int64
+	queuedBytes    atomic.Int64
 	// wake ticks the actor.
 	wake func()
 
@@ -69,6 +72,7 @@ func (b *budget) divide(bytes int64) {
 		}
 	}
 	b.large, b.allowance = bytes/256, bytes/8192
+	b.queuedBytesMax = max(bytes/2, requestBytesMin)
 }
 
 func (b *budget) shareOf(kind Kind, bytes int64) share {
@@ -118,4 +122,7 @@ func (b *budget) count(kind Kind, change int64) {
 
 func (b *budget) responseBytes() int64 { return b.byKind[Response].Load() + b.byKind[Watch].Load() }
 
-func (b *budget) waiting() int64 { return b.queued[responses].Load() + b.queued[bulk].Load() }
+func (b *budget) responsesQueued() int64 { return b.queued[responses].Load() + b.queued[bulk].Load() }
+
+// awaited reports whether anybody may be waiting for memory. A request counts its bytes before it is queued.
+func (b *budget) awaited() bool { return b.responsesQueued() > 0 || b.queuedBytes.Load() > 0 }

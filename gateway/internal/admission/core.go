@@ -15,7 +15,7 @@ const (
 	// readsQueuedMax bounds the reads queued for one share, beyond the first of each session, so that they do not use up
 	// Limits.Requests. Queued watches are bounded by Limits.Streams.
 	readsQueuedMax = 4096
-	// waitMax is how long a read waits while its queue does not move. It leaves time to evict stalled clients.
+	// waitMax is how long a read or a request waits while its queue does not move. It leaves time to evict stalled clients.
 	waitMax = 30 * time.Second
 )
 
@@ -52,10 +52,11 @@ type core struct {
 	granted  [shares]time.Time // when a waiter was last served
 	armed    bool
 
-	snapshots *Limit
-	downloads []*Download
-	drains    []drain
-	out       effects
+	snapshots     *Limit
+	downloads     []*Download // those that have a slot
+	nextDownloads []*Download // those that wait, in order of arrival
+	drains        []drain
+	out           effects
 }
 
 type queueKey struct {
@@ -77,6 +78,7 @@ func (c *core) step(now time.Time, batch ...message) effects {
 	for again := true; again; {
 		again = c.grant(now)
 	}
+	c.startDownloads(now)
 	c.drains = slices.DeleteFunc(c.drains, func(d drain) bool {
 		done := d.count.Load() == 0
 		if done {
@@ -84,7 +86,8 @@ func (c *core) step(now time.Time, batch ...message) effects {
 		}
 		return done
 	})
-	if !c.armed && (len(c.queues) > 0 || c.budget.overdrawn[responses].Load() || c.budget.overdrawn[bulk].Load()) {
+	waiting := len(c.queues) > 0 || len(c.nextDownloads) > 0
+	if !c.armed && (waiting || c.budget.overdrawn[responses].Load() || c.budget.overdrawn[bulk].Load()) {
 		c.armed, c.out.arm = true, true
 	}
 	return c.out
@@ -118,7 +121,7 @@ func (c *core) grant(now time.Time) (served bool) {
 	return served
 }
 
-// waiter asks for memory for a response.
+// waiter asks for memory for a request or a response.
 type waiter struct {
 	reply       reply
 	reservation *Reservation
@@ -162,13 +165,17 @@ func (c *core) countQueued(w *waiter, change int) {
 	}
 }
 
-// expire refuses the reads that have waited too long, and forgets empty queues.
+// expire refuses the reads and requests that have waited too long, and forgets empty queues.
 func (c *core) expire(now time.Time) {
 	for key, queue := range c.queues {
 		for e := queue.Front(); e != nil && now.Sub(c.granted[key.share]) >= waitMax; {
 			w := e.Value.(*waiter)
 			e = e.Next()
-			if w.reservation.kind == Response && now.Sub(w.since) >= waitMax {
+			switch kind := w.reservation.kind; {
+			case now.Sub(w.since) < waitMax:
+			case kind < Response:
+				c.dequeue(w, ErrTooManyCalls)
+			case kind == Response:
 				c.dequeue(w, ErrTooManyAnswers)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/gateway/internal/conn"
-	"troupe/storeactor"
 )
 
 const (
@@ -318,7 +317,7 @@ func TestCore_TheDownloadStalledLongestLosesItsSlot(t *testing.T) {
 	bad, worse := w.download(downloadStallMax), w.download(time.Hour)
 	first, second, third := w.download(0), w.download(0), w.download(0)
 	want := []eviction{{download: worse, stalled: time.Hour}, {download: bad, stalled: downloadStallMax}}
-	if !slices.Equal(w.evicted, want) || !errors.Is(w.answers[third.reply], storeactor.ErrSnapshotsOpen) {
+	if _, answered := w.answers[third.reply]; !slices.Equal(w.evicted, want) || answered {
 		t.Fatalf("evicted %v; the third got %v", w.evicted, w.answers[third.reply])
 	}
 	w.step(downloadCancelled{second})
@@ -329,10 +328,59 @@ func TestCore_TheDownloadStalledLongestLosesItsSlot(t *testing.T) {
 	if w.step(downloadCancelled{first}); !w.granted(first.reply) {
 		t.Fatal("the successor did not get the slot")
 	}
-	for _, d := range []*Download{copying, slow, bad, first} {
+	if w.step(downloadClosed{copying}); !w.granted(third.reply) {
+		t.Fatal("the third did not get the next slot")
+	}
+	for _, d := range []*Download{slow, bad, first, third} {
 		w.step(downloadClosed{d})
 	}
 	if open := w.Limits.Snapshots.Open(); open != 0 || len(w.core.downloads) != 0 {
 		t.Errorf("%d slots are lost", open)
+	}
+}
+
+func TestCore_ADownloadThatStallsLaterLosesItsSlotToOneThatWaits(t *testing.T) {
+	w := newWorld()
+	for range w.Limits.Snapshots.Max {
+		w.download(1)
+	}
+	w.download(0)
+	if w.pass(downloadStallMax - checkInterval); len(w.evicted) != 0 {
+		t.Fatalf("evicted %v early", w.evicted)
+	}
+	if w.pass(time.Hour); len(w.evicted) != 1 {
+		t.Errorf("evicted %v for one download", w.evicted)
+	}
+}
+
+func TestCore_ARequestIsRefusedOnlyIfItsQueueStandsStill(t *testing.T) {
+	w := newWorld()
+	hoard := w.open().Reservation(Request)
+	hoard.Admit(gib)
+	queue := func() *waiter {
+		r := w.open().Reservation(Request)
+		if err := r.Buffer(gib / 4); err != nil {
+			t.Fatal(err)
+		}
+		m := &waiter{reply: make(reply), reservation: &r, bytes: gib / 4}
+		w.step(m)
+		return m
+	}
+	first, second := queue(), queue()
+	if third := w.open().Reservation(Request); !errors.Is(third.Buffer(mib), ErrTooManyCalls) {
+		t.Error("more than half the budget is queued")
+	}
+	w.pass(waitMax - checkInterval)
+	if w.release(&waiter{reservation: &hoard}); !w.granted(first.reply) {
+		t.Fatal("the first did not get the memory")
+	}
+	if w.pass(waitMax - checkInterval); len(w.answers) != 1 {
+		t.Fatal("the second was answered although the queue has moved")
+	}
+	if w.pass(checkInterval); !errors.Is(w.answers[second.reply], ErrTooManyCalls) {
+		t.Errorf("the second got %v", w.answers[second.reply])
+	}
+	if second.reservation.Release(); w.budget.queuedBytes.Load() != 0 {
+		t.Errorf("%d bytes stay queued", w.budget.queuedBytes.Load())
 	}
 }

@@ -10,9 +10,10 @@
 //
 // # The actor
 //
-// While nobody is queued, handlers reserve and release on shared counters and the actor sleeps. A request that does
-// not fit is refused, because it is already in memory. A response that does not fit is queued by the actor, which
-// serves the session that holds least first. While memory is short, it also evicts clients that do not read.
+// While nobody is queued, handlers reserve and release on shared counters and the actor sleeps. A request or response
+// that does not fit is queued by the actor, which serves the session that holds least first. A queued request is in
+// memory already, though not decoded, so those are refused beyond half the budget's size. While memory is short, the
+// actor also evicts clients that do not read.
 //
 // The actor publishes the length of a queue before it reads the counters, and a handler updates the counters before it
 // reads that length and ticks the actor, so no wake-up is lost. Ticks take no space in the mailbox; all other senders

@@ -9,7 +9,8 @@ import (
 
 // Limits bound calls and connections by kind, so that a flood of one kind cannot shut out another.
 type Limits struct {
-	Requests  Limit // KV calls, logins, and whatever has no other limit
+	Requests  Limit // KV calls, and whatever has no other limit
+	Logins    Limit // which wait for bcrypt, and must not shut out the clients that have a token
 	Operators Limit // Maintenance, Cluster and Auth calls
 	Leases    Limit // Lease calls and streams
 	Turns     Limit // Lock and Campaign calls, which must not shut out the calls that end their wait
@@ -28,16 +29,22 @@ const (
 	// Refusals that have no Limit are counted under these kinds.
 	connectionCallsKind = "connection_stream"
 	halfOpenKind        = "half_open_connection"
+	// queuedKind names the bytes of the requests that wait for their share.
+	queuedKind = "queued_bytes"
 	// descriptorsReserved are left to the WAL, the database, snapshots and peers.
 	descriptorsReserved = 128
+	// httpConnectionsMin is the limit of other HTTP connections while a larger one would take descriptors from gRPC.
+	httpConnectionsMin = 1024
 )
 
-// setLimits sizes the limits for ten thousand clients with ten streams each. A call or an idle stream costs about
-// 20 KiB, a gRPC connection 40 KiB, and a JSON watch with its connection 75 KiB.
+// setLimits sizes the limits for ten thousand clients with ten streams each, which may all start at once: log in,
+// list the members, ask for /version. A call or an idle stream costs about 20 KiB, a gRPC connection 40 KiB, and a JSON
+// watch with its connection 75 KiB.
 func (g *Gateway) setLimits(descriptors int64) {
 	g.Limits = Limits{
 		Requests:           Limit{gateway: g, Name: "request", Max: 32 << 10},
-		Operators:          Limit{gateway: g, Name: "operator_request", Max: 1 << 10},
+		Logins:             Limit{gateway: g, Name: "login", Max: 32 << 10},
+		Operators:          Limit{gateway: g, Name: "operator_request", Max: 32 << 10},
 		Leases:             Limit{gateway: g, Name: "lease_request", Max: 64 << 10},
 		Turns:              Limit{gateway: g, Name: "turn", Max: 16 << 10},
 		Streams:            Limit{gateway: g, Name: "stream", Max: 128 << 10},
@@ -46,12 +53,13 @@ func (g *Gateway) setLimits(descriptors int64) {
 		CallsPerConnection: 16 << 10,
 		GRPC:               conn.Limit{Evicting: g.IdleEvicted, Name: "grpc_connection", Max: 32 << 10},
 		JSON:               conn.Limit{Evicting: g.IdleEvicted, Name: "json_connection", Max: 32 << 10},
-		HTTP:               conn.Limit{Evicting: g.IdleEvicted, Name: "http_connection", Max: 1 << 10},
+		HTTP:               conn.Limit{Evicting: g.IdleEvicted, Name: "http_connection", Max: 16 << 10},
 		Metrics:            conn.Limit{Evicting: g.IdleEvicted, Name: "metrics_connection", Max: 256},
 		Pending:            conn.PendingMax,
 	}
 	if l := &g.Limits; descriptors > 0 {
 		// These connections stay until they are evicted, which must begin before the descriptors run out.
+		l.HTTP.Max = min(l.HTTP.Max, max(descriptors/16, httpConnectionsMin))
 		for _, limit := range []*int64{&l.JSON.Max, &l.HTTP.Max, &l.Pending} {
 			*limit = min(*limit, descriptors/4)
 		}

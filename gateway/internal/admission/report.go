@@ -17,13 +17,14 @@ type Usage struct {
 // Usage lists the call limits, and the bytes of requests by kind.
 func (g *Gateway) Usage() (all []Usage) {
 	l := &g.Limits
-	for _, l := range []*Limit{&l.Requests, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots, &l.HTTP2} {
+	for _, l := range []*Limit{&l.Requests, &l.Logins, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots,
+		&l.HTTP2} {
 		all = append(all, Usage{l.Name, l.Open(), l.Max})
 	}
 	for kind := range Response {
 		all = append(all, Usage{kindNames[kind], g.Used(kind), g.Bound(kind)})
 	}
-	return all
+	return append(all, Usage{queuedKind, g.budget.queuedBytes.Load(), g.budget.queuedBytesMax})
 }
 
 // Used returns the bytes reserved for a kind.
@@ -41,7 +42,7 @@ type Stats struct {
 
 // Stats returns the current numbers.
 func (g *Gateway) Stats() Stats {
-	return Stats{g.budget.responseBytes(), g.budget.highWater.Load(), g.budget.waiting(), g.refused.Load()}
+	return Stats{g.budget.responseBytes(), g.budget.highWater.Load(), g.budget.responsesQueued(), g.refused.Load()}
 }
 
 func (g *Gateway) registerMetrics(cfg Config) {
@@ -62,7 +63,8 @@ func (g *Gateway) registerMetrics(cfg Config) {
 	gauge("troupe_gateway_answer_bytes_bound", "The gateway's memory budget.", nil, func() int64 { return cfg.Bytes })
 	gauge("troupe_gateway_answer_bytes_high_water", "The peak of troupe_gateway_answer_bytes_in_flight.", nil,
 		g.budget.highWater.Load)
-	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil, g.budget.waiting)
+	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil,
+		g.budget.responsesQueued)
 	limit := func(kind string, open, bound func() int64) prometheus.Counter {
 		gauge("troupe_gateway_open", "Calls, connections and bytes in use, by kind.", prometheus.Labels{"kind": kind}, open)
 		gauge("troupe_gateway_open_bound", "The limit of troupe_gateway_open.", prometheus.Labels{"kind": kind}, bound)

@@ -1,6 +1,8 @@
 package admission
 
 import (
+	"context"
+	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -11,19 +13,60 @@ type Reservation struct {
 	session *Session
 	kind    Kind
 	// The session's lock guards these.
-	share share
-	bytes int64
+	share  share
+	bytes  int64
+	queued int64 // what it counts for in budget.queuedBytes; then bytes is 0
 
 	progress progress
 }
 
-// Admit grows the reservation of a request to bytes. If it returns false, the request must be refused.
-func (r *Reservation) Admit(bytes int64) bool {
-	ok := r.grow(bytes, false)
-	if g := r.session.gateway; !ok {
+// Admit grows the reservation of a request to bytes, if that is possible without waiting.
+func (r *Reservation) Admit(bytes int64) bool { return r.grow(bytes, false) }
+
+// Buffer accounts for the bytes of a request that have arrived, without waiting. If its share is full, the request
+// counts as queued instead, and the caller must not decode it before Await. It fails with ErrTooManyCalls if the queue
+// is full too.
+func (r *Reservation) Buffer(bytes int64) error {
+	if r.Admit(bytes) {
+		return nil
+	}
+	return r.enqueue(bytes)
+}
+
+// enqueue moves a request from its share to budget.queuedBytes.
+func (r *Reservation) enqueue(bytes int64) error {
+	s, b := r.session, &r.session.gateway.budget
+	s.mu.Lock()
+	r.resize(0) // or requests that grow could deadlock
+	others := b.queuedBytes.Add(bytes) - bytes
+	r.queued = bytes
+	s.mu.Unlock()
+	if others >= b.queuedBytesMax {
+		r.Release()
+		s.gateway.reject(kindNames[r.kind], s.gateway.Bound(r.kind))
+		return ErrTooManyCalls
+	}
+	return nil
+}
+
+// Await grows the reservation of a request to bytes, and waits if its share is full. It fails with the context's
+// cause, with actors.ErrStopped, or with ErrTooManyCalls if the queue is full or does not move.
+func (r *Reservation) Await(ctx context.Context, bytes int64) error {
+	if r.Admit(bytes) {
+		return nil
+	}
+	if err := r.enqueue(bytes); err != nil {
+		return err
+	}
+	g, w := r.session.gateway, &waiter{reply: make(reply, 1), reservation: r, bytes: bytes}
+	err := g.ask(ctx, w, w.reply, cancelled{w})
+	if err != nil {
+		r.Release()
+	}
+	if errors.Is(err, ErrTooManyCalls) {
 		g.reject(kindNames[r.kind], g.Bound(r.kind))
 	}
-	return ok
+	return err
 }
 
 // grow makes the reservation at least bytes, if that fits. Only the head of a queue may pass those that are queued.
@@ -75,10 +118,14 @@ func (r *Reservation) record(to share, bytes int64) {
 	s.held[to].Add(bytes - kept)
 	b.count(r.kind, bytes-r.bytes)
 	r.share, r.bytes = to, bytes
+	if r.queued > 0 {
+		b.queuedBytes.Add(-r.queued)
+		r.queued = 0
+	}
 	if freed > 0 {
 		s.held[from].Add(-freed)
 		b.used[from].Add(-freed)
-		if b.waiting() > 0 || b.draining.Load() {
+		if b.awaited() || b.draining.Load() {
 			b.wake()
 		}
 	}

@@ -78,7 +78,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		c, in := &r.call, P(&r.message)
 		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax}
 		defer r.input.Release()
-		if err := r.input.Receive(stream); errors.Is(err, rpcerr.ErrTooManyCalls) {
+		if err := r.input.Receive(stream.Context(), stream); r.input.Refused() {
 			return m.counters.Refused(rpcerr.Status(err))
 		} else if err != nil {
 			return err

@@ -153,7 +153,7 @@ func (s *Server) addServices(limits *admission.Limits) {
 
 func (s *Server) addAuth(limits *admission.Limits) {
 	auth := service{s, "etcdserverpb.Auth", &limits.Operators}
-	unary(auth.under(&limits.Requests), "Authenticate", s.authenticate) // a flood of logins must not lock operators out
+	unary(auth.under(&limits.Logins), "Authenticate", s.authenticate)
 	authMethod[pb.AuthEnableRequest](auth, "AuthEnable", s.cfg.Guard.Propose)
 	authMethod[pb.AuthDisableRequest](auth, "AuthDisable", s.cfg.Guard.Propose)
 	authMethod[pb.AuthStatusRequest](auth, "AuthStatus", s.readAuth)

@@ -107,7 +107,6 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	place, err := s.cfg.Admission.Download(stream.ctx, telemetry.RemoteOf(stream.ctx),
 		func() { stream.end(errSnapshotYielded) })
 	if err != nil {
-		s.countRefusedSnapshot(err)
 		return err
 	}
 	sending := false

@@ -109,7 +109,7 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 func (s *stream) receive(m protobuf.Message) error {
 	s.input.Release()
 	s.input = wire.Request{Into: m, Session: s.server.cfg.Admission.Session(s.ctx), Kind: admission.Control}
-	err := s.input.Receive(s.ServerStream)
+	err := s.input.Receive(s.ctx, s.ServerStream)
 	s.counters.Received.Inc()
 	if err != nil && !errors.Is(err, io.EOF) && s.ctx.Err() == nil {
 		s.server.cfg.Recorder.StreamFailures.WithLabelValues("receive", s.api).Inc()

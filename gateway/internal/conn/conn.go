@@ -33,7 +33,6 @@ type Conn struct {
 	replay  replay
 	ready   readiness
 	grpc    atomic.Bool // it carries gRPC calls, whatever else it carries
-	timeout userTimeout
 	written atomic.Int64
 
 	mu       sync.Mutex // taken before a Limit's
@@ -94,8 +93,6 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
-	c.timeout.beginWrite()
-	defer c.timeout.endWrite()
 	n, err := c.stream().Write(p)
 	c.written.Add(int64(n))
 	return n, err
@@ -114,7 +111,6 @@ func (c *Conn) Close() error {
 	c.set.remove(c)
 	c.notifyClose()
 	err := c.Conn.Close()
-	c.timeout.stop()
 	c.Session.Closed()
 	return err
 }

@@ -86,7 +86,7 @@ func (p *Port) awaitInput(c *pending) error {
 	}
 	p.pending.setDeadline(c, time.Time{})
 	err := c.peekMore()
-	p.pending.setDeadline(c, time.Now().Add(detectTimeout))
+	p.pending.setDeadline(c, time.Now().Add(SetupTimeout))
 	return err
 }
 
@@ -116,7 +116,7 @@ func (p *Port) handshake(c *pending) error {
 		return err
 	}
 	c.secure.Store(&tlsStream{conn: secured, socket: socket, state: secured.ConnectionState()})
-	p.pending.step(c, detectTimeout, tlsGrace, nil)
+	p.pending.step(c, SetupTimeout, tlsGrace, nil)
 	return nil
 }
 
@@ -140,7 +140,7 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 			}
 			// The acknowledgement may be still to come, and the timeout may have interrupted a frame.
 			isHTTP, in.offset, frames = true, start, in.framer()
-			p.pending.step(c, detectTimeout, tlsGrace, nil)
+			p.pending.step(c, SetupTimeout, tlsGrace, nil)
 			continue
 		}
 		if err != nil {
@@ -158,7 +158,7 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 			}
 			isHTTP, hello.Path = true, frame.PseudoValue("path")
 			frames.ReadMetaHeaders = nil // further requests are skipped undecoded
-			p.pending.step(c, detectTimeout, tlsGrace, nil)
+			p.pending.step(c, SetupTimeout, tlsGrace, nil)
 		}
 	}
 	return hello, nil

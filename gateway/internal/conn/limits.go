@@ -3,12 +3,14 @@ package conn
 import "time"
 
 const (
-	// PendingMax bounds a port's connections whose protocol is not known yet, including those in a TLS handshake.
-	PendingMax = 1024
-	// detectTimeout is how long a client may take to begin a TLS handshake, or to show its protocol once it has begun.
-	detectTimeout = 10 * time.Second
+	// PendingMax bounds a port's connections whose protocol is not known yet, including those in a TLS handshake. They
+	// stay for two round trips, so a fleet that starts at once on a slow network is pending all together.
+	PendingMax = 16 << 10
+	// SetupTimeout is how long a client may take for each step before its first request. It is gRPC's default, and
+	// outlasts six retransmissions in a row. Eviction, not this timeout, keeps stalled clients from shutting others out.
+	SetupTimeout = 2 * time.Minute
 	// handshakeTimeout backs up the handshake function's own time limit, which should expire first and log the reason.
-	handshakeTimeout = 15 * time.Second
+	handshakeTimeout = SetupTimeout + 5*time.Second
 	// firstRequestTimeout is how long detection waits for the first HTTP/2 request. gRPC clients connect in advance,
 	// and expect their SETTINGS acknowledged within 5 s or more.
 	firstRequestTimeout = 3 * time.Second

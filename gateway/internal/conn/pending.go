@@ -47,7 +47,7 @@ func (l *pendingList) add(c *Conn, grace time.Duration) *pending {
 		return nil
 	}
 	now := time.Now()
-	_ = c.SetDeadline(now.Add(detectTimeout))
+	_ = c.SetDeadline(now.Add(SetupTimeout))
 	p := &pending{Conn: c, protected: now.Add(grace)}
 	p.element = l.conns.PushBack(p)
 	l.applyExpiry(p)

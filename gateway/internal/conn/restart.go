@@ -53,7 +53,7 @@ func (p *Port) hold(c *pending) error {
 	p.pending.step(c, holdMax, holdMax, nil)
 	select {
 	case <-p.cfg.Hold:
-		p.pending.step(c, detectTimeout, tlsGrace, nil)
+		p.pending.step(c, SetupTimeout, tlsGrace, nil)
 		return nil
 	case <-time.After(holdMax):
 		return os.ErrDeadlineExceeded

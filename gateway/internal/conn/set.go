@@ -21,8 +21,6 @@ type Session interface {
 type Set struct {
 	// NewSession creates the state of a new connection. It is required.
 	NewSession func(*Conn) Session
-	// UserTimeout is how long sent data may remain unacknowledged (TCP_USER_TIMEOUT); 0 leaves it to the kernel.
-	UserTimeout time.Duration
 
 	mu     sync.Mutex
 	closed bool
@@ -35,7 +33,6 @@ func (s *Set) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, set: s, Since: time.Now()}
 	c.addr = addr{Addr: raw.RemoteAddr(), conn: c}
 	c.Session = s.NewSession(c)
-	c.timeout.start(raw, s.UserTimeout)
 	s.mu.Lock()
 	s.lastID++
 	c.ID = s.lastID

@@ -22,3 +22,18 @@ func TestDetect_WaitsForTheFirstByteButNotForTheRest(t *testing.T) {
 		})
 	}
 }
+
+func TestDetect_OutlastsRetransmissions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		accepted, client := net.Pipe()
+		p := newSet(t).NewPort(nil, PortConfig{})
+		go func() {
+			send(t, client, http2Hello[:4])
+			time.Sleep(time.Minute)
+			send(t, client, http2Hello[4:])
+		}()
+		if hello, err := p.detect(p.admit(accepted)); err != nil || !hello.GRPC {
+			t.Errorf("%+v, %v", hello, err)
+		}
+	})
+}

@@ -2,15 +2,7 @@
 
 package conn
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-// The state of the send queue and TCP_USER_TIMEOUT are used on Linux only.
-
+// unsent returns 0: the state of the send queue is used on Linux only.
 func unsent(net.Conn) int64 { return 0 }
-
-func inFlight(net.Conn) bool { return false }
-
-func setUserTimeout(net.Conn, time.Duration) bool { return false }

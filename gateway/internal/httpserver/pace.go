@@ -11,15 +11,12 @@ import (
 // Pace is how slowly a client may read. One that never reads would otherwise keep a handler, a connection slot and the
 // response for ever. A handler may take any time before it writes.
 type Pace struct {
-	// Response is the time for a whole response. One second is added for every Rate bytes written.
-	Response time.Duration
-	Rate     int64
-	// Stream is the time for each write of a response that has no end.
-	Stream time.Duration
+	// Response is the time for each write of up to pacedWriteBytes, and Stream the same for a response that has no end.
+	Response, Stream time.Duration
 }
 
-// DefaultPace requires 1 Mbit/s, and lets the client of a stream stop in a debugger for a moment.
-var DefaultPace = Pace{Response: 40 * time.Second, Rate: 128 << 10, Stream: 2 * time.Minute}
+// DefaultPace requires 13 kbit/s, and lets the client of a stream stop in a debugger for a moment.
+var DefaultPace = Pace{Response: 40 * time.Second, Stream: 2 * time.Minute}
 
 // Streaming marks a response as having no end.
 func Streaming(w http.ResponseWriter) {
@@ -40,8 +37,6 @@ type pacedWriter struct {
 	http2 bool
 	// streams says that the response has no end.
 	streams atomic.Bool
-	began   time.Time // of the first write
-	written int64
 }
 
 // Unwrap is how http.ResponseController finds the rest of the writer.
@@ -54,7 +49,6 @@ func (w *pacedWriter) Write(p []byte) (written int, err error) {
 		w.extend()
 		n, err := w.ResponseWriter.Write(p[written:min(written+pacedWriteBytes, len(p))])
 		written += n
-		w.written += int64(n)
 		if err != nil || written == len(p) {
 			return written, err
 		}
@@ -70,15 +64,11 @@ func (w *pacedWriter) Flush() {
 
 // extend sets the deadline for what is written next.
 func (w *pacedWriter) extend() {
-	now := time.Now()
-	if w.began.IsZero() {
-		w.began = now
-	}
-	deadline := w.began.Add(w.pace.Response + time.Duration(w.written)*time.Second/time.Duration(w.pace.Rate))
+	timeout := w.pace.Response
 	if w.streams.Load() {
-		deadline = now.Add(w.pace.Stream)
+		timeout = w.pace.Stream
 	}
-	w.setDeadline(deadline)
+	w.setDeadline(time.Now().Add(timeout))
 }
 
 // suspend lifts an HTTP/2 deadline between writes: it would reset the stream even if no write were waiting.

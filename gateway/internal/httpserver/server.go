@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc/codes"
@@ -21,7 +20,7 @@ import (
 const (
 	// httpHeaderTimeout bounds an HTTP/1.1 header that arrives slowly. There is no idle timeout: closing a pooled
 	// connection fails the request that is just being sent on it, and a conn.Limit evicts idle ones when it must.
-	httpHeaderTimeout = 10 * time.Second
+	httpHeaderTimeout = conn.SetupTimeout
 	// httpHeaderBytesMax bounds the header of an HTTP/1.1 request; health probes and scrapers send a few hundred bytes.
 	httpHeaderBytesMax = 64 << 10
 	// http2StreamsMax bounds the requests on one HTTP/2 connection. A proxy's gRPC calls may count against it too.

@@ -15,6 +15,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
 )
 
 // body reads the messages of a request, bounds each and reserves its memory. One goroutine reads.
@@ -26,6 +27,7 @@ type body struct {
 	// which the decoder began.
 	read, decoded, start int64
 	text                 int64  // the offset after the last byte that is not white space
+	extended             int64  // the offset at which the timeout was last restarted
 	unread               []byte // what an earlier decoder had read ahead
 	memory               admission.Reservation
 	reserved             int64 // the size of memory
@@ -91,9 +93,11 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	if b.read += int64(n); b.untimed && b.read-b.decoded > bodyBytesFree {
 		b.untimed = false
-		c.onLargeMessage()
+		b.extendTimeout()
+	} else if b.read-b.extended >= bodyStepBytes {
+		b.extendTimeout()
 	}
-	if refused := b.reserve(b.read - b.decoded); refused != nil {
+	if refused := b.buffer(b.read - b.decoded); refused != nil {
 		return 0, refused
 	}
 	return n, err
@@ -121,15 +125,42 @@ func (b *body) discard() {
 	b.complete.Store(true)
 }
 
-// reserve raises the reservation to size.
-func (b *body) reserve(size int64) error {
+// extendTimeout restarts the timeout of a message that has one.
+func (b *body) extendTimeout() {
+	if b.extended = b.read; !b.untimed && !b.complete.Load() {
+		b.call.onLargeMessage()
+	}
+}
+
+// buffer accounts for size bytes of text. It never waits: on HTTP/2, an unread body takes the window of the requests
+// that share its connection, and those may hold the memory that it waits for.
+func (b *body) buffer(size int64) error {
 	if size <= max(bodyBytesFree, b.reserved) {
 		return nil
 	}
-	if !b.memory.Admit(size) {
+	if b.memory.Buffer(size) != nil {
 		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
 	}
 	b.reserved = size
+	return nil
+}
+
+// reserve waits for the memory to decode a message that has arrived.
+func (b *body) reserve(size int64) error {
+	if size = max(size, b.reserved); size <= bodyBytesFree {
+		return nil
+	}
+	if b.reserved = size; b.memory.Admit(size) {
+		return nil
+	}
+	b.call.onPause() // the wait is not the client's fault
+	defer b.extendTimeout()
+	switch err := b.memory.Await(b.call.ctx, size); {
+	case errors.Is(err, admission.ErrTooManyCalls):
+		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
+	case err != nil:
+		return b.fail(rpcerr.Status(err))
+	}
 	return nil
 }
 

@@ -29,8 +29,9 @@ type call struct {
 	end  context.CancelCauseFunc
 	body body
 	// onMessage runs when a message with a deadline is decoded: a single one, or one for which onLargeMessage has run.
-	// onBodyRead runs when a call with one request has read its body.
-	onMessage, onLargeMessage, onBodyRead func()
+	// onLargeMessage starts the deadline anew, and onPause lifts it until then. onBodyRead runs when a call with one
+	// request has read its body.
+	onMessage, onLargeMessage, onPause, onBodyRead func()
 	// reader is the goroutine that reads a stream of requests.
 	reader  sync.WaitGroup
 	watches watches

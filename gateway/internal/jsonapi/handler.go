@@ -44,7 +44,7 @@ type Config struct {
 // Handler serves the paths under Prefix. Its fields may be changed before the first request.
 type Handler struct {
 	Config
-	// BodyTimeout bounds the wait for the body of a single request, and for the rest of a stream's message that holds a
+	// BodyTimeout bounds the wait for each bodyStepBytes of a single request, and of a stream's message that holds a
 	// reservation.
 	BodyTimeout time.Duration
 	// BodyBytesMax bounds the text of one message plus ObjectBytes for each object in it.
@@ -113,8 +113,9 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	readUntil := func(t time.Time) { _ = control.SetReadDeadline(t) }
 	startTimeout := func() { readUntil(time.Now().Add(h.BodyTimeout)) }
 	c.onBodyRead = func() { readUntil(time.Time{}) }
+	c.onLargeMessage, c.onPause = startTimeout, c.onBodyRead
 	if c.route.ClientStreams {
-		c.onMessage, c.onLargeMessage = c.onBodyRead, startTimeout
+		c.onMessage = c.onBodyRead
 		_ = control.EnableFullDuplex() // or net/http reads the whole body before it responds
 	} else {
 		startTimeout()

@@ -19,8 +19,9 @@ const (
 	bodyBytesDefault = 128 << 20
 	// discardBytesDefault is the default of Handler.DiscardBytesMax.
 	discardBytesDefault = 64 << 20
-	// bodyTimeoutDefault lets the largest body arrive at 1 Mbit/s.
+	// bodyTimeoutDefault is the time for each bodyStepBytes, so that a body of any size can arrive over a slow link.
 	bodyTimeoutDefault = 40 * time.Second
+	bodyStepBytes      = 16 << 10
 	// readBytes is how much of a body is read at a time.
 	readBytes = 32 << 10
 	// writeBytes is how much of a response is written at a time; each step shows that the client reads.

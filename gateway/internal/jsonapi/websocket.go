@@ -74,6 +74,7 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 	}
 	c.body.from = s
 	c.onLargeMessage = func() { silent.Reset(h.BodyTimeout) }
+	c.onPause = func() { silent.Stop() }
 	c.onMessage = func() {
 		silent.Stop()
 		c.body.complete.Store(!c.route.ClientStreams)

@@ -1,13 +1,14 @@
 package wire
 
 import (
+	"context"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/rpcerr"
 )
 
 // requestBytesFree is the size up to which a request needs no reservation: it costs less than its call.
@@ -21,21 +22,24 @@ type Request struct {
 	Kind      admission.Kind
 	TxnOpsMax int
 
-	reservation       admission.Reservation
-	refused, received bool
+	call        context.Context // ends a wait for memory
+	reservation admission.Reservation
+	refusal     error
+	received    bool
 }
 
-// Receive reads the message of a call. It fails with ErrTooManyCalls, or as the stream does. The caller calls Release
-// in any case, when the call is over.
-func (in *Request) Receive(stream grpc.ServerStream) error {
+// Receive reads the message of a call, and waits for its memory. It fails as admission.Reservation.Await or the stream
+// does. The caller calls Release in any case, when the call is over.
+func (in *Request) Receive(call context.Context, stream grpc.ServerStream) error {
+	in.call = call
 	if err := stream.RecvMsg(in); err != nil {
 		return err
 	}
-	if in.refused {
-		return rpcerr.ErrTooManyCalls
-	}
-	return nil
+	return in.refusal
 }
+
+// Refused reports whether Receive has failed because the request got no memory.
+func (in *Request) Refused() bool { return in.refusal != nil }
 
 // decode decodes the request, or notes that it is refused.
 func (in *Request) decode(data mem.BufferSlice) error {
@@ -58,8 +62,8 @@ func (in *Request) decode(data mem.BufferSlice) error {
 func (in *Request) reserve(kind admission.Kind, bytes int64) bool {
 	in.Release()
 	in.reservation = in.Session.Reservation(kind)
-	in.refused = !in.reservation.Admit(bytes)
-	return !in.refused
+	in.refusal = in.reservation.Await(in.call, bytes)
+	return in.refusal == nil
 }
 
 // Release releases the reservation.

@@ -13,7 +13,7 @@ import (
 //
 //   - Of a list at the top that is longer than CheckTxn lets through, only as much is decoded as makes it be refused.
 //   - A nested transaction may come to the same number of operations and be legal. What all transactions in flight are
-//     decoded to is reserved in the budget, and more is refused as too many requests.
+//     decoded to is reserved in the budget, and further ones wait.
 //
 // Other requests have no need of it. The lists of WatchCreateRequest, MemberAddRequest and MemberUpdateRequest hold
 // numbers and strings, not messages: 16 bytes at most for two of the wire. LeaseCheckpointRequest is not served.

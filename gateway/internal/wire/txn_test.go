@@ -116,8 +116,8 @@ func TestTxnInput_AMillionOperationsAreRefusedForNothing(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		err := in.decodeTxn(wire, txn)
 		runtime.ReadMemStats(&after)
-		if err != nil || in.refused || !errors.Is(storeactor.CheckTxn(txn, txnOpsDefault), storeactor.ErrTooManyOps) {
-			t.Errorf("list %d: %v, refused: %v", field, err, in.refused)
+		if err != nil || in.Refused() || !errors.Is(storeactor.CheckTxn(txn, txnOpsDefault), storeactor.ErrTooManyOps) {
+			t.Errorf("list %d: %v, refused: %v", field, err, in.Refused())
 		}
 		if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
 			t.Errorf("list %d: %d bytes are allocated", field, took)

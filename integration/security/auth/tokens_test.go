@@ -166,10 +166,10 @@ func TestCertificate_IsNoUserWithoutClientCertAuth(t *testing.T) {
 	f.enable(t).anonymous.expectAccess(t, noUser)
 }
 
-func TestLoginFlood_IsRejectedWhileRequestsAreServed(t *testing.T) {
+func TestLoginFlood_WaitsWhileRequestsAreServed(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd hashes every password at once")
-	const logins = 3000
+	const logins = 5000
 	f := start(t)
 	// A well-formed bcrypt hash of cost 12 that matches no password.
 	f.root.do(t, "Auth/UserAdd", `{"name":"slow","hashedPassword":'$2a$12$`+strings.Repeat(".", 53)+`'}`)
@@ -184,12 +184,19 @@ func TestLoginFlood_IsRejectedWhileRequestsAreServed(t *testing.T) {
 			outcomes <- outcomeOf(err)
 		})
 	}
-	got := loginFailed
-	for i := 0; i < logins && got == loginFailed; i++ {
-		got = <-outcomes
-	}
-	if !strings.Contains(got, "too many requests") {
-		t.Fatalf("got %q, want a login rejected as one of too many", got)
+	harness.Eventually(t, patience, "all logins wait or have been checked", func() error {
+		_, page := f.Page(t, "/metrics")
+		_, gauge, _ := strings.Cut(page, "\ntroupe_auth_bcrypt_pending ")
+		var pending int
+		if _, err := fmt.Sscan(gauge, &pending); err != nil || pending+len(outcomes) < logins {
+			return fmt.Errorf("%d wait (error: %w)", pending, err)
+		}
+		return nil
+	})
+	for range len(outcomes) {
+		if got := <-outcomes; got != loginFailed {
+			t.Fatalf("got %q, want every login to wait for its check", got)
+		}
 	}
 	for range 10 {
 		f.writer.expectAccess(t, ok)

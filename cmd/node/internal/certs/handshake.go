@@ -48,7 +48,7 @@ func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn func([]string
 	conn := tls.Server(c, &tls.Config{
 		SessionTicketsDisabled: true,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			if err := a.limiter.acquire(ctx, abort); err != nil {
+			if err := a.limiter.acquire(ctx); err != nil {
 				return nil, err
 			}
 			var protocols []string

@@ -187,9 +187,9 @@ func TestStalledHandshakesLockNobodyOut(t *testing.T) {
 		expect(first, ruleOverload)
 		holder := stall(true)
 		succeedsAfter(peers, 0)
-		succeedsAfter(clients, slotGrace)
+		succeedsAfter(clients, slotTime)
 		expect(second, ruleOverload)
-		expect(holder, ruleOverload)
+		expect(holder, ruleTimeout)
 		expect(stall(true), ruleTimeout)
 		expect(third, ruleTimeout)
 		synctest.Wait()
@@ -212,4 +212,40 @@ func TestHandshakeReportsTheOfferedALPN(t *testing.T) {
 	if got := conn.ConnectionState().NegotiatedProtocol; got != "second" {
 		t.Errorf("protocol %q", got)
 	}
+}
+
+// farConn delays each write, as a slow network does.
+type farConn struct {
+	net.Conn
+	delay time.Duration
+}
+
+func (c farConn) Write(p []byte) (int, error) {
+	time.Sleep(c.delay)
+	return c.Conn.Write(p)
+}
+
+func TestHandshakesOnASlowNetworkNeitherFailNorWaitForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clients, delay = 20, 15 * time.Second
+		ca := issue(t, nil)
+		m := load(t, configFor(t, issue(t, ca), ca))
+		acceptor := m.NewAcceptor(ClientPort)
+		acceptor.limiter = newLimiter(clients, 1)
+		start := time.Now()
+		var results []<-chan rule
+		for range clients {
+			client, server := net.Pipe()
+			results = append(results, accept(t, acceptor, server))
+			go func() { _, _ = m.Connect(t.Context(), farConn{client, delay}, "127.0.0.1") }()
+		}
+		for _, result := range results {
+			if got := <-result; got != "" {
+				t.Errorf("rejected by the rule %q", got)
+			}
+		}
+		if took := time.Since(start); took > 4*delay {
+			t.Errorf("took %v", took)
+		}
+	})
 }

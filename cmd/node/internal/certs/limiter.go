@@ -9,12 +9,14 @@ import (
 )
 
 const (
-	handshakeTimeout = 10 * time.Second
-	clientPendingMax = 8192
+	// handshakeTimeout outlasts six retransmissions in a row. The peer transport sets a shorter limit of its own.
+	handshakeTimeout = 2 * time.Minute
+	clientPendingMax = 32 << 10
 	otherPendingMax  = 1024
 	slotsMax         = 256
-	// slotGrace is how long a handshake may keep its slot while another one waits.
-	slotGrace = 2 * time.Second
+	// slotTime is the longest that a handshake keeps its slot. After that it waits for the network and not for a
+	// processor, so 1,280 handshakes can begin each second whatever the round trip.
+	slotTime = 200 * time.Millisecond
 )
 
 var (
@@ -22,20 +24,19 @@ var (
 	errOverload = errors.New("too many TLS handshakes are in progress, and this one was among the slowest")
 )
 
-// limiter bounds handshakes in two stages. Every unfinished handshake is pending, which bounds memory. One whose
-// ClientHello has arrived also needs a slot, which bounds CPU and DNS lookups. In both stages old handshakes yield to
-// new ones, so stalled connections cannot lock others out.
+// limiter bounds handshakes in two stages. Every unfinished handshake is pending, which bounds memory and DNS lookups;
+// there old handshakes yield to new ones, so stalled connections cannot lock others out. One whose ClientHello has
+// arrived also waits for a slot, so that a burst does not take the processors from everything else.
 type limiter struct {
 	pendingMax int
 	slots      chan struct{}
-	handover   chan struct{} // passes a slot from a slow handshake to a waiting one
 
 	mu      sync.Mutex
 	pending list.List // of context.CancelCauseFunc, oldest first
 }
 
 func newLimiter(pendingMax, slots int) *limiter {
-	return &limiter{pendingMax: pendingMax, slots: make(chan struct{}, slots), handover: make(chan struct{})}
+	return &limiter{pendingMax: pendingMax, slots: make(chan struct{}, slots)}
 }
 
 // enter registers a pending handshake. At the limit it aborts the oldest one.
@@ -53,29 +54,19 @@ func (l *limiter) enter(abort context.CancelCauseFunc) (leave func()) {
 	}
 }
 
-// acquire waits for a slot, which is held until ctx ends. If the slot is taken away before that, abort is called.
-func (l *limiter) acquire(ctx context.Context, abort context.CancelCauseFunc) error {
+// acquire waits for a slot, which is held until ctx ends or for slotTime.
+func (l *limiter) acquire(ctx context.Context) error {
 	select {
-	case l.slots <- struct{}{}: // prefer a free slot to aborting another handshake
-	default:
-		select {
-		case l.slots <- struct{}{}:
-		case <-l.handover:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	case l.slots <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 	go func() {
 		select {
-		case <-time.After(slotGrace):
+		case <-time.After(slotTime):
 		case <-ctx.Done():
 		}
-		select {
-		case l.handover <- struct{}{}:
-			abort(errOverload)
-		case <-ctx.Done():
-			<-l.slots
-		}
+		<-l.slots
 	}()
 	return nil
 }
