@@ -75,7 +75,7 @@ spec:
       containers:
         - name: troupe
           # Load the image on every node, or name your registry here and remove the pull policy.
-          image: troupe:0.2.0
+          image: troupe:0.3.0
           imagePullPolicy: Never
           command: [troupe]
           args:

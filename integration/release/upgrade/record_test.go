@@ -22,6 +22,8 @@ var record = flag.String("upgrade.write", "", "write testdata/`release` with the
 func TestFixture_EachReleaseIsComplete(t *testing.T) {
 	if *record != "" {
 		writeCluster(t, filepath.Join("testdata", *record))
+		writeContinuous(t, filepath.Join("testdata", *record), plainKind)
+		writeContinuous(t, filepath.Join("testdata", *record), encryptedKind)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)
@@ -89,6 +91,49 @@ func writeCluster(t *testing.T, release string) {
 	}
 	must(t, os.WriteFile(filepath.Join(release, clusterListing), []byte(clusterContents(t, m)), 0o644))
 	pack(t, image, filepath.Join(release, clusterArchive))
+}
+
+// writeContinuous stores a member with its archive. Entries follow each of the two bases, so both restores replay.
+func writeContinuous(t *testing.T, release, kind string) {
+	root, ctx := t.TempDir(), harness.Context(t, 5*clustertest.Timeout)
+	c := newContinuous(t, root, kind, filepath.Join(filepath.Dir(os.Getenv("TROUPE_TEST_BINARY")), "troupectl"))
+	m := c.Members[0]
+	if c.encrypted {
+		keygen := harness.Command{Program: c.program, Args: []string{"backup", "keygen", filepath.Join(root, identityFile)}}
+		if out := harness.Run(t, keygen); out.Code != 0 {
+			t.Fatalf("%+v", out)
+		}
+	}
+	c.start(t)
+	c.awaitSpan(t, 0, 1)
+	writeKeys(t, m, 1)
+	writeKeys(t, m, 2)
+	earlierRevision := revision(t, m)
+	must(t, os.WriteFile(filepath.Join(root, earlierListing), []byte(backupContents(t, m)), 0o644))
+	put(t, m, "ends that revision") // which would otherwise include the next lease
+	writeKeys(t, m, 3)
+	_, err := m.API.Compact(ctx, &pb.CompactionRequest{Revision: 30, Physical: true})
+	must(t, err)
+	c.awaitSpan(t, earlierRevision, 1)
+	m.Terminate(t)
+
+	c.start(t, "--backup-base-interval=1s")
+	c.awaitSpan(t, earlierRevision, 2)
+	m.Terminate(t)
+
+	c.start(t, "--bcrypt-cost=4")
+	writeUsers(t, m)
+	c.EnableAuth(t)
+	writeKeys(t, m, 4)
+	_, err = m.API.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: 1})
+	must(t, err)
+	c.awaitSpan(t, revision(t, m), 2)
+	must(t, os.WriteFile(filepath.Join(release, kind+".txt"), []byte(backupContents(t, m)), 0o644))
+	m.Terminate(t)
+	listed, err := c.backup(t, "list")
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(root, listFile), []byte(listed), 0o644))
+	pack(t, root, filepath.Join(release, kind+".zip"))
 }
 
 // restart stops the running members and starts all with the given flags. The lowest bcrypt cost keeps logins fast.
