@@ -14,7 +14,7 @@ import (
 // waitingBound limits one lane of all workers together. Further callers wait for space there.
 var waitingBound = actors.Bound{Messages: 4096, Bytes: 4 << 20}
 
-// Any number of callers may wait, but their names and passwords above inputBytesFree may take only inputBytesMax in all.
+// Any number of callers may wait, but their names and passwords above inputBytesFree may take inputBytesMax in all.
 // Otherwise strangers could fill the memory for requests with logins that wait.
 const (
 	inputBytesFree = 1 << 10

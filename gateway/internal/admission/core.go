@@ -15,7 +15,7 @@ const (
 	// readsQueuedMax bounds the reads queued for one share, beyond the first of each session, so that they do not use up
 	// Limits.Requests. Queued watches are bounded by Limits.Streams.
 	readsQueuedMax = 4096
-	// waitMax is how long a read or a request waits while its queue does not move. It leaves time to evict stalled clients.
+	// waitMax is how long a read or a request waits while its queue does not move. Evictions take less.
 	waitMax = 30 * time.Second
 )
 

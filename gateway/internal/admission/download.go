@@ -39,7 +39,7 @@ func (d *Download) Close() { d.gateway.send(downloadClosed{d}) }
 
 func (d *Download) apply(c *core, _ time.Time) { c.nextDownloads = append(c.nextDownloads, d) }
 
-// startDownloads hands out the free slots. For each download that still waits, it ends the one that has stalled longest.
+// startDownloads hands out the free slots. For each download that waits, it ends the one that has stalled longest.
 func (c *core) startDownloads(now time.Time) {
 	for len(c.nextDownloads) > 0 && int64(len(c.downloads)) < c.snapshots.Max {
 		d := c.nextDownloads[0]

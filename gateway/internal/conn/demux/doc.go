@@ -11,9 +11,9 @@
 //
 //   - Stream IDs stay as they are, because HTTP/2 allows gaps.
 //   - Headers are decoded with their sender's HPACK table, and sent on as literals, which need none.
-//   - Each server is told the client's connection window, up to creditBytes. Dividing it would leave window with an idle
-//     server, and a client sends no more until enough is used. DATA that exceeds the window is held, with the later
-//     frames of its stream. All other frames pass.
+//   - Each server is told the client's connection window, up to creditBytes. Dividing it would leave window with an
+//     idle server, and a client sends no more until enough is used. DATA that exceeds the window is held, with the
+//     later frames of its stream. All other frames pass.
 //   - The client sees only the first server's SETTINGS. Both servers must therefore use FrameBytesMax, WindowBytes and
 //     the same limit on streams. The client's SETTINGS are acknowledged once both have applied them.
 //   - A GOAWAY names no last stream, because the client would repeat later requests that the other server has run.

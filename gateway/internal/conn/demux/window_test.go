@@ -8,7 +8,7 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// starve splits the connection. The HTTP server then uses up the window, and the gRPC server writes 100 bytes to stream 1.
+// starve splits the connection. The HTTP server uses up the window, and then 100 bytes of stream 1 must wait.
 func (f *fixture) starve(t *testing.T) {
 	f.split(t)
 	_ = f.http.WriteData(3, false, make([]byte, windowInitial))
