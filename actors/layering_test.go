@@ -73,8 +73,8 @@ func gatewayLayer(p string) (name string, layer int) {
 
 // raftLayers orders the packages under raftactor/internal. Each imports only lower layers.
 var raftLayers = [][]string{
-	{"wal", "snapdb", "promotion"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"}, {"walactor"},
-	{"raftcore", "versions", "recovery"}, {"applyactor"},
+	{"wal", "snapdb", "promotion", "placement"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"},
+	{"walactor"}, {"raftcore", "versions", "recovery"}, {"applyactor"},
 }
 
 // breaksRaftLayers reports whether a package under raftactor/internal imports another that is not lower.

@@ -56,9 +56,10 @@ type raftActor struct {
 	members *proto.Membership
 	// expelled is Config.Expelled.
 	expelled func(error)
-	// appendBytes and syncingVote are the Client's.
+	// appendBytes, syncingVote and placement are the Client's.
 	appendBytes  *atomic.Int64
 	syncingVote  *atomic.Bool
+	placement    *placementState
 	tickInterval time.Duration
 	lastTick     time.Time
 	// deaf is what raft has told its mailbox about whispers, by lane.
@@ -104,6 +105,9 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 	a.metrics.count(a.core.TakeTally(), a.core.Pending())
 	a.metrics.installing.Store(a.core.Installing())
 	a.syncingVote.Store(a.core.SyncingVote())
+	if ticks > 0 {
+		a.placement.elsewhere.Store(a.core.OthersMayHaveQuorum())
+	}
 	a.listen(self, actors.Control, a.core.AwaitsPublished())
 	a.listen(self, actors.Normal, !a.core.AwaitsLog())
 }
@@ -178,6 +182,10 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 			a.noteStall(e)
 		case raftcore.NoteSlowLeader:
 			a.noteSlowLeader(e)
+		case raftcore.PublishPlacement:
+			a.placement.judgement.Store(&e.Placement)
+		case raftcore.NotePlacement:
+			a.notePlacement(e)
 		case raftcore.NoteSpace:
 			a.noteSpace(e)
 		case raftcore.NoteSnapshot:

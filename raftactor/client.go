@@ -46,6 +46,7 @@ type Client struct {
 	appendBytes atomic.Int64
 	// syncingVote is what raft said last about its vote.
 	syncingVote atomic.Bool
+	placement   placementState
 	snapshots   Snapshots
 	// leader is the reign of the leader that raft published last.
 	leader atomic.Pointer[reign]
@@ -131,6 +132,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		Logger:          raftLogger{cfg.Logger},
 		NextID:          c.ids.Next,
 		Bytes:           cfg.byteLimits(),
+		Placement:       cfg.placement(),
 	})
 	if err != nil {
 		return err
@@ -152,6 +154,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 		expelled:       cfg.Expelled,
 		appendBytes:    &c.appendBytes,
 		syncingVote:    &c.syncingVote,
+		placement:      &c.placement,
 		member:         cfg.Meta.Member,
 		heartbeatTicks: cfg.HeartbeatTicks,
 		tickInterval:   cfg.TickInterval,
@@ -170,6 +173,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 		return err
 	}
 	c.ref = ref
+	c.metrics.priority.Set(float64(cfg.LeaderPriority))
 	if shell.promoter, err = newPromoter(cfg, core, c.metrics, c.complete); err != nil {
 		return err
 	}

@@ -43,6 +43,10 @@ type Config struct {
 	NoPreVote bool
 	// NoFastFailover ignores Client.ReportDown. So does NoPreVote: one mistaken member would depose a healthy leader.
 	NoFastFailover bool
+	// LeaderPriority is --leader-priority: a leader hands over to a healthy voter that has a higher one.
+	LeaderPriority uint16
+	// Serving, if set, reports whether this member serves its clients and is not stopping. It must not wait.
+	Serving func() bool
 	// Patient lets the only voter wait for an election timeout after a start instead of campaigning at once.
 	Patient bool
 	// SnapshotCount is the number of entries between snapshots, CatchUpEntries how many applied ones stay in memory for

@@ -23,6 +23,8 @@ type metrics struct {
 	fastFailovers     prometheus.Counter
 	promotions        prometheus.Counter
 	promotionsFailed  *prometheus.CounterVec
+	placements        *prometheus.CounterVec
+	priority          prometheus.Gauge
 }
 
 // newMetrics makes the metrics of a member and registers them with r, which may be nil for none.
@@ -43,6 +45,9 @@ func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *p
 			Help: "Promotions that failed while this member led, by reason."}, []string{"Reason"}),
 		fastFailovers: prometheus.NewCounter(prometheus.CounterOpts{Name: "troupe_raft_fast_failovers_total",
 			Help: "Times that this member gave up its leader because it refused connections."}),
+		placements: newPlacementTransfers(),
+		priority: prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_raft_leader_priority",
+			Help: "This member's --leader-priority."}),
 	}
 	if r == nil {
 		return m, nil
@@ -52,7 +57,7 @@ func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *p
 	}, []string{"server_id"})
 	id.WithLabelValues(member.String()).Set(1)
 	all := []prometheus.Collector{id, m.leaderChanges, m.failed, m.slowReads, m.failedReads, m.heartbeatFailures,
-		m.promotions, m.promotionsFailed, m.fastFailovers}
+		m.promotions, m.promotionsFailed, m.fastFailovers, m.placements, m.priority}
 	for _, c := range append(all, m.gauges(status, applied)...) {
 		if err := r.Register(c); err != nil {
 			return nil, err

@@ -95,7 +95,8 @@ func TestT55_V14_ClientsLeaveAMemberWithoutQuorum(t *testing.T) {
 		t.Run(partition.name, func(t *testing.T) {
 			t.Parallel()
 			c := clustertest.Start(t, clustertest.Options{Partitions: true})
-			leader := c.Leader(t)
+			leader := c.Others(c.Leader(t))[0]
+			c.MoveLeader(t, leader) // for the next minute it does not hand over to the member that reaches both others
 			m := leader
 			if !partition.leads {
 				m = c.Others(leader)[0]

@@ -56,6 +56,8 @@ type Config struct {
 	Logger   raft.Logger
 	NextID   func() uint64
 	Bytes    limits.Bytes
+
+	Placement PlacementConfig
 }
 
 // Tally counts what happened in a turn, for the metrics.
@@ -92,6 +94,8 @@ type Core struct {
 	catchUp   catchUp
 	failover  failover
 	disk      diskWatch
+	placer    placer
+	down      downPeers
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered  []*Propose
 	awaitingRoom awaitingRoom
@@ -177,6 +181,8 @@ func New(cfg Config) (*Core, error) {
 		snapshotIndex: cfg.SnapshotAtStart,
 		members:       cfg.Members,
 		catchUp:       newCatchUp(),
+		placer:        newPlacer(cfg.ElectionTicks),
+		down:          downPeers{},
 	}
 	c.applies.released, c.applies.given, c.appends.commit = applied, applied, hard.GetCommit()
 	c.room, c.disk.sound = cfg.Room, map[proto.MemberID]bool{}
@@ -206,6 +212,7 @@ func (c *Core) Handle(m Message) {
 		c.onUndelivered(m.Message.GetEntries())
 		c.failover.spareUndelivered()
 	case *PeerDown:
+		c.down[m.ID] = true
 		c.onPeerDown(m.ID)
 	case *CampaignTurn:
 		c.onCampaignTurn(m.Turn)
@@ -254,6 +261,8 @@ func (c *Core) Advance() []Effect {
 		// Not in the tick itself: the disk's answer may stand behind it in the same turn, when this process was late.
 		c.ticked = false
 		c.watchDisk()
+		c.place()
+		c.forgetReturned()
 	}
 	c.campaignAtStart()
 	c.stepProposals()
@@ -320,6 +329,7 @@ func (c *Core) absorb(ready raft.Ready) {
 			c.onStorageApply(m)
 		default:
 			c.reportDisk(m)
+			c.attachNote(m)
 			peers = append(peers, m)
 		}
 	}

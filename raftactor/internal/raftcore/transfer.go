@@ -89,7 +89,8 @@ func (c *Core) stepDownForSpace() {
 	}
 }
 
-// successor returns the live voter that has most of the log, 0 if there is none. Those with a sound disk come first.
+// successor returns the live voter that has most of the log, 0 if there is none. Those with a sound disk come first,
+// and among them the healthy ones of highest priority.
 func (c *Core) successor() proto.MemberID {
 	best, match := proto.MemberID(0), uint64(0)
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -97,6 +98,8 @@ func (c *Core) successor() proto.MemberID {
 		better := p.Match >= match
 		if c.disk.sound[id] != c.disk.sound[best] {
 			better = c.disk.sound[id]
+		} else if rank, other := c.placer.planner.Rank(id), c.placer.planner.Rank(best); best != 0 && rank != other {
+			better = rank > other
 		}
 		if !p.IsLearner && c.live(id) && better {
 			best, match = id, p.Match

@@ -35,6 +35,10 @@ type Status struct {
 	Behind bool `json:"behind,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
+	// LeaderPriority is --leader-priority, and nil for a member that has no such flag.
+	LeaderPriority *int `json:"leaderPriority,omitempty"`
+	// Placement is nil unless the member leads.
+	Placement *proto.Placement `json:"placement,omitempty"`
 	// Archive is nil unless the member has --backup-url.
 	Archive *archivehealth.Report `json:"archive,omitempty"`
 }

@@ -1,0 +1,47 @@
+package proto
+
+// LeaderPriorityMax is the highest --leader-priority.
+const LeaderPriorityMax = 1000
+
+// Placement is a leader's judgement of who should lead. The zero value means that it knows no better voter.
+type Placement struct {
+	// Preferred is the voter that should lead instead.
+	Preferred MemberID        `json:"preferred,omitempty"`
+	Reason    PlacementReason `json:"reason,omitempty"`
+	// Obstacle is why leadership has not moved there.
+	Obstacle PlacementObstacle `json:"obstacle,omitempty"`
+	// PauseSeconds is what is left of ObstaclePause.
+	PauseSeconds int `json:"pauseSeconds,omitempty"`
+}
+
+// PlacementReason is why a voter should lead.
+type PlacementReason string
+
+// The reasons, the stronger one first.
+const (
+	// ReasonReach means that the voter reaches more voters than the leader.
+	ReasonReach PlacementReason = "reach"
+	// ReasonPriority means that it has a higher --leader-priority.
+	ReasonPriority PlacementReason = "priority"
+)
+
+// PlacementObstacle is why a preferred voter does not lead.
+type PlacementObstacle string
+
+// The obstacles.
+const (
+	// ObstacleUnreachable means that the voter does not answer the leader, or accepts no connection from it.
+	ObstacleUnreachable PlacementObstacle = "unreachable"
+	// ObstacleDisk means that its disk is full or slow.
+	ObstacleDisk PlacementObstacle = "disk"
+	// ObstacleUnready means that it is starting, stopping or slow to apply, or has lately handed over for its disk.
+	ObstacleUnready PlacementObstacle = "unready"
+	// ObstacleBehind means that it lacks entries that were committed an election timeout ago.
+	ObstacleBehind PlacementObstacle = "behind"
+	// ObstacleLinks means that it does not reach every voter that the leader reaches.
+	ObstacleLinks PlacementObstacle = "links"
+	// ObstaclePause means that leadership was handed over less than a minute ago.
+	ObstaclePause PlacementObstacle = "pause"
+	// ObstacleObserving means that it has not been the better choice for long enough.
+	ObstacleObserving PlacementObstacle = "observing"
+)

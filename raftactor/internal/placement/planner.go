@@ -1,0 +1,195 @@
+// Package placement decides when a leader hands over to a better voter: one that reaches more voters, or the same ones
+// and has a higher priority. It has no clock and does no I/O.
+//
+// Every transfer raises the number of voters that the leader reaches, or keeps it and raises the leader's priority. So
+// leadership cannot go round in a circle while the network stays the same. A member that sends no notes, such as etcd,
+// is never chosen and never counts as gained, but does count as lost.
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"troupe/proto"
+)
+
+// For how many election timeouts without a break a voter must be the better choice. reachElections outlasts the time by
+// which the leader and a follower can differ in noticing that a member has died or returned.
+const (
+	reachElections    = 3
+	priorityElections = 10
+)
+
+// View is what the leader knows at a tick.
+type View struct {
+	Term     proto.Term
+	Self     proto.MemberID
+	Priority uint16
+	// Voters is the sorted list of all voters, and Followers has an element for each but Self.
+	Voters    []proto.MemberID
+	Followers []Follower
+	// PauseSeconds is what is left of the Pause.
+	PauseSeconds int
+	// Busy says that the leader has not applied an entry of its term, or that a membership change is under way.
+	Busy bool
+}
+
+// Follower is a voter as the leader sees it.
+type Follower struct {
+	ID proto.MemberID
+	// Heard says that it has answered within an election timeout, over whichever connection.
+	Heard bool
+	// Connected says that the leader's transport is connected to it.
+	Connected bool
+	// Sound says that its disk is neither full nor slow, and CaughtUp that it has what was committed a while ago.
+	Sound, CaughtUp bool
+	// Report is the note of its last heartbeat response.
+	Report Note
+}
+
+// Plan is the outcome of a tick.
+type Plan struct {
+	proto.Placement
+	// Survey says that the followers should find out whom they reach.
+	Survey bool
+}
+
+// Due reports whether leadership should be handed to Preferred now.
+func (p Plan) Due() bool { return p.Preferred != 0 && p.Obstacle == "" }
+
+// Planner follows the views of one leader.
+type Planner struct {
+	electionTicks int
+	// term and voters are those for which the candidates were observed, during age ticks.
+	term       proto.Term
+	voters     uint32
+	age        int
+	candidates map[proto.MemberID]candidate
+}
+
+// candidate is the judgement of one follower.
+type candidate struct {
+	id proto.MemberID
+	// gain is how many more voters it reaches than the leader.
+	gain     int
+	priority uint16
+	obstacle proto.PlacementObstacle
+	// betterFor counts the ticks for which it has been better than the leader, and gainingFor those with a gain.
+	betterFor, gainingFor int
+}
+
+// New returns a planner.
+func New(electionTicks int) *Planner {
+	return &Planner{electionTicks: electionTicks, candidates: map[proto.MemberID]candidate{}}
+}
+
+// Tick takes the view after some ticks.
+func (p *Planner) Tick(ticks int, v *View) Plan {
+	ticks = min(ticks, max(1, p.electionTicks/2)) // a late leader has observed nothing meanwhile
+	if voters := Fingerprint(v.Voters); v.Term != p.term || voters != p.voters {
+		p.term, p.voters, p.age = v.Term, voters, 0
+		clear(p.candidates)
+	}
+	p.age += ticks
+	var best candidate
+	var survey bool
+	for i := range v.Followers {
+		f := &v.Followers[i]
+		c := p.judge(v, f)
+		wanted := c.gain > 0 && c.obstacle == "" || c.priority > v.Priority
+		if before := p.candidates[f.ID]; wanted && c.obstacle == "" {
+			if c.betterFor = before.betterFor + ticks; c.gain > 0 {
+				c.gainingFor = before.gainingFor + ticks
+			}
+		}
+		p.candidates[f.ID] = c
+		if wanted && (best.id == 0 || c.outranks(best)) {
+			best = c
+		}
+		survey = survey || !f.Heard || c.priority != v.Priority
+	}
+	// A new leader has heard nobody yet.
+	return Plan{Placement: p.conclude(v, best), Survey: survey && p.age > p.electionTicks}
+}
+
+func (c candidate) outranks(other candidate) bool {
+	if eligible := c.obstacle == ""; eligible != (other.obstacle == "") {
+		return eligible
+	}
+	return cmp.Or(cmp.Compare(c.gain, other.gain), cmp.Compare(c.priority, other.priority),
+		cmp.Compare(c.betterFor, other.betterFor)) > 0
+}
+
+func (p *Planner) judge(v *View, f *Follower) candidate {
+	c := candidate{id: f.ID, priority: f.Report.Priority}
+	switch {
+	case !f.Heard || !f.Connected:
+		c.obstacle = proto.ObstacleUnreachable // followers forward lease renewals to the leader's peer port
+	case !f.Sound:
+		c.obstacle = proto.ObstacleDisk
+	case !f.CaughtUp:
+		c.obstacle = proto.ObstacleBehind
+	case f.Report.Kind != None && !f.Report.Ready:
+		c.obstacle = proto.ObstacleUnready
+	case f.Report.Kind != Survey || f.Report.Voters != p.voters:
+		c.obstacle = proto.ObstacleObserving
+	default:
+		gained, lost := compareLinks(v, f)
+		if gained > lost {
+			c.gain = gained - lost
+		} else if lost > 0 {
+			c.obstacle = proto.ObstacleLinks
+		}
+	}
+	return c
+}
+
+// compareLinks counts the voters that only the follower reaches, and those that only the leader reaches. A connection
+// stays open for seconds after its peer has died, so it stands in for a pong only where the leader hears a member that
+// cannot send one.
+func compareLinks(v *View, f *Follower) (gained, lost int) {
+	for i := range v.Followers {
+		other := &v.Followers[i]
+		position := slices.Index(v.Voters, other.ID)
+		switch answers := f.Report.Answering.Has(position); {
+		case other == f, answers == other.Heard:
+		case answers:
+			gained++
+		case other.Report.Kind != None || !f.Report.Connected.Has(position):
+			lost++
+		}
+	}
+	return gained, lost
+}
+
+func (p *Planner) conclude(v *View, best candidate) proto.Placement {
+	if best.id == 0 {
+		return proto.Placement{}
+	}
+	placement := proto.Placement{Preferred: best.id, Reason: proto.ReasonPriority, Obstacle: best.obstacle}
+	if best.gain > 0 {
+		placement.Reason = proto.ReasonReach
+	}
+	stable := best.gainingFor >= reachElections*p.electionTicks ||
+		best.priority > v.Priority && best.betterFor >= priorityElections*p.electionTicks
+	switch {
+	case best.obstacle != "":
+	case v.PauseSeconds > 0:
+		placement.Obstacle, placement.PauseSeconds = proto.ObstaclePause, v.PauseSeconds
+	case !stable || v.Busy:
+		placement.Obstacle = proto.ObstacleObserving
+	}
+	return placement
+}
+
+// Rank orders the successors of a leader that must go: a healthy voter by its priority, one that has said that it is
+// not ready last. It refers to the last tick.
+func (p *Planner) Rank(id proto.MemberID) int {
+	switch c := p.candidates[id]; c.obstacle {
+	case "":
+		return int(c.priority)
+	case proto.ObstacleUnready:
+		return -1
+	}
+	return 0
+}

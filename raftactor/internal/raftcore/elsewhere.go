@@ -1,0 +1,26 @@
+package raftcore
+
+import (
+	"maps"
+
+	"troupe/proto"
+)
+
+// downPeers are the members whose process was reported gone, and that have not been reached since.
+type downPeers map[proto.MemberID]bool
+
+// forgetReturned runs at each tick.
+func (c *Core) forgetReturned() {
+	maps.DeleteFunc(c.down, func(id proto.MemberID, _ bool) bool { return !c.gone(id) || c.members.Member(id) == nil })
+}
+
+// OthersMayHaveQuorum reports whether the other voters that are not known to be down would be a quorum by themselves.
+func (c *Core) OthersMayHaveQuorum() bool {
+	others := 0
+	for _, id := range c.conf.GetVoters() {
+		if id := proto.MemberID(id); id != c.cfg.Member && !c.down[id] {
+			others++
+		}
+	}
+	return others > len(c.conf.GetVoters())/2
+}

@@ -1,0 +1,142 @@
+package raftcore
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/placement"
+)
+
+// The leader's side of placement: it gives the planner its view at each tick, and carries out the plan. survey.go has
+// what members tell each other for that.
+
+// PlacementConfig configures the search for a better leader. Without a TickInterval there is none.
+type PlacementConfig struct {
+	TickInterval time.Duration
+	// Priority is --leader-priority.
+	Priority uint16
+	// Serving, if set, reports whether this member serves its clients and is not stopping. It must not wait.
+	Serving func() bool
+}
+
+// transferContext marks the vote requests of a member that was handed leadership.
+const transferContext = "CampaignTransfer"
+
+// placer is the state of placement. Times are in ticks.
+type placer struct {
+	planner *placement.Planner
+	plan    placement.Plan
+	pause   placement.Pause
+	// plannedAt is the time of the last plan.
+	plannedAt int
+	// commits are the commit indexes of the last election timeout, and the one before it.
+	commits []commitSample
+	// reports are the notes of the followers' last heartbeat responses in this term.
+	reports map[proto.MemberID]placement.Note
+	survey  survey
+}
+
+type commitSample struct {
+	at    int
+	index uint64
+}
+
+type (
+	// PublishPlacement shows the leader's new judgement, or the zero value on a member that no longer leads.
+	PublishPlacement struct{ proto.Placement }
+	// NotePlacement logs and counts the beginning of a transfer to a better voter.
+	NotePlacement struct {
+		proto.Placement
+		Priority uint16
+		// Missed are the voters that this leader does not hear.
+		Missed []proto.MemberID
+	}
+)
+
+func (PublishPlacement) effect() {}
+func (NotePlacement) effect()    {}
+
+func newPlacer(electionTicks int) placer {
+	return placer{planner: placement.New(electionTicks), reports: map[proto.MemberID]placement.Note{},
+		survey: survey{answeredAt: map[proto.MemberID]int{}}}
+}
+
+func (c *Core) places() bool { return c.cfg.Placement.TickInterval > 0 && !c.soleVoter() }
+
+func (c *Core) uptime() time.Duration { return time.Duration(c.now) * c.cfg.Placement.TickInterval }
+
+// place runs once in each turn in which time has passed, after the hand-overs for a bad disk.
+func (c *Core) place() {
+	p := &c.placer
+	var plan placement.Plan
+	if c.places() {
+		c.sampleCommit()
+		c.runSurvey()
+	}
+	if c.places() && c.leads() {
+		if c.node.BasicStatus().LeadTransferee != raft.None || len(c.transfers.waiting) > 0 {
+			p.pause.Begin(c.uptime())
+		}
+		plan = p.planner.Tick(c.now-p.plannedAt, c.placementView())
+	} else {
+		clear(p.reports)
+	}
+	if plan.Placement != p.plan.Placement {
+		c.emit(PublishPlacement{plan.Placement})
+	}
+	p.plan, p.plannedAt = plan, c.now
+	if plan.Due() {
+		reached := func(id proto.MemberID) bool { return id == c.cfg.Member || c.heard(id) }
+		missed := slices.DeleteFunc(c.voterIDs(), reached)
+		c.emit(NotePlacement{plan.Placement, p.reports[plan.Preferred].Priority, missed})
+		p.pause.Begin(c.uptime())
+		c.node.TransferLeader(uint64(plan.Preferred))
+	}
+}
+
+func (c *Core) sampleCommit() {
+	p := &c.placer
+	p.commits = append(p.commits, commitSample{c.now, c.hard.GetCommit()})
+	for len(p.commits) > 1 && p.commits[1].at <= c.now-c.cfg.ElectionTicks {
+		p.commits = slices.Delete(p.commits, 0, 1)
+	}
+}
+
+// keepsUp reports whether an index is at least what was committed an election timeout ago.
+func (c *Core) keepsUp(index uint64) bool {
+	return len(c.placer.commits) > 0 && index >= c.placer.commits[0].index
+}
+
+// voterIDs returns the sorted IDs of the voters.
+func (c *Core) voterIDs() []proto.MemberID {
+	ids := make([]proto.MemberID, len(c.conf.GetVoters()))
+	for i, id := range c.conf.GetVoters() {
+		ids[i] = proto.MemberID(id)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (c *Core) placementView() *placement.View {
+	v := &placement.View{Term: c.term, Self: c.cfg.Member, Priority: c.cfg.Placement.Priority, Voters: c.voterIDs(),
+		PauseSeconds: int(c.placer.pause.Seconds(c.uptime())), Busy: c.publishedTerm != c.term || !c.mayChange()}
+	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id := proto.MemberID(raftID); !p.IsLearner && id != c.cfg.Member {
+			v.Followers = append(v.Followers, placement.Follower{ID: id, Heard: c.heard(id), Connected: !c.gone(id),
+				Sound: c.disk.sound[id], CaughtUp: c.keepsUp(p.Match), Report: c.placer.reports[id]})
+		}
+	})
+	return v
+}
+
+// noticeTransfer begins the pause on each member that takes part in a transfer, also in one that an etcd leader began.
+func (c *Core) noticeTransfer(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgTimeoutNow || m.GetType() == raftpb.MsgVote && string(m.GetContext()) == transferContext {
+		c.placer.pause.Begin(c.uptime())
+	}
+}

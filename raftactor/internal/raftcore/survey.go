@@ -1,0 +1,129 @@
+package raftcore
+
+import (
+	"maps"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/placement"
+)
+
+// What members tell each other for placement. It rides on heartbeats and their responses, so it takes the way that
+// raft's messages take, and is absent while no priority is set, all voters answer and no transfer is recent.
+//
+// Followers do not talk to each other, and an open connection proves little. So while the leader asks for a survey,
+// they ping each other.
+
+const (
+	// pingsPerElection lets a link survive the loss of two pings.
+	pingsPerElection = 3
+	// slowDiskRest is for how long a leader that handed over for its slow disk does not want leadership back. Without
+	// writes a slow disk looks sound.
+	slowDiskRest = 10 * time.Minute
+)
+
+// survey is a follower's search for the voters that it reaches. Times are in ticks.
+type survey struct {
+	// until is when the leader's last request ends.
+	until, nextPing int
+	// answeredAt holds the pongs of the last election timeout.
+	answeredAt map[proto.MemberID]int
+}
+
+func (c *Core) surveying() bool { return c.now < c.placer.survey.until && !c.leads() && !c.isLearner() }
+
+// runSurvey runs at each tick.
+func (c *Core) runSurvey() {
+	s := &c.placer.survey
+	maps.DeleteFunc(s.answeredAt, func(_ proto.MemberID, at int) bool { return at < c.now-c.cfg.ElectionTicks })
+	if !c.surveying() || c.now < s.nextPing || c.leader == 0 {
+		return
+	}
+	s.nextPing = c.now + c.cfg.ElectionTicks/pingsPerElection
+	for _, id := range c.voterIDs() {
+		if id != c.cfg.Member && id != c.leader && (c.cfg.IsEtcd == nil || !c.cfg.IsEtcd(id)) {
+			c.sendNote(id, placement.Ping)
+		}
+	}
+}
+
+// sendNote sends a ping or a pong. An older troupe member gives a ping to raft, which on a follower reads nothing but
+// the term, and ignores the message if that is its own.
+func (c *Core) sendNote(to proto.MemberID, kind placement.Kind) {
+	m := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(c.cfg.Member)), To: new(uint64(to)),
+		Term: new(max(1, uint64(c.term)))}
+	placement.Note{Kind: kind}.Attach(m)
+	c.send([]*raftpb.Message{m})
+}
+
+// attachNote adds this member's note to a heartbeat or a heartbeat response, if there is anything to say.
+func (c *Core) attachNote(m *raftpb.Message) {
+	kind := m.GetType()
+	if kind != raftpb.MsgHeartbeat && kind != raftpb.MsgHeartbeatResp || !c.places() {
+		return
+	}
+	n := placement.Note{Kind: placement.Plain, PauseSeconds: c.placer.pause.Seconds(c.uptime())}
+	if kind == raftpb.MsgHeartbeat {
+		if c.placer.plan.Survey {
+			n.Kind = placement.Survey
+		}
+	} else if n.Priority = c.cfg.Placement.Priority; c.surveying() {
+		n.Kind, n.Links = placement.Survey, c.links()
+	}
+	if n != (placement.Note{Kind: placement.Plain}) {
+		n.Ready = kind == raftpb.MsgHeartbeatResp && c.readyToLead()
+		n.Attach(m)
+	}
+}
+
+func (c *Core) links() placement.Links {
+	voters := c.voterIDs()
+	links := placement.Links{Voters: placement.Fingerprint(voters)}
+	for i, id := range voters {
+		if _, answers := c.placer.survey.answeredAt[id]; answers {
+			links.Answering = links.Answering.With(i)
+		}
+		if id != c.cfg.Member && !c.gone(id) {
+			links.Connected = links.Connected.With(i)
+		}
+	}
+	return links
+}
+
+// readyToLead leaves out the disk's present state, which reportDisk tells.
+func (c *Core) readyToLead() bool {
+	cfg := &c.cfg.Placement
+	rests := c.disk.handOverAt != 0 && time.Duration(c.now-c.disk.handOverAt)*cfg.TickInterval < slowDiskRest
+	return !rests && c.installing == nil && c.keepsUp(uint64(c.published)) && (cfg.Serving == nil || cfg.Serving())
+}
+
+// takeNote reads what a message says about placement, and reports whether it is a ping or a pong. Raft must not see
+// those: a leader would take them for the answer to a heartbeat.
+func (c *Core) takeNote(m *raftpb.Message) (consumed bool) {
+	kind := m.GetType()
+	if kind != raftpb.MsgHeartbeat && kind != raftpb.MsgHeartbeatResp {
+		c.noticeTransfer(m)
+		return false
+	}
+	p, n, from := &c.placer, placement.NoteOf(m), proto.MemberID(m.GetFrom())
+	p.pause.Adopt(c.uptime(), n.PauseSeconds)
+	switch {
+	case kind == raftpb.MsgHeartbeat:
+		if n.Kind == placement.Survey {
+			p.survey.until = c.now + c.cfg.ElectionTicks
+		}
+	case n.Kind == placement.Ping:
+		c.sendNote(from, placement.Pong)
+		return true
+	case n.Kind == placement.Pong:
+		if c.surveying() {
+			p.survey.answeredAt[from] = c.now
+		}
+		return true
+	case c.leads() && proto.Term(m.GetTerm()) == c.term && c.members.Member(from) != nil:
+		p.reports[from] = n
+	}
+	return false
+}

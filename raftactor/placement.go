@@ -1,0 +1,56 @@
+package raftactor
+
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/raftcore"
+)
+
+// placementState is what raft publishes about where leaders and clients are better off.
+type placementState struct {
+	judgement atomic.Pointer[proto.Placement]
+	elsewhere atomic.Bool
+}
+
+// Placement is this member's judgement of who should lead. It is the zero value unless the member leads.
+func (c *Client) Placement() proto.Placement {
+	if p := c.placement.judgement.Load(); p != nil && c.Status().IsLeader() {
+		return *p
+	}
+	return proto.Placement{}
+}
+
+// OthersMayHaveQuorum reports whether there can be a quorum without this member. There cannot with fewer than three
+// voters, or while too many of them are known to be down.
+func (c *Client) OthersMayHaveQuorum() bool { return c.placement.elsewhere.Load() }
+
+func (cfg *Config) placement() raftcore.PlacementConfig {
+	return raftcore.PlacementConfig{TickInterval: cfg.TickInterval, Priority: cfg.LeaderPriority, Serving: cfg.Serving}
+}
+
+func newPlacementTransfers() *prometheus.CounterVec {
+	transfers := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_raft_placement_transfers_total",
+		Help: "Transfers of leadership that this member began, to a voter with more reach or a higher priority."},
+		[]string{"reason"})
+	transfers.WithLabelValues(string(proto.ReasonReach))
+	transfers.WithLabelValues(string(proto.ReasonPriority))
+	return transfers
+}
+
+func (a *raftActor) notePlacement(e raftcore.NotePlacement) {
+	a.metrics.placements.WithLabelValues(string(e.Reason)).Inc()
+	members := a.core.Members()
+	line, why := a.log.Info, "another voter has a higher --leader-priority"
+	if e.Reason == proto.ReasonReach {
+		line, why = a.log.Warn, "another voter reaches more voters"
+	}
+	missed := make([]string, len(e.Missed))
+	for i, id := range e.Missed {
+		missed[i] = members.NameOf(id)
+	}
+	line().Str("reason", string(e.Reason)).Stringer("to", e.Preferred).Str("to-name", members.NameOf(e.Preferred)).
+		Uint16("to-priority", e.Priority).Strs("not-reached", missed).Msg(why + "; handing leadership over")
+}
