@@ -269,8 +269,8 @@ func (s *Server) setUpAPI() {
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
 		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
-		CannotLogIn: s.state.CannotLogIn,
-		WatchOwner:  func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
+		CannotLogIn: s.state.CannotLogIn, Quorum: s.state,
+		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
 		Linearize: s.linearize, Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,

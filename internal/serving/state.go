@@ -33,6 +33,8 @@ type Config struct {
 	WhileLeader                     func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
 	WaitApplied                     func(context.Context, proto.Index) error
 	ElectionTimeout, RequestTimeout time.Duration
+	// OthersMayHaveQuorum is raftactor.Client.OthersMayHaveQuorum. Without it no write is sent elsewhere for the quorum.
+	OthersMayHaveQuorum func() bool
 }
 
 // Readiness is what the member actor has decided.

@@ -39,8 +39,9 @@ type Config struct {
 	Linearize func(context.Context) error
 	// CannotLogIn reports whether this member is unable to issue tokens.
 	CannotLogIn func() bool
-	// LeaderHasSpace may be nil.
+	// LeaderHasSpace and Quorum may be nil.
 	LeaderHasSpace func() bool
+	Quorum         Quorum
 	// WatchOwner returns the owner of a caller's watch streams.
 	WatchOwner func(context.Context) *backend.WatchOwner
 	// Renewing is told of each permitted lease renewal.
@@ -205,6 +206,9 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 // submit checks quota and disk space, proposes a permitted request and times it.
 func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	if err := g.checkQuota(storeactor.QuotaCost(r)); err != nil {
+		return nil, err
+	}
+	if err := g.redirectIfCutOff(ctx); err != nil {
 		return nil, err
 	}
 	c := telemetry.CallOf(ctx)
