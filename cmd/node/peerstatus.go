@@ -16,6 +16,10 @@ func (m localMember) Status() peerapi.Status {
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
 		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(), Behind: m.t.Serving.Behind(),
+		LeaderPriority: new(m.t.cfg.LeaderPriority),
+	}
+	if s.Leads {
+		s.Placement = new(m.t.Raft.Placement())
 	}
 	if members := m.Membership(); members != nil && m.t.transport != nil {
 		for _, peer := range members.Members {

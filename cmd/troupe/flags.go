@@ -88,6 +88,8 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 	fs.BoolVar(&c.PreVote, "pre-vote", c.PreVote, "Ask before an election whether it could be won.")
 	fs.BoolVar(&c.FastFailover, "fast-failover", c.FastFailover,
 		"Elect at once when the leader closes its connections and refuses new ones. Off with --pre-vote=false.")
+	fs.IntVar(&c.LeaderPriority, "leader-priority", c.LeaderPriority,
+		"From 0 to 1000. The leader hands over to a healthy voter with a higher priority, at most once a minute.")
 	fs.BoolVar(&c.StrictReconfigCheck, "strict-reconfig-check", c.StrictReconfigCheck,
 		"Refuse changes of the members that could cost the quorum.")
 	fs.DurationVar(&c.DowngradeCheckTime, "downgrade-check-time", c.DowngradeCheckTime,

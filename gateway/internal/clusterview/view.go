@@ -26,6 +26,8 @@ type View struct {
 	Omitted int      `json:"members_omitted"`
 	// Backup is nil unless a member that answered has --backup-url.
 	Backup *Backup `json:"continuous_backup"`
+	// Placement is nil unless priorities differ, or the leader knows a better voter.
+	Placement *Placement `json:"leader_placement"`
 }
 
 // Member is one member of a View. Nil means unknown.
@@ -41,6 +43,8 @@ type Member struct {
 	Role        string  `json:"role"`
 	LearnerRole *string `json:"learner_role"`
 	Version     *string `json:"version"`
+	// Priority is --leader-priority.
+	Priority *int `json:"leader_priority"`
 
 	Term    *proto.Term  `json:"term"`
 	Applied *proto.Index `json:"applied_index"`
@@ -102,7 +106,7 @@ func (v *View) combine(answers []*answer, health Health) {
 		}
 		v.Members = append(v.Members, m)
 	}
-	v.Backup = describeBackup(answers)
+	v.Backup, v.Placement = describeBackup(answers), describePlacement(answers, health)
 	v.Problems = v.problems(health)
 	v.Healthy = len(v.Problems) == 0
 }
@@ -111,7 +115,7 @@ func (a *answer) describe(health Health) Member {
 	s := a.status
 	m := Member{ID: a.member.ID.String(), Name: Name(&a.member), PeerURLs: []string{}, Reachable: a.reachable,
 		Term: known(s.Term), Applied: known(s.Applied), DBSize: known(s.DBSize), DBSizeInUse: known(s.DBSizeInUse),
-		Quota: known(s.Quota), Alarms: health.Alarms[a.member.ID]}
+		Quota: known(s.Quota), Priority: s.LeaderPriority, Alarms: health.Alarms[a.member.ID]}
 	if m.Alarms == nil && health.Quorum {
 		m.Alarms = []string{}
 	}

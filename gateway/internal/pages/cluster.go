@@ -39,6 +39,9 @@ func (v clusterView) writeText(w io.Writer) {
 	if v.Backup != nil {
 		_, _ = fmt.Fprintln(w, v.Backup.Line)
 	}
+	if v.Placement != nil {
+		_, _ = fmt.Fprintln(w, v.Placement.Line)
+	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "name\tid\trole\tversion\tlag\tdatabase\talarms\tlinks")
 	for _, m := range v.Members {

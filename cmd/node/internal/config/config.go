@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/proto"
 	"troupe/raftactor"
 )
 
@@ -68,6 +69,8 @@ type Config struct {
 	PreVote bool
 	// FastFailover elects a leader as soon as the old one's process is gone. It needs PreVote.
 	FastFailover bool
+	// LeaderPriority is from 0 to proto.LeaderPriorityMax. A leader hands over to a healthy voter with a higher one.
+	LeaderPriority int
 	// MaxLearners is how many learners the cluster may have; read at apply, so equal on all members.
 	MaxLearners int
 	// Learner holds the learner modes that etcd does not have.
@@ -356,6 +359,8 @@ func (c *Config) Validate() error {
 			c.Election.Milliseconds())
 	case c.AutoDefragPercent < 0 || c.AutoDefragPercent > 99:
 		return fmt.Errorf("--auto-defrag-percent must be from 1 to 99, or 0 to turn it off (set to %d)", c.AutoDefragPercent)
+	case c.LeaderPriority < 0 || c.LeaderPriority > proto.LeaderPriorityMax:
+		return fmt.Errorf("--leader-priority must be from 0 to %d (set to %d)", proto.LeaderPriorityMax, c.LeaderPriority)
 	case c.InitialClusterState != "new" && c.InitialClusterState != "existing":
 		return fmt.Errorf("unexpected clusterState %q: --initial-cluster-state is new or existing",
 			c.InitialClusterState)

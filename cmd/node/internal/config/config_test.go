@@ -74,3 +74,12 @@ func TestMemberCatchUpBytes_RespectsALoweredMaxWALs(t *testing.T) {
 		}
 	}
 }
+
+func TestValidate_BoundsTheLeaderPriority(t *testing.T) {
+	for priority, valid := range map[int]bool{-1: false, 0: true, 1000: true, 1001: false, 1 << 16: false} {
+		c := Default()
+		if c.LeaderPriority = priority; (c.Validate() == nil) != valid {
+			t.Errorf("%d: %v", priority, c.Validate())
+		}
+	}
+}
