@@ -59,7 +59,7 @@ func (w *world) writeAsRoot(p *process, r *pb.InternalRaftRequest) bool {
 
 // patience is how long a client waits for an answer before it goes on.
 func (w *world) patience() time.Duration {
-	if w.disks != nil {
+	if w.disks != nil || w.network != nil {
 		return w.requestTimeout()
 	}
 	return w.cfg.Election/4 + w.upTo(w.cfg.Election/2)

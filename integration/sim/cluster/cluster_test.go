@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// runsDefault is one round of diskPlans.
+	// runsDefault is one round of diskPlans and of networkPlans.
 	runsDefault = 64
 	// runsExtraMax bounds the seeds that are added while some event of coverage has not occurred.
 	runsExtraMax = 200
@@ -70,12 +70,16 @@ var coverage = []string{
 	"restore of 1 into 3 members", "restore of 3 into 5 members", "restore of 5 into 3 members",
 	"snapshot after a restore", "power loss before a term was synced",
 	"member degraded", "member recovered", "member handing-over", "member draining",
+	"slow network among other faults", "round trips above 300 ms", "transfer for reach", "transfer for priority",
 }
 
-// uncovered returns the events of coverage and the disk plans that have not occurred.
+// uncovered returns the events of coverage and the plans that have not occurred.
 func uncovered(total map[string]int) []string {
 	required := slices.Clone(coverage)
 	for _, plan := range diskPlans {
+		required = append(required, plan.name)
+	}
+	for _, plan := range networkPlans {
 		required = append(required, plan.name)
 	}
 	return slices.DeleteFunc(required, func(event string) bool { return total[event] > 0 })

@@ -11,11 +11,14 @@
 // three users whose access changes meanwhile.
 //
 // With every fifth seed, the cluster is first restored from a backup of a cluster of another size. With every fourth,
-// only disks fail, for 18 s, and the cluster must make progress meanwhile. The other seeds mix all faults at random.
+// only disks fail, for 18 s, and the cluster must make progress meanwhile. With every eighth, members have
+// priorities, round trips take up to 600 ms, and one fault of networkPlans lasts or flaps; the cluster must make
+// progress and place its leader. The other seeds mix all faults at random.
 //
 // # Faults
 //
 //   - Links lose, delay, reorder and duplicate messages (proposals are never duplicated), and are cut one or both ways.
+//     All links are slow for a while, with jitter.
 //   - An fsync takes time or stalls, and a power loss drops or tears what was not synced.
 //   - One disk or all are slow, or have no space for the WAL, the database or both. Where only disks fail, the
 //     leader's, a follower's or both are slow, hung or full (see diskPlans), sometimes while all others are slow too.
@@ -48,6 +51,14 @@
 //     timeouts, and not by a member that is known to be full or hung. Elections outnumber bad disks by at most one.
 //   - With a working majority, a leader whose disk is full or hung is replaced.
 //
+// On a bad network:
+//
+//   - Writes, reads and renewals succeed on every healthy member that reaches the leader, except around a change of the
+//     leader or of the fault. A lease that is being renewed does not end.
+//   - The healthy voter that reaches most voters, and among those the one of highest priority, comes to lead and stays.
+//     Nobody else is handed leadership for placement, and a dead member causes no transfer.
+//   - A transfer for placement comes at least a minute after any other transfer.
+//
 // TestMutations injects six bugs and requires that the matching checker finds each within 200 seeds.
 //
 // # Limits
@@ -62,4 +73,5 @@
 //	just sim-cluster seed=1000 runs=5000
 //	go test ./integration/sim/cluster -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
 //	go test ./integration/sim/cluster -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
+//	go test ./integration/sim/cluster -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 package cluster

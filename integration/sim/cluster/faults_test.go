@@ -20,7 +20,7 @@ func (w *world) injectFault() {
 	if p.dead {
 		return
 	}
-	switch w.random.IntN(20) {
+	switch w.random.IntN(21) {
 	case 0, 1:
 		p.exit(w.oneIn(2), duration)
 	case 2:
@@ -58,6 +58,9 @@ func (w *world) injectFault() {
 		}
 	case 16:
 		w.spawn(nil, func() { w.electOnStalledDisk(w.anyProcess(), duration) })
+	case 17:
+		w.note("slow network among other faults", p.member)
+		w.roundTrip, w.slowNetworkUntil = w.upTo(roundTripMax), w.now()+2*duration
 	default:
 		w.injectDiskFault(p, w.now()+2*duration)
 	}
@@ -230,7 +233,7 @@ func (w *world) changeMembers(verb raftactor.MemberVerb, m proto.Member, done fu
 
 // heal ends all faults. An fsync that is already stalled takes its time.
 func (w *world) heal() {
-	w.faulty = false
+	w.faulty, w.slowNetworkUntil = false, 0
 	for _, p := range w.processes() {
 		p.stalledUntil, p.slowUntil, p.walFullUntil, p.databaseFullUntil = 0, 0, 0, 0
 		p.resume()

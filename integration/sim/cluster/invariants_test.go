@@ -35,6 +35,8 @@ const (
 	liveness          invariant = "a healthy cluster makes progress"
 	progress          invariant = "a working majority serves requests and keeps leases"
 	leadershipSettles invariant = "leadership moves only from a bad disk to a better one"
+	leaderPlaced      invariant = "the healthy voter with most reach and the highest priority comes to lead"
+	transferRate      invariant = "placement waits a minute after any transfer"
 	termDurable       invariant = "a member remembers the terms in which it led"
 	snapshotMembers   invariant = "a snapshot record names the members at its index"
 	noFailStop        invariant = "no member panics or refuses to start"
@@ -220,6 +222,9 @@ func (p *process) checkLeadership() {
 	}
 	if w.note("election", p.member); w.faulty && w.disks != nil {
 		w.checkHandOver(w.leader().member, p.member)
+	}
+	if w.network != nil {
+		w.network.elected(w.now())
 	}
 	p.led, w.leaders[status.Term], w.highestTerm = status.Term, p.member, max(w.highestTerm, status.Term)
 }

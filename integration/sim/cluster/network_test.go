@@ -72,6 +72,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 		to := proto.MemberID(m.GetTo())
 		w.traceMessage(m)
 		w.noteCatchUp(w.link(p.ID, to), m)
+		p.checkTransfer(m)
 		switch peer := w.listener(to); {
 		case p.intercept(m):
 		case m.GetType() == raftpb.MsgSnap:
@@ -99,9 +100,20 @@ func (p *process) Send(messages []*raftpb.Message) {
 
 func (w *world) glitch() bool { return w.chaotic() && w.oneIn(w.glitchOdds) }
 
+// roundTripMax is the slowest network on which the default timeouts must work.
+const roundTripMax = 600 * time.Millisecond
+
+// distance is what a slow network adds to the way of one message. Up to a quarter of it is jitter.
+func (w *world) distance() time.Duration {
+	if w.now() >= w.slowNetworkUntil {
+		return 0
+	}
+	return w.roundTrip/2 - w.upTo(w.roundTrip/8+1)
+}
+
 func (p *process) transmit(peer *process, m *raftpb.Message) {
 	w, l := p.w, p.w.link(p.ID, peer.ID)
-	l.lastArrival = max(l.lastArrival, w.now()+w.upTo(w.latency))
+	l.lastArrival = max(l.lastArrival, w.now()+w.upTo(w.latency)+w.distance())
 	arrival := l.lastArrival
 	if w.glitch() {
 		arrival += w.upTo(w.upTo(2 * w.cfg.Election))

@@ -69,6 +69,8 @@ type process struct {
 	members               *proto.Membership
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
+	// placed is the number of transfers for placement that the checker has seen this process begin.
+	placed float64
 }
 
 type waiter struct {
@@ -93,6 +95,7 @@ func (p *process) main() {
 	if cfg.Name = p.Name; p.joiner {
 		cfg.InitialClusterState, cfg.Learner = "existing", w.learner
 	}
+	cfg.LeaderPriority = w.priorities[p.ID-1]
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,

@@ -38,6 +38,11 @@ type world struct {
 	restoredSize int
 	// disks is nil unless only disks fail in this run.
 	disks *diskRun
+	// network is nil unless the run checks progress and placement on a bad network.
+	network *networkRun
+	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
+	roundTrip, slowNetworkUntil time.Duration
+	priorities                  [membersMax]int
 
 	founders []proto.Member
 	members  []*member // the founders and a spare, by ID
@@ -87,6 +92,11 @@ func newWorld(seed uint64, bug mutation) *world {
 	// The kinds of run take turns, so that any runsDefault consecutive seeds have them all.
 	if seed%4 == 0 {
 		w.planDiskRun(diskPlans[seed/4%uint64(len(diskPlans))])
+	}
+	if seed%8 == 6 {
+		w.planNetworkRun(networkPlans[seed/8%uint64(len(networkPlans))])
+	} else if seed%8 == 3 {
+		w.drawPriorities()
 	}
 	if seed%5 == 0 {
 		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
@@ -149,9 +159,12 @@ func (w *world) scenario() {
 		w.restoreInto(w.restoredSize)
 	}
 	w.count[fmt.Sprintf("%d members", len(w.founders))]++
-	if w.disks != nil {
+	switch {
+	case w.disks != nil:
 		w.breakDisks()
-	} else {
+	case w.network != nil:
+		w.breakNetwork()
+	default:
 		w.breakAnything()
 	}
 	w.heal()
@@ -167,7 +180,7 @@ func (w *world) startFounders() {
 }
 
 // chaotic reports whether faults of every kind are being injected.
-func (w *world) chaotic() bool { return w.faulty && w.disks == nil }
+func (w *world) chaotic() bool { return w.faulty && w.disks == nil && w.network == nil }
 
 // breakAnything injects random faults under load.
 func (w *world) breakAnything() {
