@@ -31,7 +31,7 @@ type DialConfig struct {
 // socket file NAME:PORT in the working directory. Callers limit their requests with a context.
 func NewHTTPClient(cfg DialConfig) *http.Client {
 	return &http.Client{
-		Transport:     newRoundTripper(cfg, connectionOptions{reuse: true}, newLimitedLog(zerolog.Nop())),
+		Transport:     newRoundTripper(cfg, connectionOptions{idle: clientIdleTimeout}, newLimitedLog(zerolog.Nop())),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -39,7 +39,8 @@ func NewHTTPClient(cfg DialConfig) *http.Client {
 // connectionOptions are what differs between streams, the pipeline and snapshots. A zero timeout means none.
 type connectionOptions struct {
 	read, write, response time.Duration
-	reuse                 bool
+	// idle is how long a connection is kept for another request; 0 means not at all.
+	idle time.Duration
 }
 
 // roundTripper selects the network by the scheme of the URL.
@@ -108,8 +109,8 @@ func (o connectionOptions) transport(network string, connector Connector, dialer
 			return dial(ctx, address, true)
 		},
 		DisableCompression:     true,
-		DisableKeepAlives:      !o.reuse,
-		IdleConnTimeout:        clientIdleTimeout,
+		DisableKeepAlives:      o.idle == 0,
+		IdleConnTimeout:        o.idle,
 		MaxIdleConnsPerHost:    idleConnectionsMax,
 		MaxResponseHeaderBytes: headerBytesMax,
 		ResponseHeaderTimeout:  o.response,

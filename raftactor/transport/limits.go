@@ -8,17 +8,24 @@ import (
 
 const (
 	dialTimeoutDefault = 2 * time.Second
-	// handshakeTimeout limits the TLS handshake that follows a dial.
-	handshakeTimeout = 5 * time.Second
+	// handshakeTimeout limits the TLS handshake that follows a dial. It is etcd's value.
+	handshakeTimeout = 10 * time.Second
 	// ioTimeoutDefault is also the shortest read timeout that an etcd peer can have.
 	ioTimeoutDefault = 5 * time.Second
 	// redialInterval is the pause after a failed stream or pipeline request.
 	redialInterval = 100 * time.Millisecond
 	// flushTimeout is how long queued messages may take to leave after a removal or Stop.
 	flushTimeout = time.Second
-	// clientIdleTimeout is below the 5 s after which etcd closes an idle connection.
-	clientIdleTimeout = 3 * time.Second
-	serverIdleTimeout = 2 * time.Minute
+	// pipelineIdleTimeout is below the 5 s after which etcd closes an idle connection: a message is not sent again.
+	pipelineIdleTimeout = 3 * time.Second
+	// clientIdleTimeout is as long as etcd keeps a connection. Renewals of a 10 s lease then share one, and need neither
+	// a handshake nor name resolution.
+	clientIdleTimeout = 5 * time.Second
+	// serverIdleTimeout lets troupe close first. etcd never does, and must not keep a connection for so long that a
+	// middlebox has dropped it.
+	serverIdleTimeout = 8 * time.Second
+	// requestTimeoutFactor extends the read timeout for a whole request with its TLS handshake. etcd limits each read.
+	requestTimeoutFactor = 3
 	// responseTimeout bounds a response other than a stream. Hashing or checking a large database takes minutes.
 	responseTimeout = 10 * time.Minute
 	// snapshotTimeoutFactor extends the read and write timeouts of a snapshot, where either side may wait for its disk.
@@ -37,14 +44,14 @@ const (
 
 	remotesMax          = 16
 	remoteURLsMax       = 16
-	connectionsMax      = 4096 // not counting streams, of which each member has two
-	idleConnectionsMax  = 1024 // per host; a follower forwards this many lease calls at a time
-	pipelineReceivesMax = 64   // bodies that are being read
-	snapshotReceivesMax = 2    // a new leader need not wait for its predecessor's transfer to time out
+	connectionsMax      = 16384 // not counting streams; an etcd follower needs one for each renewal that it forwards
+	idleConnectionsMax  = 1024  // per host; a follower forwards this many lease calls at a time
+	pipelineReceivesMax = 64    // bodies that are being read
+	snapshotReceivesMax = 2     // a new leader need not wait for its predecessor's transfer to time out
 	headerBytesMax      = 32 << 10
 	replyBytesMax       = 1 << 10
-	// writeBytesMax is how much must be written within one write timeout.
-	writeBytesMax = 1 << 20
+	// writeBytesMax is how much must be written within one write timeout: 0.1 Mbit/s at the default.
+	writeBytesMax = 64 << 10
 	// idleBufferBytesMax is the largest encoding buffer that a stream keeps past a link heartbeat.
 	idleBufferBytesMax = 256 << 10
 )

@@ -42,8 +42,8 @@ type peer struct {
 	posted          atomic.Bool // the last pipeline request succeeded
 	epoch           atomic.Pointer[epoch]
 	stoppedSenders  atomic.Int32
-	cancelSnapshot  atomic.Pointer[context.CancelFunc] // of the latest transfer
-	lastHeard       time.Time                          // guarded by Transport.mu
+	transfer        atomic.Pointer[transfer] // of the latest snapshot
+	lastHeard       time.Time                // guarded by Transport.mu
 }
 
 // newPeer starts a peer's actors. The caller holds mu.

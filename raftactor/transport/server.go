@@ -30,7 +30,7 @@ func (t *Transport) Serve(l net.Listener, api http.Handler) error {
 	}
 	server := &http.Server{
 		Handler:        t.routes(api),
-		ReadTimeout:    t.cfg.ReadTimeout,
+		ReadTimeout:    requestTimeoutFactor * t.cfg.ReadTimeout,
 		WriteTimeout:   responseTimeout,
 		IdleTimeout:    serverIdleTimeout,
 		MaxHeaderBytes: headerBytesMax,

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -15,6 +16,14 @@ import (
 
 	"troupe/raftactor/transport/internal/codec"
 )
+
+// transfer is the sending of one snapshot.
+type transfer struct {
+	cancel  context.CancelFunc
+	movedAt atomic.Pointer[time.Time]
+}
+
+func (t *transfer) moved() { t.movedAt.Store(new(time.Now())) }
 
 // startSnapshot starts a transfer, unless the peer is not reached or one is running. If it returns true, the outcome
 // will be reported to raft.
@@ -38,12 +47,14 @@ func (p *peer) startSnapshot(m *raftpb.Message) bool {
 func (p *peer) sendSnapshot(m *raftpb.Message) error {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
-	p.cancelSnapshot.Store(&cancel)
+	t := &transfer{cancel: cancel}
+	t.moved()
+	p.transfer.Store(t)
 	snapshot, database, size, err := p.t.cfg.Snapshots.Open(ctx)
 	if err != nil {
 		return fmt.Errorf("open snapshot: %w", err)
 	}
-	body := &snapshotBody{database: database, remaining: size}
+	body := &snapshotBody{database: database, remaining: size, transfer: t}
 	defer func() {
 		cancel() // ends a read that is still running
 		body.close()
@@ -70,6 +81,7 @@ type snapshotBody struct {
 	mu        sync.Mutex // net/http may still read after an early response
 	database  io.ReadCloser
 	remaining int64
+	transfer  *transfer
 }
 
 func (b *snapshotBody) Read(p []byte) (int, error) {
@@ -79,6 +91,7 @@ func (b *snapshotBody) Read(p []byte) (int, error) {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := b.database.Read(p)
+	b.transfer.moved()
 	b.remaining -= int64(n)
 	if b.remaining < 0 || b.remaining > 0 && errors.Is(err, io.EOF) {
 		return 0, errSnapshotLength

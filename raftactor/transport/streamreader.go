@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -43,8 +44,9 @@ func (p *peer) readStream(kind codec.Kind, body io.Reader) {
 	if w := p.writers[kind].Load(); w != nil {
 		p.detach(w, err)
 	}
-	if cancel := p.cancelSnapshot.Load(); cancel != nil {
-		(*cancel)()
+	// A snapshot that moves is no victim of a partition. It may be what has delayed the stream on a slow link.
+	if t := p.transfer.Load(); t != nil && time.Since(*t.movedAt.Load()) >= p.t.cfg.ReadTimeout/2 {
+		t.cancel()
 	}
 }
 
