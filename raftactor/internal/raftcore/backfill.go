@@ -37,6 +37,8 @@ type backfill struct {
 	pausedAt         int
 	// checkDue asks for an empty append, whose answer shows whether the earlier ones arrived.
 	checkDue bool
+	// heardAt is the last tick at which the follower had answered within an election timeout.
+	heardAt int
 }
 
 type sentAppend struct {
@@ -72,7 +74,7 @@ func (c *Core) startBackfill(m *raftpb.Message) bool {
 	if !c.cfg.HasTransport || c.catchUpBytes(id) == 0 {
 		return false
 	}
-	c.catchUp.backfills[id] = &backfill{snapshot: m, checkDue: true}
+	c.catchUp.backfills[id] = &backfill{snapshot: m, checkDue: true, heardAt: c.now}
 	return true
 }
 
@@ -107,13 +109,19 @@ func (b *backfill) hasWindow() bool {
 		(!b.cautious || len(b.inFlight) == 0)
 }
 
-// tickBackfills ends the backfills of silent followers. Raft asks for a snapshot again when they answer. A follower
-// that has dropped an append is tried again, but only once in a request timeout while it reports a bad disk.
+// tickBackfills ends the backfills of followers that are gone or have long been silent. Raft asks for a snapshot again
+// when they answer. A lossy link is often silent for an election timeout, and starting over would send it all that is
+// in flight a second time.
+//
+// A follower that has dropped an append is tried again, but only once in a request timeout while it reports a bad disk.
 func (c *Core) tickBackfills() {
 	for id, b := range c.catchUp.backfills {
 		sound, reported := c.disk.sound[id]
 		b.paused, b.checkDue = b.paused && reported && !sound && c.now < b.pausedAt+c.cfg.RequestTicks, true
-		if !c.live(id) {
+		if c.heard(id) {
+			b.heardAt = c.now
+		}
+		if c.gone(id) || c.now-b.heardAt > c.cfg.RequestTicks {
 			delete(c.catchUp.backfills, id)
 			c.node.ReportSnapshot(uint64(id), raft.SnapshotFailure)
 		}
