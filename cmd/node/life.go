@@ -114,7 +114,9 @@ func (t *Troupe) stepDown(ctx context.Context) error {
 }
 
 func (t *Troupe) peerVersions() *peers.Versions {
-	return &peers.Versions{Status: t.Raft.Status, Membership: t.Membership, Lifetime: max(time.Second, t.cfg.Election),
+	// A question on a new TLS connection takes three or four round trips, each of less than an election timeout.
+	lifetime := 4 * max(time.Second, t.cfg.Election)
+	return &peers.Versions{Status: t.Raft.Status, Membership: t.Membership, Lifetime: lifetime,
 		Ask: func(ctx context.Context, peerURL string) (string, error) {
 			versions, err := t.peers.Version(ctx, peerURL)
 			if err != nil {

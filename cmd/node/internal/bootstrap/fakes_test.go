@@ -28,6 +28,8 @@ type network struct {
 	hosts     map[string]string
 	services  map[string][]*net.SRV
 	lookups   int
+	// latency is how long a peer takes to answer.
+	latency time.Duration
 }
 
 // after changes the network once the fake clock has advanced by d.
@@ -45,6 +47,10 @@ func (n *network) Members(ctx context.Context, url string) ([]proto.Member, prot
 	n.mu.Unlock()
 	if members == nil {
 		<-ctx.Done()
+	}
+	select {
+	case <-time.After(n.latency):
+	case <-ctx.Done():
 	}
 	return members, n.cluster, ctx.Err()
 }

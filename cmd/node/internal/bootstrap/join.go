@@ -7,10 +7,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"troupe/cmd/internal/fatal"
 	"troupe/proto"
 )
+
+// slowRequestTimeout is etcd's limit for a request. It applies once no peer has answered within the shorter one, which
+// keeps a dead peer from delaying every join.
+const slowRequestTimeout = 10 * time.Second
 
 // Join returns the plan for a member that was added to a running cluster. It retries for RetryTimeout, because
 // operators often start the member before all peers have applied the addition.
@@ -21,9 +26,12 @@ func Join(ctx context.Context, c *Config) (Plan, error) {
 			"prints the value"))
 	}
 	var plan Plan
+	patient := *c
+	c = &patient
 	err := c.retry(ctx, "cannot join the cluster yet; retrying", func() (final bool, err error) {
 		views, failures := c.fetchViews(ctx, c.RequestTimeout)
 		if len(views) == 0 {
+			c.RequestTimeout = max(c.RequestTimeout, slowRequestTimeout)
 			return false, fatal.Mark(fmt.Errorf("cannot fetch cluster info from peer urls: could not retrieve cluster "+
 				"information from the given URLs (%s)", strings.Join(failures, "; ")))
 		}

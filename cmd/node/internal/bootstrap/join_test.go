@@ -50,6 +50,14 @@ func TestJoin_ChoosesAmongViews(t *testing.T) {
 	}
 }
 
+func TestJoin_WaitsForSlowPeersAsLongAsEtcd(t *testing.T) {
+	run(t, "9 s for an answer", func(t *testing.T, c *Config, n *network) {
+		n.views[urlA], n.latency = with(added(4, urlC)), 9*time.Second
+		_, err := Join(t.Context(), c)
+		wantError(t, err, "")
+	})
+}
+
 func TestJoin_ChecksTheClusterVersion(t *testing.T) {
 	const incompatible = "incompatible with current running cluster"
 	for _, x := range []struct {
