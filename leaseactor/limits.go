@@ -38,8 +38,9 @@ const (
 
 	// waitersMax bounds the renewals that wait for a revocation or for confirmation.
 	waitersMax = 65536
-	// waitersPerLeaseMax bounds the renewals of one lease that share a place in the mailbox.
-	waitersPerLeaseMax = 1024
+	// waitersPerLeaseMax bounds the renewals of one lease that share a place in the mailbox. Keepalive streams overlap
+	// their renewals, so a few clients can have thousands under way.
+	waitersPerLeaseMax = waitersMax / 2
 
 	// inboxMessages and inboxBytes bound what requests may be ahead of the actor: a million renewals per minute make 170
 	// in a tick.

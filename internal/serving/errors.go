@@ -6,7 +6,7 @@ import "errors"
 var (
 	// ErrNoLeader refuses a request that asked for a leader when there is none, and ends streams that did.
 	ErrNoLeader = errors.New("gateway: no leader")
-	// ErrNotReady refuses a request while too many wait for the member to become ready.
+	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.
 	ErrNotReady = errors.New("gateway: member is not ready")
 	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
 	ErrTryElsewhere = errors.New("gateway: this member cannot serve the request; try another")

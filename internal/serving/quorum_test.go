@@ -77,3 +77,20 @@ func TestRequireLeader_ReturnsAsSoonAsItIsTold(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+func TestAwaitReady_LetsThousandsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{})
+		results := make(chan error, 5000)
+		for range cap(results) {
+			go func() { results <- s.AwaitReady(t.Context(), nil) }()
+		}
+		synctest.Wait()
+		s.SetReady()
+		for range cap(results) {
+			if err := <-results; err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}

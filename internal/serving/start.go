@@ -8,16 +8,13 @@ import (
 // Alone reports whether the member has failed to find a quorum and is not ready yet. It serves local calls only.
 func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 
-// AwaitReady waits until the member is ready. It fails if too many calls wait or the member drains.
+// AwaitReady waits until the member is ready. It fails if the member drains. The gateway's limits on calls bound those
+// that wait.
 //
 // A member that is alone lets a local call pass, and refuses others with ErrTryElsewhere. It does that after a pause,
 // so that a client without another member does not use up its retries while the cluster starts.
 func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 	if !s.Ready() {
-		defer s.readyWaiters.Add(-1)
-		if s.readyWaiters.Add(1) > readyWaitersMax {
-			return ErrNotReady
-		}
 		if err := s.awaitReadyOrAlone(ctx, local); err != nil {
 			return err
 		}

@@ -12,13 +12,8 @@ import (
 	"troupe/proto"
 )
 
-const (
-	// readyWaitersMax bounds the requests that wait for the member to become ready; more are refused. etcd leaves them in
-	// the kernel's backlog, which is of this order.
-	readyWaitersMax = 4096
-	// livenessService is the name in the gRPC health service that is SERVING as long as the process answers.
-	livenessService = "liveness"
-)
+// livenessService is the name in the gRPC health service that is SERVING as long as the process answers.
+const livenessService = "liveness"
 
 // Raft is what a State needs of raft.
 type Raft interface {
@@ -71,7 +66,6 @@ type State struct {
 	streams           quorumStreams
 	ready, alone      chan struct{}
 	release           func() // closes Started
-	readyWaiters      atomic.Int64
 	isReady, stopping atomic.Bool
 	published         atomic.Pointer[publication]
 	period            atomic.Pointer[period]

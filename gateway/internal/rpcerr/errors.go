@@ -32,7 +32,7 @@ var (
 	ErrTooManyAnswers = admission.ErrTooManyAnswers
 	// ErrTooManyCalls refuses a call while as many of its kind, or on its connection, are in flight as there may be.
 	ErrTooManyCalls = admission.ErrTooManyCalls
-	// ErrNotReady refuses a request while too many wait for the member to become ready.
+	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.
 	ErrNotReady = serving.ErrNotReady
 	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
 	ErrTryElsewhere = serving.ErrTryElsewhere
