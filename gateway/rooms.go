@@ -72,7 +72,7 @@ func (r storeRoom) Hash(ctx context.Context) (HashKV, error) {
 
 // Snapshot gives a copy of the file. Defragment and FileStatus are the client's as they are.
 func (r storeRoom) Snapshot(ctx context.Context) (Snapshot, error) {
-	copied, err := r.Client.StreamSnapshot(ctx)
+	copied, err := r.Client.DownloadSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,7 @@ type fakeKeeper struct {
 	entered chan struct{} // Defragment says that it waits
 	ended   chan struct{} // a value ends one that waits
 	broken  bool          // reading a copy panics
+	free    bool          // a snapshot holds no disk space
 	places  int64         // how many copies may be open; 0 for any number
 }
 
@@ -72,6 +73,8 @@ func (s *fakeSnapshot) ReadAt(b []byte, offset int64) (int, error) {
 	}
 	return s.Reader.ReadAt(b, offset)
 }
+
+func (s *fakeSnapshot) HoldsSpace() bool { return !s.of.free }
 
 func (s *fakeSnapshot) Close() error {
 	s.of.open.Add(-1)
@@ -169,6 +172,19 @@ func TestSnapshot_IsGivenUpWhenWritesNeedItsSpace(t *testing.T) {
 		_, err = stream.Recv()
 	}
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "given up for writes") {
+		t.Fatalf("ended by %v", err)
+	}
+}
+
+func TestSnapshot_ThatHoldsNoSpaceGoesOnWhileTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	k := &fakeKeeper{content: make([]byte, 64<<20), disk: storeactor.FileStatus{FullSince: time.Now()}, free: true}
+	stream, err := pb.NewMaintenanceClient(newKeeperEdge(t, k).conn).Snapshot(within(t), &pb.SnapshotRequest{})
+	time.Sleep(1500 * time.Millisecond) // the server looks at the disk once a second
+	for err == nil {
+		_, err = stream.Recv()
+	}
+	if !errors.Is(err, io.EOF) {
 		t.Fatalf("ended by %v", err)
 	}
 }

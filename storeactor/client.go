@@ -302,6 +302,12 @@ func (c *Client) StreamSnapshot(ctx context.Context) (*Snapshot, error) {
 	return c.snapshot(ctx, &backend.SnapshotFile{Streamed: true})
 }
 
+// DownloadSnapshot is StreamSnapshot for a client's backup. While the disk is full, the writes that the database lacks
+// are added in memory. The result is not meant for Inspect.
+func (c *Client) DownloadSnapshot(ctx context.Context) (*Snapshot, error) {
+	return c.snapshot(ctx, &backend.SnapshotFile{Streamed: true, Download: true})
+}
+
 func (c *Client) snapshot(ctx context.Context, m *backend.SnapshotFile) (*Snapshot, error) {
 	m.Reply = actors.NewReply[*Snapshot]()
 	if err := c.ref.Tell(actors.Normal, m); err != nil {

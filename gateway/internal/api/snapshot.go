@@ -134,7 +134,7 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 		err = sender.send()
 	}()
 	err = sender.watch(done, snapshotStallMax,
-		func() bool { return s.cfg.Raft.Status().LogFull || s.cfg.Guard.DiskFull() })
+		func() bool { return (s.cfg.Raft.Status().LogFull || s.cfg.Guard.DiskFull()) && holdsSpace(copied) })
 	log := s.cfg.Log.Info()
 	message := "successfully sent database snapshot to client"
 	if err != nil {
@@ -144,6 +144,12 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	log.Int64("total-bytes", copied.Size()).Int64("sent-bytes", sender.sent.Load()).
 		Str("took", time.Since(started).String()).Msg(message)
 	return err
+}
+
+// holdsSpace reports whether ending a download could help a full disk.
+func holdsSpace(s backend.Snapshot) bool {
+	known, ok := s.(interface{ HoldsSpace() bool })
+	return !ok || known.HoldsSpace()
 }
 
 // countRefusedSnapshot counts a snapshot that is refused because of those that are being downloaded, and logs it within
@@ -194,7 +200,7 @@ func (s *snapshotSender) piece(blob []byte, remaining int64) error {
 }
 
 // watch waits for the end of sending, for that of the call, or for a client that takes nothing any more. A download
-// also ends when the log or the database finds the disk full: its copy may be what fills it, and writes come first.
+// also ends when the log or the database finds the disk full and it holds space: writes come first.
 func (s *snapshotSender) watch(done <-chan error, stall time.Duration, full func() bool) error {
 	ticker, look := time.NewTicker(stall), time.NewTicker(snapshotSpaceLook)
 	defer ticker.Stop()

@@ -24,9 +24,9 @@ import (
 //   - snapshots: as hashes, and one defragmentation at a time: a worker copies in rounds beside all of the above, and
 //     for the last one alone no commit is made (backenddefragment.go).
 //
-// A commit that finds the disk full has changed nothing: it is tried again until there is space, and nothing else is
-// written before it (backenddisk.go). Any other failed commit ends the process: after a failed fsync nobody knows what
-// the file holds.
+// A commit that finds the disk full has changed nothing: it is tried again until there is space, and only a
+// compaction may pass it (backenddisk.go, digout.go). Any other failed commit ends the process: after a failed fsync
+// nobody knows what the file holds.
 type backend struct {
 	cfg     Config
 	metrics *fileMetrics
@@ -50,6 +50,8 @@ type backend struct {
 	scheduled, previous proto.Revision
 	compactions         []*deletion
 	deletionTimer       bool
+	// valuesDropped is the last compaction some of whose obsolete values were never written, so that no hash covers them.
+	valuesDropped proto.Revision
 
 	hashes   []waitingHash   // wait for a commit
 	hashJobs []*hashJob      // have their handle, wait for the worker
@@ -112,6 +114,7 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	}
 	b.view, b.filed = view, b.core.position
 	b.tellStatus(FileStatus{})
+	dbfile.ReserveOf(b.cfg.File).HoldReserve()
 	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }
@@ -173,7 +176,9 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 		case *roundCopied:
 			b.copied(m)
 		case diskFullDue:
-			b.full.timer = false
+			b.full.timer, b.core.refused = false, false
+			b.retryCommit()
+		case pagesFreed:
 			b.retryCommit()
 		case viewsDue:
 			b.agesTimer = false
@@ -184,6 +189,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 		}
 	}
 	b.install()
+	b.digOut()
 	b.checkpoint()
 	b.lowerStorage()
 	b.startHash()
@@ -250,7 +256,7 @@ func (b *backend) checkpoint() {
 		action, index, wait := b.core.next(b.self.Now())
 		switch action {
 		case checkpointCommit:
-			b.commit(b.core.take())
+			b.try(b.checkpointCommit(b.core.take()))
 			continue
 		case checkpointAsk:
 			b.ask(index)
@@ -278,10 +284,11 @@ func tellSelf(ref actors.Ref[backendMessage], m backendMessage) {
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "backend's control lane: %v", err)
 }
 
-// commit puts a plan into the file. Persist before telling: the store may forget what the file holds, raft may release
-// the log below it.
-func (b *backend) commit(plan *checkpointPlan) {
-	b.try(&fileCommit{
+// checkpointCommit puts a plan into the file. Persist before telling: the store may forget what the file holds, raft
+// may release the log below it.
+func (b *backend) checkpointCommit(plan *checkpointPlan) *fileCommit {
+	return &fileCommit{
+		plan:  plan,
 		bytes: int64(plan.bytes),
 		write: func(w dbfile.FileWrite) {
 			for _, waiting := range plan.writes {
@@ -303,7 +310,7 @@ func (b *backend) commit(plan *checkpointPlan) {
 				b.cfg.Notify.Checkpointed(p.index, p.term, p.confState, p.membership)
 			}
 		},
-	})
+	}
 }
 
 // begin opens the write transaction. When the commit might not fit the address space of the file it would wait for

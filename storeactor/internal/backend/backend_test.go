@@ -84,6 +84,7 @@ func newBackendWorld(stage *backendStage, seed uint64, options modelfile.ModelOp
 		if full := stage.fullOneIn; full > 0 && step == modelfile.ModelBeforeWrite && w.life != nil &&
 			w.random.IntN(full) == 0 {
 			w.fulls++
+			w.history.diskWasFull = true
 			return dbfile.ErrDiskFull
 		}
 		if w.random.IntN(60) == 0 && w.life != nil {
@@ -394,7 +395,7 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 // TestBackend_FullDiskLosesNothing adds a disk that is full now and then, for checkpoints, compactions and copies: the
 // rules are the same, and work goes on.
 func TestBackend_FullDiskLosesNothing(t *testing.T) {
-	seeds := int(storetest.Shortened(200, 30))
+	seeds := int(storetest.Shortened(*backendRuns*2/3, 30))
 	stage := newBackendStage()
 	stage.fullOneIn = 4
 	compactions := 0

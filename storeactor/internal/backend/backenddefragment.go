@@ -55,7 +55,9 @@ type roundCopied struct {
 	took time.Duration
 	// renamed says that the copy has the name of the file; with an error nobody knows what a crash would leave.
 	renamed bool
-	err     error
+	// cutShort says that the round ended early, for lack of space.
+	cutShort bool
+	err      error
 }
 
 // admitDefragment queues a caller for the next run.
@@ -88,6 +90,8 @@ func (b *backend) startDefragment() {
 		}
 		return pause.rest()
 	}}
+	file := b.cfg.File
+	b.copying.copier.littleSpace = func() bool { return dbfile.DiskFree(file) < copySpareBytes }
 	b.callers = nil
 	b.metrics.defragInflight.Set(1)
 	b.cfg.Logger.Info().Int64("current-db-size-bytes", b.copying.before.Total).
@@ -116,9 +120,13 @@ func (b *backend) copied(m *roundCopied) {
 		mustWrite("replace the file by its defragmented copy", m.err)
 	}
 	if m.err == nil && !m.renamed {
-		if m.took <= copyRoundShort || d.rounds+1 >= copyRoundsMax {
+		if m.cutShort {
+			dbfile.ReserveOf(b.cfg.File).ReleaseReserve()
+		}
+		if m.cutShort || m.took <= copyRoundShort || d.rounds+1 >= copyRoundsMax {
 			d.final = b.self.Now()
 			d.copier.rest = func() error { return nil } // commits wait for it
+			d.copier.littleSpace = nil
 		}
 		b.startRound()
 		return
@@ -181,6 +189,9 @@ func (j *copyJob) run() {
 		report.renamed, report.err = j.copier.to.Become()
 	}
 	j.view.Release()
+	if errors.Is(report.err, errLittleSpace) {
+		report.cutShort, report.err = true, nil
+	}
 	if report.err != nil && !report.renamed && j.copier.to != nil {
 		report.err = errors.Join(report.err, j.copier.to.Discard())
 	}
@@ -189,6 +200,14 @@ func (j *copyJob) run() {
 }
 
 func (j *copyJob) copy() (err error) {
+	if j.copier.to == nil && !j.last {
+		if err := checkCopyFits(j.file, j.view, j.copier.rest); err != nil {
+			return err
+		}
+		if j.copier.littleSpace() {
+			return errLittleSpace
+		}
+	}
 	if j.copier.to == nil {
 		if j.copier.to, err = j.file.Copy(); err != nil {
 			return err

@@ -10,6 +10,8 @@ import (
 
 // fileCommit is one transaction on the file, kept until it is in.
 type fileCommit struct {
+	// plan is set for a checkpoint.
+	plan *checkpointPlan
 	// bytes is what it writes, for the address space.
 	bytes int64
 	// write puts everything into a transaction. It may run more than once.
@@ -25,14 +27,16 @@ type diskFull struct {
 	since time.Time // zero: there is space
 	pause time.Duration
 	timer bool // a diskFullDue is on its way
+	// digging says that the reserve has been released for a compaction.
+	digging bool
 }
 
 // held reports whether nothing may be written now: a commit waits for space, or the last round of a defragmentation
 // copies.
 func (b *backend) held() bool { return b.stuck != nil || b.copying.last() }
 
-// try writes a commit. When the disk is full it becomes stuck: nothing has changed in the file, nothing else is written
-// before it, and it is tried again. The log has what it holds, and readers have it from memory.
+// try writes a commit. When the disk is full it becomes stuck: nothing has changed in the file, no other checkpoint is
+// written before it, and it is tried again. The log has what it holds, and readers have it from memory.
 func (b *backend) try(c *fileCommit) {
 	actors.Must(b.stuck == nil, "a commit overtakes one that waits for space")
 	if !b.attempt(c) {
@@ -57,7 +61,10 @@ func (b *backend) attempt(c *fileCommit) bool {
 	}
 	mustWrite("commit", err)
 	b.metrics.committed(stats)
-	b.foundSpace()
+	if b.stuck == nil || b.stuck == c {
+		b.stuck = nil
+		b.foundSpace()
+	}
 	b.renewView()
 	c.done()
 	return true
@@ -68,8 +75,8 @@ func (b *backend) retryCommit() {
 	if b.stuck == nil || b.copying.last() {
 		return
 	}
-	if c := b.stuck; b.attempt(c) {
-		b.stuck = nil
+	if !b.attempt(b.stuck) {
+		b.releasePending()
 	}
 }
 
@@ -91,8 +98,12 @@ func (b *backend) foundFull(err error) {
 	}
 }
 
-// foundSpace ends the state.
+// foundSpace fills the reserve and ends the state, unless a compaction still needs all the space there is.
 func (b *backend) foundSpace() {
+	if b.full.digging && dbfile.DiskFree(b.cfg.File) < diskRegainedBytes {
+		return
+	}
+	dbfile.ReserveOf(b.cfg.File).HoldReserve()
 	if b.full.since.IsZero() {
 		return
 	}
@@ -107,10 +118,16 @@ func (b *backend) turnAway() {
 	if b.full.since.IsZero() {
 		return
 	}
-	for _, h := range b.hashes {
-		h.request.Reply.Fail(dbfile.ErrDiskFull)
+	backlog := int64(b.core.bytes)
+	if b.stuck != nil {
+		backlog += b.stuck.bytes
+		for _, h := range b.hashes {
+			h.request.Reply.Fail(dbfile.ErrDiskFull)
+		}
+		for _, s := range b.snapshots {
+			b.snapshotWithBacklog(s)
+		}
+		b.hashes, b.snapshots = nil, nil
 	}
-	b.hashes = nil
-	b.failSnapshots(dbfile.ErrDiskFull)
-	b.tellStatus(FileStatus{FullSince: b.full.since, Backlog: int64(b.core.bytes) + b.stuck.bytes})
+	b.tellStatus(FileStatus{FullSince: b.full.since, Backlog: backlog})
 }

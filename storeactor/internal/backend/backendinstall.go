@@ -50,6 +50,7 @@ func (b *backend) dropOldWork() {
 	// The WAL still answers an outstanding question.
 	b.core = checkpointer{limits: b.core.limits, asking: b.core.asking}
 	b.stuck, b.compactions, b.unhashed = nil, nil, nil
+	b.full.digging, b.valuesDropped = false, 0
 	b.cfg.Stored.clear()
 	b.detachSnapshots()
 	for _, h := range b.hashes {

@@ -14,7 +14,7 @@ import (
 func (b *backend) admitCompaction(m *mvcc.CompactFile) {
 	actors.Must(len(b.compactions) < compactionsWaitingMax, "%d compactions wait", len(b.compactions))
 	d := newDeletion(m, b.previous, b.core.want(), b.cfg.CompactionBatch)
-	if m.Revision <= b.scheduled {
+	if m.Revision <= b.scheduled || max(b.previous, 0) < b.valuesDropped {
 		d.hash = nil
 	}
 	b.previous = m.Revision
@@ -23,19 +23,16 @@ func (b *backend) admitCompaction(m *mvcc.CompactFile) {
 
 // compact takes the next step of the first compaction, or the next of the empty commits that end it, when it is time.
 func (b *backend) compact() {
-	if len(b.compactions) == 0 || b.deletionTimer || b.held() {
+	if len(b.compactions) == 0 || b.deletionTimer {
 		return
 	}
 	d := b.compactions[0]
-	if b.filed.index < d.after || d.settling == 0 && b.copying.full() {
+	if !b.mayDelete(d) || d.settling == 0 && b.copying.full() {
 		return
 	}
 	start := b.self.Now()
 	if d.started.IsZero() {
 		d.started, b.unhashed = start, nil
-	}
-	if b.viewEnded() {
-		return // the file is being closed
 	}
 	if d.settling > 0 {
 		b.settle(d)
@@ -46,7 +43,7 @@ func (b *backend) compact() {
 		d.current, err = d.step(b.view, func() bool { return b.self.Now().Sub(start) > compactionStepTime })
 		mustWrite("read for a compaction", err)
 	}
-	b.try(&fileCommit{
+	b.tryDeletion(&fileCommit{
 		bytes:  int64(d.current.bytes),
 		write:  func(w dbfile.FileWrite) { apply(w, d.piece()) },
 		shrink: d.shrink,
@@ -88,7 +85,7 @@ func (b *backend) settle(d *deletion) {
 		b.armSettling(d)
 		return
 	}
-	b.try(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() {
+	b.tryDeletion(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() {
 		b.tellStore()
 		d.settling--
 		b.armSettling(d)
@@ -144,6 +141,7 @@ func (b *backend) compacted(d *deletion, now time.Time) {
 		Int64("current-db-size-in-use-bytes", sizes.InUse).
 		Str("current-db-size-in-use", SizeText(sizes.InUse)).
 		Msg("finished scheduled compaction")
+	b.dugOut()
 	b.cfg.Store.CompactedPhysically(&CompactedPhysically{Revision: d.request.Revision})
 }
 

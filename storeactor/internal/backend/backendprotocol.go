@@ -52,6 +52,9 @@ type snapshotsDue struct{}
 // diskFullDue is the timer of the next try of a commit that found the disk full.
 type diskFullDue struct{}
 
+// pagesFreed says that a compaction has ended while a checkpoint waits for space.
+type pagesFreed struct{}
+
 // viewsDue is the timer of the handles on earlier commits.
 type viewsDue struct{}
 
@@ -72,6 +75,7 @@ func (snapshotDone) backendMessage()     {}
 func (snapshotsDue) backendMessage()     {}
 func (*roundCopied) backendMessage()     {}
 func (diskFullDue) backendMessage()      {}
+func (pagesFreed) backendMessage()       {}
 func (viewsDue) backendMessage()         {}
 func (*finishBackend) backendMessage()   {}
 

@@ -157,16 +157,22 @@ func (b *backend) openSnapshot(w waitingSnapshot) error {
 		view.Release()
 		return err
 	}
-	now, duration := b.self.Now, b.metrics.snapshot
-	s := &Snapshot{size: image.Size(), info: info, source: image, view: view, onClose: func() {
-		duration.Observe(now().Sub(w.request.began).Seconds())
-		w.leave()
-	}}
+	now := b.self.Now
+	s := &Snapshot{size: image.Size(), info: info, source: image, view: view, onClose: b.snapshotClosed(w)}
 	b.snapshotJobs = append(b.snapshotJobs, &snapshotJob{request: w.request, snapshot: s, image: image, opened: now()})
 	if w.request.Streamed {
 		w.request.deliver(s)
 	}
 	return nil
+}
+
+// snapshotClosed returns what ends a snapshot's bookkeeping. Any goroutine may call that.
+func (b *backend) snapshotClosed(w waitingSnapshot) func() {
+	now, duration := b.self.Now, b.metrics.snapshot
+	return func() {
+		duration.Observe(now().Sub(w.request.began).Seconds())
+		w.leave()
+	}
 }
 
 // detachSnapshots follows a replacement of the database: the open snapshots go on reading the old one.

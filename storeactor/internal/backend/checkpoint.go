@@ -2,6 +2,7 @@ package backend
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"troupe/actors"
@@ -50,6 +51,8 @@ type checkpointer struct {
 	confirmed proto.Index
 	// refused says that the last question was refused: the next one waits for the interval, whatever has gathered.
 	refused bool
+	// compactionAt is the index of the last admitted write that records a compaction.
+	compactionAt proto.Index
 	// position is that of the last commit.
 	position checkpointPosition
 }
@@ -78,6 +81,9 @@ func (c *checkpointer) admit(now time.Time, w *Write) {
 	c.arrived = append(c.arrived, now)
 	c.writes += len(w.Batch)
 	c.bytes += w.Bytes
+	if _, found := scheduledIn(w.Batch); found {
+		c.compactionAt = w.Index
+	}
 }
 
 // last is the index of the newest admitted write, or of the last commit when nothing waits.
@@ -136,12 +142,29 @@ type checkpointPlan struct {
 	position checkpointPosition
 	// confStateDirty and storageVersionDirty say that the position's confState and storage version go into the file.
 	confStateDirty, storageVersionDirty bool
+	// compactionAt is the write up to whose compaction obsolete values have been dropped (digout.go).
+	compactionAt proto.Index
+}
+
+// then returns one commit for p, which may be nil, and the plan that was taken after it.
+func (p *checkpointPlan) then(next *checkpointPlan) *checkpointPlan {
+	if p == nil {
+		return next
+	}
+	return &checkpointPlan{
+		writes: slices.Concat(p.writes, next.writes), bytes: p.bytes + next.bytes, position: next.position,
+		confStateDirty:      p.confStateDirty || next.confStateDirty,
+		storageVersionDirty: p.storageVersionDirty || next.storageVersionDirty,
+	}
 }
 
 // take gives the commit that the confirmed index allows, and counts it as done: a failed commit ends the process.
-func (c *checkpointer) take() *checkpointPlan {
+func (c *checkpointer) take() *checkpointPlan { return c.takeThrough(c.confirmed) }
+
+// takeThrough is take for the writes up to an index.
+func (c *checkpointer) takeThrough(index proto.Index) *checkpointPlan {
 	n := 0
-	for n < len(c.waiting) && c.waiting[n].Index <= c.confirmed {
+	for n < len(c.waiting) && c.waiting[n].Index <= index {
 		n++
 	}
 	actors.Must(n > 0, "commit without a confirmed write")

@@ -23,6 +23,8 @@ type copier struct {
 	// rest is called after each batch, with the time since the last one being what it took; it may wait. An error ends
 	// the copy.
 	rest func() error
+	// littleSpace, if set, is asked between two batches. It ends the round with errLittleSpace.
+	littleSpace func() bool
 
 	// lastKey is the last key of the key bucket in the copy; nil when there is none.
 	lastKey []byte
@@ -80,6 +82,9 @@ type copiedRecord struct{ key, value []byte }
 func (c *copier) pieces(view dbfile.FileView, name proto.Bucket, from []byte, f func([]copiedRecord) error) error {
 	var piece []copiedRecord
 	for {
+		if len(c.writes) == 0 && c.littleSpace != nil && c.littleSpace() {
+			return errLittleSpace
+		}
 		piece = piece[:0]
 		begin := len(c.arena)
 		err := view.Scan(name, from, nil, func(key, value []byte) bool {

@@ -1,6 +1,10 @@
 package backend
 
-import "time"
+import (
+	"time"
+
+	"troupe/storeactor/internal/dbfile"
+)
 
 // Limits of the file and its owner, with the reason for each.
 const (
@@ -79,6 +83,11 @@ const (
 	// copyDeletionsMax bounds in bytes the keys of deleted records that are remembered until the next round of a
 	// defragmentation; beyond it a compaction waits for that round.
 	copyDeletionsMax = 8 << 20
+	// copySpareBytes is the free space below which a defragmentation holds checkpoints back until its end: a WAL segment,
+	// and some batches and checkpoints.
+	copySpareBytes = 96 << 20
+	// recordHeaderBytes is what bbolt stores for a record besides its key and value.
+	recordHeaderBytes = 16
 	// defragmentationsWaitingMax bounds the callers that wait for a defragmentation. One run answers all of them.
 	defragmentationsWaitingMax = 64
 
@@ -102,6 +111,8 @@ const (
 	// it doubles. A failed commit makes bbolt read all its pages, so trying costs something.
 	diskFullRetryMin = 250 * time.Millisecond
 	diskFullRetryMax = 5 * time.Second
+	// diskRegainedBytes is the free space at which writes no longer wait for a compaction that was given the reserve.
+	diskRegainedBytes = 4 * dbfile.ReserveBytes
 	// BackendBytesOutstandingMax is the default credit: how many bytes may be on their way to the file before the
 	// store stops executing. At 100 ms per checkpoint it carries 640 MB/s; it is also the bound of `recent`.
 	BackendBytesOutstandingMax = 64 << 20

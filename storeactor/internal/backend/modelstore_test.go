@@ -21,6 +21,9 @@ import (
 // history is what a store does, written down before it happens: the same index always makes the same writes, as a
 // replayed log does. It knows by plain rules, without index or generations, what the file must hold.
 type history struct {
+	// diskWasFull allows records that the scheduled compaction removes to lack their values.
+	diskWasFull bool
+
 	steps   []historyStep // steps[i] is index i+1
 	records []historyRecord
 }
@@ -241,7 +244,8 @@ func (h *history) checkRecords(view dbfile.FileView, index proto.Index, compacti
 			if found {
 				bad = fmt.Errorf("record %v of index %d in a file at index %d", record.version, record.index, index)
 			}
-		case found && value != string(record.value):
+		case found && value != string(record.value) &&
+			(!h.diskWasFull || h.survives(record, compactions.Scheduled) || value != string(mvcc.WithoutValue(record.value))):
 			bad = fmt.Errorf("record %v has the value %q", record.version, value)
 		case !found && h.survives(record, compactions.Scheduled):
 			bad = fmt.Errorf("record %v (key %s, tombstone %v) is lost; scheduled %d, finished %d",

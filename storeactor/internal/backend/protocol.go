@@ -123,6 +123,8 @@ type SnapshotFile struct {
 	ForPeer bool
 	// Streamed asks for the snapshot before it is copied.
 	Streamed bool
+	// Download marks a streamed snapshot of which only the bytes are wanted. It is served on a full disk too.
+	Download bool
 	// began is when it was admitted.
 	began time.Time
 	// claim is who has the right to the answer: claimOpen, claimAnswered or claimAbandoned.

@@ -22,6 +22,9 @@ type Snapshot struct {
 	onClose func()
 	read    atomic.Int64 // bytes read so far
 	closed  atomic.Bool
+	// extended says that the source holds later writes than the view.
+	extended   bool
+	holdsSpace atomic.Bool
 
 	mu      sync.RWMutex // held for reading during a read
 	source  io.ReaderAt  // the image of view, or scratch
@@ -32,6 +35,9 @@ type Snapshot struct {
 
 // Size returns the length in bytes.
 func (s *Snapshot) Size() int64 { return s.size }
+
+// HoldsSpace reports whether closing a streamed snapshot would give the database or the disk some space back.
+func (s *Snapshot) HoldsSpace() bool { return s.holdsSpace.Load() }
 
 // ReadAt implements io.ReaderAt.
 func (s *Snapshot) ReadAt(b []byte, offset int64) (int, error) {
@@ -82,6 +88,9 @@ func (s *Snapshot) switchTo(copied dbfile.Scratch) error {
 
 // Inspect runs the checks of InspectDatabase on the snapshot. It must not run concurrently with Close.
 func (s *Snapshot) Inspect() (mvcc.DatabaseInfo, error) {
+	if s.extended {
+		return mvcc.DatabaseInfo{}, dbfile.ErrDiskFull
+	}
 	s.mu.RLock()
 	f, ok := s.scratch.(interface{ Fd() uintptr })
 	view, err := s.view, s.err

@@ -110,6 +110,9 @@ func TestStreamSnapshot_AStalledReaderGoesOnWithOrWithoutACopy(t *testing.T) {
 			if copies != c.copies || file.OpenViews() != c.views {
 				t.Errorf("%d copies and %d open transactions", copies, file.OpenViews())
 			}
+			if s.HoldsSpace() != (c.writes == heavy) {
+				t.Errorf("it holds space: %v", s.HoldsSpace())
+			}
 			if _, err := s.ReadAt(make([]byte, 1), 0); !errors.Is(err, c.want) {
 				t.Fatalf("read: %v, want %v", err, c.want)
 			}

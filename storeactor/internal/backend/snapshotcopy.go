@@ -29,6 +29,9 @@ func (j *snapshotJob) measure(sizes dbfile.FileSizes) {
 	if j.pinned = min(sizes.Pending, sizes.Total-j.snapshot.size); j.replaced {
 		j.pinned = 0
 	}
+	if j.replaced || j.pinned >= snapshotPinnedMin {
+		j.snapshot.holdsSpace.Store(true)
+	}
 }
 
 // due reports whether the copy should be made. belowQuota is how much the database may still grow.

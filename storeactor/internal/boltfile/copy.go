@@ -160,6 +160,14 @@ func (f *File) atCopyStep(step dbfile.CopyStep) error {
 
 // Scratch implements dbfile.File.
 func (f *File) Scratch() (dbfile.Scratch, error) {
+	file, err := f.createUnlinked()
+	if err != nil {
+		return nil, err
+	}
+	return &scratch{file: file, of: f}, nil
+}
+
+func (f *File) createUnlinked() (*os.File, error) {
 	file, err := os.CreateTemp(filepath.Dir(f.path), scratchPattern)
 	if err != nil {
 		return nil, describeWriteError(err)
@@ -167,7 +175,7 @@ func (f *File) Scratch() (dbfile.Scratch, error) {
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &scratch{file: file, of: f}, nil
+	return file, nil
 }
 
 // scratch is an unlinked file. It implements dbfile.Scratch.

@@ -67,6 +67,7 @@ type File struct {
 	address    int64 // bytes of address space reserved at open; grows only by a commit that maps again
 	sizes      atomic.Pointer[dbfile.FileSizes]
 	reclaimer  reclaimer
+	reserve    reserve
 	closing    sync.WaitGroup // databases that were replaced and whose views are not all released
 	newLoader  func() Loader  // nil if nobody wants the records
 	loaded     Loader         // has seen the database as it is now; nil if none has
@@ -262,6 +263,7 @@ func (f *File) Close() error {
 	f.CutOff()
 	f.closing.Wait()
 	f.reclaimer.stop()
+	f.reserve.close()
 	return last.db.Close()
 }
 

@@ -100,6 +100,8 @@ func TestJudge(t *testing.T) {
 		{publish(histogram(fsyncs, 12, 110)), "disk", "10 of 100 WAL fsyncs just now", "move-leader"},
 		{publish(histogram(roundTrips, 6, 10)), "peers", "round trips to m0, m1", "CRITICAL"},
 		{publish("troupe_raft_log_full 1"), "disk", "is full", "defrag"},
+		{publish("troupe_raft_log_full 1"), "disk", "Free space", "compact"},
+		{publish("troupe_store_disk_full 1"), "disk", "compact --physical current", "defrag"},
 		{publish(`troupe_version{version="2"} 1`), "version", "troupe 2 on m2", "CRITICAL"},
 		{publish(`troupe_tls_reload_failing{flag="cert-file"} 1`), "certificates", "reload --cert-file", "CRITICAL"},
 		{publish(`troupe_tls_certificate_expiry_timestamp_seconds{flag="f"} 999`), "certificates", "expired", "WARNING"},

@@ -115,8 +115,8 @@ func (j *judgement) disk() {
 	})
 	for _, m := range j.scraped() {
 		if m.diskFull() {
-			j.find(critical, m, "its disk is full", "Free space on the volumes of --data-dir and --wal-dir. "+
-				"Writes then resume by themselves.")
+			fix, commands := j.freeDisk(m)
+			j.find(critical, m, "its disk is full", fix, commands...)
 		}
 		const fix = "Put its --wal-dir on a faster or less busy disk."
 		switch problem, measured := m.slowFsyncs(j.limits.fsync); {
@@ -128,6 +128,21 @@ func (j *judgement) disk() {
 		case problem != "":
 			j.find(warning, m, problem, fix)
 		}
+	}
+}
+
+// freeDisk is the advice for a full disk. A compaction frees pages only inside the database, so it cannot help the WAL.
+func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
+	fix = "Free space on the volumes of --data-dir and --wal-dir. Writes then resume by themselves."
+	server := j.server()
+	if m.metrics.number("troupe_store_disk_full") == 0 || server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
+		return fix, nil
+	}
+	fix += " Or make space inside the database: save a backup to another disk, delete the keys that you can spare " +
+		"(see troupectl keyspace), and compact, which discards all history. If the compaction times out, delete the " +
+		"keys that were written last and compact again."
+	return fix, []string{
+		j.command(server, "snapshot", "save", "backup.db"), j.command(server, "compact", "--physical", "current"),
 	}
 }
 

@@ -1,0 +1,41 @@
+package backend
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"syscall"
+
+	"troupe/storeactor/internal/dbfile"
+)
+
+// errLittleSpace ends a round of a defragmentation early, because checkpoints and the copy might not both fit. The next
+// round is the last, so the checkpoints wait, as all writes do in etcd. No caller sees it.
+var errLittleSpace = errors.New("storeactor: little space is left beside the copy")
+
+// checkCopyFits refuses a defragmentation whose records alone exceed the disk space. The size in use cannot decide
+// that, because a compaction may have left its pages mostly empty.
+func checkCopyFits(file dbfile.File, view dbfile.FileView, rest func() error) error {
+	space := dbfile.ReserveOf(file).DiskObtainable
+	if space() >= file.Sizes().InUse {
+		return nil
+	}
+	var needed, rested int64
+	for _, bucket := range dbfile.Buckets {
+		var stopped error
+		err := view.Scan(bucket, nil, nil, func(key, value []byte) bool {
+			if needed += int64(recordHeaderBytes + len(key) + len(value)); needed-rested >= copyBatchBytes {
+				rested, stopped = needed, rest()
+			}
+			return stopped == nil
+		})
+		if err := cmp.Or(stopped, err); err != nil {
+			return err
+		}
+	}
+	if free := space(); needed > free {
+		return fmt.Errorf("%w: a copy of the data needs at least %s, and %s are free: %w",
+			dbfile.ErrDiskFull, SizeText(needed), SizeText(free), syscall.ENOSPC)
+	}
+	return nil
+}

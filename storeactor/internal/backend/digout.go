@@ -1,0 +1,145 @@
+package backend
+
+import (
+	"bytes"
+	"slices"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
+)
+
+// digOut lets a compaction free pages on a full disk.
+//
+// A compaction may delete nothing until the database holds every entry up to its own: a start replays the later ones,
+// and must find the keys that they saw. But those entries are what does not fit. So their commit leaves out the values
+// that the compaction is going to delete, and gets the reserve for the rest. Writes stay refused until the compaction
+// ends, or they would take that space.
+func (b *backend) digOut() {
+	if b.stuck == nil || b.copying.last() {
+		return
+	}
+	changed := b.takeCompaction()
+	if !b.full.digging && (changed || len(b.compactions) > 0) {
+		b.full.digging, changed = true, true
+		dbfile.ReserveOf(b.cfg.File).ReleaseReserve()
+	}
+	if changed {
+		b.full.pause = diskFullRetryMin
+		b.retryCommit()
+	}
+}
+
+// takeCompaction extends a stuck checkpoint to the last compaction entry, once the WAL has confirmed that, and drops
+// the values that it makes obsolete. It reports whether it did.
+func (b *backend) takeCompaction() bool {
+	plan, at := b.stuck.plan, b.core.compactionAt
+	if plan == nil || at <= max(b.filed.index, plan.compactionAt) {
+		return false
+	}
+	if at > b.core.confirmed {
+		if b.core.asking == 0 && !b.core.refused {
+			b.core.asking = at
+			b.ask(at)
+		}
+		return false
+	}
+	if at > plan.position.index {
+		plan = plan.then(b.core.takeThrough(at))
+	}
+	plan.compactionAt = at
+	if revision, dropped := plan.dropCompactedValues(); dropped {
+		b.valuesDropped = revision
+		for _, d := range b.compactions {
+			d.hash = nil
+		}
+	}
+	b.stuck = b.checkpointCommit(plan)
+	return true
+}
+
+// mayDelete reports whether the next commit of a compaction may be made. It passes a stuck checkpoint if the database
+// holds its revision, because it may free the pages that the checkpoint needs.
+func (b *backend) mayDelete(d *deletion) bool {
+	switch {
+	case b.copying.last() || b.viewEnded():
+		return false
+	case b.stuck == nil:
+		return b.filed.index >= d.after
+	case b.stuck.plan == nil:
+		return false
+	}
+	stored, err := schema.ReadCompactions(b.view)
+	mustWrite("read for a compaction", err)
+	return stored.Scheduled >= d.request.Revision
+}
+
+// tryDeletion makes a commit of a compaction. One that passes a stuck checkpoint and fails is made again later.
+func (b *backend) tryDeletion(c *fileCommit) {
+	if b.stuck == nil {
+		b.try(c)
+	} else if !b.attempt(c) {
+		b.armDeletion(b.full.pause)
+	}
+}
+
+// releasePending makes an empty commit, after which bbolt can reuse the pages that the last one freed.
+func (b *backend) releasePending() {
+	if b.full.digging && b.cfg.File.Sizes().Pending > 0 {
+		b.attempt(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() { b.tellStore() }})
+	}
+}
+
+// dugOut follows the end of a compaction.
+func (b *backend) dugOut() {
+	if !b.full.digging {
+		return
+	}
+	b.full.digging = false
+	if b.stuck == nil {
+		b.foundSpace()
+		return
+	}
+	dbfile.ReserveOf(b.cfg.File).HoldReserve()
+	tellSelf(b.self.Ref(), pagesFreed{})
+}
+
+// scheduledIn returns the revision of the last compaction that a batch records.
+func scheduledIn(batch []proto.BucketWrite) (revision proto.Revision, found bool) {
+	for i := range batch {
+		if w := &batch[i]; w.Bucket == proto.BucketMeta && bytes.Equal(w.Key, schema.MetaScheduled) {
+			v, _, ok := schema.ParseVersionKey(w.Value)
+			revision, found = v.Main, ok
+		}
+	}
+	return revision, found
+}
+
+// dropCompactedValues empties the values that the plan's last compaction removes, as far as the plan itself shows that.
+// Nobody can read them once it is committed. The records stay, because a start counts a key's versions from them.
+func (p *checkpointPlan) dropCompactedValues() (compacted proto.Revision, dropped bool) {
+	for _, w := range p.writes {
+		if revision, found := scheduledIn(w.Batch); found {
+			compacted = revision
+		}
+	}
+	changedLater := make(map[string]bool)
+	p.writes = slices.Clone(p.writes)
+	for i, shared := range slices.Backward(p.writes) {
+		own := *shared
+		own.Batch, p.writes[i] = slices.Clone(own.Batch), &own
+		for j, w := range slices.Backward(own.Batch) {
+			v, tombstone, ok := schema.ParseVersionKey(w.Key)
+			if w.Bucket != proto.BucketKey || !ok || v.Main > compacted {
+				continue
+			}
+			key := string(schema.KeyOfRecord(w.Value))
+			if changedLater[key] && !tombstone && v.Main < compacted {
+				own.Batch[j].Value, dropped = mvcc.WithoutValue(w.Value), true
+			}
+			changedLater[key] = true
+		}
+	}
+	return compacted, dropped
+}

@@ -1,0 +1,49 @@
+package backend
+
+import (
+	"fmt"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// snapshotWithBacklog answers a snapshot whose writes wait for a full disk. A worker adds them to the database's image
+// in memory. The WAL need not confirm them: they are committed entries, and this member never starts from the result.
+func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
+	view, err := b.cfg.File.View()
+	mustWrite("view", err)
+	fail := func(err error) {
+		view.Release()
+		w.leave()
+		w.request.fail(err)
+	}
+	extendable, ok := view.(dbfile.Extendable)
+	if !ok || !w.request.Download {
+		fail(dbfile.ErrDiskFull)
+		return
+	}
+	writes, onClose := b.backlog(), b.snapshotClosed(w)
+	b.cfg.Work(func() {
+		image, err := extendable.ImageWith(writes)
+		if err != nil {
+			fail(fmt.Errorf("%w, and the latest writes could not be added to the snapshot: %w", dbfile.ErrDiskFull, err))
+			return
+		}
+		w.request.deliver(&Snapshot{size: image.Size(), source: image, view: view, extended: true, onClose: onClose})
+	})
+}
+
+// backlog returns what one commit of all admitted writes would write. A commit is stuck.
+func (b *backend) backlog() (writes []proto.BucketWrite) {
+	plan := b.stuck.plan
+	if core := b.core; len(core.waiting) > 0 { // a copy, so nothing counts as taken
+		plan = plan.then(core.takeThrough(core.last()))
+	}
+	if plan == nil {
+		return nil
+	}
+	for _, w := range plan.writes {
+		writes = append(writes, w.Batch...)
+	}
+	return append(writes, plan.metaWrites()...)
+}

@@ -1,0 +1,189 @@
+package boltfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"os"
+	"sync/atomic"
+
+	"go.etcd.io/bbolt"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// ImageWith implements dbfile.Extendable. bbolt commits the writes to a sparse file in memory. That file has only the
+// pages which the commit reads, and claims that none is free, so all new pages lie behind the old end. The result is
+// the view's pages between the new meta pages and those new pages.
+func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) {
+	old, err := v.Image()
+	if err != nil {
+		return nil, err
+	}
+	sparse, err := memoryFile()
+	if err != nil {
+		return nil, err
+	}
+	defer sparse.Close()
+	meta, _ := newestBoltMeta(old, old.Size())
+	c := &pageChecker{walk: &walk{pages: old, meta: meta, used: make([]atomic.Uint64, meta.pages/64+1)}}
+	if err := errors.Join(c.copyTree(sparse, meta.root, rootTree), writeHeader(sparse, meta)); err != nil {
+		return nil, err
+	}
+	db, err := openBolt(sparse.Name(), &bbolt.Options{
+		NoSync: true, NoFreelistSync: true, Timeout: lockWaitDefault,
+		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return sparse, nil },
+	})
+	if err != nil {
+		return nil, err
+	}
+	file := readOnlyFile(db, sparse)
+	defer file.Close()
+	if err := commitAll(file, writes); err != nil {
+		return nil, err
+	}
+	return extendImage(old, file, meta.pageSize)
+}
+
+// copyTree copies a page and those below it to the same place in another file. Of the key bucket it copies only the
+// path to the last leaf, because appending reads no other.
+func (c *pageChecker) copyTree(to io.WriterAt, id uint64, tree treeKind) error {
+	if err := c.load(id, id+1); err != nil {
+		return err
+	}
+	p, err := c.page(id, c.buffer)
+	if err != nil {
+		return err
+	}
+	content, err := c.read(&p, 0, p.size)
+	if err != nil {
+		return err
+	}
+	if _, err := to.WriteAt(content, p.offset); err != nil {
+		return err
+	}
+	below, err := c.subtrees(&p, tree)
+	if err != nil {
+		return err
+	}
+	if tree == keyTree && len(below) > 0 {
+		below = below[len(below)-1:]
+	}
+	for _, s := range below {
+		if err := c.copyTree(to, s.id, s.tree); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type subtree struct {
+	id   uint64
+	tree treeKind
+}
+
+// subtrees returns the children of a branch page, or the top pages of the buckets in a leaf.
+func (c *pageChecker) subtrees(p *boltPage, tree treeKind) (below []subtree, err error) {
+	if p.kind() != boltBranchPage && tree != rootTree {
+		return nil, nil
+	}
+	for i := range p.count() {
+		e, err := c.element(p, i)
+		if err != nil {
+			return nil, err
+		}
+		s := subtree{e.child, tree}
+		if p.kind() != boltBranchPage {
+			header, err := c.read(p, e.valueAt, boltBucketHeader)
+			if err != nil {
+				return nil, err
+			}
+			if s = (subtree{binary.LittleEndian.Uint64(header), otherTree}); string(e.key) == string(proto.BucketKey) {
+				s.tree = keyTree
+			}
+		}
+		if s.id != 0 { // an inline bucket has no page
+			below = append(below, s)
+		}
+	}
+	return below, nil
+}
+
+// writeHeader appends an empty freelist, without which bbolt would look for the missing pages, and writes both meta
+// pages.
+func writeHeader(to io.WriterAt, meta boltMeta) error {
+	meta.freelist = meta.pages
+	meta.pages++
+	list := make([]byte, meta.pageSize)
+	binary.LittleEndian.PutUint64(list, meta.freelist)
+	binary.LittleEndian.PutUint16(list[8:], boltFreelistPage)
+	if _, err := to.WriteAt(list, int64(meta.freelist)*meta.pageSize); err != nil {
+		return err
+	}
+	for range 2 {
+		meta.transaction++
+		if _, err := to.WriteAt(meta.encode()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func commitAll(file *File, writes []proto.BucketWrite) error {
+	tx, err := file.Begin()
+	if err != nil {
+		return err
+	}
+	for _, w := range writes {
+		if w.Delete {
+			err = tx.Delete(w.Bucket, w.Key)
+		} else {
+			err = tx.Put(w.Bucket, w.Key, w.Value)
+		}
+		if err != nil {
+			tx.Rollback()
+			return err
+		}
+	}
+	_, err = tx.Commit()
+	return err
+}
+
+// extendImage takes from file its meta pages and what lies behind the end of old.
+func extendImage(old *io.SectionReader, file *File, pageSize int64) (*io.SectionReader, error) {
+	v, err := file.View()
+	if err != nil {
+		return nil, err
+	}
+	defer v.Release()
+	committed, err := v.(dbfile.Copyable).Image()
+	if err != nil {
+		return nil, err
+	}
+	metas, tail := make([]byte, 2*pageSize), make([]byte, committed.Size()-old.Size())
+	if _, err := committed.ReadAt(metas, 0); err != nil {
+		return nil, err
+	}
+	if _, err := committed.ReadAt(tail, old.Size()); err != nil {
+		return nil, err
+	}
+	return io.NewSectionReader(image{metas: metas, file: joined{old, bytes.NewReader(tail)}}, 0, committed.Size()), nil
+}
+
+// joined is one reader followed by another.
+type joined struct {
+	head *io.SectionReader
+	tail io.ReaderAt
+}
+
+func (j joined) ReadAt(b []byte, offset int64) (n int, err error) {
+	if inHead := min(int64(len(b)), j.head.Size()-offset); inHead > 0 {
+		if n, err = j.head.ReadAt(b[:inHead], offset); err != nil || n == len(b) {
+			return n, err
+		}
+	}
+	more, err := j.tail.ReadAt(b[n:], offset+int64(n)-j.head.Size())
+	return n + more, err
+}

@@ -1,0 +1,38 @@
+package boltfile
+
+import (
+	"math"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+const canAllocate = true
+
+// allocate gives a part of a file its disk space.
+func allocate(f *os.File, offset, bytes int64) error {
+	return unix.Fallocate(int(f.Fd()), 0, offset, bytes)
+}
+
+// memoryFile creates a file that takes no disk space, and memory only for the parts that are written.
+func memoryFile() (*os.File, error) {
+	const name = "snapshot"
+	fd, err := unix.MemfdCreate(name, unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, os.NewSyscallError("memfd_create", err)
+	}
+	return os.NewFile(uintptr(fd), name), nil
+}
+
+// DiskObtainable implements dbfile.Reserver.
+func (f *File) DiskObtainable() int64 {
+	var fs unix.Statfs_t
+	if unix.Statfs(f.path, &fs) != nil || fs.Blocks == 0 {
+		return math.MaxInt64
+	}
+	blocks := fs.Bavail
+	if os.Geteuid() == 0 {
+		blocks = max(blocks, fs.Bfree)
+	}
+	return int64(min(blocks*uint64(fs.Bsize)+uint64(f.reserve.held()), math.MaxInt64))
+}
