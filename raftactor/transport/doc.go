@@ -27,7 +27,7 @@
 //
 // Two goroutines per member dial its streams and call Raft.Receive. Host names are resolved at each dial, and a failure
 // selects the member's next URL. A peer counts as reached while one of these streams is open or the last pipeline
-// request succeeded.
+// request succeeded. A stream that is silent for the read timeout is replaced, but read for two more.
 //
 // A sender that is in our cluster but not in our membership becomes a remote: a peer that is answered by pipeline at
 // the URLs in its request. This lets a member with an old log catch up from a leader it has never heard of.

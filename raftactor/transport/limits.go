@@ -28,6 +28,8 @@ const (
 	requestTimeoutFactor = 3
 	// responseTimeout bounds a response other than a stream. Hashing or checking a large database takes minutes.
 	responseTimeout = 10 * time.Minute
+	// lingerFactor is for how many read timeouts a silent stream is read. Callers have given up by then.
+	lingerFactor = 3
 	// snapshotTimeoutFactor extends the read and write timeouts of a snapshot, where either side may wait for its disk.
 	snapshotTimeoutFactor = 4
 	probeInterval         = 4 * time.Second

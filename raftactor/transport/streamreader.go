@@ -2,9 +2,11 @@ package transport
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -16,20 +18,42 @@ import (
 // readStreams keeps one stream from the peer open until the peer ends.
 func (p *peer) readStreams(kind codec.Kind) {
 	for running := true; running; running = pause(p.ctx, redialInterval) {
-		path := pathStream + kind.String() + "/" + p.t.cfg.Member.String()
-		err := p.do(p.ctx, request{via: p.t.streams, method: http.MethodGet, path: path, status: http.StatusOK,
-			read: func(body io.Reader) { p.readStream(kind, body) }})
-		// A member that does not know us yet refuses streams, but it still takes pipeline requests and snapshots.
-		if err != nil && !errors.Is(err, errUnknownSender) {
-			p.status.failed(err)
-		}
+		over := make(chan struct{})
+		next := sync.OnceFunc(func() { close(over) })
+		p.t.tasks.Go(func() {
+			defer next()
+			path := pathStream + kind.String() + "/" + p.t.cfg.Member.String()
+			err := p.do(p.ctx, request{via: p.t.streams, method: http.MethodGet, path: path, status: http.StatusOK,
+				read: func(body io.Reader) { p.readStream(kind, body, next) }})
+			// A member that does not know us yet refuses streams, but it still takes pipeline requests and snapshots.
+			if err != nil && !errors.Is(err, errUnknownSender) {
+				p.status.failed(err)
+			}
+		})
+		<-over
 	}
 }
 
-func (p *peer) readStream(kind codec.Kind, body io.Reader) {
+// readStream receives until the stream ends. One that is silent for the read timeout counts as lost, and next is
+// called to replace it. It is still read for a while: it may hold forwarded proposals, which nobody sends again, and
+// which TCP delivers when a short partition has ended.
+func (p *peer) readStream(kind codec.Kind, body io.Reader, next func()) {
 	p.logStreamOpened("stream-reader-type", kind)
 	p.status.streamOpened()
-	err := p.receiveAll(codec.NewDecoder(body, kind, uint64(p.id), uint64(p.t.cfg.Member)))
+	var once sync.Once
+	lose := func(err error) { once.Do(func() { p.loseStream(kind, err); next() }) }
+	silence := time.AfterFunc(p.t.cfg.ReadTimeout, func() { lose(errSilent) })
+	defer silence.Stop()
+	watched := &requestBody{body: body, deadline: deadline{timeout: p.t.cfg.ReadTimeout, set: func(at time.Time) error {
+		silence.Reset(time.Until(at))
+		return nil
+	}}}
+	lose(p.receiveAll(codec.NewDecoder(watched, kind, uint64(p.id), uint64(p.t.cfg.Member))))
+}
+
+var errSilent = fmt.Errorf("the stream is silent: %w", os.ErrDeadlineExceeded)
+
+func (p *peer) loseStream(kind codec.Kind, err error) {
 	p.logStreamLost("stream-reader-type", kind, err)
 	p.status.streamEnded(err)
 	if errors.Is(err, codec.ErrMalformed) {

@@ -236,6 +236,37 @@ func TestSilentStreamEndsAllTransfers(t *testing.T) {
 	}
 }
 
+// The first stream delivers a proposal only after it has been given up and replaced, as when a partition has ended.
+func TestSilentStreamStillDeliversWhatItHolds(t *testing.T) {
+	t.Parallel()
+	var streams atomic.Int32
+	replaced := make(chan struct{})
+	fake := fakePeer(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/raft/stream/message/1" {
+			http.NotFound(w, r)
+			return
+		}
+		var held []byte
+		switch streams.Add(1) {
+		case 1:
+			_ = http.NewResponseController(w).Flush()
+			select {
+			case <-replaced:
+				held = frames(message(raftpb.MsgProp, 2, 1, []byte("late")))
+			case <-r.Context().Done():
+			}
+		case 2:
+			close(replaced)
+		}
+		holdOpen(w, r, held)
+	})
+	a := startNode(t, 1, func(c *Config) { c.ReadTimeout = 3 * time.Second })
+	a.know(fake)
+	if m := a.received.wait(t, 1)[0]; string(m.GetEntries()[0].GetData()) != "late" {
+		t.Errorf("received %v", m)
+	}
+}
+
 func TestStreamFiltersMessagesAndSurvivesGarbage(t *testing.T) {
 	t.Parallel()
 	forwarded := message(raftpb.MsgProp, 7, 1)
