@@ -164,7 +164,7 @@ func (c *cluster) targets(f Fault) []*member {
 }
 
 // launch starts a member's process.
-func (c *cluster) launch(m *member) error {
+func (c *cluster) launch(m *member, args ...string) error {
 	known, state := c.founders(), "new"
 	if !slices.Contains(known, m) {
 		known, state = c.members, "existing"
@@ -175,7 +175,7 @@ func (c *cluster) launch(m *member) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.server.SetArgs(slices.Concat(m.args,
+	m.server.SetArgs(slices.Concat(m.args, args,
 		[]string{"--initial-cluster", strings.Join(pairs, ","), "--initial-cluster-state", state})...)
 	m.wanted = true
 	return m.server.Launch()

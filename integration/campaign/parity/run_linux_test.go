@@ -82,8 +82,9 @@ func play(s Scenario, dir string) (Result, error) {
 func (r *run) setUp(lifetime context.Context) (*clients, uint64, error) {
 	ctx, cancel := context.WithTimeout(lifetime, setUpTimeout)
 	defer cancel()
-	for _, m := range r.founders() {
-		if err := r.launch(m); err != nil {
+	for i, m := range r.founders() {
+		// Member 1 should win the first election: after a transfer, troupe would leave the leader alone for a minute.
+		if err := r.launch(m, fmt.Sprint("--initial-election-tick-advance=", i == 0)); err != nil {
 			return nil, 0, err
 		}
 	}
