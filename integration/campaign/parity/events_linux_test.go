@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 )
@@ -25,7 +26,7 @@ type event struct {
 var eventActions = map[string]event{
 	"restart":         {nil, (*run).restart},
 	"absence":         {(*run).leave, (*run).comeBack},
-	"join":            {(*run).fill, (*run).join},
+	"join":            {(*run).addLearner, (*run).join},
 	"backup":          {(*run).fill, (*run).backup},
 	"compaction":      {(*run).writeHistory, (*run).compact},
 	"defragmentation": {(*run).fill, (*run).defragment},
@@ -124,42 +125,45 @@ func (r *run) restart(ctx context.Context, f Fault) error {
 	return r.start(ctx, r.targets(f)...)
 }
 
-// join adds a learner, starts it and promotes it.
-func (r *run) join(ctx context.Context, _ Fault) error {
-	m := r.members[len(r.members)-1]
-	var id uint64
-	// find returns whether the member has been added, and is still a learner. A call that failed may have had its effect.
-	find := func(ctx context.Context, client *clientv3.Client) (added, learner bool, err error) {
-		list, err := client.MemberList(ctx)
-		if err != nil {
-			return false, false, err
-		}
-		for _, listed := range list.Members {
-			if slices.Contains(listed.PeerURLs, m.peer) {
-				id = listed.ID
-				return true, listed.IsLearner, nil
-			}
-		}
-		return false, false, nil
+// newcomer returns the cluster's record of the member that joins, or nil. A call that failed may have had its effect.
+func (r *run) newcomer(ctx context.Context, client *clientv3.Client) (*pb.Member, error) {
+	list, err := client.MemberList(ctx)
+	if err != nil {
+		return nil, err
 	}
-	err := r.insist(ctx, func(ctx context.Context, client *clientv3.Client) error {
-		added, _, err := find(ctx, client)
-		if err == nil && !added {
-			_, err = client.MemberAddAsLearner(ctx, []string{m.peer})
+	for _, listed := range list.Members {
+		if slices.Contains(listed.PeerURLs, r.members[len(r.members)-1].peer) {
+			return listed, nil
+		}
+	}
+	return nil, nil
+}
+
+// addLearner belongs to the set-up, so that both servers start the member at the same moment of the scenario.
+func (r *run) addLearner(ctx context.Context, f Fault) error {
+	if err := r.fill(ctx, f); err != nil {
+		return err
+	}
+	return r.insist(ctx, func(ctx context.Context, client *clientv3.Client) error {
+		added, err := r.newcomer(ctx, client)
+		if err == nil && added == nil {
+			_, err = client.MemberAddAsLearner(ctx, []string{r.members[len(r.members)-1].peer})
 		}
 		return err
-	}, r.founders()...)
-	if err != nil {
-		return fmt.Errorf("add: %w", err)
-	}
+	}, r.members[0])
+}
+
+// join starts the learner and promotes it.
+func (r *run) join(ctx context.Context, _ Fault) error {
+	m := r.members[len(r.members)-1]
 	defer r.since(UntilReady, time.Now())
 	if err := r.launch(m); err != nil {
 		return err
 	}
-	err = r.insist(ctx, func(ctx context.Context, client *clientv3.Client) error {
-		_, learner, err := find(ctx, client)
-		if err == nil && learner {
-			_, err = client.MemberPromote(ctx, id)
+	err := r.insist(ctx, func(ctx context.Context, client *clientv3.Client) error {
+		added, err := r.newcomer(ctx, client)
+		if err == nil && added.GetIsLearner() {
+			_, err = client.MemberPromote(ctx, added.ID)
 		}
 		return err
 	}, r.founders()...)
