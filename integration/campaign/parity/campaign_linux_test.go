@@ -170,6 +170,7 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 
 // runPair runs both servers at the same time, so that whatever else loads the machine meets both.
 func runPair(ctx context.Context, s Scenario, dir string) (p Pair, err error) {
+	p.Listed = s.Listed(faultTime)
 	var both sync.WaitGroup
 	var ours, theirs error
 	both.Go(func() { p.Troupe, ours = runIsolated(ctx, s, harness.Troupe, filepath.Join(dir, "troupe")) })

@@ -78,6 +78,12 @@ func (r *run) startClients(lifetime, ctx context.Context) (c *clients, err error
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { c.client.Close() })()
+	// A watch fails at a member that has not applied the login yet. A read there waits for that.
+	for range 2 * len(c.endpoints) {
+		if err := read(ctx, c.client); err != nil {
+			return nil, err
+		}
+	}
 	var all errgroup.Group
 	all.SetLimit(32)
 	for i := range c.holders {

@@ -1,9 +1,11 @@
 package parity
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Row is something that a run measures. Less is better.
@@ -59,14 +61,27 @@ type Result struct {
 }
 
 // Pair is one scenario on both servers, at the same time.
-type Pair struct{ Troupe, Etcd Result }
+type Pair struct {
+	Troupe, Etcd Result
+	// Listed is what troupe may spend in addition, on a difference that docs/compatibility.md lists.
+	Listed map[Row]float64
+}
+
+// Listed returns Pair.Listed for faults that last so long. Each member confirms its quorum four times in an election
+// timeout, which takes a message to each member and one back.
+func (s *Scenario) Listed(faults time.Duration) map[Row]float64 {
+	const messageKiB = 0.16 // with its TCP and TLS headers, and its acknowledgement
+	election := cmp.Or(electionTimeouts[s.Flags], time.Second)
+	rounds := float64(s.Members) * 4 * float64(faults) / float64(election)
+	return map[Row]float64{PeerBytes: rounds * 2 * float64(s.Members) * messageKiB}
+}
 
 // Worse returns the rows in which troupe did worse.
 func (p Pair) Worse() (rows []Row) {
 	for _, m := range margins {
 		ours := p.Troupe.Values[m.row]
 		theirs, measured := p.Etcd.Values[m.row]
-		if measured && ours > m.factor*theirs+m.slack && !p.didMore(m.row) {
+		if measured && ours > m.factor*theirs+m.slack+p.Listed[m.row] && !p.didMore(m.row) {
 			rows = append(rows, m.row)
 		}
 	}

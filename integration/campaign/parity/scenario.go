@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // The kinds of fault. docs/parity.md says what each does.
@@ -35,10 +36,10 @@ var (
 	places     = []string{"leader", "follower", "all"}
 )
 
-// tunedFlags are values of etcd's flags that operators set.
+// electionTimeouts and tunedFlags are values of etcd's flags that operators set.
+var electionTimeouts = map[string]time.Duration{"patient": 2500 * time.Millisecond, "eager": 500 * time.Millisecond}
+
 var tunedFlags = map[string][]string{
-	"patient":     {"--heartbeat-interval=250", "--election-timeout=2500"},
-	"eager":       {"--heartbeat-interval=50", "--election-timeout=500"},
 	"frugal":      {"--snapshot-count=1000", "--max-wals=2", "--max-snapshots=2", "--quota-backend-bytes=100000000"},
 	"no-pre-vote": {"--pre-vote=false"},
 }
@@ -130,7 +131,12 @@ func (s *Scenario) Has(kind string) bool {
 }
 
 // Args returns the tuned flags of every member.
-func (s *Scenario) Args() []string { return tunedFlags[s.Flags] }
+func (s *Scenario) Args() []string {
+	if ms := electionTimeouts[s.Flags].Milliseconds(); ms != 0 {
+		return []string{fmt.Sprint("--election-timeout=", ms), fmt.Sprint("--heartbeat-interval=", ms/10)}
+	}
+	return tunedFlags[s.Flags]
+}
 
 // String returns the text that Parse reads.
 func (s *Scenario) String() string {

@@ -53,7 +53,9 @@ func TestParse_NamesWhatIsWrong(t *testing.T) {
 
 type values = map[Row]float64
 
-func pair(troupe, etcd values) Pair { return Pair{Result{Values: troupe}, Result{Values: etcd}} }
+func pair(troupe, etcd values) Pair {
+	return Pair{Troupe: Result{Values: troupe}, Etcd: Result{Values: etcd}}
+}
 
 func TestWorse(t *testing.T) {
 	for name, c := range map[string]struct {
