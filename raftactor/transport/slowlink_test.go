@@ -55,7 +55,7 @@ func TestSilentStreamSparesASnapshotThatMoves(t *testing.T) {
 	a.store.source, a.store.size = database, 1<<20
 	a.send(message(raftpb.MsgSnap, 1, 2))
 	eventually(t, "the transfer", func() bool { return a.store.opened.Load() > 0 })
-	a.peer(2).readStream(codec.Appends, silence{})
+	a.peer(2).readStream(codec.Appends, silence{}, func() {})
 	if database.hurried.Store(true); !a.outcomes.wait(t, 1)[0] {
 		t.Fatal("the snapshot was given up")
 	}

@@ -23,7 +23,7 @@ import (
 var (
 	seed     = flag.Uint64("parity.seed", 0, "the seed of the first scenario; 0 takes one from the clock")
 	count    = flag.Int("parity.count", 0, "how many scenarios to draw, from consecutive seeds")
-	with     = flag.String("parity.with", "", "draw only scenarios with one of these kinds of fault, such as volume,absence")
+	with     = flag.String("parity.with", "", "draw only scenarios with one of these faults, such as volume,absence")
 	scenario = flag.String("parity.scenario", "", "run these scenarios, separated by +, and print every row")
 	parallel = flag.Int64("parity.parallel", 6, "how many scenarios run at once")
 	repeats  = flag.Int("parity.repeats", 2, "how often a difference must recur before it is reported")

@@ -140,7 +140,9 @@ func (s *Scenario) Args() []string {
 
 // String returns the text that Parse reads.
 func (s *Scenario) String() string {
-	words := []string{fmt.Sprintf("members=%d,rtt=%d,flags=%s,load=%s,at=%s", s.Members, s.RoundTrip, s.Flags, s.Load, s.At)}
+	words := []string{
+		fmt.Sprintf("members=%d,rtt=%d,flags=%s,load=%s,at=%s", s.Members, s.RoundTrip, s.Flags, s.Load, s.At),
+	}
 	if s.TLS {
 		words = append(words, "tls")
 	}
