@@ -49,7 +49,7 @@ func (s *Server) setUpPages() {
 		TroupeVersion: c.Versions.Troupe, Features: c.Features, State: m.State, DescriptorLimit: descriptorLimit})
 	s.site = pages.New(s.pageLife, pages.Config{ID: c.Member, ClusterID: c.Cluster, Version: c.Versions.Troupe,
 		Member: m, Guard: guard.NewPages(s.guard), Registry: c.Registry, Log: c.Log, Peers: c.Peers, Reporter: c.Reporter,
-		LogLevel: c.LogLevel, Profiling: c.Profiling, Recorder: s.recorder})
+		LogLevel: c.LogLevel, Profiling: c.Profiling, Recorder: s.recorder, RequestTimeout: c.RequestTimeout})
 
 	debugMux, metricsMux := http.NewServeMux(), http.NewServeMux()
 	s.site.RegisterDebug(debugMux, true)

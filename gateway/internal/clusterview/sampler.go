@@ -16,8 +16,9 @@ import (
 const (
 	// sampleLifetime is the least time between the end of a sample and the start of the next.
 	sampleLifetime = time.Second
-	// askTimeout bounds the wait for a member's status, and again for its metrics.
-	askTimeout = 1500 * time.Millisecond
+	// askTimeout bounds the wait for a member's status, and again for its metrics. A new TLS connection and a request
+	// take three round trips.
+	askTimeout = 2500 * time.Millisecond
 	// Problems waits for a new sample for problemsWait, and then falls back on one that is at most problemsAgeMax old.
 	problemsWait   = 250 * time.Millisecond
 	problemsAgeMax = 10 * time.Second

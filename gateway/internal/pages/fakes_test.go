@@ -67,7 +67,8 @@ type fixture struct {
 
 func newFixture(t *testing.T, m *fakeMember) *fixture {
 	t.Helper()
-	p := New(t.Context(), Config{ID: 7, Member: m, Guard: m, Registry: prometheus.NewRegistry()})
+	p := New(t.Context(), Config{ID: 7, Member: m, Guard: m, Registry: prometheus.NewRegistry(),
+		RequestTimeout: 7 * time.Second})
 	mux, server := http.NewServeMux(), grpc.NewServer()
 	p.RegisterDebug(mux, false)
 	p.RegisterIntrospect(server, nil)

@@ -50,6 +50,8 @@ type Config struct {
 	Guard     Guard
 	Registry  *prometheus.Registry
 	Log       zerolog.Logger
+	// RequestTimeout bounds a probe, which must not fail where a client's read would succeed.
+	RequestTimeout time.Duration
 	// Peers and Reporter are optional, but /debug/cluster needs both.
 	Peers    *peerapi.Client
 	Reporter peerapi.Reporter
@@ -79,7 +81,7 @@ type Pages struct {
 
 // New registers the metrics of the probes. Work that several viewers share ends with ctx, not with their requests.
 func New(ctx context.Context, cfg Config) *Pages {
-	p := &Pages{cfg: cfg, lifetime: ctx, probes: health.Routes(cfg.Member, cfg.Registry, cfg.Log),
+	p := &Pages{cfg: cfg, lifetime: ctx, probes: health.Routes(cfg.Member, cfg.RequestTimeout, cfg.Registry, cfg.Log),
 		scanning: make(chan struct{}, 1)}
 	if cfg.Peers != nil && cfg.Reporter != nil {
 		p.cluster = clusterview.NewSampler(ctx, clusterview.Source{Cluster: cfg.ClusterID, Peers: cfg.Peers,

@@ -16,9 +16,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// probeTimeout bounds one probe. Callers give up after a few seconds anyway.
-const probeTimeout = 5 * time.Second
-
 // check is one named check of /livez or /readyz. Its failure is the reason why it fails, or "".
 type check struct {
 	name    string
@@ -29,8 +26,9 @@ type check struct {
 const checkSpace = "space"
 
 type probes struct {
-	member Member
-	log    zerolog.Logger
+	member  Member
+	log     zerolog.Logger
+	timeout time.Duration
 	// Anybody may probe at any rate, so log lines are limited.
 	checkLines, healthLines zerolog.Sampler
 
@@ -39,10 +37,12 @@ type probes struct {
 	results             *prometheus.CounterVec
 }
 
-// Routes returns the handlers of the probes by path, and registers their metrics.
-func Routes(m Member, registry prometheus.Registerer, log zerolog.Logger) map[string]http.HandlerFunc {
+// Routes returns the handlers of the probes by path, and registers their metrics. A probe fails after the timeout.
+func Routes(
+	m Member, timeout time.Duration, registry prometheus.Registerer, log zerolog.Logger,
+) map[string]http.HandlerFunc {
 	metrics := promauto.With(registry)
-	p := &probes{member: m, log: log,
+	p := &probes{member: m, log: log, timeout: timeout,
 		checkLines:  &zerolog.BurstSampler{Burst: 1, Period: time.Second},
 		healthLines: &zerolog.BurstSampler{Burst: 1, Period: time.Second},
 		successes: metrics.NewCounter(prometheus.CounterOpts{Name: "etcd_server_health_success",
@@ -125,7 +125,7 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 // serveChecks lists the results after a failure or with ?verbose. A check requested by name cannot be excluded.
 func (p *probes) serveChecks(kind string, byName bool, checks ...check) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), probeTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), p.timeout)
 		defer cancel()
 		query := r.URL.Query()
 		var lines string
@@ -190,7 +190,7 @@ func (p *probes) unhealthy(ctx context.Context, exclude []string, serializable b
 			return "ALARM UNKNOWN"
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	switch {
 	case s.diskFull() && !slices.Contains(exclude, pb.AlarmType_NOSPACE.String()):

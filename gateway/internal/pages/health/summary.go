@@ -11,8 +11,8 @@ import (
 	"troupe/proto"
 )
 
-// quorumTimeout is how long Quorum waits for a majority.
-const quorumTimeout = 500 * time.Millisecond
+// quorumTimeout is how long Quorum waits for a majority. On a follower that takes two round trips.
+const quorumTimeout = 2 * time.Second
 
 // QuorumOK is the result of Quorum when a majority has answered.
 const QuorumOK = "ok"
