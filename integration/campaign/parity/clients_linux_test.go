@@ -20,8 +20,6 @@ const (
 	leaseSeconds = 10
 	// lastKey is written after the faults. Every watch that has not ended must report it.
 	lastKey = "watched/last"
-	// crowdTimeout is how long each client of a crowd waits for its turn.
-	crowdTimeout = 40 * time.Second
 )
 
 // load is what the clients do.
@@ -161,8 +159,8 @@ func (c *clients) work(ctx, faulty context.Context) {
 		if i%20 == 10 {
 			begin(FailedLocks, 2*callTimeout, func(ctx context.Context) error { return c.lock(ctx, i) })
 		}
-		for n := 0; i == 30 && n < c.crowd; n++ {
-			begin(FailedClients, crowdTimeout, func(ctx context.Context) error { return c.once(ctx, arrive, c.endpoints...) })
+		if i == 30 && c.crowd > 0 {
+			calls.Go(c.sendCrowd)
 		}
 	}
 }
@@ -202,17 +200,6 @@ func (c *clients) lock(ctx context.Context, number int) error {
 		return err
 	}
 	return mutex.Unlock(ctx)
-}
-
-// arrive is what each client of a crowd does once it has connected and logged in.
-func arrive(ctx context.Context, client *clientv3.Client) error {
-	if err := read(ctx, client); err != nil {
-		return err
-	}
-	if first := <-client.Watch(ctx, "probe", clientv3.WithCreatedNotify()); !first.Created || first.Err() != nil {
-		return errors.Join(errors.New("a watch was not created"), first.Err(), ctx.Err())
-	}
-	return nil
 }
 
 // inspect looks for lost writes, lost leases and silent watches.

@@ -46,6 +46,8 @@ type cluster struct {
 	resolver wan.Resolver
 	ca       *testpki.CA
 	tls      *tls.Config
+	// clientFiles hold the certificate of tls.
+	clientFiles testpki.Files
 	// members are the founders, and after them one that may join.
 	members []*member
 	// loggedIn says that clients need a password by now.
@@ -74,7 +76,12 @@ func newCluster(s Scenario, dir string) (*cluster, error) {
 	}
 	if s.TLS {
 		c.ca = testpki.NewCA("parity")
-		c.tls = c.ca.Issue(testpki.Spec{CN: "client", Usage: x509.ExtKeyUsageClientAuth}).ClientConfig(c.ca)
+		client := c.ca.Issue(testpki.Spec{CN: "client", Usage: x509.ExtKeyUsageClientAuth})
+		files, err := client.Write(filepath.Join(c.dir, "client-certs"), c.ca)
+		if err != nil {
+			return nil, err
+		}
+		c.tls, c.clientFiles = client.ClientConfig(c.ca), files
 	}
 	for n := 1; n <= s.Members || n == s.Members+1 && s.Has("join"); n++ {
 		m, err := c.newMember(n)

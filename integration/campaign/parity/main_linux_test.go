@@ -28,11 +28,16 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	text := os.Getenv(scenarioVariable)
-	if text == "" {
+	var err error
+	switch {
+	case os.Getenv(crowdVariable) != "":
+		err = crowdChild(os.Getenv(crowdVariable))
+	case os.Getenv(scenarioVariable) != "":
+		err = child(os.Getenv(scenarioVariable), os.Getenv(directoryVariable))
+	default:
 		os.Exit(m.Run())
 	}
-	if err := child(text, os.Getenv(directoryVariable)); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

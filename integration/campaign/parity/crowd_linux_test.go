@@ -1,0 +1,112 @@
+//go:build long
+
+package parity
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/testpki"
+)
+
+// A crowd is a process of its own. In the run's process its goroutines would delay the packets between members.
+
+const (
+	crowdVariable = "TROUPE_PARITY_CROWD"
+	// crowdTimeout is how long each client of a crowd waits for its turn.
+	crowdTimeout = 40 * time.Second
+)
+
+// crowd is what that process is told.
+type crowd struct {
+	Clients  int
+	URLs     []string
+	Files    testpki.Files
+	LoggedIn bool
+}
+
+// sendCrowd counts the clients of a crowd that fail.
+func (c *clients) sendCrowd() {
+	order := crowd{Clients: c.crowd, Files: c.clientFiles, LoggedIn: c.loggedIn}
+	for _, m := range c.endpoints {
+		order.URLs = append(order.URLs, m.url)
+	}
+	text, _ := json.Marshal(order) // these types always encode
+	cmd := exec.Command("/proc/self/exe")
+	cmd.Env = append(os.Environ(), crowdVariable+"="+string(text))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	out, err := cmd.Output()
+	var failures map[string]int
+	if err := errors.Join(err, json.Unmarshal(out, &failures)); err != nil {
+		fmt.Fprintln(os.Stderr, "the crowd:", err)
+		os.Exit(1) // that says nothing about the server
+	}
+	for reason, count := range failures {
+		c.add(FailedClients, count, reason)
+	}
+}
+
+// crowdChild starts all clients at once, and prints their errors.
+func crowdChild(text string) error {
+	var order crowd
+	if err := json.Unmarshal([]byte(text), &order); err != nil {
+		return err
+	}
+	config, err := loadTLS(order.Files)
+	if err != nil {
+		return err
+	}
+	c := &cluster{tls: config, loggedIn: order.LoggedIn}
+	for _, url := range order.URLs {
+		c.members = append(c.members, &member{url: url})
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), crowdTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	failures := map[string]int{}
+	for range order.Clients {
+		all.Go(func() {
+			if err := c.once(ctx, arrive, c.members...); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				failures[err.Error()]++
+			}
+		})
+	}
+	all.Wait()
+	return json.NewEncoder(os.Stdout).Encode(failures)
+}
+
+func loadTLS(files testpki.Files) (*tls.Config, error) {
+	if files == (testpki.Files{}) {
+		return nil, nil
+	}
+	pair, pairErr := tls.LoadX509KeyPair(files.Cert, files.Key)
+	trusted, err := os.ReadFile(files.CA)
+	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(trusted)
+	return config, errors.Join(pairErr, err)
+}
+
+// arrive is what each client does once it has connected and logged in.
+func arrive(ctx context.Context, client *clientv3.Client) error {
+	if err := read(ctx, client); err != nil {
+		return err
+	}
+	if first := <-client.Watch(ctx, "probe", clientv3.WithCreatedNotify()); !first.Created || first.Err() != nil {
+		return errors.Join(errors.New("a watch was not created"), first.Err(), ctx.Err())
+	}
+	return nil
+}
