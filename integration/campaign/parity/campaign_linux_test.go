@@ -132,7 +132,7 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 	dir := filepath.Join(c.dir, fmt.Sprint(number))
 	var pairs []Pair
 	for len(pairs) == 0 || len(pairs) <= *repeats && len(Repeated(pairs)) > 0 {
-		pair, err := runPair(c.Context(), s, filepath.Join(dir, fmt.Sprint(len(pairs)+1)))
+		pair, err := runPair(c.Context(), s, dir, len(pairs))
 		if errors.Is(err, errNoCgroup) {
 			c.Logf("%d NOT RUN %s: %v", number, &s, err)
 			return "NOT RUN"
@@ -168,13 +168,15 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 	return verdict
 }
 
-// runPair runs both servers at the same time, so that whatever else loads the machine meets both.
-func runPair(ctx context.Context, s Scenario, dir string) (p Pair, err error) {
-	p.Listed = s.Listed(faultTime)
+// runPair runs both servers at the same time, so that whatever else loads the machine meets both. Each repeat begins
+// a third of an election timeout later, or the servers' timers would be in the same phase again.
+func runPair(ctx context.Context, s Scenario, dir string, repeat int) (p Pair, err error) {
+	dir, p.Listed = filepath.Join(dir, fmt.Sprint(repeat+1)), s.Listed(faultTime)
+	delay := time.Duration(repeat%3) * s.ElectionTimeout() / 3
 	var both sync.WaitGroup
 	var ours, theirs error
-	both.Go(func() { p.Troupe, ours = runIsolated(ctx, s, harness.Troupe, filepath.Join(dir, "troupe")) })
-	both.Go(func() { p.Etcd, theirs = runIsolated(ctx, s, harness.Etcd, filepath.Join(dir, "etcd")) })
+	both.Go(func() { p.Troupe, ours = runIsolated(ctx, s, harness.Troupe, filepath.Join(dir, "troupe"), delay) })
+	both.Go(func() { p.Etcd, theirs = runIsolated(ctx, s, harness.Etcd, filepath.Join(dir, "etcd"), delay) })
 	both.Wait()
 	return p, errors.Join(ours, theirs)
 }

@@ -1,7 +1,6 @@
 package parity
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -71,8 +70,7 @@ type Pair struct {
 // timeout, which takes a message to each member and one back.
 func (s *Scenario) Listed(faults time.Duration) map[Row]float64 {
 	const messageKiB = 0.16 // with its TCP and TLS headers, and its acknowledgement
-	election := cmp.Or(electionTimeouts[s.Flags], time.Second)
-	rounds := float64(s.Members) * 4 * float64(faults) / float64(election)
+	rounds := float64(s.Members) * 4 * float64(faults) / float64(s.ElectionTimeout())
 	return map[Row]float64{PeerBytes: rounds * 2 * float64(s.Members) * messageKiB}
 }
 

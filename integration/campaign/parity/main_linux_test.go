@@ -21,6 +21,7 @@ import (
 const (
 	scenarioVariable  = "TROUPE_PARITY_SCENARIO"
 	directoryVariable = "TROUPE_PARITY_DIR"
+	delayVariable     = "TROUPE_PARITY_DELAY"
 	cgroupVariable    = "TROUPE_PARITY_CGROUP"
 	resultFile        = "result.json"
 	// runTimeout is above the sum of a run's own deadlines.
@@ -49,7 +50,11 @@ func child(text, dir string) error {
 	if err != nil {
 		return err
 	}
-	result, err := play(s, dir)
+	delay, err := time.ParseDuration(os.Getenv(delayVariable))
+	if err != nil {
+		return err
+	}
+	result, err := play(s, dir, delay)
 	if err != nil {
 		return err
 	}
@@ -61,7 +66,9 @@ func child(text, dir string) error {
 }
 
 // runIsolated runs a scenario on one kind of server, and leaves the logs in dir.
-func runIsolated(ctx context.Context, s Scenario, kind harness.Kind, dir string) (result Result, err error) {
+func runIsolated(
+	ctx context.Context, s Scenario, kind harness.Kind, dir string, delay time.Duration,
+) (result Result, err error) {
 	server, err := harness.BinaryPath(kind)
 	if err != nil {
 		return result, err
@@ -83,6 +90,7 @@ func runIsolated(ctx context.Context, s Scenario, kind harness.Kind, dir string)
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin", scenarioVariable + "=" + s.String(), directoryVariable + "=" + dir,
 		cgroupVariable + "=" + cgroup, "TROUPE_TEST_BINARY=" + server, "TROUPE_TEST_LOGS=" + dir,
+		delayVariable + "=" + delay.String(),
 		"GOMAXPROCS=1", // passing each packet between threads would cost more than the servers do
 	}
 	cmd.SysProcAttr = isolation()

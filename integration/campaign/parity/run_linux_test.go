@@ -35,9 +35,9 @@ type run struct {
 	*tally
 }
 
-// play sets a cluster up on a perfect network, applies the faults while clients use it, ends them, and looks at what is
-// left. An error means that the scenario could not be tried.
-func play(s Scenario, dir string) (Result, error) {
+// play sets a cluster up on a perfect network, applies the faults after a delay while clients use it, ends them, and
+// looks at what is left. An error means that the scenario could not be tried.
+func play(s Scenario, dir string, delay time.Duration) (Result, error) {
 	c, err := newCluster(s, dir)
 	if err != nil {
 		return Result{}, err
@@ -48,6 +48,7 @@ func play(s Scenario, dir string) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("set up: %w", err)
 	}
+	sleep(ctx, delay)
 	before := r.peerBytes()
 	go r.supervise(ctx)
 

@@ -1,6 +1,7 @@
 package parity
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -128,6 +129,11 @@ func KnownFault(kind string) bool {
 // Has reports whether the scenario has a fault of the kind.
 func (s *Scenario) Has(kind string) bool {
 	return slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Kind == kind })
+}
+
+// ElectionTimeout returns that of every member.
+func (s *Scenario) ElectionTimeout() time.Duration {
+	return cmp.Or(electionTimeouts[s.Flags], time.Second)
 }
 
 // Args returns the tuned flags of every member.
