@@ -132,6 +132,11 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 	return recovery.SnapshotConfIsWrong(r, db)
 }
 
+// CheckOldEtcd refuses a data directory of etcd 3.5 or older whose v2 store holds keys, or other members than db.
+func CheckOldEtcd(d Disk, snapDir string, r *Recovered, db DatabaseState) error {
+	return recovery.CheckOldEtcd(d, snapDir, r, db)
+}
+
 // SnapshotAtStart takes a snapshot of a database that lies within the WAL, before the actors start, and updates r.
 func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
 	return recovery.SnapshotAtStart(d, snapDir, l, r, db)

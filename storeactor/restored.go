@@ -39,7 +39,7 @@ type Restored struct {
 // not an alias.
 type restoredKeys mvcc.RestoredKeys
 
-// Restore reads everything a start needs out of the file, written by us or by etcd 3.5 or later. cacheBytes bounds the
+// Restore reads everything a start needs out of the file, written by us or by etcd 3.4 or later. cacheBytes bounds the
 // values that are kept in memory later; 0 is the default. On success the caller owns the read handle in the answer.
 func Restore(file File, cacheBytes int64) (*Restored, error) {
 	r, err := mvcc.Restore(file, cacheBytes)

@@ -70,9 +70,12 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 	if waiter != nil {
 		r, c.Answer = waiter.Request, waiter.Answer
 	} else {
-		r = &etcdserverpb.InternalRaftRequest{}
-		err := logentry.CommittedDecoder.Unmarshal(e.Data, r)
+		var err error
+		r, err = logentry.DecodeCommitted(e.Data)
 		actors.Must(err == nil, "entry %d cannot be decoded: %v", e.GetIndex(), err)
+	}
+	if r == nil {
+		return // it concerns only the v2 store
 	}
 	if r.GetID() == 0 && r.GetHeader() == nil {
 		actors.Must(false, "entry %d has no request id", e.GetIndex())

@@ -3,7 +3,6 @@ package applyactor
 import (
 	"fmt"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
@@ -56,8 +55,7 @@ func (a *Core) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	if e.GetType() != raftpb.EntryNormal {
 		return c, nil
 	}
-	request := &etcdserverpb.InternalRaftRequest{}
-	err = logentry.CommittedDecoder.Unmarshal(e.GetData(), request)
+	request, err := logentry.DecodeCommitted(e.GetData())
 	if err != nil || request.GetClusterMemberAttrSet() != nil {
 		return c, err
 	}

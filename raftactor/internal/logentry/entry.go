@@ -31,6 +31,9 @@ func HasApplicable(r *etcdserverpb.InternalRaftRequest) bool {
 // counts.
 func CountRequests(entries []*raftpb.Entry) (n int) {
 	for _, e := range entries {
+		if _, old := DecodeV2(e.GetData()); old {
+			continue
+		}
 		var r etcdserverpb.InternalRaftRequest
 		if e.GetType() == raftpb.EntryNormal && (pb.Unmarshal(e.GetData(), &r) != nil || HasApplicable(&r) &&
 			r.GetClusterMemberAttrSet() == nil && r.GetClusterVersionSet() == nil) {

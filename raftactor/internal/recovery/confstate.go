@@ -27,8 +27,9 @@ func SameMembers(a, b *raftpb.ConfState) bool {
 
 // SnapshotConfIsWrong reports whether the WAL's last snapshot record contradicts the members of the database, which
 // must be at or past that record. Members that an entry between the two adds, promotes or removes are not compared.
+// A record of etcd 3.4 names no members, and so contradicts nothing.
 func SnapshotConfIsWrong(r *wal.Recovered, db membership.DatabaseState) bool {
-	if r.Start.Index == 0 || db.Index < r.Start.Index {
+	if r.Start.Index == 0 || r.Start.ConfState == nil || db.Index < r.Start.Index {
 		return false
 	}
 	changed := map[uint64]bool{}

@@ -3,11 +3,11 @@ package recovery
 import (
 	"encoding/json"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/wal"
 )
@@ -47,8 +47,7 @@ func nameIn(e *raftpb.Entry) (proto.MemberID, string) {
 			return proto.MemberID(cc.GetNodeId()), ctx.Name
 		}
 	case raftpb.EntryNormal:
-		var request etcdserverpb.InternalRaftRequest
-		if pb.Unmarshal(e.GetData(), &request) == nil {
+		if request, err := logentry.DecodeCommitted(e.GetData()); err == nil {
 			set := request.GetClusterMemberAttrSet()
 			return proto.MemberID(set.GetMember_ID()), set.GetMemberAttributes().GetName()
 		}

@@ -23,7 +23,7 @@ type LogMeta struct {
 type SnapshotRecord struct {
 	Index proto.Index
 	Term  proto.Term
-	// ConfState is required once Index > 0.
+	// ConfState is required for writing once Index > 0. It is nil in a record of etcd 3.4.
 	ConfState *raftpb.ConfState
 }
 

@@ -13,7 +13,7 @@ import (
 // What makes the data of a record impossible, whatever its checksum says: the checksum does not cover the type.
 var (
 	errEntryFields    = errors.New("an entry without index, term or data, or of an unknown type")
-	errSnapshotFields = errors.New("a snapshot record without the configuration at its index")
+	errSnapshotFields = errors.New("a snapshot record without a term, or with the fields of another record")
 )
 
 // decodeEntry decodes an entry. The result owns its bytes. A configuration change has data; without that rule, a hard
@@ -42,7 +42,8 @@ func decodeHardState(data []byte) (*raftpb.HardState, error) {
 	return hs, nil
 }
 
-// decodeSnapshotRecord decodes a snapshot record.
+// decodeSnapshotRecord decodes a snapshot record. etcd 3.4 writes no configuration. A hard state whose type was damaged
+// has none either, but its commit index is left over as an unknown field.
 func decodeSnapshotRecord(data []byte) (SnapshotRecord, error) {
 	var wire proto.WALSnapshot
 	if err := protobuf.Unmarshal(data, &wire); err != nil {
@@ -55,7 +56,7 @@ func decodeSnapshotRecord(data []byte) (SnapshotRecord, error) {
 			return SnapshotRecord{}, fmt.Errorf("configuration of a snapshot record: %w", err)
 		}
 	}
-	if r.Index > 0 && r.ConfState == nil {
+	if r.Index > 0 && r.ConfState == nil && (r.Term == 0 || len(wire.ProtoReflect().GetUnknown()) > 0) {
 		return SnapshotRecord{}, errSnapshotFields
 	}
 	return r, nil

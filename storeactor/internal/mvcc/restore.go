@@ -49,7 +49,7 @@ type Restored struct {
 	AuthRecords []proto.BucketWrite
 }
 
-// Restore reads everything a start needs out of the file, written by us or by etcd 3.5 or later. cacheBytes bounds
+// Restore reads everything a start needs out of the file, written by us or by etcd 3.4 or later. cacheBytes bounds
 // the values that are kept in memory later; 0 is the default. On success the caller owns the read handle in the answer.
 // A file without auth revision gets revision 1, as etcd does at its start.
 func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {

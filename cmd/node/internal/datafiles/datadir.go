@@ -160,6 +160,9 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 	if err := f.finishInstall(cfg, seams); err != nil {
 		return err
 	}
+	if f.Restored.Term == 0 {
+		f.Restored.Term = f.Recovered.TermAt(f.Restored.Index) // etcd 3.4 stores no term in the database
+	}
 	if f.Begun() {
 		return nil
 	}

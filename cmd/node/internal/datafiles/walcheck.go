@@ -72,6 +72,9 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	err := dir.MatchBoth(wal, second, db)
 	if err == nil {
 		f.duplicateWAL = second != nil && datadir.Unused(second) && datadir.Unused(wal) && second.Meta == wal.Meta
+		if err := raftactor.CheckOldEtcd(seams.Disk, f.SnapDir, wal, db); err != nil {
+			return fmt.Errorf("data directory %s: %w", config.DataDir(cfg), err)
+		}
 		return checkIdentity(cfg, wal.Meta.Member, db.Membership)
 	}
 	advice := "Check --data-dir and --wal-dir, and bring the right files back. If they are lost: " + replaceAdvice +

@@ -231,6 +231,10 @@ func (v *verifier) checkConsistency() error {
 	}
 	v.add(partConsistency, statusOK, fmt.Sprintf("committed entries to replay: %d",
 		max(proto.Index(wal.HardState.GetCommit()), db.Index)-db.Index))
+	if err := raftactor.CheckOldEtcd(disk.ReadOnly(), v.snapDir, wal, db); err != nil {
+		v.add(partConsistency, statusNote, "troupe will not start: "+err.Error())
+		return nil
+	}
 	v.checkConfStates()
 	return nil
 }

@@ -1,0 +1,48 @@
+package recovery
+
+import (
+	"errors"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/wal"
+)
+
+// The snapshot at index 10 has a learner, and entry 11 promotes it. Some releases of etcd 3.5 never store that in the
+// database, and etcd 3.4 stores it before it moves the index.
+func TestCheckOldEtcd_ComparesMembersAtTheCommitIndex(t *testing.T) {
+	members := func(version string, learner bool) *proto.Membership {
+		return &proto.Membership{ClusterVersion: version, Members: []proto.Member{{ID: 1}, {ID: 2, IsLearner: learner}}}
+	}
+	d := disktest.New(1)
+	snapshot := membership.SnapshotOf(membership.DatabaseState{Index: 10, Term: 1, Membership: members("3.5.0", true)})
+	promotion, err := pb.Marshal(&raftpb.ConfChange{
+		Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(2)), Context: membership.EncodePromotion(2),
+	})
+	if err := errors.Join(err, d.MakeDir("/snap"), wal.SaveSnapFile(d, "/snap", snapshot)); err != nil {
+		t.Fatal(err)
+	}
+	r := &wal.Recovered{
+		Start: wal.SnapshotRecord{Index: 10, Term: 1}, After: 10, HardState: &raftpb.HardState{Commit: new(uint64(11))},
+		Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChange.Enum(), Index: new(uint64(11)), Data: promotion}},
+	}
+	for name, test := range map[string]struct {
+		db   membership.DatabaseState
+		want error
+	}{
+		"stored":           {membership.DatabaseState{Index: 11, Membership: members("3.5.0", false)}, nil},
+		"not applied yet":  {membership.DatabaseState{Index: 10, Membership: members("3.5.0", true)}, nil},
+		"ahead of index":   {membership.DatabaseState{Index: 10, Membership: members("3.4.0", false)}, nil},
+		"never stored":     {membership.DatabaseState{Index: 11, Membership: members("3.5.0", true)}, errV2Members},
+		"3.6 has no doubt": {membership.DatabaseState{Index: 11, Membership: members("3.6.0", true)}, nil},
+	} {
+		if err := CheckOldEtcd(d, "/snap", r, test.db); !errors.Is(err, test.want) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
