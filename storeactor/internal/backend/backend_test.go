@@ -244,6 +244,7 @@ func (l *backendLife) snapshotMade(s *Snapshot, err error) {
 			l.failure = err
 		}
 	case errors.Is(err, actors.ErrStopped), errors.Is(err, dbfile.ErrViewCutOff), errors.Is(err, ErrSnapshotsOpen):
+	case l.world.life != l && errors.Is(err, dbfile.ErrClosed): // after the crash
 	case l.world.fulls > 0 && errors.Is(err, dbfile.ErrDiskFull):
 	default:
 		l.failure = fmt.Errorf("a snapshot failed: %w", err)

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
@@ -182,5 +183,18 @@ func TestDigOut_ACompactionPassesLaterWritesThatDoNotFit(t *testing.T) {
 	b.want(false, 1)
 	if _, found, err := viewOf(t, file).ValueSize(proto.BucketKey, versionKey(4)); err != nil || !found {
 		t.Errorf("the later write is missing: %v", err)
+	}
+}
+
+func TestSnapshot_OnAFullDiskFailsIfTheDatabaseIsClosed(t *testing.T) {
+	file := newSmallFile(0)
+	b := newSteppedBackend(t, Config{File: file})
+	b.write(putAt(t, 2, "a", 100))
+	storetest.NoError(t, file.Close())
+	m := &SnapshotFile{Reply: actors.NewReply[*Snapshot]()}
+	b.handle.Snapshot(m)
+	b.pass(0)
+	if _, err, _ := m.Reply.Poll(); !errors.Is(err, dbfile.ErrClosed) {
+		t.Errorf("the snapshot: %v", err)
 	}
 }

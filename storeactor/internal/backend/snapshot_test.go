@@ -129,13 +129,13 @@ func TestStreamSnapshot_IsInspectedWithoutACopy(t *testing.T) {
 	b := newSteppedBackend(t, Config{File: file})
 	b.write(nil)
 	s := b.stream(&SnapshotFile{})
-	defer s.Close()
+	defer func() { storetest.NoError(t, s.Close()) }()
 	b.write([]proto.BucketWrite{storetest.Record(proto.BucketKey, "not a revision", "x")})
 	if info, err := s.Inspect(); err != nil || info.Index != 1 {
 		t.Errorf("index %d: %v", info.Index, err)
 	}
 	damaged := b.stream(&SnapshotFile{})
-	defer damaged.Close()
+	defer func() { storetest.NoError(t, damaged.Close()) }()
 	if _, err := damaged.Inspect(); !errors.Is(err, dbfile.ErrDamaged) {
 		t.Errorf("a snapshot with a damaged record: %v", err)
 	}

@@ -11,7 +11,11 @@ import (
 // in memory. The WAL need not confirm them: they are committed entries, and this member never starts from the result.
 func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
 	view, err := b.cfg.File.View()
-	mustWrite("view", err)
+	if err != nil { // a shutdown that timed out has closed the database
+		w.leave()
+		w.request.fail(err)
+		return
+	}
 	fail := func(err error) {
 		view.Release()
 		w.leave()

@@ -40,7 +40,7 @@ func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) 
 		return nil, err
 	}
 	file := readOnlyFile(db, sparse)
-	defer file.Close()
+	defer func() { _ = file.Close() }() // it is only in memory
 	if err := commitAll(file, writes); err != nil {
 		return nil, err
 	}

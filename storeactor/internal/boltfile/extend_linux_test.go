@@ -16,36 +16,29 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-func succeeds(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func commitWrites(t *testing.T, file dbfile.File, writes []proto.BucketWrite) {
 	t.Helper()
 	tx, err := file.Begin()
-	succeeds(t, err)
+	noError(t, err)
 	for _, w := range writes {
 		if w.Delete {
-			succeeds(t, tx.Delete(w.Bucket, w.Key))
+			noError(t, tx.Delete(w.Bucket, w.Key))
 		} else {
-			succeeds(t, tx.Put(w.Bucket, w.Key, w.Value))
+			noError(t, tx.Put(w.Bucket, w.Key, w.Value))
 		}
 	}
 	_, err = tx.Commit()
-	succeeds(t, err)
+	noError(t, err)
 }
 
 func dumpAll(t *testing.T, file dbfile.File) string {
 	t.Helper()
 	view, err := file.View()
-	succeeds(t, err)
+	noError(t, err)
 	defer view.Release()
 	var text strings.Builder
 	for _, bucket := range dbfile.Buckets {
-		succeeds(t, view.Scan(bucket, nil, nil, func(key, value []byte) bool {
+		noError(t, view.Scan(bucket, nil, nil, func(key, value []byte) bool {
 			fmt.Fprintf(&text, "%s %x=%x\n", bucket, key, value)
 			return true
 		}))
@@ -57,21 +50,21 @@ func dumpAll(t *testing.T, file dbfile.File) string {
 func openImage(t *testing.T, image io.Reader) dbfile.File {
 	t.Helper()
 	content, err := io.ReadAll(image)
-	succeeds(t, err)
+	noError(t, err)
 	path := filepath.Join(t.TempDir(), "db")
-	succeeds(t, os.WriteFile(path, content, 0o600))
+	noError(t, os.WriteFile(path, content, 0o600))
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
-	succeeds(t, err)
-	succeeds(t, db.View(func(tx *bbolt.Tx) error { return <-tx.Check() }))
-	succeeds(t, db.Close())
+	noError(t, err)
+	noError(t, db.View(func(tx *bbolt.Tx) error { return <-tx.Check() }))
+	noError(t, db.Close())
 	return openUntilEnd(t, path)
 }
 
 func openUntilEnd(t *testing.T, path string) dbfile.File {
 	t.Helper()
 	file, err := Open(path, Options{NoSync: true, AddressBytes: 64 << 20})
-	succeeds(t, err)
-	t.Cleanup(func() { succeeds(t, file.Close()) })
+	noError(t, err)
+	t.Cleanup(func() { noError(t, file.Close()) })
 	return file
 }
 
@@ -90,9 +83,9 @@ func TestImageWith_EqualsACommitOfTheWrites(t *testing.T) {
 				proto.BucketWrite{Bucket: proto.BucketLease, Key: key(random.IntN(400)), Delete: true})
 		}
 		view, err := file.View()
-		succeeds(t, err)
+		noError(t, err)
 		image, err := view.(dbfile.Extendable).ImageWith(writes)
-		succeeds(t, err)
+		noError(t, err)
 		commitWrites(t, file, writes)
 		if dumpAll(t, openImage(t, image)) != dumpAll(t, file) {
 			t.Fatalf("the image with %d more keys differs from the database", count)
