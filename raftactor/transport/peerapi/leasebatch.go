@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"troupe/proto"
 )
@@ -18,7 +19,19 @@ const pathRenewMany = "/troupe/leases"
 // RenewManyMax is the number of leases that one RenewMany may name.
 const RenewManyMax = 1024
 
-// RenewMany is Renew for several leases in one request. A negative time to live says that this renewal has failed. The
+// What RenewMany returns in place of a time to live.
+const (
+	// RenewalFailed says that another attempt may succeed.
+	RenewalFailed = -1
+	// RenewalSlow says that the renewal took much longer than the others, and should be sent alone. That of an expired
+	// lease waits for its revocation.
+	RenewalSlow = -2
+)
+
+// stragglerWaitMin is how long a batch waits at least after its first renewal. It covers a second confirmation round.
+const stragglerWaitMin = 250 * time.Millisecond
+
+// RenewMany is Renew for several leases in one request. A time to live may be RenewalFailed or RenewalSlow. The
 // error is errors.ErrUnsupported if the leader lacks the route, as etcd does.
 func (c *Client) RenewMany(ctx context.Context, peerURL string, ids []proto.LeaseID) (ttls []int64, err error) {
 	_, err = c.do(ctx, peerURL, call{method: http.MethodPost, path: pathRenewMany, body: encodeIntegers(ids),
@@ -44,14 +57,24 @@ func (h leaseHandler) renewMany(w http.ResponseWriter, r *http.Request) {
 	}) {
 		return
 	}
-	ttls := make([]int64, len(ids))
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	began, ttls := time.Now(), make([]int64, len(ids))
+	// The leases are those of many clients, and none must wait long for another's.
+	limitWait := sync.OnceFunc(func() { time.AfterFunc(max(stragglerWaitMin, time.Since(began)), cancel) })
 	var renewals sync.WaitGroup
 	for i, id := range ids {
 		renewals.Go(func() {
-			var err error
-			if ttls[i], err = h.leases.Renew(r.Context(), id); err != nil {
-				ttls[i] = -1
+			ttl, err := h.leases.Renew(ctx, id)
+			switch {
+			case err != nil && ctx.Err() != nil:
+				ttl = RenewalSlow
+			case err != nil:
+				ttl = RenewalFailed
+			case ttl > 0:
+				limitWait()
 			}
+			ttls[i] = ttl
 		})
 	}
 	renewals.Wait()

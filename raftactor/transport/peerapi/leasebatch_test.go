@@ -1,11 +1,16 @@
 package peerapi
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"troupe/proto"
 )
@@ -32,4 +37,28 @@ func TestRenewMany(t *testing.T) {
 			t.Errorf("a body of %d bytes: status %d", size, w.Code)
 		}
 	}
+}
+
+// slowLeases answers after as many milliseconds as the lease's ID says.
+type slowLeases struct{ Leases }
+
+func (slowLeases) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
+	select {
+	case <-time.After(time.Duration(id) * time.Millisecond):
+		return 10, nil
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+func TestRenewMany_DoesNotWaitForALeaseThatIsBeingRevoked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, began := httptest.NewRecorder(), time.Now()
+		body := bytes.NewReader(encodeIntegers([]int64{600, 60_000, 800}))
+		leaseHandler{leases: slowLeases{}}.renewMany(w, httptest.NewRequest(http.MethodPost, pathRenewMany, body))
+		got, err := decodeIntegers[int64](w.Body.Bytes())
+		if !slices.Equal(got, []int64{10, RenewalSlow, 10}) || time.Since(began) != 1200*time.Millisecond {
+			t.Errorf("%v, %v after %v", got, err, time.Since(began))
+		}
+	})
 }

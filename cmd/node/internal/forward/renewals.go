@@ -80,6 +80,8 @@ func (r *Renewals) Renew(ctx context.Context, url string, id proto.LeaseID) (int
 		return r.single(ctx, url, id)
 	case b.err != nil:
 		return 0, b.err
+	case b.ttls[position] == peerapi.RenewalSlow:
+		return r.single(ctx, url, id)
 	case b.ttls[position] < 0:
 		return 0, errNotRenewed
 	}

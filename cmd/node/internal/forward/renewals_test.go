@@ -10,7 +10,11 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
 )
+
+// slowLease is answered only if it is sent alone.
+const slowLease = 99_999
 
 // farLeader answers after a second with the lease's ID as its time to live. In a batch, lease 7 fails.
 type farLeader struct {
@@ -33,8 +37,11 @@ func (l *farLeader) RenewMany(ctx context.Context, url string, ids []proto.Lease
 		return nil, errors.ErrUnsupported
 	}
 	for _, id := range ids {
-		if id == 7 {
-			id = -1
+		switch id {
+		case 7:
+			id = peerapi.RenewalFailed
+		case slowLease:
+			id = peerapi.RenewalSlow
 		}
 		ttls = append(ttls, int64(id))
 	}
@@ -91,5 +98,17 @@ func TestRenewals_ABatchOutlivesACallerThatLeaves(t *testing.T) {
 			synctest.Wait()
 		}
 		calls.Wait()
+	})
+}
+
+func TestRenewals_ASlowOneIsSentAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRenewals(&farLeader{})
+		go func() { _, _ = r.Renew(t.Context(), "leader", 1) }() // so that the next joins a batch
+		synctest.Wait()
+		began := time.Now()
+		if ttl, err := r.Renew(t.Context(), "leader", slowLease); ttl != slowLease || time.Since(began) < 2*time.Second {
+			t.Errorf("%d, %v after %v", ttl, err, time.Since(began))
+		}
 	})
 }
