@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -46,7 +47,12 @@ func (s *Server) leaseKeepAlive(stream *stream) error {
 func (s *Server) renewLoop(stream *stream) (err error) {
 	defer s.cfg.Recorder.Recover("LeaseKeepAlive", &err)
 	defer stream.input.Release()
-	renewals := inorder.New(&s.renewals, func(r *pb.LeaseKeepAliveResponse) error { return stream.send(r) }, stream.end)
+	renewals := inorder.New(&s.renewals, func(r *pb.LeaseKeepAliveResponse, held time.Duration) error {
+		if err := deduct(r, held); err != nil {
+			return err
+		}
+		return stream.send(r)
+	}, stream.end)
 	for err == nil {
 		in := new(pb.LeaseKeepAliveRequest)
 		if err = stream.receive(in); err == nil {
@@ -57,6 +63,21 @@ func (s *Server) renewLoop(stream *stream) (err error) {
 		return renewals.Wait()
 	}
 	return err
+}
+
+// heldFree is for how long a renewal's response may wait for earlier ones and stay as it is, as on a slow network.
+const heldFree = 500 * time.Millisecond
+
+// deduct takes the time for which a response has waited from its TTL, which clients count from when it arrives. If
+// nothing is left, the lease may have ended or been renewed again. The stream then ends, and clientv3 asks anew.
+func deduct(r *pb.LeaseKeepAliveResponse, held time.Duration) error {
+	if r.TTL <= 0 || held <= heldFree {
+		return nil
+	}
+	if r.TTL -= int64(math.Ceil(held.Seconds())); r.TTL <= 0 {
+		return rpcerr.ErrTryElsewhere
+	}
+	return nil
 }
 
 // spareLeases returns the error with which a stream ends. clientv3 requires a leader for every keepalive stream, and on

@@ -34,7 +34,7 @@ func (b *Budget) take() bool {
 // Calls are those of one stream. Only one goroutine may use its methods.
 type Calls[R any] struct {
 	budget *Budget
-	send   func(R) error
+	send   func(R, time.Duration) error
 	fail   func(error)
 	// unsent has a channel for each overlapping call, oldest first, which is closed when the call is over.
 	unsent []chan struct{}
@@ -44,9 +44,10 @@ type Calls[R any] struct {
 	err error
 }
 
-// New returns the calls of a stream. send is never called concurrently, nor after an error. fail is told the first
-// error of an overlapping call, and must make the stream's other calls return.
-func New[R any](budget *Budget, send func(R) error, fail func(error)) *Calls[R] {
+// New returns the calls of a stream. send is told how long the result has waited for earlier ones. It is never called
+// concurrently, nor after an error. fail is told the first error of an overlapping call, and must make the stream's
+// other calls return.
+func New[R any](budget *Budget, send func(R, time.Duration) error, fail func(error)) *Calls[R] {
 	return &Calls[R]{budget: budget, send: send, fail: fail}
 }
 
@@ -66,7 +67,8 @@ func (c *Calls[R]) Do(call func() (R, error)) error {
 		<-c.unsent[0]
 		c.unsent = c.unsent[1:]
 	}
-	return c.finish(c.timed(call))
+	result, err := c.timed(call)
+	return c.finish(result, err, 0)
 }
 
 // Wait returns when all results are sent.
@@ -88,10 +90,11 @@ func (c *Calls[R]) overlap(call func() (R, error)) {
 		defer close(over)
 		defer c.budget.used.Add(-1)
 		result, err := c.timed(call)
+		ended := time.Now()
 		if previous != nil {
 			<-previous
 		}
-		if c.failure() == nil && c.finish(result, err) != nil {
+		if c.failure() == nil && c.finish(result, err, time.Since(ended)) != nil {
 			c.fail(c.failure())
 		}
 	}()
@@ -105,12 +108,12 @@ func (c *Calls[R]) timed(call func() (R, error)) (R, error) {
 }
 
 // finish sends a result whose turn it is, and returns the stream's first error.
-func (c *Calls[R]) finish(result R, err error) error {
+func (c *Calls[R]) finish(result R, err error, held time.Duration) error {
 	if first := c.failure(); first != nil {
 		return first
 	}
 	if err == nil {
-		err = c.send(result)
+		err = c.send(result, held)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

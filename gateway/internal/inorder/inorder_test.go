@@ -10,7 +10,8 @@ import (
 
 // run makes n calls on one stream. The earlier of two neighbours takes longer.
 func run(budget *Budget, n, failing int) (sent []int, failures int, err error) {
-	calls := New(budget, func(i int) error { sent = append(sent, i); return nil }, func(error) { failures++ })
+	send := func(i int, _ time.Duration) error { sent = append(sent, i); return nil }
+	calls := New(budget, send, func(error) { failures++ })
 	for i := 0; i < n && err == nil; i++ {
 		err = calls.Do(func() (int, error) {
 			time.Sleep(time.Second - time.Duration(i%2)*time.Millisecond)
@@ -56,6 +57,20 @@ func TestCalls_AnErrorFollowsEarlierResultsAndEndsTheStream(t *testing.T) {
 		sent, failures, err := run(new(Budget), 10, 3)
 		if !slices.Equal(sent, []int{0, 1, 2}) || failures != 1 || !errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("sent %v, %d failures, error %v", sent, failures, err)
+		}
+	})
+}
+
+func TestCalls_SayHowLongAResultHasWaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var held []time.Duration
+		calls := New(new(Budget), func(_ int, d time.Duration) error { held = append(held, d); return nil }, nil)
+		var err error
+		for _, took := range []time.Duration{time.Second, 9 * time.Second, 2 * time.Second} {
+			err = errors.Join(err, calls.Do(func() (int, error) { time.Sleep(took); return 0, nil }))
+		}
+		if err = errors.Join(err, calls.Wait()); err != nil || !slices.Equal(held, []time.Duration{0, 0, 7 * time.Second}) {
+			t.Errorf("held for %v: %v", held, err)
 		}
 	})
 }
