@@ -32,7 +32,8 @@ func combine(first, next *raftpb.Message) *raftpb.Message {
 	switch kind := next.GetType(); {
 	case kind == raftpb.MsgHeartbeat:
 		return next // its context stands for all read rounds that are still open
-	case kind == raftpb.MsgHeartbeatResp && (len(next.GetContext()) > 0 || len(first.GetContext()) == 0):
+	case kind == raftpb.MsgHeartbeatResp && (len(next.GetContext()) > 0 || len(first.GetContext()) == 0) &&
+		first.GetRejectHint() == next.GetRejectHint(): // which tells placement's pings from its pongs
 		return next
 	case kind == raftpb.MsgAppResp && !first.GetReject() && !next.GetReject() && next.GetIndex() >= first.GetIndex():
 		return next

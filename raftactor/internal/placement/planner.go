@@ -152,7 +152,10 @@ func compareLinks(v *View, f *Follower) (gained, lost int) {
 		other := &v.Followers[i]
 		position := slices.Index(v.Voters, other.ID)
 		switch answers := f.Report.Answering.Has(position); {
-		case other == f, answers == other.Heard:
+		case other == f:
+		case other.Heard && dialsOnlyTheLeader(v, other, f):
+			lost++
+		case answers == other.Heard:
 		case answers:
 			gained++
 		case other.Report.Kind != None || !f.Report.Connected.Has(position):
@@ -160,6 +163,14 @@ func compareLinks(v *View, f *Follower) (gained, lost int) {
 		}
 	}
 	return gained, lost
+}
+
+// dialsOnlyTheLeader reports whether a follower can connect to the leader and not to the candidate. Raft would work
+// over the candidate's connections, but the follower could not forward lease renewals.
+func dialsOnlyTheLeader(v *View, follower, candidate *Follower) bool {
+	r := &follower.Report
+	return r.Kind == Survey && r.Voters == Fingerprint(v.Voters) && r.Connected.Has(slices.Index(v.Voters, v.Self)) &&
+		!r.Connected.Has(slices.Index(v.Voters, candidate.ID))
 }
 
 func (p *Planner) conclude(v *View, best candidate) proto.Placement {

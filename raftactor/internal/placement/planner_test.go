@@ -106,6 +106,8 @@ func decisions() []decision {
 			priority(2, proto.ObstacleUnreachable)},
 		{"preferred accepts no connection", 3, prefer2(func(v *View) { v.at(2).Connected = false }),
 			priority(2, proto.ObstacleUnreachable)},
+		{"a follower cannot dial the preferred", 3, prefer2(func(v *View) { v.at(3).Report.Connected = 1 }),
+			priority(2, proto.ObstacleLinks)},
 		{"preferred is full", 3, prefer2(func(v *View) { v.at(2).Sound = false }), priority(2, proto.ObstacleDisk)},
 		{"preferred lags", 3, prefer2(func(v *View) { v.at(2).CaughtUp = false }), priority(2, proto.ObstacleBehind)},
 		{"preferred stops", 3, prefer2(func(v *View) { v.at(2).Report.Ready = false }), priority(2, proto.ObstacleUnready)},
