@@ -299,7 +299,7 @@ type IntrospectHealth struct {
 	Problems []string `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
 	// alarms are the types of alarm that any member has raised.
 	Alarms []string `protobuf:"bytes,4,rep,name=alarms,proto3" json:"alarms,omitempty"`
-	// quorum is "ok", "no leader" or "unconfirmed" (no read index within 500 ms).
+	// quorum is "ok", "no leader" or "unconfirmed" (no read index within 2 s).
 	Quorum string `protobuf:"bytes,5,opt,name=quorum,proto3" json:"quorum,omitempty"`
 	Voters int64  `protobuf:"varint,6,opt,name=voters,proto3" json:"voters,omitempty"`
 	DbSize int64  `protobuf:"varint,7,opt,name=db_size,json=dbSize,proto3" json:"db_size,omitempty"`

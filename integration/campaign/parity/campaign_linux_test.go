@@ -53,6 +53,7 @@ func TestParity(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := campaign{t, semaphore.NewWeighted(*parallel), logDir(t)}
+	t.Log("values are troupe / etcd, once for each run")
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	verdicts := map[string]int{}
@@ -90,7 +91,7 @@ func chosen(t *testing.T) (scenarios []Scenario) {
 		texts = strings.Split(*scenario, "+")
 	} else if *count > 0 {
 		first := cmp.Or(*seed, uint64(time.Now().Unix()))
-		t.Logf("seeds %d to %d; values are troupe / etcd", first, first+uint64(*count)-1)
+		t.Logf("seeds %d to %d", first, first+uint64(*count)-1)
 		for i := range uint64(*count) {
 			scenarios = append(scenarios, Draw(first+i, kinds...))
 		}

@@ -25,10 +25,11 @@ import (
 	"troupe/integration/testpki"
 )
 
+// clientHost is the run's own process: the clients, the operator and the name server.
+const clientHost wan.Host = 100
+
 const (
-	// clientHost is the run's own process: the clients, the operator and the name server.
-	clientHost wan.Host = 100
-	peerPort            = 2380
+	peerPort = 2380
 	// workDir holds what is deleted after a run.
 	workDir = "work"
 	// roomyVolume is the size of a volume that is not meant to be small.
