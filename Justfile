@@ -87,6 +87,12 @@ parity *args:
     flags=(-parity.count=40); for a in {{args}}; do flags+=("-parity.$a"); done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/parity -run Parity "${flags[@]}"
 
+# power cuts on real file systems, as root: just powercut cuts=500 fs=xfs seed=17 clusters=3
+powercut *args:
+    flags=(-powercut.cuts=500 -parallel=3); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \
+    *) flags+=("-powercut.$a");; esac; done; \
+    go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/powercut "${flags[@]}"
+
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
     rounds={{rounds}}; go test -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
