@@ -29,7 +29,14 @@ const (
 	v2FieldValue
 )
 
-var v2Methods = []string{"PUT", "POST", "DELETE", "QGET", "SYNC"}
+// The methods of a v2 request that change keys.
+const (
+	V2Put    = "PUT"
+	V2Post   = "POST"
+	V2Delete = "DELETE"
+)
+
+var v2Methods = []string{V2Put, V2Post, V2Delete, "QGET", "SYNC"}
 
 // DecodeV2 returns false unless data is a v2 request. Those begin with their ID and method, whereas an
 // InternalRaftRequest does not use field 2.
@@ -73,7 +80,7 @@ func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 }
 
 func (r V2Request) translate() (*etcdserverpb.InternalRaftRequest, error) {
-	if r.Method != "PUT" {
+	if r.Method != V2Put {
 		return nil, nil
 	}
 	request := &etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: r.ID}}

@@ -81,9 +81,9 @@ func v2KeysAfter(keys []string, r *wal.Recovered) []string {
 			continue
 		}
 		switch key := path.Clean(request.Path); request.Method {
-		case "PUT", "POST":
+		case logentry.V2Put, logentry.V2Post:
 			live[key] = true
-		case "DELETE":
+		case logentry.V2Delete:
 			maps.DeleteFunc(live, func(k string, _ bool) bool { return k == key || strings.HasPrefix(k, key+"/") })
 		}
 	}
