@@ -30,6 +30,9 @@ type MemLog struct {
 	bytes uint64
 	// offered is the index that a snapshot made now would at least have; 0 when none can be sent.
 	offered uint64
+	// lastV2 is the index of the last v2 request that the member started with, or 0. Once it is applied the log is cut
+	// there, so that a new member gets a snapshot: etcd 3.7 and troupe 0.2 cannot decode such entries.
+	lastV2 uint64
 }
 
 // NewMemLog makes a log that continues after an index and its term. It takes over entries. hard and conf are what raft
@@ -48,6 +51,9 @@ func NewMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, 
 	}
 	for _, e := range entries {
 		l.bytes += logentry.Bytes(e)
+		if _, old := logentry.DecodeV2(e.GetData()); old && !logentry.IsConfChange(e) {
+			l.lastV2 = e.GetIndex()
+		}
 	}
 	return l
 }
@@ -150,6 +156,9 @@ func (l *MemLog) trim(applied, keep, bytesMax uint64) {
 	}
 	if l.bytes > bytesMax {
 		cut = max(cut, l.cutForBytes(applied, bytesMax/2))
+	}
+	if l.lastV2 <= applied {
+		cut = max(cut, l.lastV2)
 	}
 	if cut <= l.offset {
 		return

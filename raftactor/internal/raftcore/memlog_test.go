@@ -84,3 +84,15 @@ func TestMemLog_TrimByCountAndByBytes(t *testing.T) {
 		t.Fatalf("by bytes: offset %d; what is not applied must stay", l.offset)
 	}
 }
+
+func TestMemLog_IsCutBehindAppliedV2Requests(t *testing.T) {
+	entries := plainEntries(1, 9, 1)
+	entries[3].Data = []byte("\x08\x01\x12\x03PUT\x1a\x0a/0/version\x22\x053.5.0")
+	l := NewMemLog(0, 0, nil, nil, entries)
+	if l.trim(3, 5000, 1<<30); l.offset != 0 {
+		t.Errorf("cut at %d before the request was applied", l.offset)
+	}
+	if l.trim(9, 5000, 1<<30); l.offset != 4 {
+		t.Errorf("cut at %d, want 4", l.offset)
+	}
+}
