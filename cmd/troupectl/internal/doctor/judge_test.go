@@ -101,7 +101,7 @@ func TestJudge(t *testing.T) {
 		{publish(histogram(roundTrips, 6, 10)), "peers", "round trips to m0, m1", "CRITICAL"},
 		{publish("troupe_raft_log_full 1"), "disk", "is full", "defrag"},
 		{publish("troupe_raft_log_full 1"), "disk", "Free space", "compact"},
-		{publish("troupe_store_disk_full 1"), "disk", "compact --physical current", "defrag"},
+		{publish("troupe_store_disk_full 1"), "disk", "e0 member remove a2", "defrag"},
 		{publish(`troupe_version{version="2"} 1`), "version", "troupe 2 on m2", "CRITICAL"},
 		{publish(`troupe_tls_reload_failing{flag="cert-file"} 1`), "certificates", "reload --cert-file", "CRITICAL"},
 		{publish(`troupe_tls_certificate_expiry_timestamp_seconds{flag="f"} 999`), "certificates", "expired", "WARNING"},
@@ -113,6 +113,45 @@ func TestJudge(t *testing.T) {
 		if out := text(r); strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {
 			t.Errorf("want failed checks %q with %q and without %q:\n%s", c.failed, c.want, c.never, out)
+		}
+	}
+}
+
+func TestJudge_AdvisesDeletingOnlyWhereItCanHelpAFullDisk(t *testing.T) {
+	const database, wal = "troupe_store_disk_full 1", "troupe_raft_log_full 1"
+	const both = database + "\n" + wal
+	for name, c := range map[string]struct {
+		full            []string // by member; the advice is for the last
+		stalled         bool
+		digOut, replace bool
+	}{
+		"sole member":         {full: []string{database}, digOut: true},
+		"sole member's WAL":   {full: []string{both}},
+		"one of two":          {full: []string{"", database}, digOut: true},
+		"one of three":        {full: []string{"", "", database}, replace: true},
+		"one of three, WAL":   {full: []string{"", "", both}, stalled: true, replace: true},
+		"two of three":        {full: []string{"", database, database}, digOut: true},
+		"two of three, WAL":   {full: []string{"", database, both}},
+		"two of three, stall": {full: []string{"", database, database}, stalled: true},
+		"all":                 {full: []string{database, database, database}, digOut: true},
+	} {
+		f := cluster(t, len(c.full), len(c.full))
+		for i, page := range c.full {
+			f.members[i].publish(t, page)
+		}
+		m := f.members[len(c.full)-1]
+		if c.stalled {
+			m.readError = "stalled"
+		}
+		fix, commands := (&judgement{facts: f}).freeDisk(m)
+		out := fix + strings.Join(commands, "\n")
+		for words, want := range map[string]bool{
+			"Free space": true, "delete": c.digOut, "compact": c.digOut, "remove": c.replace,
+			m.endpoint + " compact --physical current": c.digOut, "e0 member remove " + m.ID: c.replace,
+		} {
+			if strings.Contains(out, words) != want {
+				t.Errorf("%s: want %q to be advised: %v\n%s", name, words, want, out)
+			}
 		}
 	}
 }

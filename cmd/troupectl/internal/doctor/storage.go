@@ -131,18 +131,28 @@ func (j *judgement) disk() {
 	}
 }
 
-// freeDisk is the advice for a full disk. A compaction frees pages only inside the database, so it cannot help the WAL.
+// freeDisk is the advice for a full disk. Deleting and compacting costs keys and history, and helps only a member that
+// receives the deletion and whose backlog is small. While a quorum has space, that backlog keeps growing.
 func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
 	fix = "Free space on the volumes of --data-dir and --wal-dir. Writes then resume by themselves."
 	server := j.server()
-	if m.metrics.number("troupe_store_disk_full") == 0 || server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
+	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
+		return fix, nil
+	}
+	spacious := filter(j.members, func(o *member) bool { return o.serves() && !o.diskFull() })
+	if len(spacious) >= j.majority() {
+		return fix + " Or replace it, one member at a time: remove it, start it on a larger volume with empty " +
+				"directories and the settings that the second command prints, and promote it if it was a voter.",
+			j.replace(m, spacious[0])
+	}
+	if !m.serves() || m.metrics.number("troupe_raft_log_full") > 0 {
 		return fix, nil
 	}
 	fix += " Or make space inside the database: save a backup to another disk, delete the keys that you can spare " +
 		"(see troupectl keyspace), and compact, which discards all history. If the compaction times out, delete the " +
 		"keys that were written last and compact again."
 	return fix, []string{
-		j.command(server, "snapshot", "save", "backup.db"), j.command(server, "compact", "--physical", "current"),
+		j.command(server, "snapshot", "save", "backup.db"), j.command(m, "compact", "--physical", "current"),
 	}
 }
 
