@@ -83,13 +83,7 @@ func (b *backend) startDefragment() {
 		return
 	}
 	b.copying = &defragmentation{callers: b.callers, started: b.self.Now(), before: b.cfg.File.Sizes()}
-	superseded, pause := &b.copying.superseded, newRest(b.abandon, b.self.Now, b.cfg.Rest)
-	b.copying.copier = &copier{rest: func() error {
-		if superseded.Load() {
-			return errSuperseded
-		}
-		return pause.rest()
-	}}
+	b.copying.copier = &copier{rest: b.restOfCopy(b.cfg.Rest)}
 	file := b.cfg.File
 	b.copying.copier.littleSpace = func() bool { return dbfile.DiskFree(file) < copySpareBytes }
 	b.callers = nil
@@ -97,6 +91,17 @@ func (b *backend) startDefragment() {
 	b.cfg.Logger.Info().Int64("current-db-size-bytes", b.copying.before.Total).
 		Int64("current-db-size-in-use-bytes", b.copying.before.InUse).Msg("defragmenting")
 	b.startRound()
+}
+
+// restOfCopy returns what the worker calls between batches. It fails at a stop, or if a snapshot waits to be installed.
+func (b *backend) restOfCopy(wait func(time.Duration)) func() error {
+	superseded, pause := &b.copying.superseded, newRest(b.abandon, b.self.Now, wait)
+	return func() error {
+		if superseded.Load() {
+			return errSuperseded
+		}
+		return pause.rest()
+	}
 }
 
 // startRound hands the next round to a worker.
@@ -121,11 +126,11 @@ func (b *backend) copied(m *roundCopied) {
 	}
 	if m.err == nil && !m.renamed {
 		if m.cutShort {
-			dbfile.ReserveOf(b.cfg.File).ReleaseReserve()
+			dbfile.ReserveOf(b.cfg.File).ReleaseReserveForCopy()
 		}
 		if m.cutShort || m.took <= copyRoundShort || d.rounds+1 >= copyRoundsMax {
 			d.final = b.self.Now()
-			d.copier.rest = func() error { return nil } // commits wait for it
+			d.copier.rest = b.restOfCopy(func(time.Duration) {}) // commits wait for it
 			d.copier.littleSpace = nil
 		}
 		b.startRound()
@@ -133,8 +138,14 @@ func (b *backend) copied(m *roundCopied) {
 	}
 	b.copying = nil
 	b.metrics.defragInflight.Set(0)
+	if m.err != nil && d.last() && !b.full.digging {
+		dbfile.ReserveOf(b.cfg.File).HoldReserve() // before a commit takes what was released for the copy
+	}
 	if errors.Is(m.err, errSuperseded) {
 		b.callers = append(d.callers, b.callers...) // the next run defragments the new database
+		if d.last() {
+			b.retryCommit() // it waited for this round
+		}
 		return
 	}
 	if m.err != nil {

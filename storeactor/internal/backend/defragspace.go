@@ -14,10 +14,10 @@ import (
 var errLittleSpace = errors.New("storeactor: little space is left beside the copy")
 
 // checkCopyFits refuses a defragmentation whose records alone exceed the disk space. The size in use cannot decide
-// that, because a compaction may have left its pages mostly empty.
+// that, because a compaction may have left its pages mostly empty. Where the file system compresses, only trying can.
 func checkCopyFits(file dbfile.File, view dbfile.FileView, rest func() error) error {
 	space := dbfile.ReserveOf(file).DiskObtainable
-	if space() >= file.Sizes().InUse {
+	if space() >= file.Sizes().InUse || dbfile.MayCompress(file) {
 		return nil
 	}
 	var needed, rested int64

@@ -14,9 +14,12 @@ import (
 // copyHook is a database on a disk with so much space, which calls atCopy when a defragmentation creates its copy.
 type copyHook struct {
 	dbfile.File
-	free   func() int64
-	atCopy func()
+	free       func() int64
+	atCopy     func()
+	compresses bool
 }
+
+func (f *copyHook) MayCompress() bool { return f.compresses }
 
 func (f *copyHook) DiskFree() int64 { return f.free() }
 
@@ -69,5 +72,42 @@ func TestDefragment_OnASmallDiskIsRefusedOrHoldsCheckpointsBack(t *testing.T) {
 				t.Errorf("the size went from %d to %d, or records are missing", before, after)
 			}
 		})
+	}
+}
+
+// defragmentWithoutSpace asks for a defragmentation on a compressing disk that reports one free byte, and runs it up to
+// the start of its last round.
+func defragmentWithoutSpace(t *testing.T) (*steppedBackend, *DefragmentFile) {
+	t.Helper()
+	file := &copyHook{
+		File: storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), compresses: true,
+		free: func() int64 { return 1 }, atCopy: func() {},
+	}
+	fillFile(t, file, 1000, 10_000)
+	b := newSteppedBackend(t, Config{File: file, Rest: func(time.Duration) { t.Error("the copy paused") }})
+	m := &DefragmentFile{Reply: actors.NewReply[struct{}]()}
+	b.handle.Defragment(m)
+	b.pass(0)
+	b.jobs[0]()
+	b.jobs = b.jobs[1:]
+	b.pass(0)
+	return b, m
+}
+
+func TestDefragment_IsTriedOnACompressingDisk(t *testing.T) {
+	b, m := defragmentWithoutSpace(t)
+	rounds := b.work()
+	if _, err, _ := m.Reply.Poll(); err != nil || rounds != 1 {
+		t.Errorf("%d more rounds, error: %v", rounds, err)
+	}
+}
+
+func TestDefragment_OnASmallDiskEndsAtAStop(t *testing.T) {
+	b, m := defragmentWithoutSpace(t)
+	storetest.NoError(t, b.handle.(*Ref).Ref.Tell(actors.Normal, &finishBackend{reply: actors.NewReply[struct{}]()}))
+	b.pass(0)
+	b.work()
+	if _, err, _ := m.Reply.Poll(); !errors.Is(err, actors.ErrStopped) {
+		t.Errorf("error: %v", err)
 	}
 }

@@ -33,6 +33,8 @@ func (f *smallFile) DiskFree() int64       { return int64(f.free) }
 func (f *smallFile) DiskObtainable() int64 { return int64(f.free + f.reserve) }
 func (f *smallFile) ReleaseReserve()       { f.free, f.reserve = f.free+f.reserve, 0 }
 
+func (f *smallFile) ReleaseReserveForCopy() { f.ReleaseReserve() }
+
 func (f *smallFile) HoldReserve() {
 	more := min(f.free, smallReserve-f.reserve)
 	f.free, f.reserve = f.free-more, f.reserve+more

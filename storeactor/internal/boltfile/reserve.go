@@ -26,18 +26,23 @@ func (f *File) HoldReserve() {
 	if r.file == nil && !r.closed && canAllocate {
 		r.file, _ = f.createUnlinked() // the next call tries again
 	}
-	for r.file != nil && r.bytes < dbfile.ReserveBytes && allocate(r.file, r.bytes, reserveStepBytes) == nil {
+	const wanted = dbfile.CopyReserveBytes + dbfile.ReserveBytes
+	for r.file != nil && r.bytes < wanted && allocate(r.file, r.bytes, reserveStepBytes) == nil {
 		r.bytes += reserveStepBytes
 	}
 }
 
 // ReleaseReserve implements dbfile.Reserver.
-func (f *File) ReleaseReserve() {
-	r := &f.reserve
+func (f *File) ReleaseReserve() { f.reserve.shrinkTo(dbfile.CopyReserveBytes) }
+
+// ReleaseReserveForCopy implements dbfile.Reserver.
+func (f *File) ReleaseReserveForCopy() { f.reserve.shrinkTo(0) }
+
+func (r *reserve) shrinkTo(bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.file != nil && r.file.Truncate(0) == nil {
-		r.bytes = 0
+	if bytes = min(bytes, r.bytes); r.file != nil && r.file.Truncate(bytes) == nil {
+		r.bytes = bytes
 		_ = r.file.Sync() // a journal may hold the blocks until it commits
 	}
 }

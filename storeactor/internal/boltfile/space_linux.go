@@ -36,3 +36,15 @@ func (f *File) DiskObtainable() int64 {
 	}
 	return int64(min(blocks*uint64(fs.Bsize)+uint64(f.reserve.held()), math.MaxInt64))
 }
+
+// MayCompress reports whether the database takes clearly less disk space than its pages, or is on btrfs, which reports
+// the blocks of a file as they are before compression.
+func (f *File) MayCompress() bool {
+	var fs unix.Statfs_t
+	if unix.Statfs(f.path, &fs) == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC {
+		return true
+	}
+	const blockBytes = 512
+	var stat unix.Stat_t
+	return unix.Stat(f.path, &stat) == nil && stat.Blocks*blockBytes < f.Sizes().Total/10*9
+}
