@@ -37,7 +37,8 @@ func (n *Network) AddSelf(h Host) error {
 	return nil
 }
 
-// configure gives the device its address, and takes the rest of 127.0.0.0/8 from the loopback interface.
+// configure gives the device its address, and takes the rest of 127.0.0.0/8 from the loopback interface. It selects
+// Linux's usual congestion control. Under BBR a connection would crawl for ten seconds after its delay has risen.
 func configure(h Host) error {
 	if err := os.WriteFile("/proc/sys/net/ipv4/conf/"+deviceName+"/route_localnet", []byte("1"), 0); err != nil {
 		return err
@@ -48,7 +49,8 @@ address del 127.0.0.1/8 dev lo
 address add 127.0.0.1/32 dev lo
 address add %s/24 dev %[2]s scope global
 link set %[2]s mtu %d txqueuelen %d up
-`, h.Address(), deviceName, packetBytesMax, packetsInFlightMax))
+route replace %s/24 dev %[2]s congctl cubic
+`, h.Address(), deviceName, packetBytesMax, packetsInFlightMax, Host(0).Address()))
 	if out, err := ip.CombinedOutput(); err != nil {
 		return fmt.Errorf("ip: %w: %s", err, out)
 	}
