@@ -76,12 +76,6 @@ func (r *run) startClients(lifetime, ctx context.Context) (c *clients, err error
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { c.client.Close() })()
-	// A watch fails at a member that has not applied the login yet. A read there waits for that.
-	for range 2 * len(c.endpoints) {
-		if err := read(ctx, c.client); err != nil {
-			return nil, err
-		}
-	}
 	var all errgroup.Group
 	all.SetLimit(32)
 	for i := range c.holders {
@@ -120,9 +114,13 @@ func (c *clients) watch(ctx context.Context, number int, done chan struct{}) err
 	if number%2 == 1 {
 		ctx, kind = clientv3.WithRequireLeader(ctx), "requires a leader"
 	}
-	responses := c.client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
-	if first := <-responses; !first.Created || first.Err() != nil {
-		return errors.Join(errors.New("a watch was not created"), first.Err())
+	responses, err := openWatch(ctx, c.client, prefix)
+	// clientv3 logs in for each new stream, and etcd refuses that token on a member that has not applied the login yet.
+	for tries := 0; err != nil && tries < 10 && sleep(ctx, 100*ms); tries++ {
+		responses, err = openWatch(ctx, c.client, prefix)
+	}
+	if err != nil {
+		return err
 	}
 	go func() {
 		defer close(done)
@@ -138,6 +136,14 @@ func (c *clients) watch(ctx context.Context, number int, done chan struct{}) err
 		c.count(EndedWatches, fmt.Errorf("%s: %w", kind, reason))
 	}()
 	return nil
+}
+
+func openWatch(ctx context.Context, client *clientv3.Client, prefix string) (clientv3.WatchChan, error) {
+	responses := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+	if first := <-responses; !first.Created || first.Err() != nil {
+		return nil, errors.Join(errors.New("a watch was not created"), first.Err(), ctx.Err())
+	}
+	return responses, nil
 }
 
 // work begins calls while faulty lasts, and returns when all have ended.

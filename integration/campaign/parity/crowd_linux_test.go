@@ -105,8 +105,6 @@ func arrive(ctx context.Context, client *clientv3.Client) error {
 	if err := read(ctx, client); err != nil {
 		return err
 	}
-	if first := <-client.Watch(ctx, "probe", clientv3.WithCreatedNotify()); !first.Created || first.Err() != nil {
-		return errors.Join(errors.New("a watch was not created"), first.Err(), ctx.Err())
-	}
-	return nil
+	_, err := openWatch(ctx, client, "probe")
+	return err
 }
