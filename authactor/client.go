@@ -39,7 +39,7 @@ type Config struct {
 	SimpleTokenTTL time.Duration
 	// BcryptCost applies to new passwords; 0 means 10.
 	BcryptCost int
-	// Workers bounds the concurrent bcrypt computations; 0 means half of GOMAXPROCS, and at least 1.
+	// Workers bounds the concurrent bcrypt computations; 0 means half of GOMAXPROCS, or all while very many wait.
 	Workers int
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
@@ -49,6 +49,7 @@ type Config struct {
 type Client struct {
 	cfg                Config
 	workers            []*worker
+	usual              int // how many of the workers take jobs while the queues are short
 	simple             *simpleTokens
 	jwt                *jwtTokens // nil with simple tokens
 	stopping           atomic.Bool
@@ -59,7 +60,8 @@ type Client struct {
 // Spawn starts the pool of auth actors.
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.BcryptCost = cmp.Or(cfg.BcryptCost, bcrypt.DefaultCost)
-	cfg.Workers = max(1, cmp.Or(cfg.Workers, sys.Processors()/2))
+	usual := max(1, cmp.Or(cfg.Workers, sys.Processors()/2))
+	cfg.Workers = max(1, cmp.Or(cfg.Workers, sys.Processors()))
 	switch {
 	case cfg.State == nil || cfg.CatchUp == nil:
 		return nil, errors.New("authactor: Config.State and Config.CatchUp are required")
@@ -70,6 +72,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if cfg.Tokens.jwt != nil {
 		c.jwt = newJWTTokens(cfg.Tokens.jwt, sys.Clock())
 	}
+	c.usual = usual
 	if err := c.spawnWorkers(sys); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -159,5 +160,32 @@ func TestLogin_AnyNumberOfCallersWaitButTheirBytesAreBounded(t *testing.T) {
 		if ran.Load() != int64(waitingBound.Messages) || c.inputBytes.Load() != 0 {
 			t.Errorf("%d were checked, and %d bytes stay counted", ran.Load(), c.inputBytes.Load())
 		}
+	})
+}
+
+func TestLogin_ALongQueueGetsAllProcessors(t *testing.T) {
+	policy, _ := newTestMember(t, Config{}).cfg.State()
+	synctest.Test(t, func(t *testing.T) {
+		c, err := Spawn(actors.NewSystem(actors.Config{}), Config{BcryptCost: bcrypt.MinCost,
+			State:   func() (*Policy, proto.Index) { return policy, 1 },
+			CatchUp: func(context.Context, proto.Index) error { return nil }})
+		check(t, err, nil)
+		defer func() { check(t, c.Stop(t.Context()), nil) }()
+		var callers sync.WaitGroup
+		var began atomic.Int64
+		busy := make(chan struct{})
+		all := int64(runtime.GOMAXPROCS(0))
+		half := max(1, all/2)
+		for _, step := range []struct{ more, running int64 }{{half * longQueue, half}, {all - half, all}} {
+			for range step.more {
+				callers.Go(func() { _ = c.compute(t.Context(), loginLane, 1, func() { began.Add(1); <-busy }) })
+				synctest.Wait()
+			}
+			if began.Load() != step.running {
+				t.Errorf("%d computations run while %d wait, want %d", began.Load(), c.pending(), step.running)
+			}
+		}
+		close(busy)
+		callers.Wait()
 	})
 }
