@@ -87,12 +87,15 @@ func (p Pair) Worse() (rows []Row) {
 }
 
 // didMore reports whether a row is a cost of work that troupe did and etcd did not. Replicating takes bytes and space,
-// and the median of the few calls that etcd served says nothing about those that it failed.
+// a probe logs in behind the clients that are still served, and the median of the few calls that etcd served says
+// nothing about those that it failed.
 func (p Pair) didMore(row Row) bool {
 	var failures []Row
 	switch row {
 	case PeerBytes, PeakDisk:
 		failures = []Row{FailedWrites, FailedEvents, FailedClients, Exits}
+	case Recovery:
+		failures = []Row{FailedClients}
 	case WriteLatency:
 		failures = []Row{FailedWrites}
 	case ReadLatency:
