@@ -3,7 +3,7 @@
 
 set shell := ["bash", "-euo", "pipefail", "-c"]
 
-rooms := "./actors/... ./raftactor/... ./storeactor/... ./watchactor/... ./leaseactor/... ./gateway/... ./cmd/..."
+rooms := "./actors/... ./raftactor/... ./storeactor/... ./watchactor/... ./leaseactor/... ./authactor/... ./gateway/... ./cmd/..."
 
 # list the recipes
 default:
@@ -152,7 +152,7 @@ archive *args:
 # simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
 sim-cluster *args:
     seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
-    go test -count=1 -v -timeout 60m ./integration/sim/cluster -run Seeds -sim.seed=$seed -sim.runs=$runs -sim.log=$log
+    go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run Seeds -sim.seed=$seed -sim.runs=$runs -sim.log=$log
 
 # archives, Debian packages and container images in dist/: just release, just release linux/amd64
 release *platforms:

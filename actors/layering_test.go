@@ -35,82 +35,6 @@ const module = "troupe"
 // protoactor is the library that only package actors may import, and only its actor package.
 const protoactor = "github.com/asynkron/protoactor-go"
 
-// rooms are the packages of the actors. They import actors, proto and outside libraries.
-var rooms = []string{"raftactor", "storeactor", "watchactor", "leaseactor", "authactor"}
-
-// storeLayers orders the packages under storeactor/internal. Each imports only lower layers.
-var storeLayers = [][]string{
-	{"dbfile", "keytree"}, {"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"}, {"backend"},
-	{"caretaker"},
-}
-
-// breaksStoreLayers reports whether a package under storeactor/internal imports one of the store that is not lower.
-func breaksStoreLayers(file, imported string) bool {
-	from, internal := strings.CutPrefix(path.Dir(file), "storeactor/internal/")
-	to, toInternal := strings.CutPrefix(imported, "storeactor/internal/")
-	layer := func(name string) int {
-		return slices.IndexFunc(storeLayers, func(names []string) bool { return slices.Contains(names, name) })
-	}
-	return internal && (imported == "storeactor" || toInternal && from != to && layer(to) >= layer(from))
-}
-
-// gatewayLayers orders the gateway's packages. Each imports only its own sub-packages and lower layers.
-var gatewayLayers = [][]string{
-	{"conn", "clusterview", "backend"}, {"admission"}, {"rpcerr", "httpserver"}, {"wire", "telemetry"},
-	{"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"},
-}
-
-// gatewayLayer returns the package under gateway/internal that holds p, and its layer. One that is not listed is the
-// lowest, and package gateway the highest.
-func gatewayLayer(p string) (name string, layer int) {
-	rest, internal := strings.CutPrefix(p, "gateway/internal/")
-	if !internal {
-		return "", len(gatewayLayers)
-	}
-	name, _, _ = strings.Cut(rest, "/")
-	return name, slices.IndexFunc(gatewayLayers, func(names []string) bool { return slices.Contains(names, name) })
-}
-
-// raftLayers orders the packages under raftactor/internal. Each imports only lower layers.
-var raftLayers = [][]string{
-	{"wal", "snapdb", "promotion", "placement"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"},
-	{"walactor"}, {"raftcore", "versions", "recovery"}, {"applyactor"},
-}
-
-// breaksRaftLayers reports whether a package under raftactor/internal imports another that is not lower.
-func breaksRaftLayers(file, imported string) bool {
-	from, fromInternal := strings.CutPrefix(path.Dir(file), "raftactor/internal/")
-	to, toInternal := strings.CutPrefix(imported, "raftactor/internal/")
-	layer := func(name string) int {
-		return slices.IndexFunc(raftLayers, func(names []string) bool { return slices.Contains(names, name) })
-	}
-	return fromInternal && toInternal && from != to && layer(to) >= layer(from)
-}
-
-// nodeLayers orders the packages under cmd/node/internal. Each imports only lower layers.
-var nodeLayers = [][]string{
-	{"backup", "certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"archiver", "config"},
-	{"bootstrap", "sockets"}, {"datafiles"},
-}
-
-// breaksNodeLayers reports whether a package under cmd/node/internal imports one of node's that is not lower.
-func breaksNodeLayers(file, imported string) bool {
-	from, internal := strings.CutPrefix(path.Dir(file), "cmd/node/internal/")
-	to, toInternal := strings.CutPrefix(imported, "cmd/node/internal/")
-	layer := func(name string) int {
-		return slices.IndexFunc(nodeLayers, func(names []string) bool { return slices.Contains(names, name) })
-	}
-	return internal && (imported == "cmd/node" || toInternal && from != to && layer(to) >= layer(from))
-}
-
-// aboveRooms are the packages under internal that gateway and cmd/node share, with what each may import of ours. No
-// room imports them.
-var aboveRooms = map[string][]string{
-	"internal/nospace": {"proto"},
-	"internal/serving": {"proto", "raftactor"},
-	"internal/member":  {"proto", "raftactor", "actors", "internal"},
-}
-
 // protoactorBanned are names of the library that are broken or break our rules, with what to use instead.
 var protoactorBanned = map[string]string{
 	"NewFuture":                     "put an actors.Reply into the message",
@@ -236,85 +160,6 @@ func importsOf(s source) (imports []string, finding string) {
 		imports = append(imports, p)
 	}
 	return imports, ""
-}
-
-// checkImports enforces the picture of the rooms.
-func checkImports(s source) (findings []string) {
-	if path.Ext(s.path) != ".go" {
-		return nil
-	}
-	imports, broken := importsOf(s)
-	if broken != "" {
-		return []string{broken}
-	}
-	// Such a test compares a package's files with those of real etcd, which the harness builds.
-	compat := strings.HasSuffix(s.path, "_test.go") && strings.HasPrefix(s.text, "//go:build compat\n")
-	for _, p := range imports {
-		if compat && p == module+"/integration/harness" {
-			continue
-		}
-		if f := checkImport(s.path, p); f != "" {
-			findings = append(findings, f)
-		}
-	}
-	return findings
-}
-
-func checkImport(file, imported string) string {
-	room, _, _ := strings.Cut(file, "/")
-	if within(imported, protoactor) {
-		switch {
-		case path.Dir(file) != "actors":
-			return fmt.Sprintf("imports %s; only package actors may: use actors.Spawn, actors.Ref and actors.Reply",
-				imported)
-		case imported != protoactor+"/actor":
-			return fmt.Sprintf("imports %s; only the library's actor package is sound: write what you need in actors",
-				imported)
-		}
-		return ""
-	}
-	isRoom := slices.Contains(rooms, room)
-	if isRoom && within(imported, "google.golang.org/grpc") {
-		return fmt.Sprintf("imports %s; rooms do not know the wire: return an error of your own, and let gateway map it",
-			imported)
-	}
-	if !within(imported, module) {
-		return ""
-	}
-	ours := strings.TrimPrefix(strings.TrimPrefix(imported, module), "/")
-	own := within(ours, room)
-	from, fromLayer := gatewayLayer(file)
-	to, toLayer := gatewayLayer(ours)
-	switch {
-	case room == "gateway" && own && from != to && toLayer >= fromLayer:
-		return fmt.Sprintf("imports %s, which is not lower in gatewayLayers: let package gateway pass it in", imported)
-	case breaksRaftLayers(file, ours):
-		return fmt.Sprintf("imports %s, which is not lower in raftLayers: let package raftactor pass it in", imported)
-	case breaksNodeLayers(file, ours):
-		return fmt.Sprintf("imports %s, which is not lower in nodeLayers: let package node pass it in", imported)
-	case isRoom && aboveRooms[ours] != nil:
-		return fmt.Sprintf("imports %s, which is above the rooms: let cmd/node pass in what you need", imported)
-	case slices.ContainsFunc(aboveRooms[path.Dir(file)], func(root string) bool { return within(ours, root) }):
-	case isRoom && !own && !within(ours, "actors") && !within(ours, "proto") && !within(ours, "internal"):
-		return fmt.Sprintf("imports %s; a room imports only actors and proto: declare the small interface you need here "+
-			"and let cmd/node pass the other room's client in", imported)
-	case breaksStoreLayers(file, ours):
-		return fmt.Sprintf("imports %s, which is not lower in storeLayers: let package storeactor pass it in", imported)
-	case room == "proto" && !own:
-		return fmt.Sprintf("imports %s; proto imports nothing of ours: move the type here or the code there", imported)
-	case room == "internal" && !own:
-		return fmt.Sprintf("imports %s; every package may import internal, so it imports nothing of ours", imported)
-	case room == "actors" && !own:
-		return fmt.Sprintf("imports %s; the runtime knows no room: pass what it needs as a value or an interface",
-			imported)
-	case within(ours, "cmd") && room != "cmd" && room != "integration":
-		return fmt.Sprintf("imports %s; cmd assembles the others and is imported by none: take what you need as a "+
-			"parameter", imported)
-	case within(ours, "integration") && room != "integration":
-		return fmt.Sprintf("imports %s; integration holds tests only: move shared code into the package it is about",
-			imported)
-	}
-	return ""
 }
 
 // checkProtoactor enforces which names of the library are used.
@@ -507,28 +352,30 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 	}{
 		{"imports", "raftactor/a.go", imports("troupe/actors", "troupe/proto", "troupe/raftactor/disktest", "os"), ""},
 		{"imports", "raftactor/internal/walactor/a.go", imports("troupe/raftactor/internal/raftcore"), "not lower"},
-		{"imports", "raftactor/a.go", imports("troupe/storeactor"), "declare the small interface"},
-		{"imports", "watchactor/a_test.go", imports("troupe/gateway"), "declare the small interface"},
+		{"imports", "raftactor/a.go", imports("troupe/storeactor"), "not lower"},
+		{"imports", "watchactor/a_test.go", imports("troupe/gateway"), "not lower"},
 		{"imports", "leaseactor/a.go", imports("google.golang.org/grpc/codes"), "let gateway map it"},
-		{"imports", "storeactor/sub/a.go", imports("troupe/raftactor"), "declare the small interface"},
+		{"imports", "storeactor/sub/a.go", imports("troupe/raftactor"), "not lower"},
 		{"imports", "raftactor/a.go", imports(protoactor + "/actor"), "only package actors may"},
 		{"imports", "actors/actorstest/a.go", imports(protoactor + "/actor"), "only package actors may"},
 		{"imports", "actors/a.go", imports(protoactor + "/actor"), ""},
 		{"imports", "actors/a.go", imports(protoactor + "/remote"), "only the library's actor package"},
-		{"imports", "actors/a.go", imports("troupe/proto"), "the runtime knows no room"},
-		{"imports", "proto/a.go", imports("troupe/actors"), "proto imports nothing of ours"},
+		{"imports", "actors/a.go", imports("troupe/proto"), "not lower"},
+		{"imports", "proto/a.go", imports("troupe/actors"), "not lower"},
 		{"imports", "gateway/a.go", imports("troupe/storeactor", "google.golang.org/grpc"), ""},
-		{"imports", "gateway/a.go", imports("troupe/cmd/node"), "cmd assembles the others"},
+		{"imports", "gateway/a.go", imports("troupe/cmd/node"), "not lower"},
 		{"imports", "integration/a_test.go", imports("troupe/cmd/node"), ""},
-		{"imports", "cmd/node/a.go", imports("troupe/integration"), "integration holds tests only"},
+		{"imports", "cmd/node/a.go", imports("troupe/integration"), "not lower"},
 		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/pages/health"), ""},
 		{"imports", "gateway/internal/pages/a.go", imports("troupe/gateway/internal/jsonapi"), "not lower"},
 		{"imports", "gateway/internal/conn/a.go", imports("troupe/gateway"), "not lower"},
 		{"imports", "storeactor/internal/mvcc/a.go", imports("troupe/storeactor/internal/backend"), "not lower"},
 		{"imports", "cmd/node/internal/config/a.go", imports("troupe/cmd/node/internal/datafiles"), "not lower"},
-		{"imports", "storeactor/a.go", imports("troupe/internal/member"), "above the rooms"},
-		{"imports", "internal/member/a.go", imports("troupe/gateway"), "imports nothing of ours"},
-		{"imports", "internal/member/a.go", imports("troupe/actors"), ""},
+		{"imports", "storeactor/a.go", imports("troupe/gateway/member"), "not lower"},
+		{"imports", "gateway/member/a.go", imports("troupe/gateway"), "not lower"},
+		{"imports", "gateway/member/a.go", imports("troupe/actors", "troupe/gateway/serving"), ""},
+		{"imports", "cmd/internal/backup/archive/a.go", imports("troupe/cmd/internal/backup/replay"), "not lower"},
+		{"imports", "internal/shared/a.go", imports("os"), "not one of the top-level folders"},
 		{"imports", "gateway/a.go", "package", "does not parse"},
 		{
 			"protoactor", "actors/a.go", imports(protoactor+"/actor") + "var _ = actor.NewFuture\n",
@@ -557,7 +404,7 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"tier", "a_test.go", "//go:build compact\n\npackage x\n", "no tier runs"},
 		{"tier", "a_test.go", "//go:build compat && linux\n\npackage x\n", "no tier runs"},
 		{"imports", "storeactor/a_test.go", "//go:build compat\n\n" + imports("troupe/integration/harness"), ""},
-		{"imports", "storeactor/a_test.go", imports("troupe/integration/harness"), "declare the small interface"},
+		{"imports", "storeactor/a_test.go", imports("troupe/integration/harness"), "not lower"},
 		{"headings", "a.md", "text\n", "has 0 first-level"},
 		{"headings", "a.md", "# One\n" + fence + "\n# not one\n" + fence + "\n## Two\n", ""},
 	} {

@@ -5,45 +5,45 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/storeactor"
 )
 
 // The interfaces through which the gateway uses the actors, and their values.
 type (
 	// Raft proposes entries and confirms reads. *raftactor.Client satisfies it.
-	Raft = backend.Raft
+	Raft = upstream.Raft
 	// Store reads the published state; see StoreRoom.
-	Store = backend.Store
+	Store = upstream.Store
 	// State summarises one published state of the store.
-	State = backend.State
+	State = upstream.State
 	// Sizes are the sizes of the database file.
-	Sizes = backend.Sizes
+	Sizes = upstream.Sizes
 	// HashKV is the hash of a history.
-	HashKV = backend.HashKV
+	HashKV = upstream.HashKV
 	// Housekeeping is a Store that can defragment, hash and copy its database.
-	Housekeeping = backend.Housekeeping
+	Housekeeping = upstream.Housekeeping
 	// Snapshot is an immutable copy of the database.
-	Snapshot = backend.Snapshot
+	Snapshot = upstream.Snapshot
 	// QuotaNotes is a Store that is told which alarms the quota raised.
-	QuotaNotes = backend.QuotaNotes
+	QuotaNotes = upstream.QuotaNotes
 	// Leases renews and lists leases. *leaseactor.Client satisfies it.
-	Leases = backend.Leases
+	Leases = upstream.Leases
 	// Watch opens watch streams; see WatchRoom.
-	Watch = backend.Watch
+	Watch = upstream.Watch
 	// WatchStream is one client's stream of watches.
-	WatchStream = backend.WatchStream
+	WatchStream = upstream.WatchStream
 	// WatchFrame is a WatchResponse without its header.
-	WatchFrame = backend.WatchFrame
+	WatchFrame = upstream.WatchFrame
 	// WatchOwner groups the watch streams of one connection.
-	WatchOwner = backend.WatchOwner
+	WatchOwner = upstream.WatchOwner
 	// Auth identifies callers. *authactor.Client satisfies it.
-	Auth = backend.Auth
+	Auth = upstream.Auth
 	// Auditor takes audit records without blocking. *audit.Log satisfies it.
-	Auditor = backend.Auditor
+	Auditor = upstream.Auditor
 )
 
 // RequestTimes is the metric etcd_server_request_duration_seconds.

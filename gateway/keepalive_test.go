@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 
-	"troupe/internal/serving"
+	"troupe/gateway/serving"
 )
 
 // clientv3 gives up a lease that requires a leader at the first "no leader".

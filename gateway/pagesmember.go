@@ -12,11 +12,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/actors"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -62,7 +62,7 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 		&pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Limit: 1, KeysOnly: true, Serializable: true})
 	s.recorder.ObserveRange(time.Since(began), err)
 	if err == nil {
-		backend.Release(result)
+		upstream.Release(result)
 	}
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
-	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/upstream"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -24,9 +24,9 @@ var (
 	_ Housekeeping = storeRoom{}
 	_ QuotaNotes   = storeRoom{}
 
-	_ backend.Compactions    = storeRoom{}
-	_ backend.CreditedStream = watchStreamRoom{}
-	_ backend.HalfCloser     = watchStreamRoom{}
+	_ upstream.Compactions    = storeRoom{}
+	_ upstream.CreditedStream = watchStreamRoom{}
+	_ upstream.HalfCloser     = watchStreamRoom{}
 )
 
 // StoreRoom is a storeactor.Client as a Store.
@@ -47,7 +47,7 @@ func (r storeRoom) State() State {
 	return out
 }
 
-// Compacting implements backend.Compactions.
+// Compacting implements upstream.Compactions.
 func (r storeRoom) Compacting() <-chan struct{} { return r.Client.State().Compacting() }
 
 // LeaseKeys lists the keys attached to a lease.

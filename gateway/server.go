@@ -16,15 +16,15 @@ import (
 	"troupe/actors"
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/api"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
-	"troupe/internal/serving"
+	"troupe/gateway/serving"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -150,7 +150,7 @@ func (c *Config) fillDefaults() error {
 	case c.Raft == nil, c.Store == nil, c.Watch == nil, c.Leases == nil, c.Registry == nil:
 		return fmt.Errorf("%w: Raft, Store, Watch, Leases and Registry are required", ErrBadConfig)
 	}
-	if _, ok := c.Watch.(backend.GuardedWatch); c.Auth != nil && !ok {
+	if _, ok := c.Watch.(upstream.GuardedWatch); c.Auth != nil && !ok {
 		return fmt.Errorf("%w: Auth requires a Watch that checks permissions, such as WatchRoom's", ErrBadConfig)
 	}
 	setDefault(&c.RequestBytesMax, requestBytesDefault)

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"troupe/actors"
-	"troupe/gateway/internal/backend"
-	"troupe/internal/member"
-	"troupe/internal/serving"
+	"troupe/gateway/internal/upstream"
+	"troupe/gateway/member"
+	"troupe/gateway/serving"
 	"troupe/proto"
 )
 
@@ -60,7 +60,7 @@ func (s *Server) awaitSetReady(ctx context.Context) error {
 
 func (s *Server) facts() member.Facts {
 	cfg, state := &s.cfg, s.cfg.Store.State()
-	file, hasFile := cfg.Store.(backend.Housekeeping)
+	file, hasFile := cfg.Store.(upstream.Housekeeping)
 	return member.Facts{Raft: cfg.Raft.Status(), Members: state.Membership, Applied: state.Applied,
 		SyncingVote: cfg.SyncingVote != nil && cfg.SyncingVote(), DatabaseBlocked: hasFile && file.FileStatus().Crowded(),
 		MayServeAlone: cfg.MayServeAlone != nil && cfg.MayServeAlone()}

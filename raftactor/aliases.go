@@ -14,7 +14,7 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/recovery"
-	"troupe/raftactor/internal/versions"
+	"troupe/raftactor/internal/versionsactor"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -111,11 +111,11 @@ func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Co
 
 type (
 	// Versions is the running actor that keeps the versions of the cluster.
-	Versions = versions.Versions
+	Versions = versionsactor.Versions
 	// VersionsConfig says how they are kept. Membership must be set.
-	VersionsConfig = versions.Config
+	VersionsConfig = versionsactor.Config
 	// VersionProposer is the raft actor as Versions needs it; Client implements it.
-	VersionProposer = versions.Proposer
+	VersionProposer = versionsactor.Proposer
 )
 
 // Reasons why ForceAlone refuses: the member is a learner, or its own log does not list it.

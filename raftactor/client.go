@@ -20,7 +20,7 @@ import (
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/recovery"
-	"troupe/raftactor/internal/versions"
+	"troupe/raftactor/internal/versionsactor"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -421,5 +421,5 @@ func (c *Client) SpawnVersions(sys *actors.System, cfg VersionsConfig) (*Version
 	if cfg.Raft == nil {
 		cfg.Raft = c
 	}
-	return versions.Spawn(sys, cfg)
+	return versionsactor.Spawn(sys, cfg)
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"troupe/internal/printable"
 	"troupe/proto"
+	"troupe/proto/printable"
 )
 
 const (

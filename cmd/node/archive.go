@@ -6,9 +6,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/cmd/internal/archive"
-	"troupe/cmd/internal/objectstore"
-	"troupe/cmd/node/internal/archiver"
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
@@ -30,14 +30,14 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	}
 	source := archiveSource{backupSource{t}, t.Raft.Tail(f.Log), seams.Disk}
 	if dir, local := objectstore.LocalDir(c.Archive.URL); local {
-		store = archiver.SameDisk{Store: store, Dir: dir, MemberDirs: []string{config.DataDir(c), config.WalDirOf(c)},
+		store = archiveactor.SameDisk{Store: store, Dir: dir, MemberDirs: []string{config.DataDir(c), config.WalDirOf(c)},
 			SpareBytes: source.spareBytes}
 	}
 	recipients, err := archive.ParseRecipients(c.Archive.EncryptTo)
 	if err != nil {
 		return err
 	}
-	t.archive, err = archiver.Spawn(t.System, archiver.Config{Store: store, Recipients: recipients,
+	t.archive, err = archiveactor.Spawn(t.System, archiveactor.Config{Store: store, Recipients: recipients,
 		FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval, Retention: c.Archive.Retention,
 		Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
 		ChainsFile: filepath.Join(config.DataDir(c), "member", "backup-chains"),
@@ -54,7 +54,7 @@ func (t *Troupe) archiveWhenReady(ctx context.Context) {
 	}
 }
 
-// archiveSource implements archiver.Source.
+// archiveSource implements archiveactor.Source.
 type archiveSource struct {
 	backupSource
 	tail *raftactor.Tail

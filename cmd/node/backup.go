@@ -8,25 +8,25 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/node/internal/backup"
+	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/cmd/node/internal/config"
-	"troupe/internal/member"
+	"troupe/gateway/member"
 )
 
 // backups publishes the age of the newest backup, and takes new ones once the member is ready.
 func (t *Troupe) backups() member.Duty {
 	b := t.cfg.Backup
-	scheduler := backup.New(backup.Config{
+	scheduler := snapshotactor.New(snapshotactor.Config{
 		Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{t}, Log: t.log,
 		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"),
 	}, t.Registry)
 	return member.Duty{Run: func(ctx context.Context) { scheduler.Run(ctx, t.Serving.WhenReady()) }}
 }
 
-// backupSource implements backup.Source.
+// backupSource implements snapshotactor.Source.
 type backupSource struct{ t *Troupe }
 
-func (s backupSource) Snapshot(ctx context.Context) (backup.Snapshot, error) {
+func (s backupSource) Snapshot(ctx context.Context) (snapshotactor.Snapshot, error) {
 	if err := localMember(s).Linearize(ctx); err != nil {
 		return nil, fmt.Errorf("this member is behind, or no quorum has confirmed that it is up to date: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/hashcheck"
-	"troupe/internal/member"
+	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )

@@ -10,8 +10,8 @@ import (
 
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
-	"troupe/internal/member"
-	"troupe/internal/serving"
+	"troupe/gateway/member"
+	"troupe/gateway/serving"
 	"troupe/raftactor"
 )
 

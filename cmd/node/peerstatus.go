@@ -2,8 +2,8 @@ package node
 
 import (
 	"troupe/cmd/node/internal/config"
-	"troupe/internal/archivehealth"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 	"troupe/raftactor/transport/peerapi"
 )
 

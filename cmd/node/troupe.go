@@ -12,11 +12,11 @@ import (
 	"troupe/actors"
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/cmd/node/internal/archiver"
+	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
-	"troupe/internal/member"
-	"troupe/internal/serving"
+	"troupe/gateway/member"
+	"troupe/gateway/serving"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -44,7 +44,7 @@ type Troupe struct {
 	// Meta is the identity of member and cluster.
 	Meta raftactor.LogMeta
 
-	archive   *archiver.Client // nil without --backup-url
+	archive   *archiveactor.Client // nil without --backup-url
 	transport *transport.Transport
 	tls       tlsSets
 	tokens    authactor.TokenOptions

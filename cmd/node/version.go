@@ -1,10 +1,10 @@
 package node
 
-import "troupe/cmd/internal/version"
+import "troupe/cmd/internal/buildinfo"
 
 // Version is troupe's own version.
-const Version = version.Number
+const Version = buildinfo.Number
 
 // CompatibleVersion is the etcd version whose behaviour this version has. Clients turn features on by it, so it is what
 // Status and /version report.
-const CompatibleVersion = version.Compatible
+const CompatibleVersion = buildinfo.Compatible

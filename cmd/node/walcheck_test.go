@@ -12,7 +12,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"

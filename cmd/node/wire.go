@@ -10,7 +10,7 @@ import (
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/gateway"
-	"troupe/internal/nospace"
+	"troupe/gateway/nospace"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"

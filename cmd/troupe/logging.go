@@ -16,7 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"troupe/internal/printable"
+	"troupe/proto/printable"
 )
 
 // logLinesBuffered is how many lines wait for a slow log reader before the oldest are dropped. A line is a few hundred

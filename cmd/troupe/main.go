@@ -18,7 +18,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node"
 	"troupe/cmd/troupe/internal/dev"
-	"troupe/internal/printable"
+	"troupe/proto/printable"
 )
 
 // Exit codes: a command line that cannot be read is told apart from every other failure, as by etcd and the flag

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/version"
-	"troupe/cmd/troupectl/internal/backup"
+	"troupe/cmd/internal/buildinfo"
+	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/doctor"
@@ -20,7 +20,7 @@ import (
 	"troupe/cmd/troupectl/internal/inspect"
 	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/maintenance"
-	"troupe/cmd/troupectl/internal/member"
+	"troupe/cmd/troupectl/internal/membercmd"
 	"troupe/cmd/troupectl/internal/snapshot"
 	"troupe/cmd/troupectl/internal/top"
 )
@@ -29,16 +29,16 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	root := &cobra.Command{
-		Use: "troupectl", Version: version.String(),
+		Use: "troupectl", Version: buildinfo.String(),
 		Long: "troupectl reads, writes, inspects, maintains and backs up a troupe or etcd cluster.\n\n" +
 			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.\n" +
 			"Use etcdctl for transactions, leases, locks, users and roles.",
 	}
 	e := cli.New(root)
 	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e))
-	root.AddCommand(member.Command(e))
+	root.AddCommand(membercmd.Command(e))
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
-	root.AddCommand(snapshot.Command(e), backup.Command(e), data.Command(e))
+	root.AddCommand(snapshot.Command(e), archivecmd.Command(e), data.Command(e))
 	root.AddCommand(doctor.Command(e), top.Command(e))
 	root.AddCommand(maintenance.Compact(e), maintenance.Defrag(e), maintenance.Alarm(e), maintenance.MoveLeader(e))
 	root.AddCommand(elsewhere.Commands()...)

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/proto/etcdversion"
 )
 
 const (

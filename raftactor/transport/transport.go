@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
-	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/proto/etcdversion"
 )
 
 // Transport connects one member to its peers. Its methods are safe for concurrent use.

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/membershippb"
 
 	"troupe/gateway/internal/rpcerr"
-	"troupe/internal/etcdversion"
+	"troupe/proto/etcdversion"
 )
 
 // downgrade checks, begins or cancels a downgrade of the cluster by one minor version. What follows from one that has

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -126,7 +126,7 @@ func (s *Server) readWhole(ctx context.Context, large bool, read func() (*proto.
 	result, err := once()
 	if err == nil && !credit.Try(result.Body.Len()) {
 		needed := result.Body.Len()
-		backend.Release(result)
+		upstream.Release(result)
 		if err := credit.Reserve(ctx, needed); err != nil {
 			return nil, err
 		}

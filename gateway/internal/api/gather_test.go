@@ -11,10 +11,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
-	"troupe/internal/serving"
+	"troupe/gateway/serving"
 	"troupe/proto"
 )
 
@@ -145,7 +145,7 @@ func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
 	return credit.Take(bytes)
 }
 
-type idleRaft struct{ backend.RaftInfo }
+type idleRaft struct{ upstream.RaftInfo }
 
 func (idleRaft) Status() *proto.RaftStatus { return new(proto.RaftStatus) }
 

@@ -8,9 +8,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -141,7 +141,7 @@ func (s *Server) compact(ctx context.Context, r *pb.CompactionRequest) (*wire.Re
 		err := s.waitDone(ctx, result.Done)
 		telemetry.CallOf(ctx).Lap(telemetry.PhaseApplyWait)
 		if err != nil {
-			backend.Release(result)
+			upstream.Release(result)
 			return nil, err
 		}
 	}

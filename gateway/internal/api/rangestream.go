@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -100,7 +100,7 @@ func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.
 	if chunk.Next != nil {
 		rest, err := s.cfg.Guard.CountFrom(stream.call, q, chunk.Next)
 		if err != nil {
-			backend.Release(chunk.Result)
+			upstream.Release(chunk.Result)
 			held.Release()
 			return err
 		}

@@ -13,13 +13,13 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/concurrency"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/inorder"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
-	"troupe/internal/serving"
+	"troupe/gateway/serving"
 	"troupe/proto"
 )
 
@@ -30,8 +30,8 @@ type Config struct {
 	// Version is the etcd version that Status reports.
 	Version string
 
-	Raft  backend.RaftInfo
-	Store backend.StoreInfo
+	Raft  upstream.RaftInfo
+	Store upstream.StoreInfo
 	Guard *guard.Guard
 	State *serving.State
 	// Linearize is the State's, with its phases timed.
@@ -40,7 +40,7 @@ type Config struct {
 	Recorder  *telemetry.Recorder
 	Log       zerolog.Logger
 	// Watching is told of each client's watch stream, and its result of the stream's end.
-	Watching func(context.Context, backend.WatchStream) (ended func())
+	Watching func(context.Context, upstream.WatchStream) (ended func())
 	Crowded  func()
 
 	// HasAuth says that the guard can identify callers.

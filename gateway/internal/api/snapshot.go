@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/storeactor"
 )
 
@@ -50,7 +50,7 @@ func (s *Server) defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.D
 
 // defragmentShown defragments while the health service says NOT_SERVING. A caller that leaves does not end the work, so
 // that a goroutine of its own waits for its end, or for the server's. The store bounds how many wait.
-func (s *Server) defragmentShown(ctx context.Context, h backend.Housekeeping) error {
+func (s *Server) defragmentShown(ctx context.Context, h upstream.Housekeeping) error {
 	done := make(chan error, 1)
 	s.cfg.State.AddDefragments(1)
 	go func() {
@@ -147,7 +147,7 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 }
 
 // holdsSpace reports whether ending a download could help a full disk.
-func holdsSpace(s backend.Snapshot) bool {
+func holdsSpace(s upstream.Snapshot) bool {
 	known, ok := s.(interface{ HoldsSpace() bool })
 	return !ok || known.HoldsSpace()
 }
@@ -164,7 +164,7 @@ func (s *Server) countRefusedSnapshot(err error) {
 // snapshotSender sends one snapshot.
 type snapshotSender struct {
 	stream  *stream
-	from    backend.Snapshot
+	from    upstream.Snapshot
 	version string
 	moved   func()       // called for each piece that the client takes
 	sent    atomic.Int64 // bytes of the database

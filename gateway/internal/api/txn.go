@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protobuf "google.golang.org/protobuf/proto"
 
-	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 )
@@ -58,7 +58,7 @@ func (s *Server) keylessTxn(ctx context.Context, r *pb.TxnRequest) (*wire.Respon
 			if err != nil {
 				return nil, err
 			}
-			defer backend.Release(empty)
+			defer upstream.Release(empty)
 			body, err := protobuf.Marshal(keylessResponse(r))
 			return &proto.Result{Revision: empty.Revision, Body: proto.Body{Pieces: [][]byte{body}}}, err
 		})

@@ -10,15 +10,15 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 	"troupe/watchactor"
 )
 
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
-// actor behind backend.WatchStream.
+// actor behind upstream.WatchStream.
 func (s *Server) watch(stream *stream) error {
 	watches, err := s.cfg.Guard.OpenWatch(stream.ctx)
 	if err != nil {
@@ -35,7 +35,7 @@ func (s *Server) watch(stream *stream) error {
 	defer credit.Release()
 	// One response serves the whole stream: it is encoded when send returns.
 	var out wire.Response
-	var frame backend.WatchFrame
+	var frame upstream.WatchFrame
 	var pinned *admission.Reservation // for a revision that is being sent in fragments
 	defer func() { pinned.Release() }()
 	for {
@@ -59,7 +59,7 @@ func (s *Server) watch(stream *stream) error {
 			pinned.Release()
 			pinned = nil
 		}
-		out, frame = wire.Response{}, backend.WatchFrame{} // a stream that rests holds nothing
+		out, frame = wire.Response{}, upstream.WatchFrame{} // a stream that rests holds nothing
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
@@ -67,7 +67,7 @@ func (s *Server) watch(stream *stream) error {
 }
 
 // lostPermission reports whether a frame cancels a running watch that is no longer permitted.
-func lostPermission(f *backend.WatchFrame) bool {
+func lostPermission(f *upstream.WatchFrame) bool {
 	return f.Canceled && !f.Created && rpcerr.IsDenial(rpcerr.FromCancelReason(f.CancelReason))
 }
 
@@ -79,8 +79,9 @@ func isGoClient(ctx context.Context) bool {
 }
 
 // nextFrame waits for a frame and for its memory.
-func nextFrame(ctx context.Context, watches backend.WatchStream, credit watchactor.Credit) (backend.WatchFrame, error) {
-	if w, ok := watches.(backend.CreditedStream); ok {
+func nextFrame(ctx context.Context, watches upstream.WatchStream, credit watchactor.Credit,
+) (upstream.WatchFrame, error) {
+	if w, ok := watches.(upstream.CreditedStream); ok {
 		return w.NextWith(ctx, credit)
 	}
 	frame, err := watches.Next(ctx)
@@ -106,14 +107,14 @@ func watchEnd(ctx context.Context, err error) error {
 
 // readWatchRequests passes the client's requests on until the client has closed its side or the stream ends. A client
 // that closes its side still gets events, until its last watch has ended.
-func (s *Server) readWatchRequests(stream *stream, watches backend.WatchStream) (err error) {
+func (s *Server) readWatchRequests(stream *stream, watches upstream.WatchStream) (err error) {
 	defer s.cfg.Recorder.Recover("Watch", &err)
 	defer stream.input.Release()
 	for {
 		in := new(pb.WatchRequest)
 		err := stream.receive(in)
 		if errors.Is(err, io.EOF) {
-			if w, ok := watches.(backend.HalfCloser); ok {
+			if w, ok := watches.(upstream.HalfCloser); ok {
 				_ = w.CloseSend(stream.ctx) // fails only if the stream has ended, which Next reports
 			}
 			return nil

@@ -3,7 +3,7 @@ package clusterview
 import (
 	"strings"
 
-	"troupe/internal/archivehealth"
+	"troupe/proto/archivehealth"
 )
 
 // Backup is the state of the continuous backup. It is no part of Problems, because the cluster serves without it.

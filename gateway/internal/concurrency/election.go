@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
 
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 )
@@ -196,7 +196,7 @@ func (o *observer) first(from int64) (first *mvccpb.KeyValue, err error) {
 
 // follow is Service.follow with the events decoded.
 func (o *observer) follow(r *pb.WatchCreateRequest, each func(*pb.WatchResponse) (more bool, err error)) error {
-	return o.service.follow(o.ctx, func(frame *backend.WatchFrame) (bool, error) {
+	return o.service.follow(o.ctx, func(frame *upstream.WatchFrame) (bool, error) {
 		out := new(pb.WatchResponse)
 		if err := protobuf.Unmarshal(bytes.Join(frame.Events, nil), out); err != nil {
 			return false, err

@@ -10,9 +10,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/watchactor"
@@ -188,13 +188,13 @@ func (s *Service) awaitDeletion(ctx context.Context, revision int64, keys ...[]b
 		watches = append(watches, &pb.WatchCreateRequest{Key: key, StartRevision: revision + 1,
 			Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}})
 	}
-	return s.follow(ctx, func(*backend.WatchFrame) (bool, error) { return false, nil }, watches...)
+	return s.follow(ctx, func(*upstream.WatchFrame) (bool, error) { return false, nil }, watches...)
 }
 
 // follow gives the frames with events of some watches to a function until it wants no more or fails, or the watches are
 // interrupted (a compaction has passed them, the watch actor has started afresh): both give nil, and the caller looks
 // for itself what is true now. It fails with the cause of the context's end, and when a watch is refused.
-func (s *Service) follow(ctx context.Context, each func(*backend.WatchFrame) (more bool, err error),
+func (s *Service) follow(ctx context.Context, each func(*upstream.WatchFrame) (more bool, err error),
 	requests ...*pb.WatchCreateRequest) error {
 	watches, err := s.Guard.OpenWatch(ctx)
 	if err != nil {

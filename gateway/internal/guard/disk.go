@@ -6,8 +6,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -17,12 +17,12 @@ import (
 // none goes on, because it may free some, until so much waits for the disk that the store would have to stop: then
 // reads would wait too. What is refused was not proposed, so a client may try again elsewhere or later; nothing has to
 // be cleared when space is back, unlike after the alarm NOSPACE, which would also stop members that have space.
-func Disk(raft backend.Raft, store interface{ FileStatus() storeactor.FileStatus }) backend.Raft {
+func Disk(raft upstream.Raft, store interface{ FileStatus() storeactor.FileStatus }) upstream.Raft {
 	return guardedRaft{Raft: raft, file: store}
 }
 
 type guardedRaft struct {
-	backend.Raft
+	upstream.Raft
 	file interface{ FileStatus() storeactor.FileStatus }
 }
 
@@ -55,6 +55,6 @@ func (g *Guard) redirectIfFull(err error) error {
 
 // DiskFull reports whether the disk of the database is full.
 func (g *Guard) DiskFull() bool {
-	h, ok := g.cfg.Store.(backend.Housekeeping)
+	h, ok := g.cfg.Store.(upstream.Housekeeping)
 	return ok && h.FileStatus().Full()
 }

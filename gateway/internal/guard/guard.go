@@ -11,10 +11,10 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
-	"troupe/internal/nospace"
+	"troupe/gateway/internal/upstream"
+	"troupe/gateway/nospace"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -23,12 +23,12 @@ import (
 // Config configures a Guard. Fields without a comment are those of gateway.Config.
 type Config struct {
 	Member          proto.MemberID
-	Raft            backend.Raft
-	Store           backend.Store
-	Watch           backend.Watch
-	Leases          backend.Leases
-	Auth            backend.Auth
-	Audit           backend.Auditor
+	Raft            upstream.Raft
+	Store           upstream.Store
+	Watch           upstream.Watch
+	Leases          upstream.Leases
+	Auth            upstream.Auth
+	Audit           upstream.Auditor
 	CertAuth        bool
 	ElectionTimeout time.Duration
 	RequestTimes    *telemetry.RequestTimes
@@ -43,7 +43,7 @@ type Config struct {
 	LeaderHasSpace func() bool
 	Quorum         Quorum
 	// WatchOwner returns the owner of a caller's watch streams.
-	WatchOwner func(context.Context) *backend.WatchOwner
+	WatchOwner func(context.Context) *upstream.WatchOwner
 	// Renewing is told of each permitted lease renewal.
 	Renewing func(context.Context, proto.LeaseID)
 }
@@ -52,7 +52,7 @@ type Config struct {
 type Guard struct {
 	cfg Config
 	// raft refuses what a full disk cannot take.
-	raft   backend.Raft
+	raft   upstream.Raft
 	leases proto.LeaseKeys
 	alarm  *nospace.Alarm
 }
@@ -60,7 +60,7 @@ type Guard struct {
 // New returns a Guard.
 func New(cfg Config) *Guard {
 	g := &Guard{cfg: cfg, raft: cfg.Raft, leases: leaseKeysOf(cfg.Store), alarm: newAlarm(&cfg)}
-	if h, ok := cfg.Store.(backend.Housekeeping); ok {
+	if h, ok := cfg.Store.(upstream.Housekeeping); ok {
 		g.raft = Disk(g.raft, h)
 	}
 	return g
@@ -229,7 +229,7 @@ func (g *Guard) Withdraw(ctx context.Context, key []byte, created int64) error {
 			Targets: []audit.Target{{Op: "delete", Key: key}}}, err)
 	}
 	if err == nil {
-		backend.Release(result)
+		upstream.Release(result)
 	}
 	return err
 }

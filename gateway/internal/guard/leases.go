@@ -7,7 +7,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 )
 
@@ -17,7 +17,7 @@ type listedKeys func(proto.LeaseID) [][]byte
 // AttachedKeys implements proto.LeaseKeys.
 func (f listedKeys) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return slices.Values(f(id)) }
 
-func leaseKeysOf(store backend.Store) proto.LeaseKeys {
+func leaseKeysOf(store upstream.Store) proto.LeaseKeys {
 	if keys, ok := store.(proto.LeaseKeys); ok {
 		return keys
 	}

@@ -6,9 +6,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
-	"troupe/internal/nospace"
+	"troupe/gateway/internal/upstream"
+	"troupe/gateway/nospace"
 	"troupe/proto"
 )
 
@@ -44,7 +44,7 @@ func newAlarm(cfg *Config) *nospace.Alarm {
 			cfg.RequestTimes.Proposed(r, time.Since(began), err)
 			done(err)
 		}}
-	if store, ok := cfg.Store.(backend.QuotaNotes); ok {
+	if store, ok := cfg.Store.(upstream.QuotaNotes); ok {
 		a.Note = store.NoteQuotaRaise
 	}
 	return a

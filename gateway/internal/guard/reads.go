@@ -7,8 +7,8 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -23,7 +23,7 @@ func (g *Guard) read(permit func() error, run func() (*proto.Result, error)) (*p
 	result, err := run()
 	if err == nil && g.policy() != before {
 		if err := permit(); err != nil {
-			backend.Release(result)
+			upstream.Release(result)
 			return nil, err
 		}
 	}
@@ -78,38 +78,38 @@ func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, e
 }
 
 // State returns members, alarms and sizes, which every user may see.
-func (g *Guard) State(ctx context.Context, operation string) (backend.State, error) {
+func (g *Guard) State(ctx context.Context, operation string) (upstream.State, error) {
 	if err := g.requireLocal(ctx, operation, anyUser, audit.Target{}); err != nil {
-		return backend.State{}, err
+		return upstream.State{}, err
 	}
 	return g.cfg.Store.State(), nil
 }
 
 // HashKV hashes the history for root.
-func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (backend.HashKV, error) {
+func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.HashKV, error) {
 	if err := g.requireLocal(ctx, "HashKV", rootOnly, audit.Target{}); err != nil {
-		return backend.HashKV{}, err
+		return upstream.HashKV{}, err
 	}
 	return g.cfg.Store.HashKV(ctx, revision)
 }
 
 // Compacting returns a channel that is closed when the compactions under way are done, or nil if there are none.
 func (g *Guard) Compacting() <-chan struct{} {
-	if store, ok := g.cfg.Store.(backend.Compactions); ok {
+	if store, ok := g.cfg.Store.(upstream.Compactions); ok {
 		return store.Compacting()
 	}
 	return nil
 }
 
 // Housekeeping gives root access to the whole database, and audits that.
-func (g *Guard) Housekeeping(ctx context.Context, operation string) (backend.Housekeeping, error) {
+func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Housekeeping, error) {
 	who, err := g.checkLocal(ctx, rootOnly)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err)
 		return nil, err
 	}
 	g.audit(ctx, audit.Record{Kind: audit.Maintenance, User: who.User, Operation: operation}, nil)
-	h, ok := g.cfg.Store.(backend.Housekeeping)
+	h, ok := g.cfg.Store.(upstream.Housekeeping)
 	if !ok {
 		return nil, rpcerr.ErrNotImplemented
 	}

@@ -6,18 +6,18 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/backend"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 )
 
 // OpenWatch starts a watch stream on behalf of the caller.
-func (g *Guard) OpenWatch(ctx context.Context) (backend.WatchStream, error) {
+func (g *Guard) OpenWatch(ctx context.Context) (upstream.WatchStream, error) {
 	owner := g.cfg.WatchOwner(ctx)
 	if g.cfg.Auth == nil {
 		return g.cfg.Watch.Open(owner)
 	}
-	return g.cfg.Watch.(backend.GuardedWatch).OpenWith(owner, &watchAccess{guard: g, caller: ctx})
+	return g.cfg.Watch.(upstream.GuardedWatch).OpenWith(owner, &watchAccess{guard: g, caller: ctx})
 }
 
 // watchAccess is the watchactor.Access of one stream. A new watch needs a valid token. A running one needs only its

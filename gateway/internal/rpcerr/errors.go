@@ -11,7 +11,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/gateway/internal/admission"
-	"troupe/internal/serving"
+	"troupe/gateway/serving"
 	"troupe/raftactor"
 )
 

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 )
 
@@ -97,7 +97,7 @@ func TestCodec_WatchFrameIsTheOfficialMessage(t *testing.T) {
 			CancelReason:    rapid.StringN(0, 400, -1).Draw(t, "reason"),
 			Fragment:        rapid.Bool().Draw(t, "fragment"),
 		}
-		frame := &backend.WatchFrame{WatchID: want.WatchId, Revision: proto.Revision(want.Header.Revision),
+		frame := &upstream.WatchFrame{WatchID: want.WatchId, Revision: proto.Revision(want.Header.Revision),
 			Created: want.Created, Canceled: want.Canceled, CompactRevision: proto.Revision(want.CompactRevision),
 			CancelReason: want.CancelReason, Fragment: want.Fragment}
 		for i := range rapid.IntRange(0, 5).Draw(t, "events") {
@@ -137,7 +137,7 @@ func TestCodec_StreamsShareTheBytesOfALargeEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	head, value := large[:100], large[100:]
-	frame := &backend.WatchFrame{Revision: 5, Events: [][]byte{head, value}}
+	frame := &upstream.WatchFrame{Revision: 5, Events: [][]byte{head, value}}
 	out, err := c.Marshal(&Response{Frame: frame, Body: proto.Body{Pieces: frame.Events},
 		Reservation: reserved(g, len(large))})
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/backend"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 )
 
@@ -84,7 +84,7 @@ func appendBool(b []byte, field protowire.Number, v bool) []byte {
 type Response struct {
 	Header Header
 	// Frame holds the fields of a watch response, nil for all others.
-	Frame *backend.WatchFrame
+	Frame *upstream.WatchFrame
 	// Prefix, if not nil, stands in front of the body instead of header and frame.
 	Prefix []byte
 	Body   proto.Body

@@ -1,8 +1,9 @@
 // Command apidiff prints the incompatible changes from the exported API of each old copy of a module to that of the
 // new one, and fails if there are any.
 //
-// It differs from golang.org/x/exp/cmd/apidiff in one way: a type may move to another package if it leaves an alias.
-// Its fields and methods are compared all the same.
+// It differs from golang.org/x/exp/cmd/apidiff in two ways. A type may move to another package if it leaves an alias;
+// its fields and methods are compared all the same. And an internal package, which no other program could import, may
+// move if movedInternal lists it.
 //
 // Usage: apidiff OLD_DIR... NEW_DIR
 package main
@@ -20,6 +21,15 @@ import (
 
 // versionRaised begins the report about the one constant whose value changes with each release.
 const versionRaised = "./cmd/node.Version: value changed from "
+
+// movedInternal has the new path of each internal package whose types a release showed in its API.
+var movedInternal = map[string]string{
+	"troupe/internal/member":             "troupe/gateway/member",
+	"troupe/internal/serving":            "troupe/gateway/serving",
+	"troupe/internal/archivehealth":      "troupe/proto/archivehealth",
+	"troupe/gateway/internal/backend":    "troupe/gateway/internal/upstream",
+	"troupe/raftactor/internal/versions": "troupe/raftactor/internal/versionsactor",
+}
 
 func main() {
 	log.SetFlags(0)
@@ -56,6 +66,7 @@ func breaks(oldDir, newDir string) ([]string, error) {
 	if before.Path != after.Path {
 		return []string{fmt.Sprintf("module path: changed from %s to %s", before.Path, after.Path)}, nil
 	}
+	undoInternalMoves(before, after)
 	for _, old := range before.Packages {
 		for _, current := range after.Packages {
 			if old.Path() == current.Path() {
@@ -107,4 +118,31 @@ func undoMoves(old, current *types.Package) {
 			*moved.Obj() = *types.NewTypeName(alias.Pos(), current, name, moved)
 		}
 	}
+}
+
+// undoInternalMoves gives the types of the packages in movedInternal the package that they had in before.
+func undoInternalMoves(before, after *apidiff.Module) {
+	current := imported(after)
+	for path, old := range imported(before) {
+		moved := current[movedInternal[path]]
+		if moved == nil {
+			continue
+		}
+		for _, name := range moved.Scope().Names() {
+			if declared, ok := moved.Scope().Lookup(name).(*types.TypeName); ok {
+				*declared = *types.NewTypeName(declared.Pos(), old, name, declared.Type())
+			}
+		}
+	}
+}
+
+// imported returns what the public packages import, by path.
+func imported(m *apidiff.Module) map[string]*types.Package {
+	all := map[string]*types.Package{}
+	for _, p := range m.Packages {
+		for _, i := range p.Imports() {
+			all[i.Path()] = i
+		}
+	}
+	return all
 }

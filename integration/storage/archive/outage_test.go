@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"testing"
 
+	"troupe/cmd/s3test"
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
-	"troupe/internal/s3test"
 )
 
 // serve makes the fake reachable at an address until stop is called.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"troupe/cmd/s3test"
 	"troupe/integration/harness"
-	"troupe/internal/s3test"
 )
 
 func TestRestore_FromSeaweedFS(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
 
-	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/proto/etcdversion"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"troupe/internal/archivehealth"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 )
 
 // pathStatus is troupe's own route. etcd never calls it and answers it with 404.

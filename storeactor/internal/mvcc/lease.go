@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
-	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/proto/etcdversion"
 	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/internal/buildinfo"
 	"troupe/cmd/internal/fatal"
-	"troupe/cmd/internal/version"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/discovery"
 	"troupe/raftactor"
@@ -33,7 +33,7 @@ func For(ctx context.Context, c *config.Config, peers *peerapi.Client, log zerol
 		Name:              c.Name,
 		AdvertisePeerURLs: config.URLStrings(c.AdvertisePeerURLs),
 		Token:             c.InitialClusterToken,
-		Version:           version.Compatible,
+		Version:           buildinfo.Compatible,
 		MaxLearners:       c.MaxLearners,
 		RequestTimeout:    2*time.Second + c.Election,
 		RetryInterval:     bootstrapRetryInterval,

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/proto/etcdversion"
 )
 
 // checkVersions requires that at least one peer reports a cluster version, and that the local member supports every

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"troupe/cmd/internal/archive"
-	"troupe/cmd/internal/objectstore"
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
 )
 
 const flushIntervalMin = 10 * time.Millisecond

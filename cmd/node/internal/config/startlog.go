@@ -9,7 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"troupe/cmd/internal/version"
+	"troupe/cmd/internal/buildinfo"
 	"troupe/cmd/node/internal/certs"
 )
 
@@ -22,7 +22,7 @@ const (
 
 // LogConfiguration writes the start-up line, with the flags' names as keys, and what of it is dangerous.
 func LogConfiguration(log zerolog.Logger, c *Config) {
-	log.Info().Str("troupe-version", version.Number).Str("etcd-version", version.Compatible).Str("go-version",
+	log.Info().Str("troupe-version", buildinfo.Number).Str("etcd-version", buildinfo.Compatible).Str("go-version",
 		runtime.Version()).
 		Int("processors", runtime.NumCPU()).
 		Str("name", c.Name).Str("data-dir", DataDir(c)).Str("wal-dir", WalDirOf(c)).

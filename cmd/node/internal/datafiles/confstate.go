@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"troupe/cmd/internal/datadir"
+	"troupe/cmd/internal/walmatch"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
@@ -25,7 +25,7 @@ func (f *Files) correctConfStates(seams Seams) error {
 		return nil
 	}
 	var err error
-	if raftactor.SnapshotConfIsWrong(f.Recovered, db) && !datadir.Overtaken(f.Recovered, db) {
+	if raftactor.SnapshotConfIsWrong(f.Recovered, db) && !walmatch.Overtaken(f.Recovered, db) {
 		seams.Log.Warn().Uint64("snapshot-index", uint64(f.Recovered.Start.Index)).
 			Msg("the last snapshot names other members than the database; replacing it")
 		err = raftactor.SnapshotAtStart(seams.Disk, f.SnapDir, f.Log, f.Recovered, db)

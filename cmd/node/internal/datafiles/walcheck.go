@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"troupe/cmd/internal/datadir"
+	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
@@ -28,8 +28,8 @@ const replaceAdvice = "if the other members have a quorum, remove this member an
 // restoredProbeTimeout is how long the first start after a restore waits for peers that are starting too.
 const restoredProbeTimeout = time.Second
 
-func dirOf(cfg *config.Config, d raftactor.Disk) datadir.Dir {
-	return datadir.Dir{Disk: d, Data: config.DataDir(cfg), WAL: cfg.WALDir}
+func dirOf(cfg *config.Config, d raftactor.Disk) walmatch.Dir {
+	return walmatch.Dir{Disk: d, Data: config.DataDir(cfg), WAL: cfg.WALDir}
 }
 
 // checkLoneWAL handles a WAL without a database, before an empty database is created for it. As in etcd, a WAL that
@@ -50,7 +50,7 @@ func checkLoneWAL(cfg *config.Config, log zerolog.Logger) error {
 		return err
 	}
 	advice := fmt.Sprintf("to start as a new member, remove the *.wal files from %s", config.WalDirOf(cfg))
-	if err := datadir.Match(wal, empty); err != nil {
+	if err := walmatch.Match(wal, empty); err != nil {
 		return fmt.Errorf("the database %s is missing, but %s holds the WAL of member %s: %w. Check --data-dir and that "+
 			"its volume is mounted; %s. If the database is lost: %s", config.FilePathOf(cfg), config.WalDirOf(cfg),
 			wal.Meta.Member, err,
@@ -71,7 +71,7 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	second := dir.SecondWAL(db)
 	err := dir.MatchBoth(wal, second, db)
 	if err == nil {
-		f.duplicateWAL = second != nil && datadir.Unused(second) && datadir.Unused(wal) && second.Meta == wal.Meta
+		f.duplicateWAL = second != nil && walmatch.Unused(second) && walmatch.Unused(wal) && second.Meta == wal.Meta
 		if err := raftactor.CheckOldEtcd(seams.Disk, f.SnapDir, wal, db); err != nil {
 			return fmt.Errorf("data directory %s: %w", config.DataDir(cfg), err)
 		}
@@ -80,7 +80,7 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	advice := "Check --data-dir and --wal-dir, and bring the right files back. If they are lost: " + replaceAdvice +
 		". `troupectl data verify` shows what can be saved"
 	switch {
-	case datadir.JustRestored(db):
+	case walmatch.JustRestored(db):
 		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. If other members still hold the cluster's "+
 			"data, do not start from the backup: remove this member and add it again with both directories empty. If all "+
 			"members were restored from it, remove the *.wal files from %s", config.WalDirOf(cfg))
@@ -115,12 +115,12 @@ func checkIdentity(cfg *config.Config, id proto.MemberID, m *proto.Membership) e
 // leaves. It reports false if the database has been used, or if the member's identity is in doubt.
 func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner) (bool, error) {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
-	if !datadir.JustRestored(db) {
+	if !walmatch.JustRestored(db) {
 		return false, nil
 	}
 	meta := raftactor.LogMeta{Cluster: raftactor.NewClusterID(db.Membership.Members)}
 	if second := dir.SecondWAL(db); second != nil {
-		if !datadir.Unused(second) {
+		if !walmatch.Unused(second) {
 			return false, nil
 		}
 		meta = second.Meta
@@ -143,7 +143,7 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 // CheckRestoredAlone refuses the first start after a restore if a peer with the same cluster ID knows this member from
 // before. That peer was not restored, and its leader would replay the old log over the backup.
 func (f *Files) CheckRestoredAlone(ctx context.Context, client *peerapi.Client) error {
-	if f.Recovered == nil || !datadir.JustRestored(f.database()) || !datadir.Unused(f.Recovered) {
+	if f.Recovered == nil || !walmatch.JustRestored(f.database()) || !walmatch.Unused(f.Recovered) {
 		return nil
 	}
 	knowsThisMember := func(ctx context.Context, _ proto.MemberID, url string) bool {
@@ -163,7 +163,7 @@ func (f *Files) CheckRestoredAlone(ctx context.Context, client *peerapi.Client) 
 
 // removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.
 // After a crash before the database's first commit, it would make the WAL in use look older than the restore.
-func removeDuplicateWAL(dir datadir.Dir) error {
+func removeDuplicateWAL(dir walmatch.Dir) error {
 	names, err := dir.Disk.List(dir.DefaultWAL())
 	for _, name := range names {
 		if filepath.Ext(name) == ".wal" {
@@ -183,7 +183,7 @@ func (f *Files) missingWAL(cfg *config.Config, seams Seams) error {
 	switch {
 	case dir.SecondWAL(db) != nil:
 		advice = fmt.Sprintf("move the *.wal files from %s there", dir.DefaultWAL())
-	case datadir.JustRestored(db):
+	case walmatch.JustRestored(db):
 		advice = "pass the --wal-dir, or the --initial-cluster and --initial-cluster-token, that the restore was given"
 	case len(db.Membership.Members) > 1:
 		advice += "run `troupectl member remove` for this member, delete its data directory, run `troupectl member add`, " +

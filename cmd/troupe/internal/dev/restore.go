@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/internal/backup/snapshotfile"
 )
 
 // restoreBump keeps the revision from going back for clients that outlive the old cluster.

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"troupe/cmd/internal/datadir"
+	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -70,7 +70,7 @@ func (v *verifier) remedies() (all []remedy) {
 // wrongWAL returns the remedy for a database that was given the wrong WAL, if the right one is known.
 func (v *verifier) wrongWAL() []remedy {
 	switch {
-	case v.db != nil && v.inconsistent && datadir.JustRestored(v.state()):
+	case v.db != nil && v.inconsistent && walmatch.JustRestored(v.state()):
 		return []remedy{{"The WAL is not the one that the restore wrote. Only if all members were restored from the " +
 			"same backup, set it aside; troupe creates the right one. Otherwise take the next option.",
 			setSegmentsAside(v.walDir)}}

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"troupe/cmd/internal/datadir"
+	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -131,7 +131,7 @@ func (v *verifier) checkWAL() (err error) {
 		return fmt.Errorf("%s at offset %d: %s", later.after, damage.Offset, damage.Reason)
 	}
 	if errors.Is(err, raftactor.ErrLogMissing) {
-		if v.second != nil && datadir.JustRestored(v.state()) && datadir.Unused(v.second) {
+		if v.second != nil && walmatch.JustRestored(v.state()) && walmatch.Unused(v.second) {
 			v.wal = v.second
 			v.add(partWAL, statusNote, "the restored WAL is in the data directory; troupe moves it at its next start")
 			return nil
@@ -215,7 +215,7 @@ func checkSnapFile(path string) error {
 func (v *verifier) checkConsistency() error {
 	wal := v.wal
 	if v.db.Index < wal.Start.Index {
-		err := v.checkDatabase(filepath.Join(v.snapDir, datadir.ReceivedDatabase(wal)))
+		err := v.checkDatabase(filepath.Join(v.snapDir, walmatch.ReceivedDatabase(wal)))
 		if err == nil {
 			v.add(partDatabase, statusNote, "the next start finishes installing this snapshot from the leader")
 		} else if !errors.Is(err, fs.ErrNotExist) {
@@ -258,6 +258,6 @@ func (v *verifier) state() raftactor.DatabaseState {
 	return raftactor.DatabaseState{Index: v.db.Index, Term: v.db.Term, Membership: v.db.Membership}
 }
 
-func (v *verifier) files() datadir.Dir {
-	return datadir.Dir{Disk: disk.ReadOnly(), Data: v.dir, WAL: v.walDir}
+func (v *verifier) files() walmatch.Dir {
+	return walmatch.Dir{Disk: disk.ReadOnly(), Data: v.dir, WAL: v.walDir}
 }

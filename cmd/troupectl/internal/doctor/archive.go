@@ -3,7 +3,7 @@ package doctor
 import (
 	"time"
 
-	"troupe/internal/archivehealth"
+	"troupe/proto/archivehealth"
 )
 
 // archiveReport reads the metrics of a member with --backup-url.

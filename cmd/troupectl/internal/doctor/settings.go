@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"troupe/internal/etcdversion"
+	"troupe/proto/etcdversion"
 )
 
 const settingInfo = "troupe_setting_info"

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/member"
+	"troupe/cmd/troupectl/internal/membercmd"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -31,7 +31,7 @@ type transfer struct {
 func MoveLeader(e *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "move-leader MEMBER", Short: "Make a voter, given by name or ID, the leader",
-		Args: cli.Args(1, 1), ValidArgsFunction: e.Complete(member.SuggestIDs),
+		Args: cli.Args(1, 1), ValidArgsFunction: e.Complete(membercmd.SuggestIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			members, err := roster.Find(cmd.Context(), e, e.Endpoints())
 			if err != nil {

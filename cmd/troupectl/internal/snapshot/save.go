@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/snapshotfile"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/elsewhere"
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/internal/etcdversion"
 	"troupe/proto"
+	"troupe/proto/etcdversion"
 )
 
 // alarmsMax bounds the series of alarms whose ID is no member's: clients choose that ID.

@@ -1,0 +1,266 @@
+package archiveactor
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/proto"
+)
+
+// These tests run in a synctest bubble, where time passes only while every goroutine waits.
+
+type running struct {
+	*Client
+	*source
+}
+
+func spawn(t *testing.T, store objectstore.Store, h *history, id proto.MemberID, change func(*Config)) running {
+	s := &source{history: h}
+	cfg := testConfig(t, store, s, id)
+	if change != nil {
+		change(&cfg)
+	}
+	c, err := Spawn(actors.NewSystem(actors.Config{Name: "test", Log: zerolog.Nop()}), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Stop(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	return running{c, s}
+}
+
+// write commits an entry every second, for a time.
+func write(d time.Duration, members ...running) {
+	for range d / time.Second {
+		members[0].commit(10)
+		for _, m := range members {
+			m.Applied(m.Position())
+		}
+		time.Sleep(time.Second)
+	}
+	synctest.Wait()
+}
+
+// onlySpan returns the one span of a chain, after reading all of it.
+func onlySpan(t *testing.T, store objectstore.Store, chain string) archive.Span {
+	t.Helper()
+	a := archive.Archive{Store: store}
+	c, err := a.Chain(t.Context(), chain)
+	if err != nil || len(c.Spans) != 1 || len(c.Faults) > 0 {
+		t.Fatalf("got %+v, %v", c, err)
+	}
+	for _, base := range c.Spans[0].Bases {
+		var database bytes.Buffer
+		if err := a.ReadBase(t.Context(), base, &database); err != nil ||
+			!bytes.Equal(database.Bytes(), databaseAt(base.Base.At.Index)) {
+			t.Fatalf("%s holds %q, %v", base.Name, database.Bytes(), err)
+		}
+		for _, err := range a.Segments(t.Context(), base, c.Spans[0].Last) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return c.Spans[0]
+}
+
+func wantFresh(t *testing.T, members ...running) {
+	t.Helper()
+	for i, m := range members {
+		if s := m.Status(); !s.Restorable || s.Failing || s.Age > 3*s.FlushInterval {
+			t.Fatalf("member %d has %+v", i, s)
+		}
+	}
+}
+
+func TestActor_RetentionKeepsEveryMomentOfItsPeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, h := &storetest.Memory{}, newHistory(1)
+		short := func(c *Config) { c.BaseInterval, c.Retention = 2*time.Minute, 5*time.Minute }
+		a, b := spawn(t, store, h, 1, short), spawn(t, store, h, 2, short)
+		write(6*time.Minute, a, b)
+		for range 10 {
+			write(70*time.Second, a, b)
+			wantFresh(t, a, b)
+			if age := time.Since(onlySpan(t, store, "c1-0001").From.Time); age < 5*time.Minute || age > 9*time.Minute {
+				t.Fatalf("the oldest moment is %v old", age)
+			}
+		}
+		if n := len(store.Names()); n > 200 || a.Status().Writer == b.Status().Writer {
+			t.Errorf("%d objects; writers: %v, %v", n, a.Status().Writer, b.Status().Writer)
+		}
+	})
+}
+
+func TestActor_IdleClusterStaysFresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, h := &storetest.Memory{}, newHistory(1)
+		a, b := spawn(t, store, h, 1, nil), spawn(t, store, h, 2, nil)
+		time.Sleep(10*time.Minute + 40*time.Second)
+		wantFresh(t, a, b)
+		if span := onlySpan(t, store, "c1-0001"); len(span.Bases) != 1 || span.Last > 14 {
+			t.Errorf("got %+v", span)
+		}
+	})
+}
+
+func TestActor_ResumesAfterTheStoreWasAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var away atomic.Bool
+		store := hooked{&storetest.Memory{}, func(_ context.Context, _ string, store func() error) error {
+			if away.Load() {
+				return errAway
+			}
+			return store()
+		}}
+		a := spawn(t, store, newHistory(1), 1, func(c *Config) { c.Retention = 10 * time.Minute })
+		write(time.Minute, a)
+		away.Store(true)
+		write(5*time.Minute, a)
+		if s := a.Status(); !s.Failing || s.Age < 5*time.Minute-time.Second {
+			t.Fatalf("got %+v", s)
+		}
+		away.Store(false)
+		write(10*time.Second, a)
+		wantFresh(t, a)
+		onlySpan(t, store, "c1-0001")
+
+		away.Store(true)
+		write(time.Minute, a)
+		a.purged = a.last() - 1
+		away.Store(false)
+		write(5*time.Minute, a)
+		wantFresh(t, a)
+		onlySpan(t, store, "c1-0001")
+		write(10*time.Minute, a)
+		onlySpan(t, store, "c1-0002")
+		if names, _ := (archive.Archive{Store: store}).ChainNames(t.Context()); len(names) != 1 {
+			t.Errorf("after the retention there are the chains %v", names)
+		}
+	})
+}
+
+func TestActor_FullStoreIsPruned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var room atomic.Int64
+		room.Store(1000)
+		memory := &storetest.Memory{}
+		store := hooked{memory, func(_ context.Context, _ string, store func() error) error {
+			if int64(len(memory.Names())) >= room.Load() {
+				return errAway
+			}
+			return store()
+		}}
+		a := spawn(t, store, newHistory(1), 1, func(c *Config) { c.BaseInterval, c.Retention = 2*time.Minute, 8*time.Minute })
+		write(5*time.Minute, a)
+		room.Store(int64(len(memory.Names())))
+		write(4*time.Minute, a)
+		if s := a.Status(); !s.Failing || onlySpan(t, store, "c1-0001").Bases[0].Base.Segment != 1 {
+			t.Fatalf("before anything has expired: %+v", s)
+		}
+		write(4*time.Minute, a)
+		if span := onlySpan(t, store, "c1-0001"); time.Since(span.To.Time) > 2*time.Minute ||
+			time.Since(span.From.Time) < 8*time.Minute {
+			t.Errorf("after the first base has expired: %+v", span)
+		}
+	})
+}
+
+func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var accept atomic.Bool
+		store := hooked{&storetest.Memory{}, func(_ context.Context, name string, store func() error) error {
+			if strings.Contains(name, "/parts/") && !accept.Load() {
+				return errAway
+			}
+			return store()
+		}}
+		a := spawn(t, store, newHistory(1), 1, nil)
+		write(17*time.Second, a)
+		if s := a.Status(); s.Restorable || !s.Failing || s.Age != 17*time.Second || a.copies != 0 {
+			t.Fatalf("got %+v, with %d copies", s, a.copies)
+		}
+		accept.Store(true)
+		write(time.Minute, a)
+		wantFresh(t, a)
+	})
+}
+
+func TestActor_DeletedObjectsBringANewBase(t *testing.T) {
+	for _, part := range []string{"", "/log/000000000005", "/parts/"} {
+		synctest.Test(t, func(t *testing.T) {
+			store := &storetest.Memory{}
+			a := spawn(t, store, newHistory(1), 1, nil)
+			write(time.Minute, a)
+			for _, name := range store.Names() {
+				if strings.Contains(name, part) {
+					_ = store.Delete(t.Context(), name)
+				}
+			}
+			write(upkeepInterval, a)
+			c, err := archive.Archive{Store: store}.Chain(t.Context(), "c1-0001")
+			if err != nil || c.Current() == nil || time.Since(c.Current().To.Time) > 9*time.Second {
+				t.Fatalf("without %q: %+v, %v", part, c, err)
+			}
+		})
+	}
+}
+
+func TestActor_StopFlushesButDoesNotWaitForAStalledStore(t *testing.T) {
+	for _, stall := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var stalled atomic.Bool
+			store := hooked{&storetest.Memory{}, func(ctx context.Context, _ string, store func() error) error {
+				if stalled.Load() {
+					<-ctx.Done()
+					return ctx.Err()
+				}
+				return store()
+			}}
+			a := spawn(t, store, newHistory(1), 1, nil)
+			write(11*time.Second, a)
+			stalled.Store(stall)
+			began := time.Now()
+			if err := a.Stop(t.Context()); err != nil || time.Since(began) > stopTimeout {
+				t.Fatalf("the stop took %v: %v", time.Since(began), err)
+			}
+			if to := onlySpan(t, store, "c1-0001").To; (to.Index == a.last()) == stall {
+				t.Errorf("stalled: %v; the archive ends at %d of %d", stall, to.Index, a.last())
+			}
+		})
+	}
+}
+
+func TestSameDisk_LeavesTheMemberItsSpace(t *testing.T) {
+	dir := t.TempDir()
+	s := SameDisk{Store: &storetest.Memory{}, Dir: dir + "/not/mounted", MemberDirs: []string{dir},
+		SpareBytes: func(string) int64 { return 10 }}
+	if err := s.Create(t.Context(), "a", make([]byte, 10)); err != nil {
+		t.Error(err)
+	}
+	if err := s.Create(t.Context(), "b", make([]byte, 11)); err == nil {
+		t.Error("the member's space was taken")
+	}
+	if err := s.Create(t.Context(), "a", make([]byte, 11)); !errors.Is(err, objectstore.ErrExists) {
+		t.Errorf("a name that is taken gives %v", err)
+	}
+	s.Dir = "/dev" // only its device is looked at
+	if err := s.Create(t.Context(), "c", make([]byte, 11)); err != nil {
+		t.Errorf("on another file system: %v", err)
+	}
+}

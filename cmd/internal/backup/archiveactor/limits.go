@@ -1,0 +1,53 @@
+package archiveactor
+
+import "time"
+
+const (
+	// inboxMessages holds the marks of a second of the busiest store. One that does not fit only makes a time less exact.
+	inboxMessages = 16384
+	messageBytes  = 64
+	// marksMax bounds the timeline to 2.5 MB while the object store is away. Beyond it, times get less exact.
+	marksMax = 1 << 16
+
+	// idleInterval separates the empty segments of an idle cluster.
+	idleInterval = time.Minute
+	// confirmTimeout bounds the wait for a quorum, which must not hold up entries that are committed already.
+	confirmTimeout = time.Second
+	// followMax is how many headers a standby reads in one run.
+	followMax = 256
+	// patienceMin is the least time for which a member that cannot check a chain waits for another to continue it.
+	patienceMin = 5 * time.Second
+	// chainsMax bounds the chains that a member remembers, and those that it compares with its WAL.
+	chainsMax = 64
+	// stopTimeout bounds the last flush.
+	stopTimeout = time.Second
+
+	// upkeepInterval separates two checks that the chain is whole.
+	upkeepInterval = 15 * time.Minute
+	// basePause is the least time between two bases, unless the flag asks for less.
+	basePause = time.Minute
+	// A base is also due when the entries since the last one exceed both baseLogBytes and baseLogFactor times the
+	// database. That bounds a replay, and bases add at most a quarter to the upload.
+	baseLogBytes  = 1 << 30
+	baseLogFactor = 4
+	// partAttempts is how often a part is sent before its base is given up, and the copy of the database released.
+	partAttempts = 5
+
+	// logInterval separates two log lines about a lasting failure.
+	logInterval = time.Minute
+)
+
+// takeoverDelay is how long a chain must have stood still before a standby writes to it. A standby looks once in a
+// flush interval, so the archive then lags by at most three.
+func (c *Config) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2 }
+
+// patience outlasts a takeover.
+func (c *Config) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }
+
+// upkeepPeriod is upkeepInterval, or less for a short retention.
+func (c *Config) upkeepPeriod() time.Duration {
+	if c.Retention > 0 {
+		return min(upkeepInterval, c.Retention/4)
+	}
+	return upkeepInterval
+}

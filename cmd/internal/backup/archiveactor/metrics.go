@@ -1,0 +1,46 @@
+package archiveactor
+
+import (
+	"errors"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+type metrics struct{ failures, gaps, written prometheus.Counter }
+
+func newMetrics(registry prometheus.Registerer, status func() Status) (m *metrics, err error) {
+	counter := func(name, help string) prometheus.Counter {
+		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+		err = errors.Join(err, registry.Register(c))
+		return c
+	}
+	gauge := func(name, help string, of func(Status) float64) {
+		err = errors.Join(err, registry.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help},
+			func() float64 { return of(status()) })))
+	}
+	gauge("troupe_archive_age_seconds", "Age of the newest restorable moment; time since the start if none is known.",
+		func(s Status) float64 { return s.Age.Seconds() })
+	gauge("troupe_archive_revision", "Revision of the newest restorable moment.",
+		func(s Status) float64 { return float64(s.Newest.Revision) })
+	gauge("troupe_archive_restorable", "1 if the member's chain has a complete base.",
+		func(s Status) float64 { return number(s.Restorable) })
+	gauge("troupe_archive_writer", "1 if this member wrote the last segment.",
+		func(s Status) float64 { return number(s.Writer) })
+	gauge("troupe_archive_failing", "1 if the latest attempt at a segment, a base or pruning failed.",
+		func(s Status) float64 { return number(s.Failing) })
+	gauge("troupe_archive_flush_interval_seconds", "The value of --backup-flush-interval.",
+		func(s Status) float64 { return s.FlushInterval.Seconds() })
+	m = &metrics{
+		failures: counter("troupe_archive_failures_total", "Failed attempts at a segment, a base or pruning."),
+		gaps:     counter("troupe_archive_gaps_total", "Chains that this member began after a gap."),
+		written:  counter("troupe_archive_written_bytes_total", "Bytes that this member has stored in the archive."),
+	}
+	return m, err
+}
+
+func number(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,99 @@
+package objectstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"troupe/proto/printable"
+)
+
+// keys sign S3 requests. Only temporary keys have a token.
+type keys struct{ id, secret, token string }
+
+// redact removes the keys from a text. Servers repeat the access key, and sometimes the token, in their errors.
+func (k keys) redact(text string) string {
+	for _, key := range []string{k.token, k.secret, k.id} {
+		if key != "" {
+			text = strings.NewReplacer(key, "***", url.QueryEscape(key), "***").Replace(text)
+		}
+	}
+	return text
+}
+
+// keySource returns the keys for a request.
+type keySource func(ctx context.Context) (keys, error)
+
+var errNoCredentials = errors.New("no S3 credentials: give a credentials file, set AWS_ACCESS_KEY_ID and " +
+	"AWS_SECRET_ACCESS_KEY, or add credentials=instance to the URL to use the role of this machine or pod")
+
+// chooseKeys picks one source. It never falls back to another, which would act under an identity nobody chose.
+func chooseKeys(file string, instance bool, transport *http.Transport) (keySource, error) {
+	profile := cmp.Or(getenv("AWS_PROFILE"), defaultProfile)
+	env := keys{getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY"), getenv("AWS_SESSION_TOKEN")}
+	shared := getenv("AWS_SHARED_CREDENTIALS_FILE")
+	switch {
+	case instance && file != "":
+		return nil, errors.New("give either a credentials file or credentials=instance, not both")
+	case instance:
+		return instanceKeys(transport), nil
+	case file != "":
+		return (&keyFile{path: file, profile: profile}).read, nil
+	case env.id != "" && env.secret != "":
+		return func(context.Context) (keys, error) { return env, nil }, nil
+	case env.id != "" || env.secret != "":
+		return noKeys(errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set")), nil
+	case shared != "":
+		return (&keyFile{path: shared, profile: profile}).read, nil
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return noKeys(errNoCredentials), nil
+	}
+	usual := &keyFile{path: filepath.Join(home, ".aws", "credentials"), profile: profile}
+	return func(ctx context.Context) (keys, error) {
+		k, err := usual.read(ctx)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("%w (%w)", errNoCredentials, err)
+		}
+		return k, err
+	}, nil
+}
+
+func noKeys(err error) keySource { return func(context.Context) (keys, error) { return keys{}, err } }
+
+// instanceKeys gets and renews the keys of an EC2 instance, an ECS task, an EKS pod or a web identity.
+func instanceKeys(transport *http.Transport) keySource {
+	transport = transport.Clone()
+	transport.Proxy = func(r *http.Request) (*url.URL, error) {
+		if ip, err := netip.ParseAddr(r.URL.Hostname()); err == nil && ip.IsLinkLocalUnicast() {
+			return nil, nil // a proxy would get the keys of its own machine
+		}
+		return http.ProxyFromEnvironment(r)
+	}
+	cache := credentials.New(&credentials.IAM{Client: &http.Client{Transport: transport}})
+	return func(ctx context.Context) (keys, error) {
+		bounded, cancel := context.WithTimeout(ctx, defaultStallTimeout)
+		defer cancel()
+		v, err := cache.GetWithContext(&credentials.CredContext{Context: bounded})
+		if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+			err = errors.New("the response has no keys")
+		}
+		if err != nil {
+			text := fmt.Sprintf("getting the instance's credentials: %.*s", messageRunesMax, err)
+			err = &requestError{text: printable.String(text), transient: bounded.Err() == nil}
+			return keys{}, cmp.Or(ctx.Err(), err)
+		}
+		return keys{v.AccessKeyID, v.SecretAccessKey, v.SessionToken}, nil
+	}
+}

@@ -1,0 +1,146 @@
+package objectstore
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"troupe/proto/printable"
+)
+
+const (
+	// defaultStallTimeout ends a request that has neither sent nor received anything for this long.
+	defaultStallTimeout = 10 * time.Second
+	// The pause doubles, and the library adds up to 200 ms to each, so all attempts take about two seconds.
+	defaultFirstPause = 50 * time.Millisecond
+	attemptsMax       = 6
+	// stallsMax allows a second attempt, since a firewall may have dropped an idle connection.
+	stallsMax = 2
+	// messageRunesMax bounds the server's text in an error.
+	messageRunesMax = 400
+)
+
+var errStalled = errors.New("the server made no progress")
+
+// transientCodes come with a status of 400 or 409. ConditionalRequestConflict means that another write of the name is
+// under way, which may yet fail: only the next attempt tells whether the object exists.
+var transientCodes = []string{
+	"ConditionalRequestConflict", "OperationAborted", "RequestTimeout", "IncompleteBody", "BadDigest",
+	"XAmzContentSHA256Mismatch", "ExpiredToken",
+}
+
+// requestError is a failed request. It wraps nothing, because the library's errors may hold credentials.
+type requestError struct {
+	text string
+	// status is 0 without a response.
+	status    int
+	transient bool
+}
+
+func (e *requestError) Error() string { return e.text }
+
+func hasStatus(err error, status int) bool {
+	e, ok := errors.AsType[*requestError](err)
+	return ok && e.status == status
+}
+
+// isNoSuchKey reports whether the server itself said so. The library makes up that code for any 404 without an S3 error
+// document, such as a proxy's.
+func isNoSuchKey(err error) bool {
+	response := minio.ToErrorResponse(err)
+	return response.Code == minio.NoSuchKey && response.XMLName.Local != ""
+}
+
+// request is one attempt at an operation.
+type request func(ctx context.Context, c minio.Core) error
+
+// call repeats a request after transient errors.
+func (b *bucket) call(ctx context.Context, do request) error {
+	for attempt, stalls := 1, 0; ; attempt++ {
+		err := b.attempt(ctx, do)
+		if errors.Is(err, errStalled) {
+			b.transport.CloseIdleConnections()
+			stalls++
+		} else if e, ok := errors.AsType[*requestError](err); !ok || !e.transient {
+			return err
+		}
+		if attempt == attemptsMax || stalls == stallsMax {
+			return err
+		}
+		if ended := pause(ctx, b.firstPause<<(attempt-1)); ended != nil {
+			return fmt.Errorf("%w after: %w", ended, err)
+		}
+	}
+}
+
+// attempt makes a request with a client of its own, which costs microseconds. That binds the context to the library's
+// calls that take none, and tells which keys to remove from an error.
+func (b *bucket) attempt(ctx context.Context, do request) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	keys, err := b.keys(ctx)
+	if err != nil {
+		return err
+	}
+	watched, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timer := time.AfterFunc(b.stallTimeout, cancel)
+	defer timer.Stop()
+	region := *b.region.Load()
+	client, err := minio.NewCore(b.config.endpoint.Host, &minio.Options{
+		Creds:     credentials.NewStaticV4(keys.id, keys.secret, keys.token),
+		Secure:    b.config.endpoint.Scheme == "https",
+		Transport: &watchedTransport{watched, b.transport, func() { timer.Reset(b.stallTimeout) }},
+		Region:    region, BucketLookup: b.config.lookup, MaxRetries: 1,
+	})
+	if err != nil {
+		return err
+	}
+	client.SetS3EnableDualstack(strings.Contains(b.config.endpoint.Host, ".dualstack."))
+	switch err = do(watched, *client); {
+	case err == nil || errors.Is(err, ErrExists) || errors.Is(err, ErrNotFound):
+		return err
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case watched.Err() != nil:
+		return fmt.Errorf("%w for %v (%s)", errStalled, b.stallTimeout, &b.config.endpoint)
+	}
+	failure := classify(err, keys)
+	if named := minio.ToErrorResponse(err).Region; named != region && regionPattern.MatchString(named) &&
+		failure.status >= http.StatusMovedPermanently && failure.status <= http.StatusBadRequest {
+		b.region.Store(&named)
+		failure.transient = true
+	}
+	return failure
+}
+
+// classify describes an error of the library without the keys.
+func classify(err error, k keys) *requestError {
+	e := &requestError{text: err.Error()}
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		e.status = response.StatusCode
+		e.transient = e.status >= http.StatusInternalServerError && e.status != http.StatusNotImplemented ||
+			e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests ||
+			slices.Contains(transientCodes, response.Code)
+		if response.XMLName.Local != "" {
+			e.text = fmt.Sprintf("%s (%d %s)", e.text, e.status, response.Code)
+		} else if e.status != 0 {
+			e.text = fmt.Sprintf("the endpoint responded with %d %s and no S3 error", e.status, http.StatusText(e.status))
+		}
+	} else if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		e.text += "; the URL parameter ca-file adds a private CA"
+	} else {
+		e.transient = !errors.Is(err, http.ErrSchemeMismatch)
+	}
+	e.text = printable.String(fmt.Sprintf("%.*s", messageRunesMax, k.redact(e.text)))
+	return e
+}

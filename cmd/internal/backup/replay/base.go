@@ -1,0 +1,98 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// open downloads a base to path, which must not exist, and loads it. After an error the file is gone.
+func (r Replayer) open(ctx context.Context, base *archive.Header, path string, revisionMax proto.Revision) (
+	*Store, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	err = r.Archive.ReadBase(ctx, base, &countingWriter{to: f, total: base.Base.Bytes, progress: r.phase("Reading")})
+	var store *Store
+	if err = errors.Join(err, f.Close()); err == nil {
+		store, err = load(base, path, revisionMax)
+	}
+	if err != nil {
+		return nil, errors.Join(err, removeFile(path))
+	}
+	return store, nil
+}
+
+func load(base *archive.Header, path string, revisionMax proto.Revision) (*Store, error) {
+	store, err := OpenStore(path, StoreOptions{LeaseTTLMin: base.Base.LeaseTTLMin, revisionMax: revisionMax})
+	if errors.Is(err, storeactor.ErrFileDamaged) {
+		cause, _, _ := strings.Cut(err.Error(), "; ") // the advice that follows is for a member
+		return nil, altered(base.Name, "its database is invalid: "+cause)
+	} else if err != nil {
+		return nil, err
+	}
+	if state, at := store.State(), base.Base.At; state.Applied != at.Index || state.Revision != at.Revision {
+		detail := fmt.Sprintf("its database has index %d and revision %d, its header %d and %d", state.Applied,
+			state.Revision, at.Index, at.Revision)
+		return nil, errors.Join(altered(base.Name, detail), store.Close())
+	}
+	return store, nil
+}
+
+func removeFile(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// discard closes a store and removes its database.
+func discard(store *Store, path string) error { return errors.Join(store.Close(), removeFile(path)) }
+
+func altered(name, detail string) error {
+	return &archive.ObjectError{Name: name, Err: fmt.Errorf("%w: %s", archive.ErrAltered, detail)}
+}
+
+type countingWriter struct {
+	to          io.Writer
+	done, total int64
+	progress    func(done, total int64)
+}
+
+func (w *countingWriter) Write(p []byte) (int, error) {
+	n, err := w.to.Write(p)
+	w.done += int64(n)
+	w.progress(w.done, w.total)
+	return n, err
+}
+
+// openFirst opens the first sound base, and warns of the others.
+func (r Replayer) openFirst(ctx context.Context, starts []start, path string, revisionMax proto.Revision) (
+	*Store, start, error) {
+	var faults []error
+	for _, from := range starts {
+		store, err := r.open(ctx, from.base, path, revisionMax)
+		if archive.Unusable(err) {
+			faults = append(faults, err)
+			continue
+		}
+		for i := 0; err == nil && i < len(faults); i++ {
+			r.warn(fmt.Errorf("%w; using the base %s instead", faults[i], from.base.Name))
+		}
+		return store, from, err
+	}
+	return nil, start{}, errors.Join(faults[:min(len(faults), faultsShownMax)]...)
+}
+
+func lacksKey(err error) bool {
+	return errors.Is(err, archive.ErrNoKey) || errors.Is(err, archive.ErrWrongKey)
+}

@@ -1,0 +1,97 @@
+package replay_test
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"filippo.io/age"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/proto"
+)
+
+func puts(h *archivetest.History, n int) {
+	for range n {
+		h.Apply(archivetest.Put("k", "v", 0))
+	}
+}
+
+func changedRevisions(t *testing.T, a archive.Archive) (revisions []proto.Revision, err error) {
+	chains, err := a.Chains(t.Context())
+	must(t, err)
+	err = replay.Replayer{Archive: a}.Changes(t.Context(), chains, replay.Target{}, replay.Target{},
+		filepath.Join(t.TempDir(), "db"), func(c replay.Change) error {
+			revisions = append(revisions, c.Revision)
+			return nil
+		})
+	return revisions, err
+}
+
+func TestChoose_AnotherSeriesDoesNotFillAGap(t *testing.T) {
+	t.Parallel()
+	store := &storetest.Memory{}
+	a, ours, theirs := archive.Archive{Store: store}, archivetest.New(t, store, 1), archivetest.New(t, store, 3)
+	ours.Base()
+	puts(ours, 2)
+	inGap := ours.Now
+	puts(ours, 2)
+	ours.Gap()
+	ours.Base() // revision 5
+	theirs.Base()
+	puts(theirs, 6)
+	theirs.Segment() // revisions 1 to 7
+
+	for _, target := range []replay.Target{{Revision: 3}, {Time: inGap}} {
+		_, err := restore(t, a, target)
+		wantError(t, err, "2 different histories")
+	}
+	r, err := restore(t, a, replay.Target{Revision: 6})
+	must(t, err)
+	wantError(t, errors.Join(r.warnings...), "taken from chain c1-0003", "another history", "c1-0002")
+}
+
+func TestOverlappingChainsOfOneSeries(t *testing.T) {
+	t.Parallel()
+	store := &storetest.Memory{}
+	a, long, short := archive.Archive{Store: store}, archivetest.New(t, store, 1), archivetest.New(t, store, 2)
+	short.Edit = func(h *archive.Header) { h.Series = "series1" }
+	long.Base()
+	puts(long, 5)
+	segment := long.Segment() // revisions 1 to 6
+	puts(short, 2)
+	short.Base()
+	puts(short, 2)
+	short.Segment() // revisions 3 to 5
+
+	if got, err := changedRevisions(t, a); err != nil || !slices.Equal(got, []proto.Revision{2, 3, 4, 5, 6}) {
+		t.Errorf("got the changes %v, %v", got, err)
+	}
+	r, err := restore(t, a, replay.Target{})
+	if must(t, err); r.Moment.Revision != 6 || len(r.warnings) > 0 {
+		t.Errorf("the latest moment: %+v", r)
+	}
+	damage(t, store, segment.Name, append(read(t, store, segment.Name), 0))
+	_, err = restore(t, a, replay.Target{Revision: 4})
+	wantError(t, err, segment.Name, "try --chain c1-0002")
+}
+
+func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {
+	t.Parallel()
+	key, err := age.GenerateX25519Identity()
+	must(t, err)
+	store := &storetest.Memory{}
+	a, h := archive.Archive{Store: store}, archivetest.New(t, store, 1)
+	h.Base()
+	h.EncryptTo(key.Recipient())
+	puts(h, 1)
+	segment := h.Segment()
+	_, err = restore(t, a, replay.Target{})
+	wantError(t, err, segment.Name, "--identity-file", "--to-revision 1")
+	_, err = changedRevisions(t, a)
+	wantError(t, err, segment.Name, "--identity-file")
+}

@@ -1,0 +1,47 @@
+package replay_test
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"testing"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/replay/archivetest"
+)
+
+// skipping leaves objects out of its listings, as a directory may do with those that are created meanwhile.
+type skipping struct {
+	objectstore.Store
+	names []string
+}
+
+func (s skipping) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
+	return func(yield func(objectstore.Item, error) bool) {
+		for item, err := range s.Store.List(ctx, dir) {
+			if !slices.Contains(s.names, dir+"/"+item.Name) && !yield(item, err) {
+				return
+			}
+		}
+	}
+}
+
+func TestRestore_SegmentsThatAListingSkipsAreNotMissing(t *testing.T) {
+	t.Parallel()
+	store := skipping{Store: &storetest.Memory{}}
+	h := archivetest.New(t, store, 1)
+	h.Base()
+	for _, skipped := range []bool{false, true, true, false, true, false} {
+		puts(h, 1)
+		if segment := h.Segment(); skipped {
+			store.names = append(store.names, segment.Name)
+		}
+	}
+	r, err := restore(t, archive.Archive{Store: store}, replay.Target{})
+	if must(t, err); r.Moment.Index != h.Moment().Index || len(r.warnings) > 0 {
+		t.Errorf("got %+v, want %+v", r, h.Moment())
+	}
+}

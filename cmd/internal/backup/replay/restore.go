@@ -1,0 +1,140 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+const keyAdvice = "nothing can be restored without the secret key: pass it with --identity-file"
+
+// withKeyAdvice keeps an object that only lacks its key from passing for a lost one.
+func withKeyAdvice(err error) error {
+	if !lacksKey(err) {
+		return err
+	}
+	return fmt.Errorf("%w\n  to read it, pass --identity-file with a file that holds its secret key", err)
+}
+
+// Replayer replays an archive. Its methods build a database at a path that must not exist.
+type Replayer struct {
+	Archive archive.Archive
+	// Phase, if set, is told of each step, and returns what is told how many of the step's bytes are done.
+	Phase func(label string) func(done, total int64)
+	// Warn, if set, is told of what is wrong but does not prevent the result.
+	Warn func(error)
+}
+
+func (r Replayer) phase(label string) func(done, total int64) {
+	if r.Phase == nil {
+		return func(int64, int64) {}
+	}
+	return r.Phase(label)
+}
+
+func (r Replayer) warn(err error) {
+	if r.Warn != nil {
+		r.Warn(err)
+	}
+}
+
+// Result describes a restored database.
+type Result struct {
+	Chain  string         `json:"chain"`
+	Series string         `json:"series"`
+	Base   string         `json:"base"`
+	Moment archive.Moment `json:"moment"`
+	// Open says that the replay ended with the chain, so that the same target may give more once that has grown.
+	Open bool `json:"open"`
+}
+
+// Restore builds the database of a plan's target at path, without syncing it. read, if set, may read it at the end.
+// After an error the file is gone.
+func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*Store) error) (Result, error) {
+	store, from, err := r.openFirst(ctx, p.starts, path, p.target.Revision)
+	if err != nil {
+		return Result{}, p.withoutBase(err)
+	}
+	run := r.newRun(store, from, p.target)
+	err = p.withOtherChain(r.reach(ctx, run), from)
+	if err == nil {
+		err = store.settle(ctx)
+	}
+	if err == nil {
+		err = store.Stop()
+	}
+	if err == nil && read != nil {
+		err = read(store)
+	}
+	if err = errors.Join(err, store.Close()); err != nil {
+		return Result{}, errors.Join(err, removeFile(path))
+	}
+	if len(p.rivals) > 0 {
+		r.warn(fmt.Errorf("%v was taken from chain %s; the backup has another history that does not cover it, in %s",
+			p.target, from.chain.Name, strings.Join(p.rivals, ", ")))
+	}
+	return Result{
+		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, Moment: run.at,
+		Open: !run.reached && p.target.Index == 0,
+	}, nil
+}
+
+// withOtherChain adds to the fault of one chain that another covers the target too.
+func (p Plan) withOtherChain(err error, from start) error {
+	i := slices.IndexFunc(p.starts, func(s start) bool { return s.chain != from.chain })
+	if i < 0 || !archive.Unusable(err) {
+		return err
+	}
+	return fmt.Errorf("%w\n  another chain also covers %v: try --chain %s", err, p.target, p.starts[i].chain.Name)
+}
+
+// withoutBase adds what else can be restored to the errors of all of a plan's bases.
+func (p Plan) withoutBase(err error) error {
+	switch {
+	case !archive.Unusable(err):
+		return err
+	case lacksKey(err):
+		return fmt.Errorf("%w\n  %s", err, keyAdvice)
+	case p.earlier != nil:
+		return withLastMoment(err, p.earlier.chain.Name, p.earlier.To)
+	}
+	return fmt.Errorf("%w\n  no earlier moment can be restored; `troupectl backup list` shows any later bases", err)
+}
+
+// reach replays to the target. A fault beyond a confirmed moment that is the target is only a warning.
+func (r Replayer) reach(ctx context.Context, run *run) error {
+	t, chain := run.target, run.from.chain
+	err := run.replay(ctx, r.phase("Replaying"))
+	if err != nil && !archive.Unusable(err) {
+		return err
+	}
+	crashed := errors.Is(err, errCrashed)
+	if err != nil && (crashed || t.compare(run.checked) > 0 && t.Index != run.at.Index) {
+		if !crashed {
+			return withLastMoment(withKeyAdvice(err), chain.Name, run.checked)
+		}
+		// To find the last moment of a revision, a replay would execute the entry again.
+		return fmt.Errorf("%w\n  the last moment that can be restored is %v: --chain %s --to-index %d", err,
+			run.checked, chain.Name, run.checked.Index)
+	}
+	if err == nil && !run.reached {
+		err = run.from.Fault
+	}
+	run.reached = run.reached || err != nil
+	if err != nil && t.Revision != 0 {
+		r.warn(fmt.Errorf("%w; the keys are complete, but the last changes to leases and users at %v may be missing",
+			err, t))
+	} else if err != nil {
+		r.warn(err)
+	}
+	for _, fault := range shownFaults(chain) {
+		if err == nil || fault.Error() != err.Error() {
+			r.warn(fmt.Errorf("%w; this restore did without it", fault))
+		}
+	}
+	return nil
+}

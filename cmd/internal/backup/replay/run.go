@@ -1,0 +1,143 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+)
+
+// run is one replay from a base.
+type run struct {
+	decoder
+	store *Store
+	// changed, if set, is told of each revision.
+	changed func(Change) error
+
+	// at is the store's moment, and checked the last one that a header has confirmed.
+	at, checked archive.Moment
+	// reached says that the replay has ended at its target, and not at the end of the span.
+	reached bool
+}
+
+func (r Replayer) newRun(store *Store, from start, t Target) *run {
+	at := from.base.Base.At
+	d := decoder{archive: r.Archive, from: from, target: t, membership: store.State().Membership}
+	if starts := from.startsBefore(t); len(starts) > 0 {
+		d.floor = starts[0].base.Base.At.Index
+	}
+	return &run{decoder: d, store: store, at: at, checked: at}
+}
+
+// replay applies the entries up to the target or the end of the span.
+func (r *run) replay(ctx context.Context, progress func(done, total int64)) error {
+	before := r.from.base.Base.LogBytes
+	total := r.logBytes(ctx) - before
+	for c := range r.chunks(ctx) {
+		if c.segment == nil {
+			return c.err
+		}
+		err := r.apply(ctx, c)
+		switch {
+		case errors.Is(err, errHalted):
+			r.reached = true
+			return nil
+		case errors.Is(err, errCrashed):
+			return unreplayable(c.segment.Name, err)
+		case err != nil:
+			return err
+		}
+		if err := cmp.Or(r.check(c.segment), c.err); err != nil {
+			return err
+		}
+		r.reached = c.reached
+		done := max(c.segment.Segment.LogBytes-before, 0)
+		progress(done, max(done, total))
+	}
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	if !r.reached && (r.at.Index < r.from.To.Index || r.at.Revision < r.from.To.Revision) {
+		return altered(archive.SegmentName(r.from.chain.Name, r.from.Last), fmt.Sprint("it does not reach ", r.from.To))
+	}
+	return nil
+}
+
+// logBytes returns LogBytes of the segment that holds the target. It is only for showing progress.
+func (r *run) logBytes(ctx context.Context) (bytes int64) {
+	first := r.from.base.Base.Segment + 1
+	sort.Search(int(r.from.Last+1-first), func(i int) bool {
+		h, err := r.archive.SegmentHeader(ctx, r.from.chain.Name, first+uint64(i))
+		if err != nil {
+			return true
+		}
+		passed := r.target.compare(h.Segment.End) < 0
+		if passed || h.Segment.Number == r.from.Last {
+			bytes = h.Segment.LogBytes
+		}
+		return passed
+	})
+	return bytes
+}
+
+// check compares the revision with the End of a segment, if the store is there.
+func (r *run) check(segment *archive.Header) error {
+	end := segment.Segment.End
+	if end.Index != r.at.Index {
+		return nil
+	}
+	if end.Revision != r.at.Revision {
+		return unreplayable(segment.Name, fmt.Errorf("after entry %d the cluster had revision %d, and the replay has %d",
+			end.Index, end.Revision, r.at.Revision))
+	}
+	r.checked = end
+	if r.target.Time.IsZero() || !r.late(end.Time) {
+		r.at = end
+	}
+	return nil
+}
+
+// apply executes a chunk. An entry raises the revision by at most one, so a batch with no more entries than revisions
+// are left cannot pass the target. At the target each entry goes alone, and the store drops the one that passes it.
+func (r *run) apply(ctx context.Context, c chunk) error {
+	for commands, details := c.commands, c.details; len(commands) > 0; {
+		n := len(commands)
+		if r.target.Revision != 0 {
+			left := r.target.Revision - r.at.Revision
+			n = int(min(proto.Revision(n), max(left, 1)))
+			if left == 0 { // a halted store does not finish a compaction
+				if err := r.store.settle(ctx); err != nil {
+					return err
+				}
+			}
+		}
+		if err := r.execute(ctx, commands[:n], details[:n]); err != nil {
+			return err
+		}
+		commands, details = commands[n:], details[n:]
+	}
+	return nil
+}
+
+func (r *run) execute(ctx context.Context, commands []proto.Command, details []detail) error {
+	last := details[len(details)-1]
+	batch := &proto.Batch{Commands: commands, Membership: last.membership}
+	for _, d := range details {
+		batch.Bytes += d.bytes
+	}
+	var outcomes []outcome
+	if r.changed != nil {
+		outcomes = awaitOutcomes(commands)
+	}
+	events, err := r.store.Apply(ctx, batch)
+	if err != nil {
+		return err
+	}
+	state := r.store.State()
+	r.at = archive.Moment{Index: state.Applied, Revision: state.Revision, Time: last.time}
+	return r.report(commands, details, outcomes, events)
+}

@@ -1,0 +1,48 @@
+package replay
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+)
+
+// Target names a moment by at most one of its fields. The zero value is the latest moment.
+type Target struct {
+	// Time is the moment before the first entry with a later time.
+	Time time.Time
+	// Revision is the last moment with this revision.
+	Revision proto.Revision
+	// Index is the moment after this entry.
+	Index proto.Index
+}
+
+// Latest reports whether no moment is named.
+func (t Target) Latest() bool { return t.Time.IsZero() && t.Revision == 0 && t.Index == 0 }
+
+func (t Target) String() string {
+	switch {
+	case t.Latest():
+		return "the latest moment"
+	case t.Revision != 0:
+		return fmt.Sprint("revision ", t.Revision)
+	case t.Index != 0:
+		return fmt.Sprint("raft index ", t.Index)
+	}
+	return t.Time.UTC().Format(archive.TimeLayout)
+}
+
+// compare is negative if the target is before m, and positive if it is after m. The latest is after every moment.
+func (t Target) compare(m archive.Moment) int {
+	switch {
+	case t.Latest():
+		return 1
+	case t.Revision != 0:
+		return cmp.Compare(t.Revision, m.Revision)
+	case t.Index != 0:
+		return cmp.Compare(t.Index, m.Index)
+	}
+	return t.Time.Truncate(time.Millisecond).Compare(m.Time.Truncate(time.Millisecond)) // as times are shown
+}

@@ -1,0 +1,125 @@
+package snapshotactor
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+const (
+	timeLayout   = "20060102T150405Z"
+	nameBytesMax = 100
+	idLength     = 10
+)
+
+var (
+	validID    = regexp.MustCompile(fmt.Sprintf(`^[a-z0-9]{%d}$`, idLength))
+	unsafeName = regexp.MustCompile(`^[.-]|[^\w.-]`)
+)
+
+// series is the backups of one data directory, named MEMBER-TIME-revREVISION-ID-NUMBER.db. The ID is random and lives
+// in the data directory, because a cluster that is bootstrapped again with the same flags has the same member and
+// cluster IDs as the one that was lost.
+type series struct {
+	dir, member, id string
+	files           []file // oldest first, by number: the clock may have jumped
+}
+
+type file struct {
+	name     string
+	taken    time.Time
+	revision proto.Revision
+	number   int64
+}
+
+// openSeries lists the member's backups and removes the temporary files that it left when it last stopped.
+func openSeries(ctx context.Context, c *Config) (*series, error) {
+	id, err := seriesID(ctx, c.SeriesFile)
+	if err != nil {
+		return nil, err
+	}
+	if err := disk.OS().MakeDir(c.Dir); err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &series{dir: c.Dir, id: id, member: unsafeName.ReplaceAllString(c.Name[:min(len(c.Name), nameBytesMax)], "_")}
+	pattern := regexp.QuoteMeta(s.member) + `-(\d{8}T\d{6}Z)-rev(\d+)-` + id + `-(\d{1,18})\.db`
+	complete, partial := regexp.MustCompile(`^`+pattern+`$`), regexp.MustCompile(`^\.`+pattern+`\.\d+\.part$`)
+	for _, entry := range entries {
+		if !entry.Type().IsRegular() {
+			continue
+		}
+		if partial.MatchString(entry.Name()) {
+			_ = os.Remove(filepath.Join(c.Dir, entry.Name())) // tried again before the next backup
+		}
+		if m := complete.FindStringSubmatch(entry.Name()); m != nil {
+			taken, timeErr := time.Parse(timeLayout, m[1])
+			revision, revisionErr := strconv.ParseInt(m[2], 10, 64)
+			number, numberErr := strconv.ParseInt(m[3], 10, 64)
+			if errors.Join(timeErr, revisionErr, numberErr) == nil {
+				s.files = append(s.files, file{m[0], taken, proto.Revision(revision), number})
+			}
+		}
+	}
+	slices.SortFunc(s.files, func(a, b file) int { return cmp.Compare(a.number, b.number) })
+	return s, nil
+}
+
+// seriesID reads the ID. If it is missing or damaged, a new series begins.
+func seriesID(ctx context.Context, path string) (string, error) {
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	id := strings.TrimSpace(string(text))
+	if validID.MatchString(id) {
+		return id, nil
+	}
+	id = strings.ToLower(rand.Text()[:idLength])
+	return id, snapshotfile.Write(ctx, path, func(w io.Writer) error {
+		_, err := io.WriteString(w, id+"\n")
+		return err
+	}, nil)
+}
+
+// newest returns the zero file if there is none.
+func (s *series) newest() file {
+	if len(s.files) == 0 {
+		return file{}
+	}
+	return s.files[len(s.files)-1]
+}
+
+func (s *series) nextPath(taken time.Time, revision proto.Revision) string {
+	return filepath.Join(s.dir, fmt.Sprintf("%s-%s-rev%d-%s-%d.db",
+		s.member, taken.UTC().Format(timeLayout), revision, s.id, s.newest().number+1))
+}
+
+// prune deletes all but the newest keep of the listed files. It spares those ahead of revision, which show that the
+// data directory was rolled back.
+func (s *series) prune(keep int, revision proto.Revision) (err error) {
+	for _, f := range s.files[:max(0, len(s.files)-keep)] {
+		if f.revision <= revision {
+			err = errors.Join(err, os.Remove(filepath.Join(s.dir, f.name)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,183 @@
+package snapshotfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"troupe/cmd/internal/walmatch"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+	"troupe/storeactor"
+)
+
+// WALEntries chooses which entries of a member's WAL a restore applies to that member's database.
+type WALEntries string
+
+// The values of --wal-entries.
+const (
+	// WALAuto applies what is proven to be committed, and refuses if the operator has to choose.
+	WALAuto WALEntries = "auto"
+	// WALAll also applies the entries after the commit index.
+	WALAll WALEntries = "all"
+	// WALCommitted drops the entries after the commit index.
+	WALCommitted WALEntries = "committed"
+	// WALNone does not read the WAL.
+	WALNone WALEntries = "none"
+)
+
+const withoutWAL = "--wal-entries=none restores the database alone, and loses the writes that only the WAL holds"
+
+// SourceWAL describes what a restore took from the WAL of the member whose database it restored.
+type SourceWAL struct {
+	// Dir is empty if no WAL was used.
+	Dir string `json:"dir,omitempty"`
+	// Applied and Dropped count requests that the database lacked.
+	Applied int `json:"applied"`
+	Dropped int `json:"dropped"`
+	// Warning says which acknowledged writes may be missing.
+	Warning string `json:"warning,omitempty"`
+}
+
+func (o *RestoreOptions) checkWALOptions() error {
+	switch o.WALEntries {
+	case "", WALAuto, WALAll, WALCommitted:
+		return nil
+	case WALNone:
+		if o.SourceWALDir != "" {
+			return errors.New("--source-wal-dir cannot be used with --wal-entries=none")
+		}
+		return nil
+	}
+	return fmt.Errorf("--wal-entries=%q is not auto, all, committed or none", o.WALEntries)
+}
+
+func (o *RestoreOptions) choseEntries() bool {
+	return o.WALEntries == WALAll || o.WALEntries == WALCommitted
+}
+
+// walBeside returns member/wal for a file in member/snap, if that holds a WAL.
+func walBeside(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	if err != nil || filepath.Base(filepath.Dir(path)) != "snap" {
+		return "", err
+	}
+	dir := filepath.Join(filepath.Dir(filepath.Dir(path)), "wal")
+	if exists, err := raftactor.LogExists(disk.ReadOnly(), dir); !exists {
+		return "", err
+	}
+	return dir, nil
+}
+
+// applySourceWAL brings the copy of a member's database up to date with that member's WAL, which it only reads. It
+// returns nil for a backup, which is complete.
+func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database string, info Info, members int) (
+	*SourceWAL, error) {
+	required := o.choseEntries() || o.SourceWALDir != ""
+	if hasChecksum(info.Bytes) {
+		if required {
+			return nil, errors.New("--source-wal-dir and --wal-entries are for a member's db file, and this is a backup")
+		}
+		return nil, nil
+	}
+	if o.WALEntries == WALNone {
+		return &SourceWAL{Warning: "the WAL was not read: the writes that only it holds are missing"}, nil
+	}
+	dir := o.SourceWALDir
+	if dir == "" {
+		var err error
+		if dir, err = walBeside(source); err != nil {
+			return nil, fmt.Errorf("look for the member's WAL: %w; %s", err, withoutWAL)
+		}
+	}
+	switch {
+	case dir == "" && required:
+		return nil, errors.New("there is no WAL beside the file: copy the whole member directory, or pass --source-wal-dir")
+	case dir == "":
+		return &SourceWAL{Warning: "there is no WAL beside the file. Unless its member stopped cleanly, the last " +
+			"acknowledged writes are only in its WAL: restore again with --source-wal-dir to keep them"}, nil
+	}
+	db, err := storeactor.InspectDatabase(database)
+	if err != nil {
+		return nil, err
+	}
+	state := raftactor.DatabaseState{Index: db.Index, Term: db.Term, Membership: db.Membership}
+	wal, err := readSourceWAL(source, dir, state)
+	if errors.Is(err, raftactor.ErrFileAheadOfLog) && !required {
+		return &SourceWAL{Warning: fmt.Sprintf("the WAL in %s is older than the database and was not used. If the member "+
+			"ran with --wal-dir, restore again with --source-wal-dir to keep its last writes", dir)}, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the WAL in %s cannot be applied: %w. Pass the member's WAL with --source-wal-dir; %s", dir,
+			err, withoutWAL)
+	}
+	return o.applyEntries(ctx, database, dir, wal, state, members)
+}
+
+func readSourceWAL(source, dir string, db raftactor.DatabaseState) (*raftactor.Recovered, error) {
+	wal, err := raftactor.InspectLog(disk.ReadOnly(), dir, db.Index)
+	if damage, ok := errors.AsType[*raftactor.LogDamage](err); ok {
+		return nil, fmt.Errorf("%s is damaged at offset %d (see `troupectl data verify`)", damage.File, damage.Offset)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if db.Index < wal.Start.Index {
+		received := filepath.Join(filepath.Dir(source), walmatch.ReceivedDatabase(wal))
+		if _, err := storeactor.InspectDatabase(received); err == nil {
+			return nil, fmt.Errorf("the member was installing a newer database; restore %s instead", received)
+		}
+	}
+	if err := walmatch.Match(wal, db); err != nil {
+		return nil, err
+	}
+	if walmatch.Overtaken(wal, db) {
+		return nil, raftactor.ErrFileAheadOfLog
+	}
+	return wal, nil
+}
+
+// applyEntries chooses the entries and applies them. The commit index reaches the WAL late, so the last acknowledged
+// writes follow it. A sole voter would commit everything there. Another member cannot tell them from writes that no
+// quorum accepted.
+func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string, wal *raftactor.Recovered,
+	db raftactor.DatabaseState, members int) (*SourceWAL, error) {
+	sole, err := raftactor.SoleVoter(wal, db)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, withoutWAL)
+	}
+	entries := wal.Entries[db.Index-wal.After:]
+	committed := max(proto.Index(wal.HardState.GetCommit()), db.Index) - db.Index
+	all, tail := raftactor.CountRequests(entries), raftactor.CountRequests(entries[committed:])
+	result := &SourceWAL{Dir: dir, Applied: all}
+	switch {
+	case o.WALEntries == WALCommitted:
+		entries, result.Applied, result.Dropped = entries[:committed], all-tail, tail
+	case o.choseEntries():
+	case tail > 0 && !sole:
+		return nil, fmt.Errorf("the WAL in %s holds %d requests after its commit index, and this member alone cannot "+
+			"prove which of them were acknowledged. --wal-entries=all keeps them, including any that timed out; "+
+			"--wal-entries=committed loses them", dir, tail)
+	case all > 0 && members > 1 && o.SourceWALDir == "":
+		// Members that were given the database alone would start with other data at the same index.
+		return nil, fmt.Errorf("the WAL in %s holds %d requests that the database lacks, and all new members must start "+
+			"with the same data. To keep them, give every member a copy of the database and the WAL, and pass "+
+			"--wal-entries=all; %s", dir, all, withoutWAL)
+	}
+	if !sole {
+		result.Warning = "the member was not the only voter, so another one may hold later writes; " +
+			"`troupectl data verify` shows the last index of each"
+	}
+	if result.Applied == 0 {
+		return result, nil
+	}
+	if err := applyWAL(ctx, database, entries); err != nil {
+		return nil, fmt.Errorf("apply the WAL in %s: %w", dir, err)
+	}
+	return result, nil
+}

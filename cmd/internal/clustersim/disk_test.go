@@ -1,0 +1,175 @@
+package clustersim
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"strings"
+	"syscall"
+	"time"
+
+	"troupe/raftactor/disk"
+	"troupe/raftactor/disktest"
+	"troupe/storeactor"
+)
+
+const (
+	dataDir = "/sim"
+	walDir  = dataDir + "/member/wal"
+	snapDir = dataDir + "/member/snap"
+	// databasePath exists on the disk only from the rename of a snapshot until the model database has loaded it.
+	databasePath = snapDir + "/db"
+)
+
+// crashPoint is a place between two disk operations. It does not return if the planned crash is due.
+func (p *process) crashPoint() {
+	if p.crashIn == 0 || !p.w.faulty {
+		return
+	}
+	if p.crashIn--; p.crashIn == 0 {
+		p.w.note("crash between disk operations", p.member)
+		p.exit(!p.w.oneIn(3), p.w.upTo(time.Second))
+		p.w.suspend()
+	}
+}
+
+// waitForDisk is the time that an fsync takes. What was written stays volatile meanwhile.
+func (p *process) waitForDisk() {
+	p.crashPoint()
+	wait := p.w.upTo(p.w.syncTime)
+	if p.w.now() < p.slowUntil {
+		wait += p.syncDelay
+	}
+	p.w.sleep(max(0, p.stalledUntil-p.w.now()) + wait)
+}
+
+func (m *member) slowDown(delay, until time.Duration) { m.syncDelay, m.slowUntil = delay, until }
+
+// fill leaves no space for the WAL, for the database, or for both. The WAL's present segment is preallocated.
+func (p *process) fill(until time.Duration) {
+	which := p.w.random.IntN(4)
+	if which != 0 {
+		p.walFullUntil = until
+	}
+	if which != 1 {
+		p.databaseFullUntil = until
+	}
+}
+
+// meets reports whether a fault that lasts until the given time strikes now, and records the first time it does.
+func (p *process) meets(until time.Duration) bool {
+	if p.w.now() >= until {
+		return false
+	}
+	p.brokenAt = cmp.Or(p.brokenAt, p.w.now())
+	return true
+}
+
+type slowDisk struct {
+	*disktest.Disk
+	p *process
+}
+
+func (d slowDisk) Create(name string) (disk.File, error) {
+	// A .snap file that does not fit is postponed, and does not make the member count as full.
+	if isSnap := strings.HasSuffix(name, ".snap"); isSnap && d.p.w.now() < d.p.walFullUntil ||
+		!isSnap && d.p.meets(d.p.walFullUntil) {
+		d.p.w.note("no space for a file", d.p.member)
+		return nil, &fs.PathError{Op: "create", Path: name, Err: syscall.ENOSPC}
+	}
+	return d.wrap(d.Disk.Create(name))
+}
+
+func (d slowDisk) Open(name string) (disk.File, error) { return d.wrap(d.Disk.Open(name)) }
+
+func (d slowDisk) Rename(from, to string) error {
+	err := d.Disk.Rename(from, to)
+	if err == nil && strings.HasSuffix(to, ".snap") {
+		d.p.checkSnapFile(to)
+	}
+	return err
+}
+
+func (d slowDisk) wrap(f disk.File, err error) (disk.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return slowFile{f, d.p}, nil
+}
+
+func (d slowDisk) SyncDir(dir string, point disk.Point) error {
+	d.p.waitForDisk()
+	err := d.Disk.SyncDir(dir, point)
+	d.p.crashPoint()
+	return err
+}
+
+type slowFile struct {
+	disk.File
+	p *process
+}
+
+func (f slowFile) Sync(point disk.Point) error {
+	f.p.meets(f.p.stalledUntil)
+	f.p.waitForDisk()
+	err := f.File.Sync(point)
+	f.p.crashPoint()
+	return err
+}
+
+func (m *member) databaseOptions() storeactor.ModelOptions {
+	return storeactor.ModelOptions{AtStep: func(step storeactor.ModelStep) error {
+		switch p := m.process; {
+		case step == storeactor.ModelBeforeSync:
+			p.waitForDisk()
+		case step == storeactor.ModelBeforeWrite && p.meets(m.databaseFullUntil):
+			p.w.note("no space for a commit", m)
+			return storeactor.ErrDiskFull
+		default:
+			p.crashPoint()
+		}
+		return nil
+	}}
+}
+
+// openDatabase opens the model database, or the snapshot that was renamed over it.
+func (p *process) openDatabase(string) (storeactor.File, error) {
+	switch renamed, err := p.takeRenamed(p.w.recoveredSnapshot); {
+	case err == nil:
+		p.w.note("install finished by a start", p.member)
+		p.database = renamed
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	}
+	return p.database.WithInstall(func(path string) (*storeactor.ModelFile, error) {
+		d := slowDisk{p.disk, p}
+		if err := errors.Join(d.Rename(path, databasePath), d.SyncDir(snapDir, disk.SnapDir)); err != nil {
+			return nil, err
+		}
+		return p.takeRenamed(func(content []byte) []byte { return content })
+	}), nil
+}
+
+// takeRenamed moves the file at databasePath from the disk into a model, atomically.
+func (p *process) takeRenamed(filter func([]byte) []byte) (*storeactor.ModelFile, error) {
+	content, err := p.disk.ReadFile(databasePath)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(p.disk.Remove(databasePath), p.disk.SyncDir(snapDir, disk.SnapDir)); err != nil {
+		return nil, err
+	}
+	return storeactor.LoadModelFile(filter(content), p.databaseOptions())
+}
+
+func (p *process) inspectSnapshot(path string) (storeactor.SnapshotInfo, error) {
+	content, err := p.disk.ReadFile(path)
+	if err != nil {
+		return storeactor.SnapshotInfo{}, err
+	}
+	model, err := storeactor.LoadModelFile(content, storeactor.ModelOptions{})
+	if err != nil {
+		return storeactor.SnapshotInfo{}, err
+	}
+	return model.Inspect()
+}

@@ -1,0 +1,77 @@
+// Package clustersim simulates clusters of three and five members with their clients, in virtual time. It has no code
+// outside its tests.
+//
+// Each member is node.Assemble on a simulated disk, database and transport; its member actor joins, watches the quorum,
+// hands over and stops as in production. Actor turns, tasks, request handlers and clients are coroutines that run one
+// at a time, so a seed decides everything and replays on any machine, given the same commit and Go version.
+//
+// A run starts a cluster, injects faults under load, heals it and waits for it to recover.
+//
+// Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock, as
+// three users whose access changes meanwhile.
+//
+// With every fifth seed, the cluster is first restored from a backup of a cluster of another size. With every fourth,
+// only disks fail, for 18 s, and the cluster must make progress meanwhile. With every eighth, members have
+// priorities, round trips take up to 600 ms, and one fault of networkPlans lasts or flaps; the cluster must make
+// progress and place its leader. The other seeds mix all faults at random.
+//
+// # Faults
+//
+//   - Links lose, delay, reorder and duplicate messages (proposals are never duplicated), and are cut one or both ways.
+//     All links are slow for a while, with jitter.
+//   - An fsync takes time or stalls, and a power loss drops or tears what was not synced.
+//   - One disk or all are slow, or have no space for the WAL, the database or both. Where only disks fail, the
+//     leader's, a follower's or both are slow, hung or full (see diskPlans), sometimes while all others are slow too.
+//   - Members crash, also between the disk operations of a snapshot install, pause, stop cleanly and hand over
+//     leadership. A member is replaced by an operator, with automatic promotion, or by a standby.
+//   - Followers are told that a peer is down when its process has exited, and falsely about a living leader.
+//
+// # Invariants
+//
+//   - An entry is in the synced WAL of a quorum when it is first applied.
+//   - A term has one leader, all members apply the same log, and their HashKV is equal.
+//   - A member never forgets a term in which it led.
+//   - Every .snap file, and the snapshot record of a stopped member's WAL, names the members at its index.
+//   - Published states, answers and permission decisions match a reference model at the same index.
+//   - The revision that a member serves never decreases, across restarts too.
+//   - The history of reads, writes and multi-key transactions is linearizable. Porcupine searches for an order; if
+//     that takes too many steps, the order of the log is checked instead.
+//   - A watch gets every event once, in order, in whole revisions and before a progress notification that covers it,
+//     or is cancelled as compacted.
+//   - No lease ends before the TTL its holder was told, counted from the request. A lock has one owner.
+//   - A request is applied at most once, and never if it was refused.
+//   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
+//     leases expire.
+//
+// Where only disks fail, and their syncs fit the request timeout:
+//
+//   - With a working majority, no request fails on a member whose disk is neither full nor hung, and a lease that is
+//     being renewed does not end. Full disks alone end no such lease even without that majority.
+//   - A leader is replaced only if its own disk is full, hung, or slower than the others and silent for two election
+//     timeouts, and not by a member that is known to be full or hung. Elections outnumber bad disks by at most one.
+//   - With a working majority, a leader whose disk is full or hung is replaced.
+//
+// On a bad network:
+//
+//   - Writes, reads and renewals succeed on every healthy member that reaches the leader, except around a change of the
+//     leader or of the fault. A lease that is being renewed does not end.
+//   - The healthy voter that reaches most voters, and among those the one of highest priority, comes to lead and stays.
+//     Nobody else is handed leadership for placement, and a dead member causes no transfer.
+//   - A transfer for placement comes at least a minute after any other transfer.
+//
+// TestMutations injects six bugs and requires that the matching checker finds each within 200 seeds.
+//
+// # Limits
+//
+// The gateway (tokens, its permission checks, the Lock service, connections), the HTTP transport with its failure
+// detection and forwarded renewals, and bbolt do not run here. Clocks do not drift. Leaked goroutines, gauges after a
+// stop and memory bounds are not checked. A full disk refuses new files and commits, but never a write to an open WAL
+// segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
+//
+// # Running
+//
+//	just sim-cluster seed=1000 runs=5000
+//	go test ./cmd/internal/clustersim -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
+//	go test ./cmd/internal/clustersim -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
+//	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
+package clustersim

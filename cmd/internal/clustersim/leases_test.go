@@ -1,0 +1,119 @@
+package clustersim
+
+import (
+	"context"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
+)
+
+// lease is what a holder knows, and when the lease really ended. IDs are never reused.
+type lease struct {
+	id int64
+	// promised is the latest expiry that the holder was told, counted from when the member took the request.
+	promised time.Duration
+	ended    time.Duration // 0 while it exists
+	released bool          // the holder has asked to revoke it
+	locked   bool
+	kept     bool // the holder never stops renewing
+}
+
+func (w *world) promise(l *lease, from time.Duration, ttl int64) {
+	l.promised = max(l.promised, from+time.Duration(ttl)*time.Second)
+	w.logf("lease %d is promised until %v", l.id, l.promised)
+	w.checkLease(l)
+}
+
+func (w *world) leaseEnded(l *lease) {
+	if l.ended = w.now(); !l.released {
+		w.count["lease expired"]++
+	}
+	w.checkLease(l)
+}
+
+func (w *world) checkLease(l *lease) {
+	if !l.released && l.ended != 0 && l.ended < l.promised {
+		w.fail(leaseHolds, "lease %d was promised until %v and ended at %v", l.id, l.promised, l.ended)
+	}
+}
+
+// grant returns a new lease, or nil if the request did not succeed in time.
+func (w *world) grant(p *process, ttl int64) *lease {
+	l, asked := &lease{id: int64(len(w.leases) + 1)}, w.now()
+	w.leases = append(w.leases, l)
+	if !w.writeAsRoot(p, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: l.id, TTL: ttl}}) {
+		return nil
+	}
+	w.promise(l, asked, ttl)
+	return l
+}
+
+// lockClient takes a lease, renews it while it competes for the lock, and then revokes or abandons it.
+func (w *world) lockClient() {
+	for ; w.faulty; w.sleep(w.upTo(w.cfg.Election / 2)) {
+		if l := w.grant(w.anyProcess(), max(1, w.random.Int64N(3))); l != nil && w.hold(l) && !w.oneIn(4) {
+			l.released = true
+			w.writeAsRoot(w.anyProcess(), &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: l.id}})
+		}
+	}
+}
+
+// hold renews at one member for as long as that answers, as a keepalive stream does. It returns false if it gave up.
+func (w *world) hold(l *lease) bool {
+	p := w.leader()
+	for n := w.random.IntN(20); n > 0 && w.faulty; n-- {
+		if !l.locked && w.oneIn(4) {
+			w.tryLock(w.anyProcess(), l)
+		}
+		if !w.renewAt(p, l) {
+			if p = w.leader(); !w.oneIn(3) {
+				return false
+			}
+		}
+		w.sleep(w.upTo(w.cfg.Election / 2))
+	}
+	return true
+}
+
+func (w *world) renewAt(p *process, l *lease) bool {
+	return p.call("renewal", w.patience(), func() bool { return p.renew(l) })
+}
+
+func (p *process) renew(l *lease) bool {
+	// Renew waits for apply in real time if it misses the lease. A kept lease is there, and must not wait for a disk.
+	p.await(func() bool {
+		status := p.troupe.Raft.Status()
+		return l.kept && l.ended == 0 || status.Applied >= status.Commit
+	})
+	w, asked := p.w, p.w.now()
+	ttl, err := p.troupe.Leases.Renew(context.Background(), proto.LeaseID(l.id))
+	switch {
+	case err != nil:
+	case ttl > 0:
+		w.count["lease renewed"]++
+		w.promise(l, asked, ttl)
+		return true
+	case l.ended == 0:
+		w.fail(leaseHolds, "%s says that lease %d is gone, but it exists", p.Name, l.id)
+	}
+	return false
+}
+
+func (w *world) tryLock(p *process, l *lease) {
+	owns := func(l *lease) bool { return l.locked && !l.released && w.now() < l.promised }
+	p.call("lock", w.patience(), func() bool {
+		if result := p.write("root", w.compareAndPut("", l.id, lockSlot)); result == nil || !w.txnSucceeded(result) {
+			return false
+		}
+		l.locked = true
+		w.count["lock acquired"]++
+		for _, other := range w.leases {
+			if other != l && owns(other) && owns(l) {
+				w.fail(lockExclusive, "leases %d and %d both hold the lock", l.id, other.id)
+			}
+		}
+		return true
+	})
+}

@@ -1,0 +1,190 @@
+package clustersim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"testing/iotest"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	gproto "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+// membersMax is five founders and one replacement. Member IDs count from 1.
+const membersMax = 6
+
+// link is one direction between two members.
+type link struct {
+	cutUntil time.Duration
+	// refuses says that the sender notices the cut. Otherwise its messages vanish.
+	refuses bool
+	// lastArrival keeps messages in order, except those that are delayed on purpose.
+	lastArrival time.Duration
+	// asked means that the last append or snapshot was the empty append that begins a catch-up from the WAL.
+	asked bool
+}
+
+// noteCatchUp counts how the catch-ups from the WAL go on.
+func (w *world) noteCatchUp(l *link, m *raftpb.Message) {
+	switch kind := m.GetType(); {
+	case kind != raftpb.MsgApp && kind != raftpb.MsgSnap:
+		return
+	case l.asked && kind == raftpb.MsgSnap:
+		w.count["snapshot in place of the WAL"]++
+	case l.asked && len(m.GetEntries()) > 0:
+		w.count["catch-up from the WAL"]++
+	}
+	l.asked = m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) == 0
+}
+
+func (w *world) link(from, to proto.MemberID) *link { return &w.links[from-1][to-1] }
+
+func (w *world) isCut(from, to proto.MemberID) bool { return w.now() < w.link(from, to).cutUntil }
+
+// listener returns the process that accepts a member's messages, or nil.
+func (w *world) listener(id proto.MemberID) *process {
+	if p := w.members[id-1].process; p != nil && !p.dead && p.troupe != nil {
+		return p
+	}
+	return nil
+}
+
+func (p *process) SetMembers(m *proto.Membership) { p.members = m }
+
+func (p *process) Reached(id proto.MemberID) (time.Duration, bool) {
+	w, peer := p.w, p.w.listener(id)
+	if peer == nil {
+		return 0, false
+	}
+	since := w.now() - max(p.startedAt, peer.startedAt, w.link(p.ID, id).cutUntil, w.link(id, p.ID).cutUntil)
+	return max(0, since), since >= 0
+}
+
+func (p *process) Send(messages []*raftpb.Message) {
+	w := p.w
+	for _, m := range messages {
+		to := proto.MemberID(m.GetTo())
+		w.traceMessage(m)
+		w.noteCatchUp(w.link(p.ID, to), m)
+		p.checkTransfer(m)
+		switch peer := w.listener(to); {
+		case p.intercept(m):
+		case m.GetType() == raftpb.MsgSnap:
+			w.spawn(p, func() { p.troupe.Raft.ReportSnapshot(to, p.sendSnapshot(m)) })
+		case peer == nil || w.isCut(p.ID, to) && w.link(p.ID, to).refuses:
+			p.troupe.Raft.ReportUnreachable(to)
+			if m.GetType() == raftpb.MsgProp {
+				w.count["proposal returned"]++
+				p.troupe.Raft.ReportUndelivered(m)
+			}
+		case w.isCut(p.ID, to):
+		case w.glitch():
+			w.count["message lost"]++
+		case m.GetType() == raftpb.MsgProp: // never duplicated; the leader writes to its entries
+			p.transmit(peer, gproto.CloneOf(m))
+		default:
+			if w.glitch() {
+				w.count["message duplicated"]++
+				p.transmit(peer, gproto.CloneOf(m))
+			}
+			p.transmit(peer, m)
+		}
+	}
+}
+
+func (w *world) glitch() bool { return w.chaotic() && w.oneIn(w.glitchOdds) }
+
+// roundTripMax is the slowest network on which the default timeouts must work.
+const roundTripMax = 600 * time.Millisecond
+
+// distance is what a slow network adds to the way of one message. Up to a quarter of it is jitter.
+func (w *world) distance() time.Duration {
+	if w.now() >= w.slowNetworkUntil {
+		return 0
+	}
+	return w.roundTrip/2 - w.upTo(w.roundTrip/8+1)
+}
+
+func (p *process) transmit(peer *process, m *raftpb.Message) {
+	w, l := p.w, p.w.link(p.ID, peer.ID)
+	l.lastArrival = max(l.lastArrival, w.now()+w.upTo(w.latency)+w.distance())
+	arrival := l.lastArrival
+	if w.glitch() {
+		arrival += w.upTo(w.upTo(2 * w.cfg.Election))
+	}
+	p.lastArrival = max(p.lastArrival, arrival)
+	inOrder := l.lastArrival
+	peer.AfterFunc(arrival-w.now(), func() {
+		if peer.members != nil && slices.Contains(peer.members.Removed, p.ID) {
+			p.interrupt(func() { p.expelled(raftactor.ErrRemovedFromCluster) })
+			return
+		}
+		if inOrder < l.lastArrival && l.lastArrival < arrival {
+			w.count["message overtaken"]++
+		}
+		peer.troupe.Raft.Receive(m)
+	})
+}
+
+// sendSnapshot transfers the database and reports whether the sender learns of a success.
+func (p *process) sendSnapshot(m *raftpb.Message) bool {
+	w, to := p.w, proto.MemberID(m.GetTo())
+	snapshot, database, _, err := p.troupe.Raft.Snapshots().Open(context.Background())
+	if err != nil {
+		return false
+	}
+	content, err := io.ReadAll(database)
+	if err := errors.Join(err, database.Close()); err != nil {
+		w.fail(noFailStop, "%s cannot read its snapshot: %v", p.Name, err)
+	}
+	w.sleep(w.upTo(10 * w.latency))
+	peer := w.listener(to)
+	if peer == nil || w.isCut(p.ID, to) {
+		return false
+	}
+	var body io.Reader = bytes.NewReader(content)
+	if w.chaotic() && w.oneIn(7) {
+		w.note("snapshot cut short", peer.member)
+		body = io.MultiReader(io.LimitReader(body, int64(len(content)/2)), iotest.ErrReader(io.ErrUnexpectedEOF))
+	} else if w.chaotic() && w.oneIn(3) {
+		peer.crashIn = 1 + w.random.IntN(16)
+	}
+	done := false
+	w.spawn(peer, func() {
+		offer := &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Snapshot: snapshot}
+		peer.receiving = true
+		err = peer.troupe.Raft.Snapshots().Receive(context.Background(), offer, body)
+		done = true
+	})
+	w.eventually(5*time.Second, func() bool { return done || peer.dead })
+	return done && err == nil && !w.isCut(to, p.ID)
+}
+
+// askLearner fetches a learner's policy. The zero policy stands for a failed request.
+func (p *process) askLearner(m proto.Member, answer func(proto.LearnerPolicy)) {
+	var policy proto.LearnerPolicy
+	if _, reached := p.Reached(m.ID); reached && !p.w.listener(m.ID).paused && !p.w.glitch() {
+		policy = p.w.listener(m.ID).troupe.LearnerPolicy()
+	}
+	p.AfterFunc(p.w.upTo(2*p.w.latency), func() { answer(policy) })
+}
+
+// reportDown tells the witnesses that the suspect's process is gone, whether or not it is.
+func (w *world) reportDown(suspect *process, kind string, witnesses []*member) {
+	for _, m := range witnesses {
+		if p := w.listener(m.ID); p != nil && p.ID != suspect.ID {
+			p.AfterFunc(w.latency+w.upTo(w.latency), func() {
+				if p.troupe.Raft.Status().Leader == suspect.ID {
+					w.note(kind, m)
+				}
+				p.troupe.Raft.ReportDown(suspect.ID)
+			})
+		}
+	}
+}

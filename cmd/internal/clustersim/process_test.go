@@ -1,0 +1,286 @@
+package clustersim
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/cmd/node"
+	lifecycle "troupe/gateway/member"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/disktest"
+	"troupe/storeactor"
+)
+
+// member is a machine: what outlives a process.
+type member struct {
+	proto.Member
+	joiner   bool
+	disk     *disktest.Disk
+	database *storeactor.ModelFile
+	process  *process // the latest, which may be dead
+	// retired is set once the member has learned of its removal; it is not started again.
+	retired bool
+	// stalledUntil blocks every fsync until then.
+	stalledUntil time.Duration
+	// syncDelay is added to every fsync until slowUntil.
+	syncDelay, slowUntil time.Duration
+	// No file can be created until walFullUntil, and the database commits nothing until databaseFullUntil.
+	walFullUntil, databaseFullUntil time.Duration
+	// fault is this member's part of a diskPlan, and brokenAt when it first met its full or hung disk.
+	fault    diskFault
+	brokenAt time.Duration
+	// led is the last term in which the member was the leader.
+	led proto.Term
+	// watchFrom is the first revision that this member's watch client has not seen.
+	watchFrom int64
+	// served is the highest revision that the member has published while serving.
+	served proto.Revision
+}
+
+// process is one run of a member's program. It is the dispatcher, clock and transport of its actors.
+type process struct {
+	*member
+	w            *world
+	troupe       *node.Troupe // nil while it opens its data directory
+	startedAt    time.Duration
+	dead, paused bool
+	serving      bool
+	// drained is set when the clients are gone, and stopping when the actors stop.
+	drained, stopping bool
+	// life is the member actor's state after the last turn.
+	life lifecycle.State
+	// deferred holds the timers, messages and tasks that came due during a pause.
+	deferred []func()
+	waiters  []waiter
+	turns    int
+	// calls are the clients' requests that have no answer yet.
+	calls []*call
+	// crashIn counts down the disk operations until a crash; 0 means none is planned.
+	crashIn int
+	// receiving is set from the first byte of a leader's snapshot, and installing from its hand-over to the store.
+	receiving, installing bool
+	checked               *storeactor.State
+	members               *proto.Membership
+	// lastArrival is when the last message sent so far arrives.
+	lastArrival time.Duration
+	// placed is the number of transfers for placement that the checker has seen this process begin.
+	placed float64
+}
+
+type waiter struct {
+	task      *task
+	condition func() bool
+}
+
+// start runs the member's program, unless it is running or retired.
+func (w *world) start(m *member) {
+	if m.retired || m.process != nil && !m.process.dead {
+		return
+	}
+	p := &process{member: m, w: w, startedAt: w.now()}
+	m.process = p
+	w.note("start", m)
+	w.spawn(p, p.main)
+}
+
+// main does what node.Run does, without sockets and gateway.
+func (p *process) main() {
+	w, cfg := p.w, p.w.cfg
+	if cfg.Name = p.Name; p.joiner {
+		cfg.InitialClusterState, cfg.Learner = "existing", w.learner
+	}
+	cfg.LeaderPriority = w.priorities[p.ID-1]
+	var err error
+	p.troupe, err = node.Assemble(cfg, node.Seams{
+		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
+		Random: w.random.Float64, Work: func(job func()) { job() },
+		Fatal:   func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
+		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, m} },
+		Simulation: &node.Simulation{
+			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
+			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
+			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound,
+		},
+	})
+	if err != nil {
+		w.fail(noFailStop, "%s does not start: %v", p.Name, err)
+		return
+	}
+	life := p.troupe.Member
+	if life.Begin(p); life.AwaitServing(context.Background()) && !p.drained {
+		p.serving = true
+		w.spawn(p, p.watch)
+	}
+	outcome := life.AwaitStopped(context.Background())
+	p.stopping = true
+	if err := errors.Join(outcome.Failure, p.troupe.Stop(context.Background())); err != nil {
+		w.fail(noFailStop, "%s does not stop: %v", p.Name, err)
+	}
+	w.note("clean stop", p.member)
+	p.exit(false, w.upTo(time.Second))
+}
+
+// GoAway implements the member actor's Clients, which take a while to leave.
+func (p *process) GoAway(context.Context) { p.w.sleep(p.w.upTo(100 * time.Millisecond)) }
+
+// Stop implements the member actor's Clients.
+func (p *process) Stop(context.Context) error {
+	p.serving, p.drained = false, true
+	return nil
+}
+
+func (p *process) propose(r *pb.InternalRaftRequest) (*proto.Result, error) {
+	return ask(p, func(answer actors.Reply[*proto.Result]) error { return p.troupe.Raft.ProposeTo(r, answer) })
+}
+
+func (p *process) expelled(err error) {
+	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !slices.Contains(p.w.membership().Removed, p.ID) {
+		p.w.fail(noFailStop, "%s was expelled: %v", p.Name, err)
+	}
+	p.retired = true
+	p.troupe.Member.Fail(err)
+}
+
+// stop signals the process. It runs in a task of p.
+func (p *process) stop() {
+	if p.troupe != nil {
+		p.troupe.Member.Shutdown(context.Canceled)
+	}
+}
+
+// exit ends the process wherever its tasks are, and starts the next one after the downtime.
+func (p *process) exit(powerLoss bool, downtime time.Duration) {
+	w := p.w
+	if p.dead {
+		return
+	}
+	p.dead, p.serving = true, false
+	if p.installing {
+		w.note("exit during an install", p.member)
+	}
+	if powerLoss {
+		w.note("power loss", p.member)
+		p.disk.Crash(w.random.Uint64())
+		p.database = p.database.Crash(func(unsynced int) int { return w.random.IntN(unsynced + 1) })
+	} else {
+		w.note("process exit", p.member)
+		p.disk.Kill()
+		p.database = p.database.Kill()
+		w.clock.AfterFunc(p.lastArrival-w.now(), func() { w.reportDown(p, "true report", w.members) })
+	}
+	p.checkWALSnapshot()
+	for _, c := range p.calls {
+		c.release()
+	}
+	p.calls = nil
+	w.clock.AfterFunc(downtime, func() { w.start(p.member) })
+}
+
+// interrupt runs f now, or after the pause, or never if the process is dead.
+func (p *process) interrupt(f func()) {
+	switch {
+	case p.dead:
+	case p.paused:
+		p.deferred = append(p.deferred, f)
+	default:
+		f()
+	}
+}
+
+func (p *process) resume() {
+	deferred := p.deferred
+	p.paused, p.deferred = false, nil
+	for _, f := range deferred {
+		p.interrupt(f)
+	}
+}
+
+func (p *process) Now() time.Time { return p.w.clock.Now() }
+
+func (p *process) AfterFunc(d time.Duration, f func()) func() bool {
+	return p.w.clock.AfterFunc(d, func() { p.interrupt(f) })
+}
+
+func (p *process) Throughput() int { return 1 }
+
+// Schedule runs an actor's turn, now and then late, and the checkers after it.
+func (p *process) Schedule(turn func()) {
+	w := p.w
+	w.spawn(p, func() {
+		if w.faulty && w.oneIn(100) {
+			w.sleep(w.upTo(w.upTo(60 * time.Millisecond)))
+		}
+		turn()
+		p.turns++
+		p.checkPublished()
+		p.waiters = slices.DeleteFunc(p.waiters, func(v waiter) bool {
+			met := v.condition()
+			if met {
+				w.wake(v.task)
+			}
+			return met
+		})
+	})
+}
+
+// Step is called by the product's blocking calls. It waits for the next turn of any actor.
+func (p *process) Step() bool {
+	turns := p.turns
+	p.await(func() bool { return p.turns > turns })
+	return true
+}
+
+// await blocks a task of p until the actors have made the condition true.
+func (p *process) await(condition func() bool) {
+	for !condition() {
+		p.waiters = append(p.waiters, waiter{p.w.current, condition})
+		p.w.suspend()
+	}
+}
+
+// ask makes a request from a task of p and waits for the answer.
+func ask[R *proto.Result | proto.Index | struct{}](p *process, send func(actors.Reply[R]) error) (value R, err error) {
+	done := false
+	if refusal := send(actors.ReplyTo(func(v R, e error) { value, err, done = v, e, true })); refusal != nil {
+		return value, refusal
+	}
+	p.await(func() bool { return done })
+	return value, err
+}
+
+// call is a client's request in progress.
+type call struct {
+	name    string
+	release func() // wakes the client, once
+}
+
+// call runs a handler in p and reports whether it succeeded before the client gave up. The handler goes on regardless.
+func (p *process) call(name string, patience time.Duration, handler func() bool) (ok bool) {
+	w, client, released := p.w, p.w.current, false
+	if !p.serving {
+		w.sleep(10 * time.Millisecond)
+		return false
+	}
+	c := &call{name, func() {
+		if !released {
+			released = true
+			w.wake(client)
+		}
+	}}
+	p.calls = append(p.calls, c)
+	w.spawn(p, func() {
+		ok = p.serving && handler()
+		p.calls = slices.DeleteFunc(p.calls, func(other *call) bool { return other == c })
+		c.release()
+	})
+	cancel := w.clock.AfterFunc(patience, c.release)
+	w.suspend()
+	cancel()
+	return ok
+}

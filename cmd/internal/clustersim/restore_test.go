@@ -1,0 +1,85 @@
+package clustersim
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// restoreInto takes a backup of the running cluster, destroys the cluster, and founds one of another size from the
+// backup. The model, the leases and the clients' history carry over.
+func (w *world) restoreInto(size int) {
+	w.count[fmt.Sprintf("restore of %d into %d members", len(w.founders), size)]++
+	p := w.leader()
+	for range 3 {
+		w.require("a write before the backup", func() bool { return w.writeRegisters(p, "root", w.newPut()) })
+	}
+	w.require("a lease before the backup", func() bool { return w.grant(p, 2) != nil })
+	backup, state := p.backup(), w.head().model
+	for _, old := range w.processes() {
+		old.retired = true
+		old.exit(true, 0)
+	}
+	w.sleep(time.Second)
+	w.found(size)
+	for range size {
+		w.log = append(w.log, &entry{model: state, appliedAt: w.tick(), before: w.membership(), after: w.membership()})
+	}
+	for _, m := range w.members[:size] {
+		if err := w.restore(m, backup); err != nil {
+			w.fail(noFailStop, "%s cannot be restored: %v", m.Name, err)
+		}
+	}
+	w.startFounders()
+}
+
+func (p *process) backup() (content []byte) {
+	p.w.require("a backup", func() bool {
+		return p.call("backup", time.Minute, func() bool {
+			_, database, _, err := p.troupe.Raft.Snapshots().Open(context.Background())
+			if err != nil {
+				return false
+			}
+			content, err = io.ReadAll(database)
+			return errors.Join(err, database.Close()) == nil
+		})
+	})
+	return content
+}
+
+// restore writes a member's data directory. Like etcdutl, it replaces the members and the position in the database,
+// and leaves the database's record of the old voters.
+func (w *world) restore(m *member, backup []byte) error {
+	if err := m.disk.MakeDir(snapDir); err != nil {
+		return err
+	}
+	meta := raftactor.LogMeta{Member: m.ID, Cluster: 1}
+	start, writes, err := raftactor.CreateRestoredLog(m.disk, walDir, snapDir, meta, slices.Clone(w.founders))
+	if err != nil {
+		return err
+	}
+	image := bytes.Join(slices.DeleteFunc(slices.Collect(bytes.Lines(backup)), func(line []byte) bool {
+		return bytes.HasPrefix(line, []byte(proto.BucketMembers+" "))
+	}), nil)
+	put := func(bucket proto.Bucket, key, value []byte) {
+		image = fmt.Appendf(image, "%s %x=%x\n", bucket, key, value)
+	}
+	for _, write := range writes {
+		if write.Bucket == proto.BucketMembers {
+			put(write.Bucket, write.Key, write.Value)
+		}
+	}
+	put(proto.BucketMeta, []byte("consistent_index"), binary.BigEndian.AppendUint64(nil, uint64(start.Index)))
+	put(proto.BucketMeta, []byte("term"), binary.BigEndian.AppendUint64(nil, uint64(start.Term)))
+	m.database, err = storeactor.LoadModelFile(image, m.databaseOptions())
+	return err
+}

@@ -1,0 +1,305 @@
+package clustersim
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash"
+	"hash/fnv"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/actors/actorstest"
+	"troupe/cmd/node"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+	"troupe/raftactor/disktest"
+	"troupe/storeactor"
+)
+
+// faultsPerRun come one and a half election timeouts apart on average.
+const faultsPerRun = 7
+
+// world is one run: the cluster, its clients, and what the checkers know.
+type world struct {
+	scheduler
+	bug               mutation
+	cfg               node.Config
+	learner           node.LearnerConfig // of the spare member
+	latency, syncTime time.Duration
+	// One message in glitchOdds is lost, one duplicated, and one delayed.
+	glitchOdds   int
+	segmentBytes int64
+	// restoredSize, if not 0, is the size of the cluster into which the first one is restored before the faults.
+	restoredSize int
+	// disks is nil unless only disks fail in this run.
+	disks *diskRun
+	// network is nil unless the run checks progress and placement on a bad network.
+	network *networkRun
+	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
+	roundTrip, slowNetworkUntil time.Duration
+	priorities                  [membersMax]int
+
+	founders []proto.Member
+	members  []*member // the founders and a spare, by ID
+	links    [membersMax][membersMax]link
+	// faulty is set while faults are injected and clients work.
+	faulty bool
+
+	log            []*entry // by index
+	configurations []*proto.Membership
+	applied        map[uint64]*entry // by request ID
+	refused        map[uint64]error
+	leaders        map[proto.Term]*member
+	highestTerm    proto.Term
+	leases         []*lease
+	operations     []*operation
+	logicalTime    int64
+
+	failure *violation // the first one ends the run
+	count   map[string]int
+	trace   hash.Hash64
+	scratch []byte
+}
+
+type violation struct {
+	invariant invariant
+	at        time.Duration
+	detail    string
+}
+
+func (v *violation) String() string {
+	return fmt.Sprintf("%q violated at %v: %s", v.invariant, v.at, v.detail)
+}
+
+func newWorld(seed uint64, bug mutation) *world {
+	clock := actorstest.NewManualClock()
+	w := &world{
+		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, 0xc1)), clock: clock, began: clock.Now()},
+		bug:       bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
+		applied: map[uint64]*entry{}, refused: map[uint64]error{},
+	}
+	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }
+	w.configure(seed)
+	size := 3
+	if w.oneIn(3) {
+		size = 5
+	}
+	// The kinds of run take turns, so that any runsDefault consecutive seeds have them all.
+	if seed%4 == 0 {
+		w.planDiskRun(diskPlans[seed/4%uint64(len(diskPlans))])
+	}
+	if seed%8 == 6 {
+		w.planNetworkRun(networkPlans[seed/8%uint64(len(networkPlans))])
+	} else if seed%8 == 3 {
+		w.drawPriorities()
+	}
+	if seed%5 == 0 {
+		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
+		size, w.restoredSize = sizes[0], sizes[1]
+	}
+	w.found(size)
+	return w
+}
+
+// restoreSizes are the numbers of members before and after a restore.
+var restoreSizes = [][2]int{{1, 3}, {3, 5}, {5, 3}}
+
+// found makes the machines of a new cluster.
+func (w *world) found(size int) {
+	w.members, w.founders = nil, nil
+	w.log = []*entry{{model: model{revision: 1, compacted: -1, authRevision: 1, hasRole: map[string]bool{}}}}
+	w.leaders, w.highestTerm = map[proto.Term]*member{}, 0
+	for id := 1; id <= size+1; id++ {
+		m := &member{joiner: id > size, disk: disktest.New(w.random.Uint64()), watchFrom: 1}
+		m.ID, m.Name, m.PeerURLs = proto.MemberID(id), fmt.Sprint("m", id), []string{fmt.Sprint("http://127.0.0.1:", id)}
+		m.database = storeactor.NewModelFile(m.databaseOptions())
+		m.disk.SetSegmentBytes(w.segmentBytes)
+		if w.bug == ackBeforeFsync {
+			m.disk.Break(disk.Append)
+		}
+		if w.members = append(w.members, m); !m.joiner {
+			w.founders = append(w.founders, m.Member)
+		}
+	}
+	w.configurations = []*proto.Membership{{Members: w.founders}}
+}
+
+// configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs the WAL
+// or a snapshot.
+func (w *world) configure(seed uint64) {
+	w.latency, w.syncTime, w.glitchOdds = w.upTo(15*time.Millisecond), w.upTo(15*time.Millisecond), 15<<w.random.IntN(6)
+	w.cfg = node.Default()
+	c := &w.cfg
+	c.DataDir, c.MaxWALs, c.MaxSnapshots = dataDir, 2, 2
+	c.Election = time.Duration(5+w.random.IntN(6)) * c.Heartbeat
+	c.SnapshotCount, c.CatchUpEntries = uint64(5+w.random.IntN(40)), uint64(1+w.random.IntN(8))
+	c.WALCatchUpBytes = [7]int64{2: 16 << 10, 5: 1 << 30}[seed%7]
+	c.BatchInterval, c.CompactionBatchLimit = w.upTo(500*time.Millisecond), 2+w.random.IntN(20)
+	c.WatchProgressInterval = time.Second
+	c.PreVote, c.FastFailover, c.StrictReconfigCheck = !w.oneIn(10), !w.oneIn(10), w.oneIn(4)
+	w.learner = []node.LearnerConfig{
+		{Role: proto.LearnerManual},
+		{Role: proto.LearnerAuto, PromoteAfter: c.Election},
+		{Role: proto.LearnerStandby, ReplaceAfter: 2 * c.Election},
+	}[seed%3]
+}
+
+// scenario is the main task of a run.
+func (w *world) scenario() {
+	w.startFounders()
+	if w.disks == nil && w.oneIn(2) {
+		w.setUpAuth()
+	}
+	if w.restoredSize != 0 {
+		w.restoreInto(w.restoredSize)
+	}
+	w.count[fmt.Sprintf("%d members", len(w.founders))]++
+	switch {
+	case w.disks != nil:
+		w.breakDisks()
+	case w.network != nil:
+		w.breakNetwork()
+	default:
+		w.breakAnything()
+	}
+	w.heal()
+	w.checkRecovery()
+	w.checkHistory()
+}
+
+func (w *world) startFounders() {
+	for _, m := range w.members[:len(w.founders)] {
+		w.start(m)
+	}
+	w.requireOfAll("the new cluster serves", func(*process) bool { return true })
+}
+
+// chaotic reports whether faults of every kind are being injected.
+func (w *world) chaotic() bool { return w.faulty && w.disks == nil && w.network == nil }
+
+// breakAnything injects random faults under load.
+func (w *world) breakAnything() {
+	w.faulty = true
+	for _, user := range users {
+		w.spawn(nil, func() { w.registerClient(user) })
+	}
+	w.spawn(nil, w.lockClient)
+	w.spawn(nil, w.lockClient)
+	w.spawn(nil, w.administrator)
+	if w.oneIn(2) || w.learner.Role == proto.LearnerStandby {
+		w.spawn(nil, w.replaceMember)
+	}
+	for range faultsPerRun {
+		w.sleep(w.upTo(3 * w.cfg.Election))
+		w.injectFault()
+	}
+	w.sleep(w.upTo(2 * w.cfg.Election))
+	if w.learner.Role == proto.LearnerStandby {
+		// Healing restarts the member that the standby is to replace. Other faults may still prevent the replacement.
+		w.eventually(5*w.cfg.Election, func() bool { return w.count["standby learner promoted"] > 0 })
+	}
+}
+
+func (w *world) run() {
+	defer w.close()
+	done := false
+	w.spawn(nil, func() {
+		w.scenario()
+		done = true
+	})
+	for !done && w.failure == nil {
+		if w.step(); w.steps > stepsMax {
+			w.fail(liveness, "the run does not end%s", w.describe())
+		}
+	}
+}
+
+func (w *world) fail(broken invariant, format string, args ...any) {
+	if w.failure == nil && !w.ended {
+		w.failure = &violation{broken, w.now(), fmt.Sprintf(format, args...)}
+	}
+}
+
+// tick advances logical time, which also orders what happens at the same virtual time.
+func (w *world) tick() int64 {
+	w.logicalTime++
+	return w.logicalTime
+}
+
+// processes returns the latest process of each member that has been started and is not retired.
+func (w *world) processes() []*process {
+	all := make([]*process, 0, membersMax)
+	for _, m := range w.members {
+		if m.process != nil && !m.retired {
+			all = append(all, m.process)
+		}
+	}
+	return all
+}
+
+func (w *world) anyProcess() *process {
+	all := w.processes()
+	return all[w.random.IntN(len(all))]
+}
+
+// leader returns the process of the member that was elected last.
+func (w *world) leader() *process { return w.leaders[w.highestTerm].process }
+
+func (p *process) leads() bool { return p.serving && p.troupe.Raft.Status().IsLeader() }
+
+func (w *world) describe() string {
+	var text strings.Builder
+	for _, p := range w.processes() {
+		fmt.Fprintf(&text, "\n%s: dead %t, serving %t, watch from %d", p.Name, p.dead, p.serving, p.watchFrom)
+		if p.troupe != nil {
+			fmt.Fprintf(&text, ", %+v", *p.troupe.Raft.Status())
+		}
+		for _, c := range p.calls {
+			fmt.Fprintf(&text, ", unanswered %s", c.name)
+		}
+	}
+	return text.String()
+}
+
+// note counts and logs an event at a member.
+func (w *world) note(event string, m *member) {
+	w.count[event]++
+	w.logf("%s: %s", m.Name, event)
+}
+
+func (w *world) traceMessage(m *raftpb.Message) {
+	w.scratch = w.scratch[:0]
+	for _, n := range [...]uint64{
+		uint64(w.steps), uint64(w.now()), uint64(m.GetType()), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetIndex(),
+	} {
+		w.scratch = binary.AppendUvarint(w.scratch, n)
+	}
+	w.trace.Write(w.scratch)
+	if *verbose {
+		w.logf("m%d > m%d %v term %d index %d commit %d entries %d reject %t", m.GetFrom(), m.GetTo(), m.GetType(),
+			m.GetTerm(), m.GetIndex(), m.GetCommit(), len(m.GetEntries()), m.GetReject())
+	}
+}
+
+func (w *world) logf(format string, args ...any) {
+	if *verbose && !w.ended {
+		fmt.Printf("%9.4f %s\n", w.now().Seconds(), fmt.Sprintf(format, args...))
+	}
+}
+
+func (w *world) logger(name string) zerolog.Logger {
+	if !*verbose {
+		return zerolog.Nop()
+	}
+	return zerolog.New(os.Stdout).With().Str("member", name).Logger().Hook(
+		zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) {
+			if w.ended {
+				e.Discard()
+			}
+		}))
+}

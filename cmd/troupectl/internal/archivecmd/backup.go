@@ -1,0 +1,151 @@
+// Package archivecmd implements `troupectl backup`, which reads continuous backups.
+package archivecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// Command returns the backup command.
+func Command(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "backup", Short: "Inspect a continuous backup, and restore any moment of it", Args: cobra.NoArgs,
+		Long: "Reads what members write to --backup-url. Only import needs a running cluster.\n" +
+			"For snapshot files, use `troupectl snapshot`.",
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(listCommand(e), verifyCommand(e), restoreCommand(e), logCommand(e), exportCommand(e),
+		importCommand(e), keygenCommand(e))
+	return cmd
+}
+
+// source holds the flags that name a backup.
+type source struct{ url, credentialsFile, identityFile, chain string }
+
+func (s *source) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&s.url, "url", "", "The members' --backup-url: a directory or s3://BUCKET/PREFIX (or TROUPE_BACKUP_URL)")
+	f.StringVar(&s.credentialsFile, "credentials-file", "",
+		"Credentials for S3 (or TROUPE_BACKUP_CREDENTIALS_FILE); the default is the AWS_* variables")
+	f.StringVar(&s.identityFile, "identity-file", "", "File with the age secret keys of an encrypted backup")
+	f.StringVar(&s.chain, "chain", "", "Use only the chain with this name")
+	cli.CompleteFlag(cmd, "chain")
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+}
+
+// session is an opened backup.
+type session struct {
+	replay.Replayer
+	chains []*archive.Chain
+	bar    cli.ProgressBar
+}
+
+func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
+	url := cmp.Or(s.url, os.Getenv("TROUPE_BACKUP_URL"))
+	if url == "" {
+		return nil, errors.New("name the backup with --url or TROUPE_BACKUP_URL")
+	}
+	store, err := objectstore.Open(url, objectstore.Options{
+		CredentialsFile: cmp.Or(s.credentialsFile, os.Getenv("TROUPE_BACKUP_CREDENTIALS_FILE")),
+	})
+	if err != nil {
+		return nil, err
+	}
+	a := archive.Archive{Store: store}
+	if s.identityFile != "" {
+		if strings.HasPrefix(strings.ToUpper(s.identityFile), "AGE-SECRET-KEY-") {
+			return nil, errors.New("--identity-file takes the name of a file, not the key")
+		}
+		if a.Identities, err = archive.ReadIdentities(s.identityFile); err != nil {
+			return nil, err
+		}
+	}
+	chains, err := s.readChains(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	bar := cli.NewProgressBar(e.Err)
+	warn := func(err error) {
+		bar.Clear()
+		fmt.Fprintln(e.Err, "Warning:", cli.Lines(err.Error()))
+	}
+	return &session{replay.Replayer{Archive: a, Phase: bar.Phase, Warn: warn}, chains, bar}, nil
+}
+
+func (s *source) readChains(ctx context.Context, a archive.Archive) ([]*archive.Chain, error) {
+	chains, err := a.Chains(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(chains) == 0 {
+		return nil, fmt.Errorf("there is no continuous backup at %s; --url must be the members' --backup-url", a.Store)
+	}
+	if s.chain == "" {
+		return chains, nil
+	}
+	var names []string
+	for _, c := range chains {
+		names = append(names, c.Name)
+	}
+	if i := slices.Index(names, s.chain); i >= 0 {
+		return chains[i : i+1], nil
+	}
+	return nil, fmt.Errorf("%s has no chain %q, only %s", a.Store, s.chain, strings.Join(names, ", "))
+}
+
+// scratch is the directory for a database that is not kept.
+type scratch string
+
+func (s *scratch) addFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar((*string)(s), "temp-dir", "",
+		"Directory with room for a copy of the database, which is not encrypted (default $TMPDIR or /tmp)")
+	cobra.CheckErr(cmd.MarkFlagDirname("temp-dir"))
+}
+
+// use calls f with the path for a database, and removes that afterwards. A closed pipe is no error.
+func (s scratch) use(ctx context.Context, f func(database string) error) error {
+	pipe := make(chan os.Signal, 1)
+	signal.Notify(pipe, syscall.SIGPIPE) // a write then fails, instead of ending the process
+	defer signal.Stop(pipe)
+	dir, err := os.MkdirTemp(string(s), "troupectl-backup-")
+	if err != nil {
+		return fmt.Errorf("%w; choose another --temp-dir", err)
+	}
+	// f may be blocked in a write to a pager, and a second Ctrl-C ends the process.
+	defer context.AfterFunc(ctx, func() { _ = os.RemoveAll(dir) })()
+	if err = f(filepath.Join(dir, "db")); errors.Is(err, errOutputClosed) {
+		err = nil
+	}
+	return errors.Join(err, os.RemoveAll(dir))
+}
+
+var errOutputClosed = errors.New("the output was closed")
+
+// written tells a closed output from other errors of a write, and from a broken connection to the store.
+func written(err error) error {
+	if errors.Is(err, syscall.EPIPE) {
+		return errOutputClosed
+	}
+	return err
+}
+
+// prefixRange returns the key and range end of the keys with a prefix.
+func prefixRange(prefix string) (key, end []byte) {
+	return []byte(cmp.Or(prefix, "\x00")), []byte(clientv3.GetPrefixRangeEnd(prefix))
+}

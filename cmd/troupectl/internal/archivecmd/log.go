@@ -1,0 +1,174 @@
+package archivecmd
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto"
+)
+
+// logLine has a time, a revision, an operation, a user and a key.
+const logLine = "%-*s  %8v  %-9s  %-8s  %s\n"
+
+type logFlags struct {
+	source
+	temp              scratch
+	from, to          bound
+	deletions, values bool
+	keysMax           int
+}
+
+// logRecord is the change of one key.
+type logRecord struct {
+	Time      time.Time      `json:"time"`
+	Revision  proto.Revision `json:"revision"`
+	Operation string         `json:"operation"`
+	Key       []byte         `json:"key"`
+	User      string         `json:"user"`
+	// Request is put, delete, txn or lease: a revocation or an expiry, which the log does not tell apart.
+	Request string `json:"request"`
+	// Lease is the lease that ended.
+	Lease int64  `json:"lease,omitempty"`
+	Value []byte `json:"value,omitempty"`
+}
+
+func logCommand(e *cli.Env) *cobra.Command {
+	var o logFlags
+	cmd := &cobra.Command{
+		Use: "log PREFIX", Short: "Show when keys changed, and who changed them", Args: cli.Args(1, 1),
+		Long: "Replays the backup and prints each change to the keys with a prefix; \"\" selects all keys.\n" +
+			"To undo the change of revision R, restore or export with --to-revision R-1.\n" +
+			"A lower bound saves time, because the replay begins at a later base.",
+		Example: "  troupectl backup log /config/ --url /backups --from-time 2h --deletions",
+		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, e, args[0]) },
+	}
+	o.addFlags(cmd)
+	o.temp.addFlag(cmd)
+	o.from.addFlags(cmd, "from", "Skip changes before this time", "Skip changes before this revision")
+	o.to.addFlags(cmd, "to", "Stop at this time", "Stop after this revision")
+	f := cmd.Flags()
+	f.BoolVar(&o.deletions, "deletions", false, "Show only deletions")
+	f.BoolVar(&o.values, "values", false, "Show the values that were put")
+	f.IntVar(&o.keysMax, "keys-per-revision", 10, "Count the keys of a revision beyond these; 0 and -w json show all")
+	return cmd
+}
+
+func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
+	from, fromErr := o.from.target(cmd, e.Err)
+	to, toErr := o.to.target(cmd, e.Err)
+	switch {
+	case fromErr != nil || toErr != nil:
+		return errors.Join(fromErr, toErr)
+	case to.Revision != 0 && from.Revision > to.Revision, !to.Time.IsZero() && from.Time.After(to.Time):
+		return errors.New("the lower bound is after the upper bound")
+	case o.keysMax < 0:
+		return errors.New("--keys-per-revision cannot be negative")
+	}
+	s, err := o.open(cmd.Context(), e)
+	if err != nil {
+		return err
+	}
+	defer s.bar.Clear()
+	if !cli.IsTerminal(e.Out) {
+		s.Phase = nil // the bar would run into what a pager or a filter writes
+	}
+	printed := false
+	return o.temp.use(cmd.Context(), func(database string) error {
+		err := s.Changes(cmd.Context(), s.chains, from, to, database, func(c replay.Change) error {
+			records, more, err := o.records(c, []byte(prefix), e.JSON())
+			if err != nil || len(records) == 0 {
+				return err
+			}
+			if s.Phase != nil {
+				s.bar.Clear()
+			}
+			err = o.print(e, records, more, !printed)
+			printed = true
+			return written(err)
+		})
+		if s.bar.Clear(); err == nil && !printed {
+			fmt.Fprintln(e.Err, "No change matches")
+		}
+		return err
+	})
+}
+
+// records returns the keys of a change that are to be shown, and counts the others that match by their kind.
+func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []logRecord, more [2]int, err error) {
+	for _, event := range c.Events {
+		if !bytes.HasPrefix(event.Key, prefix) || o.deletions && event.Kind != proto.EventDelete {
+			continue
+		}
+		if !all && o.keysMax > 0 && len(records) == o.keysMax {
+			more[event.Kind]++
+			continue
+		}
+		r := logRecord{
+			Time: c.Time.UTC(), Revision: c.Revision, Operation: mvccpb.Event_EventType(event.Kind).String(),
+			Key: event.Key, User: c.Request.GetHeader().GetUsername(), Request: "txn",
+		}
+		switch {
+		case c.Request.Put != nil:
+			r.Request = "put"
+		case c.Request.DeleteRange != nil:
+			r.Request = "delete"
+		case c.Request.LeaseRevoke != nil:
+			r.Request, r.Lease = "lease", c.Request.LeaseRevoke.ID
+		}
+		if o.values {
+			var pair mvccpb.KeyValue
+			if err := protobuf.Unmarshal(event.KeyValue, &pair); err != nil {
+				return nil, more, err
+			}
+			r.Value = pair.Value
+		}
+		records = append(records, r)
+	}
+	return records, more, nil
+}
+
+func (o *logFlags) print(e *cli.Env, records []logRecord, more [2]int, first bool) error {
+	if e.JSON() {
+		return cli.PrintEach(e, records, nil)
+	}
+	r := records[0]
+	at, user := localTime(r.Time), cli.Text(cmp.Or(r.User, "-"))
+	return cli.Print(e, r, func(w io.Writer) {
+		if first {
+			fmt.Fprintf(w, logLine, len(at), "TIME", "REVISION", "OPERATION", "USER", "KEY")
+		}
+		for _, r := range records {
+			fmt.Fprintf(w, logLine, len(at), at, r.Revision, r.Operation, user, o.describeKey(e, r))
+		}
+		for kind, n := range more {
+			if n > 0 {
+				fmt.Fprintf(w, logLine, len(at), at, r.Revision, mvccpb.Event_EventType(kind), user,
+					fmt.Sprintf("... and %d more", n))
+			}
+		}
+	})
+}
+
+func (o *logFlags) describeKey(e *cli.Env, r logRecord) string {
+	text := cli.Text(e.Bytes(r.Key))
+	if o.values && r.Operation == "PUT" {
+		text += " = " + cli.Text(e.Bytes(r.Value))
+	}
+	switch r.Request {
+	case "txn":
+		text += "  (transaction)"
+	case "lease":
+		text += fmt.Sprintf("  (lease %x expired or was revoked)", r.Lease)
+	}
+	return text
+}

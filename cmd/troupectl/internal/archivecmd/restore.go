@@ -1,0 +1,136 @@
+package archivecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/snapshot"
+)
+
+// growingFor is how long after its last moment a chain counts as growing. An idle cluster extends it every minute.
+const growingFor = 2 * time.Minute
+
+type restoreFlags struct {
+	source
+	to           bound
+	member       snapshot.RestoreFlags
+	memberFlags  *pflag.FlagSet
+	snapshotFile string
+}
+
+func restoreCommand(e *cli.Env) *cobra.Command {
+	o := restoreFlags{memberFlags: pflag.NewFlagSet("member", pflag.ContinueOnError)}
+	cmd := &cobra.Command{
+		Use: "restore", Short: "Create a data directory or a snapshot file as of a moment", Args: cli.Args(0, 0),
+		Long: "Replays the backup up to a moment, by default the latest, into the data directory of one member of a new\n" +
+			"cluster. Run it for every member with the same moment, --initial-cluster, --initial-cluster-token and\n" +
+			"--bump-revision. Or write a --snapshot-file once, and restore that with `troupectl snapshot restore`.",
+		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --data-dir new.etcd\n" +
+			"  troupectl backup restore --url /backups --to-revision 4711 --snapshot-file before.db",
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, e) },
+	}
+	o.addFlags(cmd)
+	o.to.addTargetFlags(cmd)
+	o.member.Add(o.memberFlags)
+	cmd.Flags().AddFlagSet(o.memberFlags)
+	cmd.Flags().StringVar(&o.snapshotFile, "snapshot-file", "", "Write this new snapshot file, not a data directory")
+	return cmd
+}
+
+func (o *restoreFlags) check(cmd *cobra.Command) error {
+	err := o.member.Check()
+	if !cmd.Flags().Changed("snapshot-file") {
+		return err
+	}
+	if o.snapshotFile == "" || o.snapshotFile == "-" {
+		return errors.New("--snapshot-file needs the name of a file")
+	}
+	o.memberFlags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed {
+			err = fmt.Errorf("--%s is for a data directory: pass it to `troupectl snapshot restore` instead", f.Name)
+		}
+	})
+	return err
+}
+
+func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
+	ctx := cmd.Context()
+	target, err := o.to.target(cmd, e.Err)
+	if err = errors.Join(err, o.check(cmd)); err != nil {
+		return err
+	}
+	s, err := o.open(ctx, e)
+	if err != nil {
+		return err
+	}
+	plan, err := replay.Choose(s.chains, target)
+	if err != nil {
+		return err
+	}
+	if o.snapshotFile != "" {
+		return s.restoreFile(ctx, e, plan, o.snapshotFile)
+	}
+	var result replay.Result
+	several := false
+	r, err := snapshotfile.RestoreFrom(ctx, o.member.RestoreOptions, func(database string, members int) (err error) {
+		several = members > 1
+		if chain, last := plan.End(); several && target.Latest() && time.Since(last.Time) < growingFor {
+			return fmt.Errorf("the backup may still be growing, and all %d members must start with the same data\n"+
+				"  to restore %s, pass this for each: --chain %s --to-index %d", members, describe(last), chain, last.Index)
+		}
+		result, err = s.Restore(ctx, plan, database, nil)
+		return err
+	})
+	if s.bar.Clear(); err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	if several {
+		s.warnOfDifferences(result, o.to.time)
+	}
+	return cli.Print(e, struct {
+		replay.Result
+		snapshotfile.Restored
+	}{result, r}, func(w io.Writer) {
+		printResult(w, result, r.DataDir)
+		snapshot.PrintMember(w, r)
+	})
+}
+
+// warnOfDifferences warns if the same flags could give another member other data.
+func (s *session) warnOfDifferences(r replay.Result, timeText string) {
+	if _, err := time.Parse(time.RFC3339, timeText); r.Open || timeText != "" && err != nil {
+		s.Warn(fmt.Errorf("all members must start with the same data, and these flags may name another moment later or "+
+			"elsewhere; restore the others with --chain %s --to-index %d", r.Chain, r.Moment.Index))
+	}
+}
+
+func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, path string) error {
+	var result replay.Result
+	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
+		result, err = s.Restore(ctx, plan, database, nil)
+		return err
+	}, s.bar.Phase("Saving"))
+	if s.bar.Clear(); err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	return cli.Print(e, struct {
+		replay.Result
+		Path     string            `json:"path"`
+		Snapshot snapshotfile.Info `json:"snapshot"`
+		Revision int64             `json:"revision"`
+	}{result, path, info, info.Revision}, func(w io.Writer) { printResult(w, result, path) })
+}
+
+func printResult(w io.Writer, r replay.Result, into string) {
+	fmt.Fprintf(w, "Restored %s (chain %s, raft index %d) into %s\n", describe(r.Moment), r.Chain, r.Moment.Index,
+		cli.Text(into))
+}

@@ -1,0 +1,159 @@
+// Package membercmd implements the member commands, with etcdctl's flags and output.
+package membercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// Command returns the member command.
+func Command(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "member", Short: "List, add, update, promote and remove members",
+		RunE: func(*cobra.Command, []string) error {
+			return errors.New("member needs one of list, add, update, promote and remove")
+		},
+	}
+	cmd.AddCommand(list(e), add(e), update(e), promote(e), remove(e))
+	return cmd
+}
+
+func list(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list", Short: "Print each member's ID, state, name, peer URLs, client URLs and whether it is a learner",
+		Args: cli.Args(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	consistency := e.Consistency(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		connect, opts, err := consistency()
+		if err != nil {
+			return err
+		}
+		r, err := cli.Call(cmd.Context(), e, connect,
+			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberListResponse, error) {
+				return c.MemberList(ctx, opts...)
+			})
+		if err != nil {
+			return err
+		}
+		return printResponse(e, (*pb.MemberListResponse)(r), func(w io.Writer) { printList(e, w, r.Members) })
+	}
+	return cmd
+}
+
+func add(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "add NAME --peer-urls URLS", Short: "Add a member, and print the variables to start it with",
+		Args: cli.Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	urls := peerURLs(cmd)
+	learner := cmd.Flags().Bool("learner", false, "add it without a vote, so that a mistake cannot cost the quorum")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if args[0] == "" || strings.ContainsAny(args[0], ",=") {
+			return errors.New(`NAME cannot be empty or contain "," or "="`)
+		}
+		r, err := cli.Call(cmd.Context(), e, e.Admin,
+			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberAddResponse, error) {
+				if *learner {
+					return c.MemberAddAsLearner(ctx, *urls)
+				}
+				return c.MemberAdd(ctx, *urls)
+			})
+		if err != nil {
+			return err
+		}
+		return printResponse(e, (*pb.MemberAddResponse)(r), func(w io.Writer) { printAdded(w, args[0], r) })
+	}
+	return cmd
+}
+
+func update(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{Use: "update ID --peer-urls URLS", Short: "Change a member's peer URLs"}
+	urls := peerURLs(cmd)
+	return byID(e, cmd, "updated in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
+		r, err := c.MemberUpdate(ctx, id, *urls)
+		return (*pb.MemberUpdateResponse)(r), err
+	})
+}
+
+func promote(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{Use: "promote ID", Short: "Make a learner a voting member"}
+	return byID(e, cmd, "promoted in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
+		r, err := c.MemberPromote(ctx, id)
+		return (*pb.MemberPromoteResponse)(r), err
+	})
+}
+
+func remove(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{Use: "remove ID", Short: "Remove a member permanently"}
+	return byID(e, cmd, "removed from", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
+		r, err := c.MemberRemove(ctx, id)
+		return (*pb.MemberRemoveResponse)(r), err
+	})
+}
+
+// byID makes cmd apply a change to the member whose ID is its argument.
+func byID(e *cli.Env, cmd *cobra.Command, outcome string,
+	change func(context.Context, *clientv3.Client, uint64) (response, error),
+) *cobra.Command {
+	cmd.Args, cmd.ValidArgsFunction = cli.Args(1, 1), e.Complete(SuggestIDs)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		id, err := strconv.ParseUint(args[0], 16, 64)
+		if err != nil {
+			return fmt.Errorf(`%q is not a member ID; "troupectl member list" shows them in its first column`, args[0])
+		}
+		r, err := cli.Call(cmd.Context(), e, e.Admin,
+			func(ctx context.Context, c *clientv3.Client) (response, error) { return change(ctx, c, id) })
+		if err != nil {
+			return err
+		}
+		return printResponse(e, r, func(w io.Writer) { printOutcome(w, id, outcome, r.GetHeader()) })
+	}
+	return cmd
+}
+
+func peerURLs(cmd *cobra.Command) *[]string {
+	urls := cmd.Flags().StringSlice("peer-urls", nil, "`URLs` at which the other members reach it")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if len(*urls) == 0 {
+			return errors.New("--peer-urls is required, for example --peer-urls=http://HOST:2380")
+		}
+		for _, url := range *urls {
+			if url = strings.TrimSpace(url); !strings.Contains(url, "://") && !strings.HasPrefix(url, "unix:") &&
+				!strings.HasPrefix(url, "unixs:") {
+				return fmt.Errorf("--peer-urls: %q has no scheme; put http:// or https:// before it", url)
+			}
+		}
+		return nil
+	}
+	return urls
+}
+
+// SuggestIDs completes a member ID.
+func SuggestIDs(ctx context.Context, c *clientv3.Client, typed string) (words []string, _ cobra.ShellCompDirective) {
+	r, err := c.MemberList(ctx, clientv3.WithSerializable())
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	for _, m := range r.Members {
+		word := hex(m.ID)
+		if cli.ShellSafe(m.Name) {
+			word = cobra.CompletionWithDesc(word, cmp.Or(m.Name, "unstarted"))
+		}
+		if strings.HasPrefix(word, typed) {
+			words = append(words, word)
+		}
+	}
+	return words, cobra.ShellCompDirectiveDefault
+}

@@ -1,0 +1,105 @@
+package membercmd
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// response is what the responses of the Cluster service have in common.
+type response interface {
+	GetHeader() *pb.ResponseHeader
+	GetMembers() []*pb.Member
+}
+
+// hexResponse is a response with IDs as strings, which survive tools that read JSON numbers as floats.
+type hexResponse struct {
+	Header  hexHeader   `json:"header"`
+	Member  *hexMember  `json:"member,omitempty"`
+	Members []hexMember `json:"members"`
+}
+
+type hexHeader struct {
+	ClusterID string `json:"cluster_id"`
+	MemberID  string `json:"member_id"`
+	*pb.ResponseHeader
+}
+
+type hexMember struct {
+	ID string `json:"ID"`
+	*pb.Member
+}
+
+func hex(id uint64) string { return strconv.FormatUint(id, 16) }
+
+func printResponse(e *cli.Env, r response, text func(io.Writer)) error {
+	if !e.Hex() {
+		return cli.Print(e, r, text)
+	}
+	h := r.GetHeader()
+	view := hexResponse{Header: hexHeader{hex(h.GetClusterId()), hex(h.GetMemberId()), h}}
+	if added, ok := r.(*pb.MemberAddResponse); ok {
+		view.Member = &hexMember{hex(added.Member.GetID()), added.Member}
+	}
+	for _, m := range r.GetMembers() {
+		view.Members = append(view.Members, hexMember{hex(m.ID), m})
+	}
+	return cli.Print(e, view, text)
+}
+
+func printList(e *cli.Env, w io.Writer, members []*pb.Member) {
+	rows := [][]string{{"ID", "STATUS", "NAME", "PEER URLS", "CLIENT URLS", "LEARNER"}}
+	for _, m := range members {
+		state := "started"
+		if m.Name == "" {
+			state = "unstarted"
+		}
+		peers, clients := strings.Join(m.PeerURLs, ","), strings.Join(m.ClientURLs, ",")
+		rows = append(rows, []string{hex(m.ID), state, m.Name, peers, clients, strconv.FormatBool(m.IsLearner)})
+	}
+	if e.Tabular() {
+		cli.Table(w, rows)
+		return
+	}
+	for _, row := range rows[1:] {
+		fmt.Fprintln(w, e.Data(strings.Join(row, ", ")))
+	}
+}
+
+func printOutcome(w io.Writer, id uint64, outcome string, h *pb.ResponseHeader) {
+	fmt.Fprintf(w, "Member %16x %s cluster %16x\n", id, outcome, h.GetClusterId())
+}
+
+func printAdded(w io.Writer, name string, r *clientv3.MemberAddResponse) {
+	outcome := "added to"
+	if r.Member.GetIsLearner() {
+		outcome = "added as learner to"
+	}
+	printOutcome(w, r.Member.GetID(), outcome, r.Header)
+	var cluster []string
+	for _, m := range r.Members {
+		if m.ID == r.Member.GetID() {
+			m.Name = name
+		}
+		for _, peer := range m.PeerURLs {
+			cluster = append(cluster, m.Name+"="+peer)
+		}
+	}
+	fmt.Fprintf(w, `
+ETCD_NAME=%s
+ETCD_INITIAL_CLUSTER=%s
+ETCD_INITIAL_ADVERTISE_PEER_URLS=%s
+ETCD_INITIAL_CLUSTER_STATE="existing"
+`, quote(name), quote(strings.Join(cluster, ",")), quote(strings.Join(r.Member.GetPeerURLs(), ",")))
+}
+
+// quote uses double quotes like etcdctl, but also escapes what a shell would expand between them.
+func quote(s string) string {
+	return strings.NewReplacer("$", `\$`, "`", "\\`").Replace(strconv.Quote(s))
+}

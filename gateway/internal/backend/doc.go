@@ -1,3 +1,0 @@
-// Package backend declares what the gateway needs of the actors behind it. Package gateway exports these types under
-// the same names, so they must stay compatible.
-package backend

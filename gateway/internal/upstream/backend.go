@@ -1,0 +1,206 @@
+package upstream
+
+import (
+	"context"
+	"io"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+	"troupe/watchactor"
+)
+
+// Raft is what the gateway needs of the raft actor. raftactor.Client satisfies it.
+type Raft interface {
+	// Propose carries a request through the log and answers with what apply made of it. It fills the request's header.
+	// Errors are raftactor's (refused, timed out, stopped) or the state machine's (key not found, ...). The request
+	// belongs to raft after the call.
+	Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error)
+	// ReadIndex returns an index that a linearizable read must wait for.
+	ReadIndex(ctx context.Context) (proto.Index, error)
+	// ChangeMembers carries a change of the membership through the log and returns the membership after it. Errors are
+	// raftactor's.
+	ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (*proto.Membership, error)
+	// MoveLeader hands leadership over to a voter and waits until it leads.
+	MoveLeader(ctx context.Context, to proto.MemberID) error
+	// Status is the last published status, never nil.
+	Status() *proto.RaftStatus
+	// NextRequestID returns an id that no other call on any member gets.
+	NextRequestID() proto.RequestID
+}
+
+// Store is what the gateway needs of the store actor; gateway.StoreRoom adapts storeactor.Client. Methods without a
+// context never wait.
+type Store interface {
+	// WaitApplied waits until the published state holds the index.
+	WaitApplied(ctx context.Context, index proto.Index) error
+	// State summarises the published state, for headers, alarms and status.
+	State() State
+	// Range answers a range from the published state, in the caller's goroutine; the body has no header. Errors:
+	// compacted, future revision.
+	Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, error)
+	// RangeChunk reads the next piece of a range; CountFrom counts the keys of a range from one on.
+	RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte, limit int64) (storeactor.RangeChunk, error)
+	CountFrom(r *pb.RangeRequest, from []byte) (int64, error)
+	// NoteRange counts a range that was read in pieces, for the metrics; NoteRead looks whether a read was slow.
+	NoteRange()
+	NoteRead(took time.Duration)
+	// Txn answers a transaction that only reads; the body has no header.
+	Txn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error)
+	// LeaseKeys lists the keys attached to a lease, in order. They are shared and read-only.
+	LeaseKeys(id proto.LeaseID) [][]byte
+	// StorageVersion is the version of the database's schema, empty while it has none.
+	StorageVersion() string
+	// HashKV hashes the history up to a revision, 0 meaning the current one.
+	HashKV(ctx context.Context, revision proto.Revision) (HashKV, error)
+}
+
+// State is a summary of one published state of the store. What it points to is immutable.
+type State struct {
+	// Applied is the last index that the state holds.
+	Applied proto.Index
+	// Revision and Compacted are the current and the compacted revision.
+	Revision, Compacted proto.Revision
+	// Membership is the membership at Applied; nil before the first configuration is known.
+	Membership *proto.Membership
+	// Alarms are the raised alarms, in the order in which they are listed.
+	Alarms []*pb.AlarmMember
+	// AuthEnabled says that the cluster asks for authentication.
+	AuthEnabled bool
+	// Sizes are the sizes of the database behind the store.
+	Sizes Sizes
+}
+
+// HashKV is the hash of a history.
+type HashKV struct {
+	// Hash is the CRC-32C that etcd computes for the same history.
+	Hash uint32
+	// Revision is the revision hashed up to, Compacted the compact revision that was in force, and Current the store's
+	// revision at that time.
+	Revision, Compacted, Current proto.Revision
+}
+
+// Sizes are the sizes of the database behind the store, in bytes.
+type Sizes struct {
+	// Total is the database's size as bbolt counts it.
+	Total int64
+	// InUse is Total without free pages.
+	InUse int64
+	// Projected is the size that the quota is compared with; see storeactor.FileSizes.Projected.
+	Projected int64
+}
+
+// Leases is what the gateway needs of the lease actor.
+type Leases interface {
+	// Renew extends a lease and returns its full time to live in seconds. A lease that does not exist is ttl 0 and no
+	// error or ErrLeaseNotFound of any actor; ErrNotPrimary when this member does not lead.
+	Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err error)
+	// Remaining returns the remaining and the granted time in seconds; ok is false for an unknown lease.
+	Remaining(ctx context.Context, id proto.LeaseID) (seconds, granted int64, ok bool, err error)
+	// ByExpiry returns the ids of all leases, the one that ends first at the front.
+	ByExpiry(ctx context.Context) ([]proto.LeaseID, error)
+}
+
+// Watch is what the gateway needs of the watch actor.
+type Watch interface {
+	// Open starts a stream with no watches. What the streams of an owner hold is bounded together; nil is one of its own.
+	Open(owner *WatchOwner) (WatchStream, error)
+	// Full is not called: the gateway evicts clients by its own budget.
+	Full() bool
+}
+
+// WatchStream is one client's stream of watches. Request is called by one goroutine, Next by one other, Close by
+// either.
+type WatchStream interface {
+	// Request hands over one request of the client, which belongs to the stream afterwards. Refusals arrive as frames. It
+	// waits while too many responses are unread, and fails with the reason why the stream has ended.
+	Request(ctx context.Context, r *pb.WatchRequest) error
+	// Next waits for the next frame, or fails with the reason why the stream has ended.
+	Next(ctx context.Context) (WatchFrame, error)
+	// Lend and GiveBack are not called: the gateway counts unsent frames in its own budget.
+	Lend(bytes int)
+	GiveBack(bytes int)
+	// Close ends the stream and all its watches.
+	Close()
+}
+
+// WatchFrame is one response of a watch stream: a WatchResponse without its header.
+type WatchFrame struct {
+	// WatchID is the watch, or -1 for the whole stream and for refusals.
+	WatchID int64
+	// Revision goes into the header.
+	Revision proto.Revision
+	// Created and Canceled are the response's flags.
+	Created, Canceled bool
+	// CompactRevision tells why a watch ended, or 0.
+	CompactRevision proto.Revision
+	// CancelReason is the text for the client, or empty.
+	CancelReason string
+	// Fragment says that the next frame continues this one.
+	Fragment bool
+	// Events holds the encoded events, each with its tag and length (field 11 of WatchResponse). Shared, read-only.
+	Events [][]byte
+	// Pinned is, in the first fragment of a revision, the size of all of them. The stream holds it until the last.
+	Pinned int
+}
+
+// WatchOwner is what the watch streams of one connection hold together.
+type WatchOwner = watchactor.Owner
+
+// Housekeeping is what the maintenance service needs of the store's database. The Store of a member that keeps one has
+// these methods too; without them the service answers that it is not implemented.
+type Housekeeping interface {
+	// Defragment makes the database as small as what it holds. The caller may leave; the work goes on.
+	Defragment(ctx context.Context) error
+	// Hash hashes everything in the database.
+	Hash(ctx context.Context) (HashKV, error)
+	// Snapshot returns a copy of the database that holds everything acknowledged before the call. The caller closes it.
+	Snapshot(ctx context.Context) (Snapshot, error)
+	// FileStatus tells whether the disk of the database is full. It never waits.
+	FileStatus() storeactor.FileStatus
+}
+
+// Snapshot is a copy of the database that nothing changes any more.
+type Snapshot interface {
+	io.ReaderAt
+	io.Closer
+	// Size is its length in bytes.
+	Size() int64
+}
+
+// Compactions is a Store that says when its compactions are done.
+type Compactions interface {
+	// Compacting returns a channel that is closed when those under way are done, or nil if there are none.
+	Compacting() <-chan struct{}
+}
+
+// QuotaNotes is a Store that is told which requests to raise the alarm are the quota's, so that --quota-auto-disarm
+// leaves alone what an operator raised in this member's name.
+type QuotaNotes interface {
+	// NoteQuotaRaise is told the id of the request; 0 when none was made.
+	NoteQuotaRaise(id proto.RequestID)
+}
+
+// Auth is what the gateway needs to identify callers. *authactor.Client satisfies it.
+type Auth interface {
+	// Policy returns the published users and roles.
+	Policy() *authactor.Policy
+	// Identify returns the holder of a token.
+	Identify(ctx context.Context, token string) (proto.Identity, error)
+	// Login checks a password and returns a token, with the store's revision at the login.
+	Login(ctx context.Context, log authactor.Log, name, password string) (string, proto.Revision, error)
+	// CheckPassword checks a password against the published policy. It needs no quorum.
+	CheckPassword(ctx context.Context, name, password string) (proto.Identity, error)
+	// HashPassword returns the hash of a new password, as an entry carries it.
+	HashPassword(ctx context.Context, password string) (string, error)
+}
+
+// Auditor takes the records of the audit log and never blocks. *audit.Log satisfies it.
+type Auditor interface {
+	Record(audit.Record)
+}

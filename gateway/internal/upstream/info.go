@@ -1,0 +1,24 @@
+package upstream
+
+import (
+	"context"
+	"time"
+
+	"troupe/proto"
+)
+
+// RaftInfo is the part of Raft that needs no permission: it reveals no key and changes nothing.
+type RaftInfo interface {
+	ReadIndex(ctx context.Context) (proto.Index, error)
+	Status() *proto.RaftStatus
+	NextRequestID() proto.RequestID
+}
+
+// StoreInfo is the part of Store that needs no permission.
+type StoreInfo interface {
+	WaitApplied(ctx context.Context, index proto.Index) error
+	State() State
+	StorageVersion() string
+	NoteRange()
+	NoteRead(took time.Duration)
+}

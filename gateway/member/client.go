@@ -1,0 +1,146 @@
+package member
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/gateway/serving"
+	"troupe/proto"
+)
+
+// mailbox bounds each lane. Control holds one end for each task and one message for each timer.
+var mailbox = actors.Bound{Messages: 64, Bytes: 64 << 10}
+
+// Config configures the actor. Serving, Observe, Confirm and the timeouts are required.
+type Config struct {
+	// Serving is where readiness is published.
+	Serving *serving.State
+	// Observe returns the current facts. It must not wait.
+	Observe func() Facts
+	// Confirm returns an index that a quorum has confirmed, or 0 if it can only tell that there is a quorum.
+	Confirm func(context.Context) (proto.Index, error)
+	// PeerApplied reports whether another voter that serves its clients has applied an index; nil means yes.
+	PeerApplied func(context.Context, proto.Index) bool
+	// Tasks are the exported tasks. One that is missing succeeds.
+	Tasks  map[Task]func(context.Context) error
+	Duties []Duty
+
+	Heartbeat, Election, RequestTimeout time.Duration
+	// HideLearner makes the member unhealthy while it is a learner.
+	HideLearner bool
+	// Version is the etcd version that this member implements. If it is empty, PollVersions never runs.
+	Version string
+
+	// ExplainNoLeader, DataDir and WALDir are for log lines.
+	ExplainNoLeader func() string
+	DataDir, WALDir string
+	Log             zerolog.Logger
+	// Metrics may be nil.
+	Metrics prometheus.Registerer
+}
+
+// Clients are the member's client connections. *gateway.Server implements it.
+type Clients interface {
+	// GoAway moves clients to other members, and serves them until they have left or ctx ends.
+	GoAway(ctx context.Context)
+	// Stop refuses new requests and waits for the running ones. It fails if ctx ends first, and cuts them off then.
+	Stop(ctx context.Context) error
+}
+
+// Outcome is how a member's life has ended.
+type Outcome struct {
+	// Failure is nil after a signal or a removal from the cluster.
+	Failure error
+	// StopBegan is when the member turned unready.
+	StopBegan time.Time
+}
+
+// Client is the way to the actor. It is safe for concurrent use, and only the methods with a context wait.
+type Client struct {
+	ref     actors.Ref[message]
+	serving actors.Reply[bool]
+	stopped actors.Reply[Outcome]
+	state   atomic.Uint32
+	// awaited is the index that the monitor follows, or 0.
+	awaited atomic.Uint64
+}
+
+// Spawn starts the actor, which stays in Starting until Begin.
+func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
+	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome]()}
+	if err := c.registerMetrics(cfg.Metrics); err != nil {
+		return nil, err
+	}
+	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
+		Name:     "member",
+		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
+		Behavior: func() actors.Behavior[message] { return newActor(sys, &cfg, c) },
+		Tick:     func(int) message { return observed{} },
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Client) registerMetrics(r prometheus.Registerer) error {
+	for s := Starting; r != nil && s <= Stopped; s++ {
+		if err := r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "troupe_member_state", Help: "1 for the state that the member is in.",
+			ConstLabels: prometheus.Labels{"state": s.String()},
+		}, func() float64 {
+			if c.State() == s {
+				return 1
+			}
+			return 0
+		})); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Begin starts the member's life. Call it once, when its ports are served. clients may be nil.
+func (c *Client) Begin(clients Clients) { _ = c.ref.Tell(actors.Control, begin{clients}) }
+
+// Shutdown stops the member cleanly. signal is the reason for the log, and must not be nil.
+func (c *Client) Shutdown(signal error) { _ = c.ref.Tell(actors.Normal, leave{signal: signal}) }
+
+// Fail stops the member because it cannot go on. Only the first reason for a stop counts.
+func (c *Client) Fail(err error) { _ = c.ref.Tell(actors.Normal, leave{cause: err}) }
+
+// Changed says that leadership or the membership has changed.
+func (c *Client) Changed() { c.ref.Tick() }
+
+// Applied says that the store has published an index. It wakes the actor only for one that it waits for.
+func (c *Client) Applied(index proto.Index) {
+	if awaited := c.awaited.Load(); awaited != 0 && uint64(index) >= awaited && c.awaited.CompareAndSwap(awaited, 0) {
+		c.ref.Tick()
+	}
+}
+
+// State returns the current state.
+func (c *Client) State() State { return State(c.state.Load()) }
+
+// AwaitServing waits until clients are served. It returns false if the stop begins or ctx ends first.
+func (c *Client) AwaitServing(ctx context.Context) bool {
+	served, _ := actors.Await(ctx, c.ref, c.serving)
+	return served
+}
+
+// AwaitStopped waits for Stopped. If ctx or the actor ends first, that is the failure.
+func (c *Client) AwaitStopped(ctx context.Context) Outcome {
+	outcome, err := actors.Await(ctx, c.ref, c.stopped)
+	if err != nil {
+		outcome.Failure = err
+	}
+	return outcome
+}
+
+// Stop ends the actor in whatever state, and cancels its tasks.
+func (c *Client) Stop(ctx context.Context) error { return c.ref.Stop(ctx) }

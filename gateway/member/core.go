@@ -1,0 +1,233 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"troupe/gateway/serving"
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+const (
+	// publishRetryPause follows a refused proposal at start, and publishWarningPause separates the lines about that.
+	publishRetryPause   = 50 * time.Millisecond
+	publishWarningPause = 5 * time.Second
+)
+
+// core is the member's state machine. It reads only the settings of its Config, and never calls its functions.
+type core struct {
+	cfg   *Config
+	state State
+	begun bool
+	// now is the time since the actor started.
+	now     time.Duration
+	facts   Facts
+	running map[Task]bool
+	// readiness is what has been decided, and published what the shell has been given.
+	readiness, published serving.Readiness
+	out                  []effect
+
+	// leaderless counts the ticks of the start that have passed without a leader.
+	leaderless int
+	// publishTerm is the term of the leader that the running Publish relies on, or 0.
+	publishTerm proto.Term
+	warnedAt    time.Duration
+	polled      versionPoll
+	contact     contact
+	lag         lag
+	stop        stopPlan
+}
+
+// handle takes a message and returns its effects, which are valid until the next one.
+func (c *core) handle(now time.Duration, m message) []effect {
+	c.now, c.out = now, c.out[:0]
+	switch m := m.(type) {
+	case observed:
+		c.facts = m.Facts
+		c.readiness.Hidden = c.cfg.HideLearner && m.Raft.Learner
+	case ended:
+		delete(c.running, m.task)
+	}
+	switch c.state {
+	case Starting:
+		c.starting(m)
+	case Joining:
+		c.joining(m)
+	case Serving:
+		c.serving(m)
+	case Degraded:
+		c.degraded(m)
+	case HandingOver:
+		c.handingOver(m)
+	case Draining:
+		c.draining(m)
+	case Stopped:
+	}
+	c.publish()
+	return c.out
+}
+
+func (c *core) starting(m message) {
+	switch m := m.(type) {
+	case begin:
+		c.begun = true
+		c.armTick()
+		if c.stop.leave != (leave{}) {
+			c.leave(c.stop.leave)
+			return
+		}
+		c.beginDuties()
+		c.run(CheckData, 0)
+	case leave:
+		if c.begun {
+			c.leave(m)
+		} else if c.stop.leave == (leave{}) {
+			c.stop.leave = m // the clients that it must drain are not known yet
+		}
+		return
+	case ended:
+		if m.task == CheckData && c.succeeded(m) {
+			c.warnedAt = c.now // an election or a snapshot may cost a healthy start its first attempt
+			c.enter(Joining)
+			c.beginPublish()
+		}
+	}
+	c.awaitLeader(m)
+	c.pollVersions(m)
+}
+
+func (c *core) joining(m message) {
+	switch m := m.(type) {
+	case leave:
+		c.leave(m)
+	case observed:
+		c.followPublish()
+	case due:
+		if m.timer == (timer{taskTimer, Publish}) {
+			c.beginPublish()
+		}
+	case ended:
+		switch {
+		case m.task == Publish:
+			c.endPublish(m.err)
+		case m.task == SettleVersion && c.succeeded(m):
+			c.run(Prepare, 0)
+		case m.task == Prepare && c.succeeded(m):
+			c.readiness.Ready, c.contact = true, contact{term: c.facts.Raft.Term}
+			c.enter(Serving)
+			c.armDuties()
+		}
+	}
+	c.awaitLeader(m)
+	c.pollVersions(m)
+}
+
+func (c *core) serving(m message) {
+	if c.work(m) && c.readiness.Degraded() {
+		c.enter(Degraded)
+	}
+}
+
+func (c *core) degraded(m message) {
+	if c.work(m) && !c.readiness.Degraded() {
+		c.enter(Serving)
+	}
+}
+
+// work is what a ready member does. It reports whether the member stays.
+func (c *core) work(m message) bool {
+	if m, ok := m.(leave); ok {
+		c.leave(m)
+		return false
+	}
+	c.monitor(m)
+	c.runDuties(m)
+	c.pollVersions(m)
+	return true
+}
+
+// succeeded reports whether a task of the start has succeeded, and begins the stop if not.
+func (c *core) succeeded(m ended) bool {
+	if m.err != nil {
+		c.leave(leave{cause: m.err})
+	}
+	return m.err == nil
+}
+
+func (c *core) beginPublish() {
+	c.publishTerm = 0
+	c.run(Publish, 0)
+	c.followPublish()
+}
+
+// followPublish ends an attempt with its term. A forwarded proposal is lost if the leader goes, and would otherwise
+// wait for the request timeout.
+func (c *core) followPublish() {
+	raft := c.facts.Raft
+	if !c.running[Publish] || raft.Leader == 0 {
+		return
+	}
+	if c.publishTerm != 0 && c.publishTerm != raft.Term {
+		c.emit(cancel{Publish, raftactor.ErrTimeoutLeaderFail})
+	}
+	c.publishTerm = raft.Term
+}
+
+// endPublish goes on after a success, and repeats an attempt unless it failed for a reason that time does not change.
+func (c *core) endPublish(err error) {
+	switch {
+	case err == nil:
+		c.run(SettleVersion, 0)
+	case errors.Is(err, raftactor.ErrStopped):
+		c.leave(leave{cause: err})
+	case errors.Is(err, raftactor.ErrInvalidRequest), errors.Is(err, raftactor.ErrRequestTooLarge):
+		c.leave(leave{cause: fmt.Errorf("publish this member's name and URLs to the cluster: %w", err)})
+	default:
+		if c.now-c.warnedAt >= publishWarningPause {
+			c.warnedAt = c.now
+			c.emit(note{noteUnpublished, err})
+		}
+		c.emit(arm{timer{taskTimer, Publish}, publishRetryPause})
+	}
+}
+
+// awaitLeader counts the ticks of a start. A member that finds no leader may never become ready, so it releases the
+// held connections: the health service and Introspect must be able to say so. If it has data, it then serves local
+// calls. It does not earlier, because that data may be older than what it served before the restart.
+func (c *core) awaitLeader(m message) {
+	if !isTick(m) {
+		return
+	}
+	c.armTick()
+	if c.facts.Raft.Leader != 0 {
+		c.leaderless = 0
+	} else if c.leaderless++; c.leaderless >= serving.QuorumLostTicks {
+		c.readiness.Leaderless = true
+		if c.state == Joining && !c.readiness.Alone && !c.facts.SyncingVote && c.facts.MayServeAlone {
+			c.readiness.Alone = true
+			c.emit(note{kind: noteAlone})
+		}
+	}
+}
+
+func (c *core) emit(e effect) { c.out = append(c.out, e) }
+
+func (c *core) enter(s State) {
+	c.state = s
+	c.publish()
+	c.emit(entered{s})
+}
+
+func (c *core) run(task Task, limit time.Duration) {
+	c.running[task] = true
+	c.emit(run{task: task, limit: limit})
+}
+
+func (c *core) publish() {
+	if c.readiness != c.published {
+		c.published = c.readiness
+		c.emit(publish{c.readiness})
+	}
+}

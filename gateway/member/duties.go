@@ -1,0 +1,98 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"troupe/proto"
+	"troupe/proto/etcdversion"
+)
+
+const (
+	// versionPollPause separates two polls of a leader while the term and the membership stay the same. While the cluster
+	// has no version, every member polls with firstVersionPollPause, so that the first leader has the answers at once.
+	versionPollPause      = time.Second
+	firstVersionPollPause = 50 * time.Millisecond
+)
+
+// Duty is background work. Its context ends when the member begins to stop; the stop does not wait for it.
+type Duty struct {
+	// Every is the pause before each run of a leader's duty, which runs only while the member is ready and leads.
+	// If it is 0, the duty is started once, with the member.
+	Every time.Duration
+	Run   func(context.Context)
+}
+
+// versionPoll is the state in which the last poll began.
+type versionPoll struct {
+	term    proto.Term
+	members *proto.Membership
+}
+
+func (c *core) beginDuties() {
+	for i, d := range c.cfg.Duties {
+		if d.Every == 0 {
+			c.run(firstDuty+Task(i), 0)
+		}
+	}
+}
+
+func (c *core) armDuties() {
+	for i := range c.cfg.Duties {
+		c.armDuty(firstDuty + Task(i))
+	}
+}
+
+func (c *core) armDuty(task Task) {
+	if every := c.cfg.Duties[task-firstDuty].Every; every > 0 {
+		c.emit(arm{timer{taskTimer, task}, every})
+	}
+}
+
+func (c *core) runDuties(m message) {
+	switch m := m.(type) {
+	case due:
+		switch {
+		case m.task < firstDuty:
+		case c.facts.Raft.LeaderTerm != 0:
+			c.run(m.task, 0)
+		default:
+			c.armDuty(m.task)
+		}
+	case ended:
+		if m.task >= firstDuty {
+			c.armDuty(m.task)
+		}
+	}
+}
+
+// pollVersions asks the peers for their versions while an answer could change the cluster version.
+func (c *core) pollVersions(m message) {
+	if d, ok := m.(due); ok && d.task == PollVersions {
+		c.polled = versionPoll{}
+	}
+	now := versionPoll{c.facts.Raft.LeaderTerm, c.facts.Members}
+	if !c.begun || c.state > Degraded || c.running[PollVersions] || now.members == nil || c.versionIsFinal() {
+		return
+	}
+	pause := versionPollPause
+	if now.members.ClusterVersion == "" {
+		pause = firstVersionPollPause
+	} else if now.term == 0 {
+		return
+	}
+	if now != c.polled {
+		c.polled = now
+		c.run(PollVersions, 0)
+	} else if e, ok := m.(ended); ok && e.task == PollVersions {
+		c.emit(arm{timer{taskTimer, PollVersions}, pause})
+	}
+}
+
+// versionIsFinal reports whether no answer could change the cluster version: it never exceeds this member's own, and
+// only a downgrade lowers it.
+func (c *core) versionIsFinal() bool {
+	m := c.facts.Members
+	return c.cfg.Version == "" || m.DowngradeTarget == "" &&
+		etcdversion.Of(m.ClusterVersion) == etcdversion.Of(c.cfg.Version)
+}
