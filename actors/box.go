@@ -73,6 +73,7 @@ type boxExtra[M any] struct {
 	done     chan struct{} // made when someone waits for the end, closed then
 	err      error         // why the actor ended, nil for a plain stop
 	timers   *timer[M]
+	jobs     []*job
 	restarts uint64
 	// windowStart and windowCount bound the restarts.
 	windowStart int64
@@ -157,10 +158,12 @@ func (b *box[M]) run() {
 			whole = true
 			return // take has put the actor to sleep under the lock: another run may have begun already
 		}
-		if system {
-			b.invoker.InvokeSystemMessage(m)
-		} else {
+		if !system {
 			b.invoker.InvokeUserMessage(m)
+		} else if p, ok := m.(*jobPanicked); ok {
+			b.failForJob(p)
+		} else {
+			b.invoker.InvokeSystemMessage(m)
 		}
 	}
 	whole = true

@@ -1,14 +1,18 @@
 package actors
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The metrics. Labels are kind and lane, never an instance: depths and counters are summed over the actors of a kind,
-// high-water marks and ages are the greatest of them.
+// The metrics. Labels are kind, lane and a job's name, never an instance: depths and counters are summed over the
+// actors of a kind, high-water marks and ages are the greatest of them.
 var (
 	laneLabels = []string{"kind", "lane"}
 	kindLabels = []string{"kind"}
+	// Prometheus has its own label "job", and would rename ours.
+	jobLabels = []string{"kind", "name"}
 
 	descDepth = prometheus.NewDesc("troupe_actor_mailbox_depth",
 		"Messages that wait in the mailboxes of this kind.", laneLabels, nil)
@@ -45,6 +49,15 @@ var (
 		"Restarts after a panic.", kindLabels, nil)
 	descInstances = prometheus.NewDesc("troupe_actor_instances",
 		"Living actors.", kindLabels, nil)
+
+	descJobsStarted = prometheus.NewDesc("troupe_actor_jobs_started_total",
+		"Jobs started.", jobLabels, nil)
+	descJobsRunning = prometheus.NewDesc("troupe_actor_jobs_running",
+		"Jobs that are running now.", jobLabels, nil)
+	descJobsStuck = prometheus.NewDesc("troupe_actor_jobs_stuck",
+		"Running jobs that have made no progress for longer than they should.", jobLabels, nil)
+	descJobAge = prometheus.NewDesc("troupe_actor_job_age_seconds",
+		"Age of the oldest job that is running now.", jobLabels, nil)
 )
 
 // collector walks the actors at scrape time. Nothing is counted twice for it, and nothing is registered per actor.
@@ -58,6 +71,7 @@ func (collector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range [...]*prometheus.Desc{
 		descDepth, descBytes, descHighWater, descAdmitted, descRejected, descDropped, descCoalesced, descResynced,
 		descWhispered, descAborted, descWait, descTurn, descBusy, descHandled, descTurns, descRestarts, descInstances,
+		descJobsStarted, descJobsRunning, descJobsStuck, descJobAge,
 	} {
 		out <- d
 	}
@@ -67,10 +81,6 @@ func (collector) Describe(out chan<- *prometheus.Desc) {
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	now := c.sys.clock.Now()
 	for _, sums := range c.sys.Picture(0).Kinds {
-		age := 0.0
-		if !sums.BusySince.IsZero() {
-			age = max(now.Sub(sums.BusySince).Seconds(), 0)
-		}
 		gauge := func(d *prometheus.Desc, v float64) {
 			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, sums.Kind)
 		}
@@ -78,7 +88,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), sums.Kind)
 		}
 		gauge(descInstances, float64(sums.Living))
-		gauge(descBusy, age)
+		gauge(descBusy, ageOf(sums.BusySince, now))
 		count(descHandled, sums.Handled)
 		count(descTurns, sums.Turns)
 		count(descRestarts, sums.Restarts)
@@ -86,7 +96,25 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		for i := range sums.Lanes {
 			collectLane(out, &sums.Lanes[i].LaneStats, sums.Kind, sums.Lanes[i].Lane.String())
 		}
+		for _, j := range sums.Jobs {
+			collectJobs(out, j, sums.Kind, now)
+		}
 	}
+}
+
+// ageOf returns seconds, and 0 for the zero time.
+func ageOf(since, now time.Time) float64 {
+	if since.IsZero() {
+		return 0
+	}
+	return max(now.Sub(since).Seconds(), 0)
+}
+
+func collectJobs(out chan<- prometheus.Metric, j JobSums, kind string, now time.Time) {
+	out <- prometheus.MustNewConstMetric(descJobsStarted, prometheus.CounterValue, float64(j.Started), kind, j.Name)
+	out <- prometheus.MustNewConstMetric(descJobsRunning, prometheus.GaugeValue, float64(j.Running), kind, j.Name)
+	out <- prometheus.MustNewConstMetric(descJobsStuck, prometheus.GaugeValue, float64(j.Stuck), kind, j.Name)
+	out <- prometheus.MustNewConstMetric(descJobAge, prometheus.GaugeValue, ageOf(j.Since, now), kind, j.Name)
 }
 
 func collectLane(out chan<- prometheus.Metric, l *LaneStats, labels ...string) {

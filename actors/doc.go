@@ -20,12 +20,12 @@
 //
 // A lane is bounded in messages and in bytes, and its policy says what the sender experiences at the bound:
 //
-//	Reject    ErrFull, at once                          proposals
-//	Block     Offer waits, Tell says ErrFull            handlers that feed a worker
-//	Drop      nothing; the message is gone and counted  peer messages, which raft sends again
-//	Coalesce  merged into the waiting one of its key    renewals of a lease
-//	Resync    one marker in the place of many           event batches, which can be read again
-//	Batch     as Reject; a turn takes all that waits    the log writer's group commit
+//	Reject    ErrFull, at once                           reads of a watch's history, which are tried again
+//	Block     Offer waits, Tell says ErrFull             password checks
+//	Drop      nothing; the message is gone and counted   wake-ups of the member actor
+//	Coalesce  merged into the waiting one of its key     renewals of a lease
+//	Resync    one marker in the place of many            event batches, which can be read again
+//	Batch     as Reject; a turn takes all that waits     proposals, peer messages, the WAL's group commit
 //	Lanes     two of the above, Control before Normal
 //	Follow    nothing; a slow cursor falls off its ring  watch streams; see RingSet
 //
@@ -35,11 +35,16 @@
 //
 // # What waits and what never does
 //
-// Tell, Tick, Retire, After and completing a Reply never wait. Offer, Ref.Stop and Reply.Wait do and belong to
+// Tell, Tick, Retire, timers, Go and completing a Reply never wait. Offer, Ref.Stop and Reply.Wait do, and belong to
 // goroutines that are not actors; an actor that waits for an actor is a deadlock that nobody has met yet. An actor
 // that needs an answer uses ReplyTo with a function that tells it to itself. Spawn waits for Start, which therefore
-// must be short and must not need its spawner. A goroutine that waits for what an actor makes may run its turns
-// meanwhile (Spec.TakeTurn, RunTurn).
+// must be short and must not need its spawner.
+//
+// # Jobs
+//
+// What takes long or may wait is a Job: Self.Go runs it beside the actor, and it ends as one message. An actor starts
+// no goroutine in any other way. The runtime cancels a job when its actor ends, treats its panic as the actor's, and
+// lists it in the statistics with its age. A job that has not called Progress for Job.StuckAfter makes its actor stuck.
 //
 // # Requests
 //
@@ -54,7 +59,8 @@
 //
 // # Time and determinism
 //
-// Behaviours read time from Self.Now and arm Self.After; a regular tick is System.Every with Ref.Tick, which a late
-// actor gets as one message with a count. With actorstest.Stepper as the Dispatcher and actorstest.ManualClock as the
-// Clock everything runs on one goroutine, one turn per step, chosen by a seed.
+// Behaviours read time from Self.Now. Self.Arm sets a timer by name, which replaces an earlier one, and Self.After one
+// without a name. A regular tick is System.Every with Ref.Tick, which a late actor gets as one message with a count.
+// With actorstest.Stepper as the Dispatcher and actorstest.ManualClock as the Clock everything runs on one goroutine,
+// one turn or job per step, chosen by a seed.
 package actors

@@ -112,7 +112,8 @@ func (b *box[M]) start() bool {
 	return true
 }
 
-// clear takes out everything that waits and disarms the timers. With refuse nothing is admitted from then on.
+// clear takes out everything that waits, disarms the timers and cancels the jobs. With refuse nothing is admitted from
+// then on.
 func (b *box[M]) clear(refuse bool) (waiting []M, timers *timer[M]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -121,6 +122,9 @@ func (b *box[M]) clear(refuse bool) (waiting []M, timers *timer[M]) {
 	b.ticks = 0
 	b.deaf = [2]bool{} // the next one has not said yet what will wake it
 	timers = b.takeTimers()
+	for _, j := range b.jobs() {
+		j.cancel(ErrStopped)
+	}
 	waiting = b.empty(Control, nil)
 	if b.normal != nil {
 		waiting = b.empty(Normal, waiting)

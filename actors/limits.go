@@ -58,4 +58,7 @@ const (
 	stuckAfter    = time.Second
 	strainedAfter = 250 * time.Millisecond
 	strainedFill  = 0.5
+
+	// jobStuckAfterDefault is longer than a request to a peer takes to time out, and than one step on a slow disk.
+	jobStuckAfterDefault = 30 * time.Second
 )

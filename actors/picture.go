@@ -15,7 +15,7 @@ const (
 	Calm Condition = iota
 	// Strained has a lane that is half full, or a turn that takes long.
 	Strained
-	// Stuck has been in one turn for longer than any turn should take.
+	// Stuck has been in one turn for longer than any turn should take, or has a job that makes no progress.
 	Stuck
 	// Full has a lane at its bound: senders experience its policy. It may be stuck too.
 	Full
@@ -24,11 +24,11 @@ const (
 // String names the condition as the debug page shows it.
 func (c Condition) String() string { return [...]string{"calm", "strained", "stuck", "full"}[c] }
 
-func conditionOf(fill float64, busy time.Duration) Condition {
+func conditionOf(fill float64, busy time.Duration, jobStuck bool) Condition {
 	switch {
 	case fill >= 1:
 		return Full
-	case busy >= stuckAfter:
+	case busy >= stuckAfter || jobStuck:
 		return Stuck
 	case fill >= strainedFill || busy >= strainedAfter:
 		return Strained
@@ -67,6 +67,8 @@ type KindStats struct {
 	// BusySince and BusyWith are those of the oldest turn that is running; zero when there is none.
 	BusySince time.Time
 	BusyWith  string
+	// Jobs has an element for each name that a job has ever had, sorted by name.
+	Jobs []JobSums
 }
 
 // LaneSums adds up lanes of one kind; HighWater and Bound are the greatest of one mailbox.
@@ -163,6 +165,10 @@ func (b *box[M]) tally(k *KindStats, now int64) urgency {
 		fill, depth := normal.tally(k.lane(Normal), &b.policy.lanes[1])
 		u.fill, u.depth = max(u.fill, fill), u.depth+depth
 	}
+	jobStuck := false
+	for _, j := range b.jobs() {
+		jobStuck = j.tally(k, now) || jobStuck
+	}
 	if busySince = b.busySince; busySince != 0 {
 		busyWith = reflect.TypeOf(b.busyWith)
 	}
@@ -174,7 +180,7 @@ func (b *box[M]) tally(k *KindStats, now int64) urgency {
 			k.BusySince, k.BusyWith = since, b.typeName(busyWith)
 		}
 	}
-	u.condition = conditionOf(u.fill, time.Duration(u.busy))
+	u.condition = conditionOf(u.fill, time.Duration(u.busy), jobStuck)
 	if u.fill >= 1 {
 		k.Full++
 	}

@@ -52,7 +52,7 @@ func (s *System) cut() ([]member, map[*kind]*group) {
 	groups := make(map[*kind]*group, len(s.kinds))
 	for _, k := range s.kinds {
 		g := &group{sums: k.ended}
-		g.sums.Kind, g.sums.Lanes = k.name, slices.Clone(k.ended.Lanes)
+		g.sums.Kind, g.sums.Lanes, g.sums.Jobs = k.name, slices.Clone(k.ended.Lanes), slices.Clone(k.ended.Jobs)
 		groups[k] = g
 	}
 	return append(members, s.members...), groups

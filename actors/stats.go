@@ -2,6 +2,7 @@ package actors
 
 import (
 	"reflect"
+	"slices"
 	"time"
 )
 
@@ -23,6 +24,8 @@ type Stats struct {
 	// BusySince is when the present turn began; zero between turns. BusyWith is the type of its first message.
 	BusySince time.Time
 	BusyWith  string
+	// Jobs are the running jobs, the oldest first.
+	Jobs []JobStats
 	// Retiring says that the actor is being stopped.
 	Retiring bool
 }
@@ -70,7 +73,7 @@ func (s *Stats) Condition(now time.Time) Condition {
 	if !s.BusySince.IsZero() {
 		busy = now.Sub(s.BusySince)
 	}
-	return conditionOf(s.Fill(), busy)
+	return conditionOf(s.Fill(), busy, slices.ContainsFunc(s.Jobs, func(j JobStats) bool { return j.Stuck(now) }))
 }
 
 // Fill is the share of the lane's bound that is taken, in messages or in bytes, whichever is more.
@@ -114,6 +117,9 @@ func (b *box[M]) copyStats(s *Stats) (busySince int64, busyWith reflect.Type) {
 	}
 	if b.extra != nil {
 		s.Restarts = b.extra.restarts
+	}
+	for _, j := range b.jobs() {
+		s.Jobs = append(s.Jobs, j.stats())
 	}
 	b.only.stats(&s.Lanes[0])
 	if b.normal != nil {

@@ -65,19 +65,24 @@ func (b *box[M]) crash(reason any) {
 	panic(reason)
 }
 
-// failed reports a recovered panic: to the Fatal hook if the actor is fail-stop, else to the log.
+// failed reports a recovered panic, and keeps it as the reason of the actor's end.
 func (b *box[M]) failed(reason any, stack []byte) error {
-	err := fmt.Errorf("%w: %s: %v", ErrPanicked, b.name, reason)
+	err := b.report(reason, stack)
 	b.mu.Lock()
 	b.more().err = err
 	b.mu.Unlock()
+	return err
+}
+
+// report gives a recovered panic to the Fatal hook if the actor is fail-stop, else to the log.
+func (b *box[M]) report(reason any, stack []byte) error {
 	if b.panics == FailStop {
 		b.sys.fatal(b.name, reason, stack)
 	} else {
 		b.sys.log.Error().Str("actor", b.name).Str("reason", fmt.Sprint(reason)).Bytes("stack", stack).
 			Msg("actor panicked")
 	}
-	return err
+	return fmt.Errorf("%w: %s: %v", ErrPanicked, b.name, reason)
 }
 
 // loseTurn aborts the messages of the turn that panicked, and everything that waits. It takes both out before it

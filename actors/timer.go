@@ -21,10 +21,11 @@ func (wallClock) Now() time.Time { return time.Now() }
 
 func (wallClock) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }
 
-// timer is one armed Self.After. The mailbox lock guards it.
+// timer is one armed Self.After or Self.Arm. The mailbox lock guards it.
 type timer[M any] struct {
 	b          *box[M]
 	m          M
+	name       string // empty for After
 	cancel     func() bool
 	prev, next *timer[M]
 	armed      bool
@@ -34,13 +35,52 @@ type timer[M any] struct {
 // too: an actor bounds what it arms itself. It goes through Coalesce. A restart or the end of the actor disarms the
 // timer (an Aborter is aborted with ErrStopped). stop disarms it and leaves m to the caller; a message that waits
 // already still arrives, so a message that may be outdated carries a generation.
-func (s Self[M]) After(d time.Duration, m M) (stop func()) {
+func (s Self[M]) After(d time.Duration, m M) (stop func()) { return s.arm("", d, m) }
+
+// Arm is After for a timer with a name, of which the actor has at most one: it replaces a timer of that name that has
+// not fired yet, and drops its message. If d is not positive, m is admitted at once.
+func (s Self[M]) Arm(name string, d time.Duration, m M) {
+	Must(name != "", "a timer of %s lacks its name", s.b.name)
+	s.Disarm(name)
+	s.arm(name, d, m)
+}
+
+// Disarm stops the timer of that name, if there is one. The message of a timer that has fired still arrives.
+func (s Self[M]) Disarm(name string) {
+	if t := s.timer(name); t != nil {
+		t.disarm()
+	}
+}
+
+// Armed reports whether a timer of that name has yet to fire.
+func (s Self[M]) Armed(name string) bool { return s.timer(name) != nil }
+
+func (s Self[M]) timer(name string) *timer[M] {
 	b := s.b
-	t := &timer[M]{b: b, m: m}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.extra == nil || b.generation != s.generation || name == "" {
+		return nil
+	}
+	t := b.extra.timers
+	for t != nil && t.name != name {
+		t = t.next
+	}
+	return t
+}
+
+func (s Self[M]) arm(name string, d time.Duration, m M) (stop func()) {
+	b := s.b
+	t := &timer[M]{b: b, m: m, name: name}
 	b.mu.Lock()
 	if b.generation != s.generation {
 		b.mu.Unlock()
 		abort(m, ErrStopped)
+		return func() {}
+	}
+	if name != "" && d <= 0 {
+		b.admit(Control, m, sizeOf(&b.policy.traits, m), true)
+		b.unlockAndWake()
 		return func() {}
 	}
 	x := b.more()
