@@ -98,7 +98,7 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 		}
 		a.core.Handle(m)
 	}
-	a.promoter.tick(a.lastTick, ticks)
+	a.promoter.tick(self, a.lastTick, ticks)
 	effects := a.core.Advance()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so

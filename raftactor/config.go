@@ -72,7 +72,10 @@ type Config struct {
 	Memory Memory
 	// MaxLearners is --max-learners, equal on all members; negative means none.
 	MaxLearners int
-	// AskLearner tells the leader a learner's role. Without it no learner is promoted automatically.
+	// LearnerPolicy asks a learner for its role, in a job of the leader. It returns the zero policy if the learner did
+	// not give one. Without it or AskLearner no learner is promoted automatically.
+	LearnerPolicy func(ctx context.Context, learner proto.Member) proto.LearnerPolicy
+	// AskLearner replaces LearnerPolicy for a caller that can answer without waiting, such as a simulation.
 	AskLearner AskLearner
 	// PriorityRequest is etcd's feature gate: requests to revoke a lease are still taken when others are refused because
 	// apply is behind, up to twice as far.

@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -25,6 +26,7 @@ type promoter struct {
 	planner  *promotion.Planner
 	core     *raftcore.Core
 	ask      AskLearner
+	policyOf func(context.Context, proto.Member) proto.LearnerPolicy
 	tell     func(raftcore.Message)
 	metrics  *metrics
 	changes  *prometheus.CounterVec
@@ -42,13 +44,13 @@ func newPromoter(cfg *Config, c *raftcore.Core, m *metrics, tell func(raftcore.M
 		}
 	}
 	return &promoter{planner: promotion.New(cfg.TickInterval, cfg.ElectionTicks), core: c, ask: cfg.AskLearner,
-		tell: tell, metrics: m, changes: changes, log: cfg.Logger,
+		policyOf: cfg.LearnerPolicy, tell: tell, metrics: m, changes: changes, log: cfg.Logger,
 		election: time.Duration(cfg.ElectionTicks) * cfg.TickInterval}, nil
 }
 
 // tick runs at the end of a turn in which count ticks have passed.
-func (p *promoter) tick(now time.Time, count int) {
-	if p.ask == nil || count == 0 {
+func (p *promoter) tick(self actors.Self[raftcore.Message], now time.Time, count int) {
+	if p.ask == nil && p.policyOf == nil || count == 0 {
 		return
 	}
 	// Ticks leave out the time for which the process did not run.
@@ -58,8 +60,7 @@ func (p *promoter) tick(now time.Time, count int) {
 	p.lastTick = now
 	d, questions := p.planner.Tick(count, p.core.LearnerView())
 	for _, q := range questions {
-		p.ask(*p.core.Members().Member(q.Member),
-			func(policy proto.LearnerPolicy) { p.tell(&raftcore.LearnerAnswered{Question: q, Policy: policy}) })
+		p.askLearner(self, q)
 	}
 	if d.Action != "" {
 		line := p.log.Info
@@ -70,6 +71,18 @@ func (p *promoter) tick(now time.Time, count int) {
 		p.core.ProposeDecision(d,
 			actors.ReplyTo(func(_ *proto.Result, err error) { p.tell(&raftcore.DecisionEnded{Decision: d, Err: err}) }))
 	}
+}
+
+func (p *promoter) askLearner(self actors.Self[raftcore.Message], q promotion.Question) {
+	learner, policyOf := *p.core.Members().Member(q.Member), p.policyOf
+	if p.ask != nil {
+		p.ask(learner, func(policy proto.LearnerPolicy) { p.tell(&raftcore.LearnerAnswered{Question: q, Policy: policy}) })
+		return
+	}
+	self.Go(actors.Job[raftcore.Message]{Name: "ask learner", StuckAfter: time.Minute + p.election,
+		Run: func(ctx context.Context) raftcore.Message {
+			return &raftcore.LearnerAnswered{Question: q, Policy: policyOf(ctx, learner)}
+		}})
 }
 
 func (p *promoter) onAnswer(m *raftcore.LearnerAnswered) {

@@ -45,15 +45,6 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	return err
 }
 
-// archiveWhenReady saves the first flush the wait for its interval.
-func (t *Troupe) archiveWhenReady(ctx context.Context) {
-	select {
-	case <-t.Serving.WhenReady():
-		t.archive.Flush()
-	case <-ctx.Done():
-	}
-}
-
 // archiveSource implements archiveactor.Source.
 type archiveSource struct {
 	backupSource

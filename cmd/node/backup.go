@@ -10,17 +10,18 @@ import (
 
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/cmd/node/internal/config"
-	"troupe/gateway/member"
 )
 
-// backups publishes the age of the newest backup, and takes new ones once the member is ready.
-func (t *Troupe) backups() member.Duty {
+func (t *Troupe) spawnBackups() (err error) {
 	b := t.cfg.Backup
-	scheduler := snapshotactor.New(snapshotactor.Config{
+	if b.Dir == "" {
+		return nil
+	}
+	t.backups, err = snapshotactor.Spawn(t.System, snapshotactor.Config{
 		Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{t}, Log: t.log,
-		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"),
-	}, t.Registry)
-	return member.Duty{Run: func(ctx context.Context) { scheduler.Run(ctx, t.Serving.WhenReady()) }}
+		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"), Metrics: t.Registry,
+	})
+	return err
 }
 
 // backupSource implements snapshotactor.Source.

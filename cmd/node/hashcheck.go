@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/actors"
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/hashcheck"
@@ -26,18 +27,20 @@ func (t *Troupe) checkHashAtStart(ctx context.Context) error {
 
 // hashChecks are the enabled periodic and compaction checks.
 func (t *Troupe) hashChecks() (duties []member.Duty) {
-	add := func(every time.Duration, check func(context.Context) error) {
-		duties = append(duties, member.Duty{Every: every, Run: func(ctx context.Context) {
+	add := func(name string, every time.Duration, check func(context.Context) error) {
+		run := func(ctx context.Context) {
 			if err := check(ctx); err != nil && ctx.Err() == nil {
 				t.log.Warn().Err(err).Msg("failed to compare the hashes of the members")
 			}
-		}})
+		}
+		// A check waits for the backend's hash job, which shows its own progress.
+		duties = append(duties, member.Duty{Name: name, Every: every, StuckAfter: actors.Never, Run: run})
 	}
 	if t.cfg.CorruptCheckTime > 0 {
-		add(t.cfg.CorruptCheckTime, t.hashChecker().Periodic)
+		add("compare hashes", t.cfg.CorruptCheckTime, t.hashChecker().Periodic)
 	}
 	if t.cfg.CompactHashCheck {
-		add(t.cfg.CompactHashCheckTime, t.hashChecker().Compactions)
+		add("compare compactions", t.cfg.CompactHashCheckTime, t.hashChecker().Compactions)
 	}
 	return duties
 }

@@ -20,17 +20,10 @@ func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
 	return m.t.Meta.Member, m.t.LearnerPolicy()
 }
 
-// learnerAsker asks learners over the peer port.
-func (t *Troupe) learnerAsker() raftactor.AskLearner {
-	if t.transport == nil {
-		return nil
-	}
-	return func(m proto.Member, answer func(proto.LearnerPolicy)) {
-		go func() {
-			policy, _ := t.policyOf(context.Background(), &m) // the zero policy stands for any failure
-			answer(policy)
-		}()
-	}
+// askLearner is raftactor.Config.LearnerPolicy. The zero policy stands for any failure.
+func (t *Troupe) askLearner(ctx context.Context, m proto.Member) proto.LearnerPolicy {
+	policy, _ := t.policyOf(ctx, &m)
+	return policy
 }
 
 // policyOf asks a learner for its policy. Each of its URLs gets an equal share of the time.

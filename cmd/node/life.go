@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
+	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
 	"troupe/gateway/member"
@@ -27,7 +28,7 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 			member.CheckData: t.checkData, member.Publish: t.publish, member.SettleVersion: t.Versions.Settle,
 			member.Prepare: t.prepare, member.HandOver: t.stepDown,
 		},
-		Duties:    t.hashChecks(),
+		Duties: t.hashChecks(), Entered: t.entered,
 		Heartbeat: c.Heartbeat, Election: c.Election, RequestTimeout: config.RequestTimeout(c),
 		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
 		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry,
@@ -39,16 +40,32 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 			t.Versions.Changed()
 			return ctx.Err()
 		}
-		cfg.Duties = append(cfg.Duties, member.Duty{Run: t.tls.client.Watch}, member.Duty{Run: t.tls.peer.Watch})
-	}
-	if c.Backup.Dir != "" {
-		cfg.Duties = append(cfg.Duties, t.backups())
-	}
-	if c.Archive.URL != "" {
-		cfg.Duties = append(cfg.Duties, member.Duty{Run: t.archiveWhenReady})
+		if t.tls.client.HasFiles() || t.tls.peer.HasFiles() {
+			cfg.Duties = append(cfg.Duties,
+				member.Duty{Name: "reload TLS files", Every: certs.PollInterval, Always: true, Run: t.reloadTLS})
+		}
 	}
 	t.Member, err = member.Spawn(t.System, cfg)
 	return err
+}
+
+// entered lets the backups begin when the member is ready, and ends a scheduled one when its stop begins.
+func (t *Troupe) entered(s member.State) {
+	if s == member.Serving && t.archive != nil {
+		t.archive.Flush()
+	}
+	switch {
+	case t.backups == nil:
+	case s == member.Serving:
+		t.backups.Ready()
+	case s == member.HandingOver:
+		t.backups.Retire()
+	}
+}
+
+func (t *Troupe) reloadTLS(context.Context) {
+	t.tls.client.Poll(time.Now())
+	t.tls.peer.Poll(time.Now())
 }
 
 // facts is member.Config.Observe.

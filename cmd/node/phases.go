@@ -19,6 +19,9 @@ func (t *Troupe) phases() []actors.Phase {
 	if t.Member != nil {
 		add("member", time.Second, "starts no task any more", t.Member.Stop)
 	}
+	if t.backups != nil {
+		add("backup", time.Second, "gives up its snapshot of the store", t.backups.Stop)
+	}
 	if t.Care != nil {
 		add("caretaker", time.Second, "asks for nothing more", t.Care.Stop)
 	}

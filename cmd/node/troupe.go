@@ -13,6 +13,7 @@ import (
 	"troupe/authactor"
 	"troupe/authactor/audit"
 	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/gateway/member"
@@ -44,7 +45,8 @@ type Troupe struct {
 	// Meta is the identity of member and cluster.
 	Meta raftactor.LogMeta
 
-	archive   *archiveactor.Client // nil without --backup-url
+	archive   *archiveactor.Client  // nil without --backup-url
+	backups   *snapshotactor.Client // nil without --backup-dir
 	transport *transport.Transport
 	tls       tlsSets
 	tokens    authactor.TokenOptions

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -36,6 +37,7 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 		func() error { return t.spawnVersions(seams.Simulation.peerVersion(versions.Of)) },
 		func() error { return t.spawnMember(versions, seams) },
 		func() error { return t.spawnArchive(f, seams) },
+		t.spawnBackups,
 	} {
 		if err := spawn(); err != nil {
 			return err
@@ -130,10 +132,12 @@ func (t *Troupe) spawnVersions(ofPeer func(*proto.Member) string) (err error) {
 
 func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 	cfg := &t.cfg
+	var askLearner func(context.Context, proto.Member) proto.LearnerPolicy
 	if seams.Simulation == nil {
 		if err := t.newTransport(f.Plan.Members); err != nil {
 			return err
 		}
+		askLearner = t.askLearner
 	}
 	err := t.Raft.Spawn(t.System, seams.Simulation.raftConfig(raftactor.Config{
 		Meta: f.Meta, Disk: seams.Disk, Log: f.Log, SnapDir: f.SnapDir, Recovered: f.Recovered,
@@ -147,7 +151,7 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport,
 		Expelled:       func(err error) { t.Member.Fail(err) },
-		AskLearner:     t.learnerAsker(),
+		LearnerPolicy:  askLearner,
 		LeaderPriority: uint16(cfg.LeaderPriority), Serving: func() bool { return t.Serving.Healthy() },
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
 		QuotaBytes:   config.Quota(cfg),

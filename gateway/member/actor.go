@@ -2,31 +2,30 @@ package member
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"time"
 
 	"troupe/actors"
 )
 
+const stuckMargin = 30 * time.Second
+
 // actor is the shell: it gives messages to the core and executes the effects.
 type actor struct {
-	sys     *actors.System
 	cfg     *Config
 	client  *Client
 	self    actors.Self[message]
 	started time.Time
 	core    core
 	clients Clients
-	cancels map[Task]context.CancelCauseFunc
-	timers  map[timer]func()
 	// serving and stopped are the Client's replies until they are answered.
 	serving actors.Reply[bool]
 	stopped actors.Reply[Outcome]
 }
 
-func newActor(sys *actors.System, cfg *Config, c *Client) *actor {
-	return &actor{sys: sys, cfg: cfg, client: c, core: core{cfg: cfg, running: map[Task]bool{}},
-		cancels: map[Task]context.CancelCauseFunc{}, timers: map[timer]func(){}, serving: c.serving, stopped: c.stopped}
+func newActor(cfg *Config, c *Client) *actor {
+	return &actor{cfg: cfg, client: c, core: core{cfg: cfg, running: map[Task]bool{}},
+		serving: c.serving, stopped: c.stopped}
 }
 
 // Start implements actors.Behavior.
@@ -56,9 +55,6 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 
 // Stop implements actors.Behavior.
 func (a *actor) Stop() {
-	for _, cancel := range a.cancels {
-		cancel(nil)
-	}
 	a.serving.Send(false)
 	a.stopped.Fail(actors.ErrStopped)
 }
@@ -71,12 +67,9 @@ func (a *actor) step(m message) {
 		case run:
 			a.run(e)
 		case cancel:
-			a.cancels[e.task](e.cause)
+			a.self.Cancel(a.jobName(e.task), e.cause)
 		case arm:
-			if disarm := a.timers[e.timer]; disarm != nil {
-				disarm()
-			}
-			a.timers[e.timer] = a.self.After(e.after, due{e.timer})
+			a.self.Arm(fmt.Sprint(e.timer), e.after, due{e.timer})
 		case publish:
 			a.cfg.Serving.Publish(e.Readiness)
 		case shed:
@@ -90,6 +83,9 @@ func (a *actor) step(m message) {
 func (a *actor) enter(s State) {
 	a.client.state.Store(uint32(s))
 	a.cfg.Log.Debug().Stringer("state", s).Msg("the member's state has changed")
+	if a.cfg.Entered != nil {
+		a.cfg.Entered(s)
+	}
 	if s >= Serving {
 		a.serving.Send(s == Serving)
 		a.serving = actors.Reply[bool]{}
@@ -101,20 +97,28 @@ func (a *actor) enter(s State) {
 }
 
 func (a *actor) run(r run) {
-	ctx, cancel := context.WithCancelCause(context.Background())
-	a.cancels[r.task] = cancel
-	disarm := func() bool { return false }
-	if r.limit > 0 {
-		disarm = a.sys.Clock().AfterFunc(r.limit, func() { cancel(context.DeadlineExceeded) })
+	cfg, clients := a.cfg, a.clients
+	a.self.Go(actors.Job[message]{Name: a.jobName(r.task), Timeout: r.limit, StuckAfter: a.stuckAfter(r.task),
+		Run: func(ctx context.Context) message { return execute(ctx, cfg, clients, r) }})
+}
+
+func (a *actor) jobName(task Task) string {
+	if task >= firstDuty {
+		return a.cfg.Duties[task-firstDuty].Name
 	}
-	cfg, clients, ref := a.cfg, a.clients, a.self.Ref()
-	a.sys.Go(func() {
-		end := execute(ctx, cfg, clients, r)
-		disarm()
-		cancel(nil)
-		err := ref.Tell(actors.Control, end)
-		actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "the member lost the end of a task: %v", err)
-	})
+	return jobNames[task]
+}
+
+// stuckAfter is generous for a task that its own timeouts end. The others wait for a quorum, or for a job of the
+// backend, which shows its own progress.
+func (a *actor) stuckAfter(task Task) time.Duration {
+	switch {
+	case task >= firstDuty:
+		return a.cfg.Duties[task-firstDuty].StuckAfter
+	case task == CheckData || task == SettleVersion || task == Prepare:
+		return actors.Never
+	}
+	return stuckMargin + 2*a.cfg.RequestTimeout
 }
 
 // execute runs a task, outside of the actor.

@@ -13,7 +13,7 @@ import (
 	"troupe/proto"
 )
 
-// mailbox bounds each lane. Control holds one end for each task and one message for each timer.
+// mailbox bounds each lane. Control holds one message for each task and each timer.
 var mailbox = actors.Bound{Messages: 64, Bytes: 64 << 10}
 
 // Config configures the actor. Serving, Observe, Confirm and the timeouts are required.
@@ -29,6 +29,8 @@ type Config struct {
 	// Tasks are the exported tasks. One that is missing succeeds.
 	Tasks  map[Task]func(context.Context) error
 	Duties []Duty
+	// Entered is told each new state, in the actor's turn. It may be nil.
+	Entered func(State)
 
 	Heartbeat, Election, RequestTimeout time.Duration
 	// HideLearner makes the member unhealthy while it is a learner.
@@ -79,7 +81,7 @@ func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "member",
 		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
-		Behavior: func() actors.Behavior[message] { return newActor(sys, &cfg, c) },
+		Behavior: func() actors.Behavior[message] { return newActor(&cfg, c) },
 		Tick:     func(int) message { return observed{} },
 	})
 	if err != nil {

@@ -95,6 +95,7 @@ func (c *core) starting(m message) {
 		}
 	}
 	c.awaitLeader(m)
+	c.runDuties(m)
 	c.pollVersions(m)
 }
 
@@ -117,10 +118,11 @@ func (c *core) joining(m message) {
 		case m.task == Prepare && c.succeeded(m):
 			c.readiness.Ready, c.contact = true, contact{term: c.facts.Raft.Term}
 			c.enter(Serving)
-			c.armDuties()
+			c.armLeaderDuties()
 		}
 	}
 	c.awaitLeader(m)
+	c.runDuties(m)
 	c.pollVersions(m)
 }
 

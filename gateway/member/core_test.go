@@ -52,7 +52,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			Heartbeat: 100 * time.Millisecond, Election: time.Second, RequestTimeout: 3 * time.Second, Version: "3.7.3",
 			HideLearner: d.HasArg("hide-learner")}}}
 		if d.HasArg("duties") {
-			s.core.cfg.Duties = []Duty{{}, {Every: 600 * time.Millisecond}}
+			s.core.cfg.Duties = []Duty{{Always: true, Every: 400 * time.Millisecond}, {Every: 600 * time.Millisecond}}
 		}
 		s.facts = Facts{Raft: &proto.RaftStatus{Member: 1},
 			Members: &proto.Membership{ClusterVersion: "3.7.0", Members: []proto.Member{{ID: 1}, {ID: 2}}}}

@@ -2,6 +2,6 @@
 // which it publishes through package serving, and when the background duties run.
 //
 // The core is pure and has one function per State. What may wait, such as a proposal or a request to a peer, is a Task:
-// the shell runs it beside the actor and returns its end as a message. Raft wakes the actor when leadership changes,
-// and the store when the membership changes or an awaited index is applied. Each turn begins with the current Facts.
+// the shell runs it as a job, which ends as a message. Raft wakes the actor when leadership changes, and the store when
+// the membership changes or an awaited index is applied. Each turn begins with the current Facts.
 package member

@@ -15,12 +15,17 @@ const (
 	firstVersionPollPause = 50 * time.Millisecond
 )
 
-// Duty is background work. Its context ends when the member begins to stop; the stop does not wait for it.
+// Duty is a job that repeats. Its context ends when the member begins to stop; the stop does not wait for it.
 type Duty struct {
-	// Every is the pause before each run of a leader's duty, which runs only while the member is ready and leads.
-	// If it is 0, the duty is started once, with the member.
+	// Name, which is unique, and StuckAfter are as in actors.Job.
+	Name       string
+	StuckAfter time.Duration
+	// Every is the pause between two runs.
 	Every time.Duration
-	Run   func(context.Context)
+	// Always runs it from the member's start on. Otherwise it runs only while the member is ready and leads, each time
+	// after a pause.
+	Always bool
+	Run    func(context.Context)
 }
 
 // versionPoll is the state in which the last poll began.
@@ -31,22 +36,22 @@ type versionPoll struct {
 
 func (c *core) beginDuties() {
 	for i, d := range c.cfg.Duties {
-		if d.Every == 0 {
+		if d.Always {
 			c.run(firstDuty+Task(i), 0)
 		}
 	}
 }
 
-func (c *core) armDuties() {
-	for i := range c.cfg.Duties {
-		c.armDuty(firstDuty + Task(i))
+func (c *core) armLeaderDuties() {
+	for i, d := range c.cfg.Duties {
+		if !d.Always {
+			c.armDuty(firstDuty + Task(i))
+		}
 	}
 }
 
 func (c *core) armDuty(task Task) {
-	if every := c.cfg.Duties[task-firstDuty].Every; every > 0 {
-		c.emit(arm{timer{taskTimer, task}, every})
-	}
+	c.emit(arm{timer{taskTimer, task}, c.cfg.Duties[task-firstDuty].Every})
 }
 
 func (c *core) runDuties(m message) {
@@ -54,7 +59,7 @@ func (c *core) runDuties(m message) {
 	case due:
 		switch {
 		case m.task < firstDuty:
-		case c.facts.Raft.LeaderTerm != 0:
+		case c.cfg.Duties[m.task-firstDuty].Always || c.facts.Raft.LeaderTerm != 0:
 			c.run(m.task, 0)
 		default:
 			c.armDuty(m.task)

@@ -32,7 +32,7 @@ var stateNames = [...]string{"starting", "joining", "serving", "degraded", "hand
 
 func (s State) String() string { return stateNames[s] }
 
-// Task is work that may wait. At most one of each kind runs at a time.
+// Task is work that may wait, and runs as a job. At most one of each kind runs at a time.
 type Task uint8
 
 // The tasks. An error of the first four ends the member, except that Publish is repeated unless its request is invalid.
@@ -59,6 +59,9 @@ const (
 	// firstDuty is the first of Config.Duties; the others follow.
 	firstDuty
 )
+
+var jobNames = [firstDuty]string{"check data", "publish", "settle version", "prepare", "poll versions", "hand over",
+	"move clients", "close clients", "confirm quorum"}
 
 // Facts are what raft and the store have published.
 type Facts struct {

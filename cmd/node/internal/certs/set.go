@@ -2,7 +2,6 @@ package certs
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,8 +16,8 @@ import (
 )
 
 const (
-	// pollInterval is how often the files are read even if their metadata is unchanged.
-	pollInterval = 2 * time.Second
+	// PollInterval is how often the files are read even if their metadata is unchanged.
+	PollInterval = 2 * time.Second
 	// A certificate expires soon when both less than expiryNotice and less than a fifth of its life are left. The second
 	// condition keeps short-lived certificates that are renewed on time out of the log.
 	expiryNotice         = 30 * 24 * time.Hour
@@ -114,19 +113,11 @@ func (s *Set) add(parse func([][]byte) (*material, error), files ...*file) *sour
 	return src
 }
 
-// Watch reloads files and warns of expiry until ctx ends. It returns at once if there are no files.
-func (s *Set) Watch(ctx context.Context) {
-	for len(s.sources) > 0 {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-time.After(pollInterval):
-			s.poll(now)
-		}
-	}
-}
+// HasFiles reports whether there is anything to Poll.
+func (s *Set) HasFiles() bool { return len(s.sources) > 0 }
 
-func (s *Set) poll(now time.Time) {
+// Poll reloads the files and warns of expiry. Call it every PollInterval.
+func (s *Set) Poll(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, src := range s.sources {

@@ -40,7 +40,7 @@ func TestRotateCA(t *testing.T) {
 			m.wantDial(t, peer, want)
 			m.wantAccept(t, PeerPort, peer, want)
 		}
-		m.poll(time.Now())
+		m.Poll(time.Now())
 	}
 	m.wantLog(t, 2, reloadFailed)
 	m.wantLog(t, 2, "reloaded TLS file")
@@ -73,7 +73,7 @@ func TestReplacePair(t *testing.T) {
 	write(t, m.cfg.CertFile, early.certPEM)
 	write(t, m.cfg.KeyFile, early.keyPEM)
 	seenAs("")
-	m.poll(early.cert.NotBefore)
+	m.Poll(early.cert.NotBefore)
 	m.wantLog(t, 1, serial(early.cert))
 }
 
@@ -160,7 +160,7 @@ func TestBadCAOrCRLRejectsCallersUntilItIsReplaced(t *testing.T) {
 		m := load(t, cfg)
 		m.wantAccept(t, PeerPort, peer, c.accepting)
 		m.wantDial(t, peer, c.dial)
-		m.poll(time.Now())
+		m.Poll(time.Now())
 		m.wantLog(t, 1, "every peer that connects with TLS is rejected")
 		if pool := m.newConfig().ClientCAs; pool == nil {
 			t.Error("the system's CAs are trusted")
@@ -184,7 +184,7 @@ func TestDamagedPartsAreSkippedAtStart(t *testing.T) {
 	// Whatever adds the damaged part will add it again.
 	write(t, cfg.CertFile, slices.Concat(renewed.certPEM, tail))
 	write(t, cfg.KeyFile, renewed.keyPEM)
-	m.poll(time.Now())
+	m.Poll(time.Now())
 	m.wantLog(t, 1, serial(renewed.cert))
 }
 
@@ -222,7 +222,7 @@ func TestExpiryIsAnnounced(t *testing.T) {
 		t.Errorf("the metric is %v, want %v", got, id.cert.NotAfter.Unix())
 	}
 	for _, hoursLeft := range []time.Duration{31 * 24, 29 * 24, 29*24 - 1, 1, -1, -2} {
-		m.poll(id.cert.NotAfter.Add(-hoursLeft * time.Hour))
+		m.Poll(id.cert.NotAfter.Add(-hoursLeft * time.Hour))
 	}
 	m.wantLog(t, 2, "certificate expires soon")
 	m.wantLog(t, 1, "certificate has expired")
@@ -237,7 +237,7 @@ func TestWarnsOfAnotherMembersCertificate(t *testing.T) {
 	other := issue(t, ca, names("two.test"))
 	write(t, cfg.CertFile, other.certPEM)
 	write(t, cfg.KeyFile, other.keyPEM)
-	m.poll(time.Now())
+	m.Poll(time.Now())
 	m.wantLog(t, 1, `"host":"two.test"`)
 	m.wantLog(t, 1, `"host":"127.0.0.1"`)
 }
@@ -313,7 +313,7 @@ func TestFailingReloadStaysVisible(t *testing.T) {
 		want float64
 	}{{valid, 0}, {version1, 1}, {version1, 1}, {valid, 0}} {
 		write(t, m.cfg.CRLFile, step.crl)
-		m.poll(time.Now())
+		m.Poll(time.Now())
 		if got := m.metric(t, "troupe_tls_reload_failing"); got != step.want {
 			t.Errorf("step %d: the gauge is %v, want %v", i, got, step.want)
 		}

@@ -13,12 +13,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor"
 )
 
 // member is both the Source and its Snapshot.
 type member struct {
+	sys                          *actors.System
+	unready                      bool
 	revision                     proto.Revision
 	noQuorum, damaged, readError error
 	stall                        chan struct{}
@@ -54,20 +57,28 @@ func newConfig(t *testing.T) Config {
 	return Config{Dir: t.TempDir(), Interval: time.Hour, Keep: 2, Name: "a/b", SeriesFile: t.TempDir() + "/series"}
 }
 
-// run starts a scheduler and lets d pass on the test's clock.
-func run(t *testing.T, c Config, m *member, d time.Duration) (s *Scheduler, stop func()) {
-	ctx, cancel := context.WithCancel(t.Context())
-	ready, done := make(chan struct{}), make(chan struct{})
-	close(ready)
-	c.Source = m
-	s = New(c, prometheus.NewRegistry())
-	go func() { s.Run(ctx, ready); close(done) }()
+// run starts the actor and lets d pass on the test's clock.
+func run(t *testing.T, c Config, m *member, d time.Duration) (s *Client, stop func()) {
+	m.sys = actors.NewSystem(actors.Config{})
+	c.Source, c.Metrics = m, prometheus.NewRegistry()
+	s, err := Spawn(m.sys, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !m.unready {
+		s.Ready()
+	}
 	time.Sleep(d)
 	synctest.Wait()
-	return s, func() { cancel(); <-done }
+	return s, func() {
+		if err := s.Stop(t.Context()); err != nil {
+			t.Error(err)
+		}
+		synctest.Wait()
+	}
 }
 
-func runAndStop(t *testing.T, c Config, m *member, d time.Duration) *Scheduler {
+func runAndStop(t *testing.T, c Config, m *member, d time.Duration) *Client {
 	s, stop := run(t, c, m, d)
 	stop()
 	return s
@@ -168,4 +179,36 @@ func TestStalledCopyReleasesTheSnapshot(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHungBackupShowsAndDoesNotDelayTheStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, m := newConfig(t), &member{stall: make(chan struct{})}
+		defer close(m.stall)
+		_, stop := run(t, c, m, time.Minute)
+		stats := m.sys.Snapshot()[0]
+		if len(stats.Jobs) != 1 || stats.Jobs[0].Name != "write backup" || time.Since(stats.Jobs[0].Since) != time.Minute ||
+			stats.Condition(time.Now()) != actors.Stuck {
+			t.Errorf("the actor is %v with jobs %v", stats.Condition(time.Now()), stats.Jobs)
+		}
+		if stop(); m.open.Load() {
+			t.Error("the snapshot is still open after the stop")
+		}
+	})
+}
+
+func TestNoBackupBeforeTheMemberIsReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, m := newConfig(t), &member{unready: true}
+		s, stop := run(t, c, m, 3*time.Hour)
+		defer stop()
+		if n := m.snapshots.Load(); n != 0 {
+			t.Fatalf("%d snapshots", n)
+		}
+		for range 2 {
+			s.Ready()
+			synctest.Wait()
+		}
+		wantFiles(t, c, "*-1.db")
+	})
 }

@@ -1,0 +1,100 @@
+// Package snapshotactor is the actor that writes a member's scheduled backups. A backup is three jobs in a row: list
+// the directory, take and check a snapshot, write it. Only jobs touch the backup directory, and a stop does not wait
+// for them, so a stalled backup disk cannot delay the member.
+package snapshotactor
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/storeactor"
+)
+
+// mailbox holds one message each from Ready, the two timers and the job.
+var mailbox = actors.Bound{Messages: 16, Bytes: 16 << 10}
+
+// Config configures the actor.
+type Config struct {
+	Dir      string
+	Interval time.Duration
+	// Keep is how many backups to keep; 0 keeps all.
+	Keep int
+	// Name is the member's name.
+	Name string
+	// SeriesFile is the path in the data directory that holds the ID by which the member recognizes its backups.
+	SeriesFile string
+	Source     Source
+	Log        zerolog.Logger
+	Metrics    prometheus.Registerer
+}
+
+// Source is the member that is backed up.
+type Source interface {
+	// Snapshot returns the database with every write that the cluster has acknowledged. It fails without a quorum.
+	Snapshot(ctx context.Context) (Snapshot, error)
+	// DiskFull reports whether the WAL or the database is out of space. It does not wait.
+	DiskFull() bool
+}
+
+// Snapshot is the database as of one commit. Close may be called twice, and during ReadAt.
+type Snapshot interface {
+	io.ReaderAt
+	io.Closer
+	Size() int64
+	Inspect() (storeactor.DatabaseInfo, error)
+}
+
+// Client is the way to the actor.
+type Client struct {
+	ref      actors.Ref[message]
+	clock    actors.Clock
+	newest   atomic.Pointer[time.Time] // of the newest backup, or the start
+	failures prometheus.Counter
+	failing  prometheus.Gauge
+}
+
+// Spawn starts the actor. From Ready on, it takes a backup whenever the newest one is older than the interval.
+func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
+	c = &Client{
+		clock: sys.Clock(),
+		failures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "troupe_backup_failures_total", Help: "Scheduled backups that failed.",
+		}),
+		failing: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "troupe_backup_failing", Help: "1 if the latest scheduled backup failed.",
+		}),
+	}
+	c.newest.Store(new(c.clock.Now()))
+	cfg.Metrics.MustRegister(c.failures, c.failing,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "troupe_backup_age_seconds", Help: "Age of the newest good backup; time since the start if there is none.",
+		}, func() float64 { return c.age().Seconds() }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "troupe_backup_interval_seconds", Help: "The value of --backup-interval.",
+		}, cfg.Interval.Seconds))
+	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
+		Name: "backup", Policy: actors.Reject[message](mailbox), Tick: func(int) message { return ready{} },
+		Behavior: func() actors.Behavior[message] { return &actor{cfg: &cfg, client: c, retry: retryMin} },
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Client) age() time.Duration { return c.clock.Now().Sub(*c.newest.Load()) }
+
+// Ready says that the member serves. It may be called again.
+func (c *Client) Ready() { c.ref.Tick() }
+
+// Retire is Stop for a caller that must not wait.
+func (c *Client) Retire() { c.ref.Retire() }
+
+// Stop ends the actor, and cancels a backup that is under way.
+func (c *Client) Stop(ctx context.Context) error { return c.ref.Stop(ctx) }

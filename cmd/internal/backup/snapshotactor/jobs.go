@@ -1,0 +1,55 @@
+package snapshotactor
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"troupe/actors"
+	"troupe/cmd/internal/backup/snapshotfile"
+)
+
+func listJob(cfg *Config) actors.Job[message] {
+	return actors.Job[message]{Name: "list backups", Run: func(ctx context.Context) message {
+		s, err := openSeries(ctx, cfg)
+		return listed{s, err}
+	}}
+}
+
+func inspectJob(source Source) actors.Job[message] {
+	return actors.Job[message]{Name: "check snapshot", StuckAfter: stallTimeout, Run: func(ctx context.Context) message {
+		snapshot, err := source.Snapshot(ctx)
+		if err != nil {
+			return inspected{err: err}
+		}
+		info, err := snapshot.Inspect()
+		if err != nil {
+			_ = snapshot.Close()
+			return inspected{err: err}
+		}
+		return inspected{snapshot: snapshot, revision: info.Revision}
+	}}
+}
+
+// writeJob adds the snapshot to the series, closes it, and deletes the oldest backups.
+func writeJob(cfg *Config, s *series, taken time.Time, from inspected, moved func(context.Context),
+) actors.Job[message] {
+	return actors.Job[message]{Name: "write backup", Run: func(ctx context.Context) message {
+		snapshot, progress := from.snapshot, func(_, _ int64) { moved(ctx) }
+		defer snapshot.Close()
+		// This frees the space on the member's disk even if a write to the backup disk never returns.
+		defer context.AfterFunc(ctx, func() { _ = snapshot.Close() })()
+		m := written{path: s.nextPath(taken, from.revision), revision: from.revision, bytes: snapshot.Size()}
+		m.err = snapshotfile.Write(ctx, m.path, func(w io.Writer) error {
+			sum, err := snapshotfile.Copy(ctx, w, snapshot, m.bytes, progress)
+			if err == nil {
+				_, err = w.Write(sum)
+			}
+			return err
+		}, func(temporary string) error { return snapshotfile.VerifyChecksum(ctx, temporary, progress) })
+		if m.err == nil && cfg.Keep > 0 {
+			m.pruneErr = s.prune(cfg.Keep-1, from.revision)
+		}
+		return m
+	}}
+}
