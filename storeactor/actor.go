@@ -58,8 +58,8 @@ type published struct {
 	state   atomic.Pointer[State]
 	waiters waiters
 	// What Client.Tidying tells.
-	compacting atomic.Bool
-	jobs       atomic.Int32
+	compacting  atomic.Bool
+	backendBusy atomic.Bool
 	// stored is written by the backend.
 	stored backend.StoredHashes
 }

@@ -54,7 +54,9 @@ type Config struct {
 	// RevisionMax, if positive, ends an offline replay. The turn that passes it, and every later one, is neither
 	// published nor written, and answers nobody. The store can then only be read and stopped.
 	RevisionMax proto.Revision
-	// Work runs a hash job beside the actors; nil: in a goroutine of its own.
+	// Work, if set, runs the hashes, snapshot copies and rounds of a defragmentation, which then do not pause.
+	//
+	// Deprecated: They are jobs of the backend, which the system's dispatcher runs. See actors.JobDispatcher.
 	Work func(job func())
 	// Metrics is where the metrics are registered; nil: nowhere.
 	Metrics prometheus.Registerer
@@ -110,7 +112,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		Index:  state.Applied, Term: state.Term, Revision: state.Revision, Metrics: cfg.Metrics, Logger: cfg.Logger,
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
-		CompactionPause: cfg.CompactionPause, Work: cfg.Work, Jobs: &out.jobs, Stored: &out.stored,
+		CompactionPause: cfg.CompactionPause, Launch: cfg.Work, Busy: &out.backendBusy, Stored: &out.stored,
 		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault),
 	})
 	if err != nil {
@@ -329,7 +331,7 @@ func (c *Client) FileStatus() FileStatus { return c.backend.Status() }
 
 // Tidying reports whether housekeeping is under way: a compaction, a defragmentation, a snapshot or a hash. It does not
 // wait.
-func (c *Client) Tidying() bool { return c.out.compacting.Load() || c.out.jobs.Load() > 0 }
+func (c *Client) Tidying() bool { return c.out.compacting.Load() || c.out.backendBusy.Load() }
 
 // Sizes gives the sizes of the file at the last checkpoint.
 func (c *Client) Sizes() FileSizes { return c.State().Sizes }

@@ -64,20 +64,21 @@ type backend struct {
 	snapshots     []waitingSnapshot // wait for a commit
 	snapshotJobs  []*snapshotJob    // hold a transaction and have not been copied
 	snapshotting  bool              // the worker runs
+	extending     int               // jobs that add the backlog to a snapshot
 	snapshotTimer bool              // a snapshotsDue is on its way
 	open          atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
 	openForPeers  atomic.Int64      // snapshots that take a slot among PeerSnapshotsMax
 
 	copying *defragmentation  // nil when none is under way
 	callers []*DefragmentFile // wait for the next one
-	// abandon tells the workers to give up, because the member stops.
-	abandon *atomic.Bool
 
 	lowering lowering
 	// installing waits for a running defragmentation to end.
 	installing *InstallRequest
 
 	agesTimer bool // a viewsDue is on its way
+	// stopping is set for good by finishBackend, and finishing until that is answered.
+	stopping  bool
 	finishing *finishBackend
 }
 
@@ -93,7 +94,7 @@ type waitingHash struct {
 }
 
 func newBackend(cfg Config, metrics *fileMetrics) *backend {
-	return &backend{cfg: cfg, metrics: metrics, abandon: new(atomic.Bool), core: checkpointer{
+	return &backend{cfg: cfg, metrics: metrics, core: checkpointer{
 		limits: checkpointLimits{
 			interval: cfg.CheckpointInterval, writes: cfg.CheckpointWrites, bytes: cfg.CheckpointBytes,
 		},
@@ -115,6 +116,7 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	b.view, b.filed = view, b.core.position
 	b.tellStatus(FileStatus{})
 	dbfile.ReserveOf(b.cfg.File).HoldReserve()
+	dbfile.ReclaimerOf(b.cfg.File).OnReclaim(self.Ref().Tick)
 	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }
@@ -159,8 +161,8 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			b.installing = m
 		case *finishBackend:
 			b.core.want()
-			b.finishing = m
-			b.abandon.Store(true)
+			b.stopping, b.finishing = true, m
+			b.cancelJobs()
 		case *commitConfirmed:
 			b.confirmed(m)
 		case checkpointDue:
@@ -173,6 +175,11 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			b.snapshotTimer = false
 		case snapshotDone:
 			b.snapshotting = false
+		case snapshotExtended:
+			b.extending--
+		case reclaimDue:
+			b.reclaim(m.tasks)
+		case reclaimed:
 		case *roundCopied:
 			b.copied(m)
 		case diskFullDue:
@@ -198,6 +205,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 	b.startDefragment()
 	b.turnAway()
 	b.endOldViews(b.self.Now())
+	b.cfg.Busy.Store(b.busy())
 	b.finish()
 	b.listen()
 }
@@ -220,7 +228,8 @@ func (b *backend) Stop() {
 		j.view.Release()
 		j.reply.Fail(actors.ErrStopped)
 	}
-	b.abandon.Store(true)
+	b.cfg.Busy.Store(false)
+	dbfile.ReclaimerOf(b.cfg.File).OnReclaim(nil)
 	b.failSnapshots(actors.ErrStopped)
 	for _, j := range b.snapshotJobs {
 		j.finish(actors.ErrStopped)
@@ -392,10 +401,10 @@ func (b *backend) tellStore(callers ...*DefragmentFile) {
 	})
 }
 
-// finish answers stop when nothing is left to commit and no worker is at the file.
+// finish answers stop when nothing is left to commit and no job reads the database.
 func (b *backend) finish() {
 	switch {
-	case b.finishing == nil || b.copying != nil || b.snapshotting:
+	case b.finishing == nil || b.busy():
 		return
 	case b.stuck != nil:
 		b.finishing.reply.Fail(fmt.Errorf("checkpoint at index %d: %w", b.core.position.index, dbfile.ErrDiskFull))

@@ -125,7 +125,7 @@ func (w *backendWorld) start(seed uint64) error {
 		Notify:          RaftNotify{Checkpointed: life.notified},
 		CompactionBatch: 1 + w.random.IntN(4), CompactionPending: 1, CheckpointWrites: 12,
 		HashAtOnceBytes: []int64{0, -1, -1}[w.random.IntN(3)],
-		Work:            func(job func()) { life.jobs = append(life.jobs, job) },
+		Launch:          func(job func()) { life.jobs = append(life.jobs, job) },
 	})
 	if err != nil {
 		return err

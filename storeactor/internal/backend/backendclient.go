@@ -37,6 +37,7 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 		Behavior: func() actors.Behavior[backendMessage] { return newBackend(cfg, metrics) },
 		OnPanic:  actors.FailStop,
 		Pinned:   true, // its turns wait for the disk
+		Tick:     func(tasks int) backendMessage { return reclaimDue{tasks} },
 	})
 	if err != nil {
 		return nil, err

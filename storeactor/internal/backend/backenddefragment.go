@@ -1,9 +1,9 @@
 package backend
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"troupe/actors"
@@ -27,8 +27,6 @@ type defragmentation struct {
 	// deleted are the keys of the records that compactions deleted since the handle of the round under way was opened.
 	deleted      [][]byte
 	deletedBytes int
-	// superseded tells the worker to give up, because a snapshot waits to be installed.
-	superseded atomic.Bool
 }
 
 // last reports whether the last round is under way. A nil defragmentation is none.
@@ -67,7 +65,7 @@ func (b *backend) admitDefragment(m *DefragmentFile) {
 		waiting += len(b.copying.callers)
 	}
 	switch {
-	case b.finishing != nil:
+	case b.stopping:
 		m.Reply.Fail(actors.ErrStopped)
 	case waiting >= defragmentationsWaitingMax:
 		m.Reply.Fail(ErrDefragmentationsWaiting)
@@ -79,11 +77,11 @@ func (b *backend) admitDefragment(m *DefragmentFile) {
 // startDefragment begins a run for all who wait. One that is under way does not answer for them: they may have deleted
 // something since it began, and expect the space back.
 func (b *backend) startDefragment() {
-	if b.copying != nil || len(b.callers) == 0 || b.viewEnded() || b.finishing != nil {
+	if b.copying != nil || len(b.callers) == 0 || b.viewEnded() || b.stopping {
 		return
 	}
 	b.copying = &defragmentation{callers: b.callers, started: b.self.Now(), before: b.cfg.File.Sizes()}
-	b.copying.copier = &copier{rest: b.restOfCopy(b.cfg.Rest)}
+	b.copying.copier = &copier{}
 	file := b.cfg.File
 	b.copying.copier.littleSpace = func() bool { return dbfile.DiskFree(file) < copySpareBytes }
 	b.callers = nil
@@ -91,17 +89,6 @@ func (b *backend) startDefragment() {
 	b.cfg.Logger.Info().Int64("current-db-size-bytes", b.copying.before.Total).
 		Int64("current-db-size-in-use-bytes", b.copying.before.InUse).Msg("defragmenting")
 	b.startRound()
-}
-
-// restOfCopy returns what the worker calls between batches. It fails at a stop, or if a snapshot waits to be installed.
-func (b *backend) restOfCopy(wait func(time.Duration)) func() error {
-	superseded, pause := &b.copying.superseded, newRest(b.abandon, b.self.Now, wait)
-	return func() error {
-		if superseded.Load() {
-			return errSuperseded
-		}
-		return pause.rest()
-	}
 }
 
 // startRound hands the next round to a worker.
@@ -112,10 +99,13 @@ func (b *backend) startRound() {
 	d.rounds++
 	job := &copyJob{
 		file: b.cfg.File, copier: d.copier, view: view, deleted: d.deleted, last: d.last(), now: b.self.Now,
-		ref: b.self.Ref(),
+		pause: b.cfg.pause,
+	}
+	if job.last {
+		job.pause = noPause // commits wait for it
 	}
 	d.deleted, d.deletedBytes = nil, 0
-	b.cfg.Work(job.run)
+	b.startJob(jobDefragment, job.run)
 }
 
 // copied takes the report of a round, and goes on with the next one or ends the run.
@@ -130,7 +120,6 @@ func (b *backend) copied(m *roundCopied) {
 		}
 		if m.cutShort || m.took <= copyRoundShort || d.rounds+1 >= copyRoundsMax {
 			d.final = b.self.Now()
-			d.copier.rest = b.restOfCopy(func(time.Duration) {}) // commits wait for it
 			d.copier.littleSpace = nil
 		}
 		b.startRound()
@@ -190,10 +179,11 @@ type copyJob struct {
 	deleted [][]byte
 	last    bool
 	now     func() time.Time
-	ref     actors.Ref[backendMessage]
+	pause   pauseFunc
 }
 
-func (j *copyJob) run() {
+func (j *copyJob) run(ctx context.Context) backendMessage {
+	j.copier.rest = pacer(ctx, j.now, j.pause)
 	start := j.now()
 	report := &roundCopied{}
 	if report.err = j.copy(); report.err == nil && j.last {
@@ -207,7 +197,7 @@ func (j *copyJob) run() {
 		report.err = errors.Join(report.err, j.copier.to.Discard())
 	}
 	report.took = j.now().Sub(start)
-	tellSelf(j.ref, report)
+	return report
 }
 
 func (j *copyJob) copy() (err error) {

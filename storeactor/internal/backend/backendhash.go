@@ -1,6 +1,9 @@
 package backend
 
 import (
+	"context"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/actors"
@@ -122,12 +125,12 @@ func (b *backend) startHash() {
 	if b.hashing != nil || len(b.hashJobs) == 0 {
 		return
 	}
-	job, ref, pause := b.hashJobs[0], b.self.Ref(), newRest(b.abandon, b.self.Now, b.cfg.Rest)
+	job, now, pause := b.hashJobs[0], b.self.Now, b.cfg.pause
 	b.hashJobs[0] = nil
 	b.hashing, b.hashJobs = job.view, b.hashJobs[1:]
-	b.cfg.Work(func() {
-		job.run(pause)
-		tellSelf(ref, hashDone{})
+	b.startJob(jobHash, func(ctx context.Context) backendMessage {
+		job.run(now, pacer(ctx, now, pause))
+		return hashDone{}
 	})
 }
 
@@ -152,10 +155,10 @@ type hashJob struct {
 	seconds prometheus.Observer
 }
 
-func (j *hashJob) run(pause *rest) {
+func (j *hashJob) run(now func() time.Time, pace func() error) {
 	defer j.view.Release()
-	start := pause.now()
-	view := &restingView{FileView: j.view, rest: pause, left: j.left}
+	start := now()
+	view := &restingView{FileView: j.view, rest: pace, left: j.left}
 	h, err := HashResult{}, view.callerLeft()
 	if err == nil {
 		h, err = j.compute(view)
@@ -164,7 +167,7 @@ func (j *hashJob) run(pause *rest) {
 		j.reply.Fail(err)
 		return
 	}
-	j.seconds.Observe(pause.now().Sub(start).Seconds())
+	j.seconds.Observe(now().Sub(start).Seconds())
 	h.Revision = j.current
 	j.reply.Send(h)
 }

@@ -17,11 +17,11 @@ var errSuperseded = errors.New("storeactor: the database is being replaced by a 
 // old database over the new one. Hashes and backups that already have a read handle finish on the old database.
 func (b *backend) install() {
 	m := b.installing
-	if m == nil || b.finishing != nil {
+	if m == nil || b.stopping {
 		return
 	}
 	if b.copying != nil {
-		b.copying.superseded.Store(true)
+		b.self.Cancel(jobDefragment, errSuperseded)
 		return
 	}
 	b.installing = nil

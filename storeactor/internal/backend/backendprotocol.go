@@ -15,7 +15,7 @@ import (
 
 // backendMessage is anything the backend understands. Write, compactRequest, HashRequest, SnapshotFile and
 // DefragmentFile come from store on the Normal lane and are taken in the order in which they were sent; the rest are
-// the backend's own timers, the reports of its workers and the answers to its own questions, on the Control lane.
+// the backend's own timers, the reports of its jobs and the answers to its own questions, on the Control lane.
 type backendMessage interface{ backendMessage() }
 
 func (*Write) backendMessage()          {}
@@ -40,11 +40,20 @@ type checkpointDue struct{}
 // deletionDue is the timer of the pause between two steps of a compaction.
 type deletionDue struct{}
 
-// hashDone says that the hash worker has ended; it has answered already.
+// hashDone says that the hash job has ended; it has answered already.
 type hashDone struct{}
 
-// snapshotDone says that the snapshot worker has ended; it has answered already.
+// snapshotDone says that the job that copies a snapshot has ended; it has answered already.
 type snapshotDone struct{}
+
+// snapshotExtended says that a job that adds the backlog to a snapshot has ended; it has answered already.
+type snapshotExtended struct{}
+
+// reclaimDue is the backend's tick: the database has that many new tasks for dbfile.Reclaimer.
+type reclaimDue struct{ tasks int }
+
+// reclaimed says that one of those tasks has ended.
+type reclaimed struct{}
 
 // snapshotsDue is the timer that checks the readers of streamed snapshots.
 type snapshotsDue struct{}
@@ -72,6 +81,9 @@ func (checkpointDue) backendMessage()    {}
 func (deletionDue) backendMessage()      {}
 func (hashDone) backendMessage()         {}
 func (snapshotDone) backendMessage()     {}
+func (snapshotExtended) backendMessage() {}
+func (reclaimDue) backendMessage()       {}
+func (reclaimed) backendMessage()        {}
 func (snapshotsDue) backendMessage()     {}
 func (*roundCopied) backendMessage()     {}
 func (diskFullDue) backendMessage()      {}
@@ -116,15 +128,15 @@ type Config struct {
 	CompactionPending int64
 	// HashAtOnceBytes is the size in use up to which a compaction computes its hash at once; negative: never.
 	HashAtOnceBytes int64
-	// Work runs a hash, a snapshot or a round of a defragmentation beside the actor; nil: in a goroutine. A seeded run
-	// passes one that runs it at once.
-	Work func(job func())
-	// Jobs counts those under way.
-	Jobs *atomic.Int32
+	// Launch, if set, is actors.Job.Launch for hashes, snapshots and defragmentations. They then do not pause, because it
+	// may run them in the backend's turn.
+	Launch func(run func())
+	// Busy is where the backend publishes whether one of those is under way.
+	Busy *atomic.Bool
 	// Stored is where the hashes of finished compactions are published.
 	Stored *StoredHashes
-	// Rest is how the workers that copy let the others through; nil: they sleep.
-	Rest func(time.Duration)
+	// pause is how jobs wait between batches; tests observe it.
+	pause pauseFunc
 	// status is where the backend publishes what it knows of the disk.
 	status *atomic.Pointer[FileStatus]
 }
@@ -151,28 +163,17 @@ func (cfg *Config) fillIn() {
 	if cfg.HashAtOnceBytes == 0 {
 		cfg.HashAtOnceBytes = hashAtOnceBytes
 	}
-	if cfg.Rest == nil {
-		cfg.Rest = time.Sleep
-		if cfg.Work != nil {
-			cfg.Rest = func(time.Duration) {} // the worker is the actor's own turn
+	if cfg.pause == nil {
+		cfg.pause = actors.Pause
+		if cfg.Launch != nil {
+			cfg.pause = noPause
 		}
-	}
-	if cfg.Work == nil {
-		cfg.Work = func(job func()) { go job() }
 	}
 	if cfg.Stored == nil {
 		cfg.Stored = new(StoredHashes)
 	}
-	if cfg.Jobs == nil {
-		cfg.Jobs = new(atomic.Int32)
-	}
-	work, jobs := cfg.Work, cfg.Jobs
-	cfg.Work = func(job func()) {
-		jobs.Add(1)
-		work(func() {
-			defer jobs.Add(-1)
-			job()
-		})
+	if cfg.Busy == nil {
+		cfg.Busy = new(atomic.Bool)
 	}
 	if cfg.status == nil {
 		cfg.status = new(atomic.Pointer[FileStatus])

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -52,7 +53,7 @@ type waitingSnapshot struct {
 
 // admitSnapshot queues a snapshot behind the commit of everything sent before it.
 func (b *backend) admitSnapshot(m *SnapshotFile) {
-	if b.finishing != nil {
+	if b.stopping {
 		m.fail(actors.ErrStopped)
 		return
 	}
@@ -129,16 +130,15 @@ func (b *backend) startSnapshotCopy() {
 		}
 		return
 	}
-	job, file, ref, log := b.snapshotJobs[i], b.cfg.File, b.self.Ref(), b.cfg.Logger
-	pause := newRest(b.abandon, b.self.Now, b.cfg.Rest)
+	job, file, log, clock, pause := b.snapshotJobs[i], b.cfg.File, b.cfg.Logger, b.self.Now, b.cfg.pause
 	b.snapshotJobs, b.snapshotting = slices.Delete(b.snapshotJobs, i, i+1), true
-	b.cfg.Work(func() {
-		if err := job.copy(file, pause); !job.request.Streamed {
+	b.startJob(jobCopySnapshot, func(ctx context.Context) backendMessage {
+		if err := job.copy(file, pacer(ctx, clock, pause)); !job.request.Streamed {
 			job.finish(err)
 		} else if err != nil && !job.snapshot.closed.Load() {
 			log.Warn().Err(err).Msg("a slow snapshot could not be copied; it goes on from its read transaction")
 		}
-		tellSelf(ref, snapshotDone{})
+		return snapshotDone{}
 	})
 }
 

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -288,7 +288,7 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
 	jobs := make(chan func(), 10)
 	log := stillLog{questions: make(chan func(error), 100), views: make(chan dbfile.FileView, 100)}
-	handle := startWith(t, Config{File: file, Log: log, Store: log, Work: func(job func()) { jobs <- job }})
+	handle := startWith(t, Config{File: file, Log: log, Store: log, Launch: func(job func()) { jobs <- job }})
 	ask := func() actors.Reply[struct{}] {
 		m := &DefragmentFile{Reply: actors.NewReply[struct{}]()}
 		handle.Defragment(m)
@@ -403,13 +403,15 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 	fillFile(t, file, 200, 100_000)
 	resting, proceed := make(chan struct{}), make(chan struct{})
 	log := stillLog{questions: make(chan func(error), 100), views: make(chan dbfile.FileView, 100)}
-	handle := startWith(t, Config{File: file, Log: log, Store: log, Rest: func(time.Duration) {
+	pause := func(ctx context.Context, d time.Duration) error {
 		select {
 		case resting <- struct{}{}:
 		case <-proceed:
 		}
 		<-proceed
-	}})
+		return actors.Pause(ctx, d)
+	}
+	handle := startWith(t, Config{File: file, Log: log, Store: log, pause: pause})
 	m := &DefragmentFile{Reply: actors.NewReply[struct{}]()}
 	handle.Defragment(m)
 	storetest.Receive(t, resting)
@@ -521,12 +523,16 @@ func TestRestingView_RestsAndStops(t *testing.T) {
 	}
 	defer view.Release()
 	rests := 0
-	abandon := new(atomic.Bool)
-	resting := &restingView{FileView: view, rest: newRest(abandon, time.Now, func(time.Duration) { rests++ })}
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	resting := &restingView{FileView: view, rest: pacer(ctx, time.Now, func(ctx context.Context, d time.Duration) error {
+		rests++
+		return noPause(ctx, d)
+	})}
 	if _, err := hashWholeFile(resting); err != nil || rests < 3 {
 		t.Fatalf("%d rests: %v", rests, err)
 	}
-	abandon.Store(true)
+	cancel(actors.ErrStopped)
 	if _, err := hashWholeFile(resting); !errors.Is(err, actors.ErrStopped) {
 		t.Fatalf("after the stop: %v", err)
 	}

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -84,7 +85,10 @@ func defragmentWithoutSpace(t *testing.T) (*steppedBackend, *DefragmentFile) {
 		free: func() int64 { return 1 }, atCopy: func() {},
 	}
 	fillFile(t, file, 1000, 10_000)
-	b := newSteppedBackend(t, Config{File: file, Rest: func(time.Duration) { t.Error("the copy paused") }})
+	b := newSteppedBackend(t, Config{File: file, pause: func(context.Context, time.Duration) error {
+		t.Error("the copy paused")
+		return nil
+	}})
 	m := &DefragmentFile{Reply: actors.NewReply[struct{}]()}
 	b.handle.Defragment(m)
 	b.pass(0)

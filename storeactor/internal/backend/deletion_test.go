@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"errors"
 	"hash/crc32"
 	"math/rand/v2"
@@ -137,7 +138,7 @@ func newSteppedBackend(t *testing.T, cfg Config) *steppedBackend {
 		cfg.File = modelfile.NewModelFile(modelfile.ModelOptions{})
 	}
 	cfg.Log, cfg.Store, cfg.CheckpointWrites = b, b, 1
-	cfg.Work = func(job func()) { b.jobs = append(b.jobs, job) }
+	cfg.Launch = func(job func()) { b.jobs = append(b.jobs, job) }
 	var err error
 	b.handle, err = Spawn(b.stage.Sys, cfg)
 	storetest.NoError(t, err)
@@ -256,7 +257,7 @@ func TestHash_EndsWhenItsCallerLeavesUnlessItIsStored(t *testing.T) {
 	stored, left := new(StoredHashes), errors.New("the caller has left")
 	var rests int
 	b := newSteppedBackend(t, Config{HashAtOnceBytes: -1, Stored: stored, CompactionPending: 1 << 30,
-		Rest: func(time.Duration) { rests++ }})
+		pause: func(context.Context, time.Duration) error { rests++; return nil }})
 	b.write(recordsOf(records, hashBatchBytes))
 	b.handle.Compact(removing(records, records))
 	b.pass(time.Second)

@@ -2,7 +2,7 @@ package backend
 
 import (
 	"cmp"
-	"sync/atomic"
+	"context"
 	"time"
 
 	"troupe/actors"
@@ -10,33 +10,28 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// rest lets others through between two pieces of copying: it waits for a share of the time that the piece took.
-type rest struct {
-	abandon *atomic.Bool
-	now     func() time.Time
-	wait    func(time.Duration)
-	since   time.Time // the end of the last rest
-}
+// pauseFunc is actors.Pause or noPause.
+type pauseFunc func(context.Context, time.Duration) error
 
-func newRest(abandon *atomic.Bool, now func() time.Time, wait func(time.Duration)) *rest {
-	return &rest{abandon: abandon, now: now, wait: wait, since: now()}
-}
+// noPause is for a job that others wait for. It only notices a cancellation.
+func noPause(ctx context.Context, _ time.Duration) error { return context.Cause(ctx) }
 
-// rest fails when the member stops.
-func (r *rest) rest() error {
-	if r.abandon.Load() {
-		return actors.ErrStopped
+// pacer returns what a job calls between two batches. That reports progress, and lets others through for a share of
+// the time that the batch took. It fails once the job is cancelled.
+func pacer(ctx context.Context, now func() time.Time, pause pauseFunc) func() error {
+	since := now()
+	return func() error {
+		actors.Progress(ctx)
+		err := pause(ctx, min(time.Duration(float64(now().Sub(since))*copyRest), copyRestMax))
+		since = now()
+		return err
 	}
-	took := r.now().Sub(r.since)
-	r.wait(min(time.Duration(float64(took)*copyRest), copyRestMax))
-	r.since = r.now()
-	return nil
 }
 
 // restingView is a view whose scans rest, for reading all of a file beside the work of others.
 type restingView struct {
 	dbfile.FileView
-	rest    *rest
+	rest    func() error
 	left    func() error // if set, its error ends a scan at the next rest
 	pending int          // bytes since the last rest
 }
@@ -54,7 +49,7 @@ func (v *restingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, val
 	err := v.FileView.Scan(bucket, from, to, func(key, value []byte) bool {
 		if v.pending += len(key) + len(value); v.pending >= hashBatchBytes {
 			v.pending = 0
-			if stopped = cmp.Or(v.rest.rest(), v.callerLeft()); stopped != nil {
+			if stopped = cmp.Or(v.rest(), v.callerLeft()); stopped != nil {
 				return false
 			}
 		}

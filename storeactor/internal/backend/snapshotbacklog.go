@@ -1,13 +1,14 @@
 package backend
 
 import (
+	"context"
 	"fmt"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
-// snapshotWithBacklog answers a snapshot whose writes wait for a full disk. A worker adds them to the database's image
+// snapshotWithBacklog answers a snapshot whose writes wait for a full disk. A job adds them to the database's image
 // in memory. The WAL need not confirm them: they are committed entries, and this member never starts from the result.
 func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
 	view, err := b.cfg.File.View()
@@ -27,13 +28,15 @@ func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
 		return
 	}
 	writes, onClose := b.backlog(), b.snapshotClosed(w)
-	b.cfg.Work(func() {
+	b.extending++
+	b.startJob(jobExtendSnapshot, func(context.Context) backendMessage {
 		image, err := extendable.ImageWith(writes)
 		if err != nil {
 			fail(fmt.Errorf("%w, and the latest writes could not be added to the snapshot: %w", dbfile.ErrDiskFull, err))
-			return
+			return snapshotExtended{}
 		}
 		w.request.deliver(&Snapshot{size: image.Size(), source: image, view: view, extended: true, onClose: onClose})
+		return snapshotExtended{}
 	})
 }
 

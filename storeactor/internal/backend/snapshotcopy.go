@@ -55,19 +55,19 @@ func (j *snapshotJob) fits(file dbfile.File, bytes int64) bool {
 	return !j.request.Streamed || dbfile.DiskFree(file)-bytes >= snapshotSpareBytes
 }
 
-func (j *snapshotJob) copy(file dbfile.File, pause *rest) error {
+func (j *snapshotJob) copy(file dbfile.File, pace func() error) error {
 	scratch, err := file.Scratch()
 	if err != nil {
 		return err
 	}
-	if err := j.write(file, scratch, pause); err != nil {
+	if err := j.write(file, scratch, pace); err != nil {
 		return errors.Join(err, scratch.Close())
 	}
 	return j.snapshot.switchTo(scratch)
 }
 
 // write syncs and pauses between batches, so that the WAL gets its turn at the disk.
-func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pause *rest) error {
+func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pace func() error) error {
 	for left := j.snapshot.size; !j.request.abandoned(); {
 		if !j.fits(file, left) {
 			return dbfile.ErrDiskFull
@@ -79,7 +79,7 @@ func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pause *rest) er
 		if err := to.Flush(); err != nil {
 			return err
 		}
-		if err := pause.rest(); err != nil {
+		if err := pace(); err != nil {
 			return err
 		}
 	}

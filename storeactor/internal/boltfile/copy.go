@@ -48,18 +48,12 @@ func (g *generation) leave() {
 	g.end()
 }
 
-// retire closes the database as soon as no view is left, in a goroutine: unmapping a large mapping takes
+// retire closes the database as soon as no view is left, as a task of the owner: unmapping a large mapping takes
 // milliseconds, and the last view may be released in an actor's turn.
-func (g *generation) retire(closing *sync.WaitGroup, r *reclaimer) {
+func (g *generation) retire(r *reclaimer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	closing.Add(1)
-	g.retired = func() {
-		go func() {
-			defer closing.Done()
-			_ = r.release(g.file, g.db.Close)
-		}()
-	}
+	g.retired = func() { r.releaseLater(g.file, g.db.Close) }
 	g.end()
 }
 
@@ -148,7 +142,7 @@ func (f *File) replace(copied *File) {
 	old := f.generation
 	f.generation, f.address, f.loaded = copied.generation, copied.address, copied.loaded
 	f.sizes.Store(copied.sizes.Load())
-	old.retire(&f.closing, &f.reclaimer)
+	old.retire(&f.reclaimer)
 }
 
 func (f *File) atCopyStep(step dbfile.CopyStep) error {

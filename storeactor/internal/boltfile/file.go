@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +55,8 @@ type Options struct {
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
 }
 
-// File is an open bbolt database. It implements dbfile.File and dbfile.Installer.
+// File is an open bbolt database. It implements dbfile.File, dbfile.Installer, dbfile.Holder and
+// dbfile.Reclaimer.
 type File struct {
 	txs *dbfile.Tracker
 	// generation is the database under the path. A defragmentation replaces it, under the lock and while nothing is
@@ -68,9 +68,9 @@ type File struct {
 	sizes      atomic.Pointer[dbfile.FileSizes]
 	reclaimer  reclaimer
 	reserve    reserve
-	closing    sync.WaitGroup // databases that were replaced and whose views are not all released
-	newLoader  func() Loader  // nil if nobody wants the records
-	loaded     Loader         // has seen the database as it is now; nil if none has
+	holds      int           // under the lock; see Hold
+	newLoader  func() Loader // nil if nobody wants the records
+	loaded     Loader        // has seen the database as it is now; nil if none has
 }
 
 // Path returns the path of the database.
@@ -254,17 +254,16 @@ func (f *File) NeedsRemap(bytes int64) bool {
 func (f *File) Close() error {
 	f.txs.Lock()
 	actors.Must(!f.txs.Writing, "file %s closed inside a write transaction", f.path)
-	wasClosed, last := f.txs.Closed, f.generation
-	f.txs.Closed = true
-	f.txs.Unlock()
-	if wasClosed {
+	if f.txs.Closed {
+		f.txs.Unlock()
 		return nil
 	}
-	f.CutOff()
-	f.closing.Wait()
+	f.txs.Closed = true
+	f.holds++ // a job that ends now must not close the database under open views
+	f.txs.Unlock()
+	f.CutOff() // which retires every replaced database
 	f.reclaimer.stop()
-	f.reserve.close()
-	return last.db.Close()
+	return f.dropHold()
 }
 
 // Begin implements dbfile.File.

@@ -1,9 +1,12 @@
 package boltfile
 
 import (
+	"context"
 	"os"
 	"sync"
 	"time"
+
+	"troupe/actors"
 )
 
 const (
@@ -16,16 +19,73 @@ const (
 )
 
 // reclaimer frees unlinked files gradually. The last close of a large file frees, and may discard, all its blocks in
-// one go, and the WAL's syncs wait behind that. The zero value is ready to use.
+// one go, and the WAL's syncs wait behind that. It only queues that work: the owner of the File runs it, see
+// dbfile.Reclaimer. The zero value is ready to use.
 type reclaimer struct {
 	mu      sync.Mutex
-	files   int
+	due     func() // nil without an owner
+	waiting []func(context.Context)
+	files   int // that shrink, or wait to
 	stopped bool
-	running sync.WaitGroup
+	// unfinished counts the tasks that wait or run.
+	unfinished sync.WaitGroup
+}
+
+// OnReclaim implements dbfile.Reclaimer.
+func (f *File) OnReclaim(due func()) {
+	r := &f.reclaimer
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.due = due
+	if due == nil {
+		return
+	}
+	for range r.waiting { // left by an earlier owner
+		due()
+	}
+}
+
+// Reclaim implements dbfile.Reclaimer.
+func (f *File) Reclaim(ctx context.Context) { f.reclaimer.runNext(ctx) }
+
+// queue leaves a task to the owner, if there is one. The lock is held.
+func (r *reclaimer) queue(task func(context.Context)) bool {
+	if r.stopped || r.due == nil {
+		return false
+	}
+	r.unfinished.Add(1)
+	r.waiting = append(r.waiting, task)
+	r.due()
+	return true
+}
+
+// runNext runs the oldest task, and reports whether there was one.
+func (r *reclaimer) runNext(ctx context.Context) bool {
+	r.mu.Lock()
+	if len(r.waiting) == 0 {
+		r.mu.Unlock()
+		return false
+	}
+	task := r.waiting[0]
+	r.waiting[0], r.waiting = nil, r.waiting[1:]
+	r.mu.Unlock()
+	defer r.unfinished.Done()
+	task(ctx)
+	return true
+}
+
+// releaseLater is release as a task of the owner, or at once if there is none.
+func (r *reclaimer) releaseLater(f *os.File, closeFile func() error) {
+	r.mu.Lock()
+	queued := r.queue(func(context.Context) { _ = r.release(f, closeFile) })
+	r.mu.Unlock()
+	if !queued {
+		_ = closeFile()
+	}
 }
 
 // release calls closeFile, which must close and unmap f. If that would free a lot of space, a second descriptor keeps
-// the file alive while it shrinks in the background. A file that anybody else links to or has open is left intact.
+// the file alive until a task has shrunk it. A file that anybody else links to or has open is left intact.
 func (r *reclaimer) release(f *os.File, closeFile func() error) error {
 	info, err := f.Stat()
 	if err != nil || info.Size() <= reclaimStepBytes || lowOnSpace(f, info.Size()) {
@@ -47,30 +107,35 @@ func lowOnSpace(f *os.File, size int64) bool { return availableBytes(f) < size+r
 func (r *reclaimer) start(f *os.File, size int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.stopped || r.files == reclaimFilesMax {
+	if r.files == reclaimFilesMax {
 		return false
 	}
-	r.files++
-	r.running.Go(func() {
-		r.shrink(f, size)
+	queued := r.queue(func(ctx context.Context) {
+		r.shrink(ctx, f, size)
 		f.Close() // frees whatever is left
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.files--
 	})
-	return true
+	if queued {
+		r.files++
+	}
+	return queued
 }
 
 // shrink truncates a file in steps, using the disk a quarter of the time. Each step is synced, or a journal would
 // merge them into one commit.
-func (r *reclaimer) shrink(f *os.File, size int64) {
-	for size > 0 && !r.isStopped() && !lowOnSpace(f, size) {
+func (r *reclaimer) shrink(ctx context.Context, f *os.File, size int64) {
+	for size > 0 && ctx.Err() == nil && !r.isStopped() && !lowOnSpace(f, size) {
 		size = max(0, size-reclaimStepBytes)
 		start := time.Now()
 		if f.Truncate(size) != nil || f.Sync() != nil {
 			return
 		}
-		time.Sleep(min(3*time.Since(start), 100*time.Millisecond))
+		actors.Progress(ctx)
+		if actors.Pause(ctx, min(3*time.Since(start), 100*time.Millisecond)) != nil {
+			return
+		}
 	}
 }
 
@@ -85,5 +150,7 @@ func (r *reclaimer) stop() {
 	r.mu.Lock()
 	r.stopped = true
 	r.mu.Unlock()
-	r.running.Wait()
+	for r.runNext(context.Background()) {
+	}
+	r.unfinished.Wait()
 }

@@ -13,6 +13,7 @@ import (
 // largeFile returns a database that is large enough to be freed in steps.
 func largeFile(t *testing.T) *File {
 	f := openTestFile(t, Options{NoSync: true})
+	f.OnReclaim(func() {})
 	putRecords(t, f.Begin, 10)
 	noError(t, os.Truncate(f.path, 2*reclaimStepBytes+1))
 	return f
@@ -23,8 +24,12 @@ func replaceAndReclaim(t *testing.T, f *File) {
 	noError(t, err)
 	_, err = copied.Become()
 	noError(t, err)
-	f.closing.Wait()
-	f.reclaimer.running.Wait()
+	reclaimAll(t, f)
+}
+
+func reclaimAll(t *testing.T, f *File) {
+	for f.reclaimer.runNext(t.Context()) {
+	}
 }
 
 func TestReclaim_LeavesWhatOthersHold(t *testing.T) {
@@ -90,7 +95,7 @@ func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
 		noError(t, err)
 		defer observer.Close()
 		release()
-		f.reclaimer.running.Wait()
+		reclaimAll(t, f)
 		info, err := observer.Stat()
 		noError(t, err)
 		if info.Size() != 0 {
@@ -106,6 +111,7 @@ func TestReclaim_ShrinksUnusedFiles(t *testing.T) {
 
 func TestReclaim_DoesNotHoldScarceSpace(t *testing.T) {
 	f := openTestFile(t, Options{NoSync: true})
+	f.OnReclaim(func() {})
 	temporary, err := f.Scratch()
 	noError(t, err)
 	file := temporary.(*scratch).file
@@ -117,7 +123,7 @@ func TestReclaim_DoesNotHoldScarceSpace(t *testing.T) {
 		t.Skipf("no sparse file can be as large as this file system: %v", err)
 	}
 
-	f.reclaimer.shrink(file, size)
+	f.reclaimer.shrink(t.Context(), file, size)
 	info, err := file.Stat()
 	noError(t, err)
 	if info.Size() != size {
@@ -129,5 +135,27 @@ func TestReclaim_DoesNotHoldScarceSpace(t *testing.T) {
 	defer f.reclaimer.mu.Unlock()
 	if f.reclaimer.files != 0 {
 		t.Error("Close returned before the space was free")
+	}
+}
+
+func TestReclaim_NeedsNoOwner(t *testing.T) {
+	for name, c := range map[string]struct {
+		due  func()
+		open bool // until Close
+	}{"no owner": {nil, false}, "an owner that has ended": {func() {}, true}} {
+		f := largeFile(t)
+		f.OnReclaim(c.due)
+		old := f.generation.file
+		isOpen := func() bool { _, err := old.Stat(); return err == nil }
+		copied, err := f.Copy()
+		noError(t, err)
+		_, err = copied.Become()
+		noError(t, err)
+		if isOpen() != c.open {
+			t.Errorf("%s: the replaced database is open: %v", name, isOpen())
+		}
+		if noError(t, f.Close()); isOpen() {
+			t.Errorf("%s: Close left the replaced database open", name)
+		}
 	}
 }

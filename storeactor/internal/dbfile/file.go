@@ -44,7 +44,8 @@ type File interface {
 	Copy() (FileCopy, error)
 	// Scratch creates an unlinked temporary file on the same disk.
 	Scratch() (Scratch, error)
-	// Close revokes all views and closes the database. No write transaction or FileCopy.Become may be in progress.
+	// Close revokes all views and closes the database. No write transaction may be in progress, and a
+	// FileCopy.Become only under a hold (Holder).
 	Close() error
 }
 

@@ -1,0 +1,56 @@
+package backend
+
+import (
+	"context"
+
+	"troupe/actors"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// The backend's jobs, as /debug/actors and the metrics name them.
+const (
+	jobHash           = "hash"
+	jobCopySnapshot   = "copy snapshot"
+	jobExtendSnapshot = "extend snapshot"
+	jobDefragment     = "defragment"
+	jobReclaim        = "reclaim"
+)
+
+// startJob starts a job that reads the database, which stays open while it runs. One that starts during a stop is
+// cancelled at once, and so ends at its first pause.
+func (b *backend) startJob(name string, run func(context.Context) backendMessage) {
+	file := b.cfg.File
+	b.cfg.Busy.Store(true)
+	b.self.Go(actors.Job[backendMessage]{Name: name, Launch: b.cfg.Launch, Run: func(ctx context.Context) backendMessage {
+		release := dbfile.Hold(file)
+		defer release()
+		return run(ctx)
+	}})
+	if b.stopping {
+		b.self.Cancel(name, actors.ErrStopped)
+	}
+}
+
+// cancelJobs ends the jobs for which a stop waits. Extending a snapshot is one step, and cannot be cancelled.
+func (b *backend) cancelJobs() {
+	for _, name := range []string{jobHash, jobCopySnapshot, jobDefragment} {
+		b.self.Cancel(name, actors.ErrStopped)
+	}
+}
+
+// busy reports whether a job that reads the database has yet to report.
+func (b *backend) busy() bool {
+	return b.hashing != nil || b.snapshotting || b.extending > 0 || b.copying != nil
+}
+
+// reclaim starts a job for each of the database's tasks. They touch only files that it no longer uses, so a stop does
+// not wait for them; File.Close does.
+func (b *backend) reclaim(tasks int) {
+	reclaimer := dbfile.ReclaimerOf(b.cfg.File)
+	for range tasks {
+		b.self.Go(actors.Job[backendMessage]{Name: jobReclaim, Run: func(ctx context.Context) backendMessage {
+			reclaimer.Reclaim(ctx)
+			return reclaimed{}
+		}})
+	}
+}
