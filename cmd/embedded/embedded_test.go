@@ -142,11 +142,12 @@ func TestStart_FailsWithTheCauseAndLeavesNothing(t *testing.T) {
 }
 
 func TestManual_ShowsTheExample(t *testing.T) {
-	page, err := os.ReadFile("../../docs/embedding.md")
+	page, err := os.ReadFile("../../docs/clients.md")
 	must(t, err)
 	source, err := os.ReadFile("example_test.go")
 	must(t, err)
-	_, block, _ := strings.Cut(string(page), "```go\n")
+	_, section, _ := strings.Cut(string(page), "\n## Embedding\n")
+	_, block, _ := strings.Cut(section, "```go\n")
 	block, _, _ = strings.Cut(block, "```")
 	if block == "" || !strings.Contains(string(source), block) {
 		t.Errorf("example_test.go does not contain the manual's example:\n%s", block)
