@@ -5,7 +5,8 @@
 //
 // An actor is a Behavior, started by Spawn and reached through a Ref. Its three calls (Start, Handle, Stop) never
 // overlap, so it owns its state without locks. Handle sees every admitted message once, in the order of its lane.
-// Nothing that the library does is visible: no contexts, no process ids, no lifecycle messages.
+// Nothing that the library does is visible: no contexts, no process ids, no lifecycle messages. The example is a
+// whole actor, and the place to start.
 //
 //	sender --Tell--> [ Control lane ]--+
 //	sender --Tell--> [ Normal lane  ]--+--> turn: Handle(batch) --> Reply, Tell

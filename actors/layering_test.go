@@ -18,7 +18,7 @@ import (
 	"unicode/utf8"
 )
 
-// The rules about sizes. The reasons are in the style guide: a reader holds one concept per file and one screen per
+// The rules about sizes. A reader holds one concept per file and one screen per
 // function in the head.
 const (
 	fileLinesMax     = 800
