@@ -14,16 +14,21 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/actors"
 	"troupe/raftactor/transport/internal/codec"
 )
 
 // transfer is the sending of one snapshot.
 type transfer struct {
-	cancel  context.CancelFunc
-	movedAt atomic.Pointer[time.Time]
+	cancel   context.CancelFunc
+	progress func()
+	movedAt  atomic.Pointer[time.Time]
 }
 
-func (t *transfer) moved() { t.movedAt.Store(new(time.Now())) }
+func (t *transfer) moved() {
+	t.movedAt.Store(new(time.Now()))
+	t.progress()
+}
 
 // startSnapshot starts a transfer, unless the peer is not reached or one is running. If it returns true, the outcome
 // will be reported to raft.
@@ -31,23 +36,23 @@ func (p *peer) startSnapshot(m *raftpb.Message) bool {
 	if _, reached := p.status.reached(); !reached || p.sendingSnapshot.Swap(true) || !p.t.beginTask() {
 		return false
 	}
-	go func() {
-		defer p.t.tasks.Done()
-		err := p.metrics.sent.measureSnapshot(func() error { return p.sendSnapshot(m) })
-		if err != nil {
-			p.metrics.sent.failures.Inc()
-			p.log.change(zerolog.WarnLevel, "snapshot failed").Err(err).Msg("failed to send database snapshot")
-		}
+	s := &snapshotSender{peer: p, message: m}
+	_, err := actors.Spawn(p.t.system, actors.Spec[snapshotSent]{
+		Name: "raft/snapshot/" + p.id.String(), Kind: "raft/snapshot", Policy: snapshotMailbox,
+		Behavior: func() actors.Behavior[snapshotSent] { return s }, Stopped: s.report,
+	})
+	if err != nil { // the peer was dropped a moment ago, and its previous transfer is still ending
 		p.sendingSnapshot.Store(false)
-		p.t.raft.ReportSnapshot(p.id, err == nil)
-	}()
-	return true
+		p.t.tasks.Done()
+	}
+	return err == nil
 }
 
-func (p *peer) sendSnapshot(m *raftpb.Message) error {
+// sendSnapshot ends with the peer's context. job only learns of the progress.
+func (p *peer) sendSnapshot(job context.Context, m *raftpb.Message) error {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
-	t := &transfer{cancel: cancel}
+	t := &transfer{cancel: cancel, progress: func() { actors.Progress(job) }}
 	t.moved()
 	p.transfer.Store(t)
 	snapshot, database, size, err := p.t.cfg.Snapshots.Open(ctx)
