@@ -1,6 +1,13 @@
 package admission
 
-import "troupe/actors"
+import (
+	"context"
+
+	"troupe/actors"
+)
+
+// checkTimer names the timer of the next check.
+const checkTimer = "check"
 
 // actor connects the core to the clock, the sockets and the waiting handlers.
 type actor struct {
@@ -23,13 +30,13 @@ func (a actor) Handle(self actors.Self[message], batch []message) {
 	}
 	out := a.core.step(self.Now(), batch...)
 	for _, e := range out.evictions {
-		a.evict(e)
+		a.evict(self, e)
 	}
 	for _, answer := range out.answers {
 		answer.to <- answer.err
 	}
-	if out.arm {
-		self.After(checkInterval, check{})
+	if out.needsCheck && !self.Armed(checkTimer) {
+		self.Arm(checkTimer, checkInterval, check{})
 	}
 }
 
@@ -41,7 +48,7 @@ func (a actor) sample(outputs check) {
 	}
 }
 
-func (a actor) evict(e eviction) {
+func (a actor) evict(self actors.Self[message], e eviction) {
 	g := a.gateway
 	if d := e.download; d != nil {
 		g.log.Warn().Str("remote", d.remote).Stringer("stalled", e.stalled).Int64("bound", g.Limits.Snapshots.Max).
@@ -53,5 +60,8 @@ func (a actor) evict(e eviction) {
 	g.evicted.Inc()
 	g.log.Warn().Stringer("remote", client.RemoteAddr()).Int64("bytes", e.session.Unsent()).Stringer("stalled", e.stalled).
 		Msg("client does not read its answers while others wait for their memory, closing its connection")
-	go func() { _ = client.Close() }() // it sends to this actor, and may wait for space in the mailbox
+	self.Go(actors.Job[message]{Name: "evict", Run: func(context.Context) message {
+		_ = client.Close() // it sends to this actor, and may wait for space in the mailbox
+		return released{}
+	}})
 }

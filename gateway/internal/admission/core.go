@@ -31,8 +31,8 @@ type reply chan error
 type effects struct {
 	answers   []answer
 	evictions []eviction
-	// arm asks for a check after checkInterval.
-	arm bool
+	// needsCheck asks for a check within checkInterval.
+	needsCheck bool
 }
 
 type answer struct {
@@ -50,7 +50,6 @@ type core struct {
 	arrivals uint64
 	reads    [shares]int       // queued waiters of kind Response
 	granted  [shares]time.Time // when a waiter was last served
-	armed    bool
 
 	snapshots     *Limit
 	downloads     []*Download // those that have a slot
@@ -87,9 +86,7 @@ func (c *core) step(now time.Time, batch ...message) effects {
 		return done
 	})
 	waiting := len(c.queues) > 0 || len(c.nextDownloads) > 0
-	if !c.armed && (waiting || c.budget.overdrawn[responses].Load() || c.budget.overdrawn[bulk].Load()) {
-		c.armed, c.out.arm = true, true
-	}
+	c.out.needsCheck = waiting || c.budget.overdrawn[responses].Load() || c.budget.overdrawn[bulk].Load()
 	return c.out
 }
 

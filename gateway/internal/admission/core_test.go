@@ -24,6 +24,7 @@ type world struct {
 	core    *core
 	now     time.Time
 	ticked  bool
+	armed   bool // the timer of the next check
 	answers map[reply]error
 	evicted []eviction
 	output  conn.Output
@@ -44,6 +45,7 @@ func (w *world) step(m message) {
 		}
 		w.answers[a.to] = a.err
 	}
+	w.armed = w.armed || out.needsCheck
 	w.evicted = append(w.evicted, out.evictions...)
 }
 
@@ -81,7 +83,8 @@ func (w *world) granted(r reply) bool {
 
 func (w *world) pass(d time.Duration) {
 	for range d / checkInterval {
-		if w.now = w.now.Add(checkInterval); w.core.armed {
+		if w.now = w.now.Add(checkInterval); w.armed {
+			w.armed = false
 			m := check{}
 			for s := range w.core.sessions {
 				if s.Unsent() > 0 {
@@ -205,7 +208,7 @@ func TestCore_ReadsAreRefusedAtTheBoundsOfTheQueueButWatchesNever(t *testing.T) 
 		t.Errorf("after the deadline: %+v", w.Stats())
 	}
 	w.step(cancelled{watch})
-	if w.pass(checkInterval); w.core.armed {
+	if w.pass(checkInterval); w.armed {
 		t.Error("the timer runs though nobody waits")
 	}
 }

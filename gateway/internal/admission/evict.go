@@ -31,7 +31,6 @@ type eviction struct {
 type check map[*Session]conn.Output
 
 func (m check) apply(c *core, now time.Time) {
-	c.armed = false
 	stalled := make(map[*Session]time.Duration, len(m))
 	for s, output := range m {
 		before, open := c.sessions[s]
