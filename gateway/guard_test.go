@@ -30,12 +30,14 @@ func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	harmless := []string{"Raft.Status", "Raft.ReadIndex", "Raft.NextRequestID", "Store.State", "Store.WaitApplied",
 		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead"}
 	exempt := map[string][]string{
-		"aliases.go":     {"Raft", "Store", "Watch", "Leases"},
-		"server.go":      {"Raft", "Store", "Watch", "Leases"},        // passes them on
-		"standalone.go":  {"Raft", "Store"},                           // leadership and the state of the disk
-		"pagesmember.go": {"Store.Range", "Store", "Leases", "Watch"}, // probes, and debug pages, which need root
+		"aliases.go":    {"Raft", "Store", "Watch", "Leases"},
+		"compat.go":     {"Raft", "Store", "Watch", "Watch.Open", "Leases"},  // finds their optional methods
+		"server.go":     {"Raft", "Store", "Leases", "System", "HoldsSpace"}, // passes them on
+		"standalone.go": {"Raft", "WhileLeader", "FileStatus"},               // leadership and the state of the disk
+		// Probes, and debug pages, which need root.
+		"pagesmember.go": {"Store.Range", "Picture", "Keyspace", "InspectLeases", "InspectWatches"},
 	}
-	port := regexp.MustCompile(`(?:cfg|backend)\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)`)
+	port := regexp.MustCompile(`(?:cfg|backend)\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)|[oO]ptional\.([A-Z]\w+)`)
 	seen := 0
 	err := filepath.WalkDir(".", func(name string, _ os.DirEntry, err error) error {
 		if err != nil || filepath.Dir(name) == filepath.Join("internal", "guard") || filepath.Ext(name) != ".go" ||
@@ -45,7 +47,7 @@ func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 		source, err := os.ReadFile(name)
 		for _, use := range port.FindAllStringSubmatch(string(source), -1) {
 			seen++
-			if !slices.Contains(harmless, use[1]) && !slices.Contains(exempt[name], use[1]) {
+			if used := use[1] + use[2]; !slices.Contains(harmless, used) && !slices.Contains(exempt[name], used) {
 				t.Errorf("%s uses %s without the guard", name, use[0])
 			}
 		}

@@ -67,12 +67,7 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 	return err
 }
 
-func (m pagesMember) Actors(perKind int) *actors.Picture {
-	if m.s.cfg.Actors == nil {
-		return &actors.Picture{At: time.Now()}
-	}
-	return m.s.cfg.Actors.Picture(perKind)
-}
+func (m pagesMember) Actors(perKind int) *actors.Picture { return m.s.optional.Picture(perKind) }
 
 func (m pagesMember) Load() pages.Load {
 	s := m.s
@@ -110,39 +105,14 @@ func (m pagesMember) Clients(limit int) []pages.Client {
 	return clients
 }
 
-// Leases takes the count from the store, because only the leader's lease actor has the leases.
-func (m pagesMember) Leases() (inspection leaseactor.Inspection) {
-	if leases, ok := m.s.cfg.Leases.(interface{ Inspect() leaseactor.Inspection }); ok {
-		inspection = leases.Inspect()
-	}
-	if store, ok := m.s.cfg.Store.(storeRoom); ok {
-		inspection.Leases = store.Client.State().LeaseCount()
-	}
-	return inspection
-}
+func (m pagesMember) Leases() leaseactor.Inspection { return m.s.optional.InspectLeases() }
 
 func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
-	if store, ok := m.s.cfg.Store.(Keyspaces); ok {
-		return store.Keyspace(ctx, q)
-	}
-	return storeactor.Keyspace{}, ErrNotImplemented
+	return m.s.optional.Keyspace(ctx, q)
 }
 
 func (m pagesMember) WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
-	if watch, ok := m.s.cfg.Watch.(watchInspector); ok {
-		return watch.Inspect(ctx, streamsMax, watchesMax)
-	}
-	return nil, errors.New("the watch room of this member does not describe its streams")
-}
-
-// watchInspector is a Watch that can describe its streams.
-type watchInspector interface {
-	Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
-}
-
-// Inspect implements watchInspector.
-func (r watchRoom) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
-	return r.client.Inspect(ctx, streamsMax, watchesMax)
+	return m.s.optional.InspectWatches(ctx, streamsMax, watchesMax)
 }
 
 func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
@@ -157,12 +127,11 @@ func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
 type watchers struct{ sync.Map }
 
 // note adds a stream, if it has a number, until remove is called.
-func (w *watchers) note(ctx context.Context, stream WatchStream) (remove func()) {
-	numbered, hasNumber := stream.(interface{ Number() uint64 })
+func (w *watchers) note(ctx context.Context, stream *upstream.Stream) (remove func()) {
 	remote, hasPeer := peer.FromContext(ctx)
-	if !hasNumber || !hasPeer {
+	if !stream.HasNumber || !hasPeer {
 		return func() {}
 	}
-	w.Store(numbered.Number(), conn.At(remote.Addr))
-	return func() { w.Delete(numbered.Number()) }
+	w.Store(stream.Number, conn.At(remote.Addr))
+	return func() { w.Delete(stream.Number) }
 }

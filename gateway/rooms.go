@@ -7,7 +7,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
-	"troupe/gateway/internal/upstream"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -23,10 +22,6 @@ var (
 
 	_ Housekeeping = storeRoom{}
 	_ QuotaNotes   = storeRoom{}
-
-	_ upstream.Compactions    = storeRoom{}
-	_ upstream.CreditedStream = watchStreamRoom{}
-	_ upstream.HalfCloser     = watchStreamRoom{}
 )
 
 // StoreRoom is a storeactor.Client as a Store.
@@ -47,7 +42,7 @@ func (r storeRoom) State() State {
 	return out
 }
 
-// Compacting implements upstream.Compactions.
+// Compacting implements compactions.
 func (r storeRoom) Compacting() <-chan struct{} { return r.Client.State().Compacting() }
 
 // LeaseKeys lists the keys attached to a lease.
@@ -56,6 +51,15 @@ func (r storeRoom) LeaseKeys(id proto.LeaseID) [][]byte { return r.Client.State(
 // AttachedKeys implements proto.LeaseKeys without copying the list.
 func (r storeRoom) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
 	return r.Client.State().AttachedKeys(id)
+}
+
+// countLeases takes the count from the store, because only the leader's lease actor has the leases.
+func (r storeRoom) countLeases(inspect func() leaseactor.Inspection) func() leaseactor.Inspection {
+	return func() leaseactor.Inspection {
+		inspection := inspect()
+		inspection.Leases = r.Client.State().LeaseCount()
+		return inspection
+	}
 }
 
 // HashKV hashes the history up to a revision.
@@ -94,6 +98,11 @@ func (r watchRoom) OpenWith(owner *WatchOwner, access watchactor.Access) (WatchS
 		return nil, err
 	}
 	return watchStreamRoom{s}, nil
+}
+
+// Inspect implements watchInspector.
+func (r watchRoom) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
+	return r.client.Inspect(ctx, streamsMax, watchesMax)
 }
 
 // Full reports whether who does not read should be cut off.

@@ -150,9 +150,6 @@ func (c *Config) fillDefaults() error {
 	case c.Raft == nil, c.Store == nil, c.Watch == nil, c.Leases == nil, c.Registry == nil:
 		return fmt.Errorf("%w: Raft, Store, Watch, Leases and Registry are required", ErrBadConfig)
 	}
-	if _, ok := c.Watch.(upstream.GuardedWatch); c.Auth != nil && !ok {
-		return fmt.Errorf("%w: Auth requires a Watch that checks permissions, such as WatchRoom's", ErrBadConfig)
-	}
 	setDefault(&c.RequestBytesMax, requestBytesDefault)
 	setDefault(&c.TxnOpsMax, txnOpsDefault)
 	setDefault(&c.ConcurrentStreamsMax, math.MaxUint32)
@@ -184,6 +181,7 @@ func (c *Config) quotaBytes() int64 {
 // Server is the edge of one member. Make it with New, give it listeners, tell it when the member is ready, Stop it.
 type Server struct {
 	cfg       Config
+	optional  *upstream.Optional
 	admission *admission.Gateway
 	recorder  *telemetry.Recorder
 	state     *serving.State
@@ -225,13 +223,16 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.fillDefaults(); err != nil {
 		return nil, err
 	}
-	system, _ := cfg.Actors.(*actors.System)
-	admitter, err := admission.Start(admission.Config{System: system, Bytes: cfg.AnswerBytesMax,
+	optional, err := resolveOptional(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
 		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, admission: admitter, clientPorts: make(map[*conn.Port]struct{}),
+	s := &Server{cfg: cfg, optional: optional, admission: admitter, clientPorts: make(map[*conn.Port]struct{}),
 		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
 		acceptLines: zerolog.BurstSampler{Burst: 1, Period: time.Second}}
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
@@ -265,7 +266,7 @@ func (s *Server) setUpAPI() {
 	cfg := &s.cfg
 	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
 		Extensive: cfg.ExtensiveMetrics})
-	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Watch: cfg.Watch,
+	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Optional: s.optional,
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
 		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
@@ -274,7 +275,7 @@ func (s *Server) setUpAPI() {
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
 		Linearize: s.linearize, Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
-		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner,
+		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner, HoldsSpace: s.optional.HoldsSpace,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
 		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest})
 	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes}

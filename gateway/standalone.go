@@ -2,10 +2,8 @@ package gateway
 
 import (
 	"context"
-	"time"
 
 	"troupe/actors"
-	"troupe/gateway/internal/upstream"
 	"troupe/gateway/member"
 	"troupe/gateway/serving"
 	"troupe/proto"
@@ -13,21 +11,9 @@ import (
 
 // This file serves programs that make a Server without package node, which leave Config.Serving empty.
 
-// unannouncedLeader is how long a call trusts the status of a Raft that has no WhileLeader.
-const unannouncedLeader = 10 * time.Millisecond
-
 func (s *Server) ownState() *serving.State {
-	cfg := serving.Config{Raft: s.cfg.Raft, WaitApplied: s.cfg.Store.WaitApplied,
-		ElectionTimeout: s.cfg.ElectionTimeout, RequestTimeout: s.cfg.RequestTimeout,
-		WhileLeader: func(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
-			return context.WithTimeout(ctx, unannouncedLeader)
-		}}
-	if raft, ok := s.cfg.Raft.(interface {
-		WhileLeader(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
-	}); ok {
-		cfg.WhileLeader = raft.WhileLeader
-	}
-	return serving.New(cfg)
+	return serving.New(serving.Config{Raft: s.cfg.Raft, WhileLeader: s.optional.WhileLeader,
+		WaitApplied: s.cfg.Store.WaitApplied, ElectionTimeout: s.cfg.ElectionTimeout, RequestTimeout: s.cfg.RequestTimeout})
 }
 
 // spawnMember runs a member actor that only decides readiness, from SetReady until Drain.
@@ -60,9 +46,8 @@ func (s *Server) awaitSetReady(ctx context.Context) error {
 
 func (s *Server) facts() member.Facts {
 	cfg, state := &s.cfg, s.cfg.Store.State()
-	file, hasFile := cfg.Store.(upstream.Housekeeping)
 	return member.Facts{Raft: cfg.Raft.Status(), Members: state.Membership, Applied: state.Applied,
-		SyncingVote: cfg.SyncingVote != nil && cfg.SyncingVote(), DatabaseBlocked: hasFile && file.FileStatus().Crowded(),
+		SyncingVote: cfg.SyncingVote != nil && cfg.SyncingVote(), DatabaseBlocked: s.optional.FileStatus().Crowded(),
 		MayServeAlone: cfg.MayServeAlone != nil && cfg.MayServeAlone()}
 }
 

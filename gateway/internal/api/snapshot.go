@@ -134,7 +134,9 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 		err = sender.send()
 	}()
 	err = sender.watch(done, snapshotStallMax,
-		func() bool { return (s.cfg.Raft.Status().LogFull || s.cfg.Guard.DiskFull()) && holdsSpace(copied) })
+		func() bool {
+			return (s.cfg.Raft.Status().LogFull || s.cfg.Guard.DiskFull()) && s.cfg.HoldsSpace(copied)
+		})
 	log := s.cfg.Log.Info()
 	message := "successfully sent database snapshot to client"
 	if err != nil {
@@ -144,12 +146,6 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	log.Int64("total-bytes", copied.Size()).Int64("sent-bytes", sender.sent.Load()).
 		Str("took", time.Since(started).String()).Msg(message)
 	return err
-}
-
-// holdsSpace reports whether ending a download could help a full disk.
-func holdsSpace(s upstream.Snapshot) bool {
-	known, ok := s.(interface{ HoldsSpace() bool })
-	return !ok || known.HoldsSpace()
 }
 
 // countRefusedSnapshot counts a snapshot that is refused because of those that are being downloaded, and logs it within

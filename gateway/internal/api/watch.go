@@ -14,7 +14,6 @@ import (
 	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
-	"troupe/watchactor"
 )
 
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
@@ -39,7 +38,7 @@ func (s *Server) watch(stream *stream) error {
 	var pinned *admission.Reservation // for a revision that is being sent in fragments
 	defer func() { pinned.Release() }()
 	for {
-		frame, err = nextFrame(stream.ctx, watches, &credit)
+		frame, err = watches.NextWith(stream.ctx, &credit)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -78,20 +77,6 @@ func isGoClient(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
 }
 
-// nextFrame waits for a frame and for its memory.
-func nextFrame(ctx context.Context, watches upstream.WatchStream, credit watchactor.Credit,
-) (upstream.WatchFrame, error) {
-	if w, ok := watches.(upstream.CreditedStream); ok {
-		return w.NextWith(ctx, credit)
-	}
-	frame, err := watches.Next(ctx)
-	if err != nil {
-		return frame, err
-	}
-	events := proto.Body{Pieces: frame.Events}
-	return frame, credit.Reserve(ctx, events.Len())
-}
-
 // watchEnd is why a stream ended: what ended its context, if that did, else the error.
 func watchEnd(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
@@ -107,16 +92,14 @@ func watchEnd(ctx context.Context, err error) error {
 
 // readWatchRequests passes the client's requests on until the client has closed its side or the stream ends. A client
 // that closes its side still gets events, until its last watch has ended.
-func (s *Server) readWatchRequests(stream *stream, watches upstream.WatchStream) (err error) {
+func (s *Server) readWatchRequests(stream *stream, watches *upstream.Stream) (err error) {
 	defer s.cfg.Recorder.Recover("Watch", &err)
 	defer stream.input.Release()
 	for {
 		in := new(pb.WatchRequest)
 		err := stream.receive(in)
 		if errors.Is(err, io.EOF) {
-			if w, ok := watches.(upstream.HalfCloser); ok {
-				_ = w.CloseSend(stream.ctx) // fails only if the stream has ended, which Next reports
-			}
+			_ = watches.CloseSend(stream.ctx) // fails only if the stream has ended, which Next reports
 			return nil
 		}
 		if err == nil {

@@ -18,17 +18,17 @@ import (
 // reads would wait too. What is refused was not proposed, so a client may try again elsewhere or later; nothing has to
 // be cleared when space is back, unlike after the alarm NOSPACE, which would also stop members that have space.
 func Disk(raft upstream.Raft, store interface{ FileStatus() storeactor.FileStatus }) upstream.Raft {
-	return guardedRaft{Raft: raft, file: store}
+	return guardedRaft{Raft: raft, fileStatus: store.FileStatus}
 }
 
 type guardedRaft struct {
 	upstream.Raft
-	file interface{ FileStatus() storeactor.FileStatus }
+	fileStatus func() storeactor.FileStatus
 }
 
 // Propose refuses with storeactor.ErrDiskFull, or proposes.
 func (g guardedRaft) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	status := g.file.FileStatus()
+	status := g.fileStatus()
 	if status.Full() && (storeactor.QuotaCost(r) > 0 || status.Crowded() && r.Alarm == nil) {
 		return nil, storeactor.ErrDiskFull
 	}
@@ -38,7 +38,7 @@ func (g guardedRaft) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*p
 // ChangeMembers is the same for a change of the members, which takes next to no space.
 func (g guardedRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	*proto.Membership, error) {
-	if status := g.file.FileStatus(); status.Full() && status.Crowded() {
+	if status := g.fileStatus(); status.Full() && status.Crowded() {
 		return nil, storeactor.ErrDiskFull
 	}
 	return g.Raft.ChangeMembers(ctx, verb, m)
@@ -54,7 +54,4 @@ func (g *Guard) redirectIfFull(err error) error {
 }
 
 // DiskFull reports whether the disk of the database is full.
-func (g *Guard) DiskFull() bool {
-	h, ok := g.cfg.Store.(upstream.Housekeeping)
-	return ok && h.FileStatus().Full()
-}
+func (g *Guard) DiskFull() bool { return g.cfg.Optional.FileStatus().Full() }

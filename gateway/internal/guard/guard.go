@@ -25,7 +25,6 @@ type Config struct {
 	Member          proto.MemberID
 	Raft            upstream.Raft
 	Store           upstream.Store
-	Watch           upstream.Watch
 	Leases          upstream.Leases
 	Auth            upstream.Auth
 	Audit           upstream.Auditor
@@ -33,6 +32,8 @@ type Config struct {
 	ElectionTimeout time.Duration
 	RequestTimes    *telemetry.RequestTimes
 	Log             zerolog.Logger
+	// Optional has the further methods of the store, and opens watch streams.
+	Optional *upstream.Optional
 	// QuotaBytes is negative if there is no quota.
 	QuotaBytes int64
 	// Linearize waits until the member has applied everything that was acknowledged before.
@@ -52,18 +53,13 @@ type Config struct {
 type Guard struct {
 	cfg Config
 	// raft refuses what a full disk cannot take.
-	raft   upstream.Raft
-	leases proto.LeaseKeys
-	alarm  *nospace.Alarm
+	raft  upstream.Raft
+	alarm *nospace.Alarm
 }
 
 // New returns a Guard.
 func New(cfg Config) *Guard {
-	g := &Guard{cfg: cfg, raft: cfg.Raft, leases: leaseKeysOf(cfg.Store), alarm: newAlarm(&cfg)}
-	if h, ok := cfg.Store.(upstream.Housekeeping); ok {
-		g.raft = Disk(g.raft, h)
-	}
-	return g
+	return &Guard{cfg: cfg, raft: guardedRaft{cfg.Raft, cfg.Optional.FileStatus}, alarm: newAlarm(&cfg)}
 }
 
 // Enabled reports whether authentication is enabled.
@@ -174,7 +170,7 @@ func (g *Guard) permitEntry(ctx context.Context, r *pb.InternalRaftRequest) (pro
 		default:
 			return p.CheckRoot(who)
 		}
-		return p.CheckEntry(who, r, g.leases)
+		return p.CheckEntry(who, r, g.cfg.Optional.LeaseKeys)
 	})
 	if err != nil && g.cfg.Audit != nil {
 		g.auditDenial(ctx, who, telemetry.KindOf(r), err, entryTargets(r)...)

@@ -2,8 +2,6 @@ package guard
 
 import (
 	"context"
-	"iter"
-	"slices"
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
@@ -11,26 +9,13 @@ import (
 	"troupe/proto"
 )
 
-// listedKeys is a proto.LeaseKeys made of a function that lists them.
-type listedKeys func(proto.LeaseID) [][]byte
-
-// AttachedKeys implements proto.LeaseKeys.
-func (f listedKeys) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return slices.Values(f(id)) }
-
-func leaseKeysOf(store upstream.Store) proto.LeaseKeys {
-	if keys, ok := store.(proto.LeaseKeys); ok {
-		return keys
-	}
-	return listedKeys(store.LeaseKeys)
-}
-
 // Renew needs permission to write every key of the lease.
 func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err error) {
 	err = g.require(ctx, "LeaseKeepAlive", func(p *authactor.Policy, who proto.Identity) error {
 		if err := anyUser(p, who); err != nil {
 			return err
 		}
-		return p.CheckLeaseWrite(who, id, g.leases)
+		return p.CheckLeaseWrite(who, id, g.cfg.Optional.LeaseKeys)
 	}, audit.Target{Lease: int64(id)})
 	if err != nil {
 		return 0, err
@@ -51,7 +36,7 @@ func (g *Guard) Remaining(ctx context.Context, id proto.LeaseID) (seconds, grant
 func (g *Guard) LeaseKeys(ctx context.Context, id proto.LeaseID) ([][]byte, error) {
 	keys := g.cfg.Store.LeaseKeys(id)
 	err := g.require(ctx, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
-		return p.CheckLeaseRead(who, id, listedKeys(func(proto.LeaseID) [][]byte { return keys }))
+		return p.CheckLeaseRead(who, id, upstream.ListedKeys(func(proto.LeaseID) [][]byte { return keys }))
 	}, audit.Target{Lease: int64(id)})
 	if err != nil {
 		return nil, err
@@ -70,7 +55,7 @@ func (g *Guard) ListLeases(ctx context.Context) ([]proto.LeaseID, error) {
 	}
 	err = g.require(ctx, "LeaseLeases", func(p *authactor.Policy, who proto.Identity) error {
 		for _, id := range ids {
-			if err := p.CheckLeaseRead(who, id, g.leases); err != nil {
+			if err := p.CheckLeaseRead(who, id, g.cfg.Optional.LeaseKeys); err != nil {
 				return err
 			}
 		}

@@ -7,9 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/rpcerr"
-	"troupe/gateway/internal/upstream"
 	"troupe/gateway/nospace"
-	"troupe/proto"
 )
 
 // checkQuota refuses a write that would grow the database beyond the quota, and raises the NOSPACE alarm, which refuses
@@ -37,15 +35,11 @@ func (g *Guard) raiseAlarm() {
 }
 
 func newAlarm(cfg *Config) *nospace.Alarm {
-	a := &nospace.Alarm{Member: cfg.Member, QuotaBytes: cfg.QuotaBytes, Log: cfg.Log, Note: func(proto.RequestID) {},
+	return &nospace.Alarm{Member: cfg.Member, QuotaBytes: cfg.QuotaBytes, Log: cfg.Log, Note: cfg.Optional.NoteQuotaRaise,
 		Propose: func(r *pb.InternalRaftRequest, done func(error)) {
 			began := time.Now()
 			_, err := cfg.Raft.Propose(context.Background(), r) // a client that gives up does not take the alarm back
 			cfg.RequestTimes.Proposed(r, time.Since(began), err)
 			done(err)
 		}}
-	if store, ok := cfg.Store.(upstream.QuotaNotes); ok {
-		a.Note = store.NoteQuotaRaise
-	}
-	return a
 }

@@ -68,7 +68,7 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
 	return g.read(func() error {
 		who, err := g.checkLocal(ctx, func(p *authactor.Policy, who proto.Identity) error {
-			return p.CheckTxn(who, r, g.leases)
+			return p.CheckTxn(who, r, g.cfg.Optional.LeaseKeys)
 		})
 		if err != nil && g.cfg.Audit != nil {
 			g.auditDenial(ctx, who, "Txn", err, txnTargets(nil, r)...)
@@ -94,12 +94,7 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.H
 }
 
 // Compacting returns a channel that is closed when the compactions under way are done, or nil if there are none.
-func (g *Guard) Compacting() <-chan struct{} {
-	if store, ok := g.cfg.Store.(upstream.Compactions); ok {
-		return store.Compacting()
-	}
-	return nil
-}
+func (g *Guard) Compacting() <-chan struct{} { return g.cfg.Optional.Compacting() }
 
 // Housekeeping gives root access to the whole database, and audits that.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Housekeeping, error) {
@@ -109,8 +104,8 @@ func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Ho
 		return nil, err
 	}
 	g.audit(ctx, audit.Record{Kind: audit.Maintenance, User: who.User, Operation: operation}, nil)
-	h, ok := g.cfg.Store.(upstream.Housekeeping)
-	if !ok {
+	h := g.cfg.Optional.Housekeeping
+	if h == nil {
 		return nil, rpcerr.ErrNotImplemented
 	}
 	return h, nil

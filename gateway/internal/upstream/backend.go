@@ -173,12 +173,6 @@ type Snapshot interface {
 	Size() int64
 }
 
-// Compactions is a Store that says when its compactions are done.
-type Compactions interface {
-	// Compacting returns a channel that is closed when those under way are done, or nil if there are none.
-	Compacting() <-chan struct{}
-}
-
 // QuotaNotes is a Store that is told which requests to raise the alarm are the quota's, so that --quota-auto-disarm
 // leaves alone what an operator raised in this member's name.
 type QuotaNotes interface {
