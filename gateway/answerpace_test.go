@@ -18,7 +18,7 @@ func newImpatientEdge(t *testing.T) *edge {
 	e := newBoundedEdge(t, nil, func(s *Server) {
 		s.http.Pace.Response, s.http.Pace.Stream, s.json.WriteTimeout = time.Second/2, time.Second/2, time.Second/2
 	})
-	e.SetReady()
+	e.ready()
 	return e
 }
 

@@ -11,7 +11,7 @@ func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
 	const kind = "half_open_connection"
 	const limit = 1024
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Pending = limit })
-	e.SetReady()
+	e.ready()
 	for range limit + 3 {
 		say(t, e.addr, "")
 	}
@@ -32,7 +32,7 @@ func TestListener_SilentConnectionsThatMakeRoomAreCounted(t *testing.T) {
 
 func TestListener_ObeysALowerLimitOnSilentConnections(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Pending = 1 })
-	e.SetReady()
+	e.ready()
 	silent := say(t, e.addr, "")
 	wantServed(t, say(t, e.addr, ""), aHealthRequest)
 	wantClosed(t, silent)
@@ -42,7 +42,7 @@ func TestListener_ObeysALowerLimitOnSilentConnections(t *testing.T) {
 // and there is room for one only.
 func TestJSON_ABurstOfClientsLeavesIdleProbesAlone(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 1 })
-	e.SetReady()
+	e.ready()
 	probe := say(t, e.addr, "")
 	wantServed(t, probe, aHealthRequest)
 	for range 20 {

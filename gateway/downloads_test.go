@@ -64,7 +64,7 @@ func TestSnapshot_ClientsThatNeverReadDoNotLockOutBackups(t *testing.T) {
 		cfg.Store = k
 		useClock(cfg, clock)
 	}, func(s *Server) { s.admission.Limits.Snapshots.Max = k.places })
-	e.SetReady()
+	e.ready()
 	begin := func() (pb.Maintenance_SnapshotClient, func() string) {
 		client, address := dialNarrow(t, e)
 		stream, err := client.Snapshot(within(t), &pb.SnapshotRequest{})

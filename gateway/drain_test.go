@@ -95,7 +95,7 @@ func TestDrain_LeavesNoGoroutine(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	func() {
 		e := newEdge(t, nil)
-		e.SetReady()
+		e.ready()
 		ctx, cancel := context.WithCancel(within(t))
 		defer cancel()
 		w, err := pb.NewWatchClient(e.conn).Watch(ctx)

@@ -346,6 +346,8 @@ type edge struct {
 	addr string
 	conn *grpc.ClientConn
 	log  *lockedBuffer
+	// ready lets the member actor finish its start, and waits until it serves.
+	ready func()
 }
 
 type lockedBuffer struct {
@@ -384,11 +386,16 @@ func newBoundedEdge(t testing.TB, configure func(*Config), bound func(*Server)) 
 	if configure != nil {
 		configure(&cfg)
 	}
-	s, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s, ready := newServer(t, cfg)
 	bound(s)
+	e := serveEdge(t, s, room, log)
+	e.ready = ready
+	return e
+}
+
+// serveEdge serves s on a free port until the test ends.
+func serveEdge(t testing.TB, s *Server, room *fakeRoom, log *lockedBuffer) *edge {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -424,7 +431,7 @@ func newFixedWindowClient(addr string) (*grpc.ClientConn, error) {
 func newReadyEdge(t testing.TB, configure func(*Config)) *edge {
 	t.Helper()
 	e := newEdge(t, configure)
-	e.SetReady()
+	e.ready()
 	return e
 }
 

@@ -46,7 +46,7 @@ func TestGoAway_ServesALateRequestAndEndsWatches(t *testing.T) {
 
 func TestHoldConnections_EndsWhenReadyOrLeaderless(t *testing.T) {
 	for want, release := range map[healthpb.HealthCheckResponse_ServingStatus]func(*edge){
-		healthpb.HealthCheckResponse_SERVING:     func(e *edge) { e.SetReady() },
+		healthpb.HealthCheckResponse_SERVING:     func(e *edge) { e.ready() },
 		healthpb.HealthCheckResponse_NOT_SERVING: func(e *edge) { e.room.set(func() { e.room.status.Leader = 0 }) },
 	} {
 		e := newEdge(t, func(c *Config) { c.HoldConnections, c.ElectionTimeout = true, 20*time.Millisecond })

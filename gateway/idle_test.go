@@ -75,7 +75,7 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 			e := newBoundedEdge(t, nil, func(s *Server) {
 				s.admission.Limits.HTTP.Max, s.admission.Limits.JSON.Max = bound, bound
 			})
-			e.SetReady()
+			e.ready()
 			g, request := &e.admission.Limits.HTTP, aHealthRequest
 			if said == aPost {
 				g, request = &e.admission.Limits.JSON, aPost
@@ -107,7 +107,7 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 // A connection with a request under way is not closed for another, and has its turn again when it is answered.
 func TestOverload_BusyConnectionsAreNotClosedForNewOnes(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 2 })
-	e.SetReady()
+	e.ready()
 	letGo := blockHealth(t, e)
 	busy := say(t, e.addr, aHealthRequest)
 	eventually(t, "it is busy", func() bool {

@@ -62,7 +62,7 @@ const aRange = `{"key":"aw=="}`
 // Clients of the gateway leave the connections of probes alone.
 func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.JSON.Max = 2 })
-	e.SetReady()
+	e.ready()
 	first := openJSON(t, e, "/v3/watch", "{", 100)
 	openJSON(t, e, "/v3/watch", "{", 100)
 	eventually(t, "both are in", func() bool { return e.admission.Limits.JSON.Open() == 2 })
@@ -107,7 +107,7 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	const objects = 3000
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
-	e.SetReady()
+	e.ready()
 	fillRequests(t, e, admission.JSONBody, 1)
 	filled := e.admission.Used(admission.JSONBody)
 	put := func(n int) string { return `{"key":"aw==","nothing":[{}` + strings.Repeat(`,{}`, n-1) + `]}` }
@@ -136,7 +136,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 50 * time.Millisecond })
-	e.SetReady()
+	e.ready()
 	answer, err := io.ReadAll(openJSON(t, e, "/v3/kv/put", `{"key":`, 100))
 	if err != nil || !bytes.Contains(answer, []byte("504 Gateway Timeout")) ||
 		!bytes.Contains(answer, []byte("took longer than 50ms")) {
@@ -148,7 +148,7 @@ func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
 func TestJSON_AStreamMayWaitWithItsFirstMessageAndAUnaryCallMayNot(t *testing.T) {
 	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = 200 * time.Millisecond })
-	e.SetReady()
+	e.ready()
 	plain := openJSON(t, e, "/v3/watch", "", len(aWatch))
 	socket := dialSocket(t, e, "/v3/watch")
 	e.watched(t)
@@ -242,7 +242,7 @@ func TestJSON_ABodyThatIsTooLargeIsReadUpToABound(t *testing.T) {
 	t.Parallel()
 	e := newBoundedEdge(t, func(c *Config) { c.RequestBytesMax = 1024 },
 		func(s *Server) { s.json.DiscardBytesMax = 1 << 20 })
-	e.SetReady()
+	e.ready()
 	most := jsonapi.BodyFactor * (1024 + grpcOverheadBytes)
 	wantJSON(t, e, "/v3/kv/put", `{"key":"`+strings.Repeat("A", most)+`"}`, http.StatusTooManyRequests, "larger than max")
 	l := conntest.Listen(t)
@@ -400,7 +400,7 @@ func encode(t *testing.T, m protobuf.Message) []byte {
 // member's: the status of HTTP says so, whatever the code of gRPC is.
 func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Requests.Max, s.admission.Limits.Streams.Max = 1, 1 })
-	e.SetReady()
+	e.ready()
 	letGo := blockReads(t, e)
 	ended := flood(t, e, 1)
 	const refused = `"code":2,"message":"etcdserver: too many requests"`

@@ -40,7 +40,7 @@ func openRenewals(t *testing.T, e *edge, messages string) *bufio.Scanner {
 func TestJSON_AnUnfinishedLargeMessageEndsItsStream(t *testing.T) {
 	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = time.Second })
-	e.SetReady()
+	e.ready()
 	messages := renewal(1, 0) + renewal(2, 100<<10)[:50<<10]
 	plain := openJSON(t, e, "/v3/lease/keepalive", messages, 1<<20)
 	socket, _, err := websocket.Dial(within(t), "ws://"+e.addr+"/v3/lease/keepalive", nil)

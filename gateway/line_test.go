@@ -25,7 +25,7 @@ type lineEdge struct{ *edge }
 func newLineEdge(t *testing.T, bound func(*Server)) lineEdge {
 	t.Helper()
 	e := lineEdge{newBoundedEdge(t, nil, bound)}
-	e.SetReady()
+	e.ready()
 	e.room.set(func() {
 		e.room.txnFn = func(r *pb.TxnRequest) (*proto.Result, error) { return e.room.lineTxn(r), nil }
 		e.room.proposeFn = func(r *pb.InternalRaftRequest) (*proto.Result, error) { return e.room.lineEntry(r) }

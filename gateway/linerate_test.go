@@ -58,10 +58,7 @@ func (l *outOfFiles) Accept() (net.Conn, error) {
 func TestListener_OutOfFilesIsSaidAndSurvived(t *testing.T) {
 	t.Parallel()
 	log := &lockedBuffer{}
-	s, err := New(testConfig(newFakeRoom(), log))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s, _ := newServer(t, testConfig(newFakeRoom(), log))
 	base, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ func TestHTTP_AClientMayFinishItsBodyAfterAnEarlyResponse(t *testing.T) {
 					s.admission.Limits.JSON.Max = 0
 				}
 			})
-			e.SetReady()
+			e.ready()
 			client := say(t, e.addr, fmt.Sprintf("POST %s\r\nHost: x\r\n%sContent-Length: %d\r\n\r\n]",
 				c.request, c.header, 1+restBytes))
 			_ = client.SetDeadline(time.Now().Add(testPatience))

@@ -73,7 +73,7 @@ func wantPage(t *testing.T, e *edge, path string, lines ...string) {
 func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 	const bound = 8
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Requests.Max = bound })
-	e.SetReady()
+	e.ready()
 	letGo := blockReads(t, e)
 	ended := flood(t, e, bound)
 	ctx := within(t)
@@ -129,7 +129,7 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 func TestOverload_OneConnectionCannotHaveAllPlaces(t *testing.T) {
 	const bound = 3
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.CallsPerConnection = bound })
-	e.SetReady()
+	e.ready()
 	letGo := blockReads(t, e)
 	ended := flood(t, e, bound)
 	ctx := within(t)
@@ -159,7 +159,7 @@ func dialGRPC(t *testing.T, e *edge) *grpc.ClientConn {
 
 func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Streams.Max = 2 })
-	e.SetReady()
+	e.ready()
 	var cancels []context.CancelFunc
 	open := func() (pb.Watch_WatchClient, error) {
 		ctx, cancel := context.WithCancel(within(t))
@@ -194,7 +194,7 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 // Connections beyond the bound are closed and said, probes have connections of their own, and places come back.
 func TestOverload_ConnectionsAreBounded(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.GRPC.Max = 2 })
-	e.SetReady()
+	e.ready()
 	put := func(c *grpc.ClientConn) error {
 		_, err := pb.NewKVClient(c).Put(within(t), &pb.PutRequest{Key: []byte("k")})
 		return err
@@ -226,7 +226,7 @@ func TestOverload_ConnectionsAreBounded(t *testing.T) {
 
 func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 1 })
-	e.SetReady()
+	e.ready()
 	letGo := blockHealth(t, e)
 	held := say(t, e.addr, aHealthRequest)
 	eventually(t, "it has a place", func() bool { return e.admission.Limits.HTTP.Open() == 1 })

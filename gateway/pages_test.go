@@ -85,7 +85,7 @@ func TestPages_ReadyzSaysThatAStartingMemberServesNoRead(t *testing.T) {
 			t.Errorf("%s while it starts: %d %q, want %d %q", path, code, body, want.code, want.body)
 		}
 	}
-	e.SetReady()
+	e.ready()
 	if code, body := get(t, e, "/readyz"); code != 200 || body != "ok\n" {
 		t.Errorf("/readyz when it is ready: %d %q", code, body)
 	}

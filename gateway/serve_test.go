@@ -235,7 +235,7 @@ func TestServe_NothingIsServedBeforeReady(t *testing.T) {
 	if len(e.room.proposed()) != 0 {
 		t.Fatal("proposed before ready")
 	}
-	e.SetReady()
+	e.ready()
 	if err := <-answered; err != nil {
 		t.Fatal(err)
 	}

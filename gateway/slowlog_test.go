@@ -121,7 +121,7 @@ func TestSlowLog_WaitForAReadyMemberIsQueueing(t *testing.T) {
 	}()
 	eventually(t, "the put waits", func() bool { return e.admission.Work.Count() == 1 })
 	time.Sleep(delay) // this is the time that must be attributed
-	e.SetReady()
+	e.ready()
 	if err := <-answered; err != nil {
 		t.Fatal(err)
 	}

@@ -321,7 +321,7 @@ func TestDefragment_HealthServesNotWhileAnyGoesOn(t *testing.T) {
 		receive(t, k.entered)
 		return func() { cancel(); receive(t, done) }
 	}
-	e.SetReady()
+	e.ready()
 	leaveFirst := begin()
 	is(healthpb.HealthCheckResponse_NOT_SERVING)
 	leaveSecond := begin()

@@ -196,7 +196,7 @@ func (p tlsPort) watchJSON(t *testing.T, client *http.Client) *bufio.Reader {
 func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
 	t.Parallel()
 	e := newBoundedEdge(t, nil, func(s *Server) { s.http.Pace.Stream = 2 * time.Second })
-	e.SetReady()
+	e.ready()
 	p := serveTLS(t, e.ServeClients, false)
 	client := p.http(t, "h2")
 	lines, quiet := p.watchJSON(t, client), e.watched(t)
@@ -216,7 +216,7 @@ func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
 
 func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP2.Max = 1 })
-	e.SetReady()
+	e.ready()
 	p := serveTLS(t, e.ServeClients, false)
 	client := p.http(t, "h2")
 	p.watchJSON(t, client)
@@ -227,7 +227,7 @@ func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
 
 func TestTLS_IdleAndSilentConnectionsAreEvicted(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Metrics.Max = 1 })
-	e.SetReady()
+	e.ready()
 	p := serveTLS(t, e.ServeMetrics, false)
 	silent := say(t, p.addr, "")
 	first := p.dial(t)

@@ -78,7 +78,7 @@ func TestWaiting_ARequestWhoseCallerLeavesIsNotProposed(t *testing.T) {
 
 func TestWaiting_LoginsTakeNoSlotOfOtherCalls(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Logins.Max = 0 })
-	e.SetReady()
+	e.ready()
 	_, _ = pb.NewAuthClient(e.conn).Authenticate(within(t), &pb.AuthenticateRequest{})
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="login"} 1`)
 }
@@ -87,7 +87,7 @@ func TestJSON_ABodyMayTakeAnyTimeWhileItMovesOrWaitsForMemory(t *testing.T) {
 	t.Parallel()
 	const timeout, steps, stepBytes = 2 * time.Second, 12, 32 << 10
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = timeout })
-	e.SetReady()
+	e.ready()
 	release := fillRequests(t, e, admission.JSONBody, 0)
 	body := jsonPut(steps * stepBytes)
 	plain, socket := openJSON(t, e, "/v3/kv/put", "", len(body)), dialSocket(t, e, "/v3/kv/put")
