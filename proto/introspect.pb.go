@@ -726,11 +726,13 @@ func (x *IntrospectGate) GetBound() int64 {
 }
 
 type IntrospectTotals struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Actors        int64                  `protobuf:"varint,1,opt,name=actors,proto3" json:"actors,omitempty"`
-	Full          int64                  `protobuf:"varint,2,opt,name=full,proto3" json:"full,omitempty"`
-	Stuck         int64                  `protobuf:"varint,3,opt,name=stuck,proto3" json:"stuck,omitempty"`
-	Strained      int64                  `protobuf:"varint,4,opt,name=strained,proto3" json:"strained,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Actors   int64                  `protobuf:"varint,1,opt,name=actors,proto3" json:"actors,omitempty"`
+	Full     int64                  `protobuf:"varint,2,opt,name=full,proto3" json:"full,omitempty"`
+	Stuck    int64                  `protobuf:"varint,3,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	Strained int64                  `protobuf:"varint,4,opt,name=strained,proto3" json:"strained,omitempty"`
+	// stuck_jobs counts the stuck jobs of all actors. They do not count as stuck.
+	StuckJobs     int64 `protobuf:"varint,5,opt,name=stuck_jobs,json=stuckJobs,proto3" json:"stuck_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -789,6 +791,13 @@ func (x *IntrospectTotals) GetStuck() int64 {
 func (x *IntrospectTotals) GetStrained() int64 {
 	if x != nil {
 		return x.Strained
+	}
+	return 0
+}
+
+func (x *IntrospectTotals) GetStuckJobs() int64 {
+	if x != nil {
+		return x.StuckJobs
 	}
 	return 0
 }
@@ -1073,7 +1082,7 @@ type IntrospectActor struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Room  string                 `protobuf:"bytes,3,opt,name=room,proto3" json:"room,omitempty"`
-	// condition is full, stuck, strained or calm.
+	// condition is full, stuck, job stuck, strained or calm.
 	Condition        string            `protobuf:"bytes,4,opt,name=condition,proto3" json:"condition,omitempty"`
 	Fill             float64           `protobuf:"fixed64,5,opt,name=fill,proto3" json:"fill,omitempty"`
 	BusySeconds      float64           `protobuf:"fixed64,6,opt,name=busy_seconds,json=busySeconds,proto3" json:"busy_seconds,omitempty"`
@@ -1088,8 +1097,10 @@ type IntrospectActor struct {
 	OnPanic          string            `protobuf:"bytes,15,opt,name=on_panic,json=onPanic,proto3" json:"on_panic,omitempty"`
 	Work             *IntrospectTimes  `protobuf:"bytes,16,opt,name=work,proto3" json:"work,omitempty"`
 	Lanes            []*IntrospectLane `protobuf:"bytes,17,rep,name=lanes,proto3" json:"lanes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// jobs are the running jobs, the oldest first.
+	Jobs          []*IntrospectJob `protobuf:"bytes,18,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IntrospectActor) Reset() {
@@ -1241,6 +1252,169 @@ func (x *IntrospectActor) GetLanes() []*IntrospectLane {
 	return nil
 }
 
+func (x *IntrospectActor) GetJobs() []*IntrospectJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// IntrospectJob is long work that runs beside its actor.
+type IntrospectJob struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	AgeSeconds float64                `protobuf:"fixed64,2,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
+	// silent_seconds is the time since its last progress. It is stuck from stuck_after_seconds on, unless that is 0.
+	SilentSeconds     float64 `protobuf:"fixed64,3,opt,name=silent_seconds,json=silentSeconds,proto3" json:"silent_seconds,omitempty"`
+	StuckAfterSeconds float64 `protobuf:"fixed64,4,opt,name=stuck_after_seconds,json=stuckAfterSeconds,proto3" json:"stuck_after_seconds,omitempty"`
+	Stuck             bool    `protobuf:"varint,5,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *IntrospectJob) Reset() {
+	*x = IntrospectJob{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IntrospectJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IntrospectJob) ProtoMessage() {}
+
+func (x *IntrospectJob) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IntrospectJob.ProtoReflect.Descriptor instead.
+func (*IntrospectJob) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *IntrospectJob) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *IntrospectJob) GetAgeSeconds() float64 {
+	if x != nil {
+		return x.AgeSeconds
+	}
+	return 0
+}
+
+func (x *IntrospectJob) GetSilentSeconds() float64 {
+	if x != nil {
+		return x.SilentSeconds
+	}
+	return 0
+}
+
+func (x *IntrospectJob) GetStuckAfterSeconds() float64 {
+	if x != nil {
+		return x.StuckAfterSeconds
+	}
+	return 0
+}
+
+func (x *IntrospectJob) GetStuck() bool {
+	if x != nil {
+		return x.Stuck
+	}
+	return false
+}
+
+// IntrospectJobSums adds up the jobs of one name in the actors of one kind.
+type IntrospectJobSums struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Started uint64                 `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"`
+	Running int64                  `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
+	Stuck   int64                  `protobuf:"varint,4,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	// age_seconds is that of the oldest running job.
+	AgeSeconds    float64 `protobuf:"fixed64,5,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IntrospectJobSums) Reset() {
+	*x = IntrospectJobSums{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IntrospectJobSums) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IntrospectJobSums) ProtoMessage() {}
+
+func (x *IntrospectJobSums) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IntrospectJobSums.ProtoReflect.Descriptor instead.
+func (*IntrospectJobSums) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *IntrospectJobSums) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *IntrospectJobSums) GetStarted() uint64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *IntrospectJobSums) GetRunning() int64 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
+func (x *IntrospectJobSums) GetStuck() int64 {
+	if x != nil {
+		return x.Stuck
+	}
+	return 0
+}
+
+func (x *IntrospectJobSums) GetAgeSeconds() float64 {
+	if x != nil {
+		return x.AgeSeconds
+	}
+	return 0
+}
+
 type IntrospectKind struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Kind             string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -1257,13 +1431,14 @@ type IntrospectKind struct {
 	Restarts         uint64                 `protobuf:"varint,12,opt,name=restarts,proto3" json:"restarts,omitempty"`
 	Work             *IntrospectTimes       `protobuf:"bytes,13,opt,name=work,proto3" json:"work,omitempty"`
 	Lanes            []*IntrospectLane      `protobuf:"bytes,14,rep,name=lanes,proto3" json:"lanes,omitempty"`
+	Jobs             []*IntrospectJobSums   `protobuf:"bytes,15,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *IntrospectKind) Reset() {
 	*x = IntrospectKind{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1450,7 @@ func (x *IntrospectKind) String() string {
 func (*IntrospectKind) ProtoMessage() {}
 
 func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[12]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1463,7 @@ func (x *IntrospectKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntrospectKind.ProtoReflect.Descriptor instead.
 func (*IntrospectKind) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{12}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IntrospectKind) GetKind() string {
@@ -1389,6 +1564,13 @@ func (x *IntrospectKind) GetLanes() []*IntrospectLane {
 	return nil
 }
 
+func (x *IntrospectKind) GetJobs() []*IntrospectJobSums {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
 // KeyspaceRequest says what to add up; the zero value is the page's.
 type KeyspaceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1408,7 +1590,7 @@ type KeyspaceRequest struct {
 
 func (x *KeyspaceRequest) Reset() {
 	*x = KeyspaceRequest{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1602,7 @@ func (x *KeyspaceRequest) String() string {
 func (*KeyspaceRequest) ProtoMessage() {}
 
 func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[13]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1615,7 @@ func (x *KeyspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceRequest.ProtoReflect.Descriptor instead.
 func (*KeyspaceRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{13}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KeyspaceRequest) GetDepth() int32 {
@@ -1484,7 +1666,7 @@ type KeyspacePrefix struct {
 
 func (x *KeyspacePrefix) Reset() {
 	*x = KeyspacePrefix{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1678,7 @@ func (x *KeyspacePrefix) String() string {
 func (*KeyspacePrefix) ProtoMessage() {}
 
 func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[14]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1691,7 @@ func (x *KeyspacePrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspacePrefix.ProtoReflect.Descriptor instead.
 func (*KeyspacePrefix) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{14}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KeyspacePrefix) GetPrefix() []byte {
@@ -1579,7 +1761,7 @@ type KeyspaceReport struct {
 
 func (x *KeyspaceReport) Reset() {
 	*x = KeyspaceReport{}
-	mi := &file_troupe_proto_introspect_proto_msgTypes[15]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1773,7 @@ func (x *KeyspaceReport) String() string {
 func (*KeyspaceReport) ProtoMessage() {}
 
 func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_proto_introspect_proto_msgTypes[15]
+	mi := &file_troupe_proto_introspect_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1786,7 @@ func (x *KeyspaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyspaceReport.ProtoReflect.Descriptor instead.
 func (*KeyspaceReport) Descriptor() ([]byte, []int) {
-	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{15}
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KeyspaceReport) GetDepth() int32 {
@@ -1758,12 +1940,14 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x0eIntrospectGate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\x03R\x04open\x12\x14\n" +
-	"\x05bound\x18\x03 \x01(\x03R\x05bound\"p\n" +
+	"\x05bound\x18\x03 \x01(\x03R\x05bound\"\x8f\x01\n" +
 	"\x10IntrospectTotals\x12\x16\n" +
 	"\x06actors\x18\x01 \x01(\x03R\x06actors\x12\x12\n" +
 	"\x04full\x18\x02 \x01(\x03R\x04full\x12\x14\n" +
 	"\x05stuck\x18\x03 \x01(\x03R\x05stuck\x12\x1a\n" +
-	"\bstrained\x18\x04 \x01(\x03R\bstrained\"\xe8\x01\n" +
+	"\bstrained\x18\x04 \x01(\x03R\bstrained\x12\x1d\n" +
+	"\n" +
+	"stuck_jobs\x18\x05 \x01(\x03R\tstuckJobs\"\xe8\x01\n" +
 	"\x0fIntrospectTimes\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vp50_seconds\x18\x02 \x01(\x01R\n" +
@@ -1796,7 +1980,7 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x04wait\x18\x11 \x01(\v2%.troupe.introspect.v1.IntrospectTimesR\x04wait\x12\x1b\n" +
 	"\tdepth_max\x18\x12 \x01(\x03R\bdepthMax\x12\x1b\n" +
 	"\tbytes_max\x18\x13 \x01(\x03R\bbytesMaxB\x18\n" +
-	"\x16_overflowed_per_second\"\xc0\x04\n" +
+	"\x16_overflowed_per_second\"\xf9\x04\n" +
 	"\x0fIntrospectActor\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -1815,8 +1999,23 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x06pinned\x18\x0e \x01(\bR\x06pinned\x12\x19\n" +
 	"\bon_panic\x18\x0f \x01(\tR\aonPanic\x129\n" +
 	"\x04work\x18\x10 \x01(\v2%.troupe.introspect.v1.IntrospectTimesR\x04work\x12:\n" +
-	"\x05lanes\x18\x11 \x03(\v2$.troupe.introspect.v1.IntrospectLaneR\x05lanesB\x15\n" +
-	"\x13_handled_per_second\"\xe3\x03\n" +
+	"\x05lanes\x18\x11 \x03(\v2$.troupe.introspect.v1.IntrospectLaneR\x05lanes\x127\n" +
+	"\x04jobs\x18\x12 \x03(\v2#.troupe.introspect.v1.IntrospectJobR\x04jobsB\x15\n" +
+	"\x13_handled_per_second\"\xb1\x01\n" +
+	"\rIntrospectJob\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
+	"\vage_seconds\x18\x02 \x01(\x01R\n" +
+	"ageSeconds\x12%\n" +
+	"\x0esilent_seconds\x18\x03 \x01(\x01R\rsilentSeconds\x12.\n" +
+	"\x13stuck_after_seconds\x18\x04 \x01(\x01R\x11stuckAfterSeconds\x12\x14\n" +
+	"\x05stuck\x18\x05 \x01(\bR\x05stuck\"\x92\x01\n" +
+	"\x11IntrospectJobSums\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x18\n" +
+	"\arunning\x18\x03 \x01(\x03R\arunning\x12\x14\n" +
+	"\x05stuck\x18\x04 \x01(\x03R\x05stuck\x12\x1f\n" +
+	"\vage_seconds\x18\x05 \x01(\x01R\n" +
+	"ageSeconds\"\xa0\x04\n" +
 	"\x0eIntrospectKind\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04room\x18\x02 \x01(\tR\x04room\x12\x1c\n" +
@@ -1832,7 +2031,8 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x05turns\x18\v \x01(\x04R\x05turns\x12\x1a\n" +
 	"\brestarts\x18\f \x01(\x04R\brestarts\x129\n" +
 	"\x04work\x18\r \x01(\v2%.troupe.introspect.v1.IntrospectTimesR\x04work\x12:\n" +
-	"\x05lanes\x18\x0e \x03(\v2$.troupe.introspect.v1.IntrospectLaneR\x05lanesB\x15\n" +
+	"\x05lanes\x18\x0e \x03(\v2$.troupe.introspect.v1.IntrospectLaneR\x05lanes\x12;\n" +
+	"\x04jobs\x18\x0f \x03(\v2'.troupe.introspect.v1.IntrospectJobSumsR\x04jobsB\x15\n" +
 	"\x13_handled_per_second\"e\n" +
 	"\x0fKeyspaceRequest\x12\x14\n" +
 	"\x05depth\x18\x01 \x01(\x05R\x05depth\x12\x10\n" +
@@ -1879,7 +2079,7 @@ func file_troupe_proto_introspect_proto_rawDescGZIP() []byte {
 	return file_troupe_proto_introspect_proto_rawDescData
 }
 
-var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_troupe_proto_introspect_proto_goTypes = []any{
 	(*IntrospectRequest)(nil),  // 0: troupe.introspect.v1.IntrospectRequest
 	(*IntrospectPicture)(nil),  // 1: troupe.introspect.v1.IntrospectPicture
@@ -1893,16 +2093,18 @@ var file_troupe_proto_introspect_proto_goTypes = []any{
 	(*IntrospectTimes)(nil),    // 9: troupe.introspect.v1.IntrospectTimes
 	(*IntrospectLane)(nil),     // 10: troupe.introspect.v1.IntrospectLane
 	(*IntrospectActor)(nil),    // 11: troupe.introspect.v1.IntrospectActor
-	(*IntrospectKind)(nil),     // 12: troupe.introspect.v1.IntrospectKind
-	(*KeyspaceRequest)(nil),    // 13: troupe.introspect.v1.KeyspaceRequest
-	(*KeyspacePrefix)(nil),     // 14: troupe.introspect.v1.KeyspacePrefix
-	(*KeyspaceReport)(nil),     // 15: troupe.introspect.v1.KeyspaceReport
+	(*IntrospectJob)(nil),      // 12: troupe.introspect.v1.IntrospectJob
+	(*IntrospectJobSums)(nil),  // 13: troupe.introspect.v1.IntrospectJobSums
+	(*IntrospectKind)(nil),     // 14: troupe.introspect.v1.IntrospectKind
+	(*KeyspaceRequest)(nil),    // 15: troupe.introspect.v1.KeyspaceRequest
+	(*KeyspacePrefix)(nil),     // 16: troupe.introspect.v1.KeyspacePrefix
+	(*KeyspaceReport)(nil),     // 17: troupe.introspect.v1.KeyspaceReport
 }
 var file_troupe_proto_introspect_proto_depIdxs = []int32{
 	4,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
 	5,  // 1: troupe.introspect.v1.IntrospectPicture.gateway:type_name -> troupe.introspect.v1.IntrospectGateway
 	8,  // 2: troupe.introspect.v1.IntrospectPicture.totals:type_name -> troupe.introspect.v1.IntrospectTotals
-	12, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
+	14, // 3: troupe.introspect.v1.IntrospectPicture.kinds:type_name -> troupe.introspect.v1.IntrospectKind
 	11, // 4: troupe.introspect.v1.IntrospectPicture.actors:type_name -> troupe.introspect.v1.IntrospectActor
 	3,  // 5: troupe.introspect.v1.IntrospectPicture.health:type_name -> troupe.introspect.v1.IntrospectHealth
 	2,  // 6: troupe.introspect.v1.IntrospectPicture.requests:type_name -> troupe.introspect.v1.IntrospectRequests
@@ -1911,22 +2113,24 @@ var file_troupe_proto_introspect_proto_depIdxs = []int32{
 	9,  // 9: troupe.introspect.v1.IntrospectLane.wait:type_name -> troupe.introspect.v1.IntrospectTimes
 	9,  // 10: troupe.introspect.v1.IntrospectActor.work:type_name -> troupe.introspect.v1.IntrospectTimes
 	10, // 11: troupe.introspect.v1.IntrospectActor.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	9,  // 12: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
-	10, // 13: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
-	14, // 14: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
-	14, // 15: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
-	14, // 16: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
-	0,  // 17: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
-	0,  // 18: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
-	13, // 19: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
-	1,  // 20: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
-	1,  // 21: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
-	15, // 22: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	12, // 12: troupe.introspect.v1.IntrospectActor.jobs:type_name -> troupe.introspect.v1.IntrospectJob
+	9,  // 13: troupe.introspect.v1.IntrospectKind.work:type_name -> troupe.introspect.v1.IntrospectTimes
+	10, // 14: troupe.introspect.v1.IntrospectKind.lanes:type_name -> troupe.introspect.v1.IntrospectLane
+	13, // 15: troupe.introspect.v1.IntrospectKind.jobs:type_name -> troupe.introspect.v1.IntrospectJobSums
+	16, // 16: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
+	16, // 17: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
+	16, // 18: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
+	0,  // 19: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
+	0,  // 20: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
+	15, // 21: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
+	1,  // 22: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
+	1,  // 23: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
+	17, // 24: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
+	22, // [22:25] is the sub-list for method output_type
+	19, // [19:22] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_troupe_proto_introspect_proto_init() }
@@ -1937,14 +2141,14 @@ func file_troupe_proto_introspect_proto_init() {
 	file_troupe_proto_introspect_proto_msgTypes[2].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[10].OneofWrappers = []any{}
 	file_troupe_proto_introspect_proto_msgTypes[11].OneofWrappers = []any{}
-	file_troupe_proto_introspect_proto_msgTypes[12].OneofWrappers = []any{}
+	file_troupe_proto_introspect_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_proto_introspect_proto_rawDesc), len(file_troupe_proto_introspect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

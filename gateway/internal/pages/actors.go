@@ -58,7 +58,7 @@ func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
 	return &v
 }
 
-// writeText writes the health line, a table with a line for each lane, the kinds shown in part, and the load.
+// writeText writes the health line, a table with a line for each lane, the jobs, the kinds shown in part, and the load.
 func (v *actorsView) writeText(w io.Writer) {
 	_, _ = fmt.Fprintln(w, v.Health.Summary)
 	if len(v.ClusterProblems) > 0 {
@@ -84,6 +84,7 @@ func (v *actorsView) writeText(w io.Writer) {
 		}
 	}
 	_ = table.Flush()
+	v.writeJobs(w)
 	for _, k := range v.Kinds {
 		if k.Actors <= shown[k.Kind] {
 			continue

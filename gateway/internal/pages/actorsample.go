@@ -59,15 +59,22 @@ func (h *history) next(picture *actors.Picture) *actorsView {
 	for i := range picture.Kinds {
 		v.Totals.Actors += picture.Kinds[i].Living
 		v.Kinds = append(v.Kinds, h.kind(&picture.Kinds[i]))
+		for _, j := range picture.Kinds[i].Jobs {
+			v.Totals.StuckJobs += j.Stuck
+		}
 	}
 	count := map[actors.Condition]int{}
 	for i := range picture.Actors {
 		s := &picture.Actors[i]
 		a := h.actor(subject{actor: s.Name}, s, s.Condition(now))
 		v.Actors = append(v.Actors, a)
-		count[a.rank]++
+		if a.Condition != jobStuck {
+			count[a.rank]++
+		}
 	}
-	slices.SortStableFunc(v.Actors, func(a, b actorView) int { return cmp.Compare(b.rank, a.rank) })
+	slices.SortStableFunc(v.Actors, func(a, b actorView) int {
+		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(b.Condition, a.Condition)) // "stuck" before "job stuck"
+	})
 	v.Totals.Full, v.Totals.Stuck, v.Totals.Strained = count[actors.Full], count[actors.Stuck], count[actors.Strained]
 	if h.older.counters == nil {
 		h.older, h.newer = h.current, h.current
@@ -79,14 +86,14 @@ func (h *history) next(picture *actors.Picture) *actorsView {
 
 // kind treats the sums of a kind as the counters of one actor.
 func (h *history) kind(k *actors.KindStats) kindView {
-	sums := &actors.Stats{Kind: k.Kind, Handled: k.Handled, Work: k.Work}
+	sums := &actors.Stats{Kind: k.Kind, Handled: k.Handled, Work: k.Work, BusySince: k.BusySince}
 	for _, l := range k.Lanes {
 		sums.Lanes = append(sums.Lanes, l.LaneStats)
 	}
 	a := h.actor(subject{kind: k.Kind}, sums, k.Worst)
 	v := kindView{Kind: k.Kind, Room: a.Room, Condition: a.Condition, Actors: k.Living, Busy: k.Busy, Full: k.Full,
 		BusySeconds: h.age(k.BusySince), BusyWith: k.BusyWith, Handled: k.Handled, Rate: a.Rate, Turns: k.Turns,
-		Restarts: k.Restarts, Work: a.Work}
+		Restarts: k.Restarts, Work: a.Work, Jobs: h.jobSums(k.Jobs)}
 	for i, l := range k.Lanes {
 		a.Lanes[i].Fill = l.FillMax
 		v.Lanes = append(v.Lanes, kindLaneView{a.Lanes[i], l.DepthMax, l.BytesMax})
@@ -122,7 +129,7 @@ func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition
 		}
 		v.Lanes = append(v.Lanes, lane)
 	}
-	v.rank, v.Condition = condition, condition.String()
+	v.rank, v.Condition, v.Jobs = condition, conditionName(condition, s.BusySince, h.current.at), h.jobs(s.Jobs)
 	return v
 }
 

@@ -77,6 +77,8 @@ type totalsView struct {
 	Full     int `json:"full"`
 	Stuck    int `json:"stuck"`
 	Strained int `json:"strained"`
+	// StuckJobs counts the stuck jobs of all actors. They do not count as Stuck.
+	StuckJobs int `json:"stuck_jobs"`
 }
 
 // timesView is a distribution of durations, since the start and over the recent time, from powers of two: each quantile
@@ -118,7 +120,7 @@ type actorView struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
 	Room string `json:"room"`
-	// Condition is full, stuck, strained or calm; full also when messages were refused since the last sample.
+	// Condition is full, stuck, job stuck, strained or calm; full also when messages were refused since the last sample.
 	Condition   string     `json:"condition"`
 	Fill        float64    `json:"fill"`
 	BusySeconds float64    `json:"busy_seconds"`
@@ -133,6 +135,8 @@ type actorView struct {
 	OnPanic     string     `json:"on_panic"`
 	Work        timesView  `json:"work"`
 	Lanes       []laneView `json:"lanes"`
+	// Jobs are the running jobs, the oldest first.
+	Jobs []jobView `json:"jobs"`
 
 	rank actors.Condition
 }
@@ -155,6 +159,8 @@ type kindView struct {
 	Restarts    uint64         `json:"restarts"`
 	Work        timesView      `json:"work"`
 	Lanes       []kindLaneView `json:"lanes"`
+	// Jobs has an element for each name that a job has had, sorted by name.
+	Jobs []jobSumsView `json:"jobs"`
 }
 
 // kindLaneView adds what waits in the fullest mailbox of the kind.

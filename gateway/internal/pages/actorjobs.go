@@ -1,0 +1,76 @@
+package pages
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"troupe/actors"
+)
+
+// jobStuck is the condition of an actor whose turn and mailbox are neither stuck nor full, but which has a stuck job.
+// The runtime calls that actor stuck too. The pages do not, because it still handles its messages.
+const jobStuck = "job stuck"
+
+// jobView is one running job.
+type jobView struct {
+	Name       string  `json:"name"`
+	AgeSeconds float64 `json:"age_seconds"`
+	// SilentSeconds is the time since its last progress. It is stuck from StuckAfterSeconds on, unless that is 0.
+	SilentSeconds     float64 `json:"silent_seconds"`
+	StuckAfterSeconds float64 `json:"stuck_after_seconds"`
+	Stuck             bool    `json:"stuck"`
+}
+
+// jobSumsView is the sum over the jobs of one name in the actors of one kind.
+type jobSumsView struct {
+	Name    string `json:"name"`
+	Started uint64 `json:"started"`
+	Running int    `json:"running"`
+	Stuck   int    `json:"stuck"`
+	// AgeSeconds is that of the oldest running job.
+	AgeSeconds float64 `json:"age_seconds"`
+}
+
+func (h *history) jobs(running []actors.JobStats) []jobView {
+	views := []jobView{}
+	for _, j := range running {
+		v := jobView{Name: j.Name, AgeSeconds: h.age(j.Since), SilentSeconds: h.age(j.Progressed),
+			Stuck: j.Stuck(h.current.at)}
+		if j.StuckAfter != actors.Never {
+			v.StuckAfterSeconds = j.StuckAfter.Seconds()
+		}
+		views = append(views, v)
+	}
+	return views
+}
+
+func (h *history) jobSums(sums []actors.JobSums) []jobSumsView {
+	views := []jobSumsView{}
+	for _, s := range sums {
+		views = append(views, jobSumsView{s.Name, s.Started, s.Running, s.Stuck, h.age(s.Since)})
+	}
+	return views
+}
+
+// conditionName tells the two causes of actors.Stuck apart. busySince is when the present turn began.
+func conditionName(c actors.Condition, busySince, now time.Time) string {
+	turn := actors.Stats{BusySince: busySince}
+	if c == actors.Stuck && turn.Condition(now) != actors.Stuck {
+		return jobStuck
+	}
+	return c.String()
+}
+
+// writeJobs writes a line for each running job.
+func (v *actorsView) writeJobs(w io.Writer) {
+	for _, a := range v.Actors {
+		for _, j := range a.Jobs {
+			stuck := ""
+			if j.Stuck {
+				stuck = "; STUCK: no progress for " + formatSeconds(j.SilentSeconds)
+			}
+			_, _ = fmt.Fprintf(w, "job %q of %s: running for %s%s\n", j.Name, a.Name, formatSeconds(j.AgeSeconds), stuck)
+		}
+	}
+}
