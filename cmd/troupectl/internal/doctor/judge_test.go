@@ -81,7 +81,7 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.state.applied = 10 }, "lag", "4990 entries", "remove"},
 		{func(m *member) { m.sample, m.hash.err = sample{}, "x" }, "members", "connected to its peers", "remove"},
 		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
-		{func(m *member) { m.metrics = nil }, "", "not checked [disk, peers, version, backups]", "WARNING"},
+		{func(m *member) { m.metrics = nil }, "", "not checked [disk, peers, version, backups, jobs]", "WARNING"},
 		{func(m *member) { m.state.size = 80 }, "quota", "compact --physical 70", "disarm"},
 		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm --corrupt", "remove"},
 		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "remove a2", "disarm"},

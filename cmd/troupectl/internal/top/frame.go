@@ -70,6 +70,7 @@ type actor struct {
 	BusyWith    string   `json:"busy_with"`
 	Rate        *float64 `json:"handled_per_second"`
 	Lanes       []lane   `json:"lanes"`
+	Jobs        []job    `json:"jobs,omitempty"`
 }
 
 type lane struct {
@@ -110,7 +111,9 @@ func (f *frame) setMembers(entries []roster.Member) {
 	f.Members = members
 }
 
-func (a actor) urgency() int { return slices.Index([]string{"strained", "full", "stuck"}, a.Condition) }
+func (a actor) urgency() int {
+	return slices.Index([]string{"strained", "job stuck", "full", "stuck"}, a.Condition)
+}
 
 // activity is the order of magnitude of the message rate, so that rows do not swap places in every frame.
 func (a actor) activity() float64 {
@@ -130,7 +133,7 @@ func (f *frame) rank() {
 		}
 	}
 	slices.SortStableFunc(f.Actors, func(a, b actor) int {
-		return cmp.Or(b.urgency()-a.urgency(), cmp.Compare(b.Fill, a.Fill), cmp.Compare(b.activity(), a.activity()),
-			cmp.Compare(a.Name, b.Name))
+		return cmp.Or(b.urgency()-a.urgency(), b.longJobs()-a.longJobs(), cmp.Compare(b.Fill, a.Fill),
+			cmp.Compare(b.activity(), a.activity()), cmp.Compare(a.Name, b.Name))
 	})
 }

@@ -91,7 +91,7 @@ func paint(title string, f *frame, width, height int, color bool) string {
 			}
 		}
 		for i, a := range f.Actors {
-			styles[heading+1+i] = [...]string{"", yellow, red, red}[a.urgency()+1]
+			styles[heading+1+i] = [...]string{"", yellow, yellow, red, red}[a.urgency()+1]
 		}
 	}
 	if hidden := len(lines) - height + 1; hidden > 1 && height > len(f.Members)+3 {

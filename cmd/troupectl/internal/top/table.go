@@ -52,6 +52,7 @@ func (f *frame) problemLines(width int) []string {
 		if m.failing() || m.State == stateHidden {
 			notes = append(notes, m.Name+": "+m.Detail)
 		}
+		notes = append(notes, m.stuckJobNotes()...)
 		cluster = append(cluster, m.clusterProblems...)
 	}
 	if slices.Sort(cluster); len(cluster) > 0 {
@@ -84,7 +85,8 @@ func (f *frame) actorLines(width int) []string {
 			fill = strings.Repeat("#", n) + strings.Repeat(".", barWidth-n) + " " + fill
 		}
 		rows = append(rows, []string{shorten(a.Member, width), a.Condition, fill,
-			fmt.Sprintf("%d/%d", fullest.Depth, fullest.Bound), formatRate(a.Rate), fmt.Sprint(overflowed), busy, name})
+			fmt.Sprintf("%d/%d", fullest.Depth, fullest.Bound), formatRate(a.Rate), fmt.Sprint(overflowed), busy,
+			name + a.jobsSuffix()})
 	}
 	return table(rows)
 }

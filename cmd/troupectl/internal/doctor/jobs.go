@@ -1,0 +1,51 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+)
+
+// jobs reports the stuck jobs of actors. etcd and older releases of troupe have no jobs, and so no such metrics.
+func (j *judgement) jobs() {
+	j.check.Status = notApplicable
+	for _, m := range j.scraped() {
+		for _, series := range m.metrics["troupe_actor_jobs_stuck"].GetMetric() {
+			if j.check.Status = passed; value(series) == 0 {
+				continue
+			}
+			actor, name := label(series, "kind"), label(series, "name")
+			j.find(warning, m, m.describeStuckJobs(actor, name, int(value(series))),
+				stuckJobAdvice(actor)+" top shows for how long the job has been silent:",
+				j.command(m, "top", "--once", "--kind", actor))
+		}
+	}
+}
+
+func (m *member) describeStuckJobs(actor, name string, stuck int) string {
+	var age time.Duration
+	for _, series := range m.metrics["troupe_actor_job_age_seconds"].GetMetric() {
+		if label(series, "kind") == actor && label(series, "name") == name {
+			age = time.Duration(value(series)) * time.Second
+		}
+	}
+	if stuck > 1 {
+		return fmt.Sprintf("%d jobs %q of actor %s make no progress; the oldest has run for %s", stuck, name, actor, age)
+	}
+	return fmt.Sprintf("job %q of actor %s makes no progress; it has run for %s", name, actor, age)
+}
+
+// stuckJobAdvice names what the jobs of a kind of actor wait for.
+func stuckJobAdvice(actor string) string {
+	switch actor {
+	case "backup":
+		return "Its --backup-dir may hang, as a lost network mount does. Check that the directory can be listed and " +
+			"written on that machine. The member takes no scheduled backup until the job ends."
+	case "archive":
+		return "The object store or directory at its --backup-url may hang. Check that it answers from that machine. " +
+			"The member adds nothing to the continuous backup while an upload hangs."
+	case "backend":
+		return "The disk of its --data-dir may be slow or stalled. Check the disk's latency and the kernel log. Hashes, " +
+			"snapshots and defragmentation may wait for this job."
+	}
+	return "Look for a stalled disk or an unreachable peer in the other findings and in its server log."
+}

@@ -1,0 +1,65 @@
+package top
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// job is a running job of an actor. Older members report none.
+type job struct {
+	Name          string  `json:"name"`
+	AgeSeconds    float64 `json:"age_seconds"`
+	SilentSeconds float64 `json:"silent_seconds"`
+	// StuckAfterSeconds is 0 for a job that may wait for any time.
+	StuckAfterSeconds float64 `json:"stuck_after_seconds"`
+	Stuck             bool    `json:"stuck"`
+}
+
+// longJobs counts the jobs that have run for a second and are expected to end. Others would make rows swap places, or
+// stay on top for good.
+func (a actor) longJobs() (n int) {
+	for _, j := range a.Jobs {
+		if j.AgeSeconds >= 1 && j.StuckAfterSeconds > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// jobsSuffix follows the actor's name. Stuck jobs come first, because the screen cuts long lines.
+func (a actor) jobsSuffix() string {
+	var stuck, others []string
+	for _, j := range a.Jobs {
+		if text := j.Name + " " + formatAge(j.AgeSeconds); j.Stuck {
+			stuck = append(stuck, text+", silent for "+formatAge(j.SilentSeconds))
+		} else {
+			others = append(others, text)
+		}
+	}
+	if len(a.Jobs) == 0 {
+		return ""
+	}
+	return " [" + strings.Join(slices.Concat(stuck, others), "; ") + "]"
+}
+
+// stuckJobNotes has a sentence for each stuck job of the member.
+func (m member) stuckJobNotes() (notes []string) {
+	for _, a := range m.actors {
+		for _, j := range a.Jobs {
+			if j.Stuck {
+				notes = append(notes, fmt.Sprintf("%s: job %q of %s has run for %s, with no progress for %s", m.Name, j.Name,
+					a.Name, formatAge(j.AgeSeconds), formatAge(j.SilentSeconds)))
+			}
+		}
+	}
+	return notes
+}
+
+func formatAge(seconds float64) string {
+	if seconds < 10 {
+		return fmt.Sprintf("%.1fs", seconds)
+	}
+	return (time.Duration(seconds) * time.Second).String()
+}
