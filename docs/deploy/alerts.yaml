@@ -8,6 +8,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Actor {{ $labels.kind }} has been in one turn for over 10 s. Check the disk and /debug/actors."
+      - alert: TroupeJobStuck
+        expr: troupe_actor_jobs_stuck{job=~".*troupe.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Job {{ $labels.name }} of actor {{ $labels.kind }} makes no progress. Run troupectl doctor."
       - alert: TroupeMailboxRejecting
         expr: rate(troupe_actor_mailbox_rejected_total{job=~".*troupe.*"}[5m]) > 0
         for: 10m

@@ -11,6 +11,15 @@ tests:
         exp_samples: [{labels: '{alertname="TroupeActorStuck",instance="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'troupe_actor_jobs_stuck{job="troupe",instance="good",kind="backend",name="hash"}', values: 0x26 1x13}
+      - {series: 'troupe_actor_job_age_seconds{job="troupe",instance="good",kind="backend",name="hash"}', values: 0+60x40}
+      - {series: 'troupe_actor_jobs_stuck{job="troupe",instance="bad",kind="backend",name="hash"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeJobStuck",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'troupe_actor_mailbox_rejected_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 0x26 500x13}
       - {series: 'troupe_actor_mailbox_rejected_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
     promql_expr_test:
