@@ -12,6 +12,8 @@ import (
 
 	"github.com/rs/zerolog"
 	"golang.org/x/net/http/httpproxy"
+
+	"troupe/raftactor/transport/internal/hedge"
 )
 
 // DialConfig configures connections to peers.
@@ -30,8 +32,10 @@ type DialConfig struct {
 // NewHTTPClient returns an HTTP/1.1 client for peer URLs that follows no redirects. As in etcd, unix://NAME:PORT is the
 // socket file NAME:PORT in the working directory. Callers limit their requests with a context.
 func NewHTTPClient(cfg DialConfig) *http.Client {
+	log := newLimitedLog(zerolog.Nop())
+	pool := newRoundTripper(cfg, connectionOptions{idle: clientIdleTimeout}, log)
 	return &http.Client{
-		Transport:     newRoundTripper(cfg, connectionOptions{idle: clientIdleTimeout}, newLimitedLog(zerolog.Nop())),
+		Transport:     hedge.New(pool, newRoundTripper(cfg, connectionOptions{}, log)),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

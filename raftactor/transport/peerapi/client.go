@@ -16,10 +16,11 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/transport/internal/hedge"
 )
 
-// Client calls the API of other members. Each method makes one attempt, limited only by its context. A Client is safe
-// for concurrent use.
+// Client calls the API of other members. Each method makes one attempt, limited only by its context. With the client of
+// transport.NewHTTPClient, a dead connection in the pool does not hold it up. A Client is safe for concurrent use.
 type Client struct{ http *http.Client }
 
 // NewClient returns a Client that sends its requests through c.
@@ -83,7 +84,7 @@ func Refusal(err error) error {
 func (c *Client) Promote(ctx context.Context, peerURL string, id proto.MemberID) ([]proto.Member, error) {
 	var members []proto.Member
 	if _, err := c.do(ctx, peerURL, call{method: http.MethodPost, path: pathPromote + strconv.FormatUint(uint64(id), 10),
-		token: Token(ctx), limit: membersBytesMax,
+		token: Token(ctx), limit: membersBytesMax, once: true,
 		decode: func(body []byte) error { return decodeMembers(body, &members) }}); err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (c *Client) Promote(ctx context.Context, peerURL string, id proto.MemberID)
 func (c *Client) HashKV(ctx context.Context, peerURL string, cluster proto.ClusterID, revision proto.Revision) (
 	Hash, error) {
 	var r pb.HashKVResponse
-	if _, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathHashKV, cluster: cluster,
+	if _, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathHashKV, cluster: cluster, once: true,
 		contentType: contentJSON, body: fmt.Appendf(nil, `{"revision":%d}`, revision),
 		decode: func(body []byte) error { return json.Unmarshal(body, &r) }}); err != nil {
 		return Hash{}, err
@@ -138,6 +139,9 @@ type call struct {
 	body         []byte
 	limit        int64 // of the response body; 0 means responseBytesMax
 	decode       func(body []byte) error
+	// once is for a proposal, or work that is too expensive to do twice. It takes a new connection. Any other request is
+	// sent again if its response is late on a reused one.
+	once bool
 }
 
 // statusError is a response other than 200.
@@ -153,6 +157,9 @@ func (c *Client) do(ctx context.Context, peerURL string, call call) (http.Header
 	request, err := http.NewRequestWithContext(ctx, call.method, url, bytes.NewReader(call.body))
 	if err != nil {
 		return nil, err
+	}
+	if request.Close = call.once; !call.once {
+		hedge.Allow(request)
 	}
 	if call.contentType != "" {
 		request.Header.Set("Content-Type", call.contentType)

@@ -50,7 +50,7 @@ func (c *Client) TimeToLive(ctx context.Context, peerURL string, id proto.LeaseI
 			return decodeLease(outer.LeaseTimeToLiveResponse, id, &r)
 		}}
 	if keys {
-		lookup.limit = keysBytesMax
+		lookup.limit, lookup.once = keysBytesMax, true
 	}
 	if _, err := c.do(ctx, peerURL, lookup); err != nil {
 		return Lease{}, unlessNotFound(err)

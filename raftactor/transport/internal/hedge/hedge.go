@@ -1,0 +1,190 @@
+// Package hedge keeps a dead connection in the pool from delaying a request. A firewall or NAT that has forgotten a
+// connection drops its packets, and TCP reports that only after minutes.
+//
+// A repeatable request whose response is late on a reused connection is also sent on a new one, and the first response
+// counts. The first attempt goes on meanwhile, so a wrong guess costs a connection but no time.
+package hedge
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// margin is added to twice the host's usual response time. It covers one TCP retransmission, and the factor covers a
+	// leader that has to ask its quorum first.
+	margin = 250 * time.Millisecond
+	// samplesKept is the number of responses of which the fastest counts as usual.
+	samplesKept = 4
+	// hostsMax bounds the hosts whose response times are kept.
+	hostsMax = 256
+	// headerRepeatable is net/http's mark for a request that may be sent twice. Without a value it is not sent.
+	headerRepeatable = "Idempotency-Key"
+)
+
+// Allow marks a request as safe to send twice. If it has a body, it needs GetBody.
+func Allow(req *http.Request) { req.Header[headerRepeatable] = nil }
+
+// Sender is an http.Transport, or works like one.
+type Sender interface {
+	http.RoundTripper
+	CloseIdleConnections()
+}
+
+// Transport is an http.RoundTripper. It is safe for concurrent use.
+type Transport struct {
+	pool, fresh Sender
+
+	mu      sync.Mutex
+	samples map[string][]time.Duration
+}
+
+// New returns a Transport. fresh must open a connection for each request. It carries second attempts, and requests with
+// Close set, which is the way to avoid a dead connection for one that must not be sent twice.
+func New(pool, fresh Sender) *Transport {
+	return &Transport{pool: pool, fresh: fresh, samples: map[string][]time.Duration{}}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Close {
+		return t.fresh.RoundTrip(req)
+	}
+	if _, allowed := req.Header[headerRepeatable]; !allowed {
+		return t.pool.RoundTrip(req)
+	}
+	ctx, cancel := context.WithCancel(req.Context())
+	r := &race{t: t, connected: make(chan bool), ended: make(chan outcome), decided: make(chan struct{})}
+	response, err := r.run(req.WithContext(ctx))
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	response.Body = cancelOnClose{response.Body, cancel}
+	return response, nil
+}
+
+// CloseIdleConnections closes pooled connections and cancels dials that no request waits for.
+func (t *Transport) CloseIdleConnections() {
+	t.pool.CloseIdleConnections()
+	t.fresh.CloseIdleConnections()
+}
+
+// patience is for how long a response may take on a reused connection before the request is sent again.
+func (t *Transport) patience(host string) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if samples := t.samples[host]; len(samples) > 0 {
+		return margin + 2*slices.Min(samples)
+	}
+	return margin
+}
+
+func (t *Transport) observe(host string, took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	samples, known := t.samples[host]
+	if !known && len(t.samples) == hostsMax {
+		clear(t.samples)
+	}
+	if len(samples) == samplesKept {
+		samples = slices.Delete(samples, 0, 1)
+	}
+	t.samples[host] = append(samples, took)
+}
+
+// race is the attempts of one request: the first, and at most one other at a time.
+type race struct {
+	t *Transport
+	// connected tells of each connection that the first attempt gets, and whether it is reused.
+	connected chan bool
+	ended     chan outcome
+	// decided is closed when run has returned.
+	decided chan struct{}
+}
+
+type outcome struct {
+	first    bool
+	response *http.Response
+	err      error
+}
+
+// run returns the first response, or an error once no attempt is left. The caller ends the other attempt through the
+// request's context.
+func (r *race) run(req *http.Request) (*http.Response, error) {
+	defer close(r.decided)
+	go r.attempt(req, true)
+	var late <-chan time.Time
+	for first, second := true, false; ; {
+		select {
+		case reused := <-r.connected:
+			if late = nil; reused && !second {
+				late = time.After(r.t.patience(req.URL.Host))
+			}
+		case <-late:
+			if again, err := rewind(req); err == nil {
+				second = true
+				go r.attempt(again, false)
+			}
+		case o := <-r.ended:
+			if o.first {
+				first = false
+			} else {
+				second, late = false, time.After(r.t.patience(req.URL.Host))
+			}
+			if o.err == nil || !first && !second {
+				return o.response, o.err
+			}
+		}
+	}
+}
+
+func (r *race) attempt(req *http.Request, first bool) {
+	via, began := r.t.fresh, time.Now()
+	if first {
+		via = r.t.pool
+	}
+	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+		began = time.Now() // connecting is not part of the response time
+		if first {
+			select {
+			case r.connected <- info.Reused:
+			case <-r.decided:
+			}
+		}
+	}}
+	response, err := via.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	if err == nil {
+		r.t.observe(req.URL.Host, time.Since(began))
+	}
+	select {
+	case r.ended <- outcome{first, response, err}:
+	case <-r.decided:
+		if err == nil {
+			_ = response.Body.Close() // nobody reads it
+		}
+	}
+}
+
+// rewind returns a copy of a request with an unread body.
+func rewind(req *http.Request) (again *http.Request, err error) {
+	if again = req.Clone(req.Context()); req.GetBody != nil {
+		again.Body, err = req.GetBody()
+	}
+	return again, err
+}
+
+type cancelOnClose struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (c cancelOnClose) Close() error {
+	defer c.cancel()
+	return c.ReadCloser.Close()
+}
