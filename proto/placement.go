@@ -42,6 +42,8 @@ const (
 	ObstacleLinks PlacementObstacle = "links"
 	// ObstaclePause means that leadership was handed over less than a minute ago.
 	ObstaclePause PlacementObstacle = "pause"
+	// ObstacleClients means that the leader has most of the client calls, and the voters that it misses have no clients.
+	ObstacleClients PlacementObstacle = "clients"
 	// ObstacleObserving means that it has not been the better choice for long enough.
 	ObstacleObserving PlacementObstacle = "observing"
 )

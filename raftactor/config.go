@@ -47,6 +47,9 @@ type Config struct {
 	LeaderPriority uint16
 	// Serving, if set, reports whether this member serves its clients and is not stopping. It must not wait.
 	Serving func() bool
+	// Clients, if set, returns the number of client calls since the start, and of those that stay open, such as streams.
+	// A leader that has most of the calls does not hand over for a voter without clients. It must not wait.
+	Clients func() (calls uint64, open int64)
 	// Patient lets the only voter wait for an election timeout after a start instead of campaigning at once.
 	Patient bool
 	// SnapshotCount is the number of entries between snapshots, CatchUpEntries how many applied ones stay in memory for

@@ -28,7 +28,8 @@ func (c *Client) Placement() proto.Placement {
 func (c *Client) OthersMayHaveQuorum() bool { return c.placement.elsewhere.Load() }
 
 func (cfg *Config) placement() raftcore.PlacementConfig {
-	return raftcore.PlacementConfig{TickInterval: cfg.TickInterval, Priority: cfg.LeaderPriority, Serving: cfg.Serving}
+	return raftcore.PlacementConfig{TickInterval: cfg.TickInterval, Priority: cfg.LeaderPriority, Serving: cfg.Serving,
+		Clients: cfg.Clients}
 }
 
 func newPlacementTransfers() *prometheus.CounterVec {
@@ -41,15 +42,21 @@ func newPlacementTransfers() *prometheus.CounterVec {
 }
 
 func (a *raftActor) notePlacement(e raftcore.NotePlacement) {
-	a.metrics.placements.WithLabelValues(string(e.Reason)).Inc()
 	members := a.core.Members()
-	line, why := a.log.Info, "another voter has a higher --leader-priority"
-	if e.Reason == proto.ReasonReach {
-		line, why = a.log.Warn, "another voter reaches more voters"
-	}
 	missed := make([]string, len(e.Missed))
 	for i, id := range e.Missed {
 		missed[i] = members.NameOf(id)
+	}
+	if e.Obstacle == proto.ObstacleClients {
+		a.log.Warn().Stringer("preferred", e.Preferred).Str("preferred-name", members.NameOf(e.Preferred)).
+			Strs("not-reached", missed).Msg("another voter reaches more voters; keeping leadership while this member " +
+			"has most of the client calls and the voters that it misses have no clients")
+		return
+	}
+	a.metrics.placements.WithLabelValues(string(e.Reason)).Inc()
+	line, why := a.log.Info, "another voter has a higher --leader-priority"
+	if e.Reason == proto.ReasonReach {
+		line, why = a.log.Warn, "another voter reaches more voters"
 	}
 	line().Str("reason", string(e.Reason)).Stringer("to", e.Preferred).Str("to-name", members.NameOf(e.Preferred)).
 		Uint16("to-priority", e.Priority).Strs("not-reached", missed).Msg(why + "; handing leadership over")

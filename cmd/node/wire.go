@@ -153,6 +153,7 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		Expelled:       func(err error) { t.Member.Fail(err) },
 		LearnerPolicy:  askLearner,
 		LeaderPriority: uint16(cfg.LeaderPriority), Serving: func() bool { return t.Serving.Healthy() },
+		Clients:      func() (uint64, int64) { return t.Serving.Clients.Counts() },
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
 		QuotaBytes:   config.Quota(cfg),
 		CatchUpBytes: config.MemberCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },

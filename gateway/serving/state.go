@@ -61,6 +61,8 @@ type State struct {
 	EndStreams     context.CancelFunc
 	// Started is closed when the member is ready, drains or finds no leader.
 	Started chan struct{}
+	// Clients is updated by the handlers.
+	Clients *Clients
 
 	cfg               Config
 	streams           quorumStreams
@@ -82,7 +84,7 @@ type publication struct {
 // New returns the state of a starting member.
 func New(cfg Config) *State {
 	s := &State{cfg: cfg, Health: health.NewServer(), Started: make(chan struct{}), ready: make(chan struct{}),
-		alone: make(chan struct{})}
+		alone: make(chan struct{}), Clients: new(Clients)}
 	s.release = sync.OnceFunc(func() { close(s.Started) })
 	lifetime, end := context.WithCancel(context.Background())
 	s.Lifetime, s.Drain = lifetime, func() {

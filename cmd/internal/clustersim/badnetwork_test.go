@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"troupe/proto"
 )
 
 // networkPlan is the fault of a run on a bad network. It strikes once the leader is where it belongs.
@@ -47,6 +49,7 @@ var networkPlans = []networkPlan{
 	{name: "flapping preferred member", ranked: true, strike: (*world).flapMember},
 	{name: "operator moves the leader", ranked: true, strike: (*world).transferLeadership},
 	{name: "preferred member's disk fails", ranked: true, watch: watchPause, strike: (*world).breakLeaderDisk},
+	{name: "cut link to a member without clients", strike: (*world).cutUnusedMember},
 }
 
 // networkRun is the state of a run on a bad network.
@@ -61,6 +64,8 @@ type networkRun struct {
 	elections     int
 	// flaps says that the best leader changes faster than placement follows.
 	flaps bool
+	// avoided is a member that no client calls, or nil.
+	avoided *member
 }
 
 type failedRequest struct {
@@ -149,6 +154,29 @@ func (w *world) flapLink(leader, follower *process) {
 	})
 }
 
+func (w *world) avoids(p *process) bool { return w.network != nil && w.network.avoided == p.member }
+
+// cutUnusedMember keeps the leader busy and cuts it from a member without clients. The leader must stay until that
+// member gets clients again, and then go without waiting for its own load to end.
+func (w *world) cutUnusedMember(leader, follower *process) {
+	r := w.network
+	r.avoided = follower.member
+	w.spawn(nil, func() {
+		for ; w.faulty && leader.leads(); w.sleep(w.cfg.Heartbeat) {
+			leader.troupe.Serving.Clients.Call() // a serializable read
+		}
+	})
+	w.sleep(watchPause) // or the pause after an earlier transfer would explain that the leader stays
+	w.noteChange()
+	w.cut(leader.member, follower.member, forever)
+	w.cut(follower.member, leader.member, forever)
+	w.checkLeaderStays(watchMin)
+	if judged := leader.troupe.Raft.Placement(); !w.bestLeader(leader) && judged.Obstacle != proto.ObstacleClients {
+		w.fail(leaderPlaced, "%s: %s judges %+v", r.name, leader.Name, judged)
+	}
+	r.avoided = nil
+}
+
 func (w *world) flapMember(leader, _ *process) {
 	w.flap(func(down time.Duration) { leader.member.process.exit(w.oneIn(2), down) })
 }
@@ -166,7 +194,7 @@ func (w *world) breakLeaderDisk(leader, _ *process) {
 func (w *world) useThroughout(m *member) {
 	for ; w.faulty; w.sleep(w.upTo(2 * w.cfg.Election)) {
 		p, leader := m.process, w.leader()
-		excused := !p.serving || p.fault != healthy || w.isCut(p.ID, leader.ID) || w.isCut(leader.ID, p.ID)
+		excused := !p.serving || w.avoids(p) || p.fault != healthy || w.isCut(p.ID, leader.ID) || w.isCut(leader.ID, p.ID)
 		kind, began, ok := "write", w.now(), false
 		if w.oneIn(3) {
 			kind, ok = "read", w.readRegisters(p, "root")

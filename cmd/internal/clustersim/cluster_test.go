@@ -15,7 +15,7 @@ import (
 
 const (
 	// runsDefault is one round of diskPlans and of networkPlans.
-	runsDefault = 64
+	runsDefault = 72
 	// runsExtraMax bounds the seeds that are added while some event of coverage has not occurred.
 	runsExtraMax = 200
 )

@@ -263,10 +263,11 @@ type call struct {
 // call runs a handler in p and reports whether it succeeded before the client gave up. The handler goes on regardless.
 func (p *process) call(name string, patience time.Duration, handler func() bool) (ok bool) {
 	w, client, released := p.w, p.w.current, false
-	if !p.serving {
+	if !p.serving || w.avoids(p) {
 		w.sleep(10 * time.Millisecond)
 		return false
 	}
+	p.troupe.Serving.Clients.Call()
 	c := &call{name, func() {
 		if !released {
 			released = true

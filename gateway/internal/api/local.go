@@ -25,5 +25,19 @@ func isLocal(in protobuf.Message) bool {
 	return false
 }
 
+// isProbe reports whether a unary request is one of monitoring, or maintains this member. It does not show that the
+// member has clients. `etcdctl endpoint health` reads the key "health".
+func isProbe(in protobuf.Message) bool {
+	switch r := in.(type) {
+	case *pb.RangeRequest:
+		return string(r.Key) == "health" && len(r.RangeEnd) == 0
+	case *pb.TxnRequest:
+		return false
+	case *pb.MemberListRequest, *pb.AuthStatusRequest:
+		return true
+	}
+	return isLocal(in)
+}
+
 // isLocalStream is isLocal for the streams of an API. A linearizable RangeStream is refused once its request is read.
 func isLocalStream(api string) bool { return api == apiSnapshot || api == apiRange }

@@ -83,6 +83,10 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		} else if err != nil {
 			return err
 		}
+		if v.limit == &s.cfg.Admission.Limits.Turns {
+			s.cfg.State.Clients.AddOpen(1)
+			defer s.cfg.State.Clients.AddOpen(-1)
+		}
 		c.Begin(stream.Context())
 		s.cfg.Admission.Work.Enter()
 		defer s.cfg.Admission.Work.Leave()
@@ -100,6 +104,9 @@ func (s *Server) runUnary(m *method, c *telemetry.Call, in protobuf.Message, han
 	m.counters.Sent.Inc() // an error counts as sent, too
 	if s.cfg.Crowded != nil && s.Working() >= crowdedCalls {
 		s.cfg.Crowded()
+	}
+	if !isProbe(in) {
+		s.cfg.State.Clients.Call()
 	}
 	local := func() bool { return isLocal(in) }
 	if err := s.admit(c, "unary", local, func() bool { return s.learnerServes(in) }); err != nil {

@@ -73,6 +73,11 @@ func serverStream[T any, P message[T]](v service, name, api string, handle func(
 // serveStream admits a stream and runs it until it ends or the member stops.
 func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handle func(*stream) error) (err error) {
 	defer s.cfg.Recorder.Recover(m.name, &err)
+	if clients := s.cfg.State.Clients; api != apiSnapshot {
+		clients.Call()
+		clients.AddOpen(1)
+		defer clients.AddOpen(-1)
+	}
 	local := func() bool { return isLocalStream(api) }
 	if err := s.admit(raw.Context(), "stream", local, func() bool { return s.learnerStreams(api) }); err != nil {
 		return err

@@ -23,8 +23,8 @@ const (
 	Pong
 )
 
-// Note is what members tell each other in heartbeats and their responses. It uses the fields RejectHint and Vote, which
-// raft, and so etcd and older versions of troupe, neither sets nor reads in these messages.
+// Note is what members tell each other in heartbeats and their responses. It uses the fields RejectHint, Vote and
+// LogTerm, which raft, and so etcd and older versions of troupe, neither sets nor reads in these messages.
 type Note struct {
 	Kind Kind
 	// PauseSeconds is for how long the sender knows that leadership must not be moved.
@@ -36,6 +36,8 @@ type Note struct {
 	// Ready says that it serves its clients and keeps up with the log.
 	Ready bool
 	Links
+	// Demand is also part of a Pong.
+	Demand Demand
 }
 
 // Links are the voters that a follower reaches.
@@ -44,6 +46,8 @@ type Links struct {
 	Voters uint32
 	// Answering are the voters that answer its pings, and Connected those to which its transport is connected.
 	Answering, Connected Set
+	// Unused are those of Answering that have said that they have no clients.
+	Unused Set
 }
 
 // Set holds positions in the sorted list of voters. It ignores those from 32 on.
@@ -63,13 +67,21 @@ func Fingerprint(voters []proto.MemberID) (sum uint32) {
 	return sum
 }
 
-// The layout of RejectHint. Vote holds the two sets.
+// The layout of RejectHint. Vote holds Answering and Connected.
 const (
 	kindMask      = 1<<7 - 1
 	readyBit      = 1 << 7
 	pauseShift    = 8
 	priorityShift = 16
 	highShift     = 32
+)
+
+// The layout of LogTerm. Its high half is Unused.
+const (
+	// CallsMax is the highest Demand.Calls that a note holds.
+	CallsMax = 1<<30 - 1
+	openBit  = 1 << 30
+	knownBit = 1 << 31
 )
 
 // Attach writes the note into a heartbeat or a heartbeat response.
@@ -83,12 +95,24 @@ func (n Note) Attach(m *raftpb.Message) {
 	if sets := uint64(n.Answering) | uint64(n.Connected)<<highShift; sets != 0 {
 		m.Vote = new(sets)
 	}
+	demand := uint64(min(n.Demand.Calls, CallsMax)) | uint64(n.Unused)<<highShift
+	if n.Demand.Open {
+		demand |= openBit
+	}
+	if n.Demand.Known {
+		demand |= knownBit
+	}
+	if demand != 0 {
+		m.LogTerm = new(demand)
+	}
 }
 
 // NoteOf returns the note of a heartbeat or a heartbeat response.
 func NoteOf(m *raftpb.Message) Note {
-	word, sets := m.GetRejectHint(), m.GetVote()
+	word, sets, demand := m.GetRejectHint(), m.GetVote(), m.GetLogTerm()
 	return Note{Kind: Kind(word & kindMask), Ready: word&readyBit != 0, PauseSeconds: uint8(word >> pauseShift),
 		Priority: uint16(word >> priorityShift),
-		Links:    Links{Voters: uint32(word >> highShift), Answering: Set(sets), Connected: Set(sets >> highShift)}}
+		Links: Links{Voters: uint32(word >> highShift), Answering: Set(sets), Connected: Set(sets >> highShift),
+			Unused: Set(demand >> highShift)},
+		Demand: Demand{Known: demand&knownBit != 0, Open: demand&openBit != 0, Calls: uint32(demand & CallsMax)}}
 }

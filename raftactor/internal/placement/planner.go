@@ -4,6 +4,8 @@
 // Every transfer raises the number of voters that the leader reaches, or keeps it and raises the leader's priority. So
 // leadership cannot go round in a circle while the network stays the same. A member that sends no notes, such as etcd,
 // is never chosen and never counts as gained, but does count as lost.
+//
+// A transfer for reach is withheld while it would slow most calls down and help no client; see demand.go.
 package placement
 
 import (
@@ -32,6 +34,9 @@ type View struct {
 	PauseSeconds int
 	// Busy says that the leader has not applied an entry of its term, or that a membership change is under way.
 	Busy bool
+	// Calls is the number of recent calls by the leader's own clients. Forwarded counts the proposals, in the same time,
+	// of the members that report no Demand.
+	Calls, Forwarded uint64
 }
 
 // Follower is a voter as the leader sees it.
@@ -74,6 +79,8 @@ type candidate struct {
 	gain     int
 	priority uint16
 	obstacle proto.PlacementObstacle
+	// withheld says that its gain helps no client, and is not worth a transfer now.
+	withheld bool
 	// betterFor counts the ticks for which it has been better than the leader, and gainingFor those with a gain.
 	betterFor, gainingFor int
 }
@@ -116,6 +123,9 @@ func (c candidate) outranks(other candidate) bool {
 	if eligible := c.obstacle == ""; eligible != (other.obstacle == "") {
 		return eligible
 	}
+	if c.withheld != other.withheld {
+		return other.withheld
+	}
 	return cmp.Or(cmp.Compare(c.gain, other.gain), cmp.Compare(c.priority, other.priority),
 		cmp.Compare(c.betterFor, other.betterFor)) > 0
 }
@@ -137,6 +147,7 @@ func (p *Planner) judge(v *View, f *Follower) candidate {
 		gained, lost := compareLinks(v, f)
 		if gained > lost {
 			c.gain = gained - lost
+			c.withheld = c.priority <= v.Priority && servesMostCalls(v) && !gainsClients(v, f)
 		} else if lost > 0 {
 			c.obstacle = proto.ObstacleLinks
 		}
@@ -189,6 +200,8 @@ func (p *Planner) conclude(v *View, best candidate) proto.Placement {
 		placement.Obstacle, placement.PauseSeconds = proto.ObstaclePause, v.PauseSeconds
 	case !stable || v.Busy:
 		placement.Obstacle = proto.ObstacleObserving
+	case best.withheld:
+		placement.Obstacle = proto.ObstacleClients
 	}
 	return placement
 }

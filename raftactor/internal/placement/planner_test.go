@@ -20,7 +20,7 @@ func whole(size int) *View {
 	for _, id := range v.Voters[1:] {
 		others := Set(1<<size-1) &^ Set(0).With(int(id-1))
 		v.Followers = append(v.Followers, Follower{ID: id, Heard: true, Connected: true, Sound: true, CaughtUp: true,
-			Report: Note{Kind: Survey, Ready: true, Links: Links{Fingerprint(v.Voters), others &^ 1, others}}})
+			Report: Note{Kind: Survey, Ready: true, Links: Links{Fingerprint(v.Voters), others &^ 1, others, 0}}})
 	}
 	return v
 }
@@ -199,7 +199,8 @@ func TestPause_IsPassedOnAndStillEnds(t *testing.T) {
 }
 
 func TestNote_SurvivesAMessage(t *testing.T) {
-	for _, n := range []Note{{}, {Kind: Pong}, {Survey, 255, 65535, true, Links{1<<32 - 1, 1<<31 | 1, 1<<31 | 2}}} {
+	for _, n := range []Note{{}, {Kind: Pong}, {Kind: Pong, Demand: Demand{Known: true}},
+		{Survey, 255, 65535, true, Links{1<<32 - 1, 1<<31 | 1, 1<<31 | 2, 1<<31 | 4}, Demand{true, true, CallsMax}}} {
 		var m raftpb.Message
 		if n.Attach(&m); NoteOf(&m) != n {
 			t.Errorf("%+v became %+v", n, NoteOf(&m))

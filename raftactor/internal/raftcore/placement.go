@@ -22,10 +22,15 @@ type PlacementConfig struct {
 	Priority uint16
 	// Serving, if set, reports whether this member serves its clients and is not stopping. It must not wait.
 	Serving func() bool
+	// Clients is raftactor.Config.Clients.
+	Clients func() (calls uint64, open int64)
 }
 
 // transferContext marks the vote requests of a member that was handed leadership.
 const transferContext = "CampaignTransfer"
+
+// stayNoteGap is how long a leader must have had no reason to stay for its clients before it logs the next one.
+const stayNoteGap = time.Minute
 
 // placer is the state of placement. Times are in ticks.
 type placer struct {
@@ -39,6 +44,17 @@ type placer struct {
 	// reports are the notes of the followers' last heartbeat responses in this term.
 	reports map[proto.MemberID]placement.Note
 	survey  survey
+	demand  demandMeter
+	// stayNotedUntil is the uptime until which a stay for the clients is the one that was logged.
+	stayNotedUntil time.Duration
+}
+
+// demandMeter measures the use of this member at each tick.
+type demandMeter struct {
+	own placement.Demand
+	// forwarded counts the proposals of members that report no demand, and recentlyForwarded is its increase.
+	forwarded, recentlyForwarded uint64
+	callWindow, forwardedWindow  placement.Window
 }
 
 type commitSample struct {
@@ -49,7 +65,8 @@ type commitSample struct {
 type (
 	// PublishPlacement shows the leader's new judgement, or the zero value on a member that no longer leads.
 	PublishPlacement struct{ proto.Placement }
-	// NotePlacement logs and counts the beginning of a transfer to a better voter.
+	// NotePlacement logs and counts the beginning of a transfer to a better voter. With ObstacleClients it logs why
+	// there is none.
 	NotePlacement struct {
 		proto.Placement
 		Priority uint16
@@ -63,7 +80,7 @@ func (NotePlacement) effect()    {}
 
 func newPlacer(electionTicks int) placer {
 	return placer{planner: placement.New(electionTicks), reports: map[proto.MemberID]placement.Note{},
-		survey: survey{answeredAt: map[proto.MemberID]int{}}}
+		survey: survey{pongs: map[proto.MemberID]pong{}}}
 }
 
 func (c *Core) places() bool { return c.cfg.Placement.TickInterval > 0 && !c.soleVoter() }
@@ -76,6 +93,7 @@ func (c *Core) place() {
 	var plan placement.Plan
 	if c.places() {
 		c.sampleCommit()
+		c.sampleDemand()
 		c.runSurvey()
 	}
 	if c.places() && c.leads() {
@@ -91,11 +109,39 @@ func (c *Core) place() {
 	}
 	p.plan, p.plannedAt = plan, c.now
 	if plan.Due() {
-		reached := func(id proto.MemberID) bool { return id == c.cfg.Member || c.heard(id) }
-		missed := slices.DeleteFunc(c.voterIDs(), reached)
-		c.emit(NotePlacement{plan.Placement, p.reports[plan.Preferred].Priority, missed})
+		c.notePlan()
 		p.pause.Begin(c.uptime())
 		c.node.TransferLeader(uint64(plan.Preferred))
+	} else if plan.Obstacle == proto.ObstacleClients {
+		if c.uptime() >= p.stayNotedUntil {
+			c.notePlan()
+		}
+		p.stayNotedUntil = c.uptime() + stayNoteGap
+	}
+}
+
+func (c *Core) notePlan() {
+	p := &c.placer
+	missed := slices.DeleteFunc(c.voterIDs(), func(id proto.MemberID) bool { return id == c.cfg.Member || c.heard(id) })
+	c.emit(NotePlacement{p.plan.Placement, p.reports[p.plan.Preferred].Priority, missed})
+}
+
+func (c *Core) sampleDemand() {
+	if c.cfg.Placement.Clients == nil {
+		return
+	}
+	d := &c.placer.demand
+	total, open := c.cfg.Placement.Clients()
+	calls := d.callWindow.Observe(c.now, c.cfg.ElectionTicks, total)
+	d.own = placement.Demand{Known: true, Open: open > 0, Calls: uint32(min(calls, placement.CallsMax))}
+	d.recentlyForwarded = d.forwardedWindow.Observe(c.now, c.cfg.ElectionTicks, d.forwarded)
+}
+
+// countForwarded stands in for the report of a learner or an etcd member. It runs during a survey only, because before
+// that nobody reports.
+func (c *Core) countForwarded(m *raftpb.Message) {
+	if p := &c.placer; p.plan.Survey && !p.reports[proto.MemberID(m.GetFrom())].Demand.Known {
+		p.demand.forwarded += uint64(len(m.GetEntries()))
 	}
 }
 
@@ -124,7 +170,8 @@ func (c *Core) voterIDs() []proto.MemberID {
 
 func (c *Core) placementView() *placement.View {
 	v := &placement.View{Term: c.term, Self: c.cfg.Member, Priority: c.cfg.Placement.Priority, Voters: c.voterIDs(),
-		PauseSeconds: int(c.placer.pause.Seconds(c.uptime())), Busy: c.publishedTerm != c.term || !c.mayChange()}
+		PauseSeconds: int(c.placer.pause.Seconds(c.uptime())), Busy: c.publishedTerm != c.term || !c.mayChange(),
+		Calls: uint64(c.placer.demand.own.Calls), Forwarded: c.placer.demand.recentlyForwarded}
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id := proto.MemberID(raftID); !p.IsLearner && id != c.cfg.Member {
 			v.Followers = append(v.Followers, placement.Follower{ID: id, Heard: c.heard(id), Connected: !c.gone(id),

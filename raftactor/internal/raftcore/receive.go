@@ -20,6 +20,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 	}
 	switch m.GetType() {
 	case raftpb.MsgProp:
+		c.countForwarded(m)
 		c.onForwarded(m.GetEntries())
 		return
 	case raftpb.MsgApp:

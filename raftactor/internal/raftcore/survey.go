@@ -28,8 +28,14 @@ const (
 type survey struct {
 	// until is when the leader's last request ends.
 	until, nextPing int
-	// answeredAt holds the pongs of the last election timeout.
-	answeredAt map[proto.MemberID]int
+	// pongs are those of the last election timeout.
+	pongs map[proto.MemberID]pong
+}
+
+type pong struct {
+	at int
+	// unused says that the sender has no clients.
+	unused bool
 }
 
 func (c *Core) surveying() bool { return c.now < c.placer.survey.until && !c.leads() && !c.isLearner() }
@@ -37,24 +43,24 @@ func (c *Core) surveying() bool { return c.now < c.placer.survey.until && !c.lea
 // runSurvey runs at each tick.
 func (c *Core) runSurvey() {
 	s := &c.placer.survey
-	maps.DeleteFunc(s.answeredAt, func(_ proto.MemberID, at int) bool { return at < c.now-c.cfg.ElectionTicks })
+	maps.DeleteFunc(s.pongs, func(_ proto.MemberID, p pong) bool { return p.at < c.now-c.cfg.ElectionTicks })
 	if !c.surveying() || c.now < s.nextPing || c.leader == 0 {
 		return
 	}
 	s.nextPing = c.now + c.cfg.ElectionTicks/pingsPerElection
 	for _, id := range c.voterIDs() {
 		if id != c.cfg.Member && id != c.leader && (c.cfg.IsEtcd == nil || !c.cfg.IsEtcd(id)) {
-			c.sendNote(id, placement.Ping)
+			c.sendNote(id, placement.Note{Kind: placement.Ping})
 		}
 	}
 }
 
 // sendNote sends a ping or a pong. An older troupe member gives a ping to raft, which on a follower reads nothing but
 // the term, and ignores the message if that is its own.
-func (c *Core) sendNote(to proto.MemberID, kind placement.Kind) {
+func (c *Core) sendNote(to proto.MemberID, n placement.Note) {
 	m := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(c.cfg.Member)), To: new(uint64(to)),
 		Term: new(max(1, uint64(c.term)))}
-	placement.Note{Kind: kind}.Attach(m)
+	n.Attach(m)
 	c.send([]*raftpb.Message{m})
 }
 
@@ -70,7 +76,7 @@ func (c *Core) attachNote(m *raftpb.Message) {
 			n.Kind = placement.Survey
 		}
 	} else if n.Priority = c.cfg.Placement.Priority; c.surveying() {
-		n.Kind, n.Links = placement.Survey, c.links()
+		n.Kind, n.Links, n.Demand = placement.Survey, c.links(), c.placer.demand.own
 	}
 	if n != (placement.Note{Kind: placement.Plain}) {
 		n.Ready = kind == raftpb.MsgHeartbeatResp && c.readyToLead()
@@ -82,8 +88,10 @@ func (c *Core) links() placement.Links {
 	voters := c.voterIDs()
 	links := placement.Links{Voters: placement.Fingerprint(voters)}
 	for i, id := range voters {
-		if _, answers := c.placer.survey.answeredAt[id]; answers {
-			links.Answering = links.Answering.With(i)
+		if answer, answers := c.placer.survey.pongs[id]; answers {
+			if links.Answering = links.Answering.With(i); answer.unused {
+				links.Unused = links.Unused.With(i)
+			}
 		}
 		if id != c.cfg.Member && !c.gone(id) {
 			links.Connected = links.Connected.With(i)
@@ -115,11 +123,11 @@ func (c *Core) takeNote(m *raftpb.Message) (consumed bool) {
 			p.survey.until = c.now + c.cfg.ElectionTicks
 		}
 	case n.Kind == placement.Ping:
-		c.sendNote(from, placement.Pong)
+		c.sendNote(from, placement.Note{Kind: placement.Pong, Demand: p.demand.own})
 		return true
 	case n.Kind == placement.Pong:
 		if c.surveying() {
-			p.survey.answeredAt[from] = c.now
+			p.survey.pongs[from] = pong{c.now, n.Demand.Unused()}
 		}
 		return true
 	case c.leads() && proto.Term(m.GetTerm()) == c.term && c.members.Member(from) != nil:

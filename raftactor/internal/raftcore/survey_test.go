@@ -70,6 +70,39 @@ func TestSurvey_AFollowerReportsWhoAnswersItsPings(t *testing.T) {
 	wantNotes(t, notesTo(c, 2, ask()), report)
 }
 
+func TestSurvey_APongSaysWhetherTheMemberHasClients(t *testing.T) {
+	c := newFollower(t, 0)
+	var calls uint64
+	var open int64
+	c.cfg.Placement.Clients = func() (uint64, int64) { return calls, open }
+	wantAfter := func(ticks int, want placement.Demand) {
+		t.Helper()
+		notesTo(c, 3, &Tick{ticks})
+		wantNotes(t, notesTo(c, 3, noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Ping})),
+			placement.Note{Kind: placement.Pong, Demand: want})
+	}
+	wantAfter(1, placement.Demand{Known: true})
+	calls, open = 2, 1
+	wantAfter(1, placement.Demand{Known: true, Open: true, Calls: 2})
+	wantAfter(50, placement.Demand{Known: true, Open: true})
+	open = 0
+	wantAfter(1, placement.Demand{Known: true})
+}
+
+func TestSurvey_AVoterIsUnusedOnlyIfItSaysSo(t *testing.T) {
+	for demand, want := range map[placement.Demand]placement.Set{
+		{}: 0, {Known: true}: 0b100, {Known: true, Open: true}: 0, {Known: true, Calls: 1}: 0,
+	} {
+		c := newFollower(t, 0)
+		ask := func() *Receive { return noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.Survey}) }
+		answer := noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong, Demand: demand})
+		notesTo(c, 2, ask())
+		if got := notesTo(c, 2, answer, ask()); len(got) != 1 || got[0].Unused != want {
+			t.Errorf("%+v is reported as %+v", demand, got)
+		}
+	}
+}
+
 func TestSurvey_RaftDoesNotSeeAPing(t *testing.T) {
 	c := newFollower(t, 0)
 	wantNotes(t, notesTo(c, 3, noted(raftpb.MsgHeartbeatResp, 3, 9, placement.Note{Kind: placement.Ping})),
