@@ -19,18 +19,20 @@ func TestClient_NoCallHangsOnADeadConnection(t *testing.T) {
 	type call func(context.Context, *Client, string) error
 	for name, c := range map[string]struct {
 		call     call
-		requests int64
+		repeated bool
 	}{
-		"Renew": {func(ctx context.Context, c *Client, url string) error { return errorOf(c.Renew(ctx, url, 1)) }, 2},
+		"Renew": {func(ctx context.Context, c *Client, url string) error { return errorOf(c.Renew(ctx, url, 1)) }, true},
 		"RenewMany": {func(ctx context.Context, c *Client, url string) error {
 			return errorOf(c.RenewMany(ctx, url, []proto.LeaseID{1, 2}))
-		}, 2},
+		}, true},
 		"TimeToLive": {func(ctx context.Context, c *Client, url string) error {
 			return errorOf(c.TimeToLive(ctx, url, 1, false))
-		}, 2},
-		"Version": {func(ctx context.Context, c *Client, url string) error { return errorOf(c.Version(ctx, url)) }, 2},
-		"Promote": {func(ctx context.Context, c *Client, url string) error { return errorOf(c.Promote(ctx, url, 1)) }, 1},
-		"HashKV":  {func(ctx context.Context, c *Client, url string) error { return errorOf(c.HashKV(ctx, url, 1, 1)) }, 1},
+		}, true},
+		"Version": {func(ctx context.Context, c *Client, url string) error { return errorOf(c.Version(ctx, url)) }, true},
+		"Promote": {func(ctx context.Context, c *Client, url string) error { return errorOf(c.Promote(ctx, url, 1)) }, false},
+		"HashKV": {func(ctx context.Context, c *Client, url string) error {
+			return errorOf(c.HashKV(ctx, url, 1, 1))
+		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,8 +46,8 @@ func TestClient_NoCallHangsOnADeadConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 			requests.Store(0)
-			if err := c.call(ctx, client, url); ctx.Err() != nil || requests.Load() != c.requests {
-				t.Errorf("%d requests, want %d; error %v", requests.Load(), c.requests, err)
+			if err := c.call(ctx, client, url); ctx.Err() != nil || (requests.Load() > 1) != c.repeated {
+				t.Errorf("%d requests; error %v", requests.Load(), err)
 			}
 		})
 	}

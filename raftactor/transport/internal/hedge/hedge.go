@@ -2,7 +2,8 @@
 // connection drops its packets, and TCP reports that only after minutes.
 //
 // A repeatable request whose response is late on a reused connection is also sent on a new one, and the first response
-// counts. The first attempt goes on meanwhile, so a wrong guess costs a connection but no time.
+// counts. The first attempt goes on meanwhile, so a wrong guess costs a connection but no time. On a lossy link the new
+// connection can hang too, so further ones follow, each after twice the previous wait.
 package hedge
 
 import (
@@ -44,8 +45,8 @@ type Transport struct {
 	samples map[string][]time.Duration
 }
 
-// New returns a Transport. fresh must open a connection for each request. It carries second attempts, and requests with
-// Close set, which is the way to avoid a dead connection for one that must not be sent twice.
+// New returns a Transport. fresh must open a connection for each request. It carries further attempts, and requests
+// with Close set, which is the way to avoid a dead connection for one that must not be sent twice.
 func New(pool, fresh Sender) *Transport {
 	return &Transport{pool: pool, fresh: fresh, samples: map[string][]time.Duration{}}
 }
@@ -98,7 +99,7 @@ func (t *Transport) observe(host string, took time.Duration) {
 	t.samples[host] = append(samples, took)
 }
 
-// race is the attempts of one request: the first, and at most one other at a time.
+// race is the attempts of one request.
 type race struct {
 	t *Transport
 	// connected tells of each connection that the first attempt gets, and whether it is reused.
@@ -114,31 +115,33 @@ type outcome struct {
 	err      error
 }
 
-// run returns the first response, or an error once no attempt is left. The caller ends the other attempt through the
+// run returns the first response, or an error once no attempt is left. The caller ends the other attempts through the
 // request's context.
 func (r *race) run(req *http.Request) (*http.Response, error) {
 	defer close(r.decided)
 	go r.attempt(req, true)
 	var late <-chan time.Time
-	for first, second := true, false; ; {
+	var wait time.Duration
+	for running := 1; ; {
 		select {
 		case reused := <-r.connected:
-			if late = nil; reused && !second {
-				late = time.After(r.t.patience(req.URL.Host))
+			if late = nil; reused {
+				wait = r.t.patience(req.URL.Host)
+				late = time.After(wait)
 			}
 		case <-late:
 			if again, err := rewind(req); err == nil {
-				second = true
+				running++
 				go r.attempt(again, false)
 			}
+			wait *= 2
+			late = time.After(wait)
 		case o := <-r.ended:
-			if o.first {
-				first = false
-			} else {
-				second, late = false, time.After(r.t.patience(req.URL.Host))
-			}
-			if o.err == nil || !first && !second {
+			if running--; o.err == nil || running == 0 {
 				return o.response, o.err
+			}
+			if o.first {
+				late = nil // the caller must learn of the failure, and may try another URL
 			}
 		}
 	}

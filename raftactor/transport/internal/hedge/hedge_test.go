@@ -142,7 +142,14 @@ func TestDeadConnection_AFailedDialIsRepeated(t *testing.T) {
 	onNetworks(t, func(t *testing.T, n *network, rtt time.Duration) {
 		n.forget()
 		n.refusals.Store(1)
-		n.want(t, Allow, 2*(margin+2*rtt)+rtt+2*rtt)
+		n.want(t, Allow, 3*(margin+2*rtt)+2*rtt)
+	})
+}
+
+func TestDeadConnection_ANewOneThatHangsIsReplacedToo(t *testing.T) {
+	onNetworks(t, func(t *testing.T, n *network, rtt time.Duration) {
+		n.forgotten.Store(2)
+		n.want(t, Allow, 3*(margin+2*rtt)+2*rtt)
 	})
 }
 
@@ -172,11 +179,14 @@ func TestSlowLink_NothingIsSentTwice(t *testing.T) {
 func TestSlowServer_IsNotDelayedAndSoonAskedOnlyOnce(t *testing.T) {
 	onNetworks(t, func(t *testing.T, n *network, rtt time.Duration) {
 		n.work.Store(int64(10 * time.Second))
-		for range 3 * samplesKept {
-			n.want(t, Allow, rtt+10*time.Second)
+		var dials int64
+		for i := range 3 * samplesKept {
+			if n.want(t, Allow, rtt+10*time.Second); i < samplesKept {
+				dials = n.dials.Load()
+			}
 		}
-		if extra := n.dials.Load() - 1; extra != samplesKept {
-			t.Errorf("%d second attempts", extra)
+		if all := n.dials.Load(); all != dials || all > 1+5*samplesKept {
+			t.Errorf("%d dials at first, and %d in all", dials, all)
 		}
 	})
 }
