@@ -43,13 +43,11 @@ type backend struct {
 	// replaced are handles of earlier commits that readers may still hold, oldest first.
 	replaced []replacedView
 
-	checkpointTimer bool // a checkpointDue is on its way
-	deaf            bool // what the mailbox knows about whispers
+	deaf bool // what the mailbox knows about whispers
 
 	// scheduled is the newest compaction that an earlier process began; previous is the compact revision before the next.
 	scheduled, previous proto.Revision
 	compactions         []*deletion
-	deletionTimer       bool
 	// valuesDropped is the last compaction some of whose obsolete values were never written, so that no hash covers them.
 	valuesDropped proto.Revision
 
@@ -61,13 +59,12 @@ type backend struct {
 	// hashAhead is how many more compactions start their hash unasked.
 	hashAhead int
 
-	snapshots     []waitingSnapshot // wait for a commit
-	snapshotJobs  []*snapshotJob    // hold a transaction and have not been copied
-	snapshotting  bool              // the worker runs
-	extending     int               // jobs that add the backlog to a snapshot
-	snapshotTimer bool              // a snapshotsDue is on its way
-	open          atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
-	openForPeers  atomic.Int64      // snapshots that take a slot among PeerSnapshotsMax
+	snapshots    []waitingSnapshot // wait for a commit
+	snapshotJobs []*snapshotJob    // hold a transaction and have not been copied
+	snapshotting bool              // the worker runs
+	extending    int               // jobs that add the backlog to a snapshot
+	open         atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
+	openForPeers atomic.Int64      // snapshots that take a slot among PeerSnapshotsMax
 
 	copying *defragmentation  // nil when none is under way
 	callers []*DefragmentFile // wait for the next one
@@ -76,7 +73,6 @@ type backend struct {
 	// installing waits for a running defragmentation to end.
 	installing *InstallRequest
 
-	agesTimer bool // a viewsDue is on its way
 	// stopping is set for good by finishBackend, and finishing until that is answered.
 	stopping  bool
 	finishing *finishBackend
@@ -165,32 +161,24 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			b.cancelJobs()
 		case *commitConfirmed:
 			b.confirmed(m)
-		case checkpointDue:
-			b.checkpointTimer = false
-		case deletionDue:
-			b.deletionTimer = false
 		case hashDone:
 			b.hashEnded()
-		case snapshotsDue:
-			b.snapshotTimer = false
 		case snapshotDone:
 			b.snapshotting = false
 		case snapshotExtended:
 			b.extending--
 		case reclaimDue:
 			b.reclaim(m.tasks)
-		case reclaimed:
 		case *roundCopied:
 			b.copied(m)
 		case diskFullDue:
-			b.full.timer, b.core.refused = false, false
+			b.core.refused = false
 			b.retryCommit()
 		case pagesFreed:
 			b.retryCommit()
-		case viewsDue:
-			b.agesTimer = false
 		case *snapshotPassed:
 			b.lowering.answered(m)
+		case checkpointDue, deletionDue, snapshotsDue, viewsDue, reclaimed: // the turn is all they ask for
 		default:
 			actors.Must(false, "backend got a %T", m)
 		}
@@ -213,7 +201,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 // listen lets writes wake the backend only when nothing else will: while a checkpoint is awaited, its timer or the
 // log's answer brings a turn that takes them all. While the disk is full they are counted as they come.
 func (b *backend) listen() {
-	if deaf := (b.checkpointTimer || b.core.asking != 0) && b.stuck == nil; deaf != b.deaf {
+	if deaf := (b.core.asking != 0 || b.self.Armed(timerCheckpoint)) && b.stuck == nil; deaf != b.deaf {
 		b.deaf = deaf
 		b.self.Listen(actors.Normal, !deaf)
 	}
@@ -270,9 +258,8 @@ func (b *backend) checkpoint() {
 		case checkpointAsk:
 			b.ask(index)
 		case checkpointLater:
-			if !b.checkpointTimer {
-				b.checkpointTimer = true
-				b.self.After(wait, checkpointDue{})
+			if !b.self.Armed(timerCheckpoint) {
+				b.self.Arm(timerCheckpoint, wait, checkpointDue{})
 			}
 		}
 		return
@@ -286,8 +273,8 @@ func (b *backend) ask(index proto.Index) {
 	})
 }
 
-// tellSelf brings an answer into the backend's own mailbox. It cannot be full: the backend has two questions and six
-// timers out at most, and each worker one report.
+// tellSelf brings an answer into the backend's own mailbox. It cannot be full: the backend has two questions out at most,
+// and its timers and jobs are few.
 func tellSelf(ref actors.Ref[backendMessage], m backendMessage) {
 	err := ref.Tell(actors.Control, m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "backend's control lane: %v", err)
@@ -378,10 +365,9 @@ func (b *backend) endOldViews(now time.Time) {
 	}
 	clear(b.replaced[len(kept):])
 	b.replaced = kept
-	if len(kept) > 0 && !b.agesTimer {
+	if len(kept) > 0 && !b.self.Armed(timerViews) {
 		// Also when nothing is written: what was replaced by a defragmentation takes disk until its last handle is gone.
-		b.agesTimer = true
-		b.self.After(viewAgeMax, viewsDue{})
+		b.self.Arm(timerViews, viewAgeMax, viewsDue{})
 	}
 }
 

@@ -26,7 +26,6 @@ type fileCommit struct {
 type diskFull struct {
 	since time.Time // zero: there is space
 	pause time.Duration
-	timer bool // a diskFullDue is on its way
 	// digging says that the reserve has been released for a compaction.
 	digging bool
 }
@@ -92,9 +91,8 @@ func (b *backend) foundFull(err error) {
 	} else {
 		b.full.pause = min(2*b.full.pause, diskFullRetryMax)
 	}
-	if !b.full.timer {
-		b.full.timer = true
-		b.self.After(b.full.pause, diskFullDue{})
+	if !b.self.Armed(timerDiskFull) {
+		b.self.Arm(timerDiskFull, b.full.pause, diskFullDue{})
 	}
 }
 
@@ -109,7 +107,7 @@ func (b *backend) foundSpace() {
 	}
 	b.cfg.Logger.Info().Str("full-for", b.self.Now().Sub(b.full.since).String()).
 		Msg("there is space again on the disk of the database file: writes are accepted")
-	b.full = diskFull{timer: b.full.timer}
+	b.full = diskFull{}
 	b.tellStatus(FileStatus{})
 }
 

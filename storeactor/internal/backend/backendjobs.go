@@ -23,7 +23,7 @@ func (b *backend) admitCompaction(m *mvcc.CompactFile) {
 
 // compact takes the next step of the first compaction, or the next of the empty commits that end it, when it is time.
 func (b *backend) compact() {
-	if len(b.compactions) == 0 || b.deletionTimer {
+	if len(b.compactions) == 0 || b.self.Armed(timerDeletion) {
 		return
 	}
 	d := b.compactions[0]
@@ -97,7 +97,7 @@ func (b *backend) pending(d *deletion) bool {
 	return d.settling > 0 && b.cfg.File.Sizes().Pending > b.cfg.CompactionPending
 }
 
-// armSettling reports a compaction without steps left when nothing is pending. What comes next has a turn of its own:
+// armSettling reports a compaction without steps left when nothing is pending. What comes next has a step of its own:
 // the next empty commit, or the compaction that waits behind it.
 func (b *backend) armSettling(d *deletion) {
 	if b.pending(d) {
@@ -109,15 +109,9 @@ func (b *backend) armSettling(d *deletion) {
 }
 
 func (b *backend) armDeletion(pause time.Duration) {
-	if len(b.compactions) == 0 {
-		return
+	if len(b.compactions) > 0 {
+		b.self.Arm(timerDeletion, pause, deletionDue{})
 	}
-	b.deletionTimer = true
-	if pause > 0 {
-		b.self.After(pause, deletionDue{})
-		return
-	}
-	tellSelf(b.self.Ref(), deletionDue{})
 }
 
 // compacted reports the first compaction as finished.

@@ -34,6 +34,15 @@ type commitConfirmed struct {
 	err   error
 }
 
+// The names of the backend's timers.
+const (
+	timerCheckpoint = "checkpoint"
+	timerDeletion   = "deletion"
+	timerSnapshots  = "snapshots"
+	timerDiskFull   = "disk full"
+	timerViews      = "views"
+)
+
 // checkpointDue is the timer of the oldest write that is not in the file.
 type checkpointDue struct{}
 

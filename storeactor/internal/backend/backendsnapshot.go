@@ -124,9 +124,8 @@ func (b *backend) startSnapshotCopy() {
 		return j.due(now, belowQuota) && j.fits(b.cfg.File, j.snapshot.size)
 	})
 	if i < 0 {
-		if !b.snapshotTimer {
-			b.snapshotTimer = true
-			b.self.After(snapshotGrace, snapshotsDue{})
+		if !b.self.Armed(timerSnapshots) {
+			b.self.Arm(timerSnapshots, snapshotGrace, snapshotsDue{})
 		}
 		return
 	}

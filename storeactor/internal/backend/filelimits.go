@@ -136,6 +136,6 @@ const (
 	// backendTurnMessagesMax and backendTurnBytesMax bound one turn, so that control messages are not kept waiting.
 	backendTurnMessagesMax = 4_096
 	backendTurnBytesMax    = 16 << 20
-	// backendControlMax bounds the control lane: two answers of the log, six timers and one report of each worker.
+	// backendControlMax bounds the control lane: two answers of the log, five timers and one report of each job.
 	backendControlMax = 1_024
 )

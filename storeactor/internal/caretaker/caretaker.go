@@ -158,13 +158,13 @@ func (c *caretaker) Start(self actors.Self[careMessage]) error {
 // Stop implements actors.Behavior.
 func (c *caretaker) Stop() {}
 
-// wait arms the timer. It does so only from Start and from the timer itself, so that there is one.
+// wait arms the timer.
 func (c *caretaker) wait(self actors.Self[careMessage]) {
 	pause := CareInterval
 	if c.compactor.on() {
 		pause = max(min(pause, c.compactor.due-c.now(self)), notesIntervalMin)
 	}
-	self.After(pause, lookDue{})
+	self.Arm("look", pause, lookDue{})
 }
 
 func (c *caretaker) now(self actors.Self[careMessage]) time.Duration { return self.Now().Sub(c.began) }
