@@ -3,7 +3,6 @@ package backend
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"troupe/actors"
@@ -12,70 +11,50 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// backend is the shell of the actor that owns the file. Nobody else writes it. It does these things, in one order:
+// backend is the shell of the actor that owns the database. Nobody else writes it.
 //
-//   - checkpoints: what the store applied goes into the file in one transaction with its index, after the log has
-//     confirmed that index (checkpointer decides, commit executes);
-//   - after each commit, the new read handle goes to the store, then raft is told;
-//   - compactions: one after the other, in steps with commits of their own (deletion decides);
-//   - hashes: ordered behind the writes they were sent after, computed beside the actor over the handle of the commit
-//     that holds those writes. Deletions of a later compaction cannot be in that commit, because they start only after
-//     the commit that stored its scheduled revision;
-//   - snapshots: as hashes, and one defragmentation at a time: a worker copies in rounds beside all of the above, and
-//     for the last one alone no commit is made (backenddefragment.go).
+// Its own duty is the checkpoints: what the store applied is committed in one transaction with its index, after the WAL
+// has confirmed that index (checkpointer decides). Then the store gets the new read handle, and raft is told.
 //
-// A commit that finds the disk full has changed nothing: it is tried again until there is space, and only a
-// compaction may pass it (backenddisk.go, digout.go). Any other failed commit ends the process: after a failed fsync
-// nobody knows what the file holds.
+// Each other duty is a part with its own state. The parts are not actors, because all of them are ordered against the
+// commits: see advance.
 type backend struct {
-	cfg     Config
-	metrics *fileMetrics
-	self    actors.Self[backendMessage]
+	*environment
 
 	core checkpointer
 	// filed is what the file holds; core.position is ahead of it while a commit waits for space.
 	filed checkpointPosition
-	// stuck is the commit that found the disk full, nil when there is none.
-	stuck *fileCommit
-	full  diskFull
 	// view is the handle of the last commit; backend holds one reference.
 	view dbfile.FileView
 	// replaced are handles of earlier commits that readers may still hold, oldest first.
 	replaced []replacedView
+	deaf     bool // what the mailbox knows about whispers
 
-	deaf bool // what the mailbox knows about whispers
+	disk        fullDisk
+	compactions compactor
+	hashes      hasher
+	snapshots   snapshotter
+	defrag      defragmenter
+	lowering    lowering
 
-	// scheduled is the newest compaction that an earlier process began; previous is the compact revision before the next.
-	scheduled, previous proto.Revision
-	compactions         []*deletion
-	// valuesDropped is the last compaction some of whose obsolete values were never written, so that no hash covers them.
-	valuesDropped proto.Revision
-
-	hashes   []waitingHash   // wait for a commit
-	hashJobs []*hashJob      // have their handle, wait for the worker
-	hashing  dbfile.FileView // the handle that the worker reads; nil while it does not run
-	// unhashed is the last compaction while its hash is not known and the next compaction has not begun.
-	unhashed *compactionHash
-	// hashAhead is how many more compactions start their hash unasked.
-	hashAhead int
-
-	snapshots    []waitingSnapshot // wait for a commit
-	snapshotJobs []*snapshotJob    // hold a transaction and have not been copied
-	snapshotting bool              // the worker runs
-	extending    int               // jobs that add the backlog to a snapshot
-	open         atomic.Int64      // snapshots that take a place among SnapshotsOpenMax
-	openForPeers atomic.Int64      // snapshots that take a slot among PeerSnapshotsMax
-
-	copying *defragmentation  // nil when none is under way
-	callers []*DefragmentFile // wait for the next one
-
-	lowering lowering
 	// installing waits for a running defragmentation to end.
 	installing *InstallRequest
-
 	// stopping is set for good by finishBackend, and finishing until that is answered.
 	stopping  bool
 	finishing *finishBackend
+}
+
+// environment does not change after Start.
+type environment struct {
+	cfg     Config
+	metrics *fileMetrics
+	self    actors.Self[backendMessage]
+}
+
+// part is embedded by each part of the backend. Through b it reaches the last commit and the methods of the others.
+type part struct {
+	*environment
+	b *backend
 }
 
 type replacedView struct {
@@ -83,19 +62,16 @@ type replacedView struct {
 	since time.Time
 }
 
-// waitingHash waits until the file holds its index.
-type waitingHash struct {
-	request *HashRequest
-	after   proto.Index
-}
-
 func newBackend(cfg Config, metrics *fileMetrics) *backend {
-	return &backend{cfg: cfg, metrics: metrics, core: checkpointer{
+	b := &backend{environment: &environment{cfg: cfg, metrics: metrics}, core: checkpointer{
 		limits: checkpointLimits{
 			interval: cfg.CheckpointInterval, writes: cfg.CheckpointWrites, bytes: cfg.CheckpointBytes,
 		},
 		position: checkpointPosition{index: cfg.Index, term: cfg.Term, revision: cfg.Revision},
 	}}
+	p := part{environment: b.environment, b: b}
+	b.disk.part, b.compactions.part, b.hashes.part, b.snapshots.part, b.defrag.part = p, p, p, p, p
+	return b
 }
 
 // Start implements actors.Behavior.
@@ -123,7 +99,7 @@ func (b *backend) readStart(view dbfile.FileView) error {
 	if err != nil {
 		return err
 	}
-	b.scheduled, b.previous = start.Scheduled, start.Finished
+	b.compactions.resume(start)
 	confState, found, err := view.Append(nil, proto.BucketMeta, schema.MetaConfState)
 	if err != nil {
 		return err
@@ -146,13 +122,13 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 		case *Write:
 			b.core.admit(b.self.Now(), m)
 		case compactRequest:
-			b.admitCompaction(m.file)
+			b.compactions.admit(m.file)
 		case *HashRequest:
-			b.admitHash(m)
+			b.hashes.admit(m)
 		case *SnapshotFile:
-			b.admitSnapshot(m)
+			b.snapshots.admit(m)
 		case *DefragmentFile:
-			b.admitDefragment(m)
+			b.defrag.admit(m)
 		case *InstallRequest:
 			b.installing = m
 		case *finishBackend:
@@ -162,20 +138,20 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 		case *commitConfirmed:
 			b.confirmed(m)
 		case hashDone:
-			b.hashEnded()
+			b.hashes.ended()
 		case snapshotDone:
-			b.snapshotting = false
+			b.snapshots.copyEnded()
 		case snapshotExtended:
-			b.extending--
+			b.snapshots.extensionEnded()
 		case reclaimDue:
 			b.reclaim(m.tasks)
 		case *roundCopied:
-			b.copied(m)
+			b.defrag.copied(m)
 		case diskFullDue:
 			b.core.refused = false
-			b.retryCommit()
+			b.disk.retry()
 		case pagesFreed:
-			b.retryCommit()
+			b.disk.retry()
 		case *snapshotPassed:
 			b.lowering.answered(m)
 		case checkpointDue, deletionDue, snapshotsDue, viewsDue, reclaimed: // the turn is all they ask for
@@ -183,16 +159,32 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			actors.Must(false, "backend got a %T", m)
 		}
 	}
+	b.advance()
+}
+
+// advance ends each turn: every duty does what the messages have made possible.
+func (b *backend) advance() {
+	// An install comes first, because it drops whatever was still to be done to the old database.
 	b.install()
-	b.digOut()
+
+	// Commits. The one that waits for space holds back the next checkpoint, and a checkpoint may lower the cluster
+	// version, which the storage version follows.
+	b.disk.digOut()
 	b.checkpoint()
 	b.lowerStorage()
-	b.startHash()
-	b.startSnapshot()
-	b.compact()
-	b.startDefragment()
-	b.turnAway()
+
+	// Hashes and snapshots take their read handles from those commits. A hash must have its handle before a compaction
+	// that was sent after it deletes what it counts.
+	b.hashes.advance()
+	b.snapshots.advance()
+	b.compactions.advance()
+	b.defrag.advance()
+
+	// Any commit above may have found the disk full, or replaced a handle.
+	b.disk.turnAway()
 	b.endOldViews(b.self.Now())
+
+	// These depend on the jobs, questions and timers that the turn leaves behind.
 	b.cfg.Busy.Store(b.busy())
 	b.finish()
 	b.listen()
@@ -201,7 +193,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 // listen lets writes wake the backend only when nothing else will: while a checkpoint is awaited, its timer or the
 // log's answer brings a turn that takes them all. While the disk is full they are counted as they come.
 func (b *backend) listen() {
-	if deaf := (b.core.asking != 0 || b.self.Armed(timerCheckpoint)) && b.stuck == nil; deaf != b.deaf {
+	if deaf := (b.core.asking != 0 || b.self.Armed(timerCheckpoint)) && !b.disk.waiting(); deaf != b.deaf {
 		b.deaf = deaf
 		b.self.Listen(actors.Normal, !deaf)
 	}
@@ -209,25 +201,11 @@ func (b *backend) listen() {
 
 // Stop implements actors.Behavior.
 func (b *backend) Stop() {
-	for _, h := range b.hashes {
-		h.request.Reply.Fail(actors.ErrStopped)
-	}
-	for _, j := range b.hashJobs {
-		j.view.Release()
-		j.reply.Fail(actors.ErrStopped)
-	}
+	b.hashes.stop()
+	b.snapshots.stop()
+	b.defrag.stop()
 	b.cfg.Busy.Store(false)
 	dbfile.ReclaimerOf(b.cfg.File).OnReclaim(nil)
-	b.failSnapshots(actors.ErrStopped)
-	for _, j := range b.snapshotJobs {
-		j.finish(actors.ErrStopped)
-	}
-	if b.copying != nil {
-		b.callers = append(b.copying.callers, b.callers...)
-	}
-	for _, c := range b.callers {
-		c.Reply.Fail(actors.ErrStopped)
-	}
 	if b.finishing != nil {
 		b.finishing.reply.Fail(actors.ErrStopped)
 	}
@@ -253,7 +231,7 @@ func (b *backend) checkpoint() {
 		action, index, wait := b.core.next(b.self.Now())
 		switch action {
 		case checkpointCommit:
-			b.try(b.checkpointCommit(b.core.take()))
+			b.disk.try(b.checkpointCommit(b.core.take()))
 			continue
 		case checkpointAsk:
 			b.ask(index)
@@ -273,8 +251,8 @@ func (b *backend) ask(index proto.Index) {
 	})
 }
 
-// tellSelf brings an answer into the backend's own mailbox. It cannot be full: the backend has two questions out at most,
-// and its timers and jobs are few.
+// tellSelf brings an answer into the backend's own mailbox. It cannot be full: the backend has two questions out at
+// most, and its timers and jobs are few.
 func tellSelf(ref actors.Ref[backendMessage], m backendMessage) {
 	err := ref.Tell(actors.Control, m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "backend's control lane: %v", err)
@@ -294,7 +272,7 @@ func (b *backend) checkpointCommit(plan *checkpointPlan) *fileCommit {
 		},
 		done: func() {
 			b.filed = plan.position
-			b.countWritten(plan)
+			b.compactions.countWritten(plan)
 			b.lowering.refused = false
 			b.tellStatus(*b.cfg.status.Load())
 			if plan.storageVersionDirty {
@@ -355,7 +333,7 @@ func (b *backend) endOldViews(now time.Time) {
 		v, endable := r.view.(dbfile.Revocable)
 		switch {
 		case !endable || v.Ended():
-		case now.Sub(r.since) > viewAgeMax && r.view != b.hashing:
+		case now.Sub(r.since) > viewAgeMax && !b.hashes.reads(r.view):
 			v.Revoke()
 			b.metrics.viewsCutOff.Inc()
 			b.cfg.Logger.Warn().Str("age", now.Sub(r.since).String()).Msg("a read handle on an old commit was cut off")
@@ -392,7 +370,7 @@ func (b *backend) finish() {
 	switch {
 	case b.finishing == nil || b.busy():
 		return
-	case b.stuck != nil:
+	case b.disk.waiting():
 		b.finishing.reply.Fail(fmt.Errorf("checkpoint at index %d: %w", b.core.position.index, dbfile.ErrDiskFull))
 	case len(b.core.waiting) == 0:
 		b.finishing.reply.Send(struct{}{})

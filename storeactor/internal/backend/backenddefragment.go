@@ -11,7 +11,35 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// defragmentation is one run: rounds of copying in a worker, each over a handle of its own, beside all other work. When
+// defragmenter runs one defragmentation at a time, each round as a job.
+type defragmenter struct {
+	part
+	run     *defragmentation  // nil when none is under way
+	callers []*DefragmentFile // wait for the next one
+}
+
+func (d *defragmenter) busy() bool { return d.run != nil }
+
+// holdsCommits reports whether the last round copies, during which nothing may be written.
+func (d *defragmenter) holdsCommits() bool { return d.run.last() }
+
+// holdsDeletions reports whether a compaction has to wait for the next round.
+func (d *defragmenter) holdsDeletions() bool { return d.run.full() }
+
+// noteDeletions takes what a compaction has committed, for the next round.
+func (d *defragmenter) noteDeletions(writes []proto.BucketWrite) { d.run.forget(writes) }
+
+// stop answers all callers.
+func (d *defragmenter) stop() {
+	if d.run != nil {
+		d.callers = append(d.run.callers, d.callers...)
+	}
+	for _, c := range d.callers {
+		c.Reply.Fail(actors.ErrStopped)
+	}
+}
+
+// defragmentation is one run: rounds of copying in a job, each over a handle of its own, beside all other work. When
 // a round was short, or there were many, the last one copies while no commit is made; then the copy takes the place of
 // the file. Puts go on all the time, because the file is behind memory: the store's credit bounds what gathers
 // meanwhile.
@@ -22,7 +50,7 @@ type defragmentation struct {
 	rounds  int
 	// final says that the round under way is the last one, since when no commit is made.
 	final time.Time
-	// copier belongs to the worker while a round is under way.
+	// copier belongs to the job while a round is under way.
 	copier *copier
 	// deleted are the keys of the records that compactions deleted since the handle of the round under way was opened.
 	deleted      [][]byte
@@ -48,7 +76,7 @@ func (d *defragmentation) forget(writes []proto.BucketWrite) {
 	}
 }
 
-// roundCopied is the worker's report of one round.
+// roundCopied is the job's report of one round.
 type roundCopied struct {
 	took time.Duration
 	// renamed says that the copy has the name of the file; with an error nobody knows what a crash would leave.
@@ -58,120 +86,120 @@ type roundCopied struct {
 	err      error
 }
 
-// admitDefragment queues a caller for the next run.
-func (b *backend) admitDefragment(m *DefragmentFile) {
-	waiting := len(b.callers)
-	if b.copying != nil {
-		waiting += len(b.copying.callers)
+// admit queues a caller for the next run.
+func (d *defragmenter) admit(m *DefragmentFile) {
+	waiting := len(d.callers)
+	if d.run != nil {
+		waiting += len(d.run.callers)
 	}
 	switch {
-	case b.stopping:
+	case d.b.stopping:
 		m.Reply.Fail(actors.ErrStopped)
 	case waiting >= defragmentationsWaitingMax:
 		m.Reply.Fail(ErrDefragmentationsWaiting)
 	default:
-		b.callers = append(b.callers, m)
+		d.callers = append(d.callers, m)
 	}
 }
 
-// startDefragment begins a run for all who wait. One that is under way does not answer for them: they may have deleted
+// advance begins a run for all who wait. One that is under way does not answer for them: they may have deleted
 // something since it began, and expect the space back.
-func (b *backend) startDefragment() {
-	if b.copying != nil || len(b.callers) == 0 || b.viewEnded() || b.stopping {
+func (d *defragmenter) advance() {
+	if d.run != nil || len(d.callers) == 0 || d.b.viewEnded() || d.b.stopping {
 		return
 	}
-	b.copying = &defragmentation{callers: b.callers, started: b.self.Now(), before: b.cfg.File.Sizes()}
-	b.copying.copier = &copier{}
-	file := b.cfg.File
-	b.copying.copier.littleSpace = func() bool { return dbfile.DiskFree(file) < copySpareBytes }
-	b.callers = nil
-	b.metrics.defragInflight.Set(1)
-	b.cfg.Logger.Info().Int64("current-db-size-bytes", b.copying.before.Total).
-		Int64("current-db-size-in-use-bytes", b.copying.before.InUse).Msg("defragmenting")
-	b.startRound()
+	d.run = &defragmentation{callers: d.callers, started: d.self.Now(), before: d.cfg.File.Sizes()}
+	d.run.copier = &copier{}
+	file := d.cfg.File
+	d.run.copier.littleSpace = func() bool { return dbfile.DiskFree(file) < copySpareBytes }
+	d.callers = nil
+	d.metrics.defragInflight.Set(1)
+	d.cfg.Logger.Info().Int64("current-db-size-bytes", d.run.before.Total).
+		Int64("current-db-size-in-use-bytes", d.run.before.InUse).Msg("defragmenting")
+	d.startRound()
 }
 
-// startRound hands the next round to a worker.
-func (b *backend) startRound() {
-	d := b.copying
-	view, err := b.cfg.File.View()
+// startRound starts the job of the next round.
+func (d *defragmenter) startRound() {
+	run := d.run
+	view, err := d.cfg.File.View()
 	mustWrite("view", err)
-	d.rounds++
+	run.rounds++
 	job := &copyJob{
-		file: b.cfg.File, copier: d.copier, view: view, deleted: d.deleted, last: d.last(), now: b.self.Now,
-		pause: b.cfg.pause,
+		file: d.cfg.File, copier: run.copier, view: view, deleted: run.deleted, last: run.last(), now: d.self.Now,
+		pause: d.cfg.pause,
 	}
 	if job.last {
 		job.pause = noPause // commits wait for it
 	}
-	d.deleted, d.deletedBytes = nil, 0
-	b.startJob(jobDefragment, job.run)
+	run.deleted, run.deletedBytes = nil, 0
+	d.b.startJob(jobDefragment, job.run)
 }
 
 // copied takes the report of a round, and goes on with the next one or ends the run.
-func (b *backend) copied(m *roundCopied) {
-	d := b.copying
+func (d *defragmenter) copied(m *roundCopied) {
+	run := d.run
 	if m.renamed && m.err != nil {
 		mustWrite("replace the file by its defragmented copy", m.err)
 	}
 	if m.err == nil && !m.renamed {
 		if m.cutShort {
-			dbfile.ReserveOf(b.cfg.File).ReleaseReserveForCopy()
+			dbfile.ReserveOf(d.cfg.File).ReleaseReserveForCopy()
 		}
-		if m.cutShort || m.took <= copyRoundShort || d.rounds+1 >= copyRoundsMax {
-			d.final = b.self.Now()
-			d.copier.littleSpace = nil
+		if m.cutShort || m.took <= copyRoundShort || run.rounds+1 >= copyRoundsMax {
+			run.final = d.self.Now()
+			run.copier.littleSpace = nil
 		}
-		b.startRound()
+		d.startRound()
 		return
 	}
-	b.copying = nil
-	b.metrics.defragInflight.Set(0)
-	if m.err != nil && d.last() && !b.full.digging {
-		dbfile.ReserveOf(b.cfg.File).HoldReserve() // before a commit takes what was released for the copy
+	d.run = nil
+	d.metrics.defragInflight.Set(0)
+	if m.err != nil && run.last() {
+		d.b.disk.restoreReserve() // before a commit takes what was released for the copy
 	}
 	if errors.Is(m.err, errSuperseded) {
-		b.callers = append(d.callers, b.callers...) // the next run defragments the new database
-		if d.last() {
-			b.retryCommit() // it waited for this round
+		d.callers = append(run.callers, d.callers...) // the next run defragments the new database
+		if run.last() {
+			d.b.disk.retry() // it waited for this round
 		}
 		return
 	}
 	if m.err != nil {
 		err := fmt.Errorf("defragmentation failed, the database file is as it was: %w", m.err)
-		b.cfg.Logger.Warn().Err(m.err).Str("took", b.self.Now().Sub(d.started).String()).
+		d.cfg.Logger.Warn().Err(m.err).Str("took", d.self.Now().Sub(run.started).String()).
 			Msg("defragmentation failed; the database file is as it was, the copy is deleted")
-		for _, c := range d.callers {
+		for _, c := range run.callers {
 			c.Reply.Fail(err)
 		}
-		b.retryCommit() // it waited for the last round
+		d.b.disk.retry() // it waited for the last round
 		return
 	}
-	b.replacedFile(d)
+	d.replacedFile(run)
 }
 
 // replacedFile goes over to the new file. The old one takes disk until the last handle on it is released or too old.
-func (b *backend) replacedFile(d *defragmentation) {
-	b.detachSnapshots()
-	b.renewView()
-	b.tellStore(d.callers...)
-	now, sizes := b.self.Now(), b.cfg.File.Sizes()
-	b.metrics.defrag.Observe(now.Sub(d.started).Seconds())
-	b.cfg.Logger.Info().
-		Str("took", now.Sub(d.started).String()).
-		Str("commits-paused-for", now.Sub(d.final).String()).
-		Int("rounds", d.rounds).
-		Int64("records", d.copier.records).
-		Int64("current-db-size-bytes-diff", sizes.Total-d.before.Total).
+func (d *defragmenter) replacedFile(run *defragmentation) {
+	d.b.snapshots.detach()
+	d.b.renewView()
+	d.b.tellStore(run.callers...)
+	now, sizes := d.self.Now(), d.cfg.File.Sizes()
+	d.metrics.defrag.Observe(now.Sub(run.started).Seconds())
+	d.cfg.Logger.Info().
+		Str("took", now.Sub(run.started).String()).
+		Str("commits-paused-for", now.Sub(run.final).String()).
+		Int("rounds", run.rounds).
+		Int64("records", run.copier.records).
+		Int64("current-db-size-bytes-diff", sizes.Total-run.before.Total).
 		Int64("current-db-size-bytes", sizes.Total).
 		Str("current-db-size", SizeText(sizes.Total)).
 		Int64("current-db-size-in-use-bytes", sizes.InUse).
 		Str("current-db-size-in-use", SizeText(sizes.InUse)).
 		Msg("finished defragmenting")
-	b.retryCommit() // the smaller file may have made the space
+	d.b.disk.retry() // the smaller file may have made the space
 }
 
-// copyJob is one round in a worker.
+// copyJob is the job of one round.
 type copyJob struct {
 	file    dbfile.File
 	copier  *copier

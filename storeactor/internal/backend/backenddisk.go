@@ -22,110 +22,123 @@ type fileCommit struct {
 	done func()
 }
 
-// diskFull is the state of a disk without space.
-type diskFull struct {
-	since time.Time // zero: there is space
-	pause time.Duration
+// fullDisk makes the commits, and keeps the one that finds the disk full. That commit has changed nothing: it is tried
+// again until there is space, and only a compaction may pass it (digout.go). Any other failed commit ends the process,
+// because after a failed fsync nobody knows what the database holds.
+type fullDisk struct {
+	part
+	// stuck is the commit that found the disk full, nil when there is none.
+	stuck *fileCommit
+	since time.Time     // zero: there is space
+	pause time.Duration // before the next try
 	// digging says that the reserve has been released for a compaction.
 	digging bool
 }
 
-// held reports whether nothing may be written now: a commit waits for space, or the last round of a defragmentation
-// copies.
-func (b *backend) held() bool { return b.stuck != nil || b.copying.last() }
+// waiting reports whether a commit waits for space.
+func (f *fullDisk) waiting() bool { return f.stuck != nil }
 
-// try writes a commit. When the disk is full it becomes stuck: nothing has changed in the file, no other checkpoint is
-// written before it, and it is tried again. The log has what it holds, and readers have it from memory.
-func (b *backend) try(c *fileCommit) {
-	actors.Must(b.stuck == nil, "a commit overtakes one that waits for space")
-	if !b.attempt(c) {
-		b.stuck = c
+// drop forgets the database that an install replaces.
+func (f *fullDisk) drop() { f.stuck, f.digging = nil, false }
+
+// restoreReserve takes the reserve again, unless a compaction has it.
+func (f *fullDisk) restoreReserve() {
+	if !f.digging {
+		dbfile.ReserveOf(f.cfg.File).HoldReserve()
 	}
 }
 
-func (b *backend) attempt(c *fileCommit) bool {
-	w := b.begin(c.bytes)
+// held reports whether nothing may be written now: a commit waits for space, or the last round of a defragmentation
+// copies.
+func (b *backend) held() bool { return b.disk.waiting() || b.defrag.holdsCommits() }
+
+// try writes a commit. When the disk is full it becomes stuck: nothing has changed in the file, no other checkpoint is
+// written before it, and it is tried again. The log has what it holds, and readers have it from memory.
+func (f *fullDisk) try(c *fileCommit) {
+	actors.Must(f.stuck == nil, "a commit overtakes one that waits for space")
+	if !f.attempt(c) {
+		f.stuck = c
+	}
+}
+
+func (f *fullDisk) attempt(c *fileCommit) bool {
+	w := f.b.begin(c.bytes)
 	c.write(w)
 	stats, err := w.Commit()
 	if errors.Is(err, dbfile.ErrDiskFull) {
-		b.foundFull(err)
+		f.foundFull(err)
 		if c.shrink != nil {
 			c.shrink()
 		}
-		if b.viewEnded() { // begin cut all handles off; readers and copies must not wait for space to get another one
-			b.renewView()
-			b.tellStore()
+		if f.b.viewEnded() { // begin cut all handles off; readers and copies must not wait for space to get another one
+			f.b.renewView()
+			f.b.tellStore()
 		}
 		return false
 	}
 	mustWrite("commit", err)
-	b.metrics.committed(stats)
-	if b.stuck == nil || b.stuck == c {
-		b.stuck = nil
-		b.foundSpace()
+	f.metrics.committed(stats)
+	if f.stuck == nil || f.stuck == c {
+		f.stuck = nil
+		f.foundSpace()
 	}
-	b.renewView()
+	f.b.renewView()
 	c.done()
 	return true
 }
 
-// retryCommit tries the stuck commit again, when its time has come and no copy is at its last round.
-func (b *backend) retryCommit() {
-	if b.stuck == nil || b.copying.last() {
+// retry tries the stuck commit again, when its time has come and no copy is at its last round.
+func (f *fullDisk) retry() {
+	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
 	}
-	if !b.attempt(b.stuck) {
-		b.releasePending()
+	if !f.attempt(f.stuck) {
+		f.releasePending()
 	}
 }
 
 // foundFull says so once, and comes back later.
-func (b *backend) foundFull(err error) {
-	if b.full.since.IsZero() {
-		b.full.since, b.full.pause = b.self.Now(), diskFullRetryMin
-		b.cfg.Logger.Error().Err(err).Int64("current-db-size-bytes", b.cfg.File.Sizes().Total).
+func (f *fullDisk) foundFull(err error) {
+	if f.since.IsZero() {
+		f.since, f.pause = f.self.Now(), diskFullRetryMin
+		f.cfg.Logger.Error().Err(err).Int64("current-db-size-bytes", f.cfg.File.Sizes().Total).
 			Msg("no space left on the disk of the database file: writes are refused until there is space again; reads go " +
 				"on, and what was acknowledged is in the log")
-		b.tellStatus(FileStatus{FullSince: b.full.since})
-		b.cfg.Store.DiskFull()
+		f.b.tellStatus(FileStatus{FullSince: f.since})
+		f.cfg.Store.DiskFull()
 	} else {
-		b.full.pause = min(2*b.full.pause, diskFullRetryMax)
+		f.pause = min(2*f.pause, diskFullRetryMax)
 	}
-	if !b.self.Armed(timerDiskFull) {
-		b.self.Arm(timerDiskFull, b.full.pause, diskFullDue{})
+	if !f.self.Armed(timerDiskFull) {
+		f.self.Arm(timerDiskFull, f.pause, diskFullDue{})
 	}
 }
 
 // foundSpace fills the reserve and ends the state, unless a compaction still needs all the space there is.
-func (b *backend) foundSpace() {
-	if b.full.digging && dbfile.DiskFree(b.cfg.File) < diskRegainedBytes {
+func (f *fullDisk) foundSpace() {
+	if f.digging && dbfile.DiskFree(f.cfg.File) < diskRegainedBytes {
 		return
 	}
-	dbfile.ReserveOf(b.cfg.File).HoldReserve()
-	if b.full.since.IsZero() {
+	dbfile.ReserveOf(f.cfg.File).HoldReserve()
+	if f.since.IsZero() {
 		return
 	}
-	b.cfg.Logger.Info().Str("full-for", b.self.Now().Sub(b.full.since).String()).
+	f.cfg.Logger.Info().Str("full-for", f.self.Now().Sub(f.since).String()).
 		Msg("there is space again on the disk of the database file: writes are accepted")
-	b.full = diskFull{}
-	b.tellStatus(FileStatus{})
+	f.since, f.pause, f.digging = time.Time{}, 0, false
+	f.b.tellStatus(FileStatus{})
 }
 
 // turnAway answers those who wait for a commit that may never come, and publishes how much waits.
-func (b *backend) turnAway() {
-	if b.full.since.IsZero() {
+func (f *fullDisk) turnAway() {
+	if f.since.IsZero() {
 		return
 	}
-	backlog := int64(b.core.bytes)
-	if b.stuck != nil {
-		backlog += b.stuck.bytes
-		for _, h := range b.hashes {
-			h.request.Reply.Fail(dbfile.ErrDiskFull)
-		}
-		for _, s := range b.snapshots {
-			b.snapshotWithBacklog(s)
-		}
-		b.hashes, b.snapshots = nil, nil
+	backlog := int64(f.b.core.bytes)
+	if f.stuck != nil {
+		backlog += f.stuck.bytes
+		f.b.hashes.failWaiting(dbfile.ErrDiskFull)
+		f.b.snapshots.extendWaiting()
 	}
-	b.tellStatus(FileStatus{FullSince: b.full.since, Backlog: backlog})
+	f.b.tellStatus(FileStatus{FullSince: f.since, Backlog: backlog})
 }

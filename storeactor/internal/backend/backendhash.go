@@ -13,86 +13,114 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// admitHash answers what needs no file, and queues the rest behind the commit of everything sent before it.
-func (b *backend) admitHash(m *HashRequest) {
+// hasher computes hashes, one job at a time. A hash waits for the commit of the writes that were sent before it, and
+// reads that commit's handle. Deletions of a later compaction cannot be in it, because they start only after the commit
+// that stored its scheduled revision.
+type hasher struct {
+	part
+	waiting []waitingHash   // for a commit
+	ready   []*hashJob      // have their handle
+	running dbfile.FileView // the handle that the job reads; nil while there is none
+	// unhashed is the last compaction while its hash is not known and the next compaction has not begun.
+	unhashed *compactionHash
+	// ahead is how many more compactions start their hash unasked.
+	ahead int
+}
+
+// waitingHash waits until the file holds its index.
+type waitingHash struct {
+	request *HashRequest
+	after   proto.Index
+}
+
+func (h *hasher) busy() bool { return h.running != nil }
+
+// reads reports whether the running hash reads that handle.
+func (h *hasher) reads(view dbfile.FileView) bool { return view == h.running }
+
+// admit answers what needs no file, and queues the rest behind the commit of everything sent before it.
+func (h *hasher) admit(m *HashRequest) {
 	revision := m.Revision
 	if m.LastCompaction || revision > 0 && revision <= m.State.Compacted {
-		b.hashAhead = hashesAhead
+		h.ahead = hashesAhead
 	}
 	if m.LastCompaction {
-		if b.unhashed == nil {
+		if h.unhashed == nil {
 			m.Reply.Send(HashResult{})
 			return
 		}
-		revision = b.unhashed.revision
+		revision = h.unhashed.revision
 	}
-	if h, found := b.cfg.Stored.at(revision); found && !m.Whole {
-		h.Revision = m.State.Revision
-		m.Reply.Send(h)
+	if result, found := h.cfg.Stored.at(revision); found && !m.Whole {
+		result.Revision = m.State.Revision
+		m.Reply.Send(result)
 		return
 	}
-	ofCompaction := !m.Whole && b.unhashed != nil && b.unhashed.revision == revision
+	ofCompaction := !m.Whole && h.unhashed != nil && h.unhashed.revision == revision
 	switch {
 	case revision > 0 && revision < m.State.Compacted && !ofCompaction:
 		m.Reply.Fail(schema.ErrCompacted)
 	case revision > m.State.Revision:
 		m.Reply.Fail(schema.ErrFutureRevision)
-	case len(b.hashes)+len(b.hashJobs) >= HashesWaitingMax:
+	case len(h.waiting)+len(h.ready) >= HashesWaitingMax:
 		m.Reply.Fail(ErrHashesWaiting)
 	case ofCompaction:
-		b.queueCompactionHash(m.Reply, m.State.Revision)
+		h.queueCompaction(m.Reply, m.State.Revision)
 	default:
-		b.hashes = append(b.hashes, waitingHash{request: m, after: b.core.want()})
+		h.waiting = append(h.waiting, waitingHash{request: m, after: h.b.core.want()})
 	}
 }
 
-// hashCompaction computes the hash of a compaction that has just ended if that is cheap, starts it if it is likely to
+// compactionBegins forgets the last compaction, whose hash cannot be computed once the next one deletes.
+func (h *hasher) compactionBegins() { h.unhashed = nil }
+
+// compactionEnded computes the hash of a compaction that has just ended if that is cheap, starts it if it is likely to
 // be asked for, and otherwise keeps what a later request needs. c is nil for a resumed compaction, which has no hash.
-func (b *backend) hashCompaction(c *compactionHash) {
+func (h *hasher) compactionEnded(c *compactionHash) {
 	if c == nil {
 		return
 	}
-	wanted := b.hashAhead > 0 || len(c.deleted) > hashRunsMax
-	b.hashAhead = max(b.hashAhead-1, 0)
-	if b.cfg.File.Sizes().InUse <= b.cfg.HashAtOnceBytes {
-		if h, err := c.compute(b.view); err == nil { // else a request will get the error
-			b.cfg.Stored.add(h)
+	wanted := h.ahead > 0 || len(c.deleted) > hashRunsMax
+	h.ahead = max(h.ahead-1, 0)
+	if h.cfg.File.Sizes().InUse <= h.cfg.HashAtOnceBytes {
+		if result, err := c.compute(h.b.view); err == nil { // else a request will get the error
+			h.cfg.Stored.add(result)
 			return
 		}
 	}
-	b.unhashed = c
-	if wanted && len(b.hashJobs) == 0 {
-		b.queueCompactionHash(actors.NewReply[HashResult](), 0)
-		b.startHash()
+	h.unhashed = c
+	if wanted && len(h.ready) == 0 {
+		h.queueCompaction(actors.NewReply[HashResult](), 0)
+		h.advance()
 	}
 }
 
-// queueCompactionHash has the hash of the last compaction computed and stored, even if the caller leaves.
-func (b *backend) queueCompactionHash(reply actors.Reply[HashResult], current proto.Revision) {
-	c, stored := b.unhashed, b.cfg.Stored
-	b.queueHash(reply, nil, current, b.metrics.hashRevision, func(view dbfile.FileView) (HashResult, error) {
-		if h, found := stored.at(c.revision); found { // by the job before this one
-			return h, nil
+// queueCompaction has the hash of the last compaction computed and stored, even if the caller leaves.
+func (h *hasher) queueCompaction(reply actors.Reply[HashResult], current proto.Revision) {
+	c, stored := h.unhashed, h.cfg.Stored
+	h.queue(reply, nil, current, h.metrics.hashRevision, func(view dbfile.FileView) (HashResult, error) {
+		if result, found := stored.at(c.revision); found { // by the job before this one
+			return result, nil
 		}
-		h, err := c.compute(view)
+		result, err := c.compute(view)
 		if err == nil {
-			stored.add(h)
+			stored.add(result)
 		}
-		return h, err
+		return result, err
 	})
 }
 
-// queueRequestedHash has Hash or HashKV computed for the state of the request.
-func (b *backend) queueRequestedHash(m *HashRequest) {
+// queueRequested has Hash or HashKV computed for the state of the request.
+func (h *hasher) queueRequested(m *HashRequest) {
 	if m.Whole {
-		b.queueHash(m.Reply, m.Left, m.State.Revision, b.metrics.hash, func(view dbfile.FileView) (HashResult, error) {
+		h.queue(m.Reply, m.Left, m.State.Revision, h.metrics.hash, func(view dbfile.FileView) (HashResult, error) {
 			sum, err := hashWholeFile(view)
 			return HashResult{Hash: sum}, err
 		})
 		return
 	}
-	seconds := b.metrics.hashRevision
-	b.queueHash(m.Reply, m.Left, m.State.Revision, seconds, func(view dbfile.FileView) (HashResult, error) {
+	seconds := h.metrics.hashRevision
+	h.queue(m.Reply, m.Left, m.State.Revision, seconds, func(view dbfile.FileView) (HashResult, error) {
 		rule := HashRule{Revision: m.Revision, Compacted: m.State.Compacted}
 		if rule.Revision == 0 {
 			rule.Revision = m.State.Revision
@@ -103,49 +131,73 @@ func (b *backend) queueRequestedHash(m *HashRequest) {
 	})
 }
 
-// queueHash gives a hash the handle of the last commit.
-func (b *backend) queueHash(
+// queue gives a hash the handle of the last commit.
+func (h *hasher) queue(
 	reply actors.Reply[HashResult], left func() error, current proto.Revision, seconds prometheus.Observer,
 	compute func(dbfile.FileView) (HashResult, error),
 ) {
-	actors.Must(b.view.Retain(), "the handle of the last commit is gone")
-	b.hashJobs = append(b.hashJobs, &hashJob{
-		compute: compute, view: b.view, reply: reply, left: left, current: current, seconds: seconds,
+	actors.Must(h.b.view.Retain(), "the handle of the last commit is gone")
+	h.ready = append(h.ready, &hashJob{
+		compute: compute, view: h.b.view, reply: reply, left: left, current: current, seconds: seconds,
 	})
 }
 
-// startHash gives every hash whose writes are in the file its handle, at once and before a later compaction can delete
-// what it counts, and hands the first to the worker when that is free.
-func (b *backend) startHash() {
-	for len(b.hashes) > 0 && b.filed.index >= b.hashes[0].after && !b.viewEnded() {
-		b.queueRequestedHash(b.hashes[0].request)
-		b.hashes[0] = waitingHash{}
-		b.hashes = b.hashes[1:]
+// advance gives every hash whose writes are in the file its handle, at once and before a later compaction can delete
+// what it counts, and starts the first when no other runs.
+func (h *hasher) advance() {
+	for len(h.waiting) > 0 && h.b.filed.index >= h.waiting[0].after && !h.b.viewEnded() {
+		h.queueRequested(h.waiting[0].request)
+		h.waiting[0] = waitingHash{}
+		h.waiting = h.waiting[1:]
 	}
-	if b.hashing != nil || len(b.hashJobs) == 0 {
+	if h.running != nil || len(h.ready) == 0 {
 		return
 	}
-	job, now, pause := b.hashJobs[0], b.self.Now, b.cfg.pause
-	b.hashJobs[0] = nil
-	b.hashing, b.hashJobs = job.view, b.hashJobs[1:]
-	b.startJob(jobHash, func(ctx context.Context) backendMessage {
+	job, now, pause := h.ready[0], h.self.Now, h.cfg.pause
+	h.ready[0] = nil
+	h.running, h.ready = job.view, h.ready[1:]
+	h.b.startJob(jobHash, func(ctx context.Context) backendMessage {
 		job.run(now, pacer(ctx, now, pause))
 		return hashDone{}
 	})
 }
 
-// hashEnded takes the worker's report.
-func (b *backend) hashEnded() {
-	b.hashing = nil
-	if b.unhashed == nil {
+// ended takes the job's report.
+func (h *hasher) ended() {
+	h.running = nil
+	if h.unhashed == nil {
 		return
 	}
-	if _, known := b.cfg.Stored.at(b.unhashed.revision); known {
-		b.unhashed = nil
+	if _, known := h.cfg.Stored.at(h.unhashed.revision); known {
+		h.unhashed = nil
 	}
 }
 
-// hashJob is all that the hash worker needs.
+// failWaiting answers those that wait for a commit.
+func (h *hasher) failWaiting(err error) {
+	for _, w := range h.waiting {
+		w.request.Reply.Fail(err)
+	}
+	h.waiting = nil
+}
+
+// drop forgets the database that an install replaces. Hashes that have their handle finish on it.
+func (h *hasher) drop() {
+	h.unhashed = nil
+	h.cfg.Stored.clear()
+	h.failWaiting(dbfile.ErrViewCutOff) // the client asks again
+}
+
+// stop answers all but the running hash, which answers by itself.
+func (h *hasher) stop() {
+	h.failWaiting(actors.ErrStopped)
+	for _, j := range h.ready {
+		j.view.Release()
+		j.reply.Fail(actors.ErrStopped)
+	}
+}
+
+// hashJob is all that the job of one hash needs.
 type hashJob struct {
 	compute func(dbfile.FileView) (HashResult, error)
 	view    dbfile.FileView // one reference

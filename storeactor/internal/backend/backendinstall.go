@@ -20,7 +20,7 @@ func (b *backend) install() {
 	if m == nil || b.stopping {
 		return
 	}
-	if b.copying != nil {
+	if b.defrag.busy() {
 		b.self.Cancel(jobDefragment, errSuperseded)
 		return
 	}
@@ -49,14 +49,10 @@ func (b *backend) install() {
 func (b *backend) dropOldWork() {
 	// The WAL still answers an outstanding question.
 	b.core = checkpointer{limits: b.core.limits, asking: b.core.asking}
-	b.stuck, b.compactions, b.unhashed = nil, nil, nil
-	b.full.digging, b.valuesDropped = false, 0
-	b.cfg.Stored.clear()
-	b.detachSnapshots()
-	for _, h := range b.hashes {
-		h.request.Reply.Fail(dbfile.ErrViewCutOff) // the client asks again
-	}
-	b.hashes = nil
+	b.disk.drop()
+	b.compactions.drop()
+	b.hashes.drop()
+	b.snapshots.detach()
 }
 
 // switchDatabase makes the snapshot the database and reads it as a start does.
@@ -80,7 +76,7 @@ func (b *backend) switchDatabase(m *InstallRequest) (*mvcc.Restored, error) {
 	actors.Must(r.View.Retain(), "the handle of the installed snapshot is gone")
 	b.setView(r.View)
 	b.filed = b.core.position
-	b.foundSpace()
+	b.disk.foundSpace()
 	b.tellStatus(FileStatus{})
 	return r, nil
 }

@@ -6,124 +6,156 @@ import (
 	"time"
 
 	"troupe/actors"
+	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
 )
 
-// admitCompaction queues a compaction behind the commit of everything sent before it, its scheduled revision included.
-func (b *backend) admitCompaction(m *mvcc.CompactFile) {
-	actors.Must(len(b.compactions) < compactionsWaitingMax, "%d compactions wait", len(b.compactions))
-	d := newDeletion(m, b.previous, b.core.want(), b.cfg.CompactionBatch)
-	if m.Revision <= b.scheduled || max(b.previous, 0) < b.valuesDropped {
-		d.hash = nil
-	}
-	b.previous = m.Revision
-	b.compactions = append(b.compactions, d)
+// compactor deletes the records of one compaction after the other, in steps with commits of their own. A deletion
+// decides what each step takes.
+type compactor struct {
+	part
+	queue []*deletion // the first one is under way
+	// scheduled is the newest compaction that an earlier process began; previous is the compact revision before the next.
+	scheduled, previous proto.Revision
+	// valuesDropped is the last compaction some of whose obsolete values were never written, so that no hash covers them.
+	valuesDropped proto.Revision
 }
 
-// compact takes the next step of the first compaction, or the next of the empty commits that end it, when it is time.
-func (b *backend) compact() {
-	if len(b.compactions) == 0 || b.self.Armed(timerDeletion) {
+// resume goes on from the records of a database, at a start or after an install.
+func (c *compactor) resume(from schema.CompactionRecords) {
+	c.scheduled, c.previous = from.Scheduled, from.Finished
+}
+
+// drop forgets the database that an install replaces.
+func (c *compactor) drop() { c.queue, c.valuesDropped = nil, 0 }
+
+func (c *compactor) busy() bool { return len(c.queue) > 0 }
+
+// forgoHashes notes that values which the compaction at revision deletes were never written.
+func (c *compactor) forgoHashes(revision proto.Revision) {
+	c.valuesDropped = revision
+	for _, d := range c.queue {
+		d.hash = nil
+	}
+}
+
+// admit queues a compaction behind the commit of everything sent before it, its scheduled revision included.
+func (c *compactor) admit(m *mvcc.CompactFile) {
+	actors.Must(len(c.queue) < compactionsWaitingMax, "%d compactions wait", len(c.queue))
+	d := newDeletion(m, c.previous, c.b.core.want(), c.cfg.CompactionBatch)
+	if m.Revision <= c.scheduled || max(c.previous, 0) < c.valuesDropped {
+		d.hash = nil
+	}
+	c.previous = m.Revision
+	c.queue = append(c.queue, d)
+}
+
+// advance takes the next step of the first compaction, or the next of the empty commits that end it, when it is time.
+func (c *compactor) advance() {
+	if len(c.queue) == 0 || c.self.Armed(timerDeletion) {
 		return
 	}
-	d := b.compactions[0]
-	if !b.mayDelete(d) || d.settling == 0 && b.copying.full() {
+	d := c.queue[0]
+	if !c.b.disk.mayDelete(d) || d.settling == 0 && c.b.defrag.holdsDeletions() {
 		return
 	}
-	start := b.self.Now()
+	start := c.self.Now()
 	if d.started.IsZero() {
-		d.started, b.unhashed = start, nil
+		d.started = start
+		c.b.hashes.compactionBegins()
 	}
 	if d.settling > 0 {
-		b.settle(d)
+		c.settle(d)
 		return
 	}
 	if len(d.current.writes) == 0 {
 		var err error
-		d.current, err = d.step(b.view, func() bool { return b.self.Now().Sub(start) > compactionStepTime })
+		d.current, err = d.step(c.b.view, func() bool { return c.self.Now().Sub(start) > compactionStepTime })
 		mustWrite("read for a compaction", err)
 	}
-	b.tryDeletion(&fileCommit{
+	c.b.disk.tryDeletion(&fileCommit{
 		bytes:  int64(d.current.bytes),
 		write:  func(w dbfile.FileWrite) { apply(w, d.piece()) },
 		shrink: d.shrink,
 		done: func() {
-			b.copying.forget(d.piece())
-			b.tellStore()
-			b.stepped(d, start)
+			c.b.defrag.noteDeletions(d.piece())
+			c.b.tellStore()
+			c.stepped(d, start)
 		},
 	})
 }
 
 // stepped follows a commit of a compaction and arms the next one.
-func (b *backend) stepped(d *deletion, start time.Time) {
-	now := b.self.Now()
-	b.metrics.compactionPause.Observe(Milliseconds(now.Sub(start)))
+func (c *compactor) stepped(d *deletion, start time.Time) {
+	now := c.self.Now()
+	c.metrics.compactionPause.Observe(Milliseconds(now.Sub(start)))
 	if last := d.committed(); last {
 		if d.deleted > 0 {
 			d.settling = compactionSettleMax
 		}
-		b.armSettling(d)
+		c.armSettling(d)
 		return
 	}
-	b.armDeletion(d.pace(b.cfg.CompactionPause))
+	c.armDeletion(d.pace(c.cfg.CompactionPause))
 }
 
 // countWritten tells the running compaction how much a checkpoint has written.
-func (b *backend) countWritten(plan *checkpointPlan) {
-	if len(b.compactions) == 0 || b.compactions[0].started.IsZero() {
+func (c *compactor) countWritten(plan *checkpointPlan) {
+	if len(c.queue) == 0 || c.queue[0].started.IsZero() {
 		return
 	}
 	for _, w := range plan.writes {
-		b.compactions[0].written += len(w.Batch)
+		c.queue[0].written += len(w.Batch)
 	}
 }
 
 // settle makes an empty commit for the pages that a compaction without steps left gave up, if they are not free yet.
-func (b *backend) settle(d *deletion) {
-	if !b.pending(d) { // a checkpoint has come in between
-		b.armSettling(d)
+func (c *compactor) settle(d *deletion) {
+	if !c.pending(d) { // a checkpoint has come in between
+		c.armSettling(d)
 		return
 	}
-	b.tryDeletion(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() {
-		b.tellStore()
+	c.b.disk.tryDeletion(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() {
+		c.b.tellStore()
 		d.settling--
-		b.armSettling(d)
+		c.armSettling(d)
 	}})
 }
 
 // pending reports whether one more empty commit is to be made for a compaction.
-func (b *backend) pending(d *deletion) bool {
-	return d.settling > 0 && b.cfg.File.Sizes().Pending > b.cfg.CompactionPending
+func (c *compactor) pending(d *deletion) bool {
+	return d.settling > 0 && c.cfg.File.Sizes().Pending > c.cfg.CompactionPending
 }
 
 // armSettling reports a compaction without steps left when nothing is pending. What comes next has a step of its own:
 // the next empty commit, or the compaction that waits behind it.
-func (b *backend) armSettling(d *deletion) {
-	if b.pending(d) {
-		b.armDeletion(b.cfg.CompactionPause)
+func (c *compactor) armSettling(d *deletion) {
+	if c.pending(d) {
+		c.armDeletion(c.cfg.CompactionPause)
 		return
 	}
-	b.compacted(d, b.self.Now())
-	b.armDeletion(0)
+	c.compacted(d, c.self.Now())
+	c.armDeletion(0)
 }
 
-func (b *backend) armDeletion(pause time.Duration) {
-	if len(b.compactions) > 0 {
-		b.self.Arm(timerDeletion, pause, deletionDue{})
+func (c *compactor) armDeletion(pause time.Duration) {
+	if len(c.queue) > 0 {
+		c.self.Arm(timerDeletion, pause, deletionDue{})
 	}
 }
 
 // compacted reports the first compaction as finished.
-func (b *backend) compacted(d *deletion, now time.Time) {
-	b.compactions = append([]*deletion(nil), b.compactions[1:]...)
+func (c *compactor) compacted(d *deletion, now time.Time) {
+	c.queue = append([]*deletion(nil), c.queue[1:]...)
 	took := now.Sub(d.started)
-	b.metrics.compactionAll.Observe(Milliseconds(took))
-	b.metrics.compactionKeys.Add(float64(d.deleted))
-	b.metrics.compactionLast.Set(float64(now.Unix()))
-	b.hashCompaction(d.hash)
-	sizes, line := b.cfg.File.Sizes(), b.cfg.Logger.Info()
-	if h, known := b.cfg.Stored.at(d.request.Revision); known {
+	c.metrics.compactionAll.Observe(Milliseconds(took))
+	c.metrics.compactionKeys.Add(float64(d.deleted))
+	c.metrics.compactionLast.Set(float64(now.Unix()))
+	c.b.hashes.compactionEnded(d.hash)
+	sizes, line := c.cfg.File.Sizes(), c.cfg.Logger.Info()
+	if h, known := c.cfg.Stored.at(d.request.Revision); known {
 		line = line.Uint32("hash", h.Hash)
 	}
 	line.
@@ -135,8 +167,8 @@ func (b *backend) compacted(d *deletion, now time.Time) {
 		Int64("current-db-size-in-use-bytes", sizes.InUse).
 		Str("current-db-size-in-use", SizeText(sizes.InUse)).
 		Msg("finished scheduled compaction")
-	b.dugOut()
-	b.cfg.Store.CompactedPhysically(&CompactedPhysically{Revision: d.request.Revision})
+	c.b.disk.dugOut()
+	c.cfg.Store.CompactedPhysically(&CompactedPhysically{Revision: d.request.Revision})
 }
 
 // SizeText prints a number of bytes for an operator as etcd does: decimal units, one digit behind the point below 10.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -44,6 +45,21 @@ func (m *SnapshotFile) fail(err error) {
 // errSnapshotAbandoned ends the work for a caller that has gone; nobody sees it.
 var errSnapshotAbandoned = errors.New("storeactor: nobody waits for the snapshot")
 
+// snapshotter opens snapshots behind the commit of the writes that were sent before them, and copies one at a time.
+type snapshotter struct {
+	part
+	waiting   []waitingSnapshot // for a commit
+	pinning   []*snapshotJob    // hold a transaction and have not been copied
+	copying   bool              // a job copies one
+	extending int               // jobs that add the backlog to a snapshot
+	// slots and peerSlots count the snapshots against SnapshotsOpenMax and PeerSnapshotsMax. Any goroutine closes one.
+	slots, peerSlots atomic.Int64
+}
+
+func (s *snapshotter) busy() bool      { return s.copying || s.extending > 0 }
+func (s *snapshotter) copyEnded()      { s.copying = false }
+func (s *snapshotter) extensionEnded() { s.extending-- }
+
 // waitingSnapshot waits until the file holds its index.
 type waitingSnapshot struct {
 	request *SnapshotFile
@@ -51,26 +67,26 @@ type waitingSnapshot struct {
 	leave   func() // gives its place among SnapshotsOpenMax back
 }
 
-// admitSnapshot queues a snapshot behind the commit of everything sent before it.
-func (b *backend) admitSnapshot(m *SnapshotFile) {
-	if b.stopping {
+// admit queues a snapshot behind the commit of everything sent before it.
+func (s *snapshotter) admit(m *SnapshotFile) {
+	if s.b.stopping {
 		m.fail(actors.ErrStopped)
 		return
 	}
-	leave, ok := b.takeSnapshotSlot(m)
+	leave, ok := s.takeSlot(m)
 	if !ok {
 		m.fail(ErrSnapshotsOpen)
 		return
 	}
-	m.began = b.self.Now()
-	b.snapshots = append(b.snapshots, waitingSnapshot{request: m, after: b.core.want(), leave: leave})
+	m.began = s.self.Now()
+	s.waiting = append(s.waiting, waitingSnapshot{request: m, after: s.b.core.want(), leave: leave})
 }
 
-// takeSnapshotSlot reserves a slot, if one is free. Followers and backups have separate slots.
-func (b *backend) takeSnapshotSlot(m *SnapshotFile) (release func(), ok bool) {
-	open, limit, gauge := &b.open, int64(SnapshotsOpenMax), b.metrics.snapshotsOpen
+// takeSlot reserves a slot, if one is free. Followers and backups have separate slots.
+func (s *snapshotter) takeSlot(m *SnapshotFile) (release func(), ok bool) {
+	open, limit, gauge := &s.slots, int64(SnapshotsOpenMax), s.metrics.snapshotsOpen
 	if m.ForPeer {
-		open, limit = &b.openForPeers, PeerSnapshotsMax
+		open, limit = &s.peerSlots, PeerSnapshotsMax
 	}
 	if open.Add(1) > limit {
 		open.Add(-1)
@@ -83,55 +99,63 @@ func (b *backend) takeSnapshotSlot(m *SnapshotFile) (release func(), ok bool) {
 	}, true
 }
 
-// failSnapshots answers those that wait for a commit.
-func (b *backend) failSnapshots(err error) {
-	for _, s := range b.snapshots {
-		s.leave()
-		s.request.fail(err)
+// failWaiting answers those that wait for a commit.
+func (s *snapshotter) failWaiting(err error) {
+	for _, w := range s.waiting {
+		w.leave()
+		w.request.fail(err)
 	}
-	b.snapshots = nil
+	s.waiting = nil
 }
 
-// startSnapshot opens the snapshots whose writes are committed, and starts the next copy that is due.
-func (b *backend) startSnapshot() {
-	for len(b.snapshots) > 0 && b.filed.index >= b.snapshots[0].after && !b.viewEnded() {
-		next := b.snapshots[0]
-		b.snapshots = b.snapshots[1:]
-		if err := b.openSnapshot(next); err != nil {
+// stop ends all snapshots but those that a job has, or that have been copied.
+func (s *snapshotter) stop() {
+	s.failWaiting(actors.ErrStopped)
+	for _, j := range s.pinning {
+		j.finish(actors.ErrStopped)
+	}
+}
+
+// advance opens the snapshots whose writes are committed, and starts the next copy that is due.
+func (s *snapshotter) advance() {
+	for len(s.waiting) > 0 && s.b.filed.index >= s.waiting[0].after && !s.b.viewEnded() {
+		next := s.waiting[0]
+		s.waiting = s.waiting[1:]
+		if err := s.open(next); err != nil {
 			next.leave()
 			next.request.fail(fmt.Errorf("snapshot: %w", err))
 		}
 	}
-	b.snapshotJobs = slices.DeleteFunc(b.snapshotJobs, func(j *snapshotJob) bool { return j.snapshot.closed.Load() })
-	if len(b.snapshotJobs) > 0 {
-		b.startSnapshotCopy()
+	s.pinning = slices.DeleteFunc(s.pinning, func(j *snapshotJob) bool { return j.snapshot.closed.Load() })
+	if len(s.pinning) > 0 {
+		s.startCopy()
 	}
 }
 
-// startSnapshotCopy hands the first copy that is due and fits to the worker.
-func (b *backend) startSnapshotCopy() {
-	now, sizes, belowQuota := b.self.Now(), b.cfg.File.Sizes(), int64(math.MaxInt64)
-	for _, j := range b.snapshotJobs {
+// startCopy starts the first copy that is due and fits.
+func (s *snapshotter) startCopy() {
+	now, sizes, belowQuota := s.self.Now(), s.cfg.File.Sizes(), int64(math.MaxInt64)
+	for _, j := range s.pinning {
 		j.measure(sizes)
 	}
-	if b.snapshotting {
+	if s.copying {
 		return
 	}
-	if b.cfg.QuotaBytes > 0 {
-		belowQuota = b.cfg.QuotaBytes - sizes.Total
+	if s.cfg.QuotaBytes > 0 {
+		belowQuota = s.cfg.QuotaBytes - sizes.Total
 	}
-	i := slices.IndexFunc(b.snapshotJobs, func(j *snapshotJob) bool {
-		return j.due(now, belowQuota) && j.fits(b.cfg.File, j.snapshot.size)
+	i := slices.IndexFunc(s.pinning, func(j *snapshotJob) bool {
+		return j.due(now, belowQuota) && j.fits(s.cfg.File, j.snapshot.size)
 	})
 	if i < 0 {
-		if !b.self.Armed(timerSnapshots) {
-			b.self.Arm(timerSnapshots, snapshotGrace, snapshotsDue{})
+		if !s.self.Armed(timerSnapshots) {
+			s.self.Arm(timerSnapshots, snapshotGrace, snapshotsDue{})
 		}
 		return
 	}
-	job, file, log, clock, pause := b.snapshotJobs[i], b.cfg.File, b.cfg.Logger, b.self.Now, b.cfg.pause
-	b.snapshotJobs, b.snapshotting = slices.Delete(b.snapshotJobs, i, i+1), true
-	b.startJob(jobCopySnapshot, func(ctx context.Context) backendMessage {
+	job, file, log, clock, pause := s.pinning[i], s.cfg.File, s.cfg.Logger, s.self.Now, s.cfg.pause
+	s.pinning, s.copying = slices.Delete(s.pinning, i, i+1), true
+	s.b.startJob(jobCopySnapshot, func(ctx context.Context) backendMessage {
 		if err := job.copy(file, pacer(ctx, clock, pause)); !job.request.Streamed {
 			job.finish(err)
 		} else if err != nil && !job.snapshot.closed.Load() {
@@ -141,9 +165,9 @@ func (b *backend) startSnapshotCopy() {
 	})
 }
 
-// openSnapshot opens the transaction of a snapshot and queues its copy. A streamed snapshot is delivered at once.
-func (b *backend) openSnapshot(w waitingSnapshot) error {
-	view, err := b.cfg.File.View() // its own: a large database may take longer than viewAgeMax
+// open opens the transaction of a snapshot and queues its copy. A streamed snapshot is delivered at once.
+func (s *snapshotter) open(w waitingSnapshot) error {
+	view, err := s.cfg.File.View() // its own: a large database may take longer than viewAgeMax
 	mustWrite("view", err)
 	copyable, ok := view.(dbfile.Copyable)
 	actors.Must(ok, "a view of type %T cannot be copied", view)
@@ -156,27 +180,26 @@ func (b *backend) openSnapshot(w waitingSnapshot) error {
 		view.Release()
 		return err
 	}
-	now := b.self.Now
-	s := &Snapshot{size: image.Size(), info: info, source: image, view: view, onClose: b.snapshotClosed(w)}
-	b.snapshotJobs = append(b.snapshotJobs, &snapshotJob{request: w.request, snapshot: s, image: image, opened: now()})
+	snapshot := &Snapshot{size: image.Size(), info: info, source: image, view: view, onClose: s.onClose(w)}
+	s.pinning = append(s.pinning, &snapshotJob{request: w.request, snapshot: snapshot, image: image, opened: s.self.Now()})
 	if w.request.Streamed {
-		w.request.deliver(s)
+		w.request.deliver(snapshot)
 	}
 	return nil
 }
 
-// snapshotClosed returns what ends a snapshot's bookkeeping. Any goroutine may call that.
-func (b *backend) snapshotClosed(w waitingSnapshot) func() {
-	now, duration := b.self.Now, b.metrics.snapshot
+// onClose returns what ends a snapshot's bookkeeping. Any goroutine may call that.
+func (s *snapshotter) onClose(w waitingSnapshot) func() {
+	now, duration := s.self.Now, s.metrics.snapshot
 	return func() {
 		duration.Observe(now().Sub(w.request.began).Seconds())
 		w.leave()
 	}
 }
 
-// detachSnapshots follows a replacement of the database: the open snapshots go on reading the old one.
-func (b *backend) detachSnapshots() {
-	for _, j := range b.snapshotJobs {
+// detach follows a replacement of the database: the open snapshots go on reading the old one.
+func (s *snapshotter) detach() {
+	for _, j := range s.pinning {
 		j.replaced = true
 	}
 }

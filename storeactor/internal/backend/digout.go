@@ -16,93 +16,90 @@ import (
 // and must find the keys that they saw. But those entries are what does not fit. So their commit leaves out the values
 // that the compaction is going to delete, and gets the reserve for the rest. Writes stay refused until the compaction
 // ends, or they would take that space.
-func (b *backend) digOut() {
-	if b.stuck == nil || b.copying.last() {
+func (f *fullDisk) digOut() {
+	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
 	}
-	changed := b.takeCompaction()
-	if !b.full.digging && (changed || len(b.compactions) > 0) {
-		b.full.digging, changed = true, true
-		dbfile.ReserveOf(b.cfg.File).ReleaseReserve()
+	changed := f.takeCompaction()
+	if !f.digging && (changed || f.b.compactions.busy()) {
+		f.digging, changed = true, true
+		dbfile.ReserveOf(f.cfg.File).ReleaseReserve()
 	}
 	if changed {
-		b.full.pause = diskFullRetryMin
-		b.retryCommit()
+		f.pause = diskFullRetryMin
+		f.retry()
 	}
 }
 
 // takeCompaction extends a stuck checkpoint to the last compaction entry, once the WAL has confirmed that, and drops
 // the values that it makes obsolete. It reports whether it did.
-func (b *backend) takeCompaction() bool {
-	plan, at := b.stuck.plan, b.core.compactionAt
-	if plan == nil || at <= max(b.filed.index, plan.compactionAt) {
+func (f *fullDisk) takeCompaction() bool {
+	plan, at := f.stuck.plan, f.b.core.compactionAt
+	if plan == nil || at <= max(f.b.filed.index, plan.compactionAt) {
 		return false
 	}
-	if at > b.core.confirmed {
-		if b.core.asking == 0 && !b.core.refused {
-			b.core.asking = at
-			b.ask(at)
+	if at > f.b.core.confirmed {
+		if f.b.core.asking == 0 && !f.b.core.refused {
+			f.b.core.asking = at
+			f.b.ask(at)
 		}
 		return false
 	}
 	if at > plan.position.index {
-		plan = plan.then(b.core.takeThrough(at))
+		plan = plan.then(f.b.core.takeThrough(at))
 	}
 	plan.compactionAt = at
 	if revision, dropped := plan.dropCompactedValues(); dropped {
-		b.valuesDropped = revision
-		for _, d := range b.compactions {
-			d.hash = nil
-		}
+		f.b.compactions.forgoHashes(revision)
 	}
-	b.stuck = b.checkpointCommit(plan)
+	f.stuck = f.b.checkpointCommit(plan)
 	return true
 }
 
 // mayDelete reports whether the next commit of a compaction may be made. It passes a stuck checkpoint if the database
 // holds its revision, because it may free the pages that the checkpoint needs.
-func (b *backend) mayDelete(d *deletion) bool {
+func (f *fullDisk) mayDelete(d *deletion) bool {
 	switch {
-	case b.copying.last() || b.viewEnded():
+	case f.b.defrag.holdsCommits() || f.b.viewEnded():
 		return false
-	case b.stuck == nil:
-		return b.filed.index >= d.after
-	case b.stuck.plan == nil:
+	case f.stuck == nil:
+		return f.b.filed.index >= d.after
+	case f.stuck.plan == nil:
 		return false
 	}
-	stored, err := schema.ReadCompactions(b.view)
+	stored, err := schema.ReadCompactions(f.b.view)
 	mustWrite("read for a compaction", err)
 	return stored.Scheduled >= d.request.Revision
 }
 
 // tryDeletion makes a commit of a compaction. One that passes a stuck checkpoint and fails is made again later.
-func (b *backend) tryDeletion(c *fileCommit) {
-	if b.stuck == nil {
-		b.try(c)
-	} else if !b.attempt(c) {
-		b.armDeletion(b.full.pause)
+func (f *fullDisk) tryDeletion(c *fileCommit) {
+	if f.stuck == nil {
+		f.try(c)
+	} else if !f.attempt(c) {
+		f.b.compactions.armDeletion(f.pause)
 	}
 }
 
 // releasePending makes an empty commit, after which bbolt can reuse the pages that the last one freed.
-func (b *backend) releasePending() {
-	if b.full.digging && b.cfg.File.Sizes().Pending > 0 {
-		b.attempt(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() { b.tellStore() }})
+func (f *fullDisk) releasePending() {
+	if f.digging && f.cfg.File.Sizes().Pending > 0 {
+		f.attempt(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() { f.b.tellStore() }})
 	}
 }
 
 // dugOut follows the end of a compaction.
-func (b *backend) dugOut() {
-	if !b.full.digging {
+func (f *fullDisk) dugOut() {
+	if !f.digging {
 		return
 	}
-	b.full.digging = false
-	if b.stuck == nil {
-		b.foundSpace()
+	f.digging = false
+	if f.stuck == nil {
+		f.foundSpace()
 		return
 	}
-	dbfile.ReserveOf(b.cfg.File).HoldReserve()
-	tellSelf(b.self.Ref(), pagesFreed{})
+	dbfile.ReserveOf(f.cfg.File).HoldReserve()
+	tellSelf(f.self.Ref(), pagesFreed{})
 }
 
 // scheduledIn returns the revision of the last compaction that a batch records.

@@ -40,7 +40,7 @@ func (b *backend) cancelJobs() {
 
 // busy reports whether a job that reads the database has yet to report.
 func (b *backend) busy() bool {
-	return b.hashing != nil || b.snapshotting || b.extending > 0 || b.copying != nil
+	return b.hashes.busy() || b.snapshots.busy() || b.defrag.busy()
 }
 
 // reclaim starts a job for each of the database's tasks. They touch only files that it no longer uses, so a stop does

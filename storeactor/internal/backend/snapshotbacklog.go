@@ -8,10 +8,18 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// snapshotWithBacklog answers a snapshot whose writes wait for a full disk. A job adds them to the database's image
+// extendWaiting answers the snapshots that wait for a commit which found the disk full.
+func (s *snapshotter) extendWaiting() {
+	for _, w := range s.waiting {
+		s.extend(w)
+	}
+	s.waiting = nil
+}
+
+// extend answers a snapshot whose writes wait for a full disk. A job adds them to the database's image
 // in memory. The WAL need not confirm them: they are committed entries, and this member never starts from the result.
-func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
-	view, err := b.cfg.File.View()
+func (s *snapshotter) extend(w waitingSnapshot) {
+	view, err := s.cfg.File.View()
 	if err != nil { // a shutdown that timed out has closed the database
 		w.leave()
 		w.request.fail(err)
@@ -27,9 +35,9 @@ func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
 		fail(dbfile.ErrDiskFull)
 		return
 	}
-	writes, onClose := b.backlog(), b.snapshotClosed(w)
-	b.extending++
-	b.startJob(jobExtendSnapshot, func(context.Context) backendMessage {
+	writes, onClose := s.b.disk.backlog(), s.onClose(w)
+	s.extending++
+	s.b.startJob(jobExtendSnapshot, func(context.Context) backendMessage {
 		image, err := extendable.ImageWith(writes)
 		if err != nil {
 			fail(fmt.Errorf("%w, and the latest writes could not be added to the snapshot: %w", dbfile.ErrDiskFull, err))
@@ -41,9 +49,9 @@ func (b *backend) snapshotWithBacklog(w waitingSnapshot) {
 }
 
 // backlog returns what one commit of all admitted writes would write. A commit is stuck.
-func (b *backend) backlog() (writes []proto.BucketWrite) {
-	plan := b.stuck.plan
-	if core := b.core; len(core.waiting) > 0 { // a copy, so nothing counts as taken
+func (f *fullDisk) backlog() (writes []proto.BucketWrite) {
+	plan := f.stuck.plan
+	if core := f.b.core; len(core.waiting) > 0 { // a copy, so nothing counts as taken
 		plan = plan.then(core.takeThrough(core.last()))
 	}
 	if plan == nil {

@@ -103,7 +103,7 @@ func (b *backend) lowerStorage() {
 func (b *backend) commitStorageVersion(m *proto.Membership) {
 	version := m.ClusterVersion
 	b.core.position.storageVersion = version
-	b.try(&fileCommit{
+	b.disk.try(&fileCommit{
 		write: func(w dbfile.FileWrite) {
 			mustWrite("put", w.Put(proto.BucketMeta, schema.MetaStorageVersion, []byte(version)))
 		},
