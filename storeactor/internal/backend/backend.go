@@ -30,7 +30,7 @@ type backend struct {
 	replaced []replacedView
 	deaf     bool // what the mailbox knows about whispers
 
-	disk        fullDisk
+	disk        diskFull
 	compactions compactor
 	hashes      hasher
 	snapshots   snapshotter

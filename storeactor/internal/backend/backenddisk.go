@@ -22,10 +22,10 @@ type fileCommit struct {
 	done func()
 }
 
-// fullDisk makes the commits, and keeps the one that finds the disk full. That commit has changed nothing: it is tried
+// diskFull makes the commits, and keeps the one that finds the disk full. That commit has changed nothing: it is tried
 // again until there is space, and only a compaction may pass it (digout.go). Any other failed commit ends the process,
 // because after a failed fsync nobody knows what the database holds.
-type fullDisk struct {
+type diskFull struct {
 	part
 	// stuck is the commit that found the disk full, nil when there is none.
 	stuck *fileCommit
@@ -36,13 +36,13 @@ type fullDisk struct {
 }
 
 // waiting reports whether a commit waits for space.
-func (f *fullDisk) waiting() bool { return f.stuck != nil }
+func (f *diskFull) waiting() bool { return f.stuck != nil }
 
 // drop forgets the database that an install replaces.
-func (f *fullDisk) drop() { f.stuck, f.digging = nil, false }
+func (f *diskFull) drop() { f.stuck, f.digging = nil, false }
 
 // restoreReserve takes the reserve again, unless a compaction has it.
-func (f *fullDisk) restoreReserve() {
+func (f *diskFull) restoreReserve() {
 	if !f.digging {
 		dbfile.ReserveOf(f.cfg.File).HoldReserve()
 	}
@@ -54,14 +54,14 @@ func (b *backend) held() bool { return b.disk.waiting() || b.defrag.holdsCommits
 
 // try writes a commit. When the disk is full it becomes stuck: nothing has changed in the file, no other checkpoint is
 // written before it, and it is tried again. The log has what it holds, and readers have it from memory.
-func (f *fullDisk) try(c *fileCommit) {
+func (f *diskFull) try(c *fileCommit) {
 	actors.Must(f.stuck == nil, "a commit overtakes one that waits for space")
 	if !f.attempt(c) {
 		f.stuck = c
 	}
 }
 
-func (f *fullDisk) attempt(c *fileCommit) bool {
+func (f *diskFull) attempt(c *fileCommit) bool {
 	w := f.b.begin(c.bytes)
 	c.write(w)
 	stats, err := w.Commit()
@@ -88,7 +88,7 @@ func (f *fullDisk) attempt(c *fileCommit) bool {
 }
 
 // retry tries the stuck commit again, when its time has come and no copy is at its last round.
-func (f *fullDisk) retry() {
+func (f *diskFull) retry() {
 	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
 	}
@@ -98,7 +98,7 @@ func (f *fullDisk) retry() {
 }
 
 // foundFull says so once, and comes back later.
-func (f *fullDisk) foundFull(err error) {
+func (f *diskFull) foundFull(err error) {
 	if f.since.IsZero() {
 		f.since, f.pause = f.self.Now(), diskFullRetryMin
 		f.cfg.Logger.Error().Err(err).Int64("current-db-size-bytes", f.cfg.File.Sizes().Total).
@@ -115,7 +115,7 @@ func (f *fullDisk) foundFull(err error) {
 }
 
 // foundSpace fills the reserve and ends the state, unless a compaction still needs all the space there is.
-func (f *fullDisk) foundSpace() {
+func (f *diskFull) foundSpace() {
 	if f.digging && dbfile.DiskFree(f.cfg.File) < diskRegainedBytes {
 		return
 	}
@@ -130,7 +130,7 @@ func (f *fullDisk) foundSpace() {
 }
 
 // turnAway answers those who wait for a commit that may never come, and publishes how much waits.
-func (f *fullDisk) turnAway() {
+func (f *diskFull) turnAway() {
 	if f.since.IsZero() {
 		return
 	}

@@ -16,7 +16,7 @@ import (
 // and must find the keys that they saw. But those entries are what does not fit. So their commit leaves out the values
 // that the compaction is going to delete, and gets the reserve for the rest. Writes stay refused until the compaction
 // ends, or they would take that space.
-func (f *fullDisk) digOut() {
+func (f *diskFull) digOut() {
 	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
 	}
@@ -33,7 +33,7 @@ func (f *fullDisk) digOut() {
 
 // takeCompaction extends a stuck checkpoint to the last compaction entry, once the WAL has confirmed that, and drops
 // the values that it makes obsolete. It reports whether it did.
-func (f *fullDisk) takeCompaction() bool {
+func (f *diskFull) takeCompaction() bool {
 	plan, at := f.stuck.plan, f.b.core.compactionAt
 	if plan == nil || at <= max(f.b.filed.index, plan.compactionAt) {
 		return false
@@ -58,7 +58,7 @@ func (f *fullDisk) takeCompaction() bool {
 
 // mayDelete reports whether the next commit of a compaction may be made. It passes a stuck checkpoint if the database
 // holds its revision, because it may free the pages that the checkpoint needs.
-func (f *fullDisk) mayDelete(d *deletion) bool {
+func (f *diskFull) mayDelete(d *deletion) bool {
 	switch {
 	case f.b.defrag.holdsCommits() || f.b.viewEnded():
 		return false
@@ -73,7 +73,7 @@ func (f *fullDisk) mayDelete(d *deletion) bool {
 }
 
 // tryDeletion makes a commit of a compaction. One that passes a stuck checkpoint and fails is made again later.
-func (f *fullDisk) tryDeletion(c *fileCommit) {
+func (f *diskFull) tryDeletion(c *fileCommit) {
 	if f.stuck == nil {
 		f.try(c)
 	} else if !f.attempt(c) {
@@ -82,14 +82,14 @@ func (f *fullDisk) tryDeletion(c *fileCommit) {
 }
 
 // releasePending makes an empty commit, after which bbolt can reuse the pages that the last one freed.
-func (f *fullDisk) releasePending() {
+func (f *diskFull) releasePending() {
 	if f.digging && f.cfg.File.Sizes().Pending > 0 {
 		f.attempt(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() { f.b.tellStore() }})
 	}
 }
 
 // dugOut follows the end of a compaction.
-func (f *fullDisk) dugOut() {
+func (f *diskFull) dugOut() {
 	if !f.digging {
 		return
 	}

@@ -49,7 +49,7 @@ func (s *snapshotter) extend(w waitingSnapshot) {
 }
 
 // backlog returns what one commit of all admitted writes would write. A commit is stuck.
-func (f *fullDisk) backlog() (writes []proto.BucketWrite) {
+func (f *diskFull) backlog() (writes []proto.BucketWrite) {
 	plan := f.stuck.plan
 	if core := f.b.core; len(core.waiting) > 0 { // a copy, so nothing counts as taken
 		plan = plan.then(core.takeThrough(core.last()))
