@@ -113,7 +113,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Launch: cfg.Work, Busy: &out.backendBusy, Stored: &out.stored,
-		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault),
+		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault), CreditBytes: cfg.UnwrittenBytes,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)

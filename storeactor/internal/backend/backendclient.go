@@ -26,14 +26,8 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 		return nil, fmt.Errorf("register the metrics of the file: %w", err)
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[backendMessage]{
-		Name: "backend",
-		Policy: actors.Lanes(
-			actors.Batch[backendMessage](
-				actors.Bound{Messages: backendControlMax, Bytes: backendTurnBytesMax},
-				actors.Bound{Messages: backendControlMax, Bytes: backendTurnBytesMax}),
-			actors.Batch[backendMessage](
-				actors.Bound{Messages: backendMessagesMax, Bytes: backendBytesMax},
-				actors.Bound{Messages: backendTurnMessagesMax, Bytes: backendTurnBytesMax})),
+		Name:     "backend",
+		Policy:   mailboxPolicy(cfg.CreditBytes),
 		Behavior: func() actors.Behavior[backendMessage] { return newBackend(cfg, metrics) },
 		OnPanic:  actors.FailStop,
 		Pinned:   true, // its turns wait for the disk
@@ -46,8 +40,12 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 }
 
 // Write implements Client. The backend need not wake for each write: between two checkpoints it only collects
-// them.
+// them. One with an overdraft wakes it, because the mailbox does not see its whole size.
 func (c *Ref) Write(w *Write) {
+	if w.Overdraft > 0 {
+		c.tell(w)
+		return
+	}
 	err := c.Ref.Whisper(actors.Normal, w)
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "backend refused a write: %v", err)
 }

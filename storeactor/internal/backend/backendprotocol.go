@@ -124,6 +124,8 @@ type Config struct {
 	Membership *proto.Membership
 	// QuotaBytes is the size that snapshots must not make the database reach; not positive: none.
 	QuotaBytes int64
+	// CreditBytes is the store's credit, and so the bound of the mailbox.
+	CreditBytes int64
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 	Logger  zerolog.Logger
@@ -151,6 +153,9 @@ type Config struct {
 }
 
 func (cfg *Config) fillIn() {
+	if cfg.CreditBytes <= 0 {
+		cfg.CreditBytes = BackendBytesOutstandingMax
+	}
 	if cfg.CheckpointInterval <= 0 {
 		cfg.CheckpointInterval = checkpointIntervalDefault
 	}

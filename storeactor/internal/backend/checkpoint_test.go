@@ -267,7 +267,7 @@ func commitEmpty(t *testing.T, handle Client, log stillLog, index proto.Index) d
 	return storetest.Receive(t, log.views)
 }
 
-// TestBackend_FullMailboxIsABrokenInvariant: the store's credit is far below the bound, so a write that does not fit is
+// TestBackend_FullMailboxIsABrokenInvariant: the store keeps its credit, so a write that does not fit is
 // a bug of the sender and says so; a hash request, which a client can repeat, is refused.
 func TestBackend_FullMailboxIsABrokenInvariant(t *testing.T) {
 	commits := make(chan struct{}, 10)
@@ -283,7 +283,7 @@ func TestBackend_FullMailboxIsABrokenInvariant(t *testing.T) {
 	handle.Write(&Write{Index: 1, Term: 1, Batch: []proto.BucketWrite{storetest.Record(proto.BucketMeta, "a", "b")}})
 	storetest.Receive(t, log.questions)(nil)
 	storetest.Receive(t, commits) // the backend is inside a commit and takes nothing
-	handle.Write(testWrite(2, 0, backendBytesMax))
+	handle.Write(testWrite(2, 0, BackendBytesOutstandingMax+1))
 	reply := actors.NewReply[HashResult]()
 	handle.Hash(emptyHash(reply))
 	if _, err, done := reply.Poll(); !done || !errors.Is(err, actors.ErrFull) {
@@ -378,9 +378,14 @@ func TestBackend_TakesAWriteFarAboveTheCredit(t *testing.T) {
 	handle.Write(&Write{Index: 1, Term: 1, Batch: []proto.BucketWrite{storetest.Record(proto.BucketMeta, "a", "b")}})
 	storetest.Receive(t, log.questions)(nil)
 	storetest.Receive(t, entered)
-	handle.Write(testWrite(2, 0, 1))
-	handle.Write(testWrite(3, 0, 10_000_000*mvcc.BackendWriteOverhead))
-	handle.Write(testWrite(4, 0, 1))
+	var outstanding int64
+	for _, w := range []*Write{
+		testWrite(2, 0, 1), testWrite(3, 0, 10_000_000*mvcc.BackendWriteOverhead), testWrite(4, 0, 1),
+	} {
+		outstanding += int64(w.Bytes)
+		w.Overdraft = Overdraft(w.Bytes, outstanding, BackendBytesOutstandingMax) // as the store does
+		handle.Write(w)
+	}
 	close(resume)
 	stopped := make(chan error, 1)
 	go func() { stopped <- handle.Stop(storetest.TestContext(t)) }()

@@ -128,11 +128,9 @@ const (
 	// the running hash is exempt: that hash waits for nobody, and would take as long again on a new handle.
 	viewAgeMax = 2 * time.Minute
 
-	// backendMessagesMax and backendBytesMax bound the Normal lane. They are above what the store's credit allows, so that
-	// reaching them is a broken invariant rather than load. The entry that exceeds the credit may be of any size: a
-	// deletion counts for all its keys.
+	// backendMessagesMax bounds the Normal lane in messages: twice as many as the default credit allows for the smallest
+	// writes on a full disk, so that reaching it is a broken invariant rather than load. mailboxPolicy has the bytes.
 	backendMessagesMax = 1 << 20
-	backendBytesMax    = 1 << 40
 	// backendTurnMessagesMax and backendTurnBytesMax bound one turn, so that control messages are not kept waiting.
 	backendTurnMessagesMax = 4_096
 	backendTurnBytesMax    = 16 << 20
