@@ -54,12 +54,7 @@ func checkImports(s source) (findings []string) {
 	if _, layer := layerOf("", s.path); layer < 0 || within(s.path, "internal") {
 		return []string{"is in a folder that is not one of the top-level folders: move it into one"}
 	}
-	// Such a test compares a package's files with those of real etcd, which the harness builds.
-	compat := strings.HasSuffix(s.path, "_test.go") && strings.HasPrefix(s.text, "//go:build compat\n")
 	for _, p := range imports {
-		if compat && p == module+"/integration/harness" {
-			continue
-		}
 		if f := checkImport(path.Dir(s.path), p); f != "" {
 			findings = append(findings, f)
 		}

@@ -403,7 +403,6 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"tier", "a_test.go", "//go:build compat\n\npackage x\n", ""},
 		{"tier", "a_test.go", "//go:build compact\n\npackage x\n", "no tier runs"},
 		{"tier", "a_test.go", "//go:build compat && linux\n\npackage x\n", "no tier runs"},
-		{"imports", "storeactor/a_test.go", "//go:build compat\n\n" + imports("troupe/integration/harness"), ""},
 		{"imports", "storeactor/a_test.go", imports("troupe/integration/harness"), "not lower"},
 		{"headings", "a.md", "text\n", "has 0 first-level"},
 		{"headings", "a.md", "# One\n" + fence + "\n# not one\n" + fence + "\n## Two\n", ""},

@@ -1,6 +1,6 @@
 //go:build compat
 
-package storeactor
+package files
 
 import (
 	"encoding/json"
@@ -13,9 +13,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/proto"
-	"troupe/storeactor/internal/backend"
-	"troupe/storeactor/internal/mvcc"
-	"troupe/storeactor/internal/storetest"
+	"troupe/storeactor"
 )
 
 // runPeer runs one of etcd's tools, which must succeed, and returns its standard output.
@@ -44,7 +42,7 @@ func (e *realEtcd) ctl(stdin string, args ...string) string {
 	return runPeer(e.t, "etcdctl", stdin, append([]string{"--endpoints", e.URL, "--command-timeout", "1m"}, args...)...)
 }
 
-func (e *realEtcd) hash(rev proto.Revision) HashResult {
+func (e *realEtcd) hash(rev proto.Revision) storeactor.HashResult {
 	e.t.Helper()
 	out := e.ctl("", "endpoint", "hashkv", "--rev", fmt.Sprint(rev), "-w", "json")
 	var answers []struct {
@@ -59,7 +57,7 @@ func (e *realEtcd) hash(rev proto.Revision) HashResult {
 		e.t.Fatalf("%s: %v", out, err)
 	}
 	a := answers[0].HashKV
-	return HashResult{
+	return storeactor.HashResult{
 		Hash: a.Hash, CompactRevision: proto.Revision(a.CompactRevision),
 		HashRevision: proto.Revision(a.HashRevision), Revision: proto.Revision(a.Header.Revision),
 	}
@@ -111,9 +109,9 @@ func (e *realEtcd) work(seed uint64, n int) proto.Revision {
 	return compacted
 }
 
-// TestPeers_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes kills a working etcd, restores its file and compares HashKV at
+// TestStore_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes kills a working etcd, restores its file and compares HashKV at
 // every revision that is left: ours, the live etcd's, and etcdutl's over the file.
-func TestPeers_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes(t *testing.T) {
+func TestStore_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareWithEtcd(t, seed) })
 	}
@@ -122,21 +120,14 @@ func TestPeers_FilesOfEtcdAreRestoredAndHashedAsEtcdDoes(t *testing.T) {
 func compareWithEtcd(t *testing.T, seed uint64) {
 	e := startEtcd(t)
 	compacted := e.work(seed, 40)
-	live := map[proto.Revision]HashResult{}
+	live := map[proto.Revision]storeactor.HashResult{}
 	for rev := e.hash(0).Revision; rev > compacted; rev-- {
 		live[rev] = e.hash(rev)
 	}
 	e.Kill(t)
 	path := filepath.Join(e.Dir, "member", "snap", "db")
-	file, err := OpenBoltFile(path, BoltOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	r, err := Restore(file, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openStore(t, path)
+	r := s.restored
 	if r.Index == 0 || r.Term == 0 || r.Finished != compacted || r.Scheduled != compacted || r.ConfState == nil {
 		t.Fatalf("restored %+v", r)
 	}
@@ -144,7 +135,7 @@ func compareWithEtcd(t *testing.T, seed uint64) {
 		m.Members[0].ClientURLs[0] != e.URL {
 		t.Fatalf("restored membership %+v", m)
 	}
-	state := mvcc.NewMachine(r.internal(), 0, -1).State()
+	state := s.State()
 	if len(live) == 0 || state.Revision != compacted+proto.Revision(len(live)) {
 		t.Fatalf("restored revision %d; etcd had %d revisions after %d", state.Revision, len(live), compacted)
 	}
@@ -152,18 +143,12 @@ func compareWithEtcd(t *testing.T, seed uint64) {
 		r.Index, state.Revision, compacted, len(r.Leases), len(live))
 	ours := map[proto.Revision]uint32{}
 	for rev := compacted; rev <= state.Revision; rev++ {
-		rule := backend.HashRule{Revision: rev, Compacted: compacted, Keep: mvcc.HashKeep(state, rev)}
-		if ours[rev], err = backend.HashKeyValues(r.View, rule); err != nil {
-			t.Fatal(err)
-		}
+		ours[rev] = s.hash(rev).Hash
 		if l, ok := live[rev]; ok && (l.Hash != ours[rev] || l.CompactRevision != compacted) {
 			t.Errorf("revision %d: ours %d, the live etcd's %+v", rev, ours[rev], l)
 		}
 	}
-	r.View.Release()
-	if err := file.Close(); err != nil {
-		t.Fatal(err)
-	}
+	s.close()
 	compareWithEtcdutl(t, path, ours)
 }
 
@@ -182,16 +167,17 @@ func compareWithEtcdutl(t *testing.T, path string, ours map[proto.Revision]uint3
 	}
 }
 
-func TestPeers_ASnapshotOfEtcdIsInstalled(t *testing.T) {
-	e, s := startEtcd(t), newBoltStore(t, Config{})
+func TestStore_ASnapshotOfEtcdIsInstalled(t *testing.T) {
+	dir := t.TempDir()
+	e, s := startEtcd(t), openStore(t, filepath.Join(dir, "db"))
 	e.work(1, 20)
-	path := s.path + ".received"
+	path := filepath.Join(dir, "db.received")
 	e.ctl("", "snapshot", "save", path)
-	info, err := InspectSnapshot(path)
-	storetest.NoError(t, err)
-	s.install(&proto.Install{Index: info.Index, Term: info.Term, Path: path, Membership: info.Membership})
-	got, err := s.HashKV(s.ctx, 0)
-	if want := e.hash(0); err != nil || got != want || len(info.Membership.Members) != 1 {
-		t.Errorf("hash %+v (%v), etcd's %+v; members %v", got, err, want, info.Membership.Members)
+	info, err := storeactor.InspectSnapshot(path)
+	noError(t, err)
+	noError(t, s.Install(&proto.Install{Index: info.Index, Term: info.Term, Path: path, Membership: info.Membership}))
+	noError(t, s.WaitApplied(s.ctx, info.Index))
+	if got, want := s.hash(0), e.hash(0); got != want || len(info.Membership.Members) != 1 {
+		t.Errorf("hash %+v, etcd's %+v; members %v", got, want, info.Membership.Members)
 	}
 }

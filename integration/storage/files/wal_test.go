@@ -1,6 +1,6 @@
 //go:build compat
 
-package wal
+package files
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/proto"
-	"troupe/raftactor/disk"
+	"troupe/raftactor"
 )
 
 // putEntry is an entry as a member proposes it.
@@ -31,7 +31,7 @@ func putEntry(t *testing.T, term, index uint64, key string, value []byte) *raftp
 	if err != nil {
 		t.Fatal(err)
 	}
-	return logEntry(term, index, data)
+	return &raftpb.Entry{Term: &term, Index: &index, Data: data}
 }
 
 // etcd-dump-logs reads a data directory that we wrote: several segments, a snapshot record and its file, a cut tail.
@@ -39,11 +39,11 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 	program := harness.Peer(t, "etcd-dump-logs")
 	dir := t.TempDir()
 	member := filepath.Join(dir, "member")
-	d, snaps := disk.OS(), filepath.Join(member, "snap")
+	d, snaps := raftactor.OSDisk(), filepath.Join(member, "snap")
 	if err := d.MakeDir(snaps); err != nil {
 		t.Fatal(err)
 	}
-	log, err := Create(d, filepath.Join(member, "wal"), LogMeta{Member: 0xabc, Cluster: 0xdef})
+	log, err := raftactor.CreateLog(d, filepath.Join(member, "wal"), raftactor.LogMeta{Member: 0xabc, Cluster: 0xdef})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,8 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 			value = []byte("small")
 		}
 		entry := putEntry(t, 2, index, fmt.Sprintf("key-%d", index), value)
-		err := log.Append(logState(2, 0xabc, index), []*raftpb.Entry{entry})
+		state := &raftpb.HardState{Term: new(uint64(2)), Vote: new(uint64(0xabc)), Commit: new(index)}
+		err := log.Append(state, []*raftpb.Entry{entry})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,10 +63,12 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		if index == snapshotAt {
-			s := testSnapshot(2, snapshotAt)
-			record := SnapshotRecord{Index: snapshotAt, Term: 2, ConfState: &raftpb.ConfState{Voters: []uint64{0xabc}}}
-			s.Data, s.Metadata.ConfState = []byte("{}"), record.ConfState
-			if err := SaveSnapFile(d, snaps, s); err != nil {
+			conf := &raftpb.ConfState{Voters: []uint64{0xabc}}
+			record := raftactor.SnapshotRecord{Index: snapshotAt, Term: 2, ConfState: conf}
+			s := &raftpb.Snapshot{Data: []byte("{}"), Metadata: &raftpb.SnapshotMetadata{
+				Index: new(index), Term: new(uint64(2)), ConfState: conf,
+			}}
+			if err := raftactor.SaveSnapFile(d, snaps, s); err != nil {
 				t.Fatal(err)
 			}
 			if err := log.AppendSnapshot(record); err != nil {
@@ -122,7 +125,7 @@ func TestLog_ReadsTheLogOfAKilledEtcd(t *testing.T) {
 
 func checkEtcdLog(t *testing.T, member string, puts int) {
 	t.Helper()
-	log, r, err := Open(disk.OS(), filepath.Join(member, "wal"), 0)
+	log, r, err := raftactor.OpenLog(raftactor.OSDisk(), filepath.Join(member, "wal"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +134,7 @@ func checkEtcdLog(t *testing.T, member string, puts int) {
 		t.Errorf("metadata %+v, hard state %v", r.Meta, r.HardState)
 	}
 	if r.Start.Index > 0 {
-		s, err := LoadSnapFile(disk.OS(), filepath.Join(member, "snap"))
+		s, err := raftactor.LoadSnapFile(raftactor.OSDisk(), filepath.Join(member, "snap"))
 		if err != nil || proto.Index(s.GetMetadata().GetIndex()) != r.Start.Index {
 			t.Errorf("the record is at %d, the file at %v (%v)", r.Start.Index, s.GetMetadata(), err)
 		}

@@ -1,98 +1,42 @@
-//go:build compat
-
 package backend
 
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 
-	"troupe/integration/harness"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
-	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/storetest"
 )
 
-// runTool runs one of etcd's tools, which must succeed, and returns its standard output.
-func runTool(t *testing.T, name, stdin string, args ...string) string {
-	t.Helper()
-	out := harness.Run(t, harness.Command{Program: harness.Peer(t, name), Args: args, Stdin: stdin})
-	if out.Code != 0 {
-		t.Fatalf("%s %q: exit code %d: %s%s", name, args, out.Code, out.Stdout, out.Stderr)
-	}
-	return out.Stdout
-}
-
-// checkHashes compares hashes with etcdutl's over the same file.
-func checkHashes(t *testing.T, path string, ours map[proto.Revision]uint32) {
-	t.Helper()
-	for rev, want := range ours {
-		if rev <= 0 {
-			continue
-		}
-		out := runTool(t, "etcdutl", "", "hashkv", path, "--rev", fmt.Sprint(rev))
-		fields := strings.Split(strings.TrimSpace(out), ", ")
-		if got, err := strconv.ParseUint(fields[0], 10, 32); err != nil || uint32(got) != want {
-			t.Errorf("revision %d: ours %d, etcdutl says %s", rev, want, out)
-		}
-	}
-}
-
-// TestPeers_EtcdsToolsReadWhatWeWrite writes histories through a backend and lets etcdutl and etcd-dump-db read the
-// file.
-func TestPeers_EtcdsToolsReadWhatWeWrite(t *testing.T) {
+// The model's hashes are those of the database at every revision. integration/storage/files compares the latter with
+// etcdutl's.
+func TestHash_OfAWrittenHistoryIsTheModelsAtEveryRevision(t *testing.T) {
 	for _, c := range []struct{ seed, entries int }{
 		{0, 80}, {1, 80}, {2, 80},
 		{149, 10}, {394, 10}, {1131, 10}, // a hash for which no key has a version to keep
 	} {
-		path := filepath.Join(t.TempDir(), "db")
-		file, err := boltfile.Open(path, boltfile.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		file := storetest.OpenTestFile(t, boltfile.Options{NoSync: true})
 		h := newHistory(rand.New(rand.NewPCG(uint64(c.seed), 9)), c.entries)
 		h.dropRecreations()
 		writeHistory(t, file, h)
 		r, err := mvcc.Restore(file, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		storetest.NoError(t, err)
 		last := h.at(proto.Index(len(h.steps)))
 		if r.Index != proto.Index(len(h.steps)) || r.Finished != last.compacted {
 			t.Fatalf("restored index %d, finished %d", r.Index, r.Finished)
 		}
-		r.View.Release()
-		if err := file.Close(); err != nil {
-			t.Fatal(err)
-		}
-		ours := map[proto.Revision]uint32{}
+		state := mvcc.NewMachine(r, 0, -1).State()
 		for rev := max(last.compacted, 1); rev <= last.revision; rev++ {
-			ours[rev] = h.wantHash(r.Index, rev)
+			rule := HashRule{Revision: rev, Compacted: last.compacted, Keep: mvcc.HashKeep(state, rev)}
+			got, err := HashKeyValues(r.View, rule)
+			if want := h.wantHash(r.Index, rev); err != nil || got != want {
+				t.Errorf("seed %d, revision %d: hash %d (%v), the model's %d", c.seed, rev, got, err, want)
+			}
 		}
-		checkHashes(t, path, ours)
-		checkDump(t, path, r)
-	}
-}
-
-func checkDump(t *testing.T, path string, r *mvcc.Restored) {
-	t.Helper()
-	dump := func(args ...string) string { return runTool(t, "etcd-dump-db", "", args...) }
-	names := strings.Fields(dump("list-bucket", path))
-	if len(names) != len(dbfile.Buckets) {
-		t.Errorf("etcd-dump-db lists the buckets %q", names)
-	}
-	meta := dump("iterate-bucket", path, "meta", "--decode")
-	for _, want := range []string{
-		fmt.Sprintf(`key="consistent_index", value=%d`, r.Index), fmt.Sprintf(`key="term", value=%d`, r.Term),
-		fmt.Sprintf(`key="finishedCompactRev", value={%d 0}`, r.Finished), `key="storageVersion", value="3.7.0"`,
-	} {
-		if !strings.Contains(meta, want) {
-			t.Errorf("etcd-dump-db shows\n%swithout %s", meta, want)
-		}
+		r.View.Release()
 	}
 }
 

@@ -4,6 +4,8 @@ package objectstore_test
 
 import (
 	"fmt"
+	"net"
+	"os"
 	"strings"
 	"testing"
 
@@ -11,12 +13,30 @@ import (
 
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/s3test"
-	"troupe/integration/harness"
 )
+
+// freeAddresses returns a source of distinct loopback addresses that nobody listens on. Their ports lie below those of
+// outgoing connections and of the integration tests, which could take one before the server listens on it.
+func freeAddresses() func(testing.TB) string {
+	const first, blocks, blockPorts = 10_000, 500, 16
+	port := first + os.Getpid()%blocks*blockPorts // two test processes start apart
+	return func(t testing.TB) string {
+		t.Helper()
+		for range 100 {
+			port++
+			address := fmt.Sprintf("127.0.0.1:%d", port)
+			if listener, err := net.Listen("tcp", address); err == nil && listener.Close() == nil {
+				return address
+			}
+		}
+		t.Fatal("no free port")
+		return ""
+	}
+}
 
 func TestSeaweed(t *testing.T) {
 	t.Parallel()
-	server := s3test.StartSeaweed(t, harness.FreeAddress)
+	server := s3test.StartSeaweed(t, freeAddresses())
 	// One race is enough: each loser waits a second for the server's lock.
 	conform(t, func(t *testing.T) objectstore.Store { return open(t, server.URL(t.Name())) }, 1)
 
