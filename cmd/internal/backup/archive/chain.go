@@ -22,6 +22,9 @@ type Chain struct {
 	Faults []error
 	// Bytes is the stored size of the segments and the complete bases.
 	Bytes int64
+	// Runs, oldest first, and RunsIncomplete are set by ReadRuns.
+	Runs           []Run
+	RunsIncomplete bool
 
 	segments []uint64
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -29,6 +30,19 @@ func ParseRecipients(list string) ([]age.Recipient, error) {
 		return nil, err
 	}
 	return recipients, nil
+}
+
+// keyIDsMax keeps a header small.
+const keyIDsMax = 64
+
+// KeyIDs names public keys in headers: each by the first eight digits of the SHA-256 of its text. They are sorted.
+func KeyIDs(recipients []age.Recipient) (ids []string) {
+	for _, r := range recipients {
+		ids = append(ids, checksum(fmt.Append(nil, r))[:8])
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	return ids[:min(len(ids), keyIDsMax)]
 }
 
 // ReadIdentities reads a file of age secret keys.

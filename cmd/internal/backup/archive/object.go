@@ -53,6 +53,8 @@ type Header struct {
 	// Previous is the Checksum of the segment or part before this one. In a base it is that of the last part.
 	Previous string  `json:"previous,omitempty"`
 	Payload  Payload `json:"payload,omitzero"`
+	// Keys are the KeyIDs of the writer's recipients, also in an object without a payload. Version 0.2 wrote none.
+	Keys []string `json:"keys,omitempty"`
 	// Segment and Base are set in objects of that kind. A part has neither.
 	Segment *Segment `json:"segment,omitempty"`
 	Base    *Base    `json:"base,omitempty"`
@@ -130,7 +132,7 @@ func (b *Builder) begin() (err error) {
 // Seal returns the object with this header and the payload, and resets the Builder.
 func (b *Builder) Seal(h Header) (Object, error) {
 	defer b.Reset()
-	h.Payload = Payload{}
+	h.Payload, h.Keys = Payload{}, KeyIDs(b.recipients)
 	if b.buffer == nil {
 		head, err := h.encode()
 		return Object{&h, head}, err

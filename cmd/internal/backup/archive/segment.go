@@ -29,6 +29,9 @@ type Segment struct {
 	Final bool `json:"final,omitempty"`
 	// Gap says, in the first segment of a chain, why the chain before it could not be continued.
 	Gap string `json:"gap,omitempty"`
+	// Run and Origin are nil in segments of version 0.2.
+	Run    *RunHeader `json:"run,omitempty"`
+	Origin *Origin    `json:"origin,omitempty"`
 }
 
 // Anchor identifies the last entry that holds a request. A request's ID derives from the clock, so two clusters differ

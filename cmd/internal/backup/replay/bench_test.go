@@ -27,7 +27,7 @@ func BenchmarkRestore(b *testing.B) {
 			a := longArchive(b, entries)
 			chains, err := a.Chains(b.Context())
 			must(b, err)
-			plan, err := replay.Choose(chains, replay.Target{})
+			plan, err := replay.Replayer{}.Choose(b.Context(), chains, replay.Target{})
 			must(b, err)
 			heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 			runtime.GC()

@@ -1,10 +1,12 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -17,6 +19,8 @@ type Change struct {
 	archive.Moment
 	Request *pb.InternalRaftRequest
 	Events  []proto.Event
+	// TimeDoubtful says that the backup cannot vouch for Time.
+	TimeDoubtful bool
 }
 
 // outcome is the revision after a request, or 0 if that failed. It implements proto.Answer.
@@ -54,7 +58,7 @@ func (r *run) report(commands []proto.Command, details []detail, outcomes []outc
 			continue
 		}
 		at := archive.Moment{Index: commands[i].Index, Revision: o.revision, Time: details[i].time}
-		if err := r.changed(Change{at, commands[i].Request, events[:n]}); err != nil {
+		if err := r.changed(Change{Moment: at, Request: commands[i].Request, Events: events[:n]}); err != nil {
 			return err
 		}
 		events = events[n:]
@@ -66,39 +70,65 @@ func (r *run) report(commands []proto.Command, details []detail, outcomes []outc
 // goes on after a damaged object with the next base, but then ends with an error. It removes the database at path.
 func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to Target, path string,
 	f func(Change) error) error {
-	spans, err := spansBetween(chains, from, to)
+	h := history{Replayer: r, from: from, to: to, path: path, changed: f}
+	spans, err := h.choose(ctx, chains)
 	if err != nil {
 		return err
 	}
-	h := history{Replayer: r, from: from, to: to, path: path, changed: f}
 	for _, s := range byStart(spans) {
 		if err := h.walk(ctx, s); err != nil {
 			return err
 		}
 	}
-	if last := spans[len(spans)-1]; !to.Latest() && to.compare(last.To) > 0 {
+	if last := spans[len(spans)-1]; !to.Latest() && h.to.compare(last.To) > 0 {
 		r.warn(fmt.Errorf("the backup has no changes after %v", last.To))
 	}
 	return withKeyAdvice(errors.Join(h.faults...))
 }
 
-// spansBetween returns the spans of the one series that has moments between the bounds.
-func spansBetween(chains []*archive.Chain, from, to Target) ([]span, error) {
-	between := func(series []*archive.Chain) []span {
-		return slices.DeleteFunc(spansOf(series), func(s span) bool {
-			return !from.Latest() && from.compare(s.To) > 0 || to.compare(s.From) < 0
-		})
+// choose returns the spans between the bounds, and locates the bounds in their history. Of several histories it takes
+// the one that "latest" means, unless a bound is a revision.
+func (h *history) choose(ctx context.Context, chains []*archive.Chain) (spans []span, err error) {
+	var found []archive.History
+	var bounds [2]location
+	for _, candidate := range slices.Backward(archive.Histories(chains)) {
+		from, fromErr := h.locate(ctx, candidate, h.from)
+		to, toErr := h.locate(ctx, candidate, h.to)
+		if err := cmp.Or(fromErr, toErr); err != nil {
+			return nil, err
+		}
+		if from.doubt != nil {
+			from.target = from.target.between(from.doubt.Low, from.doubt.Low)
+		}
+		if to.doubt != nil {
+			to.target = to.target.between(to.doubt.High, to.doubt.High)
+		}
+		if between := slices.DeleteFunc(spansOf(candidate), func(s span) bool {
+			return !from.target.Latest() && from.target.compare(s.To) > 0 || to.target.compare(s.From) < 0
+		}); len(between) > 0 {
+			found, spans, bounds = slices.Insert(found, 0, candidate), between, [2]location{from, to}
+		}
 	}
-	series := slices.DeleteFunc(bySeries(chains), func(s []*archive.Chain) bool { return len(between(s)) == 0 })
+	_, err = Newest(found)
 	switch {
-	case len(series) > 1:
-		return nil, ambiguous("the changes", series)
-	case len(series) == 1:
-		return between(series[0]), nil
-	case from.Latest():
-		return nil, uncovered(chains, to)
+	case len(found) == 0 && h.from.Latest():
+		return nil, uncovered(chains, h.to)
+	case len(found) == 0:
+		return nil, uncovered(chains, h.from)
+	case err != nil || len(found) > 1 && h.from.Revision+h.to.Revision != 0:
+		return nil, ambiguous("the changes", found)
+	case len(found) > 1:
+		h.warn(fmt.Errorf("these are the changes since the cluster was restored; those before are in:%s",
+			Describe(found[1:])))
 	}
-	return nil, uncovered(chains, from)
+	for _, b := range bounds {
+		if b.doubt != nil {
+			h.warn(fmt.Errorf("%s; all of those are included", b.doubt.summary()))
+		}
+	}
+	h.from, h.to = bounds[0].target, bounds[1].target
+	h.timeline, err = h.Timeline(ctx, found[0], QuickScanMax)
+	return spans, err
 }
 
 // history is the state of Changes.
@@ -107,6 +137,7 @@ type history struct {
 	from, to Target
 	path     string
 	changed  func(Change) error
+	timeline archive.Timeline
 	// seen is the last moment that has been replayed.
 	seen   archive.Moment
 	faults []error
@@ -140,6 +171,15 @@ func (h *history) walk(ctx context.Context, s span) error {
 	return nil
 }
 
+// precedes reports whether a change is before the lower bound. The entry of the bound's own state is, unless it has the
+// bound's very time.
+func (h *history) precedes(m archive.Moment) bool {
+	if h.from.located && m.Index == h.from.low.Index {
+		return !m.Time.Equal(h.from.Time.Truncate(time.Millisecond))
+	}
+	return !h.from.Latest() && h.from.compare(m) > 0
+}
+
 // noBase wraps the errors of all bases that were tried.
 type noBase struct{ error }
 
@@ -158,9 +198,10 @@ func (h *history) replay(ctx context.Context, starts []start) error {
 	}
 	run := h.newRun(store, from, h.to)
 	run.changed = func(c Change) error {
-		if c.Index <= h.seen.Index || !h.from.Latest() && h.from.compare(c.Moment) > 0 {
+		if c.Index <= h.seen.Index || h.precedes(c.Moment) {
 			return nil
 		}
+		c.TimeDoubtful = h.timeline.Doubts(from.chain, c.Index)
 		return h.changed(c)
 	}
 	err = run.replay(ctx, h.phase("Replaying"))

@@ -2,13 +2,12 @@ package replay
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"troupe/cmd/internal/backup/archive"
-	"troupe/proto"
 )
 
 // faultsShownMax bounds the objects that one error names.
@@ -60,18 +59,6 @@ func surrounds(series []*archive.Chain, t Target) bool {
 	return began && continued
 }
 
-// bySeries groups chains. One whose series cannot be read is a group of its own.
-func bySeries(chains []*archive.Chain) (all [][]*archive.Chain) {
-	for _, c := range chains {
-		i := slices.IndexFunc(all, func(s []*archive.Chain) bool { return c.Series != "" && s[0].Series == c.Series })
-		if i < 0 {
-			i, all = len(all), append(all, nil)
-		}
-		all[i] = append(all[i], c)
-	}
-	return all
-}
-
 // start is a base from which a replay can begin.
 type start struct {
 	span
@@ -85,8 +72,8 @@ type Plan struct {
 	starts []start
 	// earlier ends before the starts. It is offered if no base is sound.
 	earlier *span
-	// rivals are the chains of other series that did not end before the chosen one began. The user may have meant them.
-	rivals []string
+	// others says which other histories the user may have meant.
+	others error
 }
 
 // End returns the chain that holds the target, and the last moment of its span.
@@ -94,24 +81,91 @@ func (p Plan) End() (chain string, last archive.Moment) {
 	return p.starts[0].chain.Name, p.starts[0].To
 }
 
-// Choose plans the replay to a target. It refuses to pick one of several series, and to give less than was asked for.
+// Choose plans the replay to a target. It refuses to guess a history or a time, and to give less than was asked for.
 // Its errors name the flags of `troupectl backup` that would work.
-func Choose(chains []*archive.Chain, t Target) (Plan, error) {
-	series := slices.DeleteFunc(bySeries(chains), func(s []*archive.Chain) bool {
-		return !t.Latest() && !surrounds(s, t)
-	})
-	if len(series) > 1 {
-		return Plan{}, ambiguous(t.String(), series)
-	}
-	if len(series) == 0 || len(spansOf(series[0])) == 0 {
-		return Plan{}, uncovered(chains, t)
-	}
-	spans, p := spansOf(series[0]), Plan{target: t}
+func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target) (Plan, error) {
+	all := archive.Histories(chains)
 	if t.Latest() {
-		if err := checkLatest(series[0], spans[len(spans)-1]); err != nil {
+		return chooseLatest(all)
+	}
+	var found []archive.History
+	var at location
+	for _, h := range all {
+		l, err := r.locate(ctx, h, t)
+		if err != nil {
 			return Plan{}, err
 		}
+		if l.doubt != nil || surrounds(h, l.target) {
+			found, at = append(found, h), l
+		}
 	}
+	switch {
+	case len(found) > 1:
+		return Plan{}, ambiguous(t.String(), found)
+	case len(found) == 0 || at.inGap:
+		return Plan{}, uncovered(chains, t)
+	case at.doubt != nil:
+		return Plan{}, at.doubt
+	}
+	p := plan(spansOf(found[0]), at.target)
+	if len(p.starts) == 0 {
+		return Plan{}, uncovered(chains, at.target)
+	}
+	// One that ended before the chosen one began cannot have been meant.
+	rivals := slices.DeleteFunc(all, func(h archive.History) bool {
+		return h[0] == found[0][0] || h.End().Index > 0 && h.End().Time.Before(p.starts[0].From.Time)
+	})
+	if len(rivals) > 0 {
+		p.others = fmt.Errorf("the backup has another history that does not cover it:%s", Describe(rivals))
+	}
+	return p, nil
+}
+
+// Newest returns the history that "latest" means: the only one, or a restore that began after all others had ended.
+func Newest(all []archive.History) (archive.History, error) {
+	if len(all) == 0 {
+		return nil, archive.ErrNoBase
+	}
+	if slices.ContainsFunc(all[1:], func(h archive.History) bool { return !all[0].Supersedes(h) }) {
+		return nil, ambiguous("the latest moment", all)
+	}
+	return all[0], nil
+}
+
+// CheckLatest fails unless the end of a history can be restored, and then says what can.
+func CheckLatest(h archive.History) error {
+	chain, last, err := h.Latest()
+	switch {
+	case last == nil:
+		return uncovered(h, Target{})
+	case err != nil:
+		return withLastMoment(fmt.Errorf("the latest moment cannot be restored: %w", err), chain.Name, last.To)
+	}
+	return nil
+}
+
+func chooseLatest(all []archive.History) (Plan, error) {
+	h, err := Newest(all)
+	if err != nil {
+		return Plan{}, err
+	}
+	var others error
+	if len(all) > 1 {
+		others = fmt.Errorf("the backup also has what came before that cluster was restored:%s", Describe(all[1:]))
+	}
+	if err := CheckLatest(h); err != nil {
+		return Plan{}, errors.Join(err, others)
+	}
+	_, last, _ := h.Latest()
+	spans := spansOf(h)
+	p := plan(spans[:slices.IndexFunc(spans, func(s span) bool { return s.Span == last })+1], Target{})
+	p.others = others
+	return p, nil
+}
+
+// plan finds the bases for a target among spans that are sorted by their ends.
+func plan(spans []span, t Target) Plan {
+	p := Plan{target: t}
 	for i, s := range slices.Backward(spans) {
 		if s.covers(t) || t.Latest() && i == len(spans)-1 {
 			p.starts = append(p.starts, s.startsBefore(t)...)
@@ -119,15 +173,7 @@ func Choose(chains []*archive.Chain, t Target) (Plan, error) {
 			p.earlier = &s
 		}
 	}
-	if len(p.starts) == 0 {
-		return Plan{}, uncovered(chains, t)
-	}
-	for _, c := range chains {
-		if c.Series != series[0][0].Series && (c.Head == nil || !c.Head.Segment.End.Time.Before(p.starts[0].From.Time)) {
-			p.rivals = append(p.rivals, c.Name)
-		}
-	}
-	return p, nil
+	return p
 }
 
 // startsBefore returns the bases that are not after the target, newest first.
@@ -138,79 +184,4 @@ func (s span) startsBefore(t Target) (starts []start) {
 		}
 	}
 	return starts
-}
-
-// checkLatest fails if the series shows that it went on after its last span.
-func checkLatest(series []*archive.Chain, last span) error {
-	fault := last.Fault
-	for _, c := range series {
-		if fault == nil && c.Head != nil && c.Head.Segment.Last > last.chain.Head.Segment.Last ||
-			fault == nil && c.Head == nil && c.Name > last.chain.Name {
-			fault = errors.Join(append(shownFaults(c), fmt.Errorf("chain %s has no usable base", c.Name))...)
-		}
-	}
-	if fault == nil {
-		return nil
-	}
-	return withLastMoment(fmt.Errorf("the latest moment cannot be restored: %w", fault), last.chain.Name, last.To)
-}
-
-func shownFaults(c *archive.Chain) []error {
-	return slices.Clone(c.Faults[:min(len(c.Faults), faultsShownMax)])
-}
-
-func withLastMoment(err error, chain string, m archive.Moment) error {
-	return fmt.Errorf("%w\n  %s", err, lastMoment(chain, m))
-}
-
-func lastMoment(chain string, m archive.Moment) string {
-	return fmt.Sprintf("the last moment that can be restored is %v: %s", m, flagsFor(chain, m.Revision))
-}
-
-func flagsFor(chain string, revision proto.Revision) string {
-	return fmt.Sprintf("--chain %s --to-revision %d", chain, revision)
-}
-
-// uncovered names what can be restored on either side of a target, in each series.
-func uncovered(chains []*archive.Chain, t Target) error {
-	var sides strings.Builder
-	for _, series := range bySeries(chains) {
-		spans := spansOf(series)
-		for _, s := range slices.Backward(spans) {
-			if t.compare(s.To) > 0 {
-				fmt.Fprintf(&sides, "\n  the last moment before it is %v: %s", s.To, flagsFor(s.chain.Name, s.To.Revision))
-				break
-			}
-		}
-		spans = byStart(spans)
-		if i := slices.IndexFunc(spans, func(s span) bool { return t.compare(s.From) < 0 }); i >= 0 {
-			s := spans[i]
-			fmt.Fprintf(&sides, "\n  the first moment after it is %v: %s", s.From, flagsFor(s.chain.Name, s.From.Revision))
-		}
-	}
-	var faults []error
-	for _, c := range chains {
-		faults = append(faults, shownFaults(c)...)
-	}
-	if sides.Len() == 0 {
-		sides.WriteString(": there is no usable base, so nothing can be restored")
-	}
-	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
-}
-
-func ambiguous(what string, series [][]*archive.Chain) error {
-	var list strings.Builder
-	for _, c := range slices.Concat(series...) {
-		fmt.Fprintf(&list, "\n  --chain %s  (series %s): ", c.Name, cmp.Or(c.Series, "unknown"))
-		if n := len(c.Spans); n > 0 {
-			fmt.Fprintf(&list, "%v to %v", c.Spans[0].From, c.Spans[n-1].To)
-		} else {
-			list.WriteString("no usable base")
-		}
-		if len(c.Faults) > 0 {
-			fmt.Fprintf(&list, "; %v", c.Faults[0])
-		}
-	}
-	return fmt.Errorf("%s could be in %d different histories, and the newest may be that of a cluster that was started "+
-		"empty; choose one:%s", what, len(series), &list)
 }

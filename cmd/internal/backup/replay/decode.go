@@ -88,7 +88,8 @@ func (d *decoder) decode(segment *archive.Batch, send func(chunk) bool) bool {
 	c, bytes, s := chunk{segment: segment.Header}, 0, segment.Segment
 	for e := range segment.Entries() {
 		index := proto.Index(e.GetIndex())
-		if c.reached = d.target.Index != 0 && index > d.target.Index || d.late(e.Time) && index > d.floor; c.reached {
+		c.reached = d.target.Index != 0 && index > d.target.Index || d.late(index, e.Time) && index > d.floor
+		if c.reached {
 			return send(c)
 		}
 		command, membership, err := raftactor.ReplayEntry(e.Entry, d.membership, buildinfo.Compatible)
@@ -109,12 +110,17 @@ func (d *decoder) decode(segment *archive.Batch, send func(chunk) bool) bool {
 			c, bytes = chunk{segment: segment.Header}, 0
 		}
 	}
-	c.reached = s.End.Index == s.Last && s.Last >= d.floor && d.late(s.End.Time)
+	c.reached = s.End.Index == s.Last && s.Last >= d.floor && d.passed(s.End)
 	return send(c)
 }
 
-func (d *decoder) late(t time.Time) bool {
-	return !d.target.Time.IsZero() && d.target.compare(archive.Moment{Time: t}) < 0
+func (d *decoder) late(index proto.Index, t time.Time) bool {
+	return !d.target.Time.IsZero() && d.target.compare(archive.Moment{Index: index, Time: t}) < 0
+}
+
+// passed reports whether a moment is after the target's time, even if it has the target's state.
+func (d *decoder) passed(m archive.Moment) bool {
+	return d.late(m.Index, m.Time) || d.target.located && m.Index >= d.target.high.Index && m.Time.After(d.target.Time)
 }
 
 func unreplayable(segment string, err error) error {

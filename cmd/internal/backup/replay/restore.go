@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 )
@@ -27,6 +27,8 @@ type Replayer struct {
 	Phase func(label string) func(done, total int64)
 	// Warn, if set, is told of what is wrong but does not prevent the result.
 	Warn func(error)
+	// Now, if set, replaces this machine's clock.
+	Now func() time.Time
 }
 
 func (r Replayer) phase(label string) func(done, total int64) {
@@ -73,9 +75,8 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 	if err = errors.Join(err, store.Close()); err != nil {
 		return Result{}, errors.Join(err, removeFile(path))
 	}
-	if len(p.rivals) > 0 {
-		r.warn(fmt.Errorf("%v was taken from chain %s; the backup has another history that does not cover it, in %s",
-			p.target, from.chain.Name, strings.Join(p.rivals, ", ")))
+	if p.others != nil {
+		r.warn(fmt.Errorf("%v was taken from chain %s; %w", p.target, from.chain.Name, p.others))
 	}
 	return Result{
 		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, Moment: run.at,
@@ -131,7 +132,7 @@ func (r Replayer) reach(ctx context.Context, run *run) error {
 	} else if err != nil {
 		r.warn(err)
 	}
-	for _, fault := range shownFaults(chain) {
+	for _, fault := range chain.ShownFaults() {
 		if err == nil || fault.Error() != err.Error() {
 			r.warn(fmt.Errorf("%w; this restore did without it", fault))
 		}

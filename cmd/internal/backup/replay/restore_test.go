@@ -120,7 +120,7 @@ func restore(t testing.TB, a archive.Archive, target replay.Target) (r restored,
 	t.Helper()
 	chains, err := a.Chains(t.Context())
 	must(t, err)
-	plan, err := replay.Choose(chains, target)
+	plan, err := replay.Replayer{Archive: a}.Choose(t.Context(), chains, target)
 	if err != nil {
 		return r, err
 	}
@@ -196,11 +196,11 @@ func TestRestore_TimeDoesNotDependOnTheBaseIfEntriesAreLate(t *testing.T) {
 	h := archivetest.New(t, store, 1)
 	h.Base()
 	before := h.Now
-	h.Now = h.Now.Add(time.Hour)
+	h.Now = h.Now.Add(100 * time.Second)
 	want := h.Apply(archivetest.Put("k", "v", 0))
 	h.Edit = func(header *archive.Header) {
 		if header.Base != nil {
-			header.Base.At.Time = before.Add(time.Minute)
+			header.Base.At.Time = before.Add(30 * time.Second)
 		}
 	}
 	base := h.Base()
@@ -209,7 +209,7 @@ func TestRestore_TimeDoesNotDependOnTheBaseIfEntriesAreLate(t *testing.T) {
 	part := strings.Replace(base.Name, "/bases/", "/parts/", 1) + "/000000000001"
 	store.Overwrites = true
 	for range 2 {
-		r, err := restore(t, archive.Archive{Store: store}, replay.Target{Time: before.Add(2 * time.Minute)})
+		r, err := restore(t, archive.Archive{Store: store}, replay.Target{Time: before.Add(time.Minute)})
 		if must(t, err); r.Moment.Index != want.Index {
 			t.Errorf("from %s: got %+v, want %+v", r.Base, r.Moment, want)
 		}
@@ -380,7 +380,7 @@ func TestRestore_Interrupted(t *testing.T) {
 	a := archive.Archive{Store: newFixture(t).store}
 	chains, err := a.Chains(t.Context())
 	must(t, err)
-	plan, err := replay.Choose(chains, replay.Target{})
+	plan, err := replay.Replayer{}.Choose(t.Context(), chains, replay.Target{})
 	must(t, err)
 	for _, phase := range []string{"Reading", "Replaying"} {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -95,7 +95,7 @@ func (r *run) check(segment *archive.Header) error {
 			end.Index, end.Revision, r.at.Revision))
 	}
 	r.checked = end
-	if r.target.Time.IsZero() || !r.late(end.Time) {
+	if r.target.Time.IsZero() || !r.passed(end) {
 		r.at = end
 	}
 	return nil

@@ -17,6 +17,11 @@ type Target struct {
 	Revision proto.Revision
 	// Index is the moment after this entry.
 	Index proto.Index
+
+	// located says that Time lies between the moments low and high. Other moments are then compared by their index,
+	// because their times may be from another clock.
+	located   bool
+	low, high archive.Moment
 }
 
 // Latest reports whether no moment is named.
@@ -44,5 +49,24 @@ func (t Target) compare(m archive.Moment) int {
 	case t.Index != 0:
 		return cmp.Compare(t.Index, m.Index)
 	}
-	return t.Time.Truncate(time.Millisecond).Compare(m.Time.Truncate(time.Millisecond)) // as times are shown
+	byTime := t.Time.Truncate(time.Millisecond).Compare(m.Time.Truncate(time.Millisecond)) // as times are shown
+	switch {
+	case !t.located:
+		return byTime
+	case m.Index < t.low.Index:
+		return 1
+	case m.Index == t.low.Index && t.low.Index == t.high.Index:
+		return 0
+	case m.Index == t.low.Index:
+		return max(byTime, 0)
+	case m.Index > t.high.Index || m.Time.Before(t.low.Time.Add(-archive.ClockTolerance)):
+		return -1
+	}
+	return byTime
+}
+
+// between locates the target's time.
+func (t Target) between(low, high archive.Moment) Target {
+	t.located, t.low, t.high = true, low, high
+	return t
 }

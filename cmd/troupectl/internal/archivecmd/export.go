@@ -46,7 +46,7 @@ func exportCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			plan, err := replay.Choose(s.chains, target)
+			plan, err := s.Choose(cmd.Context(), s.chains, target)
 			if err != nil {
 				return err
 			}

@@ -4,107 +4,98 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 )
-
-type chainReport struct {
-	Chain     string `json:"chain"`
-	Cluster   string `json:"cluster"`
-	Series    string `json:"series"`
-	Bytes     int64  `json:"bytes"`
-	Encrypted bool   `json:"encrypted"`
-	// Gap says why the chain before this one ended.
-	Gap    string       `json:"gap,omitempty"`
-	Spans  []spanReport `json:"spans"`
-	Faults []string     `json:"faults"`
-}
-
-type spanReport struct {
-	From  archive.Moment   `json:"from"`
-	To    archive.Moment   `json:"to"`
-	Bases []archive.Moment `json:"bases"`
-}
 
 func listCommand(e *cli.Env) *cobra.Command {
 	var src source
 	cmd := &cobra.Command{
 		Use: "list", Short: "Show the spans of time that can be restored", Args: cli.Args(0, 0),
-		Long: "Shows the spans that can be restored. It reads only listings and a few headers, and needs no key.\n" +
-			"`troupectl backup verify` checks the data.",
+		Long: "Shows the spans that can be restored, what \"latest\" means, and which times are doubtful. It reads only\n" +
+			"listings and a few headers, and needs no key. `troupectl backup verify` checks the data.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := src.open(cmd.Context(), e)
 			if err != nil {
 				return err
 			}
-			var reports []chainReport
-			for _, c := range s.chains {
-				r, err := s.report(cmd.Context(), c, c.Faults)
-				if err != nil {
-					return err
-				}
-				reports = append(reports, r)
+			r, err := s.report(cmd.Context(), replay.QuickScanMax)
+			if err != nil {
+				return err
 			}
-			return cli.Print(e, map[string][]chainReport{"chains": reports}, func(w io.Writer) { printChains(w, reports) })
+			return cli.Print(e, r, r.print)
 		},
 	}
 	src.addFlags(cmd)
 	return cmd
 }
 
-func (s *session) report(ctx context.Context, c *archive.Chain, faults []error) (r chainReport, err error) {
-	owner, _ := archive.ParseChainName(c.Name)
-	r = chainReport{Chain: c.Name, Series: c.Series, Bytes: c.Bytes, Gap: c.Gap, Spans: []spanReport{}, Faults: []string{}}
-	r.Cluster, _, _ = strings.Cut(owner, "-")
-	for _, fault := range faults {
-		r.Faults = append(r.Faults, fault.Error())
-	}
-	r.Encrypted = c.Head != nil && c.Head.Payload.Encrypted
-	for _, span := range c.Spans {
-		report := spanReport{From: span.From, To: span.To}
-		for _, base := range span.Bases {
-			report.Bases = append(report.Bases, base.Base.At)
-			if !r.Encrypted {
-				if r.Encrypted, err = s.Archive.Encrypted(ctx, base); err != nil && !archive.Unusable(err) {
-					return r, err
-				}
-			}
+// report describes the chains. scanMax is as in archive.ReadRuns.
+func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err error) {
+	timelines := map[*archive.Chain]archive.Timeline{}
+	origins := map[*archive.Chain]archive.Origin{}
+	for _, h := range archive.Histories(s.chains) {
+		timeline, err := s.Timeline(ctx, h, scanMax)
+		if err != nil {
+			return r, err
 		}
-		r.Spans = append(r.Spans, report)
+		for _, c := range h {
+			timelines[c], origins[c] = timeline, h.Origin()
+		}
+	}
+	for _, c := range s.chains {
+		report := newChainReport(c, timelines[c], origins[c].Kind)
+		if report.Encryption, err = s.encryption(ctx, c); err != nil {
+			return r, err
+		}
+		report.Encrypted = report.Encryption == "yes"
+		r.Chains = append(r.Chains, report)
+	}
+	if plan, err := s.Choose(ctx, s.chains, replay.Target{}); err != nil {
+		r.LatestError = err.Error()
+	} else {
+		chain, last := plan.End()
+		r.Latest = &latestReport{chain, last}
 	}
 	return r, nil
 }
 
-func printChains(w io.Writer, reports []chainReport) {
-	rows := [][]string{{"CHAIN", "CLUSTER", "SERIES", "FROM", "TO", "REVISIONS", "BASES", "SIZE", "ENCRYPTED"}}
-	var notes []string
-	for _, r := range reports {
-		size, encrypted := cli.Size(r.Bytes), "no"
-		if r.Encrypted {
-			encrypted = "yes"
-		}
-		for _, s := range r.Spans {
-			rows = append(rows, []string{r.Chain, r.Cluster, r.Series, localTime(s.From.Time), localTime(s.To.Time),
-				fmt.Sprintf("%d-%d", s.From.Revision, s.To.Revision), fmt.Sprint(len(s.Bases)), size, encrypted})
-			size = "-" // it is the whole chain's
-		}
-		if r.Gap != "" {
-			notes = append(notes, fmt.Sprintf("Gap before %s: %s", r.Chain, r.Gap))
-		}
-		if len(r.Spans) == 0 {
-			rows = append(rows, []string{r.Chain, r.Cluster, r.Series, "-", "-", "-", "0", size, encrypted})
-			notes = append(notes, r.Chain+" has no complete base, so none of it can be restored")
-		}
-		for _, fault := range r.Faults {
-			notes = append(notes, "Fault: "+fault)
+// encryption is yes only if no object of the chain is known to hold plaintext, and none was left unread.
+func (s *session) encryption(ctx context.Context, c *archive.Chain) (string, error) {
+	var encrypted, plain bool
+	for _, run := range c.Runs {
+		encrypted, plain = encrypted || run.Encrypted, plain || run.Plain
+	}
+	for _, span := range c.Spans {
+		for _, base := range span.Bases {
+			is, err := s.Archive.Encrypted(ctx, base)
+			if err == nil {
+				encrypted, plain = encrypted || is, plain || !is
+			} else if !archive.Unusable(err) {
+				return "", err
+			}
 		}
 	}
-	cli.Table(w, rows)
-	for _, note := range notes {
-		fmt.Fprintln(w, cli.Text(note))
+	switch {
+	case !encrypted:
+		return "no", nil
+	case plain:
+		return "partly", nil
+	case c.RunsIncomplete:
+		return "unchecked", nil
+	}
+	return "yes", nil
+}
+
+func (r backupReport) print(w io.Writer) {
+	r.printChains(w)
+	if r.Latest == nil {
+		fmt.Fprintln(w, "A restore of the latest moment would fail:", cli.Lines(r.LatestError))
+	} else if len(r.Chains) > 1 {
+		fmt.Fprintf(w, "The latest moment is %s, in %s\n", describe(r.Latest.Moment), r.Latest.Chain)
 	}
 }

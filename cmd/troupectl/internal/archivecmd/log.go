@@ -40,6 +40,8 @@ type logRecord struct {
 	// Lease is the lease that ended.
 	Lease int64  `json:"lease,omitempty"`
 	Value []byte `json:"value,omitempty"`
+	// TimeDoubtful says that the backup cannot vouch for Time.
+	TimeDoubtful bool `json:"time_doubtful,omitempty"`
 }
 
 func logCommand(e *cli.Env) *cobra.Command {
@@ -115,7 +117,7 @@ func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []
 		}
 		r := logRecord{
 			Time: c.Time.UTC(), Revision: c.Revision, Operation: mvccpb.Event_EventType(event.Kind).String(),
-			Key: event.Key, User: c.Request.GetHeader().GetUsername(), Request: "txn",
+			Key: event.Key, User: c.Request.GetHeader().GetUsername(), Request: "txn", TimeDoubtful: c.TimeDoubtful,
 		}
 		switch {
 		case c.Request.Put != nil:
@@ -169,6 +171,9 @@ func (o *logFlags) describeKey(e *cli.Env, r logRecord) string {
 		text += "  (transaction)"
 	case "lease":
 		text += fmt.Sprintf("  (lease %x expired or was revoked)", r.Lease)
+	}
+	if r.TimeDoubtful {
+		text += "  (time doubtful)"
 	}
 	return text
 }

@@ -72,7 +72,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	plan, err := replay.Choose(s.chains, target)
+	plan, err := s.Choose(ctx, s.chains, target)
 	if err != nil {
 		return err
 	}

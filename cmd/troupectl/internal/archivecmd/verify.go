@@ -5,17 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"math"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
 type verifyReport struct {
-	Valid  bool          `json:"valid"`
-	Chains []chainReport `json:"chains"`
+	Valid bool `json:"valid"`
+	backupReport
 	// Compared counts the bases that equal the replay from an earlier one.
 	Compared int `json:"bases_compared"`
 }
@@ -23,11 +25,17 @@ type verifyReport struct {
 func verifyCommand(e *cli.Env) *cobra.Command {
 	var src source
 	var temp scratch
+	var maxAge time.Duration
 	cmd := &cobra.Command{
 		Use: "verify", Short: "Read and replay the whole backup", Args: cli.Args(0, 0),
 		Long: "Reads every object of every span, replays the log, and compares the keys, leases and users with each\n" +
-			"later base. It reports all faults, and exits with 1 if there is one.",
+			"later base. It reports all faults, and exits with 1 if there is one or the latest moment cannot be restored.",
+		Example: "  troupectl backup verify --url /backups --max-age 5m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("max-age") && maxAge <= 0 {
+				return errors.New("--max-age must be positive")
+			}
+			began := time.Now()
 			s, err := src.open(cmd.Context(), e)
 			if err != nil {
 				return err
@@ -42,10 +50,10 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			verdict := errors.Join(failures...)
+			verdict := errors.Join(append(failures, s.checkLatest(r.Latest, began, maxAge))...)
 			r.Valid = verdict == nil
 			return errors.Join(verdict, cli.Print(e, r, func(w io.Writer) {
-				if printChains(w, r.Chains); r.Valid {
+				if r.printChains(w); r.Valid {
 					fmt.Fprintf(w, "The backup is valid; bases compared with the replay: %d\n", r.Compared)
 				}
 			}))
@@ -53,27 +61,58 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 	}
 	src.addFlags(cmd)
 	temp.addFlag(cmd)
+	cmd.Flags().DurationVar(&maxAge, "max-age", 0,
+		"Fail if the latest moment is older than this when the check begins; an idle cluster adds one every minute")
 	return cmd
 }
 
 func (s *session) verify(ctx context.Context, database string) (r verifyReport, failures []error, err error) {
-	for _, c := range s.chains {
+	if r.backupReport, err = s.report(ctx, math.MaxInt); err != nil {
+		return r, nil, err
+	}
+	for i, c := range s.chains {
 		verdict, err := s.Verify(ctx, c, database)
 		if err != nil {
 			return r, nil, err
 		}
-		report, err := s.report(ctx, c, verdict.Faults)
-		if err != nil {
-			return r, nil, err
-		}
-		r.Chains, r.Compared = append(r.Chains, report), r.Compared+verdict.Compared
+		r.Chains[i].Faults, r.Compared = texts(verdict.Faults), r.Compared+verdict.Compared
 		if n := len(verdict.Faults); n > 0 {
 			failures = append(failures, fmt.Errorf("chain %s has faults (%d); the first: %w\n  %s", c.Name, n,
 				verdict.Faults[0], verdict.Advice(c.Name)))
 		}
 	}
-	if !slices.ContainsFunc(s.chains, func(c *archive.Chain) bool { return len(c.Spans) > 0 }) {
-		failures = append(failures, errors.New("there is no complete base, so nothing can be restored"))
-	}
 	return r, failures, nil
+}
+
+// checkLatest applies a restore's rule. If "latest" could mean several histories, each must be restorable to its end,
+// and none can vouch for the backup's age.
+func (s *session) checkLatest(latest *latestReport, now time.Time, maxAge time.Duration) error {
+	all := archive.Histories(s.chains)
+	newest, ambiguous := replay.Newest(all)
+	if ambiguous == nil {
+		all = []archive.History{newest}
+	}
+	var failures []error
+	for _, h := range all {
+		failures = append(failures, replay.CheckLatest(h))
+	}
+	switch {
+	case ambiguous != nil && maxAge > 0:
+		failures = append(failures, ambiguous)
+	case ambiguous != nil:
+		s.Warn(ambiguous)
+	case latest != nil && maxAge > 0:
+		failures = append(failures, checkAge(latest.Moment, now, maxAge))
+	}
+	return errors.Join(failures...)
+}
+
+func checkAge(m archive.Moment, now time.Time, maxAge time.Duration) error {
+	switch age := now.Sub(m.Time).Round(time.Second); {
+	case age > maxAge:
+		return fmt.Errorf("the latest moment, %s, is %v old, and --max-age is %v", describe(m), age, maxAge)
+	case time.Until(m.Time) > max(maxAge, archive.ClockTolerance):
+		return fmt.Errorf("the latest moment, %s, is in the future, so its age is unknown: check the clocks", describe(m))
+	}
+	return nil
 }

@@ -45,6 +45,9 @@ type History struct {
 	Machine *replay.Store
 	// Edit, if set, may change a header before it is sealed.
 	Edit func(*archive.Header)
+	// Origin and Run are written into the segments. Without them, these are as version 0.2 wrote them.
+	Origin *archive.Origin
+	Run    *archive.RunHeader
 
 	t        testing.TB
 	store    objectstore.Store
@@ -122,6 +125,9 @@ func (h *History) Segment() *archive.Header {
 	end := h.Moment()
 	s := &archive.Segment{Number: 1, After: h.archived, Last: end.Index, LastTerm: 1, End: end, LogBytes: h.builder.Len()}
 	header := archive.Header{Segment: s}
+	if s.Origin = h.Origin; h.Run != nil {
+		s.Run = new(*h.Run)
+	}
 	if h.head != nil {
 		header.Previous, s.Number = h.head.Checksum, h.head.Segment.Number+1
 		s.LogBytes += h.head.Segment.LogBytes
@@ -156,6 +162,19 @@ func (h *History) Base() *archive.Header {
 	}
 	h.Segment()
 	return h.create(archive.Header{Name: archive.BaseName(h.Chain, id), Previous: previous, Base: base})
+}
+
+// Restart ends the run with a segment, moves the clock, and begins a run with an empty entry. The new run names itself
+// if the old one did.
+func (h *History) Restart(clock time.Duration, unarchived ...*pb.InternalRaftRequest) {
+	edit := h.Edit
+	h.Edit = func(header *archive.Header) { header.Segment.Final = true }
+	first := h.Segment().Segment.Number + 1
+	h.Edit, h.Now = edit, h.Now.Add(clock)
+	if since := h.Apply(append(unarchived, nil)...); h.Run != nil {
+		h.Run = &archive.RunHeader{First: first, Since: since}
+	}
+	h.Segment()
 }
 
 // Gap loses the entries since the last segment, and continues the series in the next chain.

@@ -1,0 +1,179 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// faultsShownMax bounds the objects that one error names.
+const faultsShownMax = 5
+
+// OriginKind says what data the cluster had when a series began.
+type OriginKind string
+
+// The kinds. A reader takes any other for Running.
+const (
+	// Empty is a cluster that was bootstrapped without data.
+	Empty OriginKind = "empty"
+	// Restored is a cluster that was restored from a backup.
+	Restored OriginKind = "restored"
+	// Running is a cluster whose start the writer has not seen.
+	Running OriginKind = "running"
+)
+
+// Origin says where a series came from. Every segment repeats it, so that it outlasts pruning.
+type Origin struct {
+	Kind OriginKind `json:"kind"`
+	// At is the first moment of the series.
+	At Moment `json:"at"`
+	// Twins are other series in which the writer has found its own entries.
+	Twins []string `json:"twins,omitempty"`
+}
+
+// History is the chains that hold the past of one cluster: a series, its twins, and those that continue them.
+type History []*Chain
+
+// Histories groups chains, the history with the newest end first. A chain whose series cannot be read is a history of
+// its own.
+func Histories(chains []*Chain) []History {
+	var all []History
+	for _, c := range chains {
+		joined := History{c}
+		all = slices.DeleteFunc(all, func(h History) bool {
+			same := slices.ContainsFunc(h, func(other *Chain) bool { return c.sameAs(other) || other.sameAs(c) })
+			if same {
+				joined = slices.Concat(h, joined)
+			}
+			return same
+		})
+		all = append(all, joined)
+	}
+	slices.SortStableFunc(all, func(a, b History) int { return a.Origin().At.Time.Compare(b.Origin().At.Time) })
+	for i := 1; i < len(all); i++ {
+		if all[i].continues(all[i-1]) {
+			all[i-1] = slices.Concat(all[i-1], all[i])
+			all, i = slices.Delete(all, i, i+1), i-1
+		}
+	}
+	slices.SortStableFunc(all, func(a, b History) int { return b.End().Time.Compare(a.End().Time) })
+	return all
+}
+
+func (c *Chain) sameAs(other *Chain) bool {
+	return c.Series != "" && (c.Series == other.Series || slices.Contains(c.origin().Twins, other.Series))
+}
+
+// origin takes the oldest known moment where the headers name no origin.
+func (c *Chain) origin() (o Origin) {
+	switch {
+	case c.Head != nil && c.Head.Segment.Origin != nil:
+		o = *c.Head.Segment.Origin
+	case len(c.Spans) > 0:
+		o.At = c.Spans[0].From
+	case c.Head != nil:
+		o.At = c.Head.Segment.End
+	}
+	if o.Kind != Empty && o.Kind != Restored {
+		o.Kind = Running
+	}
+	return o
+}
+
+// Cluster returns the ID of the cluster that wrote the chain.
+func (c *Chain) Cluster() string {
+	cluster, _, _ := strings.Cut(c.Name, "-")
+	return cluster
+}
+
+// continues reports whether a member has begun h in the cluster of an earlier history, after that had ended. So does a
+// learner that replaces the one that was archiving. It has no WAL from that time with which to prove it.
+func (h History) continues(earlier History) bool {
+	o, end := h.first().origin(), earlier.End()
+	return o.Kind == Running && end.Index > 0 && h[0].Cluster() == earlier[0].Cluster() && o.At.Index > end.Index &&
+		o.At.Revision >= end.Revision && o.At.Time.After(end.Time.Add(-ClockTolerance))
+}
+
+func (h History) first() *Chain {
+	return slices.MinFunc(h, func(a, b *Chain) int {
+		return cmp.Compare(a.origin().At.Index-1, b.origin().At.Index-1) // the unknown index 0 last
+	})
+}
+
+// Origin returns that of the oldest series. An entry raises the revision by at most one, so a revision above the index
+// shows a restore that the writer has not seen.
+func (h History) Origin() Origin {
+	o := h.first().origin()
+	for _, c := range h {
+		if o.Kind == Running {
+			o.Kind = c.origin().Kind
+		}
+	}
+	if o.Kind == Running && int64(o.At.Revision) > int64(o.At.Index) {
+		o.Kind = Restored
+	}
+	return o
+}
+
+// End returns the last moment that the history's headers name, restorable or not.
+func (h History) End() (end Moment) {
+	for _, c := range h {
+		moments := []Moment{}
+		if c.Head != nil {
+			moments = append(moments, c.Head.Segment.End)
+		}
+		for _, s := range c.Spans {
+			moments = append(moments, s.To)
+		}
+		for _, m := range moments {
+			if later(m, end) {
+				end = m
+			}
+		}
+	}
+	return end
+}
+
+func later(a, b Moment) bool {
+	return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
+}
+
+// Supersedes reports whether h is a restore that began after another history had ended.
+func (h History) Supersedes(other History) bool {
+	o, end := h.Origin(), other.End()
+	return o.Kind == Restored && end.Index > 0 && o.At.Time.After(end.Time)
+}
+
+// ErrNoBase says that nothing of a history can be restored.
+var ErrNoBase = errors.New("there is no usable base, so nothing can be restored")
+
+// Latest is the one rule for whether a backup is good: it returns the span that ends last, and an error unless the
+// history ends there too. The span is nil only with ErrNoBase.
+func (h History) Latest() (chain *Chain, last *Span, err error) {
+	for _, c := range h {
+		for i := range c.Spans {
+			if s := &c.Spans[i]; last == nil || !later(last.To, s.To) && (s.Fault == nil || later(s.To, last.To)) {
+				chain, last = c, s
+			}
+		}
+	}
+	if last == nil {
+		return nil, nil, ErrNoBase
+	}
+	if last.Fault != nil {
+		return chain, last, last.Fault
+	}
+	for _, c := range h {
+		if c.Head != nil && c.Head.Segment.Last > chain.Head.Segment.Last || c.Head == nil && c.Name > chain.Name {
+			return chain, last, errors.Join(append(c.ShownFaults(), fmt.Errorf("chain %s has no usable base", c.Name))...)
+		}
+	}
+	return chain, last, nil
+}
+
+// ShownFaults returns as many of the faults as one error should name.
+func (c *Chain) ShownFaults() []error {
+	return slices.Clone(c.Faults[:min(len(c.Faults), faultsShownMax)])
+}

@@ -1,0 +1,154 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"troupe/proto"
+)
+
+const (
+	// futureTolerance is how far a backup may be ahead of its reader's clock.
+	futureTolerance = time.Minute
+	// rareGapMin is the shortest gap between runs whose size is unlikely to match a jump by chance.
+	rareGapMin = 10 * time.Minute
+)
+
+// Timeline is the runs of one history that have times, oldest first, and which of them can be trusted.
+//
+// Clocks contradict each other where time runs backwards from one run to the next, where a writer has measured a step,
+// or where the last run ends in the reader's future. If a jump elsewhere undoes the contradiction, and the runs between
+// the two are the shorter part of the history, they had the wrong clock. Otherwise either side may be wrong, and no
+// run is trusted.
+type Timeline []TimedRun
+
+// TimedRun is a run in a Timeline.
+type TimedRun struct {
+	Run
+	Chain *Chain
+	// Doubt says why its times cannot be trusted, or is empty.
+	Doubt string
+}
+
+// jump is the time from the end of one run to the beginning of the next, or a step that was measured there.
+type jump struct {
+	size time.Duration
+	// impossible says that no downtime explains it.
+	impossible bool
+}
+
+// NewTimeline judges the runs of chains that hold one history. ReadRuns must have been called for each.
+func NewTimeline(chains []*Chain, now time.Time) Timeline {
+	var t Timeline
+	for _, c := range chains {
+		var step time.Duration
+		for _, r := range c.Runs {
+			if step += r.Step; r.From != (Moment{}) {
+				r.Step, step = step, 0
+				t = append(t, TimedRun{Run: r, Chain: c})
+			}
+		}
+	}
+	slices.SortStableFunc(t, func(a, b TimedRun) int { return cmp.Compare(a.From.Index, b.From.Index) })
+	jumps := t.jumps(now)
+	for i, j := range jumps {
+		if !j.impossible {
+			continue
+		}
+		from, to, why := 0, len(t), "the clock jumps by %v after %v, and it is unknown which side is right"
+		if other, found := undoing(jumps, i); found && 2*t[min(i, other)+1:max(i, other)+1].duration() <= t.duration() {
+			from, to, why = min(i, other)+1, max(i, other)+1, "the clock jumps by %v after %v, and another jump undoes that"
+		} else if i == len(t)-1 {
+			why = "by this machine's clock, the time jumps by %v after the backup's end, %v"
+		}
+		for k := from; k < to; k++ {
+			t[k].Doubt = cmp.Or(t[k].Doubt, fmt.Sprintf(why, j.size.Round(time.Second), t[i].To))
+		}
+	}
+	return t
+}
+
+func (t Timeline) duration() (d time.Duration) {
+	for _, r := range t {
+		d += r.To.Time.Sub(r.From.Time)
+	}
+	return d
+}
+
+// jumps returns the jump after each run.
+func (t Timeline) jumps(now time.Time) []jump {
+	jumps := make([]jump, len(t))
+	for i, r := range t {
+		if i == len(t)-1 {
+			size := now.Sub(r.To.Time)
+			jumps[i] = jump{size, size < -futureTolerance}
+			continue
+		}
+		switch next := t[i+1]; {
+		case next.From.Index < r.To.Index: // two chains overlap
+		case next.Step.Abs() > ClockTolerance:
+			jumps[i] = jump{next.Step, true}
+		default:
+			size := next.From.Time.Sub(r.To.Time)
+			jumps[i] = jump{size, size < -ClockTolerance}
+		}
+	}
+	return jumps
+}
+
+// undoing finds the only jump that cancels jump i to within a tenth. The time since the backup's end is no such jump,
+// because in the end it has every size.
+func undoing(jumps []jump, i int) (other int, found bool) {
+	count := 0
+	for k, j := range jumps {
+		telling := j.impossible || j.size >= rareGapMin && k < len(jumps)-1
+		if k != i && telling && (j.size+jumps[i].size).Abs() <= jumps[i].size.Abs()/10 {
+			other, count = k, count+1
+		}
+	}
+	return other, count == 1
+}
+
+// Doubts reports whether the time of an entry in a chain is known to be unreliable.
+func (t Timeline) Doubts(c *Chain, index proto.Index) bool {
+	if c.RunsIncomplete && (len(c.Runs) == 0 || index <= c.Runs[0].From.Index) {
+		return false // nothing is known
+	}
+	return !slices.ContainsFunc(t, func(r TimedRun) bool {
+		unended := c.Head != nil && r.Last == c.Head.Segment.Number
+		return r.Chain == c && r.Doubt == "" && r.From.Index < index && (index <= r.To.Index || unended)
+	})
+}
+
+// Covers reports whether a time lies in the run, by the run's own clock.
+func (r Run) Covers(at time.Time) bool { return !at.Before(r.From.Time) && !at.After(r.To.Time) }
+
+// Around returns the moments of a run's headers that are nearest to a time which it covers: the last that is not
+// later, and the first that is. They are the same at the run's end.
+func (a Archive) Around(ctx context.Context, r TimedRun, at time.Time) (before, after Moment, err error) {
+	if before, after = r.From, r.To; !after.Time.After(at) {
+		return after, after, nil
+	}
+	sort.Search(int(r.Last-r.First), func(i int) bool {
+		h, failure := a.SegmentHeader(ctx, r.Chain.Name, r.First+uint64(i))
+		switch {
+		case failure != nil: // a replay reports a damaged segment, if it needs that
+			if !Unusable(failure) {
+				err = failure
+			}
+			return true
+		case h.Segment.End.Index < r.From.Index || h.Segment.End.Time.Before(r.From.Time):
+			return false
+		case h.Segment.End.Time.After(at):
+			after = h.Segment.End
+			return true
+		}
+		before = h.Segment.End
+		return false
+	})
+	return before, after, err
+}

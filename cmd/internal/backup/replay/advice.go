@@ -1,0 +1,88 @@
+package replay
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+)
+
+func withLastMoment(err error, chain string, m archive.Moment) error {
+	return fmt.Errorf("%w\n  %s", err, lastMoment(chain, m))
+}
+
+func lastMoment(chain string, m archive.Moment) string {
+	return fmt.Sprintf("the last moment that can be restored is %v: %s", m, flagsFor(chain, m.Revision))
+}
+
+func flagsFor(chain string, revision proto.Revision) string {
+	return fmt.Sprintf("--chain %s --to-revision %d", chain, revision)
+}
+
+// uncovered names what can be restored on either side of a target, in each series.
+func uncovered(chains []*archive.Chain, t Target) error {
+	var sides strings.Builder
+	for _, series := range archive.Histories(chains) {
+		spans := spansOf(series)
+		for _, s := range slices.Backward(spans) {
+			if t.compare(s.To) > 0 {
+				fmt.Fprintf(&sides, "\n  the last moment before it is %v: %s", s.To, flagsFor(s.chain.Name, s.To.Revision))
+				break
+			}
+		}
+		spans = byStart(spans)
+		if i := slices.IndexFunc(spans, func(s span) bool { return t.compare(s.From) < 0 }); i >= 0 {
+			s := spans[i]
+			fmt.Fprintf(&sides, "\n  the first moment after it is %v: %s", s.From, flagsFor(s.chain.Name, s.From.Revision))
+		}
+	}
+	var faults []error
+	for _, c := range chains {
+		faults = append(faults, c.ShownFaults()...)
+	}
+	if sides.Len() == 0 {
+		sides.WriteString(": there is no usable base, so nothing can be restored")
+	}
+	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
+}
+
+func ambiguous(what string, all []archive.History) error {
+	return fmt.Errorf("%s could be in %d different histories; choose one, here with the newest first:%s", what,
+		len(all), Describe(all))
+}
+
+var originTexts = map[archive.OriginKind]string{
+	archive.Empty:    "a cluster that was started empty",
+	archive.Restored: "a cluster that was restored from a backup",
+	archive.Running:  "a cluster whose start was not archived",
+}
+
+// Describe lists histories, each on lines of its own: where it came from, and its chains, the newest first.
+func Describe(all []archive.History) string {
+	var list strings.Builder
+	for _, h := range all {
+		origin := h.Origin()
+		fmt.Fprintf(&list, "\n  %s", originTexts[origin.Kind])
+		if origin.At.Index > 0 {
+			fmt.Fprintf(&list, ", archived from %v", origin.At)
+		}
+		for _, c := range slices.SortedStableFunc(slices.Values(h), func(a, b *archive.Chain) int {
+			return cmp.Compare(archive.History{b}.End().Index, archive.History{a}.End().Index)
+		}) {
+			fmt.Fprintf(&list, "\n    --chain %s  (series %s): ", c.Name, cmp.Or(c.Series, "unknown"))
+			if n := len(c.Spans); n > 0 {
+				fmt.Fprintf(&list, "%v to %v", c.Spans[0].From, c.Spans[n-1].To)
+			} else {
+				list.WriteString("no usable base")
+			}
+			if len(c.Faults) > 0 {
+				fmt.Fprintf(&list, "; %v", c.Faults[0])
+			}
+		}
+	}
+	return list.String()
+}

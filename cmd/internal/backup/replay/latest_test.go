@@ -1,0 +1,85 @@
+package replay_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/replay/archivetest"
+)
+
+func TestLatest_AmongSeveralSeries(t *testing.T) {
+	t.Parallel()
+	// series begins at a minute and after some puts, and then has two more puts in as many minutes as it lasts.
+	type series struct {
+		kind                 archive.OriginKind
+		begins, after, lasts int
+		twin                 string
+	}
+	const empty, restored, running = archive.Empty, archive.Restored, archive.Running
+	first := series{kind: empty, lasts: 10}
+	for name, c := range map[string]struct {
+		all []series
+		// want is the chosen chain, or the chains in the order of the refusal.
+		want string
+	}{
+		"restored": {
+			[]series{first, {kind: restored, begins: 20}}, "c1-0002"},
+		"restored twice": {
+			[]series{first, {kind: restored, begins: 20}, {kind: restored, begins: 30}}, "c1-0003"},
+		"restored after empty start": {
+			[]series{first, {kind: empty, begins: 20}, {kind: restored, begins: 30}}, "c1-0003"},
+		"learner replaced": {
+			[]series{first, {kind: running, begins: 20, after: 5}}, "c1-0002"},
+		"twins": {
+			[]series{{kind: empty, after: 3, lasts: 11}, {kind: empty, lasts: 10, twin: "series1"}}, "c1-0001"},
+		"twins of a restore": {
+			[]series{first, {kind: restored, begins: 20}, {kind: running, begins: 20, after: 1, twin: "series2"}}, "c1-0003"},
+		"started empty": {
+			[]series{first, {kind: empty, begins: 20, after: 5}}, "c1-0002 c1-0001"},
+		"a learner of an empty one": {
+			[]series{first, {kind: empty, begins: 20}, {kind: running, begins: 30, after: 5}}, "c1-0003 c1-0002 c1-0001"},
+		"rolled back": {
+			[]series{first, {kind: running, begins: 20}}, "c1-0002 c1-0001"},
+		"a drill beside the cluster": {
+			[]series{first, {kind: restored, begins: 5, lasts: 1}}, "c1-0001 c1-0002"},
+		"a drill that outlives it": {
+			[]series{first, {kind: restored, begins: 5, lasts: 20}}, "c1-0002 c1-0001"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := &storetest.Memory{}
+			for i, s := range c.all {
+				h := archivetest.New(t, store, i+1)
+				h.Now = h.Now.Add(time.Duration(s.begins) * time.Minute)
+				puts(h, s.after)
+				h.Origin = &archive.Origin{Kind: s.kind, At: h.Moment(), Twins: strings.Fields(s.twin)}
+				h.Base()
+				h.Now = h.Now.Add(time.Duration(s.lasts) * time.Minute)
+				puts(h, 2)
+				h.Segment()
+			}
+			a := archive.Archive{Store: store}
+			r, err := restore(t, a, replay.Target{})
+			got := []string{r.Chain}
+			if err != nil {
+				wantError(t, err, "different histories", "started empty")
+				got = nil
+				for _, rest := range strings.Split(err.Error(), "--chain ")[1:] {
+					got = append(got, strings.Fields(rest)[0])
+				}
+			} else if strings.HasPrefix(name, "restored") {
+				wantError(t, errors.Join(r.warnings...), "before that cluster was restored", "--chain c1-0001")
+			}
+			if strings.Join(got, " ") != c.want {
+				t.Errorf("got %v, want %s: %v", got, c.want, err)
+			}
+			if _, logErr := changedRevisions(t, a); (logErr == nil) != (err == nil) {
+				t.Errorf("restore gives %v, but the log %v", err, logErr)
+			}
+		})
+	}
+}

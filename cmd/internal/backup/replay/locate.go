@@ -1,0 +1,132 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// QuickScanMax is how many headers of segments that name no run are read where no result depends on them.
+const QuickScanMax = 2000
+
+// UnsureError says that a backup cannot vouch for the state at a time.
+type UnsureError struct {
+	Time time.Time
+	// Low and High are the first and the last moment that the time could mean.
+	Low, High archive.Moment
+	// Why is the reason, and Readings say what each doubtful clock makes of the time.
+	Why      string
+	Readings []string
+}
+
+func (e *UnsureError) Error() string {
+	lines := append([]string{e.summary()}, e.Readings...)
+	return strings.Join(append(lines, fmt.Sprintf("to see the changes, run `troupectl backup log \"\" --from-revision %d "+
+		"--to-revision %d`, and then pass --to-revision", e.Low.Revision, e.High.Revision)), "\n  ")
+}
+
+func (e *UnsureError) summary() string {
+	return fmt.Sprintf("%v could mean any revision from %d to %d: %s", Target{Time: e.Time}, e.Low.Revision,
+		e.High.Revision, e.Why)
+}
+
+// location is where a target lies in one history.
+type location struct {
+	target Target
+	doubt  *UnsureError
+	// inGap says that the doubt is about entries that no chain has.
+	inGap bool
+}
+
+// Timeline reads and judges the runs of a history. scanMax is as in archive.ReadRuns.
+func (r Replayer) Timeline(ctx context.Context, h archive.History, scanMax int) (archive.Timeline, error) {
+	for _, c := range h {
+		if c.Runs == nil || c.RunsIncomplete {
+			if err := r.Archive.ReadRuns(ctx, c, scanMax); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if r.Now == nil {
+		return archive.NewTimeline(h, time.Now()), nil
+	}
+	return archive.NewTimeline(h, r.Now()), nil
+}
+
+// locate bounds a target's time by two moments. Other targets need no clock.
+func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (location, error) {
+	if t.Time.IsZero() {
+		return location{target: t}, nil
+	}
+	runs, err := r.Timeline(ctx, h, math.MaxInt)
+	if err != nil {
+		return location{}, err
+	}
+	at := t.Time.Truncate(time.Millisecond)
+	before, after := -1, len(runs) // the trusted runs on both sides of the time
+	for i, run := range slices.Backward(runs) {
+		switch {
+		case run.Doubt != "":
+			continue
+		case run.Covers(at):
+			low, high, err := r.Archive.Around(ctx, run, at)
+			return location{target: t.between(low, high)}, err
+		case run.From.Time.After(at):
+			after = i
+			continue
+		}
+		before = i
+		break
+	}
+	doubtful := runs[before+1 : after]
+	switch end := (archive.Moment{Index: math.MaxUint64}); {
+	case len(doubtful) == 0 && before < 0:
+		return location{target: t.between(archive.Moment{}, archive.Moment{})}, nil
+	case len(doubtful) == 0 && after == len(runs):
+		return location{target: t.between(end, end)}, nil
+	}
+	e := &UnsureError{Time: t.Time, Low: runs[0].From, High: h.End()}
+	if before >= 0 {
+		e.Low = runs[before].To
+	}
+	if after < len(runs) {
+		e.High = runs[after].From
+	}
+	if before >= 0 && after < len(runs) && e.Low.Revision == e.High.Revision {
+		return location{target: t.between(e.Low, e.Low)}, nil
+	}
+	if len(doubtful) == 0 {
+		e.Why = fmt.Sprintf("no member was timing the entries between %v and %v", e.Low, e.High)
+		return location{target: t, doubt: e, inGap: !reaches(h, e.Low, e.High)}, nil
+	}
+	e.Why = doubtful[0].Doubt
+	e.Readings, err = r.readings(ctx, doubtful, at)
+	return location{target: t, doubt: e}, err
+}
+
+// reaches reports whether one span has both moments.
+func reaches(h archive.History, from, to archive.Moment) bool {
+	return slices.ContainsFunc(spansOf(h), func(s span) bool {
+		return s.covers(Target{Index: from.Index}) && s.covers(Target{Index: to.Index})
+	})
+}
+
+func (r Replayer) readings(ctx context.Context, runs archive.Timeline, at time.Time) (readings []string, err error) {
+	for _, run := range runs {
+		if !run.Covers(at) || len(readings) == faultsShownMax {
+			continue
+		}
+		low, _, err := r.Archive.Around(ctx, run, at)
+		if err != nil {
+			return nil, err
+		}
+		readings = append(readings, fmt.Sprintf("if the clock of segments %d to %d was right, the last moment known to be "+
+			"before it is %v: %s", run.First, run.Last, low, flagsFor(run.Chain.Name, low.Revision)))
+	}
+	return readings, nil
+}

@@ -1,0 +1,174 @@
+package replay_test
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/proto"
+)
+
+// timed is a history that knows the true time of each revision.
+type timed struct {
+	*archivetest.History
+	archive archive.Archive
+	wrongBy time.Duration
+	truth   []archive.Moment
+}
+
+// inBothFormats runs a test on segments that name their runs, and on those of version 0.2.
+func inBothFormats(t *testing.T, test func(*testing.T, *timed)) {
+	for _, named := range []bool{true, false} {
+		t.Run(fmt.Sprint("named=", named), func(t *testing.T) {
+			t.Parallel()
+			store := &storetest.Memory{}
+			h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
+			if named {
+				h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+			}
+			h.Base()
+			test(t, h)
+		})
+	}
+}
+
+func (h *timed) work(n int) {
+	for range n {
+		m := h.Apply(archivetest.Put("k", "v", 0))
+		m.Time = m.Time.Add(-h.wrongBy)
+		h.truth = append(h.truth, m)
+		if m.Revision%2 == 0 {
+			h.Segment()
+		}
+	}
+}
+
+func (h *timed) restartWithClock(wrongBy time.Duration) {
+	h.Restart(wrongBy - h.wrongBy)
+	h.wrongBy = wrongBy
+}
+
+// unsure restores the true time of each revision. It returns those that were refused, and fails on a wrong result.
+func (h *timed) unsure(t *testing.T) (refused []proto.Revision) {
+	h.Segment()
+	for _, m := range h.truth {
+		r, err := restore(t, h.archive, replay.Target{Time: m.Time})
+		if doubt, ok := errors.AsType[*replay.UnsureError](err); ok {
+			if refused = append(refused, m.Revision); m.Revision < doubt.Low.Revision || m.Revision > doubt.High.Revision {
+				t.Errorf("%v is not within: %v", m, err)
+			}
+		} else if err != nil || r.Moment.Revision != m.Revision {
+			t.Errorf("%v: got %v, %v", m, r.Moment, err)
+		}
+	}
+	return refused
+}
+
+func (h *timed) changes(t *testing.T, from, to replay.Target) (all, doubtful []proto.Revision) {
+	chains, err := h.archive.Chains(t.Context())
+	must(t, err)
+	must(t, replay.Replayer{Archive: h.archive}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
+		func(c replay.Change) error {
+			if all = append(all, c.Revision); c.TimeDoubtful {
+				doubtful = append(doubtful, c.Revision)
+			}
+			return nil
+		}))
+	return all, doubtful
+}
+
+func wantRevisions(t *testing.T, got []proto.Revision, want ...proto.Revision) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("got the revisions %v, want %v", got, want)
+	}
+}
+
+func TestTimes_OneStartWithAWrongClock(t *testing.T) {
+	for _, wrongBy := range []time.Duration{-48 * time.Hour, time.Hour} {
+		t.Run(wrongBy.String(), func(t *testing.T) {
+			inBothFormats(t, func(t *testing.T, h *timed) {
+				h.work(4) // revisions 2 to 5
+				h.restartWithClock(wrongBy)
+				h.work(2)
+				h.Base()
+				h.restartWithClock(0)
+				h.work(4)
+				wantRevisions(t, h.unsure(t), 6, 7)
+				_, doubtful := h.changes(t, replay.Target{}, replay.Target{})
+				wantRevisions(t, doubtful, 6, 7)
+				all, _ := h.changes(t, replay.Target{Time: h.truth[2].Time}, replay.Target{Time: h.truth[4].Time})
+				wantRevisions(t, all, 4, 5, 6, 7)
+			})
+		})
+	}
+}
+
+func TestTimes_AJumpThatNothingUndoes(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.work(2)
+		h.restartWithClock(-time.Hour)
+		h.work(2)
+		wantRevisions(t, h.unsure(t), 2, 3, 4, 5)
+		_, err := restore(t, h.archive, replay.Target{Time: h.truth[0].Time})
+		wantError(t, err, "any revision from 1 to 5", "unknown which side", "--chain c1-0001 --to-revision 2")
+	})
+}
+
+func TestTimes_TheWrongClockAtBothEndsIsNotTrusted(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.wrongBy = time.Hour
+		h.restartWithClock(0)
+		h.work(6)
+		h.restartWithClock(time.Hour)
+		h.work(1)
+		wantRevisions(t, h.unsure(t), 2, 3, 4, 5, 6, 7, 8)
+	})
+}
+
+func TestTimes_AClockInTheReadersFuture(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.work(6)
+		h.restartWithClock(200 * 365 * 24 * time.Hour)
+		h.work(2)
+		wantRevisions(t, h.unsure(t), 8, 9)
+	})
+}
+
+func TestTimes_AStepThatTheWriterMeasured(t *testing.T) {
+	store := &storetest.Memory{}
+	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
+	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h.Base()
+	h.work(2)
+	h.restartWithClock(time.Minute)
+	h.Run.StepMillis = time.Minute.Milliseconds()
+	h.work(2)
+	wantRevisions(t, h.unsure(t), 2, 3, 4, 5)
+}
+
+func TestTimes_Downtime(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.work(2)
+		quiet := h.Now.Add(time.Minute)
+		h.Restart(time.Hour)
+		h.work(2)
+		crashed := h.Now.Add(time.Minute)
+		h.Restart(time.Hour, archivetest.Put("k", "acknowledged before the crash", 0))
+		h.work(2)
+		wantRevisions(t, h.unsure(t))
+		r, err := restore(t, h.archive, replay.Target{Time: quiet})
+		if must(t, err); r.Moment.Revision != 3 || r.Open {
+			t.Errorf("while nothing changed: %+v", r.Result)
+		}
+		_, err = restore(t, h.archive, replay.Target{Time: crashed})
+		wantError(t, err, "any revision from 5 to 6", "no member was timing")
+	})
+}
