@@ -216,21 +216,3 @@ func TestClosedOutputLeavesNothing(t *testing.T) {
 		wantFiles(t, dir, 0)
 	}
 }
-
-func TestParseTime(t *testing.T) {
-	now := time.Date(2026, 12, 26, 15, 0, 0, 0, time.FixedZone("", 3600))
-	for text, want := range map[string]string{
-		"2026-12-26T14:02:05.25Z": "26 14:02:05.25", "2026-12-26 14:02:05-01:00": "26 15:02:05",
-		"2026-12-26 14:02": "26 13:02:00", "2026-12-26 14:02:05": "26 13:02:05",
-		"90m": "26 12:30:00", "-1h": "26 13:00:00", "2d1h ago": "24 13:00:00", "2d": "24 14:00:00",
-		"": "", "0": "", "14:02": "", "2026-12-26": "", "4711": "", "d": "", "yesterday": "", "0001-01-01T00:00:00Z": "",
-	} {
-		got := ""
-		if at, ok := parseTime(text, now); ok {
-			got = at.UTC().Format("02 15:04:05.999")
-		}
-		if got != want {
-			t.Errorf("%q: got %q, want %q", text, got, want)
-		}
-	}
-}

@@ -3,7 +3,6 @@ package archivecmd
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,8 +13,6 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto"
 )
-
-const timeForms = `RFC 3339, "2026-12-26 14:02[:05]" in local time, or a duration ago such as 90m or 2d`
 
 // bound holds the flags that name a moment: --to-* or --from-*.
 type bound struct {
@@ -58,9 +55,8 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 	case !strings.HasSuffix(given[0], "-time"):
 		return t, fmt.Errorf("%s must be positive", given[0])
 	}
-	var ok bool
-	if t.Time, ok = parseTime(b.time, time.Now()); !ok {
-		return t, fmt.Errorf("%s=%q is not a time; use %s", given[0], b.time, timeForms)
+	if t.Time, err = parseTime(b.time, time.Now()); err != nil {
+		return t, fmt.Errorf("%s=%q %w", given[0], b.time, err)
 	}
 	understood := localTime(t.Time)
 	if utc := t.String(); utc != understood {
@@ -68,26 +64,6 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 	}
 	fmt.Fprintln(notes, given[0], "is", understood)
 	return t, nil
-}
-
-// parseTime reads a time without a zone in that of now.
-func parseTime(text string, now time.Time) (time.Time, bool) {
-	text = strings.TrimSpace(text)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil {
-			return t, !t.IsZero()
-		}
-	}
-	text = strings.TrimPrefix(strings.TrimSuffix(text, " ago"), "-")
-	if days, rest, found := strings.Cut(text, "d"); found {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
-			return time.Time{}, false
-		}
-		text = fmt.Sprint(24*n, "h", rest)
-	}
-	ago, err := time.ParseDuration(text)
-	return now.Add(-ago), err == nil && ago > 0
 }
 
 func localTime(t time.Time) string { return t.Local().Format(archive.TimeLayout) }

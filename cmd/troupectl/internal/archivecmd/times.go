@@ -1,0 +1,149 @@
+package archivecmd
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const timeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
+	`"10 minutes ago", 90m or 2d`
+
+var errNotATime = errors.New("is not a time; use " + timeForms)
+
+var (
+	// dayAndClock matches a day, a time of day and a zone in lower case, each of which may be missing. A name after an
+	// offset, as in "+0100 CET", adds nothing.
+	dayAndClock = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|today|yesterday)?[ t]?` +
+		`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?)? ?(?:(z|utc|gmt)|([+-]\d\d(?::?\d\d)?)(?: [a-z]{3,5})?)?$`)
+	// amountAndUnit matches the first part of a duration.
+	amountAndUnit = regexp.MustCompile(`^(\d+\.?\d*|\.\d+|an? ) ?([a-zµμ]+),? ?(?:and )?`)
+)
+
+const day = 24 * time.Hour
+
+var durationUnits = map[string]time.Duration{
+	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "ms": time.Millisecond,
+	"s": time.Second, "sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
+	"m": time.Minute, "min": time.Minute, "mins": time.Minute, "minute": time.Minute, "minutes": time.Minute,
+	"h": time.Hour, "hr": time.Hour, "hrs": time.Hour, "hour": time.Hour, "hours": time.Hour,
+	"d": day, "day": day, "days": day, "w": 7 * day, "week": 7 * day, "weeks": 7 * day,
+}
+
+// agoMax keeps a sum of durations from overflowing.
+const agoMax = 100 * 365 * day
+
+// parseTime reads a time without a zone in that of now. Its errors continue a sentence that begins with the text.
+func parseTime(text string, now time.Time) (time.Time, error) {
+	text = strings.Join(strings.Fields(text), " ")
+	if ago, ok := parseAgo(text); ok {
+		return now.Add(-ago), nil
+	}
+	match := dayAndClock.FindStringSubmatch(strings.ToLower(text))
+	if match == nil {
+		return time.Time{}, errNotATime
+	}
+	date, clock, zone := match[1], match[2], match[3]+match[4]
+	// Without a time of day, "yesterday" could be its start, its end or 24 hours ago, and "-14:02" no offset.
+	if clock == "" && (date == "" || date == "today" || date == "yesterday" || strings.Contains(text, date+"-")) {
+		return time.Time{}, errNotATime
+	}
+	location, ok := parseZone(zone, now.Location())
+	if !ok {
+		return time.Time{}, errNotATime
+	}
+	wall, ok := parseWall(date, clock, now.In(location))
+	if !ok {
+		return time.Time{}, errNotATime
+	}
+	t, err := inZone(wall, location)
+	switch {
+	case err != nil:
+		return time.Time{}, err
+	case t.IsZero(): // it would mean the latest moment
+		return time.Time{}, errNotATime
+	case date == "" && t.After(now):
+		return time.Time{}, fmt.Errorf("is still to come today, since it is now %s; add a date, or write %q",
+			now.In(location).Format("15:04:05 -07:00"), "yesterday "+text)
+	}
+	return t, nil
+}
+
+// parseAgo reads a positive duration such as "1h30m", "-2d" or "1 hour 30 minutes ago".
+func parseAgo(text string) (ago time.Duration, ok bool) {
+	if strings.Contains(text+" ", "M ") { // elsewhere 1M is a month
+		return 0, false
+	}
+	text = strings.TrimPrefix(strings.TrimSuffix(strings.ToLower(text), " ago"), "-")
+	for text = strings.TrimPrefix(text, "+"); text != ""; {
+		match := amountAndUnit.FindStringSubmatch(text)
+		if match == nil {
+			return 0, false
+		}
+		amount, err := strconv.ParseFloat(match[1], 64)
+		if strings.HasPrefix(match[1], "a") {
+			amount, err = 1, nil
+		}
+		part := amount * float64(durationUnits[match[2]])
+		if err != nil || durationUnits[match[2]] == 0 || part > float64(agoMax-ago) {
+			return 0, false
+		}
+		ago, text = ago+time.Duration(part), text[len(match[0]):]
+	}
+	return ago, ago > 0
+}
+
+func parseZone(zone string, local *time.Location) (*time.Location, bool) {
+	switch zone {
+	case "":
+		return local, true
+	case "z", "utc", "gmt":
+		return time.UTC, true
+	}
+	t, err := time.Parse("-0700", (strings.Replace(zone, ":", "", 1) + "00")[:len("-0700")])
+	_, offset := t.Zone()
+	return time.FixedZone("", offset), err == nil
+}
+
+// parseWall returns what a calendar and a clock show, as a time in UTC.
+func parseWall(date, clock string, now time.Time) (time.Time, bool) {
+	today := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, time.UTC)
+	switch date {
+	case "", "today":
+		date = today.Format(time.DateOnly)
+	case "yesterday":
+		date = today.Add(-day).Format(time.DateOnly)
+	}
+	for _, layout := range []string{"", "15:04", "15:04:05", "3:04pm", "3:04:05pm"} {
+		if wall, err := time.Parse(time.DateOnly+"T"+layout, date+"T"+strings.ReplaceAll(clock, " ", "")); err == nil {
+			return wall, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// inZone returns the moment at which a zone's clocks show wall. time.Date would guess if there are two, or none.
+func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
+	reading := func(near time.Time) (t time.Time, occurs bool) {
+		_, offset := near.In(zone).Zone()
+		t = wall.Add(-time.Duration(offset) * time.Second).In(time.FixedZone("", offset))
+		_, actual := t.In(zone).Zone()
+		return t, actual == offset
+	}
+	before, beforeOccurs := reading(wall.Add(-day))
+	after, afterOccurs := reading(wall.Add(day))
+	problem := "does not occur in local time, because the clocks went forward"
+	switch {
+	case before.Equal(after), beforeOccurs && !afterOccurs:
+		return before, nil
+	case afterOccurs && !beforeOccurs:
+		return after, nil
+	case beforeOccurs:
+		problem = "occurs twice in local time, because the clocks went back"
+	}
+	return time.Time{}, fmt.Errorf("%s; use one of:\n  %s (the offset before the change)\n  %s (the offset after it)",
+		problem, before.Format(time.RFC3339Nano), after.Format(time.RFC3339Nano))
+}
