@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -32,12 +33,18 @@ func exportCommand(e *cli.Env) *cobra.Command {
 	var src source
 	var to bound
 	var temp scratch
+	var keys selection
 	cmd := &cobra.Command{
-		Use: "export PREFIX", Short: "Print keys as of a moment", Args: cli.Args(1, 1),
-		Long: "Prints the keys with a prefix as they were at a moment, by default the latest; \"\" selects all keys.\n" +
+		Use: "export PREFIX...", Short: "Print keys as of a moment", Args: cli.Args(1, math.MaxInt),
+		Long: "Prints the keys with the prefixes as of a moment, by default the latest; \"\" selects all keys.\n" +
 			"With -w json each line has a key, its value and its lease, and `troupectl backup import` reads it.",
-		Example: "  troupectl backup export /config/ --url /backups --to-revision 4711 -w json >config.jsonl",
+		Example: "  troupectl backup export /config/ /flags/ --url /backups --to-revision 4711 -w json >config.jsonl\n" +
+			"  troupectl backup export /pods/web-1 --exact --url /backups --to-time '10 minutes ago'\n" +
+			"  troupectl backup export /registry/ --kubernetes-namespace shop --url /backups --to-revision 293 -w json",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := keys.parse(cmd, args); err != nil {
+				return err
+			}
 			target, err := to.target(cmd, e.Err)
 			if err != nil {
 				return err
@@ -51,17 +58,18 @@ func exportCommand(e *cli.Env) *cobra.Command {
 				return err
 			}
 			return temp.use(cmd.Context(), func(database string) error {
-				return s.export(cmd.Context(), e, plan, database, args[0])
+				return s.export(cmd.Context(), e, plan, database, keys)
 			})
 		},
 	}
 	src.addFlags(cmd)
+	keys.addFlags(cmd)
 	to.addTargetFlags(cmd)
 	temp.addFlag(cmd)
 	return cmd
 }
 
-func (s *session) export(ctx context.Context, e *cli.Env, plan replay.Plan, database, prefix string) error {
+func (s *session) export(ctx context.Context, e *cli.Env, plan replay.Plan, database string, keys selection) error {
 	var pending []exported
 	flush := func() error {
 		defer func() { pending = pending[:0] }()
@@ -72,8 +80,7 @@ func (s *session) export(ctx context.Context, e *cli.Env, plan replay.Plan, data
 	count := 0
 	result, err := s.Restore(ctx, plan, database, func(store *replay.Store) error {
 		s.bar.Clear()
-		key, end := prefixRange(prefix)
-		return store.Keys(ctx, key, end, func(kv *mvccpb.KeyValue) error {
+		return keys.each(ctx, store, func(kv *mvccpb.KeyValue) error {
 			lease, _ := store.State().Lease(proto.LeaseID(kv.Lease))
 			pending = append(pending, exported{kv.Key, append([]byte{}, kv.Value...), kv.CreateRevision, kv.ModRevision,
 				kv.Version, kv.Lease, lease.TTL})
