@@ -19,6 +19,9 @@ import (
 // growingFor is how long after its last moment a chain counts as growing. An idle cluster extends it every minute.
 const growingFor = 2 * time.Minute
 
+// bumpStep is the unit of the advised --bump-revision. It exceeds a week of 1,600 writes a second.
+const bumpStep = 1_000_000_000
+
 type restoreFlags struct {
 	source
 	to           bound
@@ -34,8 +37,10 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 		Long: "Replays the backup up to a moment, by default the latest, into the data directory of one member of a new\n" +
 			"cluster. Run it for every member with the same moment, --initial-cluster, --initial-cluster-token and\n" +
 			"--bump-revision. Or write a --snapshot-file once, and restore that with `troupectl snapshot restore`.",
-		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --data-dir new.etcd\n" +
-			"  troupectl backup restore --url /backups --to-revision 4711 --snapshot-file before.db",
+		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --data-dir new.etcd \\\n" +
+			"    --bump-revision 1000000000 --mark-compacted\n" +
+			"  troupectl backup restore --url /backups --to-revision 4711 --snapshot-file before.db\n" +
+			"  troupectl snapshot restore before.db --data-dir new.etcd --bump-revision 1000000000 --mark-compacted",
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, e) },
 	}
 	o.addFlags(cmd)
@@ -77,7 +82,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		return err
 	}
 	if o.snapshotFile != "" {
-		return s.restoreFile(ctx, e, plan, o.snapshotFile)
+		return s.restoreFile(ctx, e, plan, target, o.snapshotFile)
 	}
 	var result replay.Result
 	several := false
@@ -93,6 +98,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	if s.bar.Clear(); err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
+	s.warnOfGoingBack(target, r.Revision, result, "restore again with")
 	if several {
 		s.warnOfDifferences(result, o.to.time)
 	}
@@ -113,7 +119,23 @@ func (s *session) warnOfDifferences(r replay.Result, timeText string) {
 	}
 }
 
-func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, path string) error {
+// warnOfGoingBack warns if the restored cluster would start at a revision below one that clients may have seen.
+func (s *session) warnOfGoingBack(target replay.Target, start int64, r replay.Result, remedy string) {
+	var seen int64
+	for _, c := range s.chains {
+		if c.Head != nil {
+			seen = max(seen, int64(c.Head.Segment.End.Revision))
+		}
+	}
+	if target.Latest() || start >= seen {
+		return
+	}
+	bump := ((seen-int64(r.Moment.Revision))/bumpStep + 1) * bumpStep
+	s.Warn(fmt.Errorf("the revision goes back from %d to %d, so clients that watch or cache, such as Kubernetes, would "+
+		"keep stale data\n  %s --bump-revision %d --mark-compacted", seen, start, remedy, bump))
+}
+
+func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, t replay.Target, path string) error {
 	var result replay.Result
 	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
 		result, err = s.Restore(ctx, plan, database, nil)
@@ -122,6 +144,7 @@ func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan,
 	if s.bar.Clear(); err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
+	s.warnOfGoingBack(t, info.Revision, result, "restore this file with")
 	return cli.Print(e, struct {
 		replay.Result
 		Path     string            `json:"path"`
