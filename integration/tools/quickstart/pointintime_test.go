@@ -2,7 +2,6 @@ package quickstart
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"testing"
 
@@ -18,14 +17,13 @@ func TestPointInTimeGuide(t *testing.T) {
 		`The backup is valid`,
 		`5 +PUT +- +/orders/1\n`,
 		`4 +DELETE +- +/app/colour\n\S+ +4 +DELETE +- +/app/size\n$`,
-		`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`,
+		`create +/app/size\nDry run: .* 2;.*\ncreate +/app/colour\ncreate +/app/size\n` +
+			`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`,
 		`start at revision 1000000003\n/app/colour\nblue\n/app/size\nlarge\n$`,
 		`Restored revision \d+ .* into latest.db\n$`,
 		`(?s)/n1.etcd\n.*/n2.etcd\n.*/n3.etcd\n.*start at revision 100000000\d\n$`,
 	}
-	guide, err := os.ReadFile("../../../docs/point-in-time-restore.md")
-	must(t, err)
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(guide), -1)
+	blocks := guideBlocks(t, "point-in-time-restore.md", "Undo a deleted Kubernetes namespace") // see `just kubernetes`
 	if len(blocks) != len(outcomes) {
 		t.Fatalf("the guide has %d code blocks, but there are outcomes for %d", len(blocks), len(outcomes))
 	}
@@ -39,7 +37,7 @@ export ETCD_LISTEN_PEER_URLS=http://127.0.0.1:%[3]d TROUPE_BACKUP_FLUSH_INTERVAL
 sleep() { command sleep 0.1; }`, troupe, base, base+1))
 	// The lost cluster is restored while the backup has only one series.
 	for _, i := range []int{0, 1, 2, 3, 5, 6, 4} {
-		sh.enter(t, blocks[i][1], outcomes[i])
+		sh.enter(t, blocks[i], outcomes[i])
 	}
 
 	// The keys are /app/size, and two of the form /l\xff? whose lease has ended.
@@ -58,6 +56,6 @@ troupectl get /app/size`, `Keys written: 2\n.*left alone: 1 .*\n/app/size\nlarge
 	}
 	sh.enter(t, "troupectl backup import --overwrite <keys; troupectl get /app/size", `Keys written: 3\n/app/size\n\n$`)
 	sh.enter(t, "! troupectl backup import </dev/null", "the input is empty")
-	sh.enter(t, "! troupectl get /app/ --prefix -w json | troupectl backup import", "record 1 is not from")
+	sh.enter(t, "! troupectl get /app/ --prefix | troupectl backup import", "record 1 is not from")
 	sh.enter(t, "kill $MEMBER; wait $MEMBER || true") // it must not write while its directory is removed
 }

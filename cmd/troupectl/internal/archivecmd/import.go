@@ -1,14 +1,14 @@
 package archivecmd
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -22,12 +22,13 @@ import (
 const importsAtOnce = 16
 
 type importer struct {
-	env       *cli.Env
-	client    *clientv3.Client
-	overwrite bool
+	env               *cli.Env
+	client            *clientv3.Client
+	overwrite, dryRun bool
+	leaseTTL          time.Duration
+	input             importInput
 
-	written, kept atomic.Int64
-	mu            sync.Mutex
+	mu sync.Mutex
 	// successors are the new leases of those that have ended.
 	successors map[int64]clientv3.LeaseID
 }
@@ -36,10 +37,16 @@ func importCommand(e *cli.Env) *cobra.Command {
 	im := importer{env: e, successors: map[int64]clientv3.LeaseID{}}
 	cmd := &cobra.Command{
 		Use: "import [FILE]", Short: "Write exported keys to a running cluster", Args: cli.Args(0, 1),
-		Long: "Reads the output of `troupectl backup export -w json` from FILE or standard input, and creates the keys\n" +
-			"that do not exist. A key whose lease has ended gets a new lease with the same TTL.\n" +
+		Long: "Reads the output of `troupectl backup export -w json`, or of `get -w json` from troupectl or etcdctl, from\n" +
+			"FILE or standard input. It checks all of it, creates the keys that do not exist, and names each key.\n" +
+			"A key whose lease has ended gets a new lease with the same TTL.\n" +
 			"Each key is a write of its own; after a failure, run it again.",
+		Example: "  troupectl backup import config.jsonl --dry-run\n" +
+			"  troupectl get /config/ --prefix --rev 4711 -w json | troupectl backup import --overwrite",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if cmd.Flags().Changed("lease-ttl") && im.leaseTTL < time.Second {
+				return errors.New("--lease-ttl must be at least 1s")
+			}
 			in := e.In
 			if len(args) == 1 && args[0] != "-" {
 				f, err := os.Open(args[0])
@@ -53,90 +60,144 @@ func importCommand(e *cli.Env) *cobra.Command {
 				return err
 			}
 			defer im.client.Close()
-			_, err = cli.Interruptible(cmd.Context(), func() (string, error) { return "", im.run(cmd.Context(), in) })
-			written, kept := im.written.Load(), im.kept.Load()
-			if err != nil {
-				return fmt.Errorf("the import stopped (keys written: %d): %w", written, err)
-			}
-			return cli.Print(e, map[string]int64{"written": written, "kept": kept}, func(w io.Writer) {
-				fmt.Fprintln(w, "Keys written:", written)
-				if kept > 0 {
-					fmt.Fprintf(w, "Keys that exist and were left alone: %d (--overwrite replaces them)\n", kept)
-				}
-			})
+			return im.run(cmd.Context(), in)
 		},
 	}
-	cmd.Flags().BoolVar(&im.overwrite, "overwrite", false, "Also replace the keys that exist")
+	f := cmd.Flags()
+	f.BoolVar(&im.overwrite, "overwrite", false, "Also replace the keys that exist")
+	f.BoolVar(&im.dryRun, "dry-run", false, "Print what would happen to each key, and change nothing")
+	f.DurationVar(&im.leaseTTL, "lease-ttl", 0, "For the output of get: the TTL of leases that replace missing ones")
+	f.BoolVar(&im.input.emptyValues, "allow-empty-values", false,
+		"Accept output of get in which all values are empty, as with --keys-only")
+	cli.CompleteFlag(cmd, "lease-ttl")
 	return cmd
 }
 
 func (im *importer) run(ctx context.Context, in io.Reader) error {
-	puts, failed := errgroup.WithContext(ctx)
-	puts.SetLimit(importsAtOnce)
-	decoder := json.NewDecoder(in)
-	for n := 1; failed.Err() == nil; n++ {
-		var record struct {
-			exported
-			Operation string `json:"operation"`
-		}
-		err := decoder.Decode(&record)
-		pair := record.exported
-		switch {
-		case errors.Is(err, io.EOF) && n == 1: // usually the command before the pipe has failed
-			return errors.New("the input is empty")
-		case errors.Is(err, io.EOF):
-			return puts.Wait()
-		case err == nil && record.Operation != "": // it has every old value of a key, and they would race
-			err = errors.New("it is a change from `troupectl backup log`")
-		case err == nil && (len(pair.Key) == 0 || pair.Value == nil):
-			err = errors.New("it lacks a key or a value")
-		}
-		if err != nil {
-			return errors.Join(puts.Wait(), fmt.Errorf("record %d is not from `troupectl backup export -w json`: %w", n, err))
-		}
-		puts.Go(func() error {
-			if err := im.put(ctx, pair); err != nil {
-				return fmt.Errorf("key %q: %w", pair.Key, im.env.Unanswered(ctx, err))
+	_, err := cli.Interruptible(ctx, func() (string, error) { return "", im.input.read(in) })
+	if err == nil {
+		err = im.findTTLs(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was imported: %w", err)
+	}
+	if im.input.limited {
+		fmt.Fprintln(im.env.Err, "Warning: the input is from a get with --limit, and lacks some keys of its range")
+	}
+	step := im.put
+	if im.dryRun {
+		step = im.predict
+	}
+	err = im.each(ctx, step)
+	report := newImportReport(im.input.keys, im.dryRun)
+	switch {
+	case err == nil:
+		return report.print(im.env)
+	case im.dryRun:
+		return fmt.Errorf("the dry run stopped: %w", err)
+	}
+	report.printKeys(im.env, im.env.Err)
+	return fmt.Errorf("the import stopped (keys written: %d): %w", report.Written, err)
+}
+
+// each records what step returns for each key, until one fails. Running steps finish, so that they are reported.
+func (im *importer) each(ctx context.Context, step func(context.Context, exported) (action, error)) error {
+	steps, failed := errgroup.WithContext(ctx)
+	steps.SetLimit(importsAtOnce)
+	for i := 0; i < len(im.input.keys) && failed.Err() == nil; i++ {
+		k := &im.input.keys[i]
+		steps.Go(func() (err error) {
+			if k.action, err = step(ctx, k.exported); err != nil {
+				return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
 			}
 			return nil
 		})
 	}
-	return errors.Join(puts.Wait(), ctx.Err())
+	return errors.Join(steps.Wait(), ctx.Err())
 }
 
-func (im *importer) put(ctx context.Context, pair exported) error {
+// findTTLs gives each key from get the TTL for a successor of its lease. It fails if a key to be written has none.
+func (im *importer) findTTLs(ctx context.Context) error {
+	ttls := map[int64]int64{}
+	for i := range im.input.keys {
+		k := &im.input.keys[i]
+		if !k.ttlUnknown {
+			continue
+		}
+		if _, known := ttls[k.Lease]; !known {
+			limited, cancel := im.env.Timeout(ctx)
+			lease, err := im.client.TimeToLive(limited, clientv3.LeaseID(k.Lease))
+			if cancel(); err != nil {
+				return fmt.Errorf("lease %x: %w", k.Lease, im.env.Unanswered(ctx, err))
+			}
+			ttls[k.Lease] = cmp.Or(lease.GrantedTTL, int64(im.leaseTTL/time.Second))
+		}
+		if k.LeaseTTL = ttls[k.Lease]; k.LeaseTTL > 0 {
+			continue
+		}
+		if planned, err := im.predict(ctx, k.exported); err != nil {
+			return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
+		} else if planned != actionKeep {
+			return fmt.Errorf("the key %q had lease %x, which this cluster does not have, and get prints no TTL\n"+
+				"  choose the TTL of a new lease with --lease-ttl", k.Key, k.Lease)
+		}
+	}
+	return nil
+}
+
+// predict returns what put would do now.
+func (im *importer) predict(ctx context.Context, pair exported) (action, error) {
 	ctx, cancel := im.env.Timeout(ctx)
 	defer cancel()
-	err := im.putWith(ctx, pair, clientv3.LeaseID(pair.Lease))
-	if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-		return err
+	response, err := im.client.Get(ctx, string(pair.Key), clientv3.WithCountOnly())
+	switch {
+	case err != nil:
+		return "", err
+	case response.Count == 0:
+		return actionCreate, nil
+	case im.overwrite:
+		return actionOverwrite, nil
 	}
-	var ended clientv3.LeaseID
-	for range 2 { // a successor with a short TTL may end during the import
-		if ended, err = im.successor(ctx, pair, ended); err != nil {
-			return err
-		}
-		if err = im.putWith(ctx, pair, ended); !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			break
-		}
-	}
-	return err
+	return actionKeep, nil
 }
 
-func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.LeaseID) error {
-	key, txn := string(pair.Key), im.client.Txn(ctx)
+func (im *importer) put(ctx context.Context, pair exported) (action, error) {
+	ctx, cancel := im.env.Timeout(ctx)
+	defer cancel()
+	done, err := im.putWith(ctx, pair, clientv3.LeaseID(pair.Lease))
+	var lease clientv3.LeaseID
+	// A successor with a short TTL may end during the import.
+	for try := 0; try < 2 && errors.Is(err, rpctypes.ErrLeaseNotFound); try++ {
+		if lease, err = im.successor(ctx, pair, lease); err != nil {
+			return "", err
+		}
+		done, err = im.putWith(ctx, pair, lease)
+	}
+	return done, err
+}
+
+func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.LeaseID) (action, error) {
+	key := string(pair.Key)
+	put := clientv3.OpPut(key, string(pair.Value), clientv3.WithLease(lease))
+	txn := im.client.Txn(ctx)
 	if !im.overwrite {
 		txn = txn.If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0))
 	}
-	response, err := txn.Then(clientv3.OpPut(key, string(pair.Value), clientv3.WithLease(lease))).Commit()
+	response, err := txn.Then(clientv3.OpGet(key, clientv3.WithCountOnly()), put).Commit()
+	if im.overwrite && errors.Is(err, rpctypes.ErrPermissionDenied) {
+		if _, err = im.client.Do(ctx, put); err == nil {
+			return actionWrite, nil
+		}
+	}
 	switch {
 	case err != nil:
-	case response.Succeeded:
-		im.written.Add(1)
-	default:
-		im.kept.Add(1)
+		return "", err
+	case !response.Succeeded:
+		return actionKeep, nil
+	case response.Responses[0].GetResponseRange().GetCount() > 0:
+		return actionOverwrite, nil
 	}
-	return err
+	return actionCreate, nil
 }
 
 // successor returns the lease that replaces that of a key. It grants one if there is none, or only the ended one.

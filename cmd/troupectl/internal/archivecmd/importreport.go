@@ -1,0 +1,74 @@
+package archivecmd
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// action is what import does with a key.
+type action string
+
+const (
+	actionCreate    action = "create"
+	actionOverwrite action = "overwrite"
+	actionKeep      action = "keep"
+	// actionWrite is a creation or an overwrite by a user who may not read the key, and so cannot tell.
+	actionWrite action = "write"
+)
+
+// importReport is the output of `import -w json`. In a dry run it says what would happen.
+type importReport struct {
+	Kept    int         `json:"kept"`
+	Written int         `json:"written"`
+	DryRun  bool        `json:"dry_run"`
+	Keys    []keyAction `json:"keys"`
+}
+
+type keyAction struct {
+	Key    []byte `json:"key"`
+	Action action `json:"action"`
+}
+
+func newImportReport(keys []importKey, dryRun bool) importReport {
+	r := importReport{DryRun: dryRun}
+	for _, k := range keys {
+		switch k.action {
+		case "":
+			continue
+		case actionKeep:
+			r.Kept++
+		default:
+			r.Written++
+		}
+		r.Keys = append(r.Keys, keyAction{k.Key, k.action})
+	}
+	return r
+}
+
+// print writes the report. A real import names its keys on standard error, so that scripts can read the counts alone.
+func (r importReport) print(e *cli.Env) error {
+	return cli.Print(e, r, func(w io.Writer) {
+		if r.DryRun {
+			r.printKeys(e, w)
+			fmt.Fprintf(w, "Dry run: nothing was changed. Keys to write: %d; to leave alone: %d\n", r.Written, r.Kept)
+			return
+		}
+		r.printKeys(e, e.Err)
+		fmt.Fprintln(w, "Keys written:", r.Written)
+		if r.Kept > 0 {
+			fmt.Fprintf(w, "Keys that exist and were left alone: %d (--overwrite replaces them)\n", r.Kept)
+		}
+	})
+}
+
+// printKeys escapes keys even in a pipe, where a line break in one could pass for the line of another.
+func (r importReport) printKeys(e *cli.Env, w io.Writer) {
+	out := bufio.NewWriter(w)
+	for _, k := range r.Keys {
+		fmt.Fprintf(out, "%-9s  %s\n", k.Action, cli.Text(e.Bytes(k.Key)))
+	}
+	_ = out.Flush() // cli.Print reports the errors of standard output
+}
