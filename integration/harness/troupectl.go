@@ -15,4 +15,7 @@ func TroupeCtlPath(t testing.TB) string {
 	return path
 }
 
+// BuildTroupeCtl is TroupeCtlPath for TestMain.
+func BuildTroupeCtl() (string, error) { return troupeCtlPath() }
+
 var troupeCtlPath = sync.OnceValues(func() (string, error) { return buildCommand("troupectl") })

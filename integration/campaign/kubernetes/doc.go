@@ -11,8 +11,12 @@
 // A second test gives some resource types a cluster of their own, with --etcd-servers-overrides. It kills that
 // cluster's leaders under the same load, and checks where each type is stored and that both clusters are compacted.
 //
+// A third test adds kube-controller-manager, deletes a namespace, and gets it back with the commands in
+// docs/point-in-time-restore.md.
+//
 // The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
 // stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user
-// namespaces, unshare, nsenter, ip and curl. kubeadm, kube-apiserver and kubectl come from PATH; if one is missing,
-// micromamba installs them from conda-forge into troupe-kubernetes in the user's cache directory.
+// namespaces, unshare, nsenter, ip and curl. kubeadm, kube-apiserver, kube-controller-manager and kubectl come from
+// PATH; if one is missing, micromamba installs them from conda-forge into troupe-kubernetes in the user's cache
+// directory.
 package kubernetes

@@ -17,6 +17,9 @@ import (
 // isolatedEnv is set in the copy of the test that runs inside the namespaces.
 const isolatedEnv = "TROUPE_KUBERNETES_ISOLATED"
 
+// troupectlEnv gives that copy the path of troupectl, which it cannot build.
+const troupectlEnv = "TROUPE_KUBERNETES_TROUPECTL"
+
 func TestMain(m *testing.M) {
 	if os.Getenv(isolatedEnv) != "" && os.Getpid() == 1 {
 		os.Exit(m.Run())
@@ -43,10 +46,15 @@ func runIsolated() error {
 	if err != nil {
 		return err
 	}
+	troupectl, err := harness.BuildTroupeCtl()
+	if err != nil {
+		return err
+	}
 	isolation := []string{"--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
 	cmd := exec.Command("unshare", slices.Concat(isolation, os.Args)...)
 	cmd.Env = []string{
 		isolatedEnv + "=1", "TROUPE_TEST_BINARY=" + troupe, "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(),
+		troupectlEnv + "=" + troupectl,
 	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -54,7 +62,7 @@ func runIsolated() error {
 }
 
 func findKubernetes() error {
-	programs := []string{"kubeadm", "kube-apiserver", "kubectl"}
+	programs := []string{"kubeadm", "kube-apiserver", "kube-controller-manager", "kubectl"}
 	if lookPaths(programs...) == nil {
 		return nil
 	}
