@@ -23,9 +23,8 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 	const empty, restored, running = archive.Empty, archive.Restored, archive.Running
 	first := series{kind: empty, lasts: 10}
 	for name, c := range map[string]struct {
-		all []series
-		// want is the chosen chain, or the chains in the order of the refusal.
-		want string
+		all  []series
+		want string // the chosen chain, or the chains in the order of the refusal
 	}{
 		"restored": {
 			[]series{first, {kind: restored, begins: 20}}, "c1-0002"},
