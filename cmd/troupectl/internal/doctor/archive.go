@@ -49,9 +49,9 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	}
 	for i, m := range archiving {
 		if reports[i].Failing {
-			j.find(warning, m, "its latest attempt at the continuous backup failed", "Check the route to its "+
-				"--backup-url, the credentials, and the space and permissions there; its log has the reason. "+
-				"It retries by itself.")
+			j.find(warning, m, "its latest attempt at the continuous backup failed"+m.describeOldestJob("archive"),
+				"Check the route to its --backup-url, the credentials, and the space and permissions there; its log has "+
+					"the reason. It retries by itself.")
 		}
 	}
 }

@@ -34,6 +34,19 @@ func (m *member) describeStuckJobs(actor, name string, stuck int) string {
 	return fmt.Sprintf("job %q of actor %s makes no progress; it has run for %s", name, actor, age)
 }
 
+// describeOldestJob continues a problem with the actor's oldest job, if that has run for a second. A request to an
+// object store times out before its job counts as stuck, so a store that hangs shows as a failure with such a job.
+func (m *member) describeOldestJob(actor string) (text string) {
+	oldest := 1.0
+	for _, series := range m.metrics["troupe_actor_job_age_seconds"].GetMetric() {
+		if age := value(series); label(series, "kind") == actor && age >= oldest {
+			oldest, text = age, fmt.Sprintf("; job %q of actor %s has run for %s", label(series, "name"), actor,
+				time.Duration(age)*time.Second)
+		}
+	}
+	return text
+}
+
 // stuckJobAdvice names what the jobs of a kind of actor wait for.
 func stuckJobAdvice(actor string) string {
 	switch actor {

@@ -43,3 +43,16 @@ func TestJudge_JobsDoNotApplyToOlderMembers(t *testing.T) {
 		t.Error(text(r))
 	}
 }
+
+func TestJudge_NamesTheJobOfAFailingArchive(t *testing.T) {
+	f := cluster(t, 3, 3)
+	f.members[2].publish(t, `troupe_archive_flush_interval_seconds 3
+troupe_archive_failing 1
+troupe_actor_job_age_seconds{kind="archive",name="upload"} 7.5
+troupe_actor_job_age_seconds{kind="archive",name="prune"} 2
+troupe_actor_job_age_seconds{kind="backend",name="hash"} 9`)
+	const want = `m2: its latest attempt at the continuous backup failed; job "upload" of actor archive has run for 7s`
+	if out := text(judge(f, testLimits)); !strings.Contains(out, want) {
+		t.Error(out)
+	}
+}
