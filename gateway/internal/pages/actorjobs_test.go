@@ -69,7 +69,7 @@ func TestDebugActors_ShowsJobsInEveryForm(t *testing.T) {
 		text: {"archive (job stuck)", "job \"hash\" of backend: running for 5m0s\n",
 			`job "<upload>" of archive: running for 1m30s; STUCK: no progress for 40s`},
 		json: {`"jobs":[{"name":"hash","age_seconds":300,"silent_seconds":1,"stuck_after_seconds":30,"stuck":false}]`},
-		page: {"<h3>archive has a stuck job</h3>", "&lt;upload&gt; has run for 1m30s, with no progress for 40s.",
+		page: {"<h3>archive has a stuck job</h3>", `"&lt;upload&gt;" has run for 1m30s, with no progress for 40s.`,
 			`<td>backend</td><td class="left">hash</td><td>5m0s</td>`, "<h3>store is stuck</h3>"},
 	} {
 		for _, part := range parts {
