@@ -53,5 +53,4 @@ func TestPages_ShowTheQueueForMemory(t *testing.T) {
 	if !regexp.MustCompile(`>Responses waiting for memory: \d+<`).MatchString(b.dom(t, m.url+"/debug/actors")) {
 		t.Error("the script does not show the queue")
 	}
-	b.shoot(t, m.url+"/debug/actors", "budget-desktop", 1360, 900)
 }

@@ -73,7 +73,6 @@ func TestCluster_APartitionShowsOnBothSides(t *testing.T) {
 		`verdict unhealthy">\s*<h2>Cannot reach oslo<`, `<line class="up".*(\s<line class="down".*){2}`)
 	awaitMatch(t, func() string { return b.dom(t, minority) },
 		`<h2>No quorum: cut off from berlin, lisbon<`, `<line class="unknown".*(\s<line class="down".*){2}`)
-	b.shoot(t, majority, "cluster-partition", 1240, 610)
 	actors := c.Members[0].URL + "/debug/actors"
 	awaitMatch(t, text(actors), `^healthy.*\ncluster: Cannot reach oslo`)
 	awaitMatch(t, func() string { return b.dom(t, actors) }, `id="cluster"[^>]*"strip">`, `<title>cluster problem`,

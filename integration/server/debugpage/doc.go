@@ -3,5 +3,5 @@
 //
 // Environment:
 //
-//	TROUPE_SCREENSHOTS  a directory into which the pictures in docs/screenshots are made anew
+//	TROUPE_SCREENSHOTS  a directory into which TestScreenshots makes the pictures in docs/screenshots anew, on Linux
 package debugpage

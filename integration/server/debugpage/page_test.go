@@ -61,7 +61,6 @@ func TestPage_ShowsEveryActorOfTheDesignAndItsNumbersMove(t *testing.T) {
 		!strings.Contains(plain, `<noscript><meta http-equiv="refresh"`) {
 		t.Errorf("without scripts there is no table that refreshes itself:\n%.2000s", plain)
 	}
-	b.shoot(t, page, "actors-desktop", 1360, 1440)
 }
 
 // TestPage_ClientsAreShownWithWhatTheyWatch opens the other page.

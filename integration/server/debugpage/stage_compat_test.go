@@ -85,5 +85,4 @@ func TestPage_AStalledDiskIsNamedAsTheLogWriter(t *testing.T) {
 		!regexp.MustCompile(`^Busy for [\d.]+ s with \w+\.`).MatchString(first[3]) {
 		t.Errorf("%v after the disk stalled the first thing on the page is %q", time.Since(began), first)
 	}
-	b.shoot(t, m.url+"/debug/actors", "stalled-phone", 390, 844)
 }

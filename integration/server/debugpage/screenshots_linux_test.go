@@ -1,0 +1,92 @@
+//go:build compat
+
+package debugpage
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"troupe/cmd/s3test"
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// TestScreenshots makes the pictures in docs/screenshots from three members under load, with one fault after another.
+func TestScreenshots(t *testing.T) {
+	if os.Getenv("TROUPE_SCREENSHOTS") == "" {
+		return // not a skip, which would fail CI
+	}
+	b, store := findBrowser(t), s3test.NewFake(t)
+	c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Troupe), Partitions: true,
+		SlowDisks: true, Env: store.Env(), Args: []string{"--election-timeout=3000"}})
+	startNamed(t, c, "berlin", "lisbon", "oslo")
+	m := c.Members[0] // it alone takes backups, so that its page has their jobs
+	m.Terminate(t)
+	m.SetArgs("--backup-url", store.URL("cluster"), "--backup-flush-interval=1s", "--backup-dir", t.TempDir(),
+		"--backup-interval=10s")
+	m.Start(t)
+	c.MoveLeader(t, m)
+	startLoad(t, func(t testing.TB) *clientv3.Client { return m.Client(t) })
+	actors, cluster := m.URL+"/debug/actors", m.URL+"/debug/cluster"
+	await := func(page string, patterns ...string) {
+		t.Helper()
+		awaitMatch(t, func() string { return fetch(t, page) }, patterns...)
+	}
+	await(cluster, `^Healthy`, `restorable to revision \d{4,}, .* \(written by berlin\)`)
+
+	store.Set(s3test.Behavior{Fault: s3test.Stall, Only: func(r *http.Request) bool { return r.Method == http.MethodPut }})
+	await(actors, `job "upload segment" of archive: running for [\d.]+s`)
+	b.shoot(t, actors, "actors-desktop", 1360, 1360)
+	store.Set(s3test.Behavior{})
+
+	leave := leaveWatchesUnread(t, m)
+	await(actors, `memory budget: .*, \d+ waiting`)
+	b.shoot(t, actors, "budget-desktop", 1360, 900)
+	leave()
+
+	c.Isolate(c.Members[2])
+	await(cluster, `^Cannot reach oslo \| Quorum confirmed: 2 of 3`, `lisbon up, oslo down$`, `berlin up, oslo down$`)
+	b.shoot(t, cluster, "cluster-partition", 1240, 660)
+	c.Heal()
+	await(actors+"?format=json", `"cluster_problems":\[\]`)
+
+	series := filepath.Join(m.Dir, "member", "backup-series") // opening a named pipe waits for a writer
+	if err := syscall.Mkfifo(series+".pipe", 0o600); err != nil {
+		t.Fatal(err)
+	} else if err := os.Rename(series+".pipe", series); err != nil {
+		t.Fatal(err)
+	}
+	await(actors, `of backup: .*STUCK`)
+	b.shoot(t, actors, "job-desktop", 1360, 420)
+
+	m.SetSyncDelay(time.Minute)
+	await(actors, `^ *raft/wal \(stuck\)`)
+	b.shoot(t, actors, "stalled-phone", 390, 844)
+	m.SetSyncDelay(0)
+}
+
+// leaveWatchesUnread opens watches whose events exceed the memory budget, and reads none until leave is called.
+func leaveWatchesUnread(t *testing.T, m *clustertest.Member) (leave func()) {
+	ctx := harness.Context(t, limit)
+	conn := succeeds(grpc.NewClient("passthrough:///"+strings.TrimPrefix(m.URL, "http://"),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStaticStreamWindowSize(64<<10)))(t)
+	put := succeeds(m.Client(t).Put(ctx, "large", strings.Repeat("v", 1<<20)))(t)
+	for range 400 {
+		stream := succeeds(pb.NewWatchClient(conn).Watch(ctx))(t)
+		if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+			CreateRequest: &pb.WatchCreateRequest{Key: []byte("large"), StartRevision: put.Header.Revision}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return func() { _ = conn.Close() }
+}
