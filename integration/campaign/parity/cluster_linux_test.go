@@ -290,7 +290,7 @@ func (c *cluster) awaitServing(ctx context.Context, m *member) error {
 		go func() {
 			attempt, cancel := context.WithTimeout(waiting, callTimeout)
 			defer cancel()
-			if c.once(attempt, read, m) == nil {
+			if c.once(attempt, probeHealth, m) == nil {
 				served()
 			}
 		}()
@@ -300,6 +300,12 @@ func (c *cluster) awaitServing(ctx context.Context, m *member) error {
 		return fmt.Errorf("%s does not serve", m.name)
 	}
 	return nil
+}
+
+// probeHealth reads the key that `etcdctl endpoint health` reads, so that a server can tell the probe from a client.
+func probeHealth(ctx context.Context, client *clientv3.Client) error {
+	_, err := client.Get(ctx, "health")
+	return err
 }
 
 func read(ctx context.Context, client *clientv3.Client) error {
