@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"troupe/actors"
 	"troupe/proto/printable"
 )
 
@@ -95,11 +96,15 @@ func (b *bucket) attempt(ctx context.Context, do request) error {
 	defer cancel()
 	timer := time.AfterFunc(b.stallTimeout, cancel)
 	defer timer.Stop()
+	moved := func() {
+		timer.Reset(b.stallTimeout)
+		actors.Progress(ctx)
+	}
 	region := *b.region.Load()
 	client, err := minio.NewCore(b.config.endpoint.Host, &minio.Options{
 		Creds:     credentials.NewStaticV4(keys.id, keys.secret, keys.token),
 		Secure:    b.config.endpoint.Scheme == "https",
-		Transport: &watchedTransport{watched, b.transport, func() { timer.Reset(b.stallTimeout) }},
+		Transport: &watchedTransport{watched, b.transport, moved},
 		Region:    region, BucketLookup: b.config.lookup, MaxRetries: 1,
 	})
 	if err != nil {
