@@ -11,6 +11,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
+	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -37,11 +38,12 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	if err != nil {
 		return err
 	}
-	t.archive, err = archiveactor.Spawn(t.System, archiveactor.Config{Store: store, Recipients: recipients,
-		FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval, Retention: c.Archive.Retention,
-		Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
-		ChainsFile: filepath.Join(config.DataDir(c), "member", "backup-chains"),
-		Source:     source, Log: t.log, Metrics: t.Registry})
+	t.archive, err = archiveactor.Spawn(t.System, archiveactor.Config{
+		Settings: archiveactor.Settings{FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval,
+			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c)},
+		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
+		ChainList: archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
+	})
 	return err
 }
 
@@ -57,13 +59,9 @@ func (s archiveSource) spareBytes(dir string) int64 {
 	return disk.FreeBytes(s.disk, dir) - archiveMarginBytes
 }
 
+// Ready asks the member actor too, which announces its state just before it publishes its readiness.
 func (s archiveSource) Ready() bool {
-	select {
-	case <-s.t.Serving.WhenReady():
-		return true
-	default:
-		return false
-	}
+	return s.t.Serving.Ready() || s.t.Member.State() == member.Serving
 }
 
 func (s archiveSource) Position() (proto.Index, proto.Revision) {

@@ -10,67 +10,86 @@ import (
 // abandonedAfter is the age from which the parts of a base that was never completed are deleted.
 const abandonedAfter = 24 * time.Hour
 
-// Prune deletes what no moment of the chain from cutoff on needs: everything before the last base that is not newer.
-// It never deletes the newest base or the last segment, and an interruption leaves the kept moments restorable.
-func (a Archive) Prune(ctx context.Context, c *Chain, cutoff, now time.Time) error {
-	var bases []*Header
-	for _, span := range c.Spans {
-		bases = append(bases, span.Bases...)
-	}
-	if len(bases) == 0 {
-		return a.deleteAbandoned(ctx, c.Name, now)
-	}
-	expired := 0
-	for expired+1 < len(bases) && !bases[expired].Base.At.Time.After(cutoff) &&
-		!bases[expired+1].Base.At.Time.After(cutoff) {
-		expired++
-	}
-	for _, base := range bases[:expired] {
-		if err := a.DeleteBase(ctx, c.Name, base.baseID()); err != nil {
-			return err
-		}
-	}
-	if oldest := bases[expired]; !oldest.Base.At.Time.After(cutoff) {
-		if err := a.deleteBefore(ctx, c, bases[expired:]); err != nil {
-			return err
-		}
-	}
-	return a.deleteAbandoned(ctx, c.Name, now)
+// Pruning says what to delete of a chain.
+type Pruning struct {
+	Chain string
+	// Bases are the IDs of the complete bases that have expired.
+	Bases []string
+	// BasesBefore, unless empty, is the time in the ID of the first kept base. Bases that began before it are damaged.
+	BasesBefore string
+	// Segments are the numbers of the segments that precede all kept bases, in order.
+	Segments []uint64
+	// AbandonedBefore is the time before which a base must have begun for its parts to count as abandoned.
+	AbandonedBefore time.Time
 }
 
-// deleteBefore deletes the segments and the damaged bases that precede all kept bases.
-func (a Archive) deleteBefore(ctx context.Context, c *Chain, kept []*Header) error {
+// PlanPruning selects what no moment of the chain from cutoff on needs: everything before the last base that is not
+// newer. It never selects the newest base or the last segment.
+func (c *Chain) PlanPruning(cutoff, now time.Time) Pruning {
+	p := Pruning{Chain: c.Name, AbandonedBefore: now.Add(-abandonedAfter)}
+	var kept []*Header
+	for _, span := range c.Spans {
+		kept = append(kept, span.Bases...)
+	}
+	if len(kept) == 0 || kept[0].Base.At.Time.After(cutoff) {
+		return p
+	}
+	for len(kept) > 1 && !kept[1].Base.At.Time.After(cutoff) {
+		p.Bases, kept = append(p.Bases, kept[0].baseID()), kept[1:]
+	}
 	segment, id := uint64(math.MaxUint64), kept[0].baseID()
 	for _, base := range kept {
 		segment, id = min(segment, base.Base.Segment), min(id, base.baseID())
 	}
-	ids, err := a.names(ctx, c.Name+"/bases", basePattern, false)
+	n, _ := slices.BinarySearch(c.segments, segment)
+	p.BasesBefore, p.Segments = id[:len(baseTimeLayout)], c.segments[:n]
+	return p
+}
+
+// Prune carries out a plan. Bases go before the segments that they need, so an interruption leaves the kept moments
+// restorable.
+func (a Archive) Prune(ctx context.Context, p Pruning) error {
+	for _, id := range p.Bases {
+		if err := a.DeleteBase(ctx, p.Chain, id); err != nil {
+			return err
+		}
+	}
+	if p.BasesBefore != "" {
+		if err := a.deleteBasesBefore(ctx, p.Chain, p.BasesBefore); err != nil {
+			return err
+		}
+	}
+	if err := a.deleteSegments(ctx, p.Chain, p.Segments); err != nil {
+		return err
+	}
+	return a.deleteAbandoned(ctx, p.Chain, p.AbandonedBefore)
+}
+
+func (a Archive) deleteBasesBefore(ctx context.Context, chain, before string) error {
+	ids, err := a.names(ctx, chain+"/bases", basePattern, false)
 	if err != nil {
 		return err
 	}
-	for _, old := range ids {
-		if old[:len(baseTimeLayout)] < id[:len(baseTimeLayout)] {
-			if err := a.DeleteBase(ctx, c.Name, old); err != nil {
+	for _, id := range ids {
+		if id[:len(baseTimeLayout)] < before {
+			if err := a.DeleteBase(ctx, chain, id); err != nil {
 				return err
 			}
 		}
 	}
-	return a.deleteSegments(ctx, c, segment)
+	return nil
 }
 
-func (a Archive) deleteSegments(ctx context.Context, c *Chain, before uint64) error {
-	for _, n := range c.segments {
-		if n >= before {
-			break
-		}
-		if err := a.Store.Delete(ctx, SegmentName(c.Name, n)); err != nil {
+func (a Archive) deleteSegments(ctx context.Context, chain string, numbers []uint64) error {
+	for _, n := range numbers {
+		if err := a.Store.Delete(ctx, SegmentName(chain, n)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a Archive) deleteAbandoned(ctx context.Context, chain string, now time.Time) error {
+func (a Archive) deleteAbandoned(ctx context.Context, chain string, before time.Time) error {
 	begun, err := a.names(ctx, chain+"/parts", basePattern, true)
 	if err != nil {
 		return err
@@ -81,7 +100,7 @@ func (a Archive) deleteAbandoned(ctx context.Context, chain string, now time.Tim
 	}
 	for _, id := range begun {
 		began, err := time.Parse(baseTimeLayout, id[:len(baseTimeLayout)])
-		if err == nil && now.Sub(began) > abandonedAfter && !slices.Contains(complete, id) {
+		if err == nil && began.Before(before) && !slices.Contains(complete, id) {
 			if err := a.DeleteBase(ctx, chain, id); err != nil {
 				return err
 			}
@@ -119,5 +138,5 @@ func (a Archive) DeleteChain(ctx context.Context, c *Chain) error {
 			return err
 		}
 	}
-	return a.deleteSegments(ctx, c, math.MaxUint64)
+	return a.deleteSegments(ctx, c.Name, c.segments)
 }

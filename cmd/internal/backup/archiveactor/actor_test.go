@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ import (
 type running struct {
 	*Client
 	*source
+	system *actors.System
 }
 
 func spawn(t *testing.T, store objectstore.Store, h *history, id proto.MemberID, change func(*Config)) running {
@@ -32,7 +34,8 @@ func spawn(t *testing.T, store objectstore.Store, h *history, id proto.MemberID,
 	if change != nil {
 		change(&cfg)
 	}
-	c, err := Spawn(actors.NewSystem(actors.Config{Name: "test", Log: zerolog.Nop()}), cfg)
+	system := actors.NewSystem(actors.Config{Name: "test", Log: zerolog.Nop()})
+	c, err := Spawn(system, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +44,7 @@ func spawn(t *testing.T, store objectstore.Store, h *history, id proto.MemberID,
 			t.Error(err)
 		}
 	})
-	return running{c, s}
+	return running{c, s, system}
 }
 
 // write commits an entry every second, for a time.
@@ -198,6 +201,66 @@ func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
 		accept.Store(true)
 		write(time.Minute, a)
 		wantFresh(t, a)
+	})
+}
+
+// jobsOf returns the names of a member's running jobs, and of those that are shown as stuck.
+func jobsOf(m running) (all, stuck []string) {
+	for _, j := range m.system.Snapshot()[0].Jobs {
+		if all = append(all, j.Name); j.Stuck(time.Now()) {
+			stuck = append(stuck, j.Name)
+		}
+	}
+	return all, stuck
+}
+
+func TestActor_HungBaseIsShownAndGivenUpWhileSegmentsGoOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unblocked := make(chan struct{})
+		store := hooked{&storetest.Memory{}, func(_ context.Context, name string, store func() error) error {
+			if strings.Contains(name, "/parts/") {
+				<-unblocked // as in a file system, which knows no context
+			}
+			return store()
+		}}
+		a := spawn(t, store, newHistory(1), 1, nil)
+		write(time.Minute, a)
+		if _, stuck := jobsOf(a); !slices.Equal(stuck, []string{"upload base"}) || a.copies != 1 {
+			t.Errorf("stuck: %q, with %d copies", stuck, a.copies)
+		}
+		write(stallTimeout, a)
+		head, err := archive.Archive{Store: store}.Head(t.Context(), "c1-0001")
+		if all, _ := jobsOf(a); err != nil || head.Segment.Last+3 < a.last() || len(all) != 1 || a.copies != 0 {
+			t.Errorf("the chain ends with %+v (%v); jobs: %q, with %d copies", head, err, all, a.copies)
+		}
+		close(unblocked)
+		write(10*time.Second, a)
+		wantFresh(t, a)
+		onlySpan(t, store, "c1-0001")
+	})
+}
+
+// slowDeletes is a store that takes ten seconds to delete an object.
+type slowDeletes struct{ objectstore.Store }
+
+func (s slowDeletes) Delete(ctx context.Context, name string) error {
+	if err := actors.Pause(ctx, 10*time.Second); err != nil {
+		return err
+	}
+	return s.Store.Delete(ctx, name)
+}
+
+func TestActor_SlowPruningIsNotShownAsStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := spawn(t, slowDeletes{&storetest.Memory{}}, newHistory(1), 1,
+			func(c *Config) { c.BaseInterval, c.Retention = time.Minute, time.Minute })
+		write(3*time.Minute, a)
+		for range 10 {
+			write(10*time.Second, a)
+			if all, stuck := jobsOf(a); !slices.Equal(all, []string{"prune"}) || len(stuck) > 0 {
+				t.Fatalf("jobs: %q; stuck: %q", all, stuck)
+			}
+		}
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/snapshotfile"
 )
 
@@ -16,27 +17,41 @@ import (
 // nothing else tells them from those of another cluster with the same ID.
 type link struct{ chain, series string }
 
-// readLinks skips lines that it does not understand. Without its line, a chain is only kept longer.
-func readLinks(path string) (links []link, err error) {
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
+func linkOf(h *archive.Header) link { return link{h.Chain(), h.Series} }
+
+// parseLinks skips lines that it does not understand. Without its line, a chain is only kept longer.
+func parseLinks(text []byte) (links []link) {
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.Fields(line); len(fields) == 2 {
 			links = append(links, link{fields[0], fields[1]})
 		}
 	}
-	return links, nil
+	return links
 }
 
-func writeLinks(ctx context.Context, path string, links []link) error {
-	return snapshotfile.Write(ctx, path, func(w io.Writer) error {
-		for _, l := range links {
-			if _, err := fmt.Fprintln(w, l.chain, l.series); err != nil {
-				return err
-			}
-		}
-		return nil
+func formatLinks(links []link) (text []byte) {
+	for _, l := range links {
+		text = fmt.Appendln(text, l.chain, l.series)
+	}
+	return text
+}
+
+// ChainsFile is a ChainList at a path in the data directory.
+type ChainsFile string
+
+// Read implements ChainList.
+func (f ChainsFile) Read() ([]byte, error) {
+	text, err := os.ReadFile(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return text, err
+}
+
+// Write implements ChainList.
+func (f ChainsFile) Write(ctx context.Context, text []byte) error {
+	return snapshotfile.Write(ctx, string(f), func(w io.Writer) error {
+		_, err := w.Write(text)
+		return err
 	}, nil)
 }

@@ -18,18 +18,17 @@ type Status struct {
 	Newest archive.Moment
 	// Age is that of Newest, or the time since the start.
 	Age, FlushInterval time.Duration
-	// Writer is set on the member that wrote the last segment, and Failing while the latest run of a job has failed.
+	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed.
 	Writer, Failing bool
 }
 
 // Client is the address of the archive actor.
 type Client struct {
-	ref       actors.Ref[message]
-	now       func() time.Time
-	started   time.Time
-	status    atomic.Pointer[Status]
-	metrics   *metrics
-	stopTimer func()
+	ref     actors.Ref[message]
+	now     func() time.Time
+	started time.Time
+	status  atomic.Pointer[Status]
+	metrics *metrics
 }
 
 var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * messageBytes}
@@ -43,7 +42,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if c.metrics, err = newMetrics(cfg.Metrics, c.Status); err != nil {
 		return nil, err
 	}
-	a := &actor{cfg: &cfg, sys: sys, client: c, writer: newWriter(&cfg, c.metrics, c.now)}
+	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.Settings), worker: newWorker(&cfg, c.now)}
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "archive",
 		Policy:   actors.Batch[message](inbox, inbox),
@@ -54,12 +53,11 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	cfg.Source.Retain(0) // until the end of the chain is known
-	c.stopTimer = sys.Every(cfg.FlushInterval, c.Flush)
 	return c, nil
 }
 
 // Flush archives what has been applied without waiting for the next interval. It never waits.
-func (c *Client) Flush() { _ = c.ref.Tell(actors.Normal, flushDue{}) } // the next interval makes up for a refusal
+func (c *Client) Flush() { _ = c.ref.Tell(actors.Normal, flush{}) } // the next interval makes up for a refusal
 
 // Applied notes the time of a state that the store has published. It never waits, and does not wake the actor.
 func (c *Client) Applied(index proto.Index, revision proto.Revision) {
@@ -75,22 +73,10 @@ func (c *Client) Status() Status {
 	return s
 }
 
-func (c *Client) await(ctx context.Context, index proto.Index) error {
-	reply := actors.NewReply[struct{}]()
-	if err := c.ref.Offer(ctx, actors.Normal, awaitEntry{index, reply}); err != nil {
-		return err
-	}
-	_, err := reply.Wait(ctx)
-	return err
-}
-
 // Stop archives what is left if the store takes it within stopTimeout, and ends the actor. The WAL must still be open.
 func (c *Client) Stop(ctx context.Context) error {
-	c.stopTimer()
-	limited, cancel := context.WithTimeout(ctx, stopTimeout)
-	defer cancel()
 	if reply := actors.NewReply[struct{}](); c.ref.Tell(actors.Normal, finish{reply}) == nil {
-		_, _ = reply.Wait(limited) // otherwise another member or the next start archives it
+		_, _ = actors.Await(ctx, c.ref, reply) // otherwise another member or the next start archives it
 	}
 	return c.ref.Stop(ctx)
 }

@@ -1,57 +1,35 @@
 // Package archiveactor is the archive actor, which backs a member up continuously in the format of package archive.
 //
-// The actor only notes when each entry was applied, and schedules two jobs that run beside it, so nothing in the member
-// waits for the object store. The log job copies committed entries from the WAL into segments, or follows the member
-// that does. The upkeep job takes bases and prunes.
+// The actor holds no entry: it notes when each one was applied, and reads it back from the WAL. Nothing in the member
+// waits for the object store. A pure core makes the decisions, and asks for I/O as jobs, each of which ends as one
+// message. protocol.go lists the messages, jobs and other effects, and testdata has transcripts.
+//
+// # Rounds
+//
+// A round begins in every flush interval. It runs its jobs one after the other, in one of three states, each of which
+// has a function and a file of its name. How the round ends decides the next state.
+//
+//	from       to         when
+//	searching  standby    the WAL matches the end of a chain
+//	searching  writing    the member has begun a chain, or finds its own segment at the end of one
+//	standby    writing    the chain stood still, and the member has created the next segment
+//	writing    standby    another member has created the next segment first, or this member stops
+//	either     searching  the WAL lacks or contradicts the chain's entries, or a segment is damaged
+//
+// Members coordinate only through the object store: whoever creates segment N+1 is the writer. A stop runs rounds until
+// the chain holds all that was applied, for at most a second.
+//
+// # Upkeep
+//
+// An upkeep runs beside the rounds, so that neither delays the other. It lists the chain, takes a base if the member is
+// the writer and one is due, and prunes. schedule.go decides when, and base.go has the steps of a base.
+//
+// # Ordering
+//
+//   - A segment is sent unchanged until the store has answered, because an earlier request may still arrive.
+//   - The data directory lists a chain before the member adds another segment to it.
+//   - The last object of a base is stored only after the chain has reached the base's index.
+//   - Earlier chains are deleted only once the current one has a base.
+//   - A cancelled job is awaited before the next one starts, so jobs that are blocked in a file system cannot pile up.
+//     The copy of the database is released at once.
 package archiveactor
-
-import (
-	"context"
-	"time"
-
-	"filippo.io/age"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
-	"go.etcd.io/raft/v3/raftpb"
-
-	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/internal/backup/snapshotactor"
-	"troupe/proto"
-)
-
-// Config configures the actor.
-type Config struct {
-	Store      objectstore.Store
-	Recipients []age.Recipient
-	// FlushInterval separates segments, and BaseInterval bases. Retention is the age of the oldest moment that is kept;
-	// 0 keeps all.
-	FlushInterval, BaseInterval, Retention time.Duration
-
-	Cluster     proto.ClusterID
-	Member      proto.MemberID
-	LeaseTTLMin int64
-	// ChainsFile is the path in the data directory that lists the chains of this member's history.
-	ChainsFile string
-	Source     Source
-
-	Log     zerolog.Logger
-	Metrics prometheus.Registerer
-}
-
-// Source is the member that is archived. Only the methods with a context may wait.
-type Source interface {
-	snapshotactor.Source
-	// Ready reports whether the member has joined its cluster.
-	Ready() bool
-	// Position returns the last applied entry and the revision after it.
-	Position() (proto.Index, proto.Revision)
-	DatabaseBytes() int64
-	// Linearize waits until the member has applied all that the cluster has acknowledged.
-	Linearize(ctx context.Context) error
-	// Propose commits and applies a request that changes nothing.
-	Propose(ctx context.Context) error
-	// Read returns at least one of the applied entries after an index, up to through, or raftactor.ErrNotRetained.
-	Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error)
-	// Retain asks the WAL to keep the entries after an index, as far as its budget and the disk allow.
-	Retain(after proto.Index)
-}

@@ -13,13 +13,13 @@ const (
 	idleInterval = time.Minute
 	// confirmTimeout bounds the wait for a quorum, which must not hold up entries that are committed already.
 	confirmTimeout = time.Second
-	// followMax is how many headers a standby reads in one run.
+	// followMax is how many headers a standby reads in one round.
 	followMax = 256
 	// patienceMin is the least time for which a member that cannot check a chain waits for another to continue it.
 	patienceMin = 5 * time.Second
 	// chainsMax bounds the chains that a member remembers, and those that it compares with its WAL.
 	chainsMax = 64
-	// stopTimeout bounds the last flush.
+	// stopTimeout bounds the last rounds.
 	stopTimeout = time.Second
 
 	// upkeepInterval separates two checks that the chain is whole.
@@ -32,6 +32,12 @@ const (
 	baseLogFactor = 4
 	// partAttempts is how often a part is sent before its base is given up, and the copy of the database released.
 	partAttempts = 5
+	partPauseMax = 3 * time.Second
+	// stallTimeout is how long one job of a base may take. It must cover the check of the largest database, which
+	// reports no progress.
+	stallTimeout = 15 * time.Minute
+	// copyCheckInterval bounds how long the copy of the database stays on a full disk.
+	copyCheckInterval = 250 * time.Millisecond
 
 	// logInterval separates two log lines about a lasting failure.
 	logInterval = time.Minute
@@ -39,13 +45,13 @@ const (
 
 // takeoverDelay is how long a chain must have stood still before a standby writes to it. A standby looks once in a
 // flush interval, so the archive then lags by at most three.
-func (c *Config) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2 }
+func (c Settings) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2 }
 
 // patience outlasts a takeover.
-func (c *Config) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }
+func (c Settings) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }
 
 // upkeepPeriod is upkeepInterval, or less for a short retention.
-func (c *Config) upkeepPeriod() time.Duration {
+func (c Settings) upkeepPeriod() time.Duration {
 	if c.Retention > 0 {
 		return min(upkeepInterval, c.Retention/4)
 	}

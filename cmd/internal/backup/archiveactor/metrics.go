@@ -38,6 +38,12 @@ func newMetrics(registry prometheus.Registerer, status func() Status) (m *metric
 	return m, err
 }
 
+func (m *metrics) add(c count) {
+	m.failures.Add(float64(c.failures))
+	m.gaps.Add(float64(c.gaps))
+	m.written.Add(float64(c.writtenBytes))
+}
+
 func number(b bool) float64 {
 	if b {
 		return 1

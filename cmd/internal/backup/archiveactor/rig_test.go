@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,10 +65,11 @@ type source struct {
 	purged, retained proto.Index
 	noQuorum         bool
 	copies           int
+	diskFull         atomic.Bool
 }
 
 func (s *source) Ready() bool          { return true }
-func (s *source) DiskFull() bool       { return false }
+func (s *source) DiskFull() bool       { return s.diskFull.Load() }
 func (s *source) DatabaseBytes() int64 { return 0 }
 
 func (s *source) Position() (proto.Index, proto.Revision) {
@@ -137,8 +139,8 @@ func (c *copied) Inspect() (info storeactor.DatabaseInfo, err error) {
 }
 
 func testConfig(t *testing.T, store objectstore.Store, s *source, id proto.MemberID) Config {
-	return Config{Store: store, FlushInterval: 3 * time.Second, BaseInterval: time.Hour, Cluster: 0xc1, Member: id,
-		ChainsFile: filepath.Join(t.TempDir(), "chains"), Source: s, Log: zerolog.Nop(),
+	return Config{Settings: Settings{FlushInterval: 3 * time.Second, BaseInterval: time.Hour, Cluster: 0xc1, Member: id},
+		Store: store, ChainList: ChainsFile(filepath.Join(t.TempDir(), "chains")), Source: s, Log: zerolog.Nop(),
 		Metrics: prometheus.NewRegistry()}
 }
 

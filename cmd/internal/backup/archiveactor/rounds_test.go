@@ -15,7 +15,7 @@ import (
 	"troupe/proto"
 )
 
-// world runs log jobs one at a time, on a clock of its own.
+// world runs cores and the jobs of their rounds one at a time, on a clock of its own.
 type world struct {
 	t     *testing.T
 	store objectstore.Store
@@ -28,12 +28,17 @@ func newWorld(t *testing.T) *world {
 
 type member struct {
 	*source
-	world *world
-	cfg   Config
-	w     *writer
-	times timeline
-	seen  proto.Index
-	last  flushed
+	world  *world
+	cfg    Config
+	core   *core
+	worker *worker
+	seen   proto.Index
+	// last is how the last round has left the member.
+	last struct {
+		roundResult
+		links   []link
+		writing bool
+	}
 }
 
 func (w *world) member(h *history, id proto.MemberID) *member {
@@ -44,27 +49,42 @@ func (w *world) member(h *history, id proto.MemberID) *member {
 }
 
 func (m *member) restart() {
-	metrics, _ := newMetrics(testConfig(m.world.t, nil, nil, 0).Metrics, nil)
-	m.w, m.times, m.seen = newWriter(&m.cfg, metrics, func() time.Time { return m.world.now }), timeline{}, 0
+	m.core, m.worker, m.seen = newCore(m.cfg.Settings), newWorker(&m.cfg, func() time.Time { return m.world.now }), 0
 }
 
-// flush does what the actor does in one interval.
+// flush runs the rounds of one interval, or those of a stop, after which the member may go on.
 func (m *member) flush(final bool) {
-	for range 100 {
-		at := m.w.position()
-		idle := at.Index == m.seen
-		if m.seen = at.Index; !idle {
-			m.times.add(at)
+	c := m.core
+	if c.stop = notStopping; final {
+		c.stop = stopping
+	}
+	for next, steps := message(flush{}), 0; next != nil; steps++ {
+		if steps == 1000 {
+			m.world.t.Fatal("the rounds never end")
 		}
-		m.last = m.w.run(m.world.t.Context(), flush{marks: slices.Clone(m.times.marks), idle: idle, final: final})
-		if m.last.head != nil {
-			m.times.trim(m.last.head.Segment.Last)
-		}
-		if !m.last.more || m.last.err != nil {
-			return
+		next = m.step(next)
+	}
+	m.last.roundResult, m.last.links, m.last.writing = c.last, c.search.links, c.status.Writer
+}
+
+// step gives a message to the core, and returns the result of the job that follows. No upkeep gets past its first job.
+func (m *member) step(in message) (result message) {
+	f := observe(m.source, m.world.now)
+	if at := m.worker.position(); at.Index != m.seen {
+		m.seen = at.Index
+		m.core.handle(f, applied(at))
+	}
+	for _, e := range m.core.handle(f, in) {
+		switch e := e.(type) {
+		case retain:
+			m.Retain(e.after)
+		case run:
+			if _, upkeep := e.job.(checkChain); !upkeep {
+				result = m.worker.run(m.world.t.Context(), e.job, nil)
+			}
 		}
 	}
-	m.world.t.Fatal("the log job never rests")
+	return result
 }
 
 // intervals lets the members run for n flush intervals, with a write to the first one's cluster in each if busy.
@@ -216,7 +236,7 @@ func TestWriter_OtherHistoriesWithTheSameIDsGetTheirOwnSeries(t *testing.T) {
 		},
 		"copied data directory": func(w *world, a *member) *member {
 			b := w.member(&history{entries: slices.Clone(a.entries), ids: 2 << 32}, 1)
-			if err := writeLinks(t.Context(), b.cfg.ChainsFile, a.last.links); err != nil {
+			if err := b.cfg.ChainList.Write(t.Context(), formatLinks(a.last.links)); err != nil {
 				t.Fatal(err)
 			}
 			b.flush(false)

@@ -1,206 +1,176 @@
 package archiveactor
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/internal/backup/snapshotactor"
-	"troupe/cmd/internal/backup/snapshotfile"
-	"troupe/proto"
 )
 
-// upkeep is one run of the job that checks a chain, takes a base if one is due, and prunes.
+// upkeep is a series of jobs that checks a chain, takes a base if one is due, and prunes.
 type upkeep struct {
-	cfg     *Config
-	archive archive.Archive
-	metrics *metrics
-	now     func() time.Time
-	// await waits until the chain holds an entry.
-	await func(context.Context, proto.Index) error
-
-	// head, links and writing are from the log job's last result.
+	// head, links and writing are from the round after which it began.
 	head    *archive.Header
 	links   []link
 	writing bool
 	// pruneOnly is set while segments fail, without which no base can be completed.
 	pruneOnly bool
+
+	// running is nil while a base waits for the chain.
+	running job
+	// abandoned is set when the member has left the chain or stops. The upkeep ends with its job, and has no result.
+	abandoned bool
+
+	// chain is nil until it has been listed. newest is then the base from which its end can be restored, or nil.
+	chain  *archive.Chain
+	newest *archive.Header
+	// base is set if the upkeep has tried to take one.
+	base *newBase
+	// err is the first failure.
+	err error
 }
 
-// upkept is the result of a run.
-type upkept struct {
-	// head and pruneOnly are those that the run began with.
-	head      *archive.Header
-	pruneOnly bool
-	// checked is set if the chain could be listed. base is then the newest one from which its end can be restored, or nil.
-	checked bool
-	base    *archive.Header
-	// took is set if the run has tried to take a base.
-	took bool
-	err  error
+func (c *core) beginUpkeep() {
+	c.upkeep = &upkeep{head: c.last.head, links: c.search.links, writing: c.state == writing, pruneOnly: c.last.err != nil}
+	c.runUpkeep(checkChain{c.last.head.Chain()})
 }
 
-func (u *upkeep) run(ctx context.Context) (r upkept) {
-	chain, err := u.archive.Chain(ctx, u.head.Chain())
-	if err != nil {
-		return upkept{err: err}
+func (c *core) runUpkeep(j job) {
+	c.upkeep.running = j
+	c.emit(run{j})
+}
+
+// continueUpkeep takes the result of an upkeep's job.
+func (c *core) continueUpkeep(m message) {
+	u := c.upkeep
+	u.running = nil
+	if copied, ok := m.(databaseCopied); ok {
+		u.base.holdsCopy = copied.err == nil
 	}
-	if span := chain.Current(); span != nil && chain.Series == u.head.Series {
-		r.base = span.Bases[len(span.Bases)-1]
+	if u.abandoned {
+		c.releaseCopy()
+		c.upkeep = nil
+		return
 	}
-	r.checked = true
-	if r.took = u.writing && !u.pruneOnly && u.cfg.baseDue(r.base, u.head, u.now()); r.took {
-		if r.base == nil && len(chain.Faults) > 0 {
-			u.cfg.Log.Warn().Err(errors.Join(chain.Faults...)).Msg("the backup archive is damaged, and gets a new base")
-		}
-		base, err := u.takeBase(ctx)
-		if err != nil {
-			r.err = fmt.Errorf("take a base: %w", err)
+	switch m := m.(type) {
+	case chainChecked:
+		c.onChainChecked(m)
+	case databaseCopied:
+		c.onCopied(m)
+	case baseUploaded:
+		c.onBaseUploaded(m)
+	case baseDiscarded:
+		c.prune()
+	case pruned:
+		if u.fail("prune", m.err); m.err != nil {
+			c.endUpkeep()
 		} else {
-			r.base = base
+			c.checkOldChains()
 		}
-	}
-	// Also after a failure, whose cause may be a full store.
-	if err := u.prune(ctx, chain, r.base != nil); err != nil && r.err == nil {
-		r.err = fmt.Errorf("prune: %w", err)
-	}
-	return r
-}
-
-// baseDue reports whether a chain with this newest base and head needs another base.
-func (c *Config) baseDue(base, head *archive.Header, now time.Time) bool {
-	return base == nil || now.Sub(base.Base.At.Time).Abs() >= c.BaseInterval ||
-		head.Segment.LogBytes-base.Base.LogBytes > max(baseLogBytes, baseLogFactor*c.Source.DatabaseBytes())
-}
-
-func (u *upkeep) takeBase(ctx context.Context) (*archive.Header, error) {
-	began, id := u.now(), archive.NewBaseID(u.now())
-	builder := archive.NewBuilder(u.cfg.Recipients)
-	base := &archive.Base{Segment: u.head.Segment.Number, SegmentChecksum: u.head.Checksum,
-		LogBytes: u.head.Segment.LogBytes, LeaseTTLMin: u.cfg.LeaseTTLMin}
-	h := archive.Header{Name: archive.BaseName(u.head.Chain(), id), Base: base}
-	ignore := func(error) {}
-	err := snapshotactor.Watch(ctx, u.cfg.Source, ignore, func(ctx context.Context, p snapshotfile.Progress) error {
-		return u.writeParts(ctx, builder, &h, id, p)
-	})
-	if err == nil {
-		// Until then the chain could still continue with the entries of a copy of this cluster.
-		limited, cancel := context.WithTimeout(ctx, upkeepInterval) // a full store takes no segment until it is pruned
-		err = u.await(limited, base.At.Index)
-		cancel()
-	}
-	var complete *archive.Header
-	if err == nil {
-		complete, err = u.send(ctx, builder, h)
-	}
-	if err != nil {
-		_ = u.archive.DeleteBase(ctx, u.head.Chain(), id) // pruning deletes what is left
-		return nil, err
-	}
-	u.cfg.Log.Info().Str("object", h.Name).Int64("revision", int64(base.At.Revision)).Int64("bytes", base.Bytes).
-		Stringer("took", u.now().Sub(began)).Msg("saved a base in the backup archive")
-	return complete, nil
-}
-
-// writeParts uploads a checked copy of the database, and describes it in h.
-func (u *upkeep) writeParts(ctx context.Context, builder *archive.Builder, h *archive.Header, id string,
-	progress snapshotfile.Progress) error {
-	snapshot, err := u.cfg.Source.Snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	defer snapshot.Close()
-	taken := u.now()
-	info, err := snapshot.Inspect()
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { snapshot.Close() })() // even if the store never returns
-	base := h.Base
-	base.At, base.Bytes = stored(archive.Moment{Index: info.Index, Revision: info.Revision, Time: taken}), snapshot.Size()
-	for offset := int64(0); offset < base.Bytes; offset += archive.ObjectBytes {
-		began := time.Now()
-		pages := io.NewSectionReader(snapshot, offset, min(archive.ObjectBytes, base.Bytes-offset))
-		if _, err := io.Copy(builder, pages); err != nil {
-			return err
-		}
-		busy := time.Since(began)
-		base.Parts++
-		part, err := u.send(ctx, builder,
-			archive.Header{Name: archive.PartName(u.head.Chain(), id, base.Parts), Previous: h.Previous})
-		if err != nil {
-			return err
-		}
-		h.Previous = part.Checksum
-		progress(offset, base.Bytes)
-		if err := pause(ctx, 2*busy-time.Since(began)); err != nil { // compression takes at most half a core
-			return err
-		}
-	}
-	return nil
-}
-
-// send stores an object of a base. Its name is random, so one that exists is an earlier attempt.
-func (u *upkeep) send(ctx context.Context, builder *archive.Builder, h archive.Header) (*archive.Header, error) {
-	h.Series, h.Member = u.head.Series, u.cfg.Member.String()
-	object, err := builder.Seal(h)
-	if err != nil {
-		return nil, err
-	}
-	for attempt := 1; ; attempt++ {
-		err := u.archive.Store.Create(ctx, h.Name, object.Data)
-		if err == nil || errors.Is(err, objectstore.ErrExists) {
-			u.metrics.written.Add(float64(len(object.Data)))
-			return object.Header, nil
-		}
-		if attempt == partAttempts || pause(ctx, min(u.cfg.FlushInterval, 3*time.Second)) != nil {
-			return nil, err
-		}
+	case oldChainsChecked:
+		u.fail("prune", m.err)
+		c.deleteExpired(m.chains)
+	case chainsDeleted:
+		u.fail("prune", m.err)
+		c.endUpkeep()
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+// fail records the first failure.
+func (u *upkeep) fail(step string, err error) {
+	if u.err == nil && err != nil {
+		u.err = fmt.Errorf("%s: %w", step, err)
 	}
-	return context.Cause(ctx)
 }
 
-// prune lets the writer prune the chain, and any member delete its earlier chains once the current one is restorable.
-func (u *upkeep) prune(ctx context.Context, chain *archive.Chain, restorable bool) error {
-	now, cutoff := u.now(), time.Time{}
-	if u.cfg.Retention > 0 {
-		cutoff = now.Add(-u.cfg.Retention)
+// abandonUpkeep cancels the upkeep. The next one waits for its job, so that blocked jobs cannot pile up.
+func (c *core) abandonUpkeep(cause error) {
+	u := c.upkeep
+	if u == nil || u.abandoned {
+		return
 	}
-	if u.writing && chain.Series == u.head.Series {
-		if err := u.archive.Prune(ctx, chain, cutoff, now); err != nil {
-			return err
-		}
+	u.abandoned = true
+	if u.running == nil {
+		c.emit(disarm{chainTimer})
+		c.upkeep = nil
+		return
 	}
-	if cutoff.IsZero() || !restorable || len(u.links) < 2 {
-		return nil
+	c.emit(cancel{u.running, cause})
+	c.releaseCopy()
+}
+
+func (c *core) onChainChecked(m chainChecked) {
+	u := c.upkeep
+	if m.err != nil {
+		u.err = m.err
+		c.endUpkeep()
+		return
 	}
-	names, err := u.archive.ChainNames(ctx)
+	u.chain = m.chain
+	if span := u.chain.Current(); span != nil && u.chain.Series == u.head.Series {
+		u.newest = span.Bases[len(span.Bases)-1]
+	}
+	if !u.writing || u.pruneOnly || !c.baseDue(u.newest, u.head) {
+		c.prune()
+		return
+	}
+	if u.newest == nil && len(u.chain.Faults) > 0 {
+		c.emit(note{kind: noteDamaged, err: errors.Join(u.chain.Faults...)})
+	}
+	c.beginBase()
+}
+
+// cutoff is the oldest moment that is kept, or zero if all are.
+func (c *core) cutoff() time.Time {
+	if c.cfg.Retention == 0 {
+		return time.Time{}
+	}
+	return c.now.Add(-c.cfg.Retention)
+}
+
+// prune lets the writer prune the chain, also after a base has failed, whose cause may be a full store.
+func (c *core) prune() {
+	if u := c.upkeep; u.writing && u.chain.Series == u.head.Series {
+		c.runUpkeep(prune{u.chain.PlanPruning(c.cutoff(), c.now)})
+	} else {
+		c.checkOldChains()
+	}
+}
+
+// checkOldChains lets any member delete its earlier chains once the current one is restorable.
+func (c *core) checkOldChains() {
+	u := c.upkeep
+	var old []string
 	for _, l := range u.links {
-		if l.chain != chain.Name && slices.Contains(names, l.chain) {
-			err = errors.Join(err, u.deleteIfExpired(ctx, l, cutoff))
+		if l.chain != u.chain.Name {
+			old = append(old, l.chain)
 		}
 	}
-	return err
+	if c.cutoff().IsZero() || u.newest == nil || len(old) == 0 {
+		c.endUpkeep()
+		return
+	}
+	c.runUpkeep(checkOldChains{old})
 }
 
-func (u *upkeep) deleteIfExpired(ctx context.Context, l link, cutoff time.Time) error {
-	c, err := u.archive.Chain(ctx, l.chain)
-	if err != nil || c.Series != l.series || c.Head == nil || !c.Head.Segment.End.Time.Before(cutoff) ||
-		slices.ContainsFunc(c.Spans, func(s archive.Span) bool { return !s.To.Time.Before(cutoff) }) {
-		return err
+func (c *core) deleteExpired(chains []*archive.Chain) {
+	var expired []*archive.Chain
+	for _, chain := range chains {
+		if slices.Contains(c.upkeep.links, link{chain.Name, chain.Series}) && endsBefore(chain, c.cutoff()) {
+			c.emit(note{kind: noteChainExpired, chain: chain.Name})
+			expired = append(expired, chain)
+		}
 	}
-	u.cfg.Log.Info().Str("chain", l.chain).Msg("deleting an expired chain of the backup archive")
-	return u.archive.DeleteChain(ctx, c)
+	if len(expired) == 0 {
+		c.endUpkeep()
+		return
+	}
+	c.runUpkeep(deleteChains{expired})
+}
+
+func endsBefore(chain *archive.Chain, cutoff time.Time) bool {
+	return chain.Head != nil && chain.Head.Segment.End.Time.Before(cutoff) &&
+		!slices.ContainsFunc(chain.Spans, func(s archive.Span) bool { return !s.To.Time.Before(cutoff) })
 }

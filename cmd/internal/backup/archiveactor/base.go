@@ -1,0 +1,153 @@
+package archiveactor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+var (
+	errDiskFull    = errors.New("the member's disk is full, and writes need the space that a backup takes")
+	errStalled     = fmt.Errorf("no progress for %v", stallTimeout)
+	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", upkeepInterval)
+)
+
+// newBase is a base that is being taken: it copies the database, uploads the parts, waits for the chain, and uploads
+// the object that completes it.
+type newBase struct {
+	id string
+	// header is that of the last object, as far as the parts are stored.
+	header archive.Header
+	// began is the start, and progressed the end of the last job.
+	began, progressed time.Time
+	// copying is set until the last part is stored, and holdsCopy while the shell has a snapshot to release.
+	copying, holdsCopy bool
+	// givenUp is why the core has cancelled the running job.
+	givenUp error
+}
+
+func (c *core) beginBase() {
+	c.upkeep.base = &newBase{began: c.now, progressed: c.now, copying: true}
+	c.emit(arm{copyTimer, copyCheckInterval})
+	c.runUpkeep(copyDatabase{})
+}
+
+// checkCopy gives up a base that stalls, or whose copy takes the space that the member needs.
+func (c *core) checkCopy() {
+	u := c.upkeep
+	if u == nil || u.base == nil || !u.base.copying {
+		return
+	}
+	switch b := u.base; {
+	case c.diskFull:
+		b.givenUp = errDiskFull
+	case c.now.Sub(b.progressed) >= stallTimeout:
+		b.givenUp = errStalled
+	default:
+		c.emit(arm{copyTimer, copyCheckInterval})
+		return
+	}
+	c.emit(cancel{u.running, u.base.givenUp})
+	c.releaseCopy()
+}
+
+// releaseCopy ends the part of a base that needs the copy of the database.
+func (c *core) releaseCopy() {
+	b := c.upkeep.base
+	if b == nil {
+		return
+	}
+	if b.copying {
+		c.emit(disarm{copyTimer})
+	}
+	if b.holdsCopy {
+		c.emit(releaseCopy{})
+	}
+	b.copying, b.holdsCopy = false, false
+}
+
+func (c *core) onCopied(m databaseCopied) {
+	head, b := c.upkeep.head, c.upkeep.base
+	if err := cmp.Or(b.givenUp, m.err); err != nil {
+		c.failBase(err)
+		return
+	}
+	b.id = m.id
+	b.header = archive.Header{Name: archive.BaseName(head.Chain(), b.id), Series: head.Series,
+		Member: c.cfg.Member.String(),
+		Base: &archive.Base{At: stored(m.at), Bytes: m.bytes, Segment: head.Segment.Number, SegmentChecksum: head.Checksum,
+			LogBytes: head.Segment.LogBytes, LeaseTTLMin: c.cfg.LeaseTTLMin}}
+	c.uploadNextPart()
+}
+
+func (c *core) uploadNextPart() {
+	b := c.upkeep.base
+	h := &b.header
+	b.progressed = c.now
+	if offset := int64(h.Base.Parts) * archive.ObjectBytes; offset < h.Base.Bytes {
+		part := archive.Header{Name: archive.PartName(h.Chain(), b.id, h.Base.Parts+1), Series: h.Series, Member: h.Member,
+			Previous: h.Previous}
+		c.runUpkeep(uploadBase{part, offset, min(archive.ObjectBytes, h.Base.Bytes-offset)})
+		return
+	}
+	c.releaseCopy()
+	if c.completeBase() {
+		return
+	}
+	c.emit(arm{chainTimer, upkeepInterval})
+	if c.last.err == nil {
+		c.beginRound()
+	}
+}
+
+// completeBase uploads the last object of a base that waits for the chain, if that has reached the base's index. Until
+// then the chain could still continue with the entries of a copy of this cluster.
+func (c *core) completeBase() bool {
+	u, head := c.upkeep, c.last.head
+	if u.running != nil || head == nil || head.Segment.Last < u.base.header.Base.At.Index {
+		return false
+	}
+	c.emit(disarm{chainTimer})
+	c.runUpkeep(uploadBase{header: u.base.header})
+	return true
+}
+
+// checkChainWait gives up a base that waits for the chain: a full store takes no segment until it is pruned.
+func (c *core) checkChainWait() {
+	if u := c.upkeep; u != nil && u.running == nil {
+		c.failBase(errChainBehind)
+	}
+}
+
+func (c *core) onBaseUploaded(m baseUploaded) {
+	u, b := c.upkeep, c.upkeep.base
+	if m.stored > 0 {
+		c.emit(count{writtenBytes: m.stored})
+	}
+	switch err := cmp.Or(b.givenUp, m.err); {
+	case err != nil:
+		c.failBase(err)
+	case m.header.Base == nil:
+		b.header.Base.Parts++
+		b.header.Previous = m.header.Checksum
+		c.uploadNextPart()
+	default:
+		u.newest = m.header
+		c.emit(note{kind: noteBaseSaved, object: m.header, took: c.now.Sub(b.began)})
+		c.prune()
+	}
+}
+
+func (c *core) failBase(err error) {
+	u := c.upkeep
+	u.fail("take a base", err)
+	c.releaseCopy()
+	if u.base.id == "" { // nothing is stored
+		c.prune()
+		return
+	}
+	c.runUpkeep(discardBase{u.head.Chain(), u.base.id})
+}

@@ -1,0 +1,69 @@
+package archiveactor
+
+import (
+	"context"
+	"time"
+
+	"filippo.io/age"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/proto"
+)
+
+// Config configures the actor.
+type Config struct {
+	Settings
+	Store      objectstore.Store
+	Recipients []age.Recipient
+	ChainList  ChainList
+	Source     Source
+
+	Log     zerolog.Logger
+	Metrics prometheus.Registerer
+}
+
+// Settings is the part of Config that the core knows.
+type Settings struct {
+	// FlushInterval separates segments, and BaseInterval bases. Retention is the age of the oldest moment that is kept;
+	// 0 keeps all.
+	FlushInterval, BaseInterval, Retention time.Duration
+
+	Cluster     proto.ClusterID
+	Member      proto.MemberID
+	LeaseTTLMin int64
+}
+
+// ChainList stores the names of the chains that hold this member's history.
+type ChainList interface {
+	// Read returns what was last written, or nothing.
+	Read() ([]byte, error)
+	// Write replaces the list atomically and durably.
+	Write(ctx context.Context, text []byte) error
+}
+
+// Source is the member that is archived. Only the methods with a context may wait.
+type Source interface {
+	snapshotactor.Source
+	// Ready reports whether the member has joined its cluster.
+	Ready() bool
+	// Position returns the last applied entry and the revision after it.
+	Position() (proto.Index, proto.Revision)
+	DatabaseBytes() int64
+	// Linearize waits until the member has applied all that the cluster has acknowledged.
+	Linearize(ctx context.Context) error
+	// Propose commits and applies a request that changes nothing.
+	Propose(ctx context.Context) error
+	// Read returns at least one of the applied entries after an index, up to through, or raftactor.ErrNotRetained.
+	Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error)
+	// Retain asks the WAL to keep the entries after an index, as far as its budget and the disk allow.
+	Retain(after proto.Index)
+}
+
+func observe(s Source, now time.Time) facts {
+	index, _ := s.Position()
+	return facts{now: now, ready: s.Ready(), diskFull: s.DiskFull(), applied: index, databaseBytes: s.DatabaseBytes()}
+}

@@ -1,0 +1,283 @@
+package archiveactor
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+)
+
+// core makes every decision of the archive actor. It has no clock, I/O, goroutine or logger.
+type core struct {
+	cfg Settings
+	facts
+	out []effect
+
+	state  state
+	status Status
+	stop   stopStage
+	// loggedAt is when a failure was last logged.
+	loggedAt time.Time
+
+	times timeline
+	// active is set if something was applied since the last round began.
+	active bool
+	// confirmed is the last moment that a quorum has confirmed.
+	confirmed archive.Moment
+
+	nextFlush time.Time
+	// round is nil between two rounds, and last is how the previous one ended.
+	round *round
+	last  roundResult
+
+	chain    position
+	search   search
+	schedule schedule
+	// upkeep is nil between two upkeeps.
+	upkeep *upkeep
+}
+
+// position is the member's place in its chain.
+type position struct {
+	// head is the last known segment of a chain that holds this member's history, or nil.
+	head *archive.Header
+	// moved is when this member saw the head change.
+	moved time.Time
+	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
+	// late cannot put other content under its name.
+	pending *archive.Object
+	// overtaken is set from when another member has taken the next segment's name until that segment has been read.
+	overtaken bool
+}
+
+// round is the work of one flush: a series of jobs that brings the member to the end of its chain, or extends it.
+type round struct {
+	// marks are the moments that the round covers.
+	marks []archive.Moment
+	// final is set if the round began after the stop.
+	final bool
+	// again is set if the next round was asked for meanwhile.
+	again bool
+	// backlog is set if work remains after the upload of the pending segment.
+	backlog bool
+	// candidate is the segment that is being compared with the WAL, and atEnd is set if a standby found none after it.
+	candidate *archive.Header
+	atEnd     bool
+}
+
+type roundResult struct {
+	head *archive.Header
+	err  error
+}
+
+func newCore(cfg Settings) *core {
+	return &core{cfg: cfg, status: Status{FlushInterval: cfg.FlushInterval}}
+}
+
+// handle takes a message and returns its effects, which are valid until the next one.
+func (c *core) handle(f facts, m message) []effect {
+	c.facts, c.out = f, c.out[:0]
+	switch m := m.(type) {
+	case started:
+		c.nextFlush = c.now
+		c.armFlush()
+	case applied:
+		c.times.add(archive.Moment(m))
+		c.active = true
+	case flush:
+		c.beginRound()
+	case finish:
+		c.beginStop()
+	case due:
+		c.onTimer(m.timer)
+	case copyReleased:
+	case chainChecked, databaseCopied, baseUploaded, baseDiscarded, pruned, oldChainsChecked, chainsDeleted:
+		c.continueUpkeep(m)
+	default:
+		c.continueRound(m)
+	}
+	return c.out
+}
+
+func (c *core) emit(e effect) { c.out = append(c.out, e) }
+
+func (c *core) onTimer(t timer) {
+	switch {
+	case t == stopTimer:
+		c.endStop()
+	case t == flushTimer && c.stop == notStopping:
+		c.armFlush()
+		c.beginRound()
+	case t == copyTimer:
+		c.checkCopy()
+	case t == chainTimer:
+		c.checkChainWait()
+	}
+}
+
+// armFlush keeps to multiples of the interval, so that lateness does not add up.
+func (c *core) armFlush() {
+	if c.nextFlush = c.nextFlush.Add(c.cfg.FlushInterval); !c.nextFlush.After(c.now) {
+		c.nextFlush = c.now.Add(c.cfg.FlushInterval)
+	}
+	c.emit(arm{flushTimer, c.nextFlush.Sub(c.now)})
+}
+
+// beginRound begins a round now, or after the one that is under way.
+func (c *core) beginRound() {
+	if c.round != nil {
+		c.round.again = true
+		return
+	}
+	if c.stop == stopped || c.stop == notStopping && !c.ready {
+		return
+	}
+	idle := !c.active
+	c.round, c.active = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}, false
+	if idle && !c.round.final && c.chain.head != nil {
+		c.emit(run{confirm{}}) // a member that is cut off applies nothing either
+		return
+	}
+	c.beginWork()
+}
+
+func (c *core) beginWork() {
+	if pending := c.chain.pending; pending != nil {
+		c.round.backlog = true
+		c.emit(run{uploadSegment{*pending}})
+		return
+	}
+	c.inState(roundBegan{})
+}
+
+// continueRound takes the result of a round's job. The steps that all states share are here.
+func (c *core) continueRound(m message) {
+	switch m := m.(type) {
+	case confirmed:
+		if c.round.candidate != nil {
+			c.caughtUp(m.err)
+			return
+		}
+		if m.err == nil {
+			c.confirmed, c.round.marks = m.at, append(c.round.marks, m.at)
+			c.times.add(m.at)
+		}
+		c.beginWork()
+	case walCompared:
+		c.inState(verdictOf(m))
+	case segmentUploaded:
+		c.onUploaded(m.err)
+	case linksSaved:
+		if m.err != nil {
+			c.emit(note{kind: noteLinksNotSaved, err: m.err})
+		}
+		c.repeatRound()
+	default:
+		c.inState(m)
+	}
+}
+
+func (c *core) inState(m message) {
+	switch c.state {
+	case searching:
+		c.searching(m)
+	case standby:
+		c.standby(m)
+	case writing:
+		c.writing(m)
+	}
+}
+
+// endRound ends the round until the next flush, and repeatRound begins the next one at once.
+func (c *core) endRound(err error) { c.closeRound(false, err) }
+func (c *core) repeatRound()       { c.closeRound(true, nil) }
+
+func (c *core) closeRound(more bool, err error) {
+	r, before := c.round, c.last
+	c.round, c.last = nil, roundResult{c.chain.head, err}
+	c.emit(retain{c.neededAfter()})
+	c.report(noteRoundFailed, before.err, err)
+	c.enter(c.nextState())
+	if head := c.chain.head; head != nil {
+		c.times.trim(head.Segment.Last)
+		c.scheduleUpkeep()
+	}
+	c.publish()
+	switch {
+	case c.stop == stopping:
+		c.continueStop(r.final && !more)
+	case err == nil && (more || r.again):
+		c.beginRound()
+	}
+}
+
+func (c *core) nextState() state {
+	switch head := c.chain.head; {
+	case head == nil:
+		return searching
+	case !c.chain.overtaken && head.Member == c.cfg.Member.String() && !head.Segment.Final:
+		return writing
+	}
+	return standby
+}
+
+func (c *core) enter(s state) {
+	if s == c.state {
+		return
+	}
+	c.state = s
+	c.emit(entered{s})
+	if s == writing {
+		c.emit(note{kind: noteWriting, chain: c.chain.head.Chain()})
+		c.schedule.nextBase = time.Time{}
+	}
+}
+
+// neededAfter returns the index after which the WAL is needed to check and continue the chain.
+func (c *core) neededAfter() proto.Index {
+	h := c.chain.head
+	if h == nil && c.chain.pending != nil {
+		h = c.chain.pending.Header
+	}
+	switch {
+	case h != nil:
+		return max(1, h.Segment.Anchor.Index) - 1
+	case c.search.owner != "" && len(c.search.links) == 0:
+		return math.MaxUint64
+	}
+	return 0
+}
+
+// report counts a failure, and logs the first, then one a minute, and the recovery.
+func (c *core) report(kind noteKind, before, err error) {
+	switch {
+	case err != nil:
+		c.emit(count{failures: 1})
+		if before == nil || c.now.Sub(c.loggedAt) >= logInterval {
+			c.loggedAt = c.now
+			c.emit(note{kind: kind, err: err})
+		}
+	case before != nil:
+		c.emit(note{kind: noteRecovered})
+	}
+}
+
+// publish updates the status. The newest moment stays when the member leaves a chain: that is still restorable.
+func (c *core) publish() {
+	s := c.status
+	s.Writer, s.Failing = c.state == writing, c.last.err != nil || c.schedule.err != nil
+	if head := c.last.head; head != nil {
+		if s.Restorable = c.schedule.base != nil; s.Restorable {
+			s.Newest = head.Segment.End
+			if at := c.confirmed; at.Index == head.Segment.Last && at.Time.After(s.Newest.Time) {
+				s.Newest = at // nothing has changed since
+			}
+		}
+	}
+	if s != c.status {
+		c.status = s
+		c.emit(publish{s})
+	}
+}

@@ -1,0 +1,281 @@
+package archiveactor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/proto"
+)
+
+// TestCore_Transcripts runs testdata/*.txt on cores that share a history and a store, with a flush interval of 3 s.
+// Jobs run at once, in the order of their start. Each command prints the effects, except those on timers and the WAL;
+// with the argument quiet it prints only changes of state and log lines.
+//
+//	new [overwrites] [base-interval=D] [retention=D]   an empty store
+//	start m=N                                           (re)starts a member, which flushes at once
+//	kill m=N, stop m=N                                  ends it without or with the last rounds
+//	pause m=N, resume m=N                               holds back its timers
+//	set m=N [quorum=B] [disk-full=B] [purge]            purge leaves only the last entry in its WAL
+//	commit                                              every member applies a put
+//	wait for=D [busy]                                   fires timers; busy commits a put in every second
+//	fail job=NAME, hold job=NAME, mend                  such jobs fail, or do not end, until mend
+func TestCore_Transcripts(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		datadriven.RunTest(t, path, (&script{}).run)
+	})
+}
+
+var scriptStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+type script struct {
+	t        *testing.T
+	now      time.Time
+	store    *storetest.Memory
+	history  *history
+	settings Settings
+	members  map[uint64]*scripted
+	// jobs have been started and have not ended.
+	jobs          []*scriptedJob
+	failing, held []string
+	quiet         bool
+	out           strings.Builder
+}
+
+type scripted struct {
+	*source
+	cfg          Config
+	core         *core
+	worker       *worker
+	copy         *databaseCopy
+	timers       map[timer]time.Time
+	dead, paused bool
+}
+
+type scriptedJob struct {
+	job
+	member    *scripted
+	copy      *databaseCopy
+	cancelled error
+}
+
+func (s *script) run(t *testing.T, d *datadriven.TestData) string {
+	s.t, s.quiet = t, d.HasArg("quiet")
+	s.out.Reset()
+	var id uint64
+	var name string
+	d.MaybeScanArgs(t, "m", &id)
+	d.MaybeScanArgs(t, "job", &name)
+	switch m := s.members[id]; d.Cmd {
+	case "new":
+		*s = script{t: t, now: scriptStart, store: &storetest.Memory{Overwrites: d.HasArg("overwrites")},
+			history: newHistory(1), settings: Settings{BaseInterval: time.Hour}, members: map[uint64]*scripted{}}
+		d.MaybeScanArgs(t, "base-interval", &s.settings.BaseInterval)
+		d.MaybeScanArgs(t, "retention", &s.settings.Retention)
+	case "start":
+		s.start(id)
+	case "kill":
+		m.dead = true
+	case "stop":
+		s.tell(m, finish{})
+	case "pause", "resume":
+		m.paused = d.Cmd == "pause"
+	case "set":
+		quorum, full := !m.noQuorum, m.DiskFull()
+		d.MaybeScanArgs(t, "quorum", &quorum)
+		d.MaybeScanArgs(t, "disk-full", &full)
+		m.noQuorum = !quorum
+		if m.diskFull.Store(full); d.HasArg("purge") {
+			m.purged = m.last() - 1
+		}
+	case "commit":
+		s.commit()
+	case "wait":
+		var period time.Duration
+		d.ScanArgs(t, "for", &period)
+		s.wait(period, d.HasArg("busy"))
+	case "fail":
+		s.failing = append(s.failing, name)
+	case "hold":
+		s.held = append(s.held, name)
+	case "mend":
+		s.failing, s.held = nil, nil
+	default:
+		d.Fatalf(t, "unknown command")
+	}
+	s.runJobs()
+	return s.out.String()
+}
+
+func (s *script) start(id uint64) {
+	m := s.members[id]
+	if m == nil {
+		m = &scripted{source: &source{history: s.history}}
+		m.cfg = testConfig(s.t, s.store, m.source, proto.MemberID(id))
+		m.cfg.BaseInterval, m.cfg.Retention = s.settings.BaseInterval, s.settings.Retention
+		s.members[id] = m
+	}
+	m.core, m.worker = newCore(m.cfg.Settings), newWorker(&m.cfg, func() time.Time { return s.now })
+	m.timers, m.dead = map[timer]time.Time{}, false
+	s.tell(m, started{})
+	s.tell(m, applied(m.worker.position()))
+	s.tell(m, flush{})
+}
+
+func (s *script) living() (members []*scripted) {
+	for _, id := range slices.Sorted(maps.Keys(s.members)) {
+		if m := s.members[id]; !m.dead {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+func (s *script) commit() {
+	s.history.commit(10)
+	s.announce()
+}
+
+func (s *script) announce() {
+	for _, m := range s.living() {
+		s.tell(m, applied(m.worker.position()))
+	}
+}
+
+// wait advances in steps of copyCheckInterval, of which all timers are multiples.
+func (s *script) wait(period time.Duration, busy bool) {
+	for end := s.now.Add(period); s.now.Before(end); {
+		if s.now = s.now.Add(copyCheckInterval); busy && s.now.Nanosecond() == 0 {
+			s.commit()
+		}
+		for _, m := range s.living() {
+			for _, name := range slices.Sorted(maps.Keys(m.timers)) {
+				if at, armed := m.timers[name]; armed && !at.After(s.now) && !m.paused {
+					delete(m.timers, name)
+					s.tell(m, due{name})
+					s.runJobs()
+				}
+			}
+		}
+	}
+}
+
+func argumentOf(j job) string { return strings.ReplaceAll(j.name(), " ", "-") }
+
+func (s *script) runJobs() {
+	for {
+		i := slices.IndexFunc(s.jobs, func(j *scriptedJob) bool { return !slices.Contains(s.held, argumentOf(j)) })
+		if i < 0 {
+			return
+		}
+		j := s.jobs[i]
+		if s.jobs = slices.Delete(s.jobs, i, i+1); !j.member.dead {
+			s.end(j)
+		}
+	}
+}
+
+func (s *script) end(j *scriptedJob) {
+	m, err := j.member, j.cancelled
+	if err == nil && slices.Contains(s.failing, argumentOf(j)) {
+		err = errAway
+	}
+	var result message
+	switch _, isBase := j.job.(uploadBase); {
+	case err == nil:
+		result = m.worker.run(context.Background(), j.job, j.copy)
+	case isBase:
+		result = baseUploaded{outcome: outcome{err}}
+	case j.name() == uploadSegment{}.name():
+		result = segmentUploaded{outcome{err}}
+	default:
+		s.t.Fatalf("a transcript cannot fail the job %q", j.name())
+	}
+	switch result := result.(type) {
+	case databaseCopied:
+		m.copy = &databaseCopy{result.snapshot, archive.NewBuilder(nil)}
+	case proposed:
+		s.announce()
+	}
+	s.tell(m, result)
+}
+
+// randomID matches the random end of a base's ID.
+var randomID = regexp.MustCompile(`Z-[a-z2-7]{10}`)
+
+func (s *script) tell(m *scripted, in message) {
+	for _, e := range m.core.handle(observe(m.source, s.now), in) {
+		text, important := describe(e)
+		if text != "" && (important || !s.quiet) {
+			fmt.Fprintf(&s.out, "%v m%v: %s\n", s.now.Sub(scriptStart), m.cfg.Member, randomID.ReplaceAllString(text, "Z"))
+		}
+		switch e := e.(type) {
+		case run:
+			s.jobs = append(s.jobs, &scriptedJob{job: e.job, member: m, copy: m.copy})
+		case cancel:
+			for _, j := range s.jobs {
+				if j.member == m && j.name() == e.job.name() {
+					j.cancelled = e.cause
+				}
+			}
+		case arm:
+			m.timers[e.timer] = s.now.Add(e.after)
+		case disarm:
+			delete(m.timers, e.timer)
+		case finished:
+			m.dead = true
+		}
+	}
+}
+
+func describe(e effect) (text string, important bool) {
+	switch e := e.(type) {
+	case run:
+		return strings.TrimSpace("run " + e.job.name() + " " + describeJob(e.job)), false
+	case cancel:
+		return fmt.Sprintf("cancel %s: %v", e.job.name(), e.cause), true
+	case releaseCopy:
+		return "release copy", false
+	case entered:
+		return "state: " + e.state.String(), true
+	case publish:
+		return fmt.Sprintf("publish restorable=%t revision=%d writer=%t failing=%t", e.status.Restorable,
+			e.status.Newest.Revision, e.status.Writer, e.status.Failing), false
+	case finished:
+		return "finished", true
+	case note:
+		text = "log: " + string(e.kind)
+		for _, detail := range []string{e.chain, e.reason, fmt.Sprint(e.err)} {
+			if detail != "" && detail != "<nil>" {
+				text += " (" + detail + ")"
+			}
+		}
+		return text, true
+	}
+	return "", false
+}
+
+func describeJob(j job) string {
+	switch j := j.(type) {
+	case readHead:
+		return j.chain
+	case uploadSegment:
+		h := j.object.Header
+		return strings.TrimSuffix(fmt.Sprintf("%s after=%d last=%d final=%t", h.Name, h.Segment.After, h.Segment.Last,
+			h.Segment.Final), " final=false")
+	case uploadBase:
+		return j.header.Name
+	case prune:
+		return fmt.Sprintf("bases=%v segments=%v", j.plan.Bases, j.plan.Segments)
+	}
+	return ""
+}

@@ -1,0 +1,216 @@
+package archiveactor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"troupe/actors"
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/proto"
+)
+
+// worker does the I/O of the jobs, and decides nothing.
+type worker struct {
+	cfg     *Config
+	archive archive.Archive
+	now     func() time.Time
+	// payload belongs to the job buildSegment, of which one runs at a time.
+	payload *archive.Builder
+}
+
+// databaseCopy is what the jobs of one base share. They run one at a time.
+type databaseCopy struct {
+	snapshot snapshotactor.Snapshot
+	payload  *archive.Builder
+}
+
+func newWorker(cfg *Config, now func() time.Time) *worker {
+	return &worker{cfg: cfg, archive: archive.Archive{Store: progressStore{cfg.Store}}, now: now,
+		payload: archive.NewBuilder(cfg.Recipients)}
+}
+
+// run does a job and returns its result. database is nil unless a base holds a copy.
+func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message {
+	switch j := j.(type) {
+	case confirm:
+		err := w.cfg.Source.Linearize(ctx)
+		return confirmed{outcome{err}, w.position()}
+	case probe:
+		return w.probe(ctx)
+	case listChains:
+		names, err := w.archive.ChainNames(ctx)
+		return chainsListed{outcome{err}, names}
+	case readHead:
+		head, err := w.archive.Head(ctx, j.chain)
+		return headRead{outcome{err}, head}
+	case follow:
+		return w.follow(ctx, j.after)
+	case checkHead:
+		_, err := w.archive.SegmentHeader(ctx, j.head.Chain(), j.head.Segment.Number)
+		return headChecked{outcome{err}}
+	case compareWAL:
+		return w.compareWAL(ctx, j)
+	case propose:
+		before := w.position()
+		err := w.cfg.Source.Propose(ctx)
+		return proposed{outcome{err}, before, w.position()}
+	case buildSegment:
+		object, err := w.buildSegment(ctx, j.draft)
+		return segmentBuilt{outcome{err}, object}
+	case uploadSegment:
+		return segmentUploaded{outcome{w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data)}}
+	case saveLinks:
+		return linksSaved{outcome{w.cfg.ChainList.Write(ctx, formatLinks(j.links))}}
+	case checkChain:
+		chain, err := w.archive.Chain(ctx, j.chain)
+		return chainChecked{outcome{err}, chain}
+	case copyDatabase:
+		return w.copyDatabase(ctx)
+	case uploadBase:
+		return w.uploadBase(ctx, j, database)
+	case discardBase:
+		return baseDiscarded{outcome{w.archive.DeleteBase(ctx, j.chain, j.id)}}
+	case prune:
+		return pruned{outcome{w.archive.Prune(ctx, j.plan)}}
+	case checkOldChains:
+		return w.checkOldChains(ctx, j.chains)
+	case deleteChains:
+		var err error
+		for _, chain := range j.chains {
+			err = errors.Join(err, w.archive.DeleteChain(ctx, chain))
+		}
+		return chainsDeleted{outcome{err}}
+	}
+	panic(fmt.Sprintf("the archive has no job %q", j.name()))
+}
+
+func (w *worker) position() archive.Moment {
+	index, revision := w.cfg.Source.Position()
+	return archive.Moment{Index: index, Revision: revision, Time: w.now()}
+}
+
+func (w *worker) probe(ctx context.Context) (m probed) {
+	text, err := w.cfg.ChainList.Read()
+	if err != nil {
+		return probed{outcome: outcome{err}}
+	}
+	m.links = parseLinks(text)
+	// Exclusive depends on the type of the store, which progressStore hides.
+	m.exclusive, m.err = objectstore.Exclusive(ctx, w.cfg.Store, archive.MarkerName, []byte(archive.Marker))
+	return m
+}
+
+func (w *worker) follow(ctx context.Context, after *archive.Header) (m followed) {
+	for i := range uint64(followMax) {
+		h, err := w.archive.SegmentHeader(ctx, after.Chain(), after.Segment.Number+1+i)
+		if m.err = err; err != nil {
+			break
+		}
+		m.headers = append(m.headers, h)
+	}
+	return m
+}
+
+func (w *worker) compareWAL(ctx context.Context, j compareWAL) walCompared {
+	for at := j.segment.Anchor.Index - 1; at < j.through; {
+		entries, err := w.cfg.Source.Read(ctx, at, j.through)
+		if err != nil || contradicts(j.segment, entries) {
+			return walCompared{outcome{err}, err == nil}
+		}
+		at += proto.Index(len(entries))
+		actors.Progress(ctx)
+	}
+	return walCompared{}
+}
+
+func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, error) {
+	if d.header.Series == "" {
+		d.header.Series = archive.NewID()
+	}
+	w.payload.Reset()
+	for after, through := d.wanted(w.payload); after < through; after, through = d.wanted(w.payload) {
+		entries, err := w.cfg.Source.Read(ctx, after, through)
+		if err != nil && !d.empty() {
+			break // what was read is kept, and the next segment meets the error
+		} else if err != nil {
+			return archive.Object{}, fmt.Errorf("read the WAL: %w", err)
+		}
+		if err := d.add(w.payload, entries); err != nil {
+			return archive.Object{}, err
+		}
+		actors.Progress(ctx)
+	}
+	return d.seal(w.payload)
+}
+
+func (w *worker) copyDatabase(ctx context.Context) databaseCopied {
+	id := archive.NewBaseID(w.now())
+	snapshot, err := w.cfg.Source.Snapshot(ctx)
+	if err != nil {
+		return databaseCopied{outcome: outcome{err}}
+	}
+	taken := w.now()
+	info, err := snapshot.Inspect()
+	if err != nil {
+		return databaseCopied{outcome: outcome{errors.Join(err, snapshot.Close())}}
+	}
+	return databaseCopied{snapshot: snapshot, id: id, bytes: snapshot.Size(),
+		at: archive.Moment{Index: info.Index, Revision: info.Revision, Time: taken}}
+}
+
+func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databaseCopy) baseUploaded {
+	began, payload := w.now(), archive.NewBuilder(nil)
+	if j.bytes > 0 {
+		payload = database.payload
+		if _, err := io.Copy(payload, io.NewSectionReader(database.snapshot, j.offset, j.bytes)); err != nil {
+			return baseUploaded{outcome: outcome{err}}
+		}
+		actors.Progress(ctx)
+	}
+	busy := w.now().Sub(began)
+	object, err := payload.Seal(j.header)
+	if err == nil {
+		err = w.create(ctx, object)
+	}
+	if err != nil {
+		return baseUploaded{outcome: outcome{err}}
+	}
+	// Compression takes at most half a core. The core knows of a cancellation, which it has caused.
+	_ = actors.Pause(ctx, 2*busy-w.now().Sub(began))
+	return baseUploaded{header: object.Header, stored: len(object.Data)}
+}
+
+// create stores an object of a base. Its name is random, so one that exists is an earlier attempt.
+func (w *worker) create(ctx context.Context, object archive.Object) error {
+	for attempt := 1; ; attempt++ {
+		err := w.archive.Store.Create(ctx, object.Header.Name, object.Data)
+		if err == nil || errors.Is(err, objectstore.ErrExists) {
+			return nil
+		}
+		if attempt == partAttempts || actors.Pause(ctx, min(w.cfg.FlushInterval, partPauseMax)) != nil {
+			return err
+		}
+	}
+}
+
+func (w *worker) checkOldChains(ctx context.Context, wanted []string) (m oldChainsChecked) {
+	names, err := w.archive.ChainNames(ctx)
+	m.err = err
+	for _, name := range wanted {
+		if !slices.Contains(names, name) {
+			continue
+		}
+		if chain, err := w.archive.Chain(ctx, name); err != nil {
+			m.err = errors.Join(m.err, err)
+		} else {
+			m.chains = append(m.chains, chain)
+		}
+	}
+	return m
+}

@@ -1,0 +1,45 @@
+package archiveactor
+
+import "github.com/rs/zerolog"
+
+// noteKind is the text of a log line.
+type noteKind string
+
+const (
+	noteNotExclusive noteKind = "the backup store has no conditional writes, so each member with --backup-url writes a " +
+		"whole archive of its own"
+	noteDiverged      noteKind = "the backup archive has entries that this member's history lacks"
+	noteJoined        noteKind = "joined a chain of the backup archive"
+	noteLeft          noteKind = "left a chain of the backup archive"
+	noteGap           noteKind = "the backup archive has a gap, and goes on with a new base"
+	noteLinksNotSaved noteKind = "failed to note the chain of the backup archive"
+	noteWriting       noteKind = "this member now writes the backup archive"
+	noteDamaged       noteKind = "the backup archive is damaged, and gets a new base"
+	noteBaseSaved     noteKind = "saved a base in the backup archive"
+	noteChainExpired  noteKind = "deleting an expired chain of the backup archive"
+	noteRoundFailed   noteKind = "failed to write to the backup archive; it is tried again"
+	noteUpkeepFailed  noteKind = "failed to maintain the backup archive; it is tried again"
+	noteRecovered     noteKind = "the backup archive works again"
+)
+
+func (n note) write(log *zerolog.Logger) {
+	var line *zerolog.Event
+	switch h := n.object; n.kind {
+	case noteJoined:
+		line = log.Info().Str("chain", h.Chain()).Str("series", h.Series).Uint64("segment", h.Segment.Number)
+	case noteBaseSaved:
+		line = log.Info().Str("object", h.Name).Int64("revision", int64(h.Base.At.Revision)).Int64("bytes", h.Base.Bytes).
+			Stringer("took", n.took)
+	case noteLeft, noteWriting, noteChainExpired, noteRecovered:
+		line = log.Info()
+	default:
+		line = log.Warn()
+	}
+	if n.chain != "" {
+		line.Str("chain", n.chain)
+	}
+	if n.reason != "" {
+		line.Str("reason", n.reason)
+	}
+	line.Err(n.err).Msg(string(n.kind))
+}

@@ -1,0 +1,291 @@
+package archiveactor
+
+import (
+	"time"
+
+	"troupe/actors"
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/proto"
+)
+
+// state is the member's part in the archive. It changes only between two rounds.
+type state uint8
+
+const (
+	// searching looks for the chain that holds the member's history, and begins one if there is none.
+	searching state = iota
+	// standby follows the segments of another member, and takes over when they stop.
+	standby
+	// writing wrote the chain's last segment, and writes the next.
+	writing
+)
+
+func (s state) String() string { return [...]string{"searching", "standby", "writing"}[s] }
+
+// facts are what the member has published. The core gets them with every message.
+type facts struct {
+	now             time.Time
+	ready, diskFull bool
+	applied         proto.Index
+	databaseBytes   int64
+}
+
+// timer names a timer of the core.
+type timer string
+
+const (
+	// flushTimer begins a round in every flush interval.
+	flushTimer timer = "flush"
+	// copyTimer checks a base for a stall or a full disk while it holds a copy of the database.
+	copyTimer timer = "check copy"
+	// chainTimer limits how long a base waits for the chain to reach its index.
+	chainTimer timer = "await chain"
+	// stopTimer limits the last round.
+	stopTimer timer = "stop"
+)
+
+// message is what the core receives. All messages share one lane, so a round covers the moments sent before it.
+type message interface{ actors.Sized }
+
+// Messages from the shell, the Client and the timers.
+type (
+	// started is the first message.
+	started struct{}
+	// applied is a moment that the store has published. It may be dropped.
+	applied archive.Moment
+	// flush asks for a round before the next interval. It may be dropped.
+	flush struct{}
+	// finish asks for the last round. The effect finished answers it.
+	finish struct{ reply actors.Reply[struct{}] }
+	due    struct{ timer timer }
+)
+
+func (started) Size() int { return messageBytes }
+func (applied) Size() int { return messageBytes }
+func (flush) Size() int   { return messageBytes }
+func (finish) Size() int  { return messageBytes }
+func (due) Size() int     { return messageBytes }
+
+// Abort implements actors.Aborter.
+func (m finish) Abort(err error) { m.reply.Fail(err) }
+
+// outcome is part of every job's result. Results are never dropped.
+type outcome struct{ err error }
+
+func (outcome) Size() int { return messageBytes }
+
+// Messages that the core gives to the function of its state.
+type (
+	// roundBegan starts the work of a round.
+	roundBegan struct{ outcome }
+	// compared says what the WAL says about round.candidate.
+	compared struct {
+		outcome
+		verdict verdict
+	}
+)
+
+// job is an effect that does I/O beside the actor, and ends as one message.
+type job interface {
+	// name is shown on /debug/actors.
+	name() string
+}
+
+// The jobs of a round, each followed by its result. One runs at a time.
+type (
+	// confirm waits until the member has applied all that a quorum has committed, and returns that moment.
+	confirm   struct{}
+	confirmed struct {
+		outcome
+		at archive.Moment
+	}
+
+	// probe reads the member's list of chains, and tests whether the store has conditional writes.
+	probe  struct{}
+	probed struct {
+		outcome
+		links     []link
+		exclusive bool
+	}
+
+	listChains   struct{}
+	chainsListed struct {
+		outcome
+		names []string
+	}
+
+	// readHead reads the header of a chain's last segment, which is nil if there is none.
+	readHead struct{ chain string }
+	headRead struct {
+		outcome
+		head *archive.Header
+	}
+
+	// follow reads the headers after a segment, until an error or followMax.
+	follow   struct{ after *archive.Header }
+	followed struct {
+		outcome
+		headers []*archive.Header
+	}
+
+	// checkHead tests that a segment is still stored.
+	checkHead   struct{ head *archive.Header }
+	headChecked struct{ outcome }
+
+	// compareWAL reads the WAL from a segment's anchor up to an index.
+	compareWAL struct {
+		segment *archive.Segment
+		through proto.Index
+	}
+	walCompared struct {
+		outcome
+		differs bool
+	}
+
+	// propose commits a request that changes nothing, and returns the moments before and after it.
+	propose  struct{}
+	proposed struct {
+		outcome
+		before, after archive.Moment
+	}
+
+	// buildSegment fills a draft from the WAL, compresses and encrypts it. An empty series gets a new ID.
+	buildSegment struct{ draft }
+	segmentBuilt struct {
+		outcome
+		object archive.Object
+	}
+
+	uploadSegment   struct{ object archive.Object }
+	segmentUploaded struct{ outcome }
+
+	// saveLinks replaces the member's list of chains.
+	saveLinks  struct{ links []link }
+	linksSaved struct{ outcome }
+)
+
+func (confirm) name() string       { return "confirm quorum" }
+func (probe) name() string         { return "probe store" }
+func (listChains) name() string    { return "list chains" }
+func (readHead) name() string      { return "read head" }
+func (follow) name() string        { return "follow chain" }
+func (checkHead) name() string     { return "check head" }
+func (compareWAL) name() string    { return "compare WAL" }
+func (propose) name() string       { return "propose" }
+func (buildSegment) name() string  { return "build segment" }
+func (uploadSegment) name() string { return "upload segment" }
+func (saveLinks) name() string     { return "save chain list" }
+
+// The jobs of an upkeep, each followed by its result. One runs at a time, beside that of a round.
+type (
+	checkChain   struct{ chain string }
+	chainChecked struct {
+		outcome
+		chain *archive.Chain
+	}
+
+	// copyDatabase opens and checks a snapshot, and draws the ID of a base. The shell keeps the snapshot until the effect
+	// releaseCopy.
+	copyDatabase   struct{}
+	databaseCopied struct {
+		outcome
+		snapshot snapshotactor.Snapshot
+		id       string
+		at       archive.Moment
+		bytes    int64
+	}
+
+	// uploadBase stores an object of a base with a range of the snapshot, which is empty for the last object.
+	uploadBase struct {
+		header        archive.Header
+		offset, bytes int64
+	}
+	baseUploaded struct {
+		outcome
+		header *archive.Header
+		stored int
+	}
+
+	// discardBase deletes a base that has failed. Pruning deletes what it leaves.
+	discardBase   struct{ chain, id string }
+	baseDiscarded struct{ outcome }
+
+	prune  struct{ plan archive.Pruning }
+	pruned struct{ outcome }
+
+	// checkOldChains describes those of the chains that exist. Its result may have both chains and an error.
+	checkOldChains   struct{ chains []string }
+	oldChainsChecked struct {
+		outcome
+		chains []*archive.Chain
+	}
+
+	deleteChains  struct{ chains []*archive.Chain }
+	chainsDeleted struct{ outcome }
+)
+
+func (checkChain) name() string     { return "check chain" }
+func (copyDatabase) name() string   { return "copy database" }
+func (uploadBase) name() string     { return "upload base" }
+func (discardBase) name() string    { return "discard base" }
+func (prune) name() string          { return "prune" }
+func (checkOldChains) name() string { return "check old chains" }
+func (deleteChains) name() string   { return "delete old chains" }
+
+// Abort implements actors.Aborter: nobody else would close the snapshot.
+func (m databaseCopied) Abort(error) {
+	if m.snapshot != nil {
+		_ = m.snapshot.Close() // it was only read
+	}
+}
+
+// copyReleased ends the job of the effect releaseCopy. The core does not wait for it.
+type copyReleased struct{ outcome }
+
+// effect is what the core asks of the shell, which executes effects in order.
+type effect interface{ isEffect() }
+
+type (
+	run    struct{ job job }
+	cancel struct {
+		job   job
+		cause error
+	}
+	// arm replaces the timer of that name.
+	arm struct {
+		timer timer
+		after time.Duration
+	}
+	disarm struct{ timer timer }
+	// releaseCopy closes the snapshot of the base, even while a job that reads it is blocked.
+	releaseCopy struct{}
+	// retain asks the WAL to keep the entries after an index.
+	retain  struct{ after proto.Index }
+	entered struct{ state state }
+	publish struct{ status Status }
+	// count adds to the metrics.
+	count    struct{ failures, gaps, writtenBytes int }
+	finished struct{}
+	// note is a log line. Its kind decides which fields are set.
+	note struct {
+		kind   noteKind
+		chain  string
+		object *archive.Header
+		reason string
+		took   time.Duration
+		err    error
+	}
+)
+
+func (run) isEffect()         {}
+func (cancel) isEffect()      {}
+func (arm) isEffect()         {}
+func (disarm) isEffect()      {}
+func (releaseCopy) isEffect() {}
+func (retain) isEffect()      {}
+func (entered) isEffect()     {}
+func (publish) isEffect()     {}
+func (count) isEffect()       {}
+func (finished) isEffect()    {}
+func (note) isEffect()        {}

@@ -1,0 +1,95 @@
+package archiveactor
+
+import (
+	"errors"
+	"fmt"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// standby reads the segments that another member has added, and writes the next one if the chain stands still.
+func (c *core) standby(m message) {
+	switch m := m.(type) {
+	case roundBegan:
+		c.emit(run{follow{c.chain.head}})
+	case followed:
+		c.onFollowed(m)
+	case compared:
+		switch h := c.round.candidate; m.verdict {
+		case ours:
+			c.advance(h)
+			c.considerTakeover()
+		case unconfirmed:
+			c.endRound(m.err)
+		default:
+			c.leave("this member's WAL does not match " + h.Name)
+		}
+	case headChecked:
+		switch {
+		case archive.Unusable(m.err):
+			c.leave(m.err.Error())
+		case m.err != nil:
+			c.endRound(m.err)
+		default:
+			c.appendSegment()
+		}
+	case segmentBuilt:
+		c.onAppended(m)
+	}
+}
+
+func (c *core) onFollowed(m followed) {
+	h, err := c.chain.head, m.err
+	for _, next := range m.headers {
+		if unlinked := next.Follows(h); unlinked != nil {
+			err = unlinked
+			break
+		}
+		h = next
+	}
+	switch {
+	case errors.Is(err, archive.ErrMissing):
+		c.round.atEnd = true
+	case archive.Unusable(err):
+		c.search.broken = linkOf(h)
+		c.leave(err.Error())
+		return
+	case err != nil:
+		c.endRound(err)
+		return
+	}
+	overtaken := c.chain.overtaken
+	c.chain.overtaken = false
+	switch {
+	case h != c.chain.head:
+		c.compare(h)
+	case overtaken:
+		c.endRound(fmt.Errorf("the store has %s, but does not return it",
+			archive.SegmentName(h.Chain(), h.Segment.Number+1)))
+	default:
+		c.considerTakeover()
+	}
+}
+
+// considerTakeover first checks the head: the next segment is also absent if the chain was pruned beyond it while this
+// member could not look.
+func (c *core) considerTakeover() {
+	if c.round.atEnd && c.takeoverDue() {
+		c.emit(run{checkHead{c.chain.head}})
+	} else {
+		c.endRound(nil)
+	}
+}
+
+// takeoverDue reports whether a standby has to write the next segment.
+func (c *core) takeoverDue() bool {
+	last, marks := c.chain.head.Segment, c.round.marks
+	if c.round.final || last.Final {
+		return true
+	}
+	still, delay := c.now.Sub(c.chain.moved), c.cfg.takeoverDelay()
+	if lacking := marks[countThrough(marks, last.Last):]; len(lacking) > 0 {
+		return still >= delay && c.now.Sub(lacking[0].Time) >= delay
+	}
+	return still >= idleInterval+2*delay
+}
