@@ -1,8 +1,12 @@
 package raftactor
 
 import (
+	"cmp"
+	"context"
+
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/wal"
@@ -16,7 +20,14 @@ type Tail = walactor.Tail
 var ErrNotRetained = wal.ErrNotRetained
 
 // Tail returns a reader of the log that Spawn was given. A member has at most one.
-func (c *Client) Tail(log *Log) *Tail { return walactor.NewTail(log, c.ConfirmCommit, c.wal.Tell) }
+func (c *Client) Tail(log *Log) *Tail { return walactor.NewTail(log, c.awaitConfirmed, c.wal.Tell) }
+
+func (c *Client) awaitConfirmed(ctx context.Context, index proto.Index) error {
+	reply := actors.NewReply[error]()
+	c.ConfirmCommit(index, reply.Send)
+	refused, err := actors.Await(ctx, c.ref, reply)
+	return cmp.Or(err, refused)
+}
 
 // RequestIDOf returns the ID of the request in an entry, or 0 if it holds none.
 func RequestIDOf(e *raftpb.Entry) proto.RequestID {

@@ -6,13 +6,17 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 )
 
 // waiters are the goroutines that wait for the published state to reach an index. The store pays one atomic load while
 // nobody waits, and else for those it wakes: they are ordered by their index, because readers may wait in thousands
 // for an index that many turns do not reach.
 type waiters struct {
+	// store lets a wait run under a seeded dispatcher.
+	store   actors.Ref[backend.StoreMessage]
 	waiting atomic.Int64
 	mu      sync.Mutex
 	queue   waiterHeap
@@ -21,7 +25,8 @@ type waiters struct {
 
 type waiter struct {
 	index proto.Index
-	done  chan struct{}
+	done  actors.Reply[struct{}]
+	slot  actors.ReplySlot[struct{}]
 	place int // in the heap, -1 when it is not there
 }
 
@@ -33,7 +38,7 @@ func (w *waiters) notify(applied proto.Index) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.queue) > 0 && w.queue[0].index <= applied {
-		close(heap.Pop(&w.queue).(*waiter).done)
+		heap.Pop(&w.queue).(*waiter).done.Send(struct{}{})
 	}
 }
 
@@ -44,7 +49,7 @@ func (w *waiters) stop() {
 	w.stopped = true
 	for _, one := range w.queue {
 		one.place = -1
-		close(one.done)
+		one.done.Send(struct{}{})
 	}
 	w.queue = nil
 }
@@ -54,7 +59,8 @@ func (w *waiters) stop() {
 func (w *waiters) wait(ctx context.Context, index proto.Index, reached func() bool) error {
 	w.waiting.Add(1)
 	defer w.waiting.Add(-1)
-	one := &waiter{index: index, done: make(chan struct{}), place: -1}
+	one := &waiter{index: index, place: -1}
+	one.done = one.slot.Reply()
 	w.mu.Lock()
 	stopped := w.stopped
 	if !stopped {
@@ -68,15 +74,13 @@ func (w *waiters) wait(ctx context.Context, index proto.Index, reached func() bo
 	if stopped {
 		return ErrStopped
 	}
-	select {
-	case <-one.done:
-		if reached() {
-			return nil
-		}
-		return ErrStopped
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if _, err := actors.Await(ctx, w.store, one.done); err != nil {
+		return err
 	}
+	if !reached() {
+		return ErrStopped
+	}
+	return nil
 }
 
 func (w *waiters) forget(one *waiter) {

@@ -125,13 +125,21 @@ func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 	if !s.quorumLost() {
 		return s.cfg.Raft.ReadIndex(ctx)
 	}
-	limited, cancel := context.WithTimeout(ctx, s.cfg.ElectionTimeout/2)
+	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer s.afterFunc(s.cfg.ElectionTimeout/2, cancel)()
 	index, err := s.cfg.Raft.ReadIndex(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		err = raftactor.ErrTimeout
 	}
 	return index, err
+}
+
+func (s *State) afterFunc(d time.Duration, f func()) (stop func() bool) {
+	if s.cfg.Clock == nil {
+		return time.AfterFunc(d, f).Stop
+	}
+	return s.cfg.Clock.AfterFunc(d, f)
 }
 
 // Linearize waits until the published state holds everything that was acknowledged before the call, for at most

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -30,6 +31,8 @@ type Config struct {
 	ElectionTimeout, RequestTimeout time.Duration
 	// OthersMayHaveQuorum is raftactor.Client.OthersMayHaveQuorum. Without it no write is sent elsewhere for the quorum.
 	OthersMayHaveQuorum func() bool
+	// Clock times out a read round while the quorum is lost; nil means real time.
+	Clock actors.Clock
 }
 
 // Readiness is what the member actor has decided.

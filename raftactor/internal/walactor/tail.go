@@ -5,7 +5,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/wal"
@@ -14,14 +13,14 @@ import (
 // Tail lets one reader outside raft follow the committed entries on disk.
 type Tail struct {
 	reader  *wal.Reader
-	confirm func(proto.Index, func(error))
+	confirm func(context.Context, proto.Index) error
 	tell    func(Message) error
 	// durable is the highest index that a hard state on disk is known to commit.
 	durable proto.Index
 }
 
-// NewTail takes raft's ConfirmCommit, and the way to the wal actor.
-func NewTail(log *wal.Log, confirm func(proto.Index, func(error)), tell func(Message) error) *Tail {
+// NewTail takes a function that waits for raft's ConfirmCommit, and the way to the wal actor.
+func NewTail(log *wal.Log, confirm func(context.Context, proto.Index) error, tell func(Message) error) *Tail {
 	return &Tail{reader: wal.NewReader(log), confirm: confirm, tell: tell}
 }
 
@@ -29,13 +28,8 @@ func NewTail(log *wal.Log, confirm func(proto.Index, func(error)), tell func(Mes
 // caller's goroutine, and is not safe for concurrent use.
 func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
 	if through > t.durable {
-		reply := actors.NewReply[error]()
-		t.confirm(through, reply.Send)
-		refused, err := reply.Wait(ctx)
-		if err != nil {
+		if err := t.confirm(ctx, through); err != nil {
 			return nil, err
-		} else if refused != nil {
-			return nil, refused
 		}
 		t.durable = through
 	}
