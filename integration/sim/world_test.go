@@ -153,7 +153,6 @@ func (w *world) assemble() (*node.Troupe, error) {
 		OpenFile:  func(string) (storeactor.File, error) { return w.file, nil },
 		Fatal:     w.died,
 		Random:    w.random.Float64,
-		Work:      func(job func()) { job() },
 		Machine:   w.history.machine(w),
 		CommitLog: w.broken.commitLog(),
 	})
