@@ -38,12 +38,12 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	if err != nil {
 		return err
 	}
-	t.archive, err = archiveactor.Spawn(t.System, archiveactor.Config{
+	t.archive, err = archiveactor.Spawn(t.System, seams.Simulation.archive(archiveactor.Config{
 		Settings: archiveactor.Settings{FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval,
 			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c)},
 		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
 		ChainList: archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
-	})
+	}))
 	return err
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
@@ -11,7 +12,8 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, not with Run. Peers are assumed to run this member's version. All functions are required.
+// Assemble, not with Run. Peers are assumed to run this member's version. All functions but Archive are
+// required.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
 	Identity raftactor.LogMeta
@@ -28,6 +30,8 @@ type Simulation struct {
 	Notify func(storeactor.Notify) storeactor.Notify
 	// ReadIndex wraps the read round by which the lease actor confirms leadership.
 	ReadIndex func(round func(done func(error))) func(done func(error))
+	// Archive changes what the archive actor reads and writes: its store, its list of chains and its source.
+	Archive func(archiveactor.Config) archiveactor.Config
 }
 
 // planner returns how a member without a WAL finds its cluster.
@@ -70,6 +74,13 @@ func (s *Simulation) readIndex(round func(done func(error))) func(done func(erro
 		return round
 	}
 	return s.ReadIndex(round)
+}
+
+func (s *Simulation) archive(cfg archiveactor.Config) archiveactor.Config {
+	if s == nil || s.Archive == nil {
+		return cfg
+	}
+	return s.Archive(cfg)
 }
 
 func (s *Simulation) peerVersion(of func(*proto.Member) string) func(*proto.Member) string {

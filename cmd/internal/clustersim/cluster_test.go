@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 func simulate(t *testing.T, seed uint64, bug mutation) *world {
 	cryptotest.SetGlobalRandom(t, seed)
 	w := newWorld(seed, bug)
-	w.run()
+	w.run(t.TempDir())
 	return w
 }
 
@@ -71,6 +71,10 @@ var coverage = []string{
 	"snapshot after a restore", "power loss before a term was synced",
 	"member degraded", "member recovered", "member handing-over", "member draining",
 	"slow network among other faults", "round trips above 300 ms", "transfer for reach", "transfer for priority",
+	"late job of backend", "late job of archive", "late job of member", "defragmentation", "object store away",
+	"object store refuses", "object store loses its answer", "object store stalls", "object arrives late",
+	"archive taken over", "archive name taken", "archive final segment", "archive gap", "archive pruned",
+	"archive chain deleted", "archive restored", "archive base compared", "archive of an earlier cluster restored",
 }
 
 // uncovered returns the events of coverage and the plans that have not occurred.

@@ -2,13 +2,16 @@
 // outside its tests.
 //
 // Each member is node.Assemble on a simulated disk, database and transport; its member actor joins, watches the quorum,
-// hands over and stops as in production. Actor turns, tasks, request handlers and clients are coroutines that run one
+// hands over and stops as in production. Actor turns, jobs, request handlers and clients are coroutines that run one
 // at a time, so a seed decides everything and replays on any machine, given the same commit and Go version.
 //
-// A run starts a cluster, injects faults under load, heals it and waits for it to recover.
+// Every job starts after a delay that the seed draws. Every member runs the archive actor, on an object store in memory
+// whose calls take virtual time.
+//
+// A run starts a cluster, injects faults under load, heals it, waits for it to recover, and restores its archive.
 //
 // Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock, as
-// three users whose access changes meanwhile.
+// three users whose access changes meanwhile. An operator hashes and defragments members.
 //
 // With every fifth seed, the cluster is first restored from a backup of a cluster of another size. With every fourth,
 // only disks fail, for 18 s, and the cluster must make progress meanwhile. With every eighth, members have
@@ -25,6 +28,9 @@
 //   - Members crash, also between the disk operations of a snapshot install, pause, stop cleanly and hand over
 //     leadership. A member is replaced by an operator, with automatic promotion, or by a standby.
 //   - Followers are told that a peer is down when its process has exited, and falsely about a living leader.
+//   - Jobs start up to two election timeouts late.
+//   - The object store refuses calls, stalls, loses answers, stores an object long after its sender has given up, or is
+//     away while the WALs move on.
 //
 // # Invariants
 //
@@ -42,6 +48,8 @@
 //   - A request is applied at most once, and never if it was refused.
 //   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
 //     leases expire.
+//   - After healing, the archive reaches the last entry. Each of its chains passes replay's Verify. Each span restores
+//     the model's state at its end and at a random index, also for the cluster that a restore has replaced.
 //
 // Where only disks fail, and their syncs fit the request timeout:
 //
@@ -59,7 +67,7 @@
 //     Nobody else is handed leadership for placement, and a dead member causes no transfer.
 //   - A transfer for placement comes at least a minute after any other transfer.
 //
-// TestMutations injects six bugs and requires that the matching checker finds each within 200 seeds.
+// TestMutations injects seven bugs and requires that the matching checker finds each within 200 seeds.
 //
 // # Limits
 //
@@ -67,6 +75,11 @@
 // detection and forwarded renewals, and bbolt do not run here. Clocks do not drift. Leaked goroutines, gauges after a
 // stop and memory bounds are not checked. A full disk refuses new files and commits, but never a write to an open WAL
 // segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
+//
+// The archive's bases are model databases of one part. They are restored by package replay, but without bbolt's page
+// check, and only by index: no time or revision is a target, and no data directory is written. The object store has
+// conditional writes, is never full and loses nothing; neither the S3 client nor the directory store runs. Nothing is
+// encrypted. That pruning keeps the whole retention period is tested in package archiveactor.
 //
 // # Running
 //

@@ -20,7 +20,7 @@ func (w *world) injectFault() {
 	if p.dead {
 		return
 	}
-	switch w.random.IntN(21) {
+	switch w.random.IntN(22) {
 	case 0, 1:
 		p.exit(w.oneIn(2), duration)
 	case 2:
@@ -61,6 +61,11 @@ func (w *world) injectFault() {
 	case 17:
 		w.note("slow network among other faults", p.member)
 		w.roundTrip, w.slowNetworkUntil = w.upTo(roundTripMax), w.now()+2*duration
+	case 18:
+		// The WALs move on meanwhile, and may lose what the archive lacks.
+		w.note("object store away", p.member)
+		w.archive.awayUntil = w.now() + w.cfg.Election + duration
+		w.flood()
 	default:
 		w.injectDiskFault(p, w.now()+2*duration)
 	}

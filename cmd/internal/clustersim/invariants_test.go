@@ -2,7 +2,7 @@ package clustersim
 
 import (
 	"bytes"
-	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -39,6 +39,7 @@ const (
 	transferRate      invariant = "placement waits a minute after any transfer"
 	termDurable       invariant = "a member remembers the terms in which it led"
 	snapshotMembers   invariant = "a snapshot record names the members at its index"
+	archiveRestores   invariant = "the archive restores the cluster's state"
 	noFailStop        invariant = "no member panics or refuses to start"
 )
 
@@ -258,22 +259,29 @@ func (p *process) checkSnapshotMembers(where string, index proto.Index, conf *ra
 }
 
 func (p *process) checkState(s *storeactor.State) {
+	if err := p.w.log[s.Applied].differsFrom(s); err != nil {
+		p.w.fail(statesMatch, "%s at index %d %v", p.Name, s.Applied, err)
+	}
+}
+
+// differsFrom compares all but the keys with a store's state.
+func (m *model) differsFrom(s *storeactor.State) error {
 	type summary struct {
 		revision, compacted int64
 		leases              int
 		authEnabled         bool
 		authRevision        uint64
 	}
-	m := p.w.log[s.Applied]
 	got := summary{int64(s.Revision), int64(s.Compacted), s.LeaseCount(), s.AuthEnabled, s.AuthRevision}
 	if want := (summary{m.revision, m.compacted, len(m.leases), m.authEnabled, m.authRevision}); got != want {
-		p.w.fail(statesMatch, "%s at index %d has %+v, want %+v", p.Name, s.Applied, got, want)
+		return fmt.Errorf("has %+v, want %+v", got, want)
 	}
 	for _, id := range m.leases {
 		if _, ok := s.Lease(proto.LeaseID(id)); !ok {
-			p.w.fail(statesMatch, "%s at index %d lacks lease %d", p.Name, s.Applied, id)
+			return fmt.Errorf("lacks lease %d", id)
 		}
 	}
+	return nil
 }
 
 // readKeys reads all keys from the published state and compares them with the model at the same index.
@@ -333,18 +341,6 @@ func (w *world) checkRecovery() {
 		return int(p.troupe.Store.State().Applied) == len(w.log)-1
 	})
 	w.requireOfAll("all watches catch up", func(p *process) bool { return p.watchFrom > w.head().revision })
-	hashes := map[[2]proto.Revision]uint32{}
-	w.requireOfAll("all members hash their keys", func(p *process) bool {
-		return p.call("hash", time.Minute, func() bool {
-			h, err := p.troupe.Store.HashKV(context.Background(), 0)
-			at := [2]proto.Revision{h.CompactRevision, h.HashRevision}
-			if other, ok := hashes[at]; ok && err == nil {
-				if w.count["hash compared"]++; other != h.Hash {
-					w.fail(statesMatch, "%s has HashKV %+v, another member %d", p.Name, h, other)
-				}
-			}
-			hashes[at] = h.Hash
-			return err == nil
-		})
-	})
+	known := hashes{}
+	w.requireOfAll("all members hash their keys", func(p *process) bool { return known.compare(p, 0, time.Minute) })
 }

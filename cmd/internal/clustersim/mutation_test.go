@@ -2,13 +2,16 @@ package clustersim
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor"
 	"troupe/storeactor"
 )
 
@@ -16,13 +19,14 @@ import (
 type mutation string
 
 const (
-	none            mutation = ""
-	ackBeforeFsync  mutation = "acknowledge before fsync"
-	staleReadIndex  mutation = "stale read index"
-	deposedRenewal  mutation = "renewal by a deposed leader"
-	resentProposal  mutation = "resent proposal"
-	halfInstalled   mutation = "half-installed snapshot"
-	droppedAtResync mutation = "event dropped after an install"
+	none             mutation = ""
+	ackBeforeFsync   mutation = "acknowledge before fsync"
+	staleReadIndex   mutation = "stale read index"
+	deposedRenewal   mutation = "renewal by a deposed leader"
+	resentProposal   mutation = "resent proposal"
+	halfInstalled    mutation = "half-installed snapshot"
+	droppedAtResync  mutation = "event dropped after an install"
+	alteredInArchive mutation = "value altered on its way into the archive"
 )
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
@@ -35,6 +39,7 @@ func TestMutations(t *testing.T) {
 	for bug, checker := range map[mutation]invariant{
 		ackBeforeFsync: quorumDurability, staleReadIndex: linearizable, deposedRenewal: leaseHolds,
 		resentProposal: atMostOnce, halfInstalled: statesMatch, droppedAtResync: watchComplete,
+		alteredInArchive: archiveRestores,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
 			for i := range uint64(200) {
@@ -96,6 +101,24 @@ func (w *world) recoveredSnapshot(content []byte) []byte {
 		keep--
 		return keep < 0
 	}), nil)
+}
+
+// Read lets a mutated member archive a put with another value of the same length. Request IDs, revisions and checksums
+// stay valid, so only a comparison of states can notice.
+func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
+	entries, err := s.Source.Read(ctx, after, through)
+	if s.p.w.bug != alteredInArchive {
+		return entries, err
+	}
+	for i, e := range entries {
+		var r pb.InternalRaftRequest
+		if raftactor.RequestIDOf(e) != 0 && gproto.Unmarshal(e.Data, &r) == nil && len(r.GetPut().GetValue()) > 0 {
+			r.Put.Value[0]++
+			entries[i] = gproto.CloneOf(e)
+			entries[i].Data, _ = gproto.Marshal(&r) // it was just decoded
+		}
+	}
+	return entries, err
 }
 
 // wrapNotify observes installs. A mutated store does not tell the watches that the snapshot has skipped events.

@@ -17,6 +17,9 @@ import (
 	"troupe/storeactor"
 )
 
+// jobDelayMax bounds the delay of a job that is not late.
+const jobDelayMax = 20 * time.Millisecond
+
 // member is a machine: what outlives a process.
 type member struct {
 	proto.Member
@@ -41,6 +44,8 @@ type member struct {
 	watchFrom int64
 	// served is the highest revision that the member has published while serving.
 	served proto.Revision
+	// chainList is the file in which the archive actor lists its chains.
+	chainList []byte
 }
 
 // process is one run of a member's program. It is the dispatcher, clock and transport of its actors.
@@ -99,13 +104,13 @@ func (p *process) main() {
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
-		Random: w.random.Float64, Work: func(job func()) { job() },
+		Random:  w.random.Float64,
 		Fatal:   func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, m} },
 		Simulation: &node.Simulation{
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
-			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound,
+			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive,
 		},
 	})
 	if err != nil {
@@ -209,23 +214,46 @@ func (p *process) AfterFunc(d time.Duration, f func()) func() bool {
 
 func (p *process) Throughput() int { return 1 }
 
-// Schedule runs an actor's turn, now and then late, and the checkers after it.
+// Schedule runs an actor's turn, now and then late.
 func (p *process) Schedule(turn func()) {
 	w := p.w
 	w.spawn(p, func() {
 		if w.faulty && w.oneIn(100) {
 			w.sleep(w.upTo(w.upTo(60 * time.Millisecond)))
 		}
-		turn()
-		p.turns++
-		p.checkPublished()
-		p.waiters = slices.DeleteFunc(p.waiters, func(v waiter) bool {
-			met := v.condition()
-			if met {
-				w.wake(v.task)
-			}
-			return met
-		})
+		p.runTurn(turn)
+	})
+}
+
+// ScheduleJob implements actors.JobDispatcher. Every job starts late, so that its actor goes on meanwhile. Among other
+// faults, some start very late: the backend's most often, because they are ordered against commits and installs.
+func (p *process) ScheduleJob(kind, _ string, run func()) {
+	w, odds := p.w, 50
+	if kind == "backend" {
+		odds = 3
+	}
+	delay := w.upTo(w.upTo(jobDelayMax))
+	if w.chaotic() && w.oneIn(odds) {
+		w.count["late job of "+kind]++
+		delay = w.upTo(2 * w.cfg.Election)
+	}
+	w.spawn(p, func() {
+		w.sleep(delay)
+		p.runTurn(run)
+	})
+}
+
+// runTurn runs a turn or a job, then the checkers, and wakes the tasks that waited for what it did.
+func (p *process) runTurn(turn func()) {
+	turn()
+	p.turns++
+	p.checkPublished()
+	p.waiters = slices.DeleteFunc(p.waiters, func(v waiter) bool {
+		met := v.condition()
+		if met {
+			p.w.wake(v.task)
+		}
+		return met
 	})
 }
 

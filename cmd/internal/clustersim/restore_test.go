@@ -23,6 +23,7 @@ func (w *world) restoreInto(size int) {
 	for range 3 {
 		w.require("a write before the backup", func() bool { return w.writeRegisters(p, "root", w.newPut()) })
 	}
+	w.awaitArchive()
 	w.require("a lease before the backup", func() bool { return w.grant(p, 2) != nil })
 	backup, state := p.backup(), w.head().model
 	for _, old := range w.processes() {
@@ -30,6 +31,7 @@ func (w *world) restoreInto(size int) {
 		old.exit(true, 0)
 	}
 	w.sleep(time.Second)
+	w.archive.earlier, w.archive.earlierChains = w.log, slices.Clone(w.archive.chains)
 	w.found(size)
 	for range size {
 		w.log = append(w.log, &entry{model: state, appliedAt: w.tick(), before: w.membership(), after: w.membership()})

@@ -44,6 +44,8 @@ type world struct {
 	roundTrip, slowNetworkUntil time.Duration
 	priorities                  [membersMax]int
 
+	archive bucket
+
 	founders []proto.Member
 	members  []*member // the founders and a spare, by ID
 	links    [membersMax][membersMax]link
@@ -102,6 +104,7 @@ func newWorld(seed uint64, bug mutation) *world {
 		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
 		size, w.restoredSize = sizes[0], sizes[1]
 	}
+	w.configureArchive(seed)
 	w.found(size)
 	return w
 }
@@ -170,6 +173,8 @@ func (w *world) scenario() {
 	w.heal()
 	w.checkRecovery()
 	w.checkHistory()
+	w.awaitArchive()
+	w.outliveRetention()
 }
 
 func (w *world) startFounders() {
@@ -191,6 +196,7 @@ func (w *world) breakAnything() {
 	w.spawn(nil, w.lockClient)
 	w.spawn(nil, w.lockClient)
 	w.spawn(nil, w.administrator)
+	w.spawn(nil, w.maintainer)
 	if w.oneIn(2) || w.learner.Role == proto.LearnerStandby {
 		w.spawn(nil, w.replaceMember)
 	}
@@ -205,7 +211,8 @@ func (w *world) breakAnything() {
 	}
 }
 
-func (w *world) run() {
+// run plays the scenario. Restores put their downloads into scratchDir.
+func (w *world) run(scratchDir string) {
 	defer w.close()
 	done := false
 	w.spawn(nil, func() {
@@ -216,6 +223,9 @@ func (w *world) run() {
 		if w.step(); w.steps > stepsMax {
 			w.fail(liveness, "the run does not end%s", w.describe())
 		}
+	}
+	if w.failure == nil {
+		w.checkArchive(scratchDir)
 	}
 }
 

@@ -24,7 +24,7 @@ func (r Replayer) open(ctx context.Context, base *archive.Header, path string, r
 	err = r.Archive.ReadBase(ctx, base, &countingWriter{to: f, total: base.Base.Bytes, progress: r.phase("Reading")})
 	var store *Store
 	if err = errors.Join(err, f.Close()); err == nil {
-		store, err = load(base, path, revisionMax)
+		store, err = r.load(base, path, revisionMax)
 	}
 	if err != nil {
 		return nil, errors.Join(err, removeFile(path))
@@ -32,8 +32,9 @@ func (r Replayer) open(ctx context.Context, base *archive.Header, path string, r
 	return store, nil
 }
 
-func load(base *archive.Header, path string, revisionMax proto.Revision) (*Store, error) {
-	store, err := OpenStore(path, StoreOptions{LeaseTTLMin: base.Base.LeaseTTLMin, revisionMax: revisionMax})
+func (r Replayer) load(base *archive.Header, path string, revisionMax proto.Revision) (*Store, error) {
+	store, err := OpenStore(path, StoreOptions{LeaseTTLMin: base.Base.LeaseTTLMin, revisionMax: revisionMax,
+		openFile: r.OpenFile})
 	if errors.Is(err, storeactor.ErrFileDamaged) {
 		cause, _, _ := strings.Cut(err.Error(), "; ") // the advice that follows is for a member
 		return nil, altered(base.Name, "its database is invalid: "+cause)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/storeactor"
 )
 
 const keyAdvice = "nothing can be restored without the secret key: pass it with --identity-file"
@@ -29,6 +30,8 @@ type Replayer struct {
 	Warn func(error)
 	// Now, if set, replaces this machine's clock.
 	Now func() time.Time
+	// OpenFile, if set, opens a downloaded base in place of bbolt. The cluster simulator's bases are model databases.
+	OpenFile func(path string) (storeactor.File, error)
 }
 
 func (r Replayer) phase(label string) func(done, total int64) {

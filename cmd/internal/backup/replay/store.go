@@ -38,6 +38,8 @@ type StoreOptions struct {
 	LeaseTTLMin int64
 	// revisionMax is storeactor.Config.RevisionMax.
 	revisionMax proto.Revision
+	// openFile is Replayer.OpenFile.
+	openFile func(path string) (storeactor.File, error)
 }
 
 // Store is a member's state machine on a database that nobody else uses. It never syncs. It is not safe for concurrent
@@ -63,7 +65,10 @@ func (confirmedLog) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
 
 // OpenStore checks the pages of the database at path and loads its index. It creates a database that does not exist.
 func OpenStore(path string, o StoreOptions) (*Store, error) {
-	file, err := storeactor.OpenBoltFile(path, storeactor.BoltOptions{NoSync: true})
+	if o.openFile == nil {
+		o.openFile = openUnsynced
+	}
+	file, err := o.openFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +107,10 @@ func OpenStore(path string, o StoreOptions) (*Store, error) {
 		return cmp.Or(context.Cause(alive), err)
 	})
 	return s, nil
+}
+
+func openUnsynced(path string) (storeactor.File, error) {
+	return storeactor.OpenBoltFile(path, storeactor.BoltOptions{NoSync: true})
 }
 
 // State returns the state after the last batch.

@@ -1,0 +1,48 @@
+package clustersim
+
+import (
+	"context"
+	"time"
+
+	"troupe/proto"
+)
+
+// maintainer hashes and defragments random members, so that the backend has jobs while faults strike.
+func (w *world) maintainer() {
+	known := hashes{}
+	for ; w.faulty; w.sleep(w.upTo(2 * w.cfg.Election)) {
+		p := w.anyProcess()
+		if w.oneIn(2) {
+			defragment := func() bool { return p.troupe.Store.Defragment(context.Background()) == nil }
+			if p.call("defragment", w.cfg.Election, defragment) {
+				w.note("defragmentation", p.member)
+			}
+			continue
+		}
+		revision := proto.Revision(w.head().revision)
+		for _, p := range []*process{p, w.anyProcess()} {
+			known.compare(p, revision, w.cfg.Election)
+		}
+	}
+}
+
+// hashes are the results of HashKV, by the compacted and the hashed revision.
+type hashes map[[2]proto.Revision]uint32
+
+// compare hashes a member's keys up to a revision, or all for 0, and reports whether it got an answer in time.
+func (known hashes) compare(p *process, revision proto.Revision, patience time.Duration) bool {
+	return p.call("hash", patience, func() bool {
+		h, err := p.troupe.Store.HashKV(context.Background(), revision)
+		if err != nil {
+			return false
+		}
+		at := [2]proto.Revision{h.CompactRevision, h.HashRevision}
+		if other, ok := known[at]; ok {
+			if p.w.count["hash compared"]++; other != h.Hash {
+				p.w.fail(statesMatch, "%s has HashKV %+v, another member %d", p.Name, h, other)
+			}
+		}
+		known[at] = h.Hash
+		return true
+	})
+}
