@@ -149,7 +149,6 @@ func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (star
 		Pinned:  true, // on the path of every write
 		Tick:    func(int) backend.StoreMessage { return workDue{} },
 	})
-	c.out.waiters.store = c.ref
 	return start, err
 }
 

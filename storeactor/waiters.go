@@ -6,17 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"troupe/actors"
 	"troupe/proto"
-	"troupe/storeactor/internal/backend"
 )
 
 // waiters are the goroutines that wait for the published state to reach an index. The store pays one atomic load while
 // nobody waits, and else for those it wakes: they are ordered by their index, because readers may wait in thousands
 // for an index that many turns do not reach.
 type waiters struct {
-	// store lets a wait run under a seeded dispatcher.
-	store   actors.Ref[backend.StoreMessage]
 	waiting atomic.Int64
 	mu      sync.Mutex
 	queue   waiterHeap
@@ -25,8 +21,7 @@ type waiters struct {
 
 type waiter struct {
 	index proto.Index
-	done  actors.Reply[struct{}]
-	slot  actors.ReplySlot[struct{}]
+	done  chan struct{}
 	place int // in the heap, -1 when it is not there
 }
 
@@ -38,7 +33,7 @@ func (w *waiters) notify(applied proto.Index) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.queue) > 0 && w.queue[0].index <= applied {
-		heap.Pop(&w.queue).(*waiter).done.Send(struct{}{})
+		close(heap.Pop(&w.queue).(*waiter).done)
 	}
 }
 
@@ -49,7 +44,7 @@ func (w *waiters) stop() {
 	w.stopped = true
 	for _, one := range w.queue {
 		one.place = -1
-		one.done.Send(struct{}{})
+		close(one.done)
 	}
 	w.queue = nil
 }
@@ -59,8 +54,7 @@ func (w *waiters) stop() {
 func (w *waiters) wait(ctx context.Context, index proto.Index, reached func() bool) error {
 	w.waiting.Add(1)
 	defer w.waiting.Add(-1)
-	one := &waiter{index: index, place: -1}
-	one.done = one.slot.Reply()
+	one := &waiter{index: index, done: make(chan struct{}), place: -1}
 	w.mu.Lock()
 	stopped := w.stopped
 	if !stopped {
@@ -74,13 +68,15 @@ func (w *waiters) wait(ctx context.Context, index proto.Index, reached func() bo
 	if stopped {
 		return ErrStopped
 	}
-	if _, err := actors.Await(ctx, w.store, one.done); err != nil {
-		return err
-	}
-	if !reached() {
+	select {
+	case <-one.done:
+		if reached() {
+			return nil
+		}
 		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-	return nil
 }
 
 func (w *waiters) forget(one *waiter) {

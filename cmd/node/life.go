@@ -20,7 +20,7 @@ import (
 func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) {
 	c := &t.cfg
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
-		WaitApplied: t.Store.WaitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
+		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
 		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, Clock: t.System.Clock()})
 	cfg := member.Config{
 		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,

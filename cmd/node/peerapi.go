@@ -91,7 +91,7 @@ func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool
 func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, config.RequestTimeout(&m.t.cfg), raftactor.ErrTimeout)
 	defer cancel()
-	return m.t.Store.WaitApplied(ctx, index)
+	return m.t.waitApplied(ctx, index)
 }
 
 // HashKV returns etcd's errors for a compacted or future revision, which etcd members recognize by their text.

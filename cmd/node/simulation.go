@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"troupe/actors"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/datafiles"
@@ -43,6 +44,16 @@ func (t *Troupe) planner(ctx context.Context, seams Seams) datafiles.Planner {
 		}
 		return bootstrap.For(ctx, &t.cfg, t.peers, seams.Log)
 	}
+}
+
+// waitApplied is the store's WaitApplied, which blocks its goroutine. A simulation must step until that is not needed.
+func (t *Troupe) waitApplied(ctx context.Context, index proto.Index) error {
+	for t.steps != nil && t.Store.State().Applied < index && ctx.Err() == nil {
+		if !t.steps.Step() {
+			return actors.ErrStopped
+		}
+	}
+	return t.Store.WaitApplied(ctx, index)
 }
 
 // The methods below take the production value, and return it unchanged if s is nil.

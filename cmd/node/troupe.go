@@ -56,6 +56,8 @@ type Troupe struct {
 	learnerRoles sync.Map
 	// restarted says that the member has run on this data directory before.
 	restarted bool
+	// steps is the dispatcher of a Simulation, or nil.
+	steps actors.Stepping
 
 	cfg   Config
 	log   zerolog.Logger
@@ -81,6 +83,9 @@ func Assemble(cfg Config, seams Seams) (*Troupe, error) {
 // open opens the files of a member. ctx ends a new member's search for its cluster.
 func open(ctx context.Context, cfg Config, seams Seams) (*Troupe, *datafiles.Files, error) {
 	t := &Troupe{System: seams.system(cfg.Name), Registry: seams.Registry, cfg: cfg, log: seams.Log}
+	if seams.Simulation != nil {
+		t.steps, _ = seams.Dispatcher.(actors.Stepping)
+	}
 	f, err := t.openFiles(ctx, seams)
 	if err != nil {
 		return nil, nil, errors.Join(err, actors.StopInOrder(context.Background(), t.phases(), t.log))
