@@ -30,7 +30,7 @@ func (w *world) configureArchive(seed uint64) {
 	}
 	a.BaseInterval, a.Retention = time.Duration(3+w.random.IntN(12))*a.FlushInterval, 0
 	if seed%3 == 1 {
-		a.Retention = time.Duration(2+w.random.IntN(8)) * a.FlushInterval
+		a.Retention = requestDelayElections*w.cfg.Election + w.upTo(6*a.FlushInterval)
 	}
 	w.archive.latency, w.archive.writers = w.upTo(40*time.Millisecond), map[string]string{}
 }

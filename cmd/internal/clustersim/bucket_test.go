@@ -13,6 +13,10 @@ import (
 	"troupe/cmd/internal/backup/objectstore/storetest"
 )
 
+// requestDelayElections bounds the stall of a request, in election timeouts. The retention is longer: no member can
+// prevent a request that arrives after its successors were pruned.
+const requestDelayElections = 4
+
 var errStoreAway = errors.New("the object store does not answer")
 
 // bucket is the object store that all members share, with what the checkers know of it.
@@ -54,7 +58,7 @@ func (c bucketClient) call(ctx context.Context, request func() error) error {
 		return errStoreAway
 	case fault == 1:
 		w.note("object store stalls", c.p.member)
-		w.sleep(w.upTo(4 * w.cfg.Election))
+		w.sleep(w.upTo(requestDelayElections * w.cfg.Election))
 	}
 	err := request()
 	w.sleep(w.upTo(w.archive.latency))
@@ -69,7 +73,8 @@ func (c bucketClient) Create(ctx context.Context, name string, data []byte) erro
 	w := c.p.w
 	if w.chaotic() && w.oneIn(30) {
 		w.note("object arrives late", c.p.member)
-		w.clock.AfterFunc(w.upTo(4*w.cfg.Election), func() { _ = c.create(name, data) }) // nobody hears the answer
+		delay := w.upTo(requestDelayElections * w.cfg.Election)
+		w.clock.AfterFunc(delay, func() { _ = c.create(name, data) }) // nobody hears the answer
 		return errStoreAway
 	}
 	return c.call(ctx, func() error { return c.create(name, data) })

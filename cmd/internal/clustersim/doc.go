@@ -79,7 +79,8 @@
 // The archive's bases are model databases of one part. They are restored by package replay, but without bbolt's page
 // check, and only by index: no time or revision is a target, and no data directory is written. The object store has
 // conditional writes, is never full and loses nothing; neither the S3 client nor the directory store runs. Nothing is
-// encrypted. That pruning keeps the whole retention period is tested in package archiveactor.
+// encrypted, and no request stalls for longer than the retention. That pruning keeps the whole retention period is
+// tested in package archiveactor.
 //
 // # Running
 //

@@ -48,7 +48,7 @@ type position struct {
 	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
 	// late cannot put other content under its name.
 	pending *archive.Object
-	// overtaken is set from when another member has taken the next segment's name until that segment has been read.
+	// overtaken is set from when another member has taken the next segment's name until the head has moved on.
 	overtaken bool
 }
 
@@ -144,12 +144,11 @@ func (c *core) beginRound() {
 }
 
 func (c *core) beginWork() {
-	if pending := c.chain.pending; pending != nil {
-		c.round.backlog = true
-		c.emit(run{uploadSegment{*pending}})
-		return
+	if c.chain.pending != nil {
+		c.extendChain()
+	} else {
+		c.inState(roundBegan{})
 	}
-	c.inState(roundBegan{})
 }
 
 // continueRound takes the result of a round's job. The steps that all states share are here.
@@ -167,6 +166,8 @@ func (c *core) continueRound(m message) {
 		c.beginWork()
 	case walCompared:
 		c.inState(verdictOf(m))
+	case headChecked:
+		c.onHeadChecked(m.err)
 	case segmentUploaded:
 		c.onUploaded(m.err)
 	case linksSaved:

@@ -27,6 +27,7 @@
 // # Ordering
 //
 //   - A segment is sent unchanged until the store has answered, because an earlier request may still arrive.
+//   - A standby, or a writer that was absent for long, checks that its head is not pruned before it writes the next.
 //   - The data directory lists a chain before the member adds another segment to it.
 //   - The last object of a base is stored only after the chain has reached the base's index.
 //   - Earlier chains are deleted only once the current one has a base.

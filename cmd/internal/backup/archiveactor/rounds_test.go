@@ -326,6 +326,48 @@ func TestWriter_StandbyDoesNotWriteIntoThePrunedPast(t *testing.T) {
 	}
 }
 
+func TestWriter_FormerWriterDoesNotWriteIntoThePrunedPast(t *testing.T) {
+	for _, pending := range []bool{false, true} {
+		w, h, away := newWorld(t), newHistory(1), false
+		w.store = hooked{w.store, func(_ context.Context, _ string, store func() error) error {
+			if away {
+				return errAway
+			}
+			return store()
+		}}
+		a, b := w.member(h, 1), w.member(h, 2)
+		a.core.cfg.Retention = 30 * time.Second
+		w.intervals(2, true, a, b)
+		away = pending
+		w.intervals(1, true, a)
+		away = false
+		next := a.last.head.Segment.Number + 1
+		w.intervals(15, true, b)
+		for n := range next + 2 {
+			_ = w.store.Delete(t.Context(), archive.SegmentName("c1-0001", n))
+		}
+		w.intervals(2, true, b, a)
+		if _, err := (archive.Archive{Store: w.store}).SegmentHeader(t.Context(), "c1-0001", next); err == nil ||
+			a.last.writing || a.last.head.Segment.Last != h.last() {
+			t.Errorf("pending: %t; it is at %+v, and segment %d gives %v", pending, a.last.head.Segment, next, err)
+		}
+	}
+}
+
+func TestWriter_OvertakenWriterStaysAStandbyWhileItLacksAQuorum(t *testing.T) {
+	w, h := newWorld(t), newHistory(1)
+	a, b := w.member(h, 1), w.member(h, 2)
+	w.intervals(2, true, a, b)
+	h.commit(10)
+	a.history, a.noQuorum = &history{entries: slices.Clone(h.entries)}, true // it applies nothing more
+	w.intervals(4, true, b)
+	for range 3 {
+		if w.intervals(1, false, a); a.last.writing {
+			t.Fatal("both write")
+		}
+	}
+}
+
 // Members race, pause and restart, and the store fails before and after it has stored a segment.
 func TestWriter_FaultsLeaveOneWholeChain(t *testing.T) {
 	for seed := range uint64(40) {

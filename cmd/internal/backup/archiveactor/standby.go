@@ -24,15 +24,6 @@ func (c *core) standby(m message) {
 		default:
 			c.leave("this member's WAL does not match " + h.Name)
 		}
-	case headChecked:
-		switch {
-		case archive.Unusable(m.err):
-			c.leave(m.err.Error())
-		case m.err != nil:
-			c.endRound(m.err)
-		default:
-			c.appendSegment()
-		}
 	case segmentBuilt:
 		c.onAppended(m)
 	}
@@ -58,12 +49,11 @@ func (c *core) onFollowed(m followed) {
 		c.endRound(err)
 		return
 	}
-	overtaken := c.chain.overtaken
-	c.chain.overtaken = false
 	switch {
 	case h != c.chain.head:
 		c.compare(h)
-	case overtaken:
+	case c.chain.overtaken:
+		c.chain.overtaken = false
 		c.endRound(fmt.Errorf("the store has %s, but does not return it",
 			archive.SegmentName(h.Chain(), h.Segment.Number+1)))
 	default:

@@ -13,14 +13,42 @@ import (
 func (c *core) writing(m message) {
 	switch m := m.(type) {
 	case roundBegan:
-		c.appendSegment()
+		c.extendChain()
 	case segmentBuilt:
 		c.onAppended(m)
 	}
 }
 
-// appendSegment builds the next segment if there are new entries, or if an idle cluster is due for an empty one.
+// extendChain writes the next segment. After a long absence it first checks the head: another member may have taken
+// over and pruned the chain beyond it, so that the next segment's name is free again.
+func (c *core) extendChain() {
+	if head := c.chain.head; head != nil && c.cfg.Retention > 0 && c.now.Sub(c.chain.moved) >= c.cfg.Retention/2 &&
+		(c.chain.pending != nil || segmentDue(head.Segment, c.round.marks)) {
+		c.emit(run{checkHead{head}})
+		return
+	}
+	c.appendSegment()
+}
+
+func (c *core) onHeadChecked(err error) {
+	switch {
+	case archive.Unusable(err):
+		c.leave(err.Error())
+	case err != nil:
+		c.endRound(err)
+	default:
+		c.appendSegment()
+	}
+}
+
+// appendSegment sends the pending segment again. Without one it builds the next if there are new entries, or if an idle
+// cluster is due for an empty one.
 func (c *core) appendSegment() {
+	if pending := c.chain.pending; pending != nil {
+		c.round.backlog = true
+		c.emit(run{uploadSegment{*pending}})
+		return
+	}
 	head, marks := c.chain.head, c.round.marks
 	if !segmentDue(head.Segment, marks) {
 		c.endRound(nil)
@@ -84,4 +112,4 @@ func (c *core) onUploaded(err error) {
 }
 
 // advance makes a segment the head.
-func (c *core) advance(h *archive.Header) { c.chain.head, c.chain.moved = h, c.now }
+func (c *core) advance(h *archive.Header) { c.chain = position{head: h, moved: c.now} }
