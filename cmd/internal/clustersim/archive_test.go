@@ -122,19 +122,15 @@ func (w *world) archiveReaches(index proto.Index) error {
 	})
 	err = errors.New("there is no chain")
 	// A member that has never joined a chain, and cannot check it, begins a series of its own.
-	for _, chain := range chains {
-		var plan replay.Plan
-		plan, err = replay.Choose(slices.DeleteFunc(slices.Clone(chains), func(c *archive.Chain) bool {
-			return c.Series != chain.Series
-		}), replay.Target{})
-		if err != nil {
+	for _, history := range archive.Histories(chains) {
+		var last *archive.Span
+		if _, last, err = history.Latest(); err != nil {
 			continue
 		}
-		_, end := plan.End()
-		if end.Index >= index {
+		if last.To.Index >= index {
 			return nil
 		}
-		err = fmt.Errorf("series %s ends with entry %d", chain.Series, end.Index)
+		err = fmt.Errorf("series %s ends with entry %d", history[0].Series, last.To.Index)
 	}
 	return err
 }
@@ -144,7 +140,7 @@ func (w *world) archiveReaches(index proto.Index) error {
 func (w *world) checkArchive(scratchDir string) {
 	ctx, path := context.Background(), filepath.Join(scratchDir, "db")
 	replayer := replay.Replayer{Archive: archive.Archive{Store: &w.archive.objects}, OpenFile: openModel,
-		Warn: func(err error) { w.fail(archiveRestores, "a restore warns: %v", err) }}
+		Now: w.clock.Now, Warn: func(err error) { w.fail(archiveRestores, "a restore warns: %v", err) }}
 	chains, err := replayer.Archive.Chains(ctx)
 	if err != nil {
 		w.fail(archiveRestores, "%v", err)
@@ -176,7 +172,7 @@ func (w *world) checkArchive(scratchDir string) {
 }
 
 func restoreAndCompare(r replay.Replayer, chain *archive.Chain, index proto.Index, path string, log []*entry) error {
-	plan, err := replay.Choose([]*archive.Chain{chain}, replay.Target{Index: index})
+	plan, err := r.Choose(context.Background(), []*archive.Chain{chain}, replay.Target{Index: index})
 	if err != nil {
 		return err
 	}
