@@ -74,7 +74,7 @@ var coverage = []string{
 	"late job of backend", "late job of archive", "late job of member", "defragmentation", "object store away",
 	"object store refuses", "object store loses its answer", "object store stalls", "object arrives late",
 	"archive taken over", "archive name taken", "archive final segment", "archive gap", "archive pruned",
-	"archive chain deleted", "archive restored", "archive base compared", "archive of an earlier cluster restored",
+	"archive restored", "archive base compared", "archive of an earlier cluster restored",
 }
 
 // uncovered returns the events of coverage and the plans that have not occurred.

@@ -31,7 +31,7 @@ const (
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
 var caughtAt = map[mutation]uint64{
-	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 30, deposedRenewal: 30, halfInstalled: 77,
+	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 34, deposedRenewal: 31, halfInstalled: 90,
 }
 
 // TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
