@@ -38,13 +38,30 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	if err != nil {
 		return err
 	}
-	t.archive, err = archiveactor.Spawn(t.System, seams.Simulation.archive(archiveactor.Config{
+	cfg := archiveactor.Config{
 		Settings: archiveactor.Settings{FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval,
-			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c)},
+			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
+			Bootstrap: bootstrapOf(f)},
 		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
 		ChainList: archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
-	}))
+	}
+	if seams.Simulation == nil { // whose data directory is not on disk
+		cfg.OriginFile = archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-origin"))
+	}
+	t.archive, err = archiveactor.Spawn(t.System, seams.Simulation.archive(cfg))
 	return err
+}
+
+// bootstrapOf says how a data directory was made, if this is its first start. A restore leaves a snapshot of term 1,
+// and the first election raises the term.
+func bootstrapOf(f *datafiles.Files) archive.OriginKind {
+	switch r := f.Recovered; {
+	case !f.Begun() && !f.Plan.Joining:
+		return archive.Empty
+	case f.Begun() && r.Start.Index > 0 && r.HardState.GetTerm() == 1:
+		return archive.Restored
+	}
+	return ""
 }
 
 // archiveSource implements archiveactor.Source.

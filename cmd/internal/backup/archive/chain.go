@@ -265,3 +265,16 @@ func (c *Chain) Current() *Span {
 	}
 	return nil
 }
+
+// OriginOf returns the origin that a chain's head names, or else one with the chain's oldest known moment.
+func (a Archive) OriginOf(ctx context.Context, head *Header) (Origin, error) {
+	if head.Segment.Origin != nil {
+		return *head.Segment.Origin, nil
+	}
+	origin := Origin{Kind: Running, At: head.Segment.End}
+	bases, err := a.bases(ctx, &Chain{Name: head.Chain()})
+	if len(bases) > 0 && later(origin.At, bases[0].Base.At) {
+		origin.At = bases[0].Base.At
+	}
+	return origin, err
+}

@@ -24,13 +24,14 @@ type actor struct {
 func (a *actor) Start(self actors.Self[message]) error {
 	a.self = self
 	self.Listen(actors.Normal, false)
-	a.step(facts{now: self.Now()}, started{})
+	now, offset := a.client.clock.nowAndOffset()
+	a.step(facts{now: now, wallOffset: offset}, started{})
 	return nil
 }
 
 // Handle implements actors.Behavior.
 func (a *actor) Handle(_ actors.Self[message], batch []message) {
-	f := observe(a.cfg.Source, a.self.Now())
+	f := observe(a.cfg.Source, a.client.clock)
 	for _, m := range batch {
 		switch m := m.(type) {
 		case finish:
@@ -86,7 +87,9 @@ func (a *actor) run(j job) {
 	spec := actors.Job[message]{Name: j.name(), Run: func(ctx context.Context) message { return w.run(ctx, j, database) }}
 	switch j.(type) {
 	case confirm:
-		spec.Timeout = confirmTimeout
+		spec.Timeout = archive.ClockTolerance
+	case catchUp:
+		spec.Timeout = catchUpTimeout
 	case copyDatabase:
 		spec.StuckAfter = stallTimeout
 	}

@@ -32,7 +32,7 @@ type newBase struct {
 func (c *core) beginBase() {
 	c.upkeep.base = &newBase{began: c.now, progressed: c.now, copying: true}
 	c.emit(arm{copyTimer, copyCheckInterval})
-	c.runUpkeep(copyDatabase{})
+	c.runUpkeep(copyDatabase{c.now.Add(c.wallOffset)})
 }
 
 // checkCopy gives up a base that stalls, or whose copy takes the space that the member needs.
@@ -78,8 +78,8 @@ func (c *core) onCopied(m databaseCopied) {
 	b.id = m.id
 	b.header = archive.Header{Name: archive.BaseName(head.Chain(), b.id), Series: head.Series,
 		Member: c.cfg.Member.String(),
-		Base: &archive.Base{At: stored(m.at), Bytes: m.bytes, Segment: head.Segment.Number, SegmentChecksum: head.Checksum,
-			LogBytes: head.Segment.LogBytes, LeaseTTLMin: c.cfg.LeaseTTLMin}}
+		Base: &archive.Base{At: c.times.present().wall(m.at), Bytes: m.bytes, Segment: head.Segment.Number,
+			SegmentChecksum: head.Checksum, LogBytes: head.Segment.LogBytes, LeaseTTLMin: c.cfg.LeaseTTLMin}}
 	c.uploadNextPart()
 }
 

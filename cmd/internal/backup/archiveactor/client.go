@@ -1,6 +1,7 @@
 package archiveactor
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -20,13 +21,15 @@ type Status struct {
 	Age, FlushInterval time.Duration
 	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed.
 	Writer, Failing bool
+
+	// asOf is the monotonic time of Newest.
+	asOf time.Time
 }
 
 // Client is the address of the archive actor.
 type Client struct {
 	ref     actors.Ref[message]
-	now     func() time.Time
-	started time.Time
+	clock   clock
 	status  atomic.Pointer[Status]
 	metrics *metrics
 }
@@ -36,13 +39,13 @@ var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * message
 // Spawn starts the actor. It does no I/O.
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.Log = cfg.Log.With().Stringer("backup-url", cfg.Store).Logger()
-	c := &Client{now: sys.Clock().Now, started: sys.Clock().Now()}
+	c := &Client{clock: clock{read: sys.Clock().Now, start: sys.Clock().Now(), wall: cfg.WallClock}}
 	c.status.Store(&Status{FlushInterval: cfg.FlushInterval})
 	var err error
 	if c.metrics, err = newMetrics(cfg.Metrics, c.Status); err != nil {
 		return nil, err
 	}
-	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.Settings), worker: newWorker(&cfg, c.now)}
+	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.Settings), worker: newWorker(&cfg, c.clock.now)}
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "archive",
 		Policy:   actors.Batch[message](inbox, inbox),
@@ -61,15 +64,13 @@ func (c *Client) Flush() { _ = c.ref.Tell(actors.Normal, flush{}) } // the next 
 
 // Applied notes the time of a state that the store has published. It never waits, and does not wake the actor.
 func (c *Client) Applied(index proto.Index, revision proto.Revision) {
-	_ = c.ref.Whisper(actors.Normal, applied{Index: index, Revision: revision, Time: c.now()})
+	_ = c.ref.Whisper(actors.Normal, applied{Index: index, Revision: revision, Time: c.clock.now()})
 }
 
 // Status does not wait.
 func (c *Client) Status() Status {
 	s := *c.status.Load()
-	if s.Age = c.now().Sub(c.started); !s.Newest.Time.IsZero() {
-		s.Age = max(0, c.now().Sub(s.Newest.Time))
-	}
+	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
 	return s
 }
 

@@ -32,7 +32,7 @@ func (c *core) compare(h *archive.Header) {
 	case head != nil && s.Last == head.Segment.Last && s.Anchor == head.Segment.Anchor:
 		c.inState(compared{verdict: ours})
 	case c.applied < s.Last:
-		c.emit(run{confirm{}})
+		c.emit(run{catchUp{}})
 	default:
 		c.caughtUp(nil)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
@@ -20,7 +21,11 @@ type Config struct {
 	Store      objectstore.Store
 	Recipients []age.Recipient
 	ChainList  ChainList
+	// OriginFile keeps Bootstrap for later starts. It may be nil.
+	OriginFile ChainList
 	Source     Source
+	// WallClock, unless nil, replaces the wall clock. It takes a reading of the actor system's, which is monotonic.
+	WallClock func(monotonic time.Time) time.Time
 
 	Log     zerolog.Logger
 	Metrics prometheus.Registerer
@@ -35,6 +40,8 @@ type Settings struct {
 	Cluster     proto.ClusterID
 	Member      proto.MemberID
 	LeaseTTLMin int64
+	// Bootstrap is archive.Empty or archive.Restored at the first start of a data directory that was made so.
+	Bootstrap archive.OriginKind
 }
 
 // ChainList stores the names of the chains that hold this member's history.
@@ -63,7 +70,9 @@ type Source interface {
 	Retain(after proto.Index)
 }
 
-func observe(s Source, now time.Time) facts {
+func observe(s Source, c clock) facts {
 	index, _ := s.Position()
-	return facts{now: now, ready: s.Ready(), diskFull: s.DiskFull(), applied: index, databaseBytes: s.DatabaseBytes()}
+	now, offset := c.nowAndOffset()
+	return facts{now: now, wallOffset: offset, ready: s.Ready(), diskFull: s.DiskFull(), applied: index,
+		databaseBytes: s.DatabaseBytes()}
 }

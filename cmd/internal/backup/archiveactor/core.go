@@ -22,10 +22,17 @@ type core struct {
 	loggedAt time.Time
 
 	times timeline
-	// active is set if something was applied since the last round began.
-	active bool
-	// confirmed is the last moment that a quorum has confirmed.
-	confirmed archive.Moment
+	// confirming is set while the job confirm runs.
+	confirming bool
+	headClock  headClock
+	// built is the last segment that this process has built, and drafted the period of the one that it is building.
+	built   builtSegment
+	drafted *period
+
+	// bootstrap says how the data directory began, if that is known. origins has those of the series that were read.
+	bootstrap archive.OriginKind
+	origins   map[string]archive.Origin
+	survey    survey
 
 	nextFlush time.Time
 	// round is nil between two rounds, and last is how the previous one ended.
@@ -45,11 +52,18 @@ type position struct {
 	head *archive.Header
 	// moved is when this member saw the head change.
 	moved time.Time
+	// period is that of the head if this process has written it, or nil.
+	period *period
 	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
 	// late cannot put other content under its name.
 	pending *archive.Object
 	// overtaken is set from when another member has taken the next segment's name until the head has moved on.
 	overtaken bool
+}
+
+type builtSegment struct {
+	checksum string
+	period   *period
 }
 
 // round is the work of one flush: a series of jobs that brings the member to the end of its chain, or extends it.
@@ -69,24 +83,36 @@ type round struct {
 
 type roundResult struct {
 	head *archive.Header
-	err  error
+	// headTime is the monotonic time of the head's End.
+	headTime time.Time
+	err      error
 }
 
 func newCore(cfg Settings) *core {
-	return &core{cfg: cfg, status: Status{FlushInterval: cfg.FlushInterval}}
+	return &core{cfg: cfg, status: Status{FlushInterval: cfg.FlushInterval}, bootstrap: cfg.Bootstrap,
+		origins: map[string]archive.Origin{}, survey: survey{twins: map[string]bool{}}}
 }
 
 // handle takes a message and returns its effects, which are valid until the next one.
 func (c *core) handle(f facts, m message) []effect {
 	c.facts, c.out = f, c.out[:0]
+	c.times.setClock(c.now, c.wallOffset)
 	switch m := m.(type) {
 	case started:
 		c.nextFlush = c.now
 		c.armFlush()
+		c.confirmQuorum()
+		c.recordOrigin()
 	case applied:
 		c.times.add(archive.Moment(m))
-		c.active = true
+	case confirmed:
+		c.onConfirmed(m)
+	case originSaved:
+		if m.err != nil {
+			c.emit(note{kind: noteOriginNotSaved, err: m.err})
+		}
 	case flush:
+		c.confirmQuorum()
 		c.beginRound()
 	case finish:
 		c.beginStop()
@@ -110,6 +136,8 @@ func (c *core) onTimer(t timer) {
 	case t == flushTimer && c.stop == notStopping:
 		c.armFlush()
 		c.beginRound()
+	case t == confirmTimer:
+		c.confirmQuorum()
 	case t == copyTimer:
 		c.checkCopy()
 	case t == chainTimer:
@@ -134,19 +162,13 @@ func (c *core) beginRound() {
 	if c.stop == stopped || c.stop == notStopping && !c.ready {
 		return
 	}
-	idle := !c.active
-	c.round, c.active = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}, false
-	if idle && !c.round.final && c.chain.head != nil {
-		c.emit(run{confirm{}}) // a member that is cut off applies nothing either
-		return
-	}
-	c.beginWork()
-}
-
-func (c *core) beginWork() {
-	if c.chain.pending != nil {
+	c.round = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}
+	switch {
+	case c.chain.pending != nil:
 		c.extendChain()
-	} else {
+	case c.surveyDue():
+		c.beginSurvey()
+	default:
 		c.inState(roundBegan{})
 	}
 }
@@ -154,18 +176,16 @@ func (c *core) beginWork() {
 // continueRound takes the result of a round's job. The steps that all states share are here.
 func (c *core) continueRound(m message) {
 	switch m := m.(type) {
-	case confirmed:
-		if c.round.candidate != nil {
-			c.caughtUp(m.err)
-			return
-		}
-		if m.err == nil {
-			c.confirmed, c.round.marks = m.at, append(c.round.marks, m.at)
-			c.times.add(m.at)
-		}
-		c.beginWork()
+	case caughtUp:
+		c.caughtUp(m.err)
+	case chainsSurveyed:
+		c.onSurveyed(m)
 	case walCompared:
-		c.inState(verdictOf(m))
+		if len(c.survey.unchecked) > 0 {
+			c.onTwinCompared(m)
+		} else {
+			c.inState(verdictOf(m))
+		}
 	case headChecked:
 		c.onHeadChecked(m.err)
 	case segmentUploaded:
@@ -197,11 +217,12 @@ func (c *core) repeatRound()       { c.closeRound(true, nil) }
 
 func (c *core) closeRound(more bool, err error) {
 	r, before := c.round, c.last
-	c.round, c.last = nil, roundResult{c.chain.head, err}
+	c.round, c.last = nil, roundResult{head: c.chain.head, err: err}
 	c.emit(retain{c.neededAfter()})
 	c.report(noteRoundFailed, before.err, err)
 	c.enter(c.nextState())
 	if head := c.chain.head; head != nil {
+		c.last.headTime = c.headTime()
 		c.times.trim(head.Segment.Last)
 		c.scheduleUpkeep()
 	}
@@ -271,9 +292,9 @@ func (c *core) publish() {
 	s.Writer, s.Failing = c.state == writing, c.last.err != nil || c.schedule.err != nil
 	if head := c.last.head; head != nil {
 		if s.Restorable = c.schedule.base != nil; s.Restorable {
-			s.Newest = head.Segment.End
-			if at := c.confirmed; at.Index == head.Segment.Last && at.Time.After(s.Newest.Time) {
-				s.Newest = at // nothing has changed since
+			s.Newest, s.asOf = head.Segment.End, c.last.headTime
+			if p := c.times.present(); p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
+				s.Newest, s.asOf = p.wall(p.confirmed), p.confirmed.Time // nothing has changed since
 			}
 		}
 	}

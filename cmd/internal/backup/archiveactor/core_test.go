@@ -18,14 +18,16 @@ import (
 )
 
 // TestCore_Transcripts runs testdata/*.txt on cores that share a history and a store, with a flush interval of 3 s.
-// Jobs run at once, in the order of their start. Each command prints the effects, except those on timers and the WAL;
-// with the argument quiet it prints only changes of state and log lines.
+// Jobs run at once, in the order of their start. Each command prints the effects, except those on timers, the WAL
+// and the quorum; with the argument quiet it prints only changes of state and log lines.
 //
 //	new [overwrites] [base-interval=D] [retention=D]   an empty store
-//	start m=N                                           (re)starts a member, which flushes at once
+//	start m=N [bootstrap=KIND]                          (re)starts a member, which flushes at once
 //	kill m=N, stop m=N                                  ends it without or with the last rounds
 //	pause m=N, resume m=N                               holds back its timers
 //	set m=N [quorum=B] [disk-full=B] [purge]            purge leaves only the last entry in its WAL
+//	set m=N ahead=D                                     sets its wall clock
+//	headers                                             prints the runs and origins of all segments
 //	commit                                              every member applies a put
 //	wait for=D [busy]                                   fires timers; busy commits a put in every second
 //	fail job=NAME, hold job=NAME, mend                  such jobs fail, or do not end, until mend
@@ -59,6 +61,10 @@ type scripted struct {
 	copy         *databaseCopy
 	timers       map[timer]time.Time
 	dead, paused bool
+	// status is the last one as it is printed, which is without times.
+	status string
+	// ahead is the error of its wall clock.
+	ahead time.Duration
 }
 
 type scriptedJob struct {
@@ -82,7 +88,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		d.MaybeScanArgs(t, "base-interval", &s.settings.BaseInterval)
 		d.MaybeScanArgs(t, "retention", &s.settings.Retention)
 	case "start":
-		s.start(id)
+		var bootstrap string
+		d.MaybeScanArgs(t, "bootstrap", &bootstrap)
+		s.start(id, archive.OriginKind(bootstrap))
 	case "kill":
 		m.dead = true
 	case "stop":
@@ -93,10 +101,13 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		quorum, full := !m.noQuorum, m.DiskFull()
 		d.MaybeScanArgs(t, "quorum", &quorum)
 		d.MaybeScanArgs(t, "disk-full", &full)
+		d.MaybeScanArgs(t, "ahead", &m.ahead)
 		m.noQuorum = !quorum
 		if m.diskFull.Store(full); d.HasArg("purge") {
 			m.purged = m.last() - 1
 		}
+	case "headers":
+		s.printHeaders()
 	case "commit":
 		s.commit()
 	case "wait":
@@ -116,7 +127,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	return s.out.String()
 }
 
-func (s *script) start(id uint64) {
+func (s *script) start(id uint64, bootstrap archive.OriginKind) {
 	m := s.members[id]
 	if m == nil {
 		m = &scripted{source: &source{history: s.history}}
@@ -124,11 +135,48 @@ func (s *script) start(id uint64) {
 		m.cfg.BaseInterval, m.cfg.Retention = s.settings.BaseInterval, s.settings.Retention
 		s.members[id] = m
 	}
+	m.cfg.Bootstrap = bootstrap
 	m.core, m.worker = newCore(m.cfg.Settings), newWorker(&m.cfg, func() time.Time { return s.now })
 	m.timers, m.dead = map[timer]time.Time{}, false
 	s.tell(m, started{})
 	s.tell(m, applied(m.worker.position()))
 	s.tell(m, flush{})
+}
+
+func (s *script) clockOf(m *scripted) clock {
+	return clock{read: func() time.Time { return s.now }, start: scriptStart,
+		wall: func(now time.Time) time.Time { return now.Add(m.ahead) }}
+}
+
+func (s *script) printHeaders() {
+	a, ctx := archive.Archive{Store: s.store}, s.t.Context()
+	chains, _ := a.Chains(ctx)
+	names := map[string]string{}
+	for _, c := range slices.Backward(chains) {
+		names[c.Series] = c.Name
+	}
+	moment := func(m archive.Moment) string {
+		if m.Time.IsZero() {
+			return "none"
+		}
+		return fmt.Sprintf("%d@%v", m.Index, m.Time.Sub(scriptStart))
+	}
+	for _, c := range chains {
+		for n := range c.Head.Segment.Number {
+			h, err := a.SegmentHeader(ctx, c.Name, n+1)
+			if err != nil {
+				continue
+			}
+			run, origin, twins := h.Segment.Run, h.Segment.Origin, []string{}
+			for _, series := range origin.Twins {
+				twins = append(twins, names[series])
+			}
+			slices.Sort(twins)
+			fmt.Fprintf(&s.out, "%s/%d m%s end=%s first=%d since=%s step=%dms elapsed=%dms origin=%s:%s twins=%v\n", c.Name,
+				n+1, h.Member, moment(h.Segment.End), run.First, moment(run.Since), run.StepMillis, run.ElapsedMillis,
+				origin.Kind, moment(origin.At), twins)
+		}
+	}
 }
 
 func (s *script) living() (members []*scripted) {
@@ -213,8 +261,13 @@ func (s *script) end(j *scriptedJob) {
 var randomID = regexp.MustCompile(`Z-[a-z2-7]{10}`)
 
 func (s *script) tell(m *scripted, in message) {
-	for _, e := range m.core.handle(observe(m.source, s.now), in) {
+	for _, e := range m.core.handle(observe(m.source, s.clockOf(m)), in) {
 		text, important := describe(e)
+		if _, isStatus := e.(publish); isStatus && text == m.status {
+			text = ""
+		} else if isStatus {
+			m.status = text
+		}
 		if text != "" && (important || !s.quiet) {
 			fmt.Fprintf(&s.out, "%v m%v: %s\n", s.now.Sub(scriptStart), m.cfg.Member, randomID.ReplaceAllString(text, "Z"))
 		}
@@ -240,6 +293,9 @@ func (s *script) tell(m *scripted, in message) {
 func describe(e effect) (text string, important bool) {
 	switch e := e.(type) {
 	case run:
+		if e.job.name() == (confirm{}).name() {
+			return "", false
+		}
 		return strings.TrimSpace("run " + e.job.name() + " " + describeJob(e.job)), false
 	case cancel:
 		return fmt.Sprintf("cancel %s: %v", e.job.name(), e.cause), true

@@ -11,7 +11,7 @@ import (
 type draft struct {
 	// header describes the entries that were added so far.
 	header archive.Header
-	// marks date the entries. The segment ends with the last of them, unless it is full before.
+	// marks date the entries by the wall clock. The segment ends with the last of them, unless it is full before.
 	marks []archive.Moment
 	// final is set if the member stops after the last mark.
 	final bool
@@ -51,7 +51,7 @@ func (d *draft) seal(payload *archive.Builder) (archive.Object, error) {
 	s := d.header.Segment
 	n := countThrough(d.marks, s.Last)
 	if n > 0 && d.marks[n-1].Index >= s.End.Index {
-		s.End = stored(d.marks[n-1])
+		s.End = d.marks[n-1]
 	}
 	s.LogBytes += payload.Len()
 	s.Final = d.final && n == len(d.marks)

@@ -1,11 +1,13 @@
 package archiveactor
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"troupe/actors"
@@ -39,16 +41,22 @@ func newWorker(cfg *Config, now func() time.Time) *worker {
 func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message {
 	switch j := j.(type) {
 	case confirm:
+		asked := w.now()
 		err := w.cfg.Source.Linearize(ctx)
-		return confirmed{outcome{err}, w.position()}
+		return confirmed{outcome{err}, asked, w.position()}
+	case saveOrigin:
+		return originSaved{outcome{w.saveOrigin(ctx, j.kind)}}
+	case catchUp:
+		return caughtUp{outcome{w.cfg.Source.Linearize(ctx)}}
 	case probe:
 		return w.probe(ctx)
 	case listChains:
 		names, err := w.archive.ChainNames(ctx)
 		return chainsListed{outcome{err}, names}
 	case readHead:
-		head, err := w.archive.Head(ctx, j.chain)
-		return headRead{outcome{err}, head}
+		return w.readHead(ctx, j.chain)
+	case surveyChains:
+		return w.surveyChains(ctx, j.except)
 	case follow:
 		return w.follow(ctx, j.after)
 	case checkHead:
@@ -71,7 +79,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		chain, err := w.archive.Chain(ctx, j.chain)
 		return chainChecked{outcome{err}, chain}
 	case copyDatabase:
-		return w.copyDatabase(ctx)
+		return w.copyDatabase(ctx, archive.NewBaseID(j.wall))
 	case uploadBase:
 		return w.uploadBase(ctx, j, database)
 	case discardBase:
@@ -101,8 +109,45 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 		return probed{outcome: outcome{err}}
 	}
 	m.links = parseLinks(text)
+	if w.cfg.OriginFile != nil {
+		text, _ = w.cfg.OriginFile.Read() // without it the origin is archive.Running, from which no reader concludes much
+		if kind := archive.OriginKind(bytes.TrimSpace(text)); kind == archive.Empty || kind == archive.Restored {
+			m.bootstrap = kind
+		}
+	}
 	// Exclusive depends on the type of the store, which progressStore hides.
 	m.exclusive, m.err = objectstore.Exclusive(ctx, w.cfg.Store, archive.MarkerName, []byte(archive.Marker))
+	return m
+}
+
+func (w *worker) saveOrigin(ctx context.Context, kind archive.OriginKind) error {
+	if w.cfg.OriginFile == nil {
+		return nil
+	}
+	return w.cfg.OriginFile.Write(ctx, fmt.Appendln(nil, kind))
+}
+
+func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
+	if m.head, m.err = w.archive.Head(ctx, chain); m.head != nil && m.err == nil {
+		m.origin, m.err = w.archive.OriginOf(ctx, m.head)
+	}
+	return m
+}
+
+func (w *worker) surveyChains(ctx context.Context, except string) (m chainsSurveyed) {
+	names, err := w.archive.ChainNames(ctx)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return name == except || !strings.HasPrefix(name, w.cfg.Cluster.String()+"-")
+	})
+	m.err = err
+	for _, name := range names[max(0, len(names)-chainsMax):] {
+		head, err := w.archive.Head(ctx, name)
+		if err != nil && !archive.Unusable(err) {
+			return chainsSurveyed{outcome: outcome{err}}
+		} else if head != nil {
+			m.heads = append(m.heads, head)
+		}
+	}
 	return m
 }
 
@@ -149,8 +194,7 @@ func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, err
 	return d.seal(w.payload)
 }
 
-func (w *worker) copyDatabase(ctx context.Context) databaseCopied {
-	id := archive.NewBaseID(w.now())
+func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {
 	snapshot, err := w.cfg.Source.Snapshot(ctx)
 	if err != nil {
 		return databaseCopied{outcome: outcome{err}}

@@ -8,17 +8,26 @@ const (
 	messageBytes  = 64
 	// marksMax bounds the timeline to 2.5 MB while the object store is away. Beyond it, times get less exact.
 	marksMax = 1 << 16
+	// periodsMax bounds the breaks in the timeline. Beyond it, more times are in doubt.
+	periodsMax = 256
+	// stepMin is the least step of the wall clock that is followed. Smaller ones add up until they reach it.
+	stepMin = 250 * time.Millisecond
 
 	// idleInterval separates the empty segments of an idle cluster.
 	idleInterval = time.Minute
-	// confirmTimeout bounds the wait for a quorum, which must not hold up entries that are committed already.
-	confirmTimeout = time.Second
+	// catchUpTimeout bounds a round's wait for a quorum.
+	catchUpTimeout = time.Second
 	// followMax is how many headers a standby reads in one round.
 	followMax = 256
 	// patienceMin is the least time for which a member that cannot check a chain waits for another to continue it.
 	patienceMin = 5 * time.Second
 	// chainsMax bounds the chains that a member remembers, and those that it compares with its WAL.
 	chainsMax = 64
+	// twinsMax keeps a header small.
+	twinsMax = 32
+	// surveyPauseMax separates two looks at the other chains of the cluster, and surveyRetry follows one that has failed.
+	surveyPauseMax = time.Hour
+	surveyRetry    = time.Minute
 	// stopTimeout bounds the last rounds.
 	stopTimeout = time.Second
 
@@ -46,6 +55,9 @@ const (
 // takeoverDelay is how long a chain must have stood still before a standby writes to it. A standby looks once in a
 // flush interval, so the archive then lags by at most three.
 func (c Settings) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2 }
+
+// confirmInterval separates two requests to a quorum. It leaves most of archive.ClockTolerance for an election.
+func (c Settings) confirmInterval() time.Duration { return min(time.Second, c.FlushInterval) }
 
 // patience outlasts a takeover.
 func (c Settings) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }

@@ -8,18 +8,19 @@ type noteKind string
 const (
 	noteNotExclusive noteKind = "the backup store has no conditional writes, so each member with --backup-url writes a " +
 		"whole archive of its own"
-	noteDiverged      noteKind = "the backup archive has entries that this member's history lacks"
-	noteJoined        noteKind = "joined a chain of the backup archive"
-	noteLeft          noteKind = "left a chain of the backup archive"
-	noteGap           noteKind = "the backup archive has a gap, and goes on with a new base"
-	noteLinksNotSaved noteKind = "failed to note the chain of the backup archive"
-	noteWriting       noteKind = "this member now writes the backup archive"
-	noteDamaged       noteKind = "the backup archive is damaged, and gets a new base"
-	noteBaseSaved     noteKind = "saved a base in the backup archive"
-	noteChainExpired  noteKind = "deleting an expired chain of the backup archive"
-	noteRoundFailed   noteKind = "failed to write to the backup archive; it is tried again"
-	noteUpkeepFailed  noteKind = "failed to maintain the backup archive; it is tried again"
-	noteRecovered     noteKind = "the backup archive works again"
+	noteDiverged       noteKind = "the backup archive has entries that this member's history lacks"
+	noteJoined         noteKind = "joined a chain of the backup archive"
+	noteLeft           noteKind = "left a chain of the backup archive"
+	noteGap            noteKind = "the backup archive has a gap, and goes on with a new base"
+	noteLinksNotSaved  noteKind = "failed to note the chain of the backup archive"
+	noteOriginNotSaved noteKind = "failed to note for the backup archive how the cluster began"
+	noteWriting        noteKind = "this member now writes the backup archive"
+	noteDamaged        noteKind = "the backup archive is damaged, and gets a new base"
+	noteBaseSaved      noteKind = "saved a base in the backup archive"
+	noteChainExpired   noteKind = "deleting an expired chain of the backup archive"
+	noteRoundFailed    noteKind = "failed to write to the backup archive; it is tried again"
+	noteUpkeepFailed   noteKind = "failed to maintain the backup archive; it is tried again"
+	noteRecovered      noteKind = "the backup archive works again"
 )
 
 func (n note) write(log *zerolog.Logger) {

@@ -25,7 +25,9 @@ func (s state) String() string { return [...]string{"searching", "standby", "wri
 
 // facts are what the member has published. The core gets them with every message.
 type facts struct {
+	// now is monotonic, and wallOffset is how far the wall clock is ahead of it.
 	now             time.Time
+	wallOffset      time.Duration
 	ready, diskFull bool
 	applied         proto.Index
 	databaseBytes   int64
@@ -37,6 +39,8 @@ type timer string
 const (
 	// flushTimer begins a round in every flush interval.
 	flushTimer timer = "flush"
+	// confirmTimer asks a quorum whether the member keeps up.
+	confirmTimer timer = "confirm"
 	// copyTimer checks a base for a stall or a full disk while it holds a copy of the database.
 	copyTimer timer = "check copy"
 	// chainTimer limits how long a base waits for the chain to reach its index.
@@ -92,20 +96,35 @@ type job interface {
 	name() string
 }
 
-// The jobs of a round, each followed by its result. One runs at a time.
+// The jobs that run beside all others, each followed by its result.
 type (
 	// confirm waits until the member has applied all that a quorum has committed, and returns that moment.
 	confirm   struct{}
 	confirmed struct {
 		outcome
-		at archive.Moment
+		asked time.Time
+		at    archive.Moment
 	}
 
-	// probe reads the member's list of chains, and tests whether the store has conditional writes.
+	saveOrigin  struct{ kind archive.OriginKind }
+	originSaved struct{ outcome }
+)
+
+func (confirm) name() string    { return "confirm quorum" }
+func (saveOrigin) name() string { return "save origin" }
+
+// The jobs of a round, each followed by its result. One runs at a time.
+type (
+	// catchUp waits like confirm, for a member that is behind a chain.
+	catchUp  struct{}
+	caughtUp struct{ outcome }
+
+	// probe reads the member's list of chains and its origin, and tests whether the store has conditional writes.
 	probe  struct{}
 	probed struct {
 		outcome
 		links     []link
+		bootstrap archive.OriginKind
 		exclusive bool
 	}
 
@@ -115,11 +134,19 @@ type (
 		names []string
 	}
 
-	// readHead reads the header of a chain's last segment, which is nil if there is none.
+	// readHead reads the header of a chain's last segment, which is nil if there is none, and the chain's origin.
 	readHead struct{ chain string }
 	headRead struct {
 		outcome
-		head *archive.Header
+		head   *archive.Header
+		origin archive.Origin
+	}
+
+	// surveyChains reads the heads of the cluster's other chains.
+	surveyChains   struct{ except string }
+	chainsSurveyed struct {
+		outcome
+		heads []*archive.Header
 	}
 
 	// follow reads the headers after a segment, until an error or followMax.
@@ -165,7 +192,8 @@ type (
 	linksSaved struct{ outcome }
 )
 
-func (confirm) name() string       { return "confirm quorum" }
+func (catchUp) name() string       { return "catch up" }
+func (surveyChains) name() string  { return "survey chains" }
 func (probe) name() string         { return "probe store" }
 func (listChains) name() string    { return "list chains" }
 func (readHead) name() string      { return "read head" }
@@ -185,9 +213,9 @@ type (
 		chain *archive.Chain
 	}
 
-	// copyDatabase opens and checks a snapshot, and draws the ID of a base. The shell keeps the snapshot until the effect
-	// releaseCopy.
-	copyDatabase   struct{}
+	// copyDatabase opens and checks a snapshot, and draws the ID of a base that begins at a wall time. The shell keeps the
+	// snapshot until the effect releaseCopy.
+	copyDatabase   struct{ wall time.Time }
 	databaseCopied struct {
 		outcome
 		snapshot snapshotactor.Snapshot

@@ -141,7 +141,7 @@ func (c *copied) Inspect() (info storeactor.DatabaseInfo, err error) {
 func testConfig(t *testing.T, store objectstore.Store, s *source, id proto.MemberID) Config {
 	return Config{Settings: Settings{FlushInterval: 3 * time.Second, BaseInterval: time.Hour, Cluster: 0xc1, Member: id},
 		Store: store, ChainList: ChainsFile(filepath.Join(t.TempDir(), "chains")), Source: s, Log: zerolog.Nop(),
-		Metrics: prometheus.NewRegistry()}
+		OriginFile: ChainsFile(filepath.Join(t.TempDir(), "origin")), Metrics: prometheus.NewRegistry()}
 }
 
 // hooked is a store whose Create goes through a function.

@@ -69,17 +69,22 @@ func (m *member) flush(final bool) {
 
 // step gives a message to the core, and returns the result of the job that follows. No upkeep gets past its first job.
 func (m *member) step(in message) (result message) {
-	f := observe(m.source, m.world.now)
+	f := observe(m.source, clock{read: func() time.Time { return m.world.now }, start: m.world.now})
 	if at := m.worker.position(); at.Index != m.seen {
 		m.seen = at.Index
 		m.core.handle(f, applied(at))
+	}
+	if _, first := in.(flush); first {
+		m.core.handle(f, m.worker.run(m.world.t.Context(), confirm{}, nil))
 	}
 	for _, e := range m.core.handle(f, in) {
 		switch e := e.(type) {
 		case retain:
 			m.Retain(e.after)
 		case run:
-			if _, upkeep := e.job.(checkChain); !upkeep {
+			switch e.job.(type) {
+			case confirm, saveOrigin, checkChain, checkOldChains:
+			default:
 				result = m.worker.run(m.world.t.Context(), e.job, nil)
 			}
 		}
@@ -417,6 +422,7 @@ func TestWriter_FaultsLeaveOneWholeChain(t *testing.T) {
 func TestTimeline_StaysBoundedAndNeverDatesAnEntryEarly(t *testing.T) {
 	var times timeline
 	start := time.UnixMilli(1e12)
+	times.setClock(start, 0)
 	at := func(i proto.Index) time.Time { return start.Add(time.Duration(i) * time.Millisecond) }
 	const last = 5 * marksMax
 	for i := proto.Index(1); i <= last; i++ {

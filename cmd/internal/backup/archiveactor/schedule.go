@@ -50,7 +50,7 @@ func (c *core) upkeepDue() bool {
 
 // baseDue reports whether a chain with this newest base and head needs another base.
 func (c *core) baseDue(base, head *archive.Header) bool {
-	return base == nil || c.now.Sub(base.Base.At.Time).Abs() >= c.cfg.BaseInterval ||
+	return base == nil || c.now.Add(c.wallOffset).Sub(base.Base.At.Time).Abs() >= c.cfg.BaseInterval ||
 		head.Segment.LogBytes-base.Base.LogBytes > max(baseLogBytes, baseLogFactor*c.databaseBytes)
 }
 

@@ -64,7 +64,7 @@ func (c *core) onProbed(m probed) {
 		return
 	}
 	c.search.links, c.search.owner = m.links, c.cfg.Cluster.String()
-	if !m.exclusive {
+	if c.bootstrap = cmp.Or(c.bootstrap, m.bootstrap); !m.exclusive {
 		c.search.owner += "-" + c.cfg.Member.String()
 		c.emit(note{kind: noteNotExclusive})
 	}
@@ -118,6 +118,9 @@ func (c *core) onHeadRead(m headRead) {
 	case m.err != nil:
 		c.endRound(m.err)
 	default:
+		if _, known := c.origins[m.head.Series]; !known {
+			c.origins[m.head.Series] = m.origin
+		}
 		c.compare(m.head)
 	}
 }
@@ -134,7 +137,8 @@ func (c *core) onChainCompared(m compared) {
 	case foreign:
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
-			s.links = nil
+			s.links, c.bootstrap, c.headClock = nil, archive.Running, headClock{}
+			c.recordOrigin()
 		}
 	case forgotten:
 		s.undecided = true
@@ -157,20 +161,25 @@ func (c *core) beginChain(m proposed) {
 		c.endRound(fmt.Errorf("begin a chain: %w", m.err))
 		return
 	}
-	s := &c.search
+	c.times.confirm(m.before.Time, m.after)
+	s, p := &c.search, c.times.present()
+	end := p.wall(m.after)
 	h := archive.Header{Name: archive.SegmentName(archive.ChainName(s.owner, s.unused), 1), Member: c.cfg.Member.String(),
-		Segment: &archive.Segment{Number: 1, After: m.before.Index, Last: m.before.Index, End: stored(m.before)}}
+		Segment: &archive.Segment{Number: 1, After: m.before.Index, Last: m.before.Index, End: p.wall(m.before),
+			Run: c.firstRun(p, end)}}
 	if n := len(s.links); n > 0 {
 		h.Series = s.links[n-1].series
 		h.Segment.Gap = fmt.Sprintf("%.500s", cmp.Or(s.gap, "chain "+s.links[n-1].chain+" is missing or damaged"))
 	}
-	c.emit(run{buildSegment{draft{header: h, marks: []archive.Moment{m.after}}}})
+	h.Segment.Origin, c.drafted = c.firstOrigin(h.Series, end), p
+	c.emit(run{buildSegment{draft{header: h, marks: []archive.Moment{end}}}})
 }
 
 // join makes the member part of a segment's chain, and ends the round once the data directory lists it.
 func (c *core) join(h *archive.Header) {
 	s := &c.search
 	c.advance(h)
+	c.planSurvey(c.cfg.FlushInterval)
 	s.gap, s.waitingSince, s.waitedFor = "", time.Time{}, ""
 	c.emit(note{kind: noteJoined, object: h})
 	if s.wasLastIn(h) {
@@ -189,6 +198,6 @@ func (c *core) join(h *archive.Header) {
 // leave gives up the chain. The next round looks for one again, and may find the same.
 func (c *core) leave(reason string) {
 	c.emit(note{kind: noteLeft, chain: c.chain.head.Chain(), reason: reason})
-	c.chain, c.search.gap = position{}, reason
+	c.chain, c.built, c.search.gap = position{}, builtSegment{}, reason
 	c.repeatRound()
 }

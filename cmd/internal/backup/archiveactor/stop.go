@@ -17,6 +17,7 @@ const (
 func (c *core) beginStop() {
 	c.stop = stopping
 	c.emit(disarm{flushTimer})
+	c.emit(disarm{confirmTimer})
 	c.abandonUpkeep(actors.ErrStopped)
 	if c.last.head != nil && c.last.err == nil {
 		c.emit(arm{stopTimer, stopTimeout})

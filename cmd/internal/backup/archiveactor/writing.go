@@ -6,6 +6,7 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/proto"
 	"troupe/raftactor"
 )
 
@@ -23,7 +24,7 @@ func (c *core) writing(m message) {
 // over and pruned the chain beyond it, so that the next segment's name is free again.
 func (c *core) extendChain() {
 	if head := c.chain.head; head != nil && c.cfg.Retention > 0 && c.now.Sub(c.chain.moved) >= c.cfg.Retention/2 &&
-		(c.chain.pending != nil || segmentDue(head.Segment, c.round.marks)) {
+		(c.chain.pending != nil || c.segmentDue()) {
 		c.emit(run{checkHead{head}})
 		return
 	}
@@ -49,25 +50,26 @@ func (c *core) appendSegment() {
 		c.emit(run{uploadSegment{*pending}})
 		return
 	}
-	head, marks := c.chain.head, c.round.marks
-	if !segmentDue(head.Segment, marks) {
+	if !c.segmentDue() {
 		c.endRound(nil)
 		return
 	}
-	before := head.Segment
+	head, before := c.chain.head, c.chain.head.Segment
+	p, marks := c.nextMoments()
 	h := archive.Header{Name: archive.SegmentName(head.Chain(), before.Number+1), Series: head.Series,
 		Member: c.cfg.Member.String(), Previous: head.Checksum,
 		Segment: &archive.Segment{Number: before.Number + 1, After: before.Last, Last: before.Last,
-			LastTerm: before.LastTerm, Anchor: before.Anchor, End: before.End, LogBytes: before.LogBytes}}
-	c.emit(run{buildSegment{draft{header: h, marks: marks, final: c.round.final}}})
+			LastTerm: before.LastTerm, Anchor: before.Anchor, End: before.End, LogBytes: before.LogBytes,
+			Run: c.nextRun(p, marks[0]), Origin: c.nextOrigin()}}
+	c.drafted = p
+	final := c.round.final && !c.round.goesBeyond(marks[len(marks)-1].Index)
+	c.emit(run{buildSegment{draft{header: h, marks: marks, final: final}}})
 }
 
-func segmentDue(before *archive.Segment, marks []archive.Moment) bool {
-	if len(marks) == 0 {
-		return false
-	}
-	last := marks[len(marks)-1]
-	return last.Index > before.Last || last.Index == before.Last && last.Time.Sub(before.End.Time).Abs() >= idleInterval
+func (c *core) segmentDue() bool {
+	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
+	return c.round.goesBeyond(last) ||
+		confirmed.Index == last && (confirmed.Time.Sub(c.headTime()) >= idleInterval || c.twinsChanged())
 }
 
 func (c *core) onAppended(m segmentBuilt) {
@@ -75,8 +77,11 @@ func (c *core) onAppended(m segmentBuilt) {
 		c.leave(fmt.Sprintf("the WAL no longer holds entry %d", c.chain.head.Segment.Last+1))
 		return
 	}
-	marks := c.round.marks
-	c.upload(m, m.err == nil && m.object.Header.Segment.Last < marks[len(marks)-1].Index)
+	c.upload(m, m.err == nil && c.round.goesBeyond(m.object.Header.Segment.Last))
+}
+
+func (r *round) goesBeyond(index proto.Index) bool {
+	return countThrough(r.marks, index) < len(r.marks)
 }
 
 // upload makes a segment the pending one. backlog asks for the next round as soon as it is stored.
@@ -86,6 +91,7 @@ func (c *core) upload(m segmentBuilt, backlog bool) {
 		return
 	}
 	c.chain.pending, c.round.backlog = &m.object, backlog
+	c.built = builtSegment{m.object.Header.Checksum, c.drafted}
 	c.emit(run{uploadSegment{m.object}})
 }
 
@@ -110,6 +116,3 @@ func (c *core) onUploaded(err error) {
 	c.advance(object.Header)
 	c.closeRound(c.round.backlog, nil)
 }
-
-// advance makes a segment the head.
-func (c *core) advance(h *archive.Header) { c.chain = position{head: h, moved: c.now} }

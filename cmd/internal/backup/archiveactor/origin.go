@@ -1,0 +1,46 @@
+package archiveactor
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// recordOrigin notes in the data directory how it was bootstrapped, which only the first start can tell.
+func (c *core) recordOrigin() {
+	if c.bootstrap != "" {
+		c.emit(run{saveOrigin{c.bootstrap}})
+	}
+}
+
+// firstOrigin returns the origin for the first segment of a chain. An empty series is a new one.
+func (c *core) firstOrigin(series string, at archive.Moment) *archive.Origin {
+	origin, known := c.origins[series]
+	if !known {
+		origin = archive.Origin{Kind: cmp.Or(c.bootstrap, archive.Running), At: at}
+	}
+	return &origin
+}
+
+// nextOrigin returns the origin of the head's series, with what this member has found out about its twins.
+func (c *core) nextOrigin() *archive.Origin {
+	origin, twins := c.origins[c.chain.head.Series], map[string]bool{}
+	for _, series := range origin.Twins {
+		twins[series] = true
+	}
+	maps.Copy(twins, c.survey.twins)
+	origin.Twins = nil
+	for _, series := range slices.Sorted(maps.Keys(twins)) {
+		if twins[series] && series != c.chain.head.Series && len(origin.Twins) < twinsMax {
+			origin.Twins = append(origin.Twins, series)
+		}
+	}
+	return &origin
+}
+
+// twinsChanged reports whether the next segment would name other twins than the head.
+func (c *core) twinsChanged() bool {
+	return !slices.Equal(c.nextOrigin().Twins, c.origins[c.chain.head.Series].Twins)
+}
