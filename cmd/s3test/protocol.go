@@ -117,7 +117,7 @@ func (f *Fake) list(w http.ResponseWriter, query url.Values) {
 		if deeper = deeper && delimiter != ""; deeper {
 			key = prefix + first + delimiter
 		}
-		if inside && key > string(after) {
+		if inside && key > max(string(after), query.Get("start-after")) {
 			isPrefix[key] = deeper
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 )
 
 // Base describes a copy of the database. The object has no payload, and is written after the parts and after the
@@ -19,6 +20,13 @@ type Base struct {
 	LogBytes        int64  `json:"log_bytes"`
 	// LeaseTTLMin is the cluster's least TTL of a lease, in seconds. A replay needs it to grant the same TTLs.
 	LeaseTTLMin int64 `json:"lease_ttl_min"`
+	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base was taken, or later. It is 0 if unknown.
+	ElapsedMillis int64 `json:"elapsed_ms,omitempty"`
+}
+
+// Elapsed returns ElapsedMillis.
+func (b *Base) Elapsed() (elapsed time.Duration, known bool) {
+	return time.Duration(b.ElapsedMillis) * time.Millisecond, b.ElapsedMillis > 0
 }
 
 // ReadBase writes the database of a base to w, without the checksum that ends a snapshot file. What it has written is

@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"troupe/proto"
@@ -69,18 +68,8 @@ func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
 	if err != nil {
 		return nil, err
 	}
-	segments, bytes, err := a.numbers(ctx, name+"/log")
-	if err != nil {
+	if err := a.readSegments(ctx, c, 0); err != nil {
 		return nil, err
-	}
-	if segments, err = a.addUnlisted(ctx, name, segments); err != nil {
-		return nil, err
-	}
-	c.segments, c.Bytes = segments, c.Bytes+bytes
-	if len(segments) > 0 {
-		if err := a.readEnds(ctx, c); err != nil {
-			return nil, err
-		}
 	}
 	for _, base := range bases {
 		if err := a.addBase(ctx, c, base); err != nil {
@@ -88,6 +77,19 @@ func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
 		}
 	}
 	return c, nil
+}
+
+// readSegments lists the segments from a number on, and reads the headers at their ends.
+func (a Archive) readSegments(ctx context.Context, c *Chain, from uint64) error {
+	segments, bytes, err := a.numbersIn(ctx, c.Name+"/log", from, 0)
+	if err != nil {
+		return err
+	}
+	if segments, err = a.addUnlisted(ctx, c.Name, segments); err != nil || len(segments) == 0 {
+		return err
+	}
+	c.segments, c.Bytes = segments, c.Bytes+bytes
+	return a.readEnds(ctx, c)
 }
 
 // addUnlisted looks for the last segments that a listing has skipped. That of a directory has no order, so it can miss
@@ -142,7 +144,10 @@ func (a Archive) bases(ctx context.Context, c *Chain) ([]*Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	var bases []*Header
+	return a.readBases(ctx, c, ids)
+}
+
+func (a Archive) readBases(ctx context.Context, c *Chain, ids []string) (bases []*Header, _ error) {
 	for _, id := range ids {
 		h, err := a.base(ctx, c, id)
 		if err == nil {
@@ -152,7 +157,8 @@ func (a Archive) bases(ctx context.Context, c *Chain) ([]*Header, error) {
 		}
 	}
 	slices.SortStableFunc(bases, func(a, b *Header) int {
-		return cmp.Or(cmp.Compare(a.Base.At.Index, b.Base.At.Index), cmp.Compare(a.Base.Segment, b.Base.Segment))
+		return cmp.Or(cmp.Compare(a.Base.At.Index, b.Base.At.Index), cmp.Compare(a.Base.Segment, b.Base.Segment),
+			cmp.Compare(a.Base.ElapsedMillis, b.Base.ElapsedMillis))
 	})
 	if len(bases) > 0 {
 		c.Series = bases[0].Series
@@ -245,36 +251,10 @@ func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64)
 	return nil, fault, nil
 }
 
-// Head returns the header of a chain's last segment, or nil if it has none.
-func (a Archive) Head(ctx context.Context, chain string) (*Header, error) {
-	numbers, _, err := a.numbers(ctx, chain+"/log")
-	if err != nil || len(numbers) == 0 {
-		return nil, err
-	}
-	h, err := a.SegmentHeader(ctx, chain, numbers[len(numbers)-1])
-	if errors.Is(err, ErrMissing) {
-		return nil, nil // the chain is being deleted
-	}
-	return h, err
-}
-
 // Current returns the span that ends where the chain does, or nil.
 func (c *Chain) Current() *Span {
 	if n := len(c.Spans); n > 0 && c.Spans[n-1].Fault == nil {
 		return &c.Spans[n-1]
 	}
 	return nil
-}
-
-// OriginOf returns the origin that a chain's head names, or else one with the chain's oldest known moment.
-func (a Archive) OriginOf(ctx context.Context, head *Header) (Origin, error) {
-	if head.Segment.Origin != nil {
-		return *head.Segment.Origin, nil
-	}
-	origin := Origin{Kind: Running, At: head.Segment.End}
-	bases, err := a.bases(ctx, &Chain{Name: head.Chain()})
-	if len(bases) > 0 && later(origin.At, bases[0].Base.At) {
-		origin.At = bases[0].Base.At
-	}
-	return origin, err
 }

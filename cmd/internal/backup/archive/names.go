@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"troupe/cmd/internal/backup/objectstore"
 )
 
 const baseTimeLayout = "20060102T150405Z"
@@ -57,6 +59,13 @@ func NewID() string { return strings.ToLower(rand.Text()[:10]) }
 // NewBaseID returns the ID of a base that begins now.
 func NewBaseID(now time.Time) string { return now.UTC().Format(baseTimeLayout) + "-" + NewID() }
 
+// BaseBegan returns the time in the ID of a base, or zero if that is no date.
+func BaseBegan(id string) time.Time {
+	text, _, _ := strings.Cut(id, "-")
+	began, _ := time.Parse(baseTimeLayout, text)
+	return began
+}
+
 // Chain returns the name of the object's chain.
 func (h *Header) Chain() string {
 	chain, _, _ := strings.Cut(h.Name, "/")
@@ -87,7 +96,20 @@ func (a Archive) names(ctx context.Context, dir string, pattern *regexp.Regexp, 
 
 // numbers lists the numbered objects in dir in order, and returns their total size.
 func (a Archive) numbers(ctx context.Context, dir string) (numbers []uint64, bytes int64, err error) {
-	for item, err := range a.Store.List(ctx, dir) {
+	return a.numbersIn(ctx, dir, 0, 0)
+}
+
+// numbersIn is numbers from one number on and before another. 0 is no bound.
+func (a Archive) numbersIn(ctx context.Context, dir string, from, before uint64) (numbers []uint64, bytes int64,
+	err error) {
+	var low, high string
+	if from > 1 {
+		low = fmt.Sprintf("%012d", from-1)
+	}
+	if before > 0 {
+		high = fmt.Sprintf("%012d", before)
+	}
+	for item, err := range objectstore.ListBetween(ctx, a.Store, dir, low, high) {
 		if err != nil {
 			return nil, 0, err
 		}

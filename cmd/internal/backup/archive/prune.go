@@ -2,111 +2,80 @@ package archive
 
 import (
 	"context"
-	"math"
 	"slices"
-	"time"
 )
-
-// abandonedAfter is the age from which the parts of a base that was never completed are deleted.
-const abandonedAfter = 24 * time.Hour
 
 // Pruning says what to delete of a chain.
 type Pruning struct {
 	Chain string
-	// Bases are the IDs of the complete bases that have expired.
-	Bases []string
-	// BasesBefore, unless empty, is the time in the ID of the first kept base. Bases that began before it are damaged.
-	BasesBefore string
-	// Segments are the numbers of the segments that precede all kept bases, in order.
-	Segments []uint64
-	// AbandonedBefore is the time before which a base must have begun for its parts to count as abandoned.
-	AbandonedBefore time.Time
+	// Proof, unless nil, is an object without which nothing is deleted: the store is then not the one of the plan.
+	Proof *Header
+	// Bases are IDs, and SegmentsBefore is the number of the first segment that is kept.
+	Bases          []string
+	SegmentsBefore uint64
+	// All deletes the whole chain, whose head is Proof.
+	All bool
 }
 
-// PlanPruning selects what no moment of the chain from cutoff on needs: everything before the last base that is not
-// newer. It never selects the newest base or the last segment.
-func (c *Chain) PlanPruning(cutoff, now time.Time) Pruning {
-	p := Pruning{Chain: c.Name, AbandonedBefore: now.Add(-abandonedAfter)}
-	var kept []*Header
-	for _, span := range c.Spans {
-		kept = append(kept, span.Bases...)
-	}
-	if len(kept) == 0 || kept[0].Base.At.Time.After(cutoff) {
+// PlanPruning selects what precedes the last of the first old bases. It never selects the newest base or the last
+// segment.
+func (t *Tail) PlanPruning(old int) Pruning {
+	p := Pruning{Chain: t.Name}
+	if old == 0 {
 		return p
 	}
-	for len(kept) > 1 && !kept[1].Base.At.Time.After(cutoff) {
-		p.Bases, kept = append(p.Bases, kept[0].baseID()), kept[1:]
+	kept := t.Bases[old-1:]
+	for _, base := range t.Bases[:old-1] {
+		p.Bases = append(p.Bases, base.baseID())
 	}
-	segment, id := uint64(math.MaxUint64), kept[0].baseID()
+	p.Proof, p.SegmentsBefore = kept[0], kept[0].Base.Segment
 	for _, base := range kept {
-		segment, id = min(segment, base.Base.Segment), min(id, base.baseID())
+		p.SegmentsBefore = min(p.SegmentsBefore, base.Base.Segment)
 	}
-	n, _ := slices.BinarySearch(c.segments, segment)
-	p.BasesBefore, p.Segments = id[:len(baseTimeLayout)], c.segments[:n]
+	for _, id := range t.Damaged {
+		if !slices.ContainsFunc(kept, func(base *Header) bool { return !BaseBegan(base.baseID()).After(BaseBegan(id)) }) {
+			p.Bases = append(p.Bases, id)
+		}
+	}
 	return p
 }
 
-// Prune carries out a plan. Bases go before the segments that they need, so an interruption leaves the kept moments
-// restorable.
+// Prune carries out a plan. Bases go before the segments that they need, and the last segment goes last, so an
+// interruption leaves the kept moments restorable and can be made up for.
 func (a Archive) Prune(ctx context.Context, p Pruning) error {
+	if p.Proof != nil {
+		if err := a.Holds(ctx, p.Proof); Unusable(err) {
+			return nil // or another member has pruned further
+		} else if err != nil {
+			return err
+		}
+	}
+	if p.All {
+		complete, err := a.names(ctx, p.Chain+"/bases", basePattern, false)
+		if err != nil {
+			return err
+		}
+		begun, err := a.names(ctx, p.Chain+"/parts", basePattern, true)
+		if err != nil {
+			return err
+		}
+		p.Bases, p.SegmentsBefore = append(complete, begun...), p.Proof.Segment.Number+1
+	}
 	for _, id := range p.Bases {
 		if err := a.DeleteBase(ctx, p.Chain, id); err != nil {
 			return err
 		}
 	}
-	if p.BasesBefore != "" {
-		if err := a.deleteBasesBefore(ctx, p.Chain, p.BasesBefore); err != nil {
-			return err
-		}
+	if p.SegmentsBefore <= 1 {
+		return nil
 	}
-	if err := a.deleteSegments(ctx, p.Chain, p.Segments); err != nil {
-		return err
-	}
-	return a.deleteAbandoned(ctx, p.Chain, p.AbandonedBefore)
-}
-
-func (a Archive) deleteBasesBefore(ctx context.Context, chain, before string) error {
-	ids, err := a.names(ctx, chain+"/bases", basePattern, false)
-	if err != nil {
-		return err
-	}
-	for _, id := range ids {
-		if id[:len(baseTimeLayout)] < before {
-			if err := a.DeleteBase(ctx, chain, id); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (a Archive) deleteSegments(ctx context.Context, chain string, numbers []uint64) error {
+	numbers, _, err := a.numbersIn(ctx, p.Chain+"/log", 0, p.SegmentsBefore)
 	for _, n := range numbers {
-		if err := a.Store.Delete(ctx, SegmentName(chain, n)); err != nil {
+		if err := a.Store.Delete(ctx, SegmentName(p.Chain, n)); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-func (a Archive) deleteAbandoned(ctx context.Context, chain string, before time.Time) error {
-	begun, err := a.names(ctx, chain+"/parts", basePattern, true)
-	if err != nil {
-		return err
-	}
-	complete, err := a.names(ctx, chain+"/bases", basePattern, false)
-	if err != nil {
-		return err
-	}
-	for _, id := range begun {
-		began, err := time.Parse(baseTimeLayout, id[:len(baseTimeLayout)])
-		if err == nil && began.Before(before) && !slices.Contains(complete, id) {
-			if err := a.DeleteBase(ctx, chain, id); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return err
 }
 
 // DeleteBase deletes a base, complete or not.
@@ -121,22 +90,4 @@ func (a Archive) DeleteBase(ctx context.Context, chain, id string) error {
 		}
 	}
 	return err
-}
-
-// DeleteChain deletes a whole chain. Its last segment goes last, so that an interrupted deletion can be repeated.
-func (a Archive) DeleteChain(ctx context.Context, c *Chain) error {
-	complete, err := a.names(ctx, c.Name+"/bases", basePattern, false)
-	if err != nil {
-		return err
-	}
-	begun, err := a.names(ctx, c.Name+"/parts", basePattern, true)
-	if err != nil {
-		return err
-	}
-	for _, id := range append(complete, begun...) {
-		if err := a.DeleteBase(ctx, c.Name, id); err != nil {
-			return err
-		}
-	}
-	return a.deleteSegments(ctx, c.Name, c.segments)
 }

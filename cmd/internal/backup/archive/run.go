@@ -28,6 +28,8 @@ type RunHeader struct {
 	StepMillis int64 `json:"step_ms,omitempty"`
 	// ElapsedMillis is for how long writers have been running in this chain up to this segment, by monotonic clocks.
 	ElapsedMillis int64 `json:"elapsed_ms"`
+	// KeysAfter is the last segment before the run that names other keys, or 0.
+	KeysAfter uint64 `json:"keys_after,omitempty"`
 }
 
 // Run is what a chain still holds of a run.

@@ -18,6 +18,8 @@ type actor struct {
 	copy *databaseCopy
 	// finished is the reply to finish until it is answered.
 	finished actors.Reply[struct{}]
+	// requests are the replies to takeBase that the core has not answered, oldest first.
+	requests []actors.Reply[*archive.Header]
 }
 
 // Start implements actors.Behavior.
@@ -37,6 +39,12 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 		case finish:
 			a.finished.Fail(actors.ErrStopped) // an earlier request
 			a.finished = m.reply
+		case takeBase:
+			if len(a.requests) == requestsMax {
+				m.reply.Fail(errBusy)
+				continue
+			}
+			a.requests = append(a.requests, m.reply)
 		case databaseCopied:
 			if m.err == nil {
 				a.copy = &databaseCopy{m.snapshot, archive.NewBuilder(a.cfg.Recipients)}
@@ -50,6 +58,18 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 func (a *actor) Stop() {
 	a.releaseCopy()
 	a.finished.Fail(actors.ErrStopped)
+	a.answer(answer{requests: len(a.requests), err: actors.ErrStopped})
+}
+
+func (a *actor) answer(e answer) {
+	for _, reply := range a.requests[:e.requests] {
+		if e.err != nil {
+			reply.Fail(e.err)
+		} else {
+			reply.Send(e.base)
+		}
+	}
+	a.requests = a.requests[e.requests:]
 }
 
 func (a *actor) step(f facts, m message) {
@@ -76,6 +96,8 @@ func (a *actor) step(f facts, m message) {
 		case finished:
 			a.finished.Send(struct{}{})
 			a.finished = actors.Reply[struct{}]{}
+		case answer:
+			a.answer(e)
 		case note:
 			e.write(&a.cfg.Log)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"filippo.io/age"
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
@@ -118,6 +120,34 @@ func TestActor_IdleClusterStaysFresh(t *testing.T) {
 		wantFresh(t, a, b)
 		if span := onlySpan(t, store, "c1-0001"); len(span.Bases) != 1 || span.Last > 14 {
 			t.Errorf("got %+v", span)
+		}
+	})
+}
+
+func TestActor_NewKeyAloneReadsTheLatestMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, h := &storetest.Memory{}, newHistory(1)
+		for bases := 1; bases <= 2; bases++ {
+			key, err := age.GenerateX25519Identity()
+			if err != nil {
+				t.Fatal(err)
+			}
+			m := spawn(t, store, h, 1, func(c *Config) { c.Recipients = []age.Recipient{key.Recipient()} })
+			write(3*time.Minute, m)
+			wantFresh(t, m)
+			a := archive.Archive{Store: store, Identities: []age.Identity{key}}
+			c, err := a.Chain(t.Context(), "c1-0001")
+			if err != nil || c.Current() == nil || len(c.Current().Bases) != bases {
+				t.Fatalf("want %d bases: %+v, %v", bases, c, err)
+			}
+			base := c.Current().Bases[bases-1]
+			err = a.ReadBase(t.Context(), base, io.Discard)
+			for _, failed := range a.Segments(t.Context(), base, c.Current().Last) {
+				err = errors.Join(err, failed)
+			}
+			if err := errors.Join(err, m.Stop(t.Context())); err != nil {
+				t.Fatal(err)
+			}
 		}
 	})
 }
@@ -265,7 +295,7 @@ func TestActor_SlowPruningIsNotShownAsStuck(t *testing.T) {
 }
 
 func TestActor_DeletedObjectsBringANewBase(t *testing.T) {
-	for _, part := range []string{"", "/log/000000000005", "/parts/"} {
+	for part, chain := range map[string]string{"": "c1-0002", "/log/000000000005": "c1-0001", "/parts/": "c1-0001"} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &storetest.Memory{}
 			a := spawn(t, store, newHistory(1), 1, nil)
@@ -276,7 +306,7 @@ func TestActor_DeletedObjectsBringANewBase(t *testing.T) {
 				}
 			}
 			write(upkeepInterval, a)
-			c, err := archive.Archive{Store: store}.Chain(t.Context(), "c1-0001")
+			c, err := archive.Archive{Store: store}.Chain(t.Context(), chain)
 			if err != nil || c.Current() == nil || time.Since(c.Current().To.Time) > 9*time.Second {
 				t.Fatalf("without %q: %+v, %v", part, c, err)
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
@@ -11,6 +12,7 @@ import (
 
 var (
 	errDiskFull    = errors.New("the member's disk is full, and writes need the space that a backup takes")
+	errBaseLost    = errors.New("the store does not hold all that it has accepted")
 	errStalled     = fmt.Errorf("no progress for %v", stallTimeout)
 	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", upkeepInterval)
 )
@@ -27,6 +29,9 @@ type newBase struct {
 	copying, holdsCopy bool
 	// givenUp is why the core has cancelled the running job.
 	givenUp error
+	// elapsed is the chain's time of the copy, and saved the last object once that is stored.
+	elapsed time.Duration
+	saved   *archive.Header
 }
 
 func (c *core) beginBase() {
@@ -75,7 +80,7 @@ func (c *core) onCopied(m databaseCopied) {
 		c.failBase(err)
 		return
 	}
-	b.id = m.id
+	b.id, b.elapsed = m.id, c.elapsed()
 	b.header = archive.Header{Name: archive.BaseName(head.Chain(), b.id), Series: head.Series,
 		Member: c.cfg.Member.String(),
 		Base: &archive.Base{At: c.times.present().wall(m.at), Bytes: m.bytes, Segment: head.Segment.Number,
@@ -111,6 +116,10 @@ func (c *core) completeBase() bool {
 		return false
 	}
 	c.emit(disarm{chainTimer})
+	if run := head.Segment.Run; run != nil { // it was written after the base's last entry, by whichever clock
+		u.base.header.Base.ElapsedMillis = max(1, u.base.elapsed.Milliseconds(), run.ElapsedMillis)
+	}
+	u.head = head
 	c.runUpkeep(uploadBase{header: u.base.header})
 	return true
 }
@@ -135,8 +144,27 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 		b.header.Previous = m.header.Checksum
 		c.uploadNextPart()
 	default:
-		u.newest = m.header
-		c.emit(note{kind: noteBaseSaved, object: m.header, took: c.now.Sub(b.began)})
+		b.saved = m.header
+		c.runUpkeep(checkChain{u.head})
+	}
+}
+
+// verifyBase counts a base only if the store holds it whole, and has the segments that follow. fault is why the chain's
+// end cannot be restored.
+func (c *core) verifyBase(fault error) {
+	u, b := c.upkeep, c.upkeep.base
+	switch {
+	case !slices.ContainsFunc(u.chain.Bases, func(h *archive.Header) bool { return h.Checksum == b.saved.Checksum }):
+		c.failBase(errBaseLost)
+	case fault != nil && u.chain.Head.Segment.Number > u.head.Segment.Number && c.last.head == u.head && u.writing:
+		c.giveUpChain(fault) // it goes on after a hole that lies ahead of the writer
+	case fault != nil:
+		c.failBase(fault)
+	default:
+		c.schedule.dueSince = time.Time{}
+		c.emit(note{kind: noteBaseSaved, object: b.saved, took: c.now.Sub(b.began)})
+		c.publish()
+		c.answer(u.requests, b.saved, nil)
 		c.prune()
 	}
 }

@@ -13,14 +13,17 @@ import (
 
 // Status is what a member knows of the archive.
 type Status struct {
-	// Restorable is set if the member's chain has a complete base.
+	// Restorable is set if the stored chain ends in the member's head, and reaches back to a complete base, all of which
+	// the member's keys open.
 	Restorable bool
 	// Newest is the newest moment known to be restorable, or zero.
 	Newest archive.Moment
 	// Age is that of Newest, or the time since the start.
 	Age, FlushInterval time.Duration
-	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed.
+	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed,
+	// or the writer has other keys. Reason then says why.
 	Writer, Failing bool
+	Reason          string
 
 	// asOf is the monotonic time of Newest.
 	asOf time.Time
@@ -45,7 +48,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if c.metrics, err = newMetrics(cfg.Metrics, c.Status); err != nil {
 		return nil, err
 	}
-	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.Settings), worker: newWorker(&cfg, c.clock.now)}
+	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.settings()), worker: newWorker(&cfg, c.clock.now)}
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "archive",
 		Policy:   actors.Batch[message](inbox, inbox),
@@ -72,6 +75,15 @@ func (c *Client) Status() Status {
 	s := *c.status.Load()
 	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
 	return s
+}
+
+// TakeBase takes a base that begins after the call, and returns its header once it has been found complete in the store.
+func (c *Client) TakeBase(ctx context.Context) (*archive.Header, error) {
+	reply := actors.NewReply[*archive.Header]()
+	if err := c.ref.Tell(actors.Normal, takeBase{reply}); err != nil {
+		return nil, err
+	}
+	return actors.Await(ctx, c.ref, reply)
 }
 
 // Stop archives what is left if the store takes it within stopTimeout, and ends the actor. The WAL must still be open.

@@ -42,6 +42,15 @@ type Settings struct {
 	LeaseTTLMin int64
 	// Bootstrap is archive.Empty or archive.Restored at the first start of a data directory that was made so.
 	Bootstrap archive.OriginKind
+
+	keys []string
+}
+
+// settings returns what the core knows.
+func (c *Config) settings() Settings {
+	s := c.Settings
+	s.keys = archive.KeyIDs(c.Recipients)
+	return s
 }
 
 // ChainList stores the names of the chains that hold this member's history.

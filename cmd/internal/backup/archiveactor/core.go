@@ -17,7 +17,10 @@ type core struct {
 
 	state  state
 	status Status
-	stop   stopStage
+	// newestIn is the chain of status.Newest, and keysDiffer is set while the status says that.
+	newestIn   link
+	keysDiffer bool
+	stop       stopStage
 	// loggedAt is when a failure was last logged.
 	loggedAt time.Time
 
@@ -43,15 +46,17 @@ type core struct {
 	search   search
 	schedule schedule
 	// upkeep is nil between two upkeeps.
-	upkeep *upkeep
+	upkeep   *upkeep
+	seen     sightings
+	requests requests
 }
 
 // position is the member's place in its chain.
 type position struct {
 	// head is the last known segment of a chain that holds this member's history, or nil.
 	head *archive.Header
-	// moved is when this member saw the head change.
-	moved time.Time
+	// moved is when this member saw the head change, and checked when it last found it in the store.
+	moved, checked time.Time
 	// period is that of the head if this process has written it, or nil.
 	period *period
 	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
@@ -59,6 +64,8 @@ type position struct {
 	pending *archive.Object
 	// overtaken is set from when another member has taken the next segment's name until the head has moved on.
 	overtaken bool
+	// damage is set if an upkeep has found that no base can make the chain restorable.
+	damage error
 }
 
 type builtSegment struct {
@@ -90,7 +97,7 @@ type roundResult struct {
 
 func newCore(cfg Settings) *core {
 	return &core{cfg: cfg, status: Status{FlushInterval: cfg.FlushInterval}, bootstrap: cfg.Bootstrap,
-		origins: map[string]archive.Origin{}, survey: survey{twins: map[string]bool{}}}
+		origins: map[string]archive.Origin{}, survey: survey{twins: map[string]bool{}}, seen: sightings{}}
 }
 
 // handle takes a message and returns its effects, which are valid until the next one.
@@ -116,10 +123,12 @@ func (c *core) handle(f facts, m message) []effect {
 		c.beginRound()
 	case finish:
 		c.beginStop()
+	case takeBase:
+		c.onBaseRequested()
 	case due:
 		c.onTimer(m.timer)
 	case copyReleased:
-	case chainChecked, databaseCopied, baseUploaded, baseDiscarded, pruned, oldChainsChecked, chainsDeleted:
+	case chainChecked, databaseCopied, baseUploaded, baseDiscarded, pruned, oldChainsChecked:
 		c.continueUpkeep(m)
 	default:
 		c.continueRound(m)
@@ -164,8 +173,12 @@ func (c *core) beginRound() {
 	}
 	c.round = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}
 	switch {
+	case c.chain.damage != nil:
+		c.search.broken = linkOf(c.chain.head)
+		c.lose(c.chain.damage)
 	case c.chain.pending != nil:
-		c.extendChain()
+		c.round.backlog = true
+		c.emit(run{uploadSegment{*c.chain.pending, c.chain.head}})
 	case c.surveyDue():
 		c.beginSurvey()
 	default:
@@ -179,7 +192,11 @@ func (c *core) continueRound(m message) {
 	case caughtUp:
 		c.caughtUp(m.err)
 	case chainsSurveyed:
-		c.onSurveyed(m)
+		if c.state == searching {
+			c.searching(m)
+		} else {
+			c.onSurveyed(m)
+		}
 	case walCompared:
 		if len(c.survey.unchecked) > 0 {
 			c.onTwinCompared(m)
@@ -224,8 +241,9 @@ func (c *core) closeRound(more bool, err error) {
 	if head := c.chain.head; head != nil {
 		c.last.headTime = c.headTime()
 		c.times.trim(head.Segment.Last)
-		c.scheduleUpkeep()
 	}
+	c.refuseRequests()
+	c.scheduleUpkeep()
 	c.publish()
 	switch {
 	case c.stop == stopping:
@@ -283,23 +301,5 @@ func (c *core) report(kind noteKind, before, err error) {
 		}
 	case before != nil:
 		c.emit(note{kind: noteRecovered})
-	}
-}
-
-// publish updates the status. The newest moment stays when the member leaves a chain: that is still restorable.
-func (c *core) publish() {
-	s := c.status
-	s.Writer, s.Failing = c.state == writing, c.last.err != nil || c.schedule.err != nil
-	if head := c.last.head; head != nil {
-		if s.Restorable = c.schedule.base != nil; s.Restorable {
-			s.Newest, s.asOf = head.Segment.End, c.last.headTime
-			if p := c.times.present(); p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
-				s.Newest, s.asOf = p.wall(p.confirmed), p.confirmed.Time // nothing has changed since
-			}
-		}
-	}
-	if s != c.status {
-		c.status = s
-		c.emit(publish{s})
 	}
 }

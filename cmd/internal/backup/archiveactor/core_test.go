@@ -27,6 +27,10 @@ import (
 //	pause m=N, resume m=N                               holds back its timers
 //	set m=N [quorum=B] [disk-full=B] [purge]            purge leaves only the last entry in its WAL
 //	set m=N ahead=D                                     sets its wall clock
+//	start m=N keys=LETTERS retention=D                  starts it with other flags
+//	base m=N                                            asks for a base
+//	swap, fill                                          mounts another store or the first again; allows no more objects
+//	status                                              prints the members' reports and the store's chains
 //	headers                                             prints the runs and origins of all segments
 //	commit                                              every member applies a put
 //	wait for=D [busy]                                   fires timers; busy commits a put in every second
@@ -40,12 +44,14 @@ func TestCore_Transcripts(t *testing.T) {
 var scriptStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 type script struct {
-	t        *testing.T
-	now      time.Time
-	store    *storetest.Memory
-	history  *history
-	settings Settings
-	members  map[uint64]*scripted
+	t     *testing.T
+	now   time.Time
+	store *mount
+	// otherStore is what swap mounts.
+	otherStore *storetest.Memory
+	history    *history
+	settings   Settings
+	members    map[uint64]*scripted
 	// jobs have been started and have not ended.
 	jobs          []*scriptedJob
 	failing, held []string
@@ -83,14 +89,24 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	d.MaybeScanArgs(t, "job", &name)
 	switch m := s.members[id]; d.Cmd {
 	case "new":
-		*s = script{t: t, now: scriptStart, store: &storetest.Memory{Overwrites: d.HasArg("overwrites")},
-			history: newHistory(1), settings: Settings{BaseInterval: time.Hour}, members: map[uint64]*scripted{}}
+		*s = script{t: t, now: scriptStart, store: &mount{Memory: &storetest.Memory{Overwrites: d.HasArg("overwrites")}},
+			otherStore: &storetest.Memory{},
+			history:    newHistory(1), settings: Settings{BaseInterval: time.Hour}, members: map[uint64]*scripted{}}
 		d.MaybeScanArgs(t, "base-interval", &s.settings.BaseInterval)
 		d.MaybeScanArgs(t, "retention", &s.settings.Retention)
 	case "start":
 		var bootstrap string
 		d.MaybeScanArgs(t, "bootstrap", &bootstrap)
-		s.start(id, archive.OriginKind(bootstrap))
+		s.configure(id, d).Bootstrap = archive.OriginKind(bootstrap)
+		s.start(s.members[id])
+	case "base":
+		s.tell(m, takeBase{})
+	case "swap":
+		s.store.Memory, s.otherStore = s.otherStore, s.store.Memory
+	case "fill":
+		s.store.room = len(s.store.Names())
+	case "status":
+		s.printStatus()
 	case "kill":
 		m.dead = true
 	case "stop":
@@ -127,7 +143,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	return s.out.String()
 }
 
-func (s *script) start(id uint64, bootstrap archive.OriginKind) {
+func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 	m := s.members[id]
 	if m == nil {
 		m = &scripted{source: &source{history: s.history}}
@@ -135,8 +151,18 @@ func (s *script) start(id uint64, bootstrap archive.OriginKind) {
 		m.cfg.BaseInterval, m.cfg.Retention = s.settings.BaseInterval, s.settings.Retention
 		s.members[id] = m
 	}
-	m.cfg.Bootstrap = bootstrap
-	m.core, m.worker = newCore(m.cfg.Settings), newWorker(&m.cfg, func() time.Time { return s.now })
+	var keys string
+	d.MaybeScanArgs(s.t, "keys", &keys)
+	d.MaybeScanArgs(s.t, "retention", &m.cfg.Retention)
+	m.cfg.Recipients = nil
+	for _, key := range keys {
+		m.cfg.Recipients = append(m.cfg.Recipients, namedKey(key))
+	}
+	return &m.cfg
+}
+
+func (s *script) start(m *scripted) {
+	m.core, m.worker = newCore(m.cfg.settings()), newWorker(&m.cfg, func() time.Time { return s.now })
 	m.timers, m.dead = map[timer]time.Time{}, false
 	s.tell(m, started{})
 	s.tell(m, applied(m.worker.position()))
@@ -146,6 +172,22 @@ func (s *script) start(id uint64, bootstrap archive.OriginKind) {
 func (s *script) clockOf(m *scripted) clock {
 	return clock{read: func() time.Time { return s.now }, start: scriptStart,
 		wall: func(now time.Time) time.Time { return now.Add(m.ahead) }}
+}
+
+func (s *script) printStatus() {
+	for _, m := range s.living() {
+		r := m.core.status
+		fmt.Fprintf(&s.out, "m%v: restorable=%t revision=%d writer=%t failing=%t\n", m.cfg.Member, r.Restorable,
+			r.Newest.Revision, r.Writer, r.Failing)
+	}
+	chains, _ := archive.Archive{Store: s.store}.Chains(s.t.Context())
+	for _, c := range chains {
+		fmt.Fprintf(&s.out, "%s: ends at %d with keys %v", c.Name, c.Head.Segment.Last, c.Head.Keys)
+		for _, span := range c.Spans {
+			fmt.Fprintf(&s.out, "; %d bases restore %d to %d", len(span.Bases), span.From.Index, span.To.Index)
+		}
+		fmt.Fprintln(&s.out)
+	}
 }
 
 func (s *script) printHeaders() {
@@ -241,6 +283,8 @@ func (s *script) end(j *scriptedJob) {
 	switch _, isBase := j.job.(uploadBase); {
 	case err == nil:
 		result = m.worker.run(context.Background(), j.job, j.copy)
+	case j.name() == copyDatabase{}.name():
+		result = databaseCopied{outcome: outcome{err}}
 	case isBase:
 		result = baseUploaded{outcome: outcome{err}}
 	case j.name() == uploadSegment{}.name():
@@ -250,7 +294,7 @@ func (s *script) end(j *scriptedJob) {
 	}
 	switch result := result.(type) {
 	case databaseCopied:
-		m.copy = &databaseCopy{result.snapshot, archive.NewBuilder(nil)}
+		m.copy = &databaseCopy{result.snapshot, archive.NewBuilder(m.cfg.Recipients)}
 	case proposed:
 		s.announce()
 	}
@@ -306,6 +350,8 @@ func describe(e effect) (text string, important bool) {
 	case publish:
 		return fmt.Sprintf("publish restorable=%t revision=%d writer=%t failing=%t", e.status.Restorable,
 			e.status.Newest.Revision, e.status.Writer, e.status.Failing), false
+	case answer:
+		return fmt.Sprintf("answer %d: base=%t error=%v", e.requests, e.base != nil, e.err), true
 	case finished:
 		return "finished", true
 	case note:
@@ -331,7 +377,11 @@ func describeJob(j job) string {
 	case uploadBase:
 		return j.header.Name
 	case prune:
-		return fmt.Sprintf("bases=%v segments=%v", j.plan.Bases, j.plan.Segments)
+		var plans []string
+		for _, p := range j.plans {
+			plans = append(plans, fmt.Sprintf("%s bases=%v segments<%d all=%t", p.Chain, p.Bases, p.SegmentsBefore, p.All))
+		}
+		return strings.ReplaceAll(strings.Join(plans, ", "), " all=false", "")
 	}
 	return ""
 }

@@ -60,8 +60,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case follow:
 		return w.follow(ctx, j.after)
 	case checkHead:
-		_, err := w.archive.SegmentHeader(ctx, j.head.Chain(), j.head.Segment.Number)
-		return headChecked{outcome{err}}
+		return headChecked{outcome{w.archive.Holds(ctx, j.head)}}
 	case compareWAL:
 		return w.compareWAL(ctx, j)
 	case propose:
@@ -72,11 +71,14 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		object, err := w.buildSegment(ctx, j.draft)
 		return segmentBuilt{outcome{err}, object}
 	case uploadSegment:
-		return segmentUploaded{outcome{w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data)}}
+		return segmentUploaded{outcome{w.uploadSegment(ctx, j)}}
 	case saveLinks:
 		return linksSaved{outcome{w.cfg.ChainList.Write(ctx, formatLinks(j.links))}}
 	case checkChain:
-		chain, err := w.archive.Chain(ctx, j.chain)
+		chain, err := w.archive.Tail(ctx, j.head.Chain())
+		if err == nil {
+			err = w.archive.Holds(ctx, j.head)
+		}
 		return chainChecked{outcome{err}, chain}
 	case copyDatabase:
 		return w.copyDatabase(ctx, archive.NewBaseID(j.wall))
@@ -85,15 +87,13 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case discardBase:
 		return baseDiscarded{outcome{w.archive.DeleteBase(ctx, j.chain, j.id)}}
 	case prune:
-		return pruned{outcome{w.archive.Prune(ctx, j.plan)}}
+		var err error
+		for _, plan := range j.plans {
+			err = errors.Join(err, w.archive.Prune(ctx, plan))
+		}
+		return pruned{outcome{err}}
 	case checkOldChains:
 		return w.checkOldChains(ctx, j.chains)
-	case deleteChains:
-		var err error
-		for _, chain := range j.chains {
-			err = errors.Join(err, w.archive.DeleteChain(ctx, chain))
-		}
-		return chainsDeleted{outcome{err}}
 	}
 	panic(fmt.Sprintf("the archive has no job %q", j.name()))
 }
@@ -141,10 +141,18 @@ func (w *worker) surveyChains(ctx context.Context, except string) (m chainsSurve
 	})
 	m.err = err
 	for _, name := range names[max(0, len(names)-chainsMax):] {
-		head, err := w.archive.Head(ctx, name)
-		if err != nil && !archive.Unusable(err) {
+		if len(w.cfg.Recipients) == 0 {
+			if found, err := w.archive.HasEncryptedBase(ctx, name); found || err != nil {
+				return chainsSurveyed{outcome: outcome{err}, encrypted: name}
+			}
+		}
+		switch head, err := w.archive.Head(ctx, name); {
+		case err != nil && !archive.Unusable(err):
 			return chainsSurveyed{outcome: outcome{err}}
-		} else if head != nil {
+		case head == nil:
+		case len(w.cfg.Recipients) == 0 && encrypted(head):
+			return chainsSurveyed{encrypted: name}
+		default:
 			m.heads = append(m.heads, head)
 		}
 	}
@@ -194,6 +202,19 @@ func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, err
 	return d.seal(w.payload)
 }
 
+func (w *worker) uploadSegment(ctx context.Context, j uploadSegment) error {
+	if j.after == nil {
+		return w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data)
+	}
+	if err := w.archive.Holds(ctx, j.after); err != nil {
+		return err
+	}
+	if err := w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data); err != nil {
+		return err
+	}
+	return w.archive.Holds(ctx, j.after)
+}
+
 func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {
 	snapshot, err := w.cfg.Source.Snapshot(ctx)
 	if err != nil {
@@ -209,7 +230,7 @@ func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {
 }
 
 func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databaseCopy) baseUploaded {
-	began, payload := w.now(), archive.NewBuilder(nil)
+	began, payload := w.now(), archive.NewBuilder(w.cfg.Recipients) // the last object names the keys too
 	if j.bytes > 0 {
 		payload = database.payload
 		if _, err := io.Copy(payload, io.NewSectionReader(database.snapshot, j.offset, j.bytes)); err != nil {
@@ -250,7 +271,7 @@ func (w *worker) checkOldChains(ctx context.Context, wanted []string) (m oldChai
 		if !slices.Contains(names, name) {
 			continue
 		}
-		if chain, err := w.archive.Chain(ctx, name); err != nil {
+		if chain, err := w.archive.Tail(ctx, name); err != nil {
 			m.err = errors.Join(m.err, err)
 		} else {
 			m.chains = append(m.chains, chain)

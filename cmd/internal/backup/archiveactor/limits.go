@@ -28,6 +28,8 @@ const (
 	// surveyPauseMax separates two looks at the other chains of the cluster, and surveyRetry follows one that has failed.
 	surveyPauseMax = time.Hour
 	surveyRetry    = time.Minute
+	// requestsMax bounds the requests that wait for a base.
+	requestsMax = 64
 	// stopTimeout bounds the last rounds.
 	stopTimeout = time.Second
 
@@ -45,6 +47,10 @@ const (
 	// stallTimeout is how long one job of a base may take. It must cover the check of the largest database, which
 	// reports no progress.
 	stallTimeout = 15 * time.Minute
+	// copyBytesPerSecond is the least speed at which a writer is expected to copy and check its database.
+	copyBytesPerSecond = 8 << 20
+	// abandonedAfter is the age from which the parts of a base that was never completed are deleted.
+	abandonedAfter = 24 * time.Hour
 	// copyCheckInterval bounds how long the copy of the database stays on a full disk.
 	copyCheckInterval = 250 * time.Millisecond
 
@@ -61,6 +67,16 @@ func (c Settings) confirmInterval() time.Duration { return min(time.Second, c.Fl
 
 // patience outlasts a takeover.
 func (c Settings) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }
+
+// refusalPause separates two looks of a member without keys at an encrypted backup.
+func (c Settings) refusalPause() time.Duration { return 5 * c.patience() }
+
+// baseDelay is how long a standby leaves a base that is due to the writer, or to a member that is adding parts. It
+// differs between members, so that they rarely begin together.
+func (c Settings) baseDelay(databaseBytes int64) time.Duration {
+	delay := 2*c.patience() + time.Duration(databaseBytes/copyBytesPerSecond)*time.Second
+	return delay + delay/32*time.Duration(c.Member%16)
+}
 
 // upkeepPeriod is upkeepInterval, or less for a short retention.
 func (c Settings) upkeepPeriod() time.Duration {

@@ -22,7 +22,7 @@ func newMetrics(registry prometheus.Registerer, status func() Status) (m *metric
 		func(s Status) float64 { return s.Age.Seconds() })
 	gauge("troupe_archive_revision", "Revision of the newest restorable moment.",
 		func(s Status) float64 { return float64(s.Newest.Revision) })
-	gauge("troupe_archive_restorable", "1 if the member's chain has a complete base.",
+	gauge("troupe_archive_restorable", "1 if the end of the member's chain can be restored with its keys.",
 		func(s Status) float64 { return number(s.Restorable) })
 	gauge("troupe_archive_writer", "1 if this member wrote the last segment.",
 		func(s Status) float64 { return number(s.Writer) })

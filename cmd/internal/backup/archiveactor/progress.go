@@ -28,8 +28,12 @@ func (s progressStore) Delete(ctx context.Context, name string) error {
 }
 
 func (s progressStore) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
+	return s.ListBetween(ctx, dir, "", "")
+}
+
+func (s progressStore) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[objectstore.Item, error] {
 	return func(yield func(objectstore.Item, error) bool) {
-		for item, err := range s.Store.List(ctx, dir) {
+		for item, err := range objectstore.ListBetween(ctx, s.Store, dir, after, before) {
 			if actors.Progress(ctx); !yield(item, err) {
 				return
 			}

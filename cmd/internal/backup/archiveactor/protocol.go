@@ -62,17 +62,23 @@ type (
 	flush struct{}
 	// finish asks for the last round. The effect finished answers it.
 	finish struct{ reply actors.Reply[struct{}] }
-	due    struct{ timer timer }
+	// takeBase asks for a base. The effect answer answers it.
+	takeBase struct{ reply actors.Reply[*archive.Header] }
+	due      struct{ timer timer }
 )
 
-func (started) Size() int { return messageBytes }
-func (applied) Size() int { return messageBytes }
-func (flush) Size() int   { return messageBytes }
-func (finish) Size() int  { return messageBytes }
-func (due) Size() int     { return messageBytes }
+func (started) Size() int  { return messageBytes }
+func (applied) Size() int  { return messageBytes }
+func (flush) Size() int    { return messageBytes }
+func (finish) Size() int   { return messageBytes }
+func (takeBase) Size() int { return messageBytes }
+func (due) Size() int      { return messageBytes }
 
 // Abort implements actors.Aborter.
 func (m finish) Abort(err error) { m.reply.Fail(err) }
+
+// Abort implements actors.Aborter.
+func (m takeBase) Abort(err error) { m.reply.Fail(err) }
 
 // outcome is part of every job's result. Results are never dropped.
 type outcome struct{ err error }
@@ -142,11 +148,13 @@ type (
 		origin archive.Origin
 	}
 
-	// surveyChains reads the heads of the cluster's other chains.
+	// surveyChains reads the heads of the cluster's other chains. For a member without keys it ends at the first chain
+	// that is encrypted.
 	surveyChains   struct{ except string }
 	chainsSurveyed struct {
 		outcome
-		heads []*archive.Header
+		heads     []*archive.Header
+		encrypted string
 	}
 
 	// follow reads the headers after a segment, until an error or followMax.
@@ -184,7 +192,12 @@ type (
 		object archive.Object
 	}
 
-	uploadSegment   struct{ object archive.Object }
+	// uploadSegment stores a segment if the store holds the one before it, unless that is nil, and then tests that again.
+	// So no segment is added to another store or to the pruned past, and none counts that did get there.
+	uploadSegment struct {
+		object archive.Object
+		after  *archive.Header
+	}
 	segmentUploaded struct{ outcome }
 
 	// saveLinks replaces the member's list of chains.
@@ -207,10 +220,11 @@ func (saveLinks) name() string     { return "save chain list" }
 
 // The jobs of an upkeep, each followed by its result. One runs at a time, beside that of a round.
 type (
-	checkChain   struct{ chain string }
+	// checkChain describes the end of a chain. Its error is an archive.ObjectError if that lacks the head.
+	checkChain   struct{ head *archive.Header }
 	chainChecked struct {
 		outcome
-		chain *archive.Chain
+		chain *archive.Tail
 	}
 
 	// copyDatabase opens and checks a snapshot, and draws the ID of a base that begins at a wall time. The shell keeps the
@@ -239,18 +253,15 @@ type (
 	discardBase   struct{ chain, id string }
 	baseDiscarded struct{ outcome }
 
-	prune  struct{ plan archive.Pruning }
+	prune  struct{ plans []archive.Pruning }
 	pruned struct{ outcome }
 
 	// checkOldChains describes those of the chains that exist. Its result may have both chains and an error.
 	checkOldChains   struct{ chains []string }
 	oldChainsChecked struct {
 		outcome
-		chains []*archive.Chain
+		chains []*archive.Tail
 	}
-
-	deleteChains  struct{ chains []*archive.Chain }
-	chainsDeleted struct{ outcome }
 )
 
 func (checkChain) name() string     { return "check chain" }
@@ -259,7 +270,6 @@ func (uploadBase) name() string     { return "upload base" }
 func (discardBase) name() string    { return "discard base" }
 func (prune) name() string          { return "prune" }
 func (checkOldChains) name() string { return "check old chains" }
-func (deleteChains) name() string   { return "delete old chains" }
 
 // Abort implements actors.Aborter: nobody else would close the snapshot.
 func (m databaseCopied) Abort(error) {
@@ -295,6 +305,12 @@ type (
 	// count adds to the metrics.
 	count    struct{ failures, gaps, writtenBytes int }
 	finished struct{}
+	// answer answers the oldest requests for a base.
+	answer struct {
+		requests int
+		base     *archive.Header
+		err      error
+	}
 	// note is a log line. Its kind decides which fields are set.
 	note struct {
 		kind   noteKind
@@ -316,4 +332,5 @@ func (entered) isEffect()     {}
 func (publish) isEffect()     {}
 func (count) isEffect()       {}
 func (finished) isEffect()    {}
+func (answer) isEffect()      {}
 func (note) isEffect()        {}

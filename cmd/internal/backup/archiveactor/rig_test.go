@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,6 +20,7 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -108,6 +110,9 @@ func (s *source) Retain(after proto.Index) {
 }
 
 func (s *source) Snapshot(context.Context) (snapshotactor.Snapshot, error) {
+	if s.DiskFull() {
+		return nil, errors.New("no space for a copy")
+	}
 	index := s.last()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,6 +158,24 @@ type hooked struct {
 func (h hooked) Create(ctx context.Context, name string, data []byte) error {
 	return h.create(ctx, name, func() error { return h.Store.Create(ctx, name, data) })
 }
+
+// mount is a store that can be replaced, and that holds at most room objects unless that is 0.
+type mount struct {
+	*storetest.Memory
+	room int
+}
+
+func (m *mount) Create(ctx context.Context, name string, data []byte) error {
+	if _, err := m.Read(ctx, name, 0); err != nil && m.room > 0 && len(m.Names()) >= m.room {
+		return errors.New("the store is full")
+	}
+	return m.Memory.Create(ctx, name, data)
+}
+
+// namedKey is a public key with a fixed ID, for which nobody has the secret.
+type namedKey rune
+
+func (namedKey) Wrap([]byte) ([]*age.Stanza, error) { return []*age.Stanza{{Type: "test"}}, nil }
 
 var errAway = errors.New("the store is away")
 

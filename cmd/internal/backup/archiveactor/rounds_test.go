@@ -49,7 +49,7 @@ func (w *world) member(h *history, id proto.MemberID) *member {
 }
 
 func (m *member) restart() {
-	m.core, m.worker, m.seen = newCore(m.cfg.Settings), newWorker(&m.cfg, func() time.Time { return m.world.now }), 0
+	m.core, m.worker, m.seen = newCore(m.cfg.settings()), newWorker(&m.cfg, func() time.Time { return m.world.now }), 0
 }
 
 // flush runs the rounds of one interval, or those of a stop, after which the member may go on.
@@ -285,10 +285,21 @@ func TestWriter_BrokenLinkBeginsAnotherChain(t *testing.T) {
 	a, b := w.member(h, 1), w.member(h, 2)
 	w.intervals(2, true, a, b)
 	w.intervals(1, true, a)
-	_ = w.store.Delete(t.Context(), a.last.head.Name)
-	w.intervals(3, true, b)
-	_ = w.store.Delete(t.Context(), archive.SegmentName("c1-0001", a.last.head.Segment.Number+1))
-	w.intervals(1, true, a) // links to a segment that b has replaced
+	contested := a.last.head
+	replace := func(data []byte) (old []byte) {
+		old, _ = w.store.Read(t.Context(), contested.Name, archive.ObjectBytes)
+		if _ = w.store.Delete(t.Context(), contested.Name); data != nil {
+			_ = w.store.Create(t.Context(), contested.Name, data)
+		}
+		return old
+	}
+	first := replace(nil)
+	for b.last.head.Name != contested.Name {
+		w.intervals(1, true, b)
+	}
+	second := replace(first)
+	w.intervals(1, true, a)
+	replace(second) // b's request arrives last, and a has linked to the segment that it replaces
 	w.intervals(3, true, b)
 	if b.wantComplete("c1-0002"); b.last.head.Series != a.last.head.Series {
 		t.Error("the series has changed")

@@ -51,7 +51,7 @@ func (c *core) onConfirmed(m confirmed) {
 
 // advance makes a segment the head.
 func (c *core) advance(h *archive.Header) {
-	c.chain = position{head: h, moved: c.now}
+	c.chain = position{head: h, moved: c.now, checked: c.now}
 	if origin := h.Segment.Origin; origin != nil {
 		c.origins[h.Series] = *origin
 	}
@@ -121,7 +121,7 @@ func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 	if c.chain.period == p {
 		run = *before.Run
 	}
-	run.ElapsedMillis = c.elapsed().Milliseconds()
+	run.ElapsedMillis, run.KeysAfter = c.elapsed().Milliseconds(), c.keysAfter()
 	switch since := p.wall(p.since); {
 	case !run.Since.Time.IsZero() || since.Time.IsZero():
 	case c.times.marks[0].Index > max(before.Last, since.Index): // the chain is shorter than it was

@@ -1,6 +1,7 @@
 package archiveactor
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -9,11 +10,9 @@ import (
 
 var errChainLeft = errors.New("the member has left the chain")
 
-// schedule is what the upkeeps have found, and when the next one is due.
+// schedule is what the upkeeps have found in the member's chain, and when the next one is due.
 type schedule struct {
-	// chain is the one that the other fields describe.
-	chain link
-	// base is the newest base from which the chain's end can be restored, or nil.
+	// base is the newest base from which the chain's end can be restored, given the keys, or nil.
 	base *archive.Header
 	// err is the failure of the last upkeep, and retry the pause after it.
 	err   error
@@ -22,15 +21,13 @@ type schedule struct {
 	next, nextBase time.Time
 	// nextPrune is when one may begin again while segments fail.
 	nextPrune time.Time
+	// dueSince is when a standby found that a base is due, or that the unfinished ones had grown to so many parts.
+	dueSince time.Time
+	parts    int
 }
 
-// scheduleUpkeep follows a round that has ended in a chain.
+// scheduleUpkeep follows a round.
 func (c *core) scheduleUpkeep() {
-	s := &c.schedule
-	if chain := linkOf(c.last.head); chain != s.chain {
-		s.chain, s.base, s.next, s.nextBase = chain, nil, time.Time{}, time.Time{}
-		c.abandonUpkeep(errChainLeft)
-	}
 	if c.upkeep != nil {
 		c.completeBase()
 	} else if c.stop == notStopping && c.upkeepDue() {
@@ -39,37 +36,66 @@ func (c *core) scheduleUpkeep() {
 }
 
 func (c *core) upkeepDue() bool {
-	s := &c.schedule
+	s, head := &c.schedule, c.last.head
 	periodOver := !c.now.Before(s.next)
 	if c.last.err != nil { // the store may be full, and then only pruning helps
-		return periodOver && !c.now.Before(s.nextPrune)
+		return periodOver && !c.now.Before(s.nextPrune) && !errors.Is(c.last.err, errUnencrypted) &&
+			len(c.search.links) > 0
 	}
-	mayLookForBase := (c.state == writing || s.base == nil) && !c.now.Before(s.nextBase)
-	return periodOver || mayLookForBase && c.baseDue(s.base, c.last.head)
+	if head == nil {
+		return false
+	}
+	mayLookForBase := (c.state == writing || !c.readable(s.base, head)) && !c.now.Before(s.nextBase)
+	return periodOver || c.hasOwnKeys(head) && (c.requests.waiting() || mayLookForBase && c.baseDue(s.base, head))
 }
 
 // baseDue reports whether a chain with this newest base and head needs another base.
 func (c *core) baseDue(base, head *archive.Header) bool {
-	return base == nil || c.now.Add(c.wallOffset).Sub(base.Base.At.Time).Abs() >= c.cfg.BaseInterval ||
+	if !c.readable(base, head) || !c.hasOwnKeys(base) {
+		return true
+	}
+	age := c.baseAge(base, c.elapsed())
+	if _, known := base.Base.Elapsed(); !known { // a base that comes too early loses nothing
+		age = max(age, c.now.Add(c.wallOffset).Sub(base.Base.At.Time).Abs())
+	}
+	return age >= c.cfg.BaseInterval ||
 		head.Segment.LogBytes-base.Base.LogBytes > max(baseLogBytes, baseLogFactor*c.databaseBytes)
 }
 
-// endUpkeep takes over what the upkeep has found, and plans the next.
+// takesBase decides whether an upkeep that has checked the chain takes a base. A standby leaves that to the writer for a
+// while.
+func (c *core) takesBase() bool {
+	u, s, parts := c.upkeep, &c.schedule, 0
+	plaintext := len(c.cfg.keys) == 0 && (u.chain.Encrypted || encrypted(u.chain.Head))
+	if u.pruneOnly || plaintext || !c.hasOwnKeys(u.head) || u.requests == 0 && !c.baseDue(u.newest, u.head) {
+		s.dueSince = time.Time{}
+		return false
+	}
+	for _, n := range u.chain.Unfinished {
+		parts += n
+	}
+	if s.dueSince.IsZero() || parts > s.parts {
+		s.dueSince = c.now
+	}
+	s.parts = parts
+	return u.writing || u.requests > 0 || c.now.Sub(s.dueSince) >= c.cfg.baseDelay(c.databaseBytes)
+}
+
+// endUpkeep plans the next upkeep.
 func (c *core) endUpkeep() {
 	u, s := c.upkeep, &c.schedule
 	c.upkeep = nil
+	c.seen.forget(c.now.Add(-abandonedAfter))
 	if u.pruneOnly { // its failure is not news, and must not delay the upkeep that follows the recovery
 		s.nextPrune = c.now.Add(c.cfg.upkeepPeriod())
 		return
 	}
-	if u.chain != nil {
-		s.base = u.newest
-	}
+	c.answer(u.requests, nil, cmp.Or(u.err, errOtherKeys))
 	c.report(noteUpkeepFailed, s.err, u.err)
 	s.err, s.next = u.err, c.now.Add(c.cfg.upkeepPeriod())
 	switch {
-	case u.err != nil || s.base == nil:
-		limit := basePause // of a standby that waits for the first base
+	case u.err != nil || !s.dueSince.IsZero():
+		limit := min(basePause, c.cfg.baseDelay(c.databaseBytes)/2) // of a standby that waits for a base
 		if u.err != nil {
 			limit = upkeepInterval
 		}
@@ -81,4 +107,7 @@ func (c *core) endUpkeep() {
 		s.retry = 0
 	}
 	c.publish()
+	if c.requests.waiting() {
+		c.beginRound()
+	}
 }

@@ -23,6 +23,10 @@ type search struct {
 	waitingSince time.Time
 	waitedFor    string
 
+	// refusal is why a member without keys does not look again before refusedUntil.
+	refusal      error
+	refusedUntil time.Time
+
 	// untried are the numbers of the chains that this round has yet to compare, and unused is the number of a new one.
 	untried []int
 	unused  int
@@ -34,10 +38,22 @@ type search struct {
 func (c *core) searching(m message) {
 	switch m := m.(type) {
 	case roundBegan:
-		if c.search.owner == "" {
+		switch {
+		case c.search.owner == "":
 			c.emit(run{probe{}})
-		} else {
+		case c.now.Before(c.search.refusedUntil):
+			c.endRound(c.search.refusal)
+		default:
 			c.emit(run{listChains{}})
+		}
+	case chainsSurveyed:
+		switch {
+		case m.err != nil:
+			c.endRound(m.err)
+		case m.encrypted != "":
+			c.refusePlaintext(m.encrypted)
+		default:
+			c.tryNextChain()
 		}
 	case probed:
 		c.onProbed(m)
@@ -59,11 +75,11 @@ func (c *core) searching(m message) {
 
 // onProbed decides whether members share a chain. That takes a store that lets only one of them create a segment.
 func (c *core) onProbed(m probed) {
-	if m.err != nil {
+	if c.search.links = m.links; m.err != nil {
 		c.endRound(m.err)
 		return
 	}
-	c.search.links, c.search.owner = m.links, c.cfg.Cluster.String()
+	c.search.owner = c.cfg.Cluster.String()
 	if c.bootstrap = cmp.Or(c.bootstrap, m.bootstrap); !m.exclusive {
 		c.search.owner += "-" + c.cfg.Member.String()
 		c.emit(note{kind: noteNotExclusive})
@@ -83,9 +99,24 @@ func (c *core) onListed(m chainsListed) {
 			s.untried, s.unused = append(s.untried, number), max(s.unused, number+1)
 		}
 	}
+	for _, l := range s.links { // the store that holds them may come back
+		if owner, number := archive.ParseChainName(l.chain); owner == s.owner {
+			s.unused = max(s.unused, number+1)
+		}
+	}
+	if n := len(s.links); n > 0 && !slices.Contains(m.names, s.links[n-1].chain) {
+		if c.forgetRestorable(); s.gap == "" {
+			s.gap = "chain " + s.links[n-1].chain + " is missing"
+			c.emit(note{kind: noteLost, chain: s.links[n-1].chain})
+		}
+	}
 	slices.Sort(s.untried)
 	slices.Reverse(s.untried)
 	s.untried = s.untried[:min(len(s.untried), chainsMax)]
+	if len(c.cfg.keys) == 0 && len(m.names) > 0 {
+		c.emit(run{surveyChains{}})
+		return
+	}
 	c.tryNextChain()
 }
 
@@ -117,6 +148,8 @@ func (c *core) onHeadRead(m headRead) {
 		c.tryNextChain()
 	case m.err != nil:
 		c.endRound(m.err)
+	case len(c.cfg.keys) == 0 && encrypted(m.head):
+		c.refusePlaintext(m.head.Chain())
 	default:
 		if _, known := c.origins[m.head.Series]; !known {
 			c.origins[m.head.Series] = m.origin
@@ -198,6 +231,23 @@ func (c *core) join(h *archive.Header) {
 // leave gives up the chain. The next round looks for one again, and may find the same.
 func (c *core) leave(reason string) {
 	c.emit(note{kind: noteLeft, chain: c.chain.head.Chain(), reason: reason})
-	c.chain, c.built, c.search.gap = position{}, builtSegment{}, reason
+	c.search.gap = reason
+	c.forgetChain()
 	c.repeatRound()
+}
+
+// lose gives up a chain that the store does not hold as the member knew it. That is a failure, so the search waits for
+// the next round.
+func (c *core) lose(err error) {
+	c.emit(note{kind: noteLost, chain: c.chain.head.Chain(), err: err})
+	c.search.gap = err.Error()
+	c.forgetChain()
+	c.forgetRestorable()
+	c.endRound(err)
+}
+
+// forgetChain drops all that the member believes of its chain, so that nothing is pruned or reported on that belief.
+func (c *core) forgetChain() {
+	c.abandonUpkeep(errChainLeft)
+	c.chain, c.built, c.schedule = position{}, builtSegment{}, schedule{nextPrune: c.schedule.nextPrune}
 }

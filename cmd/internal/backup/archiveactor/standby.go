@@ -36,6 +36,10 @@ func (c *core) onFollowed(m followed) {
 			err = unlinked
 			break
 		}
+		if len(c.cfg.keys) == 0 && encrypted(next) {
+			c.refusePlaintext(next.Chain())
+			return
+		}
 		h = next
 	}
 	switch {
@@ -43,7 +47,7 @@ func (c *core) onFollowed(m followed) {
 		c.round.atEnd = true
 	case archive.Unusable(err):
 		c.search.broken = linkOf(h)
-		c.leave(err.Error())
+		c.lose(err)
 		return
 	case err != nil:
 		c.endRound(err)
@@ -61,20 +65,18 @@ func (c *core) onFollowed(m followed) {
 	}
 }
 
-// considerTakeover first checks the head: the next segment is also absent if the chain was pruned beyond it while this
-// member could not look.
 func (c *core) considerTakeover() {
 	if c.round.atEnd && c.takeoverDue() {
-		c.emit(run{checkHead{c.chain.head}})
+		c.appendSegment()
 	} else {
-		c.endRound(nil)
+		c.checkHead()
 	}
 }
 
 // takeoverDue reports whether a standby has to write the next segment.
 func (c *core) takeoverDue() bool {
 	last, marks := c.chain.head.Segment, c.round.marks
-	if c.round.final || last.Final {
+	if c.round.final || last.Final || c.replacesPlainWriter() {
 		return true
 	}
 	still, delay := c.now.Sub(c.chain.moved), c.cfg.takeoverDelay()

@@ -41,6 +41,10 @@ func (c *core) onSurveyed(m chainsSurveyed) {
 		c.inState(roundBegan{})
 		return
 	}
+	if m.encrypted != "" {
+		c.refusePlaintext(m.encrypted)
+		return
+	}
 	slices.SortFunc(m.heads, func(a, b *archive.Header) int {
 		return cmp.Or(cmp.Compare(a.Series, b.Series), cmp.Compare(b.Segment.Last, a.Segment.Last))
 	})

@@ -3,20 +3,22 @@ package archiveactor
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"troupe/cmd/internal/backup/archive"
 )
 
 // upkeep is a series of jobs that checks a chain, takes a base if one is due, and prunes.
 type upkeep struct {
-	// head, links and writing are from the round after which it began.
+	// head, links and writing are from the round after which it began. head is nil only with pruneOnly.
 	head    *archive.Header
 	links   []link
 	writing bool
 	// pruneOnly is set while segments fail, without which no base can be completed.
 	pruneOnly bool
+	// requests is the last request for a base that it answers, or 0.
+	requests uint64
+	// checkedOld is set once it has got to the earlier chains.
+	checkedOld bool
 
 	// running is nil while a base waits for the chain.
 	running job
@@ -24,7 +26,7 @@ type upkeep struct {
 	abandoned bool
 
 	// chain is nil until it has been listed. newest is then the base from which its end can be restored, or nil.
-	chain  *archive.Chain
+	chain  *archive.Tail
 	newest *archive.Header
 	// base is set if the upkeep has tried to take one.
 	base *newBase
@@ -34,7 +36,14 @@ type upkeep struct {
 
 func (c *core) beginUpkeep() {
 	c.upkeep = &upkeep{head: c.last.head, links: c.search.links, writing: c.state == writing, pruneOnly: c.last.err != nil}
-	c.runUpkeep(checkChain{c.last.head.Chain()})
+	if c.last.head == nil {
+		c.checkOldChains()
+		return
+	}
+	if c.requests.waiting() && c.hasOwnKeys(c.last.head) {
+		c.upkeep.requests = c.requests.received
+	}
+	c.runUpkeep(checkChain{c.last.head})
 }
 
 func (c *core) runUpkeep(j job) {
@@ -64,17 +73,14 @@ func (c *core) continueUpkeep(m message) {
 	case baseDiscarded:
 		c.prune()
 	case pruned:
-		if u.fail("prune", m.err); m.err != nil {
+		if u.fail("prune", m.err); u.checkedOld {
 			c.endUpkeep()
 		} else {
 			c.checkOldChains()
 		}
 	case oldChainsChecked:
 		u.fail("prune", m.err)
-		c.deleteExpired(m.chains)
-	case chainsDeleted:
-		u.fail("prune", m.err)
-		c.endUpkeep()
+		c.pruneOldChains(m.chains)
 	}
 }
 
@@ -101,76 +107,45 @@ func (c *core) abandonUpkeep(cause error) {
 	c.releaseCopy()
 }
 
+// onChainChecked judges the chain by the readers' rule: before a base, and again after one.
 func (c *core) onChainChecked(m chainChecked) {
-	u := c.upkeep
-	if m.err != nil {
-		u.err = m.err
+	u, s := c.upkeep, &c.schedule
+	if u.chain = nil; m.err != nil {
+		if archive.Unusable(m.err) { // the next round leaves the chain, unless the head was only pruned
+			s.base = nil
+		}
+		u.fail("check the chain", m.err)
 		c.endUpkeep()
 		return
 	}
-	u.chain = m.chain
-	if span := u.chain.Current(); span != nil && u.chain.Series == u.head.Series {
-		u.newest = span.Bases[len(span.Bases)-1]
+	if t := m.chain; t.Head == nil || t.Series != u.head.Series || t.Head.Segment.Number < u.head.Segment.Number {
+		c.giveUpChain(fmt.Errorf("chain %s does not end with this member's segments", t.Name))
+		return
 	}
-	if !u.writing || u.pruneOnly || !c.baseDue(u.newest, u.head) {
+	u.chain, u.newest = m.chain, nil
+	_, span, fault := archive.History{u.chain.Chain}.Latest()
+	if fault == nil && (len(c.cfg.keys) > 0 || !u.chain.Encrypted) {
+		u.newest = span.Bases[0]
+	}
+	s.base = u.newest
+	switch {
+	case u.base != nil:
+		c.verifyBase(fault)
+	case c.takesBase():
+		if u.newest == nil && len(u.chain.Faults) > 0 {
+			c.emit(note{kind: noteDamaged, err: errors.Join(u.chain.Faults...)})
+		}
+		c.publish()
+		c.beginBase()
+	default:
+		c.publish()
 		c.prune()
-		return
-	}
-	if u.newest == nil && len(u.chain.Faults) > 0 {
-		c.emit(note{kind: noteDamaged, err: errors.Join(u.chain.Faults...)})
-	}
-	c.beginBase()
-}
-
-// cutoff is the oldest moment that is kept, or zero if all are.
-func (c *core) cutoff() time.Time {
-	if c.cfg.Retention == 0 {
-		return time.Time{}
-	}
-	return c.now.Add(-c.cfg.Retention)
-}
-
-// prune lets the writer prune the chain, also after a base has failed, whose cause may be a full store.
-func (c *core) prune() {
-	if u := c.upkeep; u.writing && u.chain.Series == u.head.Series {
-		c.runUpkeep(prune{u.chain.PlanPruning(c.cutoff(), c.now)})
-	} else {
-		c.checkOldChains()
 	}
 }
 
-// checkOldChains lets any member delete its earlier chains once the current one is restorable.
-func (c *core) checkOldChains() {
-	u := c.upkeep
-	var old []string
-	for _, l := range u.links {
-		if l.chain != u.chain.Name {
-			old = append(old, l.chain)
-		}
-	}
-	if c.cutoff().IsZero() || u.newest == nil || len(old) == 0 {
-		c.endUpkeep()
-		return
-	}
-	c.runUpkeep(checkOldChains{old})
-}
-
-func (c *core) deleteExpired(chains []*archive.Chain) {
-	var expired []*archive.Chain
-	for _, chain := range chains {
-		if slices.Contains(c.upkeep.links, link{chain.Name, chain.Series}) && endsBefore(chain, c.cutoff()) {
-			c.emit(note{kind: noteChainExpired, chain: chain.Name})
-			expired = append(expired, chain)
-		}
-	}
-	if len(expired) == 0 {
-		c.endUpkeep()
-		return
-	}
-	c.runUpkeep(deleteChains{expired})
-}
-
-func endsBefore(chain *archive.Chain, cutoff time.Time) bool {
-	return chain.Head != nil && chain.Head.Segment.End.Time.Before(cutoff) &&
-		!slices.ContainsFunc(chain.Spans, func(s archive.Span) bool { return !s.To.Time.Before(cutoff) })
+// giveUpChain ends the upkeep, and makes the next round leave a chain that no base can make restorable.
+func (c *core) giveUpChain(err error) {
+	c.upkeep.fail("check the chain", err)
+	c.schedule.base, c.chain.damage = nil, err
+	c.endUpkeep()
 }

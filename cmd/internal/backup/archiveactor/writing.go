@@ -14,44 +14,28 @@ import (
 func (c *core) writing(m message) {
 	switch m := m.(type) {
 	case roundBegan:
-		c.extendChain()
+		c.appendSegment()
 	case segmentBuilt:
 		c.onAppended(m)
 	}
 }
 
-// extendChain writes the next segment. After a long absence it first checks the head: another member may have taken
-// over and pruned the chain beyond it, so that the next segment's name is free again.
-func (c *core) extendChain() {
-	if head := c.chain.head; head != nil && c.cfg.Retention > 0 && c.now.Sub(c.chain.moved) >= c.cfg.Retention/2 &&
-		(c.chain.pending != nil || c.segmentDue()) {
-		c.emit(run{checkHead{head}})
-		return
-	}
-	c.appendSegment()
-}
-
+// onHeadChecked ends a round that had nothing to write or to follow.
 func (c *core) onHeadChecked(err error) {
-	switch {
-	case archive.Unusable(err):
-		c.leave(err.Error())
-	case err != nil:
-		c.endRound(err)
-	default:
-		c.appendSegment()
-	}
-}
-
-// appendSegment sends the pending segment again. Without one it builds the next if there are new entries, or if an idle
-// cluster is due for an empty one.
-func (c *core) appendSegment() {
-	if pending := c.chain.pending; pending != nil {
-		c.round.backlog = true
-		c.emit(run{uploadSegment{*pending}})
+	if archive.Unusable(err) {
+		c.lose(err)
 		return
 	}
+	if err == nil {
+		c.chain.checked = c.now
+	}
+	c.endRound(err)
+}
+
+// appendSegment builds the next segment if there are new entries, or if an idle cluster is due for an empty one.
+func (c *core) appendSegment() {
 	if !c.segmentDue() {
-		c.endRound(nil)
+		c.checkHead()
 		return
 	}
 	head, before := c.chain.head, c.chain.head.Segment
@@ -66,10 +50,19 @@ func (c *core) appendSegment() {
 	c.emit(run{buildSegment{draft{header: h, marks: marks, final: final}}})
 }
 
+// checkHead notices a store that was emptied or replaced while there is nothing to write.
+func (c *core) checkHead() {
+	if c.round.final || c.state == standby && c.now.Sub(c.chain.checked) < c.cfg.patience() {
+		c.endRound(nil)
+		return
+	}
+	c.emit(run{checkHead{c.chain.head}})
+}
+
 func (c *core) segmentDue() bool {
 	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
-	return c.round.goesBeyond(last) ||
-		confirmed.Index == last && (confirmed.Time.Sub(c.headTime()) >= idleInterval || c.twinsChanged())
+	return c.round.goesBeyond(last) || confirmed.Index == last &&
+		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.twinsChanged() || !c.hasOwnKeys(c.chain.head))
 }
 
 func (c *core) onAppended(m segmentBuilt) {
@@ -92,7 +85,7 @@ func (c *core) upload(m segmentBuilt, backlog bool) {
 	}
 	c.chain.pending, c.round.backlog = &m.object, backlog
 	c.built = builtSegment{m.object.Header.Checksum, c.drafted}
-	c.emit(run{uploadSegment{m.object}})
+	c.emit(run{uploadSegment{m.object, c.chain.head}})
 }
 
 // onUploaded takes the store's answer to the pending segment. If its name is taken, the next round reads the segment
@@ -102,6 +95,9 @@ func (c *core) onUploaded(err error) {
 	if errors.Is(err, objectstore.ErrExists) {
 		c.chain.pending, c.chain.overtaken = nil, inChain
 		c.closeRound(inChain, nil)
+		return
+	} else if archive.Unusable(err) {
+		c.lose(err)
 		return
 	} else if err != nil {
 		c.endRound(err)

@@ -60,8 +60,13 @@ func (d *directory) Read(ctx context.Context, name string, limit int64) ([]byte,
 }
 
 func (d *directory) List(ctx context.Context, dir string) iter.Seq2[Item, error] {
+	return d.ListBetween(ctx, dir, "", "")
+}
+
+// ListBetween reads all names, but saves the stat of those outside the range.
+func (d *directory) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[Item, error] {
 	return listing(dir, func(yield func(Item) bool) error {
-		err := d.list(ctx, d.path(dir), yield)
+		err := d.list(ctx, d.path(dir), after, before, yield)
 		if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
@@ -69,7 +74,7 @@ func (d *directory) List(ctx context.Context, dir string) iter.Seq2[Item, error]
 	})
 }
 
-func (d *directory) list(ctx context.Context, dir string, yield func(Item) bool) error {
+func (d *directory) list(ctx context.Context, dir, after, before string, yield func(Item) bool) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -84,6 +89,9 @@ func (d *directory) list(ctx context.Context, dir string, yield func(Item) bool)
 			return err
 		}
 		for _, entry := range entries {
+			if !between(entry.Name(), after, before) {
+				continue
+			}
 			if item, ok, err := describe(dir, entry); err != nil || ok && !yield(item) {
 				return err
 			}

@@ -170,28 +170,38 @@ func (b *bucket) get(ctx context.Context, c minio.Core, name string, limit int64
 }
 
 func (b *bucket) List(ctx context.Context, dir string) iter.Seq2[Item, error] {
-	prefix := b.config.prefix + strings.TrimPrefix(dir+"/", "/")
+	return b.ListBetween(ctx, dir, "", "")
+}
+
+// ListBetween relies on the order of an S3 listing only to end early, and works with a server that ignores start-after.
+func (b *bucket) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[Item, error] {
+	prefix, start := b.config.prefix+strings.TrimPrefix(dir+"/", "/"), ""
+	if after != "" {
+		start = prefix + after
+	}
 	return listing(dir, func(yield func(Item) bool) error {
 		for token := ""; ; {
-			page, err := b.page(ctx, prefix, token)
+			page, err := b.page(ctx, prefix, start, token)
 			if err != nil {
 				return b.wrap("listing", dir, err)
 			}
+			passed := false
 			for _, item := range pageItems(page, prefix) {
-				if !yield(item) {
+				if between(item.Name, after, before) && !yield(item) {
 					return nil
 				}
+				passed = passed || before != "" && item.Name >= before
 			}
-			if token = page.NextContinuationToken; !page.IsTruncated {
+			if start, token = "", page.NextContinuationToken; !page.IsTruncated || passed {
 				return nil
 			}
 		}
 	})
 }
 
-func (b *bucket) page(ctx context.Context, prefix, token string) (page minio.ListBucketV2Result, err error) {
+func (b *bucket) page(ctx context.Context, prefix, start, token string) (page minio.ListBucketV2Result, err error) {
 	err = b.call(ctx, func(_ context.Context, c minio.Core) (err error) {
-		page, err = c.ListObjectsV2(b.config.bucket, prefix, "", token, "/", 0)
+		page, err = c.ListObjectsV2(b.config.bucket, prefix, start, token, "/", 0)
 		return err
 	})
 	switch {

@@ -1,0 +1,72 @@
+package archiveactor
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+var errUnencrypted = errors.New("this member has no --backup-encrypt-to and writes nothing: give it the keys of the " +
+	"other members, or, to turn encryption off, give all members a new --backup-url")
+
+// encrypted reports whether a segment's writer encrypts. An empty segment of version 0.2 does not tell.
+func encrypted(h *archive.Header) bool { return len(h.Keys) > 0 || h.Payload.Encrypted }
+
+// hasOwnKeys reports whether an object's writer had the same keys as this member.
+func (c *core) hasOwnKeys(h *archive.Header) bool { return slices.Equal(h.Keys, c.cfg.keys) }
+
+// opens reports whether each of the member's keys opens an object. One key of several may be all that is left.
+func (c *core) opens(h *archive.Header) bool {
+	if len(c.cfg.keys) == 0 {
+		return !encrypted(h)
+	}
+	return !slices.ContainsFunc(c.cfg.keys, func(key string) bool { return !slices.Contains(h.Keys, key) })
+}
+
+// readable reports whether the member's keys open a base, which may be nil, and the segments from there to a head.
+func (c *core) readable(base, head *archive.Header) bool {
+	if base == nil || !c.opens(base) {
+		return false
+	}
+	run := head.Segment.Run
+	return head.Segment.Number <= base.Base.Segment || c.opens(head) && (run == nil || run.KeysAfter <= base.Base.Segment)
+}
+
+// keysAfter returns RunHeader.KeysAfter for the next segment.
+func (c *core) keysAfter() uint64 {
+	switch head := c.chain.head; {
+	case !c.hasOwnKeys(head):
+		return head.Segment.Number
+	case head.Segment.Run != nil:
+		return head.Segment.Run.KeysAfter
+	}
+	return 0
+}
+
+// keysError says that another member writes the chain with other keys. This one then takes no base, or the two would
+// take them in turn.
+func (c *core) keysError() error {
+	h := c.last.head
+	if h == nil || c.state != standby || h.Segment.Run == nil || h.Segment.Final || c.hasOwnKeys(h) {
+		return nil
+	}
+	return fmt.Errorf("the keys differ: member %s writes the backup with %v, and this member has %v; give all members "+
+		"the same --backup-encrypt-to", h.Member, h.Keys, c.cfg.keys)
+}
+
+// replacesPlainWriter reports whether this member encrypts and the writer does not. It then takes over at once, and the
+// other member stops writing for good.
+func (c *core) replacesPlainWriter() bool {
+	return len(c.cfg.keys) > 0 && c.chain.head.Segment.Run != nil && !encrypted(c.chain.head)
+}
+
+// refusePlaintext ends the round of a member without keys that has met an encrypted chain of its cluster.
+func (c *core) refusePlaintext(chain string) {
+	c.search.refusal = fmt.Errorf("chain %s is encrypted, but %w", chain, errUnencrypted)
+	c.search.refusedUntil = c.now.Add(c.cfg.refusalPause())
+	c.forgetChain()
+	c.forgetRestorable()
+	c.endRound(c.search.refusal)
+}

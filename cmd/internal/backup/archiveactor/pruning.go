@@ -1,0 +1,139 @@
+package archiveactor
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// sightings has when this process first saw each object. That bounds its age from below, whatever any wall clock says.
+type sightings map[string]sighting
+
+type sighting struct{ first, last time.Time }
+
+func (s sightings) age(object string, now time.Time) time.Duration {
+	seen, known := s[object]
+	if !known {
+		seen.first = now
+	}
+	s[object] = sighting{seen.first, now}
+	return now.Sub(seen.first)
+}
+
+func (s sightings) forget(before time.Time) {
+	maps.DeleteFunc(s, func(_ string, seen sighting) bool { return seen.last.Before(before) })
+}
+
+// baseAge returns the least age of a base in a chain with this elapsed time.
+func (c *core) baseAge(base *archive.Header, elapsed time.Duration) time.Duration {
+	age := c.seen.age(base.Checksum, c.now)
+	if at, known := base.Base.Elapsed(); known {
+		age = max(age, elapsed-at)
+	}
+	return age
+}
+
+// baseAges returns the least ages of a chain's bases. None is younger than one that follows it.
+func (c *core) baseAges(t *archive.Tail, elapsed time.Duration) []time.Duration {
+	ages := make([]time.Duration, len(t.Bases))
+	var age time.Duration
+	for i, base := range slices.Backward(t.Bases) {
+		age = max(age, c.baseAge(base, elapsed))
+		ages[i] = age
+	}
+	return ages
+}
+
+func (c *core) expired(age time.Duration) bool { return c.cfg.Retention > 0 && age >= c.cfg.Retention }
+
+// planPruning keeps the last base that is older than the retention, and all that follows.
+func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruning {
+	old := 0
+	for _, age := range c.baseAges(t, elapsed) {
+		if c.expired(age) {
+			old++
+		}
+	}
+	plan := t.PlanPruning(old)
+	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
+		// The wall clock may shorten the wait, because these parts hold no moment, and restarts must not keep them.
+		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now)
+		if still >= abandonedAfter ||
+			still >= 2*stallTimeout && c.now.Add(c.wallOffset).Sub(archive.BaseBegan(id)) >= abandonedAfter {
+			plan.Bases = append(plan.Bases, id)
+		}
+	}
+	return plan
+}
+
+// prune lets the writer prune the chain, and any member whose segment or base has failed, since the store may be full.
+func (c *core) prune() {
+	if u := c.upkeep; u.chain != nil && (u.writing || u.pruneOnly || u.base != nil) {
+		c.runUpkeep(prune{[]archive.Pruning{c.planPruning(u.chain, c.elapsedIn(u.chain))}})
+	} else {
+		c.checkOldChains()
+	}
+}
+
+// checkOldChains lets any member prune the chains that it was part of before.
+func (c *core) checkOldChains() {
+	u := c.upkeep
+	var old []string
+	for _, l := range u.links {
+		if u.head == nil || l.chain != u.head.Chain() {
+			old = append(old, l.chain)
+		}
+	}
+	if u.checkedOld = true; c.cfg.Retention == 0 || len(old) == 0 {
+		c.endUpkeep()
+		return
+	}
+	c.runUpkeep(checkOldChains{old})
+}
+
+// pruneOldChains prunes each down to its newest base. That goes too once the current chain can be restored.
+func (c *core) pruneOldChains(chains []*archive.Tail) {
+	u := c.upkeep
+	var plans []archive.Pruning
+	for _, t := range chains {
+		if t.Head == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
+			continue
+		}
+		age := c.endAge(t.Head)
+		if c.expired(age) && u.chain != nil && c.readable(u.newest, u.head) {
+			c.emit(note{kind: noteChainExpired, chain: t.Name})
+			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true})
+			continue
+		}
+		plans = append(plans, c.planPruning(t, t.Elapsed()+age))
+	}
+	if len(plans) == 0 {
+		c.endUpkeep()
+		return
+	}
+	c.runUpkeep(prune{plans})
+}
+
+// endAge returns the least age of an earlier chain's head, which is older than any base with later entries.
+func (c *core) endAge(head *archive.Header) time.Duration {
+	age := c.seen.age(head.Checksum, c.now)
+	if t := c.upkeep.chain; t != nil {
+		for i, baseAge := range c.baseAges(t, c.elapsedIn(t)) {
+			if t.Bases[i].Base.At.Index > head.Segment.Last {
+				return max(age, baseAge)
+			}
+		}
+	}
+	return age
+}
+
+// elapsedIn returns the elapsed time of the member's chain. The store may be ahead of the member, whose count begins
+// anew after segments of version 0.2.
+func (c *core) elapsedIn(t *archive.Tail) time.Duration {
+	if ahead := t.Elapsed() - c.elapsed(); ahead > 0 {
+		c.headClock.zero = c.headClock.zero.Add(-ahead)
+	}
+	return c.elapsed()
+}

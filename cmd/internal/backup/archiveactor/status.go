@@ -1,0 +1,41 @@
+package archiveactor
+
+import (
+	"cmp"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// publish updates the status. The newest moment stays when the member leaves a chain after a gap, because that chain
+// can still be restored.
+func (c *core) publish() {
+	s, keysErr := c.status, c.keysError()
+	if keysErr != nil && !c.keysDiffer {
+		c.emit(note{kind: noteKeysDiffer, err: keysErr})
+	}
+	c.keysDiffer, s.Writer, s.Failing, s.Reason = keysErr != nil, c.state == writing, false, ""
+	if err := cmp.Or(c.last.err, keysErr, c.schedule.err); err != nil {
+		s.Failing, s.Reason = true, err.Error()
+	}
+	switch head := c.last.head; {
+	case head == nil && c.newestIn != (link{}):
+	case head != nil && c.readable(c.schedule.base, head):
+		c.newestIn, s.Restorable, s.Newest, s.asOf = linkOf(head), true, head.Segment.End, c.last.headTime
+		p := c.times.present()
+		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
+			s.Newest, s.asOf = p.wall(p.confirmed), p.confirmed.Time // nothing has changed since
+		}
+	case c.newestIn == link{} || c.newestIn == linkOf(head):
+		c.newestIn, s.Restorable, s.Newest, s.asOf = link{}, false, archive.Moment{}, time.Time{}
+	default:
+		s.Restorable = false
+	}
+	if s != c.status {
+		c.status = s
+		c.emit(publish{s})
+	}
+}
+
+// forgetRestorable withdraws the newest moment from the next status.
+func (c *core) forgetRestorable() { c.newestIn = link{} }
