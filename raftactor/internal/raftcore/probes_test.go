@@ -33,13 +33,20 @@ func TestProbes_ALargeOneIsNotRepeatedAtEachHeartbeat(t *testing.T) {
 	leader.inbox = append(leader.inbox, &Unreachable{ID: slow.cfg.Member},
 		&Propose{ID: 1e6, Entry: &raftpb.Entry{Data: fixture.EncodedPut(1e6, "k", 100_000)},
 			Request: &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{}}, Answer: &r.puts})
-	if n := copies(25); n != 3 {
-		t.Errorf("%d copies in two and a half election timeouts, want 3", n)
+	if n := copies(25); n != 1 {
+		t.Errorf("%d copies in two and a half election timeouts, want 1", n)
+	}
+	leader.inbox = append(leader.inbox, &Receive{Message: &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Reject: new(true),
+		From: new(uint64(slow.cfg.Member)), To: new(uint64(leader.cfg.Member)), Term: new(uint64(leader.term)),
+		Index: new(uint64(1))}})
+	if n := copies(2); n != 0 {
+		t.Errorf("%d copies after the rejection of an older append, want 0", n)
 	}
 	leader.inbox = append(leader.inbox, &Unreachable{ID: slow.cfg.Member})
 	if n := copies(2); n != 1 {
 		t.Errorf("%d copies after the transport has lost one, want 1", n)
 	}
+	// No copy has arrived, and nothing says so but the rejection of the next check.
 	slow.dead = false
 	for range 10 {
 		r.tick()

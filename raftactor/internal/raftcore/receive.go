@@ -39,9 +39,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.ElectionTicks)
 		c.onDiskReport(m)
 		c.onAppendResponse(m)
-		if m.GetType() == raftpb.MsgAppResp && m.GetReject() {
-			delete(c.catchUp.lastLarge, proto.MemberID(m.GetFrom()))
-		}
+		c.noteLostProbe(m)
 	case raftpb.MsgVoteResp:
 		if c.holdVote(m) {
 			return
