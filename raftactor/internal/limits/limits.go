@@ -73,11 +73,13 @@ const (
 	// ApplyInboxBytesMax is far above CommittedBytesMax plus the one entry that may pass it.
 	ApplyInboxBytesMax = 1 << 30
 
-	// LogEntriesSlack is how many entries beyond those kept for slow followers the memory log gathers before it is
-	// cut, so that the copy is paid once per so many entries.
-	LogEntriesSlack = 1024
-	// LogEntriesSlackMin is the same when few entries are kept, and the copy is small. etcd's number.
+	// LogEntriesSlackMin is how many entries beyond those kept for slow followers the memory log gathers before it is
+	// cut, so that the copy is paid once per so many entries. It is etcd's number: raft sends whatever is in memory, even
+	// where a snapshot is smaller.
 	LogEntriesSlackMin = 100
+	// A log that keeps more than the default gathers 1/LogEntriesSlackPart of that, and at most LogEntriesSlack.
+	LogEntriesSlackPart = CatchUpEntriesDefault / LogEntriesSlackMin
+	LogEntriesSlack     = 1024
 	// logBytesBacklogMax bounds a follower's log in memory while its apply is behind.
 	logBytesBacklogMax = 256 << 20
 	// LogBytesMax bounds the applied entries kept in memory for slow followers, whatever their number. One that is

@@ -151,7 +151,7 @@ func (l *MemLog) trim(applied, keep, bytesMax uint64) {
 	if applied > keep {
 		cut = applied - keep
 	}
-	if cut < l.offset+min(limits.LogEntriesSlack, max(keep, limits.LogEntriesSlackMin)) {
+	if cut < l.offset+min(limits.LogEntriesSlack, max(keep/limits.LogEntriesSlackPart, limits.LogEntriesSlackMin)) {
 		cut = l.offset
 	}
 	if l.bytes > bytesMax {

@@ -64,7 +64,7 @@ func TestMemLog_Bounds(t *testing.T) {
 
 func TestMemLog_TrimByCountAndByBytes(t *testing.T) {
 	l := NewMemLog(0, 0, nil, nil, plainEntries(1, 5000, 1))
-	l.trim(4000, 3500, 1<<40)
+	l.trim(4000, 3901, 1<<40)
 	if l.offset != 0 {
 		t.Fatal("trimmed for a few entries")
 	}
@@ -82,6 +82,17 @@ func TestMemLog_TrimByCountAndByBytes(t *testing.T) {
 	l.trim(4000, 1000, 1090*each)
 	if l.offset != 4000 || l.bytes != 1000*each {
 		t.Fatalf("by bytes: offset %d; what is not applied must stay", l.offset)
+	}
+}
+
+// A follower that etcd would send a snapshot must not be served from memory, where no rule compares the two sizes.
+func TestMemLog_KeepsNoMoreEntriesThanEtcd(t *testing.T) {
+	l := NewMemLog(0, 0, nil, nil, plainEntries(1, 7000, 1))
+	for applied := uint64(5000); applied <= 7000; applied++ {
+		l.trim(applied, 5000, 1<<40)
+		if kept := applied - l.offset; kept < 5000 || kept > 5100 {
+			t.Fatalf("%d of %d applied entries are kept, want 5000 to 5100", kept, applied)
+		}
 	}
 }
 
