@@ -36,10 +36,6 @@ const (
 	// ping for nearly every small request, which costs the server a read, a write and two wake-ups each; and because a
 	// window that grows to 16 MiB per stream is a bound that clients choose.
 	windowBytes = demux.WindowBytes
-	// connectionWindowBytes is the window of a connection that is not shared with HTTP: the most that grpc-go's own
-	// estimation reaches. It is what a client can upload per round trip, and bounds no memory, because grpc-go renews it
-	// on receipt.
-	connectionWindowBytes = 16 << 20
 	// streamWorkers is the number of goroutines that grpc-go keeps for handlers; more calls get goroutines of their own,
 	// whose stacks grow once in each: a fifteenth of the CPU of a put. A worker that rests takes 8 KiB.
 	streamWorkers = 128

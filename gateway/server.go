@@ -303,7 +303,7 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.ReadBufferSize(connectionBufferBytes),
 		grpc.WriteBufferSize(connectionBufferBytes),
 		grpc.StaticStreamWindowSize(windowBytes),
-		grpc.StaticConnWindowSize(connectionWindowBytes),
+		grpc.StaticConnWindowSize(conn.WindowBytes),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(s.receivedBytesMax()),
 		grpc.MaxSendMsgSize(math.MaxInt32),

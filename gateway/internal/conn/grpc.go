@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -17,6 +18,7 @@ type grpcConn struct {
 	demux.Conn
 	session Session
 	acks    ackJoiner
+	window  window
 	// adopted is closed at the handshake. Before it, a graceful stop closes the connection without GOAWAY.
 	adopted chan struct{}
 }
@@ -31,6 +33,9 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 		// One event often goes to many streams, and the scheduler runs the writer as soon as the first has woken it.
 		// Yielding lets the others queue their messages, which then leave in one write instead of one each.
 		runtime.Gosched()
+	}
+	if _, direct := c.Conn.(*Conn); direct {
+		c.window.raise(p, time.Now) // p is grpc-go's write buffer, which it does not read again
 	}
 	return c.acks.Write(p)
 }

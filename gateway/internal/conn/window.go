@@ -1,0 +1,64 @@
+package conn
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+const (
+	// WindowBytes is the connection window that a gRPC server must be given for connections that bypass demux. It grows
+	// from there to windowBytesMax, the most that grpc-go's own estimation reaches.
+	WindowBytes    = 64 << 10
+	windowBytesMax = 16 << 20
+	// windowPeriod is how long a client may need to send one window, and so how long a request waits behind others.
+	windowPeriod = time.Second
+
+	// The frame header and the size of a WINDOW_UPDATE for the connection (RFC 9113, section 6.9).
+	windowUpdateHeader = "\x00\x00\x04\x08\x00\x00\x00\x00\x00"
+	windowUpdateBytes  = frameHeaderBytes + 4
+)
+
+// window grows a connection's flow-control window to the most that the client has sent in one windowPeriod.
+//
+// A client writes all that the window allows to its socket. On a slow link, small requests then wait behind large ones,
+// even behind those that were canceled. Without window they stay in the client's HTTP/2 layer, where streams take turns.
+//
+// grpc-go renews the window on receipt and does not enforce it. So its updates tell how much has arrived, and raising
+// one enlarges the window for good. Unlike its own estimation, this needs no pings.
+type window struct {
+	// grown is what has been added to WindowBytes.
+	grown int
+	// received counts the bytes since the current period began.
+	received int
+	began    time.Time
+	// header holds the first headerBytes of a frame header that a write has split. payload is what is left of a frame.
+	header               [frameHeaderBytes]byte
+	headerBytes, payload int
+}
+
+// raise follows the frames that the server writes, and changes its window updates in place. It skips one that is split.
+func (w *window) raise(p []byte, now func() time.Time) {
+	for len(p) > w.payload {
+		p, w.payload = p[w.payload:], 0
+		if w.headerBytes == 0 && len(p) >= windowUpdateBytes && string(p[:frameHeaderBytes]) == windowUpdateHeader {
+			increment := int(binary.BigEndian.Uint32(p[frameHeaderBytes:]))
+			binary.BigEndian.PutUint32(p[frameHeaderBytes:], uint32(increment+w.grow(increment, now())))
+		}
+		n := copy(w.header[w.headerBytes:], p)
+		if p, w.headerBytes = p[n:], w.headerBytes+n; w.headerBytes == frameHeaderBytes {
+			w.headerBytes, w.payload = 0, int(binary.BigEndian.Uint32(w.header[:])>>8)
+		}
+	}
+	w.payload -= len(p)
+}
+
+// grow counts bytes that have arrived, and returns by how much the window grows.
+func (w *window) grow(bytes int, now time.Time) int {
+	if now.Sub(w.began) > windowPeriod {
+		w.began, w.received = now, 0
+	}
+	w.received = min(w.received+bytes, windowBytesMax)
+	more := max(0, w.received-WindowBytes-w.grown)
+	w.grown += more
+	return more
+}
