@@ -55,12 +55,15 @@ sim *args:
     go test -count=1 ./watchactor -run TestStreams -watch.seed=$seed -watch.runs=$runs; \
     go test -count=1 ./leaseactor -run TestLeases -lease.seed=$seed -lease.runs=$runs
 
+# Coverage counts only in a package and those beside it. With all dependencies, as in go test -fuzz, it is ten times slower.
 # fuzz one target, or each in turn: just fuzz target=FuzzName time=60s
 fuzz *args:
     target=.; time=30s; for a in {{args}}; do case $a in target=*) target=${a#target=};; time=*) time=${a#time=};; esac; done; \
     grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u | while read -r dir; do \
-        go test "$dir" -list "^Fuzz" | grep '^Fuzz' | grep -E "$target" | while read -r name; do \
-            echo "== $dir $name"; go test "$dir" -run '^$' -fuzz "^$name\$" -fuzztime "$time"; done; done
+        sed -n 's/^func \(Fuzz[^(]*\).*/\1/p' "$dir"/*_test.go | { grep -E "$target" || true; } | while read -r name; do \
+            echo "== $dir $name"; go test -C "$dir" -pgo=off -gcflags='../...=-d=libfuzzer' -timeout 0 -run '^$' -args \
+                -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 20x \
+                -test.fuzzcachedir "$(go env GOCACHE)/fuzz/troupe/$dir"; done; done
 
 # Also the same raft entries, longer: entries-seed=N entries-steps=M, where seed 0 takes fixed seeds and a new one.
 # the same random calls to troupe and etcd: just differential minutes=10, or seed=N

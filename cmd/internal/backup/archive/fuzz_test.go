@@ -116,6 +116,9 @@ func judgeAll(t *testing.T, a Archive) error {
 			if err := a.ReadRuns(t.Context(), c, math.MaxInt); err != nil {
 				return err
 			}
+			if tail, err := a.Tail(t.Context(), c.Name); err != nil || tail.Name != c.Name {
+				return fmt.Errorf("the tail of %s is %+v: %w", c.Name, tail, err)
+			}
 		}
 		for _, run := range NewTimeline(h, time.Unix(2e9, 0)) {
 			at := run.From.Time.Add(run.To.Time.Sub(run.From.Time) / 2)
