@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -17,7 +16,7 @@ type Fault int
 
 // The faults. A stall lasts until the client gives up or Set is called; then the connection is dropped.
 const (
-	None           Fault = iota
+	none           Fault = iota
 	Fail                 // respond with 503 and do nothing
 	FailAfterStore       // do the work, then respond with 500
 	Stall                // do nothing and send nothing
@@ -39,9 +38,6 @@ const (
 // Behavior is how the fake responds. The zero value is a healthy server.
 type Behavior struct {
 	Fault Fault
-	// Share is the part of the requests that get the fault, drawn with Seed. 0 means all.
-	Share float64
-	Seed  uint64
 	// Only limits the fault to the requests for which it returns true. Calls do not overlap, and must not use the Fake.
 	Only func(r *http.Request) bool
 	// PageSize is the most entries in a page of a listing. 0 means 1000.
@@ -59,7 +55,6 @@ type Fake struct {
 
 	mu       sync.Mutex
 	behavior Behavior
-	random   *rand.Rand
 	// changed is closed by Set.
 	changed          chan struct{}
 	objects          map[string][]byte
@@ -84,7 +79,7 @@ func (f *Fake) Set(b Behavior) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(f.changed)
-	f.behavior, f.random, f.changed = b, rand.New(rand.NewPCG(b.Seed, 0)), make(chan struct{})
+	f.behavior, f.changed = b, make(chan struct{})
 }
 
 // Counts returns how many requests have arrived, and how many of them got a fault.
@@ -146,16 +141,15 @@ func (f *Fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-// respond draws a request's fault and writes the whole response.
+// respond decides a request's fault and writes the whole response.
 func (f *Fake) respond(w http.ResponseWriter, r *http.Request, body []byte) (Fault, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.requests++
 	b := f.behavior
 	fault := b.Fault
-	if fault == None || fault == Conflict && r.Method != http.MethodPut || b.Only != nil && !b.Only(r) ||
-		b.Share > 0 && f.random.Float64() >= b.Share {
-		fault = None
+	if fault == none || fault == Conflict && r.Method != http.MethodPut || b.Only != nil && !b.Only(r) {
+		fault = none
 	} else {
 		f.faults++
 	}
