@@ -21,7 +21,7 @@ const (
 // window grows a connection's flow-control window to the most that the client has sent in one windowPeriod.
 //
 // A client writes all that the window allows to its socket. On a slow link, small requests then wait behind large ones,
-// even behind those that were canceled. Without window they stay in the client's HTTP/2 layer, where streams take turns.
+// even behind canceled ones. Without window they stay in the client's HTTP/2 layer, where streams take turns.
 //
 // grpc-go renews the window on receipt and does not enforce it. So its updates tell how much has arrived, and raising
 // one enlarges the window for good. Unlike its own estimation, this needs no pings.

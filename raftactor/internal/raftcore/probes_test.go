@@ -36,9 +36,9 @@ func TestProbes_ALargeOneIsNotRepeatedAtEachHeartbeat(t *testing.T) {
 	if n := copies(25); n != 1 {
 		t.Errorf("%d copies in two and a half election timeouts, want 1", n)
 	}
-	leader.inbox = append(leader.inbox, &Receive{Message: &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Reject: new(true),
+	leader.inbox = append(leader.inbox, &Receive{Message: &raftpb.Message{Type: raftpb.MsgAppResp.Enum(),
 		From: new(uint64(slow.cfg.Member)), To: new(uint64(leader.cfg.Member)), Term: new(uint64(leader.term)),
-		Index: new(uint64(1))}})
+		Index: new(uint64(1)), Reject: new(true)}})
 	if n := copies(2); n != 0 {
 		t.Errorf("%d copies after the rejection of an older append, want 0", n)
 	}
