@@ -74,6 +74,7 @@ func BenchmarkRange(b *testing.B) {
 		{"keys-only", false, &pb.RangeRequest{KeysOnly: true}},
 		{"count-only", false, &pb.RangeRequest{CountOnly: true}},
 		{"limit=500", false, &pb.RangeRequest{Limit: 500}},
+		{"lock", false, &pb.RangeRequest{SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_ASCEND, Limit: 1}},
 		{"by-mod", false, &pb.RangeRequest{SortTarget: pb.RangeRequest_MOD, SortOrder: pb.RangeRequest_DESCEND}},
 	} {
 		b.Run(q.name, func(b *testing.B) {

@@ -183,28 +183,11 @@ func (r *reader) shown(q *pb.RangeRequest, key []byte, f found) ([]byte, error) 
 // filteredAndSorted is the general case: the visible keys are collected, filtered, sorted and cut, and values are
 // read only for what is left, except to sort by them.
 func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) (rangeResult, error) {
-	var result rangeResult
-	count := counting{recent: at >= r.counts.since}
-	var items []rangeItem
-	var copier entryCopier
-	pushed := limitPushed(q) && q.Limit > 0
-	r.visit(keys, func(e *keyEntry) bool {
-		if f, ok := e.get(at); ok {
-			result.count++
-			if pushed && int64(len(items)) > q.Limit {
-				return count.goOn()
-			}
-			items = append(items, rangeItem{key: copier.keepKey(e), found: f})
-		}
-		return true
-	})
-	if count.cut {
-		result.count = r.livingAt(keys, at)
-	}
-	items = filterItems(q, items)
-	if err := r.sortItems(q, items); err != nil {
+	items, count, err := r.sortedItems(q, keys, at)
+	if err != nil {
 		return rangeResult{}, err
 	}
+	result := rangeResult{count: count}
 	if q.Limit > 0 && int64(len(items)) > q.Limit {
 		items = items[:q.Limit]
 		result.more = true
@@ -212,7 +195,6 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at 
 	for i := range items {
 		kv := items[i].kv
 		if kv == nil || q.KeysOnly {
-			var err error
 			if kv, err = r.shown(q, items[i].key, items[i].found); err != nil {
 				return rangeResult{}, err
 			}
@@ -222,18 +204,39 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at 
 	return result, nil
 }
 
-func filterItems(q *pb.RangeRequest, items []rangeItem) []rangeItem {
-	if !filtersRevisions(q) {
-		return items
-	}
-	kept := items[:0]
-	for _, item := range items {
-		mod, create := int64(item.found.version.Main), int64(item.found.created)
-		if within(mod, q.MinModRevision, q.MaxModRevision) && within(create, q.MinCreateRevision, q.MaxCreateRevision) {
-			kept = append(kept, item)
+// sortedItems returns at least the first Limit+1 items of a range in their order, and the number of its keys.
+func (r *reader) sortedItems(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) ([]rangeItem, int64, error) {
+	if wantsFirstByRevision(q) {
+		if items, total, ok := r.firstByRevision(q, keys, at); ok {
+			return items, total, nil
 		}
 	}
-	return kept
+	var total int64
+	count := counting{recent: at >= r.counts.since}
+	var items []rangeItem
+	var copier entryCopier
+	pushed := limitPushed(q) && q.Limit > 0
+	r.visit(keys, func(e *keyEntry) bool {
+		if f, ok := e.get(at); ok {
+			total++
+			if pushed && int64(len(items)) > q.Limit {
+				return count.goOn()
+			}
+			if passesFilters(q, f) {
+				items = append(items, rangeItem{key: copier.keepKey(e), found: f})
+			}
+		}
+		return true
+	})
+	if count.cut {
+		total = r.livingAt(keys, at)
+	}
+	return items, total, r.sortItems(q, items)
+}
+
+func passesFilters(q *pb.RangeRequest, f found) bool {
+	return within(int64(f.version.Main), q.MinModRevision, q.MaxModRevision) &&
+		within(int64(f.created), q.MinCreateRevision, q.MaxCreateRevision)
 }
 
 // within reports low <= v <= high, where a bound of zero is none.
