@@ -28,9 +28,10 @@ const (
 type window struct {
 	// grown is what has been added to WindowBytes.
 	grown int
-	// received counts the bytes since the current period began.
+	// received and elapsed count the bytes and the time of the current period, up to the last update.
 	received int
-	began    time.Time
+	elapsed  time.Duration
+	last     time.Time
 	// header holds the first headerBytes of a frame header that a write has split. payload is what is left of a frame.
 	header               [frameHeaderBytes]byte
 	headerBytes, payload int
@@ -54,8 +55,10 @@ func (w *window) raise(p []byte, now func() time.Time) {
 
 // grow counts bytes that have arrived, and returns by how much the window grows.
 func (w *window) grow(bytes int, now time.Time) int {
-	if now.Sub(w.began) > windowPeriod {
-		w.began, w.received = now, 0
+	// A pause counts as half a period at most, so that the window also grows when a round trip is longer than a period.
+	w.elapsed, w.last = w.elapsed+min(now.Sub(w.last), windowPeriod/2), now
+	if w.elapsed > windowPeriod {
+		w.elapsed, w.received = 0, 0
 	}
 	w.received = min(w.received+bytes, windowBytesMax)
 	more := max(0, w.received-WindowBytes-w.grown)

@@ -39,9 +39,9 @@ func TestWindow_HoldsAboutASecondOfASlowLink(t *testing.T) {
 }
 
 func TestWindow_FillsAFastLongLink(t *testing.T) {
-	for _, roundTrip := range []time.Duration{time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond} {
-		if size := upload(1<<30, roundTrip, 16); size != windowBytesMax {
-			t.Errorf("a window of %d bytes after 16 round trips of %v", size, roundTrip)
+	for _, roundTrip := range []time.Duration{time.Millisecond, 150 * time.Millisecond, 2 * time.Second} {
+		if size := upload(1<<30, roundTrip, 24); size != windowBytesMax {
+			t.Errorf("a window of %d bytes after 24 round trips of %v", size, roundTrip)
 		}
 	}
 }
