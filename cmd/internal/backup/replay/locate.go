@@ -19,6 +19,8 @@ type UnsureError struct {
 	Time time.Time
 	// Low and High are the first and the last moment that the time could mean.
 	Low, High archive.Moment
+	// OrEarlier and OrLater say that no trusted clock bounds the time on that side. It may then lie beyond the backup.
+	OrEarlier, OrLater bool
 	// Why is the reason, and Readings say what each doubtful clock makes of the time.
 	Why      string
 	Readings []string
@@ -31,8 +33,17 @@ func (e *UnsureError) Error() string {
 }
 
 func (e *UnsureError) summary() string {
-	return fmt.Sprintf("%v could mean any revision from %d to %d: %s", Target{Time: e.Time}, e.Low.Revision,
-		e.High.Revision, e.Why)
+	var beyond string
+	switch {
+	case e.OrEarlier && e.OrLater:
+		beyond = ", or an earlier or later one"
+	case e.OrEarlier:
+		beyond = ", or an earlier one"
+	case e.OrLater:
+		beyond = ", or a later one"
+	}
+	return fmt.Sprintf("%v could mean any revision from %d to %d%s: %s", Target{Time: e.Time}, e.Low.Revision,
+		e.High.Revision, beyond, e.Why)
 }
 
 // location is where a target lies in one history.
@@ -90,7 +101,7 @@ func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (loca
 	case len(doubtful) == 0 && after == len(runs):
 		return location{target: t.between(end, end)}, nil
 	}
-	e := &UnsureError{Time: t.Time, Low: runs[0].From, High: h.End()}
+	e := &UnsureError{Time: t.Time, Low: runs[0].From, High: h.End(), OrEarlier: before < 0, OrLater: after == len(runs)}
 	if before >= 0 {
 		e.Low = runs[before].To
 	}

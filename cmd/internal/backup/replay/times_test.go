@@ -118,7 +118,8 @@ func TestTimes_AJumpThatNothingUndoes(t *testing.T) {
 		h.work(2)
 		wantRevisions(t, h.unsure(t), 2, 3, 4, 5)
 		_, err := restore(t, h.archive, replay.Target{Time: h.truth[0].Time})
-		wantError(t, err, "any revision from 1 to 5", "unknown which side", "--chain c1-0001 --to-revision 2")
+		wantError(t, err, "any revision from 1 to 5, or an earlier or later one", "unknown which side",
+			"--chain c1-0001 --to-revision 2")
 	})
 }
 
