@@ -26,6 +26,8 @@ type Chain struct {
 	RunsIncomplete bool
 
 	segments []uint64
+	// partless is the last base whose header is valid, but whose parts are not all there, or nil.
+	partless *Header
 }
 
 // Span is a run of moments that can all be restored.
@@ -75,6 +77,9 @@ func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
 		if err := a.addBase(ctx, c, base); err != nil {
 			return nil, err
 		}
+	}
+	if c.Series == "" && len(c.segments) == 0 && c.partless != nil {
+		c.Series = c.partless.Series
 	}
 	return c, nil
 }
@@ -179,6 +184,9 @@ func (a Archive) base(ctx context.Context, c *Chain, id string) (*Header, error)
 		return nil, err
 	}
 	if last := runEnd(parts, 0); last < h.Base.Parts {
+		if c.partless == nil || later(h.Base.At, c.partless.Base.At) {
+			c.partless = h
+		}
 		return nil, &ObjectError{PartName(c.Name, id, last+1), ErrMissing}
 	}
 	c.Bytes += bytes

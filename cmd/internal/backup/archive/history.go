@@ -124,6 +124,9 @@ func (h History) End() (end Moment) {
 		if c.Head != nil {
 			moments = append(moments, c.Head.Segment.End)
 		}
+		if c.partless != nil {
+			moments = append(moments, c.partless.Base.At)
+		}
 		for _, s := range c.Spans {
 			moments = append(moments, s.To)
 		}
@@ -166,11 +169,23 @@ func (h History) Latest() (chain *Chain, last *Span, err error) {
 		return chain, last, last.Fault
 	}
 	for _, c := range h {
-		if c.Head != nil && c.Head.Segment.Last > chain.Head.Segment.Last || c.Head == nil && c.Name > chain.Name {
+		if c.mayOutlast(chain) {
 			return chain, last, errors.Join(append(c.ShownFaults(), fmt.Errorf("chain %s has no usable base", c.Name))...)
 		}
 	}
 	return chain, last, nil
+}
+
+// mayOutlast reports whether c may have had entries after the head of another chain. A base without any segment is what
+// remains of an upload during which the store was exchanged, so it counts only for its own moment.
+func (c *Chain) mayOutlast(other *Chain) bool {
+	switch last := other.Head.Segment.Last; {
+	case c.Head != nil:
+		return c.Head.Segment.Last > last
+	case len(c.segments) == 0:
+		return History{c}.End().Index > last
+	}
+	return c.Name > other.Name
 }
 
 // ShownFaults returns as many of the faults as one error should name.

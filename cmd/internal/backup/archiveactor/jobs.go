@@ -240,6 +240,10 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 	}
 	busy := w.now().Sub(began)
 	object, err := payload.Seal(j.header)
+	if b := j.header.Base; b != nil && err == nil { // in another store it would stay as a fault
+		err = w.archive.Holds(ctx,
+			&archive.Header{Name: archive.SegmentName(j.header.Chain(), b.Segment), Checksum: b.SegmentChecksum})
+	}
 	if err == nil {
 		err = w.create(ctx, object)
 	}

@@ -2,6 +2,7 @@ package replay_test
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -80,5 +81,37 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 				t.Errorf("restore gives %v, but the log %v", err, logErr)
 			}
 		})
+	}
+}
+
+// A base that was uploaded while the store was exchanged lands there without its segments, and perhaps its parts.
+func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []string{"/log/", "/log/|/parts/"} {
+		for _, overtaken := range []bool{true, false} {
+			store := &storetest.Memory{}
+			h, stray := archivetest.New(t, store, 1), archivetest.New(t, store, 1)
+			h.Base()
+			puts(stray, 2)
+			stray.Gap()
+			var names []string
+			stray.Edit = func(header *archive.Header) { names = append(names, header.Name) }
+			stray.Base()
+			for _, name := range names {
+				if regexp.MustCompile(lost).MatchString(name) {
+					must(t, store.Delete(t.Context(), name))
+				}
+			}
+			if puts(h, 1); overtaken {
+				puts(h, 2)
+			}
+			want := h.Segment().Segment.End
+			r, err := restore(t, archive.Archive{Store: store}, replay.Target{})
+			if !overtaken {
+				wantError(t, err, "the latest moment cannot be restored")
+			} else if err != nil || r.Moment.Revision != want.Revision {
+				t.Errorf("without %s: got %v, want %v: %v", lost, r.Moment, want, err)
+			}
+		}
 	}
 }
