@@ -2,6 +2,7 @@ package archiveactor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -30,6 +31,7 @@ import (
 //	start m=N keys=LETTERS retention=D                  starts it with other flags
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
+//	swap late                                           the last segment's upload reaches the other store
 //	status                                              prints the members' reports and the store's chains
 //	headers                                             prints the runs and origins of all segments
 //	commit                                              every member applies a put
@@ -102,7 +104,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "base":
 		s.tell(m, takeBase{})
 	case "swap":
-		s.store.Memory, s.otherStore = s.otherStore, s.store.Memory
+		s.swap(d.HasArg("late"))
 	case "fill":
 		s.store.room = len(s.store.Names())
 	case "status":
@@ -141,6 +143,17 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	}
 	s.runJobs()
 	return s.out.String()
+}
+
+func (s *script) swap(late bool) {
+	if late {
+		name := slices.Max(slices.DeleteFunc(s.store.Names(), func(n string) bool { return !strings.Contains(n, "/log/") }))
+		data, err := s.store.Read(s.t.Context(), name, archive.ObjectBytes)
+		if err := errors.Join(err, s.otherStore.Create(s.t.Context(), name, data)); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	s.store.Memory, s.otherStore = s.otherStore, s.store.Memory
 }
 
 func (s *script) configure(id uint64, d *datadriven.TestData) *Config {

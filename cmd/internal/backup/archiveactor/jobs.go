@@ -167,6 +167,11 @@ func (w *worker) follow(ctx context.Context, after *archive.Header) (m followed)
 		}
 		m.headers = append(m.headers, h)
 	}
+	if len(m.headers) > 0 { // an upload may have reached another store, which has nothing before it
+		if err := w.archive.Holds(ctx, after); err != nil {
+			return followed{outcome: outcome{err}}
+		}
+	}
 	return m
 }
 
