@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // faultsShownMax bounds the objects that one error names.
@@ -58,7 +59,7 @@ func Histories(chains []*Chain) []History {
 			all, i = slices.Delete(all, i, i+1), i-1
 		}
 	}
-	slices.SortStableFunc(all, func(a, b History) int { return b.End().Time.Compare(a.End().Time) })
+	slices.SortStableFunc(all, func(a, b History) int { return b.endTime().Compare(a.endTime()) })
 	return all
 }
 
@@ -139,14 +140,19 @@ func (h History) End() (end Moment) {
 	return end
 }
 
+// endTime is not before the history's beginning, even if the last writer's clock was.
+func (h History) endTime() time.Time {
+	return slices.MaxFunc([]time.Time{h.Origin().At.Time, h.End().Time}, time.Time.Compare)
+}
+
 func later(a, b Moment) bool {
 	return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
 }
 
 // Supersedes reports whether h is a restore that began after another history had ended.
 func (h History) Supersedes(other History) bool {
-	o, end := h.Origin(), other.End()
-	return o.Kind == Restored && end.Index > 0 && o.At.Time.After(end.Time)
+	o := h.Origin()
+	return o.Kind == Restored && other.End().Index > 0 && o.At.Time.After(other.endTime())
 }
 
 // ErrNoBase says that nothing of a history can be restored.

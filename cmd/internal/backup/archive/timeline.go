@@ -16,14 +16,16 @@ const (
 	futureTolerance = time.Minute
 	// rareGapMin is the shortest gap between runs whose size is unlikely to match a jump by chance.
 	rareGapMin = 10 * time.Minute
+
+	unknownSide = "the clock jumps by %v after %v, and it is unknown which side is right"
 )
 
 // Timeline is the runs of one history that have times, oldest first, and which of them can be trusted.
 //
 // Clocks contradict each other where time runs backwards from one run to the next, where a writer has measured a step,
 // or where the last run ends in the reader's future. If a jump elsewhere undoes the contradiction, and the runs between
-// the two are the shorter part of the history, they had the wrong clock. Otherwise either side may be wrong, and no
-// run is trusted.
+// the two are the shorter part of the history, they had the wrong clock. Otherwise, or if the other runs still
+// contradict each other, either side may be wrong, and no run is trusted.
 type Timeline []TimedRun
 
 // TimedRun is a run in a Timeline.
@@ -59,17 +61,31 @@ func NewTimeline(chains []*Chain, now time.Time) Timeline {
 		if !j.impossible {
 			continue
 		}
-		from, to, why := 0, len(t), "the clock jumps by %v after %v, and it is unknown which side is right"
+		from, to, why := 0, len(t), unknownSide
 		if other, found := undoing(jumps, i); found && 2*t[min(i, other)+1:max(i, other)+1].duration() <= t.duration() {
 			from, to, why = min(i, other)+1, max(i, other)+1, "the clock jumps by %v after %v, and another jump undoes that"
 		} else if i == len(t)-1 {
 			why = "by this machine's clock, the time jumps by %v after the backup's end, %v"
 		}
-		for k := from; k < to; k++ {
-			t[k].Doubt = cmp.Or(t[k].Doubt, fmt.Sprintf(why, j.size.Round(time.Second), t[i].To))
+		t[from:to].doubt(fmt.Sprintf(why, j.size.Round(time.Second), t[i].To))
+	}
+	// A jump is undone only roughly, and what is left of it may be another wrong clock.
+	trusted := slices.DeleteFunc(slices.Clone(t), func(r TimedRun) bool { return r.Doubt != "" })
+	for i := range trusted {
+		trusted[i].Step = 0 // it may be measured against a doubted run
+	}
+	for i, j := range trusted.jumps(now) {
+		if j.impossible {
+			t.doubt(fmt.Sprintf(unknownSide, j.size.Round(time.Second), trusted[i].To))
 		}
 	}
 	return t
+}
+
+func (t Timeline) doubt(why string) {
+	for i := range t {
+		t[i].Doubt = cmp.Or(t[i].Doubt, why)
+	}
 }
 
 func (t Timeline) duration() (d time.Duration) {

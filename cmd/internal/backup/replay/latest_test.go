@@ -29,6 +29,8 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 	}{
 		"restored": {
 			[]series{first, {kind: restored, begins: 20}}, "c1-0002"},
+		"restored, and then the clock was set back": {
+			[]series{first, {kind: restored, begins: 20, lasts: -60}}, "c1-0002"},
 		"restored twice": {
 			[]series{first, {kind: restored, begins: 20}, {kind: restored, begins: 30}}, "c1-0003"},
 		"restored after empty start": {

@@ -134,6 +134,17 @@ func TestTimes_TheWrongClockAtBothEndsIsNotTrusted(t *testing.T) {
 	})
 }
 
+func TestTimes_ASmallJumpHiddenInALargeOne(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.work(6)
+		h.restartWithClock(48 * time.Hour)
+		h.work(1)
+		h.restartWithClock(-time.Hour)
+		h.work(2)
+		wantRevisions(t, h.unsure(t), 2, 3, 4, 5, 6, 7, 8, 9, 10)
+	})
+}
+
 func TestTimes_AClockInTheReadersFuture(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(6)
