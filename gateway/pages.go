@@ -13,6 +13,7 @@ import (
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/facts"
+	"troupe/proto/archivehealth"
 	"troupe/storeactor"
 )
 
@@ -23,6 +24,14 @@ type LogLevel interface {
 	Level() string
 	// SetLevel changes it; an unknown name is an error that lists the known ones, and changes nothing.
 	SetLevel(name string) error
+}
+
+// Archive is what the routes under /backup need of the continuous backup.
+type Archive interface {
+	// Report never waits.
+	Report() archivehealth.Report
+	// TakeBase returns once a base that began after the call is complete.
+	TakeBase(ctx context.Context) (archivehealth.Base, error)
 }
 
 // Keyspaces is what the report on the keys needs of the store; a Store without it has none.
@@ -79,6 +88,7 @@ func (s *Server) clientMux() (http.Handler, error) {
 	mux := http.NewServeMux()
 	s.site.RegisterMetrics(mux)
 	mux.Handle("/version", s.versionHandler())
+	s.site.RegisterBackup(mux, s.cfg.Archive)
 	if !s.cfg.DebugElsewhere {
 		s.site.RegisterDebug(mux, false)
 	}

@@ -127,6 +127,8 @@ type Config struct {
 	ExtensiveMetrics bool
 	// LogLevel is shown on the debug pages and changed there; nil: neither.
 	LogLevel LogLevel
+	// Archive is the continuous backup, or nil.
+	Archive Archive
 	// Profiling serves /debug/pprof (--enable-pprof).
 	Profiling bool
 	// PagesElsewhere leaves gRPC alone on the client ports: HTTP has ports of its own (ServePages).

@@ -30,7 +30,7 @@ const (
 	AuthChange Kind = "auth-change"
 	Login      Kind = "login"
 	Denial     Kind = "denial"
-	// Maintenance is the start of a snapshot download, a defragmentation or a hash of the database.
+	// Maintenance is the start of a snapshot download, a defragmentation, a hash of the database or a requested base.
 	Maintenance Kind = "maintenance"
 )
 

@@ -15,6 +15,10 @@ import (
 func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 	c := &t.cfg
 	space := &peers.LeaderSpace{Client: t.peers, Cluster: t.Meta.Cluster, Status: t.Raft.Status, Membership: t.Membership}
+	var archive gateway.Archive
+	if t.archive != nil {
+		archive = t.archive
+	}
 	return gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
 		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
@@ -32,7 +36,7 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment,
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
-		Peers: t.peers, Reporter: localMember{t},
+		Peers: t.peers, Reporter: localMember{t}, Archive: archive,
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
 		LeaderHasSpace: space.Available,
 		// A member that joins does not know the voters yet.

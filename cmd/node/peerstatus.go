@@ -3,7 +3,6 @@ package node
 import (
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
-	"troupe/proto/archivehealth"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -29,9 +28,7 @@ func (m localMember) Status() peerapi.Status {
 		}
 	}
 	if m.t.archive != nil {
-		a := m.t.archive.Status()
-		s.Archive = &archivehealth.Report{Restorable: a.Restorable, Revision: int64(a.Newest.Revision), Age: a.Age,
-			FlushInterval: a.FlushInterval, Writer: a.Writer, Failing: a.Failing}
+		s.Archive = new(m.t.archive.Report())
 	}
 	return s
 }

@@ -17,7 +17,7 @@ const (
 
 // Report is what a member with --backup-url knows of the archive. Members send it to their peers.
 type Report struct {
-	// Restorable says that the member knows of a complete base.
+	// Restorable says that the end of the member's chain can be restored with its keys.
 	Restorable bool `json:"restorable"`
 	// Revision and Age are those of the newest restorable moment. Without one, Age is how long the member has waited.
 	Revision      int64         `json:"revision"`
@@ -27,7 +27,30 @@ type Report struct {
 	Writer bool `json:"writer"`
 	// Failing says that its latest attempt at a segment, a base or pruning failed.
 	Failing bool `json:"failing"`
+	// Cause and Reason say why it is failing. Version 0.2 sends neither.
+	Cause  Cause  `json:"cause,omitempty"`
+	Reason string `json:"reason,omitempty"`
 }
+
+// Cause is the culprit of a failure.
+type Cause string
+
+// The causes.
+const (
+	// Store is an object store that fails or refuses requests.
+	Store Cause = "store"
+	// Lost is an object store that no longer holds what it has accepted.
+	Lost Cause = "lost"
+	// Keys is a --backup-encrypt-to that differs from the archive's.
+	Keys Cause = "keys"
+	// Disk is the member's own disk, which lacks space.
+	Disk Cause = "disk"
+	// Source is a member that cannot give its data: it lags, lacks a quorum, or cannot read its files.
+	Source Cause = "member"
+)
+
+// Causes lists them all.
+func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source} }
 
 func (r Report) fresh() bool {
 	return r.Restorable && r.Age <= staleFlushes*r.FlushInterval+staleMargin

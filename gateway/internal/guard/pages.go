@@ -74,6 +74,18 @@ func (l *Pages) RequireRootLogin(ctx context.Context, route, name, password stri
 	return err
 }
 
+// RecordMaintenance audits a request that has passed RequireRootLogin with that login, or RequireRoot.
+func (l *Pages) RecordMaintenance(ctx context.Context, operation, login string) {
+	record := audit.Record{Kind: audit.Maintenance, Operation: operation}
+	if login == "" {
+		who, _ := l.checkLocal(ctx, rootOnly)
+		record.User = who.User
+	} else if l.policy() != nil { // otherwise nobody has checked it
+		record.User = login
+	}
+	l.audit(ctx, record, nil)
+}
+
 func (l *Pages) known(name string, now basicLogin) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,11 +34,11 @@ func (a Access) GuardHost(next http.Handler) http.Handler {
 	})
 }
 
-// AllowOrigins sets the CORS headers and answers preflight requests. It leaves out the debug pages, so that an
+// AllowOrigins sets the CORS headers and answers preflight requests. It leaves out troupe's own routes, so that an
 // operator's browser does not hand keys to another site.
 func (a Access) AllowOrigins(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/debug/") {
+		if strings.HasPrefix(r.URL.Path, "/debug/") || strings.HasPrefix(r.URL.Path, "/backup/") {
 			next.ServeHTTP(w, r)
 			return
 		}

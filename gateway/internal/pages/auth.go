@@ -36,6 +36,8 @@ type Guard interface {
 	RequireRootLogin(ctx context.Context, operation, name, password string) error
 	// Record writes to the audit log.
 	Record(audit.Record)
+	// RecordMaintenance audits a permitted request. login is its HTTP Basic user, if it has one.
+	RecordMaintenance(ctx context.Context, operation, login string)
 }
 
 // publicRoutes are the first path segments that need no root. The guard checks each call under /v3/.

@@ -28,7 +28,8 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 	}
 	c.Start(t)
 	requireState(t, c.Members[1], before)
-	awaitArchived(t, c, put(t, c.Members[2], "after"))
+	after := put(t, c.Members[2], "after")
+	awaitArchived(t, c, after)
 	destroy(t, c)
 
 	chains := b.unbrokenChains(t, 2)
@@ -38,4 +39,5 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 	for _, chain := range chains {
 		b.run(t, "verify", "--chain", chain.Chain)
 	}
+	b.requireLatest(t, after)
 }

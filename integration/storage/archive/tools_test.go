@@ -67,8 +67,11 @@ func troupectl(t *testing.T, env []string, args ...string) string {
 // chain is the part of the output of backup list that the tests use.
 type chain struct {
 	Chain, Series, Gap string
-	Spans              []struct{ To struct{ Index uint64 } }
-	Faults             []string
+	Spans              []struct {
+		To    struct{ Index uint64 }
+		Bases []struct{ Revision int64 }
+	}
+	Faults []string
 }
 
 // unbrokenChains requires n chains, each restorable from end to end and none begun after a gap.
@@ -112,6 +115,16 @@ func awaitMetric(t *testing.T, c *clustertest.Cluster, name string, least float6
 		return fmt.Errorf("the members report %v", values)
 	})
 	return found
+}
+
+func awaitOn(t *testing.T, m *clustertest.Member, name string, least float64) {
+	t.Helper()
+	clustertest.Retry(t, fmt.Sprint(name, " of ", m, " reaches ", least), func(context.Context) error {
+		if value := m.Metric(t, name); value < least {
+			return fmt.Errorf("it is %v", value)
+		}
+		return nil
+	})
 }
 
 func awaitArchived(t *testing.T, c *clustertest.Cluster, revision int64) {

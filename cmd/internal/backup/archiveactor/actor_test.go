@@ -20,6 +20,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 )
 
 // These tests run in a synctest bubble, where time passes only while every goroutine waits.
@@ -346,8 +347,8 @@ func TestSameDisk_LeavesTheMemberItsSpace(t *testing.T) {
 	if err := s.Create(t.Context(), "a", make([]byte, 10)); err != nil {
 		t.Error(err)
 	}
-	if err := s.Create(t.Context(), "b", make([]byte, 11)); err == nil {
-		t.Error("the member's space was taken")
+	if err := s.Create(t.Context(), "b", make([]byte, 11)); causeOf(err) != archivehealth.Disk {
+		t.Errorf("taking the member's space gives %v", err)
 	}
 	if err := s.Create(t.Context(), "a", make([]byte, 11)); !errors.Is(err, objectstore.ErrExists) {
 		t.Errorf("a name that is taken gives %v", err)

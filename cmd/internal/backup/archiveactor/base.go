@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/proto/archivehealth"
 )
 
 var (
-	errDiskFull    = errors.New("the member's disk is full, and writes need the space that a backup takes")
-	errBaseLost    = errors.New("the store does not hold all that it has accepted")
+	errDiskFull = blame(archivehealth.Disk,
+		errors.New("the member's disk is full, and writes need the space that a backup takes"))
+	errBaseLost    = blame(archivehealth.Lost, errors.New("the store does not hold all that it has accepted"))
 	errStalled     = fmt.Errorf("no progress for %v", stallTimeout)
 	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", upkeepInterval)
 )
@@ -77,7 +79,7 @@ func (c *core) releaseCopy() {
 func (c *core) onCopied(m databaseCopied) {
 	head, b := c.upkeep.head, c.upkeep.base
 	if err := cmp.Or(b.givenUp, m.err); err != nil {
-		c.failBase(err)
+		c.failBase(blame(archivehealth.Source, err))
 		return
 	}
 	b.id, b.elapsed = m.id, c.elapsed()

@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archive"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 )
 
 // Status is what a member knows of the archive.
@@ -21,8 +22,9 @@ type Status struct {
 	// Age is that of Newest, or the time since the start.
 	Age, FlushInterval time.Duration
 	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed,
-	// or the writer has other keys. Reason then says why.
+	// or the writer has other keys. Cause and Reason then say why.
 	Writer, Failing bool
+	Cause           archivehealth.Cause
 	Reason          string
 
 	// asOf is the monotonic time of Newest.
@@ -77,13 +79,26 @@ func (c *Client) Status() Status {
 	return s
 }
 
-// TakeBase takes a base that begins after the call, and returns its header once it has been found complete in the store.
-func (c *Client) TakeBase(ctx context.Context) (*archive.Header, error) {
+// Report is Status for other processes.
+func (c *Client) Report() archivehealth.Report {
+	s := c.Status()
+	return archivehealth.Report{Restorable: s.Restorable, Revision: int64(s.Newest.Revision), Age: s.Age,
+		FlushInterval: s.FlushInterval, Writer: s.Writer, Failing: s.Failing, Cause: s.Cause, Reason: s.Reason}
+}
+
+// TakeBase takes a base that begins after the call, and returns once it has been found complete in the store.
+func (c *Client) TakeBase(ctx context.Context) (archivehealth.Base, error) {
 	reply := actors.NewReply[*archive.Header]()
 	if err := c.ref.Tell(actors.Normal, takeBase{reply}); err != nil {
-		return nil, err
+		return archivehealth.Base{}, err
 	}
-	return actors.Await(ctx, c.ref, reply)
+	h, err := actors.Await(ctx, c.ref, reply)
+	if err != nil {
+		return archivehealth.Base{}, err
+	}
+	at := h.Base.At
+	return archivehealth.Base{Chain: h.Chain(), Index: uint64(at.Index), Revision: int64(at.Revision), Time: at.Time,
+		Bytes: h.Base.Bytes}, nil
 }
 
 // Stop archives what is left if the store takes it within stopTimeout, and ends the actor. The WAL must still be open.

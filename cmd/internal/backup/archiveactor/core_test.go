@@ -190,8 +190,8 @@ func (s *script) clockOf(m *scripted) clock {
 func (s *script) printStatus() {
 	for _, m := range s.living() {
 		r := m.core.status
-		fmt.Fprintf(&s.out, "m%v: restorable=%t revision=%d writer=%t failing=%t\n", m.cfg.Member, r.Restorable,
-			r.Newest.Revision, r.Writer, r.Failing)
+		fmt.Fprintf(&s.out, "m%v: restorable=%t revision=%d writer=%t failing=%t%s\n", m.cfg.Member, r.Restorable,
+			r.Newest.Revision, r.Writer, r.Failing, strings.TrimSuffix(" "+string(r.Cause), " "))
 	}
 	chains, _ := archive.Archive{Store: s.store}.Chains(s.t.Context())
 	for _, c := range chains {

@@ -15,22 +15,24 @@
 //	standby    writing    the chain stood still, and the member has created the next segment
 //	writing    standby    another member has created the next segment first, or this member stops
 //	either     searching  the WAL lacks or contradicts the chain's entries, or a segment is damaged
+//	either     searching  the store has lost the head, or a member without keys finds the chain encrypted
 //
 // Members coordinate only through the object store: whoever creates segment N+1 is the writer. A stop runs rounds until
 // the chain holds all that was applied, for at most a second.
 //
 // # Upkeep
 //
-// An upkeep runs beside the rounds, so that neither delays the other. It lists the chain, takes a base if the member is
-// the writer and one is due, and prunes. schedule.go decides when, and base.go has the steps of a base.
+// An upkeep runs beside the rounds, so that neither delays the other. It lists the chain from its newest base on, takes
+// a base if one is due or requested, and prunes. A standby leaves a due base to the writer for a while. schedule.go
+// decides when, base.go has the steps of a base, and pruning.go chooses what to delete, by monotonic time.
 //
 // # Ordering
 //
 //   - A segment is sent unchanged until the store has answered, because an earlier request may still arrive.
-//   - A standby, or a writer that was absent for long, checks that its head is not pruned before it writes the next.
+//   - A member checks that the store holds its head before and after it adds a segment.
 //   - The data directory lists a chain before the member adds another segment to it.
 //   - The last object of a base is stored only after the chain has reached the base's index.
-//   - Earlier chains are deleted only once the current one has a base.
+//   - An earlier chain's newest base is deleted only once the current chain can be restored.
 //   - A cancelled job is awaited before the next one starts, so jobs that are blocked in a file system cannot pile up.
 //     The copy of the database is released at once.
 package archiveactor

@@ -15,6 +15,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 )
 
 // worker does the I/O of the jobs, and decides nothing.
@@ -106,7 +107,7 @@ func (w *worker) position() archive.Moment {
 func (w *worker) probe(ctx context.Context) (m probed) {
 	text, err := w.cfg.ChainList.Read()
 	if err != nil {
-		return probed{outcome: outcome{err}}
+		return probed{outcome: outcome{blame(archivehealth.Source, err)}}
 	}
 	m.links = parseLinks(text)
 	if w.cfg.OriginFile != nil {
@@ -239,7 +240,7 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 	if j.bytes > 0 {
 		payload = database.payload
 		if _, err := io.Copy(payload, io.NewSectionReader(database.snapshot, j.offset, j.bytes)); err != nil {
-			return baseUploaded{outcome: outcome{err}}
+			return baseUploaded{outcome: outcome{blame(archivehealth.Source, err)}}
 		}
 		actors.Progress(ctx)
 	}

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/proto/archivehealth"
 )
 
-var errUnencrypted = errors.New("this member has no --backup-encrypt-to and writes nothing: give it the keys of the " +
-	"other members, or, to turn encryption off, give all members a new --backup-url")
+var errUnencrypted = blame(archivehealth.Keys, errors.New("this member has no --backup-encrypt-to and writes "+
+	"nothing: give it the keys of the other members, or, to turn encryption off, give all members a new --backup-url"))
 
 // encrypted reports whether a segment's writer encrypts. An empty segment of version 0.2 does not tell.
 func encrypted(h *archive.Header) bool { return len(h.Keys) > 0 || h.Payload.Encrypted }
@@ -52,8 +53,8 @@ func (c *core) keysError() error {
 	if h == nil || c.state != standby || h.Segment.Run == nil || h.Segment.Final || c.hasOwnKeys(h) {
 		return nil
 	}
-	return fmt.Errorf("the keys differ: member %s writes the backup with %v, and this member has %v; give all members "+
-		"the same --backup-encrypt-to", h.Member, h.Keys, c.cfg.keys)
+	return blame(archivehealth.Keys, fmt.Errorf("the keys differ: member %s writes the backup with %v, and this member "+
+		"has %v; give all members the same --backup-encrypt-to", h.Member, h.Keys, c.cfg.keys))
 }
 
 // replacesPlainWriter reports whether this member encrypts and the writer does not. It then takes over at once, and the

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"troupe/proto/archivehealth"
 )
 
 type metrics struct{ failures, gaps, written prometheus.Counter }
@@ -26,10 +28,16 @@ func newMetrics(registry prometheus.Registerer, status func() Status) (m *metric
 		func(s Status) float64 { return number(s.Restorable) })
 	gauge("troupe_archive_writer", "1 if this member wrote the last segment.",
 		func(s Status) float64 { return number(s.Writer) })
-	gauge("troupe_archive_failing", "1 if the latest attempt at a segment, a base or pruning failed.",
+	gauge("troupe_archive_failing", "1 if the latest attempt at a segment, a base or pruning failed, or keys differ.",
 		func(s Status) float64 { return number(s.Failing) })
 	gauge("troupe_archive_flush_interval_seconds", "The value of --backup-flush-interval.",
 		func(s Status) float64 { return s.FlushInterval.Seconds() })
+	for _, cause := range archivehealth.Causes() {
+		err = errors.Join(err, registry.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "troupe_archive_failure_cause", Help: "1 for the cause while troupe_archive_failing is 1.",
+			ConstLabels: prometheus.Labels{"cause": string(cause)},
+		}, func() float64 { return number(status().Cause == cause) })))
+	}
 	m = &metrics{
 		failures: counter("troupe_archive_failures_total", "Failed attempts at a segment, a base or pruning."),
 		gaps:     counter("troupe_archive_gaps_total", "Chains that this member began after a gap."),

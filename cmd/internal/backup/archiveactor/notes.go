@@ -11,7 +11,7 @@ const (
 	noteDiverged       noteKind = "the backup archive has entries that this member's history lacks"
 	noteJoined         noteKind = "joined a chain of the backup archive"
 	noteLeft           noteKind = "left a chain of the backup archive"
-	noteLost           noteKind = "the backup store no longer holds this member's chain; is it mounted, or was it replaced?"
+	noteLost           noteKind = "the backup store no longer holds this member's chain; was it unmounted or replaced?"
 	noteKeysDiffer     noteKind = "the members encrypt the backup archive differently"
 	noteGap            noteKind = "the backup archive has a gap, and goes on with a new base"
 	noteLinksNotSaved  noteKind = "failed to note the chain of the backup archive"

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/proto/archivehealth"
 )
 
 // SameDisk is a directory store that may share a file system with the member, as happens when its own is not mounted.
@@ -32,7 +33,8 @@ func (s SameDisk) Create(ctx context.Context, name string, data []byte) error {
 		if _, err := s.Read(ctx, name, 0); err == nil {
 			return fmt.Errorf("%s: %w", name, objectstore.ErrExists)
 		}
-		return fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", s.Dir, s.MemberDirs[i])
+		return blame(archivehealth.Disk,
+			fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", s.Dir, s.MemberDirs[i]))
 	}
 	return s.Store.Create(ctx, name, data)
 }

@@ -62,8 +62,8 @@ func (c *core) baseDue(base, head *archive.Header) bool {
 		head.Segment.LogBytes-base.Base.LogBytes > max(baseLogBytes, baseLogFactor*c.databaseBytes)
 }
 
-// takesBase decides whether an upkeep that has checked the chain takes a base. A standby leaves that to the writer for a
-// while.
+// takesBase decides whether an upkeep that has checked the chain takes a base. A standby leaves that to the writer for
+// a while.
 func (c *core) takesBase() bool {
 	u, s, parts := c.upkeep, &c.schedule, 0
 	plaintext := len(c.cfg.keys) == 0 && (u.chain.Encrypted || encrypted(u.chain.Head))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/proto/archivehealth"
 )
 
 // search is what a member knows while it looks for the chain of its history.
@@ -165,7 +166,7 @@ func (c *core) onChainCompared(m compared) {
 		c.join(h)
 		return
 	case unconfirmed:
-		c.endRound(m.err)
+		c.endRound(blame(archivehealth.Source, m.err))
 		return
 	case foreign:
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
@@ -191,7 +192,7 @@ func (s *search) wasLastIn(h *archive.Header) bool {
 // beginChain builds the first segment of a chain. It continues the series of the member's last chain, if there is one.
 func (c *core) beginChain(m proposed) {
 	if m.err != nil {
-		c.endRound(fmt.Errorf("begin a chain: %w", m.err))
+		c.endRound(blame(archivehealth.Source, fmt.Errorf("begin a chain: %w", m.err)))
 		return
 	}
 	c.times.confirm(m.before.Time, m.after)

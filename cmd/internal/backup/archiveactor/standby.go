@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/proto/archivehealth"
 )
 
 // standby reads the segments that another member has added, and writes the next one if the chain stands still.
@@ -20,7 +21,7 @@ func (c *core) standby(m message) {
 			c.advance(h)
 			c.considerTakeover()
 		case unconfirmed:
-			c.endRound(m.err)
+			c.endRound(blame(archivehealth.Source, m.err))
 		default:
 			c.leave("this member's WAL does not match " + h.Name)
 		}

@@ -2,6 +2,7 @@ package archiveactor
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
@@ -14,9 +15,9 @@ func (c *core) publish() {
 	if keysErr != nil && !c.keysDiffer {
 		c.emit(note{kind: noteKeysDiffer, err: keysErr})
 	}
-	c.keysDiffer, s.Writer, s.Failing, s.Reason = keysErr != nil, c.state == writing, false, ""
+	c.keysDiffer, s.Writer, s.Failing, s.Cause, s.Reason = keysErr != nil, c.state == writing, false, "", ""
 	if err := cmp.Or(c.last.err, keysErr, c.schedule.err); err != nil {
-		s.Failing, s.Reason = true, err.Error()
+		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.500s", err)
 	}
 	switch head := c.last.head; {
 	case head == nil && c.newestIn != (link{}):

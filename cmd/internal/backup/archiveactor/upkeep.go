@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/proto/archivehealth"
 )
 
 // upkeep is a series of jobs that checks a chain, takes a base if one is due, and prunes.
@@ -145,6 +146,7 @@ func (c *core) onChainChecked(m chainChecked) {
 
 // giveUpChain ends the upkeep, and makes the next round leave a chain that no base can make restorable.
 func (c *core) giveUpChain(err error) {
+	err = blame(archivehealth.Lost, err)
 	c.upkeep.fail("check the chain", err)
 	c.schedule.base, c.chain.damage = nil, err
 	c.endUpkeep()

@@ -7,6 +7,7 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 	"troupe/raftactor"
 )
 
@@ -80,7 +81,7 @@ func (r *round) goesBeyond(index proto.Index) bool {
 // upload makes a segment the pending one. backlog asks for the next round as soon as it is stored.
 func (c *core) upload(m segmentBuilt, backlog bool) {
 	if m.err != nil {
-		c.endRound(m.err)
+		c.endRound(blame(archivehealth.Source, m.err))
 		return
 	}
 	c.chain.pending, c.round.backlog = &m.object, backlog

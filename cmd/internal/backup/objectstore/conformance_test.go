@@ -113,7 +113,7 @@ func TestConformance(t *testing.T) {
 // conform checks the contract of Store. newStore returns an empty one.
 func conform(t *testing.T, newStore func(*testing.T) objectstore.Store, races int) {
 	for name, check := range map[string]func(*testing.T, objectstore.Store){
-		"read": conformRead, "list": conformList, "delete": conformDelete,
+		"read": conformRead, "list": conformList, "list between": conformListBetween, "delete": conformDelete,
 		"race": func(t *testing.T, s objectstore.Store) { conformRace(t, s, races) },
 	} {
 		t.Run(name, func(t *testing.T) { check(t, newStore(t)) })
@@ -138,6 +138,24 @@ func conformRead(t *testing.T, s objectstore.Store) {
 			if _, err := s.Read(t.Context(), name, limit); !errors.Is(err, objectstore.ErrNotFound) {
 				t.Errorf("Read(%s, %d): %v", name, limit, err)
 			}
+		}
+	}
+}
+
+func conformListBetween(t *testing.T, s objectstore.Store) {
+	for _, name := range []string{"a/1", "a/2", "a/3", "a/4", "a/5", "a/6", "a/7", "b/4"} {
+		must(t, s.Create(t.Context(), name, nil))
+	}
+	for bounds, want := range map[[2]string]string{
+		{"", ""}: "1234567", {"2", ""}: "34567", {"", "4"}: "123", {"1", "7"}: "23456", {"7", ""}: "", {"3", "4"}: "",
+	} {
+		var names []string
+		for item, err := range objectstore.ListBetween(t.Context(), s, "a", bounds[0], bounds[1]) {
+			must(t, err)
+			names = append(names, item.Name)
+		}
+		if slices.Sort(names); strings.Join(names, "") != want {
+			t.Errorf("between %q: got %q, want %s", bounds, names, want)
 		}
 	}
 }

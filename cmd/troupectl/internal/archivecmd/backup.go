@@ -26,12 +26,12 @@ import (
 func Command(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Inspect a continuous backup, and restore any moment of it", Args: cobra.NoArgs,
-		Long: "Reads what members write to --backup-url. Only import needs a running cluster.\n" +
+		Long: "Reads what members write to --backup-url. Only import and base need a running cluster.\n" +
 			"For snapshot files, use `troupectl snapshot`.",
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(listCommand(e), verifyCommand(e), restoreCommand(e), logCommand(e), exportCommand(e),
-		importCommand(e), keygenCommand(e))
+		importCommand(e), baseCommand(e), keygenCommand(e))
 	return cmd
 }
 

@@ -28,7 +28,7 @@ func (e *HTTPError) Error() string {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Sprintf("%.200s; pass a --user or a certificate with the root role", e.text())
 	}
-	return fmt.Sprintf("HTTP %d: %.200s", e.Status, e.text())
+	return fmt.Sprintf("HTTP %d: %.500s", e.Status, e.text())
 }
 
 func (e *HTTPError) text() string { return Text(strings.TrimSpace(string(e.Body))) }
@@ -36,6 +36,15 @@ func (e *HTTPError) text() string { return Text(strings.TrimSpace(string(e.Body)
 // Get fetches a path, which may include a query, with the TLS settings and credentials of the gRPC clients. Unless ctx
 // has a deadline, --command-timeout applies. A status other than 200 is an *HTTPError.
 func (e *Env) Get(ctx context.Context, endpoint, path string) ([]byte, error) {
+	return e.request(ctx, http.MethodGet, endpoint, path)
+}
+
+// Post is Get for a request that changes something. It sends no body.
+func (e *Env) Post(ctx context.Context, endpoint, path string) ([]byte, error) {
+	return e.request(ctx, http.MethodPost, endpoint, path)
+}
+
+func (e *Env) request(ctx context.Context, method, endpoint, path string) ([]byte, error) {
 	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}})
 	if err != nil {
 		return nil, err
@@ -45,7 +54,7 @@ func (e *Env) Get(ctx context.Context, endpoint, path string) ([]byte, error) {
 		ctx, cancel = e.Timeout(ctx)
 		defer cancel()
 	}
-	body, err := e.fetch(ctx, config, path)
+	body, err := e.fetch(ctx, config, method, path)
 	if err == nil {
 		return body, nil
 	}
@@ -57,7 +66,7 @@ func (e *Env) Get(ctx context.Context, endpoint, path string) ([]byte, error) {
 	return nil, fmt.Errorf("%s: %w", Text(endpoint), err)
 }
 
-func (e *Env) fetch(ctx context.Context, config clientv3.Config, path string) ([]byte, error) {
+func (e *Env) fetch(ctx context.Context, config clientv3.Config, method, path string) ([]byte, error) {
 	t, err := e.parseEndpoint(config.Endpoints[0])
 	if err != nil {
 		return nil, err
@@ -66,7 +75,7 @@ func (e *Env) fetch(ctx context.Context, config clientv3.Config, path string) ([
 	if t.secure {
 		scheme = "https://"
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+filepath.Base(t.address)+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, scheme+filepath.Base(t.address)+path, nil)
 	if err != nil {
 		return nil, err
 	}

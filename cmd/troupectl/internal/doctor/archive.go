@@ -1,6 +1,10 @@
 package doctor
 
 import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
 	"time"
 
 	"troupe/proto/archivehealth"
@@ -16,6 +20,11 @@ func (m metrics) archiveReport() (r archivehealth.Report, configured bool) {
 		FlushInterval: seconds("troupe_archive_flush_interval_seconds"),
 		Writer:        m.number("troupe_archive_writer") == 1,
 		Failing:       m.number("troupe_archive_failing") == 1,
+	}
+	for _, cause := range archivehealth.Causes() {
+		if value(m.find("troupe_archive_failure_cause", "cause", string(cause))) == 1 {
+			r.Cause = cause
+		}
 	}
 	return r, r.FlushInterval > 0
 }
@@ -34,14 +43,21 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	}
 	j.check.Status = passed
 	switch s := archivehealth.Summarize(reports); {
-	case s.Stale:
+	case s.Stale || !s.Restorable && len(s.Failing) > 0:
+		problem := "the continuous backup is stale: " + s.String()
+		if !s.Stale {
+			problem = "the latest moment of the continuous backup cannot be restored"
+		}
 		fix := "Check that " + names(archiving) + " can write to --backup-url and keep up with the leader; " +
 			"the server log has the reason."
+		if len(s.Failing) > 0 {
+			fix = "Fix what fails on " + strings.Join(s.Failing, ", ") + "."
+		}
 		var commands []string
 		if server := j.server(); server != nil { // a learner may refuse snapshots
 			fix, commands = fix+" Take a backup now:", []string{j.saveBackup(server)}
 		}
-		j.find(critical, nil, "the continuous backup is stale: "+s.String(), fix, commands...)
+		j.find(critical, nil, problem, fix, commands...)
 	case s.Restorable:
 		j.check.Note = "continuous backup: " + s.String()
 	default:
@@ -49,9 +65,42 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	}
 	for i, m := range archiving {
 		if reports[i].Failing {
-			j.find(warning, m, "its latest attempt at the continuous backup failed"+m.describeOldestJob("archive"),
-				"Check the route to its --backup-url, the credentials, and the space and permissions there; its log has "+
-					"the reason. It retries by itself.")
+			j.archiveFailure(m, reports[i].Cause)
 		}
 	}
+}
+
+// archiveFixes has the remedy for each cause.
+var archiveFixes = map[archivehealth.Cause]string{
+	archivehealth.Store: "Check the route to its --backup-url, the credentials, and the space and permissions there.",
+	archivehealth.Lost: "Its --backup-url no longer holds what was stored. Check that it is mounted, and that nothing " +
+		"else deletes there; then run `troupectl backup verify`.",
+	archivehealth.Keys: "Give all members the same --backup-encrypt-to.",
+	archivehealth.Disk: "Free space on the member's own disk. If --backup-url is a directory there, check that it is " +
+		"mounted.",
+	archivehealth.Source: "The member cannot give its data, and the object store is not at fault. Fix its other " +
+		"findings first.",
+}
+
+func (j *judgement) archiveFailure(m *member, cause archivehealth.Cause) {
+	problem := "its latest attempt at the continuous backup failed" + m.describeOldestJob("archive")
+	fix := archiveFixes[cmp.Or(cause, archivehealth.Store)]
+	if m.archiveReason != "" {
+		problem += ": " + m.archiveReason
+	} else {
+		fix += " Its log has the reason."
+	}
+	if cause != archivehealth.Keys {
+		fix += " It retries by itself."
+	}
+	j.find(warning, m, problem, fix)
+}
+
+// archiveReason is empty for a user without the root role, and for a member of version 0.2.
+func (p *probe) archiveReason(ctx context.Context) string {
+	var r archivehealth.Report
+	if page, err := p.env.Get(ctx, p.endpoint, archivehealth.StatusPath); err != nil || json.Unmarshal(page, &r) != nil {
+		return ""
+	}
+	return r.Reason
 }

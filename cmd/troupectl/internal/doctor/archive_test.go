@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"troupe/proto/archivehealth"
 )
 
 func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
@@ -28,6 +30,24 @@ func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
 		if out := text(r); !strings.HasSuffix(strings.Join(r.checksWith(c.status), " "), "backups") ||
 			!strings.Contains(out, c.want) || strings.Contains(out, c.never) {
 			t.Errorf("want backups %s with %q and without %q:\n%s", c.status, c.want, c.never, out)
+		}
+	}
+}
+
+func TestJudge_ContinuousBackupNamesTheCulprit(t *testing.T) {
+	for cause, want := range map[archivehealth.Cause]string{
+		archivehealth.Store: "the credentials", archivehealth.Lost: "no longer holds", archivehealth.Disk: "own disk",
+		archivehealth.Keys: "the same --backup-encrypt-to", archivehealth.Source: "not at fault",
+	} {
+		f := cluster(t, 3, 3)
+		f.members[1].publish(t, fmt.Sprintf("troupe_archive_flush_interval_seconds 3\ntroupe_archive_failing 1\n"+
+			"troupe_archive_failure_cause{cause=%q} 1", cause))
+		f.members[1].archiveReason = "the reason\x1b"
+		out := text(judge(f, testLimits))
+		if !strings.Contains(out, want) || !strings.Contains(out, "failed: the reason") || strings.Contains(out, "\x1b") ||
+			!strings.Contains(out, "CRITICAL [backups] cluster: the latest moment") ||
+			strings.Contains(out, "credentials") != (cause == archivehealth.Store) {
+			t.Errorf("for the cause %s:\n%s", cause, out)
 		}
 	}
 }

@@ -107,6 +107,9 @@ func (p *probe) look(ctx context.Context, clientError string) sample {
 	} else {
 		s.state.quota = cmp.Or(s.state.quota, s.metrics.state().quota) // older etcd versions report none
 	}
+	if s.metrics.number("troupe_archive_failing") == 1 {
+		s.archiveReason = p.archiveReason(ctx)
+	}
 	return s
 }
 

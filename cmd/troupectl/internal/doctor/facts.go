@@ -40,6 +40,8 @@ type sample struct {
 	state                     *state // nil if both failed
 	metrics                   metrics
 	statusError, metricsError string
+	// archiveReason is why the continuous backup fails, if the member tells this user.
+	archiveReason string
 }
 
 type state struct {

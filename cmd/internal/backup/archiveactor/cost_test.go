@@ -1,0 +1,64 @@
+package archiveactor
+
+import (
+	"context"
+	"iter"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+)
+
+// metered counts requests, and the segments that listings return.
+type metered struct {
+	objectstore.Store
+	creates, reads, listedSegments atomic.Int64
+}
+
+func (m *metered) Create(ctx context.Context, name string, data []byte) error {
+	m.creates.Add(1)
+	return m.Store.Create(ctx, name, data)
+}
+
+func (m *metered) Read(ctx context.Context, name string, limit int64) ([]byte, error) {
+	m.reads.Add(1)
+	return m.Store.Read(ctx, name, limit)
+}
+
+func (m *metered) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[objectstore.Item, error] {
+	return func(yield func(objectstore.Item, error) bool) {
+		for item, err := range objectstore.ListBetween(ctx, m.Store, dir, after, before) {
+			if strings.HasSuffix(dir, "/log") {
+				m.listedSegments.Add(1)
+			}
+			if !yield(item, err) {
+				return
+			}
+		}
+	}
+}
+
+// docs/continuous-backup.md states these numbers per month.
+func TestActor_RequestsOfThreeBusyMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, h := &metered{Store: &storetest.Memory{}}, newHistory(1)
+		a, b, c := spawn(t, store, h, 1, nil), spawn(t, store, h, 2, nil), spawn(t, store, h, 3, nil)
+		write(upkeepInterval-time.Minute, a, b, c)
+		if _, err := a.TakeBase(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		creates, reads, listed := store.creates.Load(), store.reads.Load(), store.listedSegments.Load()
+		const flushes = 100 // these include the upkeep of both standbys
+		write(flushes*3*time.Second, a, b, c)
+		wantFresh(t, a, b, c)
+		creates, reads, listed = store.creates.Load()-creates, store.reads.Load()-reads, store.listedSegments.Load()-listed
+		if creates > flushes+1 || reads > 7*flushes || listed == 0 || listed > flushes {
+			t.Errorf("%d flushes took %d writes and %d reads, and listed %d segments", flushes, creates, reads, listed)
+		}
+		t.Log(creates, reads, listed)
+	})
+}

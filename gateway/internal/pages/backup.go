@@ -1,0 +1,49 @@
+package pages
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"troupe/proto/archivehealth"
+)
+
+// Archive is the continuous backup of a member.
+type Archive interface {
+	// Report never waits.
+	Report() archivehealth.Report
+	// TakeBase returns once a base that began after the call is complete. The base goes on if ctx ends.
+	TakeBase(ctx context.Context) (archivehealth.Base, error)
+}
+
+// RegisterBackup adds the routes of the continuous backup. Serve mux through Restrict. archive is nil without
+// --backup-url.
+func (p *Pages) RegisterBackup(mux *http.ServeMux, archive Archive) {
+	handle := func(method, path string, serve http.HandlerFunc) {
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method != method:
+				w.Header().Set("Allow", method)
+				http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+			case archive == nil:
+				http.Error(w, "this member has no --backup-url", http.StatusConflict)
+			default:
+				w.Header().Set("Content-Type", "application/json")
+				serve(w, r)
+			}
+		})
+	}
+	handle(http.MethodGet, archivehealth.StatusPath, func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(archive.Report())
+	})
+	handle(http.MethodPost, archivehealth.BasePath, func(w http.ResponseWriter, r *http.Request) {
+		login, _, _ := r.BasicAuth()
+		p.cfg.Guard.RecordMaintenance(withCredentials(r.Context(), r), archivehealth.BasePath, login)
+		base, err := archive.TakeBase(r.Context())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(base)
+	})
+}
