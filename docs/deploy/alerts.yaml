@@ -124,10 +124,10 @@ groups:
         for: 2h
         labels: {severity: critical}
         annotations:
-          summary: "The continuous backup has had no complete base for 2 hours. The server log has the reason."
+          summary: "The continuous backup has not been restorable for 2 hours. Run troupectl doctor."
       - alert: TroupeArchiveFailing
         expr: troupe_archive_failing{job=~".*troupe.*"} == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The member's attempts at the continuous backup keep failing. The server log has the reason."
+          summary: "The member's attempts at the continuous backup keep failing. Run troupectl doctor."
