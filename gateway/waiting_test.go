@@ -108,19 +108,28 @@ func TestJSON_ABodyMayTakeAnyTimeWhileItMovesOrWaitsForMemory(t *testing.T) {
 	}
 }
 
-func TestServer_LetsAClientUploadMuchInOneRoundTrip(t *testing.T) {
+// How far the window grows on which link is tested in internal/conn.
+func TestServer_LetsAFastClientUploadMuchInOneRoundTrip(t *testing.T) {
 	c := say(t, newReadyEdge(t, nil).addr, http2Hello)
-	_ = c.SetReadDeadline(time.Now().Add(testPatience))
-	for frames := http2.NewFramer(nil, c); ; {
-		f, err := frames.ReadFrame()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if update, ok := f.(*http2.WindowUpdateFrame); ok {
-			if update.Increment < 15<<20 {
-				t.Errorf("the connection's window grows by %d bytes", update.Increment)
+	frames, data := http2.NewFramer(c, c), make([]byte, 16<<10)
+	for window, open := 1<<16-1, 0; window < 2<<20; {
+		// Data counts whether or not its stream is open. Each frame is answered by one update.
+		for ; window >= len(data); window -= len(data) {
+			if err := frames.WriteData(1, false, data); err != nil {
+				t.Fatal(err)
 			}
-			return
+			open++
+		}
+		for open > 0 {
+			f, err := frames.ReadFrame()
+			if err != nil {
+				t.Fatalf("with a window of %d bytes: %v", window, err)
+			}
+			if update, ok := f.(*http2.WindowUpdateFrame); ok && update.StreamID == 0 {
+				if window += int(update.Increment); update.Increment > 1 { // the first rounds 65,535 up
+					open--
+				}
+			}
 		}
 	}
 }
