@@ -25,6 +25,8 @@ type Result struct {
 	Membership *Membership
 	// Login is set for a successful Authenticate entry.
 	Login *Login
+	// Scanned is how many keys of the index the request looked at.
+	Scanned int64
 }
 
 // Body is an encoded message in pieces, so that stored bytes need not be copied together. The pieces are read-only.

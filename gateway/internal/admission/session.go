@@ -27,6 +27,7 @@ type Session struct {
 	held           [shares]atomic.Int64 // written under mu
 	queued         [shares]atomic.Int64 // written by the actor
 	progress       progress
+	name           atomic.Pointer[string] // of the certificate or the address, once a call has asked
 
 	mu     sync.Mutex
 	unsent map[*Reservation]struct{} // responses that wait for the client; nil once closed

@@ -43,6 +43,9 @@ type Call struct {
 	rested time.Duration
 	// User is the caller, once the guard has identified it.
 	User string
+	// Scanned is how many keys the call has looked at, and Waited how long it has waited for other clients' calls.
+	Scanned int64
+	Waited  time.Duration
 }
 
 // Begin starts the clock.
@@ -79,7 +82,7 @@ func (c *Call) Join(part *Call) {
 	for p, spent := range part.spent {
 		c.spent[p] += spent
 	}
-	c.last = part.last
+	c.last, c.Scanned, c.Waited = part.last, c.Scanned+part.Scanned, c.Waited+part.Waited
 }
 
 // Took is the time from the beginning to the last lap.

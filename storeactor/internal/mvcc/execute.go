@@ -193,7 +193,8 @@ func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 		return newBytesResult(m.revision, nil), nil
 	}
 	overQuota := m.quota > 0 && m.overQuota(c.Request)
-	result, err := m.request(c.Request, c.Index, c.Answer != nil)
+	m.scanned = 0
+	result, err := m.withScanned(m.request(c.Request, c.Index, c.Answer != nil))
 	if err == nil && overQuota {
 		m.out.OverQuota = true
 	}

@@ -20,6 +20,8 @@ type reader struct {
 	reopen func() (dbfile.FileView, error)
 
 	revision, compacted proto.Revision
+	// scanned counts the keys that peek and visit have looked at since the last result.
+	scanned int64
 
 	// What searches need beside their result; fields, so that a search does not allocate.
 	lent       singleEntry
@@ -31,6 +33,7 @@ func (r *reader) entry(key []byte) *keyEntry { return r.tree.Get(key) }
 
 // peek is entry without an allocation. The result is valid until the next peek or visit, and may refer to key.
 func (r *reader) peek(key []byte) *keyEntry {
+	r.scanned++
 	packed, e, found := r.tree.keys().Get(key)
 	if found && e == nil {
 		return r.lent.unpack(key, packed)
@@ -52,11 +55,23 @@ func (r *reader) visit(keys schema.KeyRange, f func(e *keyEntry) bool) {
 	}
 	open := schema.OpenEnded(keys)
 	r.tree.keys().Ascend(keys.From, func(key, packed []byte, e *keyEntry) bool {
-		if e == nil {
+		if !open && string(key) >= string(keys.To) {
+			return false
+		}
+		if r.scanned++; e == nil {
 			e = r.lent.unpack(key, packed)
 		}
-		return (open || string(key) < string(keys.To)) && f(e)
+		return f(e)
 	})
+}
+
+// withScanned notes in a result what it has cost, and begins a new count.
+func (r *reader) withScanned(result *proto.Result, err error) (*proto.Result, error) {
+	if result != nil {
+		result.Scanned = r.scanned
+	}
+	r.scanned = 0
+	return result, err
 }
 
 // value gives the encoded KeyValue of a version that the index has. The bytes are shared and must not be written to.

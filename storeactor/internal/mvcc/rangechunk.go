@@ -57,10 +57,8 @@ func ReadChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChun
 	if err != nil {
 		return RangeChunk{}, err
 	}
-	return RangeChunk{
-		Result: newResult(v.revision, &found, found.bytes), Keys: int64(len(found.kvs)), Bytes: found.bytes,
-		Next: next, At: at,
-	}, nil
+	result, _ := v.withScanned(newResult(v.revision, &found, found.bytes), nil)
+	return RangeChunk{Result: result, Keys: int64(len(found.kvs)), Bytes: found.bytes, Next: next, At: at}, nil
 }
 
 // chunkInKeyOrder is the common case: one walk over the index. It gives the key after the last one taken.

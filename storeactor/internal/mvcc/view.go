@@ -46,19 +46,19 @@ func (v *View) Release() { v.file.Release() }
 // Range executes a range whose form has been checked. Errors: ErrCompacted, ErrFutureRevision. The revision of the
 // result is the state's, also for a read in the past. The caller owns the body and calls its Release.
 func (v *View) Range(q *pb.RangeRequest) (*proto.Result, error) {
-	return v.answerRange(q)
+	return v.withScanned(v.answerRange(q))
 }
 
 // Txn executes a txn for which TxnReadOnly holds and whose form has been checked. Errors as of Range.
 func (v *View) Txn(t *pb.TxnRequest) (*proto.Result, error) {
 	actors.Must(requestcheck.TxnReadOnly(t), "a txn that writes was given to a view")
 	reads := 0
-	return v.readOnlyTxn(t, &reads)
+	return v.withScanned(v.readOnlyTxn(t, &reads))
 }
 
 // CountedTxn is View.Txn without its assertion. What counts as a range is added to reads.
 func CountedTxn(v *View, t *pb.TxnRequest, reads *int) (*proto.Result, error) {
-	return v.readOnlyTxn(t, reads)
+	return v.withScanned(v.readOnlyTxn(t, reads))
 }
 
 // Lease gives a lease and a function for its keys, sorted; ok is false when there is no such lease.
