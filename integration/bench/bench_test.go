@@ -84,6 +84,7 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 	for _, o := range []options{
 		{nodes: 1}, {nodes: 3}, {scenario: "all"}, {scenario: snapshotName},
 		{scenario: workloadsName}, {scenario: scaleName}, {scenario: slowDiskName}, {scenario: backupName},
+		{scenario: floodsName, nodes: 1}, {scenario: floodsName, nodes: 3},
 	} {
 		at := o.place()
 		before, rest, _ := strings.Cut(string(manual), at.begin)
@@ -109,6 +110,8 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 		"with -baseline":   {nodes: 1, scale: 1, baseline: "old", out: "page.md"},
 		"whole table":      {nodes: 1, scale: 1, scenario: "a,watch-lag", out: "page.md"},
 		"with itself":      {nodes: 1, scale: 1, scenario: backupName, only: "troupe"},
+		"leave out -rows":  {nodes: 3, scale: 1, scenario: floodsName, rows: "puts", out: "page.md"},
+		"-length":          {nodes: 3, scale: 1, scenario: floodsName},
 		"positive":         {nodes: 1},
 	} {
 		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {

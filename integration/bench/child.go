@@ -14,22 +14,22 @@ import (
 // readersFlag makes the program run as the readers' process of another one.
 const readersFlag = "-readers"
 
-// child is a readers' process.
+// child is a process of readers, or a greedy client.
 type child struct {
 	cmd     *exec.Cmd
 	in      io.WriteCloser
 	reports *bufio.Scanner
 }
 
-// startReaders starts a readers' process and waits until its watches are created.
-func startReaders(ctx context.Context, order readersOrder) (*child, error) {
+// startChild runs this program with the flag, and sends it the order.
+func startChild[T readersOrder | greedyOrder](ctx context.Context, flag string, order T) (*child, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	// Readers are other machines in earnest. Here they get what the server and the probes leave of the processors: else
 	// their own housekeeping, a collection of all that they have read, is what delays the requests.
-	cmd := exec.CommandContext(ctx, "nice", "-n", "19", self, readersFlag)
+	cmd := exec.CommandContext(ctx, "nice", "-n", "19", self, flag)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -45,6 +45,15 @@ func startReaders(ctx context.Context, order readersOrder) (*child, error) {
 	c := &child{cmd: cmd, in: in, reports: bufio.NewScanner(out)}
 	if err := json.NewEncoder(in).Encode(order); err != nil {
 		c.end()
+		return nil, err
+	}
+	return c, nil
+}
+
+// startReaders starts a readers' process and waits until its watches are created.
+func startReaders(ctx context.Context, order readersOrder) (*child, error) {
+	c, err := startChild(ctx, readersFlag, order)
+	if err != nil {
 		return nil, err
 	}
 	r, err := c.report()

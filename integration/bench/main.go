@@ -17,6 +17,7 @@
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also kubernetes-30k
 //	go run ./integration/bench -scenario gigabytes           load, compact, hash and restart at 3 GB and 30 GB
 //	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
+//	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
@@ -45,6 +46,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"troupe/integration/harness"
 )
@@ -68,17 +70,19 @@ type options struct {
 	binary, baseline                         string
 	rounds, nodes                            int
 	scale                                    float64
-	list, readers, tls, settle               bool
+	length                                   time.Duration
+	list, readers, greedy, tls, settle       bool
 	capacity                                 capacityOptions
 }
 
 func parseOptions() options {
 	var o options
-	flag.StringVar(&o.rows, "rows", "", "rows of the speed table, separated by commas; empty: all")
+	flag.StringVar(&o.rows, "rows", "", "rows of the speed table or of floods, separated by commas; empty: all")
 	flag.StringVar(&o.scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
 	flag.BoolVar(&o.tls, "tls", false, "the speed table with mutual TLS on the client and peer ports")
-	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table")
+	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table and in floods")
+	flag.DurationVar(&o.length, "length", 8*time.Second, "floods: how long each row is measured")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on the load")
 	flag.StringVar(&o.only, "only", "", "troupe, etcd or baseline: measure this one only")
@@ -89,6 +93,7 @@ func parseOptions() options {
 	flag.StringVar(&o.pgo, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
 	flag.BoolVar(&o.list, "list", false, "list the rows and scenarios and stop")
 	flag.BoolVar(&o.readers, strings.TrimPrefix(readersFlag, "-"), false, "for this program's own use: the second process")
+	flag.BoolVar(&o.greedy, strings.TrimPrefix(greedyFlag, "-"), false, "for this program's own use: a greedy client")
 	flag.BoolVar(&o.settle, "settle", true, "wait for an idle machine before each trial of a scenario")
 	o.capacity.declare(flag.CommandLine)
 	flag.Parse()
@@ -99,8 +104,12 @@ func (o options) validate() error {
 	switch {
 	case o.nodes < 1 || o.nodes > nodesMax:
 		return fmt.Errorf("-nodes %d: must be from 1 to %d", o.nodes, nodesMax)
-	case o.nodes > 1 && o.scenario != "":
-		return errors.New("-nodes applies to the speed table only: a scenario starts the members that it needs")
+	case o.nodes > 1 && o.scenario != "" && o.scenario != floodsName:
+		return errors.New("-nodes applies to floods and the speed table only: other scenarios start their own members")
+	case o.scenario == floodsName && o.out != "" && o.rows != "":
+		return errors.New("-out replaces all tables of floods: leave out -rows")
+	case o.scenario == floodsName && o.length <= 0:
+		return errors.New("-length must be positive")
 	case o.tls && (o.scenario != "" || o.pgo != ""):
 		return errors.New("-tls applies to the speed table only")
 	case len(o.kinds()) == 0:
@@ -120,9 +129,11 @@ func (o options) validate() error {
 // place returns the section of the -out file that this run replaces.
 func (o options) place() place {
 	switch {
+	case o.scenario == floodsName && o.nodes > 1:
+		return namedPlace(fmt.Sprintf("%s %d members", floodsName, o.nodes))
 	case o.scenario == snapshotName, o.scenario == idleTLSName, o.scenario == failoverName, o.scenario == slowDiskName,
 		o.scenario == workloadsName, o.scenario == scaleName, strings.HasPrefix(o.scenario, authName),
-		o.scenario == backupName, slices.Contains(capacityNames, o.scenario):
+		o.scenario == backupName, o.scenario == floodsName, slices.Contains(capacityNames, o.scenario):
 		return namedPlace(o.scenario)
 	case o.scenario != "":
 		return scenarioPlace
@@ -157,6 +168,13 @@ func run() error {
 	switch {
 	case o.readers:
 		return serveReaders(os.Stdin, os.Stdout)
+	case o.greedy:
+		return serveGreedy(os.Stdin, os.Stdout)
+	case o.list && o.scenario == floodsName:
+		for _, r := range floodRows() {
+			fmt.Printf("%-16s %-6s %s\n", r.name, r.kind, r.load.title)
+		}
+		return nil
 	case o.list:
 		for _, r := range o.tableRows() {
 			fmt.Printf("%-16s %s\n", r.name, r.title)
@@ -167,6 +185,7 @@ func run() error {
 			fmt.Printf("%-16s %s\n", s.letter, s.title)
 		}
 		fmt.Printf("%-16s %s\n", backupName, backupTitle)
+		fmt.Printf("%-16s %s\n", floodsName, floodsTitle)
 		return nil
 	case o.pgo != "":
 		return makeProfile(o)
@@ -240,6 +259,9 @@ func runScenarios(o options) error {
 	scenarios, err := chooseScenarios(o.scenario)
 	if slices.Contains(capacityNames, o.scenario) {
 		scenarios, err = o.capacity.choose(o.scenario)
+	}
+	if o.scenario == floodsName {
+		scenarios, err = chooseFloods(o)
 	}
 	if err != nil {
 		return err

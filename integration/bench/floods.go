@@ -1,0 +1,183 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+const (
+	floodsName  = "floods"
+	floodsTitle = "one greedy client beside a modest one, alone, and beside another greedy one"
+
+	floodKeys, floodValueBytes = 50_000, 500
+	// floodWarmUp lets the greedy client's calls pile up before anything is measured.
+	floodWarmUp = time.Second
+)
+
+// floods is the scenario with greedy clients. Each row has a fresh cluster, so that none inherits another's backlog,
+// history or leases.
+type floods struct {
+	rows   []floodRow
+	nodes  int
+	length time.Duration
+}
+
+func chooseFloods(o options) ([]scenario, error) {
+	rows, err := chooseFloodRows(o.rows)
+	if err != nil {
+		return nil, err
+	}
+	f := floods{rows: rows, nodes: o.nodes, length: o.length}
+	s := scenario{
+		letter: floodsName, title: floodsTitle, play: f.play, table: f.table,
+		limit: time.Duration(len(rows)) * (trialLimit + o.length),
+	}
+	for _, r := range rows {
+		_, figures := r.kind.layout()
+		for _, c := range figures {
+			s.figures = append(s.figures, figure{key: r.key(c)})
+		}
+	}
+	return []scenario{s}, nil
+}
+
+func floodKey(i int) string { return fmt.Sprintf("/loaded/%06d", i) }
+
+func (f floods) play(t *trial) error {
+	t.server.Close() // only its kind and directory are needed
+	for _, r := range f.rows {
+		if err := f.playRow(t, r); err != nil {
+			return fmt.Errorf("row %s: %w", r.name, err)
+		}
+		_, figures := r.kind.layout()
+		parts := make([]string, len(figures))
+		for i, c := range figures {
+			parts[i] = c.key + " " + formatValue(t.values[r.key(c)], c.digits)
+		}
+		t.note("%-16s %s", r.name, strings.Join(parts, ", "))
+	}
+	return nil
+}
+
+func (f floods) playRow(t *trial, r floodRow) error {
+	dir, err := os.MkdirTemp(filepath.Dir(t.server.Dir), r.name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	args := []string{capacityQuotaFlag}
+	if t.profiles != "" {
+		args = append(args, pprofFlag)
+	}
+	var c failoverCluster
+	defer c.close()
+	if c.members, err = startCluster(t.server.Kind, dir, f.nodes, false, args); err != nil {
+		return err
+	}
+	for _, member := range c.members {
+		conn, err := member.Dial()
+		if err != nil {
+			return err
+		}
+		c.conns = append(c.conns, conn)
+	}
+	order, err := loadForFlood(t, &c)
+	if err != nil {
+		return err
+	}
+	// With three members each client has a follower of its own.
+	first, second := 1%f.nodes, 2%f.nodes
+	order.Load, order.Callers = r.load.name, t.count(r.load.callers, 4)
+	order.Endpoint, order.From, order.Connections = c.members[first].Endpoint(), "127.0.0.2", 1
+	var orders []greedyOrder
+	if order.Callers > 0 {
+		orders = append(orders, order)
+	}
+	if r.kind == twoGreedy {
+		order.Endpoint, order.From, order.Connections = c.members[second].Endpoint(), "127.0.0.3", 4
+		orders = append(orders, order)
+	}
+	greedy, err := startGreedy(t.ctx, orders)
+	if err != nil {
+		return err
+	}
+	defer greedy.end()
+	if _, err := greedy.poll(); err != nil {
+		return err
+	}
+	if err := t.rest(floodWarmUp); err != nil {
+		return err
+	}
+	defer c.members.profile(t.profiles, r.name)()
+	if err := f.measure(t, r, greedy, pb.NewKVClient(c.conns[second])); err != nil {
+		return err
+	}
+	for _, member := range c.members {
+		if !member.Running() {
+			return fmt.Errorf("a member has ended:\n%s", member.Log().Ending())
+		}
+	}
+	return nil
+}
+
+// loadForFlood writes each key at a revision of its own, makes the first member the leader and waits until all members
+// have caught up. It returns an order that describes the data.
+func loadForFlood(t *trial, c *failoverCluster) (greedyOrder, error) {
+	order := greedyOrder{Keys: t.count(floodKeys, 100)}
+	loading := &trial{ctx: t.ctx, server: c.members[0]}
+	if err := loadRevisions(loading, order.Keys, floodKey, make([]byte, floodValueBytes)); err != nil {
+		return order, err
+	}
+	if _, err := c.leadFromFirst(t.ctx); err != nil {
+		return order, err
+	}
+	var err error
+	order.Revision, err = revision(loading)
+	return order, err
+}
+
+// measure sets a row's figures. The flood lasts until the modest client has all its answers.
+func (f floods) measure(t *trial, r floodRow, greedy greedyProcesses, kv pb.KVClient) error {
+	before, err := greedy.poll()
+	if err != nil {
+		return err
+	}
+	var modest modestClient
+	if r.kind == besideModest {
+		modest.send(t.ctx, kv, f.length)
+	} else if err := t.rest(f.length); err != nil {
+		return err
+	}
+	after, err := greedy.poll()
+	modest.wait()
+	if err := errors.Join(err, t.ctx.Err()); err != nil {
+		return err
+	}
+	var rates [2]float64
+	var failed int64
+	for i, last := range after {
+		rates[i] = float64(last.Calls-before[i].Calls) / last.At.Sub(before[i].At).Seconds()
+		failed += last.Failed - before[i].Failed
+		if last.FirstFailure != "" {
+			t.note("%s: a greedy client's first error: %s", r.name, last.FirstFailure)
+		}
+	}
+	if modest.err != nil {
+		t.note("%s: the modest client's first error: %v", r.name, modest.err)
+	}
+	t.set(r.key(floodPut), modest.puts.quantile(0.99))
+	t.set(r.key(floodGet), modest.gets.quantile(0.99))
+	t.set(r.key(floodErrors), float64(modest.failed))
+	t.set(r.key(floodGreedyErrors), float64(failed))
+	t.set(r.key(floodRate), rates[0])
+	t.set(r.key(floodRateOfOne), rates[0])
+	t.set(r.key(floodRateOfFour), rates[1])
+	t.set(r.key(floodShare), 100*min(rates[0], rates[1])/max(rates[0], rates[1]))
+	return nil
+}
