@@ -246,11 +246,9 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 	}
 	busy := w.now().Sub(began)
 	object, err := payload.Seal(j.header)
-	if b := j.header.Base; b != nil && err == nil { // in another store it would stay as a fault
-		err = w.archive.Holds(ctx,
-			&archive.Header{Name: archive.SegmentName(j.header.Chain(), b.Segment), Checksum: b.SegmentChecksum})
-	}
-	if err == nil {
+	if err == nil && j.header.Base != nil {
+		err = w.completeBase(ctx, object)
+	} else if err == nil {
 		err = w.create(ctx, object)
 	}
 	if err != nil {
@@ -259,6 +257,23 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 	// Compression takes at most half a core. The core knows of a cancellation, which it has caused.
 	_ = actors.Pause(ctx, 2*busy-w.now().Sub(began))
 	return baseUploaded{header: object.Header, stored: len(object.Data)}
+}
+
+// completeBase stores the last object of a base, and fails if the store is not that of the base's segment. The base
+// would stay there as a fault unless it is discarded.
+func (w *worker) completeBase(ctx context.Context, object archive.Object) error {
+	b := object.Header.Base
+	segment := &archive.Header{Name: archive.SegmentName(object.Header.Chain(), b.Segment), Checksum: b.SegmentChecksum}
+	if err := w.archive.Holds(ctx, segment); archive.Unusable(err) {
+		return err
+	}
+	if err := w.create(ctx, object); err != nil {
+		return err
+	}
+	if err := w.archive.Holds(ctx, segment); archive.Unusable(err) {
+		return err
+	}
+	return nil
 }
 
 // create stores an object of a base. Its name is random, so one that exists is an earlier attempt.
