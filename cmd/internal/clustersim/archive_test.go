@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"troupe/cmd/internal/backup/archive"
@@ -33,21 +34,29 @@ func (w *world) configureArchive(seed uint64) {
 		a.Retention = requestDelayElections*w.cfg.Election + w.upTo(6*a.FlushInterval)
 	}
 	w.archive.latency, w.archive.writers = w.upTo(40*time.Millisecond), map[string]string{}
+	w.archive.shared, w.archive.glitchOdds = newVolume(), 60
 }
 
 func (p *process) wireArchive(cfg archiveactor.Config) archiveactor.Config {
-	cfg.Store, cfg.ChainList, cfg.Source = bucketClient{p}, chainList{p}, archiveSource{cfg.Source, p}
-	return cfg
+	cfg.Store, cfg.Source = bucketClient{p}, archiveSource{cfg.Source, p}
+	cfg.ChainList, cfg.OriginFile = smallFile{p, &p.chainList}, smallFile{p, &p.originFile}
+	cfg.WallClock = func(now time.Time) time.Time { return now.Add(p.clockError) }
+	p.archiver.metrics, p.archiver.readFrom = prometheus.NewRegistry(), map[string]*volume{}
+	cfg.Metrics = p.archiver.metrics
+	return p.mutateArchive(cfg)
 }
 
-// chainList is replaced atomically, after the time of a sync.
-type chainList struct{ p *process }
+// smallFile is replaced atomically, after the time of a sync.
+type smallFile struct {
+	p    *process
+	text *[]byte
+}
 
-func (l chainList) Read() ([]byte, error) { return l.p.chainList, nil }
+func (f smallFile) Read() ([]byte, error) { return *f.text, nil }
 
-func (l chainList) Write(_ context.Context, text []byte) error {
-	l.p.waitForDisk()
-	l.p.chainList = text
+func (f smallFile) Write(_ context.Context, text []byte) error {
+	f.p.waitForDisk()
+	*f.text = text
 	return nil
 }
 
@@ -112,14 +121,21 @@ func (w *world) outliveRetention() {
 	}
 }
 
+// ownChains leaves out the chains of a cluster that a restore has replaced.
+func (w *world) ownChains(chains []*archive.Chain) []*archive.Chain {
+	return slices.DeleteFunc(slices.Clone(chains), func(c *archive.Chain) bool { return w.isEarlier(c.Series) })
+}
+
+func (w *world) isEarlier(series string) bool {
+	return slices.Contains(w.archive.earlierSeries, series)
+}
+
 func (w *world) archiveReaches(index proto.Index) error {
-	chains, err := archive.Archive{Store: &w.archive.objects}.Chains(context.Background())
+	chains, err := archive.Archive{Store: w.archive.shared}.Chains(context.Background())
 	if err != nil {
 		return err
 	}
-	chains = slices.DeleteFunc(chains, func(c *archive.Chain) bool {
-		return slices.Contains(w.archive.earlierChains, c.Name)
-	})
+	chains = w.ownChains(chains)
 	err = errors.New("there is no chain")
 	// A member that has never joined a chain, and cannot check it, begins a series of its own.
 	for _, history := range archive.Histories(chains) {
@@ -139,8 +155,9 @@ func (w *world) archiveReaches(index proto.Index) error {
 // last step, because a replay has goroutines of its own.
 func (w *world) checkArchive(scratchDir string) {
 	ctx, path := context.Background(), filepath.Join(scratchDir, "db")
-	replayer := replay.Replayer{Archive: archive.Archive{Store: &w.archive.objects}, OpenFile: openModel,
-		Now: w.clock.Now, Warn: func(err error) { w.fail(archiveRestores, "a restore warns: %v", err) }}
+	replayer := replay.Replayer{Archive: archive.Archive{Store: w.archive.shared, Identities: w.identities(allKeys)},
+		OpenFile: openModel, Now: w.clock.Now,
+		Warn: func(err error) { w.fail(archiveRestores, "a restore warns: %v", err) }}
 	chains, err := replayer.Archive.Chains(ctx)
 	if err != nil {
 		w.fail(archiveRestores, "%v", err)
@@ -149,21 +166,25 @@ func (w *world) checkArchive(scratchDir string) {
 		w.count["archive chain deleted"]++
 	}
 	for _, chain := range chains {
-		log := w.log
-		if slices.Contains(w.archive.earlierChains, chain.Name) {
-			log = w.archive.earlier
+		if w.isEarlier(chain.Series) {
 			w.count["archive of an earlier cluster restored"] += len(chain.Spans)
 		}
 		for _, span := range chain.Spans {
 			between := span.From.Index + proto.Index(w.random.Uint64N(uint64(span.To.Index-span.From.Index+1)))
 			for _, index := range []proto.Index{span.To.Index, between} {
-				if err := restoreAndCompare(replayer, chain, index, path, log); err != nil {
-					w.fail(archiveRestores, "%s at index %d: %v", chain.Name, index, err)
+				got, err := w.restoreExactly(replayer, []*archive.Chain{chain}, replay.Target{Index: index}, path)
+				if err != nil || got.Index != index {
+					w.fail(archiveRestores, "%s at index %d gives index %d: %v", chain.Name, index, got.Index, err)
 				}
 				w.count["archive restored"]++
 			}
 		}
 		verdict, err := replayer.Verify(ctx, chain, path)
+		if w.archive.shared.hasStray(chain.Name) { // what it refers to is in another store, and Verify is right to say so
+			verdict.Faults = slices.DeleteFunc(verdict.Faults, func(err error) bool {
+				return isAny(err, []error{archive.ErrMissing, archive.ErrForeign})
+			})
+		}
 		if err := errors.Join(append(verdict.Faults, err)...); err != nil {
 			w.fail(archiveRestores, "%s does not verify: %v", chain.Name, err)
 		}
@@ -171,28 +192,37 @@ func (w *world) checkArchive(scratchDir string) {
 	}
 }
 
-func restoreAndCompare(r replay.Replayer, chain *archive.Chain, index proto.Index, path string, log []*entry) error {
-	plan, err := r.Choose(context.Background(), []*archive.Chain{chain}, replay.Target{Index: index})
+// restoreExactly restores a target, and compares the database with the model at the moment that the restore names.
+func (w *world) restoreExactly(r replay.Replayer, chains []*archive.Chain, t replay.Target, path string) (
+	archive.Moment, error) {
+	ctx := context.Background()
+	plan, err := r.Choose(ctx, chains, t)
 	if err != nil {
-		return err
+		return archive.Moment{}, err
 	}
-	if int(index) >= len(log) {
-		return fmt.Errorf("the cluster's log ends at %d", len(log)-1)
-	}
-	ctx, want := context.Background(), log[index]
-	_, err = r.Restore(ctx, plan, path, func(store *replay.Store) error {
-		var keys keyspace
-		err := store.Keys(ctx, keyOf(0), keyOf(len(keys)), func(kv *mvccpb.KeyValue) error {
+	var keys keyspace
+	var state *storeactor.State
+	result, err := r.Restore(ctx, plan, path, func(store *replay.Store) error {
+		state = store.State()
+		return store.Keys(ctx, keyOf(0), keyOf(len(keys)), func(kv *mvccpb.KeyValue) error {
 			keys[slotOf(kv.Key)] = recordOf(kv)
 			return nil
 		})
-		if applied := store.State().Applied; err == nil && (applied != index || keys != want.keys) {
-			err = fmt.Errorf("has %v at index %d, want %v", keys, applied, want.keys)
-		}
-		return errors.Join(err, want.differsFrom(store.State()))
 	})
 	if err != nil {
-		return err
+		return archive.Moment{}, err
 	}
-	return os.Remove(path)
+	log, at := w.log, result.Moment
+	if w.isEarlier(result.Series) {
+		log = w.archive.earlier
+	}
+	switch {
+	case int(at.Index) >= len(log):
+		err = fmt.Errorf("the cluster's log ends at %d", len(log)-1)
+	case state.Applied != at.Index || state.Revision != at.Revision || keys != log[at.Index].keys:
+		err = fmt.Errorf("has %v at index %d, want %v at %+v", keys, state.Applied, log[at.Index].keys, at)
+	default:
+		err = log[at.Index].differsFrom(state)
+	}
+	return at, errors.Join(err, os.Remove(path))
 }

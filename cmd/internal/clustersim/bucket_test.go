@@ -1,6 +1,7 @@
 package clustersim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -17,11 +18,47 @@ import (
 // prevent a request that arrives after its successors were pruned.
 const requestDelayElections = 4
 
-var errStoreAway = errors.New("the object store does not answer")
+var (
+	errStoreAway     = errors.New("the object store does not answer")
+	errStoreFull     = errors.New("the object store is full")
+	errStoreReadOnly = errors.New("the object store is read-only")
+)
+
+// volume is what can be mounted at the archive's URL.
+type volume struct {
+	storetest.Memory
+	sizes map[string]int
+	// capacity bounds bytes, unless it is 0.
+	bytes, capacity int
+	readOnlyUntil   time.Duration
+	// encrypted says since when each chain has had an encrypted segment.
+	encrypted map[string]time.Duration
+	// strays are the objects that were on their way to another volume when this one was mounted.
+	strays []string
+}
+
+func newVolume() *volume {
+	return &volume{sizes: map[string]int{}, encrypted: map[string]time.Duration{}}
+}
+
+// hasStray reports whether a stray object is still in a chain.
+func (v *volume) hasStray(chain string) bool {
+	return slices.ContainsFunc(v.strays, func(name string) bool { return chainOf(name) == chain && v.sizes[name] > 0 })
+}
+
+func chainOf(object string) string {
+	chain, _, _ := strings.Cut(object, "/")
+	return chain
+}
+
+// volume returns what the member has mounted.
+func (w *world) volume(m *member) *volume { return cmp.Or(m.mountPoint, w.archive.shared) }
 
 // bucket is the object store that all members share, with what the checkers know of it.
 type bucket struct {
-	objects storetest.Memory
+	shared *volume
+	// Among other faults, three calls in glitchOdds fail or stall.
+	glitchOdds int
 	// latency bounds each way of a call.
 	latency time.Duration
 	// Every call fails until awayUntil, or until the faults end.
@@ -29,9 +66,9 @@ type bucket struct {
 	// chains are those that were begun, and writers maps each to the member that created its last segment.
 	chains  []string
 	writers map[string]string
-	// earlier is the log of the cluster before a restore, and earlierChains are the chains that it began.
-	earlier       []*entry
-	earlierChains []string
+	// earlier is the log of the cluster before a restore, and earlierSeries are the series that it began.
+	earlier               []*entry
+	series, earlierSeries []string
 }
 
 // bucketClient is one process's way to the bucket. A call takes effect between two delays.
@@ -40,14 +77,14 @@ type bucketClient struct{ p *process }
 func (c bucketClient) String() string { return "simulated" }
 
 // call runs a request. Among other faults it may stall, be refused, or take effect without an answer.
-func (c bucketClient) call(ctx context.Context, request func() error) error {
+func (c bucketClient) call(ctx context.Context, request func(*volume) error) error {
 	w := c.p.w
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
 	fault := -1
 	if w.chaotic() {
-		fault = w.random.IntN(60)
+		fault = w.random.IntN(w.archive.glitchOdds)
 	}
 	w.sleep(w.upTo(w.archive.latency))
 	switch {
@@ -60,30 +97,43 @@ func (c bucketClient) call(ctx context.Context, request func() error) error {
 		w.note("object store stalls", c.p.member)
 		w.sleep(w.upTo(requestDelayElections * w.cfg.Election))
 	}
-	err := request()
+	v := w.volume(c.p.member)
+	err := request(v)
 	w.sleep(w.upTo(w.archive.latency))
 	if fault == 2 {
 		w.note("object store loses its answer", c.p.member)
 		return errStoreAway
 	}
+	c.p.noteAnswer(v)
 	return err
 }
 
 func (c bucketClient) Create(ctx context.Context, name string, data []byte) error {
-	w := c.p.w
-	if w.chaotic() && w.oneIn(30) {
+	w, meant := c.p.w, c.p.archiver.readFrom[chainOf(name)]
+	if w.chaotic() && w.oneIn(w.archive.glitchOdds/2) {
 		w.note("object arrives late", c.p.member)
-		delay := w.upTo(requestDelayElections * w.cfg.Election)
-		w.clock.AfterFunc(delay, func() { _ = c.create(name, data) }) // nobody hears the answer
+		v, delay := w.volume(c.p.member), w.upTo(requestDelayElections*w.cfg.Election)
+		w.clock.AfterFunc(delay, func() { _ = c.create(v, meant, name, data) }) // nobody hears the answer
 		return errStoreAway
 	}
-	return c.call(ctx, func() error { return c.create(name, data) })
+	return c.call(ctx, func(v *volume) error { return c.create(v, meant, name, data) })
 }
 
-// create stores an object, and counts what the new segments show.
-func (c bucketClient) create(name string, data []byte) error {
+// create stores an object, and counts what the new segments show. Its sender has last seen its chain in meant.
+func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 	w, b, ctx := c.p.w, &c.p.w.archive, context.Background()
-	err := b.objects.Create(ctx, name, data)
+	if err := c.refusal(v, name, len(data)); err != nil {
+		return err
+	}
+	err := v.Create(ctx, name, data)
+	if err == nil {
+		v.sizes[name], v.bytes = len(data), v.bytes+len(data)
+		if meant != nil && v != meant && !strings.Contains(name, "/parts/") {
+			w.note("object reaches another store", c.p.member)
+			v.strays = append(v.strays, name)
+		}
+		c.p.noteCreated(v, name, data)
+	}
 	w.logf("%s: create %s: %v", c.p.Name, name, err)
 	chain, _, isSegment := strings.Cut(name, "/log/")
 	if !isSegment {
@@ -93,10 +143,13 @@ func (c bucketClient) create(name string, data []byte) error {
 		w.note("archive name taken", c.p.member)
 		return err
 	}
-	head, err := archive.Archive{Store: &b.objects}.Head(ctx, chain)
+	head, err := archive.Archive{Store: v}.Head(ctx, chain)
 	if err != nil {
 		w.fail(archiveRestores, "after %s: %v", name, err)
 		return err
+	}
+	if !slices.Contains(b.series, head.Series) {
+		b.series = append(b.series, head.Series)
 	}
 	switch {
 	case !slices.Contains(b.chains, chain):
@@ -112,9 +165,25 @@ func (c bucketClient) create(name string, data []byte) error {
 	return nil
 }
 
+// refusal says why a volume does not take an object.
+func (c bucketClient) refusal(v *volume, name string, bytes int) (err error) {
+	switch w := c.p.w; {
+	case w.now() < v.readOnlyUntil:
+		err = errStoreReadOnly
+	case v.capacity > 0 && v.sizes[name] == 0 && v.bytes+bytes > v.capacity:
+		err = errStoreFull
+	default:
+		return nil
+	}
+	c.p.w.note(err.Error(), c.p.member)
+	return err
+}
+
 func (c bucketClient) Read(ctx context.Context, name string, limit int64) (data []byte, err error) {
-	err = c.call(ctx, func() (err error) {
-		data, err = c.p.w.archive.objects.Read(ctx, name, limit)
+	err = c.call(ctx, func(v *volume) (err error) {
+		if data, err = v.Read(ctx, name, limit); err == nil {
+			c.p.archiver.readFrom[chainOf(name)] = v
+		}
 		return err
 	})
 	return data, err
@@ -122,8 +191,8 @@ func (c bucketClient) Read(ctx context.Context, name string, limit int64) (data 
 
 func (c bucketClient) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
 	var items iter.Seq2[objectstore.Item, error]
-	if err := c.call(ctx, func() error {
-		items = c.p.w.archive.objects.List(ctx, dir)
+	if err := c.call(ctx, func(v *volume) error {
+		items = v.List(ctx, dir)
 		return nil
 	}); err != nil {
 		return func(yield func(objectstore.Item, error) bool) { yield(objectstore.Item{}, err) }
@@ -132,9 +201,17 @@ func (c bucketClient) List(ctx context.Context, dir string) iter.Seq2[objectstor
 }
 
 func (c bucketClient) Delete(ctx context.Context, name string) error {
-	return c.call(ctx, func() error {
+	return c.call(ctx, func(v *volume) error {
+		if c.p.w.now() < v.readOnlyUntil {
+			return errStoreReadOnly
+		}
 		c.p.w.note("archive pruned", c.p.member)
 		c.p.w.logf("%s: delete %s", c.p.Name, name)
-		return c.p.w.archive.objects.Delete(ctx, name)
+		if size, exists := v.sizes[name]; exists {
+			v.bytes -= size
+			delete(v.sizes, name)
+			c.p.noteDeleted(v, name)
+		}
+		return v.Delete(ctx, name)
 	})
 }

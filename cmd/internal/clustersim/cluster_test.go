@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// runsDefault is one round of diskPlans and of networkPlans.
+	// runsDefault is one round of diskPlans, networkPlans and backupPlans.
 	runsDefault = 72
 	// runsExtraMax bounds the seeds that are added while some event of coverage has not occurred.
 	runsExtraMax = 200
@@ -42,10 +42,13 @@ func simulate(t *testing.T, seed uint64, bug mutation) *world {
 	return w
 }
 
+// passed has the seeds that have passed without a mutation.
+var passed = map[uint64]bool{}
+
 func mustPass(t *testing.T, seed uint64) *world {
 	t.Helper()
 	w := simulate(t, seed, none)
-	if w.failure != nil {
+	if passed[seed] = w.failure == nil; w.failure != nil {
 		t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run Seeds -sim.seed=%d -sim.runs=1 -sim.log",
 			seed, w.failure, seed)
 	}
@@ -75,6 +78,10 @@ var coverage = []string{
 	"object store refuses", "object store loses its answer", "object store stalls", "object arrives late",
 	"archive taken over", "archive name taken", "archive final segment", "archive gap", "archive pruned",
 	"archive restored", "archive base compared", "archive of an earlier cluster restored",
+	"store vanishes", "store returns", "store mounted late", "store changes under a member", errStoreFull.Error(),
+	errStoreReadOnly.Error(), "start with a wrong clock", "clock steps", "all keys change", "one member drops its keys",
+	"one member's intervals change", "chain encrypted", "report restored", "report of nothing restorable",
+	"deletion checked", "calm time restored exactly", timeExact + wrongClocks, timeUnsure + wrongClocks,
 }
 
 // uncovered returns the events of coverage and the plans that have not occurred.
@@ -84,6 +91,9 @@ func uncovered(total map[string]int) []string {
 		required = append(required, plan.name)
 	}
 	for _, plan := range networkPlans {
+		required = append(required, plan.name)
+	}
+	for _, plan := range backupPlans {
 		required = append(required, plan.name)
 	}
 	return slices.DeleteFunc(required, func(event string) bool { return total[event] > 0 })
@@ -103,6 +113,9 @@ func TestSeeds(t *testing.T) {
 	}
 	if missing := uncovered(total); mustCover && len(missing) > 0 {
 		t.Errorf("no seed exercised %q", missing)
+	}
+	if exact, unsure := total[timeExact+rightClocks], total[timeUnsure+rightClocks]; mustCover && exact <= 4*unsure {
+		t.Errorf("with right clocks, %d times were restored exactly, and %d were unsure", exact, unsure)
 	}
 }
 

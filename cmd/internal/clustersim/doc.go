@@ -16,7 +16,8 @@
 // With every fifth seed, the cluster is first restored from a backup of a cluster of another size. With every fourth,
 // only disks fail, for 18 s, and the cluster must make progress meanwhile. With every eighth, members have
 // priorities, round trips take up to 600 ms, and one fault of networkPlans lasts or flaps; the cluster must make
-// progress and place its leader. The other seeds mix all faults at random.
+// progress and place its leader. With another eighth, the backup meets the faults of one of backupPlans for about a
+// minute, under a light load and among restarts and the other faults. The other seeds mix all faults at random.
 //
 // # Faults
 //
@@ -31,6 +32,9 @@
 //   - Jobs start up to two election timeouts late.
 //   - The object store refuses calls, stalls, loses answers, stores an object long after its sender has given up, or is
 //     away while the WALs move on.
+//   - In backup runs, the store is replaced by an empty one and returns, is mounted after a member has started, fills
+//     up or turns read-only. Wall clocks are wrong by two minutes to three days, from a start or by a step. Keys change
+//     or are dropped, on one member or all, and members have different intervals and retentions.
 //
 // # Invariants
 //
@@ -67,7 +71,24 @@
 //     Nobody else is handed leadership for placement, and a dead member causes no transfer.
 //   - A transfer for placement comes at least a minute after any other transfer.
 //
-// TestMutations injects seven bugs and requires that the matching checker finds each within 200 seeds.
+// In backup runs, checked on the objects that the store held at that instant:
+//
+//   - The revision that a member's metrics report as restorable restores the model's state, with any one of its keys.
+//     Unless a clock has been wrong, the reported age is not too low.
+//   - A restore by time gives the state of that time, within archive.ClockTolerance, or names revisions that include
+//     it, or says that the backup does not cover it. With right clocks, it says that only outside the spans, a calm
+//     time is restored exactly, and exact answers outnumber unsure ones by four to one.
+//   - No deletion removes the newest moment, or one within the retention of the member that deletes.
+//   - No plaintext follows an encrypted segment, or is stored beside an encrypted chain.
+//   - After healing, the metrics of all members become healthy, and "latest" restores the last revision. That holds
+//     too if clocks stay wrong, or if the store stays full and the retention is shortened.
+//
+// These checks allow what no member or reader can know, as docs/continuous-backup.md and docs/point-in-time-restore.md
+// state: a report is about the former store until the member's next look; plaintext ends only when its writer has met
+// an encrypted chain that is new; an object that is on its way when the store is exchanged fails Verify; and a wrong
+// clock that looks just like downtime goes unnoticed.
+//
+// TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
 //
 // # Limits
 //
@@ -77,10 +98,8 @@
 // segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
 //
 // The archive's bases are model databases of one part. They are restored by package replay, but without bbolt's page
-// check, and only by index: no time or revision is a target, and no data directory is written. The object store has
-// conditional writes, is never full and loses nothing; neither the S3 client nor the directory store runs. Nothing is
-// encrypted, and no request stalls for longer than the retention. That pruning keeps the whole retention period is
-// tested in package archiveactor.
+// check, and no data directory is written. The object store has conditional writes and loses no single object; neither
+// the S3 client nor the directory store runs. No request stalls for longer than the retention.
 //
 // # Running
 //
@@ -88,4 +107,5 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
+//	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
 package clustersim

@@ -40,6 +40,11 @@ const (
 	termDurable       invariant = "a member remembers the terms in which it led"
 	snapshotMembers   invariant = "a snapshot record names the members at its index"
 	archiveRestores   invariant = "the archive restores the cluster's state"
+	reportRestores    invariant = "what a member reports as restorable restores exactly"
+	timeIsRight       invariant = "a restore by time is right or says that it is unsure"
+	pruningKeeps      invariant = "pruning never removes a kept moment"
+	staysEncrypted    invariant = "an encrypted chain gets no plaintext"
+	backupRecovers    invariant = "the backup becomes healthy unaided"
 	noFailStop        invariant = "no member panics or refuses to start"
 )
 
@@ -49,8 +54,9 @@ type entry struct {
 	request []byte
 	model
 	err error
-	// appliedAt is the logical time at which the first member applied it.
+	// appliedAt and time are the logical and the true time at which the first member applied it.
 	appliedAt int64
+	time      time.Duration
 	// before and after are the memberships around the batch in which it was first applied.
 	before, after *proto.Membership
 }
@@ -98,7 +104,7 @@ func (r recorder) Apply(b *proto.Batch) error {
 
 // commit adds an entry that is applied for the first time.
 func (w *world) commit(c *proto.Command, request []byte) {
-	e := &entry{term: c.Term, request: request, model: w.head().model, appliedAt: w.tick()}
+	e := &entry{term: c.Term, request: request, model: w.head().model, appliedAt: w.tick(), time: w.now()}
 	e.before, e.after = w.membership(), w.membership()
 	w.log = append(w.log, e)
 	if c.Request == nil {

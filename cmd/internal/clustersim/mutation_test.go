@@ -3,13 +3,22 @@ package clustersim
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"filippo.io/age"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
 
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -27,11 +36,17 @@ const (
 	halfInstalled    mutation = "half-installed snapshot"
 	droppedAtResync  mutation = "event dropped after an install"
 	alteredInArchive mutation = "value altered on its way into the archive"
+	staleKey         mutation = "objects encrypted to another key"
+	guessedTime      mutation = "unsure time guessed"
+	shortRetention   mutation = "retention cut to a quarter"
+	plaintextPart    mutation = "base uploaded without encryption"
+	stuckReadOnly    mutation = "uploads given up after a refusal"
 )
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
 var caughtAt = map[mutation]uint64{
-	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 34, deposedRenewal: 31, halfInstalled: 90,
+	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 49, deposedRenewal: 54, halfInstalled: 90,
+	staleKey: 13, guessedTime: 13,
 }
 
 // TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
@@ -41,18 +56,30 @@ func TestMutations(t *testing.T) {
 		resentProposal: atMostOnce, halfInstalled: statesMatch, droppedAtResync: watchComplete,
 		alteredInArchive: archiveRestores,
 	} {
-		t.Run(string(bug), func(t *testing.T) {
-			for i := range uint64(200) {
-				seed := *firstSeed + (max(caughtAt[bug], 1)-1+i)%200
-				if f := simulate(t, seed, bug).failure; f != nil && f.invariant == checker {
-					t.Logf("seed %d: %.200s", seed, f)
-					mustPass(t, seed)
-					return
-				}
-			}
-			t.Fatalf("no violation of %q in 200 seeds", checker)
-		})
+		t.Run(string(bug), func(t *testing.T) { mustCatch(t, bug, checker, func(uint64) bool { return true }) })
 	}
+	for bug, checker := range map[mutation]invariant{
+		staleKey: reportRestores, guessedTime: timeIsRight, shortRetention: pruningKeeps, plaintextPart: staysEncrypted,
+		stuckReadOnly: backupRecovers,
+	} {
+		t.Run(string(bug), func(t *testing.T) { mustCatch(t, bug, checker, isBackupSeed) })
+	}
+}
+
+func mustCatch(t *testing.T, bug mutation, checker invariant, tries func(seed uint64) bool) {
+	for i := range uint64(200) {
+		seed := *firstSeed + (max(caughtAt[bug], 1)-1+i)%200
+		if !tries(seed) {
+			continue
+		}
+		if f := simulate(t, seed, bug).failure; f != nil && f.invariant == checker {
+			if t.Logf("seed %d: %.200s", seed, f); !passed[seed] {
+				mustPass(t, seed)
+			}
+			return
+		}
+	}
+	t.Fatalf("no violation of %q in 200 seeds", checker)
 }
 
 // intercept applies the transport's mutations, and reports whether it has consumed the message.
@@ -119,6 +146,57 @@ func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]
 		}
 	}
 	return entries, err
+}
+
+// mutateArchive applies the mutations of the archive's settings and store.
+func (p *process) mutateArchive(cfg archiveactor.Config) archiveactor.Config {
+	switch p.w.bug {
+	case staleKey:
+		for i, r := range cfg.Recipients {
+			cfg.Recipients[i] = misnamedKey{p.w.backups.keys[0].Recipient(), fmt.Sprint(r)}
+		}
+	case shortRetention:
+		cfg.Retention /= 4
+	case plaintextPart, stuckReadOnly:
+		cfg.Store = &mutatedStore{Store: cfg.Store, bug: p.w.bug}
+	}
+	return cfg
+}
+
+type misnamedKey struct {
+	age.Recipient
+	name string
+}
+
+func (k misnamedKey) String() string { return k.name }
+
+// restoreTime restores a true time. A mutated reader takes the last moment that an unsure one could mean.
+func (a *audit) restoreTime(r replay.Replayer, v *volume, t time.Duration) (archive.Moment, error) {
+	got, err := a.restoreExactly(r, a.chainsOf(v), replay.Target{Time: a.began.Add(t)}, a.path)
+	if unsure, ok := errors.AsType[*replay.UnsureError](err); ok && a.bug == guessedTime {
+		return unsure.High, nil
+	}
+	return got, err
+}
+
+type mutatedStore struct {
+	objectstore.Store
+	bug     mutation
+	refusal error
+}
+
+func (s *mutatedStore) Create(ctx context.Context, name string, data []byte) error {
+	switch {
+	case s.bug == plaintextPart && strings.Contains(name, "/parts/"):
+		data = bytes.Replace(data, []byte(ageMagic), nil, 1)
+	case s.refusal != nil:
+		return s.refusal
+	}
+	err := s.Store.Create(ctx, name, data)
+	if s.bug == stuckReadOnly && isAny(err, []error{errStoreFull, errStoreReadOnly}) {
+		s.refusal = err
+	}
+	return err
 }
 
 // wrapNotify observes installs. A mutated store does not tell the watches that the snapshot has skipped events.

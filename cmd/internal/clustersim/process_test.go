@@ -44,8 +44,14 @@ type member struct {
 	watchFrom int64
 	// served is the highest revision that the member has published while serving.
 	served proto.Revision
-	// chainList is the file in which the archive actor lists its chains.
-	chainList []byte
+	// chainList and originFile are the archive actor's files.
+	chainList, originFile []byte
+	// flags are those of the next start.
+	flags backupFlags
+	// mountPoint, unless nil, is what the member finds in place of the shared volume.
+	mountPoint *volume
+	// clockError is how far the machine's wall clock is ahead.
+	clockError time.Duration
 }
 
 // process is one run of a member's program. It is the dispatcher, clock and transport of its actors.
@@ -75,7 +81,8 @@ type process struct {
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
 	// placed is the number of transfers for placement that the checker has seen this process begin.
-	placed float64
+	placed   float64
+	archiver archiver
 }
 
 type waiter struct {
@@ -101,6 +108,7 @@ func (p *process) main() {
 		cfg.InitialClusterState, cfg.Learner = "existing", w.learner
 	}
 	cfg.LeaderPriority = w.priorities[p.ID-1]
+	p.applyBackupFlags(&cfg)
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,

@@ -31,10 +31,11 @@ func (w *world) restoreInto(size int) {
 		old.exit(true, 0)
 	}
 	w.sleep(time.Second)
-	w.archive.earlier, w.archive.earlierChains = w.log, slices.Clone(w.archive.chains)
+	w.archive.earlier, w.archive.earlierSeries = w.log, slices.Clone(w.archive.series)
 	w.found(size)
 	for range size {
-		w.log = append(w.log, &entry{model: state, appliedAt: w.tick(), before: w.membership(), after: w.membership()})
+		w.log = append(w.log, &entry{model: state, appliedAt: w.tick(), time: w.now(), before: w.membership(),
+			after: w.membership()})
 	}
 	for _, m := range w.members[:size] {
 		if err := w.restore(m, backup); err != nil {

@@ -40,6 +40,8 @@ type world struct {
 	disks *diskRun
 	// network is nil unless the run checks progress and placement on a bad network.
 	network *networkRun
+	// backups is nil unless the run is about the faults of the continuous backup.
+	backups *backupRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
 	roundTrip, slowNetworkUntil time.Duration
 	priorities                  [membersMax]int
@@ -104,7 +106,9 @@ func newWorld(seed uint64, bug mutation) *world {
 		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
 		size, w.restoredSize = sizes[0], sizes[1]
 	}
-	w.configureArchive(seed)
+	if w.configureArchive(seed); isBackupSeed(seed) {
+		w.planBackupRun(backupPlans[seed/8%uint64(len(backupPlans))])
+	}
 	w.found(size)
 	return w
 }
@@ -120,6 +124,9 @@ func (w *world) found(size int) {
 	for id := 1; id <= size+1; id++ {
 		m := &member{joiner: id > size, disk: disktest.New(w.random.Uint64()), watchFrom: 1}
 		m.ID, m.Name, m.PeerURLs = proto.MemberID(id), fmt.Sprint("m", id), []string{fmt.Sprint("http://127.0.0.1:", id)}
+		if w.backups != nil {
+			m.flags = w.backups.flags
+		}
 		m.database = storeactor.NewModelFile(m.databaseOptions())
 		m.disk.SetSegmentBytes(w.segmentBytes)
 		if w.bug == ackBeforeFsync {
@@ -167,12 +174,17 @@ func (w *world) scenario() {
 		w.breakDisks()
 	case w.network != nil:
 		w.breakNetwork()
+	case w.backups != nil:
+		w.breakBackup()
 	default:
 		w.breakAnything()
 	}
 	w.heal()
 	w.checkRecovery()
 	w.checkHistory()
+	if w.backups != nil {
+		w.checkBackupRecovery()
+	}
 	w.awaitArchive()
 	w.outliveRetention()
 }
@@ -223,6 +235,9 @@ func (w *world) run(scratchDir string) {
 		if w.step(); w.steps > stepsMax {
 			w.fail(liveness, "the run does not end%s", w.describe())
 		}
+	}
+	if w.failure == nil && w.backups != nil {
+		w.auditBackup(scratchDir)
 	}
 	if w.failure == nil {
 		w.checkArchive(scratchDir)
