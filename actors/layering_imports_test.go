@@ -23,7 +23,8 @@ var layers = map[string][][]string{
 		{"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
 	},
 	"gateway": {
-		{"serving", "nospace"}, {"member"}, {"conn", "clusterview", "upstream"}, {"admission"}, {"rpcerr", "httpserver"},
+		{"serving", "nospace", "usage"}, {"member"}, {"conn", "clusterview", "upstream"}, {"admission"},
+		{"rpcerr", "httpserver"},
 		{"wire", "telemetry"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},
 	"cmd/node": {

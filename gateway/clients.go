@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/telemetry"
 	"troupe/proto"
 )
 
@@ -35,15 +36,18 @@ type ClientInfo struct {
 func (s *Server) Clients(max int) []ClientInfo {
 	conns := s.conns.list()
 	infos := make([]ClientInfo, 0, len(conns))
+	weights, now := make(map[uint64]int64, len(conns)), telemetry.Now()
 	for _, c := range conns {
 		if c.protocol() == "" {
 			continue // half open, or another member's
 		}
+		weights[c.ID] = c.usage.Weight(now)
 		infos = append(infos, ClientInfo{ID: c.ID, Remote: c.RemoteAddr().String(), Since: c.Since,
 			Protocol: c.protocol(), Calls: int(c.Calls()), Streams: int(c.Streams()), BytesInFlight: c.Session.Unsent()})
 	}
 	slices.SortFunc(infos, func(a, b ClientInfo) int {
-		return cmp.Or(cmp.Compare(b.BytesInFlight, a.BytesInFlight), cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(b.BytesInFlight, a.BytesInFlight), cmp.Compare(weights[b.ID], weights[a.ID]),
+			cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.ID, b.ID))
 	})
 	infos = infos[:min(max, len(infos))]
 	byID := make(map[uint64]*connection, len(conns))

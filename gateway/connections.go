@@ -5,6 +5,7 @@ import (
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/usage"
 	"troupe/proto"
 )
 
@@ -28,6 +29,7 @@ type connection struct {
 	*admission.Session
 
 	watches WatchOwner
+	usage   usage.Connection
 
 	mu     sync.Mutex
 	leases map[proto.LeaseID]struct{} // renewed on it, for the debug page
@@ -36,6 +38,9 @@ type connection struct {
 func (s *Server) newConnection(c *conn.Conn) conn.Session {
 	return &connection{Conn: c, Session: s.admission.Open(c)}
 }
+
+// Usage returns the counts of the connection's recent calls.
+func (c *connection) Usage() *usage.Connection { return &c.usage }
 
 // watchOwner is the owner of the watch streams of a connection, nil where it is not known.
 func (c *connection) watchOwner() *WatchOwner {

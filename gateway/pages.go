@@ -65,7 +65,7 @@ func (s *Server) setUpPages() {
 	s.site.RegisterMetrics(metricsMux)
 	s.scrape = s.http.New(s.site.Restrict(metricsMux))
 	s.debug = &debugPort{grpc: grpc.NewServer(append(s.sharedOptions(), grpc.WaitForHandlers(true))...),
-		pages: s.http.New(s.access.GuardHost(s.site.Restrict(debugMux))),
+		pages: s.http.New(s.access.GuardHost(pages.LeadBrowsers(s.site.Restrict(debugMux)))),
 		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.admission.IdleEvicted,
 			Rejected: promauto.With(c.Registry).NewCounter(prometheus.CounterOpts{
 				Name: "troupe_debug_connections_rejected_total", Help: "Connections refused on --debug-listen-urls."})}}
@@ -100,5 +100,8 @@ func (s *Server) clientMux() (http.Handler, error) {
 		mux.Handle(jsonapi.Prefix, s.json)
 	}
 	restricted := s.site.RestrictExcept(mux, pages.IsEtcdDebugRoute)
+	if !s.cfg.DebugElsewhere {
+		restricted = pages.LeadBrowsers(restricted)
+	}
 	return jsonapi.RewriteBeta(s.access.GuardHost(s.access.AllowOrigins(restricted))), nil
 }

@@ -16,7 +16,9 @@ import (
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
+	"troupe/gateway/internal/usage"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -103,6 +105,16 @@ func (m pagesMember) Clients(limit int) []pages.Client {
 		clients = append(clients, v)
 	}
 	return clients
+}
+
+func (m pagesMember) Usage() usage.Report {
+	return m.s.recorder.Usage.Report(telemetry.Now(), func(yield func(string, *usage.Connection) bool) {
+		for _, c := range m.s.conns.list() {
+			if !yield(c.RemoteAddr().String(), &c.usage) {
+				return
+			}
+		}
+	})
 }
 
 func (m pagesMember) Leases() leaseactor.Inspection { return m.s.optional.InspectLeases() }

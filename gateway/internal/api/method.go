@@ -91,7 +91,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		s.cfg.Admission.Work.Enter()
 		defer s.cfg.Admission.Work.Leave()
 		out, err := s.runUnary(m, c, in, func() (any, error) { return handle(c, in) })
-		return s.finishUnary(m, c, stream, in, out, err)
+		return s.finishUnary(m, c, stream, &r.input, out, err)
 	})
 }
 
@@ -119,9 +119,9 @@ func (s *Server) runUnary(m *method, c *telemetry.Call, in protobuf.Message, han
 }
 
 // finishUnary sends the response, which counts towards the call's duration, and records the call.
-func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStream, in protobuf.Message, out any,
+func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStream, input *wire.Request, out any,
 	err error) error {
-	outcome := telemetry.Outcome{Count: -1, Bytes: -1}
+	in, outcome := input.Into, telemetry.Outcome{Count: -1, Bytes: -1}
 	if err != nil {
 		outcome.Err = rpcerr.Status(err)
 	} else {
@@ -132,13 +132,14 @@ func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStr
 			if slow {
 				outcome.Count = wire.KeyCount(in, a)
 			}
-		} else if slow {
+		} else {
 			outcome.Bytes = protobuf.Size(out.(protobuf.Message))
 		}
 		outcome.Err = wire.Send(stream, out)
 	}
 	c.End(outcome.Err)
 	m.counters.Finished(outcome.Err, c.Took())
+	s.recordCall(c, input, max(outcome.Bytes, 0))
 	if c.Active() > s.cfg.SlowRequest {
 		s.cfg.Recorder.Slow(c, m.full, in, outcome)
 	}

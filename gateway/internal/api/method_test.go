@@ -10,7 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/wire"
 	"troupe/proto"
 )
 
@@ -26,7 +28,8 @@ func TestUnary_WaitingForOtherClientsIsNotSlow(t *testing.T) {
 				c.Rest()
 			}
 			m := &method{counters: recorder.Method(telemetry.Unary, "Lock", "Lock")}
-			_ = s.finishUnary(m, c, nil, &proto.LockRequest{}, nil, context.Canceled)
+			in := &wire.Request{Into: &proto.LockRequest{}, Session: new(admission.Session)}
+			_ = s.finishUnary(m, c, nil, in, nil, context.Canceled)
 			if (log.Len() == 0) != rested {
 				t.Errorf("rested %v: logged %q", rested, log.String())
 			}

@@ -42,6 +42,7 @@ func (s *Server) rangeStream(stream *stream, q *pb.RangeRequest) error {
 	c := telemetry.CallOf(stream.ctx)
 	stream.call = c
 	err := s.sendRange(stream, q)
+	s.recordCall(c, &stream.input, stream.bytes)
 	if c.Took()-c.Spent(telemetry.PhaseSend) > s.cfg.SlowRequest { // a slow reader does not make the request slow
 		s.cfg.Recorder.Slow(c, pb.KV_RangeStream_FullMethodName, q,
 			telemetry.Outcome{Count: stream.count, Bytes: stream.bytes, Revision: q.Revision})

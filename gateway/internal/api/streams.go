@@ -12,6 +12,7 @@ import (
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/usage"
 	"troupe/gateway/internal/wire"
 )
 
@@ -32,6 +33,8 @@ type stream struct {
 	counters *telemetry.Method
 	server   *Server
 	api      string
+	session  *admission.Session
+	usage    *usage.Connection // nil without a connection
 	// call, bytes and count are, for a stream that answers one request, its times, what it has sent, and what it found.
 	call  *telemetry.Call
 	bytes int
@@ -104,7 +107,8 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 	}
 	keep := context.AfterFunc(life, func() { end(rpcerr.ErrDraining) })
 	defer keep()
-	return handle(&stream{ServerStream: raw, ctx: ctx, end: end, counters: m.counters, server: s, api: api, keep: keep})
+	return handle(&stream{ServerStream: raw, ctx: ctx, end: end, counters: m.counters, server: s, api: api, keep: keep,
+		session: s.cfg.Admission.Session(ctx), usage: usageOf(ctx)})
 }
 
 // receive reads one message. The error is io.EOF when the client has closed its side. It counts whatever comes of it,
@@ -113,9 +117,12 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 // The message before has been answered when it is called, or passed on to an actor whose mailbox counts it.
 func (s *stream) receive(m protobuf.Message) error {
 	s.input.Release()
-	s.input = wire.Request{Into: m, Session: s.server.cfg.Admission.Session(s.ctx), Kind: admission.Control}
+	s.input = wire.Request{Into: m, Session: s.session, Kind: admission.Control}
 	err := s.input.Receive(s.ctx, s.ServerStream)
 	s.counters.Received.Inc()
+	if err == nil {
+		s.recordMessage(&usage.Counts{Calls: 1, ReceivedBytes: int64(s.input.Bytes)})
+	}
 	if err != nil && !errors.Is(err, io.EOF) && s.ctx.Err() == nil {
 		s.server.cfg.Recorder.StreamFailures.WithLabelValues("receive", s.api).Inc()
 	}
@@ -124,6 +131,12 @@ func (s *stream) receive(m protobuf.Message) error {
 
 // send writes one message; it is encoded when send returns.
 func (s *stream) send(m any) error {
+	switch m := m.(type) { // sending consumes a response
+	case *wire.Response:
+		s.recordMessage(&usage.Counts{SentBytes: int64(wire.HeaderBytesMax + m.Len())})
+	case protobuf.Message:
+		s.recordMessage(&usage.Counts{SentBytes: int64(protobuf.Size(m))})
+	}
 	err := wire.Send(s.ServerStream, m)
 	s.counters.Sent.Inc()
 	if err != nil && s.ctx.Err() == nil {

@@ -27,6 +27,7 @@ type clientsView struct {
 	Streams     streamsShown     `json:"watch_streams"`
 	Leases      leasesShown      `json:"leases"`
 	Budget      Budget           `json:"budget"`
+	*loadView
 
 	leads bool
 }
@@ -91,7 +92,14 @@ type leasesShown struct {
 }
 
 func (p *Pages) serveClients(w http.ResponseWriter, r *http.Request) {
-	p.render(w, r, "Clients", p.clients.get(p.sampleClients))
+	load := p.load.get(p.sampleLoad)
+	if r.URL.Query().Get("only") == "load" { // for those who poll: it does not wait for the watch streams
+		writeJSON(w, load)
+		return
+	}
+	v := *p.clients.get(p.sampleClients)
+	v.loadView = load
+	p.render(w, r, "Clients", &v)
 }
 
 func (p *Pages) sampleClients() (*clientsView, time.Duration) {
@@ -146,6 +154,7 @@ func (v *clientsView) writeText(w io.Writer) {
 	}
 	_, _ = fmt.Fprintf(w, "connections: %d open, %d half open; watch streams: %d; leases: %d%s\n\n",
 		v.Connections.Open, v.Connections.HalfOpen, v.Streams.Open, v.Leases.Leases, overdue)
+	v.loadView.writeText(w)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "connection\tclient\tage\tprotocol\tcalls\tstreams\tunsent bytes\tleases renewed")
 	for _, c := range v.Connections.Shown {

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"troupe/gateway/internal/usage"
 	"troupe/proto"
 )
 
@@ -48,6 +50,46 @@ func TestDebugClients_SomebodyWhoGoesAwaySpoilsNothing(t *testing.T) {
 	e.serveClients(httptest.NewRecorder(), httptest.NewRequestWithContext(gone, http.MethodGet, "/debug/clients", nil))
 	if p := e.clients.view; p.Streams.Error != "" || len(p.Streams.Shown) != 2 {
 		t.Errorf("shown is %+v", p.Streams)
+	}
+}
+
+func TestDebugClients_LoadIsTextInEveryForm(t *testing.T) {
+	const hostile = "<b>\x1b[2J\n\t\u202e\xff"
+	rows := func() []usage.Row {
+		return []usage.Row{{Name: hostile, Client: hostile, Mostly: hostile,
+			Rates: usage.Rates{Weight: 75, Calls: 2, WaitedSeconds: 0.5}}}
+	}
+	e := newFixture(t, &fakeMember{usage: usage.Report{Total: usage.Rates{Weight: 100}, Clients: rows(),
+		Connections: rows(), Prefixes: rows()}})
+	e.load.get(e.sampleLoad)
+	e.load.expireAt(time.Now().Add(time.Hour))
+	_, text := get(t, e, "/debug/clients")
+	_, json := get(t, e, "/debug/clients?only=load")
+	page := e.page(t, "/debug/clients")
+	for _, form := range []string{text, json, page} {
+		if strings.Count(form, `\x1b[2J`) != 9 || strings.ContainsAny(form, "\x1b\u202e\ufffd") {
+			t.Errorf("want nine escaped names in\n%s", form)
+		}
+	}
+	if strings.Contains(page, "<b>\\x1b") || strings.Contains(json, "watch_streams") {
+		t.Errorf("a name is markup, or the load comes with more: %s", json)
+	}
+	if !regexp.MustCompile(`\n75% +2.0 .* 250ms .*\n25% .*\(the rest\)`).MatchString(text) {
+		t.Errorf("the text is\n%s", text)
+	}
+}
+
+func TestLeadBrowsers_LeavesOtherRequestsAlone(t *testing.T) {
+	for request, want := range map[[3]string]string{
+		{"GET", "/", "text/html,*/*"}: "/debug/cluster", {"GET", "/", "*/*"}: "", {"POST", "/", "text/html"}: "",
+		{"GET", "/other", "text/html"}: "",
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(request[0], request[1], nil)
+		r.Header.Set("Accept", request[2])
+		LeadBrowsers(http.NotFoundHandler()).ServeHTTP(w, r)
+		if w.Header().Get("Location") != want || (w.Code == http.StatusNotFound) != (want == "") {
+			t.Errorf("%q: %d %v", request, w.Code, w.Header())
+		}
 	}
 }
 

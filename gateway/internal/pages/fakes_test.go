@@ -18,6 +18,7 @@ import (
 	"troupe/actors"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages/health"
+	"troupe/gateway/internal/usage"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -30,6 +31,7 @@ type fakeMember struct {
 	scan       func(context.Context, storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
 	streams    []proto.StreamInfo
 	streamsErr error
+	usage      usage.Report
 }
 
 func (*fakeMember) State() health.State {
@@ -42,6 +44,7 @@ func (*fakeMember) ReadIndex(context.Context) (proto.Index, error) { return 1, n
 func (*fakeMember) Load() Load {
 	return Load{Gates: []Limit{{"request", 1, 2}}, Budget: Budget{{"bulk", 2048, 1024, 3}}}
 }
+func (f *fakeMember) Usage() usage.Report                   { return f.usage }
 func (*fakeMember) Clients(int) []Client                    { return nil }
 func (*fakeMember) WatchConnections() map[uint64]*conn.Conn { return nil }
 func (f *fakeMember) Actors(perKind int) *actors.Picture    { return f.picture(perKind) }

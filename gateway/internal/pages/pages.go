@@ -16,6 +16,7 @@ import (
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/usage"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
@@ -31,6 +32,8 @@ type Member interface {
 	Load() Load
 	// Clients lists at most limit connections, the busiest first.
 	Clients(limit int) []Client
+	// Usage returns the recent load by client, connection and key prefix.
+	Usage() usage.Report
 	// WatchStreams describes at most streamsMax streams with at most watchesMax watches each, the furthest behind first.
 	WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
 	// WatchConnections maps the number of every open watch stream to its connection, which may be nil.
@@ -70,6 +73,7 @@ type Pages struct {
 
 	cluster *clusterview.Sampler // nil without Config.Peers
 	clients cache[clientsView]
+	load    cache[loadView]
 	actors  cache[actorsView]
 	// history and requests are of earlier samples, and guarded by the lock of actors.
 	history  history
@@ -105,7 +109,7 @@ const (
 )
 
 // cache shares an immutable sample between viewers.
-type cache[V actorsView | clientsView] struct {
+type cache[V actorsView | clientsView | loadView] struct {
 	mu      sync.Mutex // held while sampling
 	view    *V
 	expires time.Time

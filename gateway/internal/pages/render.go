@@ -39,14 +39,19 @@ func (p *Pages) render(w http.ResponseWriter, r *http.Request, title string, v v
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	switch format := r.URL.Query().Get("format"); {
 	case format == "json":
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(v)
+		writeJSON(w, v)
 	case format == "html", format != "text" && isBrowser(r):
 		p.renderHTML(w, title, v)
 	default:
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		v.writeText(w)
 	}
+}
+
+func writeJSON(w http.ResponseWriter, v view) {
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(v)
 }
 
 func isBrowser(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }

@@ -47,6 +47,17 @@ func (p *Pages) RegisterDebug(mux *http.ServeMux, debugPort bool) {
 	}
 }
 
+// LeadBrowsers sends a browser from / to the cluster page, which then asks for any password. All else goes to next.
+func LeadBrowsers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" && r.Method == http.MethodGet && isBrowser(r) {
+			http.Redirect(w, r, "/debug/cluster", http.StatusFound)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // onlyGet refuses other methods as etcd does.
 func onlyGet(next http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +81,7 @@ type pageLink struct {
 var navigation = []pageLink{
 	{"/debug/cluster", "Cluster", "Every member's role, version, lag, links, size and alarms"},
 	{"/debug/actors", "Actors", "This member's health, requests and mailboxes"},
-	{"/debug/clients", "Clients", "Connections, watches and leases"},
+	{"/debug/clients", "Clients", "Load by client and key prefix; connections, watches and leases"},
 	{"/debug/keyspace", "Keyspace", "Space by key prefix; scans all keys"},
 }
 

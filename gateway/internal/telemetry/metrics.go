@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/usage"
 )
 
 const (
@@ -51,6 +52,8 @@ type Recorder struct {
 	SentBytes, ReceivedBytes prometheus.Counter
 	// StreamFailures has the labels direction and API.
 	StreamFailures *prometheus.CounterVec
+	// Usage counts by client and by key prefix, which are too many for labels.
+	Usage *usage.Meter
 
 	rpc          *rpcMetrics
 	ranges       *prometheus.HistogramVec
@@ -73,7 +76,7 @@ func New(cfg Config) *Recorder {
 	}
 	f := factory{promauto.With(cfg.Registry)}
 	return &Recorder{
-		Requests: cfg.Requests, rpc: newRPCMetrics(f, cfg.Extensive), log: cfg.Log,
+		Requests: cfg.Requests, rpc: newRPCMetrics(f, cfg.Extensive), log: cfg.Log, Usage: usage.NewMeter(Now()),
 		slowLines:  zerolog.BurstSampler{Burst: slowLinesPerSecondMax, Period: time.Second},
 		panicLines: zerolog.BurstSampler{Burst: panicLinesPerSecondMax, Period: time.Second},
 		SentBytes: f.counter("etcd_network_client_grpc_sent_bytes_total",

@@ -21,6 +21,8 @@ type Request struct {
 	Session   *admission.Session
 	Kind      admission.Kind
 	TxnOpsMax int
+	// Bytes is the size of the encoded message, once it has been received.
+	Bytes int
 
 	call        context.Context // ends a wait for memory
 	reservation admission.Reservation
@@ -46,8 +48,8 @@ func (in *Request) decode(data mem.BufferSlice) error {
 	if in.received {
 		return nil // grpc-go decodes a surplus message into the same value, and then fails the call
 	}
-	in.received = true
-	if size := data.Len(); size > requestBytesFree && !in.reserve(in.Kind, int64(size)) {
+	in.received, in.Bytes = true, data.Len()
+	if in.Bytes > requestBytesFree && !in.reserve(in.Kind, int64(in.Bytes)) {
 		return nil
 	}
 	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())

@@ -1,0 +1,84 @@
+package api
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/usage"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+// recordCall counts a request that has been answered, for its client, its connection and its key's prefix.
+func (s *Server) recordCall(c *telemetry.Call, in *wire.Request, sentBytes int) {
+	counts := usage.Counts{Calls: 1, ReceivedBytes: int64(in.Bytes), SentBytes: int64(sentBytes), ScannedKeys: c.Scanned,
+		Waited: c.Waited}
+	s.cfg.Recorder.Usage.Record(c.LastLap(), in.Session.ClientName(c.User), usageOf(c.Context), keyOf(in.Into), &counts)
+}
+
+// recordMessage counts a message of a stream. A stream does not know its user, so it counts for the client of its
+// connection's latest call. RangeStream is counted as a whole, by recordCall.
+func (s *stream) recordMessage(c *usage.Counts) {
+	if s.api != apiRange {
+		s.server.cfg.Recorder.Usage.Record(telemetry.Now(), s.session.ClientName(s.usage.Client()), s.usage, nil, c)
+	}
+}
+
+// usageOf returns the counts of a call's connection, or nil.
+func usageOf(call context.Context) *usage.Connection {
+	if c := conn.Of(call); c != nil {
+		if counted, ok := c.Session.(interface{ Usage() *usage.Connection }); ok {
+			return counted.Usage()
+		}
+	}
+	return nil
+}
+
+// keyOf returns the key that a request counts for, or nil.
+func keyOf(in protobuf.Message) []byte {
+	switch r := in.(type) {
+	case *pb.RangeRequest:
+		return r.Key
+	case *pb.PutRequest:
+		return r.Key
+	case *pb.DeleteRangeRequest:
+		return r.Key
+	case *pb.TxnRequest:
+		return keyOfTxn(r)
+	case *proto.LockRequest:
+		return r.Name
+	case *proto.UnlockRequest:
+		return r.Key
+	case *proto.CampaignRequest:
+		return r.Name
+	}
+	return nil
+}
+
+// keyOfTxn prefers the first operation's key, because a compare is often of a lock that is elsewhere.
+func keyOfTxn(r *pb.TxnRequest) []byte {
+	operations := r.GetSuccess()
+	if len(operations) == 0 {
+		operations = r.GetFailure()
+	}
+	if len(operations) > 0 {
+		switch op := operations[0].GetRequest().(type) {
+		case *pb.RequestOp_RequestRange:
+			return op.RequestRange.GetKey()
+		case *pb.RequestOp_RequestPut:
+			return op.RequestPut.GetKey()
+		case *pb.RequestOp_RequestDeleteRange:
+			return op.RequestDeleteRange.GetKey()
+		case *pb.RequestOp_RequestTxn:
+			return keyOfTxn(op.RequestTxn)
+		}
+	}
+	if compares := r.GetCompare(); len(compares) > 0 {
+		return compares[0].GetKey()
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package pages
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"text/tabwriter"
+	"time"
+
+	"troupe/gateway/internal/pages/health"
+	"troupe/gateway/internal/usage"
+)
+
+// So few rows of each list are shown that all three fit one screen. JSON has more.
+const loadRowsInText, loadRowsInHTML = 4, 6
+
+// loadView is one immutable sample of who loads the member, with printable names.
+type loadView struct {
+	Load usage.Report `json:"load"`
+}
+
+// loadTable is one list of a loadView, formatted.
+type loadTable struct {
+	Title string
+	Rows  []loadRow
+}
+
+type loadRow struct {
+	Name, Mostly                                string
+	Percent                                     int
+	Calls, Received, Sent, Scanned, WaitPerCall string
+}
+
+func (p *Pages) sampleLoad() (*loadView, time.Duration) {
+	began, report := time.Now(), p.cfg.Member.Usage()
+	for _, rows := range [][]usage.Row{report.Clients, report.Connections, report.Prefixes} {
+		for i := range rows {
+			for _, name := range []*string{&rows[i].Name, &rows[i].Client, &rows[i].Mostly} {
+				if *name != "" {
+					*name = formatKey([]byte(*name))
+				}
+			}
+		}
+	}
+	return &loadView{report}, time.Since(began)
+}
+
+// LoadTables returns the lists for the HTML page.
+func (v *loadView) LoadTables() []loadTable { return v.tables(loadRowsInHTML) }
+
+func (v *loadView) tables(rowsMax int) []loadTable {
+	return []loadTable{v.table("client", v.Load.Clients, rowsMax), v.table("key prefix", v.Load.Prefixes, rowsMax),
+		v.table("connection", v.Load.Connections, rowsMax)}
+}
+
+// table formats the first rows, and what they leave of the total.
+func (v *loadView) table(title string, rows []usage.Row, rowsMax int) loadTable {
+	t, rest := loadTable{Title: title}, v.Load.Total
+	for _, r := range rows[:min(len(rows), rowsMax)] {
+		t.Rows, rest = append(t.Rows, v.row(r)), rest.Without(r.Rates)
+	}
+	if rest.Weight > 0.01*v.Load.Total.Weight {
+		t.Rows = append(t.Rows, v.row(usage.Row{Name: "(the rest)", Rates: rest}))
+	}
+	return t
+}
+
+func (v *loadView) row(r usage.Row) loadRow {
+	row := loadRow{Name: r.Name, Percent: int(min(100*r.Weight/max(v.Load.Total.Weight, 1), 100) + 0.5),
+		Calls: formatSmallRate(r.Calls), Scanned: formatSmallRate(r.ScannedKeys), Mostly: r.Mostly,
+		Received: health.FormatBytes(int64(r.ReceivedBytes)), Sent: health.FormatBytes(int64(r.SentBytes)),
+		WaitPerCall: formatSeconds(r.WaitedSeconds / cmp.Or(r.Calls, 1))}
+	if r.Client != "" && !addressOf(r.Client, r.Name) {
+		row.Name += " (" + r.Client + ")"
+	}
+	return row
+}
+
+// addressOf reports whether a client's name is only the host of its remote address.
+func addressOf(client, remote string) bool {
+	host, _, _ := net.SplitHostPort(remote)
+	return host == client
+}
+
+// formatSmallRate keeps a rare call from showing as none.
+func formatSmallRate(rate float64) string {
+	if rate > 0 && rate < 10 {
+		return strconv.FormatFloat(rate, 'f', 1, 64)
+	}
+	return formatRate(&rate)
+}
+
+func (v *loadView) writeText(w io.Writer) {
+	if v.Load.Total.Weight == 0 {
+		_, _ = fmt.Fprintf(w, "no calls in the last %.0f s\n\n", v.Load.Seconds)
+		return
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, t := range v.tables(loadRowsInText) {
+		_, _ = fmt.Fprintf(table, "load\tcalls/s\tin/s\tout/s\tkeys/s\twait\t%s\tmostly\n", t.Title)
+		for _, r := range t.Rows {
+			_, _ = fmt.Fprintf(table, "%d%%\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Percent, r.Calls, r.Received, r.Sent,
+				r.Scanned, r.WaitPerCall, r.Name, cmp.Or(r.Mostly, "-"))
+		}
+		_, _ = fmt.Fprintln(table)
+	}
+	_ = table.Flush()
+}
