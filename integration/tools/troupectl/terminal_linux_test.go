@@ -43,7 +43,8 @@ func TestTerminal(t *testing.T) {
 	pair := escaped + "/\r\n" + `x\n\xff`
 	for line, want := range map[string]string{
 		"get é --prefix": pair, "watch é --prefix --rev=1": pair, "member list": escaped, "status": escaped,
-		"keyspace": `\x1b[2J`, "member list -wjson": `é\u001b[2J\u009b\u202e`,
+		"get --help": "lists the global flags",
+		"keyspace":   `\x1b[2J`, "member list -wjson": `é\u001b[2J\u009b\u202e`,
 	} {
 		p, _ := c.inTerminal(t, strings.Fields(line)...)
 		p.out.await(t, want)

@@ -145,7 +145,7 @@ func (s *supervisor) announce() {
 	}
 	_ = table.Flush() // nobody is left to tell if the output is closed
 	fmt.Fprintf(s.out, `
-Debug page: %s/debug/actors
+Debug page: %s/debug/cluster
 Try:        troupectl --endpoints=%s status
 
 The cluster is ready. Ctrl-C stops it and keeps the data.

@@ -79,6 +79,9 @@ func New(root *cobra.Command) *Env {
 	f.BoolVar(&e.debug, "debug", false, "log the client's attempts to standard error")
 	CompleteFlag(root, "write-out", formats...)
 
+	if e.terminal {
+		shortenHelp(root)
+	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -47,8 +48,11 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		if p.statusError != "" && !p.follows() {
 			p.knock(ctx)
 		}
+		var err error
 		if !p.isTroupe() {
 			p.handshakes(ctx)
+		} else if p.load, err = load.Fetch(ctx, e, p.endpoint); err != nil {
+			p.loadError = roster.Reason(err)
 		}
 	})
 	collectHashes(ctx, probes, o.hashTimeout)

@@ -27,7 +27,8 @@ func Command(e *cli.Env) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check all members for problems and print the fixes",
 		Long: "Finds all members from any endpoint and checks quorum, lag, hashes, alarms, quota, disks, peer links,\n" +
-			"configuration, versions, certificates and backups. It changes nothing, and exits with 1 on any finding.",
+			"configuration, versions, certificates, backups, jobs and load.\n" +
+			"It changes nothing, and exits with 1 on any finding.",
 		Args:              cli.Args(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd, e, o) },
@@ -37,6 +38,7 @@ func Command(e *cli.Env) *cobra.Command {
 	f.UintVar(&o.quotaPercent, "max-quota-percent", 80, "share of the quota at which a database is reported")
 	f.DurationVar(&o.fsync, "max-fsync", 32*time.Millisecond, "limit for the 99th percentile of WAL fsyncs")
 	f.DurationVar(&o.peerLatency, "max-peer-latency", 50*time.Millisecond, "limit for the median peer round trip")
+	f.DurationVar(&o.wait, "max-wait", 25*time.Millisecond, "limit for the mean wait of a client behind a heavier one")
 	f.DurationVar(&o.certificate, "min-cert-validity", 30*24*time.Hour, "report certificates that expire sooner")
 	f.DurationVar(&o.sample, "sample", time.Second, "time between the two samples of each member")
 	f.DurationVar(&o.hashTimeout, "hash-timeout", time.Minute,
@@ -46,7 +48,7 @@ func Command(e *cli.Env) *cobra.Command {
 }
 
 func run(cmd *cobra.Command, e *cli.Env, o options) error {
-	if min(o.fsync, o.peerLatency, o.certificate, o.sample, o.hashTimeout) < 0 {
+	if min(o.fsync, o.wait, o.peerLatency, o.certificate, o.sample, o.hashTimeout) < 0 {
 		return errors.New("durations must not be negative")
 	}
 	if o.quotaPercent < 1 || o.quotaPercent > 100 {

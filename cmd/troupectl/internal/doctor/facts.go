@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -30,6 +31,9 @@ type member struct {
 	// readError says why a voter that knows a leader failed a linearizable read.
 	readError string
 	hash      hash
+	// load is nil if the member has no such report, or loadError is set.
+	load      *load.Report
+	loadError string
 	signs
 	// certificates come from handshakes with a member that does not publish their expiry.
 	certificates []certificate

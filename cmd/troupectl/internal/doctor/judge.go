@@ -11,6 +11,7 @@ type limits struct {
 	lag                             uint64
 	quotaPercent                    uint
 	fsync, peerLatency, certificate time.Duration
+	wait                            time.Duration
 }
 
 // judgement is the state of judge.
@@ -34,6 +35,7 @@ func judge(f facts, l limits) report {
 		{"members", j.reachability}, {"quorum", j.quorum}, {"lag", j.lag}, {"hash", j.hashes}, {"alarms", j.alarms},
 		{"quota", j.quota}, {"disk", j.disk}, {"peers", j.peers}, {"configuration", j.configuration},
 		{"version", j.versions}, {"certificates", j.certificates}, {"backups", j.backups}, {"jobs", j.jobs},
+		{"load", j.contention},
 	} {
 		j.check = check{Name: c.name, Status: passed}
 		before := len(j.report.Findings)

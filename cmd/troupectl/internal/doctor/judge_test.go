@@ -13,7 +13,7 @@ import (
 )
 
 var testLimits = limits{lag: 1000, quotaPercent: 80, fsync: 32 * time.Millisecond,
-	peerLatency: 50 * time.Millisecond, certificate: time.Hour}
+	peerLatency: 50 * time.Millisecond, certificate: time.Hour, wait: 25 * time.Millisecond}
 
 const fsyncs, roundTrips = "etcd_disk_wal_fsync_duration_seconds", "etcd_network_peer_round_trip_time_seconds"
 
@@ -95,8 +95,9 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.state.quota = 200 }, "configuration", "largest", "=100"},
 		{func(m *member) { m.Name, m.hash.value = "\x1b[2J\n", 1 }, "hash", "member add a2", "\x1b"},
 		{func(m *member) { m.PeerURLs, m.hash.value = []string{"\x1b"}, 1 }, "hash", "    # ", "\x1b"},
-		{func(m *member) { m.state.isLeader = true; m.publish(t, histogram(fsyncs, 5, 15)) },
+		{func(m *member) { m.state.isLeader = true; m.publish(t, histogram(fsyncs, 10, 20)) },
 			"disk", "troupectl --endpoints=e2 move-leader a0", "just now"},
+		{publish(histogram(fsyncs, 4, 11)), "", "4 of 11 WAL fsyncs since its start took over 32ms, too few", "WARNING"},
 		{publish(histogram(fsyncs, 12, 110)), "disk", "10 of 100 WAL fsyncs just now", "move-leader"},
 		{publish(histogram(roundTrips, 6, 10)), "peers", "round trips to m0, m1", "CRITICAL"},
 		{publish("troupe_raft_log_full 1"), "disk", "is full", "defrag"},

@@ -11,6 +11,9 @@ const (
 	recentFsyncsMin = 20
 	// slowFsyncsMin keeps one or two outliers from being a finding.
 	slowFsyncsMin = 3
+	// slowFsyncsEverMin replaces it for all fsyncs since the start. The first few compete with creating the member's
+	// files, and say little about the disk.
+	slowFsyncsEverMin = 10
 )
 
 // alarmed returns the IDs that have an alarm, according to the member that has applied most.
@@ -94,23 +97,24 @@ func (j *judgement) quota() {
 	})), fix, commands...)
 }
 
-// slowFsyncs describes a 99th percentile above the limit. It is empty if there is none.
-func (m *member) slowFsyncs(limit time.Duration) (problem string, measured bool) {
+// slowFsyncs describes a 99th percentile above the limit. It is empty if there is none. early means that
+// there are too few fsyncs to be sure of the problem.
+func (m *member) slowFsyncs(limit time.Duration) (problem string, measured, early bool) {
 	const name = "etcd_disk_wal_fsync_duration_seconds"
 	slow, total := slower(m.metrics.first(name), limit)
-	period := "since its start"
+	period, early := "since its start", slow < slowFsyncsEverMin
 	if s, t := slower(m.earlier.metrics.first(name), limit); t > 0 && total >= t+recentFsyncsMin && slow >= s {
-		slow, total, period = slow-s, total-t, "just now"
+		slow, total, period, early = slow-s, total-t, "just now", false
 	}
 	if slow >= slowFsyncsMin && 100*slow > total {
 		problem = fmt.Sprintf("%d of %d WAL fsyncs %s took over %s", slow, total, period, limit)
 	}
-	return problem, total > 0
+	return problem, total > 0, early
 }
 
 func (j *judgement) disk() {
 	fast := filter(j.members, func(m *member) bool {
-		problem, measured := m.slowFsyncs(j.limits.fsync)
+		problem, measured, _ := m.slowFsyncs(j.limits.fsync)
 		return m.serves() && measured && problem == "" && !m.diskFull()
 	})
 	for _, m := range j.scraped() {
@@ -119,9 +123,11 @@ func (j *judgement) disk() {
 			j.find(critical, m, "its disk is full", fix, commands...)
 		}
 		const fix = "Put its --wal-dir on a faster or less busy disk."
-		switch problem, measured := m.slowFsyncs(j.limits.fsync); {
+		switch problem, measured, early := m.slowFsyncs(j.limits.fsync); {
 		case !measured:
 			j.skip(m, "no fsync has been measured yet")
+		case problem != "" && early:
+			j.skip(m, problem+", too few to judge its disk")
 		case problem != "" && m.leads() && len(fast) > 0 && !j.diverged():
 			j.find(warning, m, problem, fix+" Until then, let "+fast[0].Name+" lead.",
 				j.command(m, "move-leader", fast[0].ID))

@@ -4,6 +4,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -28,6 +29,8 @@ type memberStatus struct {
 	Role     string             `json:",omitempty"`
 	Quorum   bool
 	Error    string `json:",omitempty"`
+	// Release is "troupe" or "etcd" with its version, if the endpoint serves /version.
+	Release string `json:",omitempty"`
 
 	members []*pb.Member
 	// split means that other endpoints belong to another cluster.
@@ -85,13 +88,26 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
 	}
 	// A partitioned member can go on naming a leader.
 	m.Quorum = m.Status.Leader != 0 && !e.Probe(ctx, m.Endpoint).NoQuorum
-	if m.Status.IsLearner {
-		return nil // it refuses MemberList; see nameMembers
+	if !m.Status.IsLearner { // a learner refuses MemberList; see nameMembers
+		if list, err := client.MemberList(ctx, clientv3.WithSerializable()); err == nil {
+			m.members = list.Members
+		}
 	}
-	if list, err := client.MemberList(ctx, clientv3.WithSerializable()); err == nil {
-		m.members = list.Members
-	}
+	m.Release = release(ctx, e, m.Endpoint)
 	return nil
+}
+
+// release tells troupe from etcd, which the Status call does not. It is empty if the endpoint serves no HTTP.
+func release(ctx context.Context, e *cli.Env, endpoint string) string {
+	var versions struct{ EtcdServer, Troupe string }
+	body, err := e.Get(ctx, endpoint, "/version")
+	switch {
+	case err != nil || json.Unmarshal(body, &versions) != nil || versions.EtcdServer == "":
+		return ""
+	case versions.Troupe != "":
+		return "troupe " + versions.Troupe
+	}
+	return "etcd " + versions.EtcdServer
 }
 
 // compareClusters fails, and marks the members, if they belong to different clusters.
@@ -132,7 +148,7 @@ func printStatus(w io.Writer, members []memberStatus) {
 		if s := m.Status; s == nil {
 			row = append(row, "-", "-", "-", "-", "-", "unavailable")
 		} else {
-			row = append(row, s.Version, fmt.Sprint(s.RaftTerm), fmt.Sprint(s.Header.GetRevision()),
+			row = append(row, cmp.Or(m.Release, s.Version), fmt.Sprint(s.RaftTerm), fmt.Sprint(s.Header.GetRevision()),
 				cli.Size(s.DbSize), cli.Size(s.DbSizeInUse), m.state())
 		}
 		rows = append(rows, row)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -72,6 +73,9 @@ func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) membe
 	m := old.blank(stateUp, p.Health.Summary)
 	m.Leader, m.Requests = p.Member.Leader, p.Requests
 	m.health, m.clusterProblems, m.actors = p.Health, p.ClusterProblems, p.Actors
+	if m.load, err = load.Fetch(ctx, v.env, endpoint); err != nil {
+		m.loadError = roster.Reason(err)
+	}
 	return m
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -22,9 +23,12 @@ const (
 
 // frame is one view of the cluster.
 type frame struct {
-	Warning string   `json:"warning,omitempty"`
-	Members []member `json:"members"`
-	Actors  []actor  `json:"actors"`
+	Warning string      `json:"warning,omitempty"`
+	Members []member    `json:"members"`
+	Actors  []actor     `json:"actors"`
+	Load    load.Report `json:"load"`
+
+	choice
 }
 
 type member struct {
@@ -39,6 +43,8 @@ type member struct {
 	health          health
 	clusterProblems []string
 	actors          []actor
+	load            *load.Report // nil if the member has none
+	loadError       string
 	fetched         time.Time
 }
 
@@ -123,8 +129,9 @@ func (a actor) activity() float64 {
 	return math.Round(math.Log10(1 + *a.Rate))
 }
 
-// rank merges the members' actors, worst first.
+// rank merges the members' load, and their actors, worst first.
 func (f *frame) rank() {
+	f.sumLoad()
 	f.Actors = []actor{}
 	for _, m := range f.Members {
 		for _, a := range m.actors {
@@ -136,4 +143,6 @@ func (f *frame) rank() {
 		return cmp.Or(b.urgency()-a.urgency(), b.longJobs()-a.longJobs(), cmp.Compare(b.Fill, a.Fill),
 			cmp.Compare(b.activity(), a.activity()), cmp.Compare(a.Name, b.Name))
 	})
+	rows := [...]int{len(f.Actors), len(f.Load.Clients), len(f.Load.Connections), len(f.Load.Prefixes), len(f.Actors)}
+	f.scrolled = min(f.scrolled, max(rows[f.view]-1, 0))
 }

@@ -3,6 +3,7 @@ package top
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -24,7 +25,11 @@ const (
 func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster.Member) error {
 	ctx, quit := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
 	defer quit()
-	s, err := openScreen(v.env.In, out, quit)
+	keys := make(chan string)
+	s, err := openScreen(v.env.In, out, func(in io.Reader) {
+		defer quit()
+		readKeys(ctx, in, keys)
+	})
 	if err != nil {
 		return err
 	}
@@ -35,6 +40,8 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster
 		select {
 		case <-ctx.Done():
 			return nil
+		case key := <-keys:
+			f.press(key)
 		case members := <-lists:
 			f.Warning = ""
 			f.setMembers(members)
@@ -54,7 +61,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster
 				}
 			}
 			f.rank()
-			title := fmt.Sprintf("troupectl top  %s  every %s  q quits", now.Format(time.TimeOnly), v.interval)
+			title := fmt.Sprintf("troupectl top  %s  %s", now.Format(time.TimeOnly), f.legend())
 			if err := s.draw(title, &f); err != nil {
 				return err
 			}
@@ -81,7 +88,7 @@ func (v *viewer) relist(ctx context.Context, known []roster.Member, lists chan<-
 	}
 }
 
-func send[T member | []roster.Member](ctx context.Context, to chan<- T, value T) {
+func send[T string | member | []roster.Member](ctx context.Context, to chan<- T, value T) {
 	select {
 	case to <- value:
 	case <-ctx.Done():

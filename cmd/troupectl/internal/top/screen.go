@@ -1,7 +1,6 @@
 package top
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -18,8 +17,6 @@ const (
 	leaveScreen = "\x1b[H\x1b[2J\x1b[?7h\x1b[?25h\x1b[?1049l"
 
 	bold, reverse, red, yellow, reset = "\x1b[1m", "\x1b[7m", "\x1b[31m", "\x1b[33m", "\x1b[m"
-
-	quitKeys = "qQ\x03\x04\x1c" // with Ctrl-C, Ctrl-D and Ctrl-\
 )
 
 // screen owns the terminal until close.
@@ -29,8 +26,8 @@ type screen struct {
 	shown   string
 }
 
-// openScreen calls quit when a quit key is pressed. If in is not a terminal, only signals end the program.
-func openScreen(in io.Reader, out *os.File, quit func()) (*screen, error) {
+// openScreen starts read on the keyboard. If in is not a terminal, it does not, and only signals end the program.
+func openScreen(in io.Reader, out *os.File, read func(io.Reader)) (*screen, error) {
 	s := &screen{out: out, restore: func() {}}
 	if keys, ok := in.(*os.File); ok && term.IsTerminal(int(keys.Fd())) {
 		fd := int(keys.Fd())
@@ -39,15 +36,7 @@ func openScreen(in io.Reader, out *os.File, quit func()) (*screen, error) {
 			return nil, err
 		}
 		s.restore = func() { _ = term.Restore(fd, before) }
-		go func() { // the read cannot be canceled, and ends with the process
-			defer quit()
-			for typed := make([]byte, 64); ; {
-				// Function keys send escape sequences, which may contain a Q.
-				if n, err := keys.Read(typed); err != nil || typed[0] != '\x1b' && bytes.ContainsAny(typed[:n], quitKeys) {
-					return
-				}
-			}
-		}()
+		go read(keys)
 	}
 	_, _ = out.WriteString(enterScreen) // draw reports a broken terminal
 	return s, nil
@@ -80,18 +69,23 @@ func (s *screen) draw(title string, f *frame) error {
 // paint returns the output that overwrites every row of the screen.
 func paint(title string, f *frame, width, height int, color bool) string {
 	lines := slices.Concat([]string{title}, f.memberLines(width), f.problemLines(width), []string{""})
-	heading, styles := len(lines), map[int]string{0: bold}
-	lines = append(lines, f.actorLines(width)...)
-	lines[1], styles[1] = fmt.Sprintf("%-*s", width, lines[1]), reverse
-	lines[heading], styles[heading] = fmt.Sprintf("%-*s", width, lines[heading]), reverse
-	if color {
-		for i, m := range f.Members {
-			if m.failing() {
-				styles[2+i] = red
-			}
+	styles := map[int]string{0: bold, 1: reverse}
+	lines[1] = fmt.Sprintf("%-*s", width, lines[1])
+	tables := f.tables(width)
+	last := &tables[len(tables)-1]
+	*last = slices.Delete(*last, 1, 1+f.scrolled)
+	for _, table := range tables {
+		styles[len(lines)], table[0] = reverse, fmt.Sprintf("%-*s", width, table[0])
+		lines = append(lines, table...)
+	}
+	for i, m := range f.Members {
+		if color && m.failing() {
+			styles[2+i] = red
 		}
-		for i, a := range f.Actors {
-			styles[heading+1+i] = [...]string{"", yellow, yellow, red, red}[a.urgency()+1]
+	}
+	if color && (f.view == viewOverview || f.view == viewActors) { // the actors are the last lines
+		for i, a := range f.Actors[f.scrolled:] {
+			styles[len(lines)-len(*last)+1+i] = [...]string{"", yellow, yellow, red, red}[a.urgency()+1]
 		}
 	}
 	if hidden := len(lines) - height + 1; hidden > 1 && height > len(f.Members)+3 {

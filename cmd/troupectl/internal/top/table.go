@@ -52,6 +52,9 @@ func (f *frame) problemLines(width int) []string {
 		if m.failing() || m.State == stateHidden {
 			notes = append(notes, m.Name+": "+m.Detail)
 		}
+		if m.loadError != "" {
+			notes = append(notes, m.Name+": its load is left out: "+m.loadError)
+		}
 		notes = append(notes, m.stuckJobNotes()...)
 		cluster = append(cluster, m.clusterProblems...)
 	}

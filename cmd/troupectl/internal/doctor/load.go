@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/load"
+)
+
+const (
+	// notedWeightMin is the load from which a member's heaviest client is worth a note: 1 MiB or 128 calls a second.
+	notedWeightMin = 1 << 20
+	// waitedMin keeps one delayed call from being a finding: the others must wait for a tenth of the time.
+	waitedMin = 0.1
+)
+
+// contention reports a member at which clients wait behind a heavier one. A client that waits only for its own calls is
+// merely busy, and gets a note.
+func (j *judgement) contention() {
+	j.check.Status = notApplicable
+	var busiest *member
+	most := float64(notedWeightMin)
+	for _, m := range j.answering() {
+		if m.loadError != "" {
+			j.skip(m, "no load: "+m.loadError)
+		}
+		if m.load == nil {
+			continue
+		}
+		if j.check.Status = passed; len(m.load.Clients) == 0 {
+			continue
+		}
+		if who, wait := longestWait(m.load); wait > j.limits.wait {
+			j.find(warning, m, fmt.Sprintf("%s; %s wait %s on average", describeHeaviest(m.load), who, wait),
+				"Slow that client down, make its requests smaller, or spread the clients over more members. top shows "+
+					"its connections:", j.command(m, "top", "--once", "--view", "connections"))
+		} else if m.load.Total.Weight >= most {
+			busiest, most = m, m.load.Total.Weight
+		}
+	}
+	if busiest != nil {
+		j.check.Note = "on " + busiest.Name + ", " + describeHeaviest(busiest.load)
+	}
+}
+
+// longestWait returns whose calls wait longest, the heaviest client aside: one client's, or those of all the others.
+func longestWait(r *load.Report) (who string, wait time.Duration) {
+	heaviest := r.Clients[0]
+	consider := func(name string, rates load.Rates) {
+		mean := time.Duration(rates.WaitPerCall() * float64(time.Second)).Round(time.Millisecond)
+		if rates.WaitedSeconds >= waitedMin && mean > wait {
+			who, wait = name, mean
+		}
+	}
+	for _, c := range r.Clients[1:] {
+		consider("the calls of "+c.Name, c.Rates)
+	}
+	consider("the other clients' calls", load.Rates{Calls: r.Total.Calls - heaviest.Calls,
+		WaitedSeconds: r.Total.WaitedSeconds - heaviest.WaitedSeconds})
+	return who, wait
+}
+
+func describeHeaviest(r *load.Report) string {
+	c, where := r.Clients[0], ""
+	if c.Mostly != "" {
+		where = ", mostly on " + c.Mostly
+	}
+	return fmt.Sprintf("client %s makes %.0f%% of the load%s (%.0f calls, %s and %.0f scanned keys a second)", c.Name,
+		r.Percent(c.Rates), where, c.Calls, cli.Size(int64(c.ReceivedBytes+c.SentBytes)), c.ScannedKeys)
+}
