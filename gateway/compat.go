@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/actors"
 	"troupe/gateway/internal/upstream"
 	"troupe/leaseactor"
@@ -28,6 +30,9 @@ type (
 	}
 	compactions interface {
 		Compacting() <-chan struct{}
+	}
+	prefixQuotas interface {
+		CheckPrefixQuotas(*pb.InternalRaftRequest) error
 	}
 	spaceHolder interface {
 		HoldsSpace() bool
@@ -56,6 +61,7 @@ type (
 var (
 	_ leaderWatcher    = (*raftactor.Client)(nil)
 	_ compactions      = storeRoom{}
+	_ prefixQuotas     = storeRoom{}
 	_ Keyspaces        = storeRoom{}
 	_ proto.LeaseKeys  = storeRoom{}
 	_ leaseInspector   = (*leaseactor.Client)(nil)
@@ -80,6 +86,9 @@ func resolveOptional(cfg *Config) (*upstream.Optional, error) {
 	}
 	if store, ok := cfg.Store.(QuotaNotes); ok {
 		o.NoteQuotaRaise = store.NoteQuotaRaise
+	}
+	if store, ok := cfg.Store.(prefixQuotas); ok {
+		o.CheckPrefixQuotas = store.CheckPrefixQuotas
 	}
 	if store, ok := cfg.Store.(proto.LeaseKeys); ok {
 		o.LeaseKeys = store
@@ -123,9 +132,10 @@ func defaultOptional(store Store) *upstream.Optional {
 			known, ok := s.(spaceHolder)
 			return !ok || known.HoldsSpace()
 		},
-		Compacting:     func() <-chan struct{} { return nil },
-		NoteQuotaRaise: func(proto.RequestID) {},
-		LeaseKeys:      upstream.ListedKeys(store.LeaseKeys),
+		Compacting:        func() <-chan struct{} { return nil },
+		NoteQuotaRaise:    func(proto.RequestID) {},
+		CheckPrefixQuotas: func(*pb.InternalRaftRequest) error { return nil },
+		LeaseKeys:         upstream.ListedKeys(store.LeaseKeys),
 		Keyspace: func(context.Context, storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
 			return storeactor.Keyspace{}, ErrNotImplemented
 		},

@@ -1574,9 +1574,10 @@ func (x *IntrospectKind) GetJobs() []*IntrospectJobSums {
 // KeyspaceRequest says what to add up; the zero value is the page's.
 type KeyspaceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// depth is how many parts of a key, each ended by '/', make its prefix; 0 means 2, and 16 is the most. A '/' in front
-	// ends no part: with 2 /registry/pods/default/web belongs to /registry/pods/. A key with fewer parts belongs to the
-	// prefix through its last '/', one without any to the empty prefix.
+	// depth is how many parts of a key, each ended by '/', make its prefix; 16 is the most. 0 means one level below
+	// within, and 2 without it. A '/' in front ends no part: with 2 /registry/pods/default/web belongs to /registry/pods/.
+	// A key with fewer parts belongs to the prefix through its last '/', one without any to the empty prefix. No prefix is
+	// shorter than within.
 	Depth int32 `protobuf:"varint,1,opt,name=depth,proto3" json:"depth,omitempty"`
 	// top is how many prefixes are listed; 0 means 50, and 1000 is the most.
 	Top int32 `protobuf:"varint,2,opt,name=top,proto3" json:"top,omitempty"`
@@ -1755,6 +1756,13 @@ type KeyspaceReport struct {
 	Others        *KeyspacePrefix `protobuf:"bytes,10,opt,name=others,proto3" json:"others,omitempty"`
 	OtherPrefixes int64           `protobuf:"varint,11,opt,name=other_prefixes,json=otherPrefixes,proto3" json:"other_prefixes,omitempty"`
 	Total         *KeyspacePrefix `protobuf:"bytes,12,opt,name=total,proto3" json:"total,omitempty"`
+	// largest_keys take the most bytes, and rewritten_keys have the most revisions, at least two. Each has at most 10.
+	LargestKeys   []*KeyspaceKey `protobuf:"bytes,13,rep,name=largest_keys,json=largestKeys,proto3" json:"largest_keys,omitempty"`
+	RewrittenKeys []*KeyspaceKey `protobuf:"bytes,14,rep,name=rewritten_keys,json=rewrittenKeys,proto3" json:"rewritten_keys,omitempty"`
+	// skipped_keys is how many keys flat left out.
+	SkippedKeys int64 `protobuf:"varint,15,opt,name=skipped_keys,json=skippedKeys,proto3" json:"skipped_keys,omitempty"`
+	// prefix_quotas are this member's quotas that cover keys with the prefix within.
+	PrefixQuotas  []*KeyspaceQuota `protobuf:"bytes,16,rep,name=prefix_quotas,json=prefixQuotas,proto3" json:"prefix_quotas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1871,6 +1879,181 @@ func (x *KeyspaceReport) GetTotal() *KeyspacePrefix {
 		return x.Total
 	}
 	return nil
+}
+
+func (x *KeyspaceReport) GetLargestKeys() []*KeyspaceKey {
+	if x != nil {
+		return x.LargestKeys
+	}
+	return nil
+}
+
+func (x *KeyspaceReport) GetRewrittenKeys() []*KeyspaceKey {
+	if x != nil {
+		return x.RewrittenKeys
+	}
+	return nil
+}
+
+func (x *KeyspaceReport) GetSkippedKeys() int64 {
+	if x != nil {
+		return x.SkippedKeys
+	}
+	return 0
+}
+
+func (x *KeyspaceReport) GetPrefixQuotas() []*KeyspaceQuota {
+	if x != nil {
+		return x.PrefixQuotas
+	}
+	return nil
+}
+
+// KeyspaceKey is what one key takes. The fields are those of KeyspacePrefix; live_bytes is 0 for a deleted key.
+type KeyspaceKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Cut           bool                   `protobuf:"varint,2,opt,name=cut,proto3" json:"cut,omitempty"`
+	LiveBytes     int64                  `protobuf:"varint,3,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"`
+	Revisions     int64                  `protobuf:"varint,4,opt,name=revisions,proto3" json:"revisions,omitempty"`
+	Bytes         int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyspaceKey) Reset() {
+	*x = KeyspaceKey{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyspaceKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyspaceKey) ProtoMessage() {}
+
+func (x *KeyspaceKey) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyspaceKey.ProtoReflect.Descriptor instead.
+func (*KeyspaceKey) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *KeyspaceKey) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeyspaceKey) GetCut() bool {
+	if x != nil {
+		return x.Cut
+	}
+	return false
+}
+
+func (x *KeyspaceKey) GetLiveBytes() int64 {
+	if x != nil {
+		return x.LiveBytes
+	}
+	return 0
+}
+
+func (x *KeyspaceKey) GetRevisions() int64 {
+	if x != nil {
+		return x.Revisions
+	}
+	return 0
+}
+
+func (x *KeyspaceKey) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// KeyspaceQuota is the quota of a prefix.
+type KeyspaceQuota struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Prefix     string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	LimitBytes int64                  `protobuf:"varint,2,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	// used_bytes is valid if known. It is unknown, and the quota refuses nothing, until the member has counted the prefix.
+	UsedBytes     int64 `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	Known         bool  `protobuf:"varint,4,opt,name=known,proto3" json:"known,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyspaceQuota) Reset() {
+	*x = KeyspaceQuota{}
+	mi := &file_troupe_proto_introspect_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyspaceQuota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyspaceQuota) ProtoMessage() {}
+
+func (x *KeyspaceQuota) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_proto_introspect_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyspaceQuota.ProtoReflect.Descriptor instead.
+func (*KeyspaceQuota) Descriptor() ([]byte, []int) {
+	return file_troupe_proto_introspect_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *KeyspaceQuota) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *KeyspaceQuota) GetLimitBytes() int64 {
+	if x != nil {
+		return x.LimitBytes
+	}
+	return 0
+}
+
+func (x *KeyspaceQuota) GetUsedBytes() int64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *KeyspaceQuota) GetKnown() bool {
+	if x != nil {
+		return x.Known
+	}
+	return false
 }
 
 var File_troupe_proto_introspect_proto protoreflect.FileDescriptor
@@ -2046,7 +2229,7 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\n" +
 	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\x12\x1c\n" +
 	"\trevisions\x18\x05 \x01(\x03R\trevisions\x12\x14\n" +
-	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\"\xfb\x03\n" +
+	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\"\xf8\x05\n" +
 	"\x0eKeyspaceReport\x12\x14\n" +
 	"\x05depth\x18\x01 \x01(\x05R\x05depth\x12!\n" +
 	"\ftook_seconds\x18\x02 \x01(\x01R\vtookSeconds\x12#\n" +
@@ -2060,7 +2243,25 @@ const file_troupe_proto_introspect_proto_rawDesc = "" +
 	"\x06others\x18\n" +
 	" \x01(\v2$.troupe.introspect.v1.KeyspacePrefixR\x06others\x12%\n" +
 	"\x0eother_prefixes\x18\v \x01(\x03R\rotherPrefixes\x12:\n" +
-	"\x05total\x18\f \x01(\v2$.troupe.introspect.v1.KeyspacePrefixR\x05total2\x9b\x02\n" +
+	"\x05total\x18\f \x01(\v2$.troupe.introspect.v1.KeyspacePrefixR\x05total\x12D\n" +
+	"\flargest_keys\x18\r \x03(\v2!.troupe.introspect.v1.KeyspaceKeyR\vlargestKeys\x12H\n" +
+	"\x0erewritten_keys\x18\x0e \x03(\v2!.troupe.introspect.v1.KeyspaceKeyR\rrewrittenKeys\x12!\n" +
+	"\fskipped_keys\x18\x0f \x01(\x03R\vskippedKeys\x12H\n" +
+	"\rprefix_quotas\x18\x10 \x03(\v2#.troupe.introspect.v1.KeyspaceQuotaR\fprefixQuotas\"\x84\x01\n" +
+	"\vKeyspaceKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
+	"\x03cut\x18\x02 \x01(\bR\x03cut\x12\x1d\n" +
+	"\n" +
+	"live_bytes\x18\x03 \x01(\x03R\tliveBytes\x12\x1c\n" +
+	"\trevisions\x18\x04 \x01(\x03R\trevisions\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\"}\n" +
+	"\rKeyspaceQuota\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1f\n" +
+	"\vlimit_bytes\x18\x02 \x01(\x03R\n" +
+	"limitBytes\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x03 \x01(\x03R\tusedBytes\x12\x14\n" +
+	"\x05known\x18\x04 \x01(\bR\x05known2\x9b\x02\n" +
 	"\n" +
 	"Introspect\x12W\n" +
 	"\x03Get\x12'.troupe.introspect.v1.IntrospectRequest\x1a'.troupe.introspect.v1.IntrospectPicture\x12[\n" +
@@ -2079,7 +2280,7 @@ func file_troupe_proto_introspect_proto_rawDescGZIP() []byte {
 	return file_troupe_proto_introspect_proto_rawDescData
 }
 
-var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_troupe_proto_introspect_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_troupe_proto_introspect_proto_goTypes = []any{
 	(*IntrospectRequest)(nil),  // 0: troupe.introspect.v1.IntrospectRequest
 	(*IntrospectPicture)(nil),  // 1: troupe.introspect.v1.IntrospectPicture
@@ -2099,6 +2300,8 @@ var file_troupe_proto_introspect_proto_goTypes = []any{
 	(*KeyspaceRequest)(nil),    // 15: troupe.introspect.v1.KeyspaceRequest
 	(*KeyspacePrefix)(nil),     // 16: troupe.introspect.v1.KeyspacePrefix
 	(*KeyspaceReport)(nil),     // 17: troupe.introspect.v1.KeyspaceReport
+	(*KeyspaceKey)(nil),        // 18: troupe.introspect.v1.KeyspaceKey
+	(*KeyspaceQuota)(nil),      // 19: troupe.introspect.v1.KeyspaceQuota
 }
 var file_troupe_proto_introspect_proto_depIdxs = []int32{
 	4,  // 0: troupe.introspect.v1.IntrospectPicture.member:type_name -> troupe.introspect.v1.IntrospectMember
@@ -2120,17 +2323,20 @@ var file_troupe_proto_introspect_proto_depIdxs = []int32{
 	16, // 16: troupe.introspect.v1.KeyspaceReport.prefixes:type_name -> troupe.introspect.v1.KeyspacePrefix
 	16, // 17: troupe.introspect.v1.KeyspaceReport.others:type_name -> troupe.introspect.v1.KeyspacePrefix
 	16, // 18: troupe.introspect.v1.KeyspaceReport.total:type_name -> troupe.introspect.v1.KeyspacePrefix
-	0,  // 19: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
-	0,  // 20: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
-	15, // 21: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
-	1,  // 22: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
-	1,  // 23: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
-	17, // 24: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
-	22, // [22:25] is the sub-list for method output_type
-	19, // [19:22] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	18, // 19: troupe.introspect.v1.KeyspaceReport.largest_keys:type_name -> troupe.introspect.v1.KeyspaceKey
+	18, // 20: troupe.introspect.v1.KeyspaceReport.rewritten_keys:type_name -> troupe.introspect.v1.KeyspaceKey
+	19, // 21: troupe.introspect.v1.KeyspaceReport.prefix_quotas:type_name -> troupe.introspect.v1.KeyspaceQuota
+	0,  // 22: troupe.introspect.v1.Introspect.Get:input_type -> troupe.introspect.v1.IntrospectRequest
+	0,  // 23: troupe.introspect.v1.Introspect.Watch:input_type -> troupe.introspect.v1.IntrospectRequest
+	15, // 24: troupe.introspect.v1.Introspect.Keyspace:input_type -> troupe.introspect.v1.KeyspaceRequest
+	1,  // 25: troupe.introspect.v1.Introspect.Get:output_type -> troupe.introspect.v1.IntrospectPicture
+	1,  // 26: troupe.introspect.v1.Introspect.Watch:output_type -> troupe.introspect.v1.IntrospectPicture
+	17, // 27: troupe.introspect.v1.Introspect.Keyspace:output_type -> troupe.introspect.v1.KeyspaceReport
+	25, // [25:28] is the sub-list for method output_type
+	22, // [22:25] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_troupe_proto_introspect_proto_init() }
@@ -2148,7 +2354,7 @@ func file_troupe_proto_introspect_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_proto_introspect_proto_rawDesc), len(file_troupe_proto_introspect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,6 +1,7 @@
 package storeactor
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,8 @@ type store struct {
 	// unwrittenMax is the backend's credit.
 	unwrittenMax int64
 	revisionMax  proto.Revision
+	// walk is the Client's, for jobs.
+	walk func(context.Context, func(*View, int) (bool, error)) error
 
 	queue []*proto.Batch // admitted, waiting for credit
 	// replaced are handles that the published state may still name; they are released after the next publish.
@@ -77,6 +80,7 @@ func (s *store) Start(self actors.Self[backend.StoreMessage]) error {
 	if s.machine.CompactionDue() {
 		self.Ref().Tick()
 	}
+	s.countPrefix(self)
 	return nil
 }
 
@@ -106,6 +110,8 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 			s.backend.Snapshot(m)
 		case *backend.DefragmentFile:
 			s.backend.Defragment(m)
+		case prefixCounted:
+			s.endPrefixCount(m)
 		case indexStepDue:
 			s.resting = false
 		case workDue:
@@ -115,6 +121,7 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 	request := s.compact()
 	s.machine.SweepCache()
 	s.finish(request)
+	s.countPrefix(self)
 	s.forwardInstall()
 	s.out.compacting.Store(s.machine.Compacting() || s.installing != nil)
 	if s.machine.CompactionDue() && !s.resting && s.installing == nil {

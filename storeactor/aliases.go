@@ -95,6 +95,10 @@ type (
 	PrefixUse = mvcc.PrefixUse
 	// Keyspace is a report of which prefixes take the space.
 	Keyspace = mvcc.Keyspace
+	// PrefixQuota limits what the keys of a prefix may take, history included.
+	PrefixQuota = mvcc.PrefixQuota
+	// PrefixQuotaUse is such a quota and its use.
+	PrefixQuotaUse = mvcc.PrefixQuotaUse
 	// RangeChunk is a piece of a range that is read bit by bit at one revision.
 	RangeChunk = mvcc.RangeChunk
 	// SnapshotInfo is what a database says about itself.

@@ -38,6 +38,8 @@ type Config struct {
 	// QuotaBytes is the size of the file above which a write triggers Notify.NoSpace; 0 is QuotaBytesDefault, a
 	// negative number is no quota.
 	QuotaBytes int64
+	// PrefixQuotas are what CheckPrefixQuotas enforces. Their prefixes must be distinct and valid UTF-8.
+	PrefixQuotas []PrefixQuota
 	// SlowApply is --warning-apply-duration: an entry that takes longer is counted and logged, a read counted; zero is
 	// the default.
 	SlowApply time.Duration
@@ -92,6 +94,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err := m.LoadAuth(cfg.LoadAuth, restored); err != nil {
 		return nil, err
 	}
+	m.SetPrefixQuotas(cfg.PrefixQuotas)
 	state := m.State()
 	out.state.Store(state)
 	mvcc.WarnOfUnsoundKeys(cfg.Logger, restored.Keys)
@@ -128,7 +131,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 // reserve makes the store's mailbox. Its start needs the client's backend.
 func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (start func() error, err error) {
 	s := &store{
-		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out,
+		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out, walk: c.walk,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
 		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax),
 	}

@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/mvcc"
 )
@@ -38,30 +39,33 @@ func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
 	walk := mvcc.NewKeyspaceWalk(q)
 	from := c.State().Revision
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	if err := c.walk(ctx, walk.Piece); err != nil {
+		return Keyspace{}, err
+	}
+	report, state := walk.Finish(), c.State()
+	report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
+	report.Sizes, report.Quotas = state.Sizes, mvcc.QuotasWithin(state.PrefixQuotas, q.Within)
+	return report, nil
+}
+
+// walk calls piece, each time with a new view and after a pause, until it is done.
+func (c *Client) walk(ctx context.Context, piece func(v *View, most int) (done bool, err error)) error {
 	for {
 		began := time.Now()
 		v := c.View()
-		done, err := walk.Piece(v, keyspacePieceVersions)
+		done, err := piece(v, keyspacePieceVersions)
 		v.Release()
 		pause := min(keyspaceRest*time.Since(began), keyspaceRestMax)
 		switch {
 		case errors.Is(err, ErrViewCutOff):
 			pause = cutOffRetry
-		case err != nil:
-			return Keyspace{}, err
-		case done:
-			report, state := walk.Finish(), c.State()
-			report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
-			report.Sizes = state.Sizes
-			return report, nil
+		case err != nil, done:
+			return err
+		default:
+			actors.Progress(ctx)
 		}
-		timer.Reset(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return Keyspace{}, context.Cause(ctx)
+		if err := actors.Pause(ctx, pause); err != nil {
+			return err
 		}
 	}
 }

@@ -18,6 +18,7 @@ type storeMetrics struct {
 	slowApplies                 prometheus.Counter
 	applies                     *mvcc.ApplyHistogram
 	indexCompaction             prometheus.Histogram
+	prefixQuotas                *prefixQuotaMetrics
 }
 
 func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*storeMetrics, error) {
@@ -37,7 +38,7 @@ func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*stor
 		}),
 		slowApplies: counter("server", "slow_apply_total",
 			"The total number of slow apply requests (likely overloaded from slow disk)."),
-		applies: mvcc.NewApplyHistogram(),
+		applies: mvcc.NewApplyHistogram(), prefixQuotas: newPrefixQuotaMetrics(state),
 		indexCompaction: backend.Histogram("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
 			"Bucketed histogram of index compaction pause duration.", prometheus.ExponentialBuckets(0.5, 2, 14)),
 	}
@@ -54,7 +55,7 @@ func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*stor
 	}, func() float64 { return float64(max(state().AuthRevision, 1)) }) // etcd begins with 1
 	collectors := []prometheus.Collector{
 		m.ranges, m.puts, m.deletes, m.txns, m.putBytes, m.slowApplies, m.applies,
-		m.indexCompaction,
+		m.indexCompaction, m.prefixQuotas,
 		follow("keys_total", "Total number of keys.", func(s *State) int64 { return int64(s.Keys) }),
 		follow("current_revision", "The current revision of store.", func(s *State) int64 { return int64(s.Revision) }),
 		follow("compact_revision", "The revision of the last compaction in store.",

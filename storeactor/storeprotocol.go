@@ -4,6 +4,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // applyBatch brings the next committed entries. Sent by apply, in log order without a gap; never dropped or
@@ -30,9 +31,17 @@ type workDue struct{}
 // indexStepDue is the store's timer: the pause between two steps of a compaction of the index is over.
 type indexStepDue struct{}
 
-func (*applyBatch) StoreMessage()  {}
-func (workDue) StoreMessage()      {}
-func (indexStepDue) StoreMessage() {}
+// prefixCounted ends the job that counts what a prefix with a quota takes.
+type prefixCounted struct {
+	count    *mvcc.PrefixCount
+	err      error
+	canceled bool
+}
+
+func (prefixCounted) StoreMessage() {}
+func (*applyBatch) StoreMessage()   {}
+func (workDue) StoreMessage()       {}
+func (indexStepDue) StoreMessage()  {}
 
 // Notify is whom the store and the backend tell about what happened. All functions run in a turn and must only tell;
 // a nil one is left out.

@@ -96,7 +96,7 @@ func (t *Troupe) spawnStore(f *datafiles.Files, seams Seams) (err error) {
 	cfg := &t.cfg
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
 		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: seams.Simulation.notify(t.notify()),
-		LoadAuth:    authactor.LoadPolicy,
+		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas,
 		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,

@@ -318,13 +318,18 @@ func spelled(value any) string {
 	return fmt.Sprint(value)
 }
 
+// listFlags are the comma-separated flags that the file may give as a list.
+var listFlags = []string{"log-outputs", "discovery-endpoints", flagPrefixQuotas}
+
 // fileKind says what the file may have for a flag.
 func fileKind(f *flag.Flag) string {
 	_, names := f.Value.(namesValue)
 	switch {
 	case kindOf(f) == kindDuration:
 		return "a whole number of nanoseconds, or a string such as \"5s\""
-	case names || f.Name == "log-outputs" || f.Name == "discovery-endpoints":
+	case f.Name == flagPrefixQuotas:
+		return "a list of strings such as \"/registry/events/=500MiB\""
+	case names || slices.Contains(listFlags, f.Name):
 		return "a list of strings"
 	}
 	return string(kindOf(f))
@@ -379,7 +384,7 @@ func fileText(f *flag.Flag, value any) (string, bool) {
 		if len(words) == 0 && f.Name == "log-outputs" {
 			return outputDefault, true
 		}
-		return strings.Join(words, ","), f.Name == "log-outputs" || f.Name == "discovery-endpoints"
+		return strings.Join(words, ","), slices.Contains(listFlags, f.Name)
 	}
 	return "", false
 }

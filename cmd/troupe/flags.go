@@ -121,6 +121,9 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 	fs.IntVar(&c.MaxSnapshots, "max-snapshots", c.MaxSnapshots, "Snapshot files to keep; 0 keeps all (deprecated).")
 	fs.Int64Var(&c.QuotaBytes, "quota-backend-bytes", c.QuotaBytes,
 		"Bound of the database file; 0 means 2 GiB, negative means none.")
+	fs.Var(prefixQuotasValue{&c.PrefixQuotas}, flagPrefixQuotas,
+		"Quotas for key prefixes, history included, such as /registry/events/=500MiB,/jobs/=1GB. Puts beyond one are "+
+			"refused, and raise no alarm. May be repeated.")
 	fs.BoolVar(&c.QuotaAutoDisarm, "quota-auto-disarm", c.QuotaAutoDisarm,
 		"End this member's NOSPACE alarm, if the quota raised it or it was there at the start, by itself when the database "+
 			"is below 75 % of the quota again, and defragment the file if that is all it takes. Off, or raised by hand: an "+

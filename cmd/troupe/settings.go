@@ -21,7 +21,7 @@ type setting struct {
 var addedFlags = append([]string{
 	"audit-log", "auto-defrag-percent", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls",
 	"fast-failover", "leader-priority", "learner-by-default", "learner-promote-after", "learner-replace-after",
-	"learner-role", "quota-auto-disarm", "wal-catchup-bytes",
+	"learner-role", "quota-auto-disarm", flagPrefixQuotas, "wal-catchup-bytes",
 }, archiveFlagNames...)
 
 // group names the optional settings that depend on each other, and so are applied or dropped together.

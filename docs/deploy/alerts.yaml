@@ -85,6 +85,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The database is above 80 % of its quota. Run troupectl doctor."
+      - alert: TroupePrefixQuotaNearlyFull
+        expr: troupe_store_prefix_quota_used_bytes{job=~".*troupe.*"} / troupe_store_prefix_quota_limit_bytes{job=~".*troupe.*"} > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The prefix {{ $labels.prefix }} is above 80 % of its quota. Run troupectl keyspace with it."
+      - alert: TroupePrefixQuotaRefusing
+        expr: increase(troupe_store_prefix_quota_refusals_total{job=~".*troupe.*"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes to {{ $labels.prefix }} are refused by its quota. Run troupectl keyspace with it."
       - alert: TroupeSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*troupe.*"}[5m])) > 0.25
         for: 10m

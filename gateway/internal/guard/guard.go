@@ -17,7 +17,6 @@ import (
 	"troupe/gateway/nospace"
 	"troupe/proto"
 	"troupe/raftactor"
-	"troupe/storeactor"
 )
 
 // Config configures a Guard. Fields without a comment are those of gateway.Config.
@@ -201,7 +200,7 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 
 // submit checks quota and disk space, proposes a permitted request and times it.
 func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	if err := g.checkQuota(storeactor.QuotaCost(r)); err != nil {
+	if err := g.checkQuotas(r); err != nil {
 		return nil, err
 	}
 	if err := g.redirectIfCutOff(ctx); err != nil {

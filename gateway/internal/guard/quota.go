@@ -8,7 +8,16 @@ import (
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/nospace"
+	"troupe/storeactor"
 )
+
+// checkQuotas refuses a write that does not fit. The quotas of prefixes come first: what they refuse raises no alarm.
+func (g *Guard) checkQuotas(r *pb.InternalRaftRequest) error {
+	if err := g.cfg.Optional.CheckPrefixQuotas(r); err != nil {
+		return err
+	}
+	return g.checkQuota(storeactor.QuotaCost(r))
+}
 
 // checkQuota refuses a write that would grow the database beyond the quota, and raises the NOSPACE alarm, which refuses
 // such writes on every member. Cost 0 always fits, so that space can be freed.

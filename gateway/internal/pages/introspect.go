@@ -123,7 +123,9 @@ func (p *Pages) introspectKeyspace(ctx context.Context, stream grpc.ServerStream
 	}
 	out := &proto.KeyspaceReport{Depth: v.Depth, TookSeconds: v.TookSeconds, FromRevision: v.FromRevision,
 		ThroughRevision: v.ThroughRevision, CompactRevision: v.CompactRevision, DbSize: v.DbSize, Quota: v.Quota,
-		DbSizeInUse: v.DbSizeInUse, Others: message(v.Others), OtherPrefixes: v.OtherPrefixes, Total: message(v.Total)}
+		DbSizeInUse: v.DbSizeInUse, Others: message(v.Others), OtherPrefixes: v.OtherPrefixes, Total: message(v.Total),
+		LargestKeys: keyMessages(v.LargestKeys), RewrittenKeys: keyMessages(v.RewrittenKeys), SkippedKeys: v.SkippedKeys,
+		PrefixQuotas: quotaMessages(v.PrefixQuotas)}
 	for _, u := range v.Prefixes {
 		out.Prefixes = append(out.Prefixes, message(u))
 	}

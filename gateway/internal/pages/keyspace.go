@@ -7,41 +7,40 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
-	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/storeactor"
 )
 
 const (
-	keyspaceDepthDefault = 2
-	keyspaceTopDefault   = 50
+	keyspaceTopDefault = 50
 	// keyspaceWaitersMax bounds the requests that wait for the running scan.
 	keyspaceWaitersMax = 8
 )
 
 // keyspaceView shows which key prefixes take the space.
 type keyspaceView struct {
-	Depth           int32     `json:"depth"`
-	TookSeconds     float64   `json:"took_seconds"`
-	FromRevision    int64     `json:"from_revision"`
-	ThroughRevision int64     `json:"through_revision"`
-	CompactRevision int64     `json:"compact_revision"`
-	DbSize          int64     `json:"db_size"`
-	DbSizeInUse     int64     `json:"db_size_in_use"`
-	Quota           int64     `json:"quota"`
-	Prefixes        []useView `json:"prefixes"`
-	Others          useView   `json:"others"`
-	OtherPrefixes   int64     `json:"other_prefixes"`
-	Total           useView   `json:"total"`
+	Depth           int32       `json:"depth"`
+	TookSeconds     float64     `json:"took_seconds"`
+	FromRevision    int64       `json:"from_revision"`
+	ThroughRevision int64       `json:"through_revision"`
+	CompactRevision int64       `json:"compact_revision"`
+	DbSize          int64       `json:"db_size"`
+	DbSizeInUse     int64       `json:"db_size_in_use"`
+	Quota           int64       `json:"quota"`
+	Prefixes        []useView   `json:"prefixes"`
+	Others          useView     `json:"others"`
+	OtherPrefixes   int64       `json:"other_prefixes"`
+	Total           useView     `json:"total"`
+	LargestKeys     []keyView   `json:"largest_keys"`
+	RewrittenKeys   []keyView   `json:"rewritten_keys"`
+	SkippedKeys     int64       `json:"skipped_keys"`
+	PrefixQuotas    []quotaView `json:"prefix_quotas"`
 
 	query storeactor.KeyspaceQuery
 }
@@ -113,7 +112,7 @@ func (p *Pages) scan(ctx context.Context, q storeactor.KeyspaceQuery) (*keyspace
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	q.Depth = min(cmp.Or(max(q.Depth, 0), keyspaceDepthDefault), storeactor.KeyspaceDepthMax)
+	q.Depth = cmp.Or(min(max(q.Depth, 0), storeactor.KeyspaceDepthMax), q.DepthBelow())
 	q.Top = min(cmp.Or(max(q.Top, 0), keyspaceTopDefault), storeactor.KeyspaceTopMax)
 	began := time.Now()
 	k, err := p.cfg.Member.Keyspace(ctx, q)
@@ -123,7 +122,9 @@ func (p *Pages) scan(ctx context.Context, q storeactor.KeyspaceQuery) (*keyspace
 	v := &keyspaceView{query: q, Depth: int32(q.Depth), TookSeconds: time.Since(began).Seconds(),
 		FromRevision: int64(k.From), ThroughRevision: int64(k.Through), CompactRevision: int64(k.Compacted),
 		DbSize: k.Sizes.Total, DbSizeInUse: k.Sizes.InUse, Quota: p.cfg.Member.State().Quota, Prefixes: []useView{},
-		Others: viewUse(k.Others), OtherPrefixes: k.OtherPrefixes, Total: viewUse(k.Total)}
+		Others: viewUse(k.Others), OtherPrefixes: k.OtherPrefixes, Total: viewUse(k.Total),
+		LargestKeys: viewKeys(k.LargestKeys), RewrittenKeys: viewKeys(k.RewrittenKeys), SkippedKeys: k.SkippedKeys,
+		PrefixQuotas: viewQuotas(k.Quotas)}
 	for _, u := range k.Prefixes {
 		v.Prefixes = append(v.Prefixes, viewUse(u))
 	}
@@ -159,12 +160,10 @@ func (v *keyspaceView) Rows() (rows []keyspaceRow) {
 		}
 		switch within := v.query.Within; {
 		case v.query.Flat && len(u.Raw) <= len(within): // one key, or keys that differ only after the cut
-		case v.isFlat(u) && len(u.Raw) < len(within):
-			r.Link = v.link(within, v.query.Depth, true)
 		case v.query.Flat, v.isFlat(u):
-			r.Link = v.link(u.Raw, v.query.Depth, true)
+			r.Link = v.link(u.Raw, 0, true)
 		default:
-			r.Link = v.Link(u.Raw, 1)
+			r.Link = v.Open(u.Raw)
 		}
 		rows = append(rows, r)
 	}
@@ -176,7 +175,7 @@ func (v *keyspaceView) Rows() (rows []keyspaceRow) {
 
 // isFlat reports whether a scan by segments found no '/' after the prefix, so that a deeper one would not split it.
 func (v *keyspaceView) isFlat(u useView) bool {
-	return !v.query.Flat && !u.Cut && bytes.Count(bytes.TrimPrefix(u.Raw, []byte("/")), []byte("/")) < v.query.Depth
+	return !v.query.Flat && !u.Cut && partsOf(u.Raw) < v.query.Depth
 }
 
 // Flat reports whether the scan split keys by words.
@@ -185,49 +184,61 @@ func (v *keyspaceView) Flat() bool { return v.query.Flat }
 // Within returns the prefix that the scan was limited to.
 func (v *keyspaceView) Within() []byte { return v.query.Within }
 
-// Link returns the relative URL of a scan that is step levels deeper, or "" beyond the limits of the depth.
-func (v *keyspaceView) Link(within []byte, step int) string {
-	depth := v.query.Depth + step
-	if depth < 1 || depth > storeactor.KeyspaceDepthMax {
-		return ""
+// WhyEmpty explains a scan that found no key.
+func (v *keyspaceView) WhyEmpty() string {
+	after := ""
+	if len(v.query.Within) > 0 {
+		after = " after " + formatKey(v.query.Within)
 	}
-	return v.link(within, depth, v.query.Flat)
+	switch {
+	case v.SkippedKeys > 0:
+		return "Every key has a /" + after + ", and a flat scan shows only keys that have none. " +
+			"Scan without flat, or give a longer prefix."
+	case after != "":
+		return "No key begins with " + formatKey(v.query.Within) + "."
+	}
+	return "No keys."
 }
 
+// Open returns the relative URL of the level below a prefix.
+func (v *keyspaceView) Open(within []byte) string { return v.link(within, 0, false) }
+
+// Link returns the relative URL of this scan, step levels deeper. It is "" beyond the limits of the depth, and for a
+// depth that does not split the prefix.
+func (v *keyspaceView) Link(step int) string {
+	q := v.query
+	switch depth := q.Depth + step; {
+	case depth == q.DepthBelow():
+		return v.link(q.Within, 0, q.Flat)
+	case depth > storeactor.KeyspaceDepthMax, step < 0 && depth <= partsOf(q.Within):
+		return ""
+	default:
+		return v.link(q.Within, depth, q.Flat)
+	}
+}
+
+// Up returns the relative URL of the level that the scanned prefix is a row of, or "" if that is the top.
+func (v *keyspaceView) Up() string {
+	within := bytes.TrimSuffix(v.query.Within, []byte("/"))
+	if end := bytes.LastIndexByte(within, '/'); end > 0 {
+		return v.Open(within[:end+1])
+	}
+	return ""
+}
+
+// link leaves out a depth of 0.
 func (v *keyspaceView) link(within []byte, depth int, flat bool) string {
-	link := fmt.Sprintf("?depth=%d&top=%d&within_base64=%s", depth, v.query.Top,
-		base64.RawURLEncoding.EncodeToString(within))
+	link := fmt.Sprintf("?top=%d&within_base64=%s", v.query.Top, base64.RawURLEncoding.EncodeToString(within))
+	if depth > 0 {
+		link += fmt.Sprint("&depth=", depth)
+	}
 	if flat {
 		link += "&flat=true"
 	}
 	return link
 }
 
-func (v *keyspaceView) writeText(w io.Writer) {
-	quota := "none"
-	if v.Quota > 0 {
-		quota = health.FormatBytes(v.Quota)
-	}
-	compacted := "never compacted"
-	if v.CompactRevision > 0 {
-		compacted = fmt.Sprint("compacted at revision ", v.CompactRevision)
-	}
-	_, _ = fmt.Fprintf(w, "database %s, in use %s, quota %s; %s\nscanned through revision %d in %s\n\n",
-		health.FormatBytes(v.DbSize), health.FormatBytes(v.DbSizeInUse), quota, compacted, v.ThroughRevision,
-		formatSeconds(v.TookSeconds))
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprintln(table, "bytes\tshare\tlive bytes\tkeys\trevisions\t  prefix")
-	for _, r := range append(v.Rows(), v.row(v.Total, "all")) {
-		u, name := r.Use, cmp.Or(r.Use.Prefix, "("+r.Label+")")
-		if u.Cut {
-			name += "…"
-		}
-		_, _ = fmt.Fprintf(table, "%d\t%.1f %%\t%d\t%d\t%d\t  %s\n", u.Bytes, r.Percent, u.LiveBytes, u.Keys, u.Revisions,
-			name)
-	}
-	_ = table.Flush()
-	_, _ = fmt.Fprintln(w, "\n\"bytes\" includes old revisions. Compaction can free all but the \"live bytes\".")
-	if slices.ContainsFunc(v.Prefixes, func(u useView) bool { return u.Keys > 1 && v.isFlat(u) }) {
-		_, _ = fmt.Fprintln(w, "To split keys that have no further /: troupectl keyspace --flat [PREFIX]")
-	}
+// partsOf counts the path segments that a prefix completes.
+func partsOf(prefix []byte) int {
+	return bytes.Count(bytes.TrimPrefix(prefix, []byte("/")), []byte("/"))
 }

@@ -28,8 +28,13 @@ func aReport() storeactor.Keyspace {
 	bare := storeactor.PrefixUse{Keys: 1, LiveBytes: 10, Revisions: 1, Bytes: 10}
 	return storeactor.Keyspace{Prefixes: []storeactor.PrefixUse{use, odd, bare}, OtherPrefixes: 2,
 		Others: storeactor.PrefixUse{Keys: 2, LiveBytes: 6, Revisions: 2, Bytes: 6}, From: 7, Through: 9, Compacted: 4,
-		Total: storeactor.PrefixUse{Keys: 6, LiveBytes: 316, Revisions: 9, Bytes: 556},
-		Sizes: storeactor.FileSizes{Total: 1 << 20, InUse: 1 << 19}}
+		Total:         storeactor.PrefixUse{Keys: 6, LiveBytes: 316, Revisions: 9, Bytes: 556},
+		Sizes:         storeactor.FileSizes{Total: 1 << 20, InUse: 1 << 19},
+		LargestKeys:   []storeactor.PrefixUse{{Prefix: []byte("<b>"), Keys: 1, LiveBytes: 2048, Revisions: 1, Bytes: 2048}},
+		RewrittenKeys: []storeactor.PrefixUse{{Prefix: []byte("gone\n"), Revisions: 7, Bytes: 70}},
+		Quotas: []storeactor.PrefixQuotaUse{
+			{PrefixQuota: storeactor.PrefixQuota{Prefix: "/full/", Limit: 1 << 20}, Used: 1 << 20, Known: true},
+			{PrefixQuota: storeactor.PrefixQuota{Prefix: "/new/", Limit: 1 << 20}}}}
 }
 
 func TestKeyspace_TablePageAndWhatIsAskedFor(t *testing.T) {
@@ -39,20 +44,21 @@ func TestKeyspace_TablePageAndWhatIsAskedFor(t *testing.T) {
 		return aReport(), nil
 	})
 	status, body := get(t, e, "/debug/keyspace")
-	if status != 200 || asked.Depth != keyspaceDepthDefault || asked.Top != keyspaceTopDefault || len(asked.Within) > 0 {
+	if status != 200 || asked.Depth != 2 || asked.Top != keyspaceTopDefault || len(asked.Within) > 0 {
 		t.Errorf("%d, asked %+v", status, asked)
 	}
 	for _, want := range []string{"database 1.0 MiB, in use 512 KiB, quota 2.0 GiB; compacted at revision 4",
 		"through revision 9",
-		"500   89.9 %         300     3          5  /registry/pods/", `"\xfa\n/"…`, "(keys without a /)",
+		"2.0 KiB 2.0 KiB 1 <b>", `70 B deleted 7 "gone\n"`, "1.0 MiB 1.0 MiB 100.0 % /full/", "unknown 1.0 MiB - /new/",
+		"500 B 89.9 % 300 B 3 5 /registry/pods/", `"\xfa\n/"…`, "(keys without a /)",
 		"(2 other prefixes)", "(all)"} {
-		if !strings.Contains(body, want) {
+		if !strings.Contains(strings.Join(strings.Fields(body), " "), want) {
 			t.Errorf("the table lacks %q:\n%s", want, body)
 		}
 	}
 	page := e.page(t, "/debug/keyspace?depth=4&top=7&within=/registry/")
-	for _, want := range []string{`?depth=3&amp;top=7&amp;within_base64=L3JlZ2lzdHJ5Lw">Shallower`, ">/registry/<",
-		`?depth=5&amp;top=7&amp;within_base64=L3JlZ2lzdHJ5Lw">Deeper`, "<i>2 other prefixes</i>"} {
+	for _, want := range []string{`?top=7&amp;within_base64=L3JlZ2lzdHJ5Lw&amp;depth=3">Shallower`, ">/registry/<",
+		`?top=7&amp;within_base64=L3JlZ2lzdHJ5Lw&amp;depth=5">Deeper`, "<i>2 other prefixes</i>", ">&lt;b&gt;<"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}
@@ -81,7 +87,8 @@ func TestKeyspace_EveryRowCanBeOpened(t *testing.T) {
 	}
 	for _, c := range []struct{ query, row, opens string }{
 		{"", "/a/b/", `3 "/a/b/" false`}, {"", "/a/", `2 "/a/" true`}, {"", "", `2 "" true`},
-		{"within=us", "", `2 "us" true`}, {"flat=true", "user:", `2 "user:" true`}, {"flat=true&within=key", "key", ""},
+		{"within=/a/b/", "/a/b/c/", `4 "/a/b/c/" false`}, {"within=/a/b/", "/a/b/", `3 "/a/b/" true`},
+		{"within=us", "us", `2 "us" true`}, {"flat=true", "user:", `2 "user:" true`}, {"flat=true&within=key", "key", ""},
 	} {
 		prefix = c.row
 		opens := ""
@@ -174,9 +181,30 @@ func TestKeyspace_JSONAndMessageAreTheSame(t *testing.T) {
 		}
 		delete(row, "prefix_base64")
 	}
+	for _, name := range []string{"largest_keys", "rewritten_keys"} {
+		row := want[name].([]any)[0].(map[string]any)
+		row["key"] = row["key_base64"]
+		delete(row, "key_base64")
+	}
 	want["took_seconds"] = got["took_seconds"]
 	compareFields(t, "", want, got)
 	if len(want) != len(got) || string(message.Prefixes[1].Prefix) != "\xfa\n/" || message.Total.Bytes != 556 {
 		t.Errorf("the message is %v, the JSON %s", message, body)
+	}
+}
+
+func TestKeyspace_AnEmptyScanSaysWhy(t *testing.T) {
+	e := newScanFixture(t, func(_ context.Context, q storeactor.KeyspaceQuery) (k storeactor.Keyspace, _ error) {
+		if q.Flat {
+			k.SkippedKeys = 2
+		}
+		return k, nil
+	})
+	for query, want := range map[string]string{"": "No keys.", "within=/x/": "No key begins with /x/.",
+		"flat=true": "Every key has a /, and", "flat=true&within=/a/": "Every key has a / after /a/, and"} {
+		_, text := get(t, e, "/debug/keyspace?"+query)
+		if !strings.Contains(text, want) || !strings.Contains(e.page(t, "/debug/keyspace?"+query), want) {
+			t.Errorf("?%s does not say %q:\n%s", query, want, text)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/serving"
 	"troupe/raftactor"
+	"troupe/storeactor"
 )
 
 // The gateway's own errors: what its checks and limits refuse. The texts are for logs; clients get the wire status in
@@ -147,12 +148,20 @@ func Status(err error) error {
 		}
 	}
 	switch {
+	case isPrefixQuota(err):
+		// clientv3 repeats no call after this code, and recognises NOSPACE by its exact text.
+		return status.Error(codes.ResourceExhausted, "etcdserver: "+err.Error())
 	case errors.Is(err, context.Canceled):
 		return statusCanceled
 	case errors.Is(err, context.DeadlineExceeded):
 		return statusDeadline
 	}
 	return status.Error(codes.Unknown, err.Error())
+}
+
+func isPrefixQuota(err error) bool {
+	_, is := errors.AsType[*storeactor.PrefixQuotaError](err)
+	return is
 }
 
 // WithoutCode makes an error of a request that was made for a request to the Lock or Election service arrive as
@@ -182,7 +191,8 @@ var statusSnapshotsOpen = status.Error(codes.ResourceExhausted,
 // IsRefusal reports whether an error from a step of Lock or Campaign tells a client that nothing was applied.
 func IsRefusal(err error) bool {
 	return slices.Contains([]error{statusTooManyRequests, statusDiskStalled, statusTryElsewhere, rpctypes.ErrGRPCNoSpace,
-		rpctypes.ErrGRPCCorrupt, rpctypes.ErrGRPCRequestTooLarge, rpctypes.ErrGRPCLeaseNotFound}, Status(err))
+		rpctypes.ErrGRPCCorrupt, rpctypes.ErrGRPCRequestTooLarge, rpctypes.ErrGRPCLeaseNotFound}, Status(err)) ||
+		isPrefixQuota(err)
 }
 
 // IsDenial reports whether an error refuses the caller, as opposed to a timeout or a stop.

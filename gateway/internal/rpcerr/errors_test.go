@@ -182,3 +182,13 @@ func wantStatus(t *testing.T, err error, code codes.Code, text string) {
 		t.Errorf("got %v, want %v %q", err, code, text)
 	}
 }
+
+func TestErrors_APrefixQuotaIsARefusalButNotNoSpace(t *testing.T) {
+	err := &storeactor.PrefixQuotaError{Quota: storeactor.PrefixQuotaUse{
+		PrefixQuota: storeactor.PrefixQuota{Prefix: "/a/", Limit: 9}}}
+	wire := Status(err)
+	if status.Code(wire) != codes.ResourceExhausted || !strings.Contains(wire.Error(), `"/a/"`) || !IsRefusal(err) ||
+		errors.Is(rpctypes.Error(wire), rpctypes.ErrNoSpace) {
+		t.Errorf("%v; a refusal: %t", wire, IsRefusal(err))
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/actors"
 	"troupe/leaseactor"
 	"troupe/proto"
@@ -28,6 +30,8 @@ type Optional struct {
 	Compacting func() <-chan struct{}
 	// NoteQuotaRaise is that of QuotaNotes.
 	NoteQuotaRaise func(proto.RequestID)
+	// CheckPrefixQuotas refuses a request whose puts do not fit into the quota of a prefix. It never waits.
+	CheckPrefixQuotas func(*pb.InternalRaftRequest) error
 	// LeaseKeys iterates over the keys of a lease.
 	LeaseKeys proto.LeaseKeys
 

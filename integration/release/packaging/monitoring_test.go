@@ -98,10 +98,10 @@ func (q query) check(scrape string) error {
 
 func TestMonitoring_MetricsAreExported(t *testing.T) {
 	t.Parallel()
-	// Some metrics exist only with peers, TLS, backups or an alarm.
+	// Some metrics exist only with peers, TLS, backups, a prefix quota or an alarm.
 	cluster := clustertest.Start(t, clustertest.Options{})
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"),
-		Args: []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir()}})
+		Args: []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir(), "--quota-prefix-bytes", "/a/=1MB"}})
 	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, timeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
 	must(t, err)

@@ -87,6 +87,7 @@ func (m *Machine) CompactStep(keys int) *CompactFile {
 		return nil
 	}
 	c.sent = true
+	m.tally.queueStale()
 	return &CompactFile{Revision: c.revision, Removed: c.removed}
 }
 
@@ -99,6 +100,9 @@ func (m *Machine) compactEntry(e *keyEntry, rev proto.Revision, dropped []proto.
 		}
 		return v.Main <= rev
 	})
+	if after != e {
+		m.tally.compacted(e.key)
+	}
 	switch {
 	case after == e:
 	case after == nil:

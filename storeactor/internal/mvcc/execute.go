@@ -44,6 +44,7 @@ type Machine struct {
 	// quota is the size of the file above which a write raises the NOSPACE alarm; 0 is none. That write is applied, so
 	// it succeeds. The quota is this member's own knowledge and changes nothing that is replicated.
 	quota int64
+	tally prefixTally
 
 	compactions []*compaction // in order; the first one is being worked on
 	obsolete    obsoleteKeys
@@ -294,7 +295,7 @@ func (m *Machine) State() *State {
 		Applied: m.applied, Term: m.term, Revision: m.revision, Compacted: m.compacted,
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
 		defragNotices: m.defragNotices,
-		Sizes:         m.sizes, Unwritten: m.credit.payload, Keys: m.keys,
+		Sizes:         m.sizes, Unwritten: m.credit.payload, Keys: m.keys, PrefixQuotas: m.tally.publish(),
 		tree: m.tree.Copy(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
 		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
 	}
@@ -354,6 +355,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 func (m *Machine) Successor(r *Restored) *Machine {
 	next := NewMachine(r, m.leaseTTLMin, m.quota)
 	next.Attach(m.now, m.reopen)
+	next.SetPrefixQuotas(m.tally.quotas())
 	return next
 }
 

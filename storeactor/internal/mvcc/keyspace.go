@@ -16,7 +16,8 @@ import (
 type KeyspaceQuery struct {
 	// Depth is how many parts of a key, each ended by '/', make its prefix: 1 to KeyspaceDepthMax. A '/' that a key begins
 	// with ends no part, so that with 2 /registry/pods/default/web belongs to /registry/pods/. A key with fewer parts
-	// belongs to the prefix through its last '/', and one without any to the empty prefix.
+	// belongs to the prefix through its last '/', and one without any to the empty prefix. No prefix is shorter than
+	// Within. DepthBelow is permitted even if it is above KeyspaceDepthMax.
 	Depth int
 	// Top is how many prefixes are listed, 1 to KeyspaceTopMax; the others are summed up.
 	Top int
@@ -25,6 +26,16 @@ type KeyspaceQuery struct {
 	// Flat also leaves out the keys that have a '/' after Within. The prefix of the others is Within and their next word,
 	// whatever the Depth: user:17 belongs to user:, and key17 to key.
 	Flat bool
+}
+
+// DepthBelow returns the Depth that opens one level below Within. Unless Within ends with '/', its last part is
+// completed first: /registry/pods opens /registry/pods/default/, and the empty prefix /registry/pods/.
+func (q KeyspaceQuery) DepthBelow() int {
+	parts := bytes.Count(bytes.TrimPrefix(q.Within, []byte("/")), []byte("/"))
+	if bytes.HasSuffix(q.Within, []byte("/")) {
+		return parts + 1
+	}
+	return parts + 2
 }
 
 // PrefixUse is what the keys of one prefix take. Bytes are those of the records in the file, keys and values; what
@@ -47,6 +58,13 @@ func (u *PrefixUse) add(v *PrefixUse) {
 	u.Bytes += v.Bytes
 }
 
+// detached returns u with a copy of its prefix, cut to keyspacePrefixBytesMax.
+func (u PrefixUse) detached() PrefixUse {
+	u.Cut = len(u.Prefix) > keyspacePrefixBytesMax
+	u.Prefix = bytes.Clone(u.Prefix[:min(len(u.Prefix), keyspacePrefixBytesMax)])
+	return u
+}
+
 // Keyspace is a report. It is made in pieces beside all other work, each at the state published then, so that it is
 // exact for a prefix that nobody wrote to meanwhile.
 type Keyspace struct {
@@ -56,6 +74,13 @@ type Keyspace struct {
 	Others        PrefixUse
 	OtherPrefixes int64
 	Total         PrefixUse
+	// LargestKeys are the single keys with the most Bytes, and RewrittenKeys those with the most Revisions, at least two.
+	// Prefix is the key. Each list has at most keyspaceKeysMax or Top of them.
+	LargestKeys, RewrittenKeys []PrefixUse
+	// SkippedKeys is how many keys KeyspaceQuery.Flat left out, deleted ones with history among them.
+	SkippedKeys int64
+	// Quotas are the prefix quotas that cover keys of the report, at the end.
+	Quotas []PrefixQuotaUse
 	// From and Through are the revisions at the beginning and at the end, Compacted the compact revision and Sizes the
 	// sizes of the file at the end.
 	From, Through, Compacted proto.Revision
@@ -104,6 +129,7 @@ type keyspaceSums struct {
 	within  int
 	open    []PrefixUse
 	largest useHeap
+	keys    keyRanking
 	report  Keyspace
 }
 
@@ -114,7 +140,7 @@ func (s *keyspaceSums) skips(key []byte) bool {
 
 // of gives the sums of the prefix that a key belongs to, valid until the next call.
 func (s *keyspaceSums) of(key []byte) *PrefixUse {
-	prefix := prefixOf(key, s.depth)
+	prefix := key[:max(len(prefixOf(key, s.depth)), s.within)]
 	if s.flat {
 		prefix = wordPrefixOf(key, s.within)
 	}
@@ -136,7 +162,7 @@ func (s *keyspaceSums) close() {
 	s.open = s.open[:n]
 	s.report.Total.add(&use)
 	if len(use.Prefix) > keyspacePrefixBytesMax {
-		use.Prefix, use.Cut = bytes.Clone(use.Prefix[:keyspacePrefixBytesMax]), true
+		use = use.detached()
 	}
 	heap.Push(&s.largest, use)
 	if len(s.largest) > s.top {
@@ -153,6 +179,8 @@ func (s *keyspaceSums) finish() Keyspace {
 	}
 	s.report.Prefixes = slices.Clone(s.largest)
 	slices.SortFunc(s.report.Prefixes, func(a, b PrefixUse) int { return compareUse(&b, &a) })
+	s.keys.rankCurrent()
+	s.report.LargestKeys, s.report.RewrittenKeys = s.keys.largest, s.keys.rewritten
 	return s.report
 }
 

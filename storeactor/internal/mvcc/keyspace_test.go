@@ -51,6 +51,7 @@ func walkAll(t *testing.T, v func() *View, q KeyspaceQuery, most int) Keyspace {
 func naiveUses(t *testing.T, r *rig, q KeyspaceQuery) map[string]PrefixUse {
 	t.Helper()
 	uses := map[string]PrefixUse{}
+	rowOf := func(key []byte) string { return max(string(prefixOf(key, q.Depth)), string(q.Within)) }
 	newest := map[string][]byte{}
 	sizes := map[string]int64{}
 	err := r.m.file.Scan(proto.BucketKey, nil, nil, func(key, record []byte) bool {
@@ -58,10 +59,10 @@ func naiveUses(t *testing.T, r *rig, q KeyspaceQuery) map[string]PrefixUse {
 		if !bytes.HasPrefix(name, q.Within) {
 			return true
 		}
-		use := uses[string(prefixOf(name, q.Depth))]
+		use := uses[rowOf(name)]
 		use.Revisions++
 		use.Bytes += int64(len(key) + len(record))
-		uses[string(prefixOf(name, q.Depth))] = use
+		uses[rowOf(name)] = use
 		newest[string(name)], sizes[string(name)] = bytes.Clone(key), int64(len(key)+len(record))
 		return true
 	})
@@ -70,10 +71,10 @@ func naiveUses(t *testing.T, r *rig, q KeyspaceQuery) map[string]PrefixUse {
 	}
 	for name, key := range newest {
 		if _, tombstone, _ := schema.ParseVersionKey(key); !tombstone {
-			use := uses[string(prefixOf([]byte(name), q.Depth))]
+			use := uses[rowOf([]byte(name))]
 			use.Keys++
 			use.LiveBytes += sizes[name]
-			uses[string(prefixOf([]byte(name), q.Depth))] = use
+			uses[rowOf([]byte(name))] = use
 		}
 	}
 	return uses
@@ -197,5 +198,68 @@ func TestKeyspace_OneKeyWithALongPastIsWalkedInPiecesToo(t *testing.T) {
 	report := walkAll(t, func() *View { pieces++; return r.view() }, KeyspaceQuery{Depth: 1, Top: 1}, 5)
 	if use := report.Total; use.Revisions != 220 || use.Keys != 0 || pieces < 40 {
 		t.Errorf("%+v in %d pieces", use, pieces)
+	}
+}
+
+func TestKeyspace_OpensOneLevelBelowAPrefix(t *testing.T) {
+	r := newRig(t)
+	deep := strings.Repeat("x/", KeyspaceDepthMax+2)
+	for _, key := range []string{"/a/b/c/k1", "/a/b/d/e/k2", "/a/bb/c/k3", "user:1", deep + "y/k"} {
+		r.put(key, "v")
+	}
+	rows := func(q KeyspaceQuery) string {
+		var names []string
+		for _, use := range walkAll(t, r.view, q, 2).Prefixes {
+			names = append(names, string(use.Prefix))
+		}
+		slices.Sort(names)
+		return strings.Join(names, " ")
+	}
+	for within, want := range map[string]string{
+		"": " /a/b/ /a/bb/ x/x/", "/": "/a/", "/a/b/": "/a/b/c/ /a/b/d/", "/a/b": "/a/b/c/ /a/b/d/ /a/bb/c/",
+		"/a/b/c/": "/a/b/c/", "/a/b/c/k": "/a/b/c/k", "us": "us", deep: deep + "y/",
+	} {
+		q := KeyspaceQuery{Within: []byte(within), Top: 9}
+		if q.Depth = q.DepthBelow(); rows(q) != want {
+			t.Errorf("below %q: %q, want %q", within, rows(q), want)
+		}
+	}
+	if got := rows(KeyspaceQuery{Within: []byte("/a/b/c/"), Depth: 2, Top: 9}); got != "/a/b/c/" {
+		t.Errorf("at a depth above the prefix: %q", got)
+	}
+	if k := walkAll(t, r.view, KeyspaceQuery{Within: []byte("/a/"), Flat: true}, 1); k.SkippedKeys != 3 {
+		t.Errorf("flat skipped %d keys", k.SkippedKeys)
+	}
+}
+
+func TestKeyspace_ListsTheLargestAndTheMostRewrittenKeys(t *testing.T) {
+	r := newRig(t)
+	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(40) {
+		r.put(fmt.Sprintf("k/%d", i), strings.Repeat("v", 1000*i))
+	}
+	long := strings.Repeat("x", 2*keyspacePrefixBytesMax)
+	r.put(long, strings.Repeat("v", 50_000))
+	for range 30 {
+		r.put("k/1", "v")
+	}
+	r.delete("k/38")
+	summary := func(keys []PrefixUse) (s string) {
+		for _, k := range keys {
+			s += fmt.Sprintf("%.4s:%d:%d ", k.Prefix, k.Keys, k.Revisions)
+		}
+		return s
+	}
+	for _, piece := range []int{3, 1000} {
+		k := walkAll(t, r.view, KeyspaceQuery{Depth: 1, Top: 3}, piece)
+		if got := summary(k.LargestKeys) + "| " + summary(k.RewrittenKeys); got !=
+			"xxxx:1:1 k/39:1:1 k/38:0:2 | k/1:1:31 k/38:0:2 " {
+			t.Errorf("in pieces of %d: %s", piece, got)
+		}
+		if first := k.LargestKeys[0]; !first.Cut || len(first.Prefix) != keyspacePrefixBytesMax {
+			t.Errorf("a long key has %d bytes, cut: %t", len(first.Prefix), first.Cut)
+		}
+	}
+	if k := walkAll(t, r.view, KeyspaceQuery{Depth: 1, Top: 1000}, 9); len(k.LargestKeys) != keyspaceKeysMax {
+		t.Errorf("%d keys are listed", len(k.LargestKeys))
 	}
 }

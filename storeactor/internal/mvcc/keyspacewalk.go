@@ -20,8 +20,9 @@ type KeyspaceWalk struct {
 func NewKeyspaceWalk(q KeyspaceQuery) *KeyspaceWalk {
 	keys := schema.PrefixRange(q.Within)
 	keys.From = bytes.Clone(keys.From) // overwritten as the walk goes on
-	return &KeyspaceWalk{keys: keys, sums: keyspaceSums{flat: q.Flat, within: len(q.Within),
-		depth: min(max(q.Depth, 1), KeyspaceDepthMax), top: min(max(q.Top, 1), KeyspaceTopMax)}}
+	top := min(max(q.Top, 1), KeyspaceTopMax)
+	return &KeyspaceWalk{keys: keys, sums: keyspaceSums{flat: q.Flat, within: len(q.Within), top: top,
+		depth: min(max(q.Depth, 1), max(KeyspaceDepthMax, q.DepthBelow())), keys: keyRanking{top: min(top, keyspaceKeysMax)}}}
 }
 
 // Piece counts about so many versions and keys; done says that none are left. After an error the walk can go on with
@@ -40,18 +41,22 @@ func (w *KeyspaceWalk) Piece(v *View, most int) (done bool, err error) {
 		}
 		most--
 		if w.sums.skips(e.key) {
+			w.sums.report.SkippedKeys++
 			return true
 		}
-		use := w.sums.of(e.key)
+		ofPrefix, ofKey := w.sums.of(e.key), w.sums.keys.of(e.key)
 		e.eachAfter(w.after, func(version proto.Version, kind versionKind) bool {
 			if most <= 0 {
 				done = false
 				return false
 			}
 			most--
-			if err = w.count(v, use, e, version, kind); err != nil {
+			var use PrefixUse
+			if use, err = w.useOf(v, e, version, kind); err != nil {
 				return false
 			}
+			ofPrefix.add(&use)
+			ofKey.add(&use)
 			w.after = version
 			return true
 		})
@@ -60,8 +65,8 @@ func (w *KeyspaceWalk) Piece(v *View, most int) (done bool, err error) {
 	return done && err == nil, err
 }
 
-// count adds one version to the sums.
-func (w *KeyspaceWalk) count(v *View, use *PrefixUse, e *keyEntry, version proto.Version, kind versionKind) error {
+// useOf returns what one version takes.
+func (w *KeyspaceWalk) useOf(v *View, e *keyEntry, version proto.Version, kind versionKind) (PrefixUse, error) {
 	size := schema.RevisionKeyBytes
 	if kind == versionTombstone {
 		kv := keyValue{key: e.key}
@@ -72,17 +77,15 @@ func (w *KeyspaceWalk) count(v *View, use *PrefixUse, e *keyEntry, version proto
 		w.bytes = schema.AppendVersionKey(w.bytes[:0], version)
 		stored, _, err := v.file.ValueSize(proto.BucketKey, w.bytes)
 		if err != nil {
-			return err
+			return PrefixUse{}, err
 		}
 		size += stored
 	}
-	use.Revisions++
-	use.Bytes += int64(size)
+	use := PrefixUse{Revisions: 1, Bytes: int64(size)}
 	if kind == versionHead {
-		use.Keys++
-		use.LiveBytes += int64(size)
+		use.Keys, use.LiveBytes = 1, use.Bytes
 	}
-	return nil
+	return use, nil
 }
 
 // Finish gives the report of a walk that is done.

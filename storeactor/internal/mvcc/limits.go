@@ -83,6 +83,8 @@ const (
 	KeyspaceTopMax   = 1000
 	// keyspacePrefixBytesMax cuts the prefixes in a report: keys may be as long as requests.
 	keyspacePrefixBytesMax = 256
+	// keyspaceKeysMax is the length of a report's two lists of single keys.
+	keyspaceKeysMax = 10
 )
 
 func init() {

@@ -127,6 +127,7 @@ func (m *Machine) record(v proto.Version, tombstone bool, stored []byte, event p
 	if tombstone {
 		m.counts.add(event.Key, v.Main, -1)
 	}
+	m.tally.add(event.Key, tombstone, stored)
 	m.recent.append(v, tombstone, stored)
 	m.out.Events = append(m.out.Events, event)
 	m.out.put(proto.BucketKey, m.out.versionKey(v, tombstone), stored)

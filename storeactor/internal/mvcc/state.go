@@ -38,6 +38,8 @@ type State struct {
 	Unwritten int64
 	// Keys is the number of keys that exist.
 	Keys int
+	// PrefixQuotas are this member's quotas with their use; nil if it has none.
+	PrefixQuotas []PrefixQuotaUse
 
 	tree   *keyTree
 	counts countLog

@@ -13,6 +13,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/storeactor"
 )
 
 // Config is everything a member is started with. The zero value is not usable: begin with Default. Field names follow
@@ -106,6 +107,8 @@ type Config struct {
 
 	// QuotaBytes bounds the database file: 0 means the default of 2 GiB, negative means no bound.
 	QuotaBytes int64
+	// PrefixQuotas limit what the keys of some prefixes may take.
+	PrefixQuotas []storeactor.PrefixQuota
 	// QuotaAutoDisarm ends this member's NOSPACE alarm when there is space again, unless it was raised by hand.
 	QuotaAutoDisarm bool
 	// AutoCompactionMode is "periodic" or "revision"; AutoCompactionRetention is what to keep, as the flag spells it.
@@ -371,6 +374,9 @@ func (c *Config) Validate() error {
 }
 
 func (c *Config) validateLimits() error {
+	if err := validatePrefixQuotas(c.PrefixQuotas); err != nil {
+		return fmt.Errorf("--quota-prefix-bytes: %w", err)
+	}
 	positive := []struct {
 		flag  string
 		value int64

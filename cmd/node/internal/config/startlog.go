@@ -65,6 +65,8 @@ func (c *Config) dangers() []string {
 	when(c.Waiting.BcryptCost != 0 && c.Waiting.BcryptCost != BcryptCost(c),
 		"--bcrypt-cost is not between 4 and 31: passwords are hashed at cost 10")
 	when(c.QuotaBytes < 0, "--quota-backend-bytes is negative: nothing but the disk bounds the database")
+	when(c.hasOversizedPrefixQuota(), "--quota-prefix-bytes has a size that is not below --quota-backend-bytes: that "+
+		"prefix can still raise the NOSPACE alarm for everybody")
 	when(c.MaxWALs == 0, "--max-wals is 0: segments of the log are never deleted and fill the disk in time")
 	when(c.BatchInterval > batchIntervalRecommended, "--backend-batch-interval is long: a start after a crash applies "+
 		"again what the file lacks, and what it lacks is held in memory")

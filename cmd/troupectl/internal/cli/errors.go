@@ -25,6 +25,7 @@ var remedies = []struct{ cause, remedy string }{
 	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
 	{"is a future revision", `"troupectl status" shows the current revision`},
 	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
+	{"prefix quota exceeded", `"troupectl keyspace PREFIX" shows what fills it; delete keys, then compact`},
 	{"corrupt cluster", `"troupectl doctor" names the damaged member`},
 	{"request is too large", "store less, or raise --max-request-bytes on the members"},
 	{"larger than max", "request less, or raise --max-request-bytes or --max-recv-bytes"},

@@ -21,17 +21,21 @@ const scanTimeout = 10 * time.Minute
 // Keyspace returns the keyspace command.
 func Keyspace(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "keyspace [PREFIX]", Short: "Show which key prefixes use the most space",
+		Use: "keyspace [PREFIX]", Short: "Show which key prefixes and keys use the most space",
 		Args: cli.Args(0, 1), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	depth := cmd.Flags().Int("depth", 2, "path segments per prefix, counted from the start of the key")
+	depth := cmd.Flags().Int("depth", 2,
+		"path segments per prefix, counted from the start of the key; with a PREFIX, one level below it unless given")
 	top := cmd.Flags().Int("top", 50, "number of prefixes to list")
 	flat := cmd.Flags().Bool("flat", false, "split the keys that have no / after PREFIX by their next word")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *depth < 1 || *depth > 16 || *top < 1 || *top > 1000 {
 			return errors.New("--depth must be from 1 to 16, and --top from 1 to 1000")
 		}
-		query := url.Values{"depth": {strconv.Itoa(*depth)}, "top": {strconv.Itoa(*top)}, "within": args}
+		query := url.Values{"top": {strconv.Itoa(*top)}, "within": args}
+		if cmd.Flags().Changed("depth") {
+			query.Set("depth", strconv.Itoa(*depth))
+		}
 		if *flat {
 			query.Set("flat", "true")
 		}

@@ -124,6 +124,25 @@ tests:
         exp_samples: [{labels: '{alertname="TroupeQuotaNearlyFull",instance="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'troupe_store_prefix_quota_used_bytes{job="troupe",instance="a",prefix="/good/"}', values: 79x40}
+      - {series: 'troupe_store_prefix_quota_used_bytes{job="troupe",instance="a",prefix="/bad/"}', values: 81x40}
+      - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="a",prefix="/good/"}', values: 100x40}
+      - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="a",prefix="/bad/"}', values: 100x40}
+      - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="a",prefix="/unknown/"}', values: 100x40}
+    promql_expr_test:
+      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupePrefixQuotaNearlyFull",prefix="/bad/"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_store_prefix_quota_refusals_total{job="troupe",instance="a",prefix="/good/"}', values: 0x5 7x35}
+      - {series: 'troupe_store_prefix_quota_refusals_total{job="troupe",instance="a",prefix="/bad/"}', values: 0x25 7x15}
+    promql_expr_test:
+      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupePrefixQuotaRefusing",prefix="/bad/"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="good",le="0.128"}', values: 0+100x40}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="bad",le="0.128"}', values: 0x40}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="good",le="0.512"}', values: 0+100x40}

@@ -1,0 +1,134 @@
+package mvcc
+
+import (
+	"cmp"
+	"slices"
+
+	"troupe/storeactor/internal/schema"
+)
+
+// prefixTally follows the use of the prefixes that have a quota. The zero value has none.
+//
+// What a write adds is known when it is executed. What a compaction frees is not: the index has no sizes, and looking
+// them up could make the store wait for the disk. So a prefix is counted beside the store at the start, and again after
+// each compaction that took something from it. Until that count ends, its use stays too high.
+type prefixTally struct {
+	prefixes []talliedPrefix
+	// due are the prefixes that wait for a count, and counting is the one count under way.
+	due      []*talliedPrefix
+	counting *PrefixCount
+	// published is the immutable copy that states share; nil after a change.
+	published []PrefixQuotaUse
+}
+
+type talliedPrefix struct {
+	PrefixQuotaUse
+	// added is what was written since its last count began.
+	added int64
+	// stale says that it is to be counted when the next compaction of the index ends.
+	stale bool
+}
+
+// PrefixCount adds up what one prefix took when the count began. It keeps that index, so it ends however fast keys are
+// added. It belongs to one goroutine at a time.
+type PrefixCount struct {
+	prefix *talliedPrefix // the store's
+	tree   *keyTree
+	walk   *KeyspaceWalk
+}
+
+// Piece is KeyspaceWalk.Piece. The view must be no older than the count, and is of no other use afterwards.
+func (c *PrefixCount) Piece(v *View, most int) (done bool, err error) {
+	v.tree = c.tree
+	return c.walk.Piece(v, most)
+}
+
+// SetPrefixQuotas is called before the machine executes anything. Their use is unknown until it is counted.
+func (m *Machine) SetPrefixQuotas(quotas []PrefixQuota) {
+	m.tally = prefixTally{}
+	for _, q := range quotas {
+		m.tally.prefixes = append(m.tally.prefixes,
+			talliedPrefix{PrefixQuotaUse: PrefixQuotaUse{PrefixQuota: q}, stale: true})
+	}
+	m.tally.queueStale()
+}
+
+// NextPrefixCount begins a count. It returns nil if none is due or one is under way.
+func (m *Machine) NextPrefixCount() *PrefixCount {
+	t := &m.tally
+	if len(t.due) == 0 || t.counting != nil {
+		return nil
+	}
+	p := t.due[0]
+	t.due, p.added = t.due[1:], 0
+	t.counting = &PrefixCount{prefix: p, tree: m.tree.Copy(),
+		walk: NewKeyspaceWalk(KeyspaceQuery{Within: []byte(p.Prefix)})}
+	return t.counting
+}
+
+// EndPrefixCount takes the result of a count, unless an earlier machine began it. After an incomplete one the use is
+// unknown until the next compaction.
+func (m *Machine) EndPrefixCount(c *PrefixCount, complete bool) {
+	t, p := &m.tally, c.prefix
+	if c != t.counting {
+		return
+	}
+	t.counting, t.published = nil, nil
+	p.Used, p.Known, p.stale = c.walk.Finish().Total.Bytes+p.added, complete, p.stale || !complete
+}
+
+func (t *prefixTally) quotas() (quotas []PrefixQuota) {
+	for i := range t.prefixes {
+		quotas = append(quotas, t.prefixes[i].PrefixQuota)
+	}
+	return quotas
+}
+
+// add counts a new record of a key.
+func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
+	for i := range t.prefixes {
+		if p := &t.prefixes[i]; p.covers(key) {
+			size := int64(schema.RevisionKeyBytes + len(record))
+			if tombstone {
+				size = int64(schema.TombstoneKeyBytes + len(record))
+			}
+			p.Used, p.added, t.published = p.Used+size, p.added+size, nil
+		}
+	}
+}
+
+// compacted notes that a key has lost records.
+func (t *prefixTally) compacted(key []byte) {
+	for i := range t.prefixes {
+		p := &t.prefixes[i]
+		p.stale = p.stale || p.covers(key)
+	}
+}
+
+// queueStale makes the stale prefixes due, the fullest first, because their writers may be waiting. They go behind
+// those that are due already, so that frequent compactions starve none.
+func (t *prefixTally) queueStale() {
+	waiting := len(t.due)
+	for i := range t.prefixes {
+		p := &t.prefixes[i]
+		if p.stale && !slices.Contains(t.due, p) {
+			t.due = append(t.due, p)
+		}
+		p.stale = false
+	}
+	slices.SortStableFunc(t.due[waiting:], func(a, b *talliedPrefix) int {
+		return cmp.Compare(float64(b.Used)/float64(b.Limit), float64(a.Used)/float64(a.Limit))
+	})
+}
+
+func (t *prefixTally) publish() []PrefixQuotaUse {
+	if t.published == nil && len(t.prefixes) > 0 {
+		t.published = make([]PrefixQuotaUse, len(t.prefixes))
+		for i := range t.prefixes {
+			if t.published[i] = t.prefixes[i].PrefixQuotaUse; !t.published[i].Known {
+				t.published[i].Used = 0
+			}
+		}
+	}
+	return t.published
+}

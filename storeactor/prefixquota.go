@@ -1,0 +1,102 @@
+package storeactor
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/mvcc"
+)
+
+// PrefixQuotaError refuses a request whose puts do not fit into the quota of a prefix.
+type PrefixQuotaError struct {
+	Quota PrefixQuotaUse
+	// Cost is about how many bytes the request would add.
+	Cost int64
+}
+
+// Error implements error.
+func (e *PrefixQuotaError) Error() string {
+	return fmt.Sprintf("prefix quota exceeded: %q uses %d of %d bytes, history included, and the request adds %d",
+		e.Quota.Prefix, e.Quota.Used, e.Quota.Limit, e.Cost)
+}
+
+// CheckPrefixQuotas returns a *PrefixQuotaError, and counts it, if a request should not be proposed. It never waits.
+// Requests that are not applied yet are not counted, so a prefix can exceed its quota by those.
+func (c *Client) CheckPrefixQuotas(r *pb.InternalRaftRequest) error {
+	q, cost := mvcc.ExceededQuota(c.State().PrefixQuotas, r)
+	if q == nil {
+		return nil
+	}
+	c.metrics.prefixQuotas.refusals.WithLabelValues(q.Prefix).Inc()
+	return &PrefixQuotaError{Quota: *q, Cost: cost}
+}
+
+const prefixCountJob = "count prefix"
+
+// countPrefix starts the next count of a prefix, if one is due. All that the machine has executed must be published.
+func (s *store) countPrefix(self actors.Self[backend.StoreMessage]) {
+	count, walk := s.machine.NextPrefixCount(), s.walk
+	if count == nil {
+		return
+	}
+	self.Cancel(prefixCountJob, context.Canceled) // that of a machine which an install has replaced
+	self.Go(actors.Job[backend.StoreMessage]{Name: prefixCountJob, Run: func(ctx context.Context) backend.StoreMessage {
+		err := walk(ctx, count.Piece)
+		return prefixCounted{count: count, err: err, canceled: ctx.Err() != nil}
+	}})
+}
+
+func (s *store) endPrefixCount(m prefixCounted) {
+	if m.err != nil && !m.canceled {
+		s.log.Warn().Err(m.err).Msg("failed to count the use of a prefix; its quota is off until the next compaction")
+	}
+	s.machine.EndPrefixCount(m.count, m.err == nil)
+	s.changed = true
+}
+
+// prefixQuotaMetrics has one series of each metric for each quota.
+type prefixQuotaMetrics struct {
+	state       func() *State
+	used, limit *prometheus.Desc
+	refusals    *prometheus.CounterVec
+}
+
+func newPrefixQuotaMetrics(state func() *State) *prefixQuotaMetrics {
+	labels := []string{"prefix"}
+	m := &prefixQuotaMetrics{
+		state: state,
+		used: prometheus.NewDesc("troupe_store_prefix_quota_used_bytes",
+			"What the keys of a prefix with a quota take, history included; absent until it has been counted.", labels, nil),
+		limit: prometheus.NewDesc("troupe_store_prefix_quota_limit_bytes",
+			"The quota of a prefix, from --quota-prefix-bytes.", labels, nil),
+		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_store_prefix_quota_refusals_total",
+			Help: "Requests that this member refused because of the quota of a prefix."}, labels),
+	}
+	for _, q := range state().PrefixQuotas {
+		m.refusals.WithLabelValues(q.Prefix)
+	}
+	return m
+}
+
+// Describe implements prometheus.Collector.
+func (m *prefixQuotaMetrics) Describe(to chan<- *prometheus.Desc) {
+	to <- m.used
+	to <- m.limit
+	m.refusals.Describe(to)
+}
+
+// Collect implements prometheus.Collector.
+func (m *prefixQuotaMetrics) Collect(to chan<- prometheus.Metric) {
+	for _, q := range m.state().PrefixQuotas {
+		to <- prometheus.MustNewConstMetric(m.limit, prometheus.GaugeValue, float64(q.Limit), q.Prefix)
+		if q.Known {
+			to <- prometheus.MustNewConstMetric(m.used, prometheus.GaugeValue, float64(q.Used), q.Prefix)
+		}
+	}
+	m.refusals.Collect(to)
+}
