@@ -14,6 +14,9 @@
 // A third test adds kube-controller-manager, deletes a namespace, and gets it back with the commands in
 // docs/point-in-time-restore.md.
 //
+// A fourth test floods the API server with large ConfigMaps. No renewal of a node lease may fail, troupectl top and
+// /debug/clients must name the prefix first, and once its quota is reached other objects must still be written.
+//
 // The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
 // stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user
 // namespaces, unshare, nsenter, ip and curl. kubeadm, kube-apiserver, kube-controller-manager and kubectl come from

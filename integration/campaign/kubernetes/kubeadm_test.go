@@ -57,7 +57,8 @@ func (n *node) kubeadm(t *testing.T, args string) *exec.Cmd {
 	return n.command(harness.Context(t, limit), strings.Fields("kubeadm "+args+" -v=1 --config "+configPath)...)
 }
 
-// initCluster starts etcd and the API server on the first node. moreArgs are further lines of its extraArgs.
+// initCluster starts etcd and the API server on the first node. moreArgs are further lines of its extraArgs,
+// or further sections of the ClusterConfiguration.
 func initCluster(t *testing.T, nodes []*node, moreArgs ...string) (apiServer *pod) {
 	n := nodes[0]
 	version := run(t, n.command(t.Context(), "kubeadm", "version", "-o", "short"))
