@@ -121,7 +121,7 @@ func (s *stream) receive(m protobuf.Message) error {
 	err := s.input.Receive(s.ctx, s.ServerStream)
 	s.counters.Received.Inc()
 	if err == nil {
-		s.recordMessage(&usage.Counts{Calls: 1, ReceivedBytes: int64(s.input.Bytes)})
+		s.recordMessage(nil, &usage.Counts{Calls: 1, ReceivedBytes: int64(s.input.Bytes)})
 	}
 	if err != nil && !errors.Is(err, io.EOF) && s.ctx.Err() == nil {
 		s.server.cfg.Recorder.StreamFailures.WithLabelValues("receive", s.api).Inc()
@@ -133,9 +133,9 @@ func (s *stream) receive(m protobuf.Message) error {
 func (s *stream) send(m any) error {
 	switch m := m.(type) { // sending consumes a response
 	case *wire.Response:
-		s.recordMessage(&usage.Counts{SentBytes: int64(wire.HeaderBytesMax + m.Len())})
+		s.recordMessage(m.EventKey(), &usage.Counts{SentBytes: int64(wire.HeaderBytesMax + m.Len())})
 	case protobuf.Message:
-		s.recordMessage(&usage.Counts{SentBytes: int64(protobuf.Size(m))})
+		s.recordMessage(nil, &usage.Counts{SentBytes: int64(protobuf.Size(m))})
 	}
 	err := wire.Send(s.ServerStream, m)
 	s.counters.Sent.Inc()

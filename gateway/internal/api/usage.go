@@ -22,9 +22,9 @@ func (s *Server) recordCall(c *telemetry.Call, in *wire.Request, sentBytes int) 
 
 // recordMessage counts a message of a stream. A stream does not know its user, so it counts for the client of its
 // connection's latest call. RangeStream is counted as a whole, by recordCall.
-func (s *stream) recordMessage(c *usage.Counts) {
+func (s *stream) recordMessage(key []byte, c *usage.Counts) {
 	if s.api != apiRange {
-		s.server.cfg.Recorder.Usage.Record(telemetry.Now(), s.session.ClientName(s.usage.Client()), s.usage, nil, c)
+		s.server.cfg.Recorder.Usage.Record(telemetry.Now(), s.session.ClientName(s.usage.Client()), s.usage, key, c)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/harness"
 )
@@ -55,7 +56,11 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 			return nil
 		})
 	}
+	events := writer.Watch(ctx, "/big/watch/", clientv3.WithPrefix(), clientv3.WithRev(1))
 	harness.Eventually(t, patience, "the bytes of every kind of read", func() error {
+		_, err := writer.Put(ctx, "/big/watch/k", strings.Repeat("v", 900_000))
+		must(t, err)
+		must(t, new(<-events).Err())
 		makeLoad()
 		var frame struct {
 			Load struct {
@@ -73,7 +78,7 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 				large++
 			}
 		}
-		if large != 3 {
+		if large != 4 {
 			return fmt.Errorf("%+v", frame)
 		}
 		return nil

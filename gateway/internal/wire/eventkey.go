@@ -1,0 +1,33 @@
+package wire
+
+import "google.golang.org/protobuf/encoding/protowire"
+
+// The field numbers of Event.kv and KeyValue.key.
+const fieldEventKeyValue, fieldKeyValueKey = 2, 1
+
+// EventKey returns the key of a watch response's first event, or nil. It is valid until the response is sent.
+func (a *Response) EventKey() []byte {
+	if a.Frame == nil || len(a.Body.Pieces) == 0 {
+		return nil
+	}
+	// Up to the KeyValue there are only tags with a varint each: the event's length, its kind, the KeyValue's length.
+	b := a.Body.Pieces[0]
+	for field := protowire.Number(0); field != fieldEventKeyValue; {
+		var tag int
+		if field, _, tag = protowire.ConsumeTag(b); tag < 0 {
+			return nil
+		}
+		_, value := protowire.ConsumeVarint(b[tag:])
+		if value < 0 {
+			return nil
+		}
+		b = b[tag+value:]
+	}
+	if len(b) == 0 && len(a.Body.Pieces) > 1 { // a large KeyValue is a piece of its own
+		b = a.Body.Pieces[1]
+	}
+	if field, key, _ := consumeField(b); field == fieldKeyValueKey {
+		return key
+	}
+	return nil
+}
