@@ -45,7 +45,7 @@ const (
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
 var caughtAt = map[mutation]uint64{
-	staleReadIndex: 2, resentProposal: 2, droppedAtResync: 49, deposedRenewal: 54, halfInstalled: 90,
+	staleReadIndex: 2, resentProposal: 3, droppedAtResync: 62, deposedRenewal: 54, halfInstalled: 90,
 	staleKey: 13, guessedTime: 13,
 }
 

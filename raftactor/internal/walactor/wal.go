@@ -159,7 +159,9 @@ func (a *walActor) Handle(_ actors.Self[Message], batch []Message) {
 	for _, effect := range a.core.plan(batch) {
 		switch e := effect.(type) {
 		case writeLog:
-			a.write(e)
+			if a.write(e); len(e.appends) == 0 { // raft must not take a confirmation's sync for silence
+				a.tellPersisted(a.seq)
+			}
 		case tellPersisted:
 			a.tellPersisted(e.seq)
 		case tellConfirmed:

@@ -123,6 +123,22 @@ func TestWAL_WhatArrivedDuringAnFsyncIsOneWriteAndOneFsync(t *testing.T) {
 	}
 }
 
+func TestWAL_RaftHearsOfASyncForAConfirmation(t *testing.T) {
+	stepper := actorstest.NewStepper(1)
+	f := spawnTestWAL(t, actors.Config{Name: "wal", Dispatcher: stepper})
+	unsynced := entryAppend(1)
+	unsynced.MustSync = false
+	for _, m := range []Message{unsynced, &Confirm{Index: 1, Done: func(error) {}}} {
+		if err := f.client.Tell(m); err != nil {
+			t.Fatal(err)
+		}
+		stepper.Run(10)
+	}
+	if n := f.disk.Syncs(disk.Confirm); n != 1 || !slices.Equal(f.owner.persists, []uint64{1, 1}) {
+		t.Errorf("%d fsyncs, and raft was told %v", n, f.owner.persists)
+	}
+}
+
 func TestWAL_AFullMailboxRefusesAndLosesNothing(t *testing.T) {
 	stepper := actorstest.NewStepper(1)
 	f := spawnTestWAL(t, actors.Config{Name: "wal", Dispatcher: stepper})

@@ -126,7 +126,7 @@ func (s *Snapshot) Size() int { return walMessageOverheadBytes + len(s.Data) }
 // must not wait and must not fail: a completion is never lost and never overtakes another.
 type Owner interface {
 	// Persisted says that all appends numbered up to upToSeq are durable, and how much fits behind them. It is told
-	// again with the same number when only the room has changed.
+	// again with the same number when only the room has changed, and after a sync that no append has asked for.
 	Persisted(upToSeq uint64, room Room)
 	// SnapshotSaved says that the snapshot at index is durable and older segments are released.
 	SnapshotSaved(index proto.Index)
