@@ -27,8 +27,7 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 		all  []series
 		want string // the chosen chain, or the chains in the order of the refusal
 	}{
-		"restored": {
-			[]series{first, {kind: restored, begins: 20}}, "c1-0002"},
+		"restored": {[]series{first, {kind: restored, begins: 20}}, "c1-0002"},
 		"restored, and then the clock was set back": {
 			[]series{first, {kind: restored, begins: 20, lasts: -60}}, "c1-0002"},
 		"restored twice": {
@@ -45,8 +44,7 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 			[]series{first, {kind: empty, begins: 20, after: 5}}, "c1-0002 c1-0001"},
 		"a learner of an empty one": {
 			[]series{first, {kind: empty, begins: 20}, {kind: running, begins: 30, after: 5}}, "c1-0003 c1-0002 c1-0001"},
-		"rolled back": {
-			[]series{first, {kind: running, begins: 20}}, "c1-0002 c1-0001"},
+		"rolled back": {[]series{first, {kind: running, begins: 20}}, "c1-0002 c1-0001"},
 		"a drill beside the cluster": {
 			[]series{first, {kind: restored, begins: 5, lasts: 1}}, "c1-0001 c1-0002"},
 		"a drill that outlives it": {
