@@ -47,6 +47,13 @@ func (b *box[M]) admit(at Lane, m M, size int64, forced bool) verdict {
 	switch rule.mode {
 	case modeRing:
 		return rejected
+	case modeFair:
+		if !l.admitFair(rule, b.policy.pools, m, size, forced) {
+			l.more().rejected++
+			return rejected
+		}
+		l.sampleAdmit(b.sys.now)
+		return admitted
 	case modeCoalesce:
 		if b.coalesce(l, rule, m) {
 			return admitted

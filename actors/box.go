@@ -61,6 +61,7 @@ type box[M any] struct {
 	ended    bool    // the behaviour is gone and nothing is queued any more
 	gone     bool    // the end has been announced
 	deaf     [2]bool // by number of the lane: whispers wait for another wake-up
+	held     bool    // Normal is not taken from
 	panics   OnPanic
 	pinned   bool
 }
@@ -142,7 +143,12 @@ func (b *box[M]) hasWork() bool {
 
 // waiting reports whether a user message or a tick waits.
 func (b *box[M]) waiting() bool {
-	return b.only.n > 0 || b.ticks > 0 || b.normal != nil && b.normal.n > 0
+	return b.only.n > 0 || b.ticks > 0 || b.normalWaits()
+}
+
+// normalWaits reports whether the second lane has a message that the actor would take.
+func (b *box[M]) normalWaits() bool {
+	return b.normal != nil && b.normal.n > 0 && (!b.held || b.retiring)
 }
 
 // run takes turns until there is nothing to do or it is time to give way. It is what dispatchers run.
@@ -250,7 +256,7 @@ func (b *box[M]) fill(now int64) bool {
 	case first.mode == modeBatch && b.policy.lanes[1].mode == modeBatch:
 		b.takeTick()
 		b.fillFrom(Control, now, false)
-		b.fillFrom(Normal, now, false)
+		b.fillFrom(Normal, now, !b.normalWaits())
 	case b.controlTurn():
 		b.fillFrom(Control, now, b.takeTick() && first.mode != modeBatch)
 	default:
@@ -267,7 +273,7 @@ func (b *box[M]) fill(now int64) bool {
 
 // controlTurn chooses the lane of the next turn when turns do not mix lanes.
 func (b *box[M]) controlTurn() bool {
-	control, normal := b.only.n > 0 || b.ticks > 0, b.normal.n > 0
+	control, normal := b.only.n > 0 || b.ticks > 0, b.normalWaits()
 	if control && normal && b.streak < controlStreakMax {
 		b.streak++
 		return true
@@ -293,14 +299,13 @@ func (b *box[M]) fillFrom(at Lane, now int64, full bool) {
 	if full || l.n == 0 {
 		return
 	}
-	turn := Bound{Messages: 1}
-	if rule.mode == modeBatch {
-		turn = rule.turn
+	if rule.mode != modeBatch {
+		b.batch.items = append(b.batch.items, l.pop(rule, b.policy.pools))
 	}
 	bytes := int64(0)
-	for count := 0; l.n > 0 && count < turn.Messages; count++ {
+	for count := 0; l.n > 0 && count < rule.turn.Messages; count++ {
 		size := l.peekSize()
-		if count > 0 && bytes+size > turn.Bytes {
+		if count > 0 && bytes+size > rule.turn.Bytes {
 			break
 		}
 		bytes += size

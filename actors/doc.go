@@ -27,6 +27,7 @@
 //	Coalesce  merged into the waiting one of its key     renewals of a lease
 //	Resync    one marker in the place of many            event batches, which can be read again
 //	Batch     as Reject; a turn takes all that waits     proposals, peer messages, the WAL's group commit
+//	Fair      ErrFull, for who has most waiting          the gates for writes and reads; least use goes first
 //	Lanes     two of the above, Control before Normal
 //	Follow    nothing; a slow cursor falls off its ring  watch streams; see RingSet
 //

@@ -120,7 +120,7 @@ func (b *box[M]) clear(refuse bool) (waiting []M, timers *timer[M]) {
 	b.refused = b.refused || refuse
 	b.generation++ // what the old behaviour arms from now on has nowhere to go
 	b.ticks = 0
-	b.deaf = [2]bool{} // the next one has not said yet what will wake it
+	b.deaf, b.held = [2]bool{}, false // the next one has not said yet what will wake it
 	timers = b.takeTimers()
 	for _, j := range b.jobs() {
 		j.cancel(ErrStopped)

@@ -64,6 +64,7 @@ type laneExtra[M any] struct {
 
 	marker    *slot[M]      // the resync marker while it waits
 	room      chan struct{} // made when someone waits in Offer, closed when the lane is half empty
+	fair      *account[M]   // the root of a Fair lane, whose messages are in its queues
 	wait      histogram
 	sampleOf  uint64 // ordinal of the message whose waiting is measured; 0: none
 	sampledAt int64
@@ -95,18 +96,30 @@ func (l *lane[M]) push(p *pools[M], m M, size int64) *slot[M] {
 	s := &l.tail.slots[l.free]
 	s.m, s.size = m, size
 	l.free++
+	l.count(size)
+	return s
+}
+
+func (l *lane[M]) count(size int64) {
 	l.n++
 	l.bytes += size
 	l.admitted++
 	l.highWater = max(l.highWater, l.n)
-	return s
 }
 
 // peekSize is the size of the next message; the lane must not be empty.
 func (l *lane[M]) peekSize() int64 { return l.head.slots[l.first].size }
 
-// pop takes the next message; the lane must not be empty. It gives storage back as soon as it is drained.
+// pop takes the next message; the lane must not be empty.
 func (l *lane[M]) pop(lp *lanePolicy[M], p *pools[M]) M {
+	if lp.mode == modeFair {
+		return l.popFair(lp, p)
+	}
+	return l.popFirst(lp, p)
+}
+
+// popFirst takes the oldest message. It gives storage back as soon as it is drained.
+func (l *lane[M]) popFirst(lp *lanePolicy[M], p *pools[M]) M {
 	s := &l.head.slots[l.first]
 	if l.index != nil {
 		l.index.forget(s)

@@ -24,10 +24,11 @@ const (
 	modeResync
 	modeBatch
 	modeRing
+	modeFair
 )
 
 func (m mode) String() string {
-	return [...]string{"reject", "block", "drop", "coalesce", "resync", "batch", "ring"}[m]
+	return [...]string{"reject", "block", "drop", "coalesce", "resync", "batch", "ring", "fair"}[m]
 }
 
 // lanePolicy is the policy of one lane.
@@ -39,7 +40,8 @@ type lanePolicy[M any] struct {
 	indexes *sync.Pool // of keyIndex[M]; Coalesce only
 	lost    func(first M) M
 	more    func(marker, m M) M
-	reader  func() ReaderStats // Follow only
+	reader  func() ReaderStats             // Follow only
+	route   func(M) (*FairQueue[M], int64) // Fair only
 }
 
 // policy is everything that all actors with the same Policy value share.
