@@ -23,7 +23,7 @@ var layers = map[string][][]string{
 		{"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
 	},
 	"gateway": {
-		{"serving", "nospace", "usage"}, {"member"}, {"conn", "clusterview", "upstream"}, {"admission"},
+		{"serving", "nospace", "usage"}, {"member"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},
 		{"rpcerr", "httpserver"},
 		{"wire", "telemetry"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},

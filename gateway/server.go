@@ -17,6 +17,7 @@ import (
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/api"
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/fair"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/jsonapi"
@@ -230,7 +231,8 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
-		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log})
+		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
+		Gates: fair.Config{Applying: func() bool { return cfg.Raft.Status().Commit > cfg.Store.State().Applied }}})
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +274,7 @@ func (s *Server) setUpAPI() {
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
 		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
-		CannotLogIn: s.state.CannotLogIn, Quorum: s.state,
+		CannotLogIn: s.state.CannotLogIn, Quorum: s.state, Admission: s.admission, RequestTimeout: cfg.RequestTimeout,
 		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
@@ -302,6 +304,7 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.Creds(conn.Credentials()),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.NumStreamWorkers(streamWorkers),
+		grpc.InTapHandle(conn.PaceArrivals),
 		grpc.ReadBufferSize(connectionBufferBytes),
 		grpc.WriteBufferSize(connectionBufferBytes),
 		grpc.StaticStreamWindowSize(windowBytes),

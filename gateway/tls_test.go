@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/tap"
+	"google.golang.org/grpc/status"
 
 	"troupe/actors/actorstest"
 	"troupe/gateway/internal/admission"
@@ -138,12 +138,12 @@ func TestTLS_HandlersSeeTheVerifiedCertificate(t *testing.T) {
 	e := newBoundedEdge(t, nil, func(s *Server) {
 		s.client = s.http.New(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { states <- r.TLS }))
 		s.sharedGRPC.Stop()
-		s.sharedGRPC = grpc.NewServer(append(s.options(), grpc.InTapHandle(
-			func(ctx context.Context, _ *tap.Info) (context.Context, error) {
-				from, _ := peer.FromContext(ctx)
+		s.sharedGRPC = grpc.NewServer(append(s.options(), grpc.UnknownServiceHandler(
+			func(_ any, stream grpc.ServerStream) error {
+				from, _ := peer.FromContext(stream.Context())
 				info, _ := from.AuthInfo.(credentials.TLSInfo)
 				states <- &info.State
-				return ctx, nil
+				return status.Error(codes.Unimplemented, "only the connection matters")
 			}))...)
 	})
 	p := serveTLS(t, e.ServeClients, false)

@@ -32,7 +32,6 @@ type Client struct {
 	ids     *logentry.RequestIDs
 	view    atomic.Pointer[raftcore.View]
 	metrics *metrics
-	window  window
 	// requestBytesMax is MaxRequestBytes.
 	requestBytesMax int
 	// priority is PriorityRequest.
@@ -95,7 +94,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 			Str("current-server-version", cfg.Version).Msg("cluster is downgrading to target version")
 	}
 	c.ids = logentry.NewRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries)
-	c.window, c.requestBytesMax, c.priority = newWindow(cfg.RequestTimeout), cfg.MaxRequestBytes, cfg.PriorityRequest
+	c.requestBytesMax, c.priority = cfg.MaxRequestBytes, cfg.PriorityRequest
 	c.invalidLog, c.invalidRate = cfg.Logger, &zerolog.BurstSampler{Burst: 1, Period: time.Second}
 	c.view.Store(&raftcore.View{Status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {
@@ -219,12 +218,6 @@ func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	if err != nil {
 		return nil, err
 	}
-	part, err := c.window.enter(ctx, len(p.message.Entry.GetData()))
-	if err != nil {
-		c.metrics.failed.Inc()
-		return nil, err
-	}
-	defer c.window.leave(part)
 	reply := p.slot.Reply()
 	p.message.Answer = reply
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/gateway/internal/fair"
 )
 
 var (
@@ -31,6 +32,7 @@ type Config struct {
 	Bytes int64
 	// Descriptors is the process's limit of open files, or 0 if that is not known.
 	Descriptors int64
+	Gates       fair.Config
 	Registry    prometheus.Registerer
 	Log         zerolog.Logger
 }
@@ -41,6 +43,8 @@ type Gateway struct {
 	Limits Limits
 	// Work counts the calls that a drain lets finish, and Pages the running HTTP handlers.
 	Work, Pages Activity
+	// Gates make clients take turns.
+	Gates *fair.Gates
 
 	budget  budget
 	local   *Session
@@ -59,11 +63,18 @@ type Gateway struct {
 func Start(cfg Config) (*Gateway, error) {
 	g := newGateway(cfg)
 	if cfg.System != nil {
-		if err := g.spawn(cfg.System); !errors.Is(err, actors.ErrNameTaken) {
+		if err := g.spawnAll(cfg.System, cfg.Gates); !errors.Is(err, actors.ErrNameTaken) {
 			return g, err
 		}
 	}
-	return g, g.spawn(actors.NewSystem(actors.Config{Name: "gateway", Log: cfg.Log}))
+	return g, g.spawnAll(actors.NewSystem(actors.Config{Name: "gateway", Log: cfg.Log}), cfg.Gates)
+}
+
+func (g *Gateway) spawnAll(system *actors.System, gates fair.Config) (err error) {
+	if err = g.spawn(system); err == nil {
+		g.Gates, err = fair.Start(system, gates)
+	}
+	return err
 }
 
 func newGateway(cfg Config) *Gateway {
@@ -118,7 +129,8 @@ func (g *Gateway) Drain(ctx context.Context) error {
 
 // Stop waits until Pages have ended, and stops the actor. The caller has closed all connections.
 func (g *Gateway) Stop() {
-	_ = g.awaitZero(context.Background(), &g.Pages.count) // both fail only when the context ends
+	_ = g.awaitZero(context.Background(), &g.Pages.count) // all fail only when the context ends
+	_ = g.Gates.Stop(context.Background())
 	_ = g.ref.Stop(context.Background())
 }
 

@@ -101,8 +101,9 @@ func TestGateway_DrainWaitsForCallsAndTheirResponsesButNotForWatches(t *testing.
 func TestGateway_ASecondOneGetsAPrivateSystemAndStopEndsItsWaits(t *testing.T) {
 	system := actors.NewSystem(actors.Config{})
 	start(t, system)
+	first := len(system.Snapshot())
 	g := start(t, system)
-	if all := system.Snapshot(); len(all) != 1 || all[0].Name != "gateway" {
+	if all := system.Snapshot(); len(all) != first || all[0].Name != "gateway" {
 		t.Errorf("actors: %+v", all)
 	}
 	c := g.Credit(t.Context(), Watch)

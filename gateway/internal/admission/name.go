@@ -3,6 +3,8 @@ package admission
 import (
 	"crypto/tls"
 	"net"
+
+	"troupe/gateway/internal/fair"
 )
 
 // localClient is the client of calls without a connection, or on a Unix socket.
@@ -20,6 +22,11 @@ func (s *Session) ClientName(user string) string {
 	name := nameOf(s.client)
 	s.name.Store(&name)
 	return name
+}
+
+// Caller returns whom the gates charge for a call of this connection.
+func (s *Session) Caller(user string) fair.Caller {
+	return fair.Caller{Client: s.ClientName(user), Connection: &s.fair}
 }
 
 func nameOf(client Client) string {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/internal/fair"
 )
 
 // Client is the connection of a session. *conn.Conn implements it.
@@ -27,6 +28,7 @@ type Session struct {
 	held           [shares]atomic.Int64 // written under mu
 	queued         [shares]atomic.Int64 // written by the actor
 	progress       progress
+	fair           fair.Connection
 	name           atomic.Pointer[string] // of the certificate or the address, once a call has asked
 
 	mu     sync.Mutex
@@ -64,6 +66,7 @@ func (s *Session) Closed() {
 	}
 	s.unsent = nil
 	s.mu.Unlock()
+	s.fair.Close()
 	s.gateway.send(closed{s})
 }
 

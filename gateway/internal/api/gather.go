@@ -28,10 +28,6 @@ const (
 	unplannedBytesMax = 4 << 20
 	// gatherTriesMax is how often a range starts again, because it was underestimated or a compaction passed it.
 	gatherTriesMax = 8
-	// wholeReadsMax bounds the concurrent reads that may be large and cannot be split. They need only a processor.
-	wholeReadsMax = 4
-	// fewGets is how many keys a transaction may read without counting as such a read.
-	fewGets = 8
 )
 
 // inPieces reports whether a range can be read in pieces with the response it has as a whole.
@@ -110,27 +106,17 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 }
 
 // readWhole answers a read whose size is known only afterwards. It waits for memory at most once.
-func (s *Server) readWhole(ctx context.Context, large bool, read func() (*proto.Result, error)) (
-	*wire.Response, error) {
-	once := func() (*proto.Result, error) {
-		if large {
-			if s.wholeReads.Acquire(ctx, 1) != nil {
-				return nil, context.Cause(ctx)
-			}
-			defer s.wholeReads.Release(1)
-		}
-		return read()
-	}
+func (s *Server) readWhole(ctx context.Context, read func() (*proto.Result, error)) (*wire.Response, error) {
 	credit := s.cfg.Admission.Credit(ctx, admission.Response)
 	defer credit.Release()
-	result, err := once()
+	result, err := read()
 	if err == nil && !credit.Try(result.Body.Len()) {
 		needed := result.Body.Len()
 		upstream.Release(result)
 		if err := credit.Reserve(ctx, needed); err != nil {
 			return nil, err
 		}
-		result, err = once()
+		result, err = read()
 	}
 	if err != nil {
 		return nil, err
@@ -138,19 +124,4 @@ func (s *Server) readWhole(ctx context.Context, large bool, read func() (*proto.
 	out := s.response(result)
 	out.Reservation = credit.Take(out.Len())
 	return out, nil
-}
-
-// readsMany reports whether a transaction that only reads may have a large response.
-func readsMany(t *pb.TxnRequest) bool {
-	for _, ops := range [2][]*pb.RequestOp{t.Success, t.Failure} {
-		if len(ops) > fewGets {
-			return true
-		}
-		for _, op := range ops {
-			if r := op.GetRequestRange(); r != nil && len(r.RangeEnd) > 0 && !r.CountOnly {
-				return true
-			}
-		}
-	}
-	return false
 }

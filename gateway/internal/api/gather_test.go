@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/telemetry"
@@ -42,7 +41,7 @@ func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 	defer cancel()
 	done := make(chan outcome, 1)
 	go func() {
-		out, err := e.readWhole(ctx, false, read)
+		out, err := e.readWhole(ctx, read)
 		done <- outcome{out, err}
 	}()
 	for end := time.Now().Add(time.Minute); e.cfg.Admission.Stats().Waiting != 1; time.Sleep(time.Millisecond) {
@@ -66,67 +65,11 @@ func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 	got.out.Reservation.Release()
 	broken := errors.New("broken")
 	fails := func() (*proto.Result, error) { return nil, broken }
-	if _, err := e.readWhole(ctx, false, fails); !errors.Is(err, broken) {
+	if _, err := e.readWhole(ctx, fails); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 	if n := e.cfg.Admission.Stats(); n.ResponseBytes != 0 {
 		t.Errorf("%+v", n)
-	}
-}
-
-func TestWhole_ReadsOfUnknownSizeAreFewAtATime(t *testing.T) {
-	e := newTestServer(t)
-	running, letGo := make(chan struct{}, wholeReadsMax+1), make(chan struct{})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	var wait sync.WaitGroup
-	for range wholeReadsMax + 1 {
-		wait.Go(func() {
-			_, err := e.readWhole(ctx, true, func() (*proto.Result, error) {
-				running <- struct{}{}
-				<-letGo
-				return new(proto.Result), nil
-			})
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	for range wholeReadsMax {
-		select {
-		case <-running:
-		case <-ctx.Done():
-			t.Error("a read within the limit does not run")
-		}
-	}
-	short, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := e.readWhole(short, true, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("one too many: %v", err)
-	}
-	close(letGo)
-	wait.Wait()
-}
-
-func TestReadsMany_IsWhatMayBeLarge(t *testing.T) {
-	get := &pb.RangeRequest{Key: []byte("k")}
-	all := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
-	count := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z"), CountOnly: true}
-	for name, c := range map[string]struct {
-		read  *pb.RangeRequest
-		times int
-		many  bool
-	}{
-		"nothing": {get, 0, false}, "few keys": {get, fewGets, false}, "many keys": {get, fewGets + 1, true},
-		"a range": {all, 1, true}, "a count": {count, 1, false},
-	} {
-		var ops []*pb.RequestOp
-		for range c.times {
-			ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: c.read}})
-		}
-		if readsMany(&pb.TxnRequest{Success: ops}) != c.many || readsMany(&pb.TxnRequest{Failure: ops}) != c.many {
-			t.Errorf("%s: not %v", name, c.many)
-		}
 	}
 }
 

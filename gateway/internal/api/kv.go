@@ -55,7 +55,7 @@ func (s *Server) read(ctx context.Context, label string, serializable bool,
 
 // Respond implements concurrency.Handlers.
 func (s *Server) Respond(ctx context.Context, revision proto.Revision, body []byte) (*wire.Response, error) {
-	return s.readWhole(ctx, false, func() (*proto.Result, error) {
+	return s.readWhole(ctx, func() (*proto.Result, error) {
 		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, nil
 	})
 }
@@ -65,11 +65,12 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*wire.Response,
 	if err := storeactor.CheckRange(r); err != nil {
 		return nil, err
 	}
+	telemetry.CallOf(ctx).Probe = isProbe(r)
 	return s.read(ctx, "Range", r.Serializable, func(ctx context.Context) (*wire.Response, error) {
 		if inPieces(r) {
 			return s.gather(ctx, r)
 		}
-		return s.readWhole(ctx, len(r.RangeEnd) > 0 && !r.CountOnly, func() (*proto.Result, error) {
+		return s.readWhole(ctx, func() (*proto.Result, error) {
 			return s.cfg.Guard.Range(ctx, r)
 		})
 	})
@@ -98,7 +99,7 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, err
 	}
 	if storeactor.TxnReadOnly(r) {
 		return s.read(ctx, "ReadonlyTxn", storeactor.TxnSerializable(r), func(ctx context.Context) (*wire.Response, error) {
-			return s.readWhole(ctx, readsMany(r), func() (*proto.Result, error) { return s.cfg.Guard.ReadTxn(ctx, r) })
+			return s.readWhole(ctx, func() (*proto.Result, error) { return s.cfg.Guard.ReadTxn(ctx, r) })
 		})
 	}
 	if s.cfg.Guard.Enabled() && !namesKey(r) {

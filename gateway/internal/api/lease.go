@@ -119,7 +119,7 @@ func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 	if !ok || err != nil {
 		return &pb.LeaseTimeToLiveResponse{Header: s.pbHeader(s.cfg.Store.State().Revision), ID: r.ID, TTL: -1}, nil
 	}
-	return s.readWhole(ctx, r.Keys, func() (*proto.Result, error) {
+	read := func() (*proto.Result, error) {
 		// The header comes first: a client that reads on from its revision must not miss keys attached meanwhile.
 		revision := s.cfg.Store.State().Revision
 		var keys [][]byte
@@ -130,7 +130,11 @@ func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 		}
 		body, err := protobuf.Marshal(&pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: remaining, GrantedTTL: granted, Keys: keys})
 		return &proto.Result{Revision: revision, Body: proto.Body{Pieces: [][]byte{body}}}, err
-	})
+	}
+	if !r.Keys {
+		return s.readWhole(ctx, read)
+	}
+	return s.readWhole(ctx, func() (*proto.Result, error) { return s.cfg.Guard.Scan(ctx, read) })
 }
 
 // leaseLeases lists the leases this member knows, those that end first at the front as far as it can tell.

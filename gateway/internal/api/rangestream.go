@@ -65,7 +65,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	var revision proto.Revision // the store's at the first chunk: clients watch from the one after it
 	for {
 		var chunk storeactor.RangeChunk
-		out, err := s.readWhole(ctx, false, func() (_ *proto.Result, err error) {
+		out, err := s.readWhole(ctx, func() (_ *proto.Result, err error) {
 			chunk, err = s.cfg.Guard.RangeChunk(ctx, q, from, min(keys, limit-sent))
 			return chunk.Result, err
 		})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
@@ -64,15 +63,13 @@ type Server struct {
 	cfg Config
 	// keyBytes is the recent size of a key with its value in large ranges.
 	keyBytes atomic.Int64
-	// wholeReads bounds the large reads that cannot be split.
-	wholeReads *semaphore.Weighted
 	// renewals bounds the lease renewals that overlap on their streams.
 	renewals inorder.Budget
 }
 
 // New returns a Server and creates the metrics of its methods.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, Methods: make(map[string]grpc.StreamDesc), wholeReads: semaphore.NewWeighted(wholeReadsMax)}
+	s := &Server{cfg: cfg, Methods: make(map[string]grpc.StreamDesc)}
 	s.keyBytes.Store(pieceKeyBytesFirst)
 	s.addServices(&cfg.Admission.Limits)
 	s.addAuth(&cfg.Admission.Limits)

@@ -53,7 +53,7 @@ func namesKey(r *pb.TxnRequest) bool {
 // keylessTxn answers a transaction that names no key. Even an anonymous caller may send one, so it gets no log entry.
 func (s *Server) keylessTxn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, error) {
 	return s.read(ctx, "ReadonlyTxn", false, func(ctx context.Context) (*wire.Response, error) {
-		return s.readWhole(ctx, false, func() (*proto.Result, error) {
+		return s.readWhole(ctx, func() (*proto.Result, error) {
 			empty, err := s.cfg.Guard.ReadTxn(ctx, &pb.TxnRequest{})
 			if err != nil {
 				return nil, err

@@ -34,6 +34,8 @@ type Conn struct {
 	ready   readiness
 	grpc    atomic.Bool // it carries gRPC calls, whatever else it carries
 	written atomic.Int64
+	// arrivals counts its gRPC calls.
+	arrivals atomic.Uint64
 
 	mu       sync.Mutex // taken before a Limit's
 	closed   bool

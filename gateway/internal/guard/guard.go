@@ -11,6 +11,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
@@ -29,10 +30,13 @@ type Config struct {
 	Audit           upstream.Auditor
 	CertAuth        bool
 	ElectionTimeout time.Duration
+	RequestTimeout  time.Duration
 	RequestTimes    *telemetry.RequestTimes
 	Log             zerolog.Logger
 	// Optional has the further methods of the store, and opens watch streams.
 	Optional *upstream.Optional
+	// Admission has the gates. Without it no call waits for its turn.
+	Admission *admission.Gateway
 	// QuotaBytes is negative if there is no quota.
 	QuotaBytes int64
 	// Linearize waits until the member has applied everything that was acknowledged before.
@@ -206,10 +210,7 @@ func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.R
 	if err := g.redirectIfCutOff(ctx); err != nil {
 		return nil, err
 	}
-	c := telemetry.CallOf(ctx)
-	c.Lap(telemetry.PhaseQueue)
-	result, err := g.raft.Propose(ctx, r)
-	g.cfg.RequestTimes.Proposed(r, c.Lap(telemetry.PhaseApplyWait), err)
+	result, err := g.proposeInTurn(ctx, telemetry.CallOf(ctx), r)
 	return result, g.redirectIfFull(err)
 }
 

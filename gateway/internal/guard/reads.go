@@ -15,12 +15,13 @@ import (
 
 // read runs a read if it is permitted. If the policy changes meanwhile it is checked again, so that nobody sees what
 // was written after their permission ended.
-func (g *Guard) read(permit func() error, run func() (*proto.Result, error)) (*proto.Result, error) {
+func (g *Guard) read(ctx context.Context, kind readKind, permit func() error, run func() (*proto.Result, error)) (
+	*proto.Result, error) {
 	before := g.policy()
 	if err := permit(); err != nil {
 		return nil, err
 	}
-	result, err := run()
+	result, err := g.runInTurn(ctx, kind, run)
 	if err == nil && g.policy() != before {
 		if err := permit(); err != nil {
 			upstream.Release(result)
@@ -38,7 +39,7 @@ func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
 
 // Range reads a range.
 func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, error) {
-	return g.read(func() error { return g.permitRange(ctx, r) },
+	return g.read(ctx, kindOfRange(r), func() error { return g.permitRange(ctx, r) },
 		func() (*proto.Result, error) { return g.cfg.Store.Range(ctx, r) })
 }
 
@@ -46,7 +47,8 @@ func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, e
 func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte, limit int64) (
 	storeactor.RangeChunk, error) {
 	var chunk storeactor.RangeChunk
-	_, err := g.read(func() error { return g.permitRange(ctx, r) }, func() (_ *proto.Result, err error) {
+	permit := func() error { return g.permitRange(ctx, r) }
+	_, err := g.read(ctx, pieceRead, permit, func() (_ *proto.Result, err error) {
 		chunk, err = g.cfg.Store.RangeChunk(ctx, r, from, limit)
 		return chunk.Result, err
 	})
@@ -66,7 +68,7 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 
 // ReadTxn runs a read-only transaction.
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
-	return g.read(func() error {
+	return g.read(ctx, kindOfTxn(r), func() error {
 		who, err := g.checkLocal(ctx, func(p *authactor.Policy, who proto.Identity) error {
 			return p.CheckTxn(who, r, g.cfg.Optional.LeaseKeys)
 		})
@@ -114,7 +116,7 @@ func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Ho
 // ReadAuth answers a question about users and roles from the published policy. It needs no entry, so anonymous calls
 // of AuthStatus do not grow the WAL.
 func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	return g.read(func() error {
+	return g.read(ctx, exemptRead, func() error {
 		_, err := g.permitEntry(ctx, r)
 		return err
 	}, func() (*proto.Result, error) {

@@ -43,6 +43,8 @@ type Call struct {
 	rested time.Duration
 	// User is the caller, once the guard has identified it.
 	User string
+	// Probe marks a health check, which never waits for other clients.
+	Probe bool
 	// Scanned is how many keys the call has looked at, and Waited how long it has waited for other clients' calls.
 	Scanned int64
 	Waited  time.Duration

@@ -126,6 +126,6 @@ const (
 	SnapshotRetryTicksMax = 300
 	// EntryOverheadBytes is what an entry counts for beyond its data: the struct, its pointers, the frame.
 	EntryOverheadBytes = wal.EntryOverheadBytes
-	// WindowFreeBytes is the size up to which a proposal needs no part of the window, and so never waits for it.
+	// WindowFreeBytes is the size up to which a forwarded proposal never waits for the leader's apply.
 	WindowFreeBytes = 4 << 10
 )

@@ -1,0 +1,112 @@
+package fair
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"troupe/actors"
+)
+
+// Caller is whom a call counts for: a client by its name, and the connection that brought it.
+type Caller struct {
+	Client     string
+	Connection *Connection
+}
+
+// Connection is what the gates know of one connection. The zero value is ready.
+type Connection struct {
+	ranges [gateCount]estimate
+
+	mu sync.Mutex
+	// members has an element for each client that has waited on this connection: one, unless it is a proxy's.
+	members map[string]*member
+	closed  bool
+}
+
+// member is a connection's part of a client.
+type member struct {
+	table  *clients
+	client *client
+	queues [gateCount]*actors.FairQueue[*ticket]
+}
+
+// Close gives up the connection's accounts.
+func (c *Connection) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, m := range c.members {
+		m.table.release(name)
+	}
+	c.members, c.closed = nil, true
+}
+
+// queue returns the caller's queue at a gate.
+func (who Caller) queue(g *gate) *actors.FairQueue[*ticket] {
+	c := who.Connection
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed { // the call is about to be cancelled
+		return new(actors.FairClient[*ticket]).NewQueue()
+	}
+	m := c.members[who.Client]
+	if m == nil {
+		if c.members == nil {
+			c.members = make(map[string]*member, 1)
+		}
+		m = &member{table: g.clients, client: g.clients.acquire(who.Client)}
+		c.members[who.Client] = m
+	}
+	if m.queues[g.index] == nil {
+		m.queues[g.index] = m.client.accounts[g.index].NewQueue()
+	}
+	return m.queues[g.index]
+}
+
+// clients has the accounts of each client for as long as one of its connections that has waited is open.
+type clients struct {
+	mu     sync.Mutex
+	byName map[string]*client
+}
+
+type client struct {
+	connections int
+	accounts    [gateCount]actors.FairClient[*ticket]
+}
+
+func (t *clients) acquire(name string) *client {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byName == nil {
+		t.byName = map[string]*client{}
+	}
+	if t.byName[name] == nil {
+		t.byName[name] = new(client)
+	}
+	t.byName[name].connections++
+	return t.byName[name]
+}
+
+func (t *clients) release(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byName[name].connections--; t.byName[name].connections == 0 {
+		delete(t.byName, name)
+	}
+}
+
+// estimate is what a connection's next range is expected to cost. It rises at once and falls slowly.
+type estimate struct{ cost atomic.Int64 }
+
+func (e *estimate) get() int64 {
+	if cost := e.cost.Load(); cost > 0 {
+		return cost
+	}
+	return unknownRangeCost
+}
+
+func (e *estimate) note(cost int64) {
+	if old := e.cost.Load(); old > cost {
+		cost = old - (old-cost+3)/4
+	}
+	e.cost.Store(cost) // losing an update to another call does no harm
+}
