@@ -36,14 +36,18 @@ func Command(e *cli.Env) *cobra.Command {
 }
 
 // source holds the flags that name a backup.
-type source struct{ url, credentialsFile, identityFile, chain string }
+type source struct {
+	url, credentialsFile, chain string
+	identityFiles               []string
+}
 
 func (s *source) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&s.url, "url", "", "The members' --backup-url: a directory or s3://BUCKET/PREFIX (or TROUPE_BACKUP_URL)")
 	f.StringVar(&s.credentialsFile, "credentials-file", "",
 		"Credentials for S3 (or TROUPE_BACKUP_CREDENTIALS_FILE); the default is the AWS_* variables")
-	f.StringVar(&s.identityFile, "identity-file", "", "File with the age secret keys of an encrypted backup")
+	f.StringArrayVar(&s.identityFiles, "identity-file", nil,
+		"File with the age secret keys of an encrypted backup; repeat it for several files")
 	f.StringVar(&s.chain, "chain", "", "Use only the chain with this name")
 	cli.CompleteFlag(cmd, "chain")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
@@ -68,13 +72,18 @@ func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
 		return nil, err
 	}
 	a := archive.Archive{Store: store}
-	if s.identityFile != "" {
-		if strings.HasPrefix(strings.ToUpper(s.identityFile), "AGE-SECRET-KEY-") {
+	for _, file := range s.identityFiles {
+		if file == "" { // a script's unset variable
+			continue
+		}
+		if strings.HasPrefix(strings.ToUpper(file), "AGE-SECRET-KEY-") {
 			return nil, errors.New("--identity-file takes the name of a file, not the key")
 		}
-		if a.Identities, err = archive.ReadIdentities(s.identityFile); err != nil {
+		identities, err := archive.ReadIdentities(file)
+		if err != nil {
 			return nil, err
 		}
+		a.Identities = append(a.Identities, identities...)
 	}
 	chains, err := s.readChains(ctx, a)
 	if err != nil {
