@@ -44,8 +44,10 @@ func uncovered(chains []*archive.Chain, t Target) error {
 	for _, c := range chains {
 		faults = append(faults, c.ShownFaults()...)
 	}
-	if sides.Len() == 0 {
+	if len(spansOf(chains)) == 0 {
 		sides.WriteString(": there is no usable base, so nothing can be restored")
+	} else if sides.Len() == 0 { // only an untrusted clock puts the time into a span
+		sides.WriteString("; it has:" + Describe(archive.Histories(chains)))
 	}
 	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
 }

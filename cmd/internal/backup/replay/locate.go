@@ -94,14 +94,19 @@ func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (loca
 		before = i
 		break
 	}
-	doubtful := runs[before+1 : after]
+	doubtful, spans := runs[before+1:after], byStart(spansOf(h))
+	e := &UnsureError{Time: t.Time, High: h.End(), OrEarlier: before < 0, OrLater: after == len(runs)}
 	switch end := (archive.Moment{Index: math.MaxUint64}); {
-	case len(doubtful) == 0 && before < 0:
+	case len(doubtful) > 0:
+		e.Low = runs[0].From
+	case len(spans) > 0 && !at.Before(spans[0].From.Time) && !at.After(e.High.Time) &&
+		(after == len(runs) || spans[0].From.Index <= runs[after].From.Index):
+		e.Low = spans[0].From // the history may begin or end with entries that no member was timing
+	case before < 0:
 		return location{target: t.between(archive.Moment{}, archive.Moment{})}, nil
-	case len(doubtful) == 0 && after == len(runs):
+	case after == len(runs):
 		return location{target: t.between(end, end)}, nil
 	}
-	e := &UnsureError{Time: t.Time, Low: runs[0].From, High: h.End(), OrEarlier: before < 0, OrLater: after == len(runs)}
 	if before >= 0 {
 		e.Low = runs[before].To
 	}

@@ -184,3 +184,14 @@ func TestTimes_Downtime(t *testing.T) {
 		wantError(t, err, "any revision from 5 to 6", "no member was timing")
 	})
 }
+
+func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
+	store := &storetest.Memory{}
+	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
+	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h.Base()
+	h.work(2)
+	h.Run = &archive.RunHeader{First: h.Segment().Segment.Number + 1}
+	h.work(2)
+	wantRevisions(t, h.unsure(t), 4, 5)
+}
