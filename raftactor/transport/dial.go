@@ -45,6 +45,8 @@ type connectionOptions struct {
 	read, write, response time.Duration
 	// idle is how long a connection is kept for another request; 0 means not at all.
 	idle time.Duration
+	// lastAddress says that a name is dialed at its last address while the resolver fails.
+	lastAddress bool
 }
 
 // roundTripper selects the network by the scheme of the URL.
@@ -94,9 +96,13 @@ func (o connectionOptions) useProxies(t *http.Transport, proxied *proxyDialer) {
 }
 
 func (o connectionOptions) transport(network string, connector Connector, dialer *net.Dialer) *http.Transport {
+	connect := dialer.DialContext
+	if o.lastAddress && network == "tcp" {
+		connect = (&lastAddresses{dialer: dialer}).dial
+	}
 	dial := func(ctx context.Context, address string, secure bool) (net.Conn, error) {
 		socket, _ := ctx.Value(socketKey{}).(string)
-		conn, err := dialer.DialContext(ctx, network, cmp.Or(socket, address))
+		conn, err := connect(ctx, network, cmp.Or(socket, address))
 		if err == nil && secure {
 			conn, err = connectTLS(ctx, connector, conn, address)
 		}

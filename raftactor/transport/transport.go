@@ -68,7 +68,7 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 		log:          log,
 		unattributed: newPeerMetrics(cfg.Member, 0),
 		streams: newRoundTripper(cfg.Dial,
-			connectionOptions{read: lingerFactor * read, write: write, response: read}, log),
+			connectionOptions{lastAddress: true, read: lingerFactor * read, write: write, response: read}, log),
 		pipeline: newRoundTripper(cfg.Dial, connectionOptions{write: write, idle: pipelineIdleTimeout}, log),
 		snapshots: newRoundTripper(cfg.Dial,
 			connectionOptions{write: snapshotTimeoutFactor * write, response: responseTimeout}, log),
