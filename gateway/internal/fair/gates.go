@@ -34,7 +34,7 @@ const (
 
 // Config configures Gates.
 type Config struct {
-	// Applying reports whether the store has committed entries to apply. It may be nil.
+	// Applying reports whether the store has entries to work on. It may be nil.
 	Applying func() bool
 }
 
@@ -120,7 +120,7 @@ func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	return p, err
 }
 
-// Pass is what a call holds after its gates. Unless it came with an error, the caller must call Leave.
+// Pass is what a call holds after its gates. Unless it came with an error, the caller must call Leave or Fail.
 type Pass struct {
 	// Waited is how long the call was queued.
 	Waited time.Duration
@@ -157,9 +157,16 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Du
 // Leave frees the call's capacity, and charges it for the keys that it has looked at and the bytes of its response.
 func (p *Pass) Leave(keys int64, bytes int) {
 	found := keys*keyCost + int64(bytes)*byteCost
-	if p.estimate != nil && keys > 0 {
-		p.estimate.note(found)
+	if p.estimate != nil {
+		p.estimate.note(max(found, 1))
 	}
+	p.leave(found)
+}
+
+// Fail is Leave for a call without a result, which says nothing about the cost of its connection's next one.
+func (p *Pass) Fail() { p.leave(0) }
+
+func (p *Pass) leave(found int64) {
 	p.work.leave(p.known + found)
 	if p.upload.gate != nil {
 		p.upload.leave(p.known)

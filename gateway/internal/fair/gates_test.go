@@ -116,6 +116,30 @@ func TestWrite_IsChargedForTheKeysThatItScans(t *testing.T) {
 	}
 }
 
+func TestWrite_EmptyRangesLowerTheEstimateAndFailuresDoNot(t *testing.T) {
+	g, _ := start(t)
+	who := caller("cleaner")
+	remove := func() (Pass, error) { return g.Write(t.Context(), who, 100, true, patience) }
+	first, _ := remove()
+	first.Leave(1_000_000, 0)
+	for range 100 {
+		p, _ := remove()
+		p.Fail()
+	}
+	passes := fill(t, &g.writes, remove)
+	if len(passes) != 1 {
+		t.Fatalf("%d pass after failures", len(passes))
+	}
+	passes[0].Fail()
+	for range 100 {
+		p, _ := remove()
+		p.Leave(0, 0)
+	}
+	if n := len(fill(t, &g.writes, remove)); n < 50 {
+		t.Errorf("only %d pass once they find nothing", n)
+	}
+}
+
 // On a slow link nothing is answered for a long time, and the member is idle.
 func TestWrite_PassesBeyondTheCapacityWhileTheMemberIsIdle(t *testing.T) {
 	g, idle := start(t)

@@ -125,7 +125,7 @@ func (g *Guard) runInTurn(ctx context.Context, kind readKind, run func() (*proto
 
 func leave(c *telemetry.Call, pass *fair.Pass, result *proto.Result) {
 	if result == nil {
-		pass.Leave(0, 0)
+		pass.Fail()
 		return
 	}
 	c.Scanned += result.Scanned
