@@ -28,6 +28,9 @@ type (
 	leaderWatcher interface {
 		WhileLeader(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
 	}
+	applier interface {
+		Applying() bool
+	}
 	compactions interface {
 		Compacting() <-chan struct{}
 	}
@@ -60,6 +63,7 @@ type (
 // The daemon needs none of the defaults.
 var (
 	_ leaderWatcher    = (*raftactor.Client)(nil)
+	_ applier          = (*raftactor.Client)(nil)
 	_ compactions      = storeRoom{}
 	_ prefixQuotas     = storeRoom{}
 	_ Keyspaces        = storeRoom{}
@@ -77,6 +81,9 @@ func resolveOptional(cfg *Config) (*upstream.Optional, error) {
 	o := defaultOptional(cfg.Store)
 	if raft, ok := cfg.Raft.(leaderWatcher); ok {
 		o.WhileLeader = raft.WhileLeader
+	}
+	if raft, ok := cfg.Raft.(applier); ok {
+		o.Applying = raft.Applying
 	}
 	if store, ok := cfg.Store.(Housekeeping); ok {
 		o.Housekeeping, o.FileStatus = store, store.FileStatus
@@ -127,6 +134,7 @@ func defaultOptional(store Store) *upstream.Optional {
 		WhileLeader: func(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, unannouncedLeader)
 		},
+		Applying:   func() bool { return false },
 		FileStatus: func() storeactor.FileStatus { return storeactor.FileStatus{} },
 		HoldsSpace: func(s Snapshot) bool {
 			known, ok := s.(spaceHolder)

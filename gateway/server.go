@@ -232,7 +232,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
 		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
-		Gates: fair.Config{Applying: func() bool { return cfg.Raft.Status().Commit > cfg.Store.State().Applied }}})
+		Gates: fair.Config{Applying: optional.Applying}})
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,8 @@ type raftActor struct {
 	members *proto.Membership
 	// expelled is Config.Expelled.
 	expelled func(error)
-	// appendBytes, syncingVote and placement are the Client's.
+	// handedOver, appendBytes, syncingVote and placement are the Client's.
+	handedOver   *atomic.Uint64
 	appendBytes  *atomic.Int64
 	syncingVote  *atomic.Bool
 	placement    *placementState
@@ -144,8 +145,7 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.ReadLog:
 			a.readLog(e.Read)
 		case raftcore.HandOver:
-			err := a.apply.Tell(actors.Normal, e.Work)
-			actors.Must(err == nil, "apply refused entries within its credit: %v", err)
+			a.handOver(e.Work)
 		case raftcore.SendPeers:
 			if a.peers != nil {
 				a.peers.Send(e.Messages)
@@ -243,4 +243,12 @@ func (o walReports) SnapshotFailed(index proto.Index) {
 
 func (a *raftActor) armCampaign(e raftcore.ArmCampaign) {
 	a.self.After(time.Duration(e.Delay)*a.tickInterval/raftcore.FailoverUnitsPerTick, &raftcore.CampaignTurn{Turn: e.Turn})
+}
+
+func (a *raftActor) handOver(work *raftcore.ApplyWork) {
+	if n := len(work.Entries); n > 0 {
+		a.handedOver.Store(work.Entries[n-1].GetIndex())
+	}
+	err := a.apply.Tell(actors.Normal, work)
+	actors.Must(err == nil, "apply refused entries within its credit: %v", err)
 }

@@ -39,6 +39,8 @@ type Client struct {
 	stopTicks func()
 	// applied is what Applied was told last, of which raft hears only in its next turn.
 	applied atomic.Uint64
+	// handedOver is the last entry that raft has given to apply.
+	handedOver atomic.Uint64
 	// durableCommit is, after Stop, the commit index that the log durably holds.
 	durableCommit atomic.Uint64
 	// appendBytes is the size of the leader's entries that wait in raft's mailbox.
@@ -151,6 +153,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 		changed:        cfg.LeadershipChanged,
 		peers:          cfg.Peers,
 		expelled:       cfg.Expelled,
+		handedOver:     &c.handedOver,
 		appendBytes:    &c.appendBytes,
 		syncingVote:    &c.syncingVote,
 		placement:      &c.placement,
@@ -345,6 +348,10 @@ func (c *Client) Applied(index proto.Index) {
 	err := c.ref.Whisper(actors.Control, &raftcore.Published{Index: index})
 	actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "raft lost a publication: %v", err)
 }
+
+// Applying reports whether apply or the store has entries to work on. Committed entries that still wait for this
+// member's disk do not count. It never waits.
+func (c *Client) Applying() bool { return proto.Index(c.handedOver.Load()) > c.appliedNow() }
 
 // appliedNow is the applied index as the store has it.
 func (c *Client) appliedNow() proto.Index {

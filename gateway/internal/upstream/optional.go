@@ -19,6 +19,8 @@ import (
 type Optional struct {
 	// WhileLeader returns a context that ends when the member no longer leads.
 	WhileLeader func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
+	// Applying reports whether the store has entries to work on. It never waits.
+	Applying func() bool
 
 	// Housekeeping is nil for a Store without a database.
 	Housekeeping Housekeeping
