@@ -114,7 +114,8 @@ func startShell(t *testing.T, base int) *shell {
 		close(sh.exited)
 	}()
 	t.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGTERM)
+		// The jobs get the signal too: one that comes as the shell exits can end it before its trap has stopped them.
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
 		sh.keyboard.Close()
 		select {
 		case <-sh.exited:
