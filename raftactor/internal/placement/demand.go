@@ -47,8 +47,15 @@ func servesMostCalls(v *View) bool {
 }
 
 // gainsClients reports whether a follower reaches a voter that the leader does not, and that may have clients.
+// Any follower's word for those counts, or the first to hear of them would be chosen instead of the best.
 func gainsClients(v *View, f *Follower) bool {
-	used := f.Report.Answering &^ f.Report.Unused
+	var used Set
+	for i := range v.Followers {
+		if witness := &v.Followers[i]; witness.Heard {
+			used |= witness.Report.Answering &^ witness.Report.Unused
+		}
+	}
+	used &= f.Report.Answering
 	return slices.ContainsFunc(v.Followers, func(other Follower) bool {
 		return !other.Heard && used.Has(slices.Index(v.Voters, other.ID))
 	})

@@ -40,6 +40,7 @@ func TestPlanner_StaysOnlyForItsOwnClients(t *testing.T) {
 			v.cut(3, 5)
 			v.at(3).Report.Unused = 0
 		}, to(3)},
+		{"another candidate hears of the clients first", 5, func(v *View) { v.at(4).Report.Unused = 0 }, to(2)},
 		{"a higher priority", 3, func(v *View) { v.at(2).Report.Priority = 1 }, to(2)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
