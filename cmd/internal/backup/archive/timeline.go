@@ -168,3 +168,18 @@ func (a Archive) Around(ctx context.Context, r TimedRun, at time.Time) (before, 
 	})
 	return before, after, err
 }
+
+// WithoutNested leaves out each trusted run that lies, by index and by time, within an earlier trusted one. Chains
+// overlap like that where two members wrote at once, and the end of the inner run does not end what is known.
+func (t Timeline) WithoutNested() (outer Timeline) {
+	var widest TimedRun
+	for _, r := range t {
+		if r.Doubt == "" && r.To.Index <= widest.To.Index && widest.Covers(r.From.Time) && widest.Covers(r.To.Time) {
+			continue
+		}
+		if outer = append(outer, r); r.Doubt == "" && r.To.Index >= widest.To.Index {
+			widest = r
+		}
+	}
+	return outer
+}

@@ -78,7 +78,7 @@ func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (loca
 	if err != nil {
 		return location{}, err
 	}
-	at := t.Time.Truncate(time.Millisecond)
+	runs, at := runs.WithoutNested(), t.Time.Truncate(time.Millisecond)
 	before, after := -1, len(runs) // the trusted runs on both sides of the time
 	for i, run := range slices.Backward(runs) {
 		switch {

@@ -195,3 +195,16 @@ func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
 	h.work(2)
 	wantRevisions(t, h.unsure(t), 4, 5)
 }
+
+func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.work(8)
+		stray := archivetest.New(t, h.archive.Store, 2)
+		stray.Origin = &archive.Origin{Kind: archive.Running, Twins: []string{"series1"}}
+		puts(stray, 2)
+		stray.Run = &archive.RunHeader{First: 1, Since: stray.Moment()}
+		puts(stray, 1)
+		stray.Segment()
+		wantRevisions(t, h.unsure(t))
+	})
+}
