@@ -311,8 +311,19 @@ func (w *world) checkBackupRecovery() {
 	v, key, want := w.archive.shared, w.oneKeyOf(w.leader().flags.keys), proto.Revision(w.head().revision)
 	w.record(func(a *audit) {
 		got, err := a.restoreExactly(a.replayer(v, key), a.chainsOf(v), replay.Target{}, a.path)
+		// Only clocks tell whether a restored cluster began after the old one had ended, or ran beside it.
+		if own := a.ownChains(a.chainsOf(v)); err != nil && strings.Contains(err.Error(), "different histories") &&
+			a.beganUnderWrongClock(own) {
+			got, err = a.restoreExactly(a.replayer(v, key), own, replay.Target{}, a.path)
+		}
 		if err != nil || got.Revision != want {
 			a.fail(backupRecovers, "the latest moment is %v, want revision %d: %v", got, want, err)
 		}
 	})
+}
+
+// beganUnderWrongClock reports whether the chains' origin is dated before its entry was applied.
+func (a *audit) beganUnderWrongClock(h archive.History) bool {
+	at := h.Origin().At
+	return at.Time.Before(a.began.Add(a.log[at.Index].time - archive.ClockTolerance))
 }
