@@ -23,7 +23,9 @@ type gate struct {
 	index    int
 	capacity int64
 	// idle is nil if the capacity is all there is.
-	idle    func() bool
+	idle func() bool
+	// company is nil if a lone client gets no allowance.
+	company *company
 	clients *clients
 	ref     actors.Ref[*ticket]
 
@@ -120,9 +122,15 @@ type claim struct {
 	weight, cost int64
 	// queue is nil if the call did not wait. What a client uses while nothing is short is not held against it.
 	queue *actors.FairQueue[*ticket]
+	// extra is set if the weight is taken from there instead.
+	extra *allowance
 }
 
 func (c *claim) leave(cost int64) {
+	if c.extra != nil {
+		c.extra.used.Add(-c.weight)
+		return
+	}
 	if c.queue != nil && cost != c.cost {
 		c.queue.Charge(cost - c.cost)
 	}

@@ -55,7 +55,7 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 		metrics.Read(runnable)
 		return int64(runnable[0].Value.Uint64()) <= procs/2 && (cfg.Applying == nil || !cfg.Applying())
 	}
-	g.writes.name, g.writes.capacity = "writes", writesCapacity
+	g.writes.name, g.writes.capacity, g.writes.company = "writes", writesCapacity, new(company)
 	g.uploads.name, g.uploads.capacity = "uploads", uploadsCapacity
 	g.reads.name, g.reads.capacity = "reads", procs*readsCapacity
 	g.scans.name, g.scans.capacity = "scans", min(max(procs, scansMin), scansMax)
@@ -145,10 +145,14 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Du
 	if c.gate.tryPass(c.weight) {
 		return nil
 	}
+	began := time.Now()
+	if c.gate.company != nil && c.gate.company.alone(who.Client, began) && who.Connection.extra.take(c.weight) {
+		c.extra = &who.Connection.extra
+		return nil
+	}
 	if patience > 0 {
 		patience = max(patience-p.Waited, 1)
 	}
-	began := time.Now()
 	c.queue, err = c.gate.wait(ctx, who, c.weight, c.cost, patience)
 	p.Waited += time.Since(began)
 	return err

@@ -21,7 +21,7 @@ func start(t *testing.T) (*Gates, *atomic.Bool) {
 		t.Fatal(err)
 	}
 	idle := new(atomic.Bool)
-	g.writes.idle = idle.Load
+	g.writes.idle, g.writes.company = idle.Load, nil
 	t.Cleanup(func() { _ = g.Stop(context.Background()) })
 	return g, idle
 }
@@ -175,6 +175,44 @@ func TestWrite_LargeOnesWaitForEachOtherAlsoWhenTheMemberIsIdle(t *testing.T) {
 	huge.Leave(0, 0)
 	if _, err := g.Write(t.Context(), who, uploadsCapacity, false, patience); err != nil {
 		t.Errorf("after the first was answered: %v", err)
+	}
+}
+
+func TestWrite_LightConnectionsOfALoneClientDoNotWait(t *testing.T) {
+	g, _ := start(t)
+	g.writes.company = new(company)
+	put := func(who Caller) (Pass, error) { return g.Write(t.Context(), who, 256, false, time.Millisecond) }
+	heavy := caller("lone")
+	fill(t, &g.writes, func() (Pass, error) { return put(heavy) })
+	passed := 0
+	for ; passed < 1000; passed++ {
+		if _, err := put(heavy); err != nil {
+			break
+		}
+	}
+	if passed == 0 || passed > 100 {
+		t.Errorf("%d calls of one connection pass a full gate", passed)
+	}
+	light := caller("lone")
+	for range 1000 {
+		p, err := put(light)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Leave(0, 0)
+	}
+}
+
+func TestCompany_LastsForAWhile(t *testing.T) {
+	var c company
+	for _, step := range []struct {
+		client string
+		second int64
+		alone  bool
+	}{{"a", 0, true}, {"b", 1, false}, {"a", 2, false}, {"a", 6, false}, {"a", 7, true}, {"b", 20, true}} {
+		if c.alone(step.client, time.Unix(step.second, 0)) != step.alone {
+			t.Errorf("%+v does not hold", step)
+		}
 	}
 }
 
