@@ -17,6 +17,8 @@ const (
 	byteCost = 1
 	// unknownRangeCost is expected of a connection's first range, so that a burst of them cannot all pass as cheap.
 	unknownRangeCost = int64(500 * time.Microsecond)
+	// longReadCost is where letting others run first costs next to nothing.
+	longReadCost = int64(200 * time.Microsecond)
 
 	// writesCapacity is about how long a write waits behind those that have passed the gate.
 	writesCapacity = int64(2 * time.Millisecond)
@@ -104,7 +106,7 @@ func (g *Gates) Write(ctx context.Context, who Caller, bytes int, ranges bool, p
 // does, but has no patience to run out.
 func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error) {
 	p := newPass(&g.reads, who, callCost, ranges)
-	err := p.enter(ctx, &p.work, who, 0)
+	err := p.enterToRead(ctx, who)
 	return p, err
 }
 
@@ -112,12 +114,18 @@ func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error)
 func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	p := newPass(&g.scans, who, callCost, true)
 	p.work.weight = 1
+	err := p.enterToRead(ctx, who)
+	return p, err
+}
+
+// enterToRead lets other goroutines run before a long read. It would keep its processor to the end, so that the calls
+// behind it would wait in Go's run queue, in order of arrival, and each would find the gate free.
+func (p *Pass) enterToRead(ctx context.Context, who Caller) error {
 	err := p.enter(ctx, &p.work, who, 0)
-	if p.Waited > 0 {
-		// A scan wakes the actor, which wakes the next scan. Go runs such a chain before all else that is runnable.
+	if err == nil && p.work.cost >= longReadCost {
 		runtime.Gosched()
 	}
-	return p, err
+	return err
 }
 
 // Pass is what a call holds after its gates. Unless it came with an error, the caller must call Leave or Fail.
