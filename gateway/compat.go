@@ -30,6 +30,7 @@ type (
 	}
 	applier interface {
 		Applying() bool
+		OthersEntries() uint64
 	}
 	compactions interface {
 		Compacting() <-chan struct{}
@@ -83,7 +84,7 @@ func resolveOptional(cfg *Config) (*upstream.Optional, error) {
 		o.WhileLeader = raft.WhileLeader
 	}
 	if raft, ok := cfg.Raft.(applier); ok {
-		o.Applying = raft.Applying
+		o.Applying, o.OthersEntries = raft.Applying, raft.OthersEntries
 	}
 	if store, ok := cfg.Store.(Housekeeping); ok {
 		o.Housekeeping, o.FileStatus = store, store.FileStatus
@@ -134,8 +135,9 @@ func defaultOptional(store Store) *upstream.Optional {
 		WhileLeader: func(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, unannouncedLeader)
 		},
-		Applying:   func() bool { return false },
-		FileStatus: func() storeactor.FileStatus { return storeactor.FileStatus{} },
+		Applying:      func() bool { return false },
+		OthersEntries: func() uint64 { return 0 },
+		FileStatus:    func() storeactor.FileStatus { return storeactor.FileStatus{} },
 		HoldsSpace: func(s Snapshot) bool {
 			known, ok := s.(spaceHolder)
 			return !ok || known.HoldsSpace()

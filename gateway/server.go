@@ -232,7 +232,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
 		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
-		Gates: fair.Config{Applying: optional.Applying}})
+		Gates: fair.Config{Applying: optional.Applying, OthersEntries: optional.OthersEntries}})
 	if err != nil {
 		return nil, err
 	}
@@ -304,7 +304,7 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.Creds(conn.Credentials()),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.InTapHandle(conn.PaceArrivals),
+		grpc.InTapHandle(conn.PaceArrivals(s.admission.Gates.OneConnection)),
 		grpc.ReadBufferSize(connectionBufferBytes),
 		grpc.WriteBufferSize(connectionBufferBytes),
 		grpc.StaticStreamWindowSize(windowBytes),

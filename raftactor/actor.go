@@ -56,13 +56,14 @@ type raftActor struct {
 	members *proto.Membership
 	// expelled is Config.Expelled.
 	expelled func(error)
-	// handedOver, appendBytes, syncingVote and placement are the Client's.
-	handedOver   *atomic.Uint64
-	appendBytes  *atomic.Int64
-	syncingVote  *atomic.Bool
-	placement    *placementState
-	tickInterval time.Duration
-	lastTick     time.Time
+	// handedOver, othersEntries, appendBytes, syncingVote and placement are the Client's.
+	handedOver    *atomic.Uint64
+	othersEntries *atomic.Uint64
+	appendBytes   *atomic.Int64
+	syncingVote   *atomic.Bool
+	placement     *placementState
+	tickInterval  time.Duration
+	lastTick      time.Time
 	// deaf is what raft has told its mailbox about whispers, by lane.
 	deaf [2]bool
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
@@ -248,6 +249,12 @@ func (a *raftActor) armCampaign(e raftcore.ArmCampaign) {
 func (a *raftActor) handOver(work *raftcore.ApplyWork) {
 	if n := len(work.Entries); n > 0 {
 		a.handedOver.Store(work.Entries[n-1].GetIndex())
+		for _, own := range work.Waiters {
+			if own != nil {
+				n--
+			}
+		}
+		a.othersEntries.Add(uint64(n))
 	}
 	err := a.apply.Tell(actors.Normal, work)
 	actors.Must(err == nil, "apply refused entries within its credit: %v", err)

@@ -41,6 +41,8 @@ type Client struct {
 	applied atomic.Uint64
 	// handedOver is the last entry that raft has given to apply.
 	handedOver atomic.Uint64
+	// othersEntries is what OthersEntries returns.
+	othersEntries atomic.Uint64
 	// durableCommit is, after Stop, the commit index that the log durably holds.
 	durableCommit atomic.Uint64
 	// appendBytes is the size of the leader's entries that wait in raft's mailbox.
@@ -154,6 +156,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 		peers:          cfg.Peers,
 		expelled:       cfg.Expelled,
 		handedOver:     &c.handedOver,
+		othersEntries:  &c.othersEntries,
 		appendBytes:    &c.appendBytes,
 		syncingVote:    &c.syncingVote,
 		placement:      &c.placement,
@@ -352,6 +355,9 @@ func (c *Client) Applied(index proto.Index) {
 // Applying reports whether apply or the store has entries to work on. Committed entries that still wait for this
 // member's disk do not count. It never waits.
 func (c *Client) Applying() bool { return proto.Index(c.handedOver.Load()) > c.appliedNow() }
+
+// OthersEntries counts the entries given to apply that no caller of this member has waited for. It never waits.
+func (c *Client) OthersEntries() uint64 { return c.othersEntries.Load() }
 
 // appliedNow is the applied index as the store has it.
 func (c *Client) appliedNow() proto.Index {

@@ -83,6 +83,9 @@ func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
 // Enter counts a call against its limit and the connection's, from which Lease calls are exempt. It fails with
 // ErrTooManyCalls; otherwise the caller calls Leave.
 func (s *Session) Enter(limit *Limit) error {
+	if gates := s.gateway.Gates; gates != nil {
+		gates.Called(&s.fair)
+	}
 	limits := &s.gateway.Limits
 	if s.calls.Add(1) > limits.CallsPerConnection && limit != &limits.Leases {
 		s.gateway.reject(connectionCallsKind, limits.CallsPerConnection)

@@ -10,12 +10,14 @@ import (
 // arrivalsPerTurn is how many calls of one connection begin before its reader lets other goroutines run.
 const arrivalsPerTurn = 32
 
-// PaceArrivals is a tap.ServerInHandle, which grpc-go runs in a connection's reader before it starts a handler. One
-// read can hold thousands of small calls. Without a pause all their handlers would be runnable at once, and each step
-// of every other client's call would wait behind them, before any gate has seen them.
-func PaceArrivals(ctx context.Context, _ *tap.Info) (context.Context, error) {
-	if c := Of(ctx); c != nil && c.arrivals.Add(1)%arrivalsPerTurn == 0 {
-		runtime.Gosched()
+// PaceArrivals returns a function that grpc-go runs in a connection's reader before it starts a handler. One read can
+// hold thousands of small calls. Without a pause all their handlers would be runnable at once, and each step of every
+// other client's call would wait behind them, before any gate has seen them. There is none while alone reports true.
+func PaceArrivals(alone func() bool) tap.ServerInHandle {
+	return func(ctx context.Context, _ *tap.Info) (context.Context, error) {
+		if c := Of(ctx); c != nil && c.arrivals.Add(1)%arrivalsPerTurn == 0 && !alone() {
+			runtime.Gosched()
+		}
+		return ctx, nil
 	}
-	return ctx, nil
 }

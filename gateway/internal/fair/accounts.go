@@ -16,7 +16,7 @@ type Caller struct {
 // Connection is what the gates know of one connection. The zero value is ready.
 type Connection struct {
 	ranges [gateCount]estimate
-	extra  allowance
+	extra  extra
 
 	mu sync.Mutex
 	// members has an element for each client that has waited on this connection: one, unless it is a proxy's.

@@ -123,7 +123,7 @@ type claim struct {
 	// queue is nil if the call did not wait. What a client uses while nothing is short is not held against it.
 	queue *actors.FairQueue[*ticket]
 	// extra is set if the weight is taken from there instead.
-	extra *allowance
+	extra *extra
 }
 
 func (c *claim) leave(cost int64) {

@@ -38,12 +38,15 @@ const (
 type Config struct {
 	// Applying reports whether the store has entries to work on. It may be nil.
 	Applying func() bool
+	// OthersEntries counts the applied entries that no caller of this member has waited for. It may be nil.
+	OthersEntries func() uint64
 }
 
 // Gates are the gates of one member. It is safe for concurrent use.
 type Gates struct {
 	writes, uploads, reads, scans gate
 	clients                       clients
+	company                       company
 	// writeCost is the part of callCost that further processors cannot take over.
 	writeCost int64
 }
@@ -52,12 +55,15 @@ type Gates struct {
 func Start(system *actors.System, cfg Config) (*Gates, error) {
 	procs := int64(runtime.GOMAXPROCS(0))
 	g := &Gates{writeCost: callCost / min(procs, 10)}
+	if g.company.othersEntries = cfg.OthersEntries; cfg.OthersEntries == nil {
+		g.company.othersEntries = func() uint64 { return 0 }
+	}
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}} // only the actor reads it
 	g.writes.idle = func() bool {
 		metrics.Read(runnable)
 		return int64(runnable[0].Value.Uint64()) <= procs/2 && (cfg.Applying == nil || !cfg.Applying())
 	}
-	g.writes.name, g.writes.capacity, g.writes.company = "writes", writesCapacity, new(company)
+	g.writes.name, g.writes.capacity, g.writes.company = "writes", writesCapacity, &g.company
 	g.uploads.name, g.uploads.capacity = "uploads", uploadsCapacity
 	g.reads.name, g.reads.capacity = "reads", procs*readsCapacity
 	g.scans.name, g.scans.capacity = "scans", min(max(procs, scansMin), scansMax)
@@ -154,7 +160,8 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Du
 		return nil
 	}
 	began := time.Now()
-	if c.gate.company != nil && c.gate.company.alone(who.Client, began) && who.Connection.extra.take(c.weight) {
+	if others := c.gate.company; others != nil &&
+		who.Connection.extra.take(c.weight, others.allowance(who.Client, began)) {
 		c.extra = &who.Connection.extra
 		return nil
 	}

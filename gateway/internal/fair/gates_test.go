@@ -180,7 +180,7 @@ func TestWrite_LargeOnesWaitForEachOtherAlsoWhenTheMemberIsIdle(t *testing.T) {
 
 func TestWrite_LightConnectionsOfALoneClientDoNotWait(t *testing.T) {
 	g, _ := start(t)
-	g.writes.company = new(company)
+	g.writes.company, g.company.switched[0] = &g.company, time.Now().Add(time.Hour) // other connections keep calling
 	put := func(who Caller) (Pass, error) { return g.Write(t.Context(), who, 256, false, time.Millisecond) }
 	heavy := caller("lone")
 	fill(t, &g.writes, func() (Pass, error) { return put(heavy) })
@@ -203,15 +203,28 @@ func TestWrite_LightConnectionsOfALoneClientDoNotWait(t *testing.T) {
 	}
 }
 
-func TestCompany_LastsForAWhile(t *testing.T) {
-	var c company
+func TestCompany_DecidesTheAllowance(t *testing.T) {
+	var entries uint64
+	c := company{othersEntries: func() uint64 { return entries }}
 	for _, step := range []struct {
-		client string
-		second int64
-		alone  bool
-	}{{"a", 0, true}, {"b", 1, false}, {"a", 2, false}, {"a", 6, false}, {"a", 7, true}, {"b", 20, true}} {
-		if c.alone(step.client, time.Unix(step.second, 0)) != step.alone {
-			t.Errorf("%+v does not hold", step)
+		fifths   time.Duration
+		client   string
+		switches int
+		entries  uint64
+		want     int64
+	}{
+		{0, "a", 1, 7, loneConnectionAllowance}, // one connection has followed another, and the entries may be old
+		{1, "b", 0, 7, 0}, {2, "a", 0, 7, 0}, {6, "a", 0, 7, 0}, {7, "a", 0, 7, loneConnectionAllowance},
+		{8, "a", 2, 7, loneClientAllowance}, {14, "a", 0, 7, loneConnectionAllowance},
+		{15, "a", 0, 8, loneClientAllowance}, {20, "a", 0, 8, loneConnectionAllowance},
+	} {
+		now := time.Unix(0, 0).Add(step.fifths * loneAfter / 5)
+		for range step.switches {
+			c.switchTo(new(Connection), now)
+		}
+		entries = step.entries
+		if got := c.allowance(step.client, now); got != step.want {
+			t.Errorf("%+v: got %d", step, got)
 		}
 	}
 }

@@ -21,6 +21,8 @@ type Optional struct {
 	WhileLeader func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
 	// Applying reports whether the store has entries to work on. It never waits.
 	Applying func() bool
+	// OthersEntries counts the entries that no caller of this member has waited for.
+	OthersEntries func() uint64
 
 	// Housekeeping is nil for a Store without a database.
 	Housekeeping Housekeeping
