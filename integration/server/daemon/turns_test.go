@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -69,7 +70,7 @@ func TestDaemon_AFloodOfRangesIsAnsweredAndReported(t *testing.T) {
 				return nil
 			}
 		}
-		return fmt.Errorf("the rows are %+v, %v", rows, err)
+		return errors.Join(fmt.Errorf("the rows are %+v", rows), err)
 	})
 }
 
