@@ -28,7 +28,7 @@ import (
 func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	// These reveal no key and change nothing.
 	harmless := []string{"Raft.Status", "Raft.ReadIndex", "Raft.NextRequestID", "Store.State", "Store.WaitApplied",
-		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead"}
+		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Applying", "OthersEntries"}
 	exempt := map[string][]string{
 		"aliases.go":    {"Raft", "Store", "Watch", "Leases"},
 		"compat.go":     {"Raft", "Store", "Watch", "Watch.Open", "Leases"},  // finds their optional methods
