@@ -78,8 +78,8 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 	fs.Var(urlsValue{&c.AdvertisePeerURLs}, "initial-advertise-peer-urls", "This member's peer URLs, told to the others.")
 	fs.Var(urlsValue{&c.AdvertiseClientURLs}, "advertise-client-urls", "This member's client URLs, told to the others.")
 	fs.StringVar(&c.InitialCluster, "initial-cluster", c.InitialCluster, "Members of a new cluster: name=url,name=url.")
-	fs.Var(choiceValue{&c.InitialClusterState, []string{"new", "existing"}}, "initial-cluster-state",
-		"\"new\" or \"existing\".")
+	fs.Var(choiceValue{&c.InitialClusterState, []string{"new", "existing", "auto"}}, "initial-cluster-state",
+		"What an empty member does: \"new\" founds a cluster, \"existing\" joins one, \"auto\" asks its peers which to do.")
 	fs.StringVar(&c.InitialClusterToken, "initial-cluster-token", c.InitialClusterToken, "Token of a new cluster.")
 	fs.Var(millisValue{&c.Heartbeat}, "heartbeat-interval", "Time of a heartbeat interval, in milliseconds.")
 	fs.Var(millisValue{&c.Election}, "election-timeout", "Time for an election to time out, in milliseconds.")
@@ -90,6 +90,8 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 		"Elect at once when the leader closes its connections and refuses new ones. Off with --pre-vote=false.")
 	fs.IntVar(&c.LeaderPriority, "leader-priority", c.LeaderPriority,
 		"From 0 to 1000. The leader hands over to a healthy voter with a higher priority, at most once a minute.")
+	fs.StringVar(&o.priorities, "leader-priorities", o.priorities,
+		"Instead of --leader-priority, for members that share a command line: name=priority,name=priority.")
 	fs.BoolVar(&c.StrictReconfigCheck, "strict-reconfig-check", c.StrictReconfigCheck,
 		"Refuse changes of the members that could cost the quorum.")
 	fs.DurationVar(&c.DowngradeCheckTime, "downgrade-check-time", c.DowngradeCheckTime,

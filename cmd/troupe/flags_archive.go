@@ -9,7 +9,7 @@ import (
 // archiveFlagNames are not read from ETCD_* variables, which backup scripts commonly define for themselves.
 var archiveFlagNames = []string{
 	"backup-base-interval", "backup-credentials-file", "backup-encrypt-to", "backup-flush-interval", "backup-retention",
-	"backup-url",
+	"backup-url", "initial-restore", "initial-restore-chain", "initial-restore-identity-file",
 }
 
 // archiving reports whether a flag or a TROUPE_* variable turns the archive on.
@@ -32,4 +32,10 @@ func archiveFlags(fs *flag.FlagSet, o *options) {
 	fs.DurationVar(&c.BaseInterval, "backup-base-interval", c.BaseInterval,
 		"Longest time between two copies of the whole database.")
 	fs.DurationVar(&c.Retention, "backup-retention", c.Retention, "Age of the oldest moment that is kept; 0 keeps all.")
+	r := &o.node.InitialRestore
+	fs.StringVar(&r.Moment, "initial-restore", r.Moment, "With --initial-cluster-state=auto, what to restore from "+
+		"--backup-url when all members are empty: latest, a revision, or a time with its date.")
+	fs.StringVar(&r.Chain, "initial-restore-chain", r.Chain, "The only chain that --initial-restore uses.")
+	fs.StringVar(&r.IdentityFile, "initial-restore-identity-file", r.IdentityFile,
+		"File with the age secret keys for --initial-restore; it is read only by a restore.")
 }

@@ -47,3 +47,26 @@ func TestArchiveFlags_VariablesOfBackupScriptsChangeNothing(t *testing.T) {
 		t.Errorf("error %v, warnings %q, got %+v and %+v", err, o.warnings, o.node.Archive, o.node.Backup)
 	}
 }
+
+func TestInitialRestore_NeedsAutoAnArchiveAndAFixedMoment(t *testing.T) {
+	const auto = "--initial-cluster-state=auto --backup-url=/b "
+	for input, want := range map[string]string{
+		auto + "--initial-restore=latest --initial-restore-chain=c --initial-restore-identity-file=/absent": "",
+		auto + "--initial-restore=4711":                                                  "",
+		auto + "--initial-restore=2026-12-26T14:02Z":                                     "",
+		auto + "--initial-restore=0":                                                     "must be latest",
+		auto + "--initial-restore=90m":                                                   "with its date",
+		auto + "--initial-restore=00:00":                                                 "with its date",
+		auto + "--initial-restore-chain=c":                                               "need --initial-restore",
+		auto + "--initial-restore=1 --initial-restore-identity-file=AGE-SECRET-KEY-1ABC": "not the key",
+		"--initial-restore=latest --backup-url=/b":                                       "state=auto",
+		"--initial-restore=latest --initial-cluster-state=auto":                          "and --backup-url",
+	} {
+		o, err := parseAny(t, input)
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", input, err, want)
+		} else if said := fmt.Sprint(err, o.warnings, o.notes); strings.Contains(said, "SECRET-KEY-1") {
+			t.Errorf("a secret in %q", said)
+		}
+	}
+}

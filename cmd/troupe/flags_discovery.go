@@ -53,8 +53,9 @@ func (v endpointsValue) Set(s string) error {
 // password. It goes by parts of the name so that it also covers most misspellings.
 func redact(name, value string) string {
 	name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
-	if strings.HasSuffix(name, "backup-url") || strings.HasSuffix(name, "backup-encrypt-to") {
-		return "[redacted]" // by mistake, either may hold a secret
+	if strings.HasSuffix(name, "backup-url") || strings.HasSuffix(name, "backup-encrypt-to") ||
+		strings.HasSuffix(name, "identity-file") {
+		return "[redacted]" // by mistake, each may hold a secret
 	}
 	for _, part := range []string{"pas", "user", "discovery-auth", sectionDiscovery} {
 		if strings.Contains(name, part) {

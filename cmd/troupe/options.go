@@ -26,6 +26,8 @@ type options struct {
 
 	// metrics is "basic" or "extensive"; it becomes node.Config.ExtensiveMetrics.
 	metrics string
+	// priorities is --leader-priorities; this member's entry becomes node.Config.LeaderPriority.
+	priorities string
 	// set holds the flags that were given, by command line, environment or file.
 	set map[string]bool
 	// warnings and notes are to be logged once there is a log: what was ignored, and where values came from.
@@ -87,6 +89,9 @@ func (o *options) finish() error {
 		if o.configFile == "" {
 			o.node.InitialCluster = "" // as in etcd, a new member must not found a cluster of its own
 		}
+	}
+	if err := o.choosePriority(); err != nil {
+		return err
 	}
 	o.warnOfTracing()
 	return o.node.Validate()

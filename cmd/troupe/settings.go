@@ -20,8 +20,8 @@ type setting struct {
 // addedFlags are the flags that etcd does not have.
 var addedFlags = append([]string{
 	"audit-log", "auto-defrag-percent", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls",
-	"fast-failover", "leader-priority", "learner-by-default", "learner-promote-after", "learner-replace-after",
-	"learner-role", "quota-auto-disarm", flagPrefixQuotas, "wal-catchup-bytes",
+	"fast-failover", "leader-priorities", "leader-priority", "learner-by-default", "learner-promote-after",
+	"learner-replace-after", "learner-role", "quota-auto-disarm", flagPrefixQuotas, "wal-catchup-bytes",
 }, archiveFlagNames...)
 
 // group names the optional settings that depend on each other, and so are applied or dropped together.

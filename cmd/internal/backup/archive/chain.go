@@ -3,7 +3,9 @@ package archive
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"troupe/proto"
 )
@@ -60,6 +62,24 @@ func (a Archive) Chains(ctx context.Context) ([]*Chain, error) {
 		}
 	}
 	return chains, nil
+}
+
+// Select returns the chain with a name, or all if that is empty. It fails rather than return none.
+func (a Archive) Select(chains []*Chain, name string) ([]*Chain, error) {
+	if len(chains) == 0 {
+		return nil, fmt.Errorf("there is no continuous backup at %s", a.Store)
+	}
+	if name == "" {
+		return chains, nil
+	}
+	var names []string
+	for i, c := range chains {
+		if c.Name == name {
+			return chains[i : i+1], nil
+		}
+		names = append(names, c.Name)
+	}
+	return nil, fmt.Errorf("%s has no chain %q, only %s", a.Store, name, strings.Join(names, ", "))
 }
 
 // Chain describes one chain.

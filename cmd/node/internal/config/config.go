@@ -51,8 +51,10 @@ type Config struct {
 
 	// InitialCluster is "name=url,name=url"; used on the first start only.
 	InitialCluster string
-	// InitialClusterState is "new" or "existing".
+	// InitialClusterState is "new", "existing" or StateAuto.
 	InitialClusterState string
+	// InitialRestore applies with StateAuto, when all members are empty.
+	InitialRestore InitialRestoreConfig
 	// InitialClusterToken is part of the cluster id.
 	InitialClusterToken string
 	// Discovery is an alternative to InitialCluster.
@@ -364,13 +366,13 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("--auto-defrag-percent must be from 1 to 99, or 0 to turn it off (set to %d)", c.AutoDefragPercent)
 	case c.LeaderPriority < 0 || c.LeaderPriority > proto.LeaderPriorityMax:
 		return fmt.Errorf("--leader-priority must be from 0 to %d (set to %d)", proto.LeaderPriorityMax, c.LeaderPriority)
-	case c.InitialClusterState != "new" && c.InitialClusterState != "existing":
-		return fmt.Errorf("unexpected clusterState %q: --initial-cluster-state is new or existing",
+	case c.InitialClusterState != "new" && c.InitialClusterState != "existing" && c.InitialClusterState != StateAuto:
+		return fmt.Errorf("unexpected clusterState %q: --initial-cluster-state is new, existing or auto",
 			c.InitialClusterState)
 	}
 	_, err := Retention(c)
 	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), MarkTLS(c, c.validateTLS()),
-		c.validateLearner(), c.validateBackup(), c.validateArchive())
+		c.validateLearner(), c.validateBackup(), c.validateArchive(), c.validateInitialRestore())
 }
 
 func (c *Config) validateLimits() error {

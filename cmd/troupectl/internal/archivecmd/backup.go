@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -105,17 +104,7 @@ func (s *source) readChains(ctx context.Context, a archive.Archive) ([]*archive.
 	if len(chains) == 0 {
 		return nil, fmt.Errorf("there is no continuous backup at %s; --url must be the members' --backup-url", a.Store)
 	}
-	if s.chain == "" {
-		return chains, nil
-	}
-	var names []string
-	for _, c := range chains {
-		names = append(names, c.Name)
-	}
-	if i := slices.Index(names, s.chain); i >= 0 {
-		return chains[i : i+1], nil
-	}
-	return nil, fmt.Errorf("%s has no chain %q, only %s", a.Store, s.chain, strings.Join(names, ", "))
+	return a.Select(chains, s.chain)
 }
 
 // scratch is the directory for a database that is not kept.

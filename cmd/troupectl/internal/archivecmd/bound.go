@@ -23,7 +23,7 @@ type bound struct {
 
 func (b *bound) addFlags(cmd *cobra.Command, side, timeUsage, revisionUsage string) {
 	b.side = side
-	cmd.Flags().StringVar(&b.time, side+"-time", "", timeUsage+": "+timeForms)
+	cmd.Flags().StringVar(&b.time, side+"-time", "", timeUsage+": "+replay.TimeForms)
 	cmd.Flags().Int64Var(&b.revision, side+"-revision", 0, revisionUsage)
 	cli.CompleteFlag(cmd, side+"-time")
 	cli.CompleteFlag(cmd, side+"-revision")
@@ -55,7 +55,7 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 	case !strings.HasSuffix(given[0], "-time"):
 		return t, fmt.Errorf("%s must be positive", given[0])
 	}
-	if t.Time, err = parseTime(b.time, time.Now()); err != nil {
+	if t.Time, err = replay.ParseTime(b.time, time.Now()); err != nil {
 		return t, fmt.Errorf("%s=%q %w", given[0], b.time, err)
 	}
 	understood := localTime(t.Time)

@@ -19,9 +19,6 @@ import (
 // growingFor is how long after its last moment a chain counts as growing. An idle cluster extends it every minute.
 const growingFor = 2 * time.Minute
 
-// bumpStep is the unit of the advised --bump-revision. It exceeds a week of 1,600 writes a second.
-const bumpStep = 1_000_000_000
-
 type restoreFlags struct {
 	source
 	to           bound
@@ -121,16 +118,11 @@ func (s *session) warnOfDifferences(r replay.Result, timeText string) {
 
 // warnOfGoingBack warns if the restored cluster would start at a revision below one that clients may have seen.
 func (s *session) warnOfGoingBack(target replay.Target, start int64, r replay.Result, remedy string) {
-	var seen int64
-	for _, c := range s.chains {
-		if c.Head != nil {
-			seen = max(seen, int64(c.Head.Segment.End.Revision))
-		}
-	}
+	seen := replay.LastRevision(s.chains)
 	if target.Latest() || start >= seen {
 		return
 	}
-	bump := ((seen-int64(r.Moment.Revision))/bumpStep + 1) * bumpStep
+	bump := ((seen-int64(r.Moment.Revision))/replay.BumpStep + 1) * replay.BumpStep
 	s.Warn(fmt.Errorf("the revision goes back from %d to %d, so clients that watch or cache, such as Kubernetes, would "+
 		"keep stale data\n  %s --bump-revision %d --mark-compacted", seen, start, remedy, bump))
 }

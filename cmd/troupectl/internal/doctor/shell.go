@@ -1,21 +1,12 @@
 package doctor
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"troupe/cmd/internal/shellword"
 )
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// quote returns s as one word of a POSIX shell.
-func quote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'"'"'`) + "'"
-}
 
 func unprintable(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
@@ -23,9 +14,9 @@ func unprintable(s string) bool {
 
 // command returns a troupectl command that is addressed to a member.
 func (f facts) command(at *member, args ...string) string {
-	words := []string{"troupectl", quote("--endpoints=" + at.endpoint)}
+	words := []string{"troupectl", shellword.Quote("--endpoints=" + at.endpoint)}
 	for _, arg := range slices.Concat(f.flags, args) {
-		words = append(words, quote(arg))
+		words = append(words, shellword.Quote(arg))
 	}
 	return strings.Join(words, " ")
 }

@@ -1,4 +1,4 @@
-package archivecmd
+package replay
 
 import (
 	"errors"
@@ -22,7 +22,7 @@ func TestParseTime(t *testing.T) {
 		"10 minutes ago": "26 13:50:00", "an hour ago": "26 13:00:00", "1 week, 2 days and 3 secs ago": "17 13:59:57",
 		"500ms": "26 13:59:59.5",
 	} {
-		at, err := parseTime(text, now)
+		at, err := ParseTime(text, now)
 		if got := at.UTC().Format("02 15:04:05.999"); err != nil || got != want {
 			t.Errorf("%q: got %s, %v; want %s", text, got, err, want)
 		}
@@ -32,7 +32,7 @@ func TestParseTime(t *testing.T) {
 		"13:00 pm", "14:02 CET", "14:02 UTC+1", "14:02 +9900", "2026-12-26-14:02", "12/11/2026", "1M", "2 months ago",
 		"in 10 minutes", "1h-5m", "99999999999d", "5000w 5000w 5000w",
 	} {
-		if at, err := parseTime(text, now); !errors.Is(err, errNotATime) {
+		if at, err := ParseTime(text, now); !errors.Is(err, errNotATime) {
 			t.Errorf("%q: got %v, %v", text, at, err)
 		}
 	}
@@ -54,8 +54,10 @@ func TestParseTime_NeverGuesses(t *testing.T) {
 		{"Europe/Berlin", "yesterday 13:00", `^2026-10-24T11:00:00Z$`},
 	} {
 		zone, err := time.LoadLocation(c.zone)
-		must(t, err)
-		at, err := parseTime(c.text, time.Date(2026, 10, 25, 13, 0, 0, 0, zone))
+		if err != nil {
+			t.Fatal(err)
+		}
+		at, err := ParseTime(c.text, time.Date(2026, 10, 25, 13, 0, 0, 0, zone))
 		got := at.UTC().Format(time.RFC3339)
 		if err != nil {
 			got = err.Error()

@@ -1,4 +1,4 @@
-package archivecmd
+package replay
 
 import (
 	"errors"
@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-const timeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
+// TimeForms lists what ParseTime reads.
+const TimeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
 	`"10 minutes ago", 90m or 2d`
 
-var errNotATime = errors.New("is not a time; use " + timeForms)
+var errNotATime = errors.New("is not a time; use " + TimeForms)
 
 var (
 	// dayAndClock matches a day, a time of day and a zone in lower case, each of which may be missing. A name after an
@@ -36,8 +37,8 @@ var durationUnits = map[string]time.Duration{
 // agoMax keeps a sum of durations from overflowing.
 const agoMax = 100 * 365 * day
 
-// parseTime reads a time without a zone in that of now. Its errors continue a sentence that begins with the text.
-func parseTime(text string, now time.Time) (time.Time, error) {
+// ParseTime reads a time without a zone in that of now. Its errors continue a sentence that begins with the text.
+func ParseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	if ago, ok := parseAgo(text); ok {
 		return now.Add(-ago), nil

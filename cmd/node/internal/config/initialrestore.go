@@ -1,0 +1,63 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/proto"
+)
+
+// StateAuto is the value of Config.InitialClusterState with which an empty member asks its peers whether to found a
+// cluster or to join one.
+const StateAuto = "auto"
+
+// InitialRestoreConfig says what to restore from --backup-url when all members are empty.
+type InitialRestoreConfig struct {
+	// Moment is "latest", a revision or a time; empty means that nothing is restored.
+	Moment string
+	// IdentityFile holds the age secret keys of an encrypted archive. It is read only by a restore.
+	IdentityFile string
+	// Chain, if set, hides all other chains.
+	Chain string
+}
+
+// IsSet reports whether --initial-restore is given.
+func (r InitialRestoreConfig) IsSet() bool { return r.Moment != "" }
+
+// RestoreTarget interprets --initial-restore. The flag is read at every start, so a time that depends on the present
+// is refused: it would name another moment each time, or stop a later start.
+func RestoreTarget(r InitialRestoreConfig) (replay.Target, error) {
+	if r.Moment == "latest" {
+		return replay.Target{}, nil
+	}
+	if revision, err := strconv.ParseInt(r.Moment, 10, 64); err == nil && revision > 0 {
+		return replay.Target{Revision: proto.Revision(revision)}, nil
+	}
+	now := time.Now()
+	at, err := replay.ParseTime(r.Moment, now)
+	if later, _ := replay.ParseTime(r.Moment, now.AddDate(0, 0, 2)); err != nil || !later.Equal(at) {
+		return replay.Target{}, fmt.Errorf(`--initial-restore=%q must be latest, a positive revision, or a time with `+
+			`its date, such as "2026-12-26 14:02 UTC"`, r.Moment)
+	}
+	return replay.Target{Time: at}, nil
+}
+
+func (c *Config) validateInitialRestore() error {
+	r := c.InitialRestore
+	switch {
+	case r == InitialRestoreConfig{}:
+		return nil
+	case !r.IsSet():
+		return errors.New("--initial-restore-chain and --initial-restore-identity-file need --initial-restore")
+	case c.InitialClusterState != StateAuto || c.Archive.URL == "":
+		return errors.New("--initial-restore needs --initial-cluster-state=auto and --backup-url")
+	case strings.Contains(strings.ToUpper(r.IdentityFile), "AGE-SECRET-KEY-"):
+		return errors.New("--initial-restore-identity-file takes the name of a file, not the key")
+	}
+	_, err := RestoreTarget(r)
+	return err
+}
