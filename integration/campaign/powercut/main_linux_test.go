@@ -3,14 +3,11 @@
 package powercut
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
-	"runtime"
-	"syscall"
 	"testing"
 
 	"troupe/integration/harness"
@@ -23,45 +20,18 @@ var (
 	noFsync    = flag.Bool("powercut.nofsync", false, "run members with --unsafe-no-fsync, which must fail")
 )
 
-const (
-	// cutsPerCluster is four rounds of all scenes.
-	cutsPerCluster = 48
-	// outerNamespace is the variable that names the mount namespace in which the tests were started.
-	outerNamespace = "TROUPE_POWERCUT_OUTER_NAMESPACE"
-)
+// cutsPerCluster is four rounds of all scenes.
+const cutsPerCluster = 48
 
-// TestMain runs the tests again in a mount namespace of their own. Its mounts, and with them the loop devices, go away
-// with its last process.
+// The loop devices go away with the mounts.
 func TestMain(m *testing.M) {
-	if os.Getenv(outerNamespace) != "" {
-		harness.Main(m)
-	}
-	runtime.LockOSThread() // Pdeathsig follows the thread
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), outerNamespace+"="+mountNamespace())
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	// With Unshareflags, Go also makes all mounts private.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	err := cmd.Run()
-	switch {
-	case errors.Is(err, syscall.EPERM):
-		harness.Main(m) // every test skips
-	case err != nil:
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
-
-func mountNamespace() string {
-	name, _ := os.Readlink("/proc/self/ns/mnt") // empty counts as no private namespace
-	return name
+	harness.IsolateMounts()
+	harness.Main(m)
 }
 
 func requireVolumes(t *testing.T) {
 	t.Helper()
-	if outer, own := os.Getenv(outerNamespace), mountNamespace(); outer == "" || own == "" || outer == own {
-		t.Skip("needs the right to make a mount namespace")
-	}
+	harness.RequireIsolatedMounts(t)
 	if _, err := os.Stat(loopControl); err != nil {
 		t.Skipf("needs loop devices: %v", err)
 	}

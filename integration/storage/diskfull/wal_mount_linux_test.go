@@ -5,11 +5,19 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"troupe/integration/harness"
 )
+
+func TestMain(m *testing.M) {
+	harness.IsolateMounts()
+	m.Run()
+}
 
 // smallDisk mounts a file system of so many bytes and gives its directory. It is gone with the test.
 func smallDisk(t *testing.T, options string) string {
 	t.Helper()
+	harness.RequireIsolatedMounts(t)
 	dir := filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
