@@ -10,9 +10,13 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"go/types"
 	"log"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/exp/apidiff"
@@ -83,13 +87,17 @@ func breaks(oldDir, newDir string) ([]string, error) {
 	return found, nil
 }
 
-// load returns the public packages of the module in dir.
+// load returns the public packages of the module in dir. It reads their declarations and those of their dependencies
+// from source, because export data would take a compilation of each release.
 func load(dir string) (*apidiff.Module, error) {
-	const mode = packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedModule
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
+	const mode = packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps | packages.NeedModule
+	all, err := packages.Load(&packages.Config{
+		Dir: dir, Mode: mode, ParseFile: parseDeclarations, Env: append(os.Environ(), "CGO_ENABLED=0"),
+	}, "./...")
 	if err != nil {
 		return nil, fmt.Errorf("load %s: %w", dir, err)
 	}
+	packages.Visit(all, nil, func(p *packages.Package) { p.Errors = slices.DeleteFunc(p.Errors, isUnusedImport) })
 	if packages.PrintErrors(all) > 0 || len(all) == 0 {
 		return nil, fmt.Errorf("%s holds no module that compiles", dir)
 	}
@@ -100,6 +108,25 @@ func load(dir string) (*apidiff.Module, error) {
 		}
 	}
 	return module, nil
+}
+
+// parseDeclarations parses a file and replaces each function's body with "for {}", which fits any signature.
+func parseDeclarations(files *token.FileSet, name string, source []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, declaration := range file.Decls {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil {
+			f.Body.List = []ast.Stmt{&ast.ForStmt{For: f.Body.Lbrace, Body: &ast.BlockStmt{}}}
+		}
+	}
+	return file, nil
+}
+
+// isUnusedImport recognizes the error about an import that only the removed bodies used.
+func isUnusedImport(e packages.Error) bool {
+	return strings.Contains(e.Msg, " imported ") && strings.HasSuffix(e.Msg, " and not used")
 }
 
 // undoMoves gives each type that old declared, and that current only aliases, its old package and name back.
@@ -136,12 +163,14 @@ func undoInternalMoves(before, after *apidiff.Module) {
 	}
 }
 
-// imported returns what the public packages import, by path.
+// imported returns what the public packages import, directly or not, by path.
 func imported(m *apidiff.Module) map[string]*types.Package {
 	all := map[string]*types.Package{}
-	for _, p := range m.Packages {
-		for _, i := range p.Imports() {
-			all[i.Path()] = i
+	for queue := slices.Clone(m.Packages); len(queue) > 0; queue = queue[1:] {
+		for _, i := range queue[0].Imports() {
+			if all[i.Path()] == nil {
+				all[i.Path()], queue = i, append(queue, i)
+			}
 		}
 	}
 	return all
