@@ -11,7 +11,7 @@ import (
 
 // TimeForms lists what ParseTime reads.
 const TimeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
-	`"10 minutes ago", 90m or 2d`
+	`"10 minutes ago", 90m, 2d, @SECONDS or the output of date`
 
 var errNotATime = errors.New("is not a time; use " + TimeForms)
 
@@ -20,6 +20,8 @@ var (
 	// offset, as in "+0100 CET", adds nothing.
 	dayAndClock = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|today|yesterday)?[ t]?` +
 		`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?)? ?(?:(z|utc|gmt)|([+-]\d\d(?::?\d\d)?)(?: [a-z]{3,5})?)?$`)
+	// unixSeconds has too few digits for milliseconds.
+	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
 	// amountAndUnit matches the first part of a duration.
 	amountAndUnit = regexp.MustCompile(`^(\d+\.?\d*|\.\d+|an? ) ?([a-zµμ]+),? ?(?:and )?`)
 )
@@ -42,6 +44,14 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	if ago, ok := parseAgo(text); ok {
 		return now.Add(-ago), nil
+	}
+	if match := unixSeconds.FindStringSubmatch(text); match != nil {
+		seconds, _ := strconv.ParseInt(match[1], 10, 64) // the digits fit
+		nanoseconds, _ := strconv.ParseInt((match[2] + "000000000")[:9], 10, 64)
+		return time.Unix(seconds, nanoseconds).In(now.Location()), nil
+	}
+	if match := dateOutput.FindStringSubmatch(strings.ToLower(text)); match != nil {
+		return parseDateOutput(match)
 	}
 	match := dayAndClock.FindStringSubmatch(strings.ToLower(text))
 	if match == nil {
@@ -95,6 +105,17 @@ func parseAgo(text string) (ago time.Duration, ok bool) {
 		ago, text = ago+time.Duration(part), text[len(match[0]):]
 	}
 	return ago, ago > 0
+}
+
+// ParseDuration reads what time.ParseDuration does, and positive durations with days or weeks.
+func ParseDuration(text string) (time.Duration, error) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, nil
+	}
+	if d, ok := parseAgo(text); ok && !strings.HasPrefix(text, "-") {
+		return d, nil
+	}
+	return 0, errors.New("use a positive duration such as 5m, 12h or 1d")
 }
 
 func parseZone(zone string, local *time.Location) (*time.Location, bool) {

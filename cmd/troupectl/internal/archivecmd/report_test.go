@@ -29,7 +29,11 @@ func TestVerify_MaxAge(t *testing.T) {
 	_, url := begun(t, 2*time.Hour)
 	expect(t, 0, "is valid", "verify", url, "--max-age=24h")
 	expect(t, 1, `"valid":false.*old, and --max-age is 1h`, "verify", url, "--max-age=1h", "-w", "json")
+	expect(t, 0, "is valid", "verify", url, "--max-age=1d")
+	expect(t, 1, "old, and --max-age is 1h12m", "verify", url, "--max-age=0.05d")
 	expect(t, 1, "must be positive", "verify", url, "--max-age=0")
+	expect(t, 1, "positive duration", "verify", url, "--max-age=-1d")
+	expect(t, 1, "positive duration", "verify", url, "--max-age=1M")
 	_, url = begun(t, -48*time.Hour)
 	expect(t, 1, "Doubtful times.*in the future", "verify", url, "--max-age=1h")
 }

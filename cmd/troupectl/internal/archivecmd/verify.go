@@ -61,8 +61,8 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 	}
 	src.addFlags(cmd)
 	temp.addFlag(cmd)
-	cmd.Flags().DurationVar(&maxAge, "max-age", 0,
-		"Fail if the latest moment is older than this when the check begins; an idle cluster adds one every minute")
+	cmd.Flags().Var((*ageFlag)(&maxAge), "max-age",
+		"Fail if the latest moment is older than this (5m, 1d) at the start; an idle cluster adds one every minute")
 	return cmd
 }
 
