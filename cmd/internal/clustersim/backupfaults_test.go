@@ -366,7 +366,7 @@ func (w *world) changeIntervals(p *process) {
 func (w *world) endBackupFaults() {
 	w.faulty = false
 	keys, clocksStay := w.anyProcess().flags.keys, w.oneIn(4)
-	if keys == 0 && len(w.archive.shared.encrypted) > 0 {
+	if keys == 0 && w.archive.shared.keyed { // members without keys would rightly refuse it for good
 		keys = w.drawKeys()
 	}
 	for _, m := range w.members {

@@ -33,6 +33,8 @@ type volume struct {
 	readOnlyUntil   time.Duration
 	// encrypted says since when each chain has had an encrypted segment.
 	encrypted map[string]time.Duration
+	// keyed is set once a member with keys has sent it an object. Even an empty segment names them.
+	keyed bool
 	// strays are the objects that were on their way to another volume when this one was mounted.
 	strays []string
 }
@@ -113,6 +115,7 @@ func (c bucketClient) Create(ctx context.Context, name string, data []byte) erro
 	if w.chaotic() && w.oneIn(w.archive.glitchOdds/2) {
 		w.note("object arrives late", c.p.member)
 		v, delay := w.volume(c.p.member), w.upTo(requestDelayElections*w.cfg.Election)
+		c.noteKeys(v, name)
 		w.clock.AfterFunc(delay, func() { _ = c.create(v, meant, name, data) }) // nobody hears the answer
 		return errStoreAway
 	}
@@ -132,6 +135,7 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 			w.note("object reaches another store", c.p.member)
 			v.strays = append(v.strays, name)
 		}
+		c.noteKeys(v, name)
 		c.p.noteCreated(v, name, data)
 	}
 	w.logf("%s: create %s: %v", c.p.Name, name, err)
@@ -163,6 +167,10 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 	}
 	b.writers[chain] = head.Member
 	return nil
+}
+
+func (c bucketClient) noteKeys(v *volume, name string) {
+	v.keyed = v.keyed || c.p.archiver.flags.keys != 0 && name != archive.MarkerName
 }
 
 // refusal says why a volume does not take an object.
