@@ -235,6 +235,39 @@ func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
 	})
 }
 
+func TestActor_FailedBaseIsDiscarded(t *testing.T) {
+	for name, stored := range map[string]bool{"its last object is refused": false, "the answer to that is lost": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var failing atomic.Bool
+				memory := &storetest.Memory{}
+				a := spawn(t, hooked{memory, func(_ context.Context, name string, store func() error) error {
+					if !failing.Load() || !strings.Contains(name, "/bases/") {
+						return store()
+					} else if stored {
+						_ = store()
+					}
+					return errAway
+				}}, newHistory(1), 1, nil)
+				ofBases := func() []string {
+					return slices.DeleteFunc(memory.Names(), func(name string) bool {
+						return !strings.Contains(name, "/bases/") && !strings.Contains(name, "/parts/")
+					})
+				}
+				write(10*time.Second, a)
+				before := ofBases()
+				failing.Store(true)
+				if _, err := a.TakeBase(t.Context()); !errors.Is(err, errAway) {
+					t.Fatalf("the base ends with %v", err)
+				}
+				if after := ofBases(); len(before) != 2 || !slices.Equal(after, before) {
+					t.Errorf("the store had %v, and has %v after the failure", before, after)
+				}
+			})
+		})
+	}
+}
+
 // jobsOf returns the names of a member's running jobs, and of those that are shown as stuck.
 func jobsOf(m running) (all, stuck []string) {
 	for _, j := range m.system.Snapshot()[0].Jobs {
