@@ -80,8 +80,6 @@ func (a *audit) checkTime(v *volume, t, delay time.Duration) {
 		a.count[timeUnsure+clocks]++
 	case isUncovered(err) && (clocks == wrongClocks || !a.spanned(v, t)):
 		a.count["time not covered"+clocks]++
-	case archive.Unusable(err) && !a.spanned(v, t): // an object from another store has broken the chain there
-		a.count["time refused at a broken chain"]++
 	case (err == nil || isUnsure) && a.looksLikeDowntime(v, r, t):
 		a.count["time misled by a clock that leaves no trace"]++
 	default:

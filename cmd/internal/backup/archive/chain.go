@@ -15,7 +15,7 @@ type Chain struct {
 	Name, Series string
 	// Spans are the restorable parts, oldest first. There is one, unless objects are lost or no base is complete.
 	Spans []Span
-	// Head is the last readable segment, or nil.
+	// Head is the last readable segment that is no stray, or nil.
 	Head *Header
 	// Gap says why the chain before this one ended, for as long as the first segment is kept.
 	Gap string
@@ -28,6 +28,8 @@ type Chain struct {
 	RunsIncomplete bool
 
 	segments []uint64
+	// baseLinks has the SegmentChecksum of each complete base.
+	baseLinks []string
 	// partless is the last base whose header is valid, but whose parts are not all there, or nil.
 	partless *Header
 }
@@ -176,7 +178,7 @@ func (a Archive) readBases(ctx context.Context, c *Chain, ids []string) (bases [
 	for _, id := range ids {
 		h, err := a.base(ctx, c, id)
 		if err == nil {
-			bases = append(bases, h)
+			bases, c.baseLinks = append(bases, h), append(c.baseLinks, h.Base.SegmentChecksum)
 		} else if err := c.note(err); err != nil {
 			return nil, err
 		}
@@ -260,13 +262,15 @@ func (s *Span) reach(m Moment) {
 // unreadableMax bounds the search for the last readable segment.
 const unreadableMax = 100
 
-// lastReadable returns the last segment after one number and up to another whose header is valid, or nil. fault is what
-// is wrong with the segment that follows it, if that is among them.
+// lastReadable returns the last segment after one number and up to another whose header is valid and that is no stray,
+// or nil. fault is what is wrong with the segment that follows it, if that is among them.
 func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)
 		if err == nil && c.Series != "" && h.Series != c.Series {
 			err = faulty(h.Name, ErrForeign, "it is from another series")
+		} else if err == nil {
+			err = a.checkStray(ctx, c, h)
 		}
 		if err == nil {
 			return h, fault, nil

@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 )
@@ -52,7 +53,12 @@ func (a Archive) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 	flush := func() {
 		c.Runs, unnamed = append(c.Runs, inferRuns(unnamed)...), nil
 	}
-	for left, width := c.segments, 1; len(left) > 0; {
+	left := c.segments
+	if c.Head != nil { // a stray's run would pass for that of the segments before it
+		head, _ := slices.BinarySearch(left, c.Head.Segment.Number)
+		left = left[:head+1]
+	}
+	for width := 1; len(left) > 0; {
 		headers, err := a.segmentHeaders(ctx, c, left[max(0, len(left)-width):])
 		if err != nil {
 			return err
@@ -105,13 +111,20 @@ func (a Archive) segmentHeaders(ctx context.Context, c *Chain, numbers []uint64)
 	return headers, nil
 }
 
-// namedRun describes the run that ends with a segment.
+// runStart returns the first of the consecutive numbers that end with last.
+func runStart(sorted []uint64, last uint64) uint64 {
+	end, _ := slices.BinarySearch(sorted, last)
+	return sorted[sort.Search(end, func(i int) bool { return last-sorted[i] == uint64(end-i) })]
+}
+
+// namedRun describes the run that ends with a segment. It does not reach back over a missing one, because what follows
+// that may be a stray.
 func (a Archive) namedRun(ctx context.Context, c *Chain, last *Header) (Run, error) {
 	s := last.Segment
-	r := Run{First: max(min(s.Run.First, s.Number), c.segments[0]), Last: s.Number, From: s.Run.Since, To: s.End,
-		Keys: last.Keys, Encrypted: len(last.Keys) > 0, Plain: len(last.Keys) == 0,
+	r := Run{First: max(min(s.Run.First, s.Number), runStart(c.segments, s.Number)), Last: s.Number,
+		From: s.Run.Since, To: s.End, Keys: last.Keys, Encrypted: len(last.Keys) > 0, Plain: len(last.Keys) == 0,
 		Step: time.Duration(s.Run.StepMillis) * time.Millisecond}
-	if r.First > s.Run.First && r.From != (Moment{}) { // its beginning has been pruned
+	if r.First > s.Run.First && r.From != (Moment{}) { // its beginning has been pruned or lost
 		first, err := a.segmentHeaders(ctx, c, []uint64{r.First})
 		if err != nil {
 			return r, err

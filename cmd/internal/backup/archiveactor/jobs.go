@@ -129,8 +129,11 @@ func (w *worker) saveOrigin(ctx context.Context, kind archive.OriginKind) error 
 }
 
 func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
-	if m.head, m.err = w.archive.Head(ctx, chain); m.head != nil && m.err == nil {
-		m.origin, m.err = w.archive.OriginOf(ctx, m.head)
+	if m.head, m.err = w.archive.Head(ctx, chain); m.head == nil || m.err != nil {
+		return m
+	}
+	if m.origin, m.err = w.archive.OriginOf(ctx, m.head); m.err == nil {
+		m.err = w.archive.CheckJoinable(ctx, m.head)
 	}
 	return m
 }

@@ -141,6 +141,7 @@ type (
 	}
 
 	// readHead reads the header of a chain's last segment, which is nil if there is none, and the chain's origin.
+	// Its error is an archive.ObjectError if no member may add to that segment.
 	readHead struct{ chain string }
 	headRead struct {
 		outcome

@@ -306,6 +306,38 @@ func TestWriter_BrokenLinkBeginsAnotherChain(t *testing.T) {
 	}
 }
 
+// Two members begin chains of one name in different stores. Then one's upload reaches the other's store.
+func TestWriter_NobodyAddsToAStraySegment(t *testing.T) {
+	for name, ahead := range map[string]int{"as the next segment": 0, "after a hole": 2} {
+		t.Run(name, func(t *testing.T) {
+			w, h, shared := newWorld(t), newHistory(1), &storetest.Memory{}
+			own, swap := &mount{Memory: &storetest.Memory{}}, false
+			w.store = hooked{own, func(_ context.Context, _ string, store func() error) error {
+				if swap {
+					own.Memory = shared
+				}
+				return store()
+			}}
+			a := w.member(h, 1)
+			w.store = shared
+			b := w.member(h, 2)
+			w.intervals(3, true, b)
+			for a.last.head == nil || a.last.head.Segment.Number < b.last.head.Segment.Number+uint64(ahead) {
+				w.intervals(1, true, a)
+			}
+			stray := archive.SegmentName("c1-0001", a.last.head.Segment.Number+1)
+			swap = true
+			w.intervals(6, true, a)
+			w.intervals(6, true, a, b)
+			a.wantComplete("c1-0002")
+			b.wantComplete("c1-0002")
+			if head, err := (archive.Archive{Store: shared}).Head(t.Context(), "c1-0001"); err != nil || head.Name != stray {
+				t.Errorf("the chain ends with %+v, want %s: %v", head, stray, err)
+			}
+		})
+	}
+}
+
 func TestWriter_StoreThatContradictsItselfIsNotHammered(t *testing.T) {
 	w, contradicts := newWorld(t), true
 	w.store = hooked{w.store, func(_ context.Context, _ string, store func() error) error {

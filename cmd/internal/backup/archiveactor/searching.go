@@ -142,8 +142,9 @@ func (c *core) tryNextChain() {
 
 func (c *core) onHeadRead(m headRead) {
 	switch {
-	case m.head == nil && m.err == nil:
-		c.search.undecided = true // another member may have made the directory, and be about to add the first segment
+	case m.head == nil && m.err == nil || errors.Is(m.err, archive.ErrMissing):
+		// Another member may have made the directory and be about to add the first segment, or have pruned past the head.
+		c.search.undecided = true
 		c.tryNextChain()
 	case archive.Unusable(m.err) || m.head != nil && c.search.broken == linkOf(m.head):
 		c.tryNextChain()

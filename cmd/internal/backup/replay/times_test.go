@@ -208,3 +208,34 @@ func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 		wantRevisions(t, h.unsure(t))
 	})
 }
+
+// A segment that was meant for another store lands in a chain of the same name and series, from a wrong clock.
+func TestTimes_AStraySegmentEndsTheSpanAndDatesNothing(t *testing.T) {
+	for _, beyond := range []uint64{1, 2} {
+		inBothFormats(t, func(t *testing.T, h *timed) {
+			h.work(6)
+			head := h.Segment()
+			stray, s := *head, *head.Segment
+			s.Number, s.After, s.Last, s.End.Index = s.Number+beyond, s.Last, s.Last+1, s.Last+1
+			if s.End.Time = s.End.Time.Add(time.Hour); s.Run != nil {
+				s.Run = &archive.RunHeader{First: 1, Since: s.Run.Since}
+				s.Run.Since.Time = s.Run.Since.Time.Add(time.Hour)
+			}
+			stray.Name, stray.Previous, stray.Segment = archive.SegmentName(h.Chain, s.Number), "of another store", &s
+			object, err := archive.NewBuilder(nil).Seal(stray)
+			must(t, err)
+			must(t, h.archive.Store.Create(t.Context(), stray.Name, object.Data))
+
+			chain, err := h.archive.Chain(t.Context(), h.Chain)
+			must(t, err)
+			if _, span, err := (archive.History{chain}).Latest(); err == nil || span.To != head.Segment.End {
+				t.Fatalf("the span ends with %v, want %v and a fault: %v", span.To, head.Segment.End, err)
+			}
+			for _, m := range h.truth {
+				if r, err := restore(t, h.archive, replay.Target{Time: m.Time}); err != nil || r.Moment.Index != m.Index {
+					t.Errorf("%v: got %v, %v", m, r.Moment, err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,51 @@
+package archive
+
+import (
+	"context"
+	"slices"
+)
+
+// A stray is a segment that was on its way to one store when another was mounted. That store may have a chain of the
+// same name and series, where the stray then takes the next number, or a later one. No name can prevent that, because
+// the store may be a copy of the first. So members never add to a stray, which keeps it at the end of its chain, and
+// readers check the link there.
+
+// CheckJoinable returns an ObjectError unless a chain's last segment is known to belong to this store: it is the first,
+// or it continues the one before it, or a base names it.
+func (a Archive) CheckJoinable(ctx context.Context, head *Header) error {
+	if head.Segment.Number == 1 {
+		return nil
+	}
+	before, fault := a.SegmentHeader(ctx, head.Chain(), head.Segment.Number-1)
+	if fault == nil {
+		fault = head.Follows(before)
+	}
+	if !Unusable(fault) {
+		return fault
+	}
+	c := &Chain{Name: head.Chain()}
+	if _, err := a.bases(ctx, c); err != nil || c.baseNames(head) {
+		return err
+	}
+	return fault
+}
+
+// checkStray returns an ObjectError if the chain has a valid segment before h that h does not continue.
+func (a Archive) checkStray(ctx context.Context, c *Chain, h *Header) error {
+	if _, listed := slices.BinarySearch(c.segments, h.Segment.Number-1); !listed || c.baseNames(h) {
+		return nil
+	}
+	before, err := a.SegmentHeader(ctx, c.Name, h.Segment.Number-1)
+	switch {
+	case Unusable(err) || err == nil && c.Series != "" && before.Series != c.Series:
+		return nil // that one is at fault, which a replay reports if it needs it
+	case err != nil:
+		return err
+	}
+	return h.Follows(before)
+}
+
+// baseNames reports whether the replay from a complete base begins with a segment, or right after it.
+func (c *Chain) baseNames(h *Header) bool {
+	return slices.Contains(c.baseLinks, h.Checksum) || slices.Contains(c.baseLinks, h.Previous)
+}
