@@ -45,8 +45,8 @@ const (
 
 // caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
 var caughtAt = map[mutation]uint64{
-	staleReadIndex: 2, resentProposal: 3, droppedAtResync: 62, deposedRenewal: 54, halfInstalled: 90,
-	staleKey: 13, guessedTime: 13,
+	staleReadIndex: 2, resentProposal: 10, droppedAtResync: 62, deposedRenewal: 54, halfInstalled: 113,
+	staleKey: 13, guessedTime: 13, stuckReadOnly: 53,
 }
 
 // TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
