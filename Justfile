@@ -157,9 +157,13 @@ sim-cluster *args:
     seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
     go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run Seeds -sim.seed=$seed -sim.runs=$runs -sim.log=$log
 
-# archives, Debian packages and container images in dist/: just release, just release linux/amd64
+# archives, Debian packages, container images, the chart and SBOMs in dist/: just release, just release linux/amd64
 release *platforms:
     cmd/packaging/release {{platforms}}
+
+# build HEAD's release twice, under different conditions, and compare every file: just release-reproduce linux/amd64
+release-reproduce *platforms:
+    cmd/packaging/reproduce {{platforms}}
 
 # install what `just release` built, and run three members from each form (Linux; the .deb needs root)
 release-test:
