@@ -170,11 +170,14 @@ func (a Archive) Around(ctx context.Context, r TimedRun, at time.Time) (before, 
 }
 
 // WithoutNested leaves out each trusted run that lies, by index and by time, within an earlier trusted one. Chains
-// overlap like that where two members wrote at once, and the end of the inner run does not end what is known.
-func (t Timeline) WithoutNested() (outer Timeline) {
+// overlap like that where two members wrote at once, and the end of the inner run does not end what is known. The
+// outer run's writer may have lagged, so the inner one may begin a little earlier. It stays if only it covers at.
+func (t Timeline) WithoutNested(at time.Time) (outer Timeline) {
 	var widest TimedRun
 	for _, r := range t {
-		if r.Doubt == "" && r.To.Index <= widest.To.Index && widest.Covers(r.From.Time) && widest.Covers(r.To.Time) {
+		nested := r.To.Index <= widest.To.Index && !r.To.Time.After(widest.To.Time) &&
+			!r.From.Time.Before(widest.From.Time.Add(-ClockTolerance))
+		if r.Doubt == "" && nested && (widest.Covers(at) || !r.Covers(at)) {
 			continue
 		}
 		if outer = append(outer, r); r.Doubt == "" && r.To.Index >= widest.To.Index {

@@ -78,7 +78,8 @@ func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (loca
 	if err != nil {
 		return location{}, err
 	}
-	runs, at := runs.WithoutNested(), t.Time.Truncate(time.Millisecond)
+	at := t.Time.Truncate(time.Millisecond)
+	runs = runs.WithoutNested(at)
 	before, after := -1, len(runs) // the trusted runs on both sides of the time
 	for i, run := range slices.Backward(runs) {
 		switch {

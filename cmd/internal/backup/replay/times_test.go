@@ -239,3 +239,17 @@ func TestTimes_AStraySegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 		})
 	}
 }
+
+// The writer was behind at its start, so another member's clock dates a later entry before the writer's run.
+func TestTimes_AShortChainThatBeginsJustBeforeTheWritersRun(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, h *timed) {
+		h.work(8)
+		stray := archivetest.New(t, h.archive.Store, 2)
+		stray.Origin = &archive.Origin{Kind: archive.Running, Twins: []string{"series1"}}
+		stray.Now = stray.Now.Add(-3 * time.Second)
+		puts(stray, 2)
+		stray.Run = &archive.RunHeader{First: 1, Since: stray.Moment()}
+		stray.Segment()
+		wantRevisions(t, h.unsure(t))
+	})
+}
