@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -218,7 +219,7 @@ func TestHashesOfDifferentCompactionsAreNotCompared(t *testing.T) {
 
 func TestQuote(t *testing.T) {
 	for _, word := range []string{"", "a b", "it's", "$(echo x)`echo y`", `\"*~#;`, "http://[::1]:2379", "a\n"} {
-		out, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '<%s>' "+quote(word)).Output()
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '<%s>' "+shellword.Quote(word)).Output()
 		if err != nil || string(out) != "<"+word+">" {
 			t.Errorf("%q became %q: %v", word, out, err)
 		}

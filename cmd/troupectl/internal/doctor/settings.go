@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"troupe/cmd/internal/shellword"
 	"troupe/proto/etcdversion"
 )
 
@@ -49,7 +50,8 @@ func (j *judgement) configuration() {
 				v := m.settings()[flag]
 				return v != "" && v != most.value
 			})
-			fix = fmt.Sprintf("Restart %s with %s, one member at a time.", names(others), quote("--"+flag+"="+most.value))
+			fix = fmt.Sprintf("Restart %s with %s, one member at a time.", names(others),
+				shellword.Quote("--"+flag+"="+most.value))
 		}
 		j.find(warning, nil, fmt.Sprintf("--%s differs: %s", flag, describe(groups)), fix)
 	}
