@@ -17,6 +17,7 @@ import (
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/doctor"
 	"troupe/cmd/troupectl/internal/elsewhere"
+	"troupe/cmd/troupectl/internal/enableauth"
 	"troupe/cmd/troupectl/internal/inspect"
 	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/maintenance"
@@ -36,7 +37,7 @@ func main() {
 	}
 	e := cli.New(root)
 	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e))
-	root.AddCommand(membercmd.Command(e))
+	root.AddCommand(membercmd.Command(e), enableauth.Command(e))
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
 	root.AddCommand(snapshot.Command(e), archivecmd.Command(e), data.Command(e))
 	root.AddCommand(doctor.Command(e), top.Command(e))

@@ -115,6 +115,14 @@ func (e *Env) AskPassword(ctx context.Context) error {
 	return e.promptErr
 }
 
+// TakeCredentials returns the user and the password, with which later connections do not log in. It must be called
+// before any other method.
+func (e *Env) TakeCredentials(ctx context.Context) (user, password string, err error) {
+	err = e.AskPassword(ctx)
+	user, password, e.user, e.password = e.user, e.password, "", ""
+	return user, password, err
+}
+
 // readPassword uses the controlling terminal, because standard input and output may carry data.
 func readPassword(ctx context.Context) (string, error) {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
