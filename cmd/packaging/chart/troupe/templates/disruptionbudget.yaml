@@ -1,0 +1,10 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "troupe.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "troupe.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "troupe.selector" . | nindent 6 }}

@@ -1,0 +1,26 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "troupe.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "troupe.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "troupe.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 2379}, {port: 2380}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "troupe.selector" . | nindent 14 }}
+    {{- /* A rule with an empty list would admit everybody. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - ports: [{port: 2379}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- with .Values.networkPolicy.metrics }}
+    - ports: [{port: 2381}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}

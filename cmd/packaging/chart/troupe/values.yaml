@@ -1,0 +1,90 @@
+# docs/kubernetes.md explains these values, and how to grow, shrink, upgrade and restore.
+
+# The number of members. Remove members before you lower it.
+size: 3
+
+image:
+  # The default is an image that you have loaded on every node.
+  repository: troupe
+  # The default is the chart's appVersion.
+  tag: ""
+  # The default is Never for the repository "troupe", and IfNotPresent for any other.
+  pullPolicy: ""
+  pullSecrets: []
+
+# Kubernetes refuses to change these after the installation.
+storage:
+  # The 2 GiB quota, copies for defragmentation and snapshots, and the WAL.
+  size: 10Gi
+  className: ""
+
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+
+# TLS is on if secret or certManager.issuerRef is set. It cannot be turned on or off after the installation.
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt.
+  secret: ""
+  # The same for the peer port; the default is the client port's.
+  peerSecret: ""
+  certManager:
+    # For example {name: my-ca, kind: ClusterIssuer}. The issuer must supply ca.crt.
+    issuerRef: {}
+    # Names besides those of the pods and of the client Service.
+    dnsNames: []
+  # Whether clients need a certificate from the CA. Peers always do.
+  clientCertAuth: true
+
+# A Secret with the password of the user root. No pod becomes ready until authentication is on.
+rootPassword:
+  secret: ""
+  key: password
+
+# Continuous backup is on if url or claim is set.
+backup:
+  # s3://BUCKET/PREFIX
+  url: ""
+  # A Secret whose key "credentials" has the format of ~/.aws/credentials.
+  credentialsSecret: ""
+  # Instead of url: an existing ReadWriteMany PersistentVolumeClaim.
+  claim: ""
+  # Public age keys.
+  encryptTo: []
+  retention: 168h
+
+# What to restore from the backup when all members are empty. Without a moment, they wait.
+restore:
+  # latest, a revision, or a time such as "2026-12-26 14:02 UTC"
+  moment: ""
+  chain: ""
+  # A Secret whose key "identity" holds the secret age keys. It need only exist during a restore.
+  identitySecret: ""
+
+# The leader priority of pod 0, 1 and so on, from 0 to 1000. Further pods have 0.
+leaderPriorities: []
+
+# Both need the Prometheus Operator. The labels are those by which your Prometheus selects them.
+monitoring:
+  serviceMonitor: false
+  alerts: false
+  interval: 15s
+  labels: {}
+
+# Admits only the members to the peer port. The lists hold NetworkPolicy peers, such as {podSelector: {}}.
+networkPolicy:
+  enabled: false
+  clients: []
+  metrics: []
+
+# "required" never puts two members on one node.
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+serviceAccountName: ""
+podAnnotations: {}
+
+# Further flags, which override the chart's, and further variables.
+extraArgs: []
+extraEnv: []

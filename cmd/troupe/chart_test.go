@@ -1,0 +1,179 @@
+//go:build kubernetes
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"troupe/cmd/charttest"
+	"troupe/cmd/node"
+)
+
+// These tests need only Helm. integration/campaign/kubernetes runs the chart.
+const (
+	chartDir    = "../packaging/chart/troupe"
+	chartValues = "--values=../packaging/chart/testdata/"
+)
+
+func helm(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	path, err := charttest.Helm(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), path, args...)
+	cmd.Env = []string{"HOME=" + t.TempDir(), "KUBECONFIG=" + os.DevNull}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+type chartObject struct {
+	Kind string
+	Spec struct {
+		Replicas, MaxUnavailable int
+		PodManagementPolicy      string
+		UpdateStrategy           struct{ Type string }
+		Template                 struct{ Spec charttest.PodSpec }
+		Ingress                  []struct{ From []struct{} }
+		Groups                   []struct{ Rules []struct{ Expr string } }
+		Endpoints                []struct {
+			Relabelings []struct{ Replacement string }
+		}
+	}
+}
+
+// render lints the chart, and returns the objects of the release "a" in the namespace "b" by their kinds.
+func render(t *testing.T, values ...string) map[string]chartObject {
+	t.Helper()
+	if out, err := helm(t, append([]string{"lint", "--strict", chartDir}, values...)...); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	out, err := helm(t, append([]string{"template", "a", chartDir, "--namespace=b"}, values...)...)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	objects := map[string]chartObject{}
+	for document := range strings.SplitSeq(out, "\n---\n") {
+		var o chartObject
+		if err := yaml.Unmarshal([]byte(document), &o); err != nil {
+			t.Fatal(err)
+		}
+		objects[o.Kind] = o
+	}
+	return objects
+}
+
+// podSettings parses each pod's command line, and checks that its files are on volumes.
+func podSettings(t *testing.T, set chartObject) (pods []node.Config) {
+	t.Helper()
+	c := set.Spec.Template.Spec.Containers[0]
+	for i := range set.Spec.Replicas {
+		args, environ := c.Expand(fmt.Sprint("a-troupe-", i), func(string, string) string { return "secret" })
+		o, err := parse(args, environ)
+		if err != nil || len(o.warnings) > 0 {
+			t.Fatalf("%q: %v, warnings %q", args, err, o.warnings)
+		}
+		own := o.node.Name + "=" + o.node.AdvertisePeerURLs[0].String()
+		if members := strings.Split(o.node.InitialCluster, ","); len(members) != set.Spec.Replicas || members[i] != own {
+			t.Errorf("%s in %q", own, members)
+		}
+		for _, setting := range slices.Concat(args, environ) {
+			_, path, _ := strings.Cut(setting, "=")
+			mounted := !strings.HasPrefix(path, "/")
+			for _, m := range c.VolumeMounts {
+				mounted = mounted || strings.HasPrefix(path, m.MountPath+"/")
+			}
+			if !mounted {
+				t.Errorf("%s is on no volume", setting)
+			}
+		}
+		pods = append(pods, o.node)
+	}
+	return pods
+}
+
+func TestChart_Defaults(t *testing.T) {
+	t.Parallel()
+	objects := render(t)
+	set := objects["StatefulSet"]
+	if pods := podSettings(t, set); len(pods) != 3 || pods[0].InitialClusterState != "auto" {
+		t.Errorf("%+v", pods)
+	}
+	if image := set.Spec.Template.Spec.Containers[0].Image; image != "troupe:"+node.Version {
+		t.Errorf("the image is %s, but the version is %s", image, node.Version)
+	}
+	// OrderedReady would never start the second member, and a rolling update under Parallel ignores members that are down.
+	if set.Spec.PodManagementPolicy != "Parallel" || set.Spec.UpdateStrategy.Type != "OnDelete" ||
+		objects["PodDisruptionBudget"].Spec.MaxUnavailable != 1 {
+		t.Errorf("%+v", objects)
+	}
+}
+
+func TestChart_Everything(t *testing.T) {
+	t.Parallel()
+	objects := render(t, chartValues+"everything.yaml")
+	pods := podSettings(t, objects["StatefulSet"])
+	c := pods[1]
+	got := fmt.Sprintln(pods[0].LeaderPriority, c.LeaderPriority, pods[4].LeaderPriority, c.InitialRestore.Moment,
+		c.AutoCompactionRetention, c.MaxTxnOps, c.ListenPeerURLs[0].Scheme, c.ClientTLS.ClientCertAuth)
+	if want := "5 10 0 2000004711 5m 256 https true\n"; got != want {
+		t.Errorf("got %swant %s", got, want)
+	}
+	source, err := os.ReadFile("../../docs/deploy/alerts.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	job, rules := objects["ServiceMonitor"].Spec.Endpoints[0].Relabelings[0].Replacement, 0
+	for _, group := range objects["PrometheusRule"].Spec.Groups {
+		for _, r := range group.Rules {
+			if rules++; !strings.Contains(r.Expr, `job="`+job+`"`) || strings.Contains(r.Expr, "job=~") {
+				t.Errorf("%s does not select just the job %s", r.Expr, job)
+			}
+		}
+	}
+	if want := strings.Count(string(source), "- alert:"); rules != want {
+		t.Errorf("%d rules, want %d", rules, want)
+	}
+}
+
+func TestChart_Secrets(t *testing.T) {
+	t.Parallel()
+	objects := render(t, chartValues+"secrets.yaml")
+	c := podSettings(t, objects["StatefulSet"])[0]
+	if c.ClientTLS.TrustedCAFile != "" || !c.PeerTLS.ClientCertAuth || !c.InitialRestore.IsSet() {
+		t.Errorf("%+v", c)
+	}
+	if rules := objects["NetworkPolicy"].Spec.Ingress; len(rules) != 1 || len(rules[0].From) != 1 {
+		t.Errorf("the policy admits more than the members: %+v", rules)
+	}
+}
+
+func TestChart_RefusesMistakes(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"size=0":                            "size",
+		"replicas=5":                        "replicas",
+		"backup.url=/tmp/backup":            "url",
+		"backup.url=s3://id:key@b":          "url",
+		"backup.claim=c,restore.moment=90m": "moment",
+		"restore.moment=latest":             "need backup.url",
+		"backup.claim=c,backup.url=s3://b":  "only one of backup.url",
+		"tls.peerSecret=p":                  "needs tls.secret",
+		"monitoring.alerts=true":            "needs monitoring.serviceMonitor",
+
+		"tls.secret=s,tls.certManager.issuerRef.name=i":               "only one of tls.secret",
+		"backup.claim=c,backup.encryptTo={AGE-SECRET-KEY-1}":          "encryptTo",
+		"backup.claim=c,backup.encryptTo={age1x},restore.moment=4711": "needs restore.identitySecret",
+	} {
+		if out, err := helm(t, "template", chartDir, "--set", values); err == nil || !strings.Contains(out, want) {
+			t.Errorf("%s: got %v, want %q\n%.500s", values, err, want, out)
+		}
+	}
+}
