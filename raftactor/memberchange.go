@@ -54,7 +54,27 @@ func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 // ChangeMembersTo is ChangeMembers for actors: it never waits. The result is sent to answer unless ChangeMembersTo
 // itself returns an error.
 func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.Reply[*proto.Result]) error {
-	id, ch := c.ids.Next(), raftcore.MemberChange{ID: m.ID}
+	return c.proposeChange(0, nil, verb, m, answer)
+}
+
+// ChangeMembersOn is ChangeMembers for a decision that a leader has made in a term, on a membership that the store has
+// published. It is never forwarded, and fails if either has changed, or if it removes a member that still answers.
+func (c *Client) ChangeMembersOn(ctx context.Context, term proto.Term, basis *proto.Membership, verb MemberVerb,
+	m proto.Member) error {
+	if term == 0 {
+		return ErrNotLeader
+	}
+	reply := actors.NewReply[*proto.Result]()
+	if err := c.proposeChange(term, basis, verb, m, reply); err != nil {
+		return err
+	}
+	_, err := actors.Await(ctx, c.ref, reply)
+	return rafterr.FromRuntime(err)
+}
+
+func (c *Client) proposeChange(term proto.Term, basis *proto.Membership, verb MemberVerb, m proto.Member,
+	answer actors.Reply[*proto.Result]) error {
+	id, ch := c.ids.Next(), raftcore.MemberChange{ID: m.ID, DecidedOn: basis}
 	var member []byte
 	switch verb {
 	case AddMember:
@@ -70,7 +90,7 @@ func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.
 		ch.Kind, ch.Promotes, member = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(m.ID)
 	}
 	p := ch.Proposal(id, member, answer)
-	if len(p.Entry.GetData()) > c.requestBytesMax {
+	if p.Term = term; len(p.Entry.GetData()) > c.requestBytesMax {
 		return ErrRequestTooLarge
 	}
 	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, p))

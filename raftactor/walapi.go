@@ -6,6 +6,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/limits"
+	"troupe/raftactor/internal/recovery"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -46,6 +47,12 @@ func LogExists(d Disk, dir string) (bool, error) { return wal.Exists(d, dir) }
 
 // CreateLog atomically creates the WAL of a new member in dir, which must be missing or hold only leftovers.
 func CreateLog(d Disk, dir string, meta LogMeta) (*Log, error) { return wal.Create(d, dir, meta) }
+
+// CreateFoundedLog is CreateLog for a founder that could not compute its cluster again after a crash: the WAL holds the
+// bootstrap entries from the first moment. It is left closed.
+func CreateFoundedLog(d Disk, dir string, meta LogMeta, founders []proto.Member) error {
+	return recovery.CreateFoundedLog(d, dir, meta, founders)
+}
 
 // OpenLog is OpenLogBehind for an empty database.
 func OpenLog(d Disk, dir string) (*Log, *Recovered, error) { return wal.Open(d, dir, 0) }

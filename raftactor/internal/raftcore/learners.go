@@ -53,7 +53,7 @@ func (c *Core) heard(id proto.MemberID) bool {
 
 // ProposeDecision proposes an automatic change. It passes the same checks as an operator's.
 func (c *Core) ProposeDecision(d promotion.Decision, answer proto.Answer) {
-	ch := MemberChange{ID: d.Member, Kind: raftpb.ConfChangeRemoveNode, decidedOn: c.members}
+	ch := MemberChange{ID: d.Member, Kind: raftpb.ConfChangeRemoveNode, DecidedOn: c.members}
 	context := []byte(vacancyContext)
 	if d.Action != promotion.RemoveDead {
 		ch.Kind, ch.Promotes, context = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(d.Member)
@@ -66,7 +66,7 @@ func (c *Core) ProposeDecision(d promotion.Decision, answer proto.Answer) {
 // outdated reports whether an automatic change has lost its grounds while it waited for raft.
 func (c *Core) outdated(m *Propose) bool {
 	ch := m.change
-	return ch.decidedOn != nil && (!c.leads() || m.Term != c.term || m.since != c.now || ch.decidedOn != c.members ||
+	return ch.DecidedOn != nil && (!c.leads() || m.Term != c.term || m.since != c.now || ch.DecidedOn != c.members ||
 		ch.Kind == raftpb.ConfChangeRemoveNode && c.heard(ch.ID))
 }
 

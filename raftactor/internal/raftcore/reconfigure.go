@@ -251,8 +251,8 @@ type MemberChange struct {
 	Promotes bool
 	// entry is the conf change itself.
 	entry *raftpb.ConfChange
-	// decidedOn is the membership on which the leader based an automatic change; nil for a requested one.
-	decidedOn *proto.Membership
+	// DecidedOn is the membership on which the leader based an automatic change; nil for a requested one.
+	DecidedOn *proto.Membership
 }
 
 // votes reports whether the change adds a member that votes at once.

@@ -25,8 +25,8 @@ func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	return l, nil
 }
 
-// CreateRestored is Create for a log that begins with entries, a hard state that commits them and a snapshot record.
-// It leaves the log closed.
+// CreateRestored is Create for a log that begins with entries, a hard state that commits them and a snapshot record,
+// unless start is zero. It leaves the log closed.
 func CreateRestored(d disk.Disk, dir string, meta LogMeta, entries []*raftpb.Entry, hard *raftpb.HardState,
 	start SnapshotRecord) error {
 	l, err := newLog(d, dir, meta)
@@ -37,8 +37,10 @@ func CreateRestored(d disk.Disk, dir string, meta LogMeta, entries []*raftpb.Ent
 		l.encoder.entry(entry)
 	}
 	l.encoder.hardState(hard.GetTerm(), hard.GetVote(), hard.GetCommit())
-	if err := l.encoder.snapshot(start); err != nil {
-		return err
+	if start.Index > 0 {
+		if err := l.encoder.snapshot(start); err != nil {
+			return err
+		}
 	}
 	err = l.build()
 	return errors.Join(err, closeSegments(l.segments))
