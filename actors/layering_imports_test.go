@@ -23,8 +23,8 @@ var layers = map[string][][]string{
 		{"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
 	},
 	"gateway": {
-		{"serving", "nospace", "usage"}, {"member"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},
-		{"rpcerr", "httpserver"},
+		{"serving", "nospace", "usage", "formation"}, {"member"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},
+		{"rpcerr", "httpserver", "lobby"},
 		{"wire", "telemetry"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},
 	"cmd/node": {

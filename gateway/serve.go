@@ -38,7 +38,7 @@ func (s *Server) ServeClients(l net.Listener) error {
 		}
 	}
 	if s.cfg.HoldConnections {
-		cfg.Hold = s.state.Started
+		cfg.Hold, cfg.TurnAway = s.state.Started, s.state.Hidden
 	}
 	port := s.newPort(l, cfg)
 	s.mu.Lock()

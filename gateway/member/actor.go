@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"troupe/actors"
+	"troupe/gateway/formation"
 )
 
 const stuckMargin = 30 * time.Second
@@ -21,29 +22,40 @@ type actor struct {
 	// serving and stopped are the Client's replies until they are answered.
 	serving actors.Reply[bool]
 	stopped actors.Reply[Outcome]
+	plan    actors.Reply[formation.Plan]
 }
 
-func newActor(cfg *Config, c *Client) *actor {
-	return &actor{cfg: cfg, client: c, core: core{cfg: cfg, running: map[Task]bool{}},
-		serving: c.serving, stopped: c.stopped}
+func newActor(cfg *Config, c *Client, first State) *actor {
+	a := &actor{cfg: cfg, client: c, core: core{cfg: cfg, state: first, running: map[Task]bool{}},
+		serving: c.serving, stopped: c.stopped, plan: c.plan}
+	if cfg.Formation != nil {
+		a.core.search.self = cfg.Formation.Self
+	}
+	return a
 }
 
 // Start implements actors.Behavior.
 func (a *actor) Start(self actors.Self[message]) error {
 	a.self, a.started = self, self.Now()
 	a.Handle(self, nil)
+	if a.core.state == Searching {
+		a.step(due{timer{taskTimer, survey}})
+	}
 	return nil
 }
 
 // Handle implements actors.Behavior.
 func (a *actor) Handle(_ actors.Self[message], batch []message) {
-	a.step(observed{a.cfg.Observe()})
+	a.observe()
 	for _, m := range batch {
 		switch m := m.(type) {
 		case observed:
 			continue // only woke the actor
 		case begin:
-			a.clients = m.clients
+			if a.clients = m.clients; m.cfg != a.cfg {
+				a.cfg, a.core.cfg = m.cfg, m.cfg
+				a.observe()
+			}
 		}
 		a.step(m)
 	}
@@ -53,8 +65,20 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	}
 }
 
+// observe gives the core its facts. Between the search and Begin there are none.
+func (a *actor) observe() {
+	switch {
+	case a.core.state.searches():
+		a.step(observed{Facts{caller: a.cfg.Formation.Caller()}})
+	case a.cfg.Observe != nil:
+		a.step(observed{a.cfg.Observe()})
+	}
+}
+
 // Stop implements actors.Behavior.
 func (a *actor) Stop() {
+	a.plan.Fail(actors.ErrStopped)
+	a.core.admission.Abort(actors.ErrStopped)
 	a.serving.Send(false)
 	a.stopped.Fail(actors.ErrStopped)
 }
@@ -76,8 +100,25 @@ func (a *actor) step(m message) {
 			a.cfg.Serving.Shed()
 		case note:
 			a.log(e)
+		case respond:
+			e.to.Send(e.answer)
+		case explain:
+			a.client.waiting.Store(&e.reason)
+		case planned:
+			a.endSearch(e)
+		case admitted:
+			a.logAdmission(e)
 		}
 	}
+}
+
+func (a *actor) endSearch(e planned) {
+	if e.err != nil {
+		a.plan.Fail(e.err)
+	} else {
+		a.plan.Send(e.plan)
+	}
+	a.plan = actors.Reply[formation.Plan]{}
 }
 
 func (a *actor) enter(s State) {
@@ -86,7 +127,7 @@ func (a *actor) enter(s State) {
 	if a.cfg.Entered != nil {
 		a.cfg.Entered(s)
 	}
-	if s >= Serving {
+	if s == Serving || s.stops() {
 		a.serving.Send(s == Serving)
 		a.serving = actors.Reply[bool]{}
 	}
@@ -115,8 +156,10 @@ func (a *actor) stuckAfter(task Task) time.Duration {
 	switch {
 	case task >= firstDuty:
 		return a.cfg.Duties[task-firstDuty].StuckAfter
-	case task == CheckData || task == SettleVersion || task == Prepare:
+	case task == CheckData || task == SettleVersion || task == Prepare || task == restore:
 		return actors.Never
+	case task == enroll || task == admit:
+		return stuckMargin + 2*a.cfg.admitTimeout()
 	}
 	return stuckMargin + 2*a.cfg.RequestTimeout
 }
@@ -127,6 +170,10 @@ func execute(ctx context.Context, cfg *Config, clients Clients, r run) ended {
 	switch {
 	case r.task >= firstDuty:
 		cfg.Duties[r.task-firstDuty].Run(ctx)
+	case r.task == admit:
+		end.change, end.err = admitTask(ctx, cfg, r.question.From)
+	case r.task >= survey:
+		return searchTask(ctx, cfg, r)
 	case r.task == confirm:
 		if r.overdue != 0 && (cfg.PeerApplied == nil || cfg.PeerApplied(ctx, r.overdue)) {
 			end.outrun = r.overdue

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/gateway/formation"
 	"troupe/gateway/serving"
 	"troupe/proto"
 )
@@ -29,6 +30,8 @@ type Config struct {
 	// Tasks are the exported tasks. One that is missing succeeds.
 	Tasks  map[Task]func(context.Context) error
 	Duties []Duty
+	// Formation is nil without --initial-cluster-state=auto.
+	Formation *Formation
 	// Entered is told each new state, in the actor's turn. It may be nil.
 	Entered func(State)
 
@@ -70,18 +73,29 @@ type Client struct {
 	state   atomic.Uint32
 	// awaited is the index that the monitor follows, or 0.
 	awaited atomic.Uint64
+
+	// cfg is what Begin gives the actor.
+	cfg        *Config
+	plan       actors.Reply[formation.Plan]
+	waiting    atomic.Pointer[string]
+	questions  atomic.Int32
+	admissions *prometheus.CounterVec
 }
 
 // Spawn starts the actor, which stays in Starting until Begin.
-func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
-	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome]()}
+func Spawn(sys *actors.System, cfg Config) (*Client, error) { return spawn(sys, &cfg, Starting) }
+
+func spawn(sys *actors.System, cfg *Config, first State) (c *Client, err error) {
+	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome](), cfg: cfg,
+		plan: actors.NewReply[formation.Plan]()}
+	c.state.Store(uint32(first))
 	if err := c.registerMetrics(cfg.Metrics); err != nil {
 		return nil, err
 	}
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "member",
 		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
-		Behavior: func() actors.Behavior[message] { return newActor(&cfg, c) },
+		Behavior: func() actors.Behavior[message] { return newActor(cfg, c, first) },
 		Tick:     func(int) message { return observed{} },
 	})
 	if err != nil {
@@ -91,7 +105,16 @@ func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
 }
 
 func (c *Client) registerMetrics(r prometheus.Registerer) error {
-	for s := Starting; r != nil && s <= Stopped; s++ {
+	c.admissions = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_member_admissions_total",
+		Help: "Changes that this member made as leader for members that ask to join, and the refusals that it logged."},
+		[]string{"action"})
+	if r == nil {
+		return nil
+	}
+	for _, action := range []string{actionRemoved, actionAdded, actionRefused} {
+		c.admissions.WithLabelValues(action)
+	}
+	for s := range State(len(stateNames)) {
 		if err := r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "troupe_member_state", Help: "1 for the state that the member is in.",
 			ConstLabels: prometheus.Labels{"state": s.String()},
@@ -104,11 +127,11 @@ func (c *Client) registerMetrics(r prometheus.Registerer) error {
 			return err
 		}
 	}
-	return nil
+	return r.Register(c.admissions)
 }
 
 // Begin starts the member's life. Call it once, when its ports are served. clients may be nil.
-func (c *Client) Begin(clients Clients) { _ = c.ref.Tell(actors.Control, begin{clients}) }
+func (c *Client) Begin(clients Clients) { _ = c.ref.Tell(actors.Control, begin{clients, c.cfg}) }
 
 // Shutdown stops the member cleanly. signal is the reason for the log, and must not be nil.
 func (c *Client) Shutdown(signal error) { _ = c.ref.Tell(actors.Normal, leave{signal: signal}) }

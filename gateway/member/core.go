@@ -38,6 +38,8 @@ type core struct {
 	contact     contact
 	lag         lag
 	stop        stopPlan
+	search      search
+	admission   admission
 }
 
 // handle takes a message and returns its effects, which are valid until the next one.
@@ -46,15 +48,26 @@ func (c *core) handle(now time.Duration, m message) []effect {
 	switch m := m.(type) {
 	case observed:
 		c.facts = m.Facts
-		c.readiness.Hidden = c.cfg.HideLearner && m.Raft.Learner
+		c.readiness.Hidden = m.Raft != nil && (c.cfg.HideLearner && m.Raft.Learner || c.awaitsVote())
 	case ended:
 		delete(c.running, m.task)
 	}
+	if !c.state.searches() && c.answerPeers(m) {
+		return c.out
+	}
 	switch c.state {
+	case Searching:
+		c.searching(m)
+	case Founding:
+		c.founding(m)
+	case Enrolling:
+		c.enrolling(m)
 	case Starting:
 		c.starting(m)
 	case Joining:
 		c.joining(m)
+	case Learning:
+		c.learning(m)
 	case Serving:
 		c.serving(m)
 	case Degraded:
@@ -116,14 +129,50 @@ func (c *core) joining(m message) {
 		case m.task == SettleVersion && c.succeeded(m):
 			c.run(Prepare, 0)
 		case m.task == Prepare && c.succeeded(m):
-			c.readiness.Ready, c.contact = true, contact{term: c.facts.Raft.Term}
-			c.enter(Serving)
-			c.armLeaderDuties()
+			c.beginServing()
 		}
 	}
 	c.awaitLeader(m)
 	c.runDuties(m)
 	c.pollVersions(m)
+}
+
+func (c *core) learning(m message) {
+	switch m := m.(type) {
+	case leave:
+		c.leave(m)
+	case observed:
+		if !c.awaitsVote() {
+			c.beginServing()
+		}
+	}
+	c.awaitLeader(m)
+	c.runDuties(m)
+}
+
+func (c *core) beginServing() {
+	if c.awaitsVote() {
+		c.enter(Learning)
+		c.emit(note{kind: noteLearning})
+		return
+	}
+	c.readiness.Ready, c.contact = true, contact{term: c.facts.Raft.Term}
+	c.enter(Serving)
+	c.armLeaderDuties()
+}
+
+// awaitsVote reports whether the member has joined by itself and does not vote yet. Clients list it already, and those
+// that check no health would lose watches and leases on a learner, so their connections are held.
+func (c *core) awaitsVote() bool {
+	f := c.cfg.Formation
+	if f == nil || f.Self.StaysLearner {
+		return false
+	}
+	if c.facts.Members == nil || c.facts.Raft.Learner {
+		return true
+	}
+	self := c.facts.Members.Member(c.facts.Raft.Member)
+	return self == nil || self.IsLearner
 }
 
 func (c *core) serving(m message) {
@@ -203,7 +252,7 @@ func (c *core) awaitLeader(m message) {
 		return
 	}
 	c.armTick()
-	if c.facts.Raft.Leader != 0 {
+	if c.facts.Raft.Leader != 0 || c.awaitsVote() {
 		c.leaderless = 0
 	} else if c.leaderless++; c.leaderless >= serving.QuorumLostTicks {
 		c.readiness.Leaderless = true

@@ -17,9 +17,9 @@ import (
 
 var (
 	taskNames = []string{"check-data", "publish", "settle-version", "prepare", "poll-versions", "hand-over", "go-away",
-		"close-clients", "confirm", "permanent-duty", "leader-duty"}
+		"close-clients", "confirm", "survey", "enroll", "examine", "restore", "admit", "permanent-duty", "leader-duty"}
 	noteNames = []string{"unpublished", "alone", "quorum lost", "quorum regained", "slow apply", "disk full", "caught up",
-		"removed", "stopping", "cut off"}
+		"removed", "stopping", "cut off", "waiting", "learning"}
 	timerNames = []string{"tick", "task", "grace", "relay"}
 	errorNames = map[string]error{"timeout": raftactor.ErrTimeout, "invalid": raftactor.ErrInvalidRequest,
 		"overload": raftactor.ErrTooManyRequests, "removed": raftactor.ErrRemovedFromCluster, "broken": errors.New("broken")}
@@ -56,6 +56,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		}
 		s.facts = Facts{Raft: &proto.RaftStatus{Member: 1},
 			Members: &proto.Membership{ClusterVersion: "3.7.0", Members: []proto.Member{{ID: 1}, {ID: 2}}}}
+		if d.HasArg("auto") {
+			s.core.cfg.Formation = &Formation{Self: identity("m1", 1), Cluster: 7}
+		}
 		s.observe(t, d)
 		if d.Cmd == "ready" {
 			s.tell(begin{})
@@ -85,7 +88,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		d.ScanArgs(t, "ms", &ms)
 		s.wait(s.now + time.Duration(ms)*time.Millisecond)
 	default:
-		d.Fatalf(t, "unknown command")
+		s.runFormation(t, d)
 	}
 	return s.out.String()
 }
@@ -149,7 +152,12 @@ func (s *script) describe(e effect) string {
 			return fmt.Sprintf("state: stopped, failure: %v", s.core.stop.cause)
 		}
 		return "state: " + e.String()
+	case respond, explain, planned, admitted:
+		return describeFormation(e)
 	case run:
+		if e.urls != nil {
+			return fmt.Sprintf("run %s: %s as %v at %v", taskNames[e.task], e.question.Purpose, e.question.From.ID, e.urls)
+		}
 		return strings.NewReplacer(" within 0s", "", " asking about 0", "").
 			Replace(fmt.Sprintf("run %s within %v asking about %d", taskNames[e.task], e.limit, e.overdue))
 	case cancel:

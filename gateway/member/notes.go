@@ -1,5 +1,7 @@
 package member
 
+import "troupe/raftactor"
+
 type noteKind uint8
 
 const (
@@ -13,6 +15,8 @@ const (
 	noteRemoved
 	noteStopping
 	noteCutOff
+	noteWaiting
+	noteLearning
 )
 
 // log writes the line of a note.
@@ -49,5 +53,33 @@ func (a *actor) log(n note) {
 		log.Info().AnErr("error", a.core.stop.cause).AnErr("signal", a.core.stop.signal).Msg("stopping")
 	case noteCutOff:
 		log.Warn().Err(n.err).Msg("requests were cut off")
+	case noteWaiting:
+		log.Info().Stringer("state", a.core.state).Str("status", n.err.Error()).Msg("this member has no data yet")
+	case noteLearning:
+		log.Info().Msg("this member has caught up as a learner; clients use the other members until it is promoted")
 	}
+}
+
+// The actions of troupe_member_admissions_total.
+const (
+	actionRemoved = "remove-predecessor"
+	actionAdded   = "add-learner"
+	actionRefused = "refuse"
+)
+
+func (a *actor) logAdmission(e admitted) {
+	log, m, action := &a.cfg.Log, e.change.Member, actionAdded
+	switch {
+	case e.err != nil:
+		action = actionRefused
+		log.Warn().Str("member-name", e.name).AnErr("reason", e.err).Msg("did not admit a member that asks to join")
+	case e.change.Verb == raftactor.RemoveMember:
+		action = actionRemoved
+		log.Warn().Str("member-name", e.name).Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).
+			Msg("removed a member whose peer URL has been taken over by a process without data")
+	default:
+		log.Info().Str("member-name", e.name).Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).
+			Msg("added a member that asks to join as a learner")
+	}
+	a.client.admissions.WithLabelValues(action).Inc()
 }

@@ -3,6 +3,8 @@ package member
 import (
 	"time"
 
+	"troupe/actors"
+	"troupe/gateway/formation"
 	"troupe/gateway/serving"
 	"troupe/proto"
 )
@@ -26,11 +28,28 @@ const (
 	Draining
 	// Stopped has no clients left. The other actors may stop now.
 	Stopped
+
+	// Searching has no data, and asks the listed members whether they know of a cluster. It comes before Starting, as do
+	// the next two.
+	Searching
+	// Founding has found all of them empty, and asks once more before it founds or restores the cluster.
+	Founding
+	// Enrolling asks a leader to admit this member.
+	Enrolling
+	// Learning comes after Joining. It keeps clients away until the member votes.
+	Learning
 )
 
-var stateNames = [...]string{"starting", "joining", "serving", "degraded", "handing-over", "draining", "stopped"}
+var stateNames = [...]string{"starting", "joining", "serving", "degraded", "handing-over", "draining", "stopped",
+	"searching", "founding", "enrolling", "learning"}
 
 func (s State) String() string { return stateNames[s] }
+
+// searches reports whether the member has no data yet.
+func (s State) searches() bool { return s == Searching || s == Founding || s == Enrolling }
+
+// stops reports whether the stop has begun.
+func (s State) stops() bool { return s == HandingOver || s == Draining || s == Stopped }
 
 // Task is work that may wait, and runs as a job. At most one of each kind runs at a time.
 type Task uint8
@@ -56,12 +75,21 @@ const (
 	// confirm makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does a
 	// follower that hears it but cannot answer.
 	confirm
+	// survey asks the listed members, and enroll a leader. examine looks into the backup URL and keeps the member's ID.
+	survey
+	enroll
+	examine
+	// restore is Formation.Restore.
+	restore
+	// admit makes one change for a candidate.
+	admit
 	// firstDuty is the first of Config.Duties; the others follow.
 	firstDuty
 )
 
 var jobNames = [firstDuty]string{"check data", "publish", "settle version", "prepare", "poll versions", "hand over",
-	"move clients", "close clients", "confirm quorum"}
+	"move clients", "close clients", "confirm quorum", "ask peers", "ask leader", "look for a backup", "restore",
+	"admit a member"}
 
 // Facts are what raft and the store have published.
 type Facts struct {
@@ -75,6 +103,9 @@ type Facts struct {
 	DatabaseBlocked bool
 	// MayServeAlone says that the data may be served without a quorum, once it is checked.
 	MayServeAlone bool
+
+	// caller is Formation.Caller, the only fact of a member without data.
+	caller string
 }
 
 // timer names a timer of the core. Arming it again replaces it.
@@ -99,15 +130,32 @@ type (
 	// observed begins each turn.
 	observed struct{ Facts }
 	// begin says that the ports are served. The core does nothing before it.
-	begin struct{ clients Clients }
+	begin struct {
+		clients Clients
+		cfg     *Config
+	}
 	// leave asks for the stop, because of a failure or a signal.
 	leave struct{ cause, signal error }
 	due   struct{ timer }
-	// ended is the end of a task. Only confirm sets index, and outrun if another voter has applied run.overdue.
+	// ended is the end of a task.
 	ended struct {
-		task          Task
-		err           error
+		task Task
+		err  error
+		// confirm sets index, and outrun if another voter has applied run.overdue.
 		index, outrun proto.Index
+		// survey and enroll set replies, and filled if the data directory is no longer empty.
+		replies []formation.Reply
+		filled  bool
+		// examine sets archive, and kept if it has written the ID.
+		archive Archive
+		kept    bool
+		// admit sets the change that it has made.
+		change formation.Change
+	}
+	// asked is a peer's question. It may be dropped, and is answered once otherwise.
+	asked struct {
+		formation.Question
+		answer actors.Reply[*formation.Answer]
 	}
 )
 
@@ -116,6 +164,10 @@ func (begin) isMessage()    {}
 func (leave) isMessage()    {}
 func (due) isMessage()      {}
 func (ended) isMessage()    {}
+func (asked) isMessage()    {}
+
+// Abort implements actors.Aborter.
+func (m asked) Abort(err error) { m.answer.Fail(err) }
 
 type effect interface{ isEffect() }
 
@@ -127,6 +179,9 @@ type (
 		limit time.Duration
 		// overdue is the index that confirm first asks the other voters about, or 0.
 		overdue proto.Index
+		// question is what survey and enroll send to urls. examine and admit use its sender.
+		question formation.Question
+		urls     []string
 	}
 	// cancel ends the context of a task.
 	cancel struct {
@@ -145,12 +200,33 @@ type (
 		kind noteKind
 		err  error
 	}
+	respond struct {
+		to     actors.Reply[*formation.Answer]
+		answer *formation.Answer
+	}
+	// explain publishes what a member without data waits for.
+	explain struct{ reason string }
+	// planned ends the search.
+	planned struct {
+		plan formation.Plan
+		err  error
+	}
+	// admitted logs and counts a change for a candidate, or its refusal.
+	admitted struct {
+		name   string
+		change formation.Change
+		err    error
+	}
 )
 
-func (entered) isEffect() {}
-func (run) isEffect()     {}
-func (cancel) isEffect()  {}
-func (arm) isEffect()     {}
-func (publish) isEffect() {}
-func (shed) isEffect()    {}
-func (note) isEffect()    {}
+func (entered) isEffect()  {}
+func (run) isEffect()      {}
+func (cancel) isEffect()   {}
+func (arm) isEffect()      {}
+func (publish) isEffect()  {}
+func (shed) isEffect()     {}
+func (note) isEffect()     {}
+func (respond) isEffect()  {}
+func (explain) isEffect()  {}
+func (planned) isEffect()  {}
+func (admitted) isEffect() {}

@@ -143,6 +143,9 @@ func (s *State) WhenReady() <-chan struct{} { return s.ready }
 // Ready reports whether SetReady was called.
 func (s *State) Ready() bool { return s.isReady.Load() }
 
+// Hidden reports whether the member is a learner that clients should not choose yet.
+func (s *State) Hidden() bool { return s.published.Load().Hidden }
+
 // SetStopping makes Health report NOT_SERVING for good.
 func (s *State) SetStopping() {
 	s.stopping.Store(true)

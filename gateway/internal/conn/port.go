@@ -27,6 +27,8 @@ type PortConfig struct {
 	GRPC, HTTP Server
 	// Hold, if not nil, keeps gRPC clients connecting until it is closed.
 	Hold <-chan struct{}
+	// TurnAway decides whether a client that cannot be held is disconnected instead of served.
+	TurnAway func() bool
 	// PendingMax, if not 0, replaces the constant of that name.
 	PendingMax int
 	// Accepted decides whether a new connection is kept, before anything is read from it.

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"net"
 	"os"
 	"time"
 )
@@ -47,7 +48,13 @@ func (p *Port) hold(c *pending) error {
 		return nil
 	default:
 	}
-	if p.cfg.Hold == nil || c.offersHTTP1 || p.pending.len() > p.pending.max/2 {
+	if p.cfg.Hold == nil || c.offersHTTP1 {
+		return nil
+	}
+	if p.pending.len() > p.pending.max/2 {
+		if p.cfg.TurnAway != nil && p.cfg.TurnAway() {
+			return net.ErrClosed
+		}
 		return nil
 	}
 	p.pending.step(c, holdMax, holdMax, nil)

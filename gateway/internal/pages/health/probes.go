@@ -114,6 +114,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 		return "the member is stopping"
 	case s.Alone:
 		return "the member is starting, and serves only stale data until it has found a quorum"
+	case !s.Ready && s.Raft.Learner:
+		return "the member is starting as a learner, and serves no request yet"
 	case !s.Ready:
 		return "the member is starting, and serves no request until it has found a quorum"
 	case s.Behind && linearizable:

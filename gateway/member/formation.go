@@ -1,0 +1,103 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"troupe/actors"
+	"troupe/gateway/formation"
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+// questionsMax keeps the questions of peers from filling the lane that a stop uses too.
+const questionsMax = 32
+
+var errTooManyQuestions = errors.New("too many questions at once")
+
+// Formation is what the actor needs for --initial-cluster-state=auto.
+type Formation struct {
+	Self formation.Identity
+	// AskAll sends a question to all URLs at once, and waits for the replies until the timeout.
+	AskAll func(ctx context.Context, urls []string, q formation.Question, timeout time.Duration) []formation.Reply
+
+	// The next fields are for Search. Caller returns the URL of a peer that has just sent a raft request, or "". It must
+	// not wait.
+	Caller func() string
+	// HasData reports whether somebody has filled the data directory.
+	HasData func() bool
+	// FindArchive looks into the backup URL.
+	FindArchive func(context.Context) Archive
+	// KeepID makes the ID durable that the member offers to a founder.
+	KeepID func(proto.MemberID) error
+	// Restore, unless nil, replaces the founding of an empty cluster. It fills the data directory from the archive.
+	Restore func(context.Context) error
+
+	// The other fields are for a member with data.
+	Cluster     proto.ClusterID
+	LearnersMax int
+	// Linearize waits until everything that was committed before the call is applied.
+	Linearize func(context.Context) error
+	// Change is raftactor.Client.ChangeMembersOn.
+	Change func(context.Context, proto.Term, *proto.Membership, raftactor.MemberVerb, proto.Member) error
+}
+
+// Archive is what a backup URL holds. The zero value is nothing.
+type Archive struct {
+	// Command restores the archive that was found. Failure says why the URL could not be read.
+	Command, Failure string
+}
+
+// blocks returns why no cluster may be founded, or "".
+func (a *Archive) blocks(f *Formation) string {
+	switch {
+	case a.Failure != "":
+		return "all members are empty, and --backup-url may hold their data but cannot be read: " + a.Failure
+	case a.Command != "" && f.Restore == nil:
+		return "all members are empty, but --backup-url holds a backup. To start empty, choose another URL. To restore, " +
+			"set --initial-restore=latest on all members, or run this for one of them: " + a.Command
+	case a.Command == "" && f.Restore != nil:
+		return "all members are empty, but --backup-url holds nothing for --initial-restore"
+	}
+	return ""
+}
+
+// surveyTimeout lets a question on a new TLS connection take four round trips of an election timeout.
+func (c *Config) surveyTimeout() time.Duration { return 4 * max(time.Second, c.Election) }
+
+// admitTimeout covers a read round, a survey and a proposal.
+func (c *Config) admitTimeout() time.Duration { return c.surveyTimeout() + 2*c.RequestTimeout }
+
+// Search starts the actor of a member that has no data, in the state Searching. It uses only Formation, Election,
+// RequestTimeout, Log and Metrics. Once AwaitPlan has returned, Configure takes the place of Spawn.
+func Search(sys *actors.System, cfg Config) (*Client, error) { return spawn(sys, &cfg, Searching) }
+
+// AwaitPlan waits for the end of the search.
+func (c *Client) AwaitPlan(ctx context.Context) (formation.Plan, error) {
+	return actors.Await(ctx, c.ref, c.plan)
+}
+
+// Configure gives the actor of Search the configuration that it uses from Begin on.
+func (c *Client) Configure(cfg Config) { c.cfg = &cfg }
+
+// Waiting says what a member without data waits for.
+func (c *Client) Waiting() string {
+	if reason := c.waiting.Load(); reason != nil {
+		return *reason
+	}
+	return "asking the members of --initial-cluster"
+}
+
+// Answer answers a peer's question. It needs Config.Formation.
+func (c *Client) Answer(ctx context.Context, q formation.Question) (*formation.Answer, error) {
+	defer c.questions.Add(-1)
+	if c.questions.Add(1) > questionsMax {
+		return nil, errTooManyQuestions
+	}
+	answer := actors.NewReply[*formation.Answer]()
+	if err := c.ref.Tell(actors.Normal, asked{q, answer}); err != nil {
+		return nil, err
+	}
+	return actors.Await(ctx, c.ref, answer)
+}

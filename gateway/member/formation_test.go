@@ -1,0 +1,135 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"troupe/gateway/formation"
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+// identity is that of m1, m2 or m3, whose URLs are u1, u2 and u3.
+func identity(name string, id proto.MemberID) formation.Identity {
+	return formation.Identity{ID: id, Name: name, Listed: map[string][]string{"m1": {"u1"}, "m2": {"u2"}, "m3": {"u3"}}}
+}
+
+// runFormation has the commands of --initial-cluster-state=auto. "replies" ends a round with one reply on each line of
+// its input: a name, and unless that member is silent its ID, its stage, and fields as in parseReply.
+func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
+	var name, purpose string
+	var id uint64
+	d.MaybeScanArgs(t, "name", &name)
+	d.MaybeScanArgs(t, "id", &id)
+	switch d.Cmd {
+	case "search":
+		f := &Formation{Self: identity(name, proto.MemberID(id))}
+		if d.HasArg("restore") {
+			f.Restore = func(context.Context) error { return nil }
+		}
+		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{}, state: Searching,
+			cfg: &Config{Election: time.Second, Formation: f}, search: search{self: f.Self}}}
+		s.tell(due{timer{taskTimer, survey}})
+	case "caller":
+		s.tell(observed{Facts{caller: name}})
+	case "asked":
+		d.ScanArgs(t, "purpose", &purpose)
+		s.tell(asked{Question: formation.Question{Purpose: formation.Purpose(purpose),
+			From: identity(name, proto.MemberID(id))}})
+	case "replies":
+		m := ended{task: survey, filled: d.HasArg("filled")}
+		if s.core.running[enroll] {
+			m.task = enroll
+		}
+		for line := range strings.Lines(d.Input) {
+			m.replies = append(m.replies, parseReply(strings.Fields(line)))
+		}
+		s.end(t, d, m)
+	case "examined":
+		m := ended{task: examine}
+		d.MaybeScanArgs(t, "command", &m.archive.Command)
+		d.MaybeScanArgs(t, "failure", &m.archive.Failure)
+		m.kept = m.archive == Archive{}
+		s.end(t, d, m)
+	case "decided":
+		m := ended{task: admit, change: formation.Change{Verb: raftactor.AddMember}}
+		switch d.CmdArgs[0].Key {
+		case "remove":
+			m.change.Verb = raftactor.RemoveMember
+		case "duplicate":
+			m.err = formation.DuplicateError("it is running")
+		}
+		s.end(t, d, m)
+	default:
+		d.Fatalf(t, "unknown command")
+	}
+}
+
+func (s *script) end(t *testing.T, d *datadriven.TestData, m ended) {
+	if !s.core.running[m.task] {
+		d.Fatalf(t, "that task does not run")
+	}
+	s.tell(m)
+}
+
+// parseReply reads members=ID,ID,ID as those of m1, m2 and m3.
+func parseReply(fields []string) formation.Reply {
+	r := formation.Reply{URL: "u" + fields[0][1:]}
+	if len(fields) == 1 {
+		r.Err = errors.New("no answer")
+		return r
+	}
+	number := func(text string) proto.MemberID {
+		n, _ := strconv.Atoi(text)
+		return proto.MemberID(n)
+	}
+	a := &formation.Answer{Identity: identity(fields[0], number(fields[1])), Stage: formation.Stage(fields[2]), Cluster: 7}
+	for _, field := range fields[3:] {
+		switch key, value, _ := strings.Cut(field, "="); key {
+		case "members":
+			for i, id := range strings.Split(value, ",") {
+				a.Members = append(a.Members, proto.Member{ID: number(id), PeerURLs: []string{fmt.Sprint("u", i+1)}})
+			}
+		case "founders":
+			a.Cluster = raftactor.NewClusterID(a.Members)
+		case "leader":
+			a.Leader = number(value)
+		case "obstacle":
+			a.Obstacle = value
+		case "longer-list":
+			a.Listed["m4"] = []string{"u4"}
+		default:
+			a.Removed, a.Duplicate = key == "removed", key == "duplicate"
+		}
+	}
+	r.Answer = a
+	return r
+}
+
+func describeFormation(e effect) string {
+	switch e := e.(type) {
+	case respond:
+		words := []string{"answer:", string(e.answer.Stage), e.answer.Obstacle, map[bool]string{true: "(final)"}[e.answer.Duplicate]}
+		return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
+	case explain:
+		return "status: " + e.reason
+	case planned:
+		var ids []proto.MemberID
+		for _, m := range e.plan.Members {
+			ids = append(ids, m.ID)
+		}
+		return fmt.Sprintf("plan: members %v, joining: %t, error: %v", ids, e.plan.Joining, e.err)
+	default:
+		a := e.(admitted)
+		return fmt.Sprintf("log and count: %s, removal: %t, refusal: %v", a.name, a.change.Verb == raftactor.RemoveMember,
+			a.err)
+	}
+}
