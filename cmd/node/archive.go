@@ -56,7 +56,7 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 // and the first election raises the term.
 func bootstrapOf(f *datafiles.Files) archive.OriginKind {
 	switch r := f.Recovered; {
-	case !f.Begun() && !f.Plan.Joining:
+	case f.Founded, !f.Begun() && !f.Plan.Joining:
 		return archive.Empty
 	case f.Begun() && r.Start.Index > 0 && r.HardState.GetTerm() == 1:
 		return archive.Restored

@@ -40,7 +40,8 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
 		LeaderHasSpace: space.Available,
 		// A member that joins does not know the voters yet.
-		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing",
+		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing" ||
+			c.InitialClusterState == config.StateAuto && !t.votes(),
 	})
 }
 

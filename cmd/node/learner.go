@@ -13,7 +13,7 @@ import (
 var errLearnerUnreachable = errors.New("the learner is not connected")
 
 // LearnerPolicy is what this member answers when the leader asks for its role.
-func (t *Troupe) LearnerPolicy() proto.LearnerPolicy { return config.Policy(t.cfg.Learner) }
+func (t *Troupe) LearnerPolicy() proto.LearnerPolicy { return config.Policy(config.LearnerOf(&t.cfg)) }
 
 // LearnerPolicy implements peerapi.Learner.
 func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {

@@ -33,6 +33,9 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
 		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry,
 	}
+	if c.InitialClusterState == config.StateAuto {
+		cfg.Formation = t.admitting(seams)
+	}
 	if seams.Simulation == nil {
 		cfg.PeerApplied = t.peerApplied
 		cfg.Tasks[member.PollVersions] = func(ctx context.Context) error {
@@ -44,6 +47,10 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 			cfg.Duties = append(cfg.Duties,
 				member.Duty{Name: "reload TLS files", Every: certs.PollInterval, Always: true, Run: t.reloadTLS})
 		}
+	}
+	if t.Member != nil { // it has searched for the cluster
+		t.Member.Configure(cfg)
+		return nil
 	}
 	t.Member, err = member.Spawn(t.System, cfg)
 	return err

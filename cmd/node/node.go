@@ -42,6 +42,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 		return err
 	}
 	seams = seams.withDefaults(&cfg)
+	seams.sockets = bound
 	countLostLines(seams)
 	seams.Registry.MustRegister(config.SettingsGauge(&cfg))
 	t, files, err := open(ctx, cfg, seams)

@@ -9,6 +9,7 @@ import (
 
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
+	"troupe/gateway/formation"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/transport/peerapi"
@@ -17,7 +18,14 @@ import (
 
 // peerHandler serves the paths of the peer port that are not raft's.
 func (t *Troupe) peerHandler() http.Handler {
-	return peerapi.NewHandler(t.Meta.Cluster, localMember{t})
+	api := peerapi.NewHandler(t.Meta.Cluster, localMember{t})
+	if t.cfg.InitialClusterState != config.StateAuto {
+		return api
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", api)
+	mux.Handle(formation.Path, formation.Handler(t.Member.Answer))
+	return mux
 }
 
 // localMember implements peerapi.Member.

@@ -7,6 +7,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/process"
+	"troupe/cmd/node/internal/sockets"
 	"troupe/gateway"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -54,6 +55,8 @@ type Seams struct {
 
 	// memory is set by Run, from the process's memory limit.
 	memory process.MemoryBudget
+	// sockets is set by Run too. A member without data answers on them while it searches.
+	sockets *sockets.Listeners
 }
 
 // withDefaults fills in the real things.

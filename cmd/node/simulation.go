@@ -6,7 +6,9 @@ import (
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
+	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -14,7 +16,7 @@ import (
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
 // Assemble, not with Run. Peers are assumed to run this member's version. All functions but Archive are
-// required.
+// required; the last two only with --initial-cluster-state=auto.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
 	Identity raftactor.LogMeta
@@ -33,11 +35,18 @@ type Simulation struct {
 	ReadIndex func(round func(done func(error))) func(done func(error))
 	// Archive changes what the archive actor reads and writes: its store, its list of chains and its source.
 	Archive func(archiveactor.Config) archiveactor.Config
+	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the
+	// member actor when it begins to answer without data.
+	Formation func(*member.Formation)
+	Searching func(*member.Client)
 }
 
 // planner returns how a member without a WAL finds its cluster.
 func (t *Troupe) planner(ctx context.Context, seams Seams) datafiles.Planner {
 	return func() (bootstrap.Plan, error) {
+		if t.cfg.InitialClusterState == config.StateAuto {
+			return t.search(ctx, seams)
+		}
 		if s := seams.Simulation; s != nil {
 			return bootstrap.Plan{Member: s.Identity.Member, Cluster: s.Identity.Cluster, Members: s.Members,
 				Joining: t.cfg.InitialClusterState == "existing"}, nil

@@ -90,7 +90,7 @@ func open(ctx context.Context, cfg Config, seams Seams) (*Troupe, *datafiles.Fil
 	if err != nil {
 		return nil, nil, errors.Join(err, actors.StopInOrder(context.Background(), t.phases(), t.log))
 	}
-	t.Meta, t.file, t.restarted = f.Meta, f.File, f.Begun()
+	t.Meta, t.file, t.restarted = f.Meta, f.File, f.Begun() && !f.Founded
 	return t, f, nil
 }
 

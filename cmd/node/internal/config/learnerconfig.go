@@ -26,6 +26,16 @@ type LearnerConfig struct {
 	PromoteAfter, ReplaceAfter time.Duration
 }
 
+// LearnerOf returns the settings in force. With --initial-cluster-state=auto nobody promotes a member by hand, so the
+// manual role becomes the auto role.
+func LearnerOf(c *Config) LearnerConfig {
+	l := c.Learner
+	if c.InitialClusterState == StateAuto && Policy(l).Role == proto.LearnerManual {
+		l.Role = proto.LearnerAuto
+	}
+	return l
+}
+
 // Policy is what the member answers when the leader asks for its role.
 func Policy(l LearnerConfig) proto.LearnerPolicy {
 	switch l.Role {
@@ -50,13 +60,15 @@ func AwaitsPromotion(l LearnerConfig) bool {
 func StaysLearner(l LearnerConfig) bool { return ReadOnly(l) || l.Role == proto.LearnerStandby }
 
 func (c *Config) validateLearner() error {
-	l, role := c.Learner, Policy(c.Learner).Role
+	l, role := c.Learner, Policy(LearnerOf(c)).Role
 	roles := []proto.LearnerRole{proto.LearnerManual, proto.LearnerAuto, proto.LearnerStandby, proto.LearnerReadOnly}
 	switch {
 	case !slices.Contains(roles, role):
 		return fmt.Errorf("--learner-role=%q: must be manual, auto, standby or read-only", role)
 	case c.MaxLearners == 0 && l.ByDefault:
 		return errors.New("--learner-by-default with --max-learners=0 would refuse every new member")
+	case c.MaxLearners == 0 && c.InitialClusterState == StateAuto:
+		return errors.New("--initial-cluster-state=auto needs --max-learners of at least 1: members join as learners")
 	case c.MaxLearners == 0 && role != proto.LearnerManual:
 		return fmt.Errorf("--learner-role=%s needs --max-learners of at least 1", role)
 	case l.PromoteAfter != 0 && role != proto.LearnerAuto:

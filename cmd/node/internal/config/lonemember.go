@@ -13,7 +13,8 @@ import (
 // restart ignores the flag, so such a member serves a cluster of its own beside the one that the operator means.
 func WarnOfOtherCluster(c *Config, log zerolog.Logger, stored *proto.Membership) {
 	listed, err := ParseCluster(c.InitialCluster)
-	if err != nil || len(listed) < 2 || len(stored.Members) != 1 || len(stored.Removed) > 0 {
+	if err != nil || len(listed) < 2 || len(stored.Members) != 1 || len(stored.Removed) > 0 ||
+		c.InitialClusterState == StateAuto { // the others join it by themselves
 		return
 	}
 	log.Warn().Strs("initial-cluster-members", slices.Sorted(maps.Keys(listed))).Str("data-dir", DataDir(c)).

@@ -39,6 +39,8 @@ type Files struct {
 	Meta      raftactor.LogMeta
 	Plan      bootstrap.Plan // zero on a restart
 	SnapDir   string
+	// Founded says that this start has made the WAL with its bootstrap entries, so that Begun does not mean a restart.
+	Founded bool
 	// duplicateWAL says that the data directory holds an unused copy of the WAL in --wal-dir.
 	duplicateWAL bool
 }
@@ -113,12 +115,15 @@ func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
 	if err != nil {
 		return describeLogError(err, config.WalDirOf(cfg))
 	}
+	if err := forgetFounderID(cfg, seams.Disk); err != nil {
+		return err
+	}
 	f.logOpened(cfg, seams.Log)
 	f.Restored.Membership.ClusterID = f.Meta.Cluster
 	if err := f.correctConfStates(seams); err != nil {
 		return err
 	}
-	if cfg.ForceNewCluster && f.Begun() {
+	if cfg.ForceNewCluster && f.Begun() && !f.Founded {
 		return f.forceAlone(seams.Log)
 	}
 	return nil
@@ -167,7 +172,7 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 		return nil
 	}
 	// The first start ended before anything was written. A joiner has its ids, and the leader will find it.
-	if f.Plan.Joining = cfg.InitialClusterState == "existing"; f.Plan.Joining {
+	if f.Plan.Joining = cfg.InitialClusterState != "new"; f.Plan.Joining {
 		return nil
 	}
 	if f.Plan, err = plan(); err == nil && (f.Plan.Member != f.Meta.Member || f.Plan.Cluster != f.Meta.Cluster) {
@@ -180,7 +185,7 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 // logOpened writes what a start goes by: how far the file and the log are, and so how much is applied again.
 func (f *Files) logOpened(cfg *config.Config, log zerolog.Logger) {
 	r := f.Recovered
-	if r == nil {
+	if r == nil || f.Founded {
 		log.Info().Str("data-dir", config.DataDir(cfg)).Stringer("local-member-id", f.Meta.Member).
 			Stringer("cluster-id", f.Meta.Cluster).Msg("made a new data directory")
 		return
@@ -237,6 +242,16 @@ func (f *Files) createLog(cfg *config.Config, seams Seams, plan Planner) error {
 		return err
 	}
 	f.Meta = raftactor.LogMeta{Member: f.Plan.Member, Cluster: f.Plan.Cluster}
+	switch {
+	case f.Meta.Member == 0:
+		return fmt.Errorf("%s changed while this member was starting; start it again", config.DataDir(cfg))
+	case cfg.InitialClusterState == config.StateAuto && !f.Plan.Joining:
+		if err := raftactor.CreateFoundedLog(seams.Disk, config.WalDirOf(cfg), f.Meta, f.Plan.Members); err != nil {
+			return err
+		}
+		f.Founded = true
+		return f.openLog(cfg, seams, plan)
+	}
 	f.Log, err = raftactor.CreateLog(seams.Disk, config.WalDirOf(cfg), f.Meta)
 	return err
 }

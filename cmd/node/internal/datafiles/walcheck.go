@@ -124,6 +124,8 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 			return false, nil
 		}
 		meta = second.Meta
+	} else if cfg.InitialClusterState == config.StateAuto { // whose IDs do not follow from the flags
+		return false, nil
 	} else {
 		// The plan fails if a peer knows that this member has run before.
 		p, err := plan()

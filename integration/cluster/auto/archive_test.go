@@ -1,0 +1,71 @@
+package auto
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// loseEverything returns a cluster whose members are stopped and wiped, and whose backup holds the key.
+func loseEverything(t *testing.T) *clustertest.Cluster {
+	t.Helper()
+	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly,
+		"--backup-url=file://" + t.TempDir(), "--backup-flush-interval=1s"}})
+	put(t, c.Members[0], "key")
+	revision := c.Members[0].Status(t).Header.Revision
+	clustertest.Retry(t, "the backup", func(context.Context) error {
+		for _, m := range c.Members {
+			if m.Metric(t, "troupe_archive_revision") >= float64(revision) {
+				return nil
+			}
+		}
+		return fmt.Errorf("revision %d is not restorable yet", revision)
+	})
+	for _, m := range c.Members {
+		wipe(t, m)
+	}
+	return c
+}
+
+func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
+	t.Parallel()
+	c := loseEverything(t)
+	for _, m := range c.Members {
+		m.Launch(t)
+	}
+	var page string
+	for _, m := range c.Members {
+		page = awaitPage(t, m, "/readyz", "--backup-url holds a backup")
+		awaitLog(t, m, "--backup-url holds a backup")
+	}
+	command := page[strings.Index(page, "troupectl "):]
+	shell := exec.CommandContext(t.Context(), "sh", "-c", command)
+	shell.Env = append(shell.Environ(), "PATH="+filepath.Dir(harness.TroupeCtlPath(t)))
+	if output, err := shell.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, output)
+	}
+	awaitVoters(t, "key", c.Members...)
+}
+
+func TestInitialRestoreActsOnlyWhenAllAreEmpty(t *testing.T) {
+	t.Parallel()
+	c := loseEverything(t)
+	for _, m := range c.Members {
+		m.SetArgs("--initial-restore=latest")
+		m.Launch(t)
+	}
+	awaitVoters(t, "key", c.Members...)
+	first := c.Members[0]
+	put(t, first, "later")
+	wipe(t, first)
+	first.Launch(t)
+	if awaitVoters(t, "later", c.Members...); first.Log().Contains("restoring the cluster") {
+		t.Error("a member of a running cluster has restored the backup")
+	}
+}
