@@ -15,6 +15,8 @@ type Pruning struct {
 	SegmentsBefore uint64
 	// All deletes the whole chain, whose head is Proof.
 	All bool
+	// Successor, unless nil, is a second proof: the base in another chain that makes this one dispensable.
+	Successor *Header
 }
 
 // PlanPruning selects what precedes the last of the first old bases. It never selects the newest base or the last
@@ -43,8 +45,11 @@ func (t *Tail) PlanPruning(old int) Pruning {
 // Prune carries out a plan. Bases go before the segments that they need, and the last segment goes last, so an
 // interruption leaves the kept moments restorable and can be made up for.
 func (a Archive) Prune(ctx context.Context, p Pruning) error {
-	if p.Proof != nil {
-		if err := a.Holds(ctx, p.Proof); Unusable(err) {
+	for _, proof := range []*Header{p.Proof, p.Successor} {
+		if proof == nil {
+			continue
+		}
+		if err := a.Holds(ctx, proof); Unusable(err) {
 			return nil // or another member has pruned further
 		} else if err != nil {
 			return err

@@ -104,7 +104,7 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		age := c.endAge(t.Head)
 		if c.expired(age) && u.chain != nil && c.readable(u.newest, u.head) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
-			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true})
+			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true, Successor: u.newest})
 			continue
 		}
 		plans = append(plans, c.planPruning(t, t.Elapsed()+age))
