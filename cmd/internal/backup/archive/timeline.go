@@ -106,6 +106,7 @@ func (t Timeline) jumps(now time.Time) []jump {
 		}
 		switch next := t[i+1]; {
 		case next.From.Index < r.To.Index: // two chains overlap
+			jumps[i] = overlapJump(r.Run, next.Run)
 		case next.Step.Abs() > ClockTolerance:
 			jumps[i] = jump{next.Step, true}
 		default:
@@ -114,6 +115,18 @@ func (t Timeline) jumps(now time.Time) []jump {
 		}
 	}
 	return jumps
+}
+
+// overlapJump compares two runs that share entries. Their clocks contradict each other if one run is over well before
+// the other begins.
+func overlapJump(r, next Run) jump {
+	if late := next.From.Time.Sub(r.To.Time); late > ClockTolerance {
+		return jump{late, true}
+	}
+	if next.To.Index > r.From.Index && r.From.Time.Sub(next.To.Time) > ClockTolerance {
+		return jump{next.From.Time.Sub(r.From.Time), true}
+	}
+	return jump{}
 }
 
 // undoing finds the only jump that cancels jump i to within a tenth. The time since the backup's end is no such jump,

@@ -253,3 +253,23 @@ func TestTimes_AShortChainThatBeginsJustBeforeTheWritersRun(t *testing.T) {
 		wantRevisions(t, h.unsure(t))
 	})
 }
+
+func TestTimes_OverlappingChainsWhoseClocksDisagree(t *testing.T) {
+	for _, wrongBy := range []time.Duration{-time.Hour, time.Hour} {
+		inBothFormats(t, func(t *testing.T, h *timed) {
+			h.work(8)
+			other := archivetest.New(t, h.archive.Store, 2)
+			other.Origin = &archive.Origin{Kind: archive.Running, Twins: []string{"series1"}}
+			other.Now = other.Now.Add(wrongBy)
+			puts(other, 2)
+			other.Run = &archive.RunHeader{First: 1, Since: other.Moment()}
+			other.Base()
+			puts(other, 2)
+			at := other.Segment().Segment.End.Time.Add(-time.Second)
+			r, err := restore(t, h.archive, replay.Target{Time: at})
+			if doubt, ok := errors.AsType[*replay.UnsureError](err); !ok || !doubt.OrEarlier || !doubt.OrLater {
+				t.Errorf("a time of the clock that is wrong by %v gives %v, %v", wrongBy, r.Moment, err)
+			}
+		})
+	}
+}
