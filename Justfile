@@ -85,6 +85,11 @@ chaos *args:
     *) echo "unknown argument: $a"; exit 1;; esac; done; \
     go test -tags long -count=1 -v -timeout 0 ./integration/campaign/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
 
+# members with --initial-cluster-state=auto lose their data under load: just wipes rounds=50 megabytes=100 seed=17
+wipes *args:
+    flags=(-wipes.rounds=50 -wipes.megabytes=100 -wipes.ttl=10 -wipes.defaults); for a in {{args}}; do flags+=("-wipes.$a"); done; \
+    go test -pgo=off -count=1 -v -timeout 0 ./integration/cluster/auto -run Wipes "${flags[@]}"
+
 # the same scenarios on troupe and etcd, over bad links (Linux; see docs/parity.md): just parity seed=1 count=150
 parity *args:
     flags=(-parity.count=40); for a in {{args}}; do flags+=("-parity.$a"); done; \
@@ -155,7 +160,7 @@ archive *args:
 # simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
 sim-cluster *args:
     seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
-    go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run Seeds -sim.seed=$seed -sim.runs=$runs -sim.log=$log
+    go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run 'Seeds|Forming$' -sim.seed=$seed -sim.runs=$runs -sim.log=$log
 
 # archives, Debian packages, container images, the chart and SBOMs in dist/: just release, just release linux/amd64
 release *platforms:

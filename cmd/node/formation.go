@@ -75,6 +75,9 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 
 // checkListed requires the same text, because the peers compare URLs without resolving them.
 func checkListed(c *Config) error {
+	if config.Enabled(&c.Discovery) {
+		return errors.New("--initial-cluster-state=auto needs --initial-cluster, and cannot be combined with discovery")
+	}
 	if err := config.CheckName(c); err != nil {
 		return err
 	}
