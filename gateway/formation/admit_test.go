@@ -28,7 +28,8 @@ func admission(members string, candidate int) *Admission {
 		}
 		return listing(n, id, 6)
 	}
-	a := &Admission{Leader: identity(1, 1), Candidate: identity(candidate, 99), Members: &proto.Membership{}, LearnersMax: 1}
+	a := &Admission{Leader: identity(1, 1), Candidate: identity(candidate, 99), Members: &proto.Membership{},
+		LearnersMax: 1}
 	a.Replies = []Reply{{URL: a.Candidate.PeerURLs()[0], Answer: &Answer{Identity: a.Candidate, Stage: Empty}}}
 	for i, kind := range members {
 		answer := &Answer{Identity: identity(i+1, proto.MemberID(i+1)), Stage: Running}

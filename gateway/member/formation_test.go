@@ -117,7 +117,10 @@ func parseReply(fields []string) formation.Reply {
 func describeFormation(e effect) string {
 	switch e := e.(type) {
 	case respond:
-		words := []string{"answer:", string(e.answer.Stage), e.answer.Obstacle, map[bool]string{true: "(final)"}[e.answer.Duplicate]}
+		words := []string{"answer:", string(e.answer.Stage), e.answer.Obstacle}
+		if e.answer.Duplicate {
+			words = append(words, "(final)")
+		}
 		return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
 	case explain:
 		return "status: " + e.reason
