@@ -88,7 +88,23 @@
 // an encrypted chain that is new; an object that is on its way when the store is exchanged fails Verify; and a wrong
 // clock that looks just like downtime goes unnoticed.
 //
+// # Forming clusters
+//
+// TestForming has runs of its own, in which every member has --initial-cluster-state=auto and starts without data. A
+// cluster of one to five members forms and grows to at most six, while machines crash at any step, pause, lose their
+// disks one by one or all at once, and are partitioned. Answers are late or lost, and a second process takes a name.
+//
+//   - Two clusters never serve at once: when one is founded, no other has a quorum left, or acknowledges a later write.
+//   - No cluster is founded while a listed member has data, or the backup URL an archive.
+//   - A member ID runs on one disk, a member that has its data is not removed, and a learner serves no client.
+//   - After healing, all machines vote and have every acknowledged write, unless a quorum of disks was lost.
+//
+// These runs have no model of the log, and restore no archive.
+//
+// # Mutations
+//
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
+// TestFormingMutations does the same with four.
 //
 // # Limits
 //
@@ -108,4 +124,5 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
+//	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000
 package clustersim

@@ -45,6 +45,12 @@ const (
 	pruningKeeps      invariant = "pruning never removes a kept moment"
 	staysEncrypted    invariant = "an encrypted chain gets no plaintext"
 	backupRecovers    invariant = "the backup becomes healthy unaided"
+	oneCluster        invariant = "two clusters never serve at once"
+	foundedEmpty      invariant = "a cluster is founded only if no listed member has data, nor the backup"
+	oneDisk           invariant = "a member ID runs on one disk"
+	livingStays       invariant = "a member that has its data is not removed"
+	writesLast        invariant = "no acknowledged write is lost"
+	onlyVotersServe   invariant = "a learner serves no client"
 	noFailStop        invariant = "no member panics or refuses to start"
 )
 
@@ -174,6 +180,10 @@ func (p *process) checkPublished() {
 	if p.troupe == nil || p.stopping || w.failure != nil {
 		return
 	}
+	if w.forming != nil {
+		p.followMembership()
+		return
+	}
 	p.checkLeadership()
 	p.checkLife()
 	s := p.troupe.Store.State()
@@ -254,6 +264,9 @@ func (p *process) checkWALSnapshot() {
 
 // checkSnapshotMembers accepts the membership before or after the batch in which the index was first applied.
 func (p *process) checkSnapshotMembers(where string, index proto.Index, conf *raftpb.ConfState) {
+	if p.w.forming != nil { // which has no model of the log
+		return
+	}
 	w, e := p.w, p.w.log[index]
 	before, after := raftactor.ConfStateOf(e.before), raftactor.ConfStateOf(e.after)
 	if before.Equivalent(conf) != nil && after.Equivalent(conf) != nil {

@@ -43,19 +43,41 @@ func (w *world) noteCatchUp(l *link, m *raftpb.Message) {
 	l.asked = m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) == 0
 }
 
-func (w *world) link(from, to proto.MemberID) *link { return &w.links[from-1][to-1] }
+func (w *world) link(from, to proto.MemberID) *link {
+	return &w.links[w.machine(from).ID-1][w.machine(to).ID-1]
+}
+
+// machine returns the machine of that number, or the one at the URL of a member with a random ID.
+func (w *world) machine(id proto.MemberID) *member {
+	if id > membersMax {
+		return w.forming.machines[id]
+	}
+	return w.members[id-1]
+}
+
+// raftID is the machine's number, unless the member has drawn its ID.
+func (p *process) raftID() proto.MemberID {
+	if p.w.forming == nil {
+		return p.ID
+	}
+	return p.troupe.Meta.Member
+}
 
 func (w *world) isCut(from, to proto.MemberID) bool { return w.now() < w.link(from, to).cutUntil }
 
 // listener returns the process that accepts a member's messages, or nil.
 func (w *world) listener(id proto.MemberID) *process {
-	if p := w.members[id-1].process; p != nil && !p.dead && p.troupe != nil {
+	if p := w.machine(id).process; p != nil && !p.dead && p.troupe != nil && (id <= membersMax || id == p.raftID()) {
 		return p
 	}
 	return nil
 }
 
-func (p *process) SetMembers(m *proto.Membership) { p.members = m }
+func (p *process) SetMembers(m *proto.Membership) {
+	if p.members = m; p.w.forming != nil && m != nil {
+		p.w.learnAddresses(m.Members)
+	}
+}
 
 func (p *process) Reached(id proto.MemberID) (time.Duration, bool) {
 	w, peer := p.w, p.w.listener(id)
@@ -121,7 +143,7 @@ func (p *process) transmit(peer *process, m *raftpb.Message) {
 	p.lastArrival = max(p.lastArrival, arrival)
 	inOrder := l.lastArrival
 	peer.AfterFunc(arrival-w.now(), func() {
-		if peer.members != nil && slices.Contains(peer.members.Removed, p.ID) {
+		if peer.members != nil && slices.Contains(peer.members.Removed, p.raftID()) {
 			p.interrupt(func() { p.expelled(raftactor.ErrRemovedFromCluster) })
 			return
 		}
@@ -177,13 +199,16 @@ func (p *process) askLearner(m proto.Member, answer func(proto.LearnerPolicy)) {
 
 // reportDown tells the witnesses that the suspect's process is gone, whether or not it is.
 func (w *world) reportDown(suspect *process, kind string, witnesses []*member) {
+	if w.forming != nil && suspect.troupe == nil {
+		return
+	}
 	for _, m := range witnesses {
 		if p := w.listener(m.ID); p != nil && p.ID != suspect.ID {
 			p.AfterFunc(w.latency+w.upTo(w.latency), func() {
-				if p.troupe.Raft.Status().Leader == suspect.ID {
+				if p.troupe.Raft.Status().Leader == suspect.raftID() {
 					w.note(kind, m)
 				}
-				p.troupe.Raft.ReportDown(suspect.ID)
+				p.troupe.Raft.ReportDown(suspect.raftID())
 			})
 		}
 	}

@@ -83,6 +83,8 @@ type process struct {
 	// placed is the number of transfers for placement that the checker has seen this process begin.
 	placed   float64
 	archiver archiver
+	// searching is the member actor of a process that has started without data, with --initial-cluster-state=auto.
+	searching *lifecycle.Client
 }
 
 type waiter struct {
@@ -98,7 +100,11 @@ func (w *world) start(m *member) {
 	p := &process{member: m, w: w, startedAt: w.now()}
 	m.process = p
 	w.note("start", m)
-	w.spawn(p, p.main)
+	if w.forming != nil {
+		w.spawn(p, p.mainWithAuto)
+	} else {
+		w.spawn(p, p.main)
+	}
 }
 
 // main does what node.Run does, without sockets and gateway.

@@ -42,6 +42,8 @@ type world struct {
 	network *networkRun
 	// backups is nil unless the run is about the faults of the continuous backup.
 	backups *backupRun
+	// forming is nil unless the members run with --initial-cluster-state=auto.
+	forming *formingRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
 	roundTrip, slowNetworkUntil time.Duration
 	priorities                  [membersMax]int

@@ -1,0 +1,320 @@
+package clustersim
+
+import (
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/cryptotest"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors/actorstest"
+	lifecycle "troupe/gateway/member"
+	"troupe/proto"
+	"troupe/raftactor/disktest"
+	"troupe/storeactor"
+)
+
+// formingRun is the state of a run with --initial-cluster-state=auto.
+type formingRun struct {
+	// listed is how many machines each one has in its --initial-cluster at its next start.
+	listed map[*member]int
+	// reckless allows wipes that take the quorum. heard says that an empty member notices the calls of the others, and
+	// backedUp that the members have a backup URL, which holds an archive once archived is set.
+	reckless, heard, backedUp, archived bool
+	// machines are those of the member IDs, and disks where each ID has run.
+	machines map[proto.MemberID]*member
+	disks    map[proto.MemberID]*disktest.Disk
+	// clusters are in the order of their founding.
+	clusters []*formedCluster
+	// ambush, unless nil, is a fault that strikes the next member to enter ambushAt.
+	ambush   func(*member)
+	ambushAt lifecycle.State
+}
+
+// growths are the numbers of founders, and of machines in the end.
+var growths = [][2]int{{3, 3}, {3, 5}, {1, 3}, {3, 5}, {5, 5}, {3, 6}, {2, 4}}
+
+func simulateForming(t *testing.T, seed uint64, bug mutation) *world {
+	cryptotest.SetGlobalRandom(t, seed)
+	clock := actorstest.NewManualClock()
+	w := &world{
+		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, 0xf0)), clock: clock, began: clock.Now()},
+		bug:       bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
+	}
+	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }
+	w.configure(seed)
+	w.cfg.Learner.PromoteAfter, w.cfg.MaxLearners = w.cfg.Election, 1+w.random.IntN(2)
+	w.forming = &formingRun{listed: map[*member]int{}, reckless: w.oneIn(2), heard: w.oneIn(3), backedUp: w.oneIn(4),
+		machines: map[proto.MemberID]*member{}, disks: map[proto.MemberID]*disktest.Disk{}}
+	growth := growths[seed%uint64(len(growths))]
+	for i := range growth[1] {
+		m := &member{}
+		m.ID, m.Name, m.PeerURLs = proto.MemberID(i+1), fmt.Sprint("m", i+1), []string{fmt.Sprint("http://127.0.0.1:", i+1)}
+		w.members, w.forming.listed[m] = append(w.members, m), growth[1]
+		if w.newDisk(m); i < growth[0] {
+			w.forming.listed[m] = growth[0]
+		}
+	}
+	defer w.close()
+	done := false
+	w.spawn(nil, func() {
+		w.formAndGrow(growth[0])
+		done = true
+	})
+	for !done && w.failure == nil {
+		if w.step(); w.steps > stepsMax {
+			w.fail(liveness, "the run does not end%s", w.describeForming())
+		}
+	}
+	return w
+}
+
+func (w *world) newDisk(m *member) {
+	m.disk, m.database = disktest.New(w.random.Uint64()), storeactor.NewModelFile(m.databaseOptions())
+	m.disk.SetSegmentBytes(w.segmentBytes)
+}
+
+// formAndGrow is the main task of a run. Faults begin before the first member starts.
+func (w *world) formAndGrow(founders int) {
+	w.faulty = true
+	w.spawn(nil, w.writeEverywhere)
+	for _, m := range w.members[:founders] {
+		w.clock.AfterFunc(w.upTo(2*time.Second), func() { w.start(m) })
+	}
+	w.injectFormingFaults(w.random.IntN(4))
+	w.eventually(10*time.Second, func() bool { return w.allServe(w.members[:founders]) })
+	for _, m := range w.members[founders:] {
+		w.clock.AfterFunc(w.upTo(time.Second), func() { w.start(m) })
+	}
+	if w.oneIn(2) {
+		w.eventually(15*time.Second, func() bool { return w.allServe(w.members) })
+	}
+	w.injectFormingFaults(1 + w.random.IntN(5))
+	if w.forming.reckless && w.oneIn(2) {
+		w.loseFounders(w.members[:founders])
+	}
+	w.healForming(founders)
+}
+
+func (w *world) allServe(members []*member) bool {
+	return !slices.ContainsFunc(members, func(m *member) bool { return m.process == nil || !m.process.serving })
+}
+
+func (w *world) injectFormingFaults(count int) {
+	r := w.forming
+	for range count {
+		w.sleep(w.upTo(3 * time.Second))
+		m, duration := w.members[w.random.IntN(len(w.members))], w.upTo(4*time.Second)
+		p := m.process
+		if p == nil || p.dead {
+			continue
+		}
+		switch w.random.IntN(16) {
+		case 0:
+			p.exit(w.oneIn(2), duration)
+		case 1:
+			p.crashIn = 1 + w.random.IntN(20)
+		case 2:
+			w.note("pause", m)
+			p.paused = true
+			w.clock.AfterFunc(duration, p.resume)
+		case 3, 4:
+			w.note("partition", m)
+			w.partition([]*member{m, w.members[w.random.IntN(len(w.members))]}, 2*duration)
+		case 5:
+			w.cutOneWay(p, 2*duration)
+		case 6:
+			w.note("power loss everywhere", m)
+			for _, each := range w.processes() {
+				each.exit(true, w.upTo(time.Second))
+			}
+		case 7:
+			w.startImpostor(m)
+		case 8:
+			w.note("slow network among other faults", m)
+			w.roundTrip, w.slowNetworkUntil = w.upTo(roundTripMax), w.now()+2*duration
+		case 9, 10:
+			side := []*member{w.members[0], m}[:1+w.random.IntN(2)]
+			w.note("first member wiped behind a partition", side[0])
+			w.partition(side, 3*duration)
+			for _, each := range side {
+				w.wipeUnlessFatal(each)
+			}
+		case 11, 12:
+			r.ambushAt = []lifecycle.State{lifecycle.Founding, lifecycle.Enrolling, lifecycle.Starting, lifecycle.Joining,
+				lifecycle.Learning}[w.random.IntN(5)]
+			r.ambush = w.drawAmbush()
+			w.wipeUnlessFatal(m)
+			w.eventually(5*time.Second, func() bool { return r.ambush == nil })
+		default:
+			w.wipeUnlessFatal(m)
+		}
+	}
+}
+
+// drawAmbush returns a fault for a member in the middle of a step, or for everybody else.
+func (w *world) drawAmbush() func(*member) {
+	switch w.random.IntN(5) {
+	case 0:
+		return w.wipeUnlessFatal
+	case 1:
+		return func(m *member) { m.process.crashIn = 1 + w.random.IntN(8) }
+	case 2, 3:
+		return func(*member) {
+			for _, p := range w.processes() {
+				if p.leads() {
+					w.note("leader killed during a join", p.member)
+					p.exit(w.oneIn(2), w.upTo(time.Second))
+				}
+			}
+		}
+	}
+	return func(m *member) { m.process.exit(w.oneIn(2), w.upTo(time.Second)) }
+}
+
+func (w *world) wipeUnlessFatal(m *member) {
+	if w.forming.reckless || w.survivesWithout(m) {
+		w.wipe(m)
+	}
+}
+
+// wipe replaces a machine's disk, mostly so fast that the answers of its last process are still on their way.
+func (w *world) wipe(m *member) {
+	if m.process == nil {
+		return
+	}
+	w.note("disk wiped", m)
+	m.process.exit(true, w.upTo(w.upTo(w.upTo(4*time.Second))))
+	w.newDisk(m)
+	w.keepFounderID(m)
+}
+
+// loseFounders is the worst case after growth: the founders lose their disks, and cannot hear the others.
+func (w *world) loseFounders(founders []*member) {
+	w.note("founders wiped behind a partition", founders[0])
+	w.partition(founders, 12*time.Second)
+	for _, m := range founders {
+		w.wipe(m)
+	}
+	w.sleep(12 * time.Second)
+}
+
+// healForming ends the faults, and does what the members ask of the operator.
+func (w *world) healForming(founders int) {
+	r := w.forming
+	w.heal()
+	r.ambush = nil
+	if len(w.members) >= 2*founders {
+		w.note("longer list given", w.members[0])
+		for _, m := range w.members[:founders] {
+			if r.listed[m] = len(w.members); m.process != nil {
+				m.process.exit(false, w.upTo(time.Second))
+			}
+		}
+	}
+	for _, m := range w.members {
+		w.start(m)
+	}
+	if !w.eventually(time.Minute, func() bool { return w.allServe(w.members) || w.lostForGood() }) {
+		w.fail(liveness, "the members do not all serve%s", w.describeForming())
+		return
+	}
+	if w.lostForGood() {
+		w.note("quorum lost for good", w.members[0])
+		for _, m := range w.members {
+			w.wipe(m)
+		}
+		if r.archived {
+			w.awaitRestoreCommand(founders)
+			return
+		}
+	}
+	if !w.eventually(time.Minute, func() bool { return w.allServe(w.members) && w.allHaveTheWrites() }) {
+		w.fail(liveness, "the members do not all serve and read%s", w.describeForming())
+	}
+	w.note("all members vote", w.members[0])
+}
+
+func (w *world) awaitRestoreCommand(founders int) {
+	w.sleep(5 * time.Second)
+	for _, m := range w.members[:founders] {
+		if !w.eventually(time.Minute, func() bool {
+			return m.process.searching != nil && strings.Contains(m.process.searching.Waiting(), restoreCommand)
+		}) {
+			w.fail(liveness, "%s does not print the restore command%s", m.Name, w.describeForming())
+		}
+	}
+	w.note("restore command printed", w.members[0])
+}
+
+// writeEverywhere is a client that lists all machines, and so would reach every cluster that serves.
+func (w *world) writeEverywhere() {
+	for ; w.faulty; w.sleep(w.upTo(300 * time.Millisecond)) {
+		p := w.members[w.random.IntN(len(w.members))].process
+		if p == nil || !p.serving {
+			continue
+		}
+		key, began := w.uniqueValue(), w.tick()
+		w.spawn(p, func() {
+			if _, err := p.propose(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: key}}); err == nil {
+				p.acknowledged(string(key), began)
+			}
+		})
+	}
+}
+
+func (w *world) describeForming() string {
+	var text strings.Builder
+	for _, p := range w.processes() {
+		fmt.Fprintf(&text, "\n%s: dead %t, serving %t", p.Name, p.dead, p.serving)
+		if p.troupe != nil {
+			fmt.Fprintf(&text, ", %s, %+v, %+v", p.troupe.Member.State(), *p.troupe.Raft.Status(), p.troupe.Membership())
+		} else if p.searching != nil {
+			fmt.Fprintf(&text, ", %s: %s", p.searching.State(), p.searching.Waiting())
+		}
+	}
+	return text.String()
+}
+
+var formingCoverage = []string{
+	"cluster founded", "second cluster founded", "disk wiped", "member removed", "member added", "learner promoted",
+	"founder resumes with its ID", "founders wiped behind a partition", "leader killed during a join", "impostor refused",
+	"growth held back", "longer list given", "quorum lost for good", "restore command printed", "all members vote",
+	"write acknowledged", "crash between disk operations", "answer lost", "answer late",
+	"first member wiped behind a partition",
+}
+
+// TestForming adds seeds as TestSeeds does.
+func TestForming(t *testing.T) {
+	total, count := map[string]int{}, *runs
+	if count == runsDefault {
+		count /= 2
+	}
+	missing := func() []string {
+		return slices.DeleteFunc(slices.Clone(formingCoverage), func(event string) bool { return total[event] > 0 })
+	}
+	mustCover := *runs >= runsDefault
+	for i := uint64(0); i < count || mustCover && i < count+runsExtraMax && len(missing()) > 0; i++ {
+		seed := *firstSeed + i
+		w := simulateForming(t, seed, none)
+		if total["seeds"]++; w.failure != nil {
+			t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run Forming$ -sim.seed=%d -sim.runs=1 -sim.log",
+				seed, w.failure, seed)
+		}
+		for event, n := range w.count {
+			total[event] += n
+		}
+	}
+	for _, event := range slices.Sorted(maps.Keys(total)) {
+		t.Logf("%8d %s", total[event], event)
+	}
+	if mustCover && len(missing()) > 0 {
+		t.Errorf("no seed exercised %q", missing())
+	}
+}

@@ -1,0 +1,63 @@
+package clustersim
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"troupe/gateway/formation"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+const (
+	silenceIsEmpty mutation = "silence taken for an empty member"
+	listsIgnored   mutation = "growth beyond the founders' majority"
+	archiveIgnored mutation = "backup URL not looked into"
+	idFromFlags    mutation = "ID kept through a wipe"
+)
+
+// formingCaughtAt is like caughtAt.
+var formingCaughtAt = map[mutation]uint64{silenceIsEmpty: 64, listsIgnored: 30, archiveIgnored: 36, idFromFlags: 1}
+
+func TestFormingMutations(t *testing.T) {
+	for bug, checker := range map[mutation]invariant{
+		silenceIsEmpty: foundedEmpty, listsIgnored: oneCluster, archiveIgnored: foundedEmpty, idFromFlags: oneDisk,
+	} {
+		t.Run(string(bug), func(t *testing.T) {
+			for i := range uint64(200) {
+				seed := formingCaughtAt[bug] + i
+				if f := simulateForming(t, seed, bug).failure; f != nil && f.invariant == checker {
+					t.Logf("seed %d: %.200s", seed, f)
+					return
+				}
+			}
+			t.Fatalf("no violation of %q in 200 seeds", checker)
+		})
+	}
+}
+
+func (p *process) mutateReplies(replies []formation.Reply, q formation.Question) []formation.Reply {
+	for i, r := range replies {
+		if p.w.bug == silenceIsEmpty && r.Answer == nil && p.troupe == nil {
+			m := p.w.machineAt(r.URL)
+			a := &formation.Answer{Identity: q.From, Stage: formation.Ready}
+			a.ID, a.Name = proto.MemberID(100+m.ID), m.Name
+			replies[i].Answer = a
+		}
+	}
+	return replies
+}
+
+// keepFounderID lets a mutated member have the same ID on its new disk.
+func (w *world) keepFounderID(m *member) {
+	if w.bug != idFromFlags || m.process.troupe == nil {
+		return
+	}
+	err := m.disk.MakeDir(dataDir + "/member")
+	file, createErr := m.disk.Create(founderIDPath)
+	_, writeErr := file.WriteAt(fmt.Appendf(nil, "%s %s\n", m.process.raftID(), m.PeerURLs[0]), 0)
+	if err := errors.Join(err, createErr, writeErr, file.Sync(disk.CreateFile), file.Close()); err != nil {
+		panic(err)
+	}
+}
