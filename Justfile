@@ -113,7 +113,12 @@ stability *args:
 # kubeadm, kube-apiserver and kubectl on three members, in private namespaces (Linux): just kubernetes objects=300
 kubernetes *args:
     flags=(); for a in {{args}}; do flags+=("-kubernetes.$a"); done; \
-    go test -tags kubernetes -count=1 -v -timeout 30m ./integration/campaign/kubernetes "${flags[@]}"
+    go test -tags kubernetes -count=1 -v -timeout 30m ./integration/campaign/kubernetes -skip Chart "${flags[@]}"
+
+# the Helm chart: lint and flags, then docs/kubernetes.md on a real control plane, with processes as pods (Linux)
+chart:
+    go test -pgo=off -tags kubernetes -count=1 ./cmd/troupe -run Chart
+    go test -pgo=off -tags kubernetes -count=1 -v -timeout 30m ./integration/campaign/kubernetes -run Chart
 
 # kill -9 under load, the long form
 durability rounds="100":

@@ -17,9 +17,11 @@
 // A fourth test floods the API server with large ConfigMaps. No renewal of a node lease may fail, troupectl top and
 // /debug/clients must name the prefix first, and once its quota is reached other objects must still be written.
 //
+// A fifth test, which `just chart` runs, follows docs/kubernetes.md with Helm and the real StatefulSet and disruption
+// controllers. It plays the scheduler, the kubelets, the DNS, the client Service and cert-manager.
+//
 // The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
 // stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user
-// namespaces, unshare, nsenter, ip and curl. kubeadm, kube-apiserver, kube-controller-manager and kubectl come from
-// PATH; if one is missing, micromamba installs them from conda-forge into troupe-kubernetes in the user's cache
-// directory.
+// namespaces, unshare, nsenter, ip, curl and openssl. kubeadm, kube-apiserver, kube-controller-manager, kubectl and
+// helm come from PATH; if one is missing, micromamba installs it from conda-forge into the user's cache directory.
 package kubernetes

@@ -3,6 +3,8 @@
 package kubernetes
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"troupe/cmd/charttest"
 	"troupe/integration/harness"
 )
 
@@ -19,6 +22,12 @@ const isolatedEnv = "TROUPE_KUBERNETES_ISOLATED"
 
 // troupectlEnv gives that copy the path of troupectl, which it cannot build.
 const troupectlEnv = "TROUPE_KUBERNETES_TROUPECTL"
+
+// helmEnv gives it the path of helm, and imageEnv a directory with only troupe and troupectl.
+const (
+	helmEnv  = "TROUPE_KUBERNETES_HELM"
+	imageEnv = "TROUPE_KUBERNETES_IMAGE"
+)
 
 func TestMain(m *testing.M) {
 	if os.Getenv(isolatedEnv) != "" && os.Getpid() == 1 {
@@ -36,7 +45,7 @@ func runIsolated() error {
 	if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin"); err != nil {
 		return err
 	}
-	if err := lookPaths("unshare", "nsenter", "ip", "curl"); err != nil {
+	if err := lookPaths("unshare", "nsenter", "ip", "curl", "openssl"); err != nil {
 		return err
 	}
 	if err := findKubernetes(); err != nil {
@@ -50,11 +59,23 @@ func runIsolated() error {
 	if err != nil {
 		return err
 	}
+	helm, err := charttest.Helm(context.Background())
+	if err != nil {
+		return err
+	}
+	image, err := os.MkdirTemp("", "troupe-image-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(image)
+	if err := errors.Join(os.Symlink(troupe, image+"/troupe"), os.Symlink(troupectl, image+"/troupectl")); err != nil {
+		return err
+	}
 	isolation := []string{"--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
 	cmd := exec.Command("unshare", slices.Concat(isolation, os.Args)...)
 	cmd.Env = []string{
 		isolatedEnv + "=1", "TROUPE_TEST_BINARY=" + troupe, "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(),
-		troupectlEnv + "=" + troupectl,
+		troupectlEnv + "=" + troupectl, helmEnv + "=" + helm, imageEnv + "=" + image,
 	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

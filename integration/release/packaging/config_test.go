@@ -56,3 +56,10 @@ func TestConfig_ExamplesFormACluster(t *testing.T) {
 		}
 	}
 }
+
+func requireLoopback(t *testing.T, settings string) {
+	t.Helper()
+	if strings.Count(settings, "://") != strings.Count(settings, "://127.0.0.1:") {
+		t.Fatalf("a URL was not mapped to loopback:\n%s", settings)
+	}
+}

@@ -20,7 +20,11 @@ networkPolicy:
 antiAffinity: required
 nodeSelector: {disk: ssd}
 tolerations: [{key: dedicated, operator: Exists}]
-topologySpreadConstraints: [{maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway}]
+topologySpreadConstraints:
+  - maxSkew: 1
+    topologyKey: topology.kubernetes.io/zone
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector: {matchLabels: {app.kubernetes.io/name: troupe}}
 priorityClassName: system-cluster-critical
 serviceAccountName: default
 podAnnotations: {example.com/owner: shop}
