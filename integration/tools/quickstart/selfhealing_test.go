@@ -15,5 +15,5 @@ func TestSelfHealingGuide(t *testing.T) {
 		t.Fatalf("the guide has %d code blocks, but the test knows 1", len(blocks))
 	}
 	sh.enter(t, "export TROUPE_LEARNER_PROMOTE_AFTER=1s")
-	sh.enter(t, move(blocks[0]), "waiting for m4", `\| +m5 +\|.*\| +false +\|`)
+	sh.enter(t, move(blocks[0]), "waiting for m4", `started +m5 .* false\n`)
 }
