@@ -39,6 +39,8 @@ type Finding struct {
 	// IDs are those of all listed members, if they are empty. Called says that one of them is being called.
 	IDs    []proto.MemberID
 	Called bool
+	// Earlier is the first member before this one that is not Ready, or "".
+	Earlier string
 	// LeaderURLs are where to enroll.
 	LeaderURLs []string
 }
@@ -133,6 +135,9 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 		a := r.Answer
 		found.IDs, found.Called = append(found.IDs, a.ID), found.Called || a.Called
 		if a.Stage != Ready {
+			if name < self.Name {
+				found.Earlier = cmp.Or(found.Earlier, name)
+			}
 			unready = append(unready, fmt.Sprintf("%s (%s)", name, cmp.Or(a.Obstacle, "it has not heard from all members")))
 		}
 		if !a.StaysLearner {

@@ -56,9 +56,10 @@ func (a *Archive) blocks(f *Formation) string {
 		return "all members are empty, and --backup-url may hold their data but cannot be read: " + a.Failure
 	case a.Command != "" && f.Restore == nil:
 		return "all members are empty, but --backup-url holds a backup. To start empty, choose another URL. To restore, " +
-			"set --initial-restore=latest on all members, or run this for one of them: " + a.Command
+			"set --initial-restore=latest on all members, or run this for this member alone: " + a.Command
 	case a.Command == "" && f.Restore != nil:
-		return "all members are empty, but --backup-url holds nothing for --initial-restore"
+		return "all members are empty, but --backup-url holds nothing for --initial-restore. Correct the URL, or " +
+			"remove that flag to start empty"
 	}
 	return ""
 }

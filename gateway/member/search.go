@@ -58,6 +58,10 @@ func (c *core) searching(m message) {
 		c.enter(Founding)
 		c.wait("founding the cluster")
 		c.emit(arm{timer{taskTimer, survey}, confirmPause})
+	case found.Earlier != "" && s.archive.Command != "" && c.cfg.Formation.Restore == nil:
+		// A command on every member would invite a restore on each, which makes as many clusters.
+		c.waitAndAsk("all members are empty, but --backup-url holds a backup. Restore it on " + found.Earlier +
+			" alone, which prints the command")
 	default:
 		c.waitAndAsk(cmp.Or(c.obstacle(), found.Reason))
 	}

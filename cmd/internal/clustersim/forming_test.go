@@ -231,7 +231,7 @@ func (w *world) healForming(founders int) {
 			w.wipe(m)
 		}
 		if r.archived {
-			w.awaitRestoreCommand(founders)
+			w.awaitRestoreCommand()
 			return
 		}
 	}
@@ -241,16 +241,15 @@ func (w *world) healForming(founders int) {
 	w.note("all members vote", w.members[0])
 }
 
-func (w *world) awaitRestoreCommand(founders int) {
+func (w *world) awaitRestoreCommand() {
 	w.sleep(5 * time.Second)
-	for _, m := range w.members[:founders] {
-		if !w.eventually(time.Minute, func() bool {
-			return m.process.searching != nil && strings.Contains(m.process.searching.Waiting(), restoreCommand)
-		}) {
-			w.fail(liveness, "%s does not print the restore command%s", m.Name, w.describeForming())
-		}
+	first := w.members[0]
+	if !w.eventually(time.Minute, func() bool {
+		return first.process.searching != nil && strings.Contains(first.process.searching.Waiting(), restoreCommand)
+	}) {
+		w.fail(liveness, "%s does not print the restore command%s", first.Name, w.describeForming())
 	}
-	w.note("restore command printed", w.members[0])
+	w.note("restore command printed", first)
 }
 
 // writeEverywhere is a client that lists all machines, and so would reach every cluster that serves.

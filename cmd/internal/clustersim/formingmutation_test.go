@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"troupe/gateway/formation"
-	"troupe/proto"
 	"troupe/raftactor/disk"
 )
 
@@ -42,7 +41,7 @@ func (p *process) mutateReplies(replies []formation.Reply, q formation.Question)
 		if p.w.bug == silenceIsEmpty && r.Answer == nil && p.troupe == nil {
 			m := p.w.machineAt(r.URL)
 			a := &formation.Answer{Identity: q.From, Stage: formation.Ready}
-			a.ID, a.Name = proto.MemberID(100+m.ID), m.Name
+			a.ID, a.Name = 100+m.ID, m.Name
 			replies[i].Answer = a
 		}
 	}

@@ -67,7 +67,7 @@ func runIsolated() error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(image)
+	defer func() { _ = os.RemoveAll(image) }()
 	if err := errors.Join(os.Symlink(troupe, image+"/troupe"), os.Symlink(troupectl, image+"/troupectl")); err != nil {
 		return err
 	}

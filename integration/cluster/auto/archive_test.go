@@ -39,11 +39,11 @@ func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
 	for _, m := range c.Members {
 		m.Launch(t)
 	}
-	var page string
-	for _, m := range c.Members {
-		page = awaitPage(t, m, "/readyz", "--backup-url holds a backup")
-		awaitLog(t, m, "--backup-url holds a backup")
+	for _, m := range c.Members[1:] {
+		awaitPage(t, m, "/readyz", "--backup-url holds a backup. Restore it on m1 alone")
 	}
+	page := awaitPage(t, c.Members[0], "/readyz", "troupectl backup restore")
+	awaitLog(t, c.Members[0], "troupectl backup restore")
 	command := page[strings.Index(page, "troupectl "):]
 	shell := exec.CommandContext(t.Context(), "sh", "-c", command)
 	shell.Env = append(shell.Environ(), "PATH="+filepath.Dir(harness.TroupeCtlPath(t)))

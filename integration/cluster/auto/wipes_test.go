@@ -129,7 +129,7 @@ func startLoad(t *testing.T, c *clustertest.Cluster) *load {
 		must(t, err)
 		l.leases = append(l.leases, lease.ID)
 		l.running.Go(func() {
-			for range renewals { //nolint:revive // only the end counts
+			for range renewals { // only the end counts
 			}
 			if ctx.Err() == nil {
 				t.Errorf("client %d has lost its lease", i)
