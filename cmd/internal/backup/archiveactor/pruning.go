@@ -93,7 +93,8 @@ func (c *core) checkOldChains() {
 	c.runUpkeep(checkOldChains{old})
 }
 
-// pruneOldChains prunes each down to its newest base. That goes too once the current chain can be restored.
+// pruneOldChains prunes each down to its newest base. That goes too once the current chain can be restored, and the old
+// one's last state has been out of date for the retention.
 func (c *core) pruneOldChains(chains []*archive.Tail) {
 	u := c.upkeep
 	var plans []archive.Pruning
@@ -101,8 +102,10 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		if t.Head == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
 			continue
 		}
-		age := c.endAge(t.Head)
-		if c.expired(age) && u.chain != nil && c.readable(u.newest, u.head) {
+		later := c.laterBaseAge(t.Head)
+		age := max(later, c.seen.age(t.Head.Checksum, c.now))
+		if u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > t.Head.Segment.Last &&
+			c.expired(max(later, c.seen.age("after "+t.Head.Checksum, c.now))) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
 			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true, Successor: u.newest})
 			continue
@@ -116,17 +119,16 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 	c.runUpkeep(prune{plans})
 }
 
-// endAge returns the least age of an earlier chain's head, which is older than any base with later entries.
-func (c *core) endAge(head *archive.Header) time.Duration {
-	age := c.seen.age(head.Checksum, c.now)
+// laterBaseAge returns the least age of the oldest base with entries after an earlier chain's head, or 0.
+func (c *core) laterBaseAge(head *archive.Header) time.Duration {
 	if t := c.upkeep.chain; t != nil {
 		for i, baseAge := range c.baseAges(t, c.elapsedIn(t)) {
 			if t.Bases[i].Base.At.Index > head.Segment.Last {
-				return max(age, baseAge)
+				return baseAge
 			}
 		}
 	}
-	return age
+	return 0
 }
 
 // elapsedIn returns the elapsed time of the member's chain. The store may be ahead of the member, whose count begins
