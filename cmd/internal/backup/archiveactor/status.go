@@ -8,8 +8,8 @@ import (
 	"troupe/cmd/internal/backup/archive"
 )
 
-// publish updates the status. The newest moment stays when the member leaves a chain after a gap, because that chain
-// can still be restored.
+// publish updates the status. After a gap the member no longer checks the chain that it has left, so it does not call
+// that restorable. The newest moment stays, and its age goes on growing.
 func (c *core) publish() {
 	s, keysErr := c.status, c.keysError()
 	if keysErr != nil && !c.keysDiffer {
@@ -20,14 +20,13 @@ func (c *core) publish() {
 		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.500s", err)
 	}
 	switch head := c.last.head; {
-	case head == nil && c.newestIn != (link{}):
 	case head != nil && c.readable(c.schedule.base, head):
 		c.newestIn, s.Restorable, s.Newest, s.asOf = linkOf(head), true, head.Segment.End, c.last.headTime
 		p := c.times.present()
 		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
 			s.Newest, s.asOf = p.wall(p.confirmed), p.confirmed.Time // nothing has changed since
 		}
-	case c.newestIn == link{} || c.newestIn == linkOf(head):
+	case c.newestIn == link{} || head != nil && c.newestIn == linkOf(head):
 		c.newestIn, s.Restorable, s.Newest, s.asOf = link{}, false, archive.Moment{}, time.Time{}
 	default:
 		s.Restorable = false

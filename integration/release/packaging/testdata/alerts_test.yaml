@@ -184,19 +184,20 @@ tests:
     input_series:
       - {series: 'troupe_archive_age_seconds{job="troupe-good",instance="writer"}', values: 2x40}
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-good",instance="writer"}', values: 3x40}
-      - {series: 'troupe_archive_restorable{job="troupe-good",instance="writer"}', values: 1x40}
+      - {series: 'troupe_archive_revision{job="troupe-good",instance="writer"}', values: 7x40}
       - {series: 'troupe_archive_age_seconds{job="troupe-good",instance="cut-off"}', values: 0+60x40}
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-good",instance="cut-off"}', values: 3x40}
-      - {series: 'troupe_archive_restorable{job="troupe-good",instance="cut-off"}', values: 1x40}
+      - {series: 'troupe_archive_revision{job="troupe-good",instance="cut-off"}', values: 7x40}
       - {series: 'troupe_archive_age_seconds{job="troupe-slow",instance="writer"}', values: 1500x40}
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-slow",instance="writer"}', values: 600x40}
-      - {series: 'troupe_archive_restorable{job="troupe-slow",instance="writer"}', values: 1x40}
+      - {series: 'troupe_archive_revision{job="troupe-slow",instance="writer"}', values: 7x40}
       - {series: 'troupe_archive_age_seconds{job="troupe-bad",instance="writer"}', values: 0+60x40}
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="writer"}', values: 3x40}
-      - {series: 'troupe_archive_restorable{job="troupe-bad",instance="writer"}', values: 1x40}
+      - {series: 'troupe_archive_revision{job="troupe-bad",instance="writer"}', values: 7x40}
+      - {series: 'troupe_archive_restorable{job="troupe-bad",instance="writer"}', values: 1x20 0x19} # a gap
       - {series: 'troupe_archive_age_seconds{job="troupe-bad",instance="restarting"}', values: 5x40}
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="restarting"}', values: 3x40}
-      - {series: 'troupe_archive_restorable{job="troupe-bad",instance="restarting"}', values: 0x40}
+      - {series: 'troupe_archive_revision{job="troupe-bad",instance="restarting"}', values: 0x40}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 30m

@@ -123,7 +123,7 @@ groups:
         expr: >-
           min by (job) (
             troupe_archive_age_seconds{job=~".*troupe.*"} - 3 * troupe_archive_flush_interval_seconds{job=~".*troupe.*"}
-            and troupe_archive_restorable{job=~".*troupe.*"} == 1
+            and troupe_archive_revision{job=~".*troupe.*"} > 0
           ) > 60
         for: 2m
         labels: {severity: critical}
