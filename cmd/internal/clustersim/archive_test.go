@@ -156,8 +156,7 @@ func (w *world) archiveReaches(index proto.Index) error {
 func (w *world) checkArchive(scratchDir string) {
 	ctx, path := context.Background(), filepath.Join(scratchDir, "db")
 	replayer := replay.Replayer{Archive: archive.Archive{Store: w.archive.shared, Identities: w.identities(allKeys)},
-		OpenFile: openModel, Now: w.clock.Now,
-		Warn: func(err error) { w.fail(archiveRestores, "a restore warns: %v", err) }}
+		OpenFile: openModel, Now: w.clock.Now}
 	chains, err := replayer.Archive.Chains(ctx)
 	if err != nil {
 		w.fail(archiveRestores, "%v", err)
@@ -166,6 +165,14 @@ func (w *world) checkArchive(scratchDir string) {
 		w.count["archive chain deleted"]++
 	}
 	for _, chain := range chains {
+		fromStray := func(err error) bool { // what a stray refers to is in another store, and readers are right to say so
+			return w.archive.shared.hasStray(chain.Name) && isAny(err, []error{archive.ErrMissing, archive.ErrForeign})
+		}
+		replayer.Warn = func(err error) {
+			if !fromStray(err) {
+				w.fail(archiveRestores, "a restore warns: %v", err)
+			}
+		}
 		if w.isEarlier(chain.Series) {
 			w.count["archive of an earlier cluster restored"] += len(chain.Spans)
 		}
@@ -180,12 +187,7 @@ func (w *world) checkArchive(scratchDir string) {
 			}
 		}
 		verdict, err := replayer.Verify(ctx, chain, path)
-		if w.archive.shared.hasStray(chain.Name) { // what it refers to is in another store, and Verify is right to say so
-			verdict.Faults = slices.DeleteFunc(verdict.Faults, func(err error) bool {
-				return isAny(err, []error{archive.ErrMissing, archive.ErrForeign})
-			})
-		}
-		if err := errors.Join(append(verdict.Faults, err)...); err != nil {
+		if err := errors.Join(append(slices.DeleteFunc(verdict.Faults, fromStray), err)...); err != nil {
 			w.fail(archiveRestores, "%s does not verify: %v", chain.Name, err)
 		}
 		w.count["archive base compared"] += verdict.Compared
