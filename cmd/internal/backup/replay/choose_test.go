@@ -66,7 +66,7 @@ func TestOverlappingChainsOfOneSeries(t *testing.T) {
 	puts(short, 2)
 	short.Base()
 	puts(short, 2)
-	short.Segment() // revisions 3 to 5
+	other := short.Segment() // revisions 3 to 5
 
 	if got, err := changedRevisions(t, a); err != nil || !slices.Equal(got, []proto.Revision{2, 3, 4, 5, 6}) {
 		t.Errorf("got the changes %v, %v", got, err)
@@ -76,8 +76,16 @@ func TestOverlappingChainsOfOneSeries(t *testing.T) {
 		t.Errorf("the latest moment: %+v", r)
 	}
 	damage(t, store, segment.Name, append(read(t, store, segment.Name), 0))
+	r, err = restore(t, a, replay.Target{Revision: 4})
+	if must(t, err); r.Chain != "c1-0002" || r.Moment.Revision != 4 {
+		t.Errorf("with the longer chain damaged: %+v", r)
+	}
+	wantError(t, errors.Join(r.warnings...), segment.Name, "used chain c1-0002 instead")
+	_, err = restore(t, a, replay.Target{})
+	wantError(t, err, segment.Name)
+	damage(t, store, other.Name, append(read(t, store, other.Name), 0))
 	_, err = restore(t, a, replay.Target{Revision: 4})
-	wantError(t, err, segment.Name, "try --chain c1-0002")
+	wantError(t, err, segment.Name, other.Name)
 }
 
 func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
@@ -65,10 +66,13 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 		return Result{}, p.withoutBase(err)
 	}
 	run := r.newRun(store, from, p.target)
-	err = p.withOtherChain(r.reach(ctx, run), from)
-	if err == nil {
-		err = store.settle(ctx)
+	if fault := r.reach(ctx, run); fault != nil {
+		if err := discard(store, path); err != nil {
+			return Result{}, errors.Join(fault, err)
+		}
+		return r.restoreElsewhere(ctx, p, from.chain, fault, path, read)
 	}
+	err = store.settle(ctx)
 	if err == nil {
 		err = store.Stop()
 	}
@@ -87,13 +91,20 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 	}, nil
 }
 
-// withOtherChain adds to the fault of one chain that another covers the target too.
-func (p Plan) withOtherChain(err error, from start) error {
-	i := slices.IndexFunc(p.starts, func(s start) bool { return s.chain != from.chain })
-	if i < 0 || !archive.Unusable(err) {
-		return err
+// restoreElsewhere answers the fault of one chain with the other chains of its history that cover the target.
+func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed *archive.Chain, fault error, path string,
+	read func(*Store) error) (Result, error) {
+	p.starts = slices.DeleteFunc(slices.Clone(p.starts), func(s start) bool { return s.chain == failed })
+	if len(p.starts) == 0 || !archive.Unusable(fault) {
+		return Result{}, fault
 	}
-	return fmt.Errorf("%w\n  another chain also covers %v: try --chain %s", err, p.target, p.starts[i].chain.Name)
+	result, err := r.Restore(ctx, p, path, read)
+	if err != nil {
+		return Result{}, errors.Join(fault, err)
+	}
+	reason, _, _ := strings.Cut(fault.Error(), "\n") // the advice is no longer needed
+	r.warn(fmt.Errorf("%s; used chain %s instead", reason, result.Chain))
+	return result, nil
 }
 
 // withoutBase adds what else can be restored to the errors of all of a plan's bases.
