@@ -15,12 +15,15 @@ func LastRevision(chains []*archive.Chain) (last int64) {
 	return last
 }
 
-// Bump returns a multiple of BumpStep that takes the plan's result at least half a step beyond all chains. That margin
-// is for the revisions that clients have seen, but that were not archived.
+// BumpFor returns a multiple of BumpStep that makes up for so many revisions, and at least half a step more. That
+// margin is for the revisions that clients have seen, but that were not archived.
+func BumpFor(behind int64) uint64 { return uint64((behind+BumpStep/2)/BumpStep+1) * BumpStep }
+
+// Bump returns the bump that takes the plan's result beyond all chains.
 func (p Plan) Bump(chains []*archive.Chain) uint64 {
 	last, behind := LastRevision(chains), int64(0)
 	for _, s := range p.starts { // the result is not before its base
 		behind = max(behind, last-int64(s.base.Base.At.Revision))
 	}
-	return uint64((behind+BumpStep/2)/BumpStep+1) * BumpStep
+	return BumpFor(behind)
 }

@@ -122,7 +122,7 @@ func (s *session) warnOfGoingBack(target replay.Target, start int64, r replay.Re
 	if target.Latest() || start >= seen {
 		return
 	}
-	bump := ((seen-int64(r.Moment.Revision))/replay.BumpStep + 1) * replay.BumpStep
+	bump := replay.BumpFor(seen - int64(r.Moment.Revision))
 	s.Warn(fmt.Errorf("the revision goes back from %d to %d, so clients that watch or cache, such as Kubernetes, would "+
 		"keep stale data\n  %s --bump-revision %d --mark-compacted", seen, start, remedy, bump))
 }
