@@ -49,10 +49,13 @@ type testPort struct {
 }
 
 // serve runs a port that allows two pending connections.
-func serve(t *testing.T, l net.Listener) testPort {
+func serve(t *testing.T, l net.Listener, options ...func(*PortConfig)) testPort {
 	p := testPort{grpcConns: make(queue, 100), httpConns: make(queue, 100), addr: l.Addr().String()}
 	p.Port = newSet(t).NewPort(l, PortConfig{GRPC: p.grpcConns, HTTP: p.httpConns})
 	p.pending.max = 2
+	for _, set := range options {
+		set(&p.cfg)
+	}
 	ended := make(chan error, 1)
 	go func() { ended <- p.Serve() }()
 	t.Cleanup(func() {

@@ -2,6 +2,8 @@ package conn
 
 import (
 	"crypto/tls"
+	"io"
+	"os"
 	"testing"
 
 	"troupe/gateway/internal/conn/conntest"
@@ -25,4 +27,20 @@ func TestDrain_HandsOverAConnectionThatItsClientRegardsAsReady(t *testing.T) {
 	eventually(t, "the drain ends", func() bool { return p.ctx.Err() != nil })
 	send(t, client, emptySettings)
 	expect(t, served, http2Hello+emptySettings)
+}
+
+func TestHold_AClientBeyondHalfOfTheSlotsIsServedOrTurnedAway(t *testing.T) {
+	for _, turnAway := range []bool{false, true} {
+		p := serve(t, conntest.Listen(t), func(c *PortConfig) {
+			c.Hold, c.TurnAway = make(chan struct{}), func() bool { return turnAway }
+		})
+		conntest.Dial(t, p.addr) // takes the first of the two slots
+		client := conntest.Dial(t, p.addr)
+		send(t, client, http2Hello)
+		if !turnAway {
+			expect(t, p.grpcConns.next(t), http2Hello)
+		} else if got, err := io.ReadAll(client); len(got) > 0 || os.IsTimeout(err) {
+			t.Errorf("a client that is turned away reads %q, %v", got, err)
+		}
+	}
 }
