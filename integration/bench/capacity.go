@@ -27,6 +27,7 @@ type capacityOptions struct {
 	phases, troupeFlags   string
 	interval, down, limit time.Duration
 	compactions, patience int
+	pageBytes             int
 	rate, joinGB          float64
 	smallGB, largeGB      float64
 }
@@ -39,6 +40,7 @@ func (o *capacityOptions) declare(set *flag.FlagSet) {
 	set.IntVar(&o.compactions, "compactions", 5, kube+"compactions during the load")
 	set.Float64Var(&o.rate, "rate", 1, kube+"factor on the write rate alone")
 	set.IntVar(&o.patience, "patience", 2, kube+"slow intervals in a row that end all load; 0: no limit")
+	set.IntVar(&o.pageBytes, "page-size", 0, kube+"bytes of a page of the starting database; 0: as the servers create it")
 	set.DurationVar(&o.down, "down", time.Minute, kube+"length of the follower's outage")
 	set.Float64Var(&o.joinGB, "outlast", 1.05, kube+"GB of writes that a new member's snapshot takes, times -scale")
 	set.Float64Var(&o.smallGB, "small", 3, "gigabytes: size of the first database")
@@ -56,6 +58,9 @@ func (o capacityOptions) scenarios() []scenario {
 func (o capacityOptions) choose(name string) ([]scenario, error) {
 	if o.interval <= 0 || o.compactions <= 0 || o.limit <= 0 || min(o.rate, o.joinGB, o.smallGB, o.largeGB) <= 0 {
 		return nil, errors.New("-interval, -compactions, -rate, -outlast, -small, -large and -limit must be positive")
+	}
+	if n := o.pageBytes; n != 0 && (n < 1<<10 || n > 1<<20 || n&(n-1) != 0) {
+		return nil, errors.New("-page-size must be a power of two from 1024 to 1048576")
 	}
 	for _, wanted := range commaList(o.phases) {
 		if !slices.ContainsFunc(kubePhases, func(p kubePhase) bool { return p.name == wanted }) {
@@ -75,7 +80,7 @@ func commaList(list string) []string {
 // serverArgs returns the flags of every member of a trial.
 func (o capacityOptions) serverArgs(t *trial) []string {
 	args := []string{capacityQuotaFlag, pprofFlag}
-	if t.server.Kind == harness.Troupe {
+	if t.server.Kind != harness.Etcd {
 		// An explicit size is kept whatever share of the disk is available.
 		args = append(args, fmt.Sprintf("--wal-catchup-bytes=%d", int64(retainedWAL)))
 		args = append(args, commaList(o.troupeFlags)...)

@@ -15,7 +15,7 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 		t.Skip("the benchmark reads /proc")
 	}
 	const short = "-interval 400ms -compactions 2 -patience 0 -down 100ms -outlast 0.002 -small 1 -large 2 " +
-		"-limit 5m -troupe-flags --strict-reconfig-check=false"
+		"-limit 5m -page-size 16384 -troupe-flags --strict-reconfig-check=false"
 	for name, c := range map[string]struct {
 		want     values
 		measured []string

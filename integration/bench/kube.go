@@ -196,6 +196,11 @@ func (k *kubeRun) start() error {
 	if err := k.restoreEmpty(); err != nil {
 		return err
 	}
+	if k.pageBytes != 0 {
+		if err := repage(databasePath(k.server), k.pageBytes); err != nil {
+			return fmt.Errorf("change the page size: %w", err)
+		}
+	}
 	marks, err := seed(k.ctx, databasePath(k.server), k.resources, k.interval)
 	if err != nil {
 		return fmt.Errorf("write the starting database: %w", err)

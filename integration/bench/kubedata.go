@@ -125,6 +125,23 @@ func seed(ctx context.Context, path string, all []*resource, interval time.Durat
 	return marks, nil
 }
 
+// repage replaces a database with a copy that has another page size.
+func repage(path string, pageBytes int) error {
+	from, err := bolt.Open(path, 0o600, nil)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := bolt.Open(path+".new", 0o600, &bolt.Options{PageSize: pageBytes})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(bolt.Compact(to, from, 0), to.Close()); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
 // databaseBytes estimates the size of the starting database.
 func databaseBytes(all []*resource, interval time.Duration) (bytes float64) {
 	for _, r := range all {

@@ -71,7 +71,7 @@ type options struct {
 	rounds, nodes                            int
 	scale                                    float64
 	length                                   time.Duration
-	list, readers, greedy, tls, settle       bool
+	list, readers, greedy, tls, settle, etcd bool
 	capacity                                 capacityOptions
 }
 
@@ -88,6 +88,7 @@ func parseOptions() options {
 	flag.StringVar(&o.only, "only", "", "troupe, etcd or baseline: measure this one only")
 	flag.StringVar(&o.binary, "binary", "", "troupe binary to measure; empty: build one from this source tree")
 	flag.StringVar(&o.baseline, "baseline", "", "another troupe binary to measure in etcd's place")
+	flag.BoolVar(&o.etcd, "etcd", false, "a scenario with -baseline: measure etcd too, and print a table for each")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
 	flag.StringVar(&o.out, "out", "", "markdown file whose table is replaced by a summary of this run")
 	flag.StringVar(&o.pgo, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
@@ -114,8 +115,10 @@ func (o options) validate() error {
 		return errors.New("-tls applies to the speed table only")
 	case len(o.kinds()) == 0:
 		return fmt.Errorf("-only %s: must be troupe or %s", o.only, o.reference())
-	case o.baseline != "" && o.out != "":
-		return errors.New("-out records comparisons with etcd and cannot be combined with -baseline")
+	case o.etcd && (o.baseline == "" || o.scenario == ""):
+		return errors.New("-etcd needs -baseline and -scenario")
+	case o.reference() != harness.Etcd && o.out != "":
+		return errors.New("-out records comparisons with etcd: leave out -baseline, or add -etcd")
 	case o.out != "" && namesWorkload(o.scenario):
 		return errors.New("-out replaces the whole table of workloads: use -scenario workloads")
 	case o.scenario == backupName && (o.only != "" || o.baseline != ""):
@@ -241,7 +244,7 @@ func runRows(o options) error {
 
 // reference returns the server that troupe is compared with.
 func (o options) reference() harness.Kind {
-	if o.baseline != "" {
+	if o.baseline != "" && !o.etcd {
 		return harness.Baseline
 	}
 	return harness.Etcd
@@ -250,6 +253,9 @@ func (o options) reference() harness.Kind {
 // kinds gives the servers that are wanted.
 func (o options) kinds() []harness.Kind {
 	all := []harness.Kind{harness.Troupe, o.reference()}
+	if o.etcd {
+		all = append(all, harness.Baseline)
+	}
 	return slices.DeleteFunc(all, func(k harness.Kind) bool { return o.only != "" && k.String() != o.only })
 }
 
@@ -274,8 +280,12 @@ func runScenarios(o options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	result, err := p.play(ctx)
-	table := p.table(result)
-	fmt.Println(table)
+	fmt.Println(p.table(result))
+	if o.etcd {
+		earlier := p
+		earlier.reference = harness.Baseline
+		fmt.Println(earlier.table(result))
+	}
 	if err == nil && o.out != "" {
 		return writeTable(o.out, o.place(), p.brief(result))
 	}
