@@ -80,7 +80,7 @@ func (m *Machine) CompactStep(keys int) *CompactFile {
 	c := m.compactions[0]
 	var dropped []proto.Version
 	for n := 0; n+len(dropped)/versionsPerKey < keys && m.obsolete.due(c.revision); n++ {
-		dropped = m.compactEntry(m.entry(m.obsolete.take()), c.revision, dropped)
+		dropped = m.compactEntry(m.peek(m.obsolete.take()), c.revision, dropped)
 	}
 	c.removed.add(dropped)
 	if m.obsolete.due(c.revision) {

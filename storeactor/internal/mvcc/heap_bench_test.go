@@ -30,7 +30,7 @@ func kubernetesKey(i int) (key []byte, event bool) {
 	return key, kind == "events"
 }
 
-// putKubernetesKeys writes so many keys in batches of ten, and publishes a state after each. A thousand
+// putKubernetesKeys creates or updates so many keys in batches of ten, and publishes a state after each. A thousand
 // consecutive events share a lease. The values are discarded, so that only the index stays in memory.
 func putKubernetesKeys(m *Machine, keys int) {
 	var commands []proto.Command
@@ -78,16 +78,20 @@ func processCPU(tb testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
+// A key with history also has an item in the compaction's queue.
 func TestHeap_AKeyTakesFewBytesAndNoObject(t *testing.T) {
 	const keys = 30_000
 	m := emptyMachine(t)
 	before := liveHeap()
-	putKubernetesKeys(m, keys)
-	m.counts = countLog{} // bounded, but large beside so few keys
-	after := liveHeap()
-	bytes, objects := int64(after.HeapAlloc-before.HeapAlloc), int64(after.HeapObjects-before.HeapObjects)
-	if m.keys != keys || bytes > 100*keys || objects > keys/3 {
-		t.Errorf("%d keys take %d bytes in %d objects", m.keys, bytes, objects)
+	for i, bytesMax := range []int64{100, 240, 250} {
+		putKubernetesKeys(m, keys)
+		m.counts = countLog{} // bounded, but large beside so few keys
+		after := liveHeap()
+		bytes, objects := int64(after.HeapAlloc-before.HeapAlloc), int64(after.HeapObjects-before.HeapObjects)
+		t.Logf("%d versions: %d bytes and %.2f objects per key", i+1, bytes/keys, float64(objects)/keys)
+		if m.keys != keys || bytes > bytesMax*keys || objects > keys/3 {
+			t.Errorf("%d keys with %d versions take %d bytes in %d objects", m.keys, i+1, bytes, objects)
+		}
 	}
 }
 

@@ -24,7 +24,7 @@ type reader struct {
 	scanned int64
 
 	// What searches need beside their result; fields, so that a search does not allocate.
-	lent       singleEntry
+	lent       unpackedEntry
 	versionKey [schema.RevisionKeyBytes]byte
 }
 

@@ -11,8 +11,9 @@ import (
 // keyTree is the ordered index of all keys, including deleted ones until a compaction drops them. It copies on write,
 // so any number of goroutines may read a published copy without a lock while the store changes its own.
 //
-// Most keys are alive and have one version. Such a key is packed: its numbers are encoded in the tree's leaf, and its
-// keyEntry exists only while somebody looks at it. For any other key, the leaf refers to the entry.
+// Most keys are alive, have no tombstone and have few versions. Such a key is packed: its numbers are encoded in the
+// tree's leaf, where the garbage collector need not follow them, and its keyEntry exists only while somebody looks at
+// it. For any other key, the leaf refers to the entry.
 type keyTree keytree.Tree[*keyEntry]
 
 func (t *keyTree) keys() *keytree.Tree[*keyEntry] { return (*keytree.Tree[*keyEntry])(t) }
@@ -40,7 +41,7 @@ func (t *keyTree) Delete(key []byte) { t.keys().Delete(key) }
 func (t *keyTree) Get(key []byte) *keyEntry {
 	packed, e, found := t.keys().Get(key)
 	if found && e == nil {
-		return new(singleEntry).unpack(bytes.Clone(key), packed)
+		return new(unpackedEntry).unpack(bytes.Clone(key), packed)
 	}
 	return e
 }
@@ -48,7 +49,7 @@ func (t *keyTree) Get(key []byte) *keyEntry {
 // Ascend calls f for each entry from a key on, in order, until f returns false. Entries are lent: a packable one and
 // its key are overwritten by the next. To keep one, use entryCopier.
 func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
-	var lent singleEntry
+	var lent unpackedEntry
 	t.keys().Ascend(from, func(key, packed []byte, e *keyEntry) bool {
 		if e == nil {
 			e = lent.unpack(key, packed)
@@ -60,16 +61,22 @@ func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
 // Deleted implements keytree.Ref.
 func (e *keyEntry) Deleted() bool { return !e.alive() }
 
-func (e *keyEntry) packable() bool { return len(e.closed) == 0 && len(e.live.versions) == 1 }
+func (e *keyEntry) packable() bool {
+	return len(e.closed) == 0 && e.alive() && len(e.live.versions) <= packedVersionsMax
+}
 
-// packedBytesMax is the size of four varints and a lease.
-const packedBytesMax = 4*binary.MaxVarintLen64 + 8
+// packedBytesMax is the size of a count, two varints for the key and for each version, and a lease.
+const packedBytesMax = 1 + (2+2*packedVersionsMax)*binary.MaxVarintLen64 + 8
 
-// appendPacked encodes a packable entry without its key. Lease IDs are large numbers, so they are not varints.
+// appendPacked encodes a packable entry without its key. Each main revision is relative to the one before it, and the
+// first to the creation. Lease IDs are large numbers, so they are not varints.
 func (e *keyEntry) appendPacked(to []byte) []byte {
-	v := e.live.versions[0]
-	for _, n := range [...]int64{int64(v.Main), int64(v.Sub), int64(v.Main - e.live.created.Main), e.live.number} {
-		to = binary.AppendUvarint(to, uint64(n))
+	before := e.live.created.Main
+	to = append(to, byte(len(e.live.versions)))
+	to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(before)), uint64(e.live.number))
+	for _, v := range e.live.versions {
+		to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(v.Main-before)), uint64(v.Sub))
+		before = v.Main
 	}
 	if e.lease != 0 {
 		to = binary.LittleEndian.AppendUint64(to, uint64(e.lease))
@@ -77,42 +84,58 @@ func (e *keyEntry) appendPacked(to []byte) []byte {
 	return to
 }
 
-// unpack overwrites s, which must be zero or unpacked before, with what appendPacked has encoded.
-func (s *singleEntry) unpack(key, packed []byte) *keyEntry {
-	var numbers [4]int64
-	at := 0
-	for i := range numbers {
-		n := int64(packed[at])
-		at++
-		for shift := 7; packed[at-1] >= 0x80; shift += 7 { // the 1 cancels the continuation bit of the byte before
-			n += (int64(packed[at]) - 1) << (shift & 63)
-			at++
-		}
-		numbers[i] = n
+// unpackedEntry is a packable entry and its versions in one allocation.
+type unpackedEntry struct {
+	keyEntry
+	versions [packedVersionsMax]proto.Version
+}
+
+// unpack overwrites u, which must be zero or unpacked before, with what appendPacked has encoded.
+func (u *unpackedEntry) unpack(key, packed []byte) *keyEntry {
+	count := int(packed[0])
+	main, at := packedNumber(packed, 1)
+	u.key, u.lease, u.live.created.Main = key, 0, proto.Revision(main)
+	u.live.number, at = packedNumber(packed, at)
+	u.live.versions = u.versions[:count:count]
+	for i := range u.live.versions {
+		var step, sub int64
+		step, at = packedNumber(packed, at)
+		sub, at = packedNumber(packed, at)
+		main += step
+		u.versions[i] = proto.Version{Main: proto.Revision(main), Sub: proto.SubRevision(sub)}
 	}
-	s.only[0] = proto.Version{Main: proto.Revision(numbers[0]), Sub: proto.SubRevision(numbers[1])}
-	s.key, s.lease = key, 0
-	s.live.created.Main, s.live.number, s.live.versions = proto.Revision(numbers[0]-numbers[2]), numbers[3], s.only[:]
 	if at < len(packed) {
-		s.lease = proto.LeaseID(binary.LittleEndian.Uint64(packed[at:]))
+		u.lease = proto.LeaseID(binary.LittleEndian.Uint64(packed[at:]))
 	}
-	return &s.keyEntry
+	return &u.keyEntry
+}
+
+// packedNumber returns the varint at an offset and the offset behind it. Unlike binary.Uvarint it is inlined.
+func packedNumber(packed []byte, at int) (n int64, next int) {
+	n = int64(packed[at])
+	for shift := 7; packed[at] >= 0x80; shift += 7 { // the 1 cancels the continuation bit of the byte before
+		at++
+		n += (int64(packed[at]) - 1) << (shift & 63)
+	}
+	return n, at + 1
 }
 
 // entryCopier turns lent entries into entries that may be kept. Its copies share allocations.
 type entryCopier struct {
-	entries slab[singleEntry]
-	keys    slab[byte]
+	entries  slab[keyEntry]
+	versions slab[proto.Version]
+	keys     slab[byte]
 }
 
 func (c *entryCopier) keep(e *keyEntry) *keyEntry {
 	if !e.packable() {
 		return e
 	}
-	s := &c.entries.take(1, bulkChunkKeys)[0]
-	s.keyEntry, s.only[0] = *e, e.live.versions[0]
-	s.key, s.live.versions = c.keepKey(e), s.only[:]
-	return &s.keyEntry
+	kept := &c.entries.take(1, bulkChunkKeys)[0]
+	*kept = *e
+	kept.key, kept.live.versions = c.keepKey(e), c.versions.take(len(e.live.versions), packedVersionsMax*bulkChunkKeys)
+	copy(kept.live.versions, e.live.versions)
+	return kept
 }
 
 func (c *entryCopier) keepKey(e *keyEntry) []byte {

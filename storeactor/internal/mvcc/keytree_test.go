@@ -9,8 +9,8 @@ import (
 	"troupe/proto"
 )
 
-// A database may hold any numbers, also a creation after the modification. Keys with and without a lease alternate,
-// because a walk reuses one entry.
+// A database may hold any numbers, also a creation after the modification. Leases and the number of versions change
+// from key to key, because a walk reuses one entry.
 func TestKeyTree_PacksAnyNumbers(t *testing.T) {
 	numbers := []int64{0, 1, 127, 128, 1 << 14, 1 << 40, math.MaxInt64, -1, math.MinInt64}
 	tree := newRig(t).m.tree
@@ -21,6 +21,10 @@ func TestKeyTree_PacksAnyNumbers(t *testing.T) {
 				created: proto.Version{Main: proto.Revision(b)}, number: a,
 				versions: []proto.Version{{Main: proto.Revision(a), Sub: proto.SubRevision(b)}},
 			}}
+			for more := range len(want) % (packedVersionsMax + 1) {
+				n := numbers[(i+more)%len(numbers)]
+				e.live.versions = append(e.live.versions, proto.Version{Main: proto.Revision(n), Sub: proto.SubRevision(a)})
+			}
 			tree.Set(e)
 			want = append(want, e)
 		}

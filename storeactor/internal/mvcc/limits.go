@@ -40,6 +40,10 @@ const (
 	// of a megabyte would hold half a gigabyte until the last of them is in the file.
 	recentChunkBytes = 1 << 20
 
+	// packedVersionsMax is how many versions a key may have and still be encoded in the index's leaf. Each write of such
+	// a key copies the leaf's bytes, and each read decodes all its versions.
+	packedVersionsMax = 4
+
 	// bulkDeletionMin is from how many keys on a deletion shares memory among its tombstones. bulkChunkKeys is how many
 	// share a piece, and so how many a single one can keep from being freed; bulkChunkBytes is the same for their
 	// encodings. bulkVersionsMax is the number of versions of a key up to which its list is copied into such a piece.

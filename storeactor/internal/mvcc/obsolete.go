@@ -13,6 +13,9 @@ import (
 // Only the store uses it, and a start derives it from the index.
 type obsoleteKeys struct {
 	queue *btree.BTreeG[obsoleteKey]
+	// copier holds the keys of packed entries, many to an allocation. A compaction frees all that were queued before its
+	// revision, because a key that stays is copied again.
+	copier *entryCopier
 }
 
 // obsoleteKey is a key whose entry no compaction below the revision due changes.
@@ -25,7 +28,7 @@ type obsoleteKey struct {
 const obsoleteDegree = 128
 
 func newObsoleteKeys(tree *keyTree) obsoleteKeys {
-	o := obsoleteKeys{btree.NewBTreeGOptions(func(a, b obsoleteKey) bool {
+	o := obsoleteKeys{copier: new(entryCopier), queue: btree.NewBTreeGOptions(func(a, b obsoleteKey) bool {
 		return a.due < b.due || a.due == b.due && string(a.key) < string(b.key)
 	}, btree.Options{Degree: obsoleteDegree, NoLocks: true})}
 	tree.Ascend(nil, func(e *keyEntry) bool {
@@ -38,14 +41,14 @@ func newObsoleteKeys(tree *keyTree) obsoleteKeys {
 // replacing is called before a put or a deletion at rev replaces an entry.
 func (o obsoleteKeys) replacing(e *keyEntry, rev proto.Revision) {
 	if e.alive() && !e.hasHistory() {
-		o.queue.Load(obsoleteKey{rev, e.key})
+		o.queue.Load(obsoleteKey{rev, o.copier.keepKey(e)})
 	}
 }
 
 // add queues an entry that is not in the queue, if it has history, for a compaction at or above the revision from.
 func (o obsoleteKeys) add(e *keyEntry, from proto.Revision) {
 	if e.hasHistory() {
-		o.queue.Set(obsoleteKey{max(e.obsoleteFrom(), from), e.key})
+		o.queue.Set(obsoleteKey{max(e.obsoleteFrom(), from), o.copier.keepKey(e)})
 	}
 }
 
