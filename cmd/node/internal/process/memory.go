@@ -19,7 +19,7 @@ import (
 // most heapSlackBytes, which keeps a small member near kubeadm's request of 100 MiB, and never less than Go's default.
 // Where memory is scarce the container's limit makes the collector come sooner, and BudgetFor allows less slack.
 const (
-	gcInterval       = 2 * time.Second
+	gcInterval       = 500 * time.Millisecond
 	heapSlackBytes   = 44 << 20
 	gcPercentMin     = 100
 	gcPercentMax     = 800

@@ -25,7 +25,8 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		want            int
 	}{
 		{"light load", 10 * time.Second, 16 * mib, 16 * mib, gcPercentMin},
-		{"moderate load", time.Second, 16 * mib, 16 * mib, 200},
+		{"a collection every second", time.Second, 16 * mib, 16 * mib, gcPercentMin},
+		{"moderate load", 250 * time.Millisecond, 16 * mib, 16 * mib, 200},
 		{"heavy load", 100 * time.Millisecond, 32 * mib, 16 * mib, 275},
 		{"no time between collections", 0, 32 * mib, 16 * mib, 275},
 		{"tiny heap", 100 * time.Millisecond, 32 * mib, mib, gcPercentMax},
