@@ -102,15 +102,15 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		if t.Head == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
 			continue
 		}
-		later := c.laterBaseAge(t.Head)
-		age := max(later, c.seen.age(t.Head.Checksum, c.now))
 		if u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > t.Head.Segment.Last &&
-			c.expired(max(later, c.seen.age("after "+t.Head.Checksum, c.now))) {
+			c.expired(max(c.laterBaseAge(t.Head), c.seen.age("after "+t.Head.Checksum, c.now))) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
 			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true, Successor: u.newest})
 			continue
 		}
-		plans = append(plans, c.planPruning(t, t.Elapsed()+age))
+		// Another member may still add to the chain, so time counts from when it was first seen at this elapsed time.
+		still := c.seen.age(t.Head.Checksum+t.Elapsed().String(), c.now)
+		plans = append(plans, c.planPruning(t, t.Elapsed()+still))
 	}
 	if len(plans) == 0 {
 		c.endUpkeep()
