@@ -268,6 +268,32 @@ func TestActor_FailedBaseIsDiscarded(t *testing.T) {
 	}
 }
 
+func TestActor_OnlyTheFirstBaseBeforeALostSegmentIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var losses atomic.Int64
+		memory := &storetest.Memory{}
+		named := func(part string) []string {
+			return slices.DeleteFunc(memory.Names(), func(name string) bool { return !strings.Contains(name, part) })
+		}
+		a := spawn(t, hooked{memory, func(ctx context.Context, name string, store func() error) error {
+			if strings.Contains(name, "/bases/") && losses.Add(-1) >= 0 {
+				time.Sleep(15 * time.Second)
+				segments := named("/log/")
+				_ = memory.Delete(ctx, segments[len(segments)-2])
+			}
+			return store()
+		}}, newHistory(1), 1, nil)
+		write(10*time.Second, a)
+		losses.Store(3)
+		go func() { _, _ = a.TakeBase(t.Context()) }()
+		write(3*time.Minute, a)
+		wantFresh(t, a)
+		if bases := named("/bases/"); len(bases) != 3 {
+			t.Errorf("got %v, want the first base, one of three before a lost segment, and the last", bases)
+		}
+	})
+}
+
 // jobsOf returns the names of a member's running jobs, and of those that are shown as stuck.
 func jobsOf(m running) (all, stuck []string) {
 	for _, j := range m.system.Snapshot()[0].Jobs {

@@ -158,12 +158,16 @@ func (c *core) verifyBase(fault error) {
 	switch {
 	case !slices.ContainsFunc(u.chain.Bases, func(h *archive.Header) bool { return h.Checksum == b.saved.Checksum }):
 		c.failBase(errBaseLost)
-	case fault != nil && u.chain.Head.Segment.Number > u.head.Segment.Number && c.last.head == u.head && u.writing:
+	case fault != nil && u.chain.Head.Segment.Number > c.last.head.Segment.Number && u.writing:
 		c.giveUpChain(fault) // it goes on after a hole that lies ahead of the writer
+	case fault != nil && len(u.chain.Spans) > 0 && !c.schedule.keptPartial:
+		c.schedule.keptPartial = true // it restores at least its own moment, but retries must not fill the store
+		u.fail("take a base", fault)
+		c.prune()
 	case fault != nil:
 		c.failBase(fault)
 	default:
-		c.schedule.dueSince = time.Time{}
+		c.schedule.dueSince, c.schedule.keptPartial = time.Time{}, false
 		c.emit(note{kind: noteBaseSaved, object: b.saved, took: c.now.Sub(b.began)})
 		c.publish()
 		c.answer(u.requests, b.saved, nil)
