@@ -38,7 +38,7 @@ var (
 		memory: atMost("anonymous", 2000), restart: shareOfEtcd("restart", 1.0/3),
 	}
 	kubeHeadlines = []string{
-		"size", "asked", "rate", "failed writes", "p99", "lag", "anonymous", "longest", "growth",
+		"size", "asked", "rate", "failed writes", "p99", "lag", "cpu", "anonymous", "longest", "growth",
 		"outage snapshots", "outage", "join snapshots", "join written", "join", "restart",
 	}
 )
