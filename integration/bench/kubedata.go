@@ -131,7 +131,7 @@ func repage(path string, pageBytes int) error {
 	if err != nil {
 		return err
 	}
-	defer from.Close()
+	defer func() { _ = from.Close() }()
 	to, err := bolt.Open(path+".new", 0o600, &bolt.Options{PageSize: pageBytes})
 	if err != nil {
 		return err
