@@ -17,7 +17,7 @@ import (
 const (
 	// allocationKeys is how many keys the requests below go round, and how many requests one measurement has.
 	allocationKeys = 150
-	// allocationRounds measurements are taken, and the lowest counts: timers and commits add more on a slow machine.
+	// allocationRounds measurements are taken, and the lowest counts: timers add more on a slow machine.
 	allocationRounds = 3
 )
 
@@ -30,7 +30,8 @@ const (
 func TestAllocations_PerRequest(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "the bounds are troupe's")
-	s := harness.Start(t, harness.Options{})
+	// Commits then follow the writes, not the clock, so a slow machine makes no more of them.
+	s := harness.Start(t, harness.Options{Args: []string{"--backend-batch-interval=1h", "--backend-batch-limit=150"}})
 	ctx, conn := harness.Context(t, 10*limit), s.Conn(t)
 	kv, small := pb.NewKVClient(conn), make([]byte, 256)
 	for _, c := range []struct {
@@ -46,7 +47,7 @@ func TestAllocations_PerRequest(t *testing.T) {
 			_, err := kv.Range(ctx, &pb.RangeRequest{Key: key})
 			return err
 		}},
-		{"guarded write of 10 KB with two watchers", 290, 74_000, watchedUpdater(ctx, t, conn)},
+		{"guarded write of 10 KB with two watchers", 290, 64_000, watchedUpdater(ctx, t, conn)},
 	} {
 		objects, bytes := allocationsPerRequest(t, s, c.send)
 		t.Logf("%s: %d objects, %d bytes", c.name, objects, bytes)
