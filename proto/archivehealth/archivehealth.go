@@ -52,9 +52,8 @@ const (
 // Causes lists them all.
 func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source} }
 
-func (r Report) fresh() bool {
-	return r.Restorable && r.Age <= staleFlushes*r.FlushInterval+staleMargin
-}
+func (r Report) recent() bool { return r.Age <= staleFlushes*r.FlushInterval+staleMargin }
+func (r Report) fresh() bool  { return r.Restorable && r.recent() }
 
 // Member is a member's name and its report.
 type Member struct {
@@ -79,7 +78,9 @@ type Summary struct {
 // Summarize combines one or more reports. The freshest counts, because a standby may lag or be cut off from the store.
 func Summarize(members []Member) Summary {
 	s, fresh := Summary{Failing: []string{}}, false
+	var known, recent bool // after a gap, a member knows a moment that it no longer vouches for
 	for _, m := range members {
+		known, recent = known || m.Revision > 0, recent || m.Revision > 0 && m.recent()
 		switch {
 		case m.Restorable && (!s.Restorable || m.Age < s.Age):
 			s.Restorable, s.Revision, s.Age = true, m.Revision, m.Age
@@ -91,7 +92,7 @@ func Summarize(members []Member) Summary {
 		}
 		fresh = fresh || m.fresh()
 	}
-	s.Stale = !fresh && (s.Restorable || s.Age > firstBaseMax)
+	s.Stale = !fresh && (s.Restorable || known && !recent || s.Age > firstBaseMax)
 	for _, m := range members {
 		// A former writer that cannot read the store does not know that another has taken over.
 		if m.Writer && m.Restorable && m.Revision >= s.Revision && m.fresh() == fresh {

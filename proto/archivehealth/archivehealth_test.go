@@ -11,6 +11,7 @@ func TestSummarize(t *testing.T) {
 			Writer: writer}}
 	}
 	waiting := func(age time.Duration) Member { return Member{"w", Report{Age: age, Writer: true}} }
+	afterGap := func(age time.Duration) Member { return Member{"g", Report{Revision: 9, Age: age}} }
 	slow := at("a", 9, 20*time.Minute, false)
 	slow.FlushInterval = 10 * time.Minute
 	for name, c := range map[string]struct {
@@ -29,6 +30,8 @@ func TestSummarize(t *testing.T) {
 		"a restart hides nothing": {at("a", 9, 70*time.Second, true), waiting(time.Second),
 			"restorable to revision 9, 1m10s ago (written by a)", true},
 		"long flush interval": {slow, slow, "restorable to revision 9, 20m0s ago", false},
+		"short gap":           {afterGap(time.Second), waiting(0), "no complete base is known yet, after 1s", false},
+		"long gap":            {afterGap(time.Hour), waiting(0), "no complete base is known yet, after 1h0m0s", true},
 		"first base":          {waiting(time.Hour), waiting(0), "no complete base is known yet, after 1h0m0s", false},
 		"first base overdue":  {waiting(3 * time.Hour), waiting(0), "no complete base is known yet, after 3h0m0s", true},
 	} {

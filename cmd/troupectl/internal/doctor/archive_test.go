@@ -10,22 +10,23 @@ import (
 
 func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
 	for _, c := range []struct {
-		restorable, age, failing int
-		status                   outcome
-		want, never              string
+		restorable, revision, age, failing int
+		status                             outcome
+		want, never                        string
 	}{
-		{1, 2, 0, passed, "continuous backup: restorable to revision 70, 2s ago (written by m3)", "not checked"},
-		{1, 2, 1, failed, "WARNING [backups] m3: its latest attempt", "stale"},
-		{1, 70, 0, failed, "CRITICAL [backups] cluster: the continuous backup is stale", "WARNING"},
-		{1, 70, 1, failed, "--endpoints=e0 snapshot save", "e3 snapshot"},
-		{0, 3600, 0, incomplete, "no complete base is known yet, after 1h0m0s", "stale"},
-		{0, 7300, 0, failed, "stale: no complete base is known yet, after 2h1m40s", "revision"},
+		{1, 70, 2, 0, passed, "continuous backup: restorable to revision 70, 2s ago (written by m3)", "not checked"},
+		{1, 70, 2, 1, failed, "WARNING [backups] m3: its latest attempt", "stale"},
+		{1, 70, 70, 0, failed, "CRITICAL [backups] cluster: the continuous backup is stale", "WARNING"},
+		{1, 70, 70, 1, failed, "--endpoints=e0 snapshot save", "e3 snapshot"},
+		{0, 70, 3600, 0, failed, "the continuous backup is stale", "WARNING"}, // after a gap
+		{0, 0, 3600, 0, incomplete, "no complete base is known yet, after 1h0m0s", "stale"},
+		{0, 0, 7300, 0, failed, "stale: no complete base is known yet, after 2h1m40s", "revision"},
 	} {
 		f := cluster(t, 4, 4)
 		f.members[3].Learner = true
-		f.members[3].publish(t, fmt.Sprintf("troupe_archive_flush_interval_seconds 3\ntroupe_archive_revision 70\n"+
+		f.members[3].publish(t, fmt.Sprintf("troupe_archive_flush_interval_seconds 3\ntroupe_archive_revision %d\n"+
 			"troupe_archive_writer 1\ntroupe_archive_restorable %d\ntroupe_archive_age_seconds %d\n"+
-			"troupe_archive_failing %d", c.restorable, c.age, c.failing))
+			"troupe_archive_failing %d", c.revision, c.restorable, c.age, c.failing))
 		r := judge(f, testLimits)
 		if out := text(r); !strings.HasSuffix(strings.Join(r.checksWith(c.status), " "), "backups") ||
 			!strings.Contains(out, c.want) || strings.Contains(out, c.never) {
