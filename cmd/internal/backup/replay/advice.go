@@ -15,6 +15,16 @@ func withLastMoment(err error, chain string, m archive.Moment) error {
 	return fmt.Errorf("%w\n  %s", err, lastMoment(chain, m))
 }
 
+// withoutAdvice is an error that shows only its first line.
+type withoutAdvice struct{ error }
+
+func (e withoutAdvice) Unwrap() error { return e.error }
+
+func (e withoutAdvice) Error() string {
+	line, _, _ := strings.Cut(e.error.Error(), "\n")
+	return line
+}
+
 func lastMoment(chain string, m archive.Moment) string {
 	return fmt.Sprintf("the last moment that can be restored is %v: %s", m, flagsFor(chain, m.Revision))
 }

@@ -81,8 +81,11 @@ func TestOverlappingChainsOfOneSeries(t *testing.T) {
 		t.Errorf("with the longer chain damaged: %+v", r)
 	}
 	wantError(t, errors.Join(r.warnings...), segment.Name, "used chain c1-0002 instead")
+	r, err = restore(t, a, replay.Target{Revision: 5})
+	must(t, err)
+	wantError(t, errors.Join(r.warnings...), "ends at revision 5", "leases and users may be missing")
 	_, err = restore(t, a, replay.Target{})
-	wantError(t, err, segment.Name)
+	wantError(t, err, segment.Name, "--chain c1-0002 --to-revision 5")
 	damage(t, store, other.Name, append(read(t, store, other.Name), 0))
 	_, err = restore(t, a, replay.Target{Revision: 4})
 	wantError(t, err, segment.Name, other.Name)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
@@ -66,7 +65,7 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 		return Result{}, p.withoutBase(err)
 	}
 	run := r.newRun(store, from, p.target)
-	if fault := r.reach(ctx, run); fault != nil {
+	if fault := r.reach(ctx, run, p.earlier); fault != nil {
 		if err := discard(store, path); err != nil {
 			return Result{}, errors.Join(fault, err)
 		}
@@ -100,10 +99,13 @@ func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed *archive.
 	}
 	result, err := r.Restore(ctx, p, path, read)
 	if err != nil {
-		return Result{}, errors.Join(fault, err)
+		return Result{}, fmt.Errorf("%w\n  another chain fails too: %w", fault, withoutAdvice{err})
 	}
-	reason, _, _ := strings.Cut(fault.Error(), "\n") // the advice is no longer needed
-	r.warn(fmt.Errorf("%s; used chain %s instead", reason, result.Chain))
+	warning := fmt.Errorf("%w; used chain %s instead", withoutAdvice{fault}, result.Chain)
+	if result.Open && p.target.Revision != 0 {
+		warning = fmt.Errorf("%w; that ends at %v, so the last changes to leases and users may be missing", warning, p.target)
+	}
+	r.warn(warning)
 	return result, nil
 }
 
@@ -120,8 +122,9 @@ func (p Plan) withoutBase(err error) error {
 	return fmt.Errorf("%w\n  no earlier moment can be restored; `troupectl backup list` shows any later bases", err)
 }
 
-// reach replays to the target. A fault beyond a confirmed moment that is the target is only a warning.
-func (r Replayer) reach(ctx context.Context, run *run) error {
+// reach replays to the target. A fault beyond a confirmed moment that is the target is only a warning. earlier,
+// if not nil, is offered after a fault if it goes further than the replay.
+func (r Replayer) reach(ctx context.Context, run *run, earlier *span) error {
 	t, chain := run.target, run.from.chain
 	err := run.replay(ctx, r.phase("Replaying"))
 	if err != nil && !archive.Unusable(err) {
@@ -129,7 +132,9 @@ func (r Replayer) reach(ctx context.Context, run *run) error {
 	}
 	crashed := errors.Is(err, errCrashed)
 	if err != nil && (crashed || t.compare(run.checked) > 0 && t.Index != run.at.Index) {
-		if !crashed {
+		if !crashed && earlier != nil && earlier.To.Index > run.checked.Index {
+			return withLastMoment(withKeyAdvice(err), earlier.chain.Name, earlier.To)
+		} else if !crashed {
 			return withLastMoment(withKeyAdvice(err), chain.Name, run.checked)
 		}
 		// To find the last moment of a revision, a replay would execute the entry again.
