@@ -31,8 +31,8 @@ const (
 
 // contact is how long the quorum has been silent.
 type contact struct {
-	// term is that of the last confirmation.
-	term proto.Term
+	// term is that of the last confirmation, and askedTerm the last new one in which the member has asked at once.
+	term, askedTerm proto.Term
 	// unconfirmed counts the ticks since then, except those that were excused by an election.
 	unconfirmed, excused int
 	// leaderless counts the unconfirmed ticks since raft last had a leader.
@@ -96,6 +96,11 @@ func (c *core) leaderKnown() {
 	}
 	c.contact.leaderless = 0
 	if c.readiness.Degraded() && c.lag.index == 0 {
+		c.askQuorum()
+	}
+	// Silence is excused until the first confirmation of a term, so a cut before that one is noticed late.
+	if term := c.facts.Raft.Term; term > max(c.contact.term, c.contact.askedTerm) && !c.running[confirm] {
+		c.contact.askedTerm = term
 		c.askQuorum()
 	}
 }
