@@ -26,6 +26,10 @@ func (c *core) publish() {
 		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
 			s.Newest, s.asOf = p.wall(p.confirmed), p.confirmed.Time // nothing has changed since
 		}
+		// A standby may find a base before the segments that lead to it. The head may then have no base that opens.
+		if at := c.schedule.base.Base.At; at.Index > s.Newest.Index {
+			s.Newest = at
+		}
 	case c.newestIn == link{} || head != nil && c.newestIn == linkOf(head):
 		c.newestIn, s.Restorable, s.Newest, s.asOf = link{}, false, archive.Moment{}, time.Time{}
 	default:
