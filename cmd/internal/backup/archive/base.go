@@ -20,7 +20,7 @@ type Base struct {
 	LogBytes        int64  `json:"log_bytes"`
 	// LeaseTTLMin is the cluster's least TTL of a lease, in seconds. A replay needs it to grant the same TTLs.
 	LeaseTTLMin int64 `json:"lease_ttl_min"`
-	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base was taken, or later. It is 0 if unknown.
+	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base was completed. It is 0 if unknown.
 	ElapsedMillis int64 `json:"elapsed_ms,omitempty"`
 }
 

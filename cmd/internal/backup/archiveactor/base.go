@@ -31,9 +31,8 @@ type newBase struct {
 	copying, holdsCopy bool
 	// givenUp is why the core has cancelled the running job.
 	givenUp error
-	// elapsed is the chain's time of the copy, and saved the last object once that is stored.
-	elapsed time.Duration
-	saved   *archive.Header
+	// saved is the last object once that is stored.
+	saved *archive.Header
 }
 
 func (c *core) beginBase() {
@@ -82,7 +81,7 @@ func (c *core) onCopied(m databaseCopied) {
 		c.failBase(blame(archivehealth.Source, err))
 		return
 	}
-	b.id, b.elapsed = m.id, c.elapsed()
+	b.id = m.id
 	b.header = archive.Header{Name: archive.BaseName(head.Chain(), b.id), Series: head.Series,
 		Member: c.cfg.Member.String(),
 		Base: &archive.Base{At: c.times.present().wall(m.at), Bytes: m.bytes, Segment: head.Segment.Number,
@@ -118,8 +117,8 @@ func (c *core) completeBase() bool {
 		return false
 	}
 	c.emit(disarm{chainTimer})
-	if run := head.Segment.Run; run != nil { // it was written after the base's last entry, by whichever clock
-		u.base.header.Base.ElapsedMillis = max(1, u.base.elapsed.Milliseconds(), run.ElapsedMillis)
+	if head.Segment.Run != nil { // a count from before this head may be ahead of its writer's
+		u.base.header.Base.ElapsedMillis = max(1, c.elapsed().Milliseconds())
 	}
 	u.head = head
 	c.runUpkeep(uploadBase{header: u.base.header})

@@ -35,13 +35,18 @@ func (c *core) baseAge(base *archive.Header, elapsed time.Duration) time.Duratio
 	return age
 }
 
-// baseAges returns the least ages of a chain's bases. None is younger than one that follows it.
+// baseAges returns the least ages of a chain's bases. None is younger than one that follows it. A member that joins an
+// idle chain counts on from its last segment, which may be long before its last base, so elapsed times can go back.
 func (c *core) baseAges(t *archive.Tail, elapsed time.Duration) []time.Duration {
 	ages := make([]time.Duration, len(t.Bases))
-	var age time.Duration
-	for i, base := range slices.Backward(t.Bases) {
-		age = max(age, c.baseAge(base, elapsed))
-		ages[i] = age
+	var highest time.Duration
+	for i, base := range t.Bases {
+		at, _ := base.Base.Elapsed()
+		highest = max(highest, at)
+		ages[i] = c.baseAge(base, elapsed-(highest-at))
+	}
+	for i := len(ages) - 2; i >= 0; i-- {
+		ages[i] = max(ages[i], ages[i+1])
 	}
 	return ages
 }

@@ -33,3 +33,22 @@ func TestPruning_BaseThatAnotherMemberAddsDoesNotAgeAnEarlierChain(t *testing.T)
 	expect(13)
 	expect(14, "first")
 }
+
+func TestPruning_ElapsedTimeThatGoesBackDoesNotAgeABase(t *testing.T) {
+	tail := &archive.Tail{Chain: &archive.Chain{Name: "c1-0001"}}
+	for _, b := range []struct {
+		id     string
+		millis int64
+	}{{"idle", 28_000}, {"rejoined", 21_000}} {
+		tail.Bases = append(tail.Bases, &archive.Header{Name: archive.BaseName(tail.Name, b.id), Checksum: b.id,
+			Base: &archive.Base{ElapsedMillis: b.millis}})
+	}
+	c := newCore(Settings{Retention: 6 * time.Second})
+	c.now = time.Unix(1, 0)
+	if got := c.planPruning(tail, 33*time.Second).Bases; len(got) > 0 {
+		t.Errorf("%v is deleted 5 s after the next base", got)
+	}
+	if got := c.planPruning(tail, 34*time.Second).Bases; !slices.Equal(got, []string{"idle"}) {
+		t.Errorf("%v is deleted after the retention, want the first base", got)
+	}
+}
