@@ -106,3 +106,30 @@ func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {
 	_, err = changedRevisions(t, a)
 	wantError(t, err, segment.Name, "--identity-file")
 }
+
+// Two members take bases at once, and the one with the later state has seen fewer segments.
+func TestRestore_OlderBaseThatBeginsAfterTheFaultySegment(t *testing.T) {
+	t.Parallel()
+	store := &storetest.Memory{}
+	a, h := archive.Archive{Store: store}, archivetest.New(t, store, 1)
+	h.Base()
+	puts(h, 1)
+	faulty := h.Segment()
+	older := h.Base()
+	puts(h, 1)
+	h.Edit = func(header *archive.Header) {
+		if b := header.Base; b != nil {
+			b.Segment, b.SegmentChecksum = faulty.Segment.Number-1, faulty.Previous
+		}
+	}
+	h.Base()
+	puts(h, 1)
+	h.Segment()
+	damage(t, store, faulty.Name, append(read(t, store, faulty.Name), 0))
+
+	r, err := restore(t, a, replay.Target{})
+	if must(t, err); r.Base != older.Name || r.Moment.Revision != 4 {
+		t.Errorf("got %+v, want revision 4 from %s", r, older.Name)
+	}
+	wantError(t, errors.Join(r.warnings...), faulty.Name, "used the base "+older.Name)
+}

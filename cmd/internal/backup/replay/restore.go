@@ -69,7 +69,7 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 		if err := discard(store, path); err != nil {
 			return Result{}, errors.Join(fault, err)
 		}
-		return r.restoreElsewhere(ctx, p, from.chain, fault, path, read)
+		return r.restoreElsewhere(ctx, p, from, fault, path, read)
 	}
 	err = store.settle(ctx)
 	if err == nil {
@@ -90,16 +90,23 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 	}, nil
 }
 
-// restoreElsewhere answers the fault of one chain with the other chains of its history that cover the target.
-func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed *archive.Chain, fault error, path string,
+// restoreElsewhere answers the fault of a replay with the untried bases that may not need the faulty segment: those of
+// other chains, and those that begin at a later segment. Two members that take bases at once can leave such a pair.
+func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fault error, path string,
 	read func(*Store) error) (Result, error) {
-	p.starts = slices.DeleteFunc(slices.Clone(p.starts), func(s start) bool { return s.chain == failed })
+	p.starts = slices.DeleteFunc(slices.Clone(p.starts[slices.Index(p.starts, failed)+1:]), func(s start) bool {
+		return s.chain == failed.chain && s.base.Base.Segment <= failed.base.Base.Segment
+	})
 	if len(p.starts) == 0 || !archive.Unusable(fault) {
 		return Result{}, fault
 	}
 	result, err := r.Restore(ctx, p, path, read)
 	if err != nil {
-		return Result{}, fmt.Errorf("%w\n  another chain fails too: %w", fault, withoutAdvice{err})
+		return Result{}, fmt.Errorf("%w\n  another base fails too: %w", fault, withoutAdvice{err})
+	}
+	if result.Chain == failed.chain.Name {
+		r.warn(fmt.Errorf("%w; used the base %s instead", withoutAdvice{fault}, result.Base))
+		return result, nil
 	}
 	warning := fmt.Errorf("%w; used chain %s instead", withoutAdvice{fault}, result.Chain)
 	if result.Open && p.target.Revision != 0 {
