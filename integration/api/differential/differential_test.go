@@ -42,6 +42,9 @@ func TestDifferential_RandomScriptsGetTheSameAnswersFromBoth(t *testing.T) {
 	} {
 		setFlag(t, name, value)
 	}
+	if testing.Short() {
+		setFlag(t, "rapid.checks", "5") // rapid then runs a fifth of them
+	}
 	w := newWorld(t)
 	defer w.stop()
 	defer w.report()
