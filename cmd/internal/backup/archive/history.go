@@ -89,12 +89,20 @@ func (c *Chain) Cluster() string {
 	return cluster
 }
 
-// continues reports whether a member has begun h in the cluster of an earlier history, after that had ended. So does a
-// learner that replaces the one that was archiving. It has no WAL from that time with which to prove it.
+// continues reports whether a member has begun h in the cluster of an earlier history, after that had ended or in a gap
+// that holds all of h. So does a learner that replaces the one that was archiving. It has no WAL from that time with
+// which to prove it.
 func (h History) continues(earlier History) bool {
-	o, end := h.first().origin(), earlier.End()
-	return o.Kind == Running && end.Index > 0 && h[0].Cluster() == earlier[0].Cluster() && o.At.Index > end.Index &&
-		o.At.Revision >= end.Revision && o.At.Time.After(end.Time.Add(-ClockTolerance))
+	o, end := h.first().origin(), h.End()
+	before := slices.DeleteFunc(slices.Clone(earlier), func(c *Chain) bool {
+		return len(c.Spans) > 0 && leadsTo(end, c.Spans[0].From)
+	})
+	return o.Kind == Running && h[0].Cluster() == earlier[0].Cluster() && leadsTo(before.End(), o.At)
+}
+
+// leadsTo reports whether one cluster can have had a known moment a, and then b.
+func leadsTo(a, b Moment) bool {
+	return a.Index > 0 && b.Index > a.Index && b.Revision >= a.Revision && b.Time.After(a.Time.Add(-ClockTolerance))
 }
 
 func (h History) first() *Chain {

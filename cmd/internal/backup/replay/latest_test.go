@@ -84,6 +84,39 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 	}
 }
 
+// A new member archives in a series of its own while the others cannot. They then go on with theirs.
+func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
+	t.Parallel()
+	for learnerPuts, fits := range map[int]bool{2: true, 20: false} {
+		store := &storetest.Memory{}
+		h, learner := archivetest.New(t, store, 1), archivetest.New(t, store, 9)
+		h.Origin = &archive.Origin{Kind: archive.Empty, At: h.Moment()}
+		h.Base()
+		puts(learner, 4)
+		learner.Origin = &archive.Origin{Kind: archive.Running, At: learner.Moment()}
+		learner.Base()
+		puts(learner, learnerPuts)
+		learner.Segment()
+		puts(h, 10)
+		h.Gap()
+		h.Base()
+
+		a := archive.Archive{Store: store}
+		r, err := restore(t, a, replay.Target{})
+		if !fits {
+			wantError(t, err, "different histories")
+			continue
+		}
+		if err != nil || r.Chain != h.Chain {
+			t.Errorf("the latest moment is in %q, want %s: %v", r.Chain, h.Chain, err)
+		}
+		r, err = restore(t, a, replay.Target{Revision: learner.Moment().Revision})
+		if err != nil || r.Chain != learner.Chain {
+			t.Errorf("a revision in the gap is in %q, want %s: %v", r.Chain, learner.Chain, err)
+		}
+	}
+}
+
 // A base that was uploaded while the store was exchanged lands there without its segments, and perhaps its parts.
 func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
 	t.Parallel()
