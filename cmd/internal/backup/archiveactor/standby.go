@@ -22,6 +22,8 @@ func (c *core) standby(m message) {
 			c.considerTakeover()
 		case unconfirmed:
 			c.endRound(blame(archivehealth.Source, m.err))
+		case forgotten:
+			c.leave("the WAL no longer reaches back to " + h.Name)
 		default:
 			c.leave("this member's WAL does not match " + h.Name)
 		}
