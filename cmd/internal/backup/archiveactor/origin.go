@@ -15,6 +15,15 @@ func (c *core) recordOrigin() {
 	}
 }
 
+// adoptOrigin drops the data directory's empty start once the member is in a series that began later. Otherwise a new
+// chain of that series, in a store that lacks the old ones, would look like another cluster.
+func (c *core) adoptOrigin(series string) {
+	if c.bootstrap == archive.Empty && c.origins[series].Kind == archive.Running {
+		c.bootstrap = archive.Running
+		c.recordOrigin()
+	}
+}
+
 // firstOrigin returns the origin for the first segment of a chain. An empty series is a new one.
 func (c *core) firstOrigin(series string, at archive.Moment) *archive.Origin {
 	origin, known := c.origins[series]

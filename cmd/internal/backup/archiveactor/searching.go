@@ -214,6 +214,7 @@ func (c *core) beginChain(m proposed) {
 func (c *core) join(h *archive.Header) {
 	s := &c.search
 	c.advance(h)
+	c.adoptOrigin(h.Series)
 	c.planSurvey(c.cfg.FlushInterval)
 	s.gap, s.waitingSince, s.waitedFor = "", time.Time{}, ""
 	c.emit(note{kind: noteJoined, object: h})
