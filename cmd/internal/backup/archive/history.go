@@ -37,9 +37,23 @@ type Origin struct {
 // History is the chains that hold the past of one cluster: a series, its twins, and those that continue them.
 type History []*Chain
 
-// Histories groups chains, the history with the newest end first. A chain whose series cannot be read is a history of
-// its own.
+// Histories groups chains, the history with the newest end first. It joins proven histories that continue each other.
 func Histories(chains []*Chain) []History {
+	all := ProvenHistories(chains)
+	slices.SortStableFunc(all, func(a, b History) int { return a.Origin().At.Time.Compare(b.Origin().At.Time) })
+	for i := 1; i < len(all); i++ {
+		if all[i].continues(all[i-1]) {
+			all[i-1] = slices.Concat(all[i-1], all[i])
+			all, i = slices.Delete(all, i, i+1), i-1
+		}
+	}
+	slices.SortStableFunc(all, func(a, b History) int { return b.endTime().Compare(a.endTime()) })
+	return all
+}
+
+// ProvenHistories groups the chains of a series and its twins. A chain whose series cannot be read is a history of its
+// own.
+func ProvenHistories(chains []*Chain) []History {
 	var all []History
 	for _, c := range chains {
 		joined := History{c}
@@ -52,14 +66,6 @@ func Histories(chains []*Chain) []History {
 		})
 		all = append(all, joined)
 	}
-	slices.SortStableFunc(all, func(a, b History) int { return a.Origin().At.Time.Compare(b.Origin().At.Time) })
-	for i := 1; i < len(all); i++ {
-		if all[i].continues(all[i-1]) {
-			all[i-1] = slices.Concat(all[i-1], all[i])
-			all, i = slices.Delete(all, i, i+1), i-1
-		}
-	}
-	slices.SortStableFunc(all, func(a, b History) int { return b.endTime().Compare(a.endTime()) })
 	return all
 }
 

@@ -118,7 +118,18 @@ func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target)
 	if len(rivals) > 0 {
 		p.others = fmt.Errorf("the backup has another history that does not cover it:%s", Describe(rivals))
 	}
+	p.others = errors.Join(p.others, unproven(found[0]))
 	return p, nil
+}
+
+// unproven returns a warning if only IDs, indexes and times say that the series of a history are from one cluster.
+func unproven(h archive.History) error {
+	parts := archive.ProvenHistories(h)
+	if len(parts) == 1 {
+		return nil
+	}
+	return fmt.Errorf("these series fit together, as after an archiving member was replaced, but nothing proves that "+
+		"one cluster wrote them:%s", Describe(parts))
 }
 
 // Newest returns the history that "latest" means: the only one, or a restore that began after all others had ended.
@@ -159,7 +170,7 @@ func chooseLatest(all []archive.History) (Plan, error) {
 	_, last, _ := h.Latest()
 	spans := spansOf(h)
 	p := plan(spans[:slices.IndexFunc(spans, func(s span) bool { return s.Span == last })+1], Target{})
-	p.others = others
+	p.others = errors.Join(others, unproven(h))
 	return p, nil
 }
 

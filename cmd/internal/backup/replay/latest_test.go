@@ -2,6 +2,7 @@ package replay_test
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -71,9 +72,8 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 				for _, rest := range strings.Split(err.Error(), "--chain ")[1:] {
 					got = append(got, strings.Fields(rest)[0])
 				}
-			} else if strings.HasPrefix(name, "restored") {
-				wantError(t, errors.Join(r.warnings...), "before that cluster was restored", "--chain c1-0001")
 			}
+			checkSeriesWarnings(t, name, r.warnings)
 			if strings.Join(got, " ") != c.want {
 				t.Errorf("got %v, want %s: %v", got, c.want, err)
 			}
@@ -81,6 +81,16 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 				t.Errorf("restore gives %v, but the log %v", err, logErr)
 			}
 		})
+	}
+}
+
+func checkSeriesWarnings(t *testing.T, name string, warnings []error) {
+	t.Helper()
+	if strings.HasPrefix(name, "restored") {
+		wantError(t, errors.Join(warnings...), "before that cluster was restored", "--chain c1-0001")
+	}
+	if strings.Contains(fmt.Sprint(warnings), "nothing proves that one cluster") != (name == "learner replaced") {
+		t.Errorf("the warnings are %v", warnings)
 	}
 }
 
@@ -114,6 +124,7 @@ func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
 		if err != nil || r.Chain != learner.Chain {
 			t.Errorf("a revision in the gap is in %q, want %s: %v", r.Chain, learner.Chain, err)
 		}
+		wantError(t, errors.Join(r.warnings...), "nothing proves", "--chain "+h.Chain, "--chain "+learner.Chain)
 	}
 }
 
