@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"troupe/proto"
 )
 
 // Tail is what a writer needs to know of a chain. Reading it lists only the segments from the newest base on.
@@ -54,16 +56,35 @@ func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
 	return t, a.checkLink(ctx, c, newest)
 }
 
-// Elapsed returns the highest elapsed time of the head and the bases.
+// Elapsed returns the highest elapsed time of the bases and the head. A head after a hole does not count: it may be a
+// stray, with the time of another store's chain.
 func (t *Tail) Elapsed() time.Duration {
 	var millis int64
-	if t.Head != nil && t.Head.Segment.Run != nil {
+	if t.Head != nil && t.Head.Segment.Run != nil && t.Current() != nil {
 		millis = t.Head.Segment.Run.ElapsedMillis
 	}
 	for _, base := range t.Bases {
 		millis = max(millis, base.Base.ElapsedMillis)
 	}
 	return time.Duration(millis) * time.Millisecond
+}
+
+// End is where a chain ends. It changes whenever a segment is added, even below a stray that stays the head.
+type End struct {
+	// Index is the highest entry that the chain holds.
+	Index proto.Index
+	// Head is the head's checksum, and Segment the number of the last segment that the newest base reaches.
+	Head    string
+	Segment uint64
+}
+
+// End returns the end of a chain that has a head.
+func (t *Tail) End() End {
+	end := End{Index: t.Head.Segment.Last, Head: t.Head.Checksum}
+	for _, span := range t.Spans {
+		end.Index, end.Segment = max(end.Index, span.lastIndex), span.Last
+	}
+	return end
 }
 
 func (a Archive) unfinished(ctx context.Context, chain string, complete []string) (map[string]int, error) {

@@ -1,11 +1,13 @@
 package archiveactor
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
 )
 
 // sightings has when this process first saw each object. That bounds its age from below, whatever any wall clock says.
@@ -107,8 +109,8 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		if t.Head == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
 			continue
 		}
-		if u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > t.Head.Segment.Last &&
-			c.expired(max(c.laterBaseAge(t.Head), c.seen.age("after "+t.Head.Checksum, c.now))) {
+		if end := t.End(); u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > end.Index &&
+			c.expired(max(c.laterBaseAge(end.Index), c.seen.age(fmt.Sprint("after ", end), c.now))) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
 			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true, Successor: u.newest})
 			continue
@@ -124,11 +126,11 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 	c.runUpkeep(prune{plans})
 }
 
-// laterBaseAge returns the least age of the oldest base with entries after an earlier chain's head, or 0.
-func (c *core) laterBaseAge(head *archive.Header) time.Duration {
+// laterBaseAge returns the least age of the oldest base with entries after an earlier chain's last one, or 0.
+func (c *core) laterBaseAge(last proto.Index) time.Duration {
 	if t := c.upkeep.chain; t != nil {
 		for i, baseAge := range c.baseAges(t, c.elapsedIn(t)) {
-			if t.Bases[i].Base.At.Index > head.Segment.Last {
+			if t.Bases[i].Base.At.Index > last {
 				return baseAge
 			}
 		}

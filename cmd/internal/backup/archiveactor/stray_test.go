@@ -1,0 +1,126 @@
+package archiveactor
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/proto"
+)
+
+// strayedChain is a chain that is written object by object, and has a stray far beyond its end.
+type strayedChain struct {
+	t       *testing.T
+	archive archive.Archive
+	head    *archive.Header
+}
+
+const strayedName = "c1-0001"
+
+func newStrayedChain(t *testing.T, last proto.Index, elapsed time.Duration) *strayedChain {
+	c := &strayedChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
+	c.create(archive.Header{Name: archive.SegmentName(strayedName, 21), Previous: "in another store",
+		Segment: &archive.Segment{Number: 21, After: last, Last: last,
+			Run: &archive.RunHeader{First: 1, ElapsedMillis: elapsed.Milliseconds()}}})
+	return c
+}
+
+func (c *strayedChain) create(h archive.Header) *archive.Header {
+	h.Series = "s"
+	object, err := archive.NewBuilder(nil).Seal(h)
+	if err == nil {
+		err = c.archive.Store.Create(c.t.Context(), h.Name, object.Data)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return object.Header
+}
+
+func (c *strayedChain) addSegment(last proto.Index, elapsed time.Duration) {
+	h := archive.Header{Segment: &archive.Segment{Number: 1, Last: last,
+		Run: &archive.RunHeader{First: 1, ElapsedMillis: elapsed.Milliseconds()}}}
+	if c.head != nil {
+		h.Previous, h.Segment.Number, h.Segment.After = c.head.Checksum, c.head.Segment.Number+1, c.head.Segment.Last
+	}
+	h.Name = archive.SegmentName(strayedName, h.Segment.Number)
+	c.head = c.create(h)
+}
+
+// addBase adds a base at the head.
+func (c *strayedChain) addBase() {
+	s := c.head.Segment
+	id := archive.NewBaseID(scriptStart.Add(time.Duration(s.Run.ElapsedMillis) * time.Millisecond))
+	part := c.create(archive.Header{Name: archive.PartName(strayedName, id, 1)})
+	c.create(archive.Header{Name: archive.BaseName(strayedName, id), Previous: part.Checksum,
+		Base: &archive.Base{At: archive.Moment{Index: s.Last}, Parts: 1, Segment: s.Number,
+			SegmentChecksum: c.head.Checksum, ElapsedMillis: s.Run.ElapsedMillis}})
+}
+
+func (c *strayedChain) tail() *archive.Tail {
+	t, err := c.archive.Tail(c.t.Context(), strayedName)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return t
+}
+
+// planAsOldChain returns what a member of a later chain, whose end is at an index, deletes of the chain.
+func (c *strayedChain) planAsOldChain(member *core, second int64, last proto.Index) archive.Pruning {
+	base := &archive.Header{Checksum: "later", Base: &archive.Base{At: archive.Moment{Index: last}}}
+	member.now = time.Unix(second, 0)
+	member.headClock.zero = member.now
+	member.upkeep = &upkeep{links: []link{{strayedName, "s"}}, head: &archive.Header{Segment: &archive.Segment{Last: last}},
+		chain: &archive.Tail{Chain: &archive.Chain{}}, newest: base}
+	member.pruneOldChains([]*archive.Tail{c.tail()})
+	return member.upkeep.running.(prune).plans[0]
+}
+
+func TestPruning_StrayDoesNotAgeBases(t *testing.T) {
+	chain := newStrayedChain(t, 500, time.Hour)
+	chain.addSegment(10, time.Second)
+	chain.addBase()
+	chain.addSegment(20, 2*time.Second)
+	chain.addBase()
+
+	writer := newCore(Settings{Retention: 10 * time.Second})
+	writer.now = time.Unix(1, 0)
+	writer.headClock.zero = writer.now.Add(-2 * time.Second)
+	if tail := chain.tail(); len(writer.planPruning(tail, writer.elapsedIn(tail)).Bases) > 0 {
+		t.Errorf("the writer deletes a base after %v, by its count", writer.elapsed())
+	}
+
+	other := newCore(Settings{Retention: 10 * time.Second})
+	if p := chain.planAsOldChain(other, 1, 30); len(p.Bases) > 0 {
+		t.Errorf("a member of another chain deletes %v at once", p.Bases)
+	}
+	if p := chain.planAsOldChain(other, 11, 30); len(p.Bases) != 1 {
+		t.Errorf("after the retention it deletes %v, want the first base", p.Bases)
+	}
+}
+
+func TestPruning_ChainThatGrowsBelowAStrayStays(t *testing.T) {
+	for _, c := range []struct {
+		// The old chain gets a segment that ends at grown 5 s after it was first seen, and the current one ends at last.
+		grown, last proto.Index
+		// expires is the first second at which it is deleted, or 0.
+		expires int64
+	}{{grown: 20, last: 30, expires: 15}, {grown: 40, last: 30}} {
+		t.Run(fmt.Sprintf("to %d", c.grown), func(t *testing.T) {
+			chain := newStrayedChain(t, 5, time.Second)
+			chain.addSegment(10, time.Second)
+			chain.addBase()
+			member := newCore(Settings{Retention: 10 * time.Second})
+			for second := range int64(30) {
+				if second == 5 {
+					chain.addSegment(c.grown, 6*time.Second)
+				}
+				if got, want := chain.planAsOldChain(member, second, c.last).All, c.expires > 0 && second >= c.expires; got != want {
+					t.Fatalf("second %d: deleted = %t, want %t", second, got, want)
+				}
+			}
+		})
+	}
+}
