@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -122,7 +123,11 @@ func startShell(t *testing.T, base int) *shell {
 		case <-time.After(patience):
 			t.Errorf("the shell's jobs did not stop; killing them: %v", syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
 		}
-		t.Logf("screen:\n%s\ndev.log:\n%s", sh.read("screen"), sh.read("dev.log"))
+		t.Logf("screen:\n%s", sh.read("screen"))
+		logs, _ := fs.Glob(os.DirFS(sh.dir), "*.log") // the pattern is valid
+		for _, name := range logs {
+			t.Logf("%s:\n%s", name, sh.read(name))
+		}
 	})
 	return sh
 }
