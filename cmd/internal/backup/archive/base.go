@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 )
@@ -47,9 +46,37 @@ func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer) error 
 		previous, written = part.Checksum, written+int64(len(part.plain))
 	}
 	if previous != base.Previous || written != base.Base.Bytes {
-		return faulty(name(base.Base.Parts), ErrForeign, fmt.Sprintf("it is not the last part of %s", base.Name))
+		return notLastPart(name(base.Base.Parts), base)
 	}
 	return nil
+}
+
+// CheckBase reads the parts of a base one at a time, and returns an ObjectError unless all are as they were written. It
+// needs no key.
+func (a Archive) CheckBase(ctx context.Context, base *Header) error {
+	var name, previous string
+	for n := range base.Base.Parts {
+		name = PartName(base.Chain(), base.baseID(), n+1)
+		part, stored, err := a.read(ctx, name, plainBytesMax)
+		if err != nil {
+			return err
+		}
+		if err := part.Payload.check(stored); err != nil {
+			return &ObjectError{name, err}
+		}
+		if err := part.follows(base.Series, previous); err != nil {
+			return err
+		}
+		previous = part.Checksum
+	}
+	if previous != base.Previous {
+		return notLastPart(name, base)
+	}
+	return nil
+}
+
+func notLastPart(name string, base *Header) error {
+	return faulty(name, ErrForeign, "it is not the last part of "+base.Name)
 }
 
 // Encrypted reports whether the database of a base is encrypted.

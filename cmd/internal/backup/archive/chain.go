@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,8 @@ type Chain struct {
 	baseLinks []string
 	// partless is the last base whose header is valid, but whose parts are not all there, or nil.
 	partless *Header
+	// mixed is set if an object has a valid header of another series or a newer format.
+	mixed bool
 }
 
 // Span is a run of moments that can all be restored.
@@ -100,10 +103,15 @@ func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
 			return nil, err
 		}
 	}
+	c.adoptPartless()
+	return c, nil
+}
+
+// adoptPartless takes the series from a base without its parts, if the chain has nothing else.
+func (c *Chain) adoptPartless() {
 	if c.Series == "" && len(c.segments) == 0 && c.partless != nil {
 		c.Series = c.partless.Series
 	}
-	return c, nil
 }
 
 // readSegments lists the segments from a number on, and reads the headers at their ends.
@@ -140,6 +148,7 @@ func (c *Chain) note(err error) error {
 	if !Unusable(err) {
 		return err
 	}
+	c.mixed = c.mixed || errors.Is(err, ErrNewerFormat)
 	if !slices.ContainsFunc(c.Faults, func(known error) bool { return known.Error() == err.Error() }) {
 		c.Faults = append(c.Faults, err)
 	}
@@ -268,7 +277,7 @@ func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64)
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)
 		if err == nil && c.Series != "" && h.Series != c.Series {
-			err = faulty(h.Name, ErrForeign, "it is from another series")
+			c.mixed, err = true, faulty(h.Name, ErrForeign, "it is from another series")
 		} else if err == nil {
 			err = a.checkStray(ctx, c, h)
 		}

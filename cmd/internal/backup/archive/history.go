@@ -163,8 +163,16 @@ func later(a, b Moment) bool {
 	return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
 }
 
-// Supersedes reports whether h is a restore that began after another history had ended.
+// Supersedes reports whether h is a restore that began after another history had ended, or whether that is only the
+// unreadable remains of a chain that precedes one of h.
 func (h History) Supersedes(other History) bool {
+	if c := other[0]; c.Series == "" && !c.mixed {
+		owner, number := ParseChainName(c.Name)
+		return slices.ContainsFunc(h, func(next *Chain) bool {
+			nextOwner, nextNumber := ParseChainName(next.Name)
+			return next.Series != "" && nextOwner == owner && nextNumber > number
+		})
+	}
 	o := h.Origin()
 	return o.Kind == Restored && other.End().Index > 0 && o.At.Time.After(other.endTime())
 }

@@ -204,16 +204,23 @@ func parseHeader(name string, data []byte) (*Header, []byte, error) {
 	return h, data[len(lines[0])+len(lines[1])+len(lines[2])+3:], nil
 }
 
-// open checks, decrypts and decompresses a payload.
-func (p Payload) open(stored []byte, identities []age.Identity) ([]byte, error) {
+// check tests that a payload is as it was stored. That needs no key.
+func (p Payload) check(stored []byte) error {
 	switch {
 	case int64(len(stored)) < p.Bytes:
-		return nil, fmt.Errorf("%w: it has %d of its %d bytes of data", ErrTruncated, len(stored), p.Bytes)
-	case p == Payload{} && len(stored) == 0:
-		return nil, nil
-	case checksum(stored) != p.SHA256:
-		return nil, fmt.Errorf("%w: its data does not match its checksum", ErrAltered)
-	case p.Encrypted && len(identities) == 0:
+		return fmt.Errorf("%w: it has %d of its %d bytes of data", ErrTruncated, len(stored), p.Bytes)
+	case (p != Payload{} || len(stored) > 0) && checksum(stored) != p.SHA256:
+		return fmt.Errorf("%w: its data does not match its checksum", ErrAltered)
+	}
+	return nil
+}
+
+// open checks, decrypts and decompresses a payload.
+func (p Payload) open(stored []byte, identities []age.Identity) ([]byte, error) {
+	if err := p.check(stored); err != nil || p == (Payload{}) {
+		return nil, err
+	}
+	if p.Encrypted && len(identities) == 0 {
 		return nil, ErrNoKey
 	}
 	var from io.Reader = bytes.NewReader(stored)

@@ -13,9 +13,10 @@ type Pruning struct {
 	// Bases are IDs, and SegmentsBefore is the number of the first segment that is kept.
 	Bases          []string
 	SegmentsBefore uint64
-	// All deletes the whole chain, whose head is Proof.
+	// All deletes the whole chain, whose Tail.Last is Proof.
 	All bool
-	// Successor, unless nil, is a second proof: the base in another chain that makes this one dispensable.
+	// Successor, unless nil, is a second proof: the base that makes the deleted ones dispensable. With All it is in
+	// another chain.
 	Successor *Header
 }
 
@@ -28,7 +29,7 @@ func (t *Tail) PlanPruning(old int) Pruning {
 	}
 	kept := t.Bases[old-1:]
 	for _, base := range t.Bases[:old-1] {
-		p.Bases = append(p.Bases, base.baseID())
+		p.Bases, p.Successor = append(p.Bases, base.baseID()), kept[0]
 	}
 	p.Proof, p.SegmentsBefore = kept[0], kept[0].Base.Segment
 	for _, base := range kept {
@@ -45,7 +46,7 @@ func (t *Tail) PlanPruning(old int) Pruning {
 // Prune carries out a plan. Bases go before the segments that they need, and the last segment goes last, so an
 // interruption leaves the kept moments restorable and can be made up for.
 func (a Archive) Prune(ctx context.Context, p Pruning) error {
-	for _, proof := range []*Header{p.Proof, p.Successor} {
+	for _, proof := range slices.Compact([]*Header{p.Proof, p.Successor}) {
 		if proof == nil {
 			continue
 		}
@@ -56,15 +57,7 @@ func (a Archive) Prune(ctx context.Context, p Pruning) error {
 		}
 	}
 	if p.All {
-		complete, err := a.names(ctx, p.Chain+"/bases", basePattern, false)
-		if err != nil {
-			return err
-		}
-		begun, err := a.names(ctx, p.Chain+"/parts", basePattern, true)
-		if err != nil {
-			return err
-		}
-		p.Bases, p.SegmentsBefore = append(complete, begun...), p.Proof.Segment.Number+1
+		return a.deleteChain(ctx, p.Proof)
 	}
 	for _, id := range p.Bases {
 		if err := a.DeleteBase(ctx, p.Chain, id); err != nil {
@@ -83,11 +76,55 @@ func (a Archive) Prune(ctx context.Context, p Pruning) error {
 	return err
 }
 
+// deleteChain deletes every base and segment of a chain, damaged or not. The object that names the series goes last, so
+// that a member still knows the chain for its own after an interruption.
+func (a Archive) deleteChain(ctx context.Context, last *Header) error {
+	chain := last.Chain()
+	complete, err := a.names(ctx, chain+"/bases", basePattern, false)
+	if err != nil {
+		return err
+	}
+	begun, err := a.names(ctx, chain+"/parts", basePattern, true)
+	if err != nil {
+		return err
+	}
+	for _, id := range append(complete, begun...) {
+		if BaseName(chain, id) == last.Name {
+			continue
+		}
+		if err := a.DeleteBase(ctx, chain, id); err != nil {
+			return err
+		}
+	}
+	numbers, _, err := a.numbers(ctx, chain+"/log")
+	if err != nil {
+		return err
+	}
+	for _, n := range numbers {
+		if SegmentName(chain, n) == last.Name {
+			continue
+		}
+		if err := a.Store.Delete(ctx, SegmentName(chain, n)); err != nil {
+			return err
+		}
+	}
+	if last.Segment == nil {
+		if err := a.deleteParts(ctx, chain, last.baseID()); err != nil {
+			return err
+		}
+	}
+	return a.Store.Delete(ctx, last.Name)
+}
+
 // DeleteBase deletes a base, complete or not.
 func (a Archive) DeleteBase(ctx context.Context, chain, id string) error {
 	if err := a.Store.Delete(ctx, BaseName(chain, id)); err != nil {
 		return err
 	}
+	return a.deleteParts(ctx, chain, id)
+}
+
+func (a Archive) deleteParts(ctx context.Context, chain, id string) error {
 	parts, _, err := a.numbers(ctx, chain+"/parts/"+id)
 	for _, n := range parts {
 		if err := a.Store.Delete(ctx, PartName(chain, id, n)); err != nil {

@@ -39,9 +39,12 @@ func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
 	t.Damaged = slices.DeleteFunc(ids, func(id string) bool {
 		return slices.ContainsFunc(t.Bases, func(base *Header) bool { return base.baseID() == id })
 	})
+	complete := len(t.Bases)
 	t.Bases = slices.DeleteFunc(t.Bases, func(base *Header) bool { return base.Series != c.Series })
-	if len(t.Bases) == 0 {
-		return t, a.readSegments(ctx, c, 0)
+	if c.mixed = c.mixed || len(t.Bases) < complete; len(t.Bases) == 0 {
+		err := a.readSegments(ctx, c, 0)
+		c.adoptPartless()
+		return t, err
 	}
 	newest := t.Bases[len(t.Bases)-1]
 	if err := a.readSegments(ctx, c, newest.Base.Segment); err != nil {
@@ -69,18 +72,36 @@ func (t *Tail) Elapsed() time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
+// Last returns the object that shows whose chain this is: the head, or if that is lost the newest base. It is nil if
+// there is none, or if the base may be a stray in another cluster's chain.
+func (t *Tail) Last() *Header {
+	switch {
+	case t.Head != nil || t.mixed:
+		return t.Head
+	case len(t.Bases) > 0:
+		return t.Bases[len(t.Bases)-1]
+	}
+	return t.partless
+}
+
 // End is where a chain ends. It changes whenever a segment is added, even below a stray that stays the head.
 type End struct {
-	// Index is the highest entry that the chain holds.
+	// Index is the highest entry that the chain is known to hold.
 	Index proto.Index
-	// Head is the head's checksum, and Segment the number of the last segment that the newest base reaches.
-	Head    string
+	// Last is the checksum of Tail.Last, and Segment the number of the last segment that the newest base reaches.
+	Last    string
 	Segment uint64
 }
 
-// End returns the end of a chain that has a head.
+// End returns the end of a chain whose Last is not nil.
 func (t *Tail) End() End {
-	end := End{Index: t.Head.Segment.Last, Head: t.Head.Checksum}
+	last := t.Last()
+	end := End{Last: last.Checksum}
+	if t.Head != nil {
+		end.Index = t.Head.Segment.Last
+	} else {
+		end.Index = last.Base.At.Index
+	}
 	for _, span := range t.Spans {
 		end.Index, end.Segment = max(end.Index, span.lastIndex), span.Last
 	}

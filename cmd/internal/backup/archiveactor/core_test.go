@@ -32,6 +32,8 @@ import (
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	swap late                                           the last segment's upload reaches the other store
+//	damage object=PATTERN [flip]                        empties the last object that matches, or changes its last byte
+//	objects                                             prints the names in the store
 //	status                                              prints the members' reports and the store's chains
 //	headers                                             prints the runs and origins of all segments
 //	commit                                              every member applies a put
@@ -105,6 +107,11 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.tell(m, takeBase{})
 	case "swap":
 		s.swap(d.HasArg("late"))
+	case "damage":
+		d.ScanArgs(t, "object", &name)
+		s.damage(regexp.MustCompile(name), d.HasArg("flip"))
+	case "objects":
+		fmt.Fprintln(&s.out, randomID.ReplaceAllString(strings.Join(slices.Sorted(slices.Values(s.store.Names())), "\n"), "Z"))
 	case "fill":
 		s.store.room = len(s.store.Names())
 	case "status":
@@ -154,6 +161,20 @@ func (s *script) swap(late bool) {
 		}
 	}
 	s.store.Memory, s.otherStore = s.otherStore, s.store.Memory
+}
+
+func (s *script) damage(pattern *regexp.Regexp, flip bool) {
+	ctx := s.t.Context()
+	name := slices.Max(slices.DeleteFunc(s.store.Names(), func(n string) bool { return !pattern.MatchString(n) }))
+	data, err := s.store.Read(ctx, name, archive.ObjectBytes)
+	if data = slices.Clone(data); flip {
+		data[len(data)-1] ^= 1
+	} else {
+		data = nil
+	}
+	if err := errors.Join(err, s.store.Delete(ctx, name), s.store.Create(ctx, name, data)); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 func (s *script) configure(id uint64, d *datadriven.TestData) *Config {

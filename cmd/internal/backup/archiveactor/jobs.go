@@ -90,9 +90,9 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case prune:
 		var err error
 		for _, plan := range j.plans {
-			err = errors.Join(err, w.archive.Prune(ctx, plan))
+			err = errors.Join(err, w.prune(ctx, plan, j.known))
 		}
-		return pruned{outcome{err}}
+		return pruned{outcome{err}, j.known}
 	case checkOldChains:
 		return w.checkOldChains(ctx, j.chains)
 	}
@@ -290,6 +290,26 @@ func (w *worker) create(ctx context.Context, object archive.Object) error {
 			return err
 		}
 	}
+}
+
+func (w *worker) prune(ctx context.Context, plan archive.Pruning, known map[string]content) error {
+	base := plan.Successor
+	if base != nil && known[base.Checksum] == unread {
+		switch err := w.archive.CheckBase(ctx, base); {
+		case errors.Is(err, archive.ErrMissing):
+			return nil // it was pruned, or the store exchanged: the next listing tells
+		case archive.Unusable(err):
+			known[base.Checksum] = damaged
+			return fmt.Errorf("a base is damaged, so earlier ones are kept: %w", err)
+		case err != nil:
+			return err
+		}
+		known[base.Checksum] = sound
+	}
+	if base != nil && known[base.Checksum] == damaged {
+		return nil
+	}
+	return w.archive.Prune(ctx, plan)
 }
 
 func (w *worker) checkOldChains(ctx context.Context, wanted []string) (m oldChainsChecked) {

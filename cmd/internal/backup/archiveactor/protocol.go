@@ -254,8 +254,16 @@ type (
 	discardBase   struct{ chain, id string }
 	baseDiscarded struct{ outcome }
 
-	prune  struct{ plans []archive.Pruning }
-	pruned struct{ outcome }
+	// prune carries out the plans whose successor is sound. known has the content of each, by checksum. The job reads
+	// those that are unread, and returns the map.
+	prune struct {
+		plans []archive.Pruning
+		known map[string]content
+	}
+	pruned struct {
+		outcome
+		known map[string]content
+	}
 
 	// checkOldChains describes those of the chains that exist. Its result may have both chains and an error.
 	checkOldChains   struct{ chains []string }

@@ -13,15 +13,36 @@ import (
 // sightings has when this process first saw each object. That bounds its age from below, whatever any wall clock says.
 type sightings map[string]sighting
 
-type sighting struct{ first, last time.Time }
+type sighting struct {
+	first, last time.Time
+	// content is known only for a base that pruning was about to rely on.
+	content content
+}
+
+// content is what reading a whole base has shown.
+type content uint8
+
+const (
+	unread content = iota
+	sound
+	damaged
+)
 
 func (s sightings) age(object string, now time.Time) time.Duration {
 	seen, known := s[object]
 	if !known {
 		seen.first = now
 	}
-	s[object] = sighting{seen.first, now}
+	seen.last = now
+	s[object] = seen
 	return now.Sub(seen.first)
+}
+
+func (s sightings) setContent(base string, c content) {
+	if seen, known := s[base]; known {
+		seen.content = c
+		s[base] = seen
+	}
 }
 
 func (s sightings) forget(before time.Time) {
@@ -55,12 +76,12 @@ func (c *core) baseAges(t *archive.Tail, elapsed time.Duration) []time.Duration 
 
 func (c *core) expired(age time.Duration) bool { return c.cfg.Retention > 0 && age >= c.cfg.Retention }
 
-// planPruning keeps the last base that is older than the retention, and all that follows.
+// planPruning keeps the last base that is older than the retention and not known to be damaged, and all that follows.
 func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruning {
 	old := 0
-	for _, age := range c.baseAges(t, elapsed) {
-		if c.expired(age) {
-			old++
+	for i, age := range c.baseAges(t, elapsed) {
+		if c.expired(age) && c.seen[t.Bases[i].Checksum].content != damaged {
+			old = i + 1
 		}
 	}
 	plan := t.PlanPruning(old)
@@ -78,7 +99,29 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 // prune lets the writer prune the chain, and any member whose segment or base has failed, since the store may be full.
 func (c *core) prune() {
 	if u := c.upkeep; u.chain != nil && (u.writing || u.pruneOnly || u.base != nil) {
-		c.runUpkeep(prune{[]archive.Pruning{c.planPruning(u.chain, c.elapsedIn(u.chain))}})
+		c.carryOut(c.planPruning(u.chain, c.elapsedIn(u.chain)))
+	} else {
+		c.checkOldChains()
+	}
+}
+
+// carryOut has each base read once before it takes the place of others, because listings and headers miss damage in it.
+func (c *core) carryOut(plans ...archive.Pruning) {
+	j := prune{plans: plans, known: map[string]content{}}
+	for _, p := range plans {
+		if base := p.Successor; base != nil {
+			j.known[base.Checksum] = c.seen[base.Checksum].content
+		}
+	}
+	c.runUpkeep(j)
+}
+
+func (c *core) onPruned(m pruned) {
+	for base, content := range m.known {
+		c.seen.setContent(base, content)
+	}
+	if c.upkeep.fail("prune", m.err); c.upkeep.checkedOld {
+		c.endUpkeep()
 	} else {
 		c.checkOldChains()
 	}
@@ -106,24 +149,24 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 	u := c.upkeep
 	var plans []archive.Pruning
 	for _, t := range chains {
-		if t.Head == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
+		if t.Last() == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
 			continue
 		}
 		if end := t.End(); u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > end.Index &&
 			c.expired(max(c.laterBaseAge(end.Index), c.seen.age(fmt.Sprint("after ", end), c.now))) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
-			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Head, All: true, Successor: u.newest})
+			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Last(), All: true, Successor: u.newest})
 			continue
 		}
 		// Another member may still add to the chain, so time counts from when it was first seen at this elapsed time.
-		still := c.seen.age(t.Head.Checksum+t.Elapsed().String(), c.now)
+		still := c.seen.age(t.Last().Checksum+t.Elapsed().String(), c.now)
 		plans = append(plans, c.planPruning(t, t.Elapsed()+still))
 	}
 	if len(plans) == 0 {
 		c.endUpkeep()
 		return
 	}
-	c.runUpkeep(prune{plans})
+	c.carryOut(plans...)
 }
 
 // laterBaseAge returns the least age of the oldest base with entries after an earlier chain's last one, or 0.

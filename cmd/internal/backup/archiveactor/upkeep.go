@@ -74,11 +74,7 @@ func (c *core) continueUpkeep(m message) {
 	case baseDiscarded:
 		c.prune()
 	case pruned:
-		if u.fail("prune", m.err); u.checkedOld {
-			c.endUpkeep()
-		} else {
-			c.checkOldChains()
-		}
+		c.onPruned(m)
 	case oldChainsChecked:
 		u.fail("prune", m.err)
 		c.pruneOldChains(m.chains)
@@ -125,7 +121,7 @@ func (c *core) onChainChecked(m chainChecked) {
 	}
 	u.chain, u.newest = m.chain, nil
 	_, span, fault := archive.History{u.chain.Chain}.Latest()
-	if fault == nil && (len(c.cfg.keys) > 0 || !u.chain.Encrypted) {
+	if fault == nil && (len(c.cfg.keys) > 0 || !u.chain.Encrypted) && c.seen[span.Bases[0].Checksum].content != damaged {
 		u.newest = span.Bases[0]
 	}
 	s.base = u.newest

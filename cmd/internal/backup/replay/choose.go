@@ -132,7 +132,7 @@ func unproven(h archive.History) error {
 		"one cluster wrote them:%s", Describe(parts))
 }
 
-// Newest returns the history that "latest" means: the only one, or a restore that began after all others had ended.
+// Newest returns the history that "latest" means: the only one, or one that supersedes all others.
 func Newest(all []archive.History) (archive.History, error) {
 	if len(all) == 0 {
 		return nil, archive.ErrNoBase
@@ -162,7 +162,11 @@ func chooseLatest(all []archive.History) (Plan, error) {
 	}
 	var others error
 	if len(all) > 1 {
-		others = fmt.Errorf("the backup also has what came before that cluster was restored:%s", Describe(all[1:]))
+		what := "the remains of an earlier chain"
+		if h.Origin().Kind == archive.Restored {
+			what = "what came before that cluster was restored"
+		}
+		others = fmt.Errorf("the backup also has %s:%s", what, Describe(all[1:]))
 	}
 	if err := CheckLatest(h); err != nil {
 		return Plan{}, errors.Join(err, others)

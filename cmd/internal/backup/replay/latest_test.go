@@ -159,3 +159,20 @@ func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
 		}
 	}
 }
+
+func TestLatest_BesideUnreadableRemains(t *testing.T) {
+	t.Parallel()
+	for remains, refused := range map[string]bool{"c1-0001": false, "c1-0003": true, "c2-0001": true} {
+		store := &storetest.Memory{}
+		h := archivetest.New(t, store, 2)
+		h.Base()
+		must(t, store.Create(t.Context(), archive.SegmentName(remains, 5), nil))
+		r, err := restore(t, archive.Archive{Store: store}, replay.Target{})
+		if refused {
+			wantError(t, err, "different histories")
+			continue
+		}
+		must(t, err)
+		wantError(t, errors.Join(r.warnings...), "remains of an earlier chain", remains)
+	}
+}
