@@ -81,6 +81,11 @@ func (s archiveSource) Ready() bool {
 	return s.t.Serving.Ready() || s.t.Member.State() == member.Serving
 }
 
+func (s archiveSource) Alone() bool {
+	m := s.t.Store.State().Membership
+	return m != nil && len(m.Members) == 1
+}
+
 func (s archiveSource) Position() (proto.Index, proto.Revision) {
 	state := s.t.Store.State()
 	return state.Applied, state.Revision

@@ -66,6 +66,8 @@ type Source interface {
 	snapshotactor.Source
 	// Ready reports whether the member has joined its cluster.
 	Ready() bool
+	// Alone reports whether it is the only member.
+	Alone() bool
 	// Position returns the last applied entry and the revision after it.
 	Position() (proto.Index, proto.Revision)
 	DatabaseBytes() int64
@@ -82,6 +84,6 @@ type Source interface {
 func observe(s Source, c clock) facts {
 	index, _ := s.Position()
 	now, offset := c.nowAndOffset()
-	return facts{now: now, wallOffset: offset, ready: s.Ready(), diskFull: s.DiskFull(), applied: index,
+	return facts{now: now, wallOffset: offset, ready: s.Ready(), alone: s.Alone(), diskFull: s.DiskFull(), applied: index,
 		databaseBytes: s.DatabaseBytes()}
 }

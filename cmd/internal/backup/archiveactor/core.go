@@ -145,6 +145,8 @@ func (c *core) onTimer(t timer) {
 	case t == flushTimer && c.stop == notStopping:
 		c.armFlush()
 		c.beginRound()
+	case t == searchTimer && c.stop == notStopping:
+		c.beginRound()
 	case t == confirmTimer:
 		c.confirmQuorum()
 	case t == copyTimer:

@@ -29,6 +29,7 @@ import (
 //	set m=N [quorum=B] [disk-full=B] [purge]            purge leaves only the last entry in its WAL
 //	set m=N ahead=D                                     sets its wall clock
 //	start m=N keys=LETTERS retention=D                  starts it with other flags
+//	start m=N others                                    lets it know that the cluster has other members
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	swap late                                           the last segment's upload reaches the other store
@@ -188,7 +189,7 @@ func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 	var keys string
 	d.MaybeScanArgs(s.t, "keys", &keys)
 	d.MaybeScanArgs(s.t, "retention", &m.cfg.Retention)
-	m.cfg.Recipients = nil
+	m.cfg.Recipients, m.others = nil, d.HasArg("others")
 	for _, key := range keys {
 		m.cfg.Recipients = append(m.cfg.Recipients, namedKey(key))
 	}

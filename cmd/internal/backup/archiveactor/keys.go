@@ -1,9 +1,12 @@
 package archiveactor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/proto/archivehealth"
@@ -70,4 +73,28 @@ func (c *core) refusePlaintext(chain string) {
 	c.forgetChain()
 	c.forgetRestorable()
 	c.endRound(c.search.refusal)
+}
+
+// yieldsToKeys ends the round of a member without keys that has only just found no chain of its cluster among these.
+// Only a chain can tell it that the other members encrypt, so they get a head start.
+func (c *core) yieldsToKeys(chains []string) bool {
+	s, prefix := &c.search, c.cfg.Cluster.String()+"-"
+	found := slices.ContainsFunc(chains, func(name string) bool { return strings.HasPrefix(name, prefix) })
+	if found || len(c.cfg.keys) > 0 || c.alone {
+		s.emptySince = time.Time{}
+		return false
+	}
+	if s.emptySince.IsZero() {
+		s.emptySince = c.now
+	}
+	wait := min(c.cfg.FlushInterval, headStartMax)
+	if s.refusal != nil { // they do encrypt, and a standby needs a while to notice that its chain is gone
+		wait = 2 * c.cfg.patience()
+	}
+	if wait -= c.now.Sub(s.emptySince); wait <= 0 {
+		return false
+	}
+	c.emit(arm{searchTimer, wait})
+	c.endRound(cmp.Or(s.refusal, c.last.err))
+	return true
 }

@@ -26,11 +26,11 @@ func (s state) String() string { return [...]string{"searching", "standby", "wri
 // facts are what the member has published. The core gets them with every message.
 type facts struct {
 	// now is monotonic, and wallOffset is how far the wall clock is ahead of it.
-	now             time.Time
-	wallOffset      time.Duration
-	ready, diskFull bool
-	applied         proto.Index
-	databaseBytes   int64
+	now                    time.Time
+	wallOffset             time.Duration
+	ready, alone, diskFull bool
+	applied                proto.Index
+	databaseBytes          int64
 }
 
 // timer names a timer of the core.
@@ -39,6 +39,8 @@ type timer string
 const (
 	// flushTimer begins a round in every flush interval.
 	flushTimer timer = "flush"
+	// searchTimer begins a round when a member has waited long enough for another to begin a chain.
+	searchTimer timer = "await other members"
 	// confirmTimer asks a quorum whether the member keeps up.
 	confirmTimer timer = "confirm"
 	// copyTimer checks a base for a stall or a full disk while it holds a copy of the database.

@@ -65,12 +65,13 @@ type source struct {
 	*history
 	// purged is the last entry that its WAL lacks, and retained the last argument of Retain.
 	purged, retained proto.Index
-	noQuorum         bool
+	noQuorum, others bool
 	copies           int
 	diskFull         atomic.Bool
 }
 
 func (s *source) Ready() bool          { return true }
+func (s *source) Alone() bool          { return !s.others }
 func (s *source) DiskFull() bool       { return s.diskFull.Load() }
 func (s *source) DatabaseBytes() int64 { return 0 }
 

@@ -24,9 +24,11 @@ type search struct {
 	waitingSince time.Time
 	waitedFor    string
 
-	// refusal is why a member without keys does not look again before refusedUntil.
+	// refusal is why a member without keys does not look again before refusedUntil. It is nil again in a chain.
 	refusal      error
 	refusedUntil time.Time
+	// emptySince is when it first found no chain of its cluster, or zero.
+	emptySince time.Time
 
 	// untried are the numbers of the chains that this round has yet to compare, and unused is the number of a new one.
 	untried []int
@@ -90,6 +92,7 @@ func (c *core) onProbed(m probed) {
 
 func (c *core) onListed(m chainsListed) {
 	if m.err != nil {
+		c.search.emptySince = time.Time{}
 		c.endRound(m.err)
 		return
 	}
@@ -110,6 +113,9 @@ func (c *core) onListed(m chainsListed) {
 			s.gap = "chain " + s.links[n-1].chain + " is missing"
 			c.emit(note{kind: noteLost, chain: s.links[n-1].chain})
 		}
+	}
+	if c.yieldsToKeys(m.names) {
+		return
 	}
 	slices.Sort(s.untried)
 	slices.Reverse(s.untried)
@@ -217,6 +223,7 @@ func (c *core) join(h *archive.Header) {
 	c.adoptOrigin(h.Series)
 	c.planSurvey(c.cfg.FlushInterval)
 	s.gap, s.waitingSince, s.waitedFor = "", time.Time{}, ""
+	s.refusal, s.emptySince = nil, time.Time{}
 	c.emit(note{kind: noteJoined, object: h})
 	if s.wasLastIn(h) {
 		c.repeatRound()
