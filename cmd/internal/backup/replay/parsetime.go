@@ -13,13 +13,18 @@ import (
 const TimeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
 	`"10 minutes ago", 90m, 2d, @SECONDS or the output of date`
 
-var errNotATime = errors.New("is not a time; use " + TimeForms)
+var (
+	errNotATime = errors.New("is not a time; use " + TimeForms)
+	errZoneName = errors.New("ends with a zone name; use UTC, an offset such as +0100, or no zone for local time")
+)
 
 var (
 	// dayAndClock matches a day, a time of day and a zone in lower case, each of which may be missing. A name after an
 	// offset, as in "+0100 CET", adds nothing.
 	dayAndClock = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|today|yesterday)?[ t]?` +
 		`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?)? ?(?:(z|utc|gmt)|([+-]\d\d(?::?\d\d)?)(?: [a-z]{3,5})?)?$`)
+	// zoneName matches a time of day that is followed by a name such as CET or Europe/Berlin.
+	zoneName = regexp.MustCompile(`\d:\d\d(?:[.,]\d+)?(?: ?[ap]m)? (?:[a-z]{2,4}t|[a-z]+/[a-z_/]+)$`)
 	// unixSeconds has too few digits for milliseconds.
 	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
 	// amountAndUnit matches the first part of a duration.
@@ -54,12 +59,17 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		return parseDateOutput(match)
 	}
 	match := dayAndClock.FindStringSubmatch(strings.ToLower(text))
-	if match == nil {
+	if match == nil && zoneName.MatchString(strings.ToLower(text)) {
+		return time.Time{}, errZoneName
+	} else if match == nil {
 		return time.Time{}, errNotATime
 	}
 	date, clock, zone := match[1], match[2], match[3]+match[4]
 	// Without a time of day, "yesterday" could be its start, its end or 24 hours ago, and "-14:02" no offset.
-	if clock == "" && (date == "" || date == "today" || date == "yesterday" || strings.Contains(text, date+"-")) {
+	if clock == "" && (date == "today" || date == "yesterday") {
+		return time.Time{}, fmt.Errorf("needs a time of day, as in %q", date+" 14:02")
+	}
+	if clock == "" && (date == "" || strings.Contains(text, date+"-")) {
 		return time.Time{}, errNotATime
 	}
 	location, ok := parseZone(zone, now.Location())

@@ -31,8 +31,8 @@ func TestParseTime(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"", "0", "0s", "4711", "d", "ago", "yesterday", "UTC", "+0100", "0001-01-01T00:00:00Z", "2026-02-30", "24:00",
-		"13:00 pm", "14:02 CET", "14:02 UTC+1", "14:02 +9900", "2026-12-26-14:02", "12/11/2026", "1M", "2 months ago",
+		"", "0", "0s", "4711", "d", "ago", "UTC", "+0100", "0001-01-01T00:00:00Z", "2026-02-30", "24:00",
+		"13:00 pm", "14:02 UTC+1", "14:02 +9900", "2026-12-26-14:02", "12/11/2026", "1M", "2 months ago",
 		"in 10 minutes", "1h-5m", "99999999999d", "5000w 5000w 5000w", "@", "@-1", "@1798293725000", "1798293725",
 		"Fri Dec 26 14:02:05 UTC 2026", "Sat Dec 26 14:02:05 UTC", "Mon Jan 1 00:00:00 UTC 0001",
 	} {
@@ -46,6 +46,9 @@ func TestParseTime_NeverGuesses(t *testing.T) {
 	for _, c := range []struct{ zone, text, want string }{
 		{"Europe/Berlin", "2026-10-25 02:30", `twice.*2026-10-25T02:30:00\+02:00 .*2026-10-25T02:30:00\+01:00 `},
 		{"Europe/Berlin", "02:00", `twice`},
+		{"Europe/Berlin", "yesterday", `needs a time of day`},
+		{"Europe/Berlin", "12:02 CET", `zone name`},
+		{"Europe/Berlin", "2026-10-24 14:02:05 Europe/Berlin", `zone name`},
 		{"America/Chicago", "Sat Dec 26 14:02:05 CST 2026", `zone CST, which does not name one offset`},
 		{"Europe/Berlin", "Sun Oct 25 02:30:00 CEST 2026", `^2026-10-25T00:30:00Z$`},
 		{"Europe/Berlin", "Sun Oct 25 02:30:00 CET 2026", `^2026-10-25T01:30:00Z$`},
