@@ -19,6 +19,11 @@ type Verdict struct {
 	Last archive.Moment
 }
 
+// LacksKey reports whether there are faults, and all are objects that the given keys do not open.
+func (v *Verdict) LacksKey() bool {
+	return len(v.Faults) > 0 && !slices.ContainsFunc(v.Faults, func(err error) bool { return !lacksKey(err) })
+}
+
 // Advice says what can be restored of the chain.
 func (v *Verdict) Advice(chain string) string {
 	switch {

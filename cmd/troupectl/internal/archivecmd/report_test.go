@@ -1,6 +1,7 @@
 package archivecmd
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +37,22 @@ func TestVerify_MaxAge(t *testing.T) {
 	expect(t, 1, "positive duration", "verify", url, "--max-age=1M")
 	_, url = begun(t, -48*time.Hour)
 	expect(t, 1, "Doubtful times.*in the future", "verify", url, "--max-age=1h")
+}
+
+func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	must(t, err)
+	_, url := begun(t, time.Hour, key.Recipient())
+	expect(t, 1, "cannot be checked with these keys.*--identity-file\n$", "verify", url)
+
+	store, err := objectstore.Open(strings.TrimPrefix(url, "--url="), objectstore.Options{})
+	must(t, err)
+	restored := archivetest.New(t, store, 2)
+	restored.Now = time.Now().Truncate(time.Millisecond)
+	restored.Origin = &archive.Origin{Kind: archive.Restored, At: restored.Moment()}
+	restored.Base()
+	expect(t, 1, "c1-0001 cannot be checked.*precedes the current history", "verify", url)
+	expect(t, 0, "is valid", "verify", url, "--chain", restored.Chain)
 }
 
 func TestAllCommandsAgreeThatTheLatestMomentIsLost(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,12 +77,25 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 			return r, nil, err
 		}
 		r.Chains[i].Faults, r.Compared = texts(verdict.Faults), r.Compared+verdict.Compared
-		if n := len(verdict.Faults); n > 0 {
-			failures = append(failures, fmt.Errorf("chain %s has faults (%d); the first: %w\n  %s", c.Name, n,
-				verdict.Faults[0], verdict.Advice(c.Name)))
+		if len(verdict.Faults) > 0 {
+			failures = append(failures, s.chainFailure(c, &verdict))
 		}
 	}
 	return r, failures, nil
+}
+
+// chainFailure describes a verdict with faults. No member prunes an earlier history, so only the user can end those.
+func (s *session) chainFailure(c *archive.Chain, v *replay.Verdict) error {
+	problem := fmt.Sprintf("has faults (%d); the first", len(v.Faults))
+	if v.LacksKey() {
+		problem = "cannot be checked with these keys"
+	}
+	err := fmt.Errorf("chain %s %s: %w\n  %s", c.Name, problem, v.Faults[0], v.Advice(c.Name))
+	if newest, ambiguous := replay.Newest(archive.Histories(s.chains)); ambiguous == nil && !slices.Contains(newest, c) {
+		return fmt.Errorf("%w\n  it precedes the current history, which does not need it, and stays until you delete its "+
+			"directory; --chain checks another chain alone", err)
+	}
+	return err
 }
 
 // checkLatest applies a restore's rule. If "latest" could mean several histories, each must be restorable to its end,
