@@ -1,6 +1,7 @@
 package archivecmd
 
 import (
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -50,6 +51,10 @@ func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
 	restored := archivetest.New(t, store, 2)
 	restored.Now = time.Now().Truncate(time.Millisecond)
 	restored.Origin = &archive.Origin{Kind: archive.Restored, At: restored.Moment()}
+	restored.Segment()
+	if status, stderr := execute(t, io.Discard, "verify", url); status != 1 || strings.Contains(stderr, "delete") {
+		t.Errorf("verify exits with %d, or suggests deleting the only chain with a base:\n%s", status, stderr)
+	}
 	restored.Base()
 	expect(t, 1, "c1-0001 cannot be checked.*precedes the current history", "verify", url)
 	expect(t, 0, "is valid", "verify", url, "--chain", restored.Chain)

@@ -91,7 +91,8 @@ func (s *session) chainFailure(c *archive.Chain, v *replay.Verdict) error {
 		problem = "cannot be checked with these keys"
 	}
 	err := fmt.Errorf("chain %s %s: %w\n  %s", c.Name, problem, v.Faults[0], v.Advice(c.Name))
-	if newest, ambiguous := replay.Newest(archive.Histories(s.chains)); ambiguous == nil && !slices.Contains(newest, c) {
+	newest, ambiguous := replay.Newest(archive.Histories(s.chains))
+	if ambiguous == nil && !slices.Contains(newest, c) && replay.CheckLatest(newest) == nil {
 		return fmt.Errorf("%w\n  it precedes the current history, which does not need it, and stays until you delete its "+
 			"directory; --chain checks another chain alone", err)
 	}
