@@ -24,7 +24,7 @@ var (
 	dayAndClock = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|today|yesterday)?[ t]?` +
 		`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?)? ?(?:(z|utc|gmt)|([+-]\d\d(?::?\d\d)?)(?: [a-z]{3,5})?)?$`)
 	// zoneName matches a time of day that is followed by a name such as CET or Europe/Berlin.
-	zoneName = regexp.MustCompile(`\d:\d\d(?:[.,]\d+)?(?: ?[ap]m)? (?:[a-z]{2,4}t|[a-z]+/[a-z_/]+)$`)
+	zoneName = regexp.MustCompile(`\d:\d\d(?:[.,]\d+)?(?: ?[ap]m)? (?:[a-z]{3,5}|[a-z]+/[a-z_/]+)$`)
 	// unixSeconds has too few digits for milliseconds.
 	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
 	// amountAndUnit matches the first part of a duration.
