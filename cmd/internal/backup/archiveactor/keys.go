@@ -1,11 +1,9 @@
 package archiveactor
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
@@ -70,31 +68,30 @@ func (c *core) replacesPlainWriter() bool {
 func (c *core) refusePlaintext(chain string) {
 	c.search.refusal = fmt.Errorf("chain %s is encrypted, but %w", chain, errUnencrypted)
 	c.search.refusedUntil = c.now.Add(c.cfg.refusalPause())
+	c.search.metPlaintext, c.search.yieldUntil = false, time.Time{}
 	c.forgetChain()
 	c.forgetRestorable()
 	c.endRound(c.search.refusal)
 }
 
-// yieldsToKeys ends the round of a member without keys that has only just found no chain of its cluster among these.
-// Only a chain can tell it that the other members encrypt, so they get a head start.
-func (c *core) yieldsToKeys(chains []string) bool {
-	s, prefix := &c.search, c.cfg.Cluster.String()+"-"
-	found := slices.ContainsFunc(chains, func(name string) bool { return strings.HasPrefix(name, prefix) })
-	if found || len(c.cfg.keys) > 0 || c.alone {
-		s.emptySince = time.Time{}
+// yieldsToKeys ends the round of a member without keys that is about to begin the only chain of its cluster. Nothing but
+// a chain can tell it that the other members encrypt, so they get a head start.
+func (c *core) yieldsToKeys() bool {
+	s := &c.search
+	if len(c.cfg.keys) > 0 || c.alone || s.metPlaintext {
 		return false
 	}
-	if s.emptySince.IsZero() {
-		s.emptySince = c.now
+	if s.yieldUntil.IsZero() {
+		wait := 3 * c.cfg.FlushInterval                 // in which a writer notices that its chain is gone, and begins another
+		if c.cfg.Bootstrap != "" && c.last.err == nil { // the others have just become ready too
+			wait = min(c.cfg.FlushInterval, headStartMax)
+		}
+		s.yieldUntil = c.now.Add(wait)
 	}
-	wait := min(c.cfg.FlushInterval, headStartMax)
-	if s.refusal != nil { // they do encrypt, and a standby needs a while to notice that its chain is gone
-		wait = 2 * c.cfg.patience()
-	}
-	if wait -= c.now.Sub(s.emptySince); wait <= 0 {
+	if !c.now.Before(s.yieldUntil) {
 		return false
 	}
-	c.emit(arm{searchTimer, wait})
-	c.endRound(cmp.Or(s.refusal, c.last.err))
+	c.emit(arm{searchTimer, s.yieldUntil.Sub(c.now)})
+	c.endRound(nil)
 	return true
 }

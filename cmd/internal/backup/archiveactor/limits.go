@@ -21,7 +21,7 @@ const (
 	followMax = 256
 	// patienceMin is the least time for which a member that cannot check a chain waits for another to continue it.
 	patienceMin = 5 * time.Second
-	// headStartMax bounds how long a member without keys leaves an empty store to members that may have some.
+	// headStartMax bounds how long a new member without keys leaves an empty store to members that may have some.
 	headStartMax = 3 * time.Second
 	// chainsMax bounds the chains that a member remembers, and those that it compares with its WAL.
 	chainsMax = 64

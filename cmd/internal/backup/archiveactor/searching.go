@@ -24,11 +24,13 @@ type search struct {
 	waitingSince time.Time
 	waitedFor    string
 
-	// refusal is why a member without keys does not look again before refusedUntil. It is nil again in a chain.
+	// refusal is why a member without keys does not look again before refusedUntil.
 	refusal      error
 	refusedUntil time.Time
-	// emptySince is when it first found no chain of its cluster, or zero.
-	emptySince time.Time
+	// metPlaintext is set once such a member has met a chain of its cluster, until it meets an encrypted one. Without it,
+	// the member begins no chain before yieldUntil.
+	metPlaintext bool
+	yieldUntil   time.Time
 
 	// untried are the numbers of the chains that this round has yet to compare, and unused is the number of a new one.
 	untried []int
@@ -56,6 +58,7 @@ func (c *core) searching(m message) {
 		case m.encrypted != "":
 			c.refusePlaintext(m.encrypted)
 		default:
+			c.search.metPlaintext = c.search.metPlaintext || len(m.heads) > 0
 			c.tryNextChain()
 		}
 	case probed:
@@ -92,7 +95,7 @@ func (c *core) onProbed(m probed) {
 
 func (c *core) onListed(m chainsListed) {
 	if m.err != nil {
-		c.search.emptySince = time.Time{}
+		c.search.yieldUntil = time.Time{}
 		c.endRound(m.err)
 		return
 	}
@@ -113,9 +116,6 @@ func (c *core) onListed(m chainsListed) {
 			s.gap = "chain " + s.links[n-1].chain + " is missing"
 			c.emit(note{kind: noteLost, chain: s.links[n-1].chain})
 		}
-	}
-	if c.yieldsToKeys(m.names) {
-		return
 	}
 	slices.Sort(s.untried)
 	slices.Reverse(s.untried)
@@ -143,7 +143,9 @@ func (c *core) tryNextChain() {
 		c.endRound(nil)
 		return
 	}
-	c.emit(run{propose{}}) // members recognize the chain by this request
+	if !c.yieldsToKeys() {
+		c.emit(run{propose{}}) // members recognize the chain by this request
+	}
 }
 
 func (c *core) onHeadRead(m headRead) {
@@ -223,7 +225,7 @@ func (c *core) join(h *archive.Header) {
 	c.adoptOrigin(h.Series)
 	c.planSurvey(c.cfg.FlushInterval)
 	s.gap, s.waitingSince, s.waitedFor = "", time.Time{}, ""
-	s.refusal, s.emptySince = nil, time.Time{}
+	s.metPlaintext = len(c.cfg.keys) == 0
 	c.emit(note{kind: noteJoined, object: h})
 	if s.wasLastIn(h) {
 		c.repeatRound()
