@@ -294,20 +294,23 @@ func (w *worker) create(ctx context.Context, object archive.Object) error {
 
 func (w *worker) prune(ctx context.Context, plan archive.Pruning, known map[string]content) error {
 	base := plan.Successor
-	if base != nil && known[base.Checksum] == unread {
+	if base == nil {
+		return w.archive.Prune(ctx, plan)
+	}
+	if !known[base.Checksum].read {
 		switch err := w.archive.CheckBase(ctx, base); {
 		case errors.Is(err, archive.ErrMissing):
 			return nil // it was pruned, or the store exchanged: the next listing tells
 		case archive.Unusable(err):
-			known[base.Checksum] = damaged
-			return fmt.Errorf("a base is damaged, so earlier ones are kept: %w", err)
+			known[base.Checksum] = content{true, fmt.Errorf("a damaged base cannot take the place of earlier ones: %w", err)}
 		case err != nil:
 			return err
+		default:
+			known[base.Checksum] = content{read: true}
 		}
-		known[base.Checksum] = sound
 	}
-	if base != nil && known[base.Checksum] == damaged {
-		return nil
+	if err := known[base.Checksum].damage; err != nil {
+		return err
 	}
 	return w.archive.Prune(ctx, plan)
 }

@@ -20,13 +20,10 @@ type sighting struct {
 }
 
 // content is what reading a whole base has shown.
-type content uint8
-
-const (
-	unread content = iota
-	sound
-	damaged
-)
+type content struct {
+	read   bool
+	damage error
+}
 
 func (s sightings) age(object string, now time.Time) time.Duration {
 	seen, known := s[object]
@@ -77,12 +74,20 @@ func (c *core) baseAges(t *archive.Tail, elapsed time.Duration) []time.Duration 
 func (c *core) expired(age time.Duration) bool { return c.cfg.Retention > 0 && age >= c.cfg.Retention }
 
 // planPruning keeps the last base that is older than the retention and not known to be damaged, and all that follows.
+// The upkeep fails for as long as damage holds pruning back.
 func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruning {
-	old := 0
+	var old int
+	var damage error
 	for i, age := range c.baseAges(t, elapsed) {
-		if c.expired(age) && c.seen[t.Bases[i].Checksum].content != damaged {
+		if !c.expired(age) {
+			break
+		}
+		if damage = c.seen[t.Bases[i].Checksum].content.damage; damage == nil {
 			old = i + 1
 		}
+	}
+	if damage != nil {
+		c.upkeep.fail("prune", damage)
 	}
 	plan := t.PlanPruning(old)
 	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
@@ -117,7 +122,11 @@ func (c *core) carryOut(plans ...archive.Pruning) {
 }
 
 func (c *core) onPruned(m pruned) {
-	for base, content := range m.known {
+	for _, base := range slices.Sorted(maps.Keys(m.known)) {
+		content := m.known[base]
+		if content.damage != nil && c.upkeep.pruneOnly { // whose failures are not logged
+			c.emit(note{kind: noteUpkeepFailed, err: content.damage})
+		}
 		c.seen.setContent(base, content)
 	}
 	if c.upkeep.fail("prune", m.err); c.upkeep.checkedOld {

@@ -121,7 +121,8 @@ func (c *core) onChainChecked(m chainChecked) {
 	}
 	u.chain, u.newest = m.chain, nil
 	_, span, fault := archive.History{u.chain.Chain}.Latest()
-	if fault == nil && (len(c.cfg.keys) > 0 || !u.chain.Encrypted) && c.seen[span.Bases[0].Checksum].content != damaged {
+	if fault == nil && (len(c.cfg.keys) > 0 || !u.chain.Encrypted) &&
+		c.seen[span.Bases[0].Checksum].content.damage == nil {
 		u.newest = span.Bases[0]
 	}
 	s.base = u.newest
