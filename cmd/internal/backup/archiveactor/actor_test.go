@@ -235,8 +235,9 @@ func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
 	})
 }
 
-func TestActor_FailedBaseIsDiscarded(t *testing.T) {
-	for name, stored := range map[string]bool{"its last object is refused": false, "the answer to that is lost": true} {
+func TestActor_BaseWhoseLastObjectFailsEndsWholeOrGone(t *testing.T) {
+	const never = -1
+	for name, delay := range map[string]time.Duration{"refused": never, "answer lost": 0, "arrives late": 50 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var failing atomic.Bool
@@ -244,24 +245,25 @@ func TestActor_FailedBaseIsDiscarded(t *testing.T) {
 				a := spawn(t, hooked{memory, func(_ context.Context, name string, store func() error) error {
 					if !failing.Load() || !strings.Contains(name, "/bases/") {
 						return store()
-					} else if stored {
-						_ = store()
+					} else if delay != never {
+						time.AfterFunc(delay, func() { _ = store() })
 					}
 					return errAway
 				}}, newHistory(1), 1, nil)
-				ofBases := func() []string {
-					return slices.DeleteFunc(memory.Names(), func(name string) bool {
-						return !strings.Contains(name, "/bases/") && !strings.Contains(name, "/parts/")
-					})
-				}
 				write(10*time.Second, a)
-				before := ofBases()
 				failing.Store(true)
 				if _, err := a.TakeBase(t.Context()); !errors.Is(err, errAway) {
 					t.Fatalf("the base ends with %v", err)
 				}
-				if after := ofBases(); len(before) != 2 || !slices.Equal(after, before) {
-					t.Errorf("the store had %v, and has %v after the failure", before, after)
+				failing.Store(false)
+				write(upkeepInterval+time.Minute, a)
+				want := 2
+				if delay == never {
+					want = 1
+				}
+				chain, err := archive.Archive{Store: memory}.Tail(t.Context(), "c1-0001")
+				if err != nil || len(chain.Bases) != want || len(chain.Unfinished)+len(chain.Faults) > 0 {
+					t.Errorf("want %d whole bases and nothing else in %v: %v", want, memory.Names(), err)
 				}
 			})
 		})

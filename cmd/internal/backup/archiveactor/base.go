@@ -138,6 +138,11 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 		c.emit(count{writtenBytes: m.stored})
 	}
 	switch err := cmp.Or(b.givenUp, m.err); {
+	case err != nil && b.givenUp == nil && !b.copying && !archive.Unusable(err):
+		// The last object may still arrive, and would be a fault without its parts. Pruning deletes them if it does not.
+		c.seen.age(unanswered+b.id, c.now)
+		u.fail("take a base", err)
+		c.prune()
 	case err != nil:
 		c.failBase(err)
 	case m.header.Base == nil:
@@ -153,12 +158,13 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 // verifyBase counts a base only if the store holds it whole, and has the segments that follow. fault is why the chain's
 // end cannot be restored.
 func (c *core) verifyBase(fault error) {
-	u, b := c.upkeep, c.upkeep.base
+	u, b, own := c.upkeep, c.upkeep.base, c.last.head.Segment.Number
 	switch {
 	case !slices.ContainsFunc(u.chain.Bases, func(h *archive.Header) bool { return h.Checksum == b.saved.Checksum }):
 		c.failBase(errBaseLost)
-	case fault != nil && u.chain.Head.Segment.Number > c.last.head.Segment.Number && u.writing:
-		c.giveUpChain(fault) // it goes on after a hole that lies ahead of the writer
+	case fault != nil && (u.writing && u.chain.Head.Segment.Number > own ||
+		len(u.chain.Spans) > 0 && u.chain.Spans[0].Last >= own):
+		c.giveUpChain(fault) // it lies ahead of the member, where no base gets past it
 	case fault != nil && len(u.chain.Spans) > 0 && !c.schedule.keptPartial:
 		c.schedule.keptPartial = true // it restores at least its own moment, but retries must not fill the store
 		u.fail("take a base", fault)

@@ -176,7 +176,9 @@ func (c *core) beginRound() {
 	c.round = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}
 	switch {
 	case c.chain.damage != nil:
-		c.search.broken = linkOf(c.chain.head)
+		if c.state == writing { // a standby may join again beyond the damage, where the writer goes on
+			c.search.broken = linkOf(c.chain.head)
+		}
 		c.lose(c.chain.damage)
 	case c.chain.pending != nil:
 		c.round.backlog = true

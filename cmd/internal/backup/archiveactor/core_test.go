@@ -34,12 +34,14 @@ import (
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	swap late                                           the last segment's upload reaches the other store
 //	damage object=PATTERN [flip]                        empties the last object that matches, or changes its last byte
+//	stray number=N                                      adds a segment of another store to the chain of member 1
 //	objects                                             prints the names in the store
 //	status                                              prints the members' reports and the store's chains
 //	headers                                             prints the runs and origins of all segments
 //	commit                                              every member applies a put
 //	wait for=D [busy]                                   fires timers; busy commits a put in every second
 //	fail job=NAME, hold job=NAME, mend                  such jobs fail, or do not end, until mend
+//	fail job=complete-base                              only the last object of a base fails
 func TestCore_Transcripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, (&script{}).run)
@@ -111,6 +113,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "damage":
 		d.ScanArgs(t, "object", &name)
 		s.damage(regexp.MustCompile(name), d.HasArg("flip"))
+	case "stray":
+		d.ScanArgs(t, "number", &id)
+		s.addStray(id)
 	case "objects":
 		fmt.Fprintln(&s.out, randomID.ReplaceAllString(strings.Join(slices.Sorted(slices.Values(s.store.Names())), "\n"), "Z"))
 	case "fill":
@@ -162,6 +167,16 @@ func (s *script) swap(late bool) {
 		}
 	}
 	s.store.Memory, s.otherStore = s.otherStore, s.store.Memory
+}
+
+func (s *script) addStray(number uint64) {
+	h := *s.members[1].core.chain.head
+	segment := *h.Segment
+	h.Name, h.Previous, h.Segment, segment.Number = archive.SegmentName(h.Chain(), number), "elsewhere", &segment, number
+	object, err := archive.NewBuilder(nil).Seal(h)
+	if err := errors.Join(err, s.store.Create(s.t.Context(), h.Name, object.Data)); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 func (s *script) damage(pattern *regexp.Regexp, flip bool) {
@@ -311,11 +326,13 @@ func (s *script) runJobs() {
 
 func (s *script) end(j *scriptedJob) {
 	m, err := j.member, j.cancelled
-	if err == nil && slices.Contains(s.failing, argumentOf(j)) {
+	upload, isBase := j.job.(uploadBase)
+	if err == nil && (slices.Contains(s.failing, argumentOf(j)) ||
+		isBase && upload.header.Base != nil && slices.Contains(s.failing, "complete-base")) {
 		err = errAway
 	}
 	var result message
-	switch _, isBase := j.job.(uploadBase); {
+	switch {
 	case err == nil:
 		result = m.worker.run(context.Background(), j.job, j.copy)
 	case j.name() == copyDatabase{}.name():

@@ -32,7 +32,9 @@
 //   - A member checks that the store holds its head before and after it adds a segment.
 //   - A member joins a chain only if its last segment continues the one before it, or a base names it.
 //   - The data directory lists a chain before the member adds another segment to it.
-//   - The last object of a base is stored only after the chain has reached the base's index.
+//   - The last object of a base is stored only after the chain has reached the base's index. If that fails, the parts
+//     stay for as long as the request may still arrive.
+//   - A base is read back whole before anything is deleted in its favour.
 //   - An earlier chain's newest base is deleted only once the current chain can be restored from the same store.
 //   - A cancelled job is awaited before the next one starts, so jobs that are blocked in a file system cannot pile up.
 //     The copy of the database is released at once.

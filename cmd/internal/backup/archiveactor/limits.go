@@ -53,6 +53,8 @@ const (
 	copyBytesPerSecond = 8 << 20
 	// abandonedAfter is the age from which the parts of a base that was never completed are deleted.
 	abandonedAfter = 24 * time.Hour
+	// lateArrivalMax is how long after its failure a request may still take effect.
+	lateArrivalMax = time.Minute
 	// copyCheckInterval bounds how long the copy of the database stays on a full disk.
 	copyCheckInterval = 250 * time.Millisecond
 

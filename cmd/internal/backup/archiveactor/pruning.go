@@ -13,6 +13,9 @@ import (
 // sightings has when this process first saw each object. That bounds its age from below, whatever any wall clock says.
 type sightings map[string]sighting
 
+// unanswered precedes the ID of a base whose last object this process has failed to store.
+const unanswered = "unanswered "
+
 type sighting struct {
 	first, last time.Time
 	// content is known only for a base that pruning was about to rely on.
@@ -93,7 +96,8 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
 		// The wall clock may shorten the wait, because these parts hold no moment, and restarts must not keep them.
 		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now)
-		if still >= abandonedAfter ||
+		own, isOwn := c.seen[unanswered+id]
+		if still >= abandonedAfter || isOwn && c.now.Sub(own.first) >= lateArrivalMax ||
 			still >= 2*stallTimeout && c.now.Add(c.wallOffset).Sub(archive.BaseBegan(id)) >= abandonedAfter {
 			plan.Bases = append(plan.Bases, id)
 		}
