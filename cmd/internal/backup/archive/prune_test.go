@@ -54,7 +54,7 @@ func TestPrune_DeletesADamagedChainAfterAnInterruption(t *testing.T) {
 			for deletions, finished := 0, false; !finished; deletions++ {
 				store, h := twoBases(t)
 				series := tail(t, store, h.Chain).Series
-				segments := slices.DeleteFunc(slices.Sorted(slices.Values(store.Names())), regexp.MustCompile("/bases/|/parts/").MatchString)
+				segments := slices.DeleteFunc(store.Names(), regexp.MustCompile("/bases/|/parts/").MatchString)
 				for _, name := range segments[max(0, len(segments)-lost):] {
 					if err := store.Create(t.Context(), name, nil); err != nil {
 						t.Fatal(err)
@@ -65,7 +65,8 @@ func TestPrune_DeletesADamagedChainAfterAnInterruption(t *testing.T) {
 					if chain.Last() == nil || chain.Series != series {
 						t.Fatalf("after %d deletions nothing says whose these are: %v", deletions, store.Names())
 					}
-					return archive.Archive{Store: s}.Prune(t.Context(), archive.Pruning{Chain: h.Chain, Proof: chain.Last(), All: true})
+					plan := archive.Pruning{Chain: h.Chain, Proof: chain.Last(), All: true}
+					return archive.Archive{Store: s}.Prune(t.Context(), plan)
 				}
 				if finished = deleteAll(&interrupted{store, deletions}) == nil; !finished {
 					if err := deleteAll(store); err != nil {

@@ -237,7 +237,7 @@ func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
 
 func TestActor_BaseWhoseLastObjectFailsEndsWholeOrGone(t *testing.T) {
 	const never = -1
-	for name, delay := range map[string]time.Duration{"refused": never, "answer lost": 0, "arrives late": 50 * time.Second} {
+	for name, delay := range map[string]time.Duration{"refused": never, "answer lost": 0, "late": 50 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var failing atomic.Bool

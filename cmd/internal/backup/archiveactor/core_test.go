@@ -117,7 +117,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		d.ScanArgs(t, "number", &id)
 		s.addStray(id)
 	case "objects":
-		fmt.Fprintln(&s.out, randomID.ReplaceAllString(strings.Join(slices.Sorted(slices.Values(s.store.Names())), "\n"), "Z"))
+		fmt.Fprintln(&s.out, randomID.ReplaceAllString(strings.Join(s.store.Names(), "\n"), "Z"))
 	case "fill":
 		s.store.room = len(s.store.Names())
 	case "status":

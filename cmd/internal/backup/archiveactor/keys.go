@@ -74,15 +74,16 @@ func (c *core) refusePlaintext(chain string) {
 	c.endRound(c.search.refusal)
 }
 
-// yieldsToKeys ends the round of a member without keys that is about to begin the only chain of its cluster. Nothing but
-// a chain can tell it that the other members encrypt, so they get a head start.
+// yieldsToKeys ends the round of a member without keys that is about to begin the only chain of its cluster. Only a
+// chain can tell it that the other members encrypt, so they get a head start.
 func (c *core) yieldsToKeys() bool {
 	s := &c.search
 	if len(c.cfg.keys) > 0 || c.alone || s.metPlaintext {
 		return false
 	}
 	if s.yieldUntil.IsZero() {
-		wait := 3 * c.cfg.FlushInterval                 // in which a writer notices that its chain is gone, and begins another
+		// A writer needs two flushes to notice that its chain is gone, and to begin another.
+		wait := 3 * c.cfg.FlushInterval
 		if c.cfg.Bootstrap != "" && c.last.err == nil { // the others have just become ready too
 			wait = min(c.cfg.FlushInterval, headStartMax)
 		}

@@ -72,8 +72,8 @@ func (c *strayedChain) planAsOldChain(member *core, second int64, last proto.Ind
 	base := &archive.Header{Checksum: "later", Base: &archive.Base{At: archive.Moment{Index: last}}}
 	member.now = time.Unix(second, 0)
 	member.headClock.zero = member.now
-	member.upkeep = &upkeep{links: []link{{strayedName, "s"}}, head: &archive.Header{Segment: &archive.Segment{Last: last}},
-		chain: &archive.Tail{Chain: &archive.Chain{}}, newest: base}
+	member.upkeep = &upkeep{links: []link{{strayedName, "s"}}, chain: &archive.Tail{Chain: &archive.Chain{}},
+		head: &archive.Header{Segment: &archive.Segment{Last: last}}, newest: base}
 	member.pruneOldChains([]*archive.Tail{c.tail()})
 	return member.upkeep.running.(prune).plans[0]
 }
@@ -117,7 +117,8 @@ func TestPruning_ChainThatGrowsBelowAStrayStays(t *testing.T) {
 				if second == 5 {
 					chain.addSegment(c.grown, 6*time.Second)
 				}
-				if got, want := chain.planAsOldChain(member, second, c.last).All, c.expires > 0 && second >= c.expires; got != want {
+				want := c.expires > 0 && second >= c.expires
+				if got := chain.planAsOldChain(member, second, c.last).All; got != want {
 					t.Fatalf("second %d: deleted = %t, want %t", second, got, want)
 				}
 			}
