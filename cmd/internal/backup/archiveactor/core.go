@@ -182,7 +182,7 @@ func (c *core) beginRound() {
 		c.lose(c.chain.damage)
 	case c.chain.pending != nil:
 		c.round.backlog = true
-		c.emit(run{uploadSegment{*c.chain.pending, c.chain.head}})
+		c.emit(run{uploadSegment{*c.chain.pending, c.headCheck()}})
 	case c.surveyDue():
 		c.beginSurvey()
 	default:

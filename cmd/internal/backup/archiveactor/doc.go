@@ -30,7 +30,7 @@
 //
 //   - A segment is sent unchanged until the store has answered, because an earlier request may still arrive.
 //   - A member checks that the store holds its head before and after it adds a segment.
-//   - A member joins a chain only if its last segment continues the one before it, or a base names it.
+//   - A member joins or takes over a chain only if its last segment continues the one before it, or a base names it.
 //   - The data directory lists a chain before the member adds another segment to it.
 //   - The last object of a base is stored only after the chain has reached the base's index. If that fails, the parts
 //     stay for as long as the request may still arrive.

@@ -61,7 +61,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case follow:
 		return w.follow(ctx, j.after)
 	case checkHead:
-		return headChecked{outcome{w.archive.Holds(ctx, j.head)}}
+		return headChecked{outcome{w.checkHead(ctx, j)}}
 	case compareWAL:
 		return w.compareWAL(ctx, j)
 	case propose:
@@ -211,17 +211,24 @@ func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, err
 	return d.seal(w.payload)
 }
 
+func (w *worker) checkHead(ctx context.Context, j checkHead) error {
+	if err := w.archive.Holds(ctx, j.head); err != nil || !j.joinable {
+		return err
+	}
+	return w.archive.CheckJoinable(ctx, j.head)
+}
+
 func (w *worker) uploadSegment(ctx context.Context, j uploadSegment) error {
-	if j.after == nil {
+	if j.after.head == nil {
 		return w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data)
 	}
-	if err := w.archive.Holds(ctx, j.after); err != nil {
+	if err := w.checkHead(ctx, j.after); err != nil {
 		return err
 	}
 	if err := w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data); err != nil {
 		return err
 	}
-	return w.archive.Holds(ctx, j.after)
+	return w.checkHead(ctx, j.after)
 }
 
 func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {

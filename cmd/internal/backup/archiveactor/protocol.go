@@ -167,8 +167,12 @@ type (
 		headers []*archive.Header
 	}
 
-	// checkHead tests that a segment is still stored.
-	checkHead   struct{ head *archive.Header }
+	// checkHead tests that a segment is still stored. With joinable it also tests what the segment continues, because a
+	// writer's second attempt may have put the same segment into another store.
+	checkHead struct {
+		head     *archive.Header
+		joinable bool
+	}
 	headChecked struct{ outcome }
 
 	// compareWAL reads the WAL from a segment's anchor up to an index.
@@ -195,11 +199,11 @@ type (
 		object archive.Object
 	}
 
-	// uploadSegment stores a segment if the store holds the one before it, unless that is nil, and then tests that again.
-	// So no segment is added to another store or to the pruned past, and none counts that did get there.
+	// uploadSegment stores a segment between two checks of the one before it, unless that is nil. So no segment is added
+	// to another store or to the pruned past, and none counts that did get there.
 	uploadSegment struct {
 		object archive.Object
-		after  *archive.Header
+		after  checkHead
 	}
 	segmentUploaded struct{ outcome }
 

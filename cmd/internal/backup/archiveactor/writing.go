@@ -57,8 +57,11 @@ func (c *core) checkHead() {
 		c.endRound(nil)
 		return
 	}
-	c.emit(run{checkHead{c.chain.head}})
+	c.emit(run{c.headCheck()})
 }
+
+// headCheck is thorough unless this process has written the head, and so has seen the store hold the segment before it.
+func (c *core) headCheck() checkHead { return checkHead{c.chain.head, c.chain.period == nil} }
 
 func (c *core) segmentDue() bool {
 	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
@@ -86,7 +89,7 @@ func (c *core) upload(m segmentBuilt, backlog bool) {
 	}
 	c.chain.pending, c.round.backlog = &m.object, backlog
 	c.built = builtSegment{m.object.Header.Checksum, c.drafted}
-	c.emit(run{uploadSegment{m.object, c.chain.head}})
+	c.emit(run{uploadSegment{m.object, c.headCheck()}})
 }
 
 // onUploaded takes the store's answer to the pending segment. If its name is taken, the next round reads the segment
