@@ -116,8 +116,8 @@ func judgeAll(t *testing.T, a Archive) error {
 			if err := a.ReadRuns(t.Context(), c, math.MaxInt); err != nil {
 				return err
 			}
-			if tail, err := a.Tail(t.Context(), c.Name); err != nil || tail.Name != c.Name {
-				return fmt.Errorf("the tail of %s is %+v: %w", c.Name, tail, err)
+			if err := judgeTail(t, a, c.Name); err != nil {
+				return err
 			}
 		}
 		for _, run := range NewTimeline(h, time.Unix(2e9, 0)) {
@@ -137,6 +137,20 @@ func judgeAll(t *testing.T, a Archive) error {
 	return nil
 }
 
+// judgeTail checks that a chain does not end before any of its bases.
+func judgeTail(t *testing.T, a Archive, chain string) error {
+	tail, err := a.Tail(t.Context(), chain)
+	if err != nil || tail.Last() == nil {
+		return err
+	}
+	for _, base := range tail.Bases {
+		if end := tail.End(); end.Index < base.Base.At.Index {
+			return fmt.Errorf("%s ends at %+v, before %s", chain, end, base.Name)
+		}
+	}
+	return nil
+}
+
 // readAll reads every span, and checks that what is accepted is what its header says.
 func readAll(t *testing.T, a Archive, database []byte) error {
 	chains, err := a.Chains(t.Context())
@@ -145,8 +159,9 @@ func readAll(t *testing.T, a Archive, database []byte) error {
 	}
 	span := chains[0].Spans[0]
 	var read bytes.Buffer
-	if err := a.ReadBase(t.Context(), span.Bases[0], &read); err == nil && !bytes.Equal(read.Bytes(), database) {
-		return fmt.Errorf("the base holds %q", read.Bytes())
+	readErr, checkErr := a.ReadBase(t.Context(), span.Bases[0], &read), a.CheckBase(t.Context(), span.Bases[0])
+	if readErr == nil && (checkErr != nil || !bytes.Equal(read.Bytes(), database)) {
+		return fmt.Errorf("the base holds %q, and its check says %q", read.Bytes(), fmt.Sprint(checkErr))
 	}
 	for batch, err := range a.Segments(t.Context(), span.Bases[0], span.Last) {
 		if err != nil {
