@@ -24,6 +24,9 @@ type Membership struct {
 	DowngradeTarget string
 	// Lowered is the last lowering of the cluster version that this process has applied.
 	Lowered Lowering
+	// Vacancy is the configuration that the removal of a dead voter left, while a standby has yet to take its seat.
+	// Otherwise it is empty, or another configuration than the present one.
+	Vacancy string
 }
 
 // Lowering is an entry that lowered the cluster version, and the version before it. The log up to that entry may hold

@@ -17,6 +17,7 @@ import (
 	"troupe/raftactor/internal/applyactor"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/recovery"
@@ -90,6 +91,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	if err := recovery.CheckRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
 		return err
 	}
+	cfg.Membership = membership.RecoverVacancy(cfg.Membership, r.Entries, cfg.AppliedAtStart)
 	if r.Uncopied {
 		cfg.Logger.Warn().Msg("the torn end of the log was cut off without a copy, the disk is full")
 	}
@@ -140,7 +142,6 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	core.RecoverVacancy(r.Entries)
 	return c.spawn(sys, &cfg, core)
 }
 

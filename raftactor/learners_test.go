@@ -23,7 +23,7 @@ type learnerRig struct {
 func newLearnerRig(t *testing.T, seed uint64) *learnerRig {
 	r := &learnerRig{clusterRig: newClusterRig(t, seed)}
 	r.configure = func(cfg *Config) {
-		cfg.Joining = cfg.Meta.Member == 4
+		cfg.Joining, cfg.SnapshotCount = cfg.Meta.Member == 4, 20
 		cfg.AskLearner = func(_ proto.Member, answer func(proto.LearnerPolicy)) {
 			answer(proto.LearnerPolicy{Role: proto.LearnerStandby, Delay: 3 * time.Second})
 		}
@@ -90,6 +90,16 @@ func TestStandby_BetweenRemovalAndPromotion(t *testing.T) {
 			if r.wantAfterAWhile(2, 1); len(r.acked) != 1 {
 				r.t.Fatal("the quorum is lost")
 			}
+			r.learner.start()
+		},
+		"all restart from later snapshots": func(r *learnerRig) {
+			r.learner.crash()
+			r.leader.put(50)
+			r.wantAfterAWhile(2, 1)
+			r.leader.checkpoint()
+			r.follower.checkpoint()
+			r.wantAfterAWhile(2, 1)
+			r.restart(r.leader, r.follower)
 			r.learner.start()
 		},
 	} {

@@ -188,6 +188,12 @@ func validateAddition(m *proto.Membership, ctx *MemberContext, learnersMax int) 
 // ApplyConfChange gives the membership after a conf change that ValidateConfChange found good.
 func ApplyConfChange(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext) (*proto.Membership,
 	[]proto.BucketWrite) {
+	next, writes := changeMembers(m, cc, ctx)
+	return next, append(writes, updateVacancy(next, cc)...)
+}
+
+func changeMembers(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext) (*proto.Membership,
+	[]proto.BucketWrite) {
 	next := Clone(m)
 	id := proto.MemberID(cc.GetNodeId())
 	switch {

@@ -236,7 +236,6 @@ func (c *Core) Handle(m Message) {
 	case *Published:
 		c.onPublished(m.Index)
 	case *ConfChanged:
-		c.noteVacancy(m.Index, m.Change)
 		c.onConfChanged(m)
 	case *MembersChanged:
 		c.members = m.Membership

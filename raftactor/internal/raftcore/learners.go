@@ -6,18 +6,12 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
-	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/promotion"
 )
-
-// vacancyContext marks the removal of a voter that a standby is to replace, so that a later leader can finish the
-// replacement. etcd does not read the context of a removal.
-const vacancyContext = `{"replaceWithStandby":true}`
 
 var errDecisionOutdated = errors.New("the cluster changed before the decision could be proposed")
 
@@ -27,10 +21,8 @@ func (c *Core) LearnerView() promotion.View {
 		return promotion.View{}
 	}
 	v := promotion.View{
-		Term: c.term, Commit: c.hard.GetCommit(),
-		// A snapshot may hide later changes.
-		Vacancy: c.changes.vacancy > c.restored,
-		Busy:    !c.mayChange() || len(c.changes.waiting) > 0 || c.node.BasicStatus().LeadTransferee != raft.None,
+		Term: c.term, Commit: c.hard.GetCommit(), Vacancy: membership.HasVacancy(c.members),
+		Busy: !c.mayChange() || len(c.changes.waiting) > 0 || c.node.BasicStatus().LeadTransferee != raft.None,
 	}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := c.members.Member(proto.MemberID(id))
@@ -54,7 +46,7 @@ func (c *Core) heard(id proto.MemberID) bool {
 // ProposeDecision proposes an automatic change. It passes the same checks as an operator's.
 func (c *Core) ProposeDecision(d promotion.Decision, answer proto.Answer) {
 	ch := MemberChange{ID: d.Member, Kind: raftpb.ConfChangeRemoveNode, DecidedOn: c.members}
-	context := []byte(vacancyContext)
+	context := []byte(membership.VacancyContext)
 	if d.Action != promotion.RemoveDead {
 		ch.Kind, ch.Promotes, context = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(d.Member)
 	}
@@ -68,30 +60,6 @@ func (c *Core) outdated(m *Propose) bool {
 	ch := m.change
 	return ch.DecidedOn != nil && (!c.leads() || m.Term != c.term || m.since != c.now || ch.DecidedOn != c.members ||
 		ch.Kind == raftpb.ConfChangeRemoveNode && c.heard(ch.ID))
-}
-
-// noteVacancy follows the applied membership changes. Any change ends a vacancy: it either fills it, or shows that an
-// operator has taken over.
-func (c *Core) noteVacancy(index proto.Index, change *raftpb.ConfChange) {
-	switch {
-	case change.GetNodeId() == raft.None: // refused at apply
-	case change.GetType() == raftpb.ConfChangeRemoveNode && string(change.GetContext()) == vacancyContext:
-		c.changes.vacancy = index
-	default:
-		c.changes.vacancy = 0
-	}
-}
-
-// RecoverVacancy reads the entries of the WAL that were applied before this start.
-func (c *Core) RecoverVacancy(entries []*raftpb.Entry) {
-	for _, e := range entries {
-		if index := proto.Index(e.GetIndex()); logentry.IsConfChange(e) && index <= c.cfg.AppliedAtStart {
-			var change raftpb.ConfChange
-			if pb.Unmarshal(e.GetData(), &change) == nil {
-				c.noteVacancy(index, &change)
-			}
-		}
-	}
 }
 
 // The promoter's messages. Lane Control; never dropped.

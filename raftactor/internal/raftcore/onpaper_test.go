@@ -5,9 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"go.etcd.io/raft/v3/raftpb"
-
-	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
@@ -88,18 +85,6 @@ func TestCore_ChangesThatTimedOutAreForgotten(t *testing.T) {
 	}
 	if n := len(s.core.changes.waiting) + len(s.core.proposals.pending); n > 0 {
 		t.Errorf("%d are still kept", n)
-	}
-}
-
-func TestStandby_VacancyIsRecoveredFromAppliedEntries(t *testing.T) {
-	entries := []*raftpb.Entry{fixture.ConfEntry(t, 5,
-		fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, vacancyContext)),
-		fixture.ConfEntry(t, 6, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, ""))}
-	for applied, want := range map[proto.Index]proto.Index{4: 0, 5: 5, 6: 0} {
-		c := Core{cfg: Config{AppliedAtStart: applied}}
-		if c.RecoverVacancy(entries); c.changes.vacancy != want {
-			t.Errorf("applied %d: vacancy at %d, want %d", applied, c.changes.vacancy, want)
-		}
 	}
 }
 

@@ -33,8 +33,6 @@ type reconfiguration struct {
 	sharedUpTo uint64
 	// forwarded says that another member's has come in this turn, and is not in the log yet.
 	forwarded bool
-	// vacancy is the index of the last applied change if it removed a voter for a standby to replace; otherwise 0.
-	vacancy proto.Index
 }
 
 // forget drops those that have timed out.

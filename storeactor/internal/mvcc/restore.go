@@ -259,7 +259,11 @@ func (r *Restored) readCluster() error {
 	if err != nil {
 		return err
 	}
-	r.Membership.ClusterVersion = string(version)
+	vacancy, err := r.record(proto.BucketCluster, schema.ClusterVacancyKey)
+	if err != nil {
+		return err
+	}
+	r.Membership.ClusterVersion, r.Membership.Vacancy = string(version), string(vacancy)
 	value, err := r.record(proto.BucketCluster, schema.ClusterDowngradeKey)
 	if err != nil || value == nil {
 		return err

@@ -21,6 +21,7 @@ var (
 	AuthEnabledKey      = []byte("authEnabled")         // one byte, 1 or 0
 	ClusterVersionKey   = []byte("clusterVersion")      // "3.7.0"
 	ClusterDowngradeKey = []byte("downgrade")           // JSON
+	ClusterVacancyKey   = []byte("troupeVacancy")       // proto.Membership.Vacancy; etcd does not know it
 )
 
 // MetaOutsideHash reports whether Hash leaves out that key of the meta bucket: these three differ between members that

@@ -1,0 +1,61 @@
+package membership
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// A vacancy is the seat of a dead voter that was removed for a standby to take. It is recorded in the database, so that
+// a leader that has restarted from a snapshot, or received one, fills it and does not remove a second voter.
+//
+// The record holds the configuration that the removal left, and counts only while that is in force: etcd and 010aeb0
+// pass the record on in their snapshots, but do not delete it.
+
+// VacancyContext marks the removal that opens a vacancy. etcd does not read the context of a removal.
+const VacancyContext = `{"replaceWithStandby":true}`
+
+var vacancyKey = []byte("troupeVacancy")
+
+// HasVacancy reports whether the last membership change opened a vacancy.
+func HasVacancy(m *proto.Membership) bool { return m.Vacancy != "" && m.Vacancy == vacancyIn(m) }
+
+func vacancyIn(m *proto.Membership) string { return string(EncodeConfState(ConfStateOf(m))) }
+
+func opensVacancy(cc *raftpb.ConfChange) bool {
+	return cc.GetType() == raftpb.ConfChangeRemoveNode && string(cc.GetContext()) == VacancyContext
+}
+
+// updateVacancy updates next, the membership after cc, and returns the writes. Any other change ends a vacancy: it
+// either fills it, or shows that an operator has taken over.
+func updateVacancy(next *proto.Membership, cc *raftpb.ConfChange) []proto.BucketWrite {
+	switch {
+	case opensVacancy(cc):
+		next.Vacancy = vacancyIn(next)
+		return []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: vacancyKey, Value: []byte(next.Vacancy)}}
+	case next.Vacancy != "":
+		next.Vacancy = ""
+		return []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: vacancyKey, Delete: true}}
+	}
+	return nil
+}
+
+// RecoverVacancy returns m, the membership at the applied index, with a vacancy that only the WAL's entries show.
+// That is so if etcd or 010aeb0 applied the removal.
+func RecoverVacancy(m *proto.Membership, entries []*raftpb.Entry, applied proto.Index) *proto.Membership {
+	for _, e := range slices.Backward(entries) {
+		if e.GetType() != raftpb.EntryConfChange || proto.Index(e.GetIndex()) > applied {
+			continue
+		}
+		var cc raftpb.ConfChange
+		if pb.Unmarshal(e.GetData(), &cc) == nil && opensVacancy(&cc) && IsRemoved(m, proto.MemberID(cc.GetNodeId())) {
+			m = Clone(m)
+			m.Vacancy = vacancyIn(m)
+		}
+		break
+	}
+	return m
+}

@@ -1,0 +1,57 @@
+package membership
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/fixture"
+)
+
+func TestVacancy_LastsUntilTheNextChange(t *testing.T) {
+	open, writes := applied(t, three(), fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, VacancyContext))
+	record := writes[len(writes)-1]
+	if !HasVacancy(open) || record.Bucket != proto.BucketCluster || string(record.Key) != "troupeVacancy" ||
+		string(record.Value) != open.Vacancy {
+		t.Fatalf("the removal left %+v and wrote %+v", open, writes)
+	}
+	for _, cc := range []*raftpb.ConfChange{
+		fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 3, string(EncodePromotion(3))),
+		fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`),
+		fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, ""),
+		fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 1, `{"id":1,"peerURLs":["http://x:1"]}`),
+	} {
+		next, writes := applied(t, open, cc)
+		if last := writes[len(writes)-1]; next.Vacancy != "" || !last.Delete || string(last.Key) != "troupeVacancy" {
+			t.Errorf("%v left %+v and wrote %+v", cc, next, writes)
+		}
+	}
+}
+
+// An etcd member that has received the record in a snapshot keeps it after the promotion.
+func TestVacancy_AnOutdatedRecordDoesNotCount(t *testing.T) {
+	open, _ := applied(t, three(), fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, VacancyContext))
+	filled := Clone(open)
+	filled.Member(3).IsLearner = false
+	if HasVacancy(filled) {
+		t.Error("the filled vacancy is open")
+	}
+	if next, _ := applied(t, filled, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, "")); next.Vacancy != "" {
+		t.Errorf("the next change kept the record %q", next.Vacancy)
+	}
+}
+
+func TestVacancy_IsRecoveredFromAppliedEntries(t *testing.T) {
+	removal := func(index, id uint64, context string) *raftpb.Entry {
+		return fixture.ConfEntry(t, index, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, id, context))
+	}
+	const removed, present = 9, 2
+	entries := []*raftpb.Entry{removal(5, removed, VacancyContext), removal(7, 8, ""), removal(8, present, VacancyContext)}
+	for index, want := range map[proto.Index]bool{4: false, 5: true, 6: true, 7: false, 8: false} {
+		m := three()
+		if got := HasVacancy(RecoverVacancy(m, entries, index)); got != want || m.Vacancy != "" {
+			t.Errorf("applied %d: vacancy %v, want %v; the argument has %q", index, got, want, m.Vacancy)
+		}
+	}
+}
