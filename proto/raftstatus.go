@@ -18,6 +18,8 @@ type RaftStatus struct {
 	LogFull bool
 	// Ready says that the first entry of a term led or followed since start has been applied: reads may be served.
 	Ready bool
+	// TermApplied says that a leader is known and its first entry has been applied: the election is over.
+	TermApplied bool
 }
 
 // IsLeader reports whether this member leads.

@@ -31,8 +31,8 @@ const (
 
 // contact is how long the quorum has been silent.
 type contact struct {
-	// term is that of the last confirmation, and askedTerm the last new one in which the member has asked at once.
-	term, askedTerm proto.Term
+	// term is that of the last confirmation, or of the last election that has ended.
+	term proto.Term
 	// unconfirmed counts the ticks since then, except those that were excused by an election.
 	unconfirmed, excused int
 	// leaderless counts the unconfirmed ticks since raft last had a leader.
@@ -98,11 +98,6 @@ func (c *core) leaderKnown() {
 	if c.readiness.Degraded() && c.lag.index == 0 {
 		c.askQuorum()
 	}
-	// Silence is excused until the first confirmation of a term, so a cut before that one is noticed late.
-	if term := c.facts.Raft.Term; term > max(c.contact.term, c.contact.askedTerm) && !c.running[confirm] {
-		c.contact.askedTerm = term
-		c.askQuorum()
-	}
 }
 
 func (c *core) regainQuorum(catchingUp bool) {
@@ -132,9 +127,16 @@ func (c *core) confirmed(e ended) {
 }
 
 // countSilence runs at each tick. On slow disks an election takes several syncs: the votes, and then the new leader's
-// first entry, before which it confirms nothing. That time does not count, up to the request timeout.
+// first entry, before which it confirms nothing. That time does not count, up to the request timeout. Once this member
+// has applied that entry, the count begins anew, as after a confirmation.
 func (c *core) countSilence() {
 	raft, silence, patience := c.facts.Raft, &c.contact, slowQuorumTicks
+	if raft.TermApplied && raft.Term > silence.term {
+		if !c.readiness.QuorumLost {
+			*silence = contact{}
+		}
+		silence.term = raft.Term
+	}
 	if raft.Leader == 0 || raft.DiskStalledTicks > 0 {
 		patience = serving.QuorumLostTicks
 	}

@@ -25,6 +25,8 @@ type facts struct {
 	stuckAt time.Time
 	leader  proto.MemberID
 	term    proto.Term
+	// electing says that the first entry of the term has not been applied.
+	electing bool
 	// othersLag says that no other voter is further.
 	othersLag bool
 	// dropping says that the WAL takes no entry since stuckAt, and silent that read rounds get no answer.
@@ -88,7 +90,7 @@ func (m *member) indexAt(at time.Time) proto.Index {
 func (m *member) Status() *proto.RaftStatus {
 	f := m.get()
 	s := &proto.RaftStatus{Member: 1, Leader: f.leader, Term: f.term, LogFull: f.logFull, Applied: m.applied(),
-		Commit: m.indexAt(time.Now())}
+		Commit: m.indexAt(time.Now()), TermApplied: f.leader != 0 && !f.electing}
 	if f.dropping {
 		s.Commit = m.indexAt(f.stuckAt)
 	}
@@ -269,7 +271,7 @@ func TestQuorumMonitor_OutlastsAnElectionOnSlowDisks(t *testing.T) {
 				defer m.s.EndWithoutLeader(end)()
 				m.set(func(f *facts) { f.silent = true })
 				m.after(2*time.Second, true)
-				m.set(func(f *facts) { f.leader, f.term, f.syncingVote = 0, 2, true })
+				m.set(func(f *facts) { f.leader, f.term, f.syncingVote, f.electing = 0, 2, true, true })
 				m.after(2400*time.Millisecond, true)
 				m.set(func(f *facts) { f.leader, f.syncingVote = 2, false })
 				m.after(2400*time.Millisecond, true)
@@ -282,6 +284,18 @@ func TestQuorumMonitor_OutlastsAnElectionOnSlowDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client must be sent away in time to renew a lease of 10 s, and a slow first round must not send it away.
+func TestQuorumMonitor_NoticesACutBeforeTheFirstRoundOfATerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := readyMember(t)
+		m.set(func(f *facts) { f.silent, f.leader = true, 0 })
+		m.after(2*time.Second, true)
+		m.set(func(f *facts) { f.leader, f.term = 2, 2 })
+		m.after(4900*time.Millisecond, true)
+		m.after(500*time.Millisecond, false)
+	})
 }
 
 func TestQuorumMonitor_OutlastsElectionsButNotPartitions(t *testing.T) {

@@ -124,7 +124,8 @@ type Core struct {
 	term      proto.Term
 	electedAt int
 	campaign  bool
-	ready     bool
+	// readyIn is the last term whose first entry was applied under a known leader; 0 before.
+	readyIn   proto.Term
 	ticked    bool // time has passed in this turn
 	published proto.Index
 	// publishedTerm is the term of the entry at published, 0 while unknown.
@@ -491,9 +492,9 @@ func (c *Core) nextView() *View {
 		s.LeaderTerm = c.term
 	}
 	if c.leader != 0 && c.publishedTerm == c.term {
-		c.ready = true
+		c.readyIn = c.term
 	}
-	s.Ready = c.ready
+	s.Ready, s.TermApplied = c.readyIn != 0, c.leader != 0 && c.readyIn == c.term
 	if c.stalled() {
 		s.DiskStalledTicks = c.diskSilence()
 	}
