@@ -141,6 +141,7 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 	case err != nil && b.givenUp == nil && !b.copying && !archive.Unusable(err):
 		// The last object may still arrive, and would be a fault without its parts. Pruning deletes them if it does not.
 		c.seen.age(unanswered+b.id, c.now)
+		c.schedule.lateUntil = c.now.Add(lateArrivalMax)
 		u.fail("take a base", err)
 		c.prune()
 	case err != nil:

@@ -59,6 +59,8 @@ type position struct {
 	moved, checked time.Time
 	// period is that of the head if this process has written it, or nil.
 	period *period
+	// storedOnce says that this process has appended the head at its first attempt.
+	storedOnce bool
 	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
 	// late cannot put other content under its name.
 	pending *archive.Object

@@ -55,10 +55,11 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 	}
 	plan := t.PlanPruning(old)
 	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
+		outdated := c.now.Sub(c.upkeep.listed) // a base may have been completed since
 		// The wall clock may shorten the wait, because these parts hold no moment, and restarts must not keep them.
-		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now)
+		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now) - outdated
 		own, isOwn := c.seen[unanswered+id]
-		if still >= abandonedAfter || isOwn && c.now.Sub(own.first) >= lateArrivalMax ||
+		if still >= abandonedAfter || isOwn && c.upkeep.listed.Sub(own.first) >= lateArrivalMax ||
 			still >= 2*stallTimeout && c.now.Add(c.wallOffset).Sub(archive.BaseBegan(id)) >= abandonedAfter {
 			plan.Bases = append(plan.Bases, id)
 		}

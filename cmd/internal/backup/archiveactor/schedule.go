@@ -23,6 +23,8 @@ type schedule struct {
 	next, nextBase time.Time
 	// nextPrune is when one may begin again while segments fail.
 	nextPrune time.Time
+	// lateUntil is how long the last object of a failed base may still arrive.
+	lateUntil time.Time
 	// dueSince is when a standby found that a base is due, or that the unfinished ones had grown to so many parts.
 	dueSince time.Time
 	parts    int
@@ -90,6 +92,9 @@ func (c *core) endUpkeep() {
 	c.seen.forget(c.now.Add(-abandonedAfter))
 	if u.pruneOnly { // its failure is not news, and must not delay the upkeep that follows the recovery
 		s.nextPrune = c.now.Add(c.cfg.upkeepPeriod())
+		if u.listed.Before(s.lateUntil) && s.lateUntil.Before(s.nextPrune) { // those parts may be what fills the store
+			s.nextPrune = s.lateUntil
+		}
 		return
 	}
 	c.answer(u.requests, nil, cmp.Or(u.err, errOtherKeys))

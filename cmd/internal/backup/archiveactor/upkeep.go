@@ -3,6 +3,7 @@ package archiveactor
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/proto/archivehealth"
@@ -29,6 +30,8 @@ type upkeep struct {
 	// chain is nil until it has been listed. newest is then the base from which its end can be restored, or nil.
 	chain  *archive.Tail
 	newest *archive.Header
+	// listed is when the last listing began. Taking a base may outdate it by hours.
+	listed time.Time
 	// base is set if the upkeep has tried to take one.
 	base *newBase
 	// err is the first failure.
@@ -48,6 +51,10 @@ func (c *core) beginUpkeep() {
 }
 
 func (c *core) runUpkeep(j job) {
+	switch j.(type) {
+	case checkChain, checkOldChains:
+		c.upkeep.listed = c.now
+	}
 	c.upkeep.running = j
 	c.emit(run{j})
 }

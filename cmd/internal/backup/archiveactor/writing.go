@@ -60,8 +60,8 @@ func (c *core) checkHead() {
 	c.emit(run{c.headCheck()})
 }
 
-// headCheck is thorough unless this process has written the head, and so has seen the store hold the segment before it.
-func (c *core) headCheck() checkHead { return checkHead{c.chain.head, c.chain.period == nil} }
+// headCheck is thorough unless the head can be in one store only, in which this process has seen the segment before it.
+func (c *core) headCheck() checkHead { return checkHead{c.chain.head, !c.chain.storedOnce} }
 
 func (c *core) segmentDue() bool {
 	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
@@ -114,5 +114,6 @@ func (c *core) onUploaded(err error) {
 		return
 	}
 	c.advance(object.Header)
+	c.chain.storedOnce = c.last.err == nil
 	c.closeRound(c.round.backlog, nil)
 }
