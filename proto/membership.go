@@ -24,8 +24,8 @@ type Membership struct {
 	DowngradeTarget string
 	// Lowered is the last lowering of the cluster version that this process has applied.
 	Lowered Lowering
-	// Vacancy is the configuration that the removal of a dead voter left, while a standby has yet to take its seat.
-	// Otherwise it is empty, or another configuration than the present one.
+	// Vacancy is a digest of the members that the removal of a dead voter left, while a standby has yet to take its seat.
+	// Otherwise it is empty, or the digest of an earlier membership.
 	Vacancy string
 }
 

@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -12,8 +14,8 @@ import (
 // A vacancy is the seat of a dead voter that was removed for a standby to take. It is recorded in the database, so that
 // a leader that has restarted from a snapshot, or received one, fills it and does not remove a second voter.
 //
-// The record holds the configuration that the removal left, and counts only while that is in force: etcd and 010aeb0
-// pass the record on in their snapshots, but do not delete it.
+// The record is a digest of the membership that the removal left, and counts only while that is in force: etcd and
+// 010aeb0 pass the record on in their snapshots, but do not delete it.
 
 // VacancyContext marks the removal that opens a vacancy. etcd does not read the context of a removal.
 const VacancyContext = `{"replaceWithStandby":true}`
@@ -23,7 +25,14 @@ var vacancyKey = []byte("troupeVacancy")
 // HasVacancy reports whether the last membership change opened a vacancy.
 func HasVacancy(m *proto.Membership) bool { return m.Vacancy != "" && m.Vacancy == vacancyIn(m) }
 
-func vacancyIn(m *proto.Membership) string { return string(EncodeConfState(ConfStateOf(m))) }
+// vacancyIn digests what conf changes can alter. The result is stored, so the input's format must stay as it is.
+func vacancyIn(m *proto.Membership) string {
+	text := fmt.Appendf(nil, "%d removed", len(m.Removed))
+	for _, member := range m.Members {
+		text = fmt.Appendf(text, ";%d %t %q", uint64(member.ID), member.IsLearner, member.PeerURLs)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(text))
+}
 
 func opensVacancy(cc *raftpb.ConfChange) bool {
 	return cc.GetType() == raftpb.ConfChangeRemoveNode && string(cc.GetContext()) == VacancyContext

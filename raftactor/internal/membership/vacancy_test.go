@@ -29,16 +29,34 @@ func TestVacancy_LastsUntilTheNextChange(t *testing.T) {
 	}
 }
 
-// An etcd member that has received the record in a snapshot keeps it after the promotion.
+// An etcd member that has received the record in a snapshot keeps it through later changes.
 func TestVacancy_AnOutdatedRecordDoesNotCount(t *testing.T) {
 	open, _ := applied(t, three(), fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 2, VacancyContext))
-	filled := Clone(open)
-	filled.Member(3).IsLearner = false
-	if HasVacancy(filled) {
-		t.Error("the filled vacancy is open")
+	for name, changes := range map[string][]*raftpb.ConfChange{
+		"promotion": {fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 3, string(EncodePromotion(3)))},
+		"update":    {fixture.ConfChangeOf(raftpb.ConfChangeUpdateNode, 1, `{"id":1,"peerURLs":["http://x:1"]}`)},
+		"addition and removal": {fixture.ConfChangeOf(raftpb.ConfChangeAddNode, 4, `{"id":4,"peerURLs":["http://x:1"]}`),
+			fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 4, "")},
+	} {
+		m := open
+		for _, cc := range changes {
+			m, _ = applied(t, m, cc)
+		}
+		if m.Vacancy = open.Vacancy; HasVacancy(m) {
+			t.Errorf("the vacancy is open after the %s", name)
+		}
+		if next, _ := applied(t, m, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, "")); next.Vacancy != "" {
+			t.Errorf("the change after the %s kept the record %q", name, next.Vacancy)
+		}
 	}
-	if next, _ := applied(t, filled, fixture.ConfChangeOf(raftpb.ConfChangeRemoveNode, 3, "")); next.Vacancy != "" {
-		t.Errorf("the next change kept the record %q", next.Vacancy)
+}
+
+func TestVacancy_AStoredRecordCounts(t *testing.T) {
+	m := &proto.Membership{Removed: []proto.MemberID{2}, Members: []proto.Member{
+		{ID: 1, PeerURLs: []string{"http://a"}, Name: "a"}, {ID: 17, PeerURLs: []string{"http://b"}, IsLearner: true}},
+		Vacancy: "7fd334c7b8572ae17ea7e5e4137eaf7fe6744b26c63e27e0d1847281bb374006"}
+	if !HasVacancy(m) {
+		t.Error("the record's format has changed")
 	}
 }
 

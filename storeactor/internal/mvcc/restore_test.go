@@ -41,7 +41,7 @@ func TestRestore_ReadsEveryBucket(t *testing.T) {
 		storetest.Record(proto.BucketMembersRemoved, "9", "removed"),
 		storetest.Record(proto.BucketCluster, "clusterVersion", "3.7.0"),
 		storetest.Record(proto.BucketCluster, "downgrade", `{"target-version":"3.6.0","enabled":true}`),
-		storetest.Record(proto.BucketCluster, "troupeVacancy", `{"voters":[2748]}`),
+		storetest.Record(proto.BucketCluster, "troupeVacancy", "0123"),
 		storetest.Record(proto.BucketAuth, "authEnabled", "\x01"), storetest.Record(proto.BucketAuth, "authRevision", big(8)),
 		storetest.Record(proto.BucketKey, big(5)+"_"+big(0), "\n\x01a"),
 		storetest.Record(proto.BucketKey, big(6)+"_"+big(0)+"t", "\n\x01a"),
@@ -64,7 +64,7 @@ func TestRestore_ReadsEveryBucket(t *testing.T) {
 	m := r.Membership
 	if len(m.Members) != 2 || m.Members[0].Name != "one" || !m.Members[1].IsLearner || m.Members[1].ID != 1<<64-1 ||
 		!slices.Equal(m.Removed, []proto.MemberID{9, 16}) || m.ClusterVersion != "3.7.0" || m.DowngradeTarget != "3.6.0" ||
-		m.Vacancy != `{"voters":[2748]}` {
+		m.Vacancy != "0123" {
 		t.Errorf("membership %+v", m)
 	}
 	if voters := r.ConfState.GetVoters(); len(voters) != 2 || voters[1] != 1<<64-1 {
