@@ -127,12 +127,12 @@ func (c *core) confirmed(e ended) {
 }
 
 // countSilence runs at each tick. On slow disks an election takes several syncs: the votes, and then the new leader's
-// first entry, before which it confirms nothing. That time does not count, up to the request timeout. Once this member
-// has applied that entry, the count begins anew, as after a confirmation.
+// first entry, before which it confirms nothing. That time does not count, up to the request timeout. If this member
+// applies that entry by then, the count begins anew, as after a confirmation.
 func (c *core) countSilence() {
 	raft, silence, patience := c.facts.Raft, &c.contact, slowQuorumTicks
 	if raft.TermApplied && raft.Term > silence.term {
-		if !c.readiness.QuorumLost {
+		if !c.readiness.QuorumLost && silence.excused < c.requestTicks() {
 			*silence = contact{}
 		}
 		silence.term = raft.Term

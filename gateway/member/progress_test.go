@@ -298,6 +298,16 @@ func TestQuorumMonitor_NoticesACutBeforeTheFirstRoundOfATerm(t *testing.T) {
 	})
 }
 
+func TestQuorumMonitor_ALateApplyDoesNotHideACut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := readyMember(t)
+		m.set(func(f *facts) { f.silent, f.term, f.electing = true, 2, true })
+		m.after(9*time.Second, true)
+		m.set(func(f *facts) { f.electing = false })
+		m.after(3500*time.Millisecond, false)
+	})
+}
+
 func TestQuorumMonitor_OutlastsElectionsButNotPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMember(t)
