@@ -5,9 +5,11 @@ package learners
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/integration/clustertest"
@@ -43,6 +45,26 @@ func TestWithAnEtcdVoter(t *testing.T) {
 	waitVoters(t, troupe, etcd, standby)
 	c.MoveLeader(t, troupe)
 	waitRefusal(t, etcd, reader, notInSync)
+}
+
+// A vacancy is open too briefly to stop a member in it, so the test writes the record itself.
+func TestEtcdStartsOnADatabaseWithAVacancy(t *testing.T) {
+	t.Parallel()
+	m := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)}).Members[0]
+	waitVoters(t, m)
+	m.Terminate(t)
+	db, err := bolt.Open(filepath.Join(m.Dir, "member", "snap", "db"), 0o600, &bolt.Options{Timeout: clustertest.Timeout})
+	must(t, err)
+	must(t, db.Update(func(tx *bolt.Tx) error {
+		return tx.Bucket([]byte("cluster")).Put([]byte("troupeVacancy"), []byte(strings.Repeat("0f", 32)))
+	}))
+	must(t, db.Close())
+
+	m.UseKind(t, harness.Etcd)
+	m.Start(t)
+	waitVoters(t, m)
+	m.Swap(t, harness.Troupe)
+	waitVoters(t, m)
 }
 
 func TestReadOnlyServesEtcdctl(t *testing.T) {
