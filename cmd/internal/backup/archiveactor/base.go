@@ -142,6 +142,7 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 		// The last object may still arrive, and would be a fault without its parts. Pruning deletes them if it does not.
 		c.seen.age(unanswered+b.id, c.now)
 		c.schedule.lateUntil = c.now.Add(lateArrivalMax)
+		c.schedule.nextPrune = time.Time{} // the parts may have filled the store
 		u.fail("take a base", err)
 		c.prune()
 	case err != nil:

@@ -59,15 +59,17 @@ func TestActor_DeletesPartsThatFillTheStoreAfterAMinute(t *testing.T) {
 			}
 			return store()
 		}}, newHistory(1), 1, nil)
-		write(10*time.Second, a)
-		time.Sleep(4 * time.Second) // the chain reaches the base's last entry
-		fills.Store(true)
-		if _, err := a.TakeBase(t.Context()); !errors.Is(err, errAway) {
-			t.Fatalf("the base ends with %v", err)
-		}
-		before := countObjects(memory, "/log/")
-		if write(2*lateArrivalMax, a); countObjects(memory, "/log/") == before {
-			t.Errorf("no segment was stored: %+v", a.Status())
+		for round := range 3 {
+			write(10*time.Second, a)
+			time.Sleep(4 * time.Second) // the chain reaches the base's last entry
+			fills.Store(true)
+			if _, err := a.TakeBase(t.Context()); !errors.Is(err, errAway) {
+				t.Fatalf("base %d ends with %v", round, err)
+			}
+			before := countObjects(memory, "/log/")
+			if write(2*lateArrivalMax, a); countObjects(memory, "/log/") == before {
+				t.Fatalf("no segment was stored after base %d: %+v", round, a.Status())
+			}
 		}
 	})
 }
