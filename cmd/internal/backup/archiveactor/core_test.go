@@ -30,6 +30,7 @@ import (
 //	set m=N ahead=D                                     sets its wall clock
 //	start m=N keys=LETTERS retention=D                  starts it with other flags
 //	start m=N others                                    lets it know that the cluster has other members
+//	start m=N new-id                                    gives it another cluster ID
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	swap late                                           the last segment's upload reaches the other store
@@ -204,6 +205,9 @@ func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 	var keys string
 	d.MaybeScanArgs(s.t, "keys", &keys)
 	d.MaybeScanArgs(s.t, "retention", &m.cfg.Retention)
+	if d.HasArg("new-id") {
+		m.cfg.Cluster = 0xc2
+	}
 	m.cfg.Recipients, m.others = nil, d.HasArg("others")
 	for _, key := range keys {
 		m.cfg.Recipients = append(m.cfg.Recipients, namedKey(key))

@@ -57,7 +57,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case readHead:
 		return w.readHead(ctx, j.chain)
 	case surveyChains:
-		return w.surveyChains(ctx, j.except)
+		return w.surveyChains(ctx, j)
 	case follow:
 		return w.follow(ctx, j.after)
 	case checkHead:
@@ -138,11 +138,12 @@ func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
 	return m
 }
 
-func (w *worker) surveyChains(ctx context.Context, except string) (m chainsSurveyed) {
+func (w *worker) surveyChains(ctx context.Context, j surveyChains) (m chainsSurveyed) {
 	names, err := w.archive.ChainNames(ctx)
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return name == except || !strings.HasPrefix(name, w.cfg.Cluster.String()+"-")
-	})
+	own := func(name string) bool { return strings.HasPrefix(name, w.cfg.Cluster.String()+"-") }
+	if !j.maybeRestored || slices.ContainsFunc(names, own) {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == j.except || !own(name) })
+	}
 	m.err = err
 	for _, name := range names[max(0, len(names)-chainsMax):] {
 		if len(w.cfg.Recipients) == 0 {
@@ -156,7 +157,7 @@ func (w *worker) surveyChains(ctx context.Context, except string) (m chainsSurve
 		case head == nil:
 		case len(w.cfg.Recipients) == 0 && encrypted(head):
 			return chainsSurveyed{encrypted: name}
-		default:
+		case own(name):
 			m.heads = append(m.heads, head)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 var errUnencrypted = blame(archivehealth.Keys, errors.New("this member has no --backup-encrypt-to and writes "+
-	"nothing: give it the keys of the other members, or, to turn encryption off, give all members a new --backup-url"))
+	"nothing: give it the backup's public keys, or, to turn encryption off, give all members a new --backup-url"))
 
 // encrypted reports whether a segment's writer encrypts. An empty segment of version 0.2 does not tell.
 func encrypted(h *archive.Header) bool { return len(h.Keys) > 0 || h.Payload.Encrypted }
@@ -64,7 +64,7 @@ func (c *core) replacesPlainWriter() bool {
 	return len(c.cfg.keys) > 0 && c.chain.head.Segment.Run != nil && !encrypted(c.chain.head)
 }
 
-// refusePlaintext ends the round of a member without keys that has met an encrypted chain of its cluster.
+// refusePlaintext ends the round of a member without keys that has met an encrypted chain with its cluster's data.
 func (c *core) refusePlaintext(chain string) {
 	c.search.refusal = fmt.Errorf("chain %s is encrypted, but %w", chain, errUnencrypted)
 	c.search.refusedUntil = c.now.Add(c.cfg.refusalPause())

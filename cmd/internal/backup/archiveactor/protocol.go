@@ -153,7 +153,11 @@ type (
 
 	// surveyChains reads the heads of the cluster's other chains. For a member without keys it ends at the first chain
 	// that is encrypted.
-	surveyChains   struct{ except string }
+	surveyChains struct {
+		except string
+		// maybeRestored looks for encryption in other clusters' chains if this one has none: a restore changes the ID.
+		maybeRestored bool
+	}
 	chainsSurveyed struct {
 		outcome
 		heads     []*archive.Header

@@ -121,7 +121,7 @@ func (c *core) onListed(m chainsListed) {
 	slices.Reverse(s.untried)
 	s.untried = s.untried[:min(len(s.untried), chainsMax)]
 	if len(c.cfg.keys) == 0 && len(m.names) > 0 {
-		c.emit(run{surveyChains{}})
+		c.emit(run{surveyChains{maybeRestored: c.bootstrap != archive.Empty && len(s.links) == 0}})
 		return
 	}
 	c.tryNextChain()
