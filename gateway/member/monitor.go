@@ -33,7 +33,7 @@ const (
 type contact struct {
 	// term is that of the last confirmation, or of the last election that has ended.
 	term proto.Term
-	// unconfirmed counts the ticks since then, except those that were excused by an election.
+	// unconfirmed counts the ticks since the last confirmation, except those that were excused by an election.
 	unconfirmed, excused int
 	// leaderless counts the unconfirmed ticks since raft last had a leader.
 	leaderless int
@@ -127,13 +127,14 @@ func (c *core) confirmed(e ended) {
 }
 
 // countSilence runs at each tick. On slow disks an election takes several syncs: the votes, and then the new leader's
-// first entry, before which it confirms nothing. That time does not count, up to the request timeout. If this member
-// applies that entry by then, the count begins anew, as after a confirmation.
+// first entry, before which it confirms nothing. That time does not count, up to the request timeout. Once this member
+// has applied that entry, the silence before the election is excused too, within the same limit.
 func (c *core) countSilence() {
 	raft, silence, patience := c.facts.Raft, &c.contact, slowQuorumTicks
 	if raft.TermApplied && raft.Term > silence.term {
-		if !c.readiness.QuorumLost && silence.excused < c.requestTicks() {
-			*silence = contact{}
+		if !c.readiness.QuorumLost {
+			ticks := min(silence.unconfirmed, c.requestTicks()-silence.excused)
+			silence.unconfirmed, silence.excused = silence.unconfirmed-ticks, silence.excused+ticks
 		}
 		silence.term = raft.Term
 	}

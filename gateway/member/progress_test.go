@@ -299,13 +299,19 @@ func TestQuorumMonitor_NoticesACutBeforeTheFirstRoundOfATerm(t *testing.T) {
 }
 
 func TestQuorumMonitor_ALateApplyDoesNotHideACut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := readyMember(t)
-		m.set(func(f *facts) { f.silent, f.term, f.electing = true, 2, true })
-		m.after(9*time.Second, true)
-		m.set(func(f *facts) { f.electing = false })
-		m.after(3500*time.Millisecond, false)
-	})
+	for _, beforeElection := range []time.Duration{0, 2 * time.Second, 4500 * time.Millisecond} {
+		for _, applied := range []time.Duration{9 * time.Second, 11 * time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				m := readyMember(t)
+				m.set(func(f *facts) { f.silent = true })
+				m.after(beforeElection, true)
+				m.set(func(f *facts) { f.term, f.electing = 2, true })
+				m.after(applied-beforeElection, true)
+				m.set(func(f *facts) { f.electing = false })
+				m.after(12500*time.Millisecond-applied, false)
+			})
+		}
+	}
 }
 
 func TestQuorumMonitor_OutlastsElectionsButNotPartitions(t *testing.T) {
