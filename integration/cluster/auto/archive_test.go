@@ -44,6 +44,11 @@ func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
 	}
 	page := awaitPage(t, c.Members[0], "/readyz", "troupectl backup restore")
 	awaitLog(t, c.Members[0], "troupectl backup restore")
+	out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t),
+		Args: []string{"--endpoints", c.Members[1].URL, "get", "key"}})
+	if !strings.Contains(out.Stderr, "this member has no data yet") {
+		t.Errorf("troupectl does not say what the member waits for:\n%s", out.Stderr)
+	}
 	command := page[strings.Index(page, "troupectl "):]
 	shell := exec.CommandContext(t.Context(), "sh", "-c", command)
 	shell.Env = append(shell.Environ(), "PATH="+filepath.Dir(harness.TroupeCtlPath(t)))

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -97,6 +99,9 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 		f.text = "no answer; the member is starting, stalled or behind a firewall (--dial-timeout waits longer)"
 	default:
 		e.explainConnection(f, status.Convert(err).Message(), config.TLS != nil)
+		if f.hint == "" && !f.BadCertificate { // the port accepted the connection
+			f.text = cmp.Or(e.waitingForData(caller, config), f.text)
+		}
 	}
 	return f
 }
@@ -110,6 +115,17 @@ func notServing(ctx context.Context, client *clientv3.Client) bool {
 	defer cancel()
 	r, err := healthpb.NewHealthClient(client.ActiveConnection()).Check(ctx, &healthpb.HealthCheckRequest{})
 	return err == nil && r.Status == healthpb.HealthCheckResponse_NOT_SERVING
+}
+
+// waitingForData returns what a member without data waits for, or "". It closes gRPC connections, but answers HTTP.
+func (e *Env) waitingForData(ctx context.Context, config clientv3.Config) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
+	defer cancel()
+	_, err := e.fetch(ctx, clientv3.Config{Endpoints: config.Endpoints, TLS: config.TLS}, http.MethodGet, "/readyz")
+	if page, ok := errors.AsType[*HTTPError](err); ok && strings.HasPrefix(page.text(), "this member has no data yet") {
+		return page.text()
+	}
+	return ""
 }
 
 // anonymous matches the text, because etcd reports this error with different codes and prefixes.
