@@ -55,11 +55,19 @@ func uncovered(chains []*archive.Chain, t Target) error {
 		faults = append(faults, c.ShownFaults()...)
 	}
 	if len(spansOf(chains)) == 0 {
-		sides.WriteString(": there is no usable base, so nothing can be restored")
+		sides.WriteString(": there is no usable base in " + chainNames(chains))
 	} else if sides.Len() == 0 { // only an untrusted clock puts the time into a span
 		sides.WriteString("; it has:" + Describe(archive.Histories(chains)))
 	}
 	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
+}
+
+func chainNames(chains []*archive.Chain) string {
+	var names []string
+	for _, c := range chains {
+		names = append(names, "chain "+c.Name)
+	}
+	return cmp.Or(strings.Join(names, " or "), "it")
 }
 
 func ambiguous(what string, all []archive.History) error {

@@ -423,7 +423,7 @@ func TestChoose_GapsAndSeries(t *testing.T) {
 	}
 	put(h, 2)
 	h.Segment()
-	refused(replay.Target{}, "nothing can be restored")
+	refused(replay.Target{}, "no usable base in chain c1-0001")
 	h.Base() // revisions 3 to 5
 	put(h, 2)
 	h.Segment()
