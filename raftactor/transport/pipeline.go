@@ -24,36 +24,65 @@ import (
 type epoch struct {
 	ctx    context.Context
 	cancel context.CancelFunc
+	// over is closed when the peer opens a stream. No sender waits for the epoch's requests after that.
+	over chan struct{}
 }
 
 // nextEpoch begins an epoch and returns the previous one, or nil.
 func (p *peer) nextEpoch() *epoch {
 	ctx, cancel := context.WithCancel(p.ctx)
-	return p.epoch.Swap(&epoch{ctx, cancel})
+	previous := p.epoch.Swap(&epoch{ctx, cancel, make(chan struct{})})
+	if previous != nil {
+		close(previous.over)
+	}
+	return previous
+}
+
+// await waits for a request's event or the epoch's end.
+func (e *epoch) await(event <-chan struct{}) {
+	select {
+	case <-event:
+	case <-e.over:
+	}
 }
 
 // sendByPipeline posts the messages of a turn that found no stream. While the peer takes them, requests overlap, so the
 // round trip does not limit their number. Otherwise they go one at a time, and for redialInterval after a failure they
-// are dropped without an attempt, which empties the mailbox of a dead peer.
+// are dropped without an attempt, which empties the mailbox of a dead peer. A stream that opens gets the rest.
 //
 // The turn ends with a pause that grows with the running requests. What gathers in the mailbox meanwhile is condensed.
 func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 	if s.posted.Load() {
 		messages = condense(messages)
 	}
-	for i, m := range messages {
+	for len(messages) > 0 {
+		m, e := messages[0], s.epoch.Load() // before the stream, whose opening ends it
+		if w := s.writers[s.kind].Load(); w != nil {
+			for _, m := range messages {
+				w.add(m)
+			}
+			s.sendByStream(w, nil)
+			return
+		}
 		if failed := s.pipelineFailed.Load(); s.ctx.Err() != nil || failed != nil && time.Since(*failed) < redialInterval {
 			s.t.undelivered(m)
 			s.lost++
+			messages = messages[1:]
 			continue
 		}
 		overlap := s.posted.Load()
+		select {
+		case s.posts <- struct{}{}:
+			messages = messages[1:]
+		case <-e.over:
+			continue
+		}
 		written, done := s.startPost(m)
 		if !overlap {
-			<-done
-		} else if isAppend := m.GetType() == raftpb.MsgApp; isAppend || i == len(messages)-1 {
+			e.await(done)
+		} else if isAppend := m.GetType() == raftpb.MsgApp; isAppend || len(messages) == 0 {
 			if isAppend {
-				<-written // an append that overtakes another is rejected, which costs a round trip
+				e.await(written) // an append that overtakes another is rejected, which costs a round trip
 			}
 			select {
 			case <-done:
@@ -63,9 +92,9 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 	}
 }
 
-// startPost waits for a free slot and posts m in the background. written is closed no later than done.
+// startPost posts m in the background, and then frees the slot that the caller took. written is closed no later than
+// done.
 func (s *sender) startPost(m *raftpb.Message) (written, done chan struct{}) {
-	s.posts <- struct{}{}
 	written, done = make(chan struct{}), make(chan struct{})
 	wrote := sync.OnceFunc(func() { close(written) })
 	go func() {

@@ -4,7 +4,9 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
@@ -94,5 +96,38 @@ func TestHeartbeatsDoNotWaitForAppends(t *testing.T) {
 	_, _, err = codec.NewDecoder(messages, codec.Messages, 1, 2).Next()
 	if must(t, err); len(a.unreachable.all()) > 0 {
 		t.Error("the heartbeat came only after the append had timed out")
+	}
+}
+
+// The peer's port takes requests and answers none, or only the first, after which requests overlap.
+func TestNewStreamDoesNotWaitForThePipeline(t *testing.T) {
+	t.Parallel()
+	for _, answered := range []int32{0, 1} {
+		var posts atomic.Int32
+		release := make(chan struct{})
+		defer close(release)
+		fake := fakePeer(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost && posts.Add(1) > answered {
+				<-release
+			}
+			w.WriteHeader(http.StatusNoContent)
+		})
+		a := startNode(t, 1, func(c *Config) { c.ReadTimeout = time.Hour })
+		a.flushTimeout = time.Hour
+		a.know(fake)
+		var sent []*raftpb.Message
+		for i := range uint64(2 * pipelineSendsMax) {
+			sent = append(sent, at(raftpb.MsgReadIndex, i, 1))
+			a.send(sent[i])
+		}
+		posted := 1 + answered*pipelineSendsMax
+		eventually(t, "hanging requests", func() bool { return posts.Load() == posted })
+		_, _, stream := a.call(t, "GET /raft/stream/message/2", nil)
+		decoder := codec.NewDecoder(stream, codec.Messages, 1, 2)
+		for _, want := range sent[posted:] {
+			if got, _, err := decoder.Next(); err != nil || !pb.Equal(got, want) {
+				t.Fatalf("the stream has %v, %v; want %v", got, err, want)
+			}
+		}
 	}
 }

@@ -99,8 +99,8 @@ func (p *peer) attach(kind codec.Kind, conn net.Conn) {
 	if previous := p.writers[kind].Swap(w); previous != nil {
 		previous.conn.Close()
 	}
-	// A request that hangs since the peer was unreachable must not keep the actor from using the stream.
-	time.AfterFunc(flushTimeout, p.nextEpoch().cancel)
+	// The requests that still run may hang since the peer was unreachable, or be about to deliver a proposal.
+	time.AfterFunc(p.t.flushTimeout, p.nextEpoch().cancel)
 	p.logStreamOpened("stream-writer-type", kind)
 	// The peer sends nothing more. Reading detects a closed connection before a proposal is written to it.
 	_, err = conn.Read(make([]byte, 1))
