@@ -31,6 +31,7 @@ import (
 //	start m=N keys=LETTERS retention=D                  starts it with other flags
 //	start m=N others                                    lets it know that the cluster has other members
 //	start m=N new-id                                    gives it another cluster ID
+//	start m=N new-history                               gives it another log, as after a restore
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	swap late                                           the last segment's upload reaches the other store
@@ -207,6 +208,10 @@ func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 	d.MaybeScanArgs(s.t, "retention", &m.cfg.Retention)
 	if d.HasArg("new-id") {
 		m.cfg.Cluster = 0xc2
+	}
+	if d.HasArg("new-history") {
+		s.history = newHistory(id + 1)
+		m.history = s.history
 	}
 	m.cfg.Recipients, m.others = nil, d.HasArg("others")
 	for _, key := range keys {

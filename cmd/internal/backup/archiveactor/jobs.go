@@ -138,13 +138,28 @@ func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
 	return m
 }
 
-func (w *worker) surveyChains(ctx context.Context, j surveyChains) (m chainsSurveyed) {
+func (w *worker) surveyChains(ctx context.Context, j surveyChains) chainsSurveyed {
 	names, err := w.archive.ChainNames(ctx)
-	own := func(name string) bool { return strings.HasPrefix(name, w.cfg.Cluster.String()+"-") }
-	if !j.maybeRestored || slices.ContainsFunc(names, own) {
-		names = slices.DeleteFunc(names, func(name string) bool { return name == j.except || !own(name) })
+	if err != nil {
+		return chainsSurveyed{outcome: outcome{err}}
 	}
-	m.err = err
+	var own, foreign []string
+	for _, name := range names {
+		if !strings.HasPrefix(name, w.cfg.Cluster.String()+"-") {
+			foreign = append(foreign, name)
+		} else if name != j.except {
+			own = append(own, name)
+		}
+	}
+	m := w.readHeads(ctx, own)
+	if j.maybeRestored && m.err == nil && m.encrypted == "" {
+		others := w.readHeads(ctx, foreign)
+		m.err, m.encryptedForeign = others.err, others.encrypted
+	}
+	return m
+}
+
+func (w *worker) readHeads(ctx context.Context, names []string) (m chainsSurveyed) {
 	for _, name := range names[max(0, len(names)-chainsMax):] {
 		if len(w.cfg.Recipients) == 0 {
 			if found, err := w.archive.HasEncryptedBase(ctx, name); found || err != nil {
@@ -157,7 +172,7 @@ func (w *worker) surveyChains(ctx context.Context, j surveyChains) (m chainsSurv
 		case head == nil:
 		case len(w.cfg.Recipients) == 0 && encrypted(head):
 			return chainsSurveyed{encrypted: name}
-		case own(name):
+		default:
 			m.heads = append(m.heads, head)
 		}
 	}

@@ -64,7 +64,7 @@ func (c *core) replacesPlainWriter() bool {
 	return len(c.cfg.keys) > 0 && c.chain.head.Segment.Run != nil && !encrypted(c.chain.head)
 }
 
-// refusePlaintext ends the round of a member without keys that has met an encrypted chain with its cluster's data.
+// refusePlaintext ends the round of a member without keys that has met an encrypted chain that may hold its data.
 func (c *core) refusePlaintext(chain string) {
 	c.search.refusal = fmt.Errorf("chain %s is encrypted, but %w", chain, errUnencrypted)
 	c.search.refusedUntil = c.now.Add(c.cfg.refusalPause())

@@ -155,13 +155,14 @@ type (
 	// that is encrypted.
 	surveyChains struct {
 		except string
-		// maybeRestored looks for encryption in other clusters' chains if this one has none: a restore changes the ID.
+		// maybeRestored looks for encryption in other clusters' chains too, because a restore changes the ID.
 		maybeRestored bool
 	}
 	chainsSurveyed struct {
 		outcome
-		heads     []*archive.Header
-		encrypted string
+		heads []*archive.Header
+		// encrypted names such a chain of this cluster, and encryptedForeign one of another.
+		encrypted, encryptedForeign string
 	}
 
 	// follow reads the headers after a segment, until an error or followMax.

@@ -37,6 +37,9 @@ type search struct {
 	unused  int
 	// undecided is set if this round has met a chain that it cannot check.
 	undecided bool
+	// encryptedForeign is an encrypted chain from which this cluster may have been restored. The member may then join a
+	// plaintext chain of its history, but begins none.
+	encryptedForeign string
 }
 
 // searching continues the newest chain that holds the member's history, or begins one.
@@ -58,6 +61,7 @@ func (c *core) searching(m message) {
 		case m.encrypted != "":
 			c.refusePlaintext(m.encrypted)
 		default:
+			c.search.encryptedForeign = m.encryptedForeign
 			c.search.metPlaintext = c.search.metPlaintext || len(m.heads) > 0
 			c.tryNextChain()
 		}
@@ -100,7 +104,7 @@ func (c *core) onListed(m chainsListed) {
 		return
 	}
 	s := &c.search
-	s.untried, s.unused, s.undecided = nil, 1, false
+	s.untried, s.unused, s.undecided, s.encryptedForeign = nil, 1, false, ""
 	for _, name := range m.names {
 		if owner, number := archive.ParseChainName(name); owner == s.owner {
 			s.untried, s.unused = append(s.untried, number), max(s.unused, number+1)
@@ -143,7 +147,9 @@ func (c *core) tryNextChain() {
 		c.endRound(nil)
 		return
 	}
-	if !c.yieldsToKeys() {
+	if s.encryptedForeign != "" {
+		c.refusePlaintext(s.encryptedForeign)
+	} else if !c.yieldsToKeys() {
 		c.emit(run{propose{}}) // members recognize the chain by this request
 	}
 }
