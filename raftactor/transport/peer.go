@@ -40,7 +40,7 @@ type peer struct {
 	writers         [codec.Kinds]atomic.Pointer[streamWriter]
 	pipelineFailed  atomic.Pointer[time.Time]
 	posted          atomic.Bool // the last pipeline request succeeded
-	epoch           atomic.Pointer[epoch]
+	epochs          [codec.Kinds]atomic.Pointer[epoch]
 	stoppedSenders  atomic.Int32
 	transfer        atomic.Pointer[transfer] // of the latest snapshot
 	lastHeard       time.Time                // guarded by Transport.mu
@@ -53,7 +53,6 @@ func (t *Transport) newPeer(id proto.MemberID) *peer {
 		Hook(zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) { p.addName("remote-peer-name", e) })))
 	p.status.log, p.status.metrics = p.log, p.metrics
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
-	p.nextEpoch()
 	p.spawnSender(codec.Messages, "raft/peer/"+id.String())
 	p.spawnSender(codec.Appends, "raft/peer/"+id.String()+"/appends")
 	return p
@@ -61,6 +60,7 @@ func (t *Transport) newPeer(id proto.MemberID) *peer {
 
 func (p *peer) spawnSender(kind codec.Kind, name string) {
 	t := p.t
+	p.nextEpoch(kind)
 	spec := actors.Spec[outgoing]{
 		Name: name, Kind: "raft/peer", Policy: mailbox, Pinned: true,
 		Behavior: func() actors.Behavior[outgoing] {

@@ -20,18 +20,18 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// epoch is the context of the pipeline requests that began since the peer last opened a stream.
+// epoch is the context of the pipeline requests that a sender began since the peer last opened its stream.
 type epoch struct {
 	ctx    context.Context
 	cancel context.CancelFunc
-	// over is closed when the peer opens a stream. No sender waits for the epoch's requests after that.
+	// over is closed when the peer opens the next stream. The sender then waits no longer for these requests.
 	over chan struct{}
 }
 
 // nextEpoch begins an epoch and returns the previous one, or nil.
-func (p *peer) nextEpoch() *epoch {
+func (p *peer) nextEpoch(kind codec.Kind) *epoch {
 	ctx, cancel := context.WithCancel(p.ctx)
-	previous := p.epoch.Swap(&epoch{ctx, cancel, make(chan struct{})})
+	previous := p.epochs[kind].Swap(&epoch{ctx, cancel, make(chan struct{})})
 	if previous != nil {
 		close(previous.over)
 	}
@@ -56,7 +56,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 		messages = condense(messages)
 	}
 	for len(messages) > 0 {
-		m, e := messages[0], s.epoch.Load() // before the stream, whose opening ends it
+		m, e := messages[0], s.epochs[s.kind].Load() // before the stream, whose opening ends it
 		if w := s.writers[s.kind].Load(); w != nil {
 			for _, m := range messages {
 				w.add(m)
@@ -77,7 +77,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 		case <-e.over:
 			continue
 		}
-		written, done := s.startPost(m)
+		written, done := s.startPost(e.ctx, m)
 		if !overlap {
 			e.await(done)
 		} else if isAppend := m.GetType() == raftpb.MsgApp; isAppend || len(messages) == 0 {
@@ -94,14 +94,14 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 
 // startPost posts m in the background, and then frees the slot that the caller took. written is closed no later than
 // done.
-func (s *sender) startPost(m *raftpb.Message) (written, done chan struct{}) {
+func (s *sender) startPost(ctx context.Context, m *raftpb.Message) (written, done chan struct{}) {
 	written, done = make(chan struct{}), make(chan struct{})
 	wrote := sync.OnceFunc(func() { close(written) })
 	go func() {
 		defer func() { <-s.posts }()
 		defer close(done)
 		defer wrote()
-		if !s.post(m, wrote) {
+		if !s.post(ctx, m, wrote) {
 			s.metrics.sent.failures.Inc()
 			s.t.raft.ReportUnreachable(s.id)
 		}
@@ -110,10 +110,10 @@ func (s *sender) startPost(m *raftpb.Message) (written, done chan struct{}) {
 }
 
 // post makes one request and reports whether the peer took the message.
-func (p *peer) post(m *raftpb.Message, wrote func()) bool {
+func (p *peer) post(ctx context.Context, m *raftpb.Message, wrote func()) bool {
 	data, err := pb.Marshal(m)
 	actors.Must(err == nil, "encode raft message: %v", err)
-	ctx, cancel := context.WithCancelCause(p.epoch.Load().ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// A message that is written may still be in the socket's buffer, and take long to cross a slow link.
 	patience := p.t.cfg.ReadTimeout + time.Duration(len(data))*time.Second/slowLinkBytesPerSecond

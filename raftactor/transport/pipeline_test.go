@@ -122,6 +122,8 @@ func TestNewStreamDoesNotWaitForThePipeline(t *testing.T) {
 		}
 		posted := 1 + answered*pipelineSendsMax
 		eventually(t, "hanging requests", func() bool { return posts.Load() == posted })
+		a.call(t, "GET /raft/stream/msgapp/2", nil) // of no use for these messages
+		a.waitWriter(t, 2, codec.Appends)
 		_, _, stream := a.call(t, "GET /raft/stream/message/2", nil)
 		decoder := codec.NewDecoder(stream, codec.Messages, 1, 2)
 		for _, want := range sent[posted:] {

@@ -100,7 +100,7 @@ func (p *peer) attach(kind codec.Kind, conn net.Conn) {
 		previous.conn.Close()
 	}
 	// The requests that still run may hang since the peer was unreachable, or be about to deliver a proposal.
-	time.AfterFunc(p.t.flushTimeout, p.nextEpoch().cancel)
+	time.AfterFunc(p.t.flushTimeout, p.nextEpoch(kind).cancel)
 	p.logStreamOpened("stream-writer-type", kind)
 	// The peer sends nothing more. Reading detects a closed connection before a proposal is written to it.
 	_, err = conn.Read(make([]byte, 1))
