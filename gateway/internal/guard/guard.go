@@ -187,7 +187,7 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 	for attempt := 1; ; attempt++ {
 		who, err := g.permitEntry(ctx, r)
 		if err != nil {
-			return nil, err
+			return nil, redirectIfUnchecked(ctx, err)
 		}
 		if who != (proto.Identity{}) {
 			telemetry.CallOf(ctx).Lap(telemetry.PhasePermission)

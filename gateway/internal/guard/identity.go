@@ -113,7 +113,7 @@ func (l loginLog) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*prot
 func (g *Guard) HashPassword(ctx context.Context, r *pb.InternalRaftRequest, password string) (
 	string, error) {
 	if _, err := g.permitEntry(ctx, r); err != nil {
-		return "", err
+		return "", redirectIfUnchecked(ctx, err)
 	}
 	defer telemetry.CallOf(ctx).Lap(telemetry.PhasePermission)
 	return g.cfg.Auth.HashPassword(ctx, password)

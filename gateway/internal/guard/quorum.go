@@ -2,11 +2,15 @@ package guard
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"troupe/gateway/internal/rpcerr"
+	"troupe/raftactor"
 )
 
 // Quorum is the member's contact with the other voters. *serving.State implements it.
@@ -24,6 +28,15 @@ func (g *Guard) redirectIfCutOff(ctx context.Context) error {
 		return q.AwaitQuorum(ctx)
 	}
 	return nil
+}
+
+// redirectIfUnchecked sends a write to another member if the check of its token timed out: this one has not applied the
+// login. A timeout would say that the write may have been applied, and clientv3 would not repeat it.
+func redirectIfUnchecked(ctx context.Context, err error) error {
+	if errors.Is(err, raftactor.ErrTimeout) && repeatsWrites(ctx) {
+		return rpcerr.ErrTryElsewhere
+	}
+	return err
 }
 
 // repeatsWrites reports whether the caller is clientv3, which names its API version in every call. It does not repeat

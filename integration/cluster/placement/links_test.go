@@ -96,6 +96,35 @@ func TestCutOffMember_SendsOnlyClientsThatRetryElsewhere(t *testing.T) {
 	}
 }
 
+// The member cannot check a token that was issued after the cut.
+func TestCutOffMember_SendsAWriteWithANewTokenElsewhere(t *testing.T) {
+	harness.TroupeOnly(t, "etcd lets these writes time out")
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Partitions: true})
+	c.EnableAuth(t)
+	m := c.Others(c.Leader(t))[0]
+	c.Isolate(m)
+	awaitNotServing(t, m)
+	var login *pb.AuthenticateResponse
+	clustertest.Retry(t, "a login", func(ctx context.Context) (err error) {
+		login, err = c.Others(m)[0].API.Authenticate(clustertest.WithToken(ctx, ""),
+			&pb.AuthenticateRequest{Name: "root", Password: clustertest.RootPassword})
+		return err
+	})
+	client, ctx := connect(t, c.Members...), clustertest.WithToken(harness.Context(t, clustertest.Timeout), login.Token)
+	refused := func(method string) bool {
+		return m.Metric(t, "grpc_server_handled_total", `grpc_method="`+method+`"`, `grpc_code="Unavailable"`) > 0
+	}
+	for !refused("Put") {
+		_, err := client.Put(ctx, "key", "value")
+		must(t, err)
+	}
+	for i := 0; !refused("UserAdd"); i++ {
+		_, err := client.UserAdd(ctx, fmt.Sprint("user", i), "password")
+		must(t, err)
+	}
+}
+
 func putJSON(ctx context.Context, m *clustertest.Member) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, m.URL+"/v3/kv/put",
 		strings.NewReader(`{"key":"anNvbg=="}`))
