@@ -13,8 +13,9 @@ type Pruning struct {
 	// Bases are IDs, and SegmentsBefore is the number of the first segment that is kept.
 	Bases          []string
 	SegmentsBefore uint64
-	// All deletes the whole chain, whose Tail.Last is Proof.
+	// All deletes the whole chain, whose Tail.Last is Proof. If End is set, the chain must still end there.
 	All bool
+	End End
 	// Successor, unless nil, is a second proof: the base that makes the deleted ones dispensable. With All it is in
 	// another chain.
 	Successor *Header
@@ -53,6 +54,11 @@ func (a Archive) Prune(ctx context.Context, p Pruning) error {
 		if err := a.Holds(ctx, proof); Unusable(err) {
 			return nil // or another member has pruned further
 		} else if err != nil {
+			return err
+		}
+	}
+	if p.End != (End{}) { // a member may have taken the chain up again while the successor was read
+		if t, err := a.Tail(ctx, p.Chain); err != nil || t.Last() == nil || t.End() != p.End {
 			return err
 		}
 	}

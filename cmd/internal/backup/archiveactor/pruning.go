@@ -130,7 +130,7 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		if end := t.End(); u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > end.Index &&
 			c.expired(max(c.laterBaseAge(end.Index), c.seen.age(fmt.Sprint("after ", end), c.now))) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
-			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Last(), All: true, Successor: u.newest})
+			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Last(), All: true, End: end, Successor: u.newest})
 			continue
 		}
 		// Another member may still add to the chain, so time counts from when it was first seen at this elapsed time.

@@ -125,3 +125,20 @@ func TestPruning_ChainThatGrowsBelowAStrayStays(t *testing.T) {
 		})
 	}
 }
+
+func TestPruning_ChainThatGrowsAfterThePlanStays(t *testing.T) {
+	for _, grows := range []bool{false, true} {
+		chain := &strayedChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
+		chain.addSegment(10, time.Second)
+		chain.addBase()
+		member := newCore(Settings{Retention: 10 * time.Second})
+		chain.planAsOldChain(member, 0, 30)
+		plan := chain.planAsOldChain(member, 10, 30)
+		if plan.Successor = nil; grows {
+			chain.addSegment(40, 2*time.Second)
+		}
+		if err := chain.archive.Prune(t.Context(), plan); err != nil || (len(chain.tail().Bases) == 1) != grows {
+			t.Errorf("grows = %t: %v, and the bases are %v", grows, err, chain.tail().Bases)
+		}
+	}
+}
