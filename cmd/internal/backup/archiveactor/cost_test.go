@@ -56,7 +56,7 @@ func TestActor_RequestsOfThreeBusyMembers(t *testing.T) {
 		write(flushes*3*time.Second, a, b, c)
 		wantFresh(t, a, b, c)
 		creates, reads, listed = store.creates.Load()-creates, store.reads.Load()-reads, store.listedSegments.Load()-listed
-		if creates > flushes+1 || reads > 9*flushes || listed == 0 || listed > flushes {
+		if creates > flushes+1 || reads > 11*flushes || listed == 0 || listed > flushes {
 			t.Errorf("%d flushes took %d writes and %d reads, and listed %d segments", flushes, creates, reads, listed)
 		}
 		t.Log(creates, reads, listed)

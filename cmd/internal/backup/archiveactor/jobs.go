@@ -187,9 +187,13 @@ func (w *worker) follow(ctx context.Context, after *archive.Header) (m followed)
 		}
 		m.headers = append(m.headers, h)
 	}
-	if len(m.headers) > 0 { // an upload may have reached another store, which has nothing before it
-		if err := w.archive.Holds(ctx, after); err != nil {
-			return followed{outcome: outcome{err}}
+	if len(m.headers) == 0 {
+		return m
+	}
+	// An upload may have reached another store, which has nothing before it, and which may be gone again by now.
+	for _, h := range []*archive.Header{after, m.headers[len(m.headers)-1]} {
+		if err := w.archive.Holds(ctx, h); err != nil {
+			return followed{outcome: outcome{err}, exchanged: errors.Is(err, archive.ErrForeign)}
 		}
 	}
 	return m

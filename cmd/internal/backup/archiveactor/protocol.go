@@ -169,7 +169,9 @@ type (
 	follow   struct{ after *archive.Header }
 	followed struct {
 		outcome
-		headers []*archive.Header
+		// exchanged says that a segment has been replaced by a sound one. The chain that the store now has may be whole.
+		exchanged bool
+		headers   []*archive.Header
 	}
 
 	// checkHead tests that a segment is still stored. With joinable it also tests what the segment continues, because a

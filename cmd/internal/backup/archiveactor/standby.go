@@ -49,7 +49,9 @@ func (c *core) onFollowed(m followed) {
 	case errors.Is(err, archive.ErrMissing):
 		c.round.atEnd = true
 	case archive.Unusable(err):
-		c.search.broken = linkOf(h)
+		if !m.exchanged {
+			c.search.broken = linkOf(h)
+		}
 		c.lose(err)
 		return
 	case err != nil:
