@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
+	"troupe/proto"
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/mvcc"
 )
@@ -25,15 +26,31 @@ func (e *PrefixQuotaError) Error() string {
 		e.Quota.Prefix, e.Quota.Used, e.Quota.Limit, e.Cost)
 }
 
-// CheckPrefixQuotas returns a *PrefixQuotaError, and counts it, if a request should not be proposed. It never waits.
-// Requests that are not applied yet are not counted, so a prefix can exceed its quota by those.
-func (c *Client) CheckPrefixQuotas(r *pb.InternalRaftRequest) error {
-	q, cost := mvcc.ExceededQuota(c.State().PrefixQuotas, r)
+// CheckPrefixQuotas returns a *PrefixQuotaError, and counts it, if a request should not be proposed.
+// Requests that are not applied yet are not counted, so a prefix can exceed its quota by those. Only a put with
+// ignore_value under a quota reads the database, so only that can wait, or fail with ErrViewCutOff.
+func (c *Client) CheckPrefixQuotas(r *pb.InternalRaftRequest) (err error) {
+	q, cost := mvcc.ExceededQuota(c.State().PrefixQuotas, r, func(key []byte) (size int64) {
+		if err == nil {
+			size, err = c.headBytes(key)
+		}
+		return size
+	})
 	if q == nil {
-		return nil
+		return err
 	}
 	c.metrics.prefixQuotas.refusals.WithLabelValues(q.Prefix).Inc()
 	return &PrefixQuotaError{Quota: *q, Cost: cost}
+}
+
+func (c *Client) headBytes(key []byte) (size int64, err error) {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), quotaReadTimeout, ErrViewCutOff)
+	defer cancel()
+	_, err = c.read(ctx, func(v *View) (_ *proto.Result, err error) {
+		size, err = mvcc.HeadBytes(v, key)
+		return nil, err
+	})
+	return size, err
 }
 
 const prefixCountJob = "count prefix"

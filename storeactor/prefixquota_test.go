@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -32,4 +34,45 @@ func TestPrefixQuota_FollowsAnInstallACompactionAndARestart(t *testing.T) {
 	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
 	s = openBoltStore(t, s.path, cfg, nil)
 	expect("after the restart", true)
+}
+
+func TestPrefixQuota_IgnoreValueCostsTheStoredValue(t *testing.T) {
+	cfg := Config{PrefixQuotas: []PrefixQuota{{Prefix: "q/", Limit: 10_000}}}
+	s := newBoltStore(t, cfg)
+	for key, size := range map[string]int{"q/a": 1500, "q/b": 1500, "q/large": 4500, "outside": 9000} {
+		s.do(storetest.PutOf(key, size))
+	}
+	keep := func(keys ...string) (ops []*pb.RequestOp) {
+		for _, key := range keys {
+			put := &pb.PutRequest{Key: []byte(key), IgnoreValue: true}
+			ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
+		}
+		return ops
+	}
+	txn := func(ops ...*pb.RequestOp) *pb.InternalRaftRequest {
+		return &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: ops}}
+	}
+	check := func(where string) {
+		storetest.WaitUntil(t, "the prefix is counted", func() bool {
+			q := s.State().PrefixQuotas[0]
+			return q.Known && q.Used > 7500
+		})
+		for request, want := range map[*pb.InternalRaftRequest]bool{
+			{Put: keep("q/a")[0].GetRequestPut()}:            false,
+			{Put: keep("q/large")[0].GetRequestPut()}:        true,
+			txn(keep("q/a", "q/missing", "outside")...):      false,
+			txn(keep("q/a", "q/b")...):                       true,
+			txn(storetest.OpOfTxn(keep("q/a"), keep("q/b"))): false,
+			txn(storetest.OpOfTxn(nil, keep("q/large"))):     true,
+		} {
+			err := s.CheckPrefixQuotas(request)
+			if _, refused := errors.AsType[*PrefixQuotaError](err); refused != want || !want && err != nil {
+				t.Errorf("with the values %s, %v gets %v", where, request, err)
+			}
+		}
+	}
+	check("in memory")
+	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
+	s = openBoltStore(t, s.path, cfg, nil)
+	check("in the database")
 }

@@ -35,6 +35,8 @@ const (
 	// cutOffRetry is how long a reader whose handle was cut off waits for the next published state. The checkpoint that
 	// cut it off publishes one when it is done.
 	cutOffRetry = time.Millisecond
+	// quotaReadTimeout ends that wait for the check of a prefix quota, which has no context. It is a write's default.
+	quotaReadTimeout = 7 * time.Second
 	// keyspacePieceVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
 	// memory. A piece is not interrupted, and a member at rest has one processor.
 	keyspacePieceVersions = 256

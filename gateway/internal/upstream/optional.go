@@ -34,7 +34,7 @@ type Optional struct {
 	Compacting func() <-chan struct{}
 	// NoteQuotaRaise is that of QuotaNotes.
 	NoteQuotaRaise func(proto.RequestID)
-	// CheckPrefixQuotas refuses a request whose puts do not fit into the quota of a prefix. It never waits.
+	// CheckPrefixQuotas refuses a request whose puts do not fit into the quota of a prefix.
 	CheckPrefixQuotas func(*pb.InternalRaftRequest) error
 	// LeaseKeys iterates over the keys of a lease.
 	LeaseKeys proto.LeaseKeys

@@ -28,20 +28,33 @@ func (q *PrefixQuota) covers(key []byte) bool {
 	return len(key) >= len(q.Prefix) && string(key[:len(q.Prefix)]) == q.Prefix
 }
 
-// cost estimates what a request adds to the prefix. A txn costs as much as its dearer branch.
-func (q *PrefixQuota) cost(put *pb.PutRequest, txn *pb.TxnRequest) int64 {
+// HeadBytes returns what the current revision of a key takes, or 0 if the key does not exist. It reads no value.
+func HeadBytes(v *View, key []byte) (int64, error) {
+	e := v.peek(key)
+	if e == nil || !e.alive() {
+		return 0, nil
+	}
+	use, err := new(KeyspaceWalk).useOf(v, e, e.live.last(), versionHead)
+	return use.Bytes, err
+}
+
+// cost estimates what a request adds to the prefix. A txn costs as much as its dearer branch. A put with
+// ignore_value carries no value but stores the current one again, so it costs the HeadBytes of its key.
+func (q *PrefixQuota) cost(put *pb.PutRequest, txn *pb.TxnRequest, headBytes func(key []byte) int64) int64 {
 	switch {
+	case put.GetIgnoreValue() && q.covers(put.Key):
+		return max(int64(putRecordOverhead+len(put.Key)), headBytes(put.Key))
 	case put != nil && q.covers(put.Key):
 		return int64(putRecordOverhead + len(put.Key) + len(put.Value))
 	case txn != nil:
-		return max(q.costOps(txn.Success), q.costOps(txn.Failure))
+		return max(q.costOps(txn.Success, headBytes), q.costOps(txn.Failure, headBytes))
 	}
 	return 0
 }
 
-func (q *PrefixQuota) costOps(ops []*pb.RequestOp) (sum int64) {
+func (q *PrefixQuota) costOps(ops []*pb.RequestOp, headBytes func(key []byte) int64) (sum int64) {
 	for _, op := range ops {
-		sum += q.cost(op.GetRequestPut(), op.GetRequestTxn())
+		sum += q.cost(op.GetRequestPut(), op.GetRequestTxn(), headBytes)
 	}
 	return sum
 }
@@ -49,13 +62,14 @@ func (q *PrefixQuota) costOps(ops []*pb.RequestOp) (sum int64) {
 // ExceededQuota returns the quota that has no room for the puts of a request, and what they would add to it. Of several
 // it returns the one with the longest prefix, and nil if all have room or an unknown use. It is asked before a request
 // is proposed, never at apply, where members with different quotas must agree.
-func ExceededQuota(quotas []PrefixQuotaUse, r *pb.InternalRaftRequest) (exceeded *PrefixQuotaUse, cost int64) {
+func ExceededQuota(quotas []PrefixQuotaUse, r *pb.InternalRaftRequest, headBytes func(key []byte) int64,
+) (exceeded *PrefixQuotaUse, cost int64) {
 	for i := range quotas {
 		q := &quotas[i]
 		if !q.Known || exceeded != nil && len(q.Prefix) <= len(exceeded.Prefix) {
 			continue
 		}
-		if n := q.cost(r.Put, r.Txn); n > 0 && n > q.Limit-q.Used {
+		if n := q.cost(r.Put, r.Txn, headBytes); n > 0 && n > q.Limit-q.Used {
 			exceeded, cost = q, n
 		}
 	}

@@ -46,7 +46,7 @@ func TestPrefixQuota_WhichRequestsAreRefused(t *testing.T) {
 		{"compaction", storetest.CompactAt(1), ""},
 	} {
 		got := ""
-		if q, _ := ExceededQuota(quotas, c.request); q != nil {
+		if q, _ := ExceededQuota(quotas, c.request, nil); q != nil {
 			got = q.Prefix
 		}
 		if got != c.want {
