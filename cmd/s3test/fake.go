@@ -32,7 +32,8 @@ type Conditions int
 const (
 	Enforce Conditions = iota
 	Ignore
-	Reject // respond with 501
+	Reject             // respond with 501
+	RejectAsBadRequest // respond with 400 and the code NotImplemented, as Alibaba OSS does
 )
 
 // Behavior is how the fake responds. The zero value is a healthy server.

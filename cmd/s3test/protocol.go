@@ -76,6 +76,8 @@ func (f *Fake) put(w http.ResponseWriter, r *http.Request, key string, body []by
 	switch {
 	case conditional && f.behavior.Conditions == Reject:
 		writeError(w, http.StatusNotImplemented, "NotImplemented", "A header is not implemented.")
+	case conditional && f.behavior.Conditions == RejectAsBadRequest:
+		writeError(w, http.StatusBadRequest, "NotImplemented", "A header is not implemented.")
 	case r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]):
 		writeError(w, http.StatusBadRequest, "BadDigest", "Content-MD5 is missing or does not match.")
 	case conditional && exists && f.behavior.Conditions == Enforce:

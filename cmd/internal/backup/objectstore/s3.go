@@ -77,7 +77,7 @@ func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
 	}
 	conditional := !b.unconditional.Load()
 	err := b.put(ctx, name, data, conditional)
-	if conditional && hasStatus(err, http.StatusNotImplemented) {
+	if conditional && notImplemented(err) {
 		if err = b.put(ctx, name, data, false); err == nil || errors.Is(err, ErrExists) {
 			b.unconditional.Store(true)
 		}

@@ -40,7 +40,7 @@ var transientCodes = []string{
 
 // requestError is a failed request. It wraps nothing, because the library's errors may hold credentials.
 type requestError struct {
-	text string
+	text, code string
 	// status is 0 without a response.
 	status    int
 	transient bool
@@ -48,9 +48,10 @@ type requestError struct {
 
 func (e *requestError) Error() string { return e.text }
 
-func hasStatus(err error, status int) bool {
+// notImplemented reports whether the server lacks a feature of the request. Alibaba OSS says that with status 400.
+func notImplemented(err error) bool {
 	e, ok := errors.AsType[*requestError](err)
-	return ok && e.status == status
+	return ok && (e.status == http.StatusNotImplemented || e.code == "NotImplemented")
 }
 
 // isNoSuchKey reports whether the server itself said so. The library makes up that code for any 404 without an S3 error
@@ -132,7 +133,7 @@ func (b *bucket) attempt(ctx context.Context, do request) error {
 func classify(err error, k keys) *requestError {
 	e := &requestError{text: err.Error()}
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		e.status = response.StatusCode
+		e.status, e.code = response.StatusCode, response.Code
 		e.transient = e.status >= http.StatusInternalServerError && e.status != http.StatusNotImplemented ||
 			e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests ||
 			slices.Contains(transientCodes, response.Code)

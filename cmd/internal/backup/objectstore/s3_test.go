@@ -129,7 +129,8 @@ func TestS3_ServersWithoutConditionalWrites(t *testing.T) {
 
 func TestS3_ExclusiveDespiteRetries(t *testing.T) {
 	t.Parallel()
-	for _, conditions := range []s3test.Conditions{s3test.Enforce, s3test.Ignore, s3test.Reject} {
+	for _, conditions := range []s3test.Conditions{s3test.Enforce, s3test.Ignore, s3test.Reject,
+		s3test.RejectAsBadRequest} {
 		f, selected := s3test.NewFake(t), everyOther()
 		f.Set(s3test.Behavior{Conditions: conditions, Fault: s3test.Fail, Only: func(r *http.Request) bool {
 			return r.Method == http.MethodPut && selected(r)
