@@ -108,7 +108,7 @@ func TestListAndVerifyWithAKey(t *testing.T) {
 	expect(t, 1, "only c1-0001, c1-0002", "list", url, "--chain=c1")
 	expect(t, 1, "no key was given.*--identity-file", "verify", url)
 	expect(t, 1, "another key", "verify", url, "--identity-file", other)
-	expect(t, 0, "is valid; bases compared with the replay: 1", "verify", url, "--identity-file", key)
+	expect(t, 0, "is valid.*that equal the replay: 1", "verify", url, "--identity-file", key)
 	expect(t, 0, "is valid", "verify", url, "--identity-file", key, "--identity-file", other)
 	expect(t, 0, "is valid", "verify", url, "--identity-file", other, "--identity-file", "", "--identity-file", key)
 	must(t, os.Truncate(filepath.Join(url[len("--url="):], "c1-0001/log/000000000004"), 10))

@@ -29,7 +29,8 @@ func begun(t *testing.T, age time.Duration, recipients ...age.Recipient) (*archi
 
 func TestVerify_MaxAge(t *testing.T) {
 	_, url := begun(t, 2*time.Hour)
-	expect(t, 0, "is valid", "verify", url, "--max-age=24h")
+	expect(t, 0, `is valid: every base above was restored, and the log after it replayed\n`, "verify", url,
+		"--max-age=24h")
 	expect(t, 1, `"valid":false.*old, and --max-age is 1h`, "verify", url, "--max-age=1h", "-w", "json")
 	expect(t, 0, "is valid", "verify", url, "--max-age=1d")
 	expect(t, 1, "old, and --max-age is 1h12m", "verify", url, "--max-age=0.05d")

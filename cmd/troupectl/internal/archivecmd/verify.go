@@ -23,6 +23,14 @@ type verifyReport struct {
 	Compared int `json:"bases_compared"`
 }
 
+func (r verifyReport) conclusion() string {
+	text := "The backup is valid: every base above was restored, and the log after it replayed"
+	if r.Compared > 0 {
+		text += fmt.Sprintf("; later bases that equal the replay: %d", r.Compared)
+	}
+	return text
+}
+
 func verifyCommand(e *cli.Env) *cobra.Command {
 	var src source
 	var temp scratch
@@ -55,7 +63,7 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 			r.Valid = verdict == nil
 			return errors.Join(verdict, cli.Print(e, r, func(w io.Writer) {
 				if r.printChains(w); r.Valid {
-					fmt.Fprintf(w, "The backup is valid; bases compared with the replay: %d\n", r.Compared)
+					fmt.Fprintln(w, r.conclusion())
 				}
 			}))
 		},
