@@ -23,6 +23,9 @@ type Report struct {
 	Revision      int64         `json:"revision"`
 	Age           time.Duration `json:"ageNanos"`
 	FlushInterval time.Duration `json:"flushIntervalNanos"`
+	// CheckAge is the time since a listing last found the base and all segments after it. Whatever was deleted since
+	// does not show in Restorable yet. It is 0 unless Restorable is set, and from versions before 0.4.
+	CheckAge time.Duration `json:"checkAgeNanos,omitempty"`
 	// Writer says that this member wrote the last segment it knows of.
 	Writer bool `json:"writer"`
 	// Failing says that its latest attempt at a segment, a base or pruning failed.
@@ -67,6 +70,8 @@ type Summary struct {
 	Restorable bool
 	Revision   int64
 	Age        time.Duration
+	// CheckAge is from the same report, because members may have separate archives. It is 0 if unknown.
+	CheckAge time.Duration
 	// Stale says that the newest restorable moment is too old, or that the first one is overdue.
 	Stale bool
 	// Writer is the member that wrote that moment, or empty if it did not report.
@@ -83,7 +88,7 @@ func Summarize(members []Member) Summary {
 		known, recent = known || m.Revision > 0, recent || m.Revision > 0 && m.recent()
 		switch {
 		case m.Restorable && (!s.Restorable || m.Age < s.Age):
-			s.Restorable, s.Revision, s.Age = true, m.Revision, m.Age
+			s.Restorable, s.Revision, s.Age, s.CheckAge = true, m.Revision, m.Age, m.CheckAge
 		case !s.Restorable:
 			s.Age = max(s.Age, m.Age)
 		}
@@ -102,15 +107,19 @@ func Summarize(members []Member) Summary {
 	return s
 }
 
-// String says what can be restored, such as "restorable to revision 1234, 2s ago (written by m2)".
+// String says what was confirmed and when, such as
+// "reached revision 1234, 2s ago (written by m2); last found complete 4m0s ago".
 func (s Summary) String() string {
 	age := s.Age.Round(time.Second)
 	if !s.Restorable {
 		return fmt.Sprintf("no complete base is known yet, after %s", age)
 	}
-	text := fmt.Sprintf("restorable to revision %d, %s ago", s.Revision, age)
+	text := fmt.Sprintf("reached revision %d, %s ago", s.Revision, age)
 	if s.Writer != "" {
 		text += " (written by " + s.Writer + ")"
 	}
-	return text
+	if s.CheckAge == 0 {
+		return text + "; last found complete at an unknown time"
+	}
+	return fmt.Sprintf("%s; last found complete %s ago", text, s.CheckAge.Round(time.Second))
 }

@@ -15,6 +15,8 @@ type Backup struct {
 	Stale      bool     `json:"stale"`
 	// Failing names the members whose latest attempt failed.
 	Failing []string `json:"failing"`
+	// CheckAgeSeconds is the time since the backup was last found complete, if that is known.
+	CheckAgeSeconds float64 `json:"check_age_seconds,omitempty"`
 	// Line says all that in words.
 	Line string `json:"-"`
 }
@@ -36,7 +38,7 @@ func describeBackup(answers []*answer) *Backup {
 	s := archivehealth.Summarize(members)
 	b := &Backup{Writer: known(s.Writer), Stale: s.Stale, Failing: s.Failing, Line: "Continuous backup"}
 	if s.Restorable {
-		b.Revision, b.AgeSeconds = &s.Revision, new(s.Age.Seconds())
+		b.Revision, b.AgeSeconds, b.CheckAgeSeconds = &s.Revision, new(s.Age.Seconds()), s.CheckAge.Seconds()
 	}
 	var warnings []string
 	if s.Stale {

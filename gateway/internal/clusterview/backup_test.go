@@ -10,11 +10,12 @@ func TestView_ShowsTheBackupOfAPeer(t *testing.T) {
 		{`null`, "", `null`},
 		{`{"ageNanos":5000000000}`, "Continuous backup: no complete base is known yet, after 5s",
 			`{"revision":null,"age_seconds":null,"writer":null,"stale":false,"failing":[]}`},
-		{`{"restorable":true,"revision":7,"ageNanos":2000000000,"writer":true}`,
-			"Continuous backup: restorable to revision 7, 2s ago (written by b)",
-			`{"revision":7,"age_seconds":2,"writer":"b","stale":false,"failing":[]}`},
+		{`{"restorable":true,"revision":7,"ageNanos":2000000000,"writer":true,"checkAgeNanos":600000000000}`,
+			"Continuous backup: reached revision 7, 2s ago (written by b); last found complete 10m0s ago",
+			`{"revision":7,"age_seconds":2,"writer":"b","stale":false,"failing":[],"check_age_seconds":600}`},
 		{`{"restorable":true,"revision":7,"ageNanos":90000000000,"failing":true}`,
-			"Continuous backup is stale and failing on b: restorable to revision 7, 1m30s ago",
+			"Continuous backup is stale and failing on b: reached revision 7, 1m30s ago; " +
+				"last found complete at an unknown time",
 			`{"revision":7,"age_seconds":90,"writer":null,"stale":true,"failing":["b"]}`},
 	} {
 		peer := serving("c", map[string]string{"/troupe/status": `{"id":2,"archive":` + c.archive + `}`})

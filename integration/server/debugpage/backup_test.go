@@ -16,7 +16,7 @@ func TestCluster_ShowsTheContinuousBackup(t *testing.T) {
 	for _, format := range []string{"text", "html"} {
 		harness.Eventually(t, limit, "the page shows the backup and not its URL", func() error {
 			_, page := s.Page(t, "/debug/cluster?format="+format)
-			if !strings.Contains(page, "Continuous backup: restorable to revision 1, ") ||
+			if !strings.Contains(page, "Continuous backup: reached revision 1, ") ||
 				!strings.Contains(page, " ago (written by ") || strings.Contains(page, dir) {
 				return errors.New(page)
 			}

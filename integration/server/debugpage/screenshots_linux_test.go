@@ -42,7 +42,7 @@ func TestScreenshots(t *testing.T) {
 		t.Helper()
 		awaitMatch(t, func() string { return fetch(t, page) }, patterns...)
 	}
-	await(cluster, `^Healthy`, `restorable to revision \d{4,}, .* \(written by berlin\)`)
+	await(cluster, `^Healthy`, `reached revision \d{4,}, .* \(written by berlin\)`)
 
 	store.Set(s3test.Behavior{Fault: s3test.Stall, Only: func(r *http.Request) bool { return r.Method == http.MethodPut }})
 	await(actors, `job "upload segment" of archive: running for [\d.]+s`)

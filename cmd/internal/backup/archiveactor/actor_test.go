@@ -419,3 +419,25 @@ func TestSameDisk_LeavesTheMemberItsSpace(t *testing.T) {
 		t.Errorf("on another file system: %v", err)
 	}
 }
+
+func TestActor_NewSegmentsDoNotVouchForTheBase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &storetest.Memory{}
+		a := spawn(t, store, newHistory(1), 1, nil)
+		write(time.Minute, a)
+		for _, name := range store.Names() {
+			if strings.Contains(name, "/bases/") {
+				_ = store.Delete(t.Context(), name)
+			}
+		}
+		write(time.Minute, a)
+		if r := a.Report(); r.Age > 3*r.FlushInterval || r.CheckAge < time.Minute {
+			t.Errorf("a minute after the base was deleted: %+v", r)
+		}
+		time.Sleep(upkeepInterval - time.Minute)
+		onlySpan(t, store, "c1-0001")
+		if r := a.Report(); r.CheckAge == 0 || r.CheckAge > time.Minute {
+			t.Errorf("after the next listing: %+v", r)
+		}
+	})
+}

@@ -21,14 +21,17 @@ type Status struct {
 	Newest archive.Moment
 	// Age is that of Newest, or the time since the start.
 	Age, FlushInterval time.Duration
+	// CheckAge is that of archivehealth.Report.
+	CheckAge time.Duration
 	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed,
 	// or the writer has other keys. Cause and Reason then say why.
 	Writer, Failing bool
 	Cause           archivehealth.Cause
 	Reason          string
 
-	// asOf is the monotonic time of Newest.
-	asOf time.Time
+	// asOf is the monotonic time of Newest, and checked the one from which CheckAge counts.
+	asOf, checked time.Time
+	otherChains   string // see survey.chains
 }
 
 // Client is the address of the archive actor.
@@ -76,6 +79,9 @@ func (c *Client) Applied(index proto.Index, revision proto.Revision) {
 func (c *Client) Status() Status {
 	s := *c.status.Load()
 	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
+	if s.Restorable {
+		s.CheckAge = max(1, c.clock.now().Sub(s.checked))
+	}
 	return s
 }
 
@@ -83,7 +89,8 @@ func (c *Client) Status() Status {
 func (c *Client) Report() archivehealth.Report {
 	s := c.Status()
 	return archivehealth.Report{Restorable: s.Restorable, Revision: int64(s.Newest.Revision), Age: s.Age,
-		FlushInterval: s.FlushInterval, Writer: s.Writer, Failing: s.Failing, Cause: s.Cause, Reason: s.Reason}
+		FlushInterval: s.FlushInterval, Writer: s.Writer, Failing: s.Failing, Cause: s.Cause, Reason: s.Reason,
+		CheckAge: s.CheckAge}
 }
 
 // TakeBase takes a base that begins after the call, and returns once it has been found complete in the store.

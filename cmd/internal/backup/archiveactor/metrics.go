@@ -2,6 +2,7 @@ package archiveactor
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -26,6 +27,8 @@ func newMetrics(registry prometheus.Registerer, status func() Status) (m *metric
 		func(s Status) float64 { return float64(s.Newest.Revision) })
 	gauge("troupe_archive_restorable", "1 if the end of the member's chain can be restored with its keys.",
 		func(s Status) float64 { return number(s.Restorable) })
+	gauge("troupe_archive_check_age_seconds", "Time since a listing last found the chain restorable; 0 if it is not.",
+		func(s Status) float64 { return s.CheckAge.Seconds() })
 	gauge("troupe_archive_writer", "1 if this member wrote the last segment.",
 		func(s Status) float64 { return number(s.Writer) })
 	gauge("troupe_archive_failing", "1 if the latest attempt at a segment, a base or pruning failed, or keys differ.",
@@ -38,6 +41,13 @@ func newMetrics(registry prometheus.Registerer, status func() Status) (m *metric
 			ConstLabels: prometheus.Labels{"cause": string(cause)},
 		}, func() float64 { return number(status().Cause == cause) })))
 	}
+	other := prometheus.NewDesc("troupe_archive_other_chain_info",
+		"1 for each other chain with this cluster's ID that the member last saw in the store.", []string{"chain"}, nil)
+	err = errors.Join(err, registry.Register(prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		for chain := range strings.FieldsSeq(status().otherChains) {
+			to <- prometheus.MustNewConstMetric(other, prometheus.GaugeValue, 1, chain)
+		}
+	})))
 	m = &metrics{
 		failures: counter("troupe_archive_failures_total", "Failed attempts at a segment, a base or pruning."),
 		gaps:     counter("troupe_archive_gaps_total", "Chains that this member began after a gap."),

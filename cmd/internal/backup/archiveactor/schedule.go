@@ -14,6 +14,8 @@ var errChainLeft = errors.New("the member has left the chain")
 type schedule struct {
 	// base is the newest base from which the chain's end can be restored, given the keys, or nil.
 	base *archive.Header
+	// checked is when the listing that found it began.
+	checked time.Time
 	// keptPartial is set once a base was kept from which the chain's end cannot be restored, until one succeeds.
 	keptPartial bool
 	// err is the failure of the last upkeep, and retry the pause after it.

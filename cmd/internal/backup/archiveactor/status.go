@@ -19,6 +19,7 @@ func (c *core) publish() {
 	if err := cmp.Or(c.last.err, keysErr, c.schedule.err); err != nil {
 		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.500s", err)
 	}
+	s.checked, s.otherChains = c.schedule.checked, c.survey.chains
 	switch head := c.last.head; {
 	case head != nil && c.readable(c.schedule.base, head):
 		c.newestIn, s.Restorable, s.Newest, s.asOf = linkOf(head), true, head.Segment.End, c.last.headTime

@@ -17,6 +17,8 @@ type survey struct {
 	unchecked []*archive.Header
 	// twins says of other series whether their ends are in this member's history.
 	twins map[string]bool
+	// chains has their names, separated by spaces so that a Status stays comparable. They are only reported.
+	chains string
 }
 
 func (c *core) surveyDue() bool {
@@ -44,6 +46,10 @@ func (c *core) onSurveyed(m chainsSurveyed) {
 	if m.encrypted != "" {
 		c.refusePlaintext(m.encrypted)
 		return
+	}
+	c.survey.chains = ""
+	for _, h := range m.heads {
+		c.survey.chains += h.Chain() + " "
 	}
 	slices.SortFunc(m.heads, func(a, b *archive.Header) int {
 		return cmp.Or(cmp.Compare(a.Series, b.Series), cmp.Compare(b.Segment.Last, a.Segment.Last))

@@ -132,7 +132,7 @@ func (c *core) onChainChecked(m chainChecked) {
 		c.seen[span.Bases[0].Checksum].content.damage == nil {
 		u.newest = span.Bases[0]
 	}
-	s.base = u.newest
+	s.base, s.checked = u.newest, u.listed
 	switch {
 	case u.base != nil:
 		c.verifyBase(fault)

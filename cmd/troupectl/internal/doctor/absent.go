@@ -68,8 +68,11 @@ func describePeerCertificate(peer *url.URL, c *x509.Certificate) string {
 
 // foreign reports whether a member of another cluster runs at m's address.
 func (f facts) foreign(m *member) bool {
-	listed := slices.ContainsFunc(f.members, func(other *member) bool { return other.ID == m.otherMember })
-	return m.otherCluster != "" || m.otherMember != "" && !listed
+	return m.otherCluster != "" || m.otherMember != "" && !f.listed(m.otherMember)
+}
+
+func (f facts) listed(id string) bool {
+	return slices.ContainsFunc(f.members, func(m *member) bool { return m.ID == id })
 }
 
 // stray reports a member that runs in another cluster. removable means that the cluster can do without it.

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
+	"troupe/cmd/internal/backup/archive"
 	"troupe/proto/archivehealth"
 )
 
@@ -17,6 +19,7 @@ func (m metrics) archiveReport() (r archivehealth.Report, configured bool) {
 		Restorable:    m.number("troupe_archive_restorable") == 1,
 		Revision:      int64(m.number("troupe_archive_revision")),
 		Age:           seconds("troupe_archive_age_seconds"),
+		CheckAge:      seconds("troupe_archive_check_age_seconds"),
 		FlushInterval: seconds("troupe_archive_flush_interval_seconds"),
 		Writer:        m.number("troupe_archive_writer") == 1,
 		Failing:       m.number("troupe_archive_failing") == 1,
@@ -59,7 +62,7 @@ func (j *judgement) continuousBackup(scraped []*member) {
 		}
 		j.find(critical, nil, problem, fix, commands...)
 	case s.Restorable:
-		j.check.Note = "continuous backup: " + s.String()
+		j.note("continuous backup: " + s.String())
 	default:
 		j.skip(nil, "continuous backup: "+s.String())
 	}
@@ -67,6 +70,23 @@ func (j *judgement) continuousBackup(scraped []*member) {
 		if reports[i].Failing {
 			j.archiveFailure(m, reports[i].Cause)
 		}
+	}
+	j.unprunedChains(archiving)
+}
+
+// unprunedChains names the chains of members that are no longer listed. In a store without conditional writes each
+// member prunes only its own chains, so those of a replaced member stay. They may hold the only copy of earlier
+// moments, or belong to another cluster with the same ID, so the operator decides.
+func (j *judgement) unprunedChains(archiving []*member) {
+	chains := slices.DeleteFunc(labelValues(archiving, "troupe_archive_other_chain_info", "chain"), func(c string) bool {
+		owner, _ := archive.ParseChainName(c)
+		_, id, ofOneMember := strings.Cut(owner, "-")
+		return !ofOneMember || j.listed(id)
+	})
+	if len(chains) > 0 && j.listError == "" {
+		j.note("no member prunes these backup chains, whose writers are not in the member list: " +
+			strings.Join(chains, ", ") + ". Keep them for the moments that `troupectl backup list` shows, or delete " +
+			"their directories under --backup-url if those are too old and no other cluster writes there")
 	}
 }
 

@@ -14,7 +14,7 @@ func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
 		status                             outcome
 		want, never                        string
 	}{
-		{1, 70, 2, 0, passed, "continuous backup: restorable to revision 70, 2s ago (written by m3)", "not checked"},
+		{1, 70, 2, 0, passed, "continuous backup: reached revision 70, 2s ago (written by m3)", "not checked"},
 		{1, 70, 2, 1, failed, "WARNING [backups] m3: its latest attempt", "stale"},
 		{1, 70, 70, 0, failed, "CRITICAL [backups] cluster: the continuous backup is stale", "WARNING"},
 		{1, 70, 70, 1, failed, "--endpoints=e0 snapshot save", "e3 snapshot"},
@@ -50,5 +50,25 @@ func TestJudge_ContinuousBackupNamesTheCulprit(t *testing.T) {
 			strings.Contains(out, "credentials") != (cause == archivehealth.Store) {
 			t.Errorf("for the cause %s:\n%s", cause, out)
 		}
+	}
+}
+
+func TestJudge_NamesTheChainsThatNoMemberPrunes(t *testing.T) {
+	f := cluster(t, 3, 2)
+	for _, m := range f.members[:2] {
+		m.publish(t, `troupe_archive_flush_interval_seconds 3
+troupe_archive_restorable 1
+troupe_archive_check_age_seconds 840
+troupe_archive_other_chain_info{chain="c1-0001"} 1
+troupe_archive_other_chain_info{chain="c1-a2-0001"} 1
+troupe_archive_other_chain_info{chain="c1-ff-0001"} 1`)
+	}
+	out := text(judge(f, testLimits))
+	if !strings.Contains(out, "member list: c1-ff-0001. Keep") || !strings.Contains(out, "complete 14m0s ago") {
+		t.Error(out)
+	}
+	f.listError = "no list"
+	if out := text(judge(f, testLimits)); strings.Contains(out, "prunes") {
+		t.Error(out)
 	}
 }

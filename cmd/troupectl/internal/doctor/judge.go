@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -61,6 +62,11 @@ func (j *judgement) find(s severity, m *member, problem, fix string, commands ..
 		f.Member = m.Name
 	}
 	j.report.Findings = append(j.report.Findings, f)
+}
+
+// note records a fact that is no finding.
+func (j *judgement) note(text string) {
+	j.check.Note = strings.TrimPrefix(j.check.Note+"; "+text, "; ")
 }
 
 // skip records what the current check could not examine.

@@ -46,6 +46,17 @@ func label(series *dto.Metric, key string) string {
 	return ""
 }
 
+// labelValues returns the values that a label of a metric has on any member, sorted.
+func labelValues(members []*member, name, key string) (values []string) {
+	for _, m := range members {
+		for _, series := range m.metrics[name].GetMetric() {
+			values = append(values, label(series, key))
+		}
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
 // state substitutes for the Status call, which may need a login and therefore a quorum.
 func (m metrics) state() *state {
 	s := &state{
