@@ -35,7 +35,7 @@ func Command(e *cli.Env) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.Uint64Var(&o.lag, "max-lag", 1000, "raft entries that a member may be behind")
-	f.UintVar(&o.quotaPercent, "max-quota-percent", 80, "share of the quota at which a database is reported")
+	f.UintVar(&o.quotaPercent, "max-quota-percent", 80, "share of its quota at which a database or a prefix is reported")
 	f.DurationVar(&o.fsync, "max-fsync", 32*time.Millisecond, "limit for the 99th percentile of WAL fsyncs")
 	f.DurationVar(&o.peerLatency, "max-peer-latency", 50*time.Millisecond, "limit for the median peer round trip")
 	f.DurationVar(&o.wait, "max-wait", 25*time.Millisecond, "limit for the mean wait of a client behind a heavier one")

@@ -24,6 +24,7 @@ func TestJudge_NamesAStuckJob(t *testing.T) {
 		{"member", 1, failed, "troupectl --endpoints=e2 top --once --kind member", "--backup"},
 	} {
 		f := cluster(t, 3, 3)
+		f.members[2].publish(t, "troupe_backup_interval_seconds 60")
 		f.members[2].publish(t, fmt.Sprintf(`troupe_actor_jobs_stuck{kind=%[1]q,name="idle"} 0
 troupe_actor_jobs_stuck{kind=%[1]q,name="work"} %d
 troupe_actor_job_age_seconds{kind=%[1]q,name="idle"} 7

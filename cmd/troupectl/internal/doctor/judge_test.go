@@ -77,12 +77,12 @@ func TestJudge(t *testing.T) {
 		change              func(*member)
 		failed, want, never string
 	}{
-		{func(*member) {}, "", "No problems", "not checked"},
-		{func(m *member) { m.state.committed, m.state.applied = 9000, 9000 }, "", "No problems", "behind"},
+		{func(*member) {}, "", "No check failed", "not checked"},
+		{func(m *member) { m.state.committed, m.state.applied = 9000, 9000 }, "", "No check failed", "behind"},
 		{func(m *member) { m.state.applied = 10 }, "lag", "4990 entries", "remove"},
 		{func(m *member) { m.sample, m.hash.err = sample{}, "x" }, "members", "connected to its peers", "remove"},
 		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
-		{func(m *member) { m.metrics = nil }, "", "not checked [disk, peers, version, backups, jobs]", "WARNING"},
+		{func(m *member) { m.metrics = nil }, "", "not checked [quota, disk, peers, version, backups, jobs]", "takes"},
 		{func(m *member) { m.state.size = 80 }, "quota", "compact --physical 70", "disarm"},
 		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm --corrupt", "remove"},
 		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "remove a2", "disarm"},
@@ -107,6 +107,9 @@ func TestJudge(t *testing.T) {
 		{publish(`troupe_version{version="2"} 1`), "version", "troupe 2 on m2", "CRITICAL"},
 		{publish(`troupe_tls_reload_failing{flag="cert-file"} 1`), "certificates", "reload --cert-file", "CRITICAL"},
 		{publish(`troupe_tls_certificate_expiry_timestamp_seconds{flag="f"} 999`), "certificates", "expired", "WARNING"},
+		{func(*member) {}, "", "but no member takes backups", "No problems"},
+		{func(m *member) { m.metrics = nil }, "", "but not everything was checked", "No problems"},
+		{publish("troupe_backup_interval_seconds 60"), "", "No problems found", "no member"},
 		{publish("troupe_backup_interval_seconds 60\ntroupe_backup_age_seconds 200"), "backups", "overdue", "failed"},
 	} {
 		f := cluster(t, 3, 3)

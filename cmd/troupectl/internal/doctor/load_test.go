@@ -15,8 +15,8 @@ func TestJudge_WarnsOnlyIfOthersWaitBehindTheHeaviestClient(t *testing.T) {
 		failed, want     string
 	}{
 		"alone":        {want: `on m0, client greedy makes 100% of the load, mostly on /a/\x1b (500 calls`},
-		"others pass":  {listed: load.Rates{Calls: 100, WaitedSeconds: 0.5}, want: "No problems"},
-		"one delay":    {listed: load.Rates{Calls: 0.2, WaitedSeconds: 0.05}, want: "No problems"},
+		"others pass":  {listed: load.Rates{Calls: 100, WaitedSeconds: 0.5}, want: "No check failed"},
+		"one delay":    {listed: load.Rates{Calls: 0.2, WaitedSeconds: 0.05}, want: "No check failed"},
 		"another":      {load.Rates{Calls: 10, WaitedSeconds: 2}, load.Rates{Calls: 900}, "load", "of other wait 200ms"},
 		"many, little": {unlisted: load.Rates{Calls: 10, WaitedSeconds: 2}, failed: "load", want: "clients' calls wait"},
 	} {

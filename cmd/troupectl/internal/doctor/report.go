@@ -31,6 +31,8 @@ type report struct {
 	Members  []summary `json:"members"`
 	Checks   []check   `json:"checks"`
 	Findings []finding `json:"findings"`
+	// NoBackup says that all members answered, and none takes backups.
+	NoBackup bool `json:"no_backup,omitempty"`
 }
 
 type summary struct {
@@ -123,7 +125,13 @@ func (r report) write(w io.Writer) {
 			_, _ = fmt.Fprintf(w, "%s: %s\n", status, strings.Join(names, ", "))
 		}
 	}
-	if len(r.Findings) == 0 {
+	switch {
+	case len(r.Findings) > 0:
+	case r.NoBackup:
+		_, _ = fmt.Fprintln(w, "No check failed, but no member takes backups.")
+	case len(reasons) > 0:
+		_, _ = fmt.Fprintln(w, "No check failed, but not everything was checked.")
+	default:
 		_, _ = fmt.Fprintln(w, "No problems found.")
 	}
 }

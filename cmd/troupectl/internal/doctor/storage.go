@@ -78,7 +78,8 @@ func (j *judgement) alarms() {
 }
 
 func (j *judgement) quota() {
-	full := filter(j.answering(), func(m *member) bool {
+	j.prefixQuotas(j.scraped())
+	full := filter(filter(j.members, (*member).answers), func(m *member) bool {
 		if m.state.quota == 0 {
 			j.skip(m, "it does not report its quota")
 		}
@@ -186,6 +187,11 @@ func (j *judgement) backups() {
 		j.find(warning, m, fmt.Sprintf("%s; none has succeeded for %s", problem, time.Duration(age)*time.Second),
 			"Check the space and permissions of its --backup-dir; its log has the reason. Take a backup now:",
 			j.saveBackup(m))
+	}
+	// This is no finding, because a job outside the cluster may take snapshots.
+	if j.check.Status == notApplicable && len(j.check.Skipped) == 0 {
+		j.report.NoBackup = true
+		j.note("no member has --backup-url or --backup-dir: set one, unless something else saves snapshots")
 	}
 }
 
