@@ -105,7 +105,7 @@ func TestRunningMemberIsNotCalledDown(t *testing.T) {
 	must(t, m.Certs.SetLeaf(ca.Issue(testpki.Local("m"))))
 	m.SetArgs("--initial-cluster="+m.Name+"="+m.PeerURL, "--initial-cluster-state=new")
 	m.Launch(t)
-	f, _ = o.finds(m.Name + ": runs in another cluster")
+	f, _ = o.finds(m.Name + ": its address leads to another cluster")
 	m.Kill(t)
 	o.apply(f)
 	must(t, os.RemoveAll(m.Dir))

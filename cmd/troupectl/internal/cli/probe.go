@@ -31,6 +31,8 @@ type Finding struct {
 	NoQuorum bool
 	// Silent means that the call timed out, and BadCertificate that one side rejected the other's certificate.
 	Silent, BadCertificate bool
+	// Waiting is what the member says if it runs but waits to take part in a cluster.
+	Waiting string
 
 	endpoint, text string
 	// hint follows text. It is about the address, so it does not suit a caller that gives its own advice.
@@ -100,7 +102,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	default:
 		e.explainConnection(f, status.Convert(err).Message(), config.TLS != nil)
 		if f.hint == "" && !f.BadCertificate { // the port accepted the connection
-			f.text = cmp.Or(e.waitingForData(caller, config), f.text)
+			f.Waiting = e.waitingReason(caller, config)
+			f.text = cmp.Or(f.Waiting, f.text)
 		}
 	}
 	return f
@@ -117,12 +120,13 @@ func notServing(ctx context.Context, client *clientv3.Client) bool {
 	return err == nil && r.Status == healthpb.HealthCheckResponse_NOT_SERVING
 }
 
-// waitingForData returns what a member without data waits for, or "". It closes gRPC connections, but answers HTTP.
-func (e *Env) waitingForData(ctx context.Context, config clientv3.Config) string {
+// waitingReason returns what a member waits for, or "". Such a member closes gRPC connections, but answers HTTP. Its
+// first words tell its answer from a proxy's.
+func (e *Env) waitingReason(ctx context.Context, config clientv3.Config) string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
 	defer cancel()
 	_, err := e.fetch(ctx, clientv3.Config{Endpoints: config.Endpoints, TLS: config.TLS}, http.MethodGet, "/readyz")
-	if page, ok := errors.AsType[*HTTPError](err); ok && strings.HasPrefix(page.text(), "this member has no data yet") {
+	if page, ok := errors.AsType[*HTTPError](err); ok && strings.HasPrefix(page.text(), "this member ") {
 		return page.text()
 	}
 	return ""

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -16,6 +18,21 @@ func TestTroupeDevIsSuggestedOnlyForTheDefaultEndpoint(t *testing.T) {
 		e, f := withFlags(t, c.flags), &Finding{endpoint: c.endpoint}
 		if e.explainConnection(f, "dial tcp: connection refused", e.wantsTLS()); !strings.HasSuffix(f.Error(), c.want) {
 			t.Errorf("%+v: %v", c, f)
+		}
+	}
+}
+
+func TestProbeRelaysWhyAMemberWaits(t *testing.T) {
+	for page, relayed := range map[string]bool{
+		"this member has no data yet: m2 is silent": true, "this member waits for m2": true, "no healthy upstream": false,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, page, http.StatusServiceUnavailable)
+		}))
+		t.Cleanup(server.Close)
+		f := withFlags(t, "--dial-timeout=1m").Probe(t.Context(), server.URL)
+		if (f.Waiting == page) != relayed || (f.Error() == server.URL+": "+page) != relayed {
+			t.Errorf("%q became %q", page, f)
 		}
 	}
 }

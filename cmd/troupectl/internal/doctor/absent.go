@@ -22,6 +22,9 @@ type signs struct {
 	otherCluster, otherMember string
 	// clientTLS means that TLS failed on the client port, and silent that the port did not answer.
 	clientTLS, silent bool
+	// unreached means that no call got as far as a login. waiting is the reason of a member that serves nothing yet.
+	unreached bool
+	waiting   string
 	// peerPort says how the peer port answered; it is empty if it did not.
 	peerPort string
 }
@@ -75,7 +78,8 @@ func (f facts) listed(id string) bool {
 	return slices.ContainsFunc(f.members, func(m *member) bool { return m.ID == id })
 }
 
-// stray reports a member that runs in another cluster. removable means that the cluster can do without it.
+// stray reports a member whose address answers for another cluster. That does not prove the member at fault: a stale
+// DNS name may lead to a healthy member of that cluster. removable means that this cluster can do without it.
 func (j *judgement) stray(m *member, removable bool) {
 	var ids []string
 	if m.otherMember != "" {
@@ -84,19 +88,21 @@ func (j *judgement) stray(m *member, removable bool) {
 	if m.otherCluster != "" {
 		ids = append(ids, "cluster "+m.otherCluster)
 	}
-	problem := fmt.Sprintf("runs in another cluster: its address answers as %s, but this cluster is %s",
+	problem := fmt.Sprintf("its address leads to another cluster: it answers as %s, but this cluster is %s",
 		strings.Join(ids, " of "), m.Cluster)
-	const cause = "It was restored or started with other cluster flags. Keep clients away from it: what they write " +
-		"there does not reach this cluster. "
+	const check = "What clients write there does not reach this cluster. If a DNS name or proxy leads to the wrong " +
+		"machine, correct that and stop nothing. "
+	const proven = check + "Only if this member's own log names that cluster, and you do not need its writes: stop it, " +
+		"set its data directory aside, and "
 	switch {
 	case len(m.Endpoints) == 0:
-		j.find(critical, m, problem, cause+"Stop it, set its data directory aside, and start it with the others' "+
-			"--initial-cluster and --initial-cluster-state=existing.")
+		j.find(critical, m, problem, proven+"start it with the others' --initial-cluster and "+
+			"--initial-cluster-state=existing.")
 	case removable:
-		j.find(critical, m, problem, cause+"Stop it, set its data directory aside, and replace it. Start it with the "+
-			"settings that the second command prints, and promote it if it was a voter.", j.replace(m, j.server())...)
+		j.find(critical, m, problem, proven+"replace it. Start it with the settings that the second command prints, and "+
+			"promote it if it was a voter.", j.replace(m, j.server())...)
 	default:
-		j.find(critical, m, problem, cause+"Resolve the other findings, then run doctor again.")
+		j.find(critical, m, problem, check+"Otherwise resolve the other findings, then run doctor again.")
 	}
 }
 
@@ -107,6 +113,9 @@ func (j *judgement) absent(m *member, removable bool) {
 		start = "If it is running, it is stalled or cut off; otherwise start it."
 	}
 	switch {
+	case m.otherMember != "":
+		j.find(warning, m, "was not reached: "+m.statusError,
+			"Check its --advertise-client-urls, and the DNS name or proxy at that address.")
 	case m.clientTLS || m.peerPort != "":
 		problem := m.statusError
 		if len(m.Endpoints) == 0 {

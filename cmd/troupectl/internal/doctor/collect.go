@@ -75,12 +75,13 @@ func (p *probe) connect(ctx context.Context) {
 		p.client, err = p.env.Member(ctx, p.endpoint)
 		p.signs = signs{}
 		if found, ok := errors.AsType[*cli.Finding](err); ok {
-			p.clientTLS, p.silent = found.BadCertificate, found.Silent
+			p.signs = signs{clientTLS: found.BadCertificate, silent: found.Silent, waiting: found.Waiting,
+				unreached: !found.Reachable}
 		}
 		if p.sample = p.look(ctx, roster.Reason(err)); p.statusError != "" {
 			p.close()
 		}
-		if p.answers() {
+		if p.answers() || p.waiting != "" {
 			return
 		}
 	}

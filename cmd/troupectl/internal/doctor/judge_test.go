@@ -172,12 +172,28 @@ func TestJudge_DoesNotAdviseStartingAMemberThatRuns(t *testing.T) {
 		{signs{peerPort: "p answers"}, "Check the route", "remove"},
 		{signs{otherCluster: "c2"}, "answers as cluster c2", "is down"},
 		{signs{otherMember: "b1"}, "member add m2 --learner", "is down"},
-		{signs{otherMember: "a0"}, "is down", "another cluster"},
+		{signs{otherMember: "a0"}, "was not reached", "remove"},
+		{signs{otherCluster: "c2"}, "correct that and stop nothing", "Stop it"},
+		{signs{waiting: "this member needs m1"}, "is running but waits: this member needs m1", "remove"},
 	} {
 		f := cluster(t, 3, 2)
 		f.members[2].signs, f.members[2].Endpoints = c.signs, []string{"e2"}
 		if out := text(judge(f, testLimits)); !strings.Contains(out, c.want) || strings.Contains(out, c.never) {
 			t.Errorf("%+v: want %q without %q:\n%s", c.signs, c.want, c.never, out)
+		}
+	}
+}
+
+func TestJudge_AdviceWithoutAMemberListFitsTheCause(t *testing.T) {
+	for want, s := range map[string]signs{
+		"say above what they need": {unreached: true, waiting: "this member needs a restore"},
+		"each endpoint reports":    {unreached: true},
+		"Check the credentials":    {},
+	} {
+		f := cluster(t, 2, 0)
+		f.listError, f.members[0].unreached, f.members[1].signs = "no list", true, s
+		if out := text(judge(f, testLimits)); !strings.Contains(out, want) || strings.Contains(out, "TLS") {
+			t.Errorf("want %q and nothing about TLS:\n%s", want, out)
 		}
 	}
 }

@@ -29,10 +29,21 @@ func (f facts) link(m *member) (connected, known bool) {
 	}), len(peers) > 0
 }
 
+// listFix is the advice when no endpoint gave the member list. The error names a failure of TLS with its own remedy.
+func (f facts) listFix() string {
+	switch {
+	case slices.ContainsFunc(f.members, func(m *member) bool { return m.waiting != "" }):
+		return "The members that wait say above what they need."
+	case slices.ContainsFunc(f.members, func(m *member) bool { return !m.unreached }):
+		return "Check the credentials, and give a running voter in --endpoints. On etcd, a password login needs a " +
+			"quorum; a client certificate does not."
+	}
+	return "Fix what each endpoint reports above, or give a running voter in --endpoints."
+}
+
 func (j *judgement) reachability() {
 	if j.listError != "" {
-		j.find(critical, nil, j.listError, "Check the TLS flags and credentials, and give a running voter in --endpoints. "+
-			"On etcd, a password login needs a quorum; a client certificate does not.")
+		j.find(critical, nil, j.listError, j.listFix())
 	}
 	server := j.server()
 	for _, m := range j.members {
@@ -40,6 +51,8 @@ func (j *judgement) reachability() {
 		removable := known && !connected && server != nil && len(j.hashGroups()) < 2
 		switch {
 		case j.listError != "":
+		case m.waiting != "":
+			j.find(warning, m, "is running but waits: "+m.waiting, "It goes on once that is resolved. Its log has more.")
 		case !m.answers() && connected:
 			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
 				"If it is not hung, check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
