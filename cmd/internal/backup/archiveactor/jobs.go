@@ -322,7 +322,7 @@ func (w *worker) create(ctx context.Context, object archive.Object) error {
 func (w *worker) prune(ctx context.Context, plan archive.Pruning, known map[string]content) error {
 	base := plan.Successor
 	if base == nil {
-		return w.archive.Prune(ctx, plan)
+		return w.pruneAndLog(ctx, plan)
 	}
 	if !known[base.Checksum].read {
 		switch err := w.archive.CheckBase(ctx, base); {
@@ -339,7 +339,7 @@ func (w *worker) prune(ctx context.Context, plan archive.Pruning, known map[stri
 	if err := known[base.Checksum].damage; err != nil {
 		return err
 	}
-	return w.archive.Prune(ctx, plan)
+	return w.pruneAndLog(ctx, plan)
 }
 
 func (w *worker) checkOldChains(ctx context.Context, wanted []string) (m oldChainsChecked) {

@@ -19,7 +19,7 @@ const (
 	noteWriting        noteKind = "this member now writes the backup archive"
 	noteDamaged        noteKind = "the backup archive is damaged, and gets a new base"
 	noteBaseSaved      noteKind = "saved a base in the backup archive"
-	noteChainExpired   noteKind = "deleting an expired chain of the backup archive"
+	noteChainExpired   noteKind = "a chain of the backup archive has expired"
 	noteRoundFailed    noteKind = "failed to write to the backup archive; it is tried again"
 	noteUpkeepFailed   noteKind = "failed to maintain the backup archive; it is tried again"
 	noteRecovered      noteKind = "the backup archive works again"

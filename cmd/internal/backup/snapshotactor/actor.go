@@ -159,9 +159,6 @@ func (a *actor) onWritten(m written) {
 	began := a.attempt.began
 	a.client.newest.Store(&began)
 	a.client.failing.Set(0)
-	if m.pruneErr != nil {
-		a.cfg.Log.Warn().Err(m.pruneErr).Msg("failed to delete an old backup")
-	}
 	a.cfg.Log.Info().Str("path", m.path).Int64("revision", int64(m.revision)).Int64("bytes", m.bytes).
 		Stringer("took", a.client.age()).Msg("saved a scheduled backup")
 	a.retry = retryMin

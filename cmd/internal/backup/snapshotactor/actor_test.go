@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/rs/zerolog"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -152,7 +154,12 @@ func TestPruningSparesCopiesAndHigherRevisions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		var log strings.Builder
+		c.Log = zerolog.New(zerolog.SyncWriter(&log))
 		runAndStop(t, c, &member{revision: 5}, 3*time.Hour)
+		if text := log.String(); strings.Count(text, "deleted") != 1 || !strings.Contains(text, `-2.db","message":"deleted`) {
+			t.Errorf("want only the second backup logged as deleted:\n%s", text)
+		}
 		wantFiles(t, c, own, "*-3.db", "*-4.db", ".other*", "*.gz", "copy-*")
 		runAndStop(t, c, &member{revision: 9}, time.Hour)
 		wantFiles(t, c, "*-4.db", "*-5.db", ".other*", "*.gz", "copy-*")

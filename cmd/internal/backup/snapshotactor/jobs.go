@@ -48,7 +48,7 @@ func writeJob(cfg *Config, s *series, taken time.Time, from inspected, moved fun
 			return err
 		}, func(temporary string) error { return snapshotfile.VerifyChecksum(ctx, temporary, progress) })
 		if m.err == nil && cfg.Keep > 0 {
-			m.pruneErr = s.prune(cfg.Keep-1, from.revision)
+			s.prune(&cfg.Log, cfg.Keep-1, from.revision)
 		}
 		return m
 	}}

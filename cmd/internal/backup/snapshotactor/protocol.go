@@ -24,8 +24,7 @@ type (
 		path     string
 		revision proto.Revision
 		bytes    int64
-		// pruneErr does not fail the backup.
-		err, pruneErr error
+		err      error
 	}
 )
 

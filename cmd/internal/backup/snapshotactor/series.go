@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/proto"
 	"troupe/raftactor/disk"
@@ -115,11 +117,16 @@ func (s *series) nextPath(taken time.Time, revision proto.Revision) string {
 
 // prune deletes all but the newest keep of the listed files. It spares those ahead of revision, which show that the
 // data directory was rolled back.
-func (s *series) prune(keep int, revision proto.Revision) (err error) {
+func (s *series) prune(log *zerolog.Logger, keep int, revision proto.Revision) {
 	for _, f := range s.files[:max(0, len(s.files)-keep)] {
-		if f.revision <= revision {
-			err = errors.Join(err, os.Remove(filepath.Join(s.dir, f.name)))
+		if f.revision > revision {
+			continue
+		}
+		path := filepath.Join(s.dir, f.name)
+		if err := os.Remove(path); err != nil {
+			log.Warn().Err(err).Msg("failed to delete an old backup")
+		} else {
+			log.Info().Str("path", path).Msg("deleted an old backup")
 		}
 	}
-	return err
 }

@@ -1,0 +1,41 @@
+package archiveactor
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// pruneAndLog logs what the store has deleted, which is less than the plan if its proof is gone or the job ends early.
+// The job writes the line itself, because a member that stops does not wait for its result.
+func (w *worker) pruneAndLog(ctx context.Context, plan archive.Pruning) error {
+	d := &deletions{progressStore: progressStore{w.cfg.Store}}
+	err := archive.Archive{Store: d}.Prune(ctx, plan)
+	if len(d.bases)+d.segments > 0 {
+		w.cfg.Log.Info().Str("chain", plan.Chain).Strs("bases", d.bases).Int("segments", d.segments).
+			Stringer("retention", w.cfg.Retention).Msg("deleted from the backup archive")
+	}
+	return err
+}
+
+// deletions is a store that records the IDs of the bases, and the number of segments, that are deleted through it.
+type deletions struct {
+	progressStore
+	bases    []string
+	segments int
+}
+
+func (d *deletions) Delete(ctx context.Context, name string) error {
+	if err := d.progressStore.Delete(ctx, name); err != nil {
+		return err
+	}
+	path := strings.Split(name, "/") // CHAIN/log/NUMBER, CHAIN/bases/ID or CHAIN/parts/ID/NUMBER
+	if path[1] == "log" {
+		d.segments++
+	} else if !slices.Contains(d.bases, path[2]) {
+		d.bases = append(d.bases, path[2])
+	}
+	return nil
+}
