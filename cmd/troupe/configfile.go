@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	goyaml "go.yaml.in/yaml/v2"
 	"sigs.k8s.io/yaml"
 )
 
@@ -97,7 +98,7 @@ func (o *options) finishFile(fs *flag.FlagSet) error {
 	o.noteSettings(fs)
 	o.notes = append(o.notes, note{"loaded server configuration, other configuration command line flags and environment " +
 		"variables will be ignored if provided", []fact{{"path", path}}})
-	return o.finish()
+	return o.finish(fs)
 }
 
 // laterDocument matches a YAML document marker that follows content or another marker, and precedes content.
@@ -122,11 +123,27 @@ func readFile(path string, o *options) (json.RawMessage, error) {
 		o.warn("--config-file %s: a key is given twice, the last one counts: %s", path,
 			strings.Join(strings.Fields(doubled.Error()), " "))
 	}
-	if json.Unmarshal(body, new(map[string]json.RawMessage)) != nil {
+	var values map[string]json.RawMessage
+	if json.Unmarshal(body, &values) != nil {
 		return nil, fmt.Errorf("%s is not a list of \"flag: value\"%s", path, syntaxHint(text))
+	}
+	var written map[string]string
+	_ = goyaml.Unmarshal(text, &written) // it fails for lists and maps, and still fills in the scalars
+	for _, key := range sortedKeys(written) {
+		_, added := addedFlags[strings.ToLower(key)]
+		switch {
+		case added && string(values[key]) == "null":
+			o.warn("--config-file %s: %s is empty and sets nothing", path, key)
+		case added && decimal.Match(values[key]) && misreadNumber.MatchString(written[key]):
+			return nil, fmt.Errorf("%s: YAML reads %s: %s as %s; leave out leading zeros and separators", path, key,
+				written[key], values[key])
+		}
 	}
 	return body, nil
 }
+
+// misreadNumber matches 030, which to YAML is 24, and 1.000, which is 1 but in many countries a thousand.
+var misreadNumber = regexp.MustCompile(`^\+?(0+[1-7][0-7]+|[1-9]\d{0,2}\.000)$`)
 
 // assignment matches a line of an environment file, and flagAssignment one of a command line or an INI file.
 var (
@@ -227,8 +244,9 @@ func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
 		var err error
 		switch {
 		case !known && (!lenient || !isEmpty(entry)):
+			meant := o.suggest(fs, path, key)
 			o.warn("--config-file %s: the unknown key %s=%s in %s is ignored, as by etcd%s", o.configFile, key,
-				shownValue(path, entry), section, meantInSection(fs, section, key))
+				redact(meant, shownValue(path, entry)), section, meantInSection(fs, section, key))
 		case !known, entry == nil:
 		case name == "":
 			err = setSection(fs, path, entry, o)
@@ -271,16 +289,15 @@ func shownValue(key string, value any) string {
 func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 	f := fs.Lookup(name)
 	if f == nil {
-		var names []string
-		fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
 		// As with etcd, so that a file of another version starts.
 		if plain, ok := strings.CutPrefix(name, "experimental-"); ok {
 			o.warn("--config-file %s: the key %s=%v is ignored, as by etcd: %s", o.configFile, key, value,
 				insteadOfExperimental(fs, plain, "%s: ...", "feature-gates: %s=true"))
 			return nil
 		}
-		o.warn("--config-file %s: the unknown key %s=%s is ignored%s", o.configFile, key, shownValue(key, value),
-			didYouMean(name, "", names))
+		meant := o.suggest(fs, key, name)
+		o.warn("--config-file %s: the unknown key %s=%s is ignored%s", o.configFile, key,
+			redact(meant, shownValue(key, value)), didYouMean(name, "", flagNames(fs)))
 		return nil
 	}
 	if o.set[name] {
@@ -318,18 +335,24 @@ func spelled(value any) string {
 	return fmt.Sprint(value)
 }
 
-// listFlags are the comma-separated flags that the file may give as a list.
-var listFlags = []string{"log-outputs", "discovery-endpoints", flagPrefixQuotas}
+// takesList reports whether the file may give a flag as a list.
+func takesList(f *flag.Flag) bool {
+	_, names := f.Value.(namesValue)
+	return names || f.Name == "log-outputs" || f.Name == "discovery-endpoints" || addedFlags[f.Name].separator != nil
+}
 
 // fileKind says what the file may have for a flag.
 func fileKind(f *flag.Flag) string {
-	_, names := f.Value.(namesValue)
 	switch {
+	case addedFlags[f.Name].step > 0:
+		return "a number with a unit, such as 30s, 12h or 7d"
 	case kindOf(f) == kindDuration:
 		return "a whole number of nanoseconds, or a string such as \"5s\""
 	case f.Name == flagPrefixQuotas:
 		return "a list of strings such as \"/registry/events/=500MiB\""
-	case names || slices.Contains(listFlags, f.Name):
+	case f.Name == "leader-priorities":
+		return "a list of strings such as \"m1=10\""
+	case takesList(f):
 		return "a list of strings"
 	}
 	return string(kindOf(f))
@@ -339,8 +362,8 @@ func fileKind(f *flag.Flag) string {
 var decimal = regexp.MustCompile(`^(?:\+|(-))?0*(\d+)$`)
 
 // unquoted is fileText for a string. Templates often quote numbers and booleans too.
-func unquoted(kind valueKind, text string) (string, bool) {
-	word := strings.TrimSpace(text)
+func unquoted(f *flag.Flag, text string) (string, bool) {
+	kind, word := kindOf(f), strings.TrimSpace(text)
 	number, isNumber := decimal.ReplaceAllString(word, "$1$2"), decimal.MatchString(word)
 	switch {
 	case kind == kindString:
@@ -351,7 +374,8 @@ func unquoted(kind valueKind, text string) (string, bool) {
 	case kind == kindNumber:
 		return number, isNumber
 	case isNumber:
-		return number + "ns", true
+		d, _ := time.ParseDuration(number + "ns") // the flag refuses what is too large
+		return number + "ns", d%max(1, addedFlags[f.Name].step) == 0
 	}
 	return word, true
 }
@@ -361,30 +385,22 @@ func fileText(f *flag.Flag, value any) (string, bool) {
 	kind := kindOf(f)
 	switch v := value.(type) {
 	case string:
-		return unquoted(kind, v)
+		return unquoted(f, v)
 	case bool:
 		return strconv.FormatBool(v), kind == kindBool
 	case json.Number:
-		if strings.ContainsAny(v.String(), ".eE") {
-			return "", false
-		}
-		if kind == kindDuration {
-			return v.String() + "ns", true
-		}
-		return v.String(), kind == kindNumber || f.Name == "auto-compaction-retention"
+		text, ok := unquoted(f, v.String())
+		return text, ok && decimal.MatchString(v.String()) &&
+			(kind != kindString || f.Name == "auto-compaction-retention" || f.Name == "initial-restore")
 	case []any:
-		words := make([]string, len(v))
-		for i := range v {
-			word, ok := v[i].(string)
-			if !ok {
-				return "", false
-			}
-			words[i] = word
+		var words []string
+		if slices.Contains(v, nil) || json.Unmarshal([]byte(spelled(v)), &words) != nil {
+			return "", false
 		}
 		if len(words) == 0 && f.Name == "log-outputs" {
 			return outputDefault, true
 		}
-		return strings.Join(words, ","), slices.Contains(listFlags, f.Name)
+		return strings.Join(words, ","), takesList(f)
 	}
 	return "", false
 }

@@ -18,11 +18,12 @@ import (
 // be the one that was meant. An ETCD_* variable that etcd does not know is optional, and yields to the flag.
 func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
 	for _, v := range variables {
-		optional := strings.HasPrefix(v.key, "ETCD_") && slices.Contains(addedFlags, v.flag)
+		rules, added := addedFlags[v.flag]
+		optional := strings.HasPrefix(v.key, "ETCD_") && added
 		if v.flag == "backup-encrypt-to" && archiving(variables, given) {
 			optional = false // ignoring it would store the data unencrypted
 		}
-		if optional && slices.Contains(archiveFlagNames, v.flag) {
+		if optional && rules.troupeOnly {
 			o.warn("environment variable %s is ignored: --%s is read only from TROUPE_%s", v.key, v.flag,
 				strings.TrimPrefix(v.standardKey(), "ETCD_"))
 			continue
@@ -75,7 +76,8 @@ func (v variable) conflict(*flag.FlagSet, *options) error {
 // used as it is, as by etcd: a data directory may have such a name already.
 func (v variable) warnOfLeftovers(o *options) {
 	value, carriageReturn := strings.CutSuffix(v.value, "\r")
-	if carriageReturn {
+	rules, added := addedFlags[v.flag]
+	if carriageReturn && (!added || rules.path) {
 		o.warn("environment variable %s ends with a carriage return, which is part of the value: its file has Windows "+
 			"line endings", v.key)
 	}

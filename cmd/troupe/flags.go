@@ -50,10 +50,20 @@ var flagGroups = []flagGroup{
 func newFlagSet(o *options) *flag.FlagSet {
 	fs := flag.NewFlagSet("troupe", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
+	fs.Usage = func() {} // the default calls String on zero values
 	for _, g := range flagGroups {
 		g.declare(fs, o)
 	}
+	for name := range addedFlags {
+		f := fs.Lookup(name)
+		f.Value = addedValue{*f, o}
+	}
 	return fs
+}
+
+func flagNames(fs *flag.FlagSet) (names []string) {
+	fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
+	return names
 }
 
 func memberFlags(fs *flag.FlagSet, o *options) {
@@ -123,7 +133,7 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 	fs.IntVar(&c.MaxSnapshots, "max-snapshots", c.MaxSnapshots, "Snapshot files to keep; 0 keeps all (deprecated).")
 	fs.Int64Var(&c.QuotaBytes, "quota-backend-bytes", c.QuotaBytes,
 		"Bound of the database file; 0 means 2 GiB, negative means none.")
-	fs.Var(prefixQuotasValue{&c.PrefixQuotas}, flagPrefixQuotas,
+	fs.Var(prefixQuotasValue{o}, flagPrefixQuotas,
 		"Quotas for key prefixes, history included, such as /registry/events/=500MiB,/jobs/=1GB. Puts beyond one are "+
 			"refused, and raise no alarm. May be repeated.")
 	fs.BoolVar(&c.QuotaAutoDisarm, "quota-auto-disarm", c.QuotaAutoDisarm,
@@ -227,12 +237,7 @@ func (v urlsValue) Set(s string) error {
 	return nil
 }
 
-func (v urlsValue) String() string {
-	if v.urls == nil {
-		return ""
-	}
-	return strings.Join(node.URLStrings(*v.urls), ",")
-}
+func (v urlsValue) String() string { return strings.Join(node.URLStrings(*v.urls), ",") }
 
 // choiceValue is one of some words.
 type choiceValue struct {
@@ -248,12 +253,7 @@ func (v choiceValue) Set(s string) error {
 	return nil
 }
 
-func (v choiceValue) String() string {
-	if v.word == nil {
-		return ""
-	}
-	return *v.word
-}
+func (v choiceValue) String() string { return *v.word }
 
 // millisValue is a whole number of milliseconds.
 type millisValue struct{ d *time.Duration }
@@ -272,12 +272,7 @@ func (v millisValue) Set(s string) error {
 	return nil
 }
 
-func (v millisValue) String() string {
-	if v.d == nil {
-		return ""
-	}
-	return strconv.FormatInt(v.d.Milliseconds(), 10)
-}
+func (v millisValue) String() string { return strconv.FormatInt(v.d.Milliseconds(), 10) }
 
 // uint32Value is an unsigned number of 32 bits.
 type uint32Value struct{ n *uint32 }
@@ -293,9 +288,4 @@ func (v uint32Value) Set(s string) error {
 	return nil
 }
 
-func (v uint32Value) String() string {
-	if v.n == nil {
-		return ""
-	}
-	return strconv.FormatUint(uint64(*v.n), 10)
-}
+func (v uint32Value) String() string { return strconv.FormatUint(uint64(*v.n), 10) }

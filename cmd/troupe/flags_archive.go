@@ -6,12 +6,6 @@ import (
 	"strings"
 )
 
-// archiveFlagNames are not read from ETCD_* variables, which backup scripts commonly define for themselves.
-var archiveFlagNames = []string{
-	"backup-base-interval", "backup-credentials-file", "backup-encrypt-to", "backup-flush-interval", "backup-retention",
-	"backup-url", "initial-restore", "initial-restore-chain", "initial-restore-identity-file",
-}
-
 // archiving reports whether a flag or a TROUPE_* variable turns the archive on.
 func archiving(variables []variable, given []string) bool {
 	return slices.Contains(given, "backup-url") || slices.ContainsFunc(variables, func(v variable) bool {

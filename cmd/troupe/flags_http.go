@@ -18,12 +18,7 @@ func (v wordsValue) Set(s string) error {
 	return nil
 }
 
-func (v wordsValue) String() string {
-	if v.words == nil {
-		return ""
-	}
-	return strings.Join(*v.words, ",")
-}
+func (v wordsValue) String() string { return strings.Join(*v.words, ",") }
 
 // originsValue is "*" or a comma-separated list of origins: URLs with a scheme, a host and a port.
 type originsValue struct{ origins *[]string }

@@ -19,15 +19,20 @@ func (o *options) choosePriority() error {
 		return errors.New("use only one of --leader-priority and --leader-priorities")
 	}
 	seen := map[string]bool{}
-	for entry := range strings.SplitSeq(o.priorities, ",") {
-		name, number, _ := strings.Cut(strings.TrimSpace(entry), "=")
-		priority, err := strconv.Atoi(number)
+	for entry := range strings.FieldsFuncSeq(o.priorities, func(r rune) bool { return r == ',' }) {
+		name, number, _ := strings.Cut(entry, "=")
+		name = strings.TrimSpace(name)
+		priority, err := strconv.Atoi(strings.TrimSpace(number))
 		if err != nil || name == "" || seen[name] || priority < 0 || priority > proto.LeaderPriorityMax {
 			return fmt.Errorf("--leader-priorities: %q must be NAME=PRIORITY, from 0 to %d and once for each name", entry,
 				proto.LeaderPriorityMax)
 		}
-		if seen[name] = true; name == o.node.Name {
+		seen[name] = true
+		if name == o.node.Name {
 			o.node.LeaderPriority = priority
+		} else if list := o.node.InitialCluster; list != "" && !strings.Contains(","+list, ","+name+"=") {
+			// Not an error: a member that was added later is not in the first members' lists.
+			o.warn("--leader-priorities: %q is not in --initial-cluster; only a member of that name gets its priority", name)
 		}
 	}
 	return nil

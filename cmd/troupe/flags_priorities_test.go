@@ -12,7 +12,7 @@ func TestLeaderPriorities_EachMemberTakesItsOwn(t *testing.T) {
 			t.Errorf("%s: got %d, %v; want %d", name, o.node.LeaderPriority, err, want)
 		}
 	}
-	for _, bad := range []string{"10", "a=", "=1", "b=1001", "b=-1", "b=1,b=2", "a=1,", "a=1 --leader-priority=1"} {
+	for _, bad := range []string{"10", "a=", "=1", "b=1001", "b=-1", "b=1,b=2", "a=1,5", "a=1 --leader-priority=1"} {
 		if _, err := parseAny(t, "--name=a --leader-priorities="+bad); err == nil ||
 			!strings.Contains(err.Error(), "--leader-priorities") {
 			t.Errorf("%s: got %v", bad, err)

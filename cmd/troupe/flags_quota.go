@@ -11,8 +11,13 @@ import (
 
 const flagPrefixQuotas = "quota-prefix-bytes"
 
+// quotaSeparator matches a line break, and spaces or semicolons after a size that has a unit or precedes a slash.
+// Elsewhere they may be part of a prefix, as in "/shard=1;a/=5MB".
+var quotaSeparator = regexp.MustCompile(`(?i)(?P<before>= *[\d.]+ *([kmgt]i?b?|b))[\s;]+|` +
+	`(?P<before>= *\d+)[\s;]+(?P<after>/)|;?\s*\n|;$`)
+
 // prefixQuotasValue is a comma-separated list of PREFIX=SIZE. Each use of the flag adds to the list.
-type prefixQuotasValue struct{ quotas *[]storeactor.PrefixQuota }
+type prefixQuotasValue struct{ o *options }
 
 func (v prefixQuotasValue) Set(s string) error {
 	for item := range strings.SplitSeq(s, ",") {
@@ -31,17 +36,17 @@ func (v prefixQuotasValue) Set(s string) error {
 		if strings.HasSuffix(prefix, "*") {
 			return fmt.Errorf("%q is a prefix, not a pattern: leave out the *", prefix)
 		}
-		*v.quotas = append(*v.quotas, storeactor.PrefixQuota{Prefix: prefix, Limit: limit})
+		if strings.ContainsAny(prefix, "=; \t\"'[{") {
+			v.o.warn("--%s takes %q as one prefix, exactly as written: separate quotas with commas", flagPrefixQuotas, prefix)
+		}
+		v.o.node.PrefixQuotas = append(v.o.node.PrefixQuotas, storeactor.PrefixQuota{Prefix: prefix, Limit: limit})
 	}
 	return nil
 }
 
 func (v prefixQuotasValue) String() string {
-	if v.quotas == nil {
-		return ""
-	}
 	var items []string
-	for _, q := range *v.quotas {
+	for _, q := range v.o.node.PrefixQuotas {
 		items = append(items, fmt.Sprintf("%s=%d", q.Prefix, q.Limit))
 	}
 	return strings.Join(items, ",")

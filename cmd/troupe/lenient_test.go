@@ -118,7 +118,8 @@ func TestParse_MeansWhatItMeansToEtcd(t *testing.T) {
 
 func TestParse_NegativeDurationsOfEtcdsFlagsAreReplaced(t *testing.T) {
 	newFlagSet(defaultOptions()).VisitAll(func(f *flag.Flag) {
-		if kindOf(f) != kindDuration || slices.Contains(addedFlags, f.Name) || f.Name == "compact-hash-check-time" {
+		_, added := addedFlags[f.Name]
+		if kindOf(f) != kindDuration || added || f.Name == "compact-hash-check-time" {
 			return
 		}
 		if o, err := parse([]string{"--" + f.Name + "=-1s"}, nil); err != nil || len(o.warnings) != 1 {

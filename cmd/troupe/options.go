@@ -2,9 +2,9 @@ package main
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"net/url"
-	"time"
 
 	"troupe/cmd/node"
 )
@@ -30,6 +30,8 @@ type options struct {
 	priorities string
 	// set holds the flags that were given, by command line, environment or file.
 	set map[string]bool
+	// typos holds unknown keys and variables, by the flag that each seems meant for.
+	typos map[string]string
 	// warnings and notes are to be logged once there is a log: what was ignored, and where values came from.
 	warnings []string
 	notes    []note
@@ -51,6 +53,7 @@ func defaultOptions() *options {
 		legacy:  defaultLegacy(),
 		metrics: "basic",
 		set:     map[string]bool{},
+		typos:   map[string]string{},
 	}
 }
 
@@ -59,8 +62,8 @@ func (o *options) warn(format string, args ...any) {
 }
 
 // finish turns what was read into a configuration that node can run, and says what is wrong with it.
-func (o *options) finish() error {
-	if err := o.checkChoices(); err != nil {
+func (o *options) finish(fs *flag.FlagSet) error {
+	if err := cmp.Or(o.log.validate(), o.gates.validate(), o.legacy.validate(), o.checkTypos(fs)); err != nil {
 		return err
 	}
 	if o.node.CompactHashCheckTime <= 0 { // like etcd, even while the check is disabled
@@ -117,20 +120,13 @@ func (o *options) fill() {
 	if !o.set["initial-cluster"] || c.Name != standard.Name {
 		c.Complete()
 	}
-	fillZero(&c.MaxConcurrentStreams, standard.MaxConcurrentStreams)
-	fillZero(&c.SnapshotCount, standard.SnapshotCount)
-	fillZero(&c.BatchInterval, standard.BatchInterval)
-	fillZero(&c.BatchLimit, standard.BatchLimit)
-	fillZero(&c.CompactionBatchLimit, standard.CompactionBatchLimit)
-	fillZero(&c.CompactionSleep, standard.CompactionSleep)
-	fillZero(&c.WatchProgressInterval, standard.WatchProgressInterval)
-}
-
-// fillZero gives a field its default where zero means "the default".
-func fillZero[T int | uint32 | uint64 | time.Duration](field *T, value T) {
-	if *field == 0 {
-		*field = value
-	}
+	c.MaxConcurrentStreams = cmp.Or(c.MaxConcurrentStreams, standard.MaxConcurrentStreams)
+	c.SnapshotCount = cmp.Or(c.SnapshotCount, standard.SnapshotCount)
+	c.BatchInterval = cmp.Or(c.BatchInterval, standard.BatchInterval)
+	c.BatchLimit = cmp.Or(c.BatchLimit, standard.BatchLimit)
+	c.CompactionBatchLimit = cmp.Or(c.CompactionBatchLimit, standard.CompactionBatchLimit)
+	c.CompactionSleep = cmp.Or(c.CompactionSleep, standard.CompactionSleep)
+	c.WatchProgressInterval = cmp.Or(c.WatchProgressInterval, standard.WatchProgressInterval)
 }
 
 // fillURLs gives an empty list its default.
@@ -142,14 +138,3 @@ func fillURLs(field *[]url.URL, value []url.URL) {
 
 // dataDir is where the member's files are.
 func (o *options) dataDir() string { return cmp.Or(o.node.DataDir, o.node.Name+".etcd") }
-
-// checkChoices refuses a word that is not among the words a flag knows.
-func (o *options) checkChoices() error {
-	if err := o.log.validate(); err != nil {
-		return err
-	}
-	if err := o.gates.validate(); err != nil {
-		return err
-	}
-	return o.legacy.validate()
-}

@@ -30,6 +30,7 @@ func parse(args, environ []string) (*options, error) {
 	if err != nil || o.version {
 		return o, err
 	}
+	o.warnings = nil // the command line is read again below, or replaced by the file
 	variables := variablesOf(fs, environ, o)
 	if path := configPath(o, variables); path != "" {
 		return parseFile(path, given, variables, o.warnings)
@@ -51,8 +52,9 @@ func parse(args, environ []string) (*options, error) {
 				return next, err
 			}
 		}
+		next.typos = o.typos
 		next.noteSettings(fs)
-		return next, next.finish()
+		return next, next.finish(fs)
 	})
 }
 
@@ -139,10 +141,8 @@ func unknownFlag(fs *flag.FlagSet, spelled string) error {
 		return fmt.Errorf("flag provided but not defined: %s: %s", spelled,
 			insteadOfExperimental(fs, plain, "--%s", "--feature-gates=%s=true"))
 	}
-	var names []string
-	fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
 	return fmt.Errorf("flag provided but not defined: %s is unknown%s (troupe --help lists all flags)", spelled,
-		didYouMean(name, "--", names))
+		didYouMean(name, "--", flagNames(fs)))
 }
 
 // experimentalGates are the --experimental-* flags of etcd 3.5 that have become feature gates.
@@ -187,7 +187,9 @@ func variablesOf(fs *flag.FlagSet, environ []string, o *options) []variable {
 			earlier := slices.IndexFunc(found, func(v variable) bool { return v.flag == name })
 			switch {
 			case fs.Lookup(name) == nil:
-				o.warn("unrecognized environment variable %s=%s", key, redact(key, value))
+				meant := o.suggest(fs, key, name)
+				o.warn("unrecognized environment variable %s=%s%s", key, redact(key, redact(meant, value)),
+					didYouMean(name, "the variable of --", flagNames(fs)))
 			case value == "":
 				o.warn("environment variable %s is empty and sets nothing", key)
 			case earlier >= 0 && found[earlier].key != key:

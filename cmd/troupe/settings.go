@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -17,13 +18,6 @@ type setting struct {
 	optional bool
 }
 
-// addedFlags are the flags that etcd does not have.
-var addedFlags = append([]string{
-	"audit-log", "auto-defrag-percent", "backup-dir", "backup-interval", "backup-keep", "debug-listen-urls",
-	"fast-failover", "leader-priorities", "leader-priority", "learner-by-default", "learner-promote-after",
-	"learner-replace-after", "learner-role", "quota-auto-disarm", flagPrefixQuotas, "wal-catchup-bytes",
-}, archiveFlagNames...)
-
 // group names the optional settings that depend on each other, and so are applied or dropped together.
 func (s setting) group() string {
 	if section := tlsSectionOf(s.flag); section != "" {
@@ -39,8 +33,8 @@ type builder func([]setting) (*options, error)
 // resolve builds the options without those groups of optional settings that would stop the start.
 func resolve(settings []setting, build builder) (*options, error) {
 	all, allErr := build(settings)
-	if allErr == nil {
-		return all, nil
+	if allErr == nil || errors.Is(allErr, errTypo) { // dropping ETCD_BACKUP_DIR is no remedy for a typo
+		return all, allErr
 	}
 	var groups []string
 	for _, s := range settings {

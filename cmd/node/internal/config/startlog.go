@@ -67,6 +67,8 @@ func (c *Config) dangers() []string {
 	when(c.QuotaBytes < 0, "--quota-backend-bytes is negative: nothing but the disk bounds the database")
 	when(c.hasOversizedPrefixQuota(), "--quota-prefix-bytes has a size that is not below --quota-backend-bytes: that "+
 		"prefix can still raise the NOSPACE alarm for everybody")
+	when(c.Archive.Retention > 0 && c.Archive.Retention < time.Hour, "--backup-retention is less than an hour, and "+
+		"older history is deleted: m means minutes; for a month, write 30d")
 	when(c.MaxWALs == 0, "--max-wals is 0: segments of the log are never deleted and fill the disk in time")
 	when(c.BatchInterval > batchIntervalRecommended, "--backend-batch-interval is long: a start after a crash applies "+
 		"again what the file lacks, and what it lacks is held in memory")

@@ -20,6 +20,7 @@ func TestDangers_EachIsNamedAndNothingElse(t *testing.T) {
 		"large request": {func(c *Config) { c.MaxRequestBytes = 11 << 20 }, []string{"--max-request-bytes"}},
 		"no quota":      {func(c *Config) { c.QuotaBytes = -1 }, []string{"--quota-backend-bytes is negative"}},
 		"all segments":  {func(c *Config) { c.MaxWALs = 0 }, []string{"--max-wals"}},
+		"six months":    {func(c *Config) { c.Archive.Retention = 6 * time.Minute }, []string{"m means minutes"}},
 		"lazy file":     {func(c *Config) { c.BatchInterval = time.Minute }, []string{"--backend-batch-interval"}},
 		"open to all": {func(c *Config) {
 			c.ListenClientURLs = MustURLs("http://0.0.0.0:2379,http://127.0.0.1:2379")

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/replay"
+)
+
+// addedFlag says how a flag that etcd does not have is read, from whichever source.
+type addedFlag struct {
+	// troupeOnly flags are not read from ETCD_* variables, which backup scripts commonly define for themselves.
+	troupeOnly bool
+	// separator makes the flag a list. Each match is replaced by a comma between its groups "before" and "after".
+	separator *regexp.Regexp
+	// path marks the name of one file or directory.
+	path bool
+	// step belongs to durations. In the file, a number counts as nanoseconds, as for etcd's keys, only if it is a
+	// multiple of step. Any other, such as 168 or the 2592000000 ms of 30 days, was meant in another unit.
+	step time.Duration
+	// guards names the flag of a backup that this flag's default could prune too early, or leave unencrypted.
+	guards string
+}
+
+// addedFlags are the flags that etcd does not have.
+var addedFlags = map[string]addedFlag{
+	"audit-log":                     {path: true},
+	"auto-defrag-percent":           {},
+	"backup-base-interval":          {troupeOnly: true, step: time.Second},
+	"backup-credentials-file":       {troupeOnly: true, path: true},
+	"backup-dir":                    {path: true},
+	"backup-encrypt-to":             {troupeOnly: true, separator: regexp.MustCompile(`;`), guards: "backup-url"},
+	"backup-flush-interval":         {troupeOnly: true, step: time.Millisecond},
+	"backup-interval":               {step: time.Second, guards: "backup-dir"},
+	"backup-keep":                   {guards: "backup-dir"},
+	"backup-retention":              {troupeOnly: true, step: time.Minute, guards: "backup-url"},
+	"backup-url":                    {troupeOnly: true, path: true},
+	"debug-listen-urls":             {separator: regexp.MustCompile(`[\s;]+(?P<after>\w+://|$)`)},
+	"fast-failover":                 {},
+	"initial-restore":               {troupeOnly: true},
+	"initial-restore-chain":         {troupeOnly: true},
+	"initial-restore-identity-file": {troupeOnly: true, path: true},
+	"leader-priorities":             {separator: regexp.MustCompile(`(?P<before>=\s*\d+)[\s;]+`)},
+	"leader-priority":               {},
+	"learner-by-default":            {},
+	"learner-promote-after":         {step: time.Millisecond},
+	"learner-replace-after":         {step: 100 * time.Millisecond},
+	"learner-role":                  {},
+	"quota-auto-disarm":             {},
+	flagPrefixQuotas:                {separator: quotaSeparator},
+	"wal-catchup-bytes":             {},
+}
+
+// doubtfulPath matches what is rarely meant as one path: a switch, a stream, a list, or what a shell would expand.
+var doubtfulPath = regexp.MustCompile(`(?i)^(true|false|on|off|yes|no|none|0|1|stdout|stderr)$|^[-~\s]|[$,;\n]| /| $`)
+
+// addedValue reads the value of an added flag as people type it, and passes it on as the declared flag spells it.
+type addedValue struct {
+	declared flag.Flag
+	o        *options
+}
+
+func (v addedValue) String() string   { return v.declared.Value.String() }
+func (v addedValue) kind() valueKind  { return kindOf(&v.declared) }
+func (v addedValue) IsBoolFlag() bool { return v.kind() == kindBool }
+
+func (v addedValue) Set(text string) error {
+	name, rules := v.declared.Name, addedFlags[v.declared.Name]
+	if !rules.path {
+		text = strings.TrimSpace(text)
+	}
+	if rules.separator != nil {
+		text = rules.separator.ReplaceAllString(text, "$before,$after")
+	}
+	switch {
+	case v.kind() == kindDuration:
+		d, err := replay.ParseDuration(text)
+		if err != nil {
+			return errors.New("give a number with a unit (ms, s, m, h, d or w), such as 30s, 12h or 7d")
+		}
+		text = d.String()
+	case v.kind() == kindNumber:
+		text = decimal.ReplaceAllString(text, "$1$2")
+	case strings.Trim(text, ",; \n") == "":
+		v.o.warn("--%s is empty and turns nothing on", name)
+	case rules.separator != nil && v.String() != "" && name != flagPrefixQuotas:
+		v.o.warn("--%s is given twice, and only the last one counts: to use both, give one list", name)
+	case rules.path && (doubtfulPath.MatchString(text) || name != "backup-url" && strings.Contains(text, "://")):
+		v.o.warn("--%s=%q does not look like one path, but is used as one, exactly as written", name, redact(name, text))
+	}
+	return v.declared.Value.Set(text)
+}
+
+// suggest returns the flag that an unknown key or variable most likely stands for, and notes it for checkTypos.
+func (o *options) suggest(fs *flag.FlagSet, origin, name string) string {
+	meant := nearest(strings.ReplaceAll(name, "_", "-"), flagNames(fs))
+	if addedFlags[meant].guards != "" && !strings.HasPrefix(origin, "ETCD_") { // which may be another program's
+		o.typos[meant] = origin
+	}
+	return meant
+}
+
+var errTypo = errors.New("correct or remove it, because the default could delete or expose backups")
+
+// checkTypos stops the start where a warning would come too late. With "backup-retension: 30d", the default retention
+// would delete 23 days of history within a minute.
+func (o *options) checkTypos(fs *flag.FlagSet) error {
+	for _, meant := range sortedKeys(o.typos) {
+		if !o.set[meant] && fs.Lookup(addedFlags[meant].guards).Value.String() != "" {
+			return fmt.Errorf("%s is unknown, and seems meant for --%s: %w", o.typos[meant], meant, errTypo)
+		}
+	}
+	return nil
+}
