@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -155,6 +156,16 @@ func TestChart_Secrets(t *testing.T) {
 	}
 }
 
+func TestChart_Retention(t *testing.T) {
+	t.Parallel()
+	for value, hours := range map[string]time.Duration{`0`: 0, `"0"`: 0, `"36h"`: 36, `"1d12h"`: 36, `"2w"`: 336} {
+		set := render(t, "--set=backup.claim=c", "--set-json=backup.retention="+value)["StatefulSet"]
+		if got := podSettings(t, set)[0].Archive.Retention; got != hours*time.Hour {
+			t.Errorf("%s is %v", value, got)
+		}
+	}
+}
+
 func TestChart_RefusesMistakes(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
@@ -165,6 +176,10 @@ func TestChart_RefusesMistakes(t *testing.T) {
 		"backup.claim=c,restore.moment=90m": "moment",
 		"restore.moment=latest":             "need backup.url",
 		"backup.claim=c,backup.url=s3://b":  "only one of backup.url",
+		"backup.retention=168":              "with a unit",
+		"backup.retention=1M":               "with a unit",
+		"backup.retension=30d":              "retension",
+		"leaderPriorities.m1=10":            "leaderPriorities",
 		"tls.peerSecret=p":                  "needs tls.secret",
 		"monitoring.alerts=true":            "needs monitoring.serviceMonitor",
 

@@ -50,6 +50,7 @@ backup:
   claim: ""
   # Public age keys.
   encryptTo: []
+  # With a unit, such as 36h or 30d; 0 keeps all.
   retention: 168h
 
 # What to restore from the backup when all members are empty. Without a moment, they wait.

@@ -1,4 +1,4 @@
-{{/* Refuses values that contradict each other. The schema checks each value alone. */}}
+{{/* Refuses values that contradict each other, and those for which the schema could not name the remedy. */}}
 {{- define "troupe.checkValues" -}}
 {{- $v := .Values -}}
 {{- $backup := or $v.backup.url $v.backup.claim -}}
@@ -8,6 +8,10 @@
   {{- fail "tls.peerSecret needs tls.secret or tls.certManager.issuerRef" -}}
 {{- else if and $v.backup.url $v.backup.claim -}}
   {{- fail "set only one of backup.url and backup.claim" -}}
+{{- else if not (regexMatch `^(0|([0-9]+(\.[0-9]+)?(ms|s|m|h))+|[1-9][0-9]{0,3}[dw]([0-9]+[dh])*)$`
+  (toString $v.backup.retention)) -}}
+  {{- fail (printf "backup.retention=%v must be a number with a unit, such as 36h, 7d or 2w, or 0 to keep all"
+    $v.backup.retention) -}}
 {{- else if and $v.backup.credentialsSecret (not $v.backup.url) -}}
   {{- fail "backup.credentialsSecret needs backup.url" -}}
 {{- else if and (or $v.backup.encryptTo $v.restore.moment) (not $backup) -}}
