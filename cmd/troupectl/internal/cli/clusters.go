@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -97,17 +96,13 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, e.dialTimeout)
 	defer cancel()
 	headers := make([]*pb.ResponseHeader, len(e.endpoints))
-	var asking sync.WaitGroup
-	for i, endpoint := range e.endpoints {
-		asking.Go(func() {
-			// A refusal also starts the clock: an anonymous user may be refused everywhere.
-			if header, answered := e.header(ctx, endpoint); answered {
-				headers[i] = header
-				time.AfterFunc(grace, cancel)
-			}
-		})
-	}
-	asking.Wait()
+	Each(e.endpoints, func(i int, endpoint string) {
+		// A refusal also starts the clock: an anonymous user may be refused everywhere.
+		if header, answered := e.header(ctx, endpoint); answered {
+			headers[i] = header
+			time.AfterFunc(grace, cancel)
+		}
+	})
 	return CompareClusters(e.endpoints, headers)
 }
 

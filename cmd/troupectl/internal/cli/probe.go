@@ -192,12 +192,17 @@ type diagnosis []*Finding
 
 func (e *Env) diagnose(ctx context.Context) diagnosis {
 	found := make(diagnosis, len(e.endpoints))
-	var probes sync.WaitGroup
-	for i, endpoint := range e.endpoints {
-		probes.Go(func() { found[i] = e.Probe(ctx, endpoint) })
-	}
-	probes.Wait()
+	Each(e.endpoints, func(i int, endpoint string) { found[i] = e.Probe(ctx, endpoint) })
 	return found
+}
+
+// Each calls do for all items concurrently and waits.
+func Each[T any](items []T, do func(int, T)) {
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { do(i, item) })
+	}
+	wg.Wait()
 }
 
 // Explain returns an error that consists of summary and the state of each endpoint.

@@ -37,10 +37,10 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		m := &member{Member: entry}
 		f.members, probes = append(f.members, m), append(probes, &probe{member: m, env: e})
 	}
-	defer roster.Each(probes, func(_ int, p *probe) { p.close() })
-	roster.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
+	defer cli.Each(probes, func(_ int, p *probe) { p.close() })
+	cli.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
 	pause(ctx, o.sample)
-	roster.Each(probes, func(_ int, p *probe) {
+	cli.Each(probes, func(_ int, p *probe) {
 		if p.earlier = p.sample; p.answers() {
 			p.sample = p.look(ctx, p.statusError)
 		}

@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -35,7 +36,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 		}
 	}
 	if len(asked) < 2 {
-		roster.Each(asked, func(_ int, p *probe) { p.hash.err = "no other member to compare with" })
+		cli.Each(asked, func(_ int, p *probe) { p.hash.err = "no other member to compare with" })
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -43,7 +44,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 	best := -1
 	for round := range hashRounds {
 		revision, hashes := commonRevision(ctx, asked, round), make([]hash, len(asked))
-		roster.Each(asked, func(i int, p *probe) { hashes[i] = p.hashAt(ctx, revision) })
+		cli.Each(asked, func(i int, p *probe) { hashes[i] = p.hashAt(ctx, revision) })
 		if n := keepComparable(hashes); n > best {
 			best = n
 			for i, p := range asked {
@@ -61,7 +62,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 // member that is far behind may be compacted on the others.
 func commonRevision(ctx context.Context, probes []*probe, round int) int64 {
 	revisions := make([]int64, len(probes))
-	roster.Each(probes, func(i int, p *probe) {
+	cli.Each(probes, func(i int, p *probe) {
 		revisions[i] = p.state.revision
 		if s, err := p.status(ctx); err == nil {
 			revisions[i] = s.revision

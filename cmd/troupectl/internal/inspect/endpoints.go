@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -48,10 +47,6 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) ([]string
 // forEach asks all endpoints concurrently and joins their errors.
 func forEach(endpoints []string, ask func(i int) error) error {
 	failures := make([]error, len(endpoints))
-	var running sync.WaitGroup
-	for i := range endpoints {
-		running.Go(func() { failures[i] = ask(i) })
-	}
-	running.Wait()
+	cli.Each(endpoints, func(i int, _ string) { failures[i] = ask(i) })
 	return errors.Join(failures...)
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 // memberStatus extends the JSON of "etcdctl endpoint status", which has Endpoint and Status.
@@ -66,18 +66,15 @@ func Status(e *cli.Env) *cobra.Command {
 }
 
 func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
-	client, err := e.Member(ctx, m.Endpoint)
+	client, err := roster.Member{Endpoints: []string{m.Endpoint}}.Reach(ctx, e)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
-	if m.Status, err = pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{}); err != nil {
-		return fmt.Errorf("%s: %w", cli.Text(m.Endpoint), rpctypes.Error(err))
-	}
-	id := m.Status.Header.GetMemberId()
-	m.ID = strconv.FormatUint(id, 16)
+	id := client.Initial.Header.GetMemberId()
+	m.Status, m.ID = client.Initial, roster.Hex(id)
 	switch {
 	case m.Status.IsLearner:
 		m.Role = "learner"
@@ -127,7 +124,7 @@ func compareClusters(endpoints []string, members []memberStatus) error {
 func nameMembers(members []memberStatus) {
 	for _, source := range members {
 		for _, listed := range source.members {
-			id := strconv.FormatUint(listed.ID, 16)
+			id := roster.Hex(listed.ID)
 			for i, m := range members {
 				advertised := func(u string) bool { return u == m.Endpoint || strings.HasSuffix(u, "://"+m.Endpoint) }
 				if listed.Name != "" && (m.ID == id || m.ID == "" && slices.ContainsFunc(listed.ClientURLs, advertised)) {

@@ -50,7 +50,7 @@ func (m Member) reachAt(ctx context.Context, e *cli.Env, endpoint string) (*Conn
 	}
 	if err != nil {
 		_ = client.Close()
-		return nil, fmt.Errorf("%s: %w", endpoint, rpctypes.Error(err))
+		return nil, fmt.Errorf("%s: %w", cli.Text(endpoint), rpctypes.Error(err))
 	}
 	return c, nil
 }
@@ -58,7 +58,7 @@ func (m Member) reachAt(ctx context.Context, e *cli.Env, endpoint string) (*Conn
 // Statuses asks all members for their status. That of a member that does not answer is nil.
 func Statuses(ctx context.Context, e *cli.Env, members []Member) []*pb.StatusResponse {
 	statuses := make([]*pb.StatusResponse, len(members))
-	Each(members, func(i int, m Member) {
+	cli.Each(members, func(i int, m Member) {
 		if c, err := m.Reach(ctx, e); err == nil {
 			statuses[i] = c.Initial
 			_ = c.Close()

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
@@ -43,15 +42,6 @@ func Reason(err error) string {
 	return status.Convert(err).Message()
 }
 
-// Each calls do for all items concurrently and waits.
-func Each[T any](items []T, do func(int, T)) {
-	var wg sync.WaitGroup
-	for i, item := range items {
-		wg.Go(func() { do(i, item) })
-	}
-	wg.Wait()
-}
-
 // Bare returns the configured endpoints as members.
 func Bare(e *cli.Env) (members []Member) {
 	for _, endpoint := range slices.Compact(slices.Sorted(slices.Values(e.Endpoints()))) {
@@ -63,7 +53,7 @@ func Bare(e *cli.Env) (members []Member) {
 // Find asks all endpoints and returns the member list with the highest raft term, sorted by name.
 func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error) {
 	lists, failures := make([]*pb.MemberListResponse, len(endpoints)), make([]string, len(endpoints))
-	Each(endpoints, func(i int, endpoint string) {
+	cli.Each(endpoints, func(i int, endpoint string) {
 		var err error
 		if lists[i], err = list(ctx, e, endpoint); err != nil {
 			failures[i] = endpoint + ": " + strings.TrimPrefix(Reason(err), endpoint+": ")

@@ -79,7 +79,7 @@ func (v *viewer) run(ctx context.Context) error {
 		!v.once && !v.env.JSON() {
 		return v.live(ctx, out, f, members)
 	}
-	roster.Each(f.Members, func(i int, m member) { f.Members[i] = v.fetchWithRates(ctx, m) })
+	cli.Each(f.Members, func(i int, m member) { f.Members[i] = v.fetchWithRates(ctx, m) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
