@@ -59,8 +59,10 @@ func TestContinuousBackup_KeepsItsMetricsAndJSONFields(t *testing.T) {
 	exported := filepath.Join(dir, "keys.json")
 	must(t, os.WriteFile(exported, o.run(0, "backup export", "a/", "--url", url), 0o600))
 	o.run(0, "backup import", exported, "--overwrite")
+	o.run(0, "backup base")
 	harness.Eventually(t, patience, "the released JSON fields", func() error {
-		pages, err := pageFields(t, map[string]string{"/debug/cluster": m.URL, "/troupe/status": m.PeerURL})
+		pages, err := pageFields(t, map[string]string{"/debug/cluster": m.URL, "/backup/status": m.URL,
+			"/troupe/status": m.PeerURL})
 		pages = slices.DeleteFunc(pages, func(line string) bool { return !isOfBackup(line) })
 		return errors.Join(err, requireLines(pages, "/debug/cluster", "/troupe/status"),
 			compare(t, "backup-fields.txt", append(pages, o.found...)))

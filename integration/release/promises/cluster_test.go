@@ -58,10 +58,11 @@ func TestClusterJSONFields_KeepNamesAndTypes(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		// TestJSONFields_KeepNamesAndTypes has the rest of /debug/actors. A voter's learner_role is null, not a number.
+		// TestJSONFields_KeepNamesAndTypes has the rest of /debug/actors. A voter's learner_role and leader_placement
+		// are null, not numbers.
 		found = slices.DeleteFunc(found, func(line string) bool {
 			return strings.HasPrefix(line, "/debug/actors ") && !strings.Contains(line, " .health.") ||
-				strings.HasSuffix(line, ".learner_role number")
+				strings.HasSuffix(line, ".learner_role number") || strings.HasSuffix(line, ".leader_placement number")
 		})
 		if err := requireLines(found, ".members[].alarms[]", ".health.alarms[]", ".members[].links[]"); err != nil {
 			return err

@@ -1,11 +1,14 @@
 package promises
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -36,9 +39,24 @@ func startInUse(t *testing.T) *harness.Server {
 	return s
 }
 
+// keepReading fills the reports of load, which cover only the last seconds.
+func keepReading(t *testing.T, s *harness.Server) (stop func()) {
+	client := s.Client(t)
+	_, err := client.Get(harness.Context(t, patience), "a/b")
+	must(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+			_, _ = client.Get(ctx, "a/b") // failures show as missing fields
+		}
+	}()
+	return stop
+}
+
 func TestJSONFields_KeepNamesAndTypes(t *testing.T) {
 	t.Parallel()
 	s := startInUse(t)
+	defer keepReading(t, s)()
 	pages := map[string]string{"/debug/actors": s.URL, "/debug/clients": s.URL, "/debug/keyspace": s.URL,
 		"/health": s.URL, "/version": s.URL, "/members": s.PeerURL}
 	harness.Eventually(t, patience, "the released JSON fields", func() error {
@@ -46,6 +64,10 @@ func TestJSONFields_KeepNamesAndTypes(t *testing.T) {
 		if err != nil {
 			return err
 		}
+		// A row has "mostly" only if one name dominates it. That is certain for a prefix, because there is one client.
+		found = slices.DeleteFunc(found, func(line string) bool {
+			return strings.HasSuffix(line, ".mostly string") && !strings.Contains(line, ".prefixes[]")
+		})
 		return compare(t, "fields.txt", found)
 	})
 }

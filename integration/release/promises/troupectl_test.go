@@ -107,14 +107,18 @@ func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
 	o.files()
 	o.run(0, "status")
 	o.run(0, "keyspace")
+	stop := keepReading(t, m.Server)
 	o.run(0, "clients")
 	o.run(1, "doctor", "--sample=100ms")
 	o.run(0, "top", "--interval=500ms")
+	stop()
 	o.endpoint = harness.FreeAddress(t) // nobody listens there
 	o.run(1, "status", "--dial-timeout=100ms", "--command-timeout=100ms")
 	o.run(1, "clients", "--dial-timeout=100ms", "--command-timeout=100ms")
 	// The output of clients embeds a page whose lists vary. TestJSONFields_KeepNamesAndTypes has their fields.
-	found := slices.DeleteFunc(o.found, func(line string) bool { return strings.Contains(line, ".shown[]") })
+	found := slices.DeleteFunc(o.found, func(line string) bool {
+		return strings.Contains(line, ".shown[]") || strings.HasSuffix(line, ".mostly string")
+	})
 	must(t, compare(t, "troupectl-fields.txt", found))
 }
 

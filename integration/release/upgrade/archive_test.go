@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// pack archives dir, after deleting the spare WAL segments in it.
+// pack archives dir, after deleting the spare WAL segments and the sockets in it.
 func pack(t *testing.T, dir, path string) {
 	t.Helper()
-	must(t, filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
-		if err == nil && filepath.Ext(name) == ".tmp" {
+	must(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && (filepath.Ext(name) == ".tmp" || entry.Type() == fs.ModeSocket) {
 			return os.Remove(name)
 		}
 		return err

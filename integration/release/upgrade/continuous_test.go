@@ -34,7 +34,7 @@ const (
 	earlierListing = "earlier.txt"
 )
 
-// continuous is a member that archives, and the directory that holds its data and its archive.
+// continuous is a cluster that archives, and the directory that holds its data and its archive.
 type continuous struct {
 	*clustertest.Cluster
 	root, program string // program is troupectl
@@ -47,18 +47,22 @@ func newContinuous(t *testing.T, root, kind, program string) *continuous {
 	return &continuous{Cluster: c, root: root, program: program, encrypted: kind == encryptedKind}
 }
 
-// start starts the member with continuous backup.
+// start starts the members with continuous backup.
 func (c *continuous) start(t *testing.T, args ...string) {
-	args = append(args, "--backup-url", filepath.Join(c.root, storeDir), "--backup-flush-interval=100ms",
-		"--backup-retention=0") // the fixture gets older every day
+	setArgs(c.Cluster, c.Members, append(args, c.archiveArgs(t)...)...)
+	c.Start(t)
+}
+
+func (c *continuous) archiveArgs(t *testing.T) []string {
+	args := []string{"--backup-url", filepath.Join(c.root, storeDir), "--backup-flush-interval=100ms",
+		"--backup-retention=0"} // the fixture gets older every day
 	if c.encrypted {
 		identity, err := os.ReadFile(filepath.Join(c.root, identityFile))
 		must(t, err)
 		_, public, _ := strings.Cut(string(identity), "public key: ")
 		args = append(args, "--backup-encrypt-to", strings.Fields(public)[0])
 	}
-	setArgs(c.Cluster, c.Members, args...)
-	c.Start(t)
+	return args
 }
 
 // backup runs `troupectl backup` on the archive, and returns its JSON.
@@ -140,10 +144,26 @@ func (c *continuous) objects(t *testing.T) map[string]string {
 	return all
 }
 
+// requireObjects requires that the archive still holds these objects.
+func (c *continuous) requireObjects(t *testing.T, before map[string]string) {
+	t.Helper()
+	after := c.objects(t)
+	if maps.DeleteFunc(before, func(name, data string) bool { return after[name] == data }); len(before) > 0 {
+		t.Errorf("changed or deleted: %q", slices.Sorted(maps.Keys(before)))
+	}
+}
+
 // forEachArchive runs test in parallel for each stored archive. The listing is what its member served at the end.
 func forEachArchive(t *testing.T, test func(t *testing.T, c *continuous, listing string)) {
+	forEachFixture(t, []string{plainKind, encryptedKind}, func(t *testing.T, kind, root, listing string) {
+		test(t, newContinuous(t, root, kind, harness.TroupeCtlPath(t)), listing)
+	})
+}
+
+// forEachFixture runs test in parallel for each KIND.zip, which is unpacked in root. The listing is KIND.txt.
+func forEachFixture(t *testing.T, kinds []string, test func(t *testing.T, kind, root, listing string)) {
 	t.Parallel()
-	for _, kind := range []string{plainKind, encryptedKind} {
+	for _, kind := range kinds {
 		paths, err := filepath.Glob(filepath.Join("testdata", "*", kind+".zip"))
 		if len(paths) == 0 {
 			t.Fatalf("no %s.zip in testdata (error: %v)", kind, err)
@@ -153,7 +173,7 @@ func forEachArchive(t *testing.T, test func(t *testing.T, c *continuous, listing
 				t.Parallel()
 				root := t.TempDir()
 				unpack(t, path, root)
-				test(t, newContinuous(t, root, kind, harness.TroupeCtlPath(t)), strings.TrimSuffix(path, "zip")+"txt")
+				test(t, kind, root, strings.TrimSuffix(path, "zip")+"txt")
 			})
 		}
 	}
@@ -203,10 +223,7 @@ func TestContinuousBackup_ItsMemberContinuesTheChain(t *testing.T) {
 		if got := backupContents(t, c.restore(t, true)); got != want {
 			t.Errorf("the restored member holds:\n%s\nwant:\n%s", got, want)
 		}
-		after := c.objects(t)
-		if maps.DeleteFunc(before, func(name, data string) bool { return after[name] == data }); len(before) > 0 {
-			t.Errorf("changed or deleted: %q", slices.Sorted(maps.Keys(before)))
-		}
+		c.requireObjects(t, before)
 		if now, err := os.ReadFile(chainsFile); string(now) != string(chains) {
 			t.Errorf("backup-chains changed from %q to %q (error: %v)", chains, now, err)
 		}

@@ -21,9 +21,13 @@ var record = flag.String("upgrade.write", "", "write testdata/`release` with the
 // The other cluster tests are parallel, so they start after this one has written the folder.
 func TestFixture_EachReleaseIsComplete(t *testing.T) {
 	if *record != "" {
-		writeCluster(t, filepath.Join("testdata", *record))
-		writeContinuous(t, filepath.Join("testdata", *record), plainKind)
-		writeContinuous(t, filepath.Join("testdata", *record), encryptedKind)
+		release := filepath.Join("testdata", *record)
+		writeCluster(t, release)
+		writeContinuous(t, release, plainKind)
+		writeContinuous(t, release, encryptedKind)
+		writeAuto(t, release)
+		writeFounding(t, release)
+		writeVacancy(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)
@@ -96,13 +100,10 @@ func writeCluster(t *testing.T, release string) {
 // writeContinuous stores a member with its archive. Entries follow each of the two bases, so both restores replay.
 func writeContinuous(t *testing.T, release, kind string) {
 	root, ctx := t.TempDir(), harness.Context(t, 5*clustertest.Timeout)
-	c := newContinuous(t, root, kind, filepath.Join(filepath.Dir(os.Getenv("TROUPE_TEST_BINARY")), "troupectl"))
+	c := newContinuous(t, root, kind, releasedTroupectl())
 	m := c.Members[0]
 	if c.encrypted {
-		keygen := harness.Command{Program: c.program, Args: []string{"backup", "keygen", filepath.Join(root, identityFile)}}
-		if out := harness.Run(t, keygen); out.Code != 0 {
-			t.Fatalf("%+v", out)
-		}
+		c.keygen(t)
 	}
 	c.start(t)
 	c.awaitSpan(t, 0, 1)
@@ -129,18 +130,38 @@ func writeContinuous(t *testing.T, release, kind string) {
 	must(t, err)
 	c.awaitSpan(t, revision(t, m), 2)
 	must(t, os.WriteFile(filepath.Join(release, kind+".txt"), []byte(backupContents(t, m)), 0o644))
-	m.Terminate(t)
+	c.store(t, filepath.Join(release, kind+".zip"))
+}
+
+func releasedTroupectl() string {
+	return filepath.Join(filepath.Dir(os.Getenv("TROUPE_TEST_BINARY")), "troupectl")
+}
+
+func (c *continuous) keygen(t *testing.T) {
+	keygen := harness.Command{Program: c.program, Args: []string{"backup", "keygen", filepath.Join(c.root, identityFile)}}
+	if out := harness.Run(t, keygen); out.Code != 0 {
+		t.Fatalf("%+v", out)
+	}
+}
+
+// store stops the members, and packs them with their archive and its list.
+func (c *continuous) store(t *testing.T, path string) {
+	stop(t, c.Cluster)
 	listed, err := c.backup(t, "list")
 	must(t, err)
-	must(t, os.WriteFile(filepath.Join(root, listFile), []byte(listed), 0o644))
-	pack(t, root, filepath.Join(release, kind+".zip"))
+	must(t, os.WriteFile(filepath.Join(c.root, listFile), []byte(listed), 0o644))
+	pack(t, c.root, path)
+}
+
+func stop(t *testing.T, c *clustertest.Cluster) {
+	for _, m := range c.Live(t) {
+		m.Terminate(t)
+	}
 }
 
 // restart stops the running members and starts all with the given flags. The lowest bcrypt cost keeps logins fast.
 func restart(t *testing.T, c *clustertest.Cluster, args ...string) {
-	for _, m := range c.Live(t) {
-		m.Terminate(t)
-	}
+	stop(t, c)
 	setArgs(c, c.Members, append(args, "--bcrypt-cost=4")...)
 	c.Start(t)
 }
