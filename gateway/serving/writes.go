@@ -48,3 +48,12 @@ func (s *State) InContact() bool { return s.HasLeader(s.cfg.Raft.Status()) }
 
 // Healthy reports whether the member is ready, keeps up with a quorum and is not stopping.
 func (s *State) Healthy() bool { return s.Ready() && !s.Stopping() && !s.published.Load().Degraded() }
+
+// CutOff reports whether this member has no quorum, while the others may have one without it.
+func (s *State) CutOff() bool {
+	return (s.quorumLost() || s.Alone()) && s.cfg.OthersMayHaveQuorum != nil && s.cfg.OthersMayHaveQuorum()
+}
+
+// ReleaseAfter is for how long a client is refused before it is asked to reconnect. That gives a balancer time to
+// notice, paces clients that come back, and still saves a lease of 10 s on an isolated member.
+func (s *State) ReleaseAfter() time.Duration { return 2 * s.cfg.ElectionTimeout }

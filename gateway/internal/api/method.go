@@ -10,6 +10,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
@@ -41,6 +42,7 @@ func (v service) add(kind telemetry.CallType, name string,
 		ServerStreams: kind != telemetry.Unary, ClientStreams: kind == telemetry.BidiStream,
 		Handler: func(_ any, stream grpc.ServerStream) (err error) {
 			defer func() {
+				s.releaseIfPinned(stream.Context(), err)
 				if err != nil || kind != telemetry.Unary {
 					separateStatus(stream)
 				}
@@ -52,6 +54,27 @@ func (v service) add(kind telemetry.CallType, name string,
 			defer session.Leave(v.limit)
 			return serve(m, stream, session)
 		}}
+}
+
+// releaseIfPinned takes the status of a call. Behind a TCP balancer, a client that is told to try elsewhere comes back
+// on the same connection for ever. So a connection whose calls keep failing here is asked to reconnect.
+//
+// A member without a quorum cannot know that this helps. If m1 hears nothing because the hosts of m2 and m3 have died,
+// the balancer has no ready member, and a client that left m1 would lose its stale reads too. So there, each call that
+// succeeds starts the wait again.
+func (s *Server) releaseIfPinned(ctx context.Context, err error) {
+	state := s.cfg.State
+	if err == nil && state.InContact() {
+		return
+	}
+	client := conn.Of(ctx)
+	switch {
+	case client == nil, state.Stopping(): // a stop sends its own GOAWAY
+	case err == nil:
+		client.ForgetRefusals()
+	case state.CutOff(), errors.Is(err, rpcerr.Status(rpcerr.ErrTryElsewhere)) && state.InContact():
+		client.Refused(state.ReleaseAfter())
+	}
 }
 
 // separateStatus keeps the status of a proxied call out of the response's header, as etcd does under TLS. Go's reverse

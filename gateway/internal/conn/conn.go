@@ -36,6 +36,7 @@ type Conn struct {
 	written atomic.Int64
 	// arrivals counts its gRPC calls.
 	arrivals atomic.Uint64
+	release  release
 
 	mu       sync.Mutex // taken before a Limit's
 	closed   bool

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/credentials"
@@ -17,6 +18,7 @@ import (
 type grpcConn struct {
 	demux.Conn
 	session Session
+	writing sync.Mutex // guards window, and the order of writes
 	acks    ackJoiner
 	window  window
 	// adopted is closed at the handshake. Before it, a graceful stop closes the connection without GOAWAY.
@@ -24,7 +26,9 @@ type grpcConn struct {
 }
 
 func newGRPCConn(c demux.Conn, session Session) *grpcConn {
-	return &grpcConn{Conn: c, session: session, acks: ackJoiner{to: c}, adopted: make(chan struct{})}
+	_, direct := c.(*Conn)
+	return &grpcConn{Conn: c, session: session, acks: ackJoiner{to: c}, window: window{fixed: !direct},
+		adopted: make(chan struct{})}
 }
 
 // Write implements net.Conn.
@@ -34,9 +38,9 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 		// Yielding lets the others queue their messages, which then leave in one write instead of one each.
 		runtime.Gosched()
 	}
-	if _, direct := c.Conn.(*Conn); direct {
-		c.window.raise(p, time.Now) // p is grpc-go's write buffer, which it does not read again
-	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.window.raise(p, time.Now) // p is grpc-go's write buffer, which it does not read again
 	return c.acks.Write(p)
 }
 

@@ -152,6 +152,7 @@ func (p *Port) hand(c *Conn, part demux.Conn, hello Hello) bool {
 		c.grpc.Store(true)
 		c.BeginRequest() // a gRPC connection is never evicted
 		g := newGRPCConn(part, c.Session)
+		c.release.grpc.Store(g)
 		if !p.grpc.send(g) {
 			return false
 		}

@@ -26,6 +26,8 @@ const (
 // grpc-go renews the window on receipt and does not enforce it. So its updates tell how much has arrived, and raising
 // one enlarges the window for good. Unlike its own estimation, this needs no pings.
 type window struct {
+	// fixed says that frames are only followed, because demux needs the window that it knows.
+	fixed bool
 	// grown is what has been added to WindowBytes.
 	grown int
 	// received and elapsed count the bytes and the time of the current period, up to the last update.
@@ -41,7 +43,8 @@ type window struct {
 func (w *window) raise(p []byte, now func() time.Time) {
 	for len(p) > w.payload {
 		p, w.payload = p[w.payload:], 0
-		if w.headerBytes == 0 && len(p) >= windowUpdateBytes && string(p[:frameHeaderBytes]) == windowUpdateHeader {
+		if !w.fixed && w.headerBytes == 0 && len(p) >= windowUpdateBytes &&
+			string(p[:frameHeaderBytes]) == windowUpdateHeader {
 			increment := int(binary.BigEndian.Uint32(p[frameHeaderBytes:]))
 			binary.BigEndian.PutUint32(p[frameHeaderBytes:], uint32(increment+w.grow(increment, now())))
 		}

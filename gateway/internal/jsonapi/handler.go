@@ -162,6 +162,10 @@ func (w stepWriter) WriteHeader(code int) {
 	if w.http1 && code >= http.StatusBadRequest && w.call.route.ClientStreams && !w.call.body.complete.Load() {
 		w.Header().Set("Connection", "close")
 	}
+	client := conn.Of(w.call.ctx)
+	if client != nil && client.Released() {
+		w.Header().Set("Connection", "close") // GOAWAY in HTTP/2
+	}
 	w.ResponseWriter.WriteHeader(code)
 }
 

@@ -1,0 +1,57 @@
+package conn
+
+import (
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/http2"
+)
+
+// goAwayFrame is a GOAWAY with no error and the highest stream ID, so it cancels no call (RFC 9113, section 6.8).
+const goAwayFrame = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00"
+
+// release is the state of asking a client to reconnect.
+type release struct {
+	firstRefusal atomic.Int64 // the connection's age then, or 0
+	asked        atomic.Bool
+	grpc         atomic.Pointer[grpcConn] // nil without gRPC, and once GOAWAY has been sent
+}
+
+// Refused notes a call that another member might have served. If the first such call was at least patience ago, it
+// asks the client to use a new connection. Running calls go on, and the client closes this one after the last.
+func (c *Conn) Refused(patience time.Duration) {
+	r, age := &c.release, int64(time.Since(c.Since))
+	first := r.firstRefusal.Load()
+	if first == 0 {
+		r.firstRefusal.Store(age)
+	} else if age-first >= int64(patience) {
+		r.asked.Store(true)
+		r.goAway()
+	}
+}
+
+// ForgetRefusals makes the next refusal the first.
+func (c *Conn) ForgetRefusals() { c.release.firstRefusal.Store(0) }
+
+// Released reports whether the client should reconnect. An HTTP handler then responds with "Connection: close".
+func (c *Conn) Released() bool { return c.release.asked.Load() }
+
+// goAway writes the frame itself, because grpc-go can only drain all connections at once. If grpc-go is in the middle
+// of a write or a frame, that is left to the next refusal.
+func (r *release) goAway() {
+	g := r.grpc.Load()
+	if g == nil || !g.writing.TryLock() {
+		return
+	}
+	defer g.writing.Unlock()
+	if g.window.betweenFrames() && r.grpc.CompareAndSwap(g, nil) {
+		_, _ = g.acks.Write([]byte(goAwayFrame)) // grpc-go gets the error at its next write
+	}
+}
+
+// betweenFrames reports whether the last frame is complete, and no CONTINUATION must follow it.
+func (w *window) betweenFrames() bool {
+	kind, flags := http2.FrameType(w.header[3]), http2.Flags(w.header[4])
+	headers := kind == http2.FrameHeaders || kind == http2.FrameContinuation
+	return w.headerBytes == 0 && w.payload == 0 && (!headers || flags.Has(http2.FlagHeadersEndHeaders))
+}
