@@ -24,6 +24,7 @@ var (
 	seed     = flag.Uint64("parity.seed", 0, "the seed of the first scenario; 0 takes one from the clock")
 	count    = flag.Int("parity.count", 0, "how many scenarios to draw, from consecutive seeds")
 	with     = flag.String("parity.with", "", "draw only scenarios with one of these faults, such as volume,absence")
+	crowds   = flag.String("parity.crowds", "", "draw scenarios with these crowds in turn, such as json,streams, or all")
 	scenario = flag.String("parity.scenario", "", "run these scenarios, separated by +, and print every row")
 	parallel = flag.Int64("parity.parallel", 6, "how many scenarios run at once")
 	repeats  = flag.Int("parity.repeats", 2, "how often a difference must recur before it is reported")
@@ -86,6 +87,10 @@ func chosen(t *testing.T) (scenarios []Scenario) {
 			t.Fatalf("with=%s: no such fault", kind)
 		}
 	}
+	draw := func(seed uint64) Scenario { return Draw(seed, kinds...) }
+	if *crowds != "" {
+		draw = func(seed uint64) Scenario { return DrawCrowd(seed, chosenCrowds(t)) }
+	}
 	texts := fixed
 	if *scenario != "" {
 		texts = strings.Split(*scenario, "+")
@@ -93,7 +98,7 @@ func chosen(t *testing.T) (scenarios []Scenario) {
 		first := cmp.Or(*seed, uint64(time.Now().Unix()))
 		t.Logf("seeds %d to %d", first, first+uint64(*count)-1)
 		for i := range uint64(*count) {
-			scenarios = append(scenarios, Draw(first+i, kinds...))
+			scenarios = append(scenarios, draw(first+i))
 		}
 		return scenarios
 	}
@@ -105,6 +110,22 @@ func chosen(t *testing.T) (scenarios []Scenario) {
 		scenarios = append(scenarios, s)
 	}
 	return scenarios
+}
+
+func chosenCrowds(t *testing.T) []string {
+	if *with != "" {
+		t.Fatal("crowds are drawn with their own faults; use scenario= to combine one with others")
+	}
+	if *crowds == "all" {
+		return Crowds()
+	}
+	kinds := strings.Split(*crowds, ",")
+	for _, kind := range kinds {
+		if err := oneOf(kind, Crowds()); err != nil {
+			t.Fatalf("crowds=%s: %v", kind, err)
+		}
+	}
+	return kinds
 }
 
 func logDir(t *testing.T) string {
@@ -125,6 +146,9 @@ func logDir(t *testing.T) string {
 
 // weight is how many slots a scenario takes. Many clients need the processor, which the others mostly do not.
 func weight(s Scenario) int64 {
+	if s.Crowd != "" {
+		return min(*parallel, crowdPlans[s.Crowd].slots)
+	}
 	return min(*parallel, max(1, map[string]int64{"thousands": 2, "crowd": 3}[s.Load]))
 }
 
@@ -145,6 +169,9 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 			for _, row := range []Row{WriteLatency, ReadLatency, UntilReady, Recovery, PeerBytes, PeakDisk} {
 				delete(pair.Etcd.Values, row)
 			}
+		}
+		for _, row := range s.Incomparable() {
+			delete(pair.Etcd.Values, row)
 		}
 		pairs = append(pairs, pair)
 	}

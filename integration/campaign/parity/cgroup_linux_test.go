@@ -7,14 +7,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
 
-var errNoCgroup = errors.New("a memory limit needs a cgroup that this user may create")
+var errNoCgroup = errors.New("a memory or CPU limit needs a cgroup that this user may create")
 
-// newCgroup makes a memory cgroup for one run, below that of this process, so that its limits still apply.
-func newCgroup() (string, error) {
+// newCgroup makes a memory or cpu cgroup for one run, below that of this process, so that its limits still apply.
+func newCgroup(controller string) (string, error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return "", err
@@ -22,7 +23,7 @@ func newCgroup() (string, error) {
 	var parent string
 	for line := range strings.Lines(string(own)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if fields[1] == "memory" || fields[1] == "" && parent == "" {
+		if slices.Contains(strings.Split(fields[1], ","), controller) || fields[1] == "" && parent == "" {
 			parent = filepath.Join("/sys/fs/cgroup", fields[1], fields[2])
 		}
 	}
@@ -33,26 +34,31 @@ func newCgroup() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", errNoCgroup, err)
 	}
-	if _, err := os.Stat(filepath.Join(dir, "memory.limit_in_bytes")); err != nil { // version 2
-		if err := os.WriteFile(filepath.Join(dir, "cgroup.subtree_control"), []byte("+memory"), 0); err != nil {
+	if isVersion2(dir) {
+		if err := os.WriteFile(filepath.Join(dir, "cgroup.subtree_control"), []byte("+"+controller), 0); err != nil {
 			return "", errors.Join(fmt.Errorf("%w: %w", errNoCgroup, err), os.Remove(dir))
 		}
 	}
 	return dir, nil
 }
 
-// limitMemory makes a cgroup for one member, and returns the words that make a command run in it.
-func limitMemory(name string, bytes int) (prefix []string, err error) {
-	dir := filepath.Join(os.Getenv(cgroupVariable), name)
+func isVersion2(cgroup string) bool {
+	_, err := os.Stat(filepath.Join(cgroup, "cgroup.controllers"))
+	return err == nil
+}
+
+// limitMember makes a cgroup for one member, and returns the words that make a command run in it. The limit goes into
+// the file that the version of cgroups has for it.
+func limitMember(name, file1, file2 string, limit int) (prefix []string, err error) {
+	dir, file := filepath.Join(os.Getenv(cgroupVariable), name), file1
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	file := filepath.Join(dir, "memory.limit_in_bytes")
-	if _, err := os.Stat(file); err != nil {
-		file = filepath.Join(dir, "memory.max")
+	if isVersion2(dir) {
+		file = file2
 	}
 	prefix = []string{"sh", "-ec", `echo $$ >"$0"; exec "$@"`, filepath.Join(dir, "cgroup.procs")}
-	return prefix, os.WriteFile(file, fmt.Append(nil, bytes), 0)
+	return prefix, os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, limit), 0)
 }
 
 // removeCgroup removes a run's cgroup, which is busy until the kernel has ended its processes.

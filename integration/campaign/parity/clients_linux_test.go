@@ -166,7 +166,7 @@ func (c *clients) work(ctx, faulty context.Context) {
 			begin(FailedLocks, 2*callTimeout, func(ctx context.Context) error { return c.lock(ctx, i) })
 		}
 		if i == 30 && c.crowd > 0 {
-			calls.Go(c.sendCrowd)
+			calls.Go(func() { c.sendCrowd("") })
 		}
 	}
 }

@@ -60,6 +60,8 @@ type member struct {
 	name, url, peer, home string
 	onDisk                bool
 	args                  []string
+	// descriptors is its limit, or 0 for that of this process.
+	descriptors int
 
 	mu     sync.Mutex
 	server *harness.Server
@@ -130,6 +132,9 @@ func (c *cluster) newMember(n int) (*member, error) {
 	if c.scenario.Has("dns") {
 		m.peer = strings.Replace(listen, address, m.host.Name(), 1)
 	}
+	if c.scenario.Crowd == "probes" {
+		m.args = append(m.args, "--listen-metrics-urls", metricsURL(m.url))
+	}
 	data := filepath.Join(m.home, "data")
 	m.args = slices.Concat(m.args, c.scenario.Args(), []string{
 		"--name", m.name, "--data-dir", data, "--listen-client-urls", m.url, "--advertise-client-urls", m.url,
@@ -141,8 +146,10 @@ func (c *cluster) newMember(n int) (*member, error) {
 	return m, err
 }
 
-// provision gives a member its volume and its memory limit. A volume is a tmpfs, so that runs do not share a disk's
-// queue, unless it would count against that limit.
+func metricsURL(clientURL string) string { return strings.Replace(clientURL, ":2379", ":2381", 1) }
+
+// provision gives a member its volume and its limits. A volume is a tmpfs, so that runs do not share a disk's
+// queue, unless it would count against a memory limit.
 func (c *cluster) provision(m *member) (prefix []string, err error) {
 	if err := os.Mkdir(m.home, 0o755); err != nil {
 		return nil, err
@@ -155,10 +162,20 @@ func (c *cluster) provision(m *member) (prefix []string, err error) {
 			size = level(f, 300<<20, 180<<20)
 		case f.Kind == "memory":
 			m.onDisk = true
-			return limitMemory(m.name, level(f, 512<<20, 192<<20))
+			prefix, err = limitMember(m.name, "memory.limit_in_bytes", "memory.max", level(f, 512<<20, 192<<20))
+		case f.Kind == "cpu": // microseconds in each 100 ms
+			prefix, err = limitMember(m.name, "cpu.cfs_quota_us", "cpu.max", level(f, 50_000, 20_000))
+		case f.Kind == "descriptors":
+			m.descriptors = level(f, 4096, 1024)
 		}
 	}
-	return nil, syscall.Mount("tmpfs", m.home, "tmpfs", 0, fmt.Sprint("size=", size))
+	if m.descriptors > 0 {
+		prefix = append(prefix, "sh", "-ec", `ulimit -n "$0"; exec "$@"`, fmt.Sprint(m.descriptors))
+	}
+	if err != nil || m.onDisk {
+		return prefix, err
+	}
+	return prefix, syscall.Mount("tmpfs", m.home, "tmpfs", 0, fmt.Sprint("size=", size))
 }
 
 func (c *cluster) founders() []*member { return c.members[:c.scenario.Members] }

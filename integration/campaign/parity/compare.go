@@ -17,6 +17,7 @@ const (
 	FailedReads   Row = "failed reads"
 	FailedLocks   Row = "failed locks"
 	FailedClients Row = "clients that failed to start"
+	FailedCrowd   Row = "failed calls of the crowd"
 	FailedEvents  Row = "failed operator calls"
 	LostLeases    Row = "lost leases"
 	EndedWatches  Row = "ended watches"
@@ -26,6 +27,7 @@ const (
 	Exits         Row = "members that exited"
 	WriteLatency  Row = "median write, ms"
 	ReadLatency   Row = "median read, ms"
+	CrowdLatency  Row = "median call of the crowd, ms"
 	UntilReady    Row = "until ready, ms"
 	Recovery      Row = "recovery, ms"
 	PeerBytes     Row = "between members, KiB"
@@ -42,10 +44,11 @@ var margins = []margin{
 	{LostWrites, 0, 0},
 	// Calls begin ten times a second, and an election's length varies by a second.
 	{FailedWrites, 1.1, 3}, {FailedReads, 1.1, 3}, {FailedLocks, 1.1, 1},
-	{FailedClients, 1.1, 0}, {FailedEvents, 1, 0},
+	{FailedClients, 1.1, 0}, {FailedCrowd, 1.1, 0}, {FailedEvents, 1, 0},
 	{LostLeases, 1.1, 0}, {EndedWatches, 1.1, 0}, {SilentWatches, 1.1, 0},
 	{Elections, 1.1, 0}, {Alarms, 1, 0}, {Exits, 1, 0},
-	{WriteLatency, 1.25, 50}, {ReadLatency, 1.25, 50}, {UntilReady, 1.25, 1500}, {Recovery, 1.25, 1500},
+	{WriteLatency, 1.25, 50}, {ReadLatency, 1.25, 50}, {CrowdLatency, 1.25, 50},
+	{UntilReady, 1.25, 1500}, {Recovery, 1.25, 1500},
 	{PeerBytes, 1.25, 512}, {PeakDisk, 1.1, 8},
 }
 
@@ -93,13 +96,15 @@ func (p Pair) didMore(row Row) bool {
 	var failures []Row
 	switch row {
 	case PeerBytes, PeakDisk:
-		failures = []Row{FailedWrites, FailedEvents, FailedClients, Exits}
+		failures = []Row{FailedWrites, FailedEvents, FailedClients, FailedCrowd, Exits}
 	case Recovery:
-		failures = []Row{FailedClients}
+		failures = []Row{FailedClients, FailedCrowd}
+	case CrowdLatency:
+		failures = []Row{FailedCrowd}
 	case WriteLatency:
-		failures = []Row{FailedWrites}
+		failures = []Row{FailedWrites, FailedCrowd}
 	case ReadLatency:
-		failures = []Row{FailedReads}
+		failures = []Row{FailedReads, FailedCrowd}
 	}
 	return slices.ContainsFunc(margins, func(m margin) bool {
 		return slices.Contains(failures, m.row) && p.Etcd.Values[m.row] > m.factor*p.Troupe.Values[m.row]+m.slack

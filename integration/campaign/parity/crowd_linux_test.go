@@ -30,15 +30,20 @@ const (
 
 // crowd is what that process is told.
 type crowd struct {
-	Clients  int
-	URLs     []string
-	Files    testpki.Files
-	LoggedIn bool
+	// Kind is a key of crowdPlans. Without it, Clients clients of clientv3 start at once.
+	Kind    string
+	Clients int
+	// Descriptors is the limit of the first URL's member, or 0.
+	Descriptors int
+	URLs        []string
+	Files       testpki.Files
+	LoggedIn    bool
 }
 
-// sendCrowd counts the clients of a crowd that fail.
-func (c *clients) sendCrowd() {
-	order := crowd{Clients: c.crowd, Files: c.clientFiles, LoggedIn: c.loggedIn}
+// sendCrowd adds what a crowd measures to the result.
+func (c *clients) sendCrowd(kind string) {
+	order := crowd{Kind: kind, Clients: c.crowd, Descriptors: c.endpoints[0].descriptors,
+		Files: c.clientFiles, LoggedIn: c.loggedIn}
 	for _, m := range c.endpoints {
 		order.URLs = append(order.URLs, m.url)
 	}
@@ -46,18 +51,17 @@ func (c *clients) sendCrowd() {
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), crowdVariable+"="+string(text))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
-	var failures map[string]int
-	if err := errors.Join(err, json.Unmarshal(out, &failures)); err != nil {
+	var result Result
+	if err := errors.Join(err, json.Unmarshal(out, &result)); err != nil {
 		fmt.Fprintln(os.Stderr, "the crowd:", err)
 		os.Exit(1) // that says nothing about the server
 	}
-	for reason, count := range failures {
-		c.add(FailedClients, count, reason)
-	}
+	c.merge(result)
 }
 
-// crowdChild starts all clients at once, and prints their errors.
+// crowdChild plays a crowd, and prints its Result.
 func crowdChild(text string) error {
 	var order crowd
 	if err := json.Unmarshal([]byte(text), &order); err != nil {
@@ -67,6 +71,16 @@ func crowdChild(text string) error {
 	if err != nil {
 		return err
 	}
+	measured := newTally()
+	if order.Kind == "" {
+		startAtOnce(order, config, measured)
+	} else {
+		err = playCrowd(order, config, measured)
+	}
+	return errors.Join(err, json.NewEncoder(os.Stdout).Encode(measured.result()))
+}
+
+func startAtOnce(order crowd, config *tls.Config, measured *tally) {
 	c := &cluster{tls: config, loggedIn: order.LoggedIn}
 	for _, url := range order.URLs {
 		c.members = append(c.members, &member{url: url})
@@ -74,19 +88,10 @@ func crowdChild(text string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), crowdTimeout)
 	defer cancel()
 	var all sync.WaitGroup
-	var mu sync.Mutex
-	failures := map[string]int{}
 	for range order.Clients {
-		all.Go(func() {
-			if err := c.once(ctx, arrive, c.members...); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				failures[err.Error()]++
-			}
-		})
+		all.Go(func() { measured.count(FailedClients, c.once(ctx, arrive, c.members...)) })
 	}
 	all.Wait()
-	return json.NewEncoder(os.Stdout).Encode(failures)
 }
 
 func loadTLS(files testpki.Files) (*tls.Config, error) {

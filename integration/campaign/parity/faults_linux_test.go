@@ -13,7 +13,7 @@ import (
 
 const ms = time.Millisecond
 
-// faultActions apply a fault, and undo it when ctx ends. A volume and a memory limit belong to the set-up instead.
+// faultActions apply a fault, and undo it when ctx ends. A volume and the limits belong to the set-up instead.
 var faultActions = map[string]func(r *run, ctx context.Context, f Fault){
 	"latency": func(r *run, ctx context.Context, f Fault) {
 		r.betweenMembers(f.Target, func(l *wan.Conditions) { l.Delay = level(f, 150*ms, 300*ms) })

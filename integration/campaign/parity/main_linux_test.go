@@ -77,8 +77,12 @@ func runIsolated(
 		return result, err
 	}
 	var cgroup string
-	if s.Has("memory") {
-		if cgroup, err = newCgroup(); err != nil {
+	for _, controller := range []string{"memory", "cpu"} {
+		if !s.Has(controller) {
+			continue
+		}
+		cgroup, err = newCgroup(controller)
+		if err != nil {
 			return result, err
 		}
 		defer func() { err = errors.Join(err, removeCgroup(cgroup)) }()

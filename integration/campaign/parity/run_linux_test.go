@@ -63,6 +63,9 @@ func play(s Scenario, dir string, delay time.Duration) (Result, error) {
 			rest.Go(func() { r.runEvent(ctx, e, f) })
 		}
 	}
+	if s.Crowd != "" {
+		rest.Go(func() { clients.sendCrowd(s.Crowd) })
+	}
 	var calls sync.WaitGroup
 	calls.Go(func() { clients.work(ctx, faulty) })
 	<-faulty.Done()

@@ -17,7 +17,7 @@ var (
 		"latency", "jitter", "loss", "bandwidth", "firewall", "blocked-port", "one-way", "cut", "isolation",
 		"middlebox", "dns", "client-link",
 	}
-	machineFaults = []string{"syncs", "volume", "memory", "pauses"}
+	machineFaults = []string{"syncs", "volume", "memory", "cpu", "descriptors", "pauses"}
 	events        = []string{"restart", "absence", "join", "backup", "compaction", "defragmentation"}
 
 	// needPeers mean nothing to a single member, and needTarget nothing to all members at once.
@@ -61,7 +61,9 @@ type Scenario struct {
 	TLS, Auth bool
 	// Flags names the tuning, Load what the clients do, and At which members they know.
 	Flags, Load, At string
-	Faults          []Fault
+	// Crowd names the further clients of one member, or is empty.
+	Crowd  string
+	Faults []Fault
 }
 
 // Draw returns the scenario of a seed. If kinds are given, it has a fault of one of them.
@@ -117,6 +119,8 @@ func (s *Scenario) allows(f Fault) error {
 		return errors.New("a scenario has one event")
 	case f.Kind == "volume" && s.Has("memory") || f.Kind == "memory" && s.Has("volume"):
 		return errors.New("a small volume is a tmpfs, which would count as memory")
+	case f.Kind == "cpu" && s.Has("memory") || f.Kind == "memory" && s.Has("cpu"):
+		return errors.New("a scenario has one cgroup, for cpu or for memory")
 	}
 	return nil
 }
@@ -148,6 +152,9 @@ func (s *Scenario) Args() []string {
 func (s *Scenario) String() string {
 	words := []string{
 		fmt.Sprintf("members=%d,rtt=%d,flags=%s,load=%s,at=%s", s.Members, s.RoundTrip, s.Flags, s.Load, s.At),
+	}
+	if s.Crowd != "" {
+		words = append(words, "crowd="+s.Crowd)
 	}
 	if s.TLS {
 		words = append(words, "tls")
@@ -182,6 +189,9 @@ func Parse(text string) (Scenario, error) {
 			return s, fmt.Errorf("%q in the scenario: %w", word, err)
 		}
 	}
+	if s.Crowd == "json-streams" && !s.TLS {
+		return s, errors.New("crowd=json-streams needs tls")
+	}
 	return s, nil
 }
 
@@ -205,6 +215,8 @@ func (s *Scenario) set(word string) (err error) {
 		s.Flags, err = value, oneOf(value, flagSets)
 	case name == "load":
 		s.Load, err = value, oneOf(value, loads)
+	case name == "crowd":
+		s.Crowd, err = value, oneOf(value, Crowds())
 	case name == "at":
 		s.At, err = value, oneOf(value, places)
 	default:

@@ -32,6 +32,24 @@ func TestDraw_HasAFaultThatWasAskedFor(t *testing.T) {
 	}
 }
 
+func TestDrawCrowd_TakesEveryKindInTurnAndCanBeReplayed(t *testing.T) {
+	const rounds = 50
+	drawn := map[string]int{}
+	for seed := range uint64(rounds * len(Crowds())) {
+		s := DrawCrowd(seed, Crowds())
+		replayed, err := Parse(s.String())
+		if err != nil || !reflect.DeepEqual(replayed, s) {
+			t.Fatalf("seed %d: %s is read as %s: %v", seed, &s, &replayed, err)
+		}
+		drawn[s.Crowd]++
+	}
+	for _, kind := range Crowds() {
+		if drawn[kind] != rounds {
+			t.Errorf("%s was drawn %d times", kind, drawn[kind])
+		}
+	}
+}
+
 func TestParse_NamesWhatIsWrong(t *testing.T) {
 	for text, want := range map[string]string{
 		"lattency=mild":            "no such setting or fault",
@@ -44,6 +62,9 @@ func TestParse_NamesWhatIsWrong(t *testing.T) {
 		"loss=mild@3,members=1":    "before the faults",
 		"join=mild,restart=mild":   "one event",
 		"memory=mild,volume=harsh": "tmpfs",
+		"memory=mild,cpu=harsh":    "one cgroup",
+		"crowd=large":              "want one of json",
+		"crowd=json-streams":       "needs tls",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)

@@ -25,7 +25,7 @@ type tally struct {
 func newTally() *tally {
 	t := &tally{values: map[Row]float64{}, reasons: map[Row]map[string]int{}, durations: map[Row][]time.Duration{}}
 	for _, row := range Rows() {
-		if !slices.Contains([]Row{WriteLatency, ReadLatency, UntilReady, Recovery}, row) {
+		if !slices.Contains([]Row{WriteLatency, ReadLatency, CrowdLatency, UntilReady, Recovery}, row) {
 			t.values[row] = 0
 		}
 	}
@@ -49,6 +49,16 @@ func (t *tally) add(row Row, amount int, reason string) {
 	}
 	if reasons := t.reasons[row]; len(reasons) < reasonsMax || reasons[reason] > 0 {
 		reasons[reason] += amount
+	}
+}
+
+// merge adds the rows that another process has measured.
+func (t *tally) merge(r Result) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.Copy(t.reasons, r.Reasons)
+	for row, value := range r.Values {
+		t.values[row] += value
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// aliases holds the addresses that Host.Alias returns.
+	aliases         = "127.128.0.0/9"
 	deviceName      = "wan0"
 	threadNamespace = "/proc/thread-self/ns/net"
 )
@@ -50,8 +52,18 @@ address add 127.0.0.1/32 dev lo
 address add %s/24 dev %[2]s scope global
 link set %[2]s mtu %d txqueuelen %d up
 route replace %s/24 dev %[2]s congctl cubic
-`, h.Address(), deviceName, packetBytesMax, packetsInFlightMax, Host(0).Address()))
+route add %[6]s dev %[2]s congctl cubic
+`, h.Address(), deviceName, packetBytesMax, packetsInFlightMax, Host(0).Address(), aliases))
 	if out, err := ip.CombinedOutput(); err != nil {
+		return fmt.Errorf("ip: %w: %s", err, out)
+	}
+	return nil
+}
+
+// ClaimAliases lets the host of this process send from its aliases. Only one host of a network may do that.
+func ClaimAliases() error {
+	out, err := exec.Command("ip", "route", "add", "local", aliases, "dev", "lo").CombinedOutput()
+	if err != nil {
 		return fmt.Errorf("ip: %w: %s", err, out)
 	}
 	return nil

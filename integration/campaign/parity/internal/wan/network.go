@@ -22,6 +22,11 @@ type Host byte
 // Address returns the host's address. It is a loopback address, so it means nothing outside the namespaces.
 func (h Host) Address() netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 0, byte(h)}) }
 
+// Alias returns one of 32,768 further loopback addresses of the host. Packets are routed by their last byte.
+func (h Host) Alias(n int) netip.Addr {
+	return netip.AddrFrom4([4]byte{127, 128 | byte(n>>8), byte(n), byte(h)})
+}
+
 // Network is a set of hosts with a link from each to each. It lives as long as the process, and is safe for concurrent
 // use.
 type Network struct {
