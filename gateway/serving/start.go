@@ -58,3 +58,11 @@ func (s *State) refuseIfAlone(ctx context.Context) error {
 func (s *State) CannotLogIn() bool {
 	return !s.Ready() || s.Behind() || !s.HasLeader(s.cfg.Raft.Status())
 }
+
+// StartObstacle returns Config.PeerObstacle until the member is ready.
+func (s *State) StartObstacle() string {
+	if s.cfg.PeerObstacle == nil || s.Ready() {
+		return ""
+	}
+	return s.cfg.PeerObstacle()
+}

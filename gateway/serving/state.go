@@ -31,6 +31,8 @@ type Config struct {
 	ElectionTimeout, RequestTimeout time.Duration
 	// OthersMayHaveQuorum is raftactor.Client.OthersMayHaveQuorum. Without it no write is sent elsewhere for the quorum.
 	OthersMayHaveQuorum func() bool
+	// PeerObstacle, unless nil, says why this member cannot work with a peer that is running, or returns "".
+	PeerObstacle func() string
 	// Clock times out a read round while the quorum is lost; nil means real time.
 	Clock actors.Clock
 }

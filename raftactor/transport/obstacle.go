@@ -18,9 +18,9 @@ const (
 
 	adviceCertificate = "check this member's --peer-cert-file against the peer's --peer-trusted-ca-file and allowed " +
 		"names; the peer's log has the reason"
-	adviceCluster = "the two members hold different clusters: one of them was created or restored with another " +
-		"--initial-cluster or --initial-cluster-token; stop the one that does not belong, move its data directory away, " +
-		"and replace it with `member remove` and `member add`"
+	adviceCluster = "the two members hold different clusters: the peer's name leads to the wrong machine, or one of " +
+		"them has the wrong volume, or was created or restored with another --initial-cluster or " +
+		"--initial-cluster-token. Run `troupectl doctor` on a member that serves, which says what to do with the other"
 )
 
 // handshakeError is the failure of an outgoing TLS handshake.

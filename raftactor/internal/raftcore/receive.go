@@ -80,7 +80,8 @@ func (c *Core) admitAppend(entries []*raftpb.Entry) bool {
 // acknowledged writes.
 func (c *Core) onRolledBack(m *raftpb.Message) {
 	c.rolledBack = true
-	c.emit(Expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d; run "+
+	c.emit(Expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d. Check that the right "+
+		"volume is mounted, and that no other process runs as this member. Only if its newer data is lost, run "+
 		"`troupectl member remove %v`, delete its data directory, run `troupectl member add`, and start it with "+
 		"--initial-cluster-state=existing", rafterr.ErrDataRolledBack, c.log.last(), m.GetFrom(), m.GetCommit(),
 		c.cfg.Member)})

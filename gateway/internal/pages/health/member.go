@@ -33,6 +33,8 @@ type State struct {
 	Ready, Stopping, QuotaReached, DatabaseDiskFull bool
 	// Alone says that the member is not ready, has found no quorum, and serves local calls.
 	Alone bool
+	// Obstacle is what keeps a member that is not ready from a running peer, or "".
+	Obstacle string
 	// Behind says that the member cannot keep up with the cluster.
 	Behind bool
 	// ReadOnlyLearner says that the member serves reads while it is a learner.

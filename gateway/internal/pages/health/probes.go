@@ -112,6 +112,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 	switch {
 	case s.Stopping:
 		return "the member is stopping"
+	case s.Obstacle != "" && linearizable:
+		return "the member has found no quorum: " + s.Obstacle
 	case s.Alone:
 		return "the member is starting, and serves only stale data until it has found a quorum"
 	case !s.Ready && s.Raft.Learner:
