@@ -28,8 +28,8 @@ var layers = map[string][][]string{
 		{"wire", "telemetry"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},
 	"cmd/node": {
-		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config"}, {"firstrestore"},
-		{"bootstrap", "sockets"}, {"datafiles"}, {""},
+		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config"},
+		{"bootstrap", "sockets"}, {"datafiles"}, {"firstrestore"}, {""},
 	},
 	"cmd/internal/backup": {
 		{"objectstore"}, {"archive"}, {"replay"}, {"snapshotfile"}, {"snapshotactor"}, {"archiveactor"},

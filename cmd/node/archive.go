@@ -11,6 +11,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
+	"troupe/cmd/node/internal/firstrestore"
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -20,15 +21,25 @@ import (
 // archiveMarginBytes is the space that an archive on the member's disk must leave free: two WAL segments.
 const archiveMarginBytes = 128 << 20
 
+func (t *Troupe) openBackup(seams Seams) (err error) {
+	if t.cfg.Archive.URL == "" {
+		return nil
+	}
+	t.backup = &firstrestore.Backup{Config: &t.cfg, Disk: seams.Disk, Log: t.log}
+	if s := seams.Simulation; s != nil && s.Store != nil {
+		t.backup.Store, t.backup.Install = s.Store, s.Install
+		return nil
+	}
+	t.backup.Store, err = config.OpenArchive(&t.cfg)
+	return err
+}
+
 func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	c := &t.cfg
 	if c.Archive.URL == "" {
 		return nil
 	}
-	store, err := config.OpenArchive(c)
-	if err != nil {
-		return err
-	}
+	store := t.backup.Store
 	source := archiveSource{backupSource{t}, t.Raft.Tail(f.Log), seams.Disk}
 	if dir, local := objectstore.LocalDir(c.Archive.URL); local {
 		store = archiveactor.SameDisk{Store: store, Dir: dir, MemberDirs: []string{config.DataDir(c), config.WalDirOf(c)},
@@ -44,6 +55,9 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 			Bootstrap: bootstrapOf(f)},
 		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
 		ChainList: archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
+	}
+	if c.InitialClusterState == config.StateAuto {
+		cfg.CheckHistory = t.checkHistory
 	}
 	if seams.Simulation == nil { // whose data directory is not on disk
 		cfg.OriginFile = archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-origin"))

@@ -16,7 +16,6 @@ import (
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
-	"troupe/cmd/node/internal/firstrestore"
 	"troupe/cmd/node/internal/sockets"
 	"troupe/gateway"
 	"troupe/gateway/formation"
@@ -49,13 +48,9 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 			exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made
 			return exists
 		}
-		if c.InitialRestore.IsSet() {
-			f.Restore = func(ctx context.Context) error {
-				if err := datafiles.DropFounderID(c, seams.Disk); err != nil {
-					return err
-				}
-				return firstrestore.Restore(ctx, c, t.log)
-			}
+		if t.backup != nil {
+			f.KeepSource = func(source formation.Backup) error { return t.backup.KeepSource(config.DataDir(c), source) }
+			f.RestoreCluster = t.backup.Restore
 		}
 	})
 	t.Member, err = member.Search(t.System, member.Config{Formation: f, Election: c.Election,
@@ -66,7 +61,7 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 	if seams.Simulation != nil {
 		seams.Simulation.Searching(t.Member)
 	} else if seams.sockets != nil {
-		closeLobby := t.openLobby(doors, seams.sockets)
+		closeLobby := t.openLobby(doors, t.Member, seams.sockets)
 		defer func() { err = errors.Join(err, closeLobby()) }()
 	}
 	plan, err := t.Member.AwaitPlan(ctx)
@@ -128,17 +123,11 @@ func (t *Troupe) findArchive(ctx context.Context) member.Archive {
 	}
 	ctx, cancel := context.WithTimeout(ctx, findArchiveTimeout)
 	defer cancel()
-	switch command, found, err := firstrestore.Find(ctx, &t.cfg); {
-	case err != nil:
-		return member.Archive{Failure: err.Error()}
-	case found:
-		return member.Archive{Command: command}
-	}
-	return member.Archive{}
+	return t.backup.Find(ctx)
 }
 
 // openLobby lends the sockets to the lobby, until the function that it returns is called.
-func (t *Troupe) openLobby(doors *lobby.Lobby, bound *sockets.Listeners) (closeLobby func() error) {
+func (t *Troupe) openLobby(doors *lobby.Lobby, m lobby.Member, bound *sockets.Listeners) (closeLobby func() error) {
 	var lent []*sockets.Socket
 	lend := func(group []*sockets.Socket, h gateway.Handshaker, serve func(net.Listener)) {
 		for _, s := range group {
@@ -149,8 +138,8 @@ func (t *Troupe) openLobby(doors *lobby.Lobby, bound *sockets.Listeners) (closeL
 			serve(l)
 		}
 	}
-	probes := func(l net.Listener) { doors.ServeProbes(l, t.Member, t.Registry) }
-	lend(bound.Peers, t.tls.peer.NewAcceptor(certs.PeerPort), func(l net.Listener) { doors.ServePeers(l, t.Member) })
+	probes := func(l net.Listener) { doors.ServeProbes(l, m, t.Registry) }
+	lend(bound.Peers, t.tls.peer.NewAcceptor(certs.PeerPort), func(l net.Listener) { doors.ServePeers(l, m) })
 	lend(slices.Concat(bound.Clients, bound.Pages), t.tls.client.NewAcceptor(certs.ClientPort), probes)
 	lend(bound.Metrics, t.tls.client.NewAcceptor(certs.MetricsPort), probes)
 	lend(bound.Debug, t.tls.client.NewAcceptor(certs.DebugPort), probes)

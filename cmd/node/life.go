@@ -21,14 +21,14 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 	c := &t.cfg
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
-		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, Clock: t.System.Clock()})
+		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle, Clock: t.System.Clock()})
 	cfg := member.Config{
 		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,
 		Tasks: map[member.Task]func(context.Context) error{
 			member.CheckData: t.checkData, member.Publish: t.publish, member.SettleVersion: t.Versions.Settle,
 			member.Prepare: t.prepare, member.HandOver: t.stepDown,
 		},
-		Duties: t.hashChecks(), Entered: t.entered,
+		Duties: append(t.hashChecks(), t.historyChecks()...), Entered: t.entered,
 		Heartbeat: c.Heartbeat, Election: c.Election, RequestTimeout: config.RequestTimeout(c),
 		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
 		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry,
@@ -152,11 +152,16 @@ func (t *Troupe) peerVersions() *peers.Versions {
 
 // explainNoLeader advises --force-new-cluster only if no peer is known to be running: it would split the cluster.
 func (t *Troupe) explainNoLeader() string {
-	if t.transport != nil {
-		if obstacle := t.transport.Obstacle(); obstacle != "" {
-			return "this member cannot reach a leader: " + obstacle
-		}
+	if obstacle := t.peerObstacle(); obstacle != "" {
+		return "this member cannot reach a leader: " + obstacle
 	}
 	return "there is no leader: start a majority of the voters; only if they are lost for good, " +
 		"--force-new-cluster makes this member the only one again"
+}
+
+func (t *Troupe) peerObstacle() string {
+	if t.transport == nil {
+		return ""
+	}
+	return t.transport.Obstacle()
 }

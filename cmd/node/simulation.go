@@ -5,9 +5,11 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
+	"troupe/cmd/node/internal/firstrestore"
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -15,8 +17,8 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, not with Run. Peers are assumed to run this member's version. All functions but Archive are
-// required; the last two only with --initial-cluster-state=auto.
+// Assemble, not with Run. Peers are assumed to run this member's version. All but Archive, Store and Install
+// are required; the last two only with --initial-cluster-state=auto.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
 	Identity raftactor.LogMeta
@@ -35,6 +37,9 @@ type Simulation struct {
 	ReadIndex func(round func(done func(error))) func(done func(error))
 	// Archive changes what the archive actor reads and writes: its store, its list of chains and its source.
 	Archive func(archiveactor.Config) archiveactor.Config
+	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.
+	Store   objectstore.Store
+	Install firstrestore.Installer
 	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the
 	// member actor when it begins to answer without data.
 	Formation func(*member.Formation)

@@ -16,6 +16,7 @@ import (
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
+	"troupe/cmd/node/internal/firstrestore"
 	"troupe/gateway/member"
 	"troupe/gateway/serving"
 	"troupe/leaseactor"
@@ -45,6 +46,7 @@ type Troupe struct {
 	// Meta is the identity of member and cluster.
 	Meta raftactor.LogMeta
 
+	backup    *firstrestore.Backup  // nil without --backup-url
 	archive   *archiveactor.Client  // nil without --backup-url
 	backups   *snapshotactor.Client // nil without --backup-dir
 	transport *transport.Transport
@@ -56,6 +58,10 @@ type Troupe struct {
 	learnerRoles sync.Map
 	// restarted says that the member has run on this data directory before.
 	restarted bool
+	// otherOwner says that the data directory is that of another member than the flags describe, or is nil.
+	otherOwner error
+	// historyUnchecked says that the start could not read the archive.
+	historyUnchecked bool
 	// steps is the dispatcher of a Simulation, or nil.
 	steps actors.Stepping
 
@@ -114,11 +120,18 @@ func (t *Troupe) openFiles(ctx context.Context, seams Seams) (*datafiles.Files, 
 	}
 	t.peerHTTP = transport.NewHTTPClient(dialConfig(&t.cfg, t.tls.peer))
 	t.peers = peerapi.NewClient(t.peerHTTP)
-	f, err := datafiles.Open(&t.cfg, seams.files(), t.planner(ctx, seams))
-	if err != nil || seams.Simulation != nil {
-		return f, datafiles.MarkReplaceable(ctx, &t.cfg, t.peers, err)
+	if err := t.openBackup(seams); err != nil {
+		return nil, err
 	}
-	if err := f.CheckRestoredAlone(ctx, t.peers); err != nil {
+	f, err := datafiles.Open(&t.cfg, seams.files(), t.planner(ctx, seams))
+	if err != nil {
+		return nil, datafiles.MarkReplaceable(ctx, &t.cfg, t.peers, err)
+	}
+	err = t.awaitOwnHistory(ctx, f, seams)
+	if err == nil && seams.Simulation == nil {
+		err = f.CheckRestoredAlone(ctx, t.peers)
+	}
+	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil

@@ -150,7 +150,7 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: seams.memory.Raft(),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport,
-		Expelled:       func(err error) { t.Member.Fail(err) },
+		Expelled:       t.expelled,
 		LearnerPolicy:  askLearner,
 		LeaderPriority: uint16(cfg.LeaderPriority), Serving: func() bool { return t.Serving.Healthy() },
 		Clients:      func() (uint64, int64) { return t.Serving.Clients.Counts() },

@@ -43,6 +43,9 @@ func (a *Admission) Check() error {
 		return errors.New("the cluster has another --initial-cluster-token")
 	case a.Members.Member(c.ID) != nil:
 		return ErrAdmitted
+	case !overlap(c.ListedURLs(), a.Leader.PeerURLs()) && !slices.ContainsFunc(a.Members.Members,
+		func(m proto.Member) bool { return overlap(c.ListedURLs(), m.PeerURLs) }):
+		return errors.New("the --initial-cluster of the request lists no member of this cluster")
 	}
 	return nil
 }
@@ -59,13 +62,14 @@ func (a *Admission) URLs() []string {
 	return slices.Compact(urls)
 }
 
-// Next returns the next change: the removal of the candidate's predecessor, or its addition as a learner.
+// Next returns the next change: the removal of the candidate's predecessor, or its addition.
 func (a *Admission) Next() (Change, error) {
 	c := &a.Candidate
 	old, err := a.predecessor()
 	if err != nil {
 		return Change{}, err
 	}
+	a.Replies = genuine(a.Replies, nil)
 	switch r := replyAt(a.Replies, c.PeerURLs()); {
 	case r.Answer == nil:
 		return Change{}, fmt.Errorf("the leader cannot reach this member: %w", r.Err)
@@ -75,10 +79,11 @@ func (a *Admission) Next() (Change, error) {
 	next := slices.DeleteFunc(slices.Clone(a.Members.Members), func(m proto.Member) bool {
 		return old != nil && m.ID == old.ID
 	})
-	if err := a.checkLearners(next, old != nil); err != nil {
+	learner, err := a.joinsAsLearner(next, old != nil)
+	if err != nil {
 		return Change{}, err
 	}
-	added := proto.Member{ID: c.ID, PeerURLs: c.PeerURLs(), IsLearner: true}
+	added := proto.Member{ID: c.ID, PeerURLs: c.PeerURLs(), IsLearner: learner}
 	err = a.checkLists(func(list *Identity) bool {
 		if !c.StaysLearner && !overlap(list.ListedURLs(), added.PeerURLs) {
 			// A majority, so that one of them can still be replaced.
@@ -120,27 +125,35 @@ func (a *Admission) predecessor() (old *proto.Member, err error) {
 	return old, nil
 }
 
-// checkLearners lets one candidate in at a time. A predecessor may go meanwhile: the learner before it may not be
+// joinsAsLearner lets one candidate in at a time. A predecessor may go meanwhile: the learner before it may not be
 // promoted while a voter is dead.
-func (a *Admission) checkLearners(members []proto.Member, removal bool) error {
+//
+// A standby or a dead learner can hold the last slot of --max-learners for ever. Neither may be removed, because a
+// silent learner may only be rebooting. The candidate then joins as a voter, if the others are a quorum without it.
+func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, error) {
 	var learners []string
+	voters, running := 1, 0
 	for _, m := range members {
-		if !m.IsLearner {
-			continue
-		}
-		if answer := a.answerOf(&m); answer != nil && !answer.StaysLearner {
-			if removal {
-				return nil
+		switch answer := a.answerOf(&m); {
+		case !m.IsLearner:
+			voters++
+			if m.ID == a.Leader.ID || answer != nil && answer.Stage == Running {
+				running++
 			}
-			return fmt.Errorf("%s joins first", answer.Name)
+		case answer == nil || answer.StaysLearner:
+			learners = append(learners, fmt.Sprintf("%s at %s", m.ID, strings.Join(m.PeerURLs, ",")))
+		case removal:
+			return true, nil
+		default:
+			return false, fmt.Errorf("%s joins first", answer.Name)
 		}
-		learners = append(learners, fmt.Sprintf("%s at %s", m.ID, strings.Join(m.PeerURLs, ",")))
 	}
-	if len(learners) >= a.LearnersMax {
-		return fmt.Errorf("--max-learners=%d is used up by %s; start or remove that learner, or raise the flag on all "+
-			"members", a.LearnersMax, strings.Join(learners, " and "))
+	free := len(learners) < a.LearnersMax
+	if !free && (a.Candidate.StaysLearner || running <= voters/2) {
+		return false, fmt.Errorf("--max-learners=%d is used up by %s; raise the flag on all members", a.LearnersMax,
+			strings.Join(learners, " and "))
 	}
-	return nil
+	return free, nil
 }
 
 // answerOf returns what a member has said itself, or nil.

@@ -70,8 +70,10 @@ func TestAdmission_Next(t *testing.T) {
 		{"v-vvv", 3, "must therefore stay a majority"},
 		{"vvvl", 5, "m4 joins first"},
 		{"vvvl", 2, "remove 2"},
-		{"vvvr", 2, "--max-learners=1 is used up by 4 at u4"},
-		{"vvvd", 5, "--max-learners=1 is used up"},
+		{"vvvr", 2, "remove 2"},
+		{"v-vr", 2, "add learner: false"},
+		{"vvvd", 5, "add learner: false"},
+		{"vvsd", 5, "--max-learners=1 is used up by 4 at u4"},
 		{"vss", 4, "only 1 of 3 voters have answered"},
 		{"vvv", 1, "member m1 (1) is running at u1"},
 	} {
@@ -99,5 +101,21 @@ func TestAdmission_OnlyATakenURLProvesThatAMemberIsGone(t *testing.T) {
 	a.Candidate.Name, a.Candidate.Listed["m2"] = "m2", []string{"u4"}
 	if got := outcome(a); !strings.Contains(got, "troupectl member remove 2") {
 		t.Errorf("its name at another URL: %s", got)
+	}
+}
+
+func TestAdmission_ARequestForAnotherClusterIsRefused(t *testing.T) {
+	a := admission("vvv", 4)
+	a.Candidate.Listed = map[string][]string{"m4": {"u4"}, "m5": {"u5"}}
+	if err := a.Check(); err == nil || !strings.Contains(err.Error(), "lists no member of this cluster") {
+		t.Error(err)
+	}
+}
+
+func TestAdmission_AStandbyNeverJoinsAsAVoter(t *testing.T) {
+	a := admission("vvvr", 5)
+	a.Candidate.StaysLearner = true
+	if got := outcome(a); !strings.Contains(got, "is used up") {
+		t.Error(got)
 	}
 }

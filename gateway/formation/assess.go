@@ -32,14 +32,16 @@ const (
 // Finding is a verdict with what follows from it.
 type Finding struct {
 	Verdict Verdict
-	// Reason says what the member waits for. With AllEmpty it is empty if all others are Ready.
+	// Reason says what the member waits for. With AllEmpty it is empty if this member may found the cluster.
 	Reason string
 	// Plan is the cluster to adopt. With AllEmpty it is the one to found, and zero unless that is up to this member.
 	Plan Plan
 	// IDs are those of all listed members, if they are empty. Called says that one of them is being called.
 	IDs    []proto.MemberID
 	Called bool
-	// Earlier is the first member before this one that is not Ready, or "".
+	// Source is what the new cluster begins from, or nil while none may be founded.
+	Source *Backup
+	// Earlier is the member whose backup the operator must restore, or "".
 	Earlier string
 	// LeaderURLs are where to enroll.
 	LeaderURLs []string
@@ -48,6 +50,7 @@ type Finding struct {
 // Assess judges the replies to a question, which was sent to self.ListedURLs or to a leader.
 func Assess(self *Identity, replies []Reply) Finding {
 	var running []*Answer
+	replies = genuine(replies, self.Listed)
 	for _, r := range replies {
 		a := r.Answer
 		switch {
@@ -68,6 +71,7 @@ func Assess(self *Identity, replies []Reply) Finding {
 
 // Refusal says why the replies to a Join have not admitted the member. They are those of a leader's URLs.
 func Refusal(replies []Reply) string {
+	replies = genuine(replies, nil)
 	for _, r := range replies {
 		if a := r.Answer; a != nil {
 			return fmt.Sprintf("waiting for %s to admit this member: %s", a.Name, cmp.Or(a.Obstacle, "it has no data"))
@@ -77,11 +81,19 @@ func Refusal(replies []Reply) string {
 }
 
 func stillRuns(name string, id proto.MemberID, url string) string {
-	return fmt.Sprintf("member %s (%s) is running at %s; stop it first, or give this process a --name and a peer URL "+
-		"of its own", name, id, url)
+	return fmt.Sprintf("member %s (%s) is running at %s; give this process a --name and a peer URL of its own",
+		name, id, url)
 }
 
 func assessCluster(self *Identity, running []*Answer) Finding {
+	first := running[0]
+	for _, a := range running {
+		if a.Cluster != first.Cluster {
+			return Finding{Verdict: Wait, Reason: fmt.Sprintf("%s is in cluster %s and %s in cluster %s; check their "+
+				"volumes and --initial-cluster, and compare them with `troupectl doctor`", first.Name, first.Cluster, a.Name,
+				a.Cluster)}
+		}
+	}
 	if slices.ContainsFunc(running, func(a *Answer) bool { return a.Removed }) {
 		return Finding{Verdict: Renew, Reason: "this member was removed before it had joined, and takes a new ID"}
 	}
@@ -90,14 +102,9 @@ func assessCluster(self *Identity, running []*Answer) Finding {
 			return Finding{Verdict: Adopt, Plan: adopt(self.ID, a)}
 		}
 	}
-	first := running[0]
 	found := Finding{Verdict: Wait, Reason: fmt.Sprintf("waiting for cluster %s, of which %s has data, to have a leader; "+
 		"that needs a quorum of its voters", first.Cluster, first.Name)}
 	for _, a := range running {
-		if a.Cluster != first.Cluster {
-			return Finding{Verdict: Wait, Reason: fmt.Sprintf("%s is in cluster %s and %s in cluster %s; stop the one that "+
-				"is wrong, or correct --initial-cluster", first.Name, first.Cluster, a.Name, a.Cluster)}
-		}
 		i := slices.IndexFunc(a.Members, func(m proto.Member) bool { return m.ID == a.Leader })
 		// The predecessor of this member may be remembered as the leader. A member that says so of itself knows best.
 		if i < 0 || len(a.Members[i].PeerURLs) == 0 || overlap(a.Members[i].PeerURLs, self.PeerURLs()) {
@@ -111,7 +118,7 @@ func assessCluster(self *Identity, running []*Answer) Finding {
 }
 
 // adopt writes the founders' first entries too, if it can, so that the others are a quorum without the first of them.
-// The cluster ID is a hash of the founders' IDs.
+// The ID of a cluster that began empty is a hash of the founders' IDs.
 func adopt(id proto.MemberID, a *Answer) Plan {
 	members := slices.SortedFunc(slices.Values(a.Members), byID)
 	return Plan{Member: id, Cluster: a.Cluster, Members: members, Joining: raftactor.NewClusterID(members) != a.Cluster}
@@ -121,45 +128,72 @@ func byID(a, b proto.Member) int { return cmp.Compare(a.ID, b.ID) }
 
 func assessEmpty(self *Identity, replies []Reply) Finding {
 	found := Finding{Verdict: AllEmpty}
-	var founders []proto.Member
-	var missing, unready []string
+	var answers []*Answer
+	var missing []string
 	for _, name := range self.names() {
 		r := replyAt(replies, self.Listed[name])
-		if name == self.Name && (r.Answer == nil || r.Answer.ID == self.ID) { // it may not reach its own URL
+		// A member may not reach its own URL.
+		if name == self.Name && (r.Answer == nil || r.Answer.ID == self.ID && r.Answer.Backup == nil) {
 			r.Answer = &Answer{Identity: *self, Stage: Ready}
 		}
 		if problem := objection(self, name, r); problem != "" {
 			missing = append(missing, fmt.Sprintf("%s (%s)", name, problem))
 			continue
 		}
-		a := r.Answer
-		found.IDs, found.Called = append(found.IDs, a.ID), found.Called || a.Called
-		if a.Stage != Ready {
-			if name < self.Name {
-				found.Earlier = cmp.Or(found.Earlier, name)
-			}
-			unready = append(unready, fmt.Sprintf("%s (%s)", name, cmp.Or(a.Obstacle, "it has not heard from all members")))
-		}
-		if !a.StaysLearner {
-			founders = append(founders, proto.Member{ID: a.ID, Name: name, PeerURLs: self.Listed[name]})
-		}
+		answers = append(answers, r.Answer)
+		found.IDs, found.Called = append(found.IDs, r.Answer.ID), found.Called || r.Answer.Called
 	}
 	switch {
 	case len(missing) > 0:
 		return Finding{Verdict: Wait, Reason: "waiting for " + strings.Join(missing, ", ")}
-	case len(founders) == 0:
+	case !slices.ContainsFunc(answers, votes):
 		return Finding{Verdict: Wait, Reason: "waiting for a voter: every listed member has a --learner-role that stays"}
 	}
-	if len(unready) > 0 {
-		found.Reason = "waiting for " + strings.Join(unready, ", ")
+	newest, obstacle := newestBackup(answers)
+	switch {
+	case obstacle != "":
+		found.Reason = obstacle
+	case newest == nil:
+		found.plan(self, answers, answers[slices.IndexFunc(answers, votes)], Backup{})
+	case newest.Backup.Target != "" && votes(newest):
+		found.plan(self, answers, newest, *newest.Backup)
+	default: // A command on every member would invite a restore on each, which makes as many clusters.
+		found.Earlier = newest.Name
+		found.Reason = "all members are empty, but --backup-url holds a backup. Restore it on " + newest.Name +
+			" alone, which prints the command"
 	}
-	if founders[0].ID != self.ID {
-		found.Reason = cmp.Or(found.Reason, "waiting for "+founders[0].Name+" to found the cluster")
-		return found
-	}
-	slices.SortFunc(founders, byID)
-	found.Plan = Plan{Member: self.ID, Cluster: raftactor.NewClusterID(founders), Members: founders}
 	return found
+}
+
+func votes(a *Answer) bool { return !a.StaysLearner }
+
+// plan completes the finding for a new cluster, which one member founds once all have accepted its source.
+func (f *Finding) plan(self *Identity, answers []*Answer, founder *Answer, source Backup) {
+	var voters []proto.Member
+	var unready []string
+	for _, a := range answers {
+		if !a.accepts(source) {
+			unready = append(unready, a.hesitation())
+		}
+		if votes(a) {
+			voters = append(voters, proto.Member{ID: a.ID, Name: a.Name, PeerURLs: a.PeerURLs()})
+		}
+	}
+	f.Source = &source
+	if len(unready) > 0 {
+		f.Reason = "waiting for " + strings.Join(unready, ", ")
+	}
+	if founder.ID != self.ID {
+		f.Reason = cmp.Or(f.Reason, "waiting for "+founder.Name+" to found the cluster")
+		return
+	}
+	slices.SortFunc(voters, byID)
+	f.Plan = Plan{Member: self.ID, Cluster: raftactor.NewClusterID(voters), Members: voters}
+	if source != (Backup{}) {
+		// Another ID tells adopt that the log does not begin empty. It differs for each founder and source, so that two
+		// restores among the same members can never pass for one cluster.
+		f.Plan.Cluster = proto.ClusterID(raftactor.NewMemberID(self.PeerURLs(), fmt.Sprint(f.Plan.Cluster, source)))
+	}
 }
 
 // objection returns why a reply does not show a listed member to be empty, or "".
@@ -167,10 +201,10 @@ func objection(self *Identity, name string, r Reply) string {
 	switch a := r.Answer; {
 	case a == nil:
 		return fmt.Sprint(r.Err)
-	case a.Name != name, name == self.Name && a.ID != self.ID:
+	case name == self.Name && a.ID != self.ID:
 		return fmt.Sprintf("another process, named %s, answers at %s", a.Name, r.URL)
 	case !a.empty():
-		return "it is opening its data directory"
+		return cmp.Or(a.Obstacle, "it is opening its data directory")
 	case a.Token != self.Token:
 		return "it has another --initial-cluster-token"
 	case !a.agrees(self):

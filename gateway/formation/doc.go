@@ -1,6 +1,9 @@
-// Package formation holds the rules of --initial-cluster-state=auto: when members without data may found a cluster, and
-// when a leader may admit one of them. The rules are pure functions of what the peers have answered. The member actor
-// asks the questions and carries out the results.
+// Package formation holds the rules of --initial-cluster-state=auto: when members without data may found or restore a
+// cluster, and when a leader may admit one of them. The rules are pure functions of what the peers have answered. The
+// member actor asks the questions and carries out the results.
+//
+// All of them follow from one: an automatic step needs the word of every member that it affects. A member's word is
+// what it says at its own peer URL, about its own disk and its own archive.
 //
 // # An ID belongs to one disk
 //
@@ -15,6 +18,13 @@
 // answers does not show that all disks were empty at one instant, because data can move from a member that is asked
 // later to one that was asked earlier. Two rounds with the same IDs do. A member that answers the second round discards
 // the answers that it is waiting for, which may describe a cluster that is gone.
+//
+// # A restore is a founding
+//
+// A disk that looks empty may be a volume that is not mounted yet. If m1 restored a cluster of one, m2 and m3 could get
+// their volumes back and resume the old cluster beside it. So a restored cluster has the same voters as an empty one
+// would: it serves only with a majority of the list, which the old cluster then lacks. The member with the newest
+// archive founds it, and sends the data to the others as a raft snapshot.
 //
 // # Growth
 //

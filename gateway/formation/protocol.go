@@ -1,8 +1,11 @@
 package formation
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"troupe/proto"
 )
@@ -62,7 +65,7 @@ type Stage string
 const (
 	// Empty has no data.
 	Empty Stage = "empty"
-	// Ready has no data, has found every listed member empty, and has its ID on disk.
+	// Ready has no data, has found every listed member and backup empty, and has its ID on disk.
 	Ready Stage = "ready"
 	// Opening is creating or opening its data directory.
 	Opening Stage = "opening"
@@ -78,6 +81,10 @@ type Answer struct {
 	Obstacle string `json:"obstacle,omitempty"`
 	// Called says that a member of some cluster sends raft requests to this one, which has no data.
 	Called bool `json:"called,omitempty"`
+	// Backup is nil until a member without data has looked into its --backup-url. Accepts is the backup, of any member,
+	// for whose restore it has its ID on disk, or nil.
+	Backup  *Backup `json:"backup,omitempty"`
+	Accepts *Backup `json:"accepts,omitempty"`
 	// Duplicate says that the leader has found a running member under the caller's name or URL.
 	Duplicate bool `json:"duplicate,omitempty"`
 
@@ -90,6 +97,27 @@ type Answer struct {
 }
 
 func (a *Answer) empty() bool { return a.Stage == Empty || a.Stage == Ready }
+
+// hesitation names a member that has not agreed to a new cluster, with its reason.
+func (a *Answer) hesitation() string {
+	return fmt.Sprintf("%s (%s)", a.Name, cmp.Or(a.Obstacle, "it has not heard from all members"))
+}
+
+// accepts reports whether the member has agreed to a new cluster that begins from a source.
+func (a *Answer) accepts(source Backup) bool {
+	if source == (Backup{}) {
+		return a.Stage == Ready
+	}
+	return a.Accepts != nil && *a.Accepts == source
+}
+
+// ownURLs are the member's peer URLs by its flags, and by its cluster if it has one.
+func (a *Answer) ownURLs() []string {
+	if i := slices.IndexFunc(a.Members, func(m proto.Member) bool { return m.ID == a.ID }); i >= 0 {
+		return slices.Concat(a.Members[i].PeerURLs, a.PeerURLs())
+	}
+	return a.PeerURLs()
+}
 
 // Reply is the outcome of a question at one URL.
 type Reply struct {
@@ -108,6 +136,26 @@ type Plan struct {
 	Members []proto.Member
 	// Joining means that Members are not the founders, so that the log must come from the leader.
 	Joining bool
+}
+
+// genuine turns each answer into a failure that is not from the member that was meant. A stale DNS record can lead to
+// any process, also to one of another cluster with the same token. listed has the names that the URLs must have.
+func genuine(replies []Reply, listed map[string][]string) []Reply {
+	replies = slices.Clone(replies)
+	for i, r := range replies {
+		if r.Answer == nil {
+			continue
+		}
+		meant := slices.Contains(r.Answer.ownURLs(), r.URL)
+		for name, urls := range listed {
+			meant = meant && (name == r.Answer.Name || !slices.Contains(urls, r.URL))
+		}
+		if !meant {
+			replies[i] = Reply{URL: r.URL, Err: fmt.Errorf("%s leads to the member %s at %s; check DNS and "+
+				"--initial-cluster", r.URL, r.Answer.Name, strings.Join(slices.Compact(r.Answer.ownURLs()), ","))}
+		}
+	}
+	return replies
 }
 
 // replyAt returns the best reply from a member's URLs: an answer if there is one, otherwise the last failure.

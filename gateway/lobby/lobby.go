@@ -1,5 +1,5 @@
-// Package lobby serves the ports of a member that has no data yet. Peers get the answers of package formation, probes
-// learn what the member waits for, and gRPC clients are disconnected, so that they use the other members.
+// Package lobby serves the ports of a member that has no data that it may serve. Peers get the answers of package
+// formation, probes learn what the member waits for, and gRPC clients are disconnected, so that they use the others.
 package lobby
 
 import (
@@ -9,6 +9,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,6 +31,9 @@ const (
 	// connectionsMax bounds the open connections of all ports together.
 	connectionsMax = 1024
 )
+
+// Withheld begins what a member waits for that has data, but must not serve it.
+const Withheld = "this member does not serve its data: "
 
 // Member is the member actor.
 type Member interface {
@@ -81,14 +85,13 @@ func (l *Lobby) ServePeers(listener net.Listener, m Member) {
 			// Without it the caller would report that this is no peer port.
 			w.Header().Set("X-Etcd-Cluster-ID", r.Header.Get("X-Etcd-Cluster-ID"))
 		}
-		http.Error(w, "this member has no data yet", http.StatusServiceUnavailable)
+		http.Error(w, "this member waits; its /readyz says why", http.StatusServiceUnavailable)
 	})
 	l.serve(listener, mux)
 }
 
 // ServeProbes serves any other port until Close.
 func (l *Lobby) ServeProbes(listener net.Listener, m Member, metrics prometheus.Gatherer) {
-	reason := func() string { return "this member has no data yet: " + m.Waiting() }
 	alive := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") }
 	mux := http.NewServeMux()
 	mux.HandleFunc("/livez", alive)
@@ -99,13 +102,21 @@ func (l *Lobby) ServeProbes(listener net.Listener, m Member, metrics prometheus.
 			_, _ = io.WriteString(w, `{"health":"true","reason":""}`)
 			return
 		}
-		quoted, _ := json.Marshal(reason()) // strings always encode
+		quoted, _ := json.Marshal(status(m)) // strings always encode
 		http.Error(w, `{"health":"false","reason":`+string(quoted)+`}`, http.StatusServiceUnavailable)
 	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, reason(), http.StatusServiceUnavailable)
+		http.Error(w, status(m), http.StatusServiceUnavailable)
 	})
 	l.serve(listener, mux)
+}
+
+func status(m Member) string {
+	reason := m.Waiting()
+	if strings.HasPrefix(reason, Withheld) {
+		return reason
+	}
+	return "this member has no data yet: " + reason
 }
 
 func (l *Lobby) serve(listener net.Listener, handler http.Handler) {

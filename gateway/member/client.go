@@ -111,7 +111,7 @@ func (c *Client) registerMetrics(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
-	for _, action := range []string{actionRemoved, actionAdded, actionRefused} {
+	for _, action := range []string{actionRemoved, actionAdded, actionAddedVoter, actionRefused} {
 		c.admissions.WithLabelValues(action)
 	}
 	for s := range State(len(stateNames)) {

@@ -17,7 +17,8 @@ import (
 
 var (
 	taskNames = []string{"check-data", "publish", "settle-version", "prepare", "poll-versions", "hand-over", "go-away",
-		"close-clients", "confirm", "survey", "enroll", "examine", "restore", "admit", "permanent-duty", "leader-duty"}
+		"close-clients", "confirm", "survey", "enroll", "examine", "accept", "restore", "admit", "permanent-duty",
+		"leader-duty"}
 	noteNames = []string{"unpublished", "alone", "quorum lost", "quorum regained", "slow apply", "disk full", "caught up",
 		"removed", "stopping", "cut off", "waiting", "learning"}
 	timerNames = []string{"tick", "task", "grace", "relay"}

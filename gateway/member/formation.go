@@ -31,7 +31,13 @@ type Formation struct {
 	FindArchive func(context.Context) Archive
 	// KeepID makes the ID durable that the member offers to a founder.
 	KeepID func(proto.MemberID) error
-	// Restore, unless nil, replaces the founding of an empty cluster. It fills the data directory from the archive.
+	// KeepSource, unless nil, records before that what the new cluster begins from.
+	KeepSource func(formation.Backup) error
+	// RestoreCluster founds a cluster from this member's backup. It calls confirm last, and fills the data directory only
+	// if that succeeds. It is needed if FindArchive reports a Backup with a Target.
+	RestoreCluster func(ctx context.Context, plan formation.Plan, source formation.Backup, confirm func() error) error
+	// Restore, unless nil, takes the place of RestoreCluster. It makes a cluster of this member alone, which the others
+	// then join. Unlike RestoreCluster, it is not safe against volumes that are mounted late.
 	Restore func(context.Context) error
 
 	// The other fields are for a member with data.
@@ -47,21 +53,23 @@ type Formation struct {
 type Archive struct {
 	// Command restores the archive that was found. Failure says why the URL could not be read.
 	Command, Failure string
+	// Backup is what the other members are told.
+	Backup formation.Backup
 }
 
-// blocks returns why no cluster may be founded, or "".
-func (a *Archive) blocks(f *Formation) string {
+// findArchive completes the Backup of FindArchive from the other fields.
+func (f *Formation) findArchive(ctx context.Context) Archive {
+	a := f.FindArchive(ctx)
 	switch {
 	case a.Failure != "":
-		return "all members are empty, and --backup-url may hold their data but cannot be read: " + a.Failure
-	case a.Command != "" && f.Restore == nil:
-		return "all members are empty, but --backup-url holds a backup. To start empty, choose another URL. To restore, " +
-			"set --initial-restore=latest on all members, or run this for this member alone: " + a.Command
-	case a.Command == "" && f.Restore != nil:
-		return "all members are empty, but --backup-url holds nothing for --initial-restore. Correct the URL, or " +
-			"remove that flag to start empty"
+		a.Backup.Fault = "it cannot be read: " + a.Failure
+	case a.Command != "" && a.Backup == formation.Backup{}:
+		a.Backup.Cluster = "unknown"
 	}
-	return ""
+	if f.Restore != nil {
+		a.Backup.Target = formation.Latest
+	}
+	return a
 }
 
 // surveyTimeout lets a question on a new TLS connection take four round trips of an election timeout.

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,9 +31,6 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 	switch d.Cmd {
 	case "search":
 		f := &Formation{Self: identity(name, proto.MemberID(id))}
-		if d.HasArg("restore") {
-			f.Restore = func(context.Context) error { return nil }
-		}
 		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{}, state: Searching,
 			cfg: &Config{Election: time.Second, Formation: f}, search: search{self: f.Self}}}
 		s.tell(due{timer{taskTimer, survey}})
@@ -56,9 +52,13 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 	case "examined":
 		m := ended{task: examine}
 		d.MaybeScanArgs(t, "command", &m.archive.Command)
-		d.MaybeScanArgs(t, "failure", &m.archive.Failure)
-		m.kept = m.archive == Archive{}
+		d.MaybeScanArgs(t, "fault", &m.archive.Backup.Fault)
+		if d.MaybeScanArgs(t, "backup", &name) {
+			m.archive.Backup = *parseBackup(name)
+		}
 		s.end(t, d, m)
+	case "outdated":
+		s.end(t, d, ended{task: restore, err: errOutdated})
 	case "decided":
 		m := ended{task: admit, change: formation.Change{Verb: raftactor.AddMember}}
 		switch d.CmdArgs[0].Key {
@@ -78,6 +78,18 @@ func (s *script) end(t *testing.T, d *datadriven.TestData, m ended) {
 		d.Fatalf(t, "that task does not run")
 	}
 	s.tell(m)
+}
+
+// parseBackup reads the last index, which "!" follows with --initial-restore. 0 is no archive.
+func parseBackup(text string) *formation.Backup {
+	var b formation.Backup
+	if index, _ := strconv.Atoi(strings.TrimSuffix(text, "!")); index > 0 {
+		b.Cluster, b.Index = "c", proto.Index(index)
+	}
+	if strings.HasSuffix(text, "!") {
+		b.Target = formation.Latest
+	}
+	return &b
 }
 
 // parseReply reads members=ID,ID,ID as those of m1, m2 and m3.
@@ -100,6 +112,10 @@ func parseReply(fields []string) formation.Reply {
 			}
 		case "founders":
 			a.Cluster = raftactor.NewClusterID(a.Members)
+		case "backup":
+			a.Backup = parseBackup(value)
+		case "accepts":
+			a.Accepts = parseBackup(value)
 		case "leader":
 			a.Leader = number(value)
 		case "obstacle":

@@ -62,9 +62,10 @@ func (a *actor) log(n note) {
 
 // The actions of troupe_member_admissions_total.
 const (
-	actionRemoved = "remove-predecessor"
-	actionAdded   = "add-learner"
-	actionRefused = "refuse"
+	actionRemoved    = "remove-predecessor"
+	actionAdded      = "add-learner"
+	actionAddedVoter = "add-voter"
+	actionRefused    = "refuse"
 )
 
 func (a *actor) logAdmission(e admitted) {
@@ -77,6 +78,10 @@ func (a *actor) logAdmission(e admitted) {
 		action = actionRemoved
 		log.Warn().Str("member-name", e.name).Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).
 			Msg("removed a member whose peer URL has been taken over by a process without data")
+	case !m.IsLearner:
+		action = actionAddedVoter
+		log.Info().Str("member-name", e.name).Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).
+			Msg("added a member that asks to join as a voter, because --max-learners is used up")
 	default:
 		log.Info().Str("member-name", e.name).Stringer("member-id", m.ID).Strs("peer-urls", m.PeerURLs).
 			Msg("added a member that asks to join as a learner")

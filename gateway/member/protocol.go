@@ -75,11 +75,13 @@ const (
 	// confirm makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does a
 	// follower that hears it but cannot answer.
 	confirm
-	// survey asks the listed members, and enroll a leader. examine looks into the backup URL and keeps the member's ID.
+	// survey asks the listed members, and enroll a leader. examine looks into the backup URL. accept keeps the
+	// member's ID and the source of the new cluster.
 	survey
 	enroll
 	examine
-	// restore is Formation.Restore.
+	accept
+	// restore is Formation.RestoreCluster.
 	restore
 	// admit makes one change for a candidate.
 	admit
@@ -88,8 +90,8 @@ const (
 )
 
 var jobNames = [firstDuty]string{"check data", "publish", "settle version", "prepare", "poll versions", "hand over",
-	"move clients", "close clients", "confirm quorum", "ask peers", "ask leader", "look for a backup", "restore",
-	"admit a member"}
+	"move clients", "close clients", "confirm quorum", "ask peers", "ask leader", "look for a backup",
+	"keep the ID", "restore", "admit a member"}
 
 // Facts are what raft and the store have published.
 type Facts struct {
@@ -143,12 +145,11 @@ type (
 		err  error
 		// confirm sets index, and outrun if another voter has applied run.overdue.
 		index, outrun proto.Index
-		// survey and enroll set replies, and filled if the data directory is no longer empty.
+		// survey and enroll set replies. Every task of the search sets filled if the data directory is no longer empty.
 		replies []formation.Reply
 		filled  bool
-		// examine sets archive, and kept if it has written the ID.
+		// examine sets archive.
 		archive Archive
-		kept    bool
 		// admit sets the change that it has made.
 		change formation.Change
 	}
@@ -179,9 +180,11 @@ type (
 		limit time.Duration
 		// overdue is the index that confirm first asks the other voters about, or 0.
 		overdue proto.Index
-		// question is what survey and enroll send to urls. examine and admit use its sender.
+		// question is what survey and enroll send to urls. accept, restore and admit use its sender.
 		question formation.Question
 		urls     []string
+		// found is what accept and restore act on.
+		found *formation.Finding
 	}
 	// cancel ends the context of a task.
 	cancel struct {

@@ -2,7 +2,6 @@ package member
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -17,7 +16,7 @@ const (
 	surveyPause = 250 * time.Millisecond
 	// confirmPause precedes the founder's second round. Members that it does not list have that long to call.
 	confirmPause = time.Second
-	// archivePause separates two looks at a backup that holds an archive or cannot be read.
+	// archivePause separates two looks at the backup while the members cannot decide what to begin from.
 	archivePause = 10 * time.Second
 	// waitingPause separates the lines of a member that keeps waiting, and changePause those of changing reasons.
 	waitingPause = time.Minute
@@ -29,13 +28,11 @@ type search struct {
 	self formation.Identity
 	// caller is the URL of a member of some cluster that has just called, or "".
 	caller string
-	// allEmpty says that the last round has found no data anywhere. Until one does, archive is what the backup URL held
-	// at archiveAt, or nil.
-	allEmpty  bool
+	// archive is what the backup URL held at archiveAt. It is nil unless every round since has found all members empty.
 	archive   *Archive
 	archiveAt time.Duration
-	// kept says that self.ID is on disk.
-	kept bool
+	// accepted is the source of the new cluster for which self.ID is on disk, or nil.
+	accepted *formation.Backup
 	// void discards the round that is under way.
 	void bool
 	// proposed are the IDs that the second round must confirm.
@@ -58,10 +55,10 @@ func (c *core) searching(m message) {
 		c.enter(Founding)
 		c.wait("founding the cluster")
 		c.emit(arm{timer{taskTimer, survey}, confirmPause})
-	case found.Earlier != "" && s.archive.Command != "" && c.cfg.Formation.Restore == nil:
-		// A command on every member would invite a restore on each, which makes as many clusters.
-		c.waitAndAsk("all members are empty, but --backup-url holds a backup. Restore it on " + found.Earlier +
-			" alone, which prints the command")
+	case found.Earlier == s.self.Name:
+		c.waitAndAsk(cmp.Or(c.obstacle(), "all members are empty, but --backup-url holds a backup. To start empty, choose "+
+			"another URL. To restore, set --initial-restore=latest on all members, or run this for this member alone: "+
+			s.archive.Command))
 	default:
 		c.waitAndAsk(cmp.Or(c.obstacle(), found.Reason))
 	}
@@ -70,7 +67,7 @@ func (c *core) searching(m message) {
 func (c *core) founding(m message) {
 	s := &c.search
 	if e, ok := m.(ended); ok && e.task == restore {
-		c.endSearch(formation.Plan{}, e.err)
+		c.endRestore(e)
 		return
 	}
 	switch found, ok := c.lookAround(m); {
@@ -80,11 +77,24 @@ func (c *core) founding(m message) {
 	case !c.mayFound(found) || !slices.Equal(found.IDs, s.proposed):
 		c.enter(Searching)
 		c.waitAndAsk(cmp.Or(c.obstacle(), found.Reason, "a member has restarted"))
-	case c.cfg.Formation.Restore != nil:
+	case *found.Source != formation.Backup{}:
 		c.wait("restoring the cluster from its backup")
-		c.run(restore, 0)
+		c.runOn(restore, found)
 	default:
 		c.endSearch(found.Plan, nil)
+	}
+}
+
+func (c *core) endRestore(e ended) {
+	switch {
+	case e.err == nil || e.filled:
+		c.endSearch(formation.Plan{}, nil)
+	case errors.Is(e.err, errOutdated):
+		c.search.archive, c.search.accepted = nil, nil
+		c.enter(Searching)
+		c.waitAndAsk(e.err.Error())
+	default:
+		c.endSearch(formation.Plan{}, e.err)
 	}
 }
 
@@ -122,34 +132,45 @@ func (c *core) lookAround(m message) (found formation.Finding, ok bool) {
 
 func (c *core) endRound(m ended) (found formation.Finding, ok bool) {
 	switch s := &c.search; {
+	case m.err != nil || m.filled:
+		c.endSearch(formation.Plan{}, m.err)
 	case m.task == examine:
-		s.archive, s.archiveAt, s.kept = &m.archive, c.now, s.kept || m.kept
-		if m.err != nil {
-			c.endSearch(formation.Plan{}, m.err)
-			break
-		}
-		c.emit(arm{timer{taskTimer, survey}, 0})
-	case m.filled:
-		c.endSearch(formation.Plan{}, nil)
-	case s.void:
+		s.archive, s.archiveAt = &m.archive, c.now
+		fallthrough
+	case m.task == accept || s.void:
 		c.emit(arm{timer{taskTimer, survey}, 0})
 	default:
-		found = formation.Assess(&s.self, m.replies)
-		if s.allEmpty = found.Verdict == formation.AllEmpty; !s.allEmpty {
-			s.archive = nil
-		} else if c.state == Searching && c.mustExamine() {
-			c.running[examine] = true
-			c.emit(run{task: examine, question: formation.Question{From: s.self}})
-			break
-		}
-		return found, true
+		return c.assess(m.replies)
 	}
 	return found, false
 }
 
-func (c *core) mustExamine() bool {
+// assess returns the finding of a round, unless the member has something to do before it can act on one.
+func (c *core) assess(replies []formation.Reply) (found formation.Finding, ok bool) {
 	s := &c.search
-	return s.archive == nil || s.archive.blocks(c.cfg.Formation) != "" && c.now-s.archiveAt >= archivePause
+	for _, url := range s.self.PeerURLs() { // which it may not reach
+		replies = append(replies, formation.Reply{URL: url, Answer: c.emptyAnswer()})
+	}
+	found = formation.Assess(&s.self, replies)
+	switch {
+	case found.Verdict != formation.AllEmpty:
+		s.archive = nil
+	case c.state != Searching:
+	case s.archive == nil || found.Source == nil && c.now-s.archiveAt >= archivePause:
+		c.run(examine, 0)
+		return found, false
+	case found.Source != nil && (s.accepted == nil || *s.accepted != *found.Source):
+		// Nothing is written without a source, because a restore by hand needs an empty directory.
+		s.accepted = found.Source
+		c.runOn(accept, found)
+		return found, false
+	}
+	return found, true
+}
+
+func (c *core) runOn(task Task, found formation.Finding) {
+	c.running[task] = true
+	c.emit(run{task: task, found: &found, question: formation.Question{Purpose: formation.Confirm, From: c.search.self}})
 }
 
 // follow acts on a finding that does not lead to a new cluster.
@@ -167,7 +188,7 @@ func (c *core) follow(found formation.Finding) {
 		c.endSearch(formation.Plan{}, errors.New(found.Reason))
 		return
 	case formation.Renew:
-		s.self.ID, s.kept = raftactor.NewMemberID(s.self.PeerURLs(), s.self.ID.String()), false
+		s.self.ID, s.accepted = raftactor.NewMemberID(s.self.PeerURLs(), s.self.ID.String()), nil
 	}
 	if c.state != state {
 		c.enter(state)
@@ -181,31 +202,34 @@ func (c *core) follow(found formation.Finding) {
 
 // obstacle is why this member would not be part of a new cluster although all are empty, or "".
 func (c *core) obstacle() string {
-	s := &c.search
-	switch {
-	case s.caller != "":
-		return "a member that has data calls from " + s.caller + "; add it to --initial-cluster, or stop it"
-	case s.archive != nil:
-		return s.archive.blocks(c.cfg.Formation)
+	if c.search.caller == "" {
+		return ""
 	}
-	return ""
+	return "a member that has data calls from " + c.search.caller + "; if it belongs to this cluster, add it to " +
+		"--initial-cluster, and otherwise check which of its peers' names leads here"
 }
 
-// mayFound reports whether founding is up to this member, and nothing speaks against it. The others have no say in a
-// restore: their part is to be empty.
+// mayFound reports whether founding is up to this member, and nothing speaks against it.
 func (c *core) mayFound(found formation.Finding) bool {
-	return found.Plan.Member != 0 && c.search.archive != nil && c.obstacle() == "" &&
-		(found.Reason == "" || c.cfg.Formation.Restore != nil && !found.Called)
+	return found.Plan.Member != 0 && found.Reason == "" && c.obstacle() == ""
 }
 
 func (c *core) emptyAnswer() *formation.Answer {
 	s := &c.search
 	a := &formation.Answer{Identity: s.self, Stage: formation.Empty, Obstacle: c.obstacle(), Called: s.caller != ""}
-	switch {
-	case c.running[restore]:
-		a.Stage = formation.Opening
-	case s.archive != nil && s.kept && a.Obstacle == "":
-		a.Stage = formation.Ready
+	if c.running[restore] {
+		a.Stage, a.Obstacle = formation.Opening, "it is restoring the cluster"
+		return a
+	}
+	if s.archive == nil {
+		return a
+	}
+	a.Backup = &s.archive.Backup
+	if s.accepted != nil && !c.running[accept] && !a.Called {
+		a.Accepts = s.accepted
+		if *a.Accepts == (formation.Backup{}) && *a.Backup == (formation.Backup{}) {
+			a.Stage = formation.Ready
+		}
 	}
 	return a
 }
@@ -238,25 +262,4 @@ func (c *core) wait(reason string) {
 func (c *core) endSearch(plan formation.Plan, err error) {
 	c.enter(Starting)
 	c.emit(planned{plan, err})
-}
-
-// searchTask runs a task of the search, outside of the actor.
-func searchTask(ctx context.Context, cfg *Config, r run) ended {
-	f, end, timeout := cfg.Formation, ended{task: r.task}, cfg.surveyTimeout()
-	switch r.task {
-	case survey, enroll:
-		if r.task == enroll {
-			timeout += cfg.admitTimeout()
-		}
-		end.replies = f.AskAll(ctx, r.urls, r.question, timeout)
-		end.filled = f.HasData()
-	case examine:
-		// The ID is written only where no restore is expected, which needs an empty directory.
-		if end.archive = f.FindArchive(ctx); end.archive == (Archive{}) && f.Restore == nil {
-			end.kept, end.err = true, f.KeepID(r.question.From.ID)
-		}
-	case restore:
-		end.err = f.Restore(ctx)
-	}
-	return end
 }

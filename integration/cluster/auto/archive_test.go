@@ -3,6 +3,7 @@ package auto
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -12,12 +13,23 @@ import (
 	"troupe/integration/harness"
 )
 
-// loseEverything returns a cluster whose members are stopped and wiped, and whose backup holds the key.
+// loseEverything returns a cluster whose members are stopped and empty, and whose backup holds the key. Their old
+// data directories have the suffix .old.
 func loseEverything(t *testing.T) *clustertest.Cluster {
 	t.Helper()
 	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly,
 		"--backup-url=file://" + t.TempDir(), "--backup-flush-interval=1s"}})
 	put(t, c.Members[0], "key")
+	awaitBackup(t, c)
+	for _, m := range c.Members {
+		m.Kill(t)
+		must(t, os.Rename(m.Dir, m.Dir+".old"))
+	}
+	return c
+}
+
+func awaitBackup(t *testing.T, c *clustertest.Cluster) {
+	t.Helper()
 	revision := c.Members[0].Status(t).Header.Revision
 	clustertest.Retry(t, "the backup", func(context.Context) error {
 		for _, m := range c.Members {
@@ -27,10 +39,6 @@ func loseEverything(t *testing.T) *clustertest.Cluster {
 		}
 		return fmt.Errorf("revision %d is not restorable yet", revision)
 	})
-	for _, m := range c.Members {
-		wipe(t, m)
-	}
-	return c
 }
 
 func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
@@ -58,7 +66,7 @@ func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
 	awaitVoters(t, "key", c.Members...)
 }
 
-func TestInitialRestoreActsOnlyWhenAllAreEmpty(t *testing.T) {
+func TestInitialRestoreActsOnlyWhenAllAreEmptyAndSupersedesTheOldData(t *testing.T) {
 	t.Parallel()
 	c := loseEverything(t)
 	for _, m := range c.Members {
@@ -73,4 +81,28 @@ func TestInitialRestoreActsOnlyWhenAllAreEmpty(t *testing.T) {
 	if awaitVoters(t, "later", c.Members...); first.Log().Contains("restoring the cluster") {
 		t.Error("a member of a running cluster has restored the backup")
 	}
+
+	awaitBackup(t, c)
+	for _, m := range c.Members {
+		wipe(t, m)
+		must(t, os.Rename(m.Dir+".old", m.Dir))
+	}
+	for _, m := range c.Members {
+		m.Launch(t)
+		awaitPage(t, m, "/readyz", "503 ", "a restore has replaced it", "a new --backup-url")
+		awaitPage(t, m, "/livez", "200 ok")
+		awaitLog(t, m, "a restore has replaced it")
+	}
+	out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t),
+		Args: []string{"--endpoints", first.URL, "doctor"}})
+	if said := strings.Join(strings.Fields(out.Stdout+out.Stderr), " "); !strings.Contains(said, "has replaced it") {
+		t.Errorf("doctor says: %s", said)
+	}
+	elsewhere := "--backup-url=" + t.TempDir()
+	for _, m := range c.Members {
+		m.Terminate(t)
+		m.SetArgs(elsewhere)
+		m.Launch(t)
+	}
+	awaitVoters(t, "key", c.Members...)
 }

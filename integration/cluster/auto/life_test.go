@@ -164,3 +164,19 @@ func TestFlagsThatCannotWorkAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAVolumeThatReturnsToAnotherClusterSaysSo(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Args: []string{auto}})
+	late := c.Members[0]
+	late.Terminate(t)
+	must(t, os.Rename(late.Dir, late.Dir+".old"))
+	for _, m := range c.Others(late) {
+		wipe(t, m)
+	}
+	c.Start(t)
+	wipe(t, late)
+	must(t, os.Rename(late.Dir+".old", late.Dir))
+	late.Launch(t)
+	awaitPage(t, late, "/readyz", "503 ", "hold different clusters", "troupectl doctor")
+}

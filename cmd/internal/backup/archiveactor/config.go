@@ -24,6 +24,8 @@ type Config struct {
 	// OriginFile keeps Bootstrap for later starts. It may be nil.
 	OriginFile ChainList
 	Source     Source
+	// CheckHistory, unless nil, runs whenever the member looks for its chain. It joins or begins none while that fails.
+	CheckHistory func(ctx context.Context, chains []string) error
 	// WallClock, unless nil, replaces the wall clock. It takes a reading of the actor system's, which is monotonic.
 	WallClock func(monotonic time.Time) time.Time
 

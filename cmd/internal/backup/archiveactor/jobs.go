@@ -53,6 +53,9 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		return w.probe(ctx)
 	case listChains:
 		names, err := w.archive.ChainNames(ctx)
+		if err == nil && w.cfg.CheckHistory != nil {
+			err = w.cfg.CheckHistory(ctx, names)
+		}
 		return chainsListed{outcome{err}, names}
 	case readHead:
 		return w.readHead(ctx, j.chain)

@@ -21,6 +21,9 @@ const lookupTimeout = 15 * time.Second
 // members returns the new cluster and this member's identity in it. The IDs are hashes of the URLs as etcd's parser
 // normalizes them.
 func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, self raftactor.LogMeta, err error) {
+	if len(o.Members) > 0 {
+return o.Members, o.Self, nil
+}
 	cluster, err := types.NewURLsMap(o.InitialCluster)
 	if err != nil {
 		return nil, self, fmt.Errorf("--initial-cluster=%q is not a list of NAME=http://HOST:PORT or "+

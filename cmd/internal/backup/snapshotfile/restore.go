@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
@@ -17,6 +18,9 @@ import (
 // RestoreOptions are the flags of `etcdutl snapshot restore`.
 type RestoreOptions struct {
 	Name, InitialCluster, PeerURLs, Token string
+	// Members and Self, unless empty, describe the new cluster in place of those four.
+	Members []proto.Member
+	Self raftactor.LogMeta
 	// DataDir defaults to NAME.etcd and WALDir to member/wal in it. Both must be empty or absent.
 	DataDir, WALDir string
 	SkipHashCheck   bool

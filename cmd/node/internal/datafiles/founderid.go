@@ -2,8 +2,6 @@ package datafiles
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"strconv"
@@ -18,9 +16,6 @@ import (
 // The file member/founder-id holds the ID that a member without data has offered to a founder, and its peer URLs. It is
 // removed before raft starts, so an ID that it holds has never voted.
 
-// founderIDBytesMax is far more than an ID and the URLs of a member take.
-const founderIDBytesMax = 64 << 10
-
 func founderIDPath(cfg *config.Config) string {
 	return filepath.Join(config.DataDir(cfg), "member", "founder-id")
 }
@@ -31,44 +26,18 @@ func founderIDSuffix(cfg *config.Config) string {
 
 // FounderID returns the ID that KeepFounderID has written, or 0. A copy of another member's file does not count.
 func FounderID(cfg *config.Config, d raftactor.Disk) (proto.MemberID, error) {
-	file, err := d.Open(founderIDPath(cfg))
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	} else if err != nil {
-		return 0, err
-	}
-	content, err := io.ReadAll(io.NewSectionReader(file, 0, founderIDBytesMax))
-	if err := errors.Join(err, file.Close()); err != nil {
-		return 0, fmt.Errorf("read %s: %w", founderIDPath(cfg), err)
-	}
+	content, err := ReadSmall(d, founderIDPath(cfg))
 	if text, ours := strings.CutSuffix(string(content), founderIDSuffix(cfg)); ours {
 		if id, err := strconv.ParseUint(text, 16, 64); err == nil {
 			return proto.MemberID(id), nil
 		}
 	}
-	return 0, nil
+	return 0, err
 }
 
 // KeepFounderID makes an ID durable.
 func KeepFounderID(cfg *config.Config, d raftactor.Disk, id proto.MemberID) error {
-	path := founderIDPath(cfg)
-	if err := d.MakeDir(filepath.Dir(path)); err != nil {
-		return err
-	}
-	file, err := d.Create(path + ".tmp")
-	if err != nil {
-		return err
-	}
-	if _, err = file.WriteAt([]byte(id.String()+founderIDSuffix(cfg)), 0); err == nil {
-		err = file.Sync(disk.CreateFile)
-	}
-	if err := errors.Join(err, file.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if err := d.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	return d.SyncDir(filepath.Dir(path), disk.CreateDir)
+	return WriteSmall(d, founderIDPath(cfg), []byte(id.String()+founderIDSuffix(cfg)))
 }
 
 // DropFounderID makes room for a restore, which needs an empty directory.

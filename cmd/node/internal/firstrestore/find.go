@@ -1,7 +1,6 @@
-// Package firstrestore restores a cluster whose members are all empty from the archive at --backup-url.
-//
-// One member is restored, as a cluster of one, and the others join it. So the members need not agree on a moment.
-// The caller decides that all members are empty, and which of them restores.
+// Package firstrestore is what --initial-cluster-state=auto does with the archive at --backup-url. It describes the
+// archive to the other members, restores it when all are empty, and keeps data that a restore has replaced from
+// serving again. Package formation decides whether to restore, and on which member.
 package firstrestore
 
 import (
@@ -13,34 +12,77 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/node/internal/config"
+	"troupe/gateway/formation"
+	"troupe/gateway/member"
+	"troupe/raftactor"
 )
 
-// Find reports whether --backup-url holds an archive, and returns the command that restores this member from it. After
-// an error that is unknown.
-func Find(ctx context.Context, c *config.Config) (command string, found bool, err error) {
-	if c.Archive.URL == "" {
-		return "", false, nil
-	}
-	_, chains, err := readArchive(ctx, c)
-	if err != nil || len(chains) == 0 {
-		return "", false, err
-	}
-	return restoreCommand(c, chains), true, nil
+// Backup is a member's --backup-url.
+type Backup struct {
+	Config *config.Config
+	Store  objectstore.Store
+	Disk   raftactor.Disk
+	Log    zerolog.Logger
+	// Install, unless nil, replaces the replay into the data directory.
+	Install Installer
 }
 
-func readArchive(ctx context.Context, c *config.Config) (archive.Archive, []*archive.Chain, error) {
-	store, err := config.OpenArchive(c)
+// Installer replays a plan into the member's data directory. Just before the directory becomes the member's, it calls
+// finish with the directory's present name, and gives up if that fails.
+type Installer func(plan replay.Plan, o snapshotfile.RestoreOptions, finish func(dataDir string) error) error
+
+// Find describes what the backup offers to a new cluster.
+func (b *Backup) Find(ctx context.Context) (found member.Archive) {
+	flags := b.Config.InitialRestore
+	a, chains, err := b.read(ctx)
 	if err != nil {
-		return archive.Archive{}, nil, err
+		found.Failure = err.Error()
+	} else if len(chains) > 0 {
+		found.Command, found.Backup = restoreCommand(b.Config, chains), describe(ctx, a, chains, flags)
 	}
-	a := archive.Archive{Store: store}
+	found.Backup.Target = flags.Moment
+	if flags.Chain != "" {
+		found.Backup.Target += " of chain " + flags.Chain
+	}
+	return found
+}
+
+// describe reports how far the archive reaches, also where that end cannot be restored.
+func describe(ctx context.Context, a archive.Archive, chains []*archive.Chain,
+	flags config.InitialRestoreConfig) (b formation.Backup) {
+	history, _ := replay.Newest(archive.Histories(chains))
+	plan, err := choose(ctx, replay.Replayer{Archive: a}, chains, flags)
+	if err != nil {
+		b.Fault = daemonFlags.Replace(err.Error())
+	} else {
+		chain, end := plan.End()
+		b.Chain, b.End = chain, end.String()
+		history, _ = a.Select(chains, chain)
+	}
+	for _, c := range history {
+		if c.Head != nil {
+			b.Cluster, b.Index = c.Cluster(), max(b.Index, c.Head.Segment.Last)
+		}
+	}
+	if b.Fault == "" {
+		b.Cluster = history[0].Cluster()
+	}
+	return b
+}
+
+func (b *Backup) read(ctx context.Context) (archive.Archive, []*archive.Chain, error) {
+	a := archive.Archive{Store: b.Store}
 	chains, err := a.Chains(ctx)
 	if err != nil {
-		return a, nil, fmt.Errorf("read the backup at %s: %w", store, err)
+		return a, nil, fmt.Errorf("read the backup at %s: %w", b.Store, err)
 	}
 	return a, chains, nil
 }
@@ -69,13 +111,13 @@ func restoreCommand(c *config.Config, chains []*archive.Chain) string {
 	for _, chain := range chains {
 		fmt.Fprintln(names, chain.Name)
 	}
-	o := alone(c, fmt.Sprintf("%x", names.Sum(nil)[:4]))
-	add("--name", o.Name)
+	urls := config.URLStrings(c.AdvertisePeerURLs)
+	add("--name", c.Name)
 	add("--data-dir", config.DataDir(c))
 	add("--wal-dir", c.WALDir)
-	add("--initial-cluster", o.InitialCluster)
-	add("--initial-advertise-peer-urls", o.PeerURLs)
-	add("--initial-cluster-token", o.Token)
+	add("--initial-cluster", c.Name+"="+strings.Join(urls, ","+c.Name+"="))
+	add("--initial-advertise-peer-urls", strings.Join(urls, ","))
+	add("--initial-cluster-token", fmt.Sprintf("%s-restored-%x", c.InitialClusterToken, names.Sum(nil)[:4]))
 	add("--bump-revision", strconv.Itoa(replay.BumpStep))
 	return strings.Join(words, " ") + " --mark-compacted # on one member only: the others join it"
 }

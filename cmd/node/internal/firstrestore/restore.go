@@ -1,31 +1,38 @@
 package firstrestore
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/gateway/formation"
+	"troupe/raftactor"
 )
 
 // daemonFlags rewrites advice that names the flags of troupectl.
 var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--to-revision", "--initial-restore",
 	"--identity-file", "--initial-restore-identity-file")
 
-// Restore creates the data directory of a new cluster that has only this member, from the moment that --initial-restore
-// names. After an error or a crash the member is still empty, and Restore can be called again.
+// Restore creates this member's data directory in a new cluster, from the moment that --initial-restore names. After an
+// error or a crash the member is still empty, and Restore can be called again. It is member.Formation.RestoreCluster.
 //
 // The WAL is written into the data directory even with --wal-dir, so that one rename completes the restore. The start
 // that follows creates the WAL in --wal-dir. Until then, only the database shows that the member has data.
-func Restore(ctx context.Context, c *config.Config, log zerolog.Logger) error {
-	a, chains, err := readArchive(ctx, c)
+func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source formation.Backup,
+	confirm func() error) error {
+	c, log := b.Config, b.Log
+	if err := errors.Join(datafiles.DropFounderID(c, b.Disk), b.Disk.RemoveAll(memoPath(config.DataDir(c)))); err != nil {
+		return err
+	}
+	a, chains, err := b.read(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,8 +49,17 @@ func Restore(ctx context.Context, c *config.Config, log zerolog.Logger) error {
 		return adviceError{err}
 	}
 	log.Info().Stringer("backup", a.Store).Str("initial-restore", c.InitialRestore.Moment).Msg("restoring the backup")
-	o := alone(c, rand.Text())
-	o.BumpRevision = plan.Bump(chains)
+	o := snapshotfile.RestoreOptions{Members: cluster.Members, BumpRevision: plan.Bump(chains),
+		Self: raftactor.LogMeta{Member: cluster.Member, Cluster: cluster.Cluster}}
+	finish := func(dataDir string) error {
+		if err := b.KeepSource(dataDir, source); err != nil {
+			return err
+		}
+		return confirm()
+	}
+	if b.Install != nil {
+		return b.Install(plan, o, finish)
+	}
 	var result replay.Result
 	var restored snapshotfile.Restored
 	err = install(c, func(dir string) (err error) {
@@ -52,28 +68,23 @@ func Restore(ctx context.Context, c *config.Config, log zerolog.Logger) error {
 			result, err = r.Restore(ctx, plan, database, nil)
 			return err
 		})
-		return err
+		if err != nil {
+			return err
+		}
+		return finish(dir)
 	})
 	if err != nil {
 		return adviceError{err}
 	}
 	log.Info().Str("chain", result.Chain).Int64("restored-revision", int64(result.Moment.Revision)).
 		Time("restored-time", result.Moment.Time).Int64("revision", restored.Revision).
-		Str("cluster-id", restored.ClusterID).Msg("restored the backup as a new cluster of one member")
+		Str("cluster-id", restored.ClusterID).Msg("restored the backup as a new cluster")
 	return nil
-}
-
-// alone describes a cluster of only this member. Its IDs differ from those of a cluster with another suffix, or none.
-func alone(c *config.Config, suffix string) snapshotfile.RestoreOptions {
-	urls := config.URLStrings(c.AdvertisePeerURLs)
-	return snapshotfile.RestoreOptions{
-		Name: c.Name, PeerURLs: strings.Join(urls, ","), InitialCluster: c.Name + "=" + strings.Join(urls, ","+c.Name+"="),
-		Token: c.InitialClusterToken + "-restored-" + suffix,
-	}
 }
 
 func choose(ctx context.Context, r replay.Replayer, chains []*archive.Chain, flags config.InitialRestoreConfig) (
 	replay.Plan, error) {
+	flags.Moment = cmp.Or(flags.Moment, formation.Latest)
 	target, err := config.RestoreTarget(flags)
 	if err != nil {
 		return replay.Plan{}, err

@@ -19,6 +19,8 @@ import (
 	"troupe/cmd/internal/backup/replay/archivetest"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/firstrestore"
+	"troupe/gateway/formation"
+	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 )
@@ -62,10 +64,25 @@ func fill(t *testing.T, c *config.Config, recipients ...age.Recipient) *archivet
 	return h
 }
 
+func backupOf(t *testing.T, c *config.Config) *firstrestore.Backup {
+	store, err := config.OpenArchive(c)
+	must(t, err)
+	return &firstrestore.Backup{Config: c, Store: store, Disk: disk.OS(), Log: zerolog.Nop()}
+}
+
+const restoredCluster = 0xb
+
+// tryRestore restores the first of two founders. objection is the result of the last look at the others.
+func tryRestore(t *testing.T, c *config.Config, objection error) error {
+	b := backupOf(t, c)
+	plan := formation.Plan{Member: 1, Cluster: restoredCluster, Members: []proto.Member{{ID: 1}, {ID: 2}}}
+	return b.Restore(t.Context(), plan, b.Find(t.Context()).Backup, func() error { return objection })
+}
+
 // restore describes the database that Restore creates, and returns the IDs in its WAL.
 func restore(t *testing.T, c *config.Config) (string, raftactor.LogMeta) {
 	t.Helper()
-	must(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()))
+	must(t, tryRestore(t, c, nil))
 	store, err := replay.OpenStore(config.FilePathOf(c), replay.StoreOptions{LeaseTTLMin: archivetest.LeaseTTLMin})
 	must(t, err)
 	state := store.State()
@@ -79,21 +96,19 @@ func restore(t *testing.T, c *config.Config) (string, raftactor.LogMeta) {
 	return text, wal.Meta
 }
 
-func TestRestore_MakesANewClusterOfOneAtTheMoment(t *testing.T) {
+func TestRestore_MakesThePlannedClusterAtTheMoment(t *testing.T) {
 	c := member(t)
 	fill(t, c)
-	seen := map[string]bool{}
 	for moment, want := range map[string]string{
-		"latest":                  "members=1 revision=1000000003 second",
-		"2":                       "members=1 revision=1000000002 first",
-		"2020-01-01 12:00:01 UTC": "members=1 revision=1000000002 first",
+		"latest":                  "members=2 revision=1000000003 second",
+		"2":                       "members=2 revision=1000000002 first",
+		"2020-01-01 12:00:01 UTC": "members=2 revision=1000000002 first",
 	} {
 		c.InitialRestore.Moment, c.DataDir = moment, t.TempDir()
 		got, ids := restore(t, c)
-		if got != want || seen[ids.Cluster.String()] {
-			t.Errorf("%s: got %s in cluster %s after %v, want %s", moment, got, ids.Cluster, seen, want)
+		if got != want || ids.Cluster != restoredCluster {
+			t.Errorf("%s: got %s in cluster %s, want %s", moment, got, ids.Cluster, want)
 		}
-		seen[ids.Cluster.String()] = true
 	}
 }
 
@@ -114,27 +129,28 @@ func TestRestore_NeverReplacesData(t *testing.T) {
 	fill(t, c)
 	restore(t, c)
 	wal := config.WalDirOf(c)
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "holds a WAL")
+	wantError(t, tryRestore(t, c, nil), "holds a WAL")
 	c.WALDir = t.TempDir()
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "not empty")
+	wantError(t, tryRestore(t, c, nil), "not empty")
 	c.DataDir, c.WALDir = t.TempDir(), wal
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "holds a WAL")
+	wantError(t, tryRestore(t, c, nil), "holds a WAL")
 }
 
 func TestRestore_AFailureLeavesNothingAndNamesTheDaemonsFlags(t *testing.T) {
 	c := member(t)
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "there is no continuous backup")
+	wantError(t, tryRestore(t, c, nil), "there is no continuous backup")
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	fill(t, c, key.Recipient())
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "--initial-restore-identity-file")
+	wantError(t, tryRestore(t, c, nil), "--initial-restore-identity-file")
 	if entries, err := os.ReadDir(c.DataDir); err != nil || len(entries) > 0 {
 		t.Fatalf("the data directory holds %v, %v", entries, err)
 	}
 	c.InitialRestore = config.InitialRestoreConfig{Moment: "9", IdentityFile: filepath.Join(t.TempDir(), "key")}
 	write(t, c.InitialRestore.IdentityFile, key.String())
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "--initial-restore 3")
+	wantError(t, tryRestore(t, c, nil), "--initial-restore 3")
 	c.InitialRestore.Moment = "3"
+	wantError(t, tryRestore(t, c, errors.New("a volume has arrived")), "a volume has arrived")
 	restore(t, c)
 }
 
@@ -155,29 +171,29 @@ func TestRestore_AMomentBeforeTheLastRestoreNeedsItsChain(t *testing.T) {
 	}
 	h.Base()
 	c.InitialRestore.Moment = "2"
-	wantError(t, firstrestore.Restore(t.Context(), c, zerolog.Nop()), "from before the last restore")
+	wantError(t, tryRestore(t, c, nil), "from before the last restore")
 	c.InitialRestore.Chain = old.Chain
-	if got, _ := restore(t, c); got != "members=1 revision=2000000002 first" {
+	if got, _ := restore(t, c); got != "members=2 revision=2000000002 first" {
 		t.Errorf("got %s, want a revision beyond the later cluster's", got)
 	}
 }
 
 func TestFind_TellsAnArchiveFromNoneAndFromNoAnswer(t *testing.T) {
 	c := member(t)
-	if _, found, err := firstrestore.Find(t.Context(), c); found || err != nil {
-		t.Fatalf("an empty directory: %v, %v", found, err)
+	if found := backupOf(t, c).Find(t.Context()); found.Command+found.Failure != "" {
+		t.Fatalf("an empty directory: %+v", found)
 	}
 	fill(t, c)
 	c.DataDir, c.InitialRestore.Moment = "/my data", ""
-	command, found, err := firstrestore.Find(t.Context(), c)
+	found := backupOf(t, c).Find(t.Context())
 	want := "troupectl backup restore --url " + c.Archive.URL + " --name a --data-dir '/my data' --initial-cluster " +
 		"a=http://localhost:2380 --initial-advertise-peer-urls http://localhost:2380 --initial-cluster-token etcd-cluster-r"
-	if !found || err != nil || !strings.HasPrefix(command, want) {
-		t.Errorf("got %s, %v, %v", command, found, err)
+	if found.Backup.Index == 0 || found.Backup.Fault != "" || !strings.HasPrefix(found.Command, want) {
+		t.Errorf("got %+v", found)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, found, err := firstrestore.Find(ended, c); found || err == nil {
-		t.Errorf("without an answer: %v, %v", found, err)
+	if found := backupOf(t, c).Find(ended); found.Command != "" || found.Failure == "" {
+		t.Errorf("without an answer: %+v", found)
 	}
 }

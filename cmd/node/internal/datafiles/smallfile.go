@@ -1,0 +1,50 @@
+package datafiles
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+)
+
+const smallFileBytesMax = 64 << 10
+
+// ReadSmall returns what WriteSmall has written, or nothing.
+func ReadSmall(d raftactor.Disk, path string) ([]byte, error) {
+	file, err := d.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(io.NewSectionReader(file, 0, smallFileBytesMax))
+	if err := errors.Join(err, file.Close()); err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return content, nil
+}
+
+// WriteSmall replaces a file atomically and durably.
+func WriteSmall(d raftactor.Disk, path string, content []byte) error {
+	if err := d.MakeDir(filepath.Dir(path)); err != nil {
+		return err
+	}
+	file, err := d.Create(path + ".tmp")
+	if err != nil {
+		return err
+	}
+	if _, err = file.WriteAt(content, 0); err == nil {
+		err = file.Sync(disk.CreateFile)
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	if err := d.Rename(path+".tmp", path); err != nil {
+		return err
+	}
+	return d.SyncDir(filepath.Dir(path), disk.CreateDir)
+}

@@ -1,0 +1,61 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"troupe/gateway/formation"
+)
+
+// errOutdated ends a restore whose reasons no longer hold. The member searches again.
+var errOutdated = errors.New("the restore was given up")
+
+// searchTask runs a task of the search, outside of the actor.
+func searchTask(ctx context.Context, cfg *Config, r run) ended {
+	f, end, timeout := cfg.Formation, ended{task: r.task}, cfg.surveyTimeout()
+	switch r.task {
+	case survey:
+		end.replies = f.AskAll(ctx, r.urls, r.question, timeout)
+	case enroll:
+		end.replies = f.AskAll(ctx, r.urls, r.question, timeout+cfg.admitTimeout())
+	case examine:
+		end.archive = f.findArchive(ctx)
+	case accept:
+		if f.KeepSource != nil {
+			end.err = f.KeepSource(*r.found.Source)
+		}
+		if end.err == nil && f.Restore == nil { // which needs an empty directory
+			end.err = f.KeepID(r.question.From.ID)
+		}
+	case restore:
+		if f.Restore != nil {
+			end.err = f.Restore(ctx)
+			break
+		}
+		end.err = f.RestoreCluster(ctx, r.found.Plan, *r.found.Source, func() error { return confirmRestore(ctx, cfg, r) })
+	}
+	end.filled = f.HasData()
+	return end
+}
+
+// confirmRestore looks once more, because a replay takes long enough for volumes to arrive. Their data is then newer
+// than the backup, and this member should join their cluster.
+func confirmRestore(ctx context.Context, cfg *Config, r run) error {
+	f, self, source := cfg.Formation, &r.question.From, r.found.Source
+	if !source.Chosen() {
+		now := f.findArchive(ctx).Backup
+		if now.Fault != "" {
+			return fmt.Errorf("%w, because of the backup: %s", errOutdated, now.Fault)
+		} else if now != *source {
+			return fmt.Errorf("%w, because some cluster still writes to the backup; to copy a running cluster, name a "+
+				"revision or a time in --initial-restore", errOutdated)
+		}
+	}
+	found := formation.Assess(self, f.AskAll(ctx, self.ListedURLs(), r.question, cfg.surveyTimeout()))
+	if found.Called || !slices.Equal(found.IDs, r.found.IDs) {
+		return fmt.Errorf("%w, because not all members still answer that they are empty", errOutdated)
+	}
+	return nil
+}
