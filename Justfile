@@ -165,7 +165,7 @@ archive *args:
 # simulated clusters under faults: just sim-cluster seed=1000 runs=5000; replay one with seed=17 runs=1 log=true
 sim-cluster *args:
     seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
-    go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run 'Seeds|Forming$' -sim.seed=$seed -sim.runs=$runs -sim.log=$log
+    go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run 'Seeds|Forming$|Accidents$' -sim.seed=$seed -sim.runs=$runs -sim.log=$log
 
 # archives, Debian packages, container images, the chart and SBOMs in dist/: just release, just release linux/amd64
 release *platforms:

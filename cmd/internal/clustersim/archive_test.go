@@ -90,7 +90,11 @@ func (s modelSnapshot) Inspect() (info storeactor.DatabaseInfo, err error) {
 		return info, err
 	}
 	info.SnapshotInfo, err = model.Inspect()
-	info.Revision = proto.Revision(s.w.log[info.Index].revision)
+	if s.w.accidents != nil { // which has no model of the log
+		info.Revision = revisionOf(content)
+	} else {
+		info.Revision = proto.Revision(s.w.log[info.Index].revision)
+	}
 	return info, err
 }
 

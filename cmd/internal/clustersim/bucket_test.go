@@ -79,8 +79,13 @@ type bucketClient struct{ p *process }
 func (c bucketClient) String() string { return "simulated" }
 
 // call runs a request. Among other faults it may stall, be refused, or take effect without an answer.
-func (c bucketClient) call(ctx context.Context, request func(*volume) error) error {
+func (c bucketClient) call(ctx context.Context, request func(*volume) error) (err error) {
 	w := c.p.w
+	defer func() {
+		if errors.Is(err, errStoreAway) {
+			c.p.storeFailedAt = w.now()
+		}
+	}()
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
@@ -100,7 +105,7 @@ func (c bucketClient) call(ctx context.Context, request func(*volume) error) err
 		w.sleep(w.upTo(requestDelayElections * w.cfg.Election))
 	}
 	v := w.volume(c.p.member)
-	err := request(v)
+	err = request(v)
 	w.sleep(w.upTo(w.archive.latency))
 	if fault == 2 {
 		w.note("object store loses its answer", c.p.member)
@@ -151,6 +156,9 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 	if err != nil {
 		w.fail(archiveRestores, "after %s: %v", name, err)
 		return err
+	}
+	if w.accidents != nil {
+		c.p.noteArchived(v, head)
 	}
 	if !slices.Contains(b.series, head.Series) {
 		b.series = append(b.series, head.Series)

@@ -101,10 +101,25 @@
 //
 // These runs have no model of the log, and restore no archive.
 //
+// # Accidents
+//
+// TestAccidents runs such members with --initial-restore=latest and real archives, one for all or one each, beside a
+// second cluster with the same token. Volumes are lost, missing at a start, mounted late, cloned or swapped, and
+// return. Names lead to the wrong member, and the archive is away.
+//
+//   - The members of one list never serve as two clusters at once.
+//   - No member joins a cluster that its list does not describe, or runs on another member's data.
+//   - An automatic restore has every write that any member has archived.
+//   - A history that a restore has superseded does not start, keep serving or extend an archive that shows the restore.
+//   - One lost volume heals unattended, also beside a standby or a dead learner, and so does the loss of all.
+//
+// A volume changes only while its process is down, and is cloned only once its database names its member. Wrong names
+// misdirect questions, not raft's messages. Clocks are right. A member that would wait with its data exits instead.
+//
 // # Mutations
 //
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
-// TestFormingMutations does the same with four.
+// TestFormingMutations does the same with four, and TestAccidentMutations with ten.
 //
 // # Limits
 //
@@ -125,4 +140,5 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000
+//	go test ./cmd/internal/clustersim -run Accidents$ -sim.runs=1000
 package clustersim

@@ -40,7 +40,7 @@ type formingRun struct {
 // growths are the numbers of founders, and of machines in the end.
 var growths = [][2]int{{3, 3}, {3, 5}, {1, 3}, {3, 5}, {5, 5}, {3, 6}, {2, 4}}
 
-func simulateForming(t *testing.T, seed uint64, bug mutation) *world {
+func newFormingWorld(t *testing.T, seed uint64, bug mutation) *world {
 	cryptotest.SetGlobalRandom(t, seed)
 	clock := actorstest.NewManualClock()
 	w := &world{
@@ -52,19 +52,36 @@ func simulateForming(t *testing.T, seed uint64, bug mutation) *world {
 	w.cfg.Learner.PromoteAfter, w.cfg.MaxLearners = w.cfg.Election, 1+w.random.IntN(2)
 	w.forming = &formingRun{listed: map[*member]int{}, reckless: w.oneIn(2), heard: w.oneIn(3), backedUp: w.oneIn(4),
 		machines: map[proto.MemberID]*member{}, disks: map[proto.MemberID]*disktest.Disk{}}
+	return w
+}
+
+func (w *world) addMachine() *member {
+	m, n := &member{}, len(w.members)+1
+	m.ID, m.Name, m.PeerURLs = proto.MemberID(n), fmt.Sprint("m", n), []string{fmt.Sprint("http://127.0.0.1:", n)}
+	w.members = append(w.members, m)
+	w.newDisk(m)
+	return m
+}
+
+func simulateForming(t *testing.T, seed uint64, bug mutation) *world {
+	w := newFormingWorld(t, seed, bug)
 	growth := growths[seed%uint64(len(growths))]
 	for i := range growth[1] {
-		m := &member{}
-		m.ID, m.Name, m.PeerURLs = proto.MemberID(i+1), fmt.Sprint("m", i+1), []string{fmt.Sprint("http://127.0.0.1:", i+1)}
-		w.members, w.forming.listed[m] = append(w.members, m), growth[1]
-		if w.newDisk(m); i < growth[0] {
+		m := w.addMachine()
+		w.forming.listed[m] = growth[1]
+		if i < growth[0] {
 			w.forming.listed[m] = growth[0]
 		}
 	}
+	return w.play(func() { w.formAndGrow(growth[0]) })
+}
+
+// play runs a main task to its end, or to the first violation.
+func (w *world) play(main func()) *world {
 	defer w.close()
 	done := false
 	w.spawn(nil, func() {
-		w.formAndGrow(growth[0])
+		main()
 		done = true
 	})
 	for !done && w.failure == nil {
@@ -272,6 +289,9 @@ func (w *world) describeForming() string {
 	var text strings.Builder
 	for _, p := range w.processes() {
 		fmt.Fprintf(&text, "\n%s: dead %t, serving %t", p.Name, p.dead, p.serving)
+		if w.accidents != nil {
+			fmt.Fprintf(&text, ", last exit: %v", w.host(p.member).exit)
+		}
 		if p.troupe != nil {
 			fmt.Fprintf(&text, ", %s, %+v, %+v", p.troupe.Member.State(), *p.troupe.Raft.Status(), p.troupe.Membership())
 		} else if p.searching != nil {
@@ -289,22 +309,24 @@ var formingCoverage = []string{
 	"first member wiped behind a partition",
 }
 
-// TestForming adds seeds as TestSeeds does.
-func TestForming(t *testing.T) {
+func TestForming(t *testing.T) { runSeeds(t, simulateForming, formingCoverage) }
+
+// runSeeds adds seeds as TestSeeds does.
+func runSeeds(t *testing.T, simulate func(*testing.T, uint64, mutation) *world, coverage []string) {
 	total, count := map[string]int{}, *runs
 	if count == runsDefault {
 		count /= 2
 	}
 	missing := func() []string {
-		return slices.DeleteFunc(slices.Clone(formingCoverage), func(event string) bool { return total[event] > 0 })
+		return slices.DeleteFunc(slices.Clone(coverage), func(event string) bool { return total[event] > 0 })
 	}
 	mustCover := *runs >= runsDefault
 	for i := uint64(0); i < count || mustCover && i < count+runsExtraMax && len(missing()) > 0; i++ {
 		seed := *firstSeed + i
-		w := simulateForming(t, seed, none)
+		w := simulate(t, seed, none)
 		if total["seeds"]++; w.failure != nil {
-			t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run Forming$ -sim.seed=%d -sim.runs=1 -sim.log",
-				seed, w.failure, seed)
+			t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run %s$ -sim.seed=%d -sim.runs=1 -sim.log",
+				seed, w.failure, t.Name(), seed)
 		}
 		for event, n := range w.count {
 			total[event] += n

@@ -136,7 +136,7 @@ func (p *process) askAll(_ context.Context, urls []string, q formation.Question,
 	for i, url := range urls {
 		replies[i] = formation.Reply{URL: url, Err: errNoAnswer}
 		w.spawn(nil, func() {
-			p.askOne(w.machineAt(url), overTheWire(q), func(a *formation.Answer) {
+			p.askOne(w.resolve(url), overTheWire(q), func(a *formation.Answer) {
 				if open--; a != nil {
 					replies[i] = formation.Reply{URL: url, Answer: a}
 				}

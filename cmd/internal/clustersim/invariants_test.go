@@ -51,6 +51,11 @@ const (
 	livingStays       invariant = "a member that has its data is not removed"
 	writesLast        invariant = "no acknowledged write is lost"
 	onlyVotersServe   invariant = "a learner serves no client"
+	ownCluster        invariant = "no member joins a cluster that its list does not describe"
+	ownVolume         invariant = "no member runs on another member's data"
+	restoreComplete   invariant = "an automatic restore loses no archived write"
+	supersededStays   invariant = "a superseded history does not serve once its member can know"
+	unattended        invariant = "an unambiguous loss heals without an operator"
 	noFailStop        invariant = "no member panics or refuses to start"
 )
 
@@ -178,6 +183,10 @@ func (w *world) reconfigure(next *proto.Membership) {
 func (p *process) checkPublished() {
 	w := p.w
 	if p.troupe == nil || p.stopping || w.failure != nil {
+		return
+	}
+	if w.accidents != nil {
+		p.checkMembersListed()
 		return
 	}
 	if w.forming != nil {

@@ -85,6 +85,8 @@ type process struct {
 	archiver archiver
 	// searching is the member actor of a process that has started without data, with --initial-cluster-state=auto.
 	searching *lifecycle.Client
+	// storeFailedAt is when a call to the object store last failed.
+	storeFailedAt time.Duration
 }
 
 type waiter struct {
@@ -100,9 +102,12 @@ func (w *world) start(m *member) {
 	p := &process{member: m, w: w, startedAt: w.now()}
 	m.process = p
 	w.note("start", m)
-	if w.forming != nil {
+	switch {
+	case w.accidents != nil:
+		w.spawn(p, p.mainAmongAccidents)
+	case w.forming != nil:
 		w.spawn(p, p.mainWithAuto)
-	} else {
+	default:
 		w.spawn(p, p.main)
 	}
 }
@@ -159,6 +164,10 @@ func (p *process) propose(r *pb.InternalRaftRequest) (*proto.Result, error) {
 }
 
 func (p *process) expelled(err error) {
+	if p.w.accidents != nil {
+		p.troupe.Member.Fail(err)
+		return
+	}
 	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !slices.Contains(p.w.membership().Removed, p.ID) {
 		p.w.fail(noFailStop, "%s was expelled: %v", p.Name, err)
 	}

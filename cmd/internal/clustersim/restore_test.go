@@ -38,7 +38,7 @@ func (w *world) restoreInto(size int) {
 			after: w.membership()})
 	}
 	for _, m := range w.members[:size] {
-		if err := w.restore(m, backup); err != nil {
+		if err := m.restore(backup, raftactor.LogMeta{Member: m.ID, Cluster: 1}, w.founders); err != nil {
 			w.fail(noFailStop, "%s cannot be restored: %v", m.Name, err)
 		}
 	}
@@ -61,12 +61,11 @@ func (p *process) backup() (content []byte) {
 
 // restore writes a member's data directory. Like etcdutl, it replaces the members and the position in the database,
 // and leaves the database's record of the old voters.
-func (w *world) restore(m *member, backup []byte) error {
+func (m *member) restore(backup []byte, meta raftactor.LogMeta, members []proto.Member) error {
 	if err := m.disk.MakeDir(snapDir); err != nil {
 		return err
 	}
-	meta := raftactor.LogMeta{Member: m.ID, Cluster: 1}
-	start, writes, err := raftactor.CreateRestoredLog(m.disk, walDir, snapDir, meta, slices.Clone(w.founders))
+	start, writes, err := raftactor.CreateRestoredLog(m.disk, walDir, snapDir, meta, slices.Clone(members))
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@ type world struct {
 	backups *backupRun
 	// forming is nil unless the members run with --initial-cluster-state=auto.
 	forming *formingRun
+	// accidents is nil unless such members also meet accidents of volumes and names, and restore their archive.
+	accidents *accidentRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
 	roundTrip, slowNetworkUntil time.Duration
 	priorities                  [membersMax]int

@@ -1,0 +1,147 @@
+package clustersim
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"testing"
+	"time"
+
+	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/node"
+	"troupe/gateway/formation"
+	lifecycle "troupe/gateway/member"
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+const (
+	restoredAlone      mutation = "restore as a cluster of one"
+	restoreUnconfirmed mutation = "restore installed without asking again"
+	firstArchive       mutation = "first member's archive restored"
+	anyAnswer          mutation = "answer taken from whoever gives it"
+	anyVolume          mutation = "owner of the data not checked"
+	startUnchecked     mutation = "archive not read at the start"
+	writerUnchecked    mutation = "archive not read before writing to it"
+	sourceForgotten    mutation = "source of a restore forgotten"
+	verdictForgotten   mutation = "superseded history forgotten at a restart"
+	learnersOnly       mutation = "no healing without a slot for a learner"
+)
+
+func TestAccidentMutations(t *testing.T) {
+	for _, c := range []struct {
+		bug     mutation
+		checker invariant
+		seed    uint64
+	}{
+		{restoredAlone, oneCluster, 23},
+		{restoreUnconfirmed, restoreComplete, 11},
+		{firstArchive, restoreComplete, 2},
+		{anyAnswer, ownCluster, 28},
+		{anyVolume, ownVolume, 3},
+		{startUnchecked, supersededStays, 4},
+		{writerUnchecked, supersededStays, 92},
+		{sourceForgotten, restoreComplete, 1},
+		{verdictForgotten, supersededStays, 5},
+		{learnersOnly, unattended, 10},
+	} {
+		requireCaught(t, simulateAccidents, c.bug, c.checker, c.seed)
+	}
+}
+
+// drawAccident prefers the accident that a mutation needs if that shows only in a race, to keep the search short.
+func (w *world) drawAccident(kinds int) int {
+	switch w.bug {
+	case restoredAlone, restoreUnconfirmed, sourceForgotten:
+		return lateVolumes
+	case writerUnchecked:
+		return unreadArchive
+	}
+	return w.random.IntN(kinds)
+}
+
+// mutateStart takes from a process the fact on which one rule rests.
+func (p *process) mutateStart(cfg *node.Config, s *node.Simulation) {
+	wire := s.Formation
+	s.Formation = func(f *lifecycle.Formation) {
+		wire(f)
+		p.mutateFormation(f)
+	}
+	switch p.w.bug {
+	case anyVolume:
+		if owner := p.w.forming.machines[walOf(p.member).Member]; owner != nil {
+			cfg.AdvertisePeerURLs = must(node.ParseURLs(owner.PeerURLs[0]))
+		}
+	case startUnchecked:
+		if walOf(p.member).Member != 0 {
+			s.Store = unlistedStore{bucketClient{p}}
+		}
+	case writerUnchecked:
+		s.Archive = func(cfg archiveactor.Config) archiveactor.Config {
+			cfg.CheckHistory = nil
+			return p.wireArchive(cfg)
+		}
+	case sourceForgotten, verdictForgotten:
+		if slices.Contains(p.w.accidents.knowing, p.disk) == (p.w.bug == verdictForgotten) {
+			_ = p.disk.Remove(dataDir + "/member/backup-check") // it may not exist
+		}
+	}
+}
+
+// unlistedStore looks empty until the member runs.
+type unlistedStore struct{ bucketClient }
+
+func (s unlistedStore) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
+	if s.p.troupe == nil {
+		dir = "nothing"
+	}
+	return s.bucketClient.List(ctx, dir)
+}
+
+func (p *process) mutateFormation(f *lifecycle.Formation) {
+	sound := *f
+	switch bug := p.w.bug; bug {
+	case restoredAlone, restoreUnconfirmed:
+		f.RestoreCluster = func(ctx context.Context, plan formation.Plan, b formation.Backup, confirm func() error) error {
+			if bug == restoreUnconfirmed {
+				return sound.RestoreCluster(ctx, plan, b, func() error { return nil })
+			}
+			plan.Members = slices.DeleteFunc(plan.Members, func(m proto.Member) bool { return m.ID != plan.Member })
+			return sound.RestoreCluster(ctx, plan, b, confirm)
+		}
+	case firstArchive:
+		f.FindArchive = func(ctx context.Context) lifecycle.Archive {
+			a := sound.FindArchive(ctx)
+			if a.Backup.Index > 0 {
+				a.Backup.Index = 1 << 40
+			}
+			return a
+		}
+	case anyAnswer:
+		f.AskAll = p.askCredulously
+	case learnersOnly:
+		f.Change = func(ctx context.Context, term proto.Term, basis *proto.Membership, verb raftactor.MemberVerb,
+			m proto.Member) error {
+			m.IsLearner = true
+			return sound.Change(ctx, term, basis, verb, m)
+		}
+	}
+}
+
+// askCredulously makes a running member look like the one that was asked, and tells a leader that it is listed.
+func (p *process) askCredulously(ctx context.Context, urls []string, q formation.Question,
+	timeout time.Duration) []formation.Reply {
+	if q.Purpose == formation.Join {
+		q = overTheWire(q)
+		q.From.Listed["leader"] = urls
+	}
+	replies := p.askAll(ctx, urls, q, timeout)
+	for _, r := range replies {
+		if a := r.Answer; a != nil && a.Stage == formation.Running && p.troupe == nil && r.URL != p.PeerURLs[0] {
+			a.Name = p.w.machineAt(r.URL).Name
+			a.Listed[a.Name] = []string{r.URL}
+		}
+	}
+	return replies
+}

@@ -1,0 +1,126 @@
+package clustersim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/node"
+	lifecycle "troupe/gateway/member"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// mainAmongAccidents is main for a member with auto, under a supervisor that restarts it.
+func (p *process) mainAmongAccidents() {
+	w := p.w
+	p.archiver.readFrom = map[string]*volume{}
+	seams := node.Seams{
+		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
+		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
+		Simulation: &node.Simulation{
+			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
+			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,
+			Archive: p.wireArchive, Store: bucketClient{p}, Install: p.install,
+			Formation: func(f *lifecycle.Formation) { f.AskAll, f.Caller = p.askAll, p.caller },
+			Searching: func(c *lifecycle.Client) { p.searching = c },
+		},
+	}
+	cfg := p.accidentFlags()
+	p.mutateStart(&cfg, seams.Simulation)
+	troupe, err := node.Assemble(cfg, seams)
+	if err != nil {
+		p.checkRefusal(err)
+		p.exitWith("start refused", err)
+		return
+	}
+	p.troupe, w.host(p.member).exit = troupe, nil
+	p.checkOpened()
+	troupe.Member.Begin(p)
+	p.serving = troupe.Member.AwaitServing(context.Background()) && !p.drained
+	p.exitWith("member stops serving", troupe.Member.AwaitStopped(context.Background()).Failure)
+}
+
+func (p *process) exitWith(event string, err error) {
+	p.w.note(event, p.member)
+	p.w.logf("%s: %v", p.Name, err)
+	p.w.host(p.member).exit = err
+	if err != nil && strings.Contains(err.Error(), "a restore has replaced it") {
+		p.w.accidents.knowing = append(p.w.accidents.knowing, p.disk)
+	}
+	p.exit(false, time.Second+p.w.upTo(2*time.Second))
+}
+
+func (p *process) accidentFlags() node.Config {
+	w, cfg := p.w, p.w.cfg
+	var listed []string
+	for _, m := range w.listOf(p.member) {
+		listed = append(listed, m.Name+"="+m.PeerURLs[0])
+	}
+	cfg.Name, cfg.InitialCluster, cfg.InitialClusterState = p.Name, strings.Join(listed, ","), "auto"
+	cfg.AdvertisePeerURLs = must(node.ParseURLs(p.PeerURLs[0]))
+	cfg.Learner.Role = w.host(p.member).role
+	if cfg.Learner.Role == "" {
+		cfg.Learner.PromoteAfter = cfg.Election
+	}
+	if p.archives() {
+		cfg.InitialRestore.Moment, cfg.InitialRestore.Chain = w.accidents.restore, w.accidents.chain
+	} else {
+		cfg.Archive.URL = ""
+	}
+	return cfg
+}
+
+// archives reports whether the member has --backup-url: the voters at home do.
+func (p *process) archives() bool {
+	return int(p.ID) <= len(p.w.accidents.home) && p.w.host(p.member).role == ""
+}
+
+// install replays with the product's code, in no virtual time, and edits the model database as a restore would.
+func (p *process) install(plan replay.Plan, o snapshotfile.RestoreOptions, finish func(string) error) error {
+	w := p.w
+	w.note("restore begun", p.member)
+	var database storeactor.File
+	r := replay.Replayer{Archive: archive.Archive{Store: w.volume(p.member)}, Now: w.clock.Now,
+		OpenFile: func(path string) (_ storeactor.File, err error) {
+			database, err = openModel(path)
+			return database, err
+		}}
+	path := filepath.Join(w.accidents.scratchDir, "db")
+	result, err := r.Restore(context.Background(), plan, path, nil)
+	if err != nil {
+		return err
+	}
+	check(os.Remove(path))
+	revision := fmt.Sprintf("%016x5f%016x", uint64(result.Moment.Revision)+o.BumpRevision, 0)
+	image := fmt.Appendf(imageOf(database.(*storeactor.ModelFile).Reopen()), "%s %s=\n%s %x=%s\n", proto.BucketKey,
+		revision, proto.BucketMeta, "scheduledCompactRev", revision)
+	w.sleep(w.upTo(w.upTo(10 * time.Second)))
+	confirming := w.now()
+	if err := finish(dataDir); err != nil {
+		w.note("restore given up", p.member)
+		return err
+	}
+	w.note("restore installed", p.member)
+	p.noteRestored(o.Self.Cluster, image, confirming)
+	return p.restore(image, o.Self, o.Members)
+}
+
+// revisionOf returns the revision of a model database.
+func revisionOf(image []byte) proto.Revision {
+	revision := int64(1)
+	for line := range bytes.Lines(image) {
+		if key, ok := bytes.CutPrefix(line, []byte(proto.BucketKey+" ")); ok {
+			revision = max(revision, must(strconv.ParseInt(string(key[:16]), 16, 64)))
+		}
+	}
+	return proto.Revision(revision)
+}
