@@ -44,7 +44,7 @@ func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
 			return e.admission.Limits.Requests.Open()+e.admission.Limits.Streams.Open() == 0
 		})
 		for _, u := range e.admission.Usage() {
-			if u.Open != 0 {
+			if u.Open != 0 && u.Name != "grpc_connection" && u.Name != "client_bytes" { // the connection is still open
 				t.Errorf("%s leaves %d in %s", method, u.Open, u.Name)
 			}
 		}
@@ -61,15 +61,14 @@ func fillRequests(t *testing.T, e *edge, kind admission.Kind, left int64) (relea
 	return r.Release
 }
 
-// fillQueue takes all the space for requests that wait, as another client. The share of the kind must be full.
-func fillQueue(t *testing.T, e *edge, kind admission.Kind) (release func()) {
+// fillQueue leaves memory for connections and small calls, but not for a large request that must wait.
+func fillQueue(t *testing.T, e *edge) (release func()) {
 	t.Helper()
-	r := e.admission.Session(t.Context()).Reservation(kind)
-	if err := r.Buffer(budgetBytesDefault); err != nil || gateShown(e, "queued_bytes") == 0 {
-		t.Fatalf("the queue was not filled: %v", err)
-	}
-	return r.Release
+	return leaveMemory(t, e, 3<<19)
 }
+
+// fewClients makes the clients' memory so small that what fillQueue leaves admits new connections.
+func fewClients(c *Config) { c.ClientBytesMax = 8 << 20 }
 
 // reserved returns the reservation of a response.
 func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
@@ -138,3 +137,22 @@ func (e *edge) invoke(ctx context.Context, method string, in protobuf.Message) e
 	defer cancel()
 	return e.api.Methods[method].Handler(nil, resetStream{ctx: ctx, cancel: cancel, codec: e.codec, request: request})
 }
+
+// connectionsFor leaves descriptors for so many connections, and for two more on each port.
+func connectionsFor(n int64) func(*Server) {
+	return func(s *Server) { s.admission.Limits.Connections, s.admission.Limits.PortReserve = n, 2 }
+}
+
+// leaveMemory takes all but so many bytes of the clients' memory, as another client.
+func leaveMemory(t *testing.T, e *edge, left int64) (release func()) {
+	t.Helper()
+	r := e.admission.Session(t.Context()).Reservation(admission.Request)
+	err := r.Expect(e.admission.Limits.Bytes - gateShown(e, "client_bytes") - left)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.Release
+}
+
+// What a connection must find free for each call and each stream that it holds.
+const callHeadroom, streamHeadroom = 512 << 10, 896 << 10

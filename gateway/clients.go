@@ -100,7 +100,7 @@ func (c *connection) notedLeases() []proto.LeaseID {
 
 // protocol is what the connection speaks, as far as it is known.
 func (c *connection) protocol() string {
-	g := c.Limit()
+	g := c.Kind()
 	switch {
 	case g == nil:
 		return ""

@@ -201,7 +201,9 @@ func TestDebugPort_TakesThePagesAndStaysOpenInADrain(t *testing.T) {
 }
 
 func TestDebugPort_ConnectionsAreBounded(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { c.DebugElsewhere = true })
+	const bound = 16
+	e := newBoundedEdge(t, func(c *Config) { c.DebugElsewhere = true }, connectionsFor(bound))
+	e.ready()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -216,19 +218,19 @@ func TestDebugPort_ConnectionsAreBounded(t *testing.T) {
 		return conn
 	}
 	var open []net.Conn
-	for range debugConnectionsMax {
+	for range bound {
 		open = append(open, dial())
 	}
-	eventually(t, "all are accepted", func() bool { return e.debug.limit.Open() == debugConnectionsMax })
+	eventually(t, "all are accepted", func() bool { return e.conns.Len() == bound })
 	dial()
-	eventually(t, "the limit evicts one", func() bool { return strings.Contains(e.log.String(), "debug_connection") })
+	eventually(t, "the limit evicts one", func() bool { return strings.Contains(e.log.String(), "idle longest") })
 	_ = open[0].SetReadDeadline(time.Now().Add(testPatience))
 	if n, err := open[0].Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("the oldest connection read %d bytes, %v", n, err)
 	}
-	if n := e.debug.limit.Open(); n > debugConnectionsMax {
+	if n := e.conns.Len(); n > bound {
 		t.Errorf("%d connections are open", n)
 	}
 	_ = open[1].Close()
-	eventually(t, "there is room again", func() bool { return e.debug.limit.Open() < debugConnectionsMax })
+	eventually(t, "there is room again", func() bool { return e.conns.Len() < bound })
 }

@@ -63,7 +63,7 @@ func TestSnapshot_ClientsThatNeverReadDoNotLockOutBackups(t *testing.T) {
 		k.fakeRoom = cfg.Store.(*fakeRoom)
 		cfg.Store = k
 		useClock(cfg, clock)
-	}, func(s *Server) { s.admission.Limits.Snapshots.Max = k.places })
+	}, func(s *Server) { s.admission.Limits.Downloads = k.places })
 	e.ready()
 	begin := func() (pb.Maintenance_SnapshotClient, func() string) {
 		client, address := dialNarrow(t, e)

@@ -72,9 +72,7 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 		"answered by the JSON gateway":      aPost,
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newBoundedEdge(t, nil, func(s *Server) {
-				s.admission.Limits.HTTP.Max, s.admission.Limits.JSON.Max = bound, bound
-			})
+			e := newBoundedEdge(t, nil, connectionsFor(bound))
 			e.ready()
 			g, request := &e.admission.Limits.HTTP, aHealthRequest
 			if said == aPost {
@@ -83,19 +81,29 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 			var held []net.Conn
 			for range bound {
 				held = append(held, say(t, e.addr, said))
-				eventually(t, "it is idle in its place", func() bool { return g.Idle() == len(held) })
+				if strings.HasPrefix(said, request) {
+					wantServed(t, held[len(held)-1], "")
+				}
+				eventually(t, "it is idle in its place", func() bool { return idle(e) == len(held) })
 			}
 			for range 3 {
 				wantServed(t, dial(t, e), request)
-				eventually(t, "it is idle too", func() bool { return g.Idle() == bound })
+				eventually(t, "it is idle too", func() bool { return idle(e) == bound })
 			}
-			for _, c := range held[:3] {
-				wantClosed(t, c)
+			closed := make(chan struct{}, bound)
+			for _, c := range held {
+				go func() {
+					_, err := io.Copy(io.Discard, c)
+					if !os.IsTimeout(err) {
+						closed <- struct{}{}
+					}
+				}()
 			}
+			eventually(t, "three of the older ones are closed", func() bool { return len(closed) == 3 })
 			if g.Open() != bound {
 				t.Errorf("%d of %d places are taken", g.Open(), bound)
 			}
-			for _, text := range []string{`"kind":"` + g.Name + `"`, `"bound":4`, "closing the one idle longest"} {
+			for _, text := range []string{`"kind":"` + g.Name + `"`, `"bound":4`, "closing the connection idle longest"} {
 				if !strings.Contains(e.log.String(), text) {
 					t.Errorf("the log does not say %s:\n%s", text, e.log.String())
 				}
@@ -106,21 +114,20 @@ func TestOverload_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 
 // A connection with a request under way is not closed for another, and has its turn again when it is answered.
 func TestOverload_BusyConnectionsAreNotClosedForNewOnes(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 2 })
+	e := newBoundedEdge(t, nil, connectionsFor(3))
 	e.ready()
 	letGo := blockHealth(t, e)
 	busy := say(t, e.addr, aHealthRequest)
 	eventually(t, "it is busy", func() bool {
-		return e.admission.Limits.HTTP.Open() == 1 && e.admission.Limits.HTTP.Idle() == 0
+		return e.admission.Limits.HTTP.Open() == 1 && idle(e) == 0
 	})
 	const aVersion = "GET /version HTTP/1.1\r\nHost: x\r\n\r\n"
 	for range 5 {
 		wantServed(t, dial(t, e), aVersion)
-		eventually(t, "it is idle", func() bool { return e.admission.Limits.HTTP.Idle() == 1 })
 	}
 	letGo()
 	wantServed(t, busy, "")
-	eventually(t, "both are idle", func() bool { return e.admission.Limits.HTTP.Idle() == 2 })
+	eventually(t, "all are idle", func() bool { return idle(e) == 3 })
 	wantServed(t, busy, aVersion)
 }
 
@@ -133,6 +140,16 @@ func TestOverload_ClosedConnectionsAreForgotten(t *testing.T) {
 		_ = c.Close()
 	}
 	eventually(t, "none is left", func() bool {
-		return e.admission.Limits.HTTP.Open() == 0 && e.admission.Limits.HTTP.Idle() == 0
+		return e.admission.Limits.HTTP.Open() == 0 && e.conns.Len() == 0
 	})
+}
+
+// idle returns the number of connections that have spoken and may be evicted.
+func idle(e *edge) (n int) {
+	for _, c := range e.conns.List() {
+		if c.Kind() != nil && !c.Kept() {
+			n++
+		}
+	}
+	return n
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	protobuf "google.golang.org/protobuf/proto"
@@ -60,8 +59,8 @@ func openJSON(t *testing.T, e *edge, path, body string, length int) net.Conn {
 const aRange = `{"key":"aw=="}`
 
 // Clients of the gateway leave the connections of probes alone.
-func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.JSON.Max = 2 })
+func TestJSON_ConnectionsMayTakeAllButTheReserve(t *testing.T) {
+	e := newBoundedEdge(t, nil, connectionsFor(2))
 	e.ready()
 	first := openJSON(t, e, "/v3/watch", "{", 100)
 	openJSON(t, e, "/v3/watch", "{", 100)
@@ -70,27 +69,25 @@ func TestJSON_ConnectionsHaveABoundOfTheirOwn(t *testing.T) {
 	if code, _ := get(t, e, "/health"); code != http.StatusOK {
 		t.Errorf("/health: %d", code)
 	}
-	if n := testutil.ToFloat64(e.admission.Limits.JSON.Rejected); n != 1 {
-		t.Errorf("%v are counted as rejected", n)
-	}
+	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="json_connection"} 1`)
 	if got := e.Clients(10); len(got) < 2 || got[0].Protocol != "json" && got[1].Protocol != "json" {
 		t.Errorf("the clients are %+v", got)
 	}
 	first.Close()
-	eventually(t, "one is out", func() bool { return e.admission.Limits.JSON.Open() == 1 })
+	eventually(t, "one is out", func() bool { return e.conns.Len()-idle(e) == 1 })
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 }
 
 // However many send however much, what is read and not decoded is bounded; small requests pass all the same.
 func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
-	e := newReadyEdge(t, smallBudget)
+	e := newReadyEdge(t, func(c *Config) { smallBudget(c); fewClients(c) })
 	release := fillRequests(t, e, admission.JSONBody, 1)
 	filled, large := e.admission.Used(admission.JSONBody), `{"key":"`+strings.Repeat("A", 50<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
 	eventually(t, "the body is read", func() bool {
 		return e.admission.Used(admission.JSONBody)-filled == int64(len(large))
 	})
-	fillQueue(t, e, admission.JSONBody)
+	fillQueue(t, e)
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
@@ -106,7 +103,7 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 // An object of two bytes makes a message of many: what is decoded counts, not only what is read.
 func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	const objects = 3000
-	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
+	e := newBoundedEdge(t, fewClients, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
 	e.ready()
 	fillRequests(t, e, admission.JSONBody, 1)
 	filled := e.admission.Used(admission.JSONBody)
@@ -119,7 +116,7 @@ func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	if n := e.admission.Used(admission.JSONBody) - filled; n < objects*jsonapi.ObjectBytes {
 		t.Errorf("%d bytes are counted", n)
 	}
-	fillQueue(t, e, admission.JSONBody)
+	fillQueue(t, e)
 	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
 	close(letGo)
 	answer, err := http.ReadResponse(bufio.NewReader(hoarder), nil)
@@ -399,19 +396,22 @@ func encode(t *testing.T, m protobuf.Message) []byte {
 // The gateway's calls are calls like any other: they take places, and are counted. An overload is no fault of the
 // member's: the status of HTTP says so, whatever the code of gRPC is.
 func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Requests.Max, s.admission.Limits.Streams.Max = 1, 1 })
-	e.ready()
+	e := newReadyEdge(t, func(c *Config) { c.ClientBytesMax = 4 << 20 })
 	letGo := blockReads(t, e)
 	ended := flood(t, e, 1)
+	release := leaveMemory(t, e, 0)
 	const refused = `"code":2,"message":"etcdserver: too many requests"`
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusTooManyRequests, refused)
+	release()
 	letGo()
 	ended()
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
 	create := `{"create_request":{"key":"aw=="}}`
 	watch := openJSON(t, e, "/v3/watch", create, len(create))
 	eventually(t, "the watch has its place", func() bool { return e.admission.Limits.Streams.Open() == 1 })
+	release = leaveMemory(t, e, streamHeadroom*3/4)
 	wantJSON(t, e, "/v3/watch", create, http.StatusTooManyRequests, refused)
+	release()
 	watch.Close()
 	eventually(t, "the place is free", func() bool { return e.admission.Limits.Streams.Open() == 0 })
 	e.room.set(func() {

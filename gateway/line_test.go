@@ -160,10 +160,11 @@ func (e lineEdge) nobodyWaits(t *testing.T) {
 var deletion = WatchFrame{Revision: 9, Events: [][]byte{{}}}
 
 func TestLine_CallsThatWaitTakeNoPlaceFromThoseThatRelease(t *testing.T) {
-	e := newLineEdge(t, func(s *Server) { s.admission.Limits.Turns.Max = 2 })
+	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
 	first, second := e.lock(within(t), 2), e.lock(within(t), 3)
 	one, other := e.watched(t), e.watched(t)
+	leaveMemory(t, e.edge, 2*streamHeadroom)
 	wantStatus(t, <-e.lock(within(t), 4), codes.Unknown, "etcdserver: too many requests")
 	wantPage(t, e.edge, "/metrics", `troupe_gateway_rejected_total{kind="turn"} 1`)
 	e.unlock(t, "l/1")

@@ -16,25 +16,18 @@ func TestHTTP_AClientMayFinishItsBodyAfterAnEarlyResponse(t *testing.T) {
 	const restBytes = 1 << 20
 	for name, c := range map[string]struct {
 		request, header string
-		full            bool // no JSON connection is admitted
 		status          int
 	}{
 		"invalid JSON in a stream": {request: "/v3/watch HTTP/1.1", status: http.StatusBadRequest},
 		"the same in HTTP/1.0":     {request: "/v3/watch HTTP/1.0", status: http.StatusBadRequest},
 		"an unknown path":          {request: "/v3/nothing HTTP/1.1", status: http.StatusNotFound},
-		"too many connections":     {request: "/v3/kv/put HTTP/1.1", full: true, status: http.StatusTooManyRequests},
 		"invalid JSON in a last request": {request: "/v3/kv/put HTTP/1.1", header: "Connection: close\r\n",
 			status: http.StatusBadRequest},
 		"a page as the last request": {request: "/health HTTP/1.1", header: "Connection: close\r\n",
 			status: http.StatusMethodNotAllowed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newBoundedEdge(t, nil, func(s *Server) {
-				if c.full {
-					s.admission.Limits.JSON.Max = 0
-				}
-			})
-			e.ready()
+			e := newReadyEdge(t, nil)
 			client := say(t, e.addr, fmt.Sprintf("POST %s\r\nHost: x\r\n%sContent-Length: %d\r\n\r\n]",
 				c.request, c.header, 1+restBytes))
 			_ = client.SetDeadline(time.Now().Add(testPatience))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -72,10 +71,10 @@ func wantPage(t *testing.T, e *edge, path string, lines ...string) {
 // However many reads and puts are in flight, leases are renewed, and operators and probes are answered.
 func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 	const bound = 8
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Requests.Max = bound })
-	e.ready()
+	e := newReadyEdge(t, nil)
 	letGo := blockReads(t, e)
 	ended := flood(t, e, bound)
+	leaveMemory(t, e, bound*callHeadroom)
 	ctx := within(t)
 	for range 3 {
 		_, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("k")})
@@ -113,7 +112,7 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 	wantPage(t, e, "/health")
 	// A call gives its place back behind its answer.
 	eventually(t, "only the renewals have a place", func() bool { return e.admission.Limits.Leases.Open() == 1 })
-	wantPage(t, e, "/metrics", `troupe_gateway_open{kind="request"} 8`, `troupe_gateway_open_bound{kind="request"} 8`,
+	wantPage(t, e, "/metrics", `troupe_gateway_open{kind="request"} 8`,
 		`troupe_gateway_rejected_total{kind="request"} 4`, `troupe_gateway_open{kind="lease_request"} 1`,
 		`grpc_server_handled_total{grpc_code="Unknown",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 3`,
 		`grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 3`)
@@ -128,22 +127,33 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 // A bound on one connection keeps a client from the places of others, and from nothing that leases need.
 func TestOverload_OneConnectionCannotHaveAllPlaces(t *testing.T) {
 	const bound = 3
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.CallsPerConnection = bound })
-	e.ready()
+	e := newReadyEdge(t, nil)
+	other := dialGRPC(t, e)
+	connect(t, other)
 	letGo := blockReads(t, e)
 	ended := flood(t, e, bound)
+	leaveMemory(t, e, bound*callHeadroom)
 	ctx := within(t)
 	_, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("k")})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := pb.NewLeaseClient(e.conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 60}); err != nil {
 		t.Errorf("grant on the full connection: %v", err)
 	}
-	if _, err := pb.NewKVClient(dialGRPC(t, e)).Put(ctx, &pb.PutRequest{Key: []byte("k")}); err != nil {
+	if _, err := pb.NewKVClient(other).Put(ctx, &pb.PutRequest{Key: []byte("k")}); err != nil {
 		t.Errorf("put on another connection: %v", err)
 	}
-	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="connection_stream"} 1`)
+	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="request"} 1`)
 	letGo()
 	ended()
+}
+
+// connect has a connection kept, by making a call on it.
+func connect(t *testing.T, c *grpc.ClientConn) {
+	t.Helper()
+	_, err := pb.NewMaintenanceClient(c).Status(within(t), &pb.StatusRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // dialGRPC opens one more connection, made at the first call.
@@ -158,8 +168,9 @@ func dialGRPC(t *testing.T, e *edge) *grpc.ClientConn {
 }
 
 func TestOverload_WatchStreamsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Streams.Max = 2 })
-	e.ready()
+	e := newReadyEdge(t, nil)
+	connect(t, e.conn)
+	leaveMemory(t, e, streamHeadroom*5/2)
 	var cancels []context.CancelFunc
 	open := func() (pb.Watch_WatchClient, error) {
 		ctx, cancel := context.WithCancel(within(t))
@@ -191,9 +202,9 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 	}
 }
 
-// Connections beyond the bound are closed and said, probes have connections of their own, and places come back.
+// Connections beyond the bound get refusals, but serve operators and probes, and places come back.
 func TestOverload_ConnectionsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.GRPC.Max = 2 })
+	e := newBoundedEdge(t, nil, connectionsFor(2))
 	e.ready()
 	put := func(c *grpc.ClientConn) error {
 		_, err := pb.NewKVClient(c).Put(within(t), &pb.PutRequest{Key: []byte("k")})
@@ -207,14 +218,14 @@ func TestOverload_ConnectionsAreBounded(t *testing.T) {
 	}
 	for range 5 {
 		tooMany := dialGRPC(t, e)
-		if err := put(tooMany); status.Code(err) != codes.Unavailable {
-			t.Errorf("a put on a connection too many: %v", err)
-		}
+		wantStatus(t, put(tooMany), codes.Unknown, tooManyRequests)
+		connect(t, tooMany)
 		_ = tooMany.Close() // else it tries again, and takes the place that is freed below
 	}
 	wantPage(t, e, "/health")
+	eventually(t, "two are left", func() bool { return e.admission.Limits.GRPC.Open() == 2 })
 	wantPage(t, e, "/metrics", `troupe_gateway_open{kind="grpc_connection"} 2`)
-	if n := strings.Count(e.log.String(), "rejected connection on client endpoint"); n < 1 || n > 5 {
+	if n := strings.Count(e.log.String(), `"kind":"grpc_connection"`); n < 1 || n > 5 {
 		t.Errorf("%d lines about the connections", n)
 	}
 	_ = second.Close()
@@ -222,37 +233,6 @@ func TestOverload_ConnectionsAreBounded(t *testing.T) {
 	if err := put(dialGRPC(t, e)); err != nil {
 		t.Errorf("a put on a new connection: %v", err)
 	}
-}
-
-func TestOverload_HTTPConnectionsAreBoundedApart(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP.Max = 1 })
-	e.ready()
-	letGo := blockHealth(t, e)
-	held := say(t, e.addr, aHealthRequest)
-	eventually(t, "it has a place", func() bool { return e.admission.Limits.HTTP.Open() == 1 })
-	if r, err := httpClient.Get("http://" + e.addr + "/health"); err == nil {
-		_ = r.Body.Close()
-		t.Errorf("a connection too many was served: %d", r.StatusCode)
-	}
-	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")}); err != nil {
-		t.Errorf("a put beside them: %v", err)
-	}
-	probes, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = e.ServeMetrics(probes) }()
-	r, err := httpClient.Get("http://" + probes.Addr().String() + "/livez")
-	if err != nil {
-		t.Fatalf("a probe on the metrics port beside them: %v", err)
-	}
-	if r.Body.Close(); r.StatusCode != http.StatusOK {
-		t.Errorf("a probe on the metrics port beside them: %s", r.Status)
-	}
-	letGo()
-	_ = held.Close()
-	eventually(t, "the place is free", func() bool { return e.admission.Limits.HTTP.Open() == 0 })
-	wantPage(t, e, "/health")
 }
 
 func TestOverload_MaxConcurrentStreamsIsHonoured(t *testing.T) {

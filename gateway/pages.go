@@ -4,11 +4,8 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promauto"
 	"google.golang.org/grpc"
 
-	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
@@ -40,15 +37,10 @@ type Keyspaces interface {
 	Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
 }
 
-// debugConnectionsMax bounds the connections of all debug ports.
-const debugConnectionsMax = 256
-
 // debugPort serves the debug pages and Introspect on --debug-listen-urls, which stay open while the member drains.
 type debugPort struct {
 	grpc  *grpc.Server
 	pages *http.Server
-	// limit is separate from those of the client ports, so that a flood of clients does not lock operators out.
-	limit conn.Limit
 }
 
 // setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.
@@ -65,10 +57,7 @@ func (s *Server) setUpPages() {
 	s.site.RegisterMetrics(metricsMux)
 	s.scrape = s.http.New(s.site.Restrict(metricsMux))
 	s.debug = &debugPort{grpc: grpc.NewServer(append(s.sharedOptions(), grpc.WaitForHandlers(true))...),
-		pages: s.http.New(s.access.GuardHost(pages.LeadBrowsers(s.site.Restrict(debugMux)))),
-		limit: conn.Limit{Name: "debug_connection", Max: debugConnectionsMax, Evicting: s.admission.IdleEvicted,
-			Rejected: promauto.With(c.Registry).NewCounter(prometheus.CounterOpts{
-				Name: "troupe_debug_connections_rejected_total", Help: "Connections refused on --debug-listen-urls."})}}
+		pages: s.http.New(s.access.GuardHost(pages.LeadBrowsers(s.site.Restrict(debugMux))))}
 	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())
 	if !c.DebugElsewhere {
 		s.site.RegisterIntrospect(s.grpc, s.state.StreamLifetime.Done())

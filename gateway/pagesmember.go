@@ -3,6 +3,8 @@ package gateway
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -80,12 +82,16 @@ func (m pagesMember) Load() pages.Load {
 	for _, share := range s.admission.Shares() {
 		g.Budget = append(g.Budget, pages.Share(share))
 	}
-	limits := &s.admission.Limits
-	for _, l := range []*conn.Limit{&limits.GRPC, &limits.JSON, &limits.HTTP, &limits.Metrics} {
-		g.Gates = append(g.Gates, pages.Limit{Name: l.Name, Open: l.Open(), Bound: l.Max})
-	}
 	for _, one := range s.admission.Usage() {
 		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
+	}
+	queues := map[string]int64{"snapshot_slot": s.admission.DownloadsWaiting.Load()}
+	if s.cfg.Queues != nil {
+		maps.Copy(queues, s.cfg.Queues())
+	}
+	for _, name := range slices.Sorted(maps.Keys(queues)) {
+		g.Gates = append(g.Gates,
+			pages.Limit{Name: "awaiting_" + name, Open: queues[name], Bound: s.admission.Limits.Requests.Bound()})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

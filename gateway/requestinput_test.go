@@ -17,7 +17,7 @@ import (
 // and its queue, more are refused, and everything that is small passes.
 func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
-	e := newReadyEdge(t, nil)
+	e := newReadyEdge(t, fewClients)
 	fillRequests(t, e, admission.Txn, size)
 	letGo := blockReads(t, e)
 	kv, ctx, first := pb.NewKVClient(e.conn), within(t), make(chan error, 1)
@@ -27,7 +27,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 		first <- err
 	}()
 	eventually(t, "the first is in flight", func() bool { return e.admission.Used(admission.Request) > size })
-	fillQueue(t, e, admission.Request)
+	emptyQueue := fillQueue(t, e)
 
 	_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
@@ -50,6 +50,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	if open := gateShown(e, "request_bytes"); open != e.admission.Used(admission.Request) {
 		t.Errorf("the debug page shows %d", open)
 	}
+	emptyQueue()
 	letGo()
 	if err := <-first; err != nil {
 		t.Errorf("the one that was admitted: %v", err)
@@ -66,15 +67,16 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 // Large messages on streams count until they have been passed on.
 func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
-	e := newReadyEdge(t, nil)
+	e := newReadyEdge(t, fewClients)
 	release := fillRequests(t, e, admission.Control, 0)
-	fillQueue(t, e, admission.Control)
+	emptyQueue := fillQueue(t, e)
 	refused := openWatch(t, e, make([]byte, size))
 	e.watched(t)
 	_, err := refused.Recv()
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	openWatch(t, e, []byte("small"))
 	e.watched(t)
+	emptyQueue()
 	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("a"),
 		Value: make([]byte, 64<<10)}); err != nil {
 		t.Errorf("a large put: %v", err)
@@ -115,7 +117,7 @@ func gateShown(e *edge, name string) int64 {
 
 // Nested transactions in flight are bounded together: more are refused, small ones pass, and all is given back.
 func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
-	e := newReadyEdge(t, nil)
+	e := newReadyEdge(t, fewClients)
 	large, small := new(pb.TxnRequest), new(pb.TxnRequest)
 	nested := func(ops []*pb.RequestOp) []*pb.RequestOp {
 		return []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: ops}}}}
@@ -130,13 +132,14 @@ func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
 	}
 	kv := pb.NewKVClient(e.conn)
 	release := fillRequests(t, e, admission.Request, 0)
-	fillQueue(t, e, admission.Request)
+	emptyQueue := fillQueue(t, e)
 	_, err := kv.Txn(within(t), large)
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := kv.Txn(within(t), small); err != nil {
 		t.Errorf("a small one: %v", err)
 	}
 	release()
+	emptyQueue()
 	fillRequests(t, e, admission.Request, 1)
 	if _, err := kv.Txn(within(t), large); err != nil { // larger than what is left
 		t.Errorf("a large one alone: %v", err)

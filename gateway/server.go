@@ -93,6 +93,8 @@ type Config struct {
 	ConcurrentStreamsMax uint32
 	// AnswerBytesMax is the memory budget for large requests, responses and watch events in flight.
 	AnswerBytesMax int64
+	// ClientBytesMax is the memory for connections, calls and the requests that wait for that budget; 0 is 4 GiB.
+	ClientBytesMax int64
 	// KeepaliveMinTime, KeepaliveInterval and KeepaliveTimeout are the --grpc-keepalive flags.
 	KeepaliveMinTime, KeepaliveInterval, KeepaliveTimeout time.Duration
 	// SlowRequest is --warning-unary-request-duration.
@@ -126,6 +128,8 @@ type Config struct {
 	Crowded func()
 	// ExtensiveMetrics adds grpc_server_handling_seconds (--metrics=extensive).
 	ExtensiveMetrics bool
+	// Queues returns, by name, how many calls wait elsewhere than in a mailbox. It must not wait, and may be nil.
+	Queues func() map[string]int64
 	// LogLevel is shown on the debug pages and changed there; nil: neither.
 	LogLevel LogLevel
 	// Archive is the continuous backup, or nil.
@@ -231,7 +235,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
-		Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
+		ClientBytes: cfg.ClientBytesMax, Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
 		Gates: fair.Config{Applying: optional.Applying, OthersEntries: optional.OthersEntries}})
 	if err != nil {
 		return nil, err
@@ -242,7 +246,7 @@ func New(cfg Config) (*Server, error) {
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
 	s.http = httpserver.Factory{Admission: admitter, Lifetime: s.pageLife, Pace: httpserver.DefaultPace,
 		StreamsMax: cfg.ConcurrentStreamsMax, Log: cfg.Log}
-	s.conns.NewSession = s.newConnection
+	s.conns.NewSession, s.conns.Budget = s.newConnection, admitter
 	if cfg.Actors != nil {
 		cfg.Registry.MustRegister(cfg.Actors.Collector())
 	}
@@ -276,13 +280,14 @@ func (s *Server) setUpAPI() {
 		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
 		CannotLogIn: s.state.CannotLogIn, Quorum: s.state, Admission: s.admission, RequestTimeout: cfg.RequestTimeout,
 		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
+	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes,
+		ReceivedBytesMax: s.receivedBytesMax()}
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
 		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
 		Linearize: s.linearize, Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
 		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner, HoldsSpace: s.optional.HoldsSpace,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
-		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest})
-	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes}
+		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest, Codec: s.codec})
 	s.grpc = grpc.NewServer(s.options()...)
 	s.api.Register(s.grpc)
 	s.sharedGRPC = grpc.NewServer(s.sharedOptions()...)

@@ -209,31 +209,31 @@ func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
 	if line, err := lines.ReadString('\n'); !strings.Contains(line, `"77"`) {
 		t.Errorf("%q, %v", line, err)
 	}
-	if open, idle := e.admission.Limits.JSON.Open(), e.admission.Limits.JSON.Idle(); open != 1 || idle != 0 {
+	if open, idle := e.admission.Limits.JSON.Open(), idle(e); open != 1 || idle != 0 {
 		t.Errorf("%d connections, %d idle; want one that is busy", open, idle)
 	}
 }
 
 func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.HTTP2.Max = 1 })
-	e.ready()
+	e := newReadyEdge(t, nil)
 	p := serveTLS(t, e.ServeClients, false)
 	client := p.http(t, "h2")
 	p.watchJSON(t, client)
 	p.watchJSON(t, client)
+	leaveMemory(t, e, 0)
 	wantFetched(t, client, "https://"+p.addr+"/health", "", "HTTP/2.0 429")
 	wantFetched(t, p.http(t, "h2"), "https://"+p.addr+"/health", "", "HTTP/2.0 200")
 }
 
 func TestTLS_IdleAndSilentConnectionsAreEvicted(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Metrics.Max = 1 })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Connections, s.admission.Limits.PortReserve = 1, 1 })
 	e.ready()
 	p := serveTLS(t, e.ServeMetrics, false)
 	silent := say(t, p.addr, "")
 	first := p.dial(t)
 	wantServed(t, first, aHealthRequest)
 	wantClosed(t, silent)
-	eventually(t, "it is idle", func() bool { return e.admission.Limits.Metrics.Idle() == 1 })
+	eventually(t, "it is idle", func() bool { return idle(e) == 1 })
 	wantServed(t, p.dial(t), aHealthRequest)
 	wantClosed(t, first)
 }

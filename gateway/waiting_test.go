@@ -77,8 +77,9 @@ func TestWaiting_ARequestWhoseCallerLeavesIsNotProposed(t *testing.T) {
 }
 
 func TestWaiting_LoginsTakeNoSlotOfOtherCalls(t *testing.T) {
-	e := newBoundedEdge(t, nil, func(s *Server) { s.admission.Limits.Logins.Max = 0 })
-	e.ready()
+	e := newReadyEdge(t, nil)
+	connect(t, e.conn)
+	leaveMemory(t, e, 0)
 	_, _ = pb.NewAuthClient(e.conn).Authenticate(within(t), &pb.AuthenticateRequest{})
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="login"} 1`)
 }

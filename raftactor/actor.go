@@ -105,6 +105,7 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
 	a.metrics.count(a.core.TakeTally(), a.core.Pending())
+	a.metrics.countWaiting(a.core.Waiting())
 	a.metrics.installing.Store(a.core.Installing())
 	a.syncingVote.Store(a.core.SyncingVote())
 	if ticks > 0 {

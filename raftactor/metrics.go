@@ -14,6 +14,9 @@ import (
 // that a turn does not pay for it.
 type metrics struct {
 	pending           atomic.Int64
+	awaitingSpace     atomic.Int64
+	awaitingIndex     atomic.Int64
+	awaitingChange    atomic.Int64
 	installing        atomic.Bool
 	leaderChanges     prometheus.Counter
 	failed            prometheus.Counter
@@ -123,4 +126,17 @@ func (m *metrics) promoted(err error) {
 			m.promotionsFailed.WithLabelValues(reason.Error()).Inc()
 		}
 	}
+}
+
+func (m *metrics) countWaiting(space, reads, changes int) {
+	m.awaitingSpace.Store(int64(space))
+	m.awaitingIndex.Store(int64(reads))
+	m.awaitingChange.Store(int64(changes))
+}
+
+// Queues returns how many calls have left the mailbox and still wait, by what they wait for. It never waits.
+func (c *Client) Queues() map[string]int64 {
+	m := c.metrics
+	return map[string]int64{"commit": m.pending.Load(), "wal_space": m.awaitingSpace.Load(),
+		"read_index": m.awaitingIndex.Load(), "cluster_change": m.awaitingChange.Load()}
 }

@@ -25,7 +25,7 @@ const (
 
 func (t *Troupe) forwarder(calls int) *forward.Forwarder {
 	return forward.New(forward.Config{Status: t.Raft.Status, Membership: t.Membership, WhileLeader: t.Raft.WhileLeader,
-		Timeout: config.RequestTimeout(&t.cfg), CallsMax: calls, Log: t.log})
+		Timeout: config.RequestTimeout(&t.cfg), CallsMax: calls, Calls: &t.forwarding, Log: t.log})
 }
 
 // leaderRaft is raft with promotions forwarded: only the leader knows whether a learner has caught up.

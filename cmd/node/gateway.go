@@ -28,6 +28,7 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: config.RequestBytes(c), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
 		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: seams.memory.Gateway,
+		ClientBytesMax: seams.memory.Clients, Queues: t.queues,
 		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
 		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
@@ -43,6 +44,15 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing" ||
 			c.InitialClusterState == config.StateAuto && !t.votes(),
 	})
+}
+
+// queues counts the calls that wait elsewhere than in a mailbox, by what they wait for.
+func (t *Troupe) queues() map[string]int64 {
+	queues := t.Raft.Queues()
+	queues["leader_reply"] = t.forwarding.Load()
+	queues["renewal"] = int64(t.Leases.Inspect().Waiting)
+	queues["handshake_slot"] = t.tls.client.HandshakesWaiting()
+	return queues
 }
 
 // serveAll serves every socket in its own goroutine; a failure of one ends the member.

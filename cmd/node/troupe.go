@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -56,6 +57,8 @@ type Troupe struct {
 	peerHTTP  *http.Client
 	// learnerRoles maps the ID of a learner to the role that it last reported.
 	learnerRoles sync.Map
+	// forwarding counts the calls that wait for the leader.
+	forwarding atomic.Int64
 	// restarted says that the member has run on this data directory before.
 	restarted bool
 	// otherOwner says that the data directory is that of another member than the flags describe, or is nil.

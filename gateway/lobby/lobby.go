@@ -60,6 +60,7 @@ type call struct {
 type session struct{}
 
 func (session) Streams() int64 { return 0 }
+func (session) Calls() int64   { return 0 }
 func (session) Closed()        {}
 
 // New returns a lobby without ports.

@@ -51,7 +51,7 @@ func (a actor) sample(outputs check) {
 func (a actor) evict(self actors.Self[message], e eviction) {
 	g := a.gateway
 	if d := e.download; d != nil {
-		g.log.Warn().Str("remote", d.remote).Stringer("stalled", e.stalled).Int64("bound", g.Limits.Snapshots.Max).
+		g.log.Warn().Str("remote", d.remote).Stringer("stalled", e.stalled).Int64("bound", g.Limits.Downloads).
 			Msg("client does not read its snapshot while another waits for its place, ending its download")
 		d.evict()
 		return

@@ -46,9 +46,8 @@ type budget struct {
 	max [shares]int64
 	// large is the size above which a response is bulk, and allowance a session's part of the reserve.
 	large, allowance int64
-	// queuedBytesMax bounds queuedBytes, the size of the requests that wait for their share.
-	queuedBytesMax int64
-	queuedBytes    atomic.Int64
+	// queuedBytes is the size of the requests that are arriving or wait for their share.
+	queuedBytes atomic.Int64
 	// wake ticks the actor.
 	wake func()
 
@@ -72,7 +71,6 @@ func (b *budget) divide(bytes int64) {
 		}
 	}
 	b.large, b.allowance = bytes/256, bytes/8192
-	b.queuedBytesMax = max(bytes/2, requestBytesMin)
 }
 
 func (b *budget) shareOf(kind Kind, bytes int64) share {

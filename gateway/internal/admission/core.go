@@ -11,13 +11,8 @@ import (
 	"troupe/gateway/internal/conn"
 )
 
-const (
-	// readsQueuedMax bounds the reads queued for one share, beyond the first of each session, so that they do not use up
-	// Limits.Requests. Queued watches are bounded by Limits.Streams.
-	readsQueuedMax = 4096
-	// waitMax is how long a read or a request waits while its queue does not move. Evictions take less.
-	waitMax = 30 * time.Second
-)
+// waitMax is how long a read or a request waits while its queue does not move. Evictions take less.
+const waitMax = 30 * time.Second
 
 // message is an input of the core.
 type message interface {
@@ -48,10 +43,9 @@ type core struct {
 	// queues has the waiters in order of arrival. An empty queue stays until the next check, as evidence of a shortage.
 	queues   map[queueKey]*list.List
 	arrivals uint64
-	reads    [shares]int       // queued waiters of kind Response
 	granted  [shares]time.Time // when a waiter was last served
 
-	snapshots     *Limit
+	limits        *Limits
 	downloads     []*Download // those that have a slot
 	nextDownloads []*Download // those that wait, in order of arrival
 	drains        []drain
@@ -63,8 +57,8 @@ type queueKey struct {
 	share   share
 }
 
-func newCore(b *budget, snapshots *Limit) *core {
-	return &core{budget: b, snapshots: snapshots, sessions: make(map[*Session]conn.Output),
+func newCore(b *budget, limits *Limits) *core {
+	return &core{budget: b, limits: limits, sessions: make(map[*Session]conn.Output),
 		queues: make(map[queueKey]*list.List)}
 }
 
@@ -135,10 +129,6 @@ type waiter struct {
 func (w *waiter) apply(c *core, now time.Time) {
 	r := w.reservation
 	w.queueKey = queueKey{r.session, c.budget.shareOf(r.kind, w.bytes)}
-	if r.kind == Response && c.reads[w.share] >= readsQueuedMax && r.session.queued[w.share].Load() > 0 {
-		c.answer(w.reply, ErrTooManyAnswers)
-		return
-	}
 	if c.queues[w.queueKey] == nil {
 		c.queues[w.queueKey] = list.New()
 	}
@@ -157,9 +147,6 @@ func (c *core) dequeue(w *waiter, err error) {
 func (c *core) countQueued(w *waiter, change int) {
 	c.budget.queued[w.share].Add(int64(change))
 	w.session.queued[w.share].Add(int64(change))
-	if w.reservation.kind == Response {
-		c.reads[w.share] += change
-	}
 }
 
 // expire refuses the reads and requests that have waited too long, and forgets empty queues.

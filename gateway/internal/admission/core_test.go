@@ -31,8 +31,9 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{Gateway: newGateway(Config{Bytes: gib}), now: time.Unix(1, 0), answers: make(map[reply]error)}
-	w.core = newCore(&w.budget, &w.Limits.Snapshots)
+	w := &world{Gateway: newGateway(Config{Bytes: gib, ClientBytes: gib / 2}), now: time.Unix(1, 0),
+		answers: make(map[reply]error)}
+	w.core = newCore(&w.budget, &w.Limits)
 	w.budget.wake = func() { w.ticked = true }
 	return w
 }
@@ -189,18 +190,16 @@ func TestCore_WhoHoldsLeastIsServedFirstWhateverTheSize(t *testing.T) {
 	}
 }
 
-func TestCore_ReadsAreRefusedAtTheBoundsOfTheQueueButWatchesNever(t *testing.T) {
+func TestCore_ReadsAreRefusedIfTheQueueStandsStillButWatchesNever(t *testing.T) {
 	w := newWorld()
 	w.respond(w.local, Response, gib)
 	s := w.open()
-	for range readsQueuedMax {
+	const reads = 5000
+	for range reads {
 		w.respond(s, Response, gib)
 	}
-	if err := w.answers[w.respond(s, Response, gib).reply]; !errors.Is(err, ErrTooManyAnswers) {
-		t.Errorf("one read too many: %v", err)
-	}
 	watch, other := w.respond(s, Watch, gib), w.respond(w.open(), Response, gib)
-	if w.pass(waitMax - checkInterval); w.Stats().Waiting != readsQueuedMax+2 {
+	if w.pass(waitMax - checkInterval); w.Stats().Waiting != reads+2 {
 		t.Errorf("before the deadline: %+v", w.Stats())
 	}
 	w.core.granted[responses] = w.now // progress of another queue does not count
@@ -344,7 +343,7 @@ func TestCore_TheDownloadStalledLongestLosesItsSlot(t *testing.T) {
 
 func TestCore_ADownloadThatStallsLaterLosesItsSlotToOneThatWaits(t *testing.T) {
 	w := newWorld()
-	for range w.Limits.Snapshots.Max {
+	for range w.Limits.Downloads {
 		w.download(1)
 	}
 	w.download(0)

@@ -1,5 +1,6 @@
 // Package admission decides what clients may hold in the gateway: a memory budget, a queue for it, and a deadline for
-// whoever holds some. It also limits the number of calls and connections.
+// whoever holds some. Connections, calls and queued requests are charged to Limits.Bytes, and refused only when that
+// or the descriptors are short (limits.go).
 //
 // # The budget
 //
@@ -12,7 +13,7 @@
 //
 // While nobody is queued, handlers reserve and release on shared counters and the actor sleeps. A request or response
 // that does not fit is queued by the actor, which serves the session that holds least first. A queued request is in
-// memory already, though not decoded, so those are refused beyond half the budget's size. While memory is short, the
+// memory already, though not decoded, so it counts against Limits.Bytes meanwhile. While memory is short, the
 // actor also evicts clients that do not read.
 //
 // The actor publishes the length of a queue before it reads the counters, and a handler updates the counters before it

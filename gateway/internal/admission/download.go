@@ -28,6 +28,8 @@ type Download struct {
 // It fails with the context's cause or actors.ErrStopped; otherwise the caller calls Close.
 func (g *Gateway) Download(ctx context.Context, remote string, evict func()) (*Download, error) {
 	d := &Download{gateway: g, reply: make(reply, 1), remote: remote, evict: evict}
+	g.DownloadsWaiting.Add(1)
+	defer g.DownloadsWaiting.Add(-1)
 	return d, g.ask(ctx, d, d.reply, downloadCancelled{d})
 }
 
@@ -41,10 +43,10 @@ func (d *Download) apply(c *core, _ time.Time) { c.nextDownloads = append(c.next
 
 // startDownloads hands out the free slots. For each download that waits, it ends the one that has stalled longest.
 func (c *core) startDownloads(now time.Time) {
-	for len(c.nextDownloads) > 0 && int64(len(c.downloads)) < c.snapshots.Max {
+	for len(c.nextDownloads) > 0 && int64(len(c.downloads)) < c.limits.Downloads {
 		d := c.nextDownloads[0]
 		c.downloads, c.nextDownloads = append(c.downloads, d), slices.Delete(c.nextDownloads, 0, 1)
-		c.snapshots.open.Add(1)
+		c.limits.Snapshots.open.Add(1)
 		c.answer(d.reply, nil)
 	}
 	for range c.nextDownloads {
@@ -78,5 +80,5 @@ type downloadClosed struct{ download *Download }
 
 func (m downloadClosed) apply(c *core, _ time.Time) {
 	c.downloads = slices.DeleteFunc(c.downloads, func(d *Download) bool { return d == m.download })
-	c.snapshots.Leave()
+	c.limits.Snapshots.open.Add(-1)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	// ErrTooManyCalls refuses a call for which there is no slot or no memory.
+	// ErrTooManyCalls refuses a call for which there is no memory or no file descriptor.
 	ErrTooManyCalls = errors.New("gateway: too many calls in flight")
 	// ErrTooManyAnswers refuses a read that cannot wait for memory any longer.
 	ErrTooManyAnswers = errors.New("gateway: too many large answers in flight")
@@ -30,6 +30,8 @@ type Config struct {
 	System *actors.System
 	// Bytes is the memory budget.
 	Bytes int64
+	// ClientBytes is Limits.Bytes; 0 is 4 GiB.
+	ClientBytes int64
 	// Descriptors is the process's limit of open files, or 0 if that is not known.
 	Descriptors int64
 	Gates       fair.Config
@@ -43,20 +45,23 @@ type Gateway struct {
 	Limits Limits
 	// Work counts the calls that a drain lets finish, and Pages the running HTTP handlers.
 	Work, Pages Activity
+	// DownloadsWaiting counts the calls of Download that have not returned.
+	DownloadsWaiting atomic.Int64
 	// Gates make clients take turns.
 	Gates *fair.Gates
 
-	budget  budget
-	local   *Session
-	ref     actors.Ref[message]
-	clock   actors.Clock
-	stopped chan struct{}
+	budget      budget
+	connections atomic.Int64
+	local       *Session
+	ref         actors.Ref[message]
+	clock       actors.Clock
+	stopped     chan struct{}
 
-	log      zerolog.Logger
-	logRate  zerolog.BurstSampler
-	rejected *prometheus.CounterVec
-	evicted  prometheus.Counter
-	refused  atomic.Int64
+	log                   zerolog.Logger
+	logRate               zerolog.BurstSampler
+	rejected              *prometheus.CounterVec
+	evicted, debugEvicted prometheus.Counter
+	refused               atomic.Int64
 }
 
 // Start spawns the actor and registers its metrics.
@@ -84,7 +89,7 @@ func newGateway(cfg Config) *Gateway {
 	g.budget.wake = func() { g.ref.Tick() }
 	g.Work.budget, g.Pages.budget = &g.budget, &g.budget
 	g.local = g.newSession(nil)
-	g.setLimits(cfg.Descriptors)
+	g.setLimits(cmp.Or(cfg.ClientBytes, clientBytesDefault), cfg.Descriptors)
 	g.registerMetrics(cfg)
 	return g
 }
@@ -94,7 +99,7 @@ func (g *Gateway) spawn(system *actors.System) (err error) {
 	g.ref, err = actors.Spawn(system, actors.Spec[message]{
 		Name:     "gateway",
 		Policy:   actors.Batch[message](mailbox, mailbox),
-		Behavior: func() actors.Behavior[message] { return actor{g, newCore(&g.budget, &g.Limits.Snapshots)} },
+		Behavior: func() actors.Behavior[message] { return actor{g, newCore(&g.budget, &g.Limits)} },
 		Tick:     func(int) message { return released{} },
 	})
 	return err

@@ -1,15 +1,51 @@
 package admission
 
 import (
+	"math"
 	"sync/atomic"
 
 	"troupe/gateway/internal/conn"
 	"troupe/storeactor"
 )
 
-// Limits bound calls and connections by kind, so that a flood of one kind cannot shut out another.
+// What an open call or connection takes of heap and stacks. BenchmarkMemoryPerClient in integration/server/daemon
+// measures 12, 27, 19 and 22 KiB. A call gets more for its handler's stack, and a connection for TLS.
+const (
+	callBytes       = 16 << 10
+	streamBytes     = 28 << 10
+	keepaliveBytes  = 20 << 10
+	connectionBytes = 32 << 10
+)
+
+const (
+	clientBytesDefault = 4 << 30
+	// headroomFactor is how many times its holdings a connection must leave free; see Gateway.affords.
+	headroomFactor = 32
+	// descriptorsReserved are left to files and peers, besides the reserves of portsExpected ports. Of 1,024
+	// descriptors, clients so get 874, as in etcd.
+	descriptorsReserved = 86
+	portsExpected       = 4
+	// callKinds is the number of Limit fields in Limits.
+	callKinds = 8
+
+	// halfOpenKind names connections whose protocol is not known yet.
+	halfOpenKind = "half_open_connection"
+	// queuedKind names the bytes of the requests that are arriving or wait for their share.
+	queuedKind = "queued_bytes"
+	// clientKind names the use of Limits.Bytes.
+	clientKind = "client_bytes"
+)
+
+// Limits says what clients may hold, and counts it by kind.
 type Limits struct {
-	Requests  Limit // KV calls, and whatever has no other limit
+	// Bytes is the memory for connections, calls and requests that have no share yet.
+	Bytes int64
+	// Connections is how many the descriptors allow, and PortReserve how many more each port may have.
+	Connections, PortReserve int64
+	// Downloads bounds the snapshots being sent, because each needs a copy of the database on disk.
+	Downloads int64
+
+	Requests  Limit // KV calls, and whatever has no other kind
 	Logins    Limit // which wait for bcrypt, and must not shut out the clients that have a token
 	Operators Limit // Maintenance, Cluster and Auth calls
 	Leases    Limit // Lease calls and streams
@@ -17,104 +53,116 @@ type Limits struct {
 	Streams   Limit // watches and other long streams
 	Snapshots Limit // taken with Gateway.Download
 	HTTP2     Limit // HTTP/2 requests other than gRPC, beyond the first of each connection
-	// CallsPerConnection keeps one client from taking all slots, whatever --max-concurrent-streams allows.
-	CallsPerConnection int64
-	// Connections: gRPC, the JSON gateway, other HTTP on client ports, and the metrics ports.
-	GRPC, JSON, HTTP, Metrics conn.Limit
-	// Pending bounds the connections of one port whose protocol is not known yet.
-	Pending int64
+	calls     [callKinds]*Limit
+
+	// The connections: gRPC, the JSON gateway, other HTTP on client ports, the metrics ports and the debug ports.
+	GRPC, JSON, HTTP, Metrics, Debug conn.Kind
 }
 
-const (
-	// Refusals that have no Limit are counted under these kinds.
-	connectionCallsKind = "connection_stream"
-	halfOpenKind        = "half_open_connection"
-	// queuedKind names the bytes of the requests that wait for their share.
-	queuedKind = "queued_bytes"
-	// descriptorsReserved are left to the WAL, the database, snapshots and peers.
-	descriptorsReserved = 128
-	// httpConnectionsMin is the limit of other HTTP connections while a larger one would take descriptors from gRPC.
-	httpConnectionsMin = 1024
-)
-
-// setLimits sizes the limits for ten thousand clients with ten streams each, which may all start at once: log in,
-// list the members, ask for /version. A call or an idle stream costs about 20 KiB, a gRPC connection 40 KiB, and a JSON
-// watch with its connection 75 KiB.
-func (g *Gateway) setLimits(descriptors int64) {
+func (g *Gateway) setLimits(bytes, descriptors int64) {
+	if descriptors <= 0 {
+		descriptors = math.MaxInt32
+	}
+	portReserve := min(max(descriptors/64, 16), 64)
 	g.Limits = Limits{
-		Requests:           Limit{gateway: g, Name: "request", Max: 32 << 10},
-		Logins:             Limit{gateway: g, Name: "login", Max: 32 << 10},
-		Operators:          Limit{gateway: g, Name: "operator_request", Max: 32 << 10},
-		Leases:             Limit{gateway: g, Name: "lease_request", Max: 64 << 10},
-		Turns:              Limit{gateway: g, Name: "turn", Max: 16 << 10},
-		Streams:            Limit{gateway: g, Name: "stream", Max: 128 << 10},
-		Snapshots:          Limit{gateway: g, Name: "snapshot", Max: storeactor.SnapshotsOpenMax},
-		HTTP2:              Limit{gateway: g, Name: "http2_request", Max: 32 << 10},
-		CallsPerConnection: 16 << 10,
-		GRPC:               conn.Limit{Evicting: g.IdleEvicted, Name: "grpc_connection", Max: 32 << 10},
-		JSON:               conn.Limit{Evicting: g.IdleEvicted, Name: "json_connection", Max: 32 << 10},
-		HTTP:               conn.Limit{Evicting: g.IdleEvicted, Name: "http_connection", Max: 16 << 10},
-		Metrics:            conn.Limit{Evicting: g.IdleEvicted, Name: "metrics_connection", Max: 256},
-		Pending:            conn.PendingMax,
+		Bytes:       bytes,
+		Connections: max(descriptors-descriptorsReserved-portsExpected*portReserve, descriptors/2),
+		PortReserve: portReserve,
+		Downloads:   storeactor.SnapshotsOpenMax,
+		Requests:    Limit{Name: "request", cost: callBytes},
+		Logins:      Limit{Name: "login", cost: callBytes},
+		Operators:   Limit{Name: "operator_request", cost: callBytes, vital: true},
+		Leases:      Limit{Name: "lease_request", cost: keepaliveBytes, vital: true},
+		Turns:       Limit{Name: "turn", cost: streamBytes},
+		Streams:     Limit{Name: "stream", cost: streamBytes},
+		Snapshots:   Limit{Name: "snapshot"},
+		HTTP2:       Limit{Name: "http2_request", cost: callBytes},
+		GRPC:        conn.Kind{Name: "grpc_connection"},
+		JSON:        conn.Kind{Name: "json_connection"},
+		HTTP:        conn.Kind{Name: "http_connection"},
+		Metrics:     conn.Kind{Name: "metrics_connection"},
+		Debug:       conn.Kind{Name: "debug_connection"},
 	}
-	if l := &g.Limits; descriptors > 0 {
-		// These connections stay until they are evicted, which must begin before the descriptors run out.
-		l.HTTP.Max = min(l.HTTP.Max, max(descriptors/16, httpConnectionsMin))
-		for _, limit := range []*int64{&l.JSON.Max, &l.HTTP.Max, &l.Pending} {
-			*limit = min(*limit, descriptors/4)
-		}
-		others := l.JSON.Max + l.HTTP.Max + l.Metrics.Max + descriptorsReserved
-		l.GRPC.Max = max(min(l.GRPC.Max, descriptors-others), descriptors/2)
+	l := &g.Limits
+	l.calls = [...]*Limit{&l.Requests, &l.Logins, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots, &l.HTTP2}
+	for i, limit := range l.calls {
+		limit.gateway, limit.index = g, i
 	}
 }
 
-// Limit bounds the calls of one kind. Nobody waits for a slot.
+// Limit counts the calls of one kind against Limits.Bytes.
 type Limit struct {
 	// Name is the kind in logs and metrics.
 	Name    string
-	Max     int64
 	gateway *Gateway
+	index   int
+	cost    int64
+	vital   bool // it may use the reserves of memory and descriptors
 	open    atomic.Int64
 }
 
-// Enter takes a slot, or calls Reject and returns false.
-func (l *Limit) Enter() bool {
-	if l.open.Add(1) <= l.Max {
-		return true
-	}
-	l.Leave()
-	l.Reject()
-	return false
-}
-
-// Leave frees a slot.
-func (l *Limit) Leave() { l.open.Add(-1) }
-
 // Reject counts and logs a refusal.
-func (l *Limit) Reject() { l.gateway.reject(l.Name, l.Max) }
+func (l *Limit) Reject() { l.gateway.reject(l.Name, l.Bound()) }
 
-// Open returns the number of slots in use.
-func (l *Limit) Open() int64 { return min(l.open.Load(), l.Max) }
+// Open returns the number of calls.
+func (l *Limit) Open() int64 { return l.open.Load() }
 
-// AdmitConn is conn.Conn.Admit, and logs a refusal with etcd's message.
-func (g *Gateway) AdmitConn(c *conn.Conn, limit *conn.Limit, idle bool) bool {
-	ok := c.Admit(limit, idle)
-	if !ok {
-		g.warnLimit(limit.Name, limit.Max).Stringer("remote-addr", c.RemoteAddr()).
-			Str("error", "gateway: too many connections").Msg("rejected connection on client endpoint")
+// Bound returns how many calls would fit if there were nothing else.
+func (l *Limit) Bound() int64 {
+	limits := &l.gateway.Limits
+	if l == &limits.Snapshots {
+		return limits.Downloads
 	}
-	return ok
+	return limits.Bytes / l.cost
 }
 
-// PendingEvicted counts and logs a connection that was closed for a new one before its first request.
-func (g *Gateway) PendingEvicted(c *conn.Conn) {
-	g.rejected.WithLabelValues(halfOpenKind).Inc()
-	g.warnLimit(halfOpenKind, g.Limits.Pending).Stringer("remote-addr", c.RemoteAddr()).
-		Msg("too many connections that say nothing, closing the one that has been silent longest for a new one")
+// free returns what is left of Limits.Bytes. It adds up the counts, so that a call need not write a further counter.
+func (g *Gateway) free() int64 {
+	free := g.Limits.Bytes - g.connections.Load()*connectionBytes - g.budget.queuedBytes.Load()
+	for _, l := range &g.Limits.calls {
+		free -= l.Open() * l.cost
+	}
+	return free
 }
 
-// IdleEvicted logs that an idle connection is closed for a new one.
-func (g *Gateway) IdleEvicted(limit *conn.Limit, c *conn.Conn) {
-	g.warnLimit(limit.Name, limit.Max).Stringer("remote-addr", c.RemoteAddr()).
-		Msg("as many connections as the bound allows, closing the one idle longest for a new one")
+// affords is the rule for refusing. It reports whether a connection may hold so many bytes of one kind.
+//
+// If memory went to whoever came first, one flood would shut out everybody. So the more a connection holds, the more
+// it must leave free, up to a quarter. Of 128 MiB, a flood of watches gets 96 MiB. A connection with ten watches gets
+// another until 10 MiB are left, and the flood's own connection can still send a put, which is of another kind.
+func (g *Gateway) affords(held, free int64) bool {
+	return free >= min(held*headroomFactor, g.Limits.Bytes/4)
+}
+
+// MayKeep implements conn.Budget. It leaves an eighth of the memory to the calls of the connections that are kept.
+func (g *Gateway) MayKeep(kept int64) bool {
+	return kept < g.Limits.Connections && g.free() >= g.Limits.Bytes/8
+}
+
+// EvictableMax implements conn.Budget. Connections that do no work get half of the memory that the others leave.
+func (g *Gateway) EvictableMax(kept int64) (all, reserve int64) {
+	evictable := g.connections.Load() - kept
+	return min(g.Limits.Connections-kept, (evictable+g.free()/connectionBytes)/2), g.Limits.PortReserve
+}
+
+// Evicting implements conn.Budget.
+func (g *Gateway) Evicting(c *conn.Conn) {
+	name := kindName(c.Kind())
+	if name == g.Limits.Debug.Name {
+		g.debugEvicted.Inc()
+	}
+	g.rejected.WithLabelValues(name).Inc()
+	g.warnLimit(name, g.connectionsBound()).Stringer("remote-addr", c.RemoteAddr()).
+		Msg("memory or file descriptors are short, closing the connection idle longest for a new one")
+}
+
+func (g *Gateway) connectionsBound() int64 {
+	return min(g.Limits.Connections, g.Limits.Bytes/connectionBytes)
+}
+
+func kindName(kind *conn.Kind) string {
+	if kind == nil {
+		return halfOpenKind
+	}
+	return kind.Name
 }

@@ -14,17 +14,20 @@ type Usage struct {
 	Open, Max int64
 }
 
-// Usage lists the call limits, and the bytes of requests by kind.
+// Usage lists the connections, the calls and the bytes of requests by kind.
 func (g *Gateway) Usage() (all []Usage) {
 	l := &g.Limits
-	for _, l := range []*Limit{&l.Requests, &l.Logins, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots,
-		&l.HTTP2} {
-		all = append(all, Usage{l.Name, l.Open(), l.Max})
+	for _, kind := range []*conn.Kind{&l.GRPC, &l.JSON, &l.HTTP, &l.Metrics} {
+		all = append(all, Usage{kind.Name, kind.Open(), g.connectionsBound()})
+	}
+	for _, calls := range l.calls {
+		all = append(all, Usage{calls.Name, calls.Open(), calls.Bound()})
 	}
 	for kind := range Response {
 		all = append(all, Usage{kindNames[kind], g.Used(kind), g.Bound(kind)})
 	}
-	return append(all, Usage{queuedKind, g.budget.queuedBytes.Load(), g.budget.queuedBytesMax})
+	return append(all, Usage{queuedKind, g.budget.queuedBytes.Load(), l.Bytes},
+		Usage{clientKind, l.Bytes - g.free(), l.Bytes})
 }
 
 // Used returns the bytes reserved for a kind.
@@ -49,8 +52,9 @@ func (g *Gateway) registerMetrics(cfg Config) {
 	with := promauto.With(cfg.Registry)
 	g.rejected = with.NewCounterVec(prometheus.CounterOpts{Name: "troupe_gateway_rejected_total",
 		Help: "Calls and connections refused at a limit, by kind."}, []string{"kind"})
-	g.rejected.WithLabelValues(connectionCallsKind)
 	g.rejected.WithLabelValues(halfOpenKind)
+	g.debugEvicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_debug_connections_rejected_total",
+		Help: "Connections on --debug-listen-urls that were closed for new ones."})
 	g.evicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_gateway_stalled_connections_total",
 		Help: "Connections closed because their clients did not read while others waited for the memory."})
 	with.NewCounterFunc(prometheus.CounterOpts{Name: "troupe_gateway_answers_refused_total",
@@ -65,16 +69,13 @@ func (g *Gateway) registerMetrics(cfg Config) {
 		g.budget.highWater.Load)
 	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil,
 		g.budget.responsesQueued)
-	limit := func(kind string, open, bound func() int64) prometheus.Counter {
-		gauge("troupe_gateway_open", "Calls, connections and bytes in use, by kind.", prometheus.Labels{"kind": kind}, open)
-		gauge("troupe_gateway_open_bound", "The limit of troupe_gateway_open.", prometheus.Labels{"kind": kind}, bound)
-		return g.rejected.WithLabelValues(kind)
-	}
 	for i, u := range g.Usage() {
-		limit(u.Name, func() int64 { return g.Usage()[i].Open }, func() int64 { return g.Usage()[i].Max })
-	}
-	for _, l := range []*conn.Limit{&g.Limits.GRPC, &g.Limits.JSON, &g.Limits.HTTP, &g.Limits.Metrics} {
-		l.Rejected = limit(l.Name, l.Open, func() int64 { return l.Max })
+		kind := prometheus.Labels{"kind": u.Name}
+		gauge("troupe_gateway_open", "Calls, connections and bytes in use, by kind.", kind,
+			func() int64 { return g.Usage()[i].Open })
+		gauge("troupe_gateway_open_bound", "The limit of troupe_gateway_open.", kind,
+			func() int64 { return g.Usage()[i].Max })
+		g.rejected.With(kind)
 	}
 }
 

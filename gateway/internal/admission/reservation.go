@@ -30,23 +30,26 @@ func (r *Reservation) Buffer(bytes int64) error {
 	if r.Admit(bytes) {
 		return nil
 	}
-	return r.enqueue(bytes)
+	return r.Expect(bytes)
 }
 
-// enqueue moves a request from its share to budget.queuedBytes.
-func (r *Reservation) enqueue(bytes int64) error {
-	s, b := r.session, &r.session.gateway.budget
+// Expect counts a request that is arriving or must wait against Limits.Bytes instead of its share, which a slow sender
+// would keep from others. It fails with ErrTooManyCalls, though never for the request's size alone.
+func (r *Reservation) Expect(bytes int64) error {
+	s, g := r.session, r.session.gateway
 	s.mu.Lock()
+	counted := r.queued >= bytes
 	r.resize(0) // or requests that grow could deadlock
-	others := b.queuedBytes.Add(bytes) - bytes
 	r.queued = bytes
+	g.budget.queuedBytes.Add(bytes)
+	held := s.queuedBytes.Add(bytes)
 	s.mu.Unlock()
-	if others >= b.queuedBytesMax {
-		r.Release()
-		s.gateway.reject(kindNames[r.kind], s.gateway.Bound(r.kind))
-		return ErrTooManyCalls
+	if counted || g.affords(held, g.free()+bytes) {
+		return nil
 	}
-	return nil
+	r.Release()
+	g.reject(kindNames[r.kind], g.Limits.Bytes)
+	return ErrTooManyCalls
 }
 
 // Await grows the reservation of a request to bytes, and waits if its share is full. It fails with the context's
@@ -55,7 +58,7 @@ func (r *Reservation) Await(ctx context.Context, bytes int64) error {
 	if r.Admit(bytes) {
 		return nil
 	}
-	if err := r.enqueue(bytes); err != nil {
+	if err := r.Expect(bytes); err != nil {
 		return err
 	}
 	g, w := r.session.gateway, &waiter{reply: make(reply, 1), reservation: r, bytes: bytes}
@@ -120,6 +123,7 @@ func (r *Reservation) record(to share, bytes int64) {
 	r.share, r.bytes = to, bytes
 	if r.queued > 0 {
 		b.queuedBytes.Add(-r.queued)
+		s.queuedBytes.Add(-r.queued)
 		r.queued = 0
 	}
 	if freed > 0 {

@@ -16,20 +16,24 @@ import (
 type Client interface {
 	RemoteAddr() net.Addr
 	Output() conn.Output
+	Kept() bool
+	Kind() *conn.Kind
 	// Close must lead to Session.Closed.
 	Close() error
 }
 
 // Session is what one connection holds. It implements conn.Session.
 type Session struct {
-	gateway        *Gateway
-	client         Client
-	calls, streams atomic.Int64
-	held           [shares]atomic.Int64 // written under mu
-	queued         [shares]atomic.Int64 // written by the actor
-	progress       progress
-	fair           fair.Connection
-	name           atomic.Pointer[string] // of the certificate or the address, once a call has asked
+	gateway     *Gateway
+	client      Client
+	calls       [callKinds]atomic.Int64
+	streams     atomic.Int64
+	queuedBytes atomic.Int64         // its part of budget.queuedBytes
+	held        [shares]atomic.Int64 // written under mu
+	queued      [shares]atomic.Int64 // written by the actor
+	progress    progress
+	fair        fair.Connection
+	name        atomic.Pointer[string] // of the certificate or the address, once a call has asked
 
 	mu     sync.Mutex
 	unsent map[*Reservation]struct{} // responses that wait for the client; nil once closed
@@ -38,6 +42,7 @@ type Session struct {
 // Open starts the session of a connection. The connection's conn.Session must be the result, or embed it.
 func (g *Gateway) Open(client Client) *Session {
 	s := g.newSession(client)
+	g.connections.Add(1)
 	g.send(opened{s})
 	return s
 }
@@ -67,6 +72,7 @@ func (s *Session) Closed() {
 	s.unsent = nil
 	s.mu.Unlock()
 	s.fair.Close()
+	s.gateway.connections.Add(-1)
 	s.gateway.send(closed{s})
 }
 
@@ -80,30 +86,51 @@ func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
 	return left >= bytes || instead >= responses && left > 0
 }
 
-// Enter counts a call against its limit and the connection's, from which Lease calls are exempt. It fails with
-// ErrTooManyCalls; otherwise the caller calls Leave.
+// Enter counts a call. It fails with ErrTooManyCalls; otherwise the caller calls Leave.
 func (s *Session) Enter(limit *Limit) error {
 	if gates := s.gateway.Gates; gates != nil {
 		gates.Called(&s.fair)
 	}
-	limits := &s.gateway.Limits
-	if s.calls.Add(1) > limits.CallsPerConnection && limit != &limits.Leases {
-		s.gateway.reject(connectionCallsKind, limits.CallsPerConnection)
-	} else if limit.Enter() {
+	g := s.gateway
+	mayUseReserve := limit.vital || limit == &g.Limits.Logins // an operator may have to log in first
+	if !mayUseReserve && s.client != nil && !s.client.Kept() {
+		g.reject(kindName(s.client.Kind()), g.connectionsBound())
+		return ErrTooManyCalls
+	}
+	return s.Charge(limit)
+}
+
+// Charge is Enter for an HTTP request, which may be a probe and so needs no kept connection.
+func (s *Session) Charge(limit *Limit) error {
+	g := s.gateway
+	limit.open.Add(1)
+	held, free := s.calls[limit.index].Add(1)*limit.cost, g.free()
+	if limit.vital {
+		free += g.Limits.Bytes / 8
+	}
+	if g.affords(held, free) {
 		return nil
 	}
-	s.calls.Add(-1)
+	s.Leave(limit)
+	limit.Reject()
 	return ErrTooManyCalls
 }
 
-// Leave undoes Enter.
+// Leave undoes Enter or Charge.
 func (s *Session) Leave(limit *Limit) {
-	limit.Leave()
-	s.calls.Add(-1)
+	limit.open.Add(-1)
+	s.calls[limit.index].Add(-1)
 }
 
 // Calls returns the number of open calls, including streams.
-func (s *Session) Calls() int64 { return s.calls.Load() }
+func (s *Session) Calls() (calls int64) {
+	for i := range s.calls {
+		if i != s.gateway.Limits.HTTP2.index { // the calls that these requests make are counted already
+			calls += s.calls[i].Load()
+		}
+	}
+	return calls
+}
 
 // AddStreams changes the number of open streams.
 func (s *Session) AddStreams(change int64) { s.streams.Add(change) }

@@ -33,7 +33,7 @@ type method struct {
 	counters   *telemetry.Method
 }
 
-// add registers a method. Each call holds a slot of the service's limit while serve runs.
+// add registers a method. Each call counts against the service's limit while serve runs.
 func (v service) add(kind telemetry.CallType, name string,
 	serve func(*method, grpc.ServerStream, *admission.Session) error) {
 	s := v.server
@@ -101,7 +101,8 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		c, in := &r.call, P(&r.message)
 		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax}
 		defer r.input.Release()
-		if err := r.input.Receive(stream.Context(), stream); r.input.Refused() {
+		err := s.cfg.Codec.ReceiveUnary(&r.input, stream)
+		if r.input.Refused() {
 			return m.counters.Refused(rpcerr.Status(err))
 		} else if err != nil {
 			return err

@@ -36,6 +36,7 @@ type Config struct {
 	// Linearize is the State's, with its phases timed.
 	Linearize func(context.Context) error
 	Admission *admission.Gateway
+	Codec     *wire.Codec
 	Recorder  *telemetry.Recorder
 	Log       zerolog.Logger
 	// Watching is told of each client's watch stream, and its result of the stream's end.
@@ -132,7 +133,7 @@ func (s *Server) addServices(limits *admission.Limits) {
 	unary(maintenance, "Defragment", s.defragment)
 	unary(maintenance, "MoveLeader", s.moveLeader)
 	unary(maintenance, "Downgrade", s.downgrade)
-	serverStream(maintenance.under(&limits.Streams), "Snapshot", apiSnapshot, s.snapshot)
+	serverStream(maintenance, "Snapshot", apiSnapshot, s.snapshot)
 
 	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log,
 		KeepingUp: s.cfg.State.KeepingUp}

@@ -1,152 +1,169 @@
 package conn
 
 import (
-	"container/list"
-	"sync"
-
-	"github.com/prometheus/client_golang/prometheus"
+	"sync/atomic"
+	"time"
 )
 
-// Limit bounds the connections of one kind. When it is full, the connection that has been idle longest is closed for a
-// new one; otherwise a client that keeps connections open could shut out every health probe. A connection is idle
-// while no handler runs for it and it has no unread input. Set the exported fields before first use.
-type Limit struct {
-	// Name identifies the kind in logs and metrics.
-	Name string
-	// Max is the number of slots.
-	Max int64
-	// Rejected counts the connections that found no slot.
-	Rejected prometheus.Counter
-	// Evicting is called before an idle connection is closed for a new one.
-	Evicting func(*Limit, *Conn)
-
-	mu   sync.Mutex
-	open int64
-	idle list.List // of *Conn, idle longest first
+// Budget says how many connections a Set can afford. Its methods must not wait.
+//
+// A probe or an operator cannot be told from a flood before its first request, so no connection is refused. Each is
+// either kept or evictable. It is kept while an HTTP request runs on it, and for good from its first gRPC call, if the
+// budget allows. All others are evictable: silent, in a handshake, idle, or beyond the budget. When there are too many
+// of those, the oldest of the port that has most is closed for a new one.
+//
+// For example, 874 watches fill a limit of 1,024 descriptors. The next client is accepted into its port's reserve but
+// not kept, so the application refuses its watch with an error. The probe that comes after it is answered.
+type Budget interface {
+	// MayKeep reports whether one more connection may be kept.
+	MayKeep(kept int64) bool
+	// EvictableMax returns how many evictable connections all ports may have, and how many each may have in any case.
+	EvictableMax(kept int64) (all, reserve int64)
+	// Evicting is called before a connection is closed for a new one.
+	Evicting(*Conn)
 }
 
-// Open returns the number of slots in use.
-func (l *Limit) Open() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.open
-}
-
-// Idle returns the number of connections for which no handler runs.
-func (l *Limit) Idle() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.idle.Len()
-}
-
-// acquire takes a slot, evicting an idle connection if necessary, and reports whether it got one.
-func (l *Limit) acquire() bool {
-	for {
-		ok, victim := l.tryAcquire()
-		if ok {
-			return true
-		}
-		if victim == nil {
-			l.Rejected.Inc()
-			return false
-		}
-		l.Evicting(l, victim)
-		_ = victim.Close()
-	}
-}
-
-// tryAcquire takes a free slot, or else returns a connection to evict, if there is one.
-func (l *Limit) tryAcquire() (ok bool, victim *Conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.open < l.Max {
-		l.open++
-		return true, nil
-	}
-	for e, n := l.idle.Front(), 0; e != nil && n < evictionScanMax; e, n = e.Next(), n+1 {
-		if c := e.Value.(*Conn); !unread(c.Conn) {
-			l.idle.Remove(e)
-			c.idle = nil
-			return false, c
+// makeRoom evicts connections until the port may take a new one. It waits while all are protected: in a burst, the
+// oldest ones have sent their requests and only wait for a processor.
+func (p *Port) makeRoom() {
+	for p.set.Budget != nil && p.detecting.Err() == nil {
+		victim, fits := p.nextVictim()
+		switch {
+		case victim != nil:
+			p.set.Budget.Evicting(victim)
+			victim.endDetection()
+			_ = victim.Close()
+		case fits:
+			return
+		default:
+			time.Sleep(acceptPause)
 		}
 	}
-	return false, nil
 }
 
-func (l *Limit) release() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open--
-}
-
-// Admit takes a slot of l in exchange for the one that the connection holds, if any, and reports whether there was
-// one. Unless idle is set, the connection is safe from eviction until a request has ended on it. A connection that
-// carries gRPC keeps its slot.
-func (c *Conn) Admit(l *Limit, idle bool) bool {
-	if c.Limit() == l || c.grpc.Load() {
-		return true
+// nextVictim returns a connection to close, or else reports whether a new one fits.
+func (p *Port) nextVictim() (victim *Conn, fits bool) {
+	s := p.set
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all, reserve := s.Budget.EvictableMax(s.kept)
+	if int64(len(s.open))-s.kept < all {
+		return nil, true
 	}
-	if !l.acquire() {
-		return c.Limit() == l // a concurrent request may have taken the last slot for this connection
+	fullest := p
+	for _, other := range s.ports {
+		if other.evictable.Len() > fullest.evictable.Len() {
+			fullest = other
+		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		l.release()
-		return true // the next read or write fails
+	if int64(fullest.evictable.Len()) >= reserve {
+		victim = fullest.oldestUnprotected(reserve / 2)
 	}
-	c.setLimit(l)
-	c.setIdle(idle)
-	return true
+	if victim != nil {
+		victim.unlist() // so that no request can have it kept any more
+	}
+	return victim, int64(p.evictable.Len()) < reserve
 }
 
-// Limit returns the limit of which the connection holds a slot, or nil.
-func (c *Conn) Limit() *Limit {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.limit
+// oldestUnprotected returns a connection whose grace is over, or nil. It spares up to activeMax that have a running
+// call or unread input; without that bound, keepalive streams could fill the reserve. The caller holds the set's lock.
+func (p *Port) oldestUnprotected(activeMax int64) *Conn {
+	var active []*Conn
+	for e, now := p.evictable.Front(), time.Now(); e != nil; e = e.Next() {
+		c := e.Value.(*Conn)
+		if now.Before(c.protected) {
+			continue
+		}
+		if c.requests == 0 && c.Session.Calls() == 0 && !unread(c.Conn) {
+			return c
+		}
+		active = append(active, c)
+		if int64(len(active)) > activeMax {
+			return active[0]
+		}
+	}
+	return nil
 }
 
-// BeginRequest protects the connection from eviction until EndRequest. It returns the number of running requests,
-// including this one.
+// protect keeps the connection from being evicted for a time.
+func (c *Conn) protect(grace time.Duration) {
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	c.protected = time.Now().Add(grace)
+}
+
+// Kept reports whether the connection is within the budget and safe from eviction.
+func (c *Conn) Kept() bool { return c.kept.Load() }
+
+// BeginRequest keeps the connection until EndRequest, if the budget allows. It returns the number of running HTTP
+// requests, including this one.
 func (c *Conn) BeginRequest() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	c.keep()
 	c.requests++
-	c.setIdle(false)
 	return c.requests
 }
 
 // EndRequest undoes one BeginRequest.
 func (c *Conn) EndRequest() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
 	c.requests--
-	c.setIdle(c.requests == 0)
-}
-
-// setLimit releases the current slot and records the new one. The caller holds c.mu.
-func (c *Conn) setLimit(l *Limit) {
-	if c.limit != nil {
-		c.setIdle(false)
-		c.limit.release()
+	if c.requests == 0 && c.Kept() && !c.grpc.Load() {
+		c.unlist()
+		c.element, c.protected = c.port.evictable.PushBack(c), time.Now().Add(requestGrace)
 	}
-	c.limit = l
 }
 
-// setIdle adds the connection to its limit's idle list or removes it. The caller holds c.mu.
-func (c *Conn) setIdle(idle bool) {
-	l := c.limit
-	if l == nil {
+// keep makes an evictable connection a kept one, if the budget allows. The caller holds the set's lock.
+func (c *Conn) keep() {
+	s := c.set
+	if c.element != nil && (s.Budget == nil || s.Budget.MayKeep(s.kept)) {
+		c.unlist()
+		c.kept.Store(true)
+		s.kept++
+	}
+}
+
+// unlist makes the connection neither kept nor evictable. The caller holds the set's lock.
+func (c *Conn) unlist() {
+	if c.kept.Swap(false) {
+		c.set.kept--
+	} else if c.element != nil {
+		c.port.evictable.Remove(c.element)
+		c.element = nil
+	}
+}
+
+// Kind counts the connections of one protocol or port, for logs and metrics.
+type Kind struct {
+	Name string
+	open atomic.Int64
+}
+
+// Open returns the number of connections.
+func (k *Kind) Open() int64 { return k.open.Load() }
+
+// Kind returns what the connection counts as, or nil.
+func (c *Conn) Kind() *Kind { return c.kind.Load() }
+
+// CountAs sets the connection's kind, unless k is nil or it carries gRPC already.
+func (c *Conn) CountAs(k *Kind) {
+	if k == nil || c.Kind() == k || c.grpc.Load() {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case idle && c.idle == nil:
-		c.idle = l.idle.PushBack(c)
-	case !idle && c.idle != nil:
-		l.idle.Remove(c.idle)
-		c.idle = nil
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	_, open := c.set.open[c]
+	if open {
+		k.open.Add(1)
+		c.kind.Swap(k).leave()
+	}
+}
+
+func (k *Kind) leave() {
+	if k != nil {
+		k.open.Add(-1)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,11 +37,16 @@ type Conn struct {
 	arrivals atomic.Uint64
 	release  release
 
-	mu       sync.Mutex // taken before a Limit's
-	closed   bool
-	limit    *Limit
-	requests int
-	idle     *list.Element // guarded by limit.mu
+	port *Port // nil unless a port has accepted it
+	// endDetection ends a wait of protocol detection that closing the socket does not end.
+	endDetection context.CancelFunc
+
+	// These are written under the set's lock.
+	kept      atomic.Bool
+	kind      atomic.Pointer[Kind]
+	requests  int
+	element   *list.Element // in port.evictable
+	protected time.Time     // from eviction, until then
 }
 
 // addr is a remote address that leads back to its connection, because gRPC tells a handler only the address.
@@ -103,15 +107,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 
 // Close implements net.Conn. It never waits for the client.
 func (c *Conn) Close() error {
-	c.mu.Lock()
-	closed := c.closed
-	c.closed = true
-	c.setLimit(nil)
-	c.mu.Unlock()
-	if closed {
+	if !c.set.remove(c) {
 		return net.ErrClosed
 	}
-	c.set.remove(c)
 	c.notifyClose()
 	err := c.Conn.Close()
 	c.Session.Closed()

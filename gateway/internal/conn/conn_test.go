@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"troupe/gateway/internal/conn/conntest"
 )
 
@@ -17,6 +15,8 @@ import (
 type streams int64
 
 func (s streams) Streams() int64 { return int64(s) }
+
+func (streams) Calls() int64 { return 0 }
 
 func (streams) Closed() {}
 
@@ -50,30 +50,49 @@ func expect(t *testing.T, from io.Reader, want string) {
 	}
 }
 
-func TestLimit_EvictsNoConnectionWithUnreadInputOrARequest(t *testing.T) {
-	evicted := 0
-	limit := &Limit{Max: 1, Rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "rejected"}),
-		Evicting: func(*Limit, *Conn) { evicted++ }}
-	accepted, client := conntest.Pair(t)
-	c := newSet(t).Add(accepted)
-	if !c.Admit(limit, true) {
-		t.Fatal("the free slot was refused")
-	}
-	send(t, client, "G")
-	eventually(t, "the byte arrives", func() bool { return unread(accepted) })
-	if limit.acquire() {
-		t.Fatal("evicted with unread input")
-	}
-	expect(t, c, "G")
-	c.BeginRequest()
-	c.BeginRequest()
-	c.EndRequest()
-	if limit.acquire() {
-		t.Fatal("evicted with a running request")
-	}
-	c.EndRequest()
-	if !limit.acquire() || evicted != 1 || limit.Open() != 1 {
-		t.Errorf("%d evicted, %d open", evicted, limit.Open())
+// descriptors is a Budget for so many connections, with a reserve of two.
+type descriptors int64
+
+func (d descriptors) MayKeep(kept int64) bool { return kept < int64(d) }
+
+func (d descriptors) EvictableMax(kept int64) (all, reserve int64) { return int64(d) - kept, 2 }
+
+func (descriptors) Evicting(*Conn) {}
+
+func TestEviction_TakesTheOldestThatIsNotInUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		use    func(first, second *Conn, client net.Conn)
+		victim uint64
+	}{
+		"both idle":      {func(_, _ *Conn, _ net.Conn) {}, 1},
+		"in a handshake": {func(first, _ *Conn, _ net.Conn) { first.protect(time.Hour) }, 2},
+		"unread input": {func(first, _ *Conn, client net.Conn) {
+			send(t, client, "G")
+			eventually(t, "the byte arrives", func() bool { return unread(first.Conn) })
+		}, 2},
+		"one of two requests has ended": {func(first, _ *Conn, _ net.Conn) {
+			first.BeginRequest()
+			first.BeginRequest()
+			first.EndRequest()
+		}, 2},
+		"requests fill the reserve": {func(first, second *Conn, _ net.Conn) {
+			first.BeginRequest()
+			second.BeginRequest()
+		}, 1},
+	} {
+		set := newSet(t)
+		set.Budget = descriptors(0)
+		p := set.NewPort(nil, PortConfig{})
+		one, client := conntest.Pair(t)
+		other, _ := conntest.Pair(t)
+		first, second := p.admit(one).Conn, p.admit(other).Conn
+		first.protect(0)
+		second.protect(0)
+		c.use(first, second, client)
+		victim, _ := p.nextVictim()
+		if victim == nil || victim.ID != c.victim {
+			t.Errorf("%s: connection %d is not the victim", name, c.victim)
+		}
 	}
 }
 

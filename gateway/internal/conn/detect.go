@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -29,13 +28,30 @@ var errDetectTooLarge = errors.New("conn: too much input before the protocol is 
 type Hello struct {
 	// GRPC is true for gRPC and false for other HTTP.
 	GRPC bool
-	// Path is the path of the first HTTP request, as far as it is known.
-	Path string
-	// Complete is true if the whole header of an HTTP/1.1 request has arrived.
-	Complete bool
 
 	// shared is true for HTTP/2 that may go on to carry both gRPC and other requests.
 	shared bool
+}
+
+// pending is a connection whose protocol is not known yet.
+type pending struct {
+	*Conn
+	ctx         context.Context // ends with Conn.endDetection
+	offersHTTP1 bool            // in its ClientHello
+}
+
+// step starts the next step of detection, which fails after timeout and may be evicted after grace.
+func (c *pending) step(timeout, grace time.Duration) {
+	c.protect(grace)
+	c.setDeadline(time.Now().Add(timeout))
+}
+
+// setDeadline moves the end of the current step. Once detection has ended, reads time out regardless.
+func (c *pending) setDeadline(deadline time.Time) {
+	_ = c.SetDeadline(deadline)
+	if c.ctx.Err() != nil {
+		_ = c.SetReadDeadline(time.Now())
+	}
 }
 
 // IsGRPC reports whether a request with this content type is a gRPC call.
@@ -58,9 +74,7 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	case err != nil:
 		return Hello{}, err
 	case !isHTTP2:
-		_, path, _ := bytes.Cut(c.replay, []byte(" "))
-		path, _, _ = bytes.Cut(path, []byte(" "))
-		return Hello{Path: string(path), Complete: bytes.Contains(c.replay, []byte("\r\n\r\n"))}, nil
+		return Hello{}, nil
 	}
 	// Wait for the client's SETTINGS here: gRPC delays a graceful stop for a connection that has not sent them.
 	in := &peeker{conn: c.Conn, offset: len(http2.ClientPreface)}
@@ -84,9 +98,9 @@ func (p *Port) awaitInput(c *pending) error {
 	if len(c.replay) > 0 {
 		return nil
 	}
-	p.pending.setDeadline(c, time.Time{})
+	c.setDeadline(time.Time{})
 	err := c.peekMore()
-	p.pending.setDeadline(c, time.Now().Add(SetupTimeout))
+	c.setDeadline(time.Now().Add(SetupTimeout))
 	return err
 }
 
@@ -103,12 +117,10 @@ func (p *Port) handshake(c *pending) error {
 	} else if err := c.peekMore(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(p.ctx)
-	defer cancel()
-	p.pending.step(c, handshakeTimeout, handshakeGrace, cancel)
+	c.step(handshakeTimeout, handshakeGrace)
 	socket := &tlsSocket{Conn: c.Conn.Conn, replay: c.replay}
 	c.replay = nil
-	secured, err := p.tls.Handshake(ctx, socket, func(offered []string) []string {
+	secured, err := p.tls.Handshake(c.ctx, socket, func(offered []string) []string {
 		c.offersHTTP1 = slices.Contains(offered, "http/1.1")
 		return []string{http2.NextProtoTLS, "http/1.1"}
 	})
@@ -116,7 +128,7 @@ func (p *Port) handshake(c *pending) error {
 		return err
 	}
 	c.secure.Store(&tlsStream{conn: secured, socket: socket, state: secured.ConnectionState()})
-	p.pending.step(c, SetupTimeout, tlsGrace, nil)
+	c.step(SetupTimeout, tlsGrace)
 	return nil
 }
 
@@ -127,10 +139,9 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 	if _, err := io.WriteString(c, emptySettings); err != nil {
 		return Hello{}, err
 	}
-	p.pending.step(c, firstRequestTimeout, tlsGrace, nil)
+	c.step(firstRequestTimeout, tlsGrace)
 	frames.ReadMetaHeaders = hpack.NewDecoder(headerTableBytes, nil)
 	frames.MaxHeaderListSize = detectHeaderBytesMax
-	var hello Hello
 	for isHTTP, acknowledged := false, false; !isHTTP || !acknowledged; {
 		start := in.offset
 		frame, err := frames.ReadFrame()
@@ -140,7 +151,7 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 			}
 			// The acknowledgement may be still to come, and the timeout may have interrupted a frame.
 			isHTTP, in.offset, frames = true, start, in.framer()
-			p.pending.step(c, SetupTimeout, tlsGrace, nil)
+			c.step(SetupTimeout, tlsGrace)
 			continue
 		}
 		if err != nil {
@@ -156,12 +167,12 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 			if isGRPCRequest(frame.Fields) {
 				return Hello{GRPC: true}, nil
 			}
-			isHTTP, hello.Path = true, frame.PseudoValue("path")
+			isHTTP = true
 			frames.ReadMetaHeaders = nil // further requests are skipped undecoded
-			p.pending.step(c, SetupTimeout, tlsGrace, nil)
+			c.step(SetupTimeout, tlsGrace)
 		}
 	}
-	return hello, nil
+	return Hello{}, nil
 }
 
 func isGRPCRequest(fields []hpack.HeaderField) bool {

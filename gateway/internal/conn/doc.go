@@ -2,7 +2,7 @@
 // nothing of the API that those serve.
 //
 // A Port accepts from one listener and detects each connection's protocol (detect.go). A Set tracks the open
-// connections of all ports, and a Limit bounds those of one kind.
+// connections of all ports, and a Budget bounds them.
 //
 // Without TLS, HTTP/2 is gRPC and everything else is HTTP/1.1, as in etcd. Under TLS, curl and Prometheus speak HTTP/2
 // too, and ALPN does not always tell them from gRPC clients, so the content type of the first request chooses the

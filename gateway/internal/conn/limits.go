@@ -3,9 +3,6 @@ package conn
 import "time"
 
 const (
-	// PendingMax bounds a port's connections whose protocol is not known yet, including those in a TLS handshake. They
-	// stay for two round trips, so a fleet that starts at once on a slow network is pending all together.
-	PendingMax = 16 << 10
 	// SetupTimeout is how long a client may take for each step before its first request. It is gRPC's default, and
 	// outlasts six retransmissions in a row. Eviction, not this timeout, keeps stalled clients from shutting others out.
 	SetupTimeout = 2 * time.Minute
@@ -18,6 +15,8 @@ const (
 	// round trips and CPU time, so in a burst new connections would otherwise evict all older ones before they finish.
 	handshakeGrace = 5 * time.Second
 	tlsGrace       = time.Second
+	// requestGrace protects a connection while its first request or its last response is on the way.
+	requestGrace = 250 * time.Millisecond
 	// detectReadBytes holds the HTTP/2 preface with any client's SETTINGS, or the header of most HTTP/1.1 requests.
 	detectReadBytes = 4 << 10
 	// detectHeaderBytesMax bounds the decoded header of the first HTTP/2 request. detectBytesMax bounds all that is
@@ -28,10 +27,8 @@ const (
 	holdMax = 20 * time.Second
 	// drainGrace is how long pending connections have left to show their protocol once their port drains.
 	drainGrace = 100 * time.Millisecond
-	// acceptPause is how long accepting pauses when there is no file descriptor or no pending connection to evict.
+	// acceptPause is how long accepting pauses when there is no file descriptor or no connection to evict.
 	acceptPause = 10 * time.Millisecond
-	// evictionScanMax is how many idle connections are checked for one without unread input before a new one is refused.
-	evictionScanMax = 64
 	// lingerMax is how long a client that is still sending has to notice a close, and lingerBytesMax what it may send.
 	lingerMax      = 5 * time.Second
 	lingerBytesMax = 4 << 20

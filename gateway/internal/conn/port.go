@@ -1,7 +1,7 @@
 package conn
 
 import (
-	"cmp"
+	"container/list"
 	"context"
 	"errors"
 	"net"
@@ -29,15 +29,10 @@ type PortConfig struct {
 	Hold <-chan struct{}
 	// TurnAway decides whether a client that cannot be held is disconnected instead of served.
 	TurnAway func() bool
-	// PendingMax, if not 0, replaces the constant of that name.
-	PendingMax int
-	// Accepted decides whether a new connection is kept, before anything is read from it.
+	// Accepted decides whether a new connection is served, before anything is read from it.
 	Accepted func(*Conn) bool
-	// Detected decides whether a connection is served, once its protocol is known. It is asked again if an HTTP/2
-	// connection goes on to carry the other kind of request.
-	Detected func(*Conn, Hello) bool
-	// Evicted is told of a pending connection that was closed for a new one.
-	Evicted func(*Conn)
+	// Kind is what the port's connections count as, and GRPCKind what those do that carry gRPC. Both may be nil.
+	Kind, GRPCKind *Kind
 	// Paused is told why accepting has failed temporarily.
 	Paused func(error)
 }
@@ -49,20 +44,27 @@ type Port struct {
 	listener   net.Listener
 	tls        *TLSListener // nil without TLS
 	grpc, http handoff
-	pending    pendingList
+	pending    atomic.Int64
+	evictable  list.List       // of *Conn, oldest first; guarded by the set's lock
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
 	draining   atomic.Bool
+	// detecting ends with ctx or during a drain. The reads of pending connections then time out.
+	detecting    context.Context
+	endDetection context.CancelFunc
 }
 
 // NewPort returns a port whose connections belong to the set. It serves TLS if l is a *TLSListener.
 func (s *Set) NewPort(l net.Listener, cfg PortConfig) *Port {
-	p := &Port{cfg: cfg, set: s, listener: l,
-		pending: pendingList{max: cmp.Or(cfg.PendingMax, PendingMax), left: make(chan struct{}, 1)}}
+	p := &Port{cfg: cfg, set: s, listener: l}
 	p.tls, _ = l.(*TLSListener)
 	p.grpc, p.http = handoff{p, make(chan net.Conn)}, handoff{p, make(chan net.Conn)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.detecting, p.endDetection = context.WithCancel(p.ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ports = append(s.ports, p)
 	return p
 }
 
@@ -105,26 +107,39 @@ func (p *Port) Serve() error {
 
 // admit makes a socket a pending connection, or closes it and returns nil.
 func (p *Port) admit(raw net.Conn) *pending {
-	c := p.set.Add(raw)
-	if p.cfg.Accepted == nil || p.cfg.Accepted(c) {
-		var grace time.Duration
-		if p.tls != nil {
-			grace = tlsGrace
-		}
-		if added := p.pending.add(c, grace); added != nil {
-			return added
-		}
+	p.makeRoom()
+	c := &pending{Conn: p.set.Add(raw)}
+	if p.cfg.Accepted != nil && !p.cfg.Accepted(c.Conn) {
+		_ = c.Close()
+		return nil
 	}
-	_ = c.Close()
-	return nil
+	c.ctx, c.endDetection = context.WithCancel(p.detecting)
+	grace := requestGrace
+	if p.tls != nil {
+		grace = tlsGrace
+	}
+	c.step(SetupTimeout, grace)
+	p.pending.Add(1)
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	c.port, c.element = p, p.evictable.PushBack(c.Conn)
+	return c
 }
 
 // route detects the protocol of a connection and hands it to its server, or closes it.
 func (p *Port) route(c *pending) {
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(c.ctx, func() {
+		_ = c.SetReadDeadline(time.Now())
+		close(interrupted)
+	})
 	hello, err := p.detect(c)
-	if evicted := p.pending.remove(c); evicted && err != nil && p.cfg.Evicted != nil {
-		p.cfg.Evicted(c.Conn)
+	if !stop() {
+		<-interrupted
 	}
+	c.endDetection()
+	c.protect(requestGrace)
+	p.pending.Add(-1)
 	if err != nil || c.SetDeadline(time.Time{}) != nil || !p.dispatch(c.Conn, hello) {
 		_ = c.Close()
 	}
@@ -132,6 +147,7 @@ func (p *Port) route(c *pending) {
 
 // dispatch reports whether a server has taken the connection.
 func (p *Port) dispatch(c *Conn, hello Hello) bool {
+	c.CountAs(p.cfg.Kind)
 	if !hello.shared {
 		return p.hand(c, c, hello)
 	}
@@ -146,11 +162,9 @@ func (p *Port) hand(c *Conn, part demux.Conn, hello Hello) bool {
 	switch {
 	case hello.GRPC && p.cfg.GRPC == nil, !hello.GRPC && p.cfg.HTTP == nil:
 		return false
-	case p.cfg.Detected != nil && !p.cfg.Detected(c, hello):
-		return false
 	case hello.GRPC:
+		c.CountAs(p.cfg.GRPCKind)
 		c.grpc.Store(true)
-		c.BeginRequest() // a gRPC connection is never evicted
 		g := newGRPCConn(part, c.Session)
 		c.release.grpc.Store(g)
 		if !p.grpc.send(g) {
@@ -173,12 +187,11 @@ func (p *Port) Close() {
 	p.closeOnce.Do(func() {
 		p.cancel()
 		_ = p.listener.Close()
-		p.pending.close()
 	})
 }
 
 // Pending returns the number of connections whose protocol is not known yet.
-func (p *Port) Pending() int { return p.pending.len() }
+func (p *Port) Pending() int { return int(p.pending.Load()) }
 
 // handoff is the listener through which a server receives its connections.
 type handoff struct {

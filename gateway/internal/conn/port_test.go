@@ -48,13 +48,12 @@ type testPort struct {
 	addr                 string
 }
 
-// serve runs a port that allows two pending connections.
-func serve(t *testing.T, l net.Listener, options ...func(*PortConfig)) testPort {
+// serve runs a port that has no budget.
+func serve(t *testing.T, l net.Listener, options ...func(*Port)) testPort {
 	p := testPort{grpcConns: make(queue, 100), httpConns: make(queue, 100), addr: l.Addr().String()}
 	p.Port = newSet(t).NewPort(l, PortConfig{GRPC: p.grpcConns, HTTP: p.httpConns})
-	p.pending.max = 2
 	for _, set := range options {
-		set(&p.cfg)
+		set(p.Port)
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- p.Serve() }()
@@ -68,6 +67,8 @@ func serve(t *testing.T, l net.Listener, options ...func(*PortConfig)) testPort 
 	return p
 }
 
+func twoConnections(p *Port) { p.set.Budget = descriptors(2) }
+
 func serveTLS(t *testing.T) (p testPort, dial func() *tls.Conn) {
 	certs := conntest.NewTLS(t)
 	p = serve(t, &TLSListener{Listener: conntest.Listen(t), Handshake: certs.Handshake})
@@ -79,17 +80,19 @@ func TestPort_ABurstOfClientsThatHaveSpokenLosesNone(t *testing.T) {
 	for range 100 {
 		send(t, conntest.Dial(t, l.Addr().String()), request)
 	}
-	p := serve(t, l)
+	p := serve(t, l, twoConnections)
 	for range 100 {
-		if n := p.Pending(); n > p.pending.max {
+		if n := p.Pending(); n > 2 {
 			t.Errorf("%d pending", n)
 		}
-		expect(t, p.httpConns.next(t), request)
+		served := p.httpConns.next(t)
+		expect(t, served, request)
+		_ = served.Close()
 	}
 }
 
 func TestPort_TheOldestSilentConnectionIsEvicted(t *testing.T) {
-	p := serve(t, conntest.Listen(t))
+	p := serve(t, conntest.Listen(t), twoConnections)
 	oldest, second := conntest.Dial(t, p.addr), conntest.Dial(t, p.addr)
 	send(t, conntest.Dial(t, p.addr), request)
 	expect(t, p.httpConns.next(t), request)
@@ -98,20 +101,6 @@ func TestPort_TheOldestSilentConnectionIsEvicted(t *testing.T) {
 	}
 	send(t, second, request)
 	expect(t, p.httpConns.next(t), request)
-}
-
-func TestPending_AHandshakeIsAbortedOnlyAfterItsGrace(t *testing.T) {
-	l := pendingList{max: 2}
-	var aborted []time.Duration
-	for _, grace := range []time.Duration{time.Hour, 0} {
-		accepted, _ := conntest.Pair(t)
-		l.step(l.add(newSet(t).Add(accepted), 0), time.Hour, grace, func() { aborted = append(aborted, grace) })
-	}
-	l.evict()
-	l.evict()
-	if len(aborted) != 1 || aborted[0] != 0 {
-		t.Errorf("aborted those with a grace of %v", aborted)
-	}
 }
 
 // headers returns a request header split over a HEADERS and a CONTINUATION frame.

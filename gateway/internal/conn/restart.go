@@ -12,36 +12,15 @@ import (
 func (p *Port) Drain(ctx context.Context) {
 	p.draining.Store(true)
 	_ = p.listener.Close()
-	p.pending.expire(time.Now().Add(drainGrace))
+	time.AfterFunc(drainGrace, p.endDetection)
 	select {
 	case <-p.ctx.Done():
 	case <-ctx.Done():
 	}
 }
 
-// expire aborts the TLS handshakes and makes all reads, present and future, time out at the deadline.
-func (l *pendingList) expire(deadline time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.expiry = deadline
-	for e := l.conns.Front(); e != nil; e = e.Next() {
-		l.applyExpiry(e.Value.(*pending))
-	}
-}
-
-// applyExpiry applies an earlier expire to a connection. The caller holds the lock.
-func (l *pendingList) applyExpiry(p *pending) {
-	if l.expiry.IsZero() {
-		return
-	}
-	_ = p.SetReadDeadline(l.expiry)
-	if p.abort != nil {
-		p.abort()
-	}
-}
-
 // hold delays the server's SETTINGS until PortConfig.Hold is closed. A gRPC client regards the connection as still
-// connecting and uses its other endpoints. Half of the pending slots stay free for HTTP probes.
+// connecting and uses its other endpoints. Half of the budget stays free for HTTP probes.
 func (p *Port) hold(c *pending) error {
 	select {
 	case <-p.cfg.Hold:
@@ -51,20 +30,31 @@ func (p *Port) hold(c *pending) error {
 	if p.cfg.Hold == nil || c.offersHTTP1 {
 		return nil
 	}
-	if p.pending.len() > p.pending.max/2 {
+	if p.halfFull() {
 		if p.cfg.TurnAway != nil && p.cfg.TurnAway() {
 			return net.ErrClosed
 		}
 		return nil
 	}
-	p.pending.step(c, holdMax, holdMax, nil)
+	c.step(holdMax, holdMax)
 	select {
 	case <-p.cfg.Hold:
-		p.pending.step(c, SetupTimeout, tlsGrace, nil)
+		c.step(SetupTimeout, tlsGrace)
 		return nil
 	case <-time.After(holdMax):
 		return os.ErrDeadlineExceeded
 	case <-p.ctx.Done():
 		return p.ctx.Err()
 	}
+}
+
+// halfFull reports whether the port's pending connections are more than half of those that may be evictable.
+func (p *Port) halfFull() bool {
+	if p.set.Budget == nil {
+		return false
+	}
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	all, _ := p.set.Budget.EvictableMax(p.set.kept)
+	return p.pending.Load() > all/2
 }

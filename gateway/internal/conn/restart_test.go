@@ -31,8 +31,8 @@ func TestDrain_HandsOverAConnectionThatItsClientRegardsAsReady(t *testing.T) {
 
 func TestHold_AClientBeyondHalfOfTheSlotsIsServedOrTurnedAway(t *testing.T) {
 	for _, turnAway := range []bool{false, true} {
-		p := serve(t, conntest.Listen(t), func(c *PortConfig) {
-			c.Hold, c.TurnAway = make(chan struct{}), func() bool { return turnAway }
+		p := serve(t, conntest.Listen(t), twoConnections, func(p *Port) {
+			p.cfg.Hold, p.cfg.TurnAway = make(chan struct{}), func() bool { return turnAway }
 		})
 		conntest.Dial(t, p.addr) // takes the first of the two slots
 		client := conntest.Dial(t, p.addr)

@@ -12,6 +12,8 @@ import (
 type Session interface {
 	// Streams returns the number of open long-lived streams.
 	Streams() int64
+	// Calls returns the number of running calls, including streams.
+	Calls() int64
 	// Closed is called once, after the connection has been closed.
 	Closed()
 }
@@ -21,11 +23,15 @@ type Session interface {
 type Set struct {
 	// NewSession creates the state of a new connection. It is required.
 	NewSession func(*Conn) Session
+	// Budget bounds the connections. Without it none is evicted.
+	Budget Budget
 
 	mu     sync.Mutex
 	closed bool
 	open   map[*Conn]struct{}
 	lastID uint64
+	kept   int64
+	ports  []*Port
 }
 
 // Add wraps and tracks an accepted socket. After Close it returns a closed connection.
@@ -48,10 +54,15 @@ func (s *Set) Add(raw net.Conn) *Conn {
 	return c
 }
 
-func (s *Set) remove(c *Conn) {
+// remove reports whether the connection was open.
+func (s *Set) remove(c *Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	_, open := s.open[c]
 	delete(s.open, c)
+	c.unlist()
+	c.kind.Swap(nil).leave()
+	return open
 }
 
 // Close closes all open connections and those that are added later.

@@ -3,6 +3,7 @@ package httpserver
 import (
 	"context"
 	"log"
+	"math"
 	"net"
 	"net/http"
 	"strconv"
@@ -19,12 +20,10 @@ import (
 
 const (
 	// httpHeaderTimeout bounds an HTTP/1.1 header that arrives slowly. There is no idle timeout: closing a pooled
-	// connection fails the request that is just being sent on it, and a conn.Limit evicts idle ones when it must.
+	// connection fails the request that is just being sent on it, and the port evicts idle ones when it must.
 	httpHeaderTimeout = conn.SetupTimeout
 	// httpHeaderBytesMax bounds the header of an HTTP/1.1 request; health probes and scrapers send a few hundred bytes.
 	httpHeaderBytesMax = 64 << 10
-	// http2StreamsMax bounds the requests on one HTTP/2 connection. A proxy's gRPC calls may count against it too.
-	http2StreamsMax = 16 << 10
 	// http2WindowBytes bounds the unread request bodies of a connection. One stream cannot take all of it.
 	http2WindowBytes = demux.WindowBytes * 3 / 2
 )
@@ -53,7 +52,7 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr()})
 		},
 		Protocols: &protocols,
-		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: int(min(f.StreamsMax, http2StreamsMax)),
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: int(min(f.StreamsMax, math.MaxInt32)),
 			MaxReadFrameSize: demux.FrameBytesMax, MaxReceiveBufferPerConnection: http2WindowBytes,
 			MaxReceiveBufferPerStream: demux.WindowBytes, WriteByteTimeout: DefaultPace.Stream},
 		ReadHeaderTimeout: httpHeaderTimeout,
@@ -77,18 +76,19 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 				r = r.WithContext(r.Context()) // a copy
 				r.TLS = state
 			}
-			if c.Limit() != nil { // a client's connection, not a peer's
+			if c.Kind() != nil { // a client's connection, not a peer's
 				paced := &pacedWriter{ResponseWriter: w, pace: f.Pace, conn: c, http2: r.ProtoMajor == 2}
 				paced.streams.Store(strings.HasPrefix(r.URL.Path, "/debug/pprof/")) // these pause between writes
 				defer paced.finish()
 				w = paced
 			}
-			if running > 1 { // the connection's slot covers one request
-				if !f.Admission.Limits.HTTP2.Enter() {
+			if running > 1 { // the connection's cost covers one request
+				session := f.Admission.Session(r.Context())
+				if session.Charge(&f.Admission.Limits.HTTP2) != nil {
 					http.Error(w, "etcdserver: too many requests", http.StatusTooManyRequests)
 					return
 				}
-				defer f.Admission.Limits.HTTP2.Leave()
+				defer session.Leave(&f.Admission.Limits.HTTP2)
 			}
 		}
 		switch {

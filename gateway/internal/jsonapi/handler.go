@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -78,10 +77,8 @@ type callKey struct{}
 // ServeHTTP serves one call.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	request := admission.WithWeight(r.Context(), ResponseWeight)
-	if client := conn.Of(request); client != nil && !h.Admission.AdmitConn(client, &h.Admission.Limits.JSON, false) {
-		w.Header().Set("Connection", "close")
-		runtime.HTTPError(request, h.mux, format, w, r, rpctypes.ErrGRPCRequestTooManyRequests)
-		return
+	if client := conn.Of(request); client != nil {
+		client.CountAs(&h.Admission.Limits.JSON)
 	}
 	c := &call{handler: h, route: h.routes[r.URL.Path], onMessage: func() {}}
 	c.body = body{call: c, from: r.Body, memory: h.Admission.Session(request).Reservation(admission.JSONBody)}

@@ -19,6 +19,8 @@ import (
 type Codec struct {
 	// Sent and Received count bytes.
 	Sent, Received prometheus.Counter
+	// ReceivedBytesMax is the largest message that ReceiveUnary accepts.
+	ReceivedBytesMax int
 }
 
 // Name is the content subtype: the codec stands in for gRPC's own.

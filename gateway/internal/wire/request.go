@@ -14,8 +14,7 @@ import (
 // requestBytesFree is the size up to which a request needs no reservation: it costs less than its call.
 const requestBytesFree = 4 << 10
 
-// Request is a message with its reservation, which lasts from before it is decoded until it is answered. gRPC does
-// not show a message before it is complete, so only the call limits bound those that are still arriving.
+// Request is a message with its reservation, which lasts from before it is decoded until it is answered.
 type Request struct {
 	Into      protobuf.Message
 	Session   *admission.Session
@@ -27,7 +26,9 @@ type Request struct {
 	call        context.Context // ends a wait for memory
 	reservation admission.Reservation
 	refusal     error
+	expected    bool // the reservation was made before the message arrived
 	received    bool
+	header      [5]byte // of a gRPC message: whether it is compressed, and its length
 }
 
 // Receive reads the message of a call, and waits for its memory. It fails as admission.Reservation.Await or the stream
@@ -60,10 +61,12 @@ func (in *Request) decode(data mem.BufferSlice) error {
 	return protobuf.Unmarshal(buffer.ReadOnlyData(), in.Into)
 }
 
-// reserve replaces the reservation, or notes that the request is refused.
+// reserve waits for a share, or notes that the request is refused.
 func (in *Request) reserve(kind admission.Kind, bytes int64) bool {
-	in.Release()
-	in.reservation = in.Session.Reservation(kind)
+	if !in.expected || kind != in.Kind {
+		in.Release()
+		in.reservation = in.Session.Reservation(kind)
+	}
 	in.refusal = in.reservation.Await(in.call, bytes)
 	return in.refusal == nil
 }

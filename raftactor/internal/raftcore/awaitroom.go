@@ -37,3 +37,10 @@ func (c *Core) admitAwaiting() {
 		return c.room.Full
 	})
 }
+
+// Waiting counts the proposals that wait for space in the WAL, the reads that wait for their index, and the membership
+// changes and leader transfers that wait for their turn.
+func (c *Core) Waiting() (space, reads, changes int) {
+	return len(c.awaitingRoom.own) + len(c.awaitingRoom.forwarded.waiting), c.reads.count(),
+		len(c.changes.waiting) + len(c.transfers.waiting)
+}

@@ -30,11 +30,15 @@ type Acceptor struct {
 
 // NewAcceptor returns an Acceptor with limits of its own.
 func (s *Set) NewAcceptor(port Port) *Acceptor {
-	pendingMax := otherPendingMax
-	if port == ClientPort {
-		pendingMax = clientPendingMax
+	return &Acceptor{set: s, port: port, limiter: newLimiter(peerPendingMax, slotsMax)}
+}
+
+// HandshakesWaiting returns how many handshakes of the member wait for a slot; 0 for a nil Set.
+func (s *Set) HandshakesWaiting() int64 {
+	if s == nil {
+		return 0
 	}
-	return &Acceptor{set: s, port: port, limiter: newLimiter(pendingMax, slotsMax)}
+	return s.monitor.waiting.Load()
 }
 
 // Handshake runs the server's handshake and all certificate checks. On error it logs the rejection and closes c. It
@@ -44,11 +48,16 @@ func (a *Acceptor) Handshake(ctx context.Context, c net.Conn, alpn func([]string
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	defer a.limiter.enter(abort)()
+	if a.port == PeerPort {
+		defer a.limiter.enter(abort)()
+	}
 	conn := tls.Server(c, &tls.Config{
 		SessionTicketsDisabled: true,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			if err := a.limiter.acquire(ctx); err != nil {
+			a.set.monitor.waiting.Add(1)
+			err := a.limiter.acquire(ctx)
+			a.set.monitor.waiting.Add(-1)
+			if err != nil {
 				return nil, err
 			}
 			var protocols []string

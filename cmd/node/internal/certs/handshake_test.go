@@ -154,11 +154,11 @@ func TestStalledHandshakesLockNobodyOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := issue(t, nil)
 		m := load(t, configFor(t, issue(t, ca), ca))
-		clients, peers := m.NewAcceptor(ClientPort), m.NewAcceptor(PeerPort)
-		clients.limiter = newLimiter(3, 1)
+		peers, clients := m.NewAcceptor(PeerPort), m.NewAcceptor(ClientPort)
+		peers.limiter = newLimiter(3, 1)
 		stall := func(afterHello bool) <-chan rule {
 			client, server := net.Pipe()
-			result := accept(t, clients, server)
+			result := accept(t, peers, server)
 			if afterHello {
 				_ = tls.Client(deafConn{client}, &tls.Config{ServerName: "127.0.0.1"}).Handshake()
 			}
@@ -183,17 +183,17 @@ func TestStalledHandshakesLockNobodyOut(t *testing.T) {
 			}
 		}
 		first, second, third := stall(false), stall(false), stall(false)
-		succeedsAfter(clients, 0)
+		succeedsAfter(peers, 0)
 		expect(first, ruleOverload)
 		holder := stall(true)
-		succeedsAfter(peers, 0)
-		succeedsAfter(clients, slotTime)
+		succeedsAfter(clients, 0)
+		succeedsAfter(peers, slotTime)
 		expect(second, ruleOverload)
 		expect(holder, ruleTimeout)
 		expect(stall(true), ruleTimeout)
 		expect(third, ruleTimeout)
 		synctest.Wait()
-		if l := clients.limiter; len(l.slots) > 0 || l.pending.Len() > 0 {
+		if l := peers.limiter; len(l.slots) > 0 || l.pending.Len() > 0 {
 			t.Errorf("leaked %d slots and %d pending handshakes", len(l.slots), l.pending.Len())
 		}
 	})

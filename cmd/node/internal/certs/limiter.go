@@ -11,9 +11,9 @@ import (
 const (
 	// handshakeTimeout outlasts six retransmissions in a row. The peer transport sets a shorter limit of its own.
 	handshakeTimeout = 2 * time.Minute
-	clientPendingMax = 32 << 10
-	otherPendingMax  = 1024
-	slotsMax         = 256
+	// peerPendingMax bounds the unfinished handshakes of the peer port, which the gateway's budget does not cover.
+	peerPendingMax = 1024
+	slotsMax       = 256
 	// slotTime is the longest that a handshake keeps its slot. After that it waits for the network and not for a
 	// processor, so 1,280 handshakes can begin each second whatever the round trip.
 	slotTime = 200 * time.Millisecond
@@ -24,7 +24,7 @@ var (
 	errOverload = errors.New("too many TLS handshakes are in progress, and this one was among the slowest")
 )
 
-// limiter bounds handshakes in two stages. Every unfinished handshake is pending, which bounds memory and DNS lookups;
+// limiter bounds handshakes in two stages. On the peer port each unfinished one is pending, which bounds memory;
 // there old handshakes yield to new ones, so stalled connections cannot lock others out. One whose ClientHello has
 // arrived also waits for a slot, so that a burst does not take the processors from everything else.
 type limiter struct {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,6 +27,7 @@ type Monitor struct {
 	log                 zerolog.Logger
 	expiry, failing     *prometheus.GaugeVec
 	reloads, rejections *prometheus.CounterVec
+	waiting             atomic.Int64 // handshakes without a slot
 
 	mu     sync.Mutex
 	since  time.Time

@@ -44,9 +44,9 @@ func (g *gcTuner) collected(now time.Time, allocated, live uint64) int {
 	return int(min(gcPercentMax, max(gcPercentMin, 100*slack/float64(max(live, 1)))))
 }
 
-// TuneMemory sets the memory limit from the container's and keeps the collector's percentage in step with the heap
-// and the load. It leaves alone what the operator has set by GOMEMLIMIT or GOGC, and says once what is in force. It
-// returns the budget that follows from the limit.
+// TuneMemory sets the memory limit from the container's, or else the machine's, and keeps the collector's percentage in
+// step with the heap and the load. It leaves alone what the operator has set by GOMEMLIMIT or GOGC, and says once what
+// is in force. It returns the budget that follows from the limit.
 func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBudget {
 	line := log.Info()
 	if text := os.Getenv("GOMEMLIMIT"); text != "" {
@@ -58,6 +58,14 @@ func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBud
 		line.Str("container-limit-unknown", err.Error())
 	}
 	limit := debug.SetMemoryLimit(-1)
+	machine, err := memlimit.FromSystem()
+	if limit == math.MaxInt64 && err == nil {
+		limit = int64(float64(machine) * memoryLimitShare)
+		if os.Getenv("GOMEMLIMIT") == "" { // "off" is obeyed
+			debug.SetMemoryLimit(limit)
+			line.Str("memory-limit-from", "machine")
+		}
+	}
 	budget := BudgetFor(limit)
 	if limit != math.MaxInt64 {
 		line.Int64("memory-limit", limit).Int64("value-cache-bytes", budget.ValueCache).

@@ -46,14 +46,19 @@ func TestTuneMemory_FollowsTheContainerLimit(t *testing.T) {
 	keepSettings(t)
 	t.Setenv("GOMEMLIMIT", "")
 	t.Setenv("GOGC", "100")
+	machine, err := memlimit.FromSystem()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofMachine := int64(float64(machine) * memoryLimitShare)
 	for _, c := range []struct {
 		container memlimit.Provider
 		want      int64
 		logged    string
 	}{
 		{oneGigabyte, 9e8, `"container-limit":1000000000`},
-		{func() (uint64, error) { return 0, memlimit.ErrNoLimit }, math.MaxInt64, `"info","gc-percent"`},
-		{func() (uint64, error) { return 0, os.ErrPermission }, math.MaxInt64, "permission denied"},
+		{func() (uint64, error) { return 0, memlimit.ErrNoLimit }, ofMachine, `"memory-limit-from":"machine"`},
+		{func() (uint64, error) { return 0, os.ErrPermission }, ofMachine, "permission denied"},
 	} {
 		debug.SetMemoryLimit(math.MaxInt64)
 		var out bytes.Buffer

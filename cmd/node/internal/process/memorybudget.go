@@ -8,17 +8,20 @@ type MemoryBudget struct {
 	Gateway, ValueCache, Unwritten   int64
 	proposals, raftLog, raftBacklog  int64
 	WatchRings, WatchQueues, gcSlack int64
+	// Clients is for connections, calls and queued requests. It alone has no upper bound, because it is what refuses.
+	Clients int64
 }
 
-// BudgetFor divides Go's memory limit, which is math.MaxInt64 if there is none. docs/limits.md has the same table.
+// BudgetFor divides the memory limit. docs/limits.md has the same table.
 //
-// The parts other than gcSlack add up to about 80 % of the limit. They are seldom full together, because the backlog,
+// The caches and queues add up to about 80 % of the limit. They are seldom full together, because the backlog,
 // the rings and the gateway's shares each need a different kind of overload. None refuses a request for its size alone.
 func BudgetFor(limit int64) MemoryBudget {
 	part := func(divisor, leastMiB, mostMiB int64) int64 {
 		return min(max(limit/divisor, leastMiB<<20), mostMiB<<20)
 	}
 	return MemoryBudget{
+		Clients:     max(limit/2, 40<<20),
 		Gateway:     part(4, 32, 1024),
 		ValueCache:  part(8, 2, 128),
 		Unwritten:   part(16, 4, 64), // at least twice what makes a commit due

@@ -1,0 +1,50 @@
+package admission
+
+import "testing"
+
+// fill opens calls until one is refused, and returns their number.
+func fill(s *Session, kind *Limit) (calls int64) {
+	for calls < 1<<20 && s.Enter(kind) == nil {
+		calls++
+	}
+	return calls
+}
+
+func TestLimits_OnlyMemoryBoundsTheCallsOfAConnection(t *testing.T) {
+	g := newGateway(Config{ClientBytes: 8 * gib})
+	got := fill(g.local, &g.Limits.Streams)
+	if got != 6*gib/streamBytes {
+		t.Errorf("%d streams", got)
+	}
+}
+
+func TestLimits_WhoHoldsMostIsRefusedFirst(t *testing.T) {
+	g := newGateway(Config{ClientBytes: 128 * mib})
+	l := &g.Limits
+	fill(g.local, &l.Streams)
+	if g.local.Enter(&l.Requests) != nil || !g.MayKeep(1) || fill(g.newSession(nil), &l.Streams) < 10 {
+		t.Error("a flood of streams shuts out its own puts, new connections or the streams of others")
+	}
+	for _, kind := range []*Limit{&l.Requests, &l.Leases, &l.Operators} {
+		if g.local.calls[kind.index].Load() == 0 && g.local.Enter(kind) != nil {
+			t.Errorf("the floods before have shut out %s", kind.Name)
+		}
+		for range 10_000 {
+			fill(g.newSession(nil), kind)
+		}
+	}
+	if g.free() < -l.Bytes/8 || g.MayKeep(1) {
+		t.Errorf("%d bytes are free", g.free())
+	}
+}
+
+// Idle and silent connections have no timeout, so only eviction keeps descriptors free for peers and the WAL.
+func TestLimits_ConnectionsCannotTakeAllDescriptors(t *testing.T) {
+	for _, descriptors := range []int64{512, 1024, 4096, 1 << 20} {
+		g := newGateway(Config{Descriptors: descriptors})
+		all, reserve := g.EvictableMax(0)
+		if all+portsExpected*reserve > descriptors-descriptorsReserved || !g.MayKeep(descriptors*2/3) {
+			t.Errorf("of %d descriptors, connections get %d and each port %d more", descriptors, all, reserve)
+		}
+	}
+}
