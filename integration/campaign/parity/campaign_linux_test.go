@@ -182,7 +182,8 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 	if len(rows) == 0 {
 		verdict = "no worse"
 	}
-	if last := pairs[len(pairs)-1]; verdict != "WORSE" && (last.Troupe.Starved || last.Etcd.Starved) {
+	last := pairs[len(pairs)-1]
+	if verdict != "WORSE" && (last.Troupe.Starved || last.Etcd.Starved || last.Troupe.Unfinished) {
 		verdict = "uncertain"
 	}
 	if *scenario != "" {

@@ -71,6 +71,9 @@ type member struct {
 
 func newCluster(s Scenario, dir string) (*cluster, error) {
 	c := &cluster{scenario: s, dir: filepath.Join(dir, workDir), network: wan.New(1)}
+	if s.Crowd != "" {
+		c.network.MTU = 32 << 10 // or routing its packets would be the bottleneck
+	}
 	if err := errors.Join(os.Mkdir(c.dir, 0o755), c.network.AddSelf(clientHost)); err != nil {
 		return nil, err
 	}

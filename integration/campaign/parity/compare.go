@@ -60,6 +60,8 @@ type Result struct {
 	Reasons map[Row]map[string]int
 	// Starved says that the machine was too busy to keep time, which can hide a difference as well as cause one.
 	Starved bool
+	// Unfinished says that the crowd ran out of time, and so may not have reached its size.
+	Unfinished bool
 }
 
 // Pair is one scenario on both servers, at the same time.

@@ -104,6 +104,7 @@ func playCrowd(order crowd, config *tls.Config, measured *tally) error {
 	c.count(FailedCrowd, err)
 	c.lease = lease.GetID()
 	plan.play(c, ctx)
+	c.unfinished = ctx.Err() != nil
 	return nil
 }
 

@@ -20,6 +20,7 @@ type tally struct {
 	durations map[Row][]time.Duration
 	// wakeUps counts the sampler's timers, and late those that a busy machine has delayed.
 	wakeUps, late int
+	unfinished    bool
 }
 
 func newTally() *tally {
@@ -56,6 +57,7 @@ func (t *tally) add(row Row, amount int, reason string) {
 func (t *tally) merge(r Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.unfinished = t.unfinished || r.Unfinished
 	maps.Copy(t.reasons, r.Reasons)
 	for row, value := range r.Values {
 		t.values[row] += value
@@ -88,7 +90,8 @@ func (t *tally) noteWakeUp(delay time.Duration) {
 func (t *tally) result() Result {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := Result{Values: maps.Clone(t.values), Reasons: map[Row]map[string]int{}, Starved: t.late > t.wakeUps/5}
+	r := Result{Values: maps.Clone(t.values), Reasons: map[Row]map[string]int{}, Starved: t.late > t.wakeUps/5,
+		Unfinished: t.unfinished}
 	for row, reasons := range t.reasons {
 		r.Reasons[row] = maps.Clone(reasons)
 	}

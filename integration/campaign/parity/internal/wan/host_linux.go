@@ -30,7 +30,7 @@ func (n *Network) AddSelf(h Host) error {
 		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
 	}
 	if err == nil {
-		err = configure(h)
+		err = n.configure(h)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("set up host %d: %w", h, err), unix.Close(fd))
@@ -41,7 +41,7 @@ func (n *Network) AddSelf(h Host) error {
 
 // configure gives the device its address, and takes the rest of 127.0.0.0/8 from the loopback interface. It selects
 // Linux's usual congestion control. Under BBR a connection would crawl for ten seconds after its delay has risen.
-func configure(h Host) error {
+func (n *Network) configure(h Host) error {
 	if err := os.WriteFile("/proc/sys/net/ipv4/conf/"+deviceName+"/route_localnet", []byte("1"), 0); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ address add %s/24 dev %[2]s scope global
 link set %[2]s mtu %d txqueuelen %d up
 route replace %s/24 dev %[2]s congctl cubic
 route add %[6]s dev %[2]s congctl cubic
-`, h.Address(), deviceName, packetBytesMax, packetsInFlightMax, Host(0).Address(), aliases))
+`, h.Address(), deviceName, n.MTU, packetsInFlightMax, Host(0).Address(), aliases))
 	if out, err := ip.CombinedOutput(); err != nil {
 		return fmt.Errorf("ip: %w: %s", err, out)
 	}

@@ -30,6 +30,9 @@ func (h Host) Alias(n int) netip.Addr {
 // Network is a set of hosts with a link from each to each. It lives as long as the process, and is safe for concurrent
 // use.
 type Network struct {
+	// MTU may be changed before the first host is added.
+	MTU int
+
 	seed  uint64
 	mu    sync.Mutex
 	wires map[[2]Host]*wire
@@ -49,7 +52,7 @@ type delivery struct {
 
 // New returns a network without hosts. The seed decides about loss and jitter.
 func New(seed uint64) *Network {
-	return &Network{seed: seed, wires: map[[2]Host]*wire{}, hosts: map[Host]io.Writer{}}
+	return &Network{MTU: packetBytesMax, seed: seed, wires: map[[2]Host]*wire{}, hosts: map[Host]io.Writer{}}
 }
 
 // Change changes the conditions from one host to another.
@@ -94,7 +97,7 @@ func (n *Network) connect(from, to Host, device io.Writer, flows map[flow]*flowS
 // route passes on what a host sends.
 func (n *Network) route(from Host, device io.Reader) {
 	const headerBytes, version = 20, 4
-	buffer := make([]byte, packetBytesMax)
+	buffer := make([]byte, n.MTU)
 	for {
 		size, err := device.Read(buffer)
 		if err != nil {
