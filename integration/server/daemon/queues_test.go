@@ -10,7 +10,7 @@ import (
 func TestDaemon_ShowsTheQueuesThatAreNoMailboxes(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no actors")
-	_, page := harness.Start(t, harness.Options{}).Page(t, "/debug/actors")
+	_, page := harness.Start(t, harness.Options{}).Page(t, "/debug/actors?format=json")
 	for name := range strings.FieldsSeq(`commit wal_space read_index cluster_change leader_reply renewal handshake_slot
 		snapshot_slot`) {
 		if !strings.Contains(page, `"awaiting_`+name+`"`) {
