@@ -217,17 +217,15 @@ func (c *core) mayFound(found formation.Finding) bool {
 func (c *core) emptyAnswer() *formation.Answer {
 	s := &c.search
 	a := &formation.Answer{Identity: s.self, Stage: formation.Empty, Obstacle: c.obstacle(), Called: s.caller != ""}
-	if c.running[restore] {
-		a.Stage, a.Obstacle = formation.Opening, "it is restoring the cluster"
-		return a
-	}
-	if s.archive == nil {
-		return a
-	}
-	a.Backup = &s.archive.Backup
-	if s.accepted != nil && !c.running[accept] && !a.Called {
+	if !c.running[accept] && !a.Called {
 		a.Accepts = s.accepted
-		if *a.Accepts == (formation.Backup{}) && *a.Backup == (formation.Backup{}) {
+	}
+	switch nothing := (formation.Backup{}); {
+	case c.running[restore]:
+		a.Stage, a.Obstacle = formation.Opening, "it is restoring the cluster"
+	case s.archive != nil:
+		a.Backup = &s.archive.Backup
+		if a.Accepts != nil && *a.Accepts == nothing && *a.Backup == nothing {
 			a.Stage = formation.Ready
 		}
 	}

@@ -53,9 +53,14 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 				"revision or a time in --initial-restore", errOutdated)
 		}
 	}
-	found := formation.Assess(self, f.AskAll(ctx, self.ListedURLs(), r.question, cfg.surveyTimeout()))
-	if found.Called || !slices.Equal(found.IDs, r.found.IDs) {
-		return fmt.Errorf("%w, because not all members still answer that they are empty", errOutdated)
+	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.surveyTimeout())
+	// A member that has restarted keeps its ID, but accepts nothing. It may have served from another volume meanwhile.
+	withdrawn := slices.ContainsFunc(replies, func(reply formation.Reply) bool {
+		a := reply.Answer
+		return a != nil && slices.Contains(r.found.IDs, a.ID) && (a.Accepts == nil || *a.Accepts != *source)
+	})
+	if withdrawn || !slices.Equal(formation.Assess(self, replies).IDs, r.found.IDs) {
+		return fmt.Errorf("%w, because a member has restarted, is silent, or has found data", errOutdated)
 	}
 	return nil
 }

@@ -268,6 +268,7 @@ func (w *world) operate() {
 			if leader >= 0 && attempt > 2 && w.host(m).exit != nil { // its own archive knows of another history
 				w.note("operator gives a new backup URL", m)
 				m.mountPoint = newVolume()
+				m.mountPoint.urlSuffix = "-new"
 			} else if leader < 0 || !w.serveAsOne([]*member{r.home[leader], m}) {
 				w.replaceVolume(m)
 			}

@@ -27,7 +27,9 @@ var (
 // volume is what can be mounted at the archive's URL.
 type volume struct {
 	storetest.Memory
-	sizes map[string]int
+	// urlSuffix is set if the volume has a URL of its own.
+	urlSuffix string
+	sizes     map[string]int
 	// capacity bounds bytes, unless it is 0.
 	bytes, capacity int
 	readOnlyUntil   time.Duration
@@ -76,7 +78,7 @@ type bucket struct {
 // bucketClient is one process's way to the bucket. A call takes effect between two delays.
 type bucketClient struct{ p *process }
 
-func (c bucketClient) String() string { return "simulated" }
+func (c bucketClient) String() string { return "simulated" + c.p.w.volume(c.p.member).urlSuffix }
 
 // call runs a request. Among other faults it may stall, be refused, or take effect without an answer.
 func (c bucketClient) call(ctx context.Context, request func(*volume) error) (err error) {
