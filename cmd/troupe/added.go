@@ -98,7 +98,10 @@ func (v addedValue) Set(text string) error {
 // suggest returns the flag that an unknown key or variable most likely stands for, and notes it for checkTypos.
 func (o *options) suggest(fs *flag.FlagSet, origin, name string) string {
 	meant := nearest(strings.ReplaceAll(name, "_", "-"), flagNames(fs))
-	if addedFlags[meant].guards != "" && !strings.HasPrefix(origin, "ETCD_") { // which may be another program's
+	switch lower := strings.ToLower(name); {
+	case meant == flagRetention, strings.Contains(lower, "retention") && !strings.Contains(lower, "compact"):
+		o.typos[flagRetention] = origin
+	case addedFlags[meant].guards != "" && !strings.HasPrefix(origin, "ETCD_"): // which may be another program's
 		o.typos[meant] = origin
 	}
 	return meant
@@ -106,11 +109,18 @@ func (o *options) suggest(fs *flag.FlagSet, origin, name string) string {
 
 var errTypo = errors.New("correct or remove it, because the default could delete or expose backups")
 
-// checkTypos stops the start where a warning would come too late. With "backup-retension: 30d", the default retention
-// would delete 23 days of history within a minute.
+const flagRetention = "backup-retention"
+
+// checkTypos acts where a warning would come too late. With "backup-retension: 30d", the default retention would delete
+// 23 days of history within a minute, so everything is kept. The other flags have no safe value, and stop the start.
 func (o *options) checkTypos(fs *flag.FlagSet) error {
 	for _, meant := range sortedKeys(o.typos) {
-		if !o.set[meant] && fs.Lookup(addedFlags[meant].guards).Value.String() != "" {
+		switch {
+		case o.set[meant] || fs.Lookup(addedFlags[meant].guards).Value.String() == "":
+		case meant == flagRetention:
+			o.node.Archive.Retention = 0
+			o.warn("%s may be meant for --%s, so nothing is pruned until you set that flag", o.typos[meant], meant)
+		default:
 			return fmt.Errorf("%s is unknown, and seems meant for --%s: %w", o.typos[meant], meant, errTypo)
 		}
 	}

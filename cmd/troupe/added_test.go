@@ -201,9 +201,7 @@ func TestAddedFlags_ZeroNeedsNoUnit(t *testing.T) {
 
 func TestAddedFlags_ATypoStopsTheStartOnlyWhereABackupIsAtStake(t *testing.T) {
 	for input, want := range map[string]string{
-		"{backup-url: /b, backup-retension: 30d}":                       "--backup-retention",
-		"{backup-url: /b, backup_retention_days: 30}":                   "--backup-retention",
-		"{backup-url: /b, socket-options: {backup-retention: 30d}}":     "--backup-retention",
+		"{backup-url: /b, backup: {encryptTo: age1x}}":                  "--backup-encrypt-to",
 		"{backup-url: /b, backupEncryptTo: SECRET}":                     "--backup-encrypt-to",
 		"ETCD_NAME=a TROUPE_BACKUP_URL=/b TROUPE_BACKUP_ENCRYPT=SECRET": "--backup-encrypt-to",
 		"ETCD_BACKUP_DIR=/b TROUPE_BACKUP_KEPP=100":                     "--backup-keep",
@@ -223,6 +221,25 @@ func TestAddedFlags_ATypoStopsTheStartOnlyWhereABackupIsAtStake(t *testing.T) {
 	} {
 		if o, err := parseAny(t, input); err != nil || !strings.Contains(fmt.Sprint(o.warnings), want) {
 			t.Errorf("%s: error %v, warnings %q, want %q", input, err, o.warnings, want)
+		}
+	}
+}
+
+func TestAddedFlags_AnIgnoredRetentionKeepsEverything(t *testing.T) {
+	for input, keepsAll := range map[string]bool{
+		"{backup-url: /b, backup-retension: 30d}":                   true,
+		"{backup-url: /b, backup_retention_days: 30}":               true,
+		"{backup-url: /b, socket-options: {backup-retention: 30d}}": true,
+		"{backup-url: /b, backup: {retention: 30d}}":                true,
+		"ETCD_BACKUP_RETENTION=30d TROUPE_BACKUP_URL=/b":            true,
+		"ETCD_NAME=a TROUPE_RETENTION=30d TROUPE_BACKUP_URL=/b":     true,
+		"{backup-url: /b, backup-retention: 9d, retention: 30d}":    false,
+		"{backup-url: /b, compaction-retention: 1h}":                false,
+	} {
+		o, err := parseAny(t, input)
+		warned := strings.Contains(fmt.Sprint(o.warnings), "nothing is pruned")
+		if err != nil || warned != keepsAll || (o.node.Archive.Retention == 0) != keepsAll {
+			t.Errorf("%s: error %v, retention %v, warnings %q", input, err, o.node.Archive.Retention, o.warnings)
 		}
 	}
 }

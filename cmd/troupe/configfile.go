@@ -295,6 +295,11 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 				insteadOfExperimental(fs, plain, "%s: ...", "feature-gates: %s=true"))
 			return nil
 		}
+		var nested map[string]json.RawMessage // as in the chart's values
+		_ = json.Unmarshal([]byte(spelled(value)), &nested)
+		for _, inner := range sortedKeys(nested) {
+			o.suggest(fs, key+"."+inner, name+"-"+inner)
+		}
 		meant := o.suggest(fs, key, name)
 		o.warn("--config-file %s: the unknown key %s=%s is ignored%s", o.configFile, key,
 			redact(meant, shownValue(key, value)), didYouMean(name, "", flagNames(fs)))

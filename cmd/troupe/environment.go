@@ -26,6 +26,9 @@ func settingsOf(variables []variable, given []string, o *options) (settings []se
 		if optional && rules.troupeOnly {
 			o.warn("environment variable %s is ignored: --%s is read only from TROUPE_%s", v.key, v.flag,
 				strings.TrimPrefix(v.standardKey(), "ETCD_"))
+			if v.flag == flagRetention {
+				o.typos[v.flag] = v.key
+			}
 			continue
 		}
 		shadowed := slices.Contains(given, v.flag)
