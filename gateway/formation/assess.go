@@ -104,6 +104,11 @@ func assessCluster(self *Identity, running []*Answer) Finding {
 	}
 	found := Finding{Verdict: Wait, Reason: fmt.Sprintf("waiting for cluster %s, of which %s has data, to have a leader; "+
 		"that needs a quorum of its voters", first.Cluster, first.Name)}
+	if !slices.ContainsFunc(running, func(a *Answer) bool { return len(a.Members) > 0 }) {
+		found.Reason = fmt.Sprintf("%s has joined cluster %s, but no member that answers has received its data. If the "+
+			"member that restored it has lost its volume, move all data directories aside to restore again", first.Name,
+			first.Cluster)
+	}
 	for _, a := range running {
 		i := slices.IndexFunc(a.Members, func(m proto.Member) bool { return m.ID == a.Leader })
 		// The predecessor of this member may be remembered as the leader. A member that says so of itself knows best.

@@ -60,3 +60,11 @@ func TestNewestBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestAssess_SaysWhenNobodyHasReceivedTheRestoredData(t *testing.T) {
+	self := listing(1, 1, 2)
+	got := Assess(&self, []Reply{{URL: "u2", Answer: &Answer{Identity: listing(2, 2, 2), Stage: Running}}})
+	if got.Verdict != Wait || !strings.Contains(got.Reason, "to restore again") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -49,8 +49,8 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 		if now.Fault != "" {
 			return fmt.Errorf("%w, because of the backup: %s", errOutdated, now.Fault)
 		} else if now != *source {
-			return fmt.Errorf("%w, because some cluster still writes to the backup; to copy a running cluster, name a "+
-				"revision or a time in --initial-restore", errOutdated)
+			return fmt.Errorf("%w, because some cluster still writes to the backup; to copy a running cluster, use "+
+				"`troupectl backup restore`, and give the copy a --backup-url of its own", errOutdated)
 		}
 	}
 	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.surveyTimeout())

@@ -24,8 +24,9 @@ func (f *Files) CheckOwner(cfg *config.Config) error {
 		return nil
 	}
 	return fmt.Errorf("%s holds the data of member %s at %s, but this is %s at %s. If the volume was cloned or swapped, "+
-		"start this member on its own volume, or on an empty one. If that member has really moved here, run `troupectl "+
-		"member update %s --peer-urls=%[5]s`, and start it once with --initial-cluster-state=existing", config.DataDir(cfg),
+		"keep it, and start this member on its own volume; an empty one will do only while the other members have a "+
+		"quorum. If that member has really moved here, start it once with --initial-cluster-state=existing, and run "+
+		"`troupectl member update %s --peer-urls=%[5]s`", config.DataDir(cfg),
 		owner.Name, strings.Join(owner.PeerURLs, ","), cfg.Name, strings.Join(own, ","), owner.ID)
 }
 

@@ -28,8 +28,10 @@ import (
 type SupersededError string
 
 func (e SupersededError) Error() string {
-	return string(e) + ". To go on with the history in the backup, start this member on the volume that it had then, " +
-		"or with an empty data directory. To keep this data instead, give it and its peers a new --backup-url"
+	return string(e) + ". Either may have writes that the other lacks. To go on with the other cluster, start this " +
+		"member on its volume from that time, or move this data directory aside. To keep this data, as when the other " +
+		"was only a drill, make sure that no member of the other cluster serves, and give this one's members a new " +
+		"--backup-url"
 }
 
 // memo is the file member/backup-check. It counts only for the backup that it names.
@@ -129,8 +131,10 @@ func (b *Backup) laterRestore(ctx context.Context, names []string, isOwn func(st
 	}
 	own = archive.Histories(own)[0] // an earlier cluster may have had the same ID
 	for _, h := range archive.Histories(others) {
-		// A restore raises the revision. So an earlier cluster whose clock was ahead cannot pass for a later one.
-		if began := h.Origin().At; h.Supersedes(own) && began.Revision > own.End().Revision {
+		// Revisions show that this cluster is the later restore, even if a clock was wrong.
+		later := own.Origin().Kind == archive.Restored && own.Origin().At.Revision > h.End().Revision
+		if h.Supersedes(own) && !later {
+			began := h.Origin().At
 			return SupersededError(fmt.Sprintf("a restore has replaced it. In the backup at %s, its cluster %s ends with %v, "+
 				"and the restored cluster %s begins with %v", b.Store, own[0].Cluster(), own.End(), h[0].Cluster(), began)), nil
 		}

@@ -20,15 +20,19 @@ func check(t *testing.T, c *config.Config, cluster proto.ClusterID) error {
 	return b.Check(t.Context(), cluster, names)
 }
 
-// addRestored archives another cluster, which begins an hour after the end of old. It returns the ID of old.
-func addRestored(t *testing.T, c *config.Config, old *archivetest.History, bump proto.Revision) proto.ClusterID {
-	at := archive.Moment{Index: 1, Revision: 1 + bump, Time: old.Now.Add(time.Hour)}
-	header := archive.Header{Name: archive.SegmentName("b-0001", 1), Series: "restored",
+// addHead archives the first moment of a restored cluster.
+func addHead(t *testing.T, c *config.Config, chain string, at archive.Moment) {
+	header := archive.Header{Name: archive.SegmentName(chain, 1), Series: chain,
 		Segment: &archive.Segment{Number: 1, After: 1, Last: 1, End: at,
 			Origin: &archive.Origin{Kind: archive.Restored, At: at}}}
 	object, err := archive.NewBuilder(nil).Seal(header)
 	must(t, err)
 	must(t, backupOf(t, c).Store.Create(t.Context(), header.Name, object.Data))
+}
+
+// addRestored archives another cluster, which begins an hour after the end of old. It returns the ID of old.
+func addRestored(t *testing.T, c *config.Config, old *archivetest.History, bump proto.Revision) proto.ClusterID {
+	addHead(t, c, "b-0001", archive.Moment{Index: 1, Revision: 1 + bump, Time: old.Now.Add(time.Hour)})
 	id, err := strconv.ParseUint(strings.Split(old.Chain, "-")[0], 16, 64)
 	must(t, err)
 	return proto.ClusterID(id)
@@ -55,7 +59,15 @@ func TestCheck_AVerdictStandsUntilTheOldClusterProvesToBeAlive(t *testing.T) {
 
 func TestCheck_AnEarlierClusterWhoseClockWasAheadSupersedesNothing(t *testing.T) {
 	c := member(t)
-	must(t, check(t, c, addRestored(t, c, fill(t, c), 0)))
+	now := time.Now()
+	addHead(t, c, "a-0001", archive.Moment{Index: 1, Revision: replay.BumpStep, Time: now.Add(time.Hour)})
+	addHead(t, c, "b-0001", archive.Moment{Index: 1, Revision: 2 * replay.BumpStep, Time: now})
+	must(t, check(t, c, restoredCluster))
+}
+
+func TestCheck_ARestoreWithoutABumpSupersedesToo(t *testing.T) {
+	c := member(t)
+	wantError(t, check(t, c, addRestored(t, c, fill(t, c), 0)), "a restore has replaced it")
 }
 
 func TestCheck_ARestoreThatNeverServedIsOutdatedByLaterWrites(t *testing.T) {
