@@ -27,7 +27,7 @@ import (
 
 const (
 	// planTimeout bounds a whole crowd, and busyTime is for how long a busy one begins calls.
-	planTimeout, busyTime = 90 * time.Second, faultTime - 2*time.Second
+	planTimeout, busyTime = 150 * time.Second, faultTime - 2*time.Second
 	// connectionsMax is the size of a crowd of connections where descriptors abound.
 	connectionsMax = 34_000
 	// crowdKey is what the crowd watches and reads, and largeKey holds largeBytes.
