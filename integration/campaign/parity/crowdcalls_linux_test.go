@@ -138,7 +138,7 @@ func newJSONClient(config *tls.Config, http2 bool) *http.Client {
 }
 
 // watchJSON opens a watch as APISIX does. Its first event completes it.
-func (c *crowdRun) watchJSON(ctx context.Context, _ int) (func() error, error) {
+func (c *crowdRun) watchJSON(ctx context.Context, i int) (func() error, error) {
 	body := fmt.Sprintf(`{"create_request":{"key":%q}}`, base64.StdEncoding.EncodeToString([]byte(crowdKey)))
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String()+"/v3/watch", strings.NewReader(body))
 	if err != nil {
@@ -147,7 +147,7 @@ func (c *crowdRun) watchJSON(ctx context.Context, _ int) (func() error, error) {
 	if c.token != "" {
 		request.Header.Set("Authorization", c.token)
 	}
-	response, err := c.json.Do(request)
+	response, err := c.json[i%len(c.json)].Do(request)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ const (
 
 // crowdPlan is what a kind of crowd does.
 type crowdPlan struct {
-	// slots is its weight in the campaign, and shared the number of gRPC connections that its calls share.
+	// slots is its weight in the campaign, and shared the number of HTTP/2 connections that its calls share.
 	slots  int64
 	shared int
 	play   func(*crowdRun, context.Context)
@@ -50,7 +50,7 @@ var crowdPlans = map[string]crowdPlan{
 	"silent":       {3, 1, holdConnections((*crowdRun).connectSilently)},
 	"streams":      {3, 1, holdCalls(25_000, (*crowdRun).watchShared)},
 	"watches":      {6, 16, holdCalls(135_000, (*crowdRun).watchShared)},
-	"json-streams": {6, 1, holdCalls(34_000, (*crowdRun).watchJSON)},
+	"json-streams": {6, 128, holdCalls(34_000, (*crowdRun).watchJSON)},
 	"renewals":     {6, 8, holdCalls(68_000, (*crowdRun).renew)},
 	"reads":        {3, 8, holdCalls(68_000, (*crowdRun).beginRead)},
 	"writes":       {3, 8, holdCalls(34_000, (*crowdRun).beginWrite)},
@@ -73,7 +73,7 @@ type crowdRun struct {
 	// connections is 60 % of the member's descriptors: more than a half, with plenty to spare.
 	connections int
 	shared      []*grpc.ClientConn
-	json        *http.Client
+	json        []*http.Client
 	token       string
 	lease       int64
 }
@@ -86,11 +86,12 @@ func playCrowd(order crowd, config *tls.Config, measured *tally) error {
 	if err != nil {
 		return err
 	}
-	c := &crowdRun{tally: measured, url: member, tls: config, json: newJSONClient(config, order.Kind == "json-streams"),
+	c := &crowdRun{tally: measured, url: member, tls: config,
 		connections: min(connectionsMax, cmp.Or(order.Descriptors, int(own.Cur))*6/10)}
 	plan := crowdPlans[order.Kind]
 	for range plan.shared {
 		c.shared = append(c.shared, c.connect(0))
+		c.json = append(c.json, newJSONClient(config, order.Kind == "json-streams"))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), planTimeout)
 	defer cancel()
