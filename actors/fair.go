@@ -10,6 +10,11 @@ import (
 // have; FairQueue.Charge corrects that later. A queue or client that has had nothing waiting starts level with the one
 // that was served last, so idleness is not saved up.
 //
+// Equal shares alone would give a burst from one client beside 300 others 1/301 of the turns, however long it has
+// waited. So the oldest message goes next once messages of its own cost have overtaken it. At least half of the work
+// is thus done in arrival order, and a message waits for about twice the work that was ahead of it at most. Such a
+// turn is not charged, or one long queue would use up the turns of its client's other queues.
+//
 // At the bound, Tell returns ErrFull to the senders that hold at least an even part of the lane; at twice the bound, to
 // all. The order matters only while messages wait, so an actor uses Self.Hold to take one only when it can serve it.
 //
@@ -50,6 +55,15 @@ func (q *FairQueue[M]) Charge(difference int64) {
 	q.account.parent.charged.Add(difference)
 }
 
+// fairLane is the state of a Fair lane.
+type fairLane[M any] struct {
+	account[M]
+	// arrivals has the queue of each message, from the oldest that waits. See account.taken.
+	arrivals []*account[M]
+	// overtaken is the cost served out of arrival order, less that served in order since.
+	overtaken int64
+}
+
 // account is a node of a lane's tree: the root, a client or a queue. All but charged is guarded by the mailbox lock.
 type account[M any] struct {
 	parent *account[M]
@@ -58,6 +72,8 @@ type account[M any] struct {
 	charged      atomic.Int64
 	// waiting counts the messages at or below this node.
 	waiting int
+	// index is the position in the parent's heap. taken counts a queue's elements of arrivals that wait no more.
+	index, taken int
 
 	// children are those with messages. level is the use at which a newcomer begins.
 	children       accountHeap[M]
@@ -71,6 +87,7 @@ func (a *account[M]) count(child *account[M]) {
 	if child.waiting++; child.waiting == 1 {
 		a.tickets++
 		child.used, child.ticket = max(child.used+child.charged.Swap(0), a.level), a.tickets
+		child.index = len(a.children)
 		heap.Push(&a.children, child)
 	}
 }
@@ -88,17 +105,22 @@ func (a *account[M]) least() *account[M] {
 	return a.children[0]
 }
 
-// serve notes that the first child has given up a message.
+// serve charges the first child for its turn.
 func (a *account[M]) serve(cost int64) {
 	child := a.children[0]
 	// The level rises even if only newcomers are served, or an endless row of them would keep the others waiting.
 	a.level = max(a.level+max(cost/int64(len(a.children)+1), 1), child.used)
 	a.tickets++
 	child.used, child.ticket = child.used+max(cost, 1), a.tickets
-	if child.waiting--; child.waiting == 0 {
-		heap.Pop(&a.children)
+}
+
+// uncount notes that a child has given up a message.
+func (a *account[M]) uncount(child *account[M]) {
+	child.waiting--
+	if child.waiting == 0 {
+		heap.Remove(&a.children, child.index)
 	} else {
-		heap.Fix(&a.children, 0)
+		heap.Fix(&a.children, child.index)
 	}
 }
 
@@ -111,7 +133,7 @@ func (a *account[M]) holdsItsPart(child *account[M], all int) bool {
 func (l *lane[M]) admitFair(rule *lanePolicy[M], p *pools[M], m M, size int64, forced bool) bool {
 	x := l.more()
 	if x.fair == nil {
-		x.fair = new(account[M])
+		x.fair = new(fairLane[M])
 	}
 	q, _ := rule.route(m)
 	queue, client := &q.account, q.account.parent
@@ -123,6 +145,7 @@ func (l *lane[M]) admitFair(rule *lanePolicy[M], p *pools[M], m M, size int64, f
 	queue.messages.push(p, m, size)
 	client.count(queue)
 	x.fair.count(client)
+	x.fair.arrivals = append(x.fair.arrivals, queue)
 	l.count(size)
 	return true
 }
@@ -130,21 +153,43 @@ func (l *lane[M]) admitFair(rule *lanePolicy[M], p *pools[M], m M, size int64, f
 // popFair takes the next message; the lane must not be empty.
 func (l *lane[M]) popFair(rule *lanePolicy[M], p *pools[M]) M {
 	root := l.extra.fair
-	client := root.least()
-	messages := &client.least().messages
-	l.n, l.bytes = l.n-1, l.bytes-messages.peekSize()
-	m := messages.popFirst(rule, p)
-	_, cost := rule.route(m)
-	client.serve(cost)
-	root.serve(cost)
+	oldest := root.arrivals[0]
+	queue := oldest
+	_, cost := rule.route(oldest.messages.peek())
+	if root.overtaken < max(cost, 1) {
+		queue = root.least().least()
+		_, cost = rule.route(queue.messages.peek())
+		queue.parent.serve(cost)
+		root.serve(cost)
+	}
+	l.n, l.bytes = l.n-1, l.bytes-queue.messages.peekSize()
+	m := queue.messages.popFirst(rule, p)
+	queue.parent.uncount(queue)
+	root.uncount(queue.parent)
+	if queue == oldest {
+		root.overtaken = max(root.overtaken-max(cost, 1), 0)
+	} else {
+		root.overtaken += max(cost, 1)
+	}
+	queue.taken++
+	for len(root.arrivals) > 0 && root.arrivals[0].taken > 0 {
+		root.arrivals[0].taken--
+		root.arrivals[0], root.arrivals = nil, root.arrivals[1:]
+	}
+	if l.n == 0 {
+		root.overtaken = 0
+	}
 	return m
 }
 
 // accountHeap has the least use at the front.
 type accountHeap[M any] []*account[M]
 
-func (h accountHeap[M]) Len() int      { return len(h) }
-func (h accountHeap[M]) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h accountHeap[M]) Len() int { return len(h) }
+func (h accountHeap[M]) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
 func (h accountHeap[M]) Less(i, j int) bool {
 	return h[i].used < h[j].used || h[i].used == h[j].used && h[i].ticket < h[j].ticket
 }

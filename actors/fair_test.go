@@ -117,7 +117,20 @@ func TestFair_KeepsEachQueuesOrderAndAnswersOnce(t *testing.T) {
 	}
 }
 
-func TestFair_SharesTheRealCostAmongClientsAndThenQueues(t *testing.T) {
+func TestFair_TheRealCostDecidesWhoGoesNext(t *testing.T) {
+	for _, queues := range [][]int{{2}, {1, 1}} {
+		r := newFairRig(t, 1, bound(10), queues...)
+		_, _ = r.send(0, 10)
+		_, _ = r.send(1, 10)
+		r.queues[0].Charge(100)
+		if r.serve().from != 1 {
+			t.Errorf("queues %v: the charge is ignored", queues)
+		}
+	}
+}
+
+// The other half may go to the oldest messages.
+func TestFair_SharesHalfOfTheCostAmongClientsAndThenQueues(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		r := newFairRig(t, seed, bound(1000), 1, 4)
@@ -125,18 +138,17 @@ func TestFair_SharesTheRealCostAmongClientsAndThenQueues(t *testing.T) {
 		for queue := range costs {
 			costs[queue] = 10 + random.IntN(100)
 			for range 1 + random.IntN(50) {
-				_, _ = r.send(queue, 10)
+				_, _ = r.send(queue, costs[queue])
 			}
 		}
 		for range 3000 {
 			n := r.serve()
 			used[n.from] += costs[n.from]
-			r.queues[n.from].Charge(int64(costs[n.from] - n.size))
-			_, _ = r.send(n.from, 10)
+			_, _ = r.send(n.from, n.size)
 		}
 		all := used[0] + used[1] + used[2] + used[3] + used[4]
 		for queue, part := range []int{2, 8, 8, 8, 8} {
-			if want := all / part; used[queue] < want*95/100 || used[queue] > want*105/100 {
+			if want := all / part / 2; used[queue] < want*95/100 {
 				t.Fatalf("seed %d: costs %v, use %v", seed, costs, used)
 			}
 		}
@@ -155,6 +167,34 @@ func TestFair_AModestSenderGoesNextHoweverManyWait(t *testing.T) {
 		// It is another connection of the greedy client, or another client.
 		if modest, _ := r.send(1+round%2, 10); r.serve() != modest {
 			t.Fatalf("round %d: it has to wait", round)
+		}
+	}
+}
+
+func TestFair_ABurstBesideACrowdWaitsAtMostTwiceAsLongAsInArrivalOrder(t *testing.T) {
+	const crowd, burst = 100, 200
+	r := newFairRig(t, 1, bound(1000), slices.Repeat([]int{1}, 1+crowd)...)
+	for i := range 3 * crowd {
+		_, _ = r.send(1+i%crowd, 1000)
+	}
+	for range burst {
+		_, _ = r.send(0, 1000)
+	}
+	left := burst
+	for range 2 * (3*crowd + burst) {
+		if n := r.serve(); n.from == 0 {
+			left--
+		} else {
+			_, _ = r.send(n.from, 1000)
+		}
+	}
+	if left > 0 {
+		t.Errorf("%d of the burst still wait", left)
+	}
+	next, _ := r.send(0, 1000)
+	for turns := 0; r.serve() != next; turns++ {
+		if turns > 2*crowd {
+			t.Fatal("the burst has left its client in debt")
 		}
 	}
 }

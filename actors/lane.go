@@ -64,7 +64,7 @@ type laneExtra[M any] struct {
 
 	marker    *slot[M]      // the resync marker while it waits
 	room      chan struct{} // made when someone waits in Offer, closed when the lane is half empty
-	fair      *account[M]   // the root of a Fair lane, whose messages are in its queues
+	fair      *fairLane[M]  // the messages of a Fair lane are in its queues
 	wait      histogram
 	sampleOf  uint64 // ordinal of the message whose waiting is measured; 0: none
 	sampledAt int64
@@ -106,6 +106,9 @@ func (l *lane[M]) count(size int64) {
 	l.admitted++
 	l.highWater = max(l.highWater, l.n)
 }
+
+// peek is the next message; the lane must not be empty.
+func (l *lane[M]) peek() M { return l.head.slots[l.first].m }
 
 // peekSize is the size of the next message; the lane must not be empty.
 func (l *lane[M]) peekSize() int64 { return l.head.slots[l.first].size }

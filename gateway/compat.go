@@ -30,7 +30,7 @@ type (
 	}
 	applier interface {
 		Applying() bool
-		OthersEntries() uint64
+		ProposeTracked(context.Context, *pb.InternalRaftRequest) (*proto.Result, raftactor.Progress, error)
 	}
 	compactions interface {
 		Compacting() <-chan struct{}
@@ -84,7 +84,12 @@ func resolveOptional(cfg *Config) (*upstream.Optional, error) {
 		o.WhileLeader = raft.WhileLeader
 	}
 	if raft, ok := cfg.Raft.(applier); ok {
-		o.Applying, o.OthersEntries = raft.Applying, raft.OthersEntries
+		o.Applying, o.ProposeTracked = raft.Applying, raft.ProposeTracked
+	} else {
+		o.ProposeTracked = func(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, raftactor.Progress, error) {
+			result, err := cfg.Raft.Propose(ctx, r)
+			return result, raftactor.Progress{}, err
+		}
 	}
 	if store, ok := cfg.Store.(Housekeeping); ok {
 		o.Housekeeping, o.FileStatus = store, store.FileStatus
@@ -135,9 +140,8 @@ func defaultOptional(store Store) *upstream.Optional {
 		WhileLeader: func(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, unannouncedLeader)
 		},
-		Applying:      func() bool { return false },
-		OthersEntries: func() uint64 { return 0 },
-		FileStatus:    func() storeactor.FileStatus { return storeactor.FileStatus{} },
+		Applying:   func() bool { return false },
+		FileStatus: func() storeactor.FileStatus { return storeactor.FileStatus{} },
 		HoldsSpace: func(s Snapshot) bool {
 			known, ok := s.(spaceHolder)
 			return !ok || known.HoldsSpace()

@@ -28,12 +28,12 @@ import (
 func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	// These reveal no key and change nothing.
 	harmless := []string{"Raft.Status", "Raft.ReadIndex", "Raft.NextRequestID", "Store.State", "Store.WaitApplied",
-		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Applying", "OthersEntries"}
+		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Applying"}
 	exempt := map[string][]string{
 		"aliases.go":    {"Raft", "Store", "Watch", "Leases"},
-		"compat.go":     {"Raft", "Store", "Watch", "Watch.Open", "Leases"},  // finds their optional methods
-		"server.go":     {"Raft", "Store", "Leases", "System", "HoldsSpace"}, // passes them on
-		"standalone.go": {"Raft", "WhileLeader", "FileStatus"},               // leadership and the state of the disk
+		"compat.go":     {"Raft", "Raft.Propose", "Store", "Watch", "Watch.Open", "Leases"}, // fills Optional
+		"server.go":     {"Raft", "Store", "Leases", "System", "HoldsSpace"},                // passes them on
+		"standalone.go": {"Raft", "WhileLeader", "FileStatus"},                              // leadership and the disk
 		// Probes, and debug pages, which need root.
 		"pagesmember.go": {"Store.Range", "Picture", "Keyspace", "InspectLeases", "InspectWatches"},
 	}

@@ -20,7 +20,11 @@ func (s movingStore) LeaseKeys(id proto.LeaseID) [][]byte {
 
 // A client that lists the keys of a lease and goes on from the header's revision misses nothing.
 func TestTimeToLive_TheHeaderIsNotLaterThanTheKeys(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { c.Store = movingStore{c.Store.(*fakeRoom)} })
+	var store movingStore
+	e := newReadyEdge(t, func(c *Config) {
+		store.fakeRoom = c.Store.(*fakeRoom)
+		c.Store = store
+	})
 	client := newClient(t, e)
 	granted, err := client.Grant(within(t), 30)
 	if err != nil {
@@ -30,7 +34,8 @@ func TestTimeToLive_TheHeaderIsNotLaterThanTheKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if left.Revision != granted.Revision || len(left.Keys) != 2 {
-		t.Errorf("%d keys at revision %d, before them it was %d", len(left.Keys), left.Revision, granted.Revision)
+	before := int64(store.State().Revision) - 1 // the last reading gave the keys
+	if left.Revision != before || len(left.Keys) != 2 {
+		t.Errorf("%d keys at revision %d, before them it was %d", len(left.Keys), left.Revision, before)
 	}
 }

@@ -236,7 +236,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
 		ClientBytes: cfg.ClientBytesMax, Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
-		Gates: fair.Config{Applying: optional.Applying, OthersEntries: optional.OthersEntries}})
+		Gates: fair.Config{Applying: optional.Applying}})
 	if err != nil {
 		return nil, err
 	}
@@ -288,9 +288,10 @@ func (s *Server) setUpAPI() {
 		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner, HoldsSpace: s.optional.HoldsSpace,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
 		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest, Codec: s.codec})
-	s.grpc = grpc.NewServer(s.options()...)
+	pace := grpc.InTapHandle(conn.PaceArrivals())
+	s.grpc = grpc.NewServer(append(s.options(), pace)...)
 	s.api.Register(s.grpc)
-	s.sharedGRPC = grpc.NewServer(s.sharedOptions()...)
+	s.sharedGRPC = grpc.NewServer(append(s.sharedOptions(), pace)...)
 	s.api.Register(s.sharedGRPC)
 }
 
@@ -309,7 +310,6 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.Creds(conn.Credentials()),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.InTapHandle(conn.PaceArrivals(s.admission.Gates.OneConnection)),
 		grpc.ReadBufferSize(connectionBufferBytes),
 		grpc.WriteBufferSize(connectionBufferBytes),
 		grpc.StaticStreamWindowSize(windowBytes),

@@ -250,8 +250,10 @@ func (a *raftActor) armCampaign(e raftcore.ArmCampaign) {
 func (a *raftActor) handOver(work *raftcore.ApplyWork) {
 	if n := len(work.Entries); n > 0 {
 		a.handedOver.Store(work.Entries[n-1].GetIndex())
+		now := a.self.Now()
 		for _, own := range work.Waiters {
 			if own != nil {
+				own.HandedOver = now
 				n--
 			}
 		}

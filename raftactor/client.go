@@ -217,28 +217,52 @@ func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.
 // ErrTimeoutLeaderFail, ErrStopped, or the cause of ctx when it was cancelled: the request may still be applied. All
 // other errors are the state machine's.
 func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (*proto.Result, error) {
+	result, _, err := c.ProposeTracked(ctx, r)
+	return result, err
+}
+
+// Progress follows a proposal, also after its caller has left.
+type Progress struct {
+	// Outcome is valid if the caller's context has ended. It is answered when raft is done with the request.
+	Outcome  actors.Reply[*proto.Result]
+	proposal *proposal
+}
+
+// Committed returns when the entry was given to apply, or the zero time. It must not be called until raft is done.
+func (p Progress) Committed() time.Time {
+	if p.proposal == nil {
+		return time.Time{}
+	}
+	return p.proposal.message.HandedOver
+}
+
+// ProposeTracked is Propose for a caller that accounts for the requests in raft.
+func (c *Client) ProposeTracked(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (
+	*proto.Result, Progress, error) {
 	if s := c.Status(); s.Commit > s.Applied+proto.Index(raftcore.GapMax(r, c.priority)) {
 		c.metrics.failed.Inc()
-		return nil, ErrTooManyRequests
+		return nil, Progress{}, ErrTooManyRequests
 	}
 	p, err := c.prepare(r)
 	if err != nil {
-		return nil, err
+		return nil, Progress{}, err
 	}
 	reply := p.slot.Reply()
 	p.message.Answer = reply
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
-		return nil, rafterr.FromRuntime(err)
+		return nil, Progress{}, rafterr.FromRuntime(err)
 	}
 	result, err := actors.Await(ctx, c.ref, reply)
+	progress := Progress{proposal: p}
 	if err != nil && ctx.Err() != nil {
+		progress.Outcome = reply
 		c.metrics.failed.Inc()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			err = ErrTimeout // the outcome is as unknown as after the member's own timeout
 		}
 	}
-	return result, rafterr.FromRuntime(err)
+	return result, progress, rafterr.FromRuntime(err)
 }
 
 // ProposeInTerm is Propose for actors: it never waits, and proposes only while this member leads in that term, checked

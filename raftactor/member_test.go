@@ -414,6 +414,25 @@ func TestMember_AttributesAndVersionReachTheBatch(t *testing.T) {
 	n.stop(t)
 }
 
+func TestMember_TracksAProposalWhoseCallerHasLeft(t *testing.T) {
+	n := startNode(t, t.TempDir(), func(*Config, *testMachine) {})
+	defer n.stop(t)
+	gate := make(chan struct{})
+	n.machine.mu.Lock()
+	n.machine.gate = gate
+	n.machine.mu.Unlock()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, progress, err := n.client.ProposeTracked(ctx, fixture.PutRequest("a"))
+	close(gate)
+	if !errors.Is(err, context.Canceled) || !progress.Outcome.Valid() {
+		t.Fatalf("%+v, %v", progress, err)
+	}
+	if _, err := progress.Outcome.Wait(t.Context()); err != nil || progress.Committed().IsZero() {
+		t.Errorf("committed at %v: %v", progress.Committed(), err)
+	}
+}
+
 func TestMember_OverloadIsRefused(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	gate := make(chan struct{})

@@ -88,9 +88,6 @@ func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
 
 // Enter counts a call. It fails with ErrTooManyCalls; otherwise the caller calls Leave.
 func (s *Session) Enter(limit *Limit) error {
-	if gates := s.gateway.Gates; gates != nil {
-		gates.Called(&s.fair)
-	}
 	g := s.gateway
 	mayUseReserve := limit.vital || limit == &g.Limits.Logins // an operator may have to log in first
 	if !mayUseReserve && s.client != nil && !s.client.Kept() {

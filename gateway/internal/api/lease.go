@@ -134,7 +134,7 @@ func (s *Server) leaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 	if !r.Keys {
 		return s.readWhole(ctx, read)
 	}
-	return s.readWhole(ctx, func() (*proto.Result, error) { return s.cfg.Guard.Scan(ctx, read) })
+	return s.readWhole(ctx, func() (*proto.Result, error) { return s.cfg.Guard.ReadLease(ctx, id, read) })
 }
 
 // leaseLeases lists the leases this member knows, those that end first at the front as far as it can tell.

@@ -3,6 +3,8 @@ package conn
 import (
 	"context"
 	"runtime"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/tap"
 )
@@ -12,9 +14,13 @@ const arrivalsPerTurn = 32
 
 // PaceArrivals returns a function that grpc-go runs in a connection's reader before it starts a handler. One read can
 // hold thousands of small calls. Without a pause all their handlers would be runnable at once, and each step of every
-// other client's call would wait behind them, before any gate has seen them. There is none while alone reports true.
-// The function also has the connection kept.
-func PaceArrivals(alone func() bool) tap.ServerInHandle {
+// other client's call would wait behind them, before any gate has seen them. It also has the connection kept.
+//
+// The pause costs throughput, so there is none once a single connection has made all calls for a second.
+func PaceArrivals() tap.ServerInHandle {
+	var last atomic.Pointer[Conn]
+	var switched atomic.Int64
+	began := time.Now()
 	return func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 		c := Of(ctx)
 		if c != nil && !c.Kept() {
@@ -22,7 +28,11 @@ func PaceArrivals(alone func() bool) tap.ServerInHandle {
 			c.keep()
 			c.set.mu.Unlock()
 		}
-		if c != nil && c.arrivals.Add(1)%arrivalsPerTurn == 0 && !alone() {
+		if last.Swap(c) != c {
+			switched.Store(int64(time.Since(began)))
+		}
+		if c != nil && c.arrivals.Add(1)%arrivalsPerTurn == 0 &&
+			time.Since(began)-time.Duration(switched.Load()) < time.Second {
 			runtime.Gosched()
 		}
 		return ctx, nil

@@ -16,10 +16,9 @@ type Caller struct {
 // Connection is what the gates know of one connection. The zero value is ready.
 type Connection struct {
 	ranges [gateCount]estimate
-	extra  extra
 
 	mu sync.Mutex
-	// members has an element for each client that has waited on this connection: one, unless it is a proxy's.
+	// members has an element for each client that has waited or scanned on this connection: one, unless it is a proxy's.
 	members map[string]*member
 	closed  bool
 }
@@ -41,13 +40,13 @@ func (c *Connection) Close() {
 	c.members, c.closed = nil, true
 }
 
-// queue returns the caller's queue at a gate.
-func (who Caller) queue(g *gate) *actors.FairQueue[*ticket] {
+// queue returns the caller's queue at a gate, and its client.
+func (who Caller) queue(g *gate) (*actors.FairQueue[*ticket], *client) {
 	c := who.Connection
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed { // the call is about to be cancelled
-		return new(actors.FairClient[*ticket]).NewQueue()
+		return new(actors.FairClient[*ticket]).NewQueue(), new(client)
 	}
 	m := c.members[who.Client]
 	if m == nil {
@@ -60,10 +59,10 @@ func (who Caller) queue(g *gate) *actors.FairQueue[*ticket] {
 	if m.queues[g.index] == nil {
 		m.queues[g.index] = m.client.accounts[g.index].NewQueue()
 	}
-	return m.queues[g.index]
+	return m.queues[g.index], m.client
 }
 
-// clients has the accounts of each client for as long as one of its connections that has waited is open.
+// clients has the accounts of each client for as long as one of its connections that has used them is open.
 type clients struct {
 	mu     sync.Mutex
 	byName map[string]*client
@@ -72,6 +71,8 @@ type clients struct {
 type client struct {
 	connections int
 	accounts    [gateCount]actors.FairClient[*ticket]
+	// scans counts those that run or wait.
+	scans atomic.Int64
 }
 
 func (t *clients) acquire(name string) *client {
@@ -95,7 +96,7 @@ func (t *clients) release(name string) {
 	}
 }
 
-// estimate is what a connection's next range is expected to cost. It rises at once and falls slowly.
+// estimate predicts a time, such as the cost of a connection's next range. It rises at once and falls slowly.
 type estimate struct{ cost atomic.Int64 }
 
 func (e *estimate) get() int64 {

@@ -9,23 +9,21 @@ import (
 )
 
 const (
-	// idleInterval is how often a gate with waiting calls looks whether the member is idle.
-	idleInterval = time.Millisecond
-	idleTimer    = "idle"
+	// resizeInterval is how often a full window is sized anew while no write ends.
+	resizeInterval = time.Millisecond
+	resizeTimer    = "resize"
 )
 
 // queueBound is above what the limits on calls let in. Only calls whose clients have left can fill it.
 var queueBound = actors.Bound{Messages: 128 << 10, Bytes: 64 << 20}
 
-// gate is the part of a gate that calls share with its actor.
+// gate is an actor, and the counters that calls share with it.
 type gate struct {
 	name     string
 	index    int
-	capacity int64
-	// idle is nil if the capacity is all there is.
-	idle func() bool
-	// company is nil if a lone client gets no allowance.
-	company *company
+	capacity atomic.Int64
+	// resize is nil if the capacity is fixed.
+	resize  func()
 	clients *clients
 	ref     actors.Ref[*ticket]
 
@@ -56,7 +54,7 @@ var policy = actors.Lanes(actors.Reject[*ticket](actors.Bound{Messages: 16, Byte
 
 func (g *gate) spawn(system *actors.System) (err error) {
 	g.ref, err = actors.Spawn(system, actors.Spec[*ticket]{Name: "gateway/" + g.name, Policy: policy,
-		Behavior: func() actors.Behavior[*ticket] { return &keeper{gate: g} },
+		Behavior: func() actors.Behavior[*ticket] { return g },
 		Tick:     func(int) *ticket { return nil }})
 	return err
 }
@@ -65,7 +63,7 @@ func (g *gate) spawn(system *actors.System) (err error) {
 func (g *gate) tryPass(weight int64) bool {
 	for g.waiting.Load() == 0 {
 		used := g.used.Load()
-		if used >= g.capacity {
+		if g.full(used) {
 			break
 		}
 		if g.used.CompareAndSwap(used, used+weight) {
@@ -79,7 +77,8 @@ func (g *gate) tryPass(weight int64) bool {
 // wait queues a call until it may pass, and returns the queue to charge. A patience of 0 has no end.
 func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, patience time.Duration) (
 	*actors.FairQueue[*ticket], error) {
-	t := &ticket{queue: who.queue(g), weight: weight, cost: cost, answer: make(chan error, 1)}
+	queue, _ := who.queue(g)
+	t := &ticket{queue: queue, weight: weight, cost: cost, answer: make(chan error, 1)}
 	first := g.waiting.Add(1) == 1
 	err := g.ref.Tell(actors.Normal, t)
 	if err != nil {
@@ -111,7 +110,7 @@ func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, patienc
 
 func (g *gate) free(weight int64) {
 	g.passed.Add(-1)
-	if g.used.Add(-weight) < g.capacity && g.waiting.Load() > 0 {
+	if !g.full(g.used.Add(-weight)) && g.waiting.Load() > 0 {
 		g.ref.Tick()
 	}
 }
@@ -122,80 +121,50 @@ type claim struct {
 	weight, cost int64
 	// queue is nil if the call did not wait. What a client uses while nothing is short is not held against it.
 	queue *actors.FairQueue[*ticket]
-	// extra is set if the weight is taken from there instead.
-	extra *extra
 }
 
 func (c *claim) leave(cost int64) {
-	if c.extra != nil {
-		c.extra.used.Add(-c.weight)
-		return
-	}
 	if c.queue != nil && cost != c.cost {
 		c.queue.Charge(cost - c.cost)
 	}
 	c.gate.free(c.weight)
 }
 
-// keeper is the actor of a gate.
-type keeper struct {
-	gate *gate
-	// spare is the weight that may pass beyond the capacity, earned by idle time until looked. It may be a debt.
-	spare  int64
-	looked time.Time
-}
-
 // Start implements actors.Behavior.
-func (*keeper) Start(self actors.Self[*ticket]) error {
+func (*gate) Start(self actors.Self[*ticket]) error {
 	self.Hold(true)
 	return nil
 }
 
 // Stop implements actors.Behavior.
-func (*keeper) Stop() {}
+func (*gate) Stop() {}
 
 // Handle implements actors.Behavior.
-func (k *keeper) Handle(self actors.Self[*ticket], batch []*ticket) {
-	g := k.gate
+func (g *gate) Handle(self actors.Self[*ticket], batch []*ticket) {
 	for _, t := range batch {
 		if t != nil {
-			k.admit(t)
+			g.admit(t)
 		}
 	}
 	waiting := g.waiting.Load() > 0
-	open := waiting && g.used.Load() < g.capacity
-	if waiting && !open && g.idle != nil {
-		k.earn(self.Now())
-		open = k.spare > 0 && g.passed.Load() < writesMax
-		if !self.Armed(idleTimer) {
-			self.Arm(idleTimer, idleInterval, nil)
-		}
+	if waiting && g.resize != nil && !self.Armed(resizeTimer) {
+		g.resize()
+		self.Arm(resizeTimer, resizeInterval, nil)
 	}
-	self.Hold(!open)
+	self.Hold(!waiting || g.full(g.used.Load()))
 }
 
-func (k *keeper) admit(t *ticket) {
-	g := k.gate
+func (g *gate) full(used int64) bool {
+	return used >= g.capacity.Load() || g.passed.Load() >= passedMax
+}
+
+func (g *gate) admit(t *ticket) {
 	defer g.waiting.Add(-1)
 	if !t.decided.CompareAndSwap(false, true) {
 		t.queue.Charge(-t.cost)
 		return
 	}
-	if g.passed.Add(1); g.used.Add(t.weight)-t.weight >= g.capacity {
-		k.spare -= t.weight
-	}
+	g.passed.Add(1)
+	g.used.Add(t.weight)
 	t.answer <- nil
-}
-
-// earn turns the time since the last look into spare weight if the member is idle now.
-func (k *keeper) earn(now time.Time) {
-	elapsed := now.Sub(k.looked)
-	if elapsed < idleInterval/2 {
-		return
-	}
-	if k.looked = now; k.gate.idle() {
-		k.spare = min(k.spare+int64(elapsed), k.gate.capacity)
-	} else {
-		k.spare = min(k.spare, 0)
-	}
 }

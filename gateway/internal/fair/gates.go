@@ -4,28 +4,27 @@ import (
 	"context"
 	"errors"
 	"runtime"
-	"runtime/metrics"
 	"time"
 
 	"troupe/actors"
+	"troupe/gateway/internal/usage"
 )
 
-// Costs are in nanoseconds of a processor. They need to be right only in proportion to each other.
+// Costs are the weights of package usage: about nanoseconds of a processor.
 const (
-	callCost = int64(20 * time.Microsecond)
-	keyCost  = 70
-	byteCost = 1
 	// unknownRangeCost is expected of a connection's first range, so that a burst of them cannot all pass as cheap.
 	unknownRangeCost = int64(500 * time.Microsecond)
 	// longReadCost is where letting others run first costs next to nothing.
 	longReadCost = int64(200 * time.Microsecond)
 
-	// writesCapacity is about how long a write waits behind those that have passed the gate.
-	writesCapacity = int64(2 * time.Millisecond)
 	// readsCapacity is per processor, and has room for one piece of a range.
 	readsCapacity = int64(1200 * time.Microsecond)
-	// writesMax is what raft's mailbox takes.
-	writesMax = 16 << 10
+	// writeWeight is the part of a write's call that the store does, one after another. Only that fills the window.
+	writeWeight = int64(2 * time.Microsecond)
+	// writeWeightMax lets the window outgrow a costly write that raft has lost, long before its timeout.
+	writeWeightMax = int64(8 * time.Millisecond)
+	// passedMax is what raft's mailbox takes.
+	passedMax = 16 << 10
 	// uploadBytesMin is the size above which a write needs a part of uploadsCapacity. That fills one turn of raft, and the
 	// uploads of a whole cluster fit into the space that the leader's WAL has preallocated.
 	uploadBytesMin  = 4 << 10
@@ -38,35 +37,32 @@ const (
 type Config struct {
 	// Applying reports whether the store has entries to work on. It may be nil.
 	Applying func() bool
-	// OthersEntries counts the applied entries that no caller of this member has waited for. It may be nil.
-	OthersEntries func() uint64
 }
 
 // Gates are the gates of one member. It is safe for concurrent use.
 type Gates struct {
 	writes, uploads, reads, scans gate
 	clients                       clients
-	company                       company
-	// writeCost is the part of callCost that further processors cannot take over.
-	writeCost int64
+	window                        window
+	// spareScan is one more slot, for a client that has no other scan. Nobody waits for it, so its actor does not run.
+	spareScan gate
 }
 
 // Start spawns the actors of the gates.
 func Start(system *actors.System, cfg Config) (*Gates, error) {
 	procs := int64(runtime.GOMAXPROCS(0))
-	g := &Gates{writeCost: callCost / min(procs, 10)}
-	if g.company.othersEntries = cfg.OthersEntries; cfg.OthersEntries == nil {
-		g.company.othersEntries = func() uint64 { return 0 }
+	g := new(Gates)
+	g.writes.resize = func() {
+		if cfg.Applying == nil || !cfg.Applying() { // else the writes age in the store, by a delay that is not known yet
+			g.resizeWindow()
+		}
 	}
-	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}} // only the actor reads it
-	g.writes.idle = func() bool {
-		metrics.Read(runnable)
-		return int64(runnable[0].Value.Uint64()) <= procs/2 && (cfg.Applying == nil || !cfg.Applying())
-	}
-	g.writes.name, g.writes.capacity, g.writes.company = "writes", writesCapacity, &g.company
-	g.uploads.name, g.uploads.capacity = "uploads", uploadsCapacity
-	g.reads.name, g.reads.capacity = "reads", procs*readsCapacity
-	g.scans.name, g.scans.capacity = "scans", min(max(procs, scansMin), scansMax)
+	g.writes.name, g.uploads.name, g.reads.name, g.scans.name = "writes", "uploads", "reads", "scans"
+	g.resizeWindow()
+	g.uploads.capacity.Store(uploadsCapacity)
+	g.reads.capacity.Store(procs * readsCapacity)
+	g.scans.capacity.Store(min(max(procs, scansMin), scansMax))
+	g.spareScan.capacity.Store(1)
 	for i, one := range g.all() {
 		one.index, one.clients = i, &g.clients
 		if err := one.spawn(system); err != nil {
@@ -75,6 +71,8 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 	}
 	return g, nil
 }
+
+func (g *Gates) resizeWindow() { g.writes.capacity.Store(g.window.size(now())) }
 
 const gateCount = 4
 
@@ -93,8 +91,9 @@ func (g *Gates) Stop(ctx context.Context) (err error) {
 // Write waits until a write of so many bytes may be proposed; ranges says that it may look at many keys. It fails with
 // the cause of ctx, with context.DeadlineExceeded after patience, with actors.ErrFull or with actors.ErrStopped.
 func (g *Gates) Write(ctx context.Context, who Caller, bytes int, ranges bool, patience time.Duration) (Pass, error) {
-	known := g.writeCost + int64(bytes)*byteCost
+	known := usage.Weight(1, 0, int64(bytes))
 	p := newPass(&g.writes, who, known, ranges)
+	p.work.weight = min(p.work.cost-usage.CallWeight+writeWeight, writeWeightMax)
 	if bytes > uploadBytesMin {
 		p.upload = claim{gate: &g.uploads, weight: min(int64(bytes), uploadsCapacity), cost: known}
 		if err := p.enter(ctx, &p.upload, who, patience); err != nil {
@@ -102,7 +101,10 @@ func (g *Gates) Write(ctx context.Context, who Caller, bytes int, ranges bool, p
 		}
 	}
 	err := p.enter(ctx, &p.work, who, patience)
-	if err != nil && p.upload.gate != nil {
+	if err == nil {
+		p.writing, p.entered = g, now()
+		g.window.enter(p.entered)
+	} else if p.upload.gate != nil {
 		p.upload.leave(known)
 	}
 	return p, err
@@ -111,16 +113,25 @@ func (g *Gates) Write(ctx context.Context, who Caller, bytes int, ranges bool, p
 // Read waits until a short read may run: that of single keys or, with ranges, one piece of a range. It fails as Write
 // does, but has no patience to run out.
 func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error) {
-	p := newPass(&g.reads, who, callCost, ranges)
+	p := newPass(&g.reads, who, usage.CallWeight, ranges)
 	err := p.enterToRead(ctx, who)
 	return p, err
 }
 
-// Scan is Read for one that may take long and cannot be split. Scans wait only for each other.
+// Scan is Read for one that may take long and cannot be split. Scans wait only for each other. One client may
+// keep all processors busy, but then cannot take the spare slot.
 func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
-	p := newPass(&g.scans, who, callCost, true)
-	p.work.weight = 1
+	p := newPass(&g.scans, who, usage.CallWeight, true)
+	queue, client := who.queue(&g.scans)
+	p.work.weight, p.scanning = 1, client
+	if client.scans.Add(1) == 1 && g.scans.full(g.scans.used.Load()) && g.spareScan.tryPass(1) {
+		p.work = claim{gate: &g.spareScan, weight: 1, queue: queue}
+		return p, nil
+	}
 	err := p.enterToRead(ctx, who)
+	if err != nil {
+		client.scans.Add(-1)
+	}
 	return p, err
 }
 
@@ -143,6 +154,10 @@ type Pass struct {
 	// known is the cost without the keys looked at and the response. estimate is the connection's for those, or nil.
 	known    int64
 	estimate *estimate
+	// writing and entered are set for a write, and scanning for a scan.
+	writing  *Gates
+	entered  time.Duration
+	scanning *client
 }
 
 func newPass(g *gate, who Caller, known int64, ranges bool) Pass {
@@ -160,11 +175,6 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Du
 		return nil
 	}
 	began := time.Now()
-	if others := c.gate.company; others != nil &&
-		who.Connection.extra.take(c.weight, others.allowance(who.Client, began)) {
-		c.extra = &who.Connection.extra
-		return nil
-	}
 	if patience > 0 {
 		patience = max(patience-p.Waited, 1)
 	}
@@ -173,20 +183,34 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Du
 	return err
 }
 
+// Committed tells when a write was committed; the zero time if it was not. It comes right before Leave or Fail.
+func (p *Pass) Committed(at time.Time) {
+	if !at.IsZero() {
+		p.writing.window.applyDelay.note(int64(time.Since(at)))
+	}
+}
+
 // Leave frees the call's capacity, and charges it for the keys that it has looked at and the bytes of its response.
 func (p *Pass) Leave(keys int64, bytes int) {
-	found := keys*keyCost + int64(bytes)*byteCost
+	found := usage.Weight(0, keys, int64(bytes))
 	if p.estimate != nil {
 		p.estimate.note(max(found, 1))
 	}
-	p.leave(found)
+	p.leave(p.known + found)
 }
 
-// Fail is Leave for a call without a result, which says nothing about the cost of its connection's next one.
-func (p *Pass) Fail() { p.leave(0) }
+// Fail is Leave for a call without a result. It is charged what it was expected to cost.
+func (p *Pass) Fail() { p.leave(p.work.cost) }
 
-func (p *Pass) leave(found int64) {
-	p.work.leave(p.known + found)
+func (p *Pass) leave(cost int64) {
+	if p.writing != nil {
+		p.writing.window.leave(p.entered)
+		p.writing.resizeWindow()
+	}
+	if p.scanning != nil {
+		p.scanning.scans.Add(-1)
+	}
+	p.work.leave(cost)
 	if p.upload.gate != nil {
 		p.upload.leave(p.known)
 	}

@@ -14,14 +14,13 @@ import (
 
 const patience = time.Minute
 
-// start returns gates whose member is idle while the result says so.
+// start returns gates whose store is idle while the result says so.
 func start(t *testing.T) (*Gates, *atomic.Bool) {
-	g, err := Start(actors.NewSystem(actors.Config{Name: t.Name()}), Config{})
+	idle := new(atomic.Bool)
+	g, err := Start(actors.NewSystem(actors.Config{Name: t.Name()}), Config{Applying: func() bool { return !idle.Load() }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	idle := new(atomic.Bool)
-	g.writes.idle, g.writes.company = idle.Load, nil
 	t.Cleanup(func() { _ = g.Stop(context.Background()) })
 	return g, idle
 }
@@ -55,7 +54,7 @@ func queueUp(t *testing.T, at *gate, n int, call func() (Pass, error)) <-chan Pa
 // fill takes a gate's whole capacity without waiting.
 func fill(t *testing.T, at *gate, call func() (Pass, error)) (passes []Pass) {
 	t.Helper()
-	for at.used.Load() < at.capacity {
+	for !at.full(at.used.Load()) {
 		p, err := call()
 		if err != nil || p.Waited != 0 {
 			t.Fatalf("with capacity left: waited %v, %v", p.Waited, err)
@@ -76,6 +75,9 @@ func TestScan_AModestClientGoesBeforeAGreedyOnesQueue(t *testing.T) {
 	queued := queueUp(t, &g.scans, 50, scan)
 	running[0].Leave(50_000, 0)
 	next := <-queued
+	if p, err := g.Scan(t.Context(), caller("third")); err != nil || p.Waited != 0 {
+		t.Fatalf("one client holds every slot: %v, %v", p.Waited, err)
+	}
 	late := queueUp(t, &g.scans, 1, func() (Pass, error) { return g.Scan(t.Context(), modest) })
 	if p, err := g.Read(t.Context(), greedy, false); err != nil || p.Waited != 0 {
 		t.Errorf("a get waits for scans: %v, %v", p.Waited, err)
@@ -141,7 +143,7 @@ func TestWrite_EmptyRangesLowerTheEstimateAndFailuresDoNot(t *testing.T) {
 }
 
 // On a slow link nothing is answered for a long time, and the member is idle.
-func TestWrite_PassesBeyondTheCapacityWhileTheMemberIsIdle(t *testing.T) {
+func TestWrite_TheWindowOpensWhileWritesWaitForTheirCommit(t *testing.T) {
 	g, idle := start(t)
 	who := caller("far")
 	put := func() (Pass, error) { return g.Write(t.Context(), who, 256, false, patience) }
@@ -178,53 +180,27 @@ func TestWrite_LargeOnesWaitForEachOtherAlsoWhenTheMemberIsIdle(t *testing.T) {
 	}
 }
 
-func TestWrite_LightConnectionsOfALoneClientDoNotWait(t *testing.T) {
-	g, _ := start(t)
-	g.writes.company, g.company.switched[0] = &g.company, time.Now().Add(time.Hour) // other connections keep calling
-	put := func(who Caller) (Pass, error) { return g.Write(t.Context(), who, 256, false, time.Millisecond) }
-	heavy := caller("lone")
-	fill(t, &g.writes, func() (Pass, error) { return put(heavy) })
-	passed := 0
-	for ; passed < 1000; passed++ {
-		if _, err := put(heavy); err != nil {
-			break
-		}
-	}
-	if passed == 0 || passed > 100 {
-		t.Errorf("%d calls of one connection pass a full gate", passed)
-	}
-	light := caller("lone")
-	for range 1000 {
-		p, err := put(light)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.Leave(0, 0)
-	}
-}
-
-func TestCompany_DecidesTheAllowance(t *testing.T) {
-	var entries uint64
-	c := company{othersEntries: func() uint64 { return entries }}
-	for _, step := range []struct {
-		fifths   time.Duration
-		client   string
-		switches int
-		entries  uint64
-		want     int64
-	}{
-		{0, "a", 1, 7, loneConnectionAllowance}, // one connection has followed another, and the entries may be old
-		{1, "b", 0, 7, 0}, {2, "a", 0, 7, 0}, {6, "a", 0, 7, 0}, {7, "a", 0, 7, loneConnectionAllowance},
-		{8, "a", 2, 7, loneClientAllowance}, {14, "a", 0, 7, loneConnectionAllowance},
-		{15, "a", 0, 8, loneClientAllowance}, {20, "a", 0, 8, loneConnectionAllowance},
+func TestWindow_FollowsTheDelay(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct{ age, afterCommit, want time.Duration }{
+		"an idle member":               {ms / 2, ms / 20, applyBacklog},
+		"a slow link":                  {25 * ms, ms / 20, 50 * ms},
+		"a slow link and a busy store": {25 * ms, 10 * ms, 5 * applyBacklog},
+		"costly transactions":          {25 * ms, 50 * ms, applyBacklog},
+		"lost writes":                  {5 * time.Second, ms, 10 * time.Second},
 	} {
-		now := time.Unix(0, 0).Add(step.fifths * loneAfter / 5)
-		for range step.switches {
-			c.switchTo(new(Connection), now)
+		var w window
+		const at = 200 * 365 * 24 * time.Hour // the sum of two overflows
+		w.enter(at - 2*c.age)
+		w.enter(at)
+		w.applyDelay.note(int64(c.afterCommit))
+		if got := time.Duration(w.size(at)); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
-		entries = step.entries
-		if got := c.allowance(step.client, now); got != step.want {
-			t.Errorf("%+v: got %d", step, got)
+		w.leave(at - 2*c.age)
+		w.leave(at)
+		if got := time.Duration(w.size(at + time.Hour)); got != applyBacklog {
+			t.Errorf("%s: %v once it is empty", name, got)
 		}
 	}
 }
@@ -258,6 +234,9 @@ func TestGates_LoseNoCapacityAndNoWakeUp(t *testing.T) {
 		await(t, one.name+" is free", func() bool {
 			return one.used.Load() == 0 && one.passed.Load() == 0 && one.waiting.Load() == 0
 		})
+	}
+	if g.window.writes != 0 || g.window.entered != 0 || g.spareScan.used.Load() != 0 {
+		t.Error("the window or the spare slot is not empty")
 	}
 	if len(g.clients.byName) != 0 {
 		t.Errorf("accounts are left: %v", g.clients.byName)

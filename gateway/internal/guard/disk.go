@@ -28,11 +28,14 @@ type guardedRaft struct {
 
 // Propose refuses with storeactor.ErrDiskFull, or proposes.
 func (g guardedRaft) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	status := g.fileStatus()
-	if status.Full() && (storeactor.QuotaCost(r) > 0 || status.Crowded() && r.Alarm == nil) {
+	if lacksSpace(g.fileStatus(), r) {
 		return nil, storeactor.ErrDiskFull
 	}
 	return g.Raft.Propose(ctx, r)
+}
+
+func lacksSpace(status storeactor.FileStatus, r *pb.InternalRaftRequest) bool {
+	return status.Full() && (storeactor.QuotaCost(r) > 0 || status.Crowded() && r.Alarm == nil)
 }
 
 // ChangeMembers is the same for a change of the members, which takes next to no space.

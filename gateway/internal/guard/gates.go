@@ -9,12 +9,14 @@ import (
 
 	"troupe/gateway/internal/fair"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/storeactor"
 )
 
-// fewGets is how many keys a transaction may read without counting as a scan.
-const fewGets = 8
+// A read is a scan if it looks at more than fewKeys keys, or loads more than fewValues values, which may be large.
+const fewKeys, fewValues = 1024, 8
 
 // readKind decides at which gate a read waits.
 type readKind uint8
@@ -26,21 +28,62 @@ const (
 	scanRead
 )
 
-func kindOfRange(r *pb.RangeRequest) readKind {
-	switch {
-	case len(r.RangeEnd) == 0:
-		return keyRead
-	case r.CountOnly && r.Revision <= 0: // the index has the current count
-		return pieceRead
-	}
-	return scanRead
+// readSize adds up the keys that a read will look at and the values that it will load.
+type readSize struct {
+	store        upstream.Store
+	keys, values int64
+	ranges       bool
 }
 
-func kindOfTxn(t *pb.TxnRequest) readKind {
-	if len(t.Success) > fewGets || len(t.Failure) > fewGets || hasRange(t) {
+func (s readSize) kind() readKind {
+	switch {
+	case s.keys > fewKeys || s.values > fewValues:
 		return scanRead
+	case s.ranges:
+		return pieceRead
 	}
 	return keyRead
+}
+
+// withRange asks the index, which has the current count of a range without visiting all its keys.
+func (s readSize) withRange(r *pb.RangeRequest) readSize {
+	keys := int64(1)
+	if len(r.RangeEnd) > 0 && s.kind() != scanRead {
+		s.ranges = true
+		if r.Revision > 0 {
+			keys = fewKeys + 1 // counting them could take as long as the read
+		} else if !r.CountOnly {
+			keys, _ = s.store.CountFrom(r, r.Key) // the read will report the error
+		}
+	}
+	s.keys += max(keys, 1)
+	if r.Limit > 0 && r.SortTarget != pb.RangeRequest_VALUE {
+		keys = min(keys, r.Limit)
+	}
+	s.values += keys
+	return s
+}
+
+// withTxn adds the comparisons of ranges and the larger branch.
+func (s readSize) withTxn(t *pb.TxnRequest) readSize {
+	for _, c := range t.Compare {
+		if len(c.GetRangeEnd()) > 0 {
+			s = s.withRange(&pb.RangeRequest{Key: c.Key, RangeEnd: c.RangeEnd})
+		}
+	}
+	a, b := s.withOps(t.Success), s.withOps(t.Failure)
+	return readSize{s.store, max(a.keys, b.keys), max(a.values, b.values), a.ranges || b.ranges}
+}
+
+func (s readSize) withOps(ops []*pb.RequestOp) readSize {
+	for _, op := range ops {
+		if r := op.GetRequestRange(); r != nil {
+			s = s.withRange(r)
+		} else if t := op.GetRequestTxn(); t != nil {
+			s = s.withTxn(t)
+		}
+	}
+	return s
 }
 
 // hasRange reports whether a transaction may look at more keys than it names.
@@ -77,15 +120,24 @@ func weigh(r *pb.InternalRaftRequest) (bytes int, ranges, gated bool) {
 // proposeInTurn proposes a request once the gates let it through.
 func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.InternalRaftRequest) (
 	result *proto.Result, err error) {
+	var progress raftactor.Progress
 	if bytes, ranges, gated := weigh(r); gated && g.cfg.Admission != nil {
 		who := g.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
-		pass, err := g.cfg.Admission.Gates.Write(ctx, who, bytes, ranges, g.cfg.RequestTimeout)
+		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
+		pass, err := g.cfg.Admission.Gates.Write(ctx, who, bytes, ranges, 2*g.cfg.RequestTimeout)
 		if c.Waited += pass.Waited; errors.Is(err, context.DeadlineExceeded) {
 			return nil, raftactor.ErrNeverProposed
 		} else if err != nil {
 			return nil, err
 		}
-		defer func() { leave(c, &pass, result) }()
+		defer func() {
+			if progress.Outcome.Valid() {
+				go leaveWhenDone(pass, progress)
+				return
+			}
+			pass.Committed(progress.Committed())
+			c.Scanned += leave(&pass, result)
+		}()
 		if pass.Waited > 0 { // those ahead of it may have used up a quota
 			if err := g.checkQuotas(r); err != nil {
 				return nil, err
@@ -93,14 +145,37 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 		}
 	}
 	c.Lap(telemetry.PhaseQueue)
-	result, err = g.raft.Propose(ctx, r)
+	if lacksSpace(g.cfg.Optional.FileStatus(), r) {
+		err = storeactor.ErrDiskFull
+	} else {
+		result, progress, err = g.cfg.Optional.ProposeTracked(ctx, r)
+	}
 	g.cfg.RequestTimes.Proposed(r, c.Lap(telemetry.PhaseApplyWait), err)
 	return result, err
 }
 
-// Scan runs a read of unknown size that checks its own permission, such as that of a lease's keys, in its turn.
-func (g *Guard) Scan(ctx context.Context, run func() (*proto.Result, error)) (*proto.Result, error) {
-	return g.runInTurn(ctx, scanRead, run)
+// leaveWhenDone holds the slot of a write whose caller has left, and charges it. Otherwise a client with short
+// deadlines could put any amount of work into raft, for free. The window bounds the number of these goroutines.
+func leaveWhenDone(pass fair.Pass, progress raftactor.Progress) {
+	result, err := progress.Outcome.Wait(context.Background())
+	pass.Committed(progress.Committed())
+	leave(&pass, result)
+	if err == nil {
+		upstream.Release(result)
+	}
+}
+
+// ReadLease runs a read of a lease's keys, which checks its own permission, in its turn.
+func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*proto.Result, error)) (
+	*proto.Result, error) {
+	size := readSize{ranges: true}
+	for range g.cfg.Optional.LeaseKeys.AttachedKeys(id) {
+		size.keys++
+		if size.kind() == scanRead {
+			break
+		}
+	}
+	return g.runInTurn(ctx, size.kind(), run)
 }
 
 // runInTurn runs a permitted read once its gate lets it through.
@@ -119,15 +194,16 @@ func (g *Guard) runInTurn(ctx context.Context, kind readKind, run func() (*proto
 	if c.Waited += pass.Waited; err != nil {
 		return nil, err
 	}
-	defer func() { leave(c, &pass, result) }()
+	defer func() { c.Scanned += leave(&pass, result) }()
 	return run()
 }
 
-func leave(c *telemetry.Call, pass *fair.Pass, result *proto.Result) {
+// leave returns the number of keys that the call was charged for.
+func leave(pass *fair.Pass, result *proto.Result) int64 {
 	if result == nil {
 		pass.Fail()
-		return
+		return 0
 	}
-	c.Scanned += result.Scanned
 	pass.Leave(result.Scanned, result.Body.Len())
+	return result.Scanned
 }

@@ -4,9 +4,42 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/upstream"
 )
 
+// countingStore has so many keys in every range.
+type countingStore struct {
+	upstream.Store
+	keys int64
+}
+
+func (s countingStore) CountFrom(*pb.RangeRequest, []byte) (int64, error) { return s.keys, nil }
+
+func TestReadSize_ARangeIsAScanByItsRealSize(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys int64
+		r    *pb.RangeRequest
+		want readKind
+	}{
+		"an election":     {fewKeys, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_CREATE}, pieceRead},
+		"many keys":       {fewKeys + 1, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_CREATE}, scanRead},
+		"few values":      {fewValues, &pb.RangeRequest{}, pieceRead},
+		"sorted values":   {fewValues + 1, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_VALUE}, scanRead},
+		"a count":         {1 << 20, &pb.RangeRequest{CountOnly: true}, pieceRead},
+		"an old revision": {0, &pb.RangeRequest{Revision: 1}, scanRead},
+	} {
+		c.r.RangeEnd = []byte("z")
+		if got := (readSize{store: countingStore{keys: c.keys}}).withRange(c.r).kind(); got != c.want {
+			t.Errorf("%s: kind %d, want %d", name, got, c.want)
+		}
+	}
+}
+
 func TestKindOfTxn_IsAScanIfItMayTakeLong(t *testing.T) {
+	kindOfTxn := func(txn *pb.TxnRequest) readKind {
+		return readSize{store: countingStore{keys: fewKeys + 1}}.withTxn(txn).kind()
+	}
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k")}}}
 	all := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{RangeEnd: []byte("z")}}}
 	nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: []*pb.RequestOp{all}}}}
@@ -15,7 +48,7 @@ func TestKindOfTxn_IsAScanIfItMayTakeLong(t *testing.T) {
 		times int
 		want  readKind
 	}{
-		"nothing": {get, 0, keyRead}, "few keys": {get, fewGets, keyRead}, "many keys": {get, fewGets + 1, scanRead},
+		"nothing": {get, 0, keyRead}, "few keys": {get, fewValues, keyRead}, "many keys": {get, fewValues + 1, scanRead},
 		"a range": {all, 1, scanRead}, "a nested range": {nested, 1, scanRead},
 	} {
 		var ops []*pb.RequestOp

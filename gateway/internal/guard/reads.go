@@ -39,7 +39,7 @@ func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
 
 // Range reads a range.
 func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, error) {
-	return g.read(ctx, kindOfRange(r), func() error { return g.permitRange(ctx, r) },
+	return g.read(ctx, readSize{store: g.cfg.Store}.withRange(r).kind(), func() error { return g.permitRange(ctx, r) },
 		func() (*proto.Result, error) { return g.cfg.Store.Range(ctx, r) })
 }
 
@@ -68,7 +68,7 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 
 // ReadTxn runs a read-only transaction.
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
-	return g.read(ctx, kindOfTxn(r), func() error {
+	return g.read(ctx, readSize{store: g.cfg.Store}.withTxn(r).kind(), func() error {
 		who, err := g.checkLocal(ctx, func(p *authactor.Policy, who proto.Identity) error {
 			return p.CheckTxn(who, r, g.cfg.Optional.LeaseKeys)
 		})

@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/leaseactor"
 	"troupe/proto"
+	"troupe/raftactor"
 	"troupe/storeactor"
 	"troupe/watchactor"
 )
@@ -21,8 +22,8 @@ type Optional struct {
 	WhileLeader func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
 	// Applying reports whether the store has entries to work on. It never waits.
 	Applying func() bool
-	// OthersEntries counts the entries that no caller of this member has waited for.
-	OthersEntries func() uint64
+	// ProposeTracked is Raft.Propose that also tells how far the request has come.
+	ProposeTracked func(context.Context, *pb.InternalRaftRequest) (*proto.Result, raftactor.Progress, error)
 
 	// Housekeeping is nil for a Store without a database.
 	Housekeeping Housekeeping

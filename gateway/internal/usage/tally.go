@@ -5,8 +5,8 @@ import "time"
 const (
 	// window is the unit in which counts expire. Rates cover the current window and the one before it.
 	window = 5 * time.Second
-	// callWeight and keyWeight are about as many bytes as take the CPU time of one call, and of one scanned key.
-	callWeight, keyWeight = 8 << 10, 128
+	// CallWeight and keyWeight are the weights of a call and of a scanned key. That of a byte is 1.
+	CallWeight, keyWeight = 20_000, 70
 	// nameBytesMax is how much of a name is kept.
 	nameBytesMax = 95
 )
@@ -18,9 +18,12 @@ type Counts struct {
 	Waited time.Duration
 }
 
+// Weight is the cost by which the gates order clients and the reports rank them, in about nanoseconds of a processor.
+func Weight(calls, keys, bytes int64) int64 { return calls*CallWeight + keys*keyWeight + bytes }
+
 // weight is the single figure by which names are ranked.
 func (c *Counts) weight() int64 {
-	return c.Calls*callWeight + c.ReceivedBytes + c.SentBytes + c.ScannedKeys*keyWeight
+	return Weight(c.Calls, c.ScannedKeys, c.ReceivedBytes+c.SentBytes)
 }
 
 func (c *Counts) add(more *Counts) {

@@ -1,6 +1,8 @@
 package raftcore
 
 import (
+	"time"
+
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -46,6 +48,9 @@ type Propose struct {
 	use                   walactor.Use
 	since, deadline, size int
 	done                  bool
+
+	// HandedOver is when the actor gave the entry to apply. The core does not use it.
+	HandedOver time.Time
 }
 
 // Transfer asks this member, which must lead, to hand leadership over. Sent by any goroutine that is not raft, lane

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// notedWeightMin is the load from which a member's heaviest client is worth a note: 1 MiB or 128 calls a second.
+	// notedWeightMin is the load from which a member's heaviest client is worth a note: 1 MiB or 53 calls a second.
 	notedWeightMin = 1 << 20
 	// waitedMin keeps one delayed call from being a finding: the others must wait for a tenth of the time.
 	waitedMin = 0.1

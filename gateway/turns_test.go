@@ -1,0 +1,50 @@
+package gateway
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+// busyRaft has a busy store. The callers of its deletions leave before the outcome is known.
+type busyRaft struct {
+	Raft
+	outcome actors.Reply[*proto.Result]
+}
+
+func (busyRaft) Applying() bool { return true }
+
+func (b busyRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftRequest) (
+	*proto.Result, raftactor.Progress, error) {
+	if r.DeleteRange != nil {
+		return nil, raftactor.Progress{Outcome: b.outcome}, raftactor.ErrTimeout
+	}
+	result, err := b.Propose(ctx, r)
+	return result, raftactor.Progress{}, err
+}
+
+func TestTurns_AnAbandonedWriteHoldsItsSlotUntilRaftIsDone(t *testing.T) {
+	outcome := actors.NewReply[*proto.Result]()
+	e := newReadyEdge(t, func(c *Config) { c.Raft = busyRaft{c.Raft, outcome} })
+	kv, put := pb.NewKVClient(e.conn), &pb.PutRequest{Key: []byte("k")}
+	for range 4 { // so many ranges of unknown cost fill the window
+		if _, err := kv.DeleteRange(within(t), &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}); err == nil {
+			t.Fatal("the deletion was not abandoned")
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if _, err := kv.Put(ctx, put); err == nil {
+		t.Error("a put passed the full window")
+	}
+	outcome.Send(&proto.Result{})
+	if _, err := kv.Put(within(t), put); err != nil {
+		t.Error(err)
+	}
+}
