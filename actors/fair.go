@@ -92,12 +92,14 @@ func (a *account[M]) count(child *account[M]) {
 	}
 }
 
-// least returns the child that has used least. A refund counts only once its account is first, or waits anew.
+// least returns the child that has used least. A refund counts only once its account is first, or waits anew. It
+// takes none below the level, or a sender whose messages are mostly cancelled would stay ahead of every newcomer.
 func (a *account[M]) least() *account[M] {
 	for range a.children {
 		first := a.children[0]
 		charged := first.charged.Swap(0)
-		if first.used += charged; charged <= 0 {
+		first.used = max(first.used+charged, min(first.used, a.level))
+		if charged <= 0 {
 			break
 		}
 		heap.Fix(&a.children, 0)

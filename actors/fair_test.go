@@ -199,6 +199,20 @@ func TestFair_ABurstBesideACrowdWaitsAtMostTwiceAsLongAsInArrivalOrder(t *testin
 	}
 }
 
+func TestFair_RefundsPutNobodyAheadOfANewcomer(t *testing.T) {
+	r := newFairRig(t, 1, bound(1000), 1, 1)
+	for range 200 {
+		_, _ = r.send(0, 1000)
+	}
+	for range 100 {
+		r.serve()
+		r.queues[0].Charge(-1000)
+	}
+	if modest, _ := r.send(1, 10); r.serve() != modest {
+		t.Error("it has to wait")
+	}
+}
+
 // Each newcomer has used nothing, and there is always one.
 func TestFair_NobodyStarves(t *testing.T) {
 	for seed := range uint64(50) {
