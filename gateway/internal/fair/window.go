@@ -52,5 +52,5 @@ func (w *window) size(at time.Duration) int64 {
 	delay := 2 * (w.writes*at - w.entered) / max(w.writes, 1)
 	w.mu.Unlock()
 	ratio := float64(delay) / float64(max(w.applyDelay.get(), int64(applyBacklog)))
-	return int64(float64(applyBacklog)*max(ratio, 1))
+	return int64(float64(applyBacklog) * max(ratio, 1))
 }
