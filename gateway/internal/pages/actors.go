@@ -97,6 +97,11 @@ func (v *actorsView) writeText(w io.Writer) {
 			k.Kind, k.Actors, shown[k.Kind], depth, deepest, k.Full, k.Busy, k.Handled)
 	}
 	_, _ = fmt.Fprintf(w, "%s\n%s\n", v.Requests, v.Gateway.Budget)
+	for _, queue := range v.Gateway.Gates {
+		if queue.Open > 0 && strings.HasPrefix(queue.Name, "awaiting_") {
+			_, _ = fmt.Fprintf(w, "%s: %d calls\n", queue.Name, queue.Open)
+		}
+	}
 }
 
 // label is the actor's name, with its condition unless that is calm.
