@@ -73,6 +73,16 @@ func (w *world) listener(id proto.MemberID) *process {
 	return nil
 }
 
+// peer is listener, except that it refuses another cluster as the transport does. An ID that was offered to a founder
+// can come to be listed by two clusters.
+func (p *process) peer(id proto.MemberID) *process {
+	peer := p.w.listener(id)
+	if peer != nil && p.w.accidents != nil && (p.troupe == nil || peer.troupe.Meta.Cluster != p.troupe.Meta.Cluster) {
+		return nil
+	}
+	return peer
+}
+
 func (p *process) SetMembers(m *proto.Membership) {
 	if p.members = m; p.w.forming != nil && m != nil {
 		p.w.learnAddresses(m.Members)
@@ -80,7 +90,7 @@ func (p *process) SetMembers(m *proto.Membership) {
 }
 
 func (p *process) Reached(id proto.MemberID) (time.Duration, bool) {
-	w, peer := p.w, p.w.listener(id)
+	w, peer := p.w, p.peer(id)
 	if peer == nil {
 		return 0, false
 	}
@@ -95,7 +105,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 		w.traceMessage(m)
 		w.noteCatchUp(w.link(p.ID, to), m)
 		p.checkTransfer(m)
-		switch peer := w.listener(to); {
+		switch peer := p.peer(to); {
 		case p.intercept(m):
 		case m.GetType() == raftpb.MsgSnap:
 			w.spawn(p, func() { p.troupe.Raft.ReportSnapshot(to, p.sendSnapshot(m)) })
@@ -166,7 +176,7 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 		w.fail(noFailStop, "%s cannot read its snapshot: %v", p.Name, err)
 	}
 	w.sleep(w.upTo(10 * w.latency))
-	peer := w.listener(to)
+	peer := p.peer(to)
 	if peer == nil || w.isCut(p.ID, to) {
 		return false
 	}
