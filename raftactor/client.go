@@ -35,9 +35,7 @@ type Client struct {
 	metrics *metrics
 	// requestBytesMax is MaxRequestBytes.
 	requestBytesMax int
-	// priority is PriorityRequest.
-	priority  bool
-	stopTicks func()
+	stopTicks       func()
 	// applied is what Applied was told last, of which raft hears only in its next turn.
 	applied atomic.Uint64
 	// handedOver is the last entry that raft has given to apply.
@@ -100,7 +98,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 			Str("current-server-version", cfg.Version).Msg("cluster is downgrading to target version")
 	}
 	c.ids = logentry.NewRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries)
-	c.requestBytesMax, c.priority = cfg.MaxRequestBytes, cfg.PriorityRequest
+	c.requestBytesMax = cfg.MaxRequestBytes
 	c.invalidLog, c.invalidRate = cfg.Logger, &zerolog.BurstSampler{Burst: 1, Period: time.Second}
 	c.view.Store(&raftcore.View{Status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {
@@ -217,7 +215,7 @@ func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.
 // ErrTimeoutLeaderFail, ErrStopped, or the cause of ctx when it was cancelled: the request may still be applied. All
 // other errors are the state machine's.
 func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (*proto.Result, error) {
-	result, _, err := c.ProposeTracked(ctx, r)
+	result, _, err := c.propose(ctx, r, false)
 	return result, err
 }
 
@@ -236,19 +234,21 @@ func (p Progress) Committed() time.Time {
 	return p.proposal.message.HandedOver
 }
 
-// ProposeTracked is Propose for a caller that accounts for the requests in raft.
+// ProposeTracked is Propose for a caller that bounds its requests in raft itself. Apply may be further behind
+// before it is refused.
 func (c *Client) ProposeTracked(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (
 	*proto.Result, Progress, error) {
-	if s := c.Status(); s.Commit > s.Applied+proto.Index(raftcore.GapMax(r, c.priority)) {
-		c.metrics.failed.Inc()
-		return nil, Progress{}, ErrTooManyRequests
-	}
+	return c.propose(ctx, r, true)
+}
+
+func (c *Client) propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest, tracked bool) (
+	*proto.Result, Progress, error) {
 	p, err := c.prepare(r)
 	if err != nil {
 		return nil, Progress{}, err
 	}
 	reply := p.slot.Reply()
-	p.message.Answer = reply
+	p.message.Answer, p.message.Tracked = reply, tracked
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
 		return nil, Progress{}, rafterr.FromRuntime(err)

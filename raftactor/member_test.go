@@ -472,6 +472,12 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 	if s := n.client.Status(); s.Commit != full+1 || s.Commit <= s.Applied+limits.ApplyGapMax {
 		t.Errorf("the revocation was not committed at %d, beyond a full gap: %+v", full+1, s)
 	}
+	wg.Go(func() {
+		if _, _, err := n.client.ProposeTracked(context.Background(), fixture.PutRequest("tracked")); err != nil {
+			t.Errorf("a tracked request behind this member's own: %v", err)
+		}
+	})
+	eventually(t, "a tracked request in the log", func() bool { return n.client.Status().Commit > full+1 })
 	close(gate)
 	wg.Wait()
 	if err := fixture.Await(t, revoked); err != nil {

@@ -25,10 +25,12 @@ const (
 	// ApplyGapPriorityMax is the same for requests of higher priority, when the gate is on: ends of leases make the work
 	// less. etcd's number.
 	ApplyGapPriorityMax = 2 * ApplyGapMax
+	// ApplyGapTracked is added to both for the gateway, which lets in fewer writes than that at a time.
+	ApplyGapTracked = 16_000
 	// BatchesOutstandingMax is the number of batches between apply and the store's publication. What is committed
 	// meanwhile waits in raft and becomes one batch; more would only make the batches smaller.
 	BatchesOutstandingMax = 4
-	// ProposalsPendingMax is the number of proposals without an answer: far above what ApplyGapMax lets through, so it
+	// ProposalsPendingMax is the number of proposals without an answer: above what ApplyGapMax lets through, so it
 	// is reached only without a leader or with a slow disk.
 	ProposalsPendingMax = 32_768
 	// ProposalsPendingBytesMax bounds the same in bytes, as encoded. It holds over 40 requests of the default greatest

@@ -25,7 +25,7 @@ func (c *Core) onPropose(m *Propose) {
 		c.refuse(m, rafterr.ErrRequestTooLarge)
 	case m.change != nil:
 		c.onChangeMembers(m)
-	case c.proposals.full(m, c.cfg.Bytes.Pending()) || c.gap() > GapMax(m.Request, c.cfg.Priority) && m.Term == 0:
+	case c.proposals.full(m, c.cfg.Bytes.Pending()) || c.applyTooFarBehind(m):
 		c.refuse(m, rafterr.ErrTooManyRequests)
 	default:
 		switch err := c.roomError(m); {
@@ -38,6 +38,16 @@ func (c *Core) onPropose(m *Propose) {
 			c.refuse(m, err)
 		}
 	}
+}
+
+// applyTooFarBehind reports whether the entries that wait for apply forbid a proposal. After one slow sync, all writes
+// that the gateway has let in are committed together. That backlog is bounded, and must not make the next ones fail.
+func (c *Core) applyTooFarBehind(m *Propose) bool {
+	allowed := GapMax(m.Request, c.cfg.Priority)
+	if m.Tracked {
+		allowed += limits.ApplyGapTracked
+	}
+	return m.Term == 0 && c.gap() > allowed
 }
 
 // GapMax is how far apply may be behind for a request to be taken.

@@ -49,6 +49,8 @@ type Propose struct {
 	since, deadline, size int
 	done                  bool
 
+	// Tracked says that the sender bounds its requests itself.
+	Tracked bool
 	// HandedOver is when the actor gave the entry to apply. The core does not use it.
 	HandedOver time.Time
 }
