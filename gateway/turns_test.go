@@ -16,6 +16,12 @@ import (
 type busyRaft struct {
 	Raft
 	outcome actors.Reply[*proto.Result]
+	// term ends with the leader.
+	term context.Context
+}
+
+func (b busyRaft) WhileLeader(context.Context, proto.MemberID) (context.Context, context.CancelFunc) {
+	return context.WithCancel(b.term)
 }
 
 func (busyRaft) Applying() bool { return true }
@@ -30,8 +36,15 @@ func (b busyRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftRequest)
 }
 
 func TestTurns_AnAbandonedWriteHoldsItsSlotUntilRaftIsDone(t *testing.T) {
+	t.Run("answered", func(t *testing.T) { abandonWrites(t, false) })
+	t.Run("leader lost", func(t *testing.T) { abandonWrites(t, true) })
+}
+
+func abandonWrites(t *testing.T, leaderFails bool) {
+	term, endTerm := context.WithCancel(t.Context())
+	defer endTerm()
 	outcome := actors.NewReply[*proto.Result]()
-	e := newReadyEdge(t, func(c *Config) { c.Raft = busyRaft{c.Raft, outcome} })
+	e := newReadyEdge(t, func(c *Config) { c.Raft = busyRaft{c.Raft, outcome, term} })
 	kv, put := pb.NewKVClient(e.conn), &pb.PutRequest{Key: []byte("k")}
 	for range 4 { // so many ranges of unknown cost fill the window
 		if _, err := kv.DeleteRange(within(t), &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}); err == nil {
@@ -43,7 +56,11 @@ func TestTurns_AnAbandonedWriteHoldsItsSlotUntilRaftIsDone(t *testing.T) {
 	if _, err := kv.Put(ctx, put); err == nil {
 		t.Error("a put passed the full window")
 	}
-	outcome.Send(&proto.Result{})
+	if leaderFails {
+		endTerm()
+	} else {
+		outcome.Send(&proto.Result{})
+	}
 	if _, err := kv.Put(within(t), put); err != nil {
 		t.Error(err)
 	}

@@ -14,7 +14,7 @@ const (
 	resizeTimer    = "resize"
 )
 
-// queueBound is above what the limits on calls let in. Only calls whose clients have left can fill it.
+// queueBound covers the tickets of calls whose clients have left, which the memory budget no longer counts.
 var queueBound = actors.Bound{Messages: 128 << 10, Bytes: 64 << 20}
 
 // gate is an actor, and the counters that calls share with it.

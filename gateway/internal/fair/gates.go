@@ -19,12 +19,12 @@ const (
 
 	// readsCapacity is per processor, and has room for one piece of a range.
 	readsCapacity = int64(1200 * time.Microsecond)
-	// writeWeight is the part of a write's call that the store does, one after another. Only that fills the window.
+	// writeWeight is what the store does for each operation, one after another. Only that fills the window.
 	writeWeight = int64(2 * time.Microsecond)
 	// writeWeightMax lets the window outgrow a costly write that raft has lost, long before its timeout.
 	writeWeightMax = int64(8 * time.Millisecond)
-	// passedMax is what raft's mailbox takes.
-	passedMax = 16 << 10
+	// passedMax leaves a part of raft's mailbox to the requests that pass no gate.
+	passedMax = 15 << 10
 	// uploadBytesMin is the size above which a write needs a part of uploadsCapacity. That fills one turn of raft, and the
 	// uploads of a whole cluster fit into the space that the leader's WAL has preallocated.
 	uploadBytesMin  = 4 << 10
@@ -88,12 +88,13 @@ func (g *Gates) Stop(ctx context.Context) (err error) {
 	return err
 }
 
-// Write waits until a write of so many bytes may be proposed; ranges says that it may look at many keys. It fails with
-// the cause of ctx, with context.DeadlineExceeded after patience, with actors.ErrFull or with actors.ErrStopped.
-func (g *Gates) Write(ctx context.Context, who Caller, bytes int, ranges bool, patience time.Duration) (Pass, error) {
+// Write waits until a write of so many operations and bytes may be proposed; ranges says that it may look at many keys.
+// It fails with the cause of ctx, with context.DeadlineExceeded after patience, or with actors.ErrFull or ErrStopped.
+func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bool, patience time.Duration) (
+	Pass, error) {
 	known := usage.Weight(1, 0, int64(bytes))
 	p := newPass(&g.writes, who, known, ranges)
-	p.work.weight = min(p.work.cost-usage.CallWeight+writeWeight, writeWeightMax)
+	p.work.weight = min(p.work.cost-usage.CallWeight+int64(ops)*writeWeight, writeWeightMax)
 	if bytes > uploadBytesMin {
 		p.upload = claim{gate: &g.uploads, weight: min(int64(bytes), uploadsCapacity), cost: known}
 		if err := p.enter(ctx, &p.upload, who, patience); err != nil {

@@ -96,7 +96,7 @@ func TestScan_AModestClientGoesBeforeAGreedyOnesQueue(t *testing.T) {
 func TestWrite_IsChargedForTheKeysThatItScans(t *testing.T) {
 	g, _ := start(t)
 	who := caller("locks")
-	txn := func() (Pass, error) { return g.Write(t.Context(), who, 100, true, patience) }
+	txn := func() (Pass, error) { return g.Write(t.Context(), who, 1, 100, true, patience) }
 	for _, c := range []struct {
 		keys        int64
 		least, most int
@@ -121,7 +121,7 @@ func TestWrite_IsChargedForTheKeysThatItScans(t *testing.T) {
 func TestWrite_EmptyRangesLowerTheEstimateAndFailuresDoNot(t *testing.T) {
 	g, _ := start(t)
 	who := caller("cleaner")
-	remove := func() (Pass, error) { return g.Write(t.Context(), who, 100, true, patience) }
+	remove := func() (Pass, error) { return g.Write(t.Context(), who, 1, 100, true, patience) }
 	first, _ := remove()
 	first.Leave(1_000_000, 0)
 	for range 100 {
@@ -146,7 +146,7 @@ func TestWrite_EmptyRangesLowerTheEstimateAndFailuresDoNot(t *testing.T) {
 func TestWrite_TheWindowOpensWhileWritesWaitForTheirCommit(t *testing.T) {
 	g, idle := start(t)
 	who := caller("far")
-	put := func() (Pass, error) { return g.Write(t.Context(), who, 256, false, patience) }
+	put := func() (Pass, error) { return g.Write(t.Context(), who, 1, 256, false, patience) }
 	fill(t, &g.writes, put)
 	queued := queueUp(t, &g.writes, 3000, put)
 	idle.Store(true)
@@ -157,25 +157,25 @@ func TestWrite_LargeOnesWaitForEachOtherAlsoWhenTheMemberIsIdle(t *testing.T) {
 	g, idle := start(t)
 	idle.Store(true)
 	who := caller("bulk")
-	huge, err := g.Write(t.Context(), who, 2*uploadsCapacity, false, patience)
+	huge, err := g.Write(t.Context(), who, 1, 2*uploadsCapacity, false, patience)
 	if err != nil {
 		t.Fatalf("a write larger than the capacity: %v", err)
 	}
-	if _, err := g.Write(t.Context(), who, uploadBytesMin, false, patience); err != nil {
+	if _, err := g.Write(t.Context(), who, 1, uploadBytesMin, false, patience); err != nil {
 		t.Errorf("a small write behind it: %v", err)
 	}
-	_, err = g.Write(t.Context(), who, uploadBytesMin+1, false, time.Millisecond)
+	_, err = g.Write(t.Context(), who, 1, uploadBytesMin+1, false, time.Millisecond)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a large write behind it: %v", err)
 	}
 	left := errors.New("the caller has left")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(left)
-	if _, err := g.Write(ctx, who, uploadsCapacity, false, patience); !errors.Is(err, left) {
+	if _, err := g.Write(ctx, who, 1, uploadsCapacity, false, patience); !errors.Is(err, left) {
 		t.Errorf("a cancelled write: %v", err)
 	}
 	huge.Leave(0, 0)
-	if _, err := g.Write(t.Context(), who, uploadsCapacity, false, patience); err != nil {
+	if _, err := g.Write(t.Context(), who, 1, uploadsCapacity, false, patience); err != nil {
 		t.Errorf("after the first was answered: %v", err)
 	}
 }
@@ -216,7 +216,7 @@ func TestGates_LoseNoCapacityAndNoWakeUp(t *testing.T) {
 				wait := []time.Duration{patience, time.Duration(random.IntN(200)) * time.Microsecond}[random.IntN(2)]
 				ctx, cancel := context.WithTimeout(t.Context(), wait)
 				p, err := []func() (Pass, error){
-					func() (Pass, error) { return g.Write(ctx, who, random.IntN(3<<20), false, patience) },
+					func() (Pass, error) { return g.Write(ctx, who, 1, random.IntN(3<<20), false, patience) },
 					func() (Pass, error) { return g.Read(ctx, who, true) },
 					func() (Pass, error) { return g.Scan(ctx, who) },
 				}[random.IntN(3)]()
@@ -255,5 +255,14 @@ func TestStop_LeavesNoCallWaiting(t *testing.T) {
 	<-queued
 	if _, err := scan(); !errors.Is(err, actors.ErrStopped) {
 		t.Error(err)
+	}
+}
+
+func TestWrite_EachOperationOfATransactionFillsTheWindow(t *testing.T) {
+	g, _ := start(t)
+	who := caller("flood")
+	passes := fill(t, &g.writes, func() (Pass, error) { return g.Write(t.Context(), who, 128, 2000, false, patience) })
+	if len(passes) > 10 {
+		t.Errorf("%d transactions of 128 puts pass at once", len(passes))
 	}
 }

@@ -104,6 +104,19 @@ func hasRange(t *pb.TxnRequest) bool {
 	return false
 }
 
+// operations counts those of a transaction's longer branch. Any other write is one.
+func operations(t *pb.TxnRequest) int {
+	most := 1
+	for _, ops := range [...][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
+		count := 0
+		for _, op := range ops {
+			count += operations(op.GetRequestTxn())
+		}
+		most = max(most, count)
+	}
+	return most
+}
+
 // weigh returns the size of a write, and whether it has a range. Operators' requests and logins are not gated.
 func weigh(r *pb.InternalRaftRequest) (bytes int, ranges, gated bool) {
 	switch {
@@ -124,7 +137,7 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 	if bytes, ranges, gated := weigh(r); gated && g.cfg.Admission != nil {
 		who := g.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
 		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
-		pass, err := g.cfg.Admission.Gates.Write(ctx, who, bytes, ranges, 2*g.cfg.RequestTimeout)
+		pass, err := g.cfg.Admission.Gates.Write(ctx, who, operations(r.Txn), bytes, ranges, 2*g.cfg.RequestTimeout)
 		if c.Waited += pass.Waited; errors.Is(err, context.DeadlineExceeded) {
 			return nil, raftactor.ErrNeverProposed
 		} else if err != nil {
@@ -132,7 +145,7 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 		}
 		defer func() {
 			if progress.Outcome.Valid() {
-				go leaveWhenDone(pass, progress)
+				go g.leaveWhenDone(pass, progress)
 				return
 			}
 			pass.Committed(progress.Committed())
@@ -156,9 +169,15 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 
 // leaveWhenDone holds the slot of a write whose caller has left, and charges it. Otherwise a client with short
 // deadlines could put any amount of work into raft, for free. The window bounds the number of these goroutines.
-func leaveWhenDone(pass fair.Pass, progress raftactor.Progress) {
-	result, err := progress.Outcome.Wait(context.Background())
-	pass.Committed(progress.Committed())
+//
+// A leader that fails may take the write with it, and raft then waits for its timeout. Others must not wait that long.
+func (g *Guard) leaveWhenDone(pass fair.Pass, progress raftactor.Progress) {
+	ctx, cancel := g.cfg.Optional.WhileLeader(context.Background(), g.cfg.Raft.Status().Leader)
+	defer cancel()
+	result, err := progress.Outcome.Wait(ctx)
+	if ctx.Err() == nil {
+		pass.Committed(progress.Committed())
+	}
 	leave(&pass, result)
 	if err == nil {
 		upstream.Release(result)
