@@ -64,11 +64,11 @@ func fillRequests(t *testing.T, e *edge, kind admission.Kind, left int64) (relea
 // fillQueue leaves memory for connections and small calls, but not for a large request that must wait.
 func fillQueue(t *testing.T, e *edge) (release func()) {
 	t.Helper()
-	return leaveMemory(t, e, 3<<19)
+	return leaveMemory(t, e, 6<<20)
 }
 
 // fewClients makes the clients' memory so small that what fillQueue leaves admits new connections.
-func fewClients(c *Config) { c.ClientBytesMax = 8 << 20 }
+func fewClients(c *Config) { c.ClientBytesMax = 32 << 20 }
 
 // reserved returns the reservation of a response.
 func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
@@ -155,4 +155,4 @@ func leaveMemory(t *testing.T, e *edge, left int64) (release func()) {
 }
 
 // What a connection must find free for each call and each stream that it holds.
-const callHeadroom, streamHeadroom = 512 << 10, 896 << 10
+const callHeadroom, streamHeadroom = 2048 << 10, 3584 << 10

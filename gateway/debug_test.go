@@ -234,3 +234,17 @@ func TestDebugPort_ConnectionsAreBounded(t *testing.T) {
 	_ = open[1].Close()
 	eventually(t, "there is room again", func() bool { return e.conns.Len() < bound })
 }
+
+func TestDebugPort_KeepsTheConnectionOfAStream(t *testing.T) {
+	e := newReadyEdge(t, func(c *Config) { c.DebugElsewhere = true })
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = e.ServeDebug(l) }()
+	stream := watchPictures(within(t), t, introspect(t, l.Addr().String()), &proto.IntrospectRequest{})
+	err = stream.RecvMsg(new(proto.IntrospectPicture))
+	if err != nil || idle(e) != 0 {
+		t.Errorf("%d connections may be evicted, %v", idle(e), err)
+	}
+}

@@ -396,7 +396,7 @@ func encode(t *testing.T, m protobuf.Message) []byte {
 // The gateway's calls are calls like any other: they take places, and are counted. An overload is no fault of the
 // member's: the status of HTTP says so, whatever the code of gRPC is.
 func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { c.ClientBytesMax = 4 << 20 })
+	e := newReadyEdge(t, func(c *Config) { c.ClientBytesMax = 16 << 20 })
 	letGo := blockReads(t, e)
 	ended := flood(t, e, 1)
 	release := leaveMemory(t, e, 0)

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
@@ -56,7 +57,8 @@ func (s *Server) setUpPages() {
 	s.site.RegisterDebug(debugMux, true)
 	s.site.RegisterMetrics(metricsMux)
 	s.scrape = s.http.New(s.site.Restrict(metricsMux))
-	s.debug = &debugPort{grpc: grpc.NewServer(append(s.sharedOptions(), grpc.WaitForHandlers(true))...),
+	options := append(s.sharedOptions(), grpc.WaitForHandlers(true), grpc.InTapHandle(conn.PaceArrivals()))
+	s.debug = &debugPort{grpc: grpc.NewServer(options...),
 		pages: s.http.New(s.access.GuardHost(pages.LeadBrowsers(s.site.Restrict(debugMux))))}
 	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())
 	if !c.DebugElsewhere {

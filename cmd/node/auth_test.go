@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,6 +93,7 @@ func TestForwardPromotion_LeaderChecksTheToken(t *testing.T) {
 	members := &proto.Membership{Members: []proto.Member{{ID: 2, PeerURLs: []string{leader.URL}}}}
 	follower := leaderRaft{policy: member.Auth.Policy, peers: peerapi.NewClient(leader.Client())}
 	follower.forwarder = forward.New(forward.Config{
+		Calls:      new(atomic.Int64),
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: 2} },
 		Membership: func() *proto.Membership { return members }, Timeout: time.Minute, CallsMax: 1,
 		WhileLeader: sameLeader,

@@ -28,6 +28,7 @@ func TestForwardPromotion_ALostResponseIsNotARefusal(t *testing.T) {
 	defer leader.Close()
 	members := &proto.Membership{Members: []proto.Member{{ID: 2, PeerURLs: []string{leader.URL}}}}
 	r := leaderRaft{peers: peerapi.NewClient(leader.Client()), forwarder: forward.New(forward.Config{
+		Calls:      new(atomic.Int64),
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: 2} },
 		Membership: func() *proto.Membership { return members }, Timeout: time.Minute, CallsMax: 1,
 		WhileLeader: sameLeader,

@@ -20,7 +20,9 @@ const (
 const (
 	clientBytesDefault = 4 << 30
 	// headroomFactor is how many times its holdings a connection must leave free; see Gateway.affords.
-	headroomFactor = 32
+	headroomFactor = 128
+	// keepHeadroom is what a new connection must leave free: as much as one that holds four calls.
+	keepHeadroom = 4 * callBytes * headroomFactor
 	// descriptorsReserved are left to files and peers, besides the reserves of portsExpected ports. Of 1,024
 	// descriptors, clients so get 874, as in etcd.
 	descriptorsReserved = 86
@@ -128,15 +130,18 @@ func (g *Gateway) free() int64 {
 // affords is the rule for refusing. It reports whether a connection may hold so many bytes of one kind.
 //
 // If memory went to whoever came first, one flood would shut out everybody. So the more a connection holds, the more
-// it must leave free, up to a quarter. Of 128 MiB, a flood of watches gets 96 MiB. A connection with ten watches gets
-// another until 10 MiB are left, and the flood's own connection can still send a put, which is of another kind.
+// it must leave free. That rises steeply to a quarter of the total, and slowly from there. Of 128 MiB, a flood of
+// watches leaves 43 MiB. A put of 1 MiB passes until 32 MiB are left, a fifth watch until 18, and a first call until 2,
+// even on the flood's own connection, because it is of another kind.
 func (g *Gateway) affords(held, free int64) bool {
-	return free >= min(held*headroomFactor, g.Limits.Bytes/4)
+	total := g.Limits.Bytes
+	return free >= min(held*headroomFactor, total/4+min(held, total)/8)
 }
 
-// MayKeep implements conn.Budget. It leaves an eighth of the memory to the calls of the connections that are kept.
+// MayKeep implements conn.Budget. Only the first few calls of the kept connections go before a new one, so that a flood
+// of connections does not stop those that are there.
 func (g *Gateway) MayKeep(kept int64) bool {
-	return kept < g.Limits.Connections && g.free() >= g.Limits.Bytes/8
+	return kept < g.Limits.Connections && g.free() >= min(keepHeadroom, g.Limits.Bytes/8)
 }
 
 // EvictableMax implements conn.Budget. Connections that do no work get half of the memory that the others leave.

@@ -11,7 +11,7 @@ func fill(s *Session, kind *Limit) (calls int64) {
 }
 
 func TestLimits_OnlyMemoryBoundsTheCallsOfAConnection(t *testing.T) {
-	g := newGateway(Config{ClientBytes: 8 * gib})
+	g := newGateway(Config{ClientBytes: 9 * gib})
 	got := fill(g.local, &g.Limits.Streams)
 	if got != 6*gib/streamBytes {
 		t.Errorf("%d streams", got)
@@ -35,6 +35,51 @@ func TestLimits_WhoHoldsMostIsRefusedFirst(t *testing.T) {
 	}
 	if g.free() < -l.Bytes/8 || g.MayKeep(1) {
 		t.Errorf("%d bytes are free", g.free())
+	}
+}
+
+func TestLimits_AFloodOfOneConnectionLeavesRoomForLargeAndParallelCalls(t *testing.T) {
+	for name, flood := range map[string]func(*Gateway){
+		"watches":    func(g *Gateway) { fill(g.local, &g.Limits.Streams) },
+		"keepalives": func(g *Gateway) { fill(g.local, &g.Limits.Leases) },
+		"stalled uploads": func(g *Gateway) {
+			for range 100 {
+				r := g.local.Reservation(Request)
+				_ = r.Expect(1400 * kib)
+			}
+		},
+	} {
+		g := newGateway(Config{ClientBytes: 128 * mib})
+		flood(g)
+		other := g.newSession(nil)
+		put := other.Reservation(Request)
+		if put.Expect(1500*kib) != nil || fill(other, &g.Limits.Requests) < 200 || !g.MayKeep(2) {
+			t.Errorf("%s shut out another client, with %d bytes free", name, g.free())
+		}
+	}
+}
+
+func TestLimits_ManySmallHoldersAreRefusedBeforeANewClient(t *testing.T) {
+	for _, total := range []int64{40 * mib, 128 * mib, 4 * gib} {
+		g := newGateway(Config{ClientBytes: total})
+		for watches := 20; watches > 5; {
+			g.connections.Add(1)
+			s := g.newSession(nil)
+			for watches = 0; watches < 20 && s.Enter(&g.Limits.Streams) == nil; {
+				watches++
+			}
+		}
+		if !g.MayKeep(g.connections.Load()) || g.local.Enter(&g.Limits.Requests) != nil {
+			t.Errorf("a new client is refused with %d of %d bytes free", g.free(), total)
+		}
+	}
+}
+
+func TestLimits_NoRequestIsRefusedForItsSizeAlone(t *testing.T) {
+	r := newGateway(Config{ClientBytes: 40 * mib}).local.Reservation(Request)
+	err := r.Expect(511 * mib)
+	if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -53,6 +53,7 @@ func (g *Gateway) registerMetrics(cfg Config) {
 	g.rejected = with.NewCounterVec(prometheus.CounterOpts{Name: "troupe_gateway_rejected_total",
 		Help: "Calls and connections refused at a limit, by kind."}, []string{"kind"})
 	g.rejected.WithLabelValues(halfOpenKind)
+	g.rejected.WithLabelValues("connection_stream") // always 0; dashboards of earlier releases use it
 	g.debugEvicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_debug_connections_rejected_total",
 		Help: "Connections on --debug-listen-urls that were closed for new ones."})
 	g.evicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_gateway_stalled_connections_total",

@@ -103,7 +103,7 @@ func (s *Session) Charge(limit *Limit) error {
 	limit.open.Add(1)
 	held, free := s.calls[limit.index].Add(1)*limit.cost, g.free()
 	if limit.vital {
-		free += g.Limits.Bytes / 8
+		free += max(g.Limits.Bytes/8-held, 0) // the reserve is not for a flood
 	}
 	if g.affords(held, free) {
 		return nil

@@ -49,6 +49,10 @@ func (v service) add(kind telemetry.CallType, name string,
 			}()
 			session := s.cfg.Admission.Session(stream.Context())
 			if err := session.Enter(v.limit); err != nil {
+				client := conn.Of(stream.Context())
+				if client != nil {
+					client.EndGrace()
+				}
 				return m.counters.Refused(rpcerr.Status(err))
 			}
 			defer session.Leave(v.limit)

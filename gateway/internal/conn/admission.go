@@ -92,6 +92,20 @@ func (c *Conn) protect(grace time.Duration) {
 	c.protected = time.Now().Add(grace)
 }
 
+// EndGrace offers the place of a connection that is not kept to the next one, because its call was refused. Otherwise
+// a reserve of 16 would pass 64 clients a second, and a probe would wait 10 s behind a burst of 640.
+func (c *Conn) EndGrace() {
+	if c.Kept() {
+		return
+	}
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	end := time.Now().Add(refusalGrace)
+	if end.Before(c.protected) {
+		c.protected = end
+	}
+}
+
 // Kept reports whether the connection is within the budget and safe from eviction.
 func (c *Conn) Kept() bool { return c.kept.Load() }
 

@@ -66,6 +66,12 @@ func TestEviction_TakesTheOldestThatIsNotInUse(t *testing.T) {
 	}{
 		"both idle":      {func(_, _ *Conn, _ net.Conn) {}, 1},
 		"in a handshake": {func(first, _ *Conn, _ net.Conn) { first.protect(time.Hour) }, 2},
+		"refused": {func(first, _ *Conn, _ net.Conn) {
+			first.protect(time.Hour)
+			first.EndGrace()
+			time.Sleep(refusalGrace)
+			first.EndGrace() // earns no further time
+		}, 1},
 		"unread input": {func(first, _ *Conn, client net.Conn) {
 			send(t, client, "G")
 			eventually(t, "the byte arrives", func() bool { return unread(first.Conn) })

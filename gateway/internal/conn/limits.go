@@ -17,6 +17,8 @@ const (
 	tlsGrace       = time.Second
 	// requestGrace protects a connection while its first request or its last response is on the way.
 	requestGrace = 250 * time.Millisecond
+	// refusalGrace is what is left of that after a refusal: the time to write it.
+	refusalGrace = 10 * time.Millisecond
 	// detectReadBytes holds the HTTP/2 preface with any client's SETTINGS, or the header of most HTTP/1.1 requests.
 	detectReadBytes = 4 << 10
 	// detectHeaderBytesMax bounds the decoded header of the first HTTP/2 request. detectBytesMax bounds all that is

@@ -47,3 +47,14 @@ func TestRefused_WaitsFromTheFirstRefusal(t *testing.T) {
 		c.Since = c.Since.Add(-40 * time.Minute)
 	}
 }
+
+func TestRefused_WaitsAgainAfterALongGap(t *testing.T) {
+	c := &Conn{Since: time.Now()}
+	for _, gap := range []time.Duration{time.Hour, 7 * 24 * time.Hour, time.Minute} {
+		c.Since = c.Since.Add(-gap)
+		c.Refused(2 * time.Second)
+		if c.Released() != (gap == time.Minute) {
+			t.Errorf("after %s: released is %t", gap, c.Released())
+		}
+	}
+}

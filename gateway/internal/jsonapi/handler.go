@@ -160,7 +160,7 @@ func (w stepWriter) WriteHeader(code int) {
 		w.Header().Set("Connection", "close")
 	}
 	client := conn.Of(w.call.ctx)
-	if client != nil && client.Released() {
+	if client != nil && (client.Released() || code == http.StatusTooManyRequests && !client.Kept()) {
 		w.Header().Set("Connection", "close") // GOAWAY in HTTP/2
 	}
 	w.ResponseWriter.WriteHeader(code)

@@ -21,7 +21,7 @@ const (
 	warningPeriod = 5 * time.Second
 )
 
-// Config configures a Forwarder. All fields but Calls and Log are required.
+// Config configures a Forwarder. All fields but Log are required.
 type Config struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
@@ -64,10 +64,8 @@ func New(cfg Config) *Forwarder {
 // Do repeats a call until a leader has answered. After the timeout it returns raftactor.ErrNoLeader if no leader is
 // known and raftactor.ErrTimeout otherwise. If ctx ends first, it returns its cause.
 func (f *Forwarder) Do(ctx context.Context, call Call) error {
-	if f.cfg.Calls != nil {
-		f.cfg.Calls.Add(1)
-		defer f.cfg.Calls.Add(-1)
-	}
+	f.cfg.Calls.Add(1)
+	defer f.cfg.Calls.Add(-1)
 	limited, cancel := context.WithTimeoutCause(ctx, f.cfg.Timeout, raftactor.ErrTimeout)
 	defer cancel()
 	select {

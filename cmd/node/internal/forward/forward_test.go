@@ -44,6 +44,7 @@ func newForwarder(first uint64) (*Forwarder, *leadership) {
 	members := &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2, PeerURLs: []string{"frozen"}},
 		{ID: 3, PeerURLs: []string{"down", "up"}}, {ID: 4, PeerURLs: []string{"down"}}}}
 	return New(Config{
+		Calls:      new(atomic.Int64),
 		Status:     func() *proto.RaftStatus { return &proto.RaftStatus{Member: 1, Leader: proto.MemberID(leader.Load())} },
 		Membership: func() *proto.Membership { return members },
 		Timeout:    3*retryPause - time.Millisecond, CallsMax: 2,
