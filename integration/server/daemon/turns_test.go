@@ -30,7 +30,7 @@ func atOnce(t *testing.T, n int, call func(i int) error) {
 	}
 }
 
-// With this limit raft takes 16 MiB of proposals, and the gateway holds 46 MiB of requests.
+// With this limit raft takes 16 MiB of proposals, and the gateway holds 43 MiB of requests.
 func TestDaemon_LargePutsWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}, Env: []string{"GOMEMLIMIT=64MiB"}})
