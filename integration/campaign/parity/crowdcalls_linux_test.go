@@ -147,7 +147,7 @@ func (c *crowdRun) watchJSON(ctx context.Context, i int) (func() error, error) {
 	if c.token != "" {
 		request.Header.Set("Authorization", c.token)
 	}
-	response, err := c.json[i%len(c.json)].Do(request)
+	response, err := c.json[i%len(c.json)].Do(request) //nolint:bodyclose // the watch stays open until ctx ends
 	if err != nil {
 		return nil, err
 	}

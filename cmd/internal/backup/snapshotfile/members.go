@@ -22,8 +22,8 @@ const lookupTimeout = 15 * time.Second
 // normalizes them.
 func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, self raftactor.LogMeta, err error) {
 	if len(o.Members) > 0 {
-return o.Members, o.Self, nil
-}
+		return o.Members, o.Self, nil
+	}
 	cluster, err := types.NewURLsMap(o.InitialCluster)
 	if err != nil {
 		return nil, self, fmt.Errorf("--initial-cluster=%q is not a list of NAME=http://HOST:PORT or "+

@@ -20,7 +20,7 @@ type RestoreOptions struct {
 	Name, InitialCluster, PeerURLs, Token string
 	// Members and Self, unless empty, describe the new cluster in place of those four.
 	Members []proto.Member
-	Self raftactor.LogMeta
+	Self    raftactor.LogMeta
 	// DataDir defaults to NAME.etcd and WALDir to member/wal in it. Both must be empty or absent.
 	DataDir, WALDir string
 	SkipHashCheck   bool
