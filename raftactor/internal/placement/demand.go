@@ -34,8 +34,11 @@ func (w *Window) Observe(now, electionTicks int, total uint64) uint64 {
 	return total - w.samples[0].total
 }
 
-// servesMostCalls reports whether the leader is not idle, and has more calls than all other members together. Each of
-// its calls would take a second round trip after a transfer.
+// servesMostCalls reports whether the leader is not idle, and has more calls than all other members together.
+//
+// A call through a follower takes one more round trip than a call at the leader. Suppose that all clients use the
+// leader m1, and the link from m1 to m3 is cut. A transfer to m2 would reconnect m3, which nobody uses, and slow every
+// call down. So such a leader stays, unless gainsClients holds or the candidate has a higher priority.
 func servesMostCalls(v *View) bool {
 	others := v.Forwarded
 	for i := range v.Followers {
@@ -46,8 +49,13 @@ func servesMostCalls(v *View) bool {
 	return v.Calls >= demandElections && v.Calls > others
 }
 
-// gainsClients reports whether a follower reaches a voter that the leader does not, and that may have clients.
-// Any follower's word for those counts, or the first to hear of them would be chosen instead of the best.
+// gainsClients reports whether follower f reaches a voter that the leader does not hear, and that may have clients.
+//
+// The leader learns of such clients only from the followers that ping the voter, and their reports arrive at different
+// times. So the voter counts as used if any follower reaches it and does not report it as unused.
+//
+// For example, the leader m1 is cut off from m5. Both m2 and m3 reach m5, and m3 is the better candidate. A client
+// connects to m5, and m2 reports that first. If each candidate were judged by its own report, m2 would take over.
 func gainsClients(v *View, f *Follower) bool {
 	var used Set
 	for i := range v.Followers {

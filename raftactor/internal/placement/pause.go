@@ -17,7 +17,10 @@ type Pause struct{ until time.Duration }
 // Begin starts the pause anew.
 func (p *Pause) Begin(now time.Duration) { p.until = now + pauseLength }
 
-// Adopt takes over the pause of another member.
+// Adopt takes over the pause of another member, if that is longer by more than pauseSlack.
+//
+// A note is rounded up, and ages on its way. If m1 has 9.2 s left, it tells m2 10 s, and m2 answers 10 s. Without the
+// slack m1 would adopt that, and the pause would never end.
 func (p *Pause) Adopt(now time.Duration, seconds uint8) {
 	if left := min(time.Duration(seconds)*time.Second, pauseLength); left > p.Left(now)+pauseSlack {
 		p.until = now + left

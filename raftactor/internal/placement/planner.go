@@ -119,6 +119,8 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 	return Plan{Placement: p.conclude(v, best), Survey: survey && p.age > p.electionTicks}
 }
 
+// outranks prefers a candidate without an obstacle, and then one that is not withheld, so that a voter that cannot take
+// over never blocks one that can. After that, reach goes before priority.
 func (c candidate) outranks(other candidate) bool {
 	if eligible := c.obstacle == ""; eligible != (other.obstacle == "") {
 		return eligible
@@ -155,9 +157,13 @@ func (p *Planner) judge(v *View, f *Follower) candidate {
 	return c
 }
 
-// compareLinks counts the voters that only the follower reaches, and those that only the leader reaches. A connection
-// stays open for seconds after its peer has died, so it stands in for a pong only where the leader hears a member that
-// cannot send one.
+// compareLinks counts the voters that only follower f reaches, and those that only the leader reaches.
+//
+// A connection stays open for seconds after its peer has died, so only a pong proves that f reaches a voter. Otherwise
+// the death of m3 would look like a cut link: the leader m1 no longer hears m3, while m2 is still connected to it.
+//
+// An etcd member sends no pongs, so by that rule every candidate would lose it. If the leader hears a voter that sends
+// no notes, that voter is alive, and f's connection to it is proof enough.
 func compareLinks(v *View, f *Follower) (gained, lost int) {
 	for i := range v.Followers {
 		other := &v.Followers[i]
@@ -184,6 +190,10 @@ func dialsOnlyTheLeader(v *View, follower, candidate *Follower) bool {
 		!r.Connected.Has(slices.Index(v.Voters, candidate.ID))
 }
 
+// conclude says why the best candidate should lead, and what still prevents that.
+//
+// Members notice a change at different times. When m3 returns, m2 may hear it before the leader m1 does, and seems to
+// reach more for a moment. So a candidate must stay better without a break, for reachElections or priorityElections.
 func (p *Planner) conclude(v *View, best candidate) proto.Placement {
 	if best.id == 0 {
 		return proto.Placement{}

@@ -22,10 +22,17 @@ const (
 
 // Timeline is the runs of one history that have times, oldest first, and which of them can be trusted.
 //
-// Clocks contradict each other where time runs backwards from one run to the next, where a writer has measured a step,
-// or where the last run ends in the reader's future. If a jump elsewhere undoes the contradiction, and the runs between
-// the two are the shorter part of the history, they had the wrong clock. Otherwise, or if the other runs still
-// contradict each other, either side may be wrong, and no run is trusted.
+// Each run is dated by its writer's wall clock. If that clock was wrong, a restore by time would silently return
+// another moment. A reader has no true clock to compare with, but raft indexes give the true order. So it looks for
+// contradictions: time runs backwards from one run to the next, a writer has measured a step, or the last run ends in
+// the reader's future.
+//
+// One contradiction does not say which side is wrong, so it puts all runs in doubt. The exception is a clock that went
+// wrong and was corrected: exactly one other jump undoes the first, and the runs between the two jumps last at most
+// half of the history. Then only those runs are doubted, provided that the others agree among themselves.
+//
+// For example, run A is dated 08:00 to 12:00, B 11:00 to 11:10, and C 12:10 to 15:00. Time jumps back an hour after A,
+// and ahead an hour after B, so only B is doubted. Without C, both A and B would be.
 type Timeline []TimedRun
 
 // TimedRun is a run in a Timeline.
@@ -129,8 +136,12 @@ func overlapJump(r, next Run) jump {
 	return jump{}
 }
 
-// undoing finds the only jump that cancels jump i to within a tenth. The time since the backup's end is no such jump,
-// because in the end it has every size.
+// undoing finds the only jump that cancels jump i to within a tenth of its size.
+//
+// Downtime also looks like a jump ahead, and a chance match would make a wrong clock trusted: a restart of 30 s must
+// not explain a jump of -30 s. So a jump counts only if it is a contradiction itself or lasts rareGapMin, and two
+// matches count as none. The time that has passed since the backup's end is no match either, because it keeps growing,
+// and would cancel every jump back at some point.
 func undoing(jumps []jump, i int) (other int, found bool) {
 	count := 0
 	for k, j := range jumps {
@@ -182,9 +193,13 @@ func (a Archive) Around(ctx context.Context, r TimedRun, at time.Time) (before, 
 	return before, after, err
 }
 
-// WithoutNested leaves out each trusted run that lies, by index and by time, within an earlier trusted one. Chains
-// overlap like that where two members wrote at once, and the end of the inner run does not end what is known. The
-// outer run's writer may have lagged, so the inner one may begin a little earlier. It stays if only it covers at.
+// WithoutNested leaves out each trusted run that lies, by index and by time, within an earlier trusted one.
+//
+// Chains overlap where two members wrote at once. If m1's run lasts from 10:00 to 12:00 and m2's from 10:30 to 11:00,
+// m2's sorts last, and the known times would seem to end at 11:00.
+//
+// The outer run's writer may have lagged, so the inner run may begin up to ClockTolerance earlier. The inner run stays
+// if it covers the time at, and the outer run does not.
 func (t Timeline) WithoutNested(at time.Time) (outer Timeline) {
 	var widest TimedRun
 	for _, r := range t {

@@ -11,7 +11,11 @@ import (
 
 const unbounded = time.Duration(math.MaxInt64 / 4)
 
-// headClock relates the clocks of the head's writer to this member's monotonic clock.
+// headClock relates the clock that dated the head, the chain's last segment, to this member's monotonic clock.
+//
+// When another member takes over a chain, the times in it jump by the difference between two wall clocks. A reader
+// cannot tell a jump forwards from downtime, and would restore the wrong moment. So a member measures the difference
+// while it follows the chain, and records it in its own run. It can only bound the difference; see compareClocks.
 type headClock struct {
 	// chain and first name the head's run.
 	chain string
@@ -22,13 +26,16 @@ type headClock struct {
 	zero time.Time
 }
 
-// step returns by how much a wall clock with this offset is known to be ahead of the run's.
+// step returns by how much a wall clock, which is offset ahead of the monotonic one, is known to be ahead of the run's.
+// Of all differences within the bounds it takes the one nearest to zero, so that uncertainty never looks like a wrong
+// clock. Bounds of 58 s and 61 s give 58 s; bounds of -1 s and 2 s give 0.
 func (h headClock) step(offset time.Duration) time.Duration {
 	return max(h.low+offset, min(0, h.high+offset))
 }
 
-// confirmQuorum asks a quorum whether the member keeps up. It does so beside the rounds, because a store that hangs
-// must not put any time in doubt.
+// confirmQuorum asks a quorum whether this member has applied all that is committed. An entry is dated when it is
+// applied, so only such confirmations show that its time is close to its commit. The question has its own timer: as a
+// part of the upload rounds it would wait for a hanging object store, and correct times would become doubtful.
 func (c *core) confirmQuorum() {
 	if c.confirming || c.stop != notStopping {
 		return
@@ -64,8 +71,15 @@ func (c *core) advance(h *archive.Header) {
 	c.headClock = headClock{h.Chain(), h.Segment.Run.First, -p.offset, -p.offset, c.headClock.zero}
 }
 
-// compareClocks learns from another process's segment. Its End lies after this member applied that entry, and before it
-// applied the next and read the header.
+// compareClocks narrows the bounds of headClock with a segment that another process has written.
+//
+// The segment's End says that at a time T, by the writer's clock, entry N was the latest. Members that keep up apply an
+// entry at about the same moment. So by this member's clock, T lies after it applied N, and before it read the header.
+// T also lies before it applied N+1, provided that the writer's run vouches for N: a writer that lagged may not have
+// known of N+1.
+//
+// For example, m1 writes that entry 7 was the latest at 12:00:00. By its own clock, m2 applied entry 7 at 12:00:58 and
+// entry 8 at 12:01:01. So m2's clock is between 58 s and 61 s ahead of m1's.
 func (c *core) compareClocks(h *archive.Header) {
 	k, end, run := &c.headClock, h.Segment.End, h.Segment.Run
 	if run == nil {
@@ -93,8 +107,11 @@ func (c *core) headTime() time.Time {
 // elapsed returns for how long, at least, writers have been running in the chain.
 func (c *core) elapsed() time.Duration { return c.now.Sub(c.headClock.zero) }
 
-// nextMoments returns the period of the next segment, and the moments that date it, by the wall clock. A backlog is cut
-// where a period ends. Without new entries only a confirmed moment can end a segment.
+// nextMoments returns the period of the next segment, and the moments that date its entries, by the wall clock.
+//
+// A segment belongs to one run, so it must not span two periods. If entries 11 to 30 wait, and the clock stepped after
+// entry 20, the segment ends with 20. A segment without entries claims that nothing has changed, which a member that is
+// cut off cannot know. So only a moment that a quorum has confirmed can end it.
 func (c *core) nextMoments() (*period, []archive.Moment) {
 	last, p := c.chain.head.Segment.Last, c.times.present()
 	marks := c.round.marks[countThrough(c.round.marks, last):]
@@ -114,7 +131,15 @@ func (c *core) nextMoments() (*period, []archive.Moment) {
 	return p, moments
 }
 
-// nextRun describes the run of the next segment, whose first moment is given.
+// nextRun describes the run of the next segment, whose first moment is given. The segment continues the head's run if
+// this member wrote the head in the same period, and otherwise begins a run.
+//
+// The difficulty is Since, after which the run vouches for times. If Since is too early, a restore by time trusts
+// entries that were dated long after their commit. If it is too late, each change of writer leaves times that cannot be
+// restored. So Since is the earliest known moment that precedes neither the head's last entry nor the period's first
+// confirmation, and after which this member still has the time of every entry.
+//
+// In the examples below, the head's last entry is 100.
 func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 	before := c.chain.head.Segment
 	run := archive.RunHeader{First: before.Number + 1, StepMillis: c.headClock.step(p.offset).Milliseconds()}
@@ -124,17 +149,25 @@ func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 	run.ElapsedMillis, run.KeysAfter = c.elapsed().Milliseconds(), c.keysAfter()
 	switch since := p.wall(p.since); {
 	case !run.Since.Time.IsZero() || since.Time.IsZero():
-	case c.times.marks[0].Index > max(before.Last, since.Index): // the chain is shorter than it was
+		// The run has its Since already, or no quorum has confirmed the period yet, so it vouches for nothing.
+	case c.times.marks[0].Index > max(before.Last, since.Index):
+		// The chain is shorter than it was. It had reached 150, so this member has dropped the times before that.
+		// Entries 101 to 149 now get the time of 150, which is too late.
 		run.Since = first
 	case since.Index > before.Last || since.Index == before.Last && before.End.Index < before.Last:
+		// This member was first confirmed at 120, as after a restart, and may have applied 101 to 120 late. A
+		// confirmation at 100 is used too, if the head has no moment for entry 100.
 		run.Since = since
-	case before.End.Index == before.Last: // a standby has kept up, and goes on where the writer has stopped
+	case before.End.Index == before.Last:
+		// This member has kept up since 100 or earlier, and goes on at the head's End, converted to its own clock.
+		// The conversion is inexact, so the time is kept between the confirmation and the segment's first moment.
 		run.Since = before.End
 		run.Since.Time = latest(since.Time, before.End.Time.Add(time.Duration(run.StepMillis)*time.Millisecond))
 		if run.Since.Time.After(first.Time) {
 			run.Since.Time = first.Time
 		}
 	default:
+		// This member has kept up, but the head's End is at 90, so the head has no moment for entry 100.
 		run.Since = first
 	}
 	return &run
