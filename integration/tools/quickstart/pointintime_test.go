@@ -8,24 +8,14 @@ import (
 	"troupe/integration/harness"
 )
 
-// TestPointInTimeGuide types the guide's code blocks into one shell. Only ports, timing and order differ from what a
-// reader gets. It then imports keys that exist, are binary, or have leases.
+// TestPointInTimeGuide types the guide's code blocks into one shell. It then imports keys that exist, are binary,
+// or have leases.
 func TestPointInTimeGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
-	outcomes := []string{
-		`The backup is valid`,
-		`5 +PUT +- +/orders/1\n`,
-		`4 +DELETE +- +/app/colour\n\S+ +4 +DELETE +- +/app/size\n$`,
-		`create +/app/size\nDry run: .* 2;.*\ncreate +/app/colour\ncreate +/app/size\n` +
-			`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`,
-		`start at revision 1000000003\n/app/colour\nblue\n/app/size\nlarge\n$`,
-		`Restored revision \d+ .* into latest.db\n$`,
-		`(?s)/n1.etcd\n.*/n2.etcd\n.*/n3.etcd\n.*start at revision 100000000\d\n$`,
-	}
 	blocks := guideBlocks(t, "point-in-time-restore.md", "Undo a deleted Kubernetes namespace") // see `just kubernetes`
-	if len(blocks) != len(outcomes) {
-		t.Fatalf("the guide has %d code blocks, but there are outcomes for %d", len(blocks), len(outcomes))
+	if len(blocks) != 2 {
+		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
 	}
 	troupe, err := harness.BinaryPath(harness.Troupe)
 	must(t, err)
@@ -35,10 +25,24 @@ func TestPointInTimeGuide(t *testing.T) {
 export ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:%[2]d ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:%[2]d
 export ETCD_LISTEN_PEER_URLS=http://127.0.0.1:%[3]d TROUPE_BACKUP_FLUSH_INTERVAL=50ms
 sleep() { command sleep 0.1; }`, troupe, base, base+1))
-	// The lost cluster is restored while the backup has only one series.
-	for _, i := range []int{0, 1, 2, 3, 5, 6, 4} {
-		sh.enter(t, blocks[i], outcomes[i])
-	}
+	sh.enter(t, `export TROUPE_BACKUP_URL="$PWD/archive"
+troupe --data-dir m1.etcd 2>m1.log & MEMBER=$!
+while kill -0 $MEMBER && ! troupectl backup verify 2>/dev/null; do sleep 1; done`, `The backup is valid`)
+	sh.enter(t, `troupectl put /app/colour blue
+troupectl put /app/size large
+troupectl del /app/ --prefix
+troupectl put /orders/1 paid
+while kill -0 $MEMBER && ! troupectl backup log /orders/ | grep PUT; do sleep 1; done`, `5 +PUT +- +/orders/1\n`)
+	sh.enter(t, blocks[0], `4 +DELETE +- +/app/colour\n\S+ +4 +DELETE +- +/app/size\n$`)
+	sh.enter(t, "BEFORE=3\n"+blocks[1]+"troupectl get / --prefix",
+		`create +/app/size\nDry run: .* 2;.*\ncreate +/app/colour\ncreate +/app/size\n`+
+			`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`)
+
+	// Taking the whole cluster back loses /orders/1.
+	sh.enter(t, `kill $MEMBER; wait $MEMBER || true
+troupectl backup restore --to-revision 3 --data-dir restored.etcd --bump-revision 1000000000 --mark-compacted
+troupe --data-dir restored.etcd 2>restored.log & MEMBER=$!
+troupectl get / --prefix`, `start at revision 1000000003\n/app/colour\nblue\n/app/size\nlarge\n$`)
 
 	// The keys are /app/size, and two of the form /l\xff? whose lease has ended.
 	sh.enter(t, `cat >keys <<EOF

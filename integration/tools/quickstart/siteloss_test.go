@@ -9,38 +9,50 @@ import (
 	"troupe/integration/harness"
 )
 
-// TestSiteLossGuide types the guide's code blocks into one shell, once for each source of the data. Only ports and
-// timing differ from what a reader gets.
+// loseSite starts m2, which stands for the first site, with an archive and the read-only learner m3. It then kills m2.
+const loseSite = `member 2 --initial-cluster m2=http://127.0.0.1:2380 --backup-url "$PWD/archive"
+until troupectl backup verify --url archive 2>/dev/null; do sleep 1; done
+troupectl member add m3 --learner --peer-urls http://127.0.0.1:3380
+member 3 --initial-cluster m2=http://127.0.0.1:2380,m3=http://127.0.0.1:3380 --initial-cluster-state existing \
+  --learner-role read-only
+troupectl put greeting hello
+until troupectl --endpoints 127.0.0.1:3379 get greeting | grep hello; do sleep 1; done
+until troupectl backup export greeting --exact --url archive 2>/dev/null; do sleep 1; done
+kill -9 $(cat m2.pid)
+until troupectl --endpoints 127.0.0.1:3379 status 2>&1 | grep -i 'no \(leader\|quorum\)'; do sleep 1; done
+BACKUP_URL=archive OLD=127.0.0.1:2379 LEARNER=127.0.0.1:3379 NEW=127.0.0.1:4379 REVISION=2 TOKEN=second-site
+CLUSTER=m4=http://127.0.0.1:4380,m5=http://127.0.0.1:5380,m6=http://127.0.0.1:6380`
+
+// TestSiteLossGuide types the code blocks of the guide and of the restore that it refers to, once for each source of
+// the data.
 func TestSiteLossGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup and read-only learners")
-	for _, source := range []struct {
-		name    string
-		block   int
-		outcome string
-	}{
-		{"archive", 1, `Restored revision 2 .* into site.db\n$`},
-		{"learner", 2, `(?s)site.db.*revision 2\b`},
+	blocks, restore := guideBlocks(t, "site-loss.md"), guideBlocks(t, "recovery.md", "Replace a member")
+	if len(blocks) != 2 || len(restore) != 2 {
+		t.Fatalf("the guides have %d and %d code blocks, but the test knows 2 of each", len(blocks), len(restore))
+	}
+	for _, source := range []struct{ name, commands, outcome string }{
+		{"archive", restore[0], `Restored revision 2 .* into backup.db\n$`},
+		{"learner", blocks[0] + "mv learner.db backup.db", `(?s)learner.db.*revision 2\b`},
 	} {
 		t.Run(source.name, func(t *testing.T) {
 			sh, move := startSites(t)
-			blocks := guideBlocks(t, "site-loss.md")
-			if len(blocks) != 5 {
-				t.Fatalf("the guide has %d code blocks, but the test knows 5", len(blocks))
-			}
-			sh.enter(t, move(blocks[0]), `\nhello\ngreeting\nhello\n$`)
-			sh.enter(t, move(`until troupectl --endpoints 127.0.0.1:3379 status 2>&1 | grep -i 'no \(leader\|quorum\)'
-do sleep 1; done`))
-			sh.enter(t, move(blocks[source.block]), source.outcome)
-			sh.enter(t, move(blocks[3]), `start at revision 1000000002\ngreeting\nhello\n$`)
+			sh.enter(t, move(loseSite), `\nhello\ngreeting\nhello\n`)
+			sh.enter(t, source.commands, source.outcome)
+			sh.enter(t, move(`kill $(cat m3.pid); wait
+for n in 4 5 6; do
+NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
+`+restore[1]+`member $n --backup-url "$PWD/archive-2"
+done
+troupectl --endpoints $NEW get greeting`), `start at revision 1000000002\ngreeting\nhello\n$`)
 
 			// Without fencing, the old site returns as a second cluster.
-			sh.enter(t, move(`member 2
+			sh.enter(t, `member 2
 troupectl put late write
-while troupectl --endpoints 127.0.0.1:2379,127.0.0.1:4379 del nothing; do sleep 1; done
-kill $(cat m2.pid); wait $(cat m2.pid) || true`), "different clusters")
-			sh.enter(t, move(blocks[4]), `create +late\nDry run: .* write: 1; to leave alone: 0\n$`)
-			sh.enter(t, "kill $(cat m4.pid m5.pid m6.pid); wait")
+while troupectl --endpoints $OLD,$NEW del nothing; do sleep 1; done`, "different clusters")
+			sh.enter(t, blocks[1], `create +late\nDry run: .* write: 1; to leave alone: 0\n$`)
+			sh.enter(t, "kill $(cat m2.pid m4.pid m5.pid m6.pid); wait")
 		})
 	}
 }
