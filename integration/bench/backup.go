@@ -6,14 +6,10 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -153,25 +149,15 @@ func putDistinctValues(ctx context.Context, c cluster, puts int) (sample, error)
 	return sample{rate: rate, p50: took.quantile(0.5), p99: took.quantile(0.99)}, err
 }
 
-var archivedRevision = regexp.MustCompile(`(?m)^troupe_archive_revision (\S+)$`)
-
 // requireArchived fails if the archive lacks the revision, because part of its cost would then be left out.
 func requireArchived(c cluster, revision int) error {
 	var archived float64
 	for _, s := range c {
-		response, err := http.Get(s.URL + "/metrics")
+		metrics, err := scrape(s.HTTPClient(), s.URL)
 		if err != nil {
 			return err
 		}
-		page, err := io.ReadAll(response.Body)
-		response.Body.Close()
-		if err != nil {
-			return err
-		}
-		if match := archivedRevision.FindSubmatch(page); match != nil {
-			value, _ := strconv.ParseFloat(string(match[1]), 64) // 0 fails below
-			archived = max(archived, value)
-		}
+		archived = max(archived, metrics["troupe_archive_revision"])
 	}
 	if int(archived) < revision {
 		return fmt.Errorf("%v after the load, the archive is at revision %.0f of %d", backupTail, archived, revision)

@@ -23,13 +23,19 @@ type cluster []*harness.Server
 
 // startCluster starts n members with their data under dir and waits until all serve.
 func startCluster(kind harness.Kind, dir string, n int, tls bool, args []string) (cluster, error) {
-	options := harness.Options{Kind: kind}
+	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
 	if tls {
 		options.CA = testpki.NewCA("bench")
 	}
+	return startMembers(options, n, args)
+}
+
+// startMembers is startCluster for any options. Each member's number is appended to their directory.
+func startMembers(options harness.Options, n int, args []string) (cluster, error) {
 	var c cluster
+	dir := options.Dir
 	for i := range n {
-		options.Dir = filepath.Join(dir, fmt.Sprintf("%s-%d", kind, i+1))
+		options.Dir = fmt.Sprintf("%s-%d", dir, i+1)
 		s, err := harness.NewServer(options)
 		if err != nil {
 			c.close()

@@ -18,6 +18,7 @@
 //	go run ./integration/bench -scenario gigabytes           load, compact, hash and restart at 3 GB and 30 GB
 //	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
+//	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
@@ -72,16 +73,18 @@ type options struct {
 	scale                                    float64
 	length                                   time.Duration
 	list, readers, greedy, tls, settle, etcd bool
+	floor, pin                               bool
 	capacity                                 capacityOptions
 }
 
 func parseOptions() options {
 	var o options
-	flag.StringVar(&o.rows, "rows", "", "rows of the speed table or of floods, separated by commas; empty: all")
+	flag.StringVar(&o.rows, "rows", "", "rows of the speed table, floods or pipeline, separated by commas; empty: all")
 	flag.StringVar(&o.scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
-	flag.BoolVar(&o.tls, "tls", false, "the speed table with mutual TLS on the client and peer ports")
-	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table and in floods")
+	flag.BoolVar(&o.tls, "tls", false, "the speed table or pipeline with mutual TLS on the client and peer ports")
+	flag.IntVar(&o.nodes, "nodes", 1, "members of each cluster in the speed table, floods and pipeline")
+	flag.BoolVar(&o.pin, "pin", false, "pipeline: run all members on one processor, and the client on another")
 	flag.DurationVar(&o.length, "length", 8*time.Second, "floods: how long each row is measured")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on the load")
@@ -95,6 +98,7 @@ func parseOptions() options {
 	flag.BoolVar(&o.list, "list", false, "list the rows and scenarios and stop")
 	flag.BoolVar(&o.readers, strings.TrimPrefix(readersFlag, "-"), false, "for this program's own use: the second process")
 	flag.BoolVar(&o.greedy, strings.TrimPrefix(greedyFlag, "-"), false, "for this program's own use: a greedy client")
+	flag.BoolVar(&o.floor, strings.TrimPrefix(floorFlag, "-"), false, "for this program's own use: the empty handlers")
 	flag.BoolVar(&o.settle, "settle", true, "wait for an idle machine before each trial of a scenario")
 	o.capacity.declare(flag.CommandLine)
 	flag.Parse()
@@ -105,14 +109,16 @@ func (o options) validate() error {
 	switch {
 	case o.nodes < 1 || o.nodes > nodesMax:
 		return fmt.Errorf("-nodes %d: must be from 1 to %d", o.nodes, nodesMax)
-	case o.nodes > 1 && o.scenario != "" && o.scenario != floodsName:
-		return errors.New("-nodes applies to floods and the speed table only: other scenarios start their own members")
+	case o.nodes > 1 && o.scenario != "" && o.scenario != floodsName && o.scenario != pipelineName:
+		return errors.New("-nodes applies to floods, pipeline and the speed table only: others start their own members")
+	case o.pin && o.scenario != pipelineName:
+		return errors.New("-pin applies to pipeline only")
 	case o.scenario == floodsName && o.out != "" && o.rows != "":
 		return errors.New("-out replaces all tables of floods: leave out -rows")
 	case o.scenario == floodsName && o.length <= 0:
 		return errors.New("-length must be positive")
-	case o.tls && (o.scenario != "" || o.pgo != ""):
-		return errors.New("-tls applies to the speed table only")
+	case o.tls && (o.scenario != "" && o.scenario != pipelineName || o.pgo != ""):
+		return errors.New("-tls applies to pipeline and the speed table only")
 	case len(o.kinds()) == 0:
 		return fmt.Errorf("-only %s: must be troupe or %s", o.only, o.reference())
 	case o.etcd && (o.baseline == "" || o.scenario == ""):
@@ -173,6 +179,8 @@ func run() error {
 		return serveReaders(os.Stdin, os.Stdout)
 	case o.greedy:
 		return serveGreedy(os.Stdin, os.Stdout)
+	case o.floor:
+		return serveFloor(flag.Arg(0), flag.Arg(1), flag.Arg(2))
 	case o.list && o.scenario == floodsName:
 		for _, r := range floodRows() {
 			fmt.Printf("%-16s %-6s %s\n", r.name, r.kind, r.load.title)
@@ -189,11 +197,14 @@ func run() error {
 		}
 		fmt.Printf("%-16s %s\n", backupName, backupTitle)
 		fmt.Printf("%-16s %s\n", floodsName, floodsTitle)
+		fmt.Printf("%-16s %s\n", pipelineName, pipelineTitle)
 		return nil
 	case o.pgo != "":
 		return makeProfile(o)
 	case o.scenario == backupName:
 		return runBackup(o)
+	case o.scenario == pipelineName:
+		return runPipeline(o)
 	case o.scenario != "":
 		return runScenarios(o)
 	default:

@@ -14,7 +14,7 @@ import (
 )
 
 // The profile that the compiler optimises the daemon with (cmd/troupe/default.pgo) is taken from what this program
-// measures: the rows of the speed table, and the situations in which much is watched and read.
+// measures: the rows of the speed table, a full pipeline, and the situations in which much is watched and read.
 const (
 	pgoScenarios = "a,e,h,kubernetes-mix"
 	pgoScale     = 0.3
@@ -32,6 +32,11 @@ func makeProfile(o options) error {
 	o.only, o.rounds, o.profiles, o.out = "troupe", 1, dir, ""
 	if err := runRows(o); err != nil {
 		return err
+	}
+	for _, o.nodes = range []int{1, 3} {
+		if err := runPipeline(o); err != nil {
+			return err
+		}
 	}
 	o.scenario, o.scale = pgoScenarios, pgoScale
 	if err := runScenarios(o); err != nil {
