@@ -14,9 +14,9 @@ import (
 	"troupe/integration/harness"
 )
 
-// TestMain lets the test binary stand in for the program as a greedy client's process.
+// TestMain lets the test binary stand in for the program as a greedy client's process, and as the floor.
 func TestMain(m *testing.M) {
-	if slices.Contains(os.Args, greedyFlag) {
+	if slices.Contains(os.Args, greedyFlag) || slices.Contains(os.Args, floorFlag) {
 		main()
 		return
 	}

@@ -1,5 +1,5 @@
 // Package pipeline keeps a server's request pipeline full at little cost, and provides the floor that a server is
-// compared with. A grpc-go client costs about as much CPU as the server, and so hides what the server could do. This one
+// compared with. A grpc-go client costs about as much CPU as the server, and so hides its limits. This one
 // writes HTTP/2 frames itself, from one goroutine per connection.
 package pipeline
 
@@ -81,7 +81,7 @@ func Dial(ctx context.Context, endpoint string, secure *tls.Config, prefix strin
 		c.frames.WriteWindowUpdate(0, receiveWindow))
 }
 
-// Run makes so many calls, each caller one at a time, and returns their latencies. It stops at the first wrong response.
+// Run makes so many calls, each caller one at a time, and returns their latencies. A wrong response is an error.
 func (c *Conn) Run(ctx context.Context, load Load, calls int) ([]time.Duration, error) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	took := make([]time.Duration, 0, calls)
