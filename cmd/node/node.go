@@ -26,6 +26,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	if seams.SharedProcess {
 		seams.memory = process.BudgetFor(debug.SetMemoryLimit(-1))
 	} else {
+		process.EnsureTwoProcessors()
 		process.TuneTimers(&seams.Log)
 		seams.memory = process.TuneMemory(&seams.Log, memlimit.FromCgroup)
 		tuning, endTuning := context.WithCancel(context.Background())
