@@ -1,6 +1,9 @@
 package actors
 
-import "sync"
+import (
+	"runtime"
+	"sync"
+)
 
 // ringEntryBytes is what an entry counts for in the bound of its RingSet, in addition to its own size.
 const ringEntryBytes = 192
@@ -48,12 +51,19 @@ func (s *RingSet[V, T]) Stats() RingStats {
 	return s.stats
 }
 
+// wakesPerYield keeps Go's run queue short. If one event woke 100,000 readers at once, raft's heartbeats would wait
+// behind them all, for longer than an election timeout.
+const wakesPerYield = 512
+
 func (s *RingSet[V, T]) unlockAndWake() {
 	woken := s.woken
 	s.woken = nil
 	s.mu.Unlock()
-	for _, r := range woken {
+	for i, r := range woken {
 		r.Wake()
+		if (i+1)%wakesPerYield == 0 {
+			runtime.Gosched()
+		}
 	}
 }
 
