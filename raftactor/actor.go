@@ -2,6 +2,7 @@ package raftactor
 
 import (
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -83,9 +84,11 @@ func (a *raftActor) Start(self actors.Self[raftcore.Message]) error {
 
 // Handle is part of actors.Behavior.
 func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.Message) {
-	ticks := 0
+	ticks, proposed := 0, false
 	for _, m := range batch {
 		switch m := m.(type) {
+		case *raftcore.Propose:
+			proposed = true
 		case *raftcore.Receive:
 			a.appendBytes.Add(-m.AppendBytes())
 		case *raftcore.Tick:
@@ -113,6 +116,12 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 	}
 	a.listen(self, actors.Control, a.core.AwaitsPublished())
 	a.listen(self, actors.Normal, !a.core.AwaitsLog())
+	if proposed && a.core.InBurst() {
+		// Go runs raft right after the handler that wakes it, so a burst would cost an append and a response for every
+		// two or three entries. Letting the other handlers run first fills the next turn, and delays nothing while a
+		// processor is free.
+		runtime.Gosched()
+	}
 }
 
 // listen tells the mailbox whether whispers in a lane are to wake raft.

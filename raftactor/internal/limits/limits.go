@@ -76,12 +76,13 @@ const (
 	ApplyInboxBytesMax = 1 << 30
 
 	// LogEntriesSlackMin is how many entries beyond those kept for slow followers the memory log gathers before it is
-	// cut, so that the copy is paid once per so many entries. It is etcd's number: raft sends whatever is in memory, even
-	// where a snapshot is smaller.
+	// cut. It is etcd's number: raft sends whatever is in memory, even where a snapshot is smaller.
 	LogEntriesSlackMin = 100
 	// A log that keeps more than the default gathers 1/LogEntriesSlackPart of that, and at most LogEntriesSlack.
 	LogEntriesSlackPart = CatchUpEntriesDefault / LogEntriesSlackMin
 	LogEntriesSlack     = 1024
+	// LogCutBytesMax is how much is cut off the memory log before the rest is copied, which frees it.
+	LogCutBytesMax = 1 << 20
 	// logBytesBacklogMax bounds a follower's log in memory while its apply is behind.
 	logBytesBacklogMax = 256 << 20
 	// LogBytesMax bounds the applied entries kept in memory for slow followers, whatever their number. One that is
@@ -100,6 +101,8 @@ const (
 	// ReadRetryPart is the part of the request timeout after which a round without an answer is asked again. etcd asks
 	// again after 500 ms of 7 s.
 	ReadRetryPart = 14
+	// BurstAppends is how many appends wait for the disk in a burst.
+	BurstAppends = 4
 	// ReadOverlapsPerTick bounds the rounds that start in one tick while another is out.
 	ReadOverlapsPerTick = 20
 	// SnapshotPauseElectionsMax is the longest pause after a snapshot that could not be sent, in election timeouts.

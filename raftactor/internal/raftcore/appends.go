@@ -144,3 +144,6 @@ func (c *Core) stepDurable() {
 // AwaitsLog reports whether new proposals may as well wait: the log is being written, its answer brings a turn that
 // takes them all, and nobody but the log wants them before. On a stalled disk they are refused, which need not wait.
 func (c *Core) AwaitsLog() bool { return c.alone() && len(c.appends.waiting) > 0 && !c.stalled() }
+
+// InBurst reports whether appends are made much faster than the disk syncs them.
+func (c *Core) InBurst() bool { return len(c.appends.waiting) >= limits.BurstAppends }

@@ -203,7 +203,7 @@ func (c *Core) Handle(m Message) {
 	case *Read:
 		c.onRead(m)
 	case *OverlapDue:
-		c.reads.paused = false
+		c.reads.endPause()
 	case *Receive:
 		c.onReceive(m.Message)
 	case *Unreachable:

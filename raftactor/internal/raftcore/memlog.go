@@ -17,7 +17,7 @@ import (
 // to be stable only when the append's response is stepped, and reads it from here only then. It is necessary: raft lets
 // go of its own copy while it steps that response.
 //
-// Slices given out are never written to afterwards: a conflict copies the part that stays, and a cut copies the rest.
+// Slices given out are never written to afterwards: a conflict copies the part that stays, and a cut clears nothing.
 // A peer may still be encoding a message with an older slice.
 type MemLog struct {
 	hard *raftpb.HardState
@@ -26,8 +26,8 @@ type MemLog struct {
 	offset     uint64
 	offsetTerm uint64
 	entries    []*raftpb.Entry
-	// bytes is the data of entries.
-	bytes uint64
+	// bytes is the data of entries, and cutBytes that of trimmed entries which their array may still refer to.
+	bytes, cutBytes uint64
 	// offered is the index that a snapshot made now would at least have; 0 when none can be sent.
 	offered uint64
 	// lastV2 is the index of the last v2 request that the member started with, or 0. Once it is applied the log is cut
@@ -141,7 +141,7 @@ func (l *MemLog) bytesAfter(index uint64) int64 {
 }
 
 // trim forgets entries at or below applied: all but the newest keep of them, and more when the bytes are above
-// bytesMax. It does so only when it pays, so that the copy costs little per entry. Entries that are not applied stay.
+// bytesMax. Entries that are not applied stay.
 func (l *MemLog) trim(applied, keep, bytesMax uint64) {
 	applied = min(applied, l.last())
 	if applied <= l.offset {
@@ -164,12 +164,14 @@ func (l *MemLog) trim(applied, keep, bytesMax uint64) {
 		return
 	}
 	gone := l.entries[:cut-l.offset]
-	for _, e := range gone {
-		l.bytes -= logentry.Bytes(e)
-	}
+	bytes := uint64(logentry.TotalBytes(gone))
+	l.bytes, l.cutBytes = l.bytes-bytes, l.cutBytes+bytes
 	l.offsetTerm = gone[len(gone)-1].GetTerm()
-	rest := l.entries[cut-l.offset:]
-	l.entries = append(make([]*raftpb.Entry, 0, len(rest)+limits.LogEntriesSlack), rest...)
+	l.entries = l.entries[cut-l.offset:]
+	if l.cutBytes >= limits.LogCutBytesMax {
+		l.entries = append(make([]*raftpb.Entry, 0, len(l.entries)+limits.LogEntriesSlack), l.entries...)
+		l.cutBytes = 0
+	}
 	l.offset = cut
 }
 

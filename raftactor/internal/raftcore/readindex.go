@@ -25,6 +25,9 @@ type reads struct {
 	retryAt int
 	// paused says that no round may overlap those that are out, until OverlapDue.
 	paused bool
+	// timed is the round that was newest when the last pause began, and slow says that it outlasted the pause.
+	timed uint64
+	slow  bool
 }
 
 // round holds the reads that arrived between the start of the previous round and its own.
@@ -89,4 +92,9 @@ func (r *reads) expire(since int) (gone []*Read) {
 	r.take(0)
 	r.waiting = cut(r.waiting)
 	return gone
+}
+
+func (r *reads) endPause() {
+	r.paused = false
+	r.slow = slices.ContainsFunc(r.out, func(o round) bool { return o.id == r.timed })
 }

@@ -51,19 +51,22 @@ func (c *Core) mayRead() bool {
 }
 
 // startRound asks one round for all reads that wait. On a fast network, reads share the round after the one that is
-// out, which keeps rounds few. On a slow one that would cost a second round trip, so a round may also overlap others.
-// The pause after such a round grows with their number: 5 ms for each at the default heartbeat interval, which makes
-// about 11 rounds at a round trip of 600 ms, and at most 200 more a second on any network.
+// out, which keeps rounds few. On a slow one that would cost a second round trip, so rounds overlap, with a pause
+// between them. The pause also tells the two apart: the network is slow if the newest round outlasts it. It is 5 ms for
+// each round that is out, at the default heartbeat interval, which makes about 11 rounds at a round trip of 600 ms.
 func (c *Core) startRound() {
 	r := &c.reads
 	if len(r.waiting) == 0 || len(r.out) > 0 && r.paused || !c.mayRead() {
 		return
 	}
-	if len(r.out) > 0 {
-		r.paused = true
-		c.emit(ArmOverlap{Rounds: len(r.out)})
+	out := len(r.out)
+	if out == 0 || r.slow {
+		c.askRound()
 	}
-	c.askRound()
+	if out > 0 {
+		r.paused, r.timed = true, r.out[len(r.out)-1].id
+		c.emit(ArmOverlap{Rounds: out})
+	}
 }
 
 // askRound expects an answer within an election timeout at most, so that one lost message does not look like a lost
