@@ -30,7 +30,8 @@ type (
 	}
 	applier interface {
 		Applying() bool
-		ProposeTracked(context.Context, *pb.InternalRaftRequest) (*proto.Result, raftactor.Progress, error)
+		ProposeTracked(context.Context, *pb.InternalRaftRequest, *raftactor.EncodedWrite) (
+			*proto.Result, raftactor.Progress, error)
 	}
 	compactions interface {
 		Compacting() <-chan struct{}
@@ -86,7 +87,8 @@ func resolveOptional(cfg *Config) (*upstream.Optional, error) {
 	if raft, ok := cfg.Raft.(applier); ok {
 		o.Applying, o.ProposeTracked = raft.Applying, raft.ProposeTracked
 	} else {
-		o.ProposeTracked = func(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, raftactor.Progress, error) {
+		o.ProposeTracked = func(ctx context.Context, r *pb.InternalRaftRequest, _ *raftactor.EncodedWrite) (
+			*proto.Result, raftactor.Progress, error) {
 			result, err := cfg.Raft.Propose(ctx, r)
 			return result, raftactor.Progress{}, err
 		}

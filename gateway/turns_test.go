@@ -26,7 +26,7 @@ func (b busyRaft) WhileLeader(context.Context, proto.MemberID) (context.Context,
 
 func (busyRaft) Applying() bool { return true }
 
-func (b busyRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftRequest) (
+func (b busyRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftRequest, _ *raftactor.EncodedWrite) (
 	*proto.Result, raftactor.Progress, error) {
 	if r.DeleteRange != nil {
 		return nil, raftactor.Progress{Outcome: b.outcome}, raftactor.ErrTimeout

@@ -10,7 +10,6 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -215,7 +214,7 @@ func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.
 // ErrTimeoutLeaderFail, ErrStopped, or the cause of ctx when it was cancelled: the request may still be applied. All
 // other errors are the state machine's.
 func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (*proto.Result, error) {
-	result, _, err := c.propose(ctx, r, false)
+	result, _, err := c.propose(ctx, r, nil, false)
 	return result, err
 }
 
@@ -234,16 +233,19 @@ func (p Progress) Committed() time.Time {
 	return p.proposal.message.HandedOver
 }
 
+// EncodedWrite keeps the bytes of a client's put or transaction, so that they become its entry without a copy.
+type EncodedWrite = logentry.Write
+
 // ProposeTracked is Propose for a caller that bounds its requests in raft itself. Apply may be further behind
-// before it is refused.
-func (c *Client) ProposeTracked(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (
+// before it is refused. encoded may be nil.
+func (c *Client) ProposeTracked(ctx context.Context, r *etcdserverpb.InternalRaftRequest, encoded *EncodedWrite) (
 	*proto.Result, Progress, error) {
-	return c.propose(ctx, r, true)
+	return c.propose(ctx, r, encoded, true)
 }
 
-func (c *Client) propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest, tracked bool) (
-	*proto.Result, Progress, error) {
-	p, err := c.prepare(r)
+func (c *Client) propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest, encoded *EncodedWrite,
+	tracked bool) (*proto.Result, Progress, error) {
+	p, err := c.prepare(r, encoded)
 	if err != nil {
 		return nil, Progress{}, err
 	}
@@ -274,7 +276,7 @@ func (c *Client) ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest
 	if t == 0 {
 		return ErrNotLeader
 	}
-	p, err := c.prepare(r)
+	p, err := c.prepare(r, nil)
 	if err != nil {
 		return err
 	}
@@ -288,7 +290,7 @@ func (c *Client) ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest
 // ProposeTo is Propose for actors: it never waits. It is for what does not depend on who leads, such as this member's
 // own alarms. The answer is given through answer unless ProposeTo itself returns an error.
 func (c *Client) ProposeTo(r *etcdserverpb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
-	p, err := c.prepare(r)
+	p, err := c.prepare(r, nil)
 	if err != nil {
 		return err
 	}
@@ -310,7 +312,7 @@ type proposal struct {
 
 // prepare checks and encodes a request, all that can be done outside of raft's turn. Nothing gets past it that a member
 // could fail to decode (rule 4.6).
-func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest) (*proposal, error) {
+func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest, encoded *EncodedWrite) (*proposal, error) {
 	if err := ValidateRequest(r); err != nil {
 		return nil, err
 	}
@@ -320,7 +322,7 @@ func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest) (*proposal, error)
 	}
 	r.Header.ID = c.ids.Next()
 	r.ID = 0
-	data, err := pb.Marshal(r)
+	data, err := encoded.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidRequest, err)
 	}

@@ -423,7 +423,7 @@ func TestMember_TracksAProposalWhoseCallerHasLeft(t *testing.T) {
 	n.machine.mu.Unlock()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, progress, err := n.client.ProposeTracked(ctx, fixture.PutRequest("a"))
+	_, progress, err := n.client.ProposeTracked(ctx, fixture.PutRequest("a"), nil)
 	close(gate)
 	if !errors.Is(err, context.Canceled) || !progress.Outcome.Valid() {
 		t.Fatalf("%+v, %v", progress, err)
@@ -473,7 +473,7 @@ func TestMember_OverloadIsRefused(t *testing.T) {
 		t.Errorf("the revocation was not committed at %d, beyond a full gap: %+v", full+1, s)
 	}
 	wg.Go(func() {
-		if _, _, err := n.client.ProposeTracked(context.Background(), fixture.PutRequest("tracked")); err != nil {
+		if _, _, err := n.client.ProposeTracked(context.Background(), fixture.PutRequest("tracked"), nil); err != nil {
 			t.Errorf("a tracked request behind this member's own: %v", err)
 		}
 	})

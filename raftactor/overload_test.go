@@ -27,7 +27,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 	term := s.client.Status().Term
 	flooded := false
 	for i := range limits.InboxMessagesMax + 1 {
-		p, err := s.client.prepare(fixture.PutRequest(fmt.Sprint(i)))
+		p, err := s.client.prepare(fixture.PutRequest(fmt.Sprint(i)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

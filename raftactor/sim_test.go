@@ -301,7 +301,7 @@ func (s *sim) settle() {
 func (s *sim) put() {
 	s.names++
 	key := fmt.Sprintf("k%d", s.names)
-	p, err := s.client.prepare(s.request(key))
+	p, err := s.client.prepare(s.request(key), nil)
 	if err != nil {
 		s.t.Errorf("seed %d: %v", s.seed, err)
 		return

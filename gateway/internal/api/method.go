@@ -103,7 +103,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 			message T
 		})
 		c, in := &r.call, P(&r.message)
-		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax}
+		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax, Write: &c.Write}
 		defer r.input.Release()
 		err := s.cfg.Codec.ReceiveUnary(&r.input, stream)
 		if r.input.Refused() {

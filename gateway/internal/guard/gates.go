@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/fair"
 	"troupe/gateway/internal/telemetry"
@@ -118,12 +117,12 @@ func operations(t *pb.TxnRequest) int {
 }
 
 // weigh returns the size of a write, and whether it has a range. Operators' requests and logins are not gated.
-func weigh(r *pb.InternalRaftRequest) (bytes int, ranges, gated bool) {
+func weigh(r *pb.InternalRaftRequest, encoded *raftactor.EncodedWrite) (bytes int, ranges, gated bool) {
 	switch {
 	case r.Put != nil:
 		return len(r.Put.Key) + len(r.Put.Value), false, true
 	case r.Txn != nil:
-		return protobuf.Size(r.Txn), hasRange(r.Txn), true
+		return encoded.Size(r.Txn), hasRange(r.Txn), true
 	case r.DeleteRange != nil:
 		return len(r.DeleteRange.Key) + len(r.DeleteRange.RangeEnd), len(r.DeleteRange.RangeEnd) > 0, true
 	}
@@ -134,7 +133,7 @@ func weigh(r *pb.InternalRaftRequest) (bytes int, ranges, gated bool) {
 func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.InternalRaftRequest) (
 	result *proto.Result, err error) {
 	var progress raftactor.Progress
-	if bytes, ranges, gated := weigh(r); gated && g.cfg.Admission != nil {
+	if bytes, ranges, gated := weigh(r, &c.Write); gated && g.cfg.Admission != nil {
 		who := g.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
 		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
 		pass, err := g.cfg.Admission.Gates.Write(ctx, who, operations(r.Txn), bytes, ranges, 2*g.cfg.RequestTimeout)
@@ -161,7 +160,7 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 	if lacksSpace(g.cfg.Optional.FileStatus(), r) {
 		err = storeactor.ErrDiskFull
 	} else {
-		result, progress, err = g.cfg.Optional.ProposeTracked(ctx, r)
+		result, progress, err = g.cfg.Optional.ProposeTracked(ctx, r, &c.Write)
 	}
 	g.cfg.RequestTimes.Proposed(r, c.Lap(telemetry.PhaseApplyWait), err)
 	return result, err

@@ -3,6 +3,8 @@ package telemetry
 import (
 	"context"
 	"time"
+
+	"troupe/raftactor"
 )
 
 // Phase is a part of a request's time, for the line about slow requests.
@@ -48,6 +50,8 @@ type Call struct {
 	// Scanned is how many keys the call has looked at, and Waited how long it has waited for other clients' calls.
 	Scanned int64
 	Waited  time.Duration
+	// Write has the bytes of the request, if they can become its entry.
+	Write raftactor.EncodedWrite
 }
 
 // Begin starts the clock.

@@ -23,7 +23,8 @@ type Optional struct {
 	// Applying reports whether the store has entries to work on. It never waits.
 	Applying func() bool
 	// ProposeTracked is Raft.Propose that also tells how far the request has come.
-	ProposeTracked func(context.Context, *pb.InternalRaftRequest) (*proto.Result, raftactor.Progress, error)
+	ProposeTracked func(context.Context, *pb.InternalRaftRequest, *raftactor.EncodedWrite) (
+		*proto.Result, raftactor.Progress, error)
 
 	// Housekeeping is nil for a Store without a database.
 	Housekeeping Housekeeping

@@ -8,8 +8,8 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// Codec is the gRPC codec of the client port. Requests are decoded by the official Unmarshal, which copies what it
-// keeps and refuses invalid text, so that a request that was decoded can be decoded by every member. Responses are
+// Codec is the gRPC codec of the client port. Requests are decoded as by the official Unmarshal, which
+// refuses invalid text, so that a request that was decoded can be decoded by every member. Responses are
 // spliced: what the store keeps is already encoded, and unmarshalling and marshalling it again is nearly all that a
 // large range costs otherwise.
 //

@@ -9,6 +9,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
+	"troupe/raftactor"
 )
 
 // requestBytesFree is the size up to which a request needs no reservation: it costs less than its call.
@@ -20,6 +21,8 @@ type Request struct {
 	Session   *admission.Session
 	Kind      admission.Kind
 	TxnOpsMax int
+	// Write, unless it is nil, gets the bytes of a put or a simple transaction.
+	Write *raftactor.EncodedWrite
 	// Bytes is the size of the encoded message, once it has been received.
 	Bytes int
 
@@ -51,6 +54,9 @@ func (in *Request) decode(data mem.BufferSlice) error {
 	}
 	in.received, in.Bytes = true, data.Len()
 	if in.Bytes > requestBytesFree && !in.reserve(in.Kind, int64(in.Bytes)) {
+		return nil
+	}
+	if in.Write != nil && in.Write.Read(in.Into, in.Bytes, data.CopyTo) {
 		return nil
 	}
 	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())

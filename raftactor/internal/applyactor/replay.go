@@ -2,6 +2,7 @@ package applyactor
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -55,7 +56,7 @@ func (a *Core) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	if e.GetType() != raftpb.EntryNormal {
 		return c, nil
 	}
-	request, err := logentry.DecodeCommitted(e.GetData())
+	request, err := logentry.DecodeCommitted(slices.Clone(e.GetData())) // the caller may reuse its buffer
 	if err != nil || request.GetClusterMemberAttrSet() != nil {
 		return c, err
 	}

@@ -70,13 +70,13 @@ func takeString(data []byte, want protowire.Number) (value string, rest []byte) 
 }
 
 // DecodeCommitted decodes the data of a committed normal entry. A v2 request becomes its v3 equivalent, or nil if it
-// has none.
+// has none. The request may refer to data.
 func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 	if old, ok := DecodeV2(data); ok {
 		return old.translate()
 	}
 	r := &etcdserverpb.InternalRaftRequest{}
-	return r, CommittedDecoder.Unmarshal(data, r)
+	return r, Unmarshal(CommittedDecoder, data, r)
 }
 
 func (r V2Request) translate() (*etcdserverpb.InternalRaftRequest, error) {

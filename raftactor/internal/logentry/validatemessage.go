@@ -109,7 +109,8 @@ func validateProposals(entries []*raftpb.Entry) error {
 			}
 		case e.GetType() != raftpb.EntryNormal:
 			return fmt.Errorf("it proposes an entry of type %v", e.GetType())
-		case pb.Unmarshal(e.GetData(), &r) != nil || r.GetID() == 0 && r.GetHeader() == nil || !HasApplicable(&r):
+		case Unmarshal(pb.UnmarshalOptions{}, e.GetData(), &r) != nil,
+			r.GetID() == 0 && r.GetHeader() == nil || !HasApplicable(&r):
 			return errors.New("it proposes an entry that is not a request")
 		}
 	}

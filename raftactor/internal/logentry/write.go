@@ -1,0 +1,191 @@
+package logentry
+
+import (
+	"slices"
+	"unicode/utf8"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	pb "google.golang.org/protobuf/proto"
+)
+
+// The protobuf library copies a value when it decodes a request, when it encodes the entry, and when a follower decodes
+// that. The reader in this file avoids the three copies for puts and simple transactions: keys and values are slices of
+// the entry, so whoever keeps one beyond the request must clone it.
+//
+// The reader accepts only the exact bytes that pb.Marshal would produce. Anything else, such as a repeated or unknown
+// field, is left to the library. So it decides nothing about what is valid, and a client cannot put bytes into the log
+// that another version of etcd would decode differently.
+
+const (
+	requestFieldPut, requestFieldTxn = 4, 6
+	// envelopeBytes is space for the request's tag and length, and for a header with a short user name.
+	envelopeBytes = 48
+	// listMax keeps a decoded transaction too small to need a reservation in the gateway's memory budget.
+	listMax = 16
+)
+
+// Write is a client's put or transaction, encoded as an entry without its header. The zero value holds none.
+type Write struct {
+	request pb.Message
+	data    []byte
+}
+
+// Read decodes the size bytes that copyTo supplies into an empty request, which must not be changed afterwards. If it
+// returns false, the caller must use pb.Unmarshal.
+func (w *Write) Read(into pb.Message, size int, copyTo func([]byte) int) (ok bool) {
+	var data []byte
+	fetch := func(field protowire.Number) fields {
+		data = protowire.AppendTag(slices.Grow(data, size+envelopeBytes), field, protowire.BytesType)
+		data = protowire.AppendVarint(data, uint64(size))
+		data = data[:len(data)+size]
+		copyTo(data[len(data)-size:])
+		return data[len(data)-size:]
+	}
+	switch r := into.(type) {
+	case *etcdserverpb.PutRequest:
+		ok = readPut(fetch(requestFieldPut), r)
+	case *etcdserverpb.TxnRequest:
+		ok = readTxn(fetch(requestFieldTxn), r)
+	}
+	if ok {
+		*w = Write{into, data}
+	}
+	return ok
+}
+
+// Size is pb.Size, or a few bytes more for the request that Read has decoded.
+func (w *Write) Size(request pb.Message) int {
+	if w.request != request {
+		return pb.Size(request)
+	}
+	return len(w.data)
+}
+
+// Marshal is pb.Marshal for a request with a header. If that holds what Read has decoded, only the header is encoded,
+// and w is empty afterwards. w may be nil.
+func (w *Write) Marshal(r *etcdserverpb.InternalRaftRequest) ([]byte, error) {
+	if w == nil || w.request != r.Put && w.request != r.Txn {
+		return pb.Marshal(r)
+	}
+	data := protowire.AppendTag(w.data, requestFieldHeader, protowire.BytesType)
+	*w = Write{}
+	data = protowire.AppendVarint(data, uint64(pb.Size(r.Header)))
+	return pb.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, r.Header)
+}
+
+// Unmarshal is decoder.Unmarshal, except that the request may refer to data.
+func Unmarshal(decoder pb.UnmarshalOptions, data []byte, r *etcdserverpb.InternalRaftRequest) error {
+	r.Reset()
+	if readEntry(data, r) {
+		return nil
+	}
+	return decoder.Unmarshal(data, r)
+}
+
+func readEntry(f fields, r *etcdserverpb.InternalRaftRequest) (ok bool) {
+	put, txn, header := f.bytes(requestFieldPut), f.bytes(requestFieldTxn), f.bytes(requestFieldHeader)
+	switch {
+	case len(f) > 0 || header == nil || (put == nil) == (txn == nil):
+		return false
+	case put != nil:
+		r.Put = new(etcdserverpb.PutRequest)
+		ok = readPut(put, r.Put)
+	default:
+		r.Txn = new(etcdserverpb.TxnRequest)
+		ok = readTxn(txn, r.Txn)
+	}
+	r.Header = &etcdserverpb.RequestHeader{
+		ID: header.number(1), Username: string(header.bytes(2)), AuthRevision: header.number(3)}
+	return ok && len(header) == 0 && utf8.ValidString(r.Header.Username)
+}
+
+func readPut(f fields, r *etcdserverpb.PutRequest) bool {
+	r.Key, r.Value, r.Lease = f.bytes(1), f.bytes(2), int64(f.number(3))
+	prevKV := f.number(4)
+	r.PrevKv = prevKV == 1
+	return len(f) == 0 && prevKV <= 1
+}
+
+func readTxn(f fields, r *etcdserverpb.TxnRequest) bool {
+	return readList(&f, 1, &r.Compare, readCompare) && readList(&f, 2, &r.Success, readOp) &&
+		readList(&f, 3, &r.Failure, readOp) && len(f) == 0
+}
+
+func readList[T pb.Message](f *fields, field protowire.Number, list *[]T, read func(fields) (T, bool)) bool {
+	for encoded := f.bytes(field); encoded != nil; encoded = f.bytes(field) {
+		element, ok := read(encoded)
+		if !ok || len(*list) == listMax {
+			return false
+		}
+		*list = append(*list, element)
+	}
+	return true
+}
+
+// readCompare takes comparisons of one key's version or revisions.
+func readCompare(f fields) (*etcdserverpb.Compare, bool) {
+	result, target := f.number(1), f.number(2)
+	c := &etcdserverpb.Compare{Result: etcdserverpb.Compare_CompareResult(result),
+		Target: etcdserverpb.Compare_CompareTarget(target), Key: f.bytes(3)}
+	var operand uint64
+	switch target {
+	case uint64(etcdserverpb.Compare_VERSION):
+		operand, f = f.peek(4, protowire.VarintType)
+		c.TargetUnion = &etcdserverpb.Compare_Version{Version: int64(operand)}
+	case uint64(etcdserverpb.Compare_CREATE):
+		operand, f = f.peek(5, protowire.VarintType)
+		c.TargetUnion = &etcdserverpb.Compare_CreateRevision{CreateRevision: int64(operand)}
+	case uint64(etcdserverpb.Compare_MOD):
+		operand, f = f.peek(6, protowire.VarintType)
+		c.TargetUnion = &etcdserverpb.Compare_ModRevision{ModRevision: int64(operand)}
+	default:
+		return nil, false
+	}
+	return c, f != nil && len(f) == 0 && result <= uint64(etcdserverpb.Compare_NOT_EQUAL)
+}
+
+// readOp takes a put, or the get of one key.
+func readOp(f fields) (*etcdserverpb.RequestOp, bool) {
+	get := f.bytes(1)
+	if get != nil {
+		op := &etcdserverpb.RequestOp_RequestRange{RequestRange: &etcdserverpb.RangeRequest{Key: get.bytes(1)}}
+		return &etcdserverpb.RequestOp{Request: op}, len(get) == 0 && len(f) == 0
+	}
+	put, op := f.bytes(2), &etcdserverpb.RequestOp_RequestPut{RequestPut: new(etcdserverpb.PutRequest)}
+	return &etcdserverpb.RequestOp{Request: op}, len(f) == 0 && readPut(put, op.RequestPut)
+}
+
+// fields is the unread part of a message. A field that is not next, is empty, or is not in its shortest encoding reads
+// as zero and stays unread. So a message was as pb.Marshal encodes it if nothing is left at the end.
+type fields []byte
+
+// peek returns the varint behind the given tag, and what follows it. That is nil if the field is not next.
+func (f fields) peek(field protowire.Number, kind protowire.Type) (uint64, fields) {
+	tag, n := protowire.ConsumeVarint(f)
+	if tag != protowire.EncodeTag(field, kind) || n != protowire.SizeVarint(tag) {
+		return 0, nil
+	}
+	value, m := protowire.ConsumeVarint(f[n:])
+	if m != protowire.SizeVarint(value) {
+		return 0, nil
+	}
+	return value, f[n+m:]
+}
+
+func (f *fields) number(field protowire.Number) uint64 {
+	value, rest := f.peek(field, protowire.VarintType)
+	if value != 0 {
+		*f = rest
+	}
+	return value
+}
+
+func (f *fields) bytes(field protowire.Number) fields {
+	length, rest := f.peek(field, protowire.BytesType)
+	if length == 0 || length > uint64(len(rest)) {
+		return nil
+	}
+	*f = rest[length:]
+	return rest[:length:length]
+}
