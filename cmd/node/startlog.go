@@ -17,20 +17,30 @@ func logServing(log zerolog.Logger, t *Troupe, bound *sockets.Listeners) {
 	if len(bound.Pages) > 0 {
 		traffic = "grpc"
 	}
-	say := func(group []*sockets.Socket, message, traffic string) {
+	line := func(l *sockets.Socket) *zerolog.Event {
+		return log.Info().Str("address", l.Addr().String()).Bool("tls", l.Secure).Bool("plaintext", l.Plain)
+	}
+	// Launchers wait for these phrases of etcd. A port that has both schemes gets both.
+	sayClients := func(group []*sockets.Socket, traffic string) {
 		for _, l := range group {
-			line := log.Info().Str("address", l.Addr().String()).Bool("tls", l.Secure).Bool("plaintext", l.Plain)
-			if traffic != "" {
-				line = line.Str("traffic", traffic)
+			if l.Plain {
+				line(l).Str("traffic", traffic).Msg("serving client traffic insecurely; this is strongly discouraged!")
 			}
-			line.Msg(message)
+			if l.Secure {
+				line(l).Str("traffic", traffic).Msg("serving client traffic securely")
+			}
 		}
 	}
-	say(bound.Clients, "serving client traffic", traffic)
-	say(bound.Pages, "serving client traffic", "http")
-	say(bound.Peers, "serving peer traffic", "")
-	say(bound.Metrics, "serving metrics and health", "")
-	say(bound.Debug, "serving debug pages; they show keys, so the address should be private", "")
+	say := func(group []*sockets.Socket, message string) {
+		for _, l := range group {
+			line(l).Msg(message)
+		}
+	}
+	sayClients(bound.Clients, traffic)
+	sayClients(bound.Pages, "http")
+	say(bound.Peers, "serving peer traffic")
+	say(bound.Metrics, "serving metrics and health")
+	say(bound.Debug, "serving debug pages; they show keys, so the address should be private")
 	for _, a := range state.Alarms {
 		log.Warn().Str("alarm", a.Type.String()).Stringer("member-id", a.Member).
 			Str("member-name", state.Membership.NameOf(a.Member)).

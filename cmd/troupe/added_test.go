@@ -137,7 +137,7 @@ func (c typing) parseEach(t *testing.T, name, value string, check func(source st
 }
 
 func TestAddedFlags_AreAllListedAndCovered(t *testing.T) {
-	const etcdFlags = 113
+	const etcdFlags = 123
 	fs, covered := newFlagSet(defaultOptions()), typings(t)
 	if got := len(flagNames(fs)) - len(addedFlags); got != etcdFlags {
 		t.Errorf("%d flags count as etcd's, want %d: list a new one in addedFlags, unless etcd has it", got, etcdFlags)

@@ -52,6 +52,8 @@ func (o *options) adjust() {
 		standard.CompactionBatchLimit)
 	replace(o, "backend-bbolt-freelist-type", &c.FreelistType, !slices.Contains([]string{"map", "array"}, c.FreelistType),
 		standard.FreelistType)
+	unused := c.AutoCompactionRetention == "" || c.AutoCompactionRetention == "0" // etcd 3.5 needs no mode then
+	replace(o, "auto-compaction-mode", &c.AutoCompactionMode, unused && c.AutoCompactionMode == "", "periodic")
 	replace(o, "metrics", &o.metrics, !slices.Contains([]string{"", "basic", "extensive"}, o.metrics), "basic")
 }
 

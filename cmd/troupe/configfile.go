@@ -2,8 +2,8 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -56,11 +56,12 @@ func parseFile(path string, given []string, variables []variable, warnings []str
 	classifyTLSKeys(settings, preview)
 	return resolve(settings, func(settings []setting) (*options, error) {
 		o, fs := begin()
-		if err := cmp.Or(applyAll(fs, o, settings), o.checkOptionalTLS()); err != nil {
-			return o, fmt.Errorf("--config-file %s: %w", path, err)
+		err := errors.Join(applyAll(fs, o, settings), o.checkOptionalTLS())
+		if err != nil {
+			err = fmt.Errorf("--config-file %s: %w", path, err)
 		}
 		keepUsedDirs(body, o)
-		return o, o.finishFile(fs)
+		return o, errors.Join(err, o.finishFile(fs))
 	})
 }
 
@@ -76,7 +77,8 @@ func fileSettings(body []byte) (settings []setting, err error) {
 	plain := slices.DeleteFunc(sortedKeys(values), func(key string) bool { return sections[key] != nil })
 	for _, key := range slices.Concat(plain, sortedKeys(sections)) {
 		if value := values[key]; value != nil { // "key:" asks for the default
-			settings = append(settings, setting{origin: key, flag: key, optional: sections[key] == nil && flagOnly(key),
+			optional := sections[key] == nil && flagOnly(key) || isOld(key)
+			settings = append(settings, setting{origin: key, flag: key, optional: optional,
 				apply: func(fs *flag.FlagSet, o *options) error { return setFromFile(fs, key, value, o) }})
 		}
 	}
@@ -214,7 +216,7 @@ var emptyMeansDefault = []string{"initial-cluster-state", "cors", "host-whitelis
 
 func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
 	switch {
-	case slices.Contains(ignoredKeys, key), slices.Contains(ignoredFlags, key), key == flagConfigFile, key == "version":
+	case legacy.Lookup(key) != nil, slices.Contains(ignoredFlags, key), key == flagConfigFile, key == "version":
 		o.warn("--config-file %s: %s is ignored, as by etcd", o.configFile, key)
 		return nil
 	case value == "" && slices.Contains(emptyMeansDefault, key):
@@ -238,6 +240,7 @@ func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
 	if !ok && (!lenient || !isEmpty(value)) {
 		return fmt.Errorf("%s=%s: want a map of %s", section, shownValue(section, value), strings.Join(keys, ", "))
 	}
+	var errs []error
 	for _, key := range sortedKeys(entries) {
 		name, known := sections[section][key]
 		path, entry := section+"."+key, entries[key]
@@ -254,10 +257,10 @@ func setSection(fs *flag.FlagSet, section string, value any, o *options) error {
 			err = setKey(fs, path, name, entry, o)
 		}
 		if err != nil && (!lenient || !isEmpty(entry)) {
-			return err
+			errs = append(errs, err)
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // isEmpty reports whether a value of the file is a zero value, or a map of them.
@@ -290,11 +293,6 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 	f := fs.Lookup(name)
 	if f == nil {
 		// As with etcd, so that a file of another version starts.
-		if plain, ok := strings.CutPrefix(name, "experimental-"); ok {
-			o.warn("--config-file %s: the key %s=%v is ignored, as by etcd: %s", o.configFile, key, value,
-				insteadOfExperimental(fs, plain, "%s: ...", "feature-gates: %s=true"))
-			return nil
-		}
 		var nested map[string]json.RawMessage // as in the chart's values
 		_ = json.Unmarshal([]byte(spelled(value)), &nested)
 		for _, inner := range sortedKeys(nested) {

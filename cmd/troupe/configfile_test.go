@@ -155,36 +155,6 @@ func TestConfigFile_AnUnknownKeyIsWarnedOf(t *testing.T) {
 	}
 }
 
-// etcd 3.7 starts with the file of an etcd 3.5, whose experimental keys it does not know, and so must troupe: a new
-// version of the program under an old manifest is not a wrong manifest. A warning names the key and what it is today.
-func TestConfigFile_ExperimentalKeysAreIgnoredAndSaidWhatTheyAreToday(t *testing.T) {
-	o, err := fromFile(t, `
-name: m1
-experimental-watch-progress-notify-interval: 5s
-experimental-initial-corrupt-check: true
-experimental-peer-magic: {a: 1}
-`, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	warned := strings.Join(o.warnings, "\n")
-	for _, want := range []string{
-		"experimental-watch-progress-notify-interval=5s is ignored, as by etcd: since etcd 3.6 it is " +
-			"watch-progress-notify-interval: ...",
-		"experimental-initial-corrupt-check=true is ignored, as by etcd: since etcd 3.6 it is " +
-			"feature-gates: InitialCorruptCheck=true",
-		"experimental-peer-magic=map[a:1] is ignored, as by etcd: etcd 3.7 has nothing experimental-*",
-	} {
-		if !strings.Contains(warned, want) {
-			t.Errorf("%q is not in the warnings\n%s", want, warned)
-		}
-	}
-	standard := defaultOptions()
-	if o.node.Name != "m1" || o.node.WatchProgressInterval != standard.node.WatchProgressInterval {
-		t.Errorf("read %+v", o.node)
-	}
-}
-
 func TestConfigFile_WarnsWhenSettingsAreMissing(t *testing.T) {
 	const empty, second = "sets nothing", "only the first YAML document"
 	for text, want := range map[string]string{

@@ -13,9 +13,10 @@ import (
 
 const devUsage = `Usage: troupe dev [flags] [-- member flags]
 
-Starts a cluster for development on 127.0.0.1, one process per member. A member that is killed stays down until
-troupe dev receives SIGUSR1. Ctrl-C stops all members and keeps the data. Flags after -- go to every member;
-ETCD_* and TROUPE_* variables are ignored.
+Starts a cluster for development on 127.0.0.1, one process per member. A member
+that is killed stays down until troupe dev receives SIGUSR1. Ctrl-C stops all
+members and keeps the data. Flags after -- go to every member; ETCD_* and
+TROUPE_* variables are ignored.
 
 `
 
@@ -32,7 +33,7 @@ func runDev(args, environ []string, stdout, stderr io.Writer) int {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Fprint(stdout, devUsage)
-		printFlags(stdout, devFlagSet(&config))
+		devFlagSet(&config).VisitAll(func(f *flag.Flag) { printFlag(stdout, f) })
 		return exitOK
 	case errors.Is(err, errHelp): // among the member flags
 		printHelp(stdout)
@@ -77,8 +78,7 @@ func parseDev(args []string) (dev.Config, error) {
 	if err := c.Validate(); err != nil {
 		return c, err
 	}
-	memberSet := newFlagSet(defaultOptions())
-	acceptOthers(memberSet)
+	_, memberSet := newOptions(nil)
 	given, err := parseArguments(memberSet, c.MemberFlags)
 	if err != nil {
 		return c, err

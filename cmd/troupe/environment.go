@@ -19,7 +19,7 @@ import (
 func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
 	for _, v := range variables {
 		rules, added := addedFlags[v.flag]
-		optional := strings.HasPrefix(v.key, "ETCD_") && added
+		optional := strings.HasPrefix(v.key, "ETCD_") && (added || isOld(v.flag))
 		if v.flag == "backup-encrypt-to" && archiving(variables, given) {
 			optional = false // ignoring it would store the data unencrypted
 		}

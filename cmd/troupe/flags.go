@@ -20,8 +20,7 @@ type flagGroup struct {
 	declare func(*flag.FlagSet, *options)
 }
 
-// flagGroups are all flags of this version. Names, defaults and spellings (`-f`, `--f`, `--f=v`, `--f v`) are etcd's;
-// what etcd has and this version has not is in flags_later.go.
+// flagGroups are all flags of this version. Names, defaults and spellings (`-f`, `--f`, `--f=v`, `--f v`) are etcd's.
 var flagGroups = []flagGroup{
 	{"Member", memberFlags},
 	{"Cluster", clusterFlags},
@@ -58,6 +57,13 @@ func newFlagSet(o *options) *flag.FlagSet {
 		f := fs.Lookup(name)
 		f.Value = addedValue{*f, o}
 	}
+	return fs
+}
+
+// flagsOf returns the flags of one group, with their defaults.
+func flagsOf(declare func(*flag.FlagSet, *options)) *flag.FlagSet {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	declare(fs, defaultOptions())
 	return fs
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"flag"
+	"regexp"
 	"strings"
 )
 
@@ -49,11 +50,15 @@ func (v endpointsValue) Set(s string) error {
 	return v.wordsValue.Set(s)
 }
 
+// plainLocation matches a directory or a bucket without credentials or a query.
+var plainLocation = regexp.MustCompile(`^(file://|s3://)?[^:@?#=]*$`)
+
 // redact returns the value of a flag, variable or file key for use in a message, or a placeholder if it may contain a
 // password. It goes by parts of the name so that it also covers most misspellings.
 func redact(name, value string) string {
 	name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
-	if strings.HasSuffix(name, "backup-url") || strings.HasSuffix(name, "backup-encrypt-to") ||
+	plain := plainLocation.MatchString(value) && !strings.Contains(value, "AGE-SECRET-KEY")
+	if strings.HasSuffix(name, "backup-url") && !plain || strings.HasSuffix(name, "backup-encrypt-to") ||
 		strings.HasSuffix(name, "identity-file") {
 		return "[redacted]" // by mistake, each may hold a secret
 	}

@@ -1,33 +1,62 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
+	"fmt"
+	"path/filepath"
+	"strings"
 )
 
-// legacyOptions are flags for features that etcd has removed. Manifests still set them, so they are read and checked.
-type legacyOptions struct {
-	discoveryFallback string
-	v2Deprecation     string
+// ignoredFlags are those that etcd still reads, for old command lines, and does nothing with.
+var ignoredFlags = []string{
+	"cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force", "max-result-buffer",
+	"max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v", "vv",
+	"test.coverprofile", "test.outputdir",
 }
 
-func defaultLegacy() legacyOptions {
-	return legacyOptions{discoveryFallback: "exit", v2Deprecation: "write-only"}
-}
-
-func legacyFlags(fs *flag.FlagSet, o *options) {
-	l := &o.legacy
-	fs.Var(choiceValue{&l.discoveryFallback, []string{"exit", "proxy"}}, "discovery-fallback",
-		"What to do when discovery fails: exit.")
-	fs.Var(choiceValue{&l.v2Deprecation, v2Deprecations}, "v2-deprecation", "Ignored, as by etcd: there is no v2 store.")
-}
-
-// v2Deprecations are the words that etcd 3.7 takes for --v2-deprecation.
-var v2Deprecations = []string{"write-only", "write-only-skip-check", "write-only-drop-data", "gone"}
-
-func (l *legacyOptions) validate() error {
-	if l.discoveryFallback == "proxy" {
-		return errors.New(`v2 proxy is deprecated, and --discovery-fallback can't be configured as "proxy": use "exit"`)
+// legacyFlags are for features that etcd has removed. Manifests still set them, so they are read and checked.
+func legacyFlags(fs *flag.FlagSet, _ *options) {
+	const usage = "Ignored."
+	fs.Bool("enable-v2", false, "Ignored: the v2 API is not served, and a member with v2 keys does not start.")
+	fs.String("experimental-enable-v2v3", "", "Must be empty.")
+	stages := []string{"not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone"}
+	fs.Var(choiceValue{new("write-only"), stages}, "v2-deprecation", usage)
+	fs.String("discovery", "", "Ignored by a member that has data. A new one needs --initial-cluster instead.")
+	fs.Var(choiceValue{new("exit"), []string{"exit", "proxy"}}, "discovery-fallback", usage)
+	fs.String("discovery-proxy", "", usage)
+	fs.String("proxy", "off", "Must be off.")
+	for _, name := range []string{"failure-wait", "refresh-interval", "dial-timeout", "write-timeout", "read-timeout"} {
+		fs.Uint("proxy-"+name, 0, usage)
 	}
-	return nil
+}
+
+var legacy = flagsOf(legacyFlags)
+
+// isOld reports whether a flag is accepted only for the settings of etcd 3.5 and 3.6.
+func isOld(name string) bool {
+	return strings.HasPrefix(name, experimental) || legacy.Lookup(name) != nil
+}
+
+// checkLegacy warns of the legacy flags, and refuses those without which the process would do something else than it
+// was told: a proxy or a new member, for example, would found a cluster of its own.
+func (o *options) checkLegacy(fs *flag.FlagSet) (err error) {
+	refuse := func(name, remedy string) {
+		err = errors.Join(err, usageError{fmt.Errorf("--%s is not provided: %s", name, remedy)})
+	}
+	legacy.VisitAll(func(f *flag.Flag) {
+		changed := fs.Lookup(f.Name).Value.String() != f.DefValue
+		switch {
+		case changed && f.Name == "proxy":
+			refuse(f.Name, "the v2 proxy is gone; give its clients the members' URLs")
+		case changed && f.Name == "experimental-enable-v2v3":
+			refuse(f.Name, "the v2 API is gone; move its clients to v3, then remove the flag")
+		case changed && f.Name == "discovery" && !holdsWAL(cmp.Or(o.node.WALDir, filepath.Join(o.dataDir(), "member/wal"))):
+			refuse(f.Name, "v2 discovery is gone, and this member has no data; name the members with --initial-cluster")
+		case o.set[f.Name]:
+			o.warn("--%s is ignored: there is no v2 API, proxy or discovery; leave it out", f.Name)
+		}
+	})
+	return err
 }

@@ -16,13 +16,10 @@ func tracingFlags(fs *flag.FlagSet, o *options) {
 }
 
 // warnOfTracing names the tracing flags that differ from their defaults.
-func (o *options) warnOfTracing() {
-	given, standard := flag.NewFlagSet("", flag.ContinueOnError), flag.NewFlagSet("", flag.ContinueOnError)
-	tracingFlags(given, o)
-	tracingFlags(standard, defaultOptions())
-	given.VisitAll(func(f *flag.Flag) {
-		if f.DefValue != standard.Lookup(f.Name).DefValue {
-			o.warn("--%s=%s has no effect: tracing is not provided", f.Name, f.DefValue)
+func (o *options) warnOfTracing(fs *flag.FlagSet) {
+	flagsOf(tracingFlags).VisitAll(func(f *flag.Flag) {
+		if value := fs.Lookup(f.Name).Value.String(); value != f.DefValue {
+			o.warn("--%s=%s has no effect: tracing is not provided", f.Name, value)
 		}
 	})
 }

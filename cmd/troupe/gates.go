@@ -53,6 +53,8 @@ var knownGates = []gate{
 type gateValues struct {
 	text  string
 	given map[string]bool
+	// experimental holds the gates that --experimental-* flags have set.
+	experimental map[string]bool
 }
 
 // Set implements flag.Value. Its errors are etcd's, with the remedy.
@@ -106,6 +108,7 @@ func (v *gateValues) effective() map[string]bool {
 			state[g.name] = on
 		}
 	}
+	maps.Copy(state, v.experimental)
 	maps.Copy(state, v.given)
 	return state
 }
@@ -115,7 +118,7 @@ func (v *gateValues) validate() error {
 	state := v.effective()
 	if state[gateCheckpointPersist] && !state[gateCheckpoint] {
 		return fmt.Errorf("enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint: "+
-			"--feature-gates=%s turns the first on and the second off", v.text)
+			"add LeaseCheckpoint=true to --feature-gates=%s", v.text)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func TestGates_WhatCannotBeHadIsRefused(t *testing.T) {
 		"LeaseCheckpoint":                 "missing bool value for LeaseCheckpoint",
 		"LeaseCheckpoint=yes":             "invalid value of LeaseCheckpoint=yes, err: ",
 		"LeaseCheckpointPersist=true":     "requires enabling feature gate LeaseCheckpoint",
-		"AllAlpha=true,LeaseCheckpoint=0": "--feature-gates=AllAlpha=true,LeaseCheckpoint=0 turns the first on",
+		"AllAlpha=true,LeaseCheckpoint=0": "--feature-gates=AllAlpha=true,LeaseCheckpoint=0",
 	} {
 		if _, err := parse([]string{"--feature-gates", text}, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v does not contain %q", text, err, want)

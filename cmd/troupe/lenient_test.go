@@ -37,6 +37,7 @@ func TestParse_WhatHasNoEffectIsWarnedOf(t *testing.T) {
 	for input, want := range map[string]string{
 		"--max-txn-ops=0":                   "using 128",
 		"--backend-bbolt-freelist-type=foo": "using map",
+		"--auto-compaction-mode=":           "using periodic",
 		"--metrics=all":                     "using basic",
 		"--compaction-batch-limit=-1":       "using 1000",
 		"--backend-batch-limit=-1":          "using 10000",

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"net/url"
@@ -11,10 +12,9 @@ import (
 
 // options is everything the command line can set: the member's configuration and what belongs to the process alone.
 type options struct {
-	node   node.Config
-	log    logOptions
-	gates  gateValues
-	legacy legacyOptions
+	node  node.Config
+	log   logOptions
+	gates gateValues
 
 	configFile string
 	version    bool
@@ -50,7 +50,6 @@ func defaultOptions() *options {
 	return &options{
 		node:    node.Default(),
 		log:     defaultLogOptions(),
-		legacy:  defaultLegacy(),
 		metrics: "basic",
 		set:     map[string]bool{},
 		typos:   map[string]string{},
@@ -63,11 +62,9 @@ func (o *options) warn(format string, args ...any) {
 
 // finish turns what was read into a configuration that node can run, and says what is wrong with it.
 func (o *options) finish(fs *flag.FlagSet) error {
-	if err := cmp.Or(o.log.validate(), o.gates.validate(), o.legacy.validate(), o.checkTypos(fs)); err != nil {
-		return err
-	}
+	errs := []error{o.log.validate(), o.gates.validate(), o.checkLegacy(fs), o.checkTypos(fs)}
 	if o.node.CompactHashCheckTime <= 0 { // like etcd, even while the check is disabled
-		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", o.node.CompactHashCheckTime)
+		errs = append(errs, fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", o.node.CompactHashCheckTime))
 	}
 	o.adjust()
 	o.fill()
@@ -81,9 +78,6 @@ func (o *options) finish(fs *flag.FlagSet) error {
 	if o.node.Name == "" {
 		o.warn("--name is empty: tools take a member without a name for one that has not started")
 	}
-	if o.set["v2-deprecation"] {
-		o.warn("--v2-deprecation is ignored, as by etcd: there is no v2 store; leave it out")
-	}
 	if o.set["log-rotation-config-json"] && !o.log.rotate {
 		o.warn("--log-rotation-config-json has no effect without --enable-log-rotation")
 	}
@@ -93,11 +87,8 @@ func (o *options) finish(fs *flag.FlagSet) error {
 			o.node.InitialCluster = "" // as in etcd, a new member must not found a cluster of its own
 		}
 	}
-	if err := o.choosePriority(); err != nil {
-		return err
-	}
-	o.warnOfTracing()
-	return o.node.Validate()
+	o.warnOfTracing(fs)
+	return errors.Join(append(errs, o.choosePriority(), o.node.Validate())...)
 }
 
 // fill puts defaults where zero or nothing was given, as etcd has it for these flags.

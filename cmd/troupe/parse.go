@@ -23,13 +23,19 @@ var environmentPrefixes = []string{"TROUPE_", "ETCD_"}
 const flagConfigFile = "config-file"
 
 // parse reads the command line, the environment and, if one is named, the configuration file. The options' warnings and
-// notes are to be logged once there is a log.
+// notes are to be logged once there is a log. The error has a line for each mistake.
 func parse(args, environ []string) (*options, error) {
 	o, fs := newOptions(nil)
-	given, err := parseArguments(fs, args)
-	if err != nil || o.version {
-		return o, err
+	given, argumentsErr := parseArguments(fs, args)
+	if errors.Is(argumentsErr, errHelp) || o.version {
+		return o, argumentsErr
 	}
+	o, err := parseSources(args, environ, given, fs, o)
+	return o, errors.Join(argumentsErr, err)
+}
+
+// parseSources adds the environment or the file to a command line that has been read once, into fs and o.
+func parseSources(args, environ, given []string, fs *flag.FlagSet, o *options) (*options, error) {
 	o.warnings = nil // the command line is read again below, or replaced by the file
 	variables := variablesOf(fs, environ, o)
 	if path := configPath(o, variables); path != "" {
@@ -38,23 +44,15 @@ func parse(args, environ []string) (*options, error) {
 	settings := settingsOf(variables, given, o)
 	return resolve(settings, func(settings []setting) (*options, error) {
 		next, fs := newOptions(o.warnings)
-		if _, err := parseArguments(fs, args); err != nil {
-			return next, err
-		}
-		if err := applyAll(fs, next, settings); err != nil {
-			return next, err
-		}
-		for _, name := range given {
-			next.set[name] = true
-		}
+		_, _ = parseArguments(fs, args) // parse reports the errors
+		next.set = givenFlags(fs)
+		err := applyAll(fs, next, settings)
 		if slices.ContainsFunc(settings, func(s setting) bool { return s.optional && s.flag == "audit-log" }) {
-			if err := checkWritable(next.node.AuditLog, next.dataDir()); err != nil {
-				return next, err
-			}
+			err = errors.Join(err, checkWritable(next.node.AuditLog, next.dataDir()))
 		}
 		next.typos = o.typos
 		next.noteSettings(fs)
-		return next, next.finish(fs)
+		return next, errors.Join(err, next.finish(fs))
 	})
 }
 
@@ -63,7 +61,10 @@ func newOptions(warnings []string) (*options, *flag.FlagSet) {
 	o := defaultOptions()
 	o.warnings = slices.Clone(warnings)
 	fs := newFlagSet(o)
-	acceptOthers(fs)
+	acceptExperimental(fs, o)
+	for _, name := range ignoredFlags {
+		fs.BoolFunc(name, "", func(string) error { return nil })
+	}
 	return o, fs
 }
 
@@ -81,20 +82,33 @@ func (o *options) noteSettings(fs *flag.FlagSet) {
 	o.notes = append(o.notes, chosen)
 }
 
-// parseArguments reads the command line and returns the names of the flags given.
+// parseArguments reads the command line, also beyond a mistake, and returns the names of the flags given.
 func parseArguments(fs *flag.FlagSet, args []string) ([]string, error) {
-	if err := fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
+	var errs []error
+	for len(args) > 0 {
+		err := fs.Parse(args)
+		switch {
+		case errors.Is(err, flag.ErrHelp):
 			return nil, errHelp
+		case err != nil:
+			errs = append(errs, usageError{explainParseError(fs, err)})
+		case fs.NArg() > 0:
+			errs = append(errs, fmt.Errorf("%q is not a valid flag: %s", fs.Arg(0), strayWordHint(fs, args)))
 		}
-		return nil, usageError{explainParseError(fs, err)}
+		// Resume at the next flag. The words before it belong to the mistake, and may be a password.
+		args = args[max(1, len(args)-fs.NArg()):]
+		for len(args) > 0 && (args[0] == "-" || !strings.HasPrefix(args[0], "-")) {
+			args = args[1:]
+		}
 	}
-	if fs.NArg() > 0 {
-		return nil, fmt.Errorf("%q is not a valid flag: %s", fs.Arg(0), strayWordHint(fs, args))
-	}
-	var given []string
-	fs.Visit(func(f *flag.Flag) { given = append(given, f.Name) })
-	return given, nil
+	return sortedKeys(givenFlags(fs)), errors.Join(errs...)
+}
+
+// givenFlags returns the flags that have been set under their own names.
+func givenFlags(fs *flag.FlagSet) map[string]bool {
+	given := map[string]bool{}
+	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	return given
 }
 
 // strayWordHint explains the word at which parsing has stopped.
@@ -112,7 +126,8 @@ func strayWordHint(fs *flag.FlagSet, args []string) string {
 func explainParseError(fs *flag.FlagSet, err error) error {
 	text := err.Error()
 	if name, unknown := strings.CutPrefix(text, "flag provided but not defined: -"); unknown {
-		return unknownFlag(fs, "--"+strings.TrimPrefix(name, "-"))
+		return fmt.Errorf("flag provided but not defined: --%s is unknown%s (troupe --help lists all flags)", name,
+			didYouMean(name, "--", flagNames(fs)))
 	}
 	for _, before := range []string{" for flag -", " for -"} {
 		_, rest, found := strings.Cut(text, before)
@@ -130,43 +145,6 @@ func shown(value string) string {
 		return "''"
 	}
 	return value
-}
-
-func unknownFlag(fs *flag.FlagSet, spelled string) error {
-	name, _, _ := strings.Cut(strings.TrimLeft(spelled, "-"), "=")
-	if reason, ok := notProvided[name]; ok {
-		return fmt.Errorf("flag provided but not defined: %s is not provided: %s", spelled, reason)
-	}
-	if plain, ok := strings.CutPrefix(name, "experimental-"); ok {
-		return fmt.Errorf("flag provided but not defined: %s: %s", spelled,
-			insteadOfExperimental(fs, plain, "--%s", "--feature-gates=%s=true"))
-	}
-	return fmt.Errorf("flag provided but not defined: %s is unknown%s (troupe --help lists all flags)", spelled,
-		didYouMean(name, "--", flagNames(fs)))
-}
-
-// experimentalGates are the --experimental-* flags of etcd 3.5 that have become feature gates.
-var experimentalGates = map[string]string{
-	"initial-corrupt-check":             gateInitialCorrupt,
-	"compact-hash-check-enabled":        gateCompactHash,
-	"enable-lease-checkpoint":           gateCheckpoint,
-	"enable-lease-checkpoint-persist":   gateCheckpointPersist,
-	"stop-grpc-service-on-defrag":       gateStopOnDefragment,
-	"txn-mode-write-with-shared-buffer": "TxnModeWriteWithSharedBuffer",
-	"set-member-localaddr":              gateLocalAddr,
-}
-
-// insteadOfExperimental says what has become of a flag that etcd 3.7 does not know any more; plain is its name without
-// the prefix. flagForm and gateForm spell a flag and a gate where the old one was found.
-func insteadOfExperimental(fs *flag.FlagSet, plain, flagForm, gateForm string) string {
-	if fs.Lookup(plain) != nil {
-		return "since etcd 3.6 it is " + fmt.Sprintf(flagForm, plain)
-	}
-	if name, ok := experimentalGates[plain]; ok {
-		return "since etcd 3.6 it is " + fmt.Sprintf(gateForm, name)
-	}
-	return "etcd 3.7 has nothing experimental-* any more; what is left of it are feature gates (troupe --help lists all " +
-		"flags)"
 }
 
 // variable is one that sets a flag.

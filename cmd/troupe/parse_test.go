@@ -31,12 +31,13 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 		want    []string
 	}{
 		{"misspelt flag", []string{"--data-dirr=x"}, nil, []string{"--data-dirr", "did you mean --data-dir?"}},
-		{"renamed flag", []string{"--experimental-watch-progress-notify-interval=5s"}, nil,
-			[]string{"since etcd 3.6 it is --watch-progress-notify-interval"}},
-		{"removed flag", []string{"--experimental-initial-corrupt-check=true"}, nil,
-			[]string{"--feature-gates=InitialCorruptCheck=true"}},
-		{"forgotten flag", []string{"--experimental-peer-magic=true"}, nil, []string{"feature gates"}},
-		{"flag of long ago", []string{"--enable-v2"}, nil, []string{"not provided", "v2 API"}},
+		{"misspelt old flag", []string{"--experimental-initial-corupt-check"}, nil,
+			[]string{"did you mean --experimental-initial-corrupt-check?"}},
+		{"value of an old flag", []string{"--experimental-corrupt-check-time=5"}, nil, []string{"takes a duration"}},
+		{"v2 emulation", []string{"--experimental-enable-v2v3=/v2"}, nil, []string{"not provided", "v2 API"}},
+		{"https metrics", []string{"--listen-metrics-urls=https://127.0.0.1:1"}, nil,
+			[]string{"client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"}},
+		{"https debug pages", []string{"--debug-listen-urls=https://127.0.0.1:1"}, nil, []string{"for debug url"}},
 		{"stray word", []string{"start"}, nil, []string{`"start" is not a valid flag`}},
 		{"boolean and a word", []string{"--client-cert-auth", "true"}, nil, []string{"write --client-cert-auth=true"}},
 		{"no scheme", []string{"--listen-peer-urls=127.0.0.1:1"}, nil, []string{"as in http://127.0.0.1:1"}},
@@ -256,6 +257,52 @@ func TestNearest_NothingIsGuessedForAWordThatNoNameIsNear(t *testing.T) {
 		said := fmt.Sprint(err, o.warnings)
 		if !strings.Contains(said, want) || strings.Contains(said, "did you mean") {
 			t.Errorf("want %q and no guess, got %s", want, said)
+		}
+	}
+}
+
+func TestParse_ReportsEachMistakeOnALine(t *testing.T) {
+	check := func(err error, want ...string) {
+		t.Helper()
+		lines := strings.Split(fmt.Sprint(err), "\n")
+		for i := range want {
+			if len(lines) != len(want) || !strings.Contains(lines[i], want[i]) {
+				t.Fatalf("want lines with %q, got:\n%v", want, err)
+			}
+		}
+	}
+	_, err := parse(strings.Fields("--discovery-pasword secret ---x --pre-vote true --snapshot-count x --proxy=on "+
+		"--election-timeout=1 --max-wals=-1 --leader-priority=-1 - --name"), []string{"ETCD_ENABLE_PPROF=x"})
+	check(err, "pasword", "---x", "--pre-vote=true", "snapshot-count", `"-"`, "-name", "ETCD_ENABLE_PPROF", "--proxy",
+		"--election-timeout", "--max-wals", "--leader-priority")
+	_, err = parseAny(t, "{name: 5, pre-vote: 1, socket-options: {reuse-address: 1, reuse-port: 1}, max-wals: -1}")
+	check(err, "name", "pre-vote", "reuse-address", "reuse-port", "max-wals")
+}
+
+func TestHelp_FitsATerminalAndHasExamplesThatParse(t *testing.T) {
+	var help strings.Builder
+	run([]string{"--help"}, nil, &help, &help)
+	run([]string{"dev", "--help"}, nil, &help, &help)
+	for line := range strings.SplitSeq(help.String(), "\n") {
+		if len(line) > 80 {
+			t.Errorf("too wide: %s", line)
+		}
+		if strings.HasPrefix(line, "  troupe --") {
+			_, fs := newOptions(nil)
+			if _, err := parseArguments(fs, strings.Fields(line)[1:]); err != nil {
+				t.Errorf("%s: %v", line, err)
+			}
+		}
+	}
+}
+
+func TestRedact_ShowsABackupLocationWithoutSecrets(t *testing.T) {
+	for value, shown := range map[string]bool{
+		"/mnt/backup": true, "backups": true, "file:///b": true, "s3://bucket/prefix": true,
+		"s3://id:key@bucket": false, "s3://bucket?secret=x": false, "https://host/token": false, "AGE-SECRET-KEY-1": false,
+	} {
+		if got := redact("TROUPE_BACKUP_URL", value); (got == value) != shown {
+			t.Errorf("%s is logged as %s", value, got)
 		}
 	}
 }

@@ -48,17 +48,18 @@ func codeSpan(text string) string {
 func flagReference() string {
 	var b strings.Builder
 	for _, g := range flagGroups {
-		fs := flag.NewFlagSet("", flag.ContinueOnError)
-		g.declare(fs, defaultOptions())
+		fs := flagsOf(g.declare)
 		fmt.Fprintf(&b, "\n## %s\n\n| flag | default | meaning |\n|---|---|---|\n", g.title)
 		fs.VisitAll(func(f *flag.Flag) {
 			fmt.Fprintf(&b, "| `--%s` | %s | %s |\n", f.Name, codeSpan(f.DefValue), tableCell(f.Usage))
 		})
 	}
-	b.WriteString("\n## Not supported\n\n| flag or command | note |\n|---|---|\n")
-	for _, name := range sortedKeys(notProvided) {
-		fmt.Fprintf(&b, "| `--%s` | %s |\n", name, tableCell(notProvided[name]))
+	b.WriteString("\n## Experimental flags\n\n| flag of etcd 3.5 or 3.6 | feature gate that it sets |\n|---|---|\n")
+	for _, name := range sortedKeys(experimentalGates) {
+		fmt.Fprintf(&b, "| `--experimental-%s` | `%s` |\n", name, experimentalGates[name])
 	}
+	fmt.Fprintf(&b, "\nAccepted with the prefix `experimental-`: `%s`.\n", strings.Join(experimentalFlags, "`, `"))
+	b.WriteString("\n## Not supported\n\n| command | note |\n|---|---|\n")
 	for _, name := range sortedKeys(subcommands) {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", name, tableCell(subcommands[name]))
 	}

@@ -23,6 +23,9 @@ func (s setting) group() string {
 	if section := tlsSectionOf(s.flag); section != "" {
 		return section
 	}
+	if isOld(s.flag) {
+		return "--" + strings.TrimSuffix(s.flag, "-persist") // which needs experimental-enable-lease-checkpoint
+	}
 	word, _, _ := strings.Cut(s.flag, "-")
 	return word
 }
@@ -76,12 +79,10 @@ func resolve(settings []setting, build builder) (*options, error) {
 	return o, nil
 }
 
-// applyAll applies the settings in order.
-func applyAll(fs *flag.FlagSet, o *options, settings []setting) error {
+// applyAll applies the settings in order, and returns all their errors.
+func applyAll(fs *flag.FlagSet, o *options, settings []setting) (err error) {
 	for _, s := range settings {
-		if err := s.apply(fs, o); err != nil {
-			return err
-		}
+		err = errors.Join(err, s.apply(fs, o))
 	}
-	return nil
+	return err
 }

@@ -33,6 +33,13 @@ const talosArgs = `--advertise-client-urls=$client --auto-tls=false --cert-file=
 	--peer-cert-file=$cert --peer-client-cert-auth=true --peer-key-file=$key --peer-trusted-ca-file=$ca
 	--trusted-ca-file=$ca `
 
+// kubeadmArgs are common to 1.31 to 1.34: cmd/kubeadm/app/phases/etcd/local.go in kubernetes/kubernetes.
+const kubeadmArgs = `--advertise-client-urls=$client --cert-file=$cert --client-cert-auth=true --data-dir=$dir
+	--initial-advertise-peer-urls=$peer --initial-cluster=$cluster --initial-cluster-state=$state --key-file=$key
+	--listen-client-urls=$client --listen-metrics-urls=http://$metrics --listen-peer-urls=$peer --name=$name
+	--peer-cert-file=$cert --peer-client-cert-auth=true --peer-key-file=$key --peer-trusted-ca-file=$ca
+	--snapshot-count=10000 --trusted-ca-file=$ca `
+
 // rke2Config has the keys of ETCDConfig in pkg/daemons/executor of k3s-io/k3s, which RKE2 uses.
 const rke2Config = `
 advertise-client-urls: $client
@@ -64,6 +71,19 @@ var installers = map[string]installer{
 			--advertise-client-urls=$client`,
 		env:   `ETCD_INITIAL_CLUSTER_STATE=$state ETCD_INITIAL_CLUSTER=$cluster ETCD_DATA_DIR=$dir`,
 		probe: "$client/health",
+	},
+	"kubeadm 1.31 to 1.33": {
+		args:  kubeadmArgs + "--experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=5s",
+		probe: "http://$metrics/readyz", tls: true,
+	},
+	"kubeadm 1.34": {
+		args:  kubeadmArgs + "--feature-gates=InitialCorruptCheck=true --watch-progress-notify-interval=5s",
+		probe: "http://$metrics/readyz", tls: true,
+	},
+	"Talos 1.13": {
+		args: talosArgs + `--experimental-compact-hash-check-enabled=true --experimental-initial-corrupt-check=true
+			--experimental-watch-progress-notify-interval=5s`,
+		probe: "$client/health", tls: true,
 	},
 	"Talos 1.14": {
 		args: talosArgs + `--feature-gates=InitialCorruptCheck=true --feature-gates=CompactHashCheck=true
@@ -108,7 +128,11 @@ func (i installer) prepare(t *testing.T, members ...*harness.Server) (probe stri
 func startServing(t *testing.T, s *harness.Server) {
 	t.Helper()
 	must(t, s.Launch())
-	if !s.Log().Wait(harness.Context(t, timeout), harness.ReadyMessage) {
+	phrase := "serving client traffic insecurely"
+	if strings.HasPrefix(s.URL, "https:") {
+		phrase = "serving client traffic securely"
+	}
+	if !s.Log().Wait(harness.Context(t, timeout), phrase) {
 		t.Fatal("the member did not become ready")
 	}
 }
@@ -167,17 +191,4 @@ func TestInstallers_SettingsFoundAndGrowACluster(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestInstallers_FlagsOfTalos113AreRefusedWithTheReason(t *testing.T) {
-	t.Parallel()
-	s := harness.New(t, harness.Options{NoFlags: true, CA: testpki.NewCA("ca")})
-	installer{args: talosArgs + `--experimental-compact-hash-check-enabled=true
-		--experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=5s`,
-	}.prepare(t, s)
-	must(t, s.Launch())
-	if s.ExitCode(t) == 0 {
-		t.Error("exit status 0")
-	}
-	contains(t, strings.Join(s.Log().Lines(), "\n"), "--feature-gates=CompactHashCheck=true")
 }

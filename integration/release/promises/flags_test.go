@@ -23,6 +23,7 @@ func TestDevFlags_KeepNamesAndDefaults(t *testing.T) {
 func flagsInHelp(t *testing.T, args ...string) []string {
 	harness.TroupeOnly(t, "the baselines are troupe's")
 	help := harness.Program(t, harness.Troupe, nil, args...)
+	help.Stdout = strings.ReplaceAll(help.Stdout, "\n        ", " ") // a long default continues on the next line
 	var found []string
 	for section := range strings.SplitSeq(help.Stdout+help.Stderr, "\n\n") {
 		if strings.HasPrefix(section, "Not provided") {

@@ -223,7 +223,9 @@ func TestDaemon_EveryLogLineIsOneJSONObject(t *testing.T) {
 			t.Errorf("normal operation logs at %s: %s", entry.Level, line)
 		}
 	}
-	for _, msg := range []string{harness.ReadyMessage, "serving client traffic"} {
+	for _, msg := range []string{
+		harness.ReadyMessage, "serving client traffic insecurely; this is strongly discouraged!",
+	} {
 		if !s.Log().Contains(msg) {
 			t.Errorf("no log line says %q", msg)
 		}

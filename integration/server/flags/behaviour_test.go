@@ -174,7 +174,7 @@ func TestFlags_WhatIsNotThereIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd has it")
 	for want, args := range map[string][][]string{
-		"is not provided:": {{"--discovery=x"}, {"--enable-v2"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
+		"is not provided:": {{"--discovery=x"}, {"--proxy=on"}, {"gateway", "start"}, {"grpc-proxy", "start"}},
 	} {
 		for _, a := range args {
 			if out := harness.Program(t, harness.Troupe, nil, a...); out.Code != 2 || !strings.Contains(out.Stderr, want) {

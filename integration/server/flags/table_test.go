@@ -29,6 +29,9 @@ func helpOf(t *testing.T, kind harness.Kind) help {
 	if out.Code != 0 {
 		t.Fatalf("%s --help: code %d", kind, out.Code)
 	}
+	if kind == harness.Troupe {
+		out.Stdout = strings.ReplaceAll(out.Stdout, "\n        ", " ") // a long default continues on the next line
+	}
 	flags, status := help{}, implemented
 	for line := range strings.SplitSeq(out.Stdout+out.Stderr, "\n") {
 		switch {

@@ -48,6 +48,8 @@ type Config struct {
 	Side Side
 	// Listen and Advertise are the side's URLs, with and without TLS.
 	Listen, Advertise []url.URL
+	// Metrics and Debug are those of Listen that do not serve the API.
+	Metrics, Debug []url.URL
 	// AutoDir and AutoYears are the directory and the validity of a self-signed certificate.
 	AutoDir   string
 	AutoYears uint
@@ -84,8 +86,14 @@ func (c *Config) Validate() error {
 	secure := slices.IndexFunc(c.Listen, IsTLS)
 	switch {
 	case secure >= 0 && c.CertFile == "" && !c.AutoTLS:
-		return fmt.Errorf("TLS key/cert (--%s, --%s) must be provided for %s url %s with HTTPS scheme",
-			flag("cert-file"), flag("key-file"), c.Side, &c.Listen[secure])
+		u, purpose := c.Listen[secure], string(c.Side)
+		if slices.Contains(c.Metrics, u) {
+			purpose = "metrics secure" // etcd's words
+		} else if slices.Contains(c.Debug, u) {
+			purpose = "debug"
+		}
+		return fmt.Errorf("%s TLS key/cert (--%s, --%s) must be provided for %s url %s with HTTPS scheme",
+			c.Side, flag("cert-file"), flag("key-file"), purpose, &u)
 	case c.inUse() && (c.CertFile == "") != (c.KeyFile == ""):
 		return fmt.Errorf("--%s=%q and --%s=%q must both be present", flag("cert-file"), c.CertFile,
 			flag("key-file"), c.KeyFile)

@@ -32,6 +32,7 @@ func (s *Set) checkCaller(state tls.ConnectionState) error {
 
 // checkRestrictions applies the CRL and the allowed names to a chain that crypto/tls has verified.
 func (s *Set) checkRestrictions(state tls.ConnectionState) error {
+	const refused = "client certificate authentication failed: " // etcd's words, which its tests wait for
 	cfg, leaf := &s.cfg, state.PeerCertificates[0]
 	if crl := s.crl.loaded(); crl != nil {
 		if c := crl.findRevoked(state); c != nil {
@@ -39,12 +40,12 @@ func (s *Set) checkRestrictions(state tls.ConnectionState) error {
 		}
 	}
 	if len(cfg.AllowedCNs) > 0 && !slices.Contains(cfg.AllowedCNs, leaf.Subject.CommonName) {
-		return &rejection{ruleAllowedCN, leaf, fmt.Errorf("the common name %q is not in %s %q",
+		return &rejection{ruleAllowedCN, leaf, fmt.Errorf(refused+"the common name %q is not in %s %q",
 			leaf.Subject.CommonName, cfg.allowedCNSetting(), cfg.AllowedCNs)}
 	}
 	covered := func(host string) bool { return leaf.VerifyHostname(host) == nil }
 	if len(cfg.AllowedHostnames) > 0 && !slices.ContainsFunc(cfg.AllowedHostnames, covered) {
-		return &rejection{ruleAllowedHostname, leaf, fmt.Errorf("the certificate covers no name in --%s %q",
+		return &rejection{ruleAllowedHostname, leaf, fmt.Errorf(refused+"the certificate covers no name in --%s %q",
 			cfg.Side.flag("cert-allowed-hostname"), cfg.AllowedHostnames)}
 	}
 	return nil

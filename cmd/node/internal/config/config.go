@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -348,9 +349,15 @@ func LeaseTTLMin(c *Config) int64 {
 	return int64((time.Duration(ticks)*c.Heartbeat + time.Second - 1) / time.Second)
 }
 
-// Validate reports the first thing that is wrong, with the flag that sets it and what to do. It does not look at what
+// Validate reports each thing that is wrong, with the flag that sets it and what to do. It does not look at what
 // counts for a new member only: whether this is one shows in the data directory.
 func (c *Config) Validate() error {
+	_, err := Retention(c)
+	return errors.Join(c.validateTiming(), err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(),
+		MarkTLS(c, c.validateTLS()), c.validateLearner(), c.validateBackup(), c.validateArchive(), c.validateInitialRestore())
+}
+
+func (c *Config) validateTiming() error {
 	switch {
 	case c.Heartbeat <= 0:
 		return fmt.Errorf("--heartbeat-interval must be >0 (set to %dms)", c.Heartbeat.Milliseconds())
@@ -362,76 +369,67 @@ func (c *Config) Validate() error {
 	case c.Election > electionMax:
 		return fmt.Errorf("--election-timeout[%vms] is too long, and should be set less than 50000ms",
 			c.Election.Milliseconds())
-	case c.AutoDefragPercent < 0 || c.AutoDefragPercent > 99:
-		return fmt.Errorf("--auto-defrag-percent must be from 1 to 99, or 0 to turn it off (set to %d)", c.AutoDefragPercent)
-	case c.LeaderPriority < 0 || c.LeaderPriority > proto.LeaderPriorityMax:
-		return fmt.Errorf("--leader-priority must be from 0 to %d (set to %d)", proto.LeaderPriorityMax, c.LeaderPriority)
-	case c.InitialClusterState != "new" && c.InitialClusterState != "existing" && c.InitialClusterState != StateAuto:
-		return fmt.Errorf("unexpected clusterState %q: --initial-cluster-state is new, existing or auto",
-			c.InitialClusterState)
 	}
-	_, err := Retention(c)
-	return errors.Join(err, c.validateLimits(), c.validateURLs(), c.validateDiscovery(), MarkTLS(c, c.validateTLS()),
-		c.validateLearner(), c.validateBackup(), c.validateArchive(), c.validateInitialRestore())
+	return nil
 }
 
 func (c *Config) validateLimits() error {
+	errs := []error{
+		positive("max-txn-ops", c.MaxTxnOps),
+		positive("max-request-bytes", c.MaxRequestBytes),
+		positive("max-concurrent-streams", c.MaxConcurrentStreams),
+		positive("compaction-batch-limit", c.CompactionBatchLimit),
+		positive("backend-batch-limit", c.BatchLimit),
+		positive("backend-batch-interval", c.BatchInterval),
+		positive("watch-progress-notify-interval", c.WatchProgressInterval),
+		notNegative("compaction-sleep-interval", c.CompactionSleep),
+		notNegative("warning-unary-request-duration", c.WarningUnaryDuration),
+		notNegative("warning-apply-duration", c.WarningApplyDuration),
+		notNegative("downgrade-check-time", c.DowngradeCheckTime),
+		notNegative("raft-read-timeout", c.RaftReadTimeout),
+		notNegative("raft-write-timeout", c.RaftWriteTimeout),
+		notNegative("corrupt-check-time", c.CorruptCheckTime),
+		notNegative("discovery-dial-timeout", c.Discovery.DialTimeout),
+		notNegative("discovery-request-timeout", c.Discovery.RequestTimeout),
+		notNegative("discovery-keepalive-time", c.Discovery.KeepaliveTime),
+		notNegative("discovery-keepalive-timeout", c.Discovery.KeepaliveTimeout),
+		notNegative("grpc-keepalive-min-time", c.KeepaliveMinTime),
+		notNegative("grpc-keepalive-interval", c.KeepaliveInterval),
+		notNegative("grpc-keepalive-timeout", c.KeepaliveTimeout),
+		notNegative("max-wals", c.MaxWALs),
+		notNegative("max-snapshots", c.MaxSnapshots),
+		fatal.Mark(notNegative("max-learners", c.MaxLearners)),
+		require("compact-hash-check-time", c.CompactHashCheckTime, !c.CompactHashCheck || c.CompactHashCheckTime > 0,
+			"be >0"),
+		require("auto-defrag-percent", c.AutoDefragPercent, 0 <= c.AutoDefragPercent && c.AutoDefragPercent <= 99,
+			"be from 1 to 99, or 0 to turn it off"),
+		require("leader-priority", c.LeaderPriority, 0 <= c.LeaderPriority && c.LeaderPriority <= proto.LeaderPriorityMax,
+			fmt.Sprint("be from 0 to ", proto.LeaderPriorityMax)),
+		require("backend-bbolt-freelist-type", c.FreelistType,
+			c.FreelistType == freelistMap || c.FreelistType == FreelistArray, "be map or array"),
+		require("initial-cluster-state", c.InitialClusterState,
+			slices.Contains([]string{"new", "existing", StateAuto}, c.InitialClusterState), "be new, existing or auto"),
+	}
 	if err := validatePrefixQuotas(c.PrefixQuotas); err != nil {
-		return fmt.Errorf("--quota-prefix-bytes: %w", err)
+		errs = append(errs, fmt.Errorf("--quota-prefix-bytes: %w", err))
 	}
-	positive := []struct {
-		flag  string
-		value int64
-	}{
-		{"--max-txn-ops", int64(c.MaxTxnOps)},
-		{"--max-request-bytes", int64(c.MaxRequestBytes)},
-		{"--max-concurrent-streams", int64(c.MaxConcurrentStreams)},
-		{"--compaction-batch-limit", int64(c.CompactionBatchLimit)},
-		{"--backend-batch-limit", int64(c.BatchLimit)},
-		{"--backend-batch-interval", int64(c.BatchInterval)},
-		{"--watch-progress-notify-interval", int64(c.WatchProgressInterval)},
+	return errors.Join(errs...)
+}
+
+// require returns an error that states the rule, unless the value of the flag is valid.
+func require[T comparable](flag string, value T, valid bool, rule string) error {
+	if valid {
+		return nil
 	}
-	for _, p := range positive {
-		if p.value <= 0 {
-			return fmt.Errorf("%s must be >0 (set to %d)", p.flag, p.value)
-		}
-	}
-	durations := []struct {
-		flag  string
-		value time.Duration
-	}{
-		{"--compaction-sleep-interval", c.CompactionSleep},
-		{"--warning-unary-request-duration", c.WarningUnaryDuration},
-		{"--warning-apply-duration", c.WarningApplyDuration},
-		{"--downgrade-check-time", c.DowngradeCheckTime},
-		{"--raft-read-timeout", c.RaftReadTimeout},
-		{"--raft-write-timeout", c.RaftWriteTimeout},
-		{"--corrupt-check-time", c.CorruptCheckTime},
-		{"--discovery-dial-timeout", c.Discovery.DialTimeout},
-		{"--discovery-request-timeout", c.Discovery.RequestTimeout},
-		{"--discovery-keepalive-time", c.Discovery.KeepaliveTime},
-		{"--discovery-keepalive-timeout", c.Discovery.KeepaliveTimeout},
-		{"--grpc-keepalive-min-time", c.KeepaliveMinTime},
-		{"--grpc-keepalive-interval", c.KeepaliveInterval},
-		{"--grpc-keepalive-timeout", c.KeepaliveTimeout},
-	}
-	for _, d := range durations {
-		if d.value < 0 {
-			return fmt.Errorf("%s must not be negative (set to %s)", d.flag, d.value)
-		}
-	}
-	switch {
-	case c.MaxWALs < 0 || c.MaxSnapshots < 0:
-		return fmt.Errorf("--max-wals and --max-snapshots must not be negative (set to %d and %d)",
-			c.MaxWALs, c.MaxSnapshots)
-	case c.CompactHashCheck && c.CompactHashCheckTime <= 0:
-		return fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", c.CompactHashCheckTime)
-	case c.MaxLearners < 0:
-		return fatal.Mark(fmt.Errorf("--max-learners must not be negative (set to %d)", c.MaxLearners))
-	case c.FreelistType != freelistMap && c.FreelistType != FreelistArray:
-		return fmt.Errorf("--backend-bbolt-freelist-type=%q: must be %s or %s", c.FreelistType, freelistMap, FreelistArray)
-	}
-	return nil
+	return fmt.Errorf("--%s must %s (set to %v)", flag, rule, value)
+}
+
+func positive[T int | uint32 | time.Duration](flag string, value T) error {
+	return require(flag, value, value > 0, "be >0")
+}
+
+func notNegative[T int | time.Duration](flag string, value T) error {
+	return require(flag, value, value >= 0, "not be negative")
 }
 
 // hostIsDefault reports whether neither names nor URLs of the cluster were chosen, so that InitialCluster follows Name.

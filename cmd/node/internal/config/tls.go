@@ -1,8 +1,8 @@
 package config
 
 import (
-	"cmp"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/url"
 	"os"
@@ -48,13 +48,14 @@ func TLSSides(c *Config) (client, peer certs.Config) {
 	// Plain metrics URLs beside TLS for clients are usual and deserve no warning.
 	metrics := slices.DeleteFunc(slices.Clone(c.ListenMetricsURLs), func(u url.URL) bool { return !certs.IsTLS(u) })
 	clientURLs := slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenDebugURLs, metrics)
-	return side(certs.Client, c.ClientTLS, clientURLs, c.AdvertiseClientURLs),
-		side(certs.Peer, c.PeerTLS, c.ListenPeerURLs, c.AdvertisePeerURLs)
+	client = side(certs.Client, c.ClientTLS, clientURLs, c.AdvertiseClientURLs)
+	client.Metrics, client.Debug = metrics, c.ListenDebugURLs
+	return client, side(certs.Peer, c.PeerTLS, c.ListenPeerURLs, c.AdvertisePeerURLs)
 }
 
 func (c *Config) validateTLS() error {
 	client, peer := TLSSides(c)
-	return cmp.Or(client.Check(), client.Validate(), peer.Validate())
+	return errors.Join(client.Check(), client.Validate(), peer.Validate())
 }
 
 // WarnOfStoredPeerURLs checks the URLs that peers dial. After the first start, the flags no longer change them.

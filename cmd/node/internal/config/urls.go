@@ -11,26 +11,24 @@ import (
 	"troupe/cmd/internal/fatal"
 )
 
-func (c *Config) validateURLs() error {
+func (c *Config) validateURLs() (err error) {
 	if len(c.ListenClientURLs) == 0 || len(c.ListenPeerURLs) == 0 {
 		return errors.New("--listen-client-urls and --listen-peer-urls must each name at least one URL")
 	}
 	if len(c.AdvertiseClientURLs) == 0 {
-		return errors.New("--advertise-client-urls is required when --listen-client-urls is set explicitly")
+		err = errors.New("--advertise-client-urls is required when --listen-client-urls is set explicitly")
 	}
 	for _, u := range slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenPeerURLs, c.ListenMetricsURLs,
 		c.ListenDebugURLs) {
-		if err := checkListenURL(u); err != nil {
-			return err
-		}
+		err = errors.Join(err, checkListenURL(u))
 	}
 	for _, u := range c.ListenClientHTTPURLs {
 		if slices.Contains(c.ListenClientURLs, u) {
-			return fatal.Mark(fmt.Errorf("cannot bind both --listen-client-urls and --listen-client-http-urls on the same "+
-				"url %s: give them different ports", u.String()))
+			err = errors.Join(err, fatal.Mark(fmt.Errorf("cannot bind both --listen-client-urls and "+
+				"--listen-client-http-urls on the same url %s: give them different ports", u.String())))
 		}
 	}
-	return nil
+	return err
 }
 
 // CheckName refuses a new member that --initial-cluster does not name. A member that has been in a cluster before is
