@@ -45,6 +45,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 			p.sample = p.look(ctx, p.statusError)
 		}
 		p.read(ctx)
+		p.readMigration(ctx)
 		if p.statusError != "" && !p.follows() {
 			p.knock(ctx)
 		}

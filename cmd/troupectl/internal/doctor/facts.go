@@ -35,6 +35,9 @@ type member struct {
 	load      *load.Report
 	loadError string
 	signs
+	// clusterVersion is such as "3.5", or empty if unknown. hasV2Keys means that the v2 API lists keys.
+	clusterVersion string
+	hasV2Keys      bool
 	// certificates come from handshakes with a member that does not publish their expiry.
 	certificates []certificate
 }

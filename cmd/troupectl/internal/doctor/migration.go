@@ -1,0 +1,123 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-semver/semver"
+
+	"troupe/proto/etcdversion"
+)
+
+// oldestPatch has the minor versions of etcd that share a cluster with troupe, and the patch release to move from.
+var oldestPatch = map[string]string{"3.5": "3.5.30", "3.6": "3.6.11", "3.7": "3.7.0"}
+
+// waysBack is keyed by the cluster version, because etcd does not start below it.
+var waysBack = map[string]string{
+	"3.5": "swap any member back to etcd 3.5",
+	"3.6": "swap any member back to etcd 3.6; once the last 3.6 member has left, run etcdctl downgrade enable 3.6 first",
+	"3.7": "swap any member back to etcd 3.7; to 3.5, only a backup from before the move leads back",
+}
+
+// isEtcd is false for a member of 3.7 without metrics, which may be either program.
+func (m *member) isEtcd() bool {
+	return m.answers() && !m.isTroupe() && (m.metrics != nil || m.olderThan("3.7.0"))
+}
+
+func (m *member) olderThan(version string) bool {
+	v, err := semver.NewVersion(m.state.version)
+	return err == nil && v.LessThan(*semver.New(version))
+}
+
+// readMigration reads the cluster version and the top of the v2 store. A page that is not served leaves them empty.
+func (p *probe) readMigration(ctx context.Context) {
+	if !p.answers() {
+		return
+	}
+	var pages struct {
+		EtcdCluster string
+		Node        struct{ Nodes []struct{} }
+	}
+	paths := []string{"/version"}
+	if p.olderThan("3.6.0") {
+		paths = append(paths, "/v2/keys")
+	}
+	for _, path := range paths {
+		page, _ := p.env.Get(ctx, p.endpoint, path)
+		_ = json.Unmarshal(page, &pages)
+	}
+	p.clusterVersion, p.hasV2Keys = etcdversion.Short(pages.EtcdCluster), len(pages.Node.Nodes) > 0
+}
+
+// migration says whether the etcd members can move to troupe, what the next step is, and how to go back. It runs after
+// the checks that it depends on.
+func (j *judgement) migration() {
+	etcds := filter(j.members, (*member).isEtcd)
+	versions := groupBy(j.members, func(m *member) string { return m.clusterVersion })
+	if len(etcds) == 0 && (len(versions) == 0 || versions[0].value != "3.5") {
+		j.check.Status = notApplicable
+		if !slices.ContainsFunc(j.members, (*member).isTroupe) {
+			j.skip(nil, "whether the members run etcd or troupe")
+		}
+		return
+	}
+	j.obstacles(etcds)
+	j.note("move to troupe: " + j.nextStep(etcds))
+	switch {
+	case len(etcds) == len(j.answering()):
+	case len(versions) == 1 && waysBack[versions[0].value] != "":
+		j.note("the way back: " + waysBack[versions[0].value])
+	default:
+		j.skip(nil, "the way back, because the members do not report one cluster version")
+	}
+}
+
+// obstacles reports what must change before a member is swapped.
+func (j *judgement) obstacles(etcds []*member) {
+	for _, g := range groupBy(etcds, func(m *member) string { return m.state.version }) {
+		problem, oldest := "etcd "+g.value+" on "+names(g.members), oldestPatch[etcdversion.Short(g.value)]
+		switch m := g.members[0]; {
+		case m.olderThan("3.5.0"):
+			j.find(warning, nil, problem+" cannot share a cluster with troupe", "Upgrade every member to etcd "+
+				oldestPatch["3.5"]+" first. Or take a backup, stop all members, and start troupe on each directory.")
+		case oldest == "":
+			j.find(warning, nil, problem+" is unknown to this troupectl", "Downgrade it to 3.7, or use a newer troupe.")
+		case m.olderThan(oldest):
+			j.find(warning, nil, problem+" is older than the releases to move from", "Upgrade it to "+oldest+" or later.")
+		}
+	}
+	if slices.ContainsFunc(etcds, func(m *member) bool { return m.hasV2Keys }) {
+		j.find(warning, nil, "the v2 store holds keys, with which troupe does not start",
+			"Move their clients to v3, copy and delete the keys through the v2 API, and remove --enable-v2.")
+	} else if slices.ContainsFunc(etcds, func(m *member) bool { return m.olderThan("3.6.0") }) {
+		j.skip(nil, "the v2 store's members and unlisted keys: run troupectl data verify on each member once it is stopped")
+	}
+}
+
+func (j *judgement) nextStep(etcds []*member) string {
+	var first []string
+	for _, f := range j.report.Findings {
+		if f.Severity == critical || slices.Contains([]string{"members", "lag", "hash", "migration"}, f.Check) {
+			first = append(first, f.Check)
+		}
+	}
+	switch {
+	case len(first) > 0:
+		return "not yet; first fix the findings of " + strings.Join(slices.Compact(first), ", ")
+	case j.listError != "":
+		return "unknown without the member list"
+	case len(etcds) == 0:
+		return "no etcd 3.5 member is left; to finish, which closes the way back, run etcdctl downgrade cancel"
+	}
+	next := etcds[0]
+	if next.leads() { // the leader goes last, which saves elections
+		next = etcds[len(etcds)-1]
+	}
+	step := "ready; take a backup, then stop " + next.Name + " and start troupe with the same flags and data directory"
+	if next.voter() && len(filter(j.members, (*member).voter)) < 3 {
+		step += "; with fewer than three voters, the cluster is down meanwhile"
+	}
+	return step
+}
