@@ -83,6 +83,38 @@ func TestConcurrency_LockPassesOnWhenItsHolderDies(t *testing.T) {
 	}
 }
 
+func TestConcurrency_AFormerHolderIsFenced(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	client, ctx := s.Client(t), harness.Context(t, limit)
+	lock := func(owner *concurrency.Session) (mutex *concurrency.Mutex, token int64) {
+		mutex = concurrency.NewMutex(owner, "lock/")
+		if err := mutex.Lock(ctx); err != nil {
+			t.Fatalf("lock: %v", err)
+		}
+		r, err := client.Get(ctx, mutex.Key())
+		if err != nil || len(r.Kvs) != 1 {
+			t.Fatalf("the lock key: %v, %v", r, err)
+		}
+		return mutex, r.Kvs[0].CreateRevision
+	}
+	paused := session(t, s, 300)
+	former, formerToken := lock(paused)
+	if _, err := client.Revoke(ctx, paused.Lease()); err != nil { // the same entry as for an expiry
+		t.Fatalf("revoke: %v", err)
+	}
+	current, token := lock(session(t, s, 300))
+	if token <= formerToken {
+		t.Errorf("token %d follows %d", token, formerToken)
+	}
+	for mutex, want := range map[*concurrency.Mutex]bool{former: false, current: true} {
+		r, err := client.Txn(ctx).If(mutex.IsOwner()).Then(clientv3.OpPut("resource", "")).Commit()
+		if err != nil || r.Succeeded != want {
+			t.Errorf("want success %t: %v, %v", want, r, err)
+		}
+	}
+}
+
 func TestConcurrency_ElectionHandsOverAndObserversSeeIt(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})

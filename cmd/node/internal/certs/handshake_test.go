@@ -52,6 +52,9 @@ func TestChecksOfEachPort(t *testing.T) {
 				}
 				local, remote := load(t, cfg), load(t, configFor(t, issue(t, ca, c.remote), ca))
 				local.wantAccept(t, ClientPort, remote, c.client)
+				if c.client == ruleAllowedCN || c.client == ruleAllowedHostname {
+					local.wantLog(t, 1, "client certificate authentication failed")
+				}
 				local.wantAccept(t, DebugPort, remote, c.client)
 				local.wantAccept(t, PeerPort, remote, c.peer)
 				local.wantAccept(t, MetricsPort, remote, c.peer)
