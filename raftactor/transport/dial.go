@@ -47,6 +47,8 @@ type connectionOptions struct {
 	idle time.Duration
 	// lastAddress says that a name is dialed at its last address while the resolver fails.
 	lastAddress bool
+	// hedged says that a TLS connection which is slow to open is also tried anew. It is for the few long requests.
+	hedged bool
 }
 
 // roundTripper selects the network by the scheme of the URL.
@@ -69,6 +71,14 @@ func newRoundTripper(cfg DialConfig, options connectionOptions, log *limitedLog)
 			secure: func(ctx context.Context, c net.Conn, address string) (net.Conn, error) {
 				return connectTLS(ctx, cfg.TLS, c, address)
 			}})
+	}
+	if options.hedged {
+		once := r.tcp.DialTLSContext
+		r.tcp.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return hedge.Dial(ctx, hedgeInterval, func(ctx context.Context) (net.Conn, error) {
+				return once(ctx, network, address)
+			})
+		}
 	}
 	return r
 }

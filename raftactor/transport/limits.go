@@ -10,6 +10,8 @@ const (
 	dialTimeoutDefault = 2 * time.Second
 	// handshakeTimeout limits the TLS handshake that follows a dial. It is etcd's value.
 	handshakeTimeout = 10 * time.Second
+	// hedgeInterval is how often a further handshake begins beside one that hangs.
+	hedgeInterval = time.Second
 	// ioTimeoutDefault is also the shortest read timeout that an etcd peer can have.
 	ioTimeoutDefault = 5 * time.Second
 	// redialInterval is the pause after a failed stream or pipeline request.

@@ -68,10 +68,10 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 		log:          log,
 		unattributed: newPeerMetrics(cfg.Member, 0),
 		streams: newRoundTripper(cfg.Dial,
-			connectionOptions{lastAddress: true, read: lingerFactor * read, write: write, response: read}, log),
+			connectionOptions{hedged: true, lastAddress: true, read: lingerFactor * read, write: write, response: read}, log),
 		pipeline: newRoundTripper(cfg.Dial, connectionOptions{write: write, idle: pipelineIdleTimeout}, log),
 		snapshots: newRoundTripper(cfg.Dial,
-			connectionOptions{write: snapshotTimeoutFactor * write, response: responseTimeout}, log),
+			connectionOptions{hedged: true, write: snapshotTimeoutFactor * write, response: responseTimeout}, log),
 		pipelineSlots: make(chan struct{}, pipelineReceivesMax),
 		snapshotSlots: make(chan struct{}, snapshotReceivesMax),
 	}

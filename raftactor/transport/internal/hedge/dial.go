@@ -1,0 +1,42 @@
+package hedge
+
+import (
+	"context"
+	"net"
+	"time"
+)
+
+// Dial calls dial, and again after each interval for as long as the first call runs. It returns the earliest
+// connection, or the first call's error.
+//
+// A proxy that has discarded part of a TLS handshake leaves it hanging until its timeout, even if the path works again
+// a moment later. A shorter timeout would fail on a slow link, so the old attempt goes on beside the new ones.
+func Dial(ctx context.Context, interval time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	connected := make(chan net.Conn)
+	attempt := func(first bool) {
+		conn, err := dial(ctx)
+		if err != nil {
+			if first {
+				cancel(err)
+			}
+			return
+		}
+		select {
+		case connected <- conn:
+		case <-ctx.Done():
+			_ = conn.Close() // nobody has used it
+		}
+	}
+	for first := true; ; first = false {
+		go attempt(first)
+		select {
+		case conn := <-connected:
+			return conn, nil
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(interval):
+		}
+	}
+}
