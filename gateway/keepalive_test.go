@@ -8,8 +8,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
 	"troupe/gateway/serving"
+	"troupe/proto"
 )
 
 // clientv3 gives up a lease that requires a leader at the first "no leader".
@@ -30,4 +32,35 @@ func TestKeepAlive_SaysNoLeaderOnlyWhenEtcdWouldEndTheStream(t *testing.T) {
 		wantStatus(t, err, codes.Unavailable, want)
 		cancel()
 	}
+}
+
+// undialableLeader answers no renewal that has a deadline, and stands for a leader that a patient caller reaches.
+type undialableLeader struct{ Leases }
+
+func (undialableLeader) Renew(ctx context.Context, _ proto.LeaseID) (int64, error) {
+	if _, limited := ctx.Deadline(); !limited {
+		return 10, nil
+	}
+	<-ctx.Done()
+	return 0, context.Cause(ctx)
+}
+
+func TestKeepAlive_AFollowerThatCannotDialTheLeaderSendsOnlyClientv3Elsewhere(t *testing.T) {
+	e := newReadyEdge(t, func(c *Config) {
+		c.Leases, c.CannotDialLeader = undialableLeader{c.Leases}, func() bool { return true }
+	})
+	renew := func(ctx context.Context) error {
+		stream, err := pb.NewLeaseClient(e.conn).LeaseKeepAlive(ctx)
+		if err != nil {
+			return err
+		}
+		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}) // Recv reports why a stream has ended
+		_, err = stream.Recv()
+		return err
+	}
+	if err := renew(t.Context()); err != nil {
+		t.Errorf("another client: %v", err)
+	}
+	err := renew(metadata.AppendToOutgoingContext(t.Context(), "client-api-version", "3.7"))
+	wantStatus(t, err, codes.Unavailable, "there is no connection available")
 }

@@ -114,6 +114,8 @@ type Config struct {
 	// LeaderHasSpace reports whether another member leads and its disk is not full. Writes that this member has no space
 	// for are then sent elsewhere. It may be nil.
 	LeaderHasSpace func() bool
+	// CannotDialLeader reports whether another member leads, and this one's connections to it fail. It may be nil.
+	CannotDialLeader func() bool
 	// ProbeQuorum checks for a quorum with periodic read rounds. Without it, knowing a leader counts as having one.
 	ProbeQuorum bool
 	// HoldConnections keeps gRPC clients connecting while the member catches up at start, so that they use other members.
@@ -278,7 +280,8 @@ func (s *Server) setUpAPI() {
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
 		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
-		CannotLogIn: s.state.CannotLogIn, Quorum: s.state, Admission: s.admission, RequestTimeout: cfg.RequestTimeout,
+		CannotDialLeader: cfg.CannotDialLeader,
+		CannotLogIn:      s.state.CannotLogIn, Quorum: s.state, Admission: s.admission, RequestTimeout: cfg.RequestTimeout,
 		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
 	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes,
 		ReceivedBytesMax: s.receivedBytesMax()}

@@ -39,11 +39,20 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
 		Peers: t.peers, Reporter: localMember{t}, Archive: archive,
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
-		LeaderHasSpace: space.Available,
+		LeaderHasSpace: space.Available, CannotDialLeader: t.cannotDialLeader,
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing" ||
 			c.InitialClusterState == config.StateAuto && !t.votes(),
 	})
+}
+
+func (t *Troupe) cannotDialLeader() bool {
+	status := t.Raft.Status()
+	if status.Leader == 0 || status.IsLeader() || t.transport == nil {
+		return false
+	}
+	_, reached := t.transport.Reached(status.Leader)
+	return !reached
 }
 
 // queues counts the calls that wait elsewhere than in a mailbox, by what they wait for.

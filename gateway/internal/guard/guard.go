@@ -43,9 +43,10 @@ type Config struct {
 	Linearize func(context.Context) error
 	// CannotLogIn reports whether this member is unable to issue tokens.
 	CannotLogIn func() bool
-	// LeaderHasSpace and Quorum may be nil.
-	LeaderHasSpace func() bool
-	Quorum         Quorum
+	// LeaderHasSpace, CannotDialLeader and Quorum may be nil.
+	LeaderHasSpace   func() bool
+	CannotDialLeader func() bool
+	Quorum           Quorum
 	// WatchOwner returns the owner of a caller's watch streams.
 	WatchOwner func(context.Context) *upstream.WatchOwner
 	// Renewing is told of each permitted lease renewal.

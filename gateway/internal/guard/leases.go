@@ -5,6 +5,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 )
@@ -21,6 +22,13 @@ func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err err
 		return 0, err
 	}
 	g.cfg.Renewing(ctx, id)
+	if g.cfg.CannotDialLeader != nil && g.cfg.CannotDialLeader() && repeatsWrites(ctx) {
+		// Raft works over the leader's own connections, but a renewal needs one of ours. It would hang for the request
+		// timeout, which is most of a usual lease. clientv3 opens another stream after this error, at its next endpoint.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, g.cfg.ElectionTimeout/4, rpcerr.ErrTryElsewhere)
+		defer cancel()
+	}
 	return g.cfg.Leases.Renew(ctx, id)
 }
 
