@@ -17,7 +17,7 @@ import (
 const RootPassword = "root-password"
 
 // EnableAuth creates the root user and enables authentication. From then on, unary calls through Member.API act as
-// root unless their context comes from WithToken. Workload does not support authentication.
+// root unless their context comes from WithToken. Streams need AsRoot.
 func (c *Cluster) EnableAuth(t testing.TB) {
 	t.Helper()
 	api := &c.Leader(t).API
@@ -43,6 +43,15 @@ func WithToken(ctx context.Context, token string) context.Context {
 	return metadata.NewOutgoingContext(ctx, md)
 }
 
+// AsRoot returns a context for a stream to a voter. After EnableAuth it carries a new token of root.
+func (c *Cluster) AsRoot(ctx context.Context, api API) (context.Context, error) {
+	if c.loginVoter.Load() == nil {
+		return ctx, nil
+	}
+	r, err := api.Authenticate(WithToken(ctx, ""), &pb.AuthenticateRequest{Name: "root", Password: RootPassword})
+	return WithToken(ctx, r.GetToken()), err
+}
+
 // NeedsLogin reports whether a call was refused because its token is missing, invalid or outdated.
 func NeedsLogin(err error) bool {
 	// Some of etcd's Maintenance calls return these errors with code Unknown and an "auth:" prefix.
@@ -64,8 +73,12 @@ func (c *Cluster) actAsRoot() grpc.UnaryClientInterceptor {
 		if _, explicit := metadata.FromOutgoingContext(ctx); explicit || voter == nil {
 			return invoke(ctx, method, request, reply, conn, options...)
 		}
-		err := invoke(WithToken(ctx, session.Load().GetToken()), method, request, reply, conn, options...)
-		if !NeedsLogin(err) {
+		token := session.Load().GetToken()
+		err := invoke(WithToken(ctx, token), method, request, reply, conn, options...)
+		// Without a token, a call over TLS acts as the name in the client's certificate.
+		unknownName := c.options.CA != nil && token == "" && err != nil &&
+			(strings.HasSuffix(err.Error(), "permission denied") || strings.HasSuffix(err.Error(), "not found"))
+		if !NeedsLogin(err) && !unknownName {
 			return err
 		}
 		login := &pb.AuthenticateRequest{Name: "root", Password: RootPassword}

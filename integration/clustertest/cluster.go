@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -225,7 +226,8 @@ func (c *Cluster) Converge(t testing.TB) (want harness.Hash) {
 			if err != nil {
 				return fmt.Errorf("%s: %w", m, err)
 			}
-			got := harness.Hash{Revision: r.HashRevision, Compacted: r.CompactRevision, Hash: r.Hash}
+			revision := cmp.Or(r.HashRevision, request.Revision, r.Header.Revision) // etcd 3.5 does not say
+			got := harness.Hash{Revision: revision, Compacted: r.CompactRevision, Hash: r.Hash}
 			switch {
 			case i == 0:
 				want = got

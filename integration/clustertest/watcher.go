@@ -23,6 +23,10 @@ func (w *Workload) watchOnce(ctx context.Context, c *client) {
 	w.mu.Lock()
 	c.closeStream = cancel
 	w.mu.Unlock()
+	ctx, err := w.cluster.AsRoot(ctx, c.api)
+	if err != nil {
+		return
+	}
 	stream, err := c.api.Watch(ctx)
 	if err != nil {
 		return

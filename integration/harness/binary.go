@@ -21,6 +21,8 @@ const (
 	Etcd36
 	// Baseline is another build of troupe to compare with. TROUPE_BASELINE_BINARY is its path.
 	Baseline
+	// Etcd35 is the oldest minor version that shares a cluster with troupe, built from integration/peers/etcd35.
+	Etcd35
 )
 
 // String is the name used in messages and directory names.
@@ -30,6 +32,8 @@ func (k Kind) String() string {
 		return "etcd"
 	case Etcd36:
 		return "etcd-3.6"
+	case Etcd35:
+		return "etcd-3.5"
 	case Baseline:
 		return "baseline"
 	}

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -59,12 +60,12 @@ func HashHistory(ctx context.Context, conn *grpc.ClientConn) ([]Hash, error) {
 		return nil, err
 	}
 	var all []Hash
-	for rev := max(now.CompactRevision+1, 1); rev <= now.HashRevision; rev++ {
+	for rev := max(now.CompactRevision+1, 1); rev <= now.Header.Revision; rev++ {
 		r, err := m.HashKV(ctx, &pb.HashKVRequest{Revision: rev})
 		if err != nil {
 			return nil, fmt.Errorf("HashKV at revision %d: %w", rev, err)
 		}
-		all = append(all, Hash{Revision: r.HashRevision, Compacted: r.CompactRevision, Hash: r.Hash})
+		all = append(all, Hash{Revision: cmp.Or(r.HashRevision, rev), Compacted: r.CompactRevision, Hash: r.Hash})
 	}
 	return all, nil
 }

@@ -35,6 +35,9 @@ var peerTools = []peerTool{
 	{"etcd-dump-logs", "integration/peers/bench", "go.etcd.io/etcd/v3/tools/etcd-dump-logs"},
 }
 
+// etcd35Tools are cached apart from the others, so that trying another patch release rebuilds only them.
+var etcd35Tools = []peerTool{{Etcd35.String(), "integration/peers/etcd35", "go.etcd.io/etcd/server/v3"}}
+
 // Peer gives the path of one of etcd's programs and fails the test when it cannot be built.
 func Peer(t testing.TB, name string) string {
 	t.Helper()
@@ -45,13 +48,17 @@ func Peer(t testing.TB, name string) string {
 	return path
 }
 
-// PeerPath gives the path of one of etcd's programs: etcd, etcd-3.6, etcdctl, etcdutl, benchmark, etcd-dump-logs,
-// etcd-dump-db. The first call builds them all when the cache lacks them.
+// PeerPath gives the path of one of etcd's programs: etcd, etcd-3.6, etcd-3.5, etcdctl, etcdutl, benchmark,
+// etcd-dump-logs, etcd-dump-db. The first call builds them when the cache lacks them.
 func PeerPath(name string) (string, error) {
 	if testing.Testing() && !peersAllowed {
 		return "", errors.New("a test that runs etcd or its tools belongs in a file with //go:build compat")
 	}
-	dir, err := peersDir()
+	find := peersDir
+	if name == Etcd35.String() {
+		find = etcd35Dir
+	}
+	dir, err := find()
 	if err != nil {
 		return "", err
 	}
@@ -62,7 +69,12 @@ func PeerPath(name string) (string, error) {
 	return path, nil
 }
 
-var peersDir = sync.OnceValues(func() (string, error) {
+var (
+	peersDir  = sync.OnceValues(func() (string, error) { return builtDir(peerTools) })
+	etcd35Dir = sync.OnceValues(func() (string, error) { return builtDir(etcd35Tools) })
+)
+
+func builtDir(tools []peerTool) (string, error) {
 	if dir := os.Getenv("TROUPE_PEERS_DIR"); dir != "" {
 		return dir, nil
 	}
@@ -70,7 +82,7 @@ var peersDir = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	key, err := peersKey(root)
+	key, err := peersKey(root, tools)
 	if err != nil {
 		return "", err
 	}
@@ -79,16 +91,19 @@ var peersDir = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	dir := filepath.Join(cache, "peers-"+key)
-	return dir, withFileLock(dir+".lock", func() error { return buildPeers(root, dir) })
-})
+	return dir, withFileLock(dir+".lock", func() error { return buildPeers(root, dir, tools) })
+}
 
 // peersKey names one set of peer binaries: what they are built from, and with what.
-func peersKey(root string) (string, error) {
+func peersKey(root string, tools []peerTool) (string, error) {
 	h := sha256.New()
 	fmt.Fprintln(h, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-	for _, module := range []string{"integration/peers", "integration/peers/bench"} {
+	for i, p := range tools {
+		if i > 0 && p.module == tools[i-1].module {
+			continue
+		}
 		for _, file := range []string{"go.mod", "go.sum"} {
-			data, err := os.ReadFile(filepath.Join(root, module, file))
+			data, err := os.ReadFile(filepath.Join(root, p.module, file))
 			if err != nil {
 				return "", err
 			}
@@ -100,7 +115,7 @@ func peersKey(root string) (string, error) {
 }
 
 // buildPeers builds every peer into dir unless dir exists. The directory appears complete or not at all.
-func buildPeers(root, dir string) error {
+func buildPeers(root, dir string, tools []peerTool) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil
 	}
@@ -109,7 +124,7 @@ func buildPeers(root, dir string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(part) }()
-	for _, p := range peerTools {
+	for _, p := range tools {
 		if err := releaseBuild.goBuild(filepath.Join(root, p.module), filepath.Join(part, p.name), p.path); err != nil {
 			return err
 		}

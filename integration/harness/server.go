@@ -243,6 +243,9 @@ func versionsSettled(cluster, storage string) error {
 	if cluster == "" || cluster == undecidedVersion {
 		return errors.New("cluster version not decided")
 	}
+	if cluster == "3.5.0" {
+		return nil // storage versions begin with 3.6
+	}
 	// etcd's file follows in a step of its own, up to 4 s later, and has no version before its first commit. After a
 	// downgrade it may stay above, as long as its log demands it.
 	if storage == "unknown" || storage != "" && storage < cluster[:strings.LastIndexByte(cluster, '.')] {
@@ -260,6 +263,11 @@ func (s *Server) Launch() error {
 		args = s.Flags()
 	}
 	words := slices.Concat(s.options.Prefix, []string{s.binary}, args, s.options.Args)
+	if s.Kind == Etcd35 {
+		for i, word := range words {
+			words[i] = strings.Replace(word, "--snapshot-catchup-entries", "--experimental-snapshot-catchup-entries", 1)
+		}
+	}
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, s.options.Env...)
 	cmd.Dir = filepath.Dir(s.Dir)
