@@ -19,7 +19,7 @@ check:
     @files=$(git ls-files '*.go' | xargs gofmt -l); [ -z "$files" ] || { echo "gofmt: $files"; exit 1; }
     go vet -pgo=off -tags compat,long,kubernetes ./...
     go test -count=1 -run Layering ./actors
-    for module in . cmd/packaging/roots integration/release/apidiff integration/peers integration/peers/bench; do (cd $module && go mod tidy -diff); done
+    for module in . cmd/packaging/roots integration/release/apidiff integration/peers{,/bench,/etcd35}; do (cd $module && go mod tidy -diff); done
     if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags compat,long,kubernetes --new-from-rev c285bf6; fi
 
 # the default tier, which needs only Go: just test, just test ./raftactor/...
@@ -79,11 +79,10 @@ storm *args:
     minutes=1; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; esac; done; \
     go test -tags long -count=1 -v -timeout $((minutes * 4 + 10))m ./integration/campaign/storm -storm.minutes=$minutes
 
-# clusters under load through kills, pauses and partitions: just chaos minutes=20 seed=17
+# clusters under load through kills, pauses and partitions: just chaos minutes=20 seed=17; etcd35=true mixes in etcd 3.5
 chaos *args:
-    minutes=20; seed=; for a in {{args}}; do case $a in minutes=*) minutes=${a#minutes=};; seed=*) seed=${a#seed=};; \
-    *) echo "unknown argument: $a"; exit 1;; esac; done; \
-    go test -tags long -count=1 -v -timeout 0 ./integration/campaign/chaos -chaos.minutes=$minutes ${seed:+-chaos.seed=$seed}
+    flags=(-chaos.minutes=20); for a in {{args}}; do flags+=("-chaos.$a"); done; \
+    go test -tags long -count=1 -v -timeout 0 ./integration/campaign/chaos "${flags[@]}"
 
 # members with --initial-cluster-state=auto lose their data under load: just wipes rounds=50 megabytes=100 seed=17
 wipes *args:

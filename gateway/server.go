@@ -70,6 +70,8 @@ type Config struct {
 	// Peers asks other members for their status, and Reporter has this member's. /debug/cluster needs both.
 	Peers    *peerapi.Client
 	Reporter peerapi.Reporter
+	// PeerVersions asks the other members which etcd version they run. Raising the cluster version from 3.5 needs it.
+	PeerVersions func(context.Context) map[proto.MemberID]string
 	// Registry collects the metrics of the whole member; it is served at /metrics.
 	Registry *prometheus.Registry
 	// Serving is the readiness that package node's member actor publishes. Without it the server runs such an actor
@@ -290,7 +292,8 @@ func (s *Server) setUpAPI() {
 		Linearize: s.linearize, Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
 		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner, HoldsSpace: s.optional.HoldsSpace,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
-		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest, Codec: s.codec})
+		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest, Codec: s.codec,
+		PeerVersions: cfg.PeerVersions})
 	pace := grpc.InTapHandle(conn.PaceArrivals())
 	s.grpc = grpc.NewServer(append(s.options(), pace)...)
 	s.api.Register(s.grpc)

@@ -15,6 +15,7 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/recovery"
 	"troupe/raftactor/internal/snapdb"
 	"troupe/raftactor/internal/walactor"
 )
@@ -74,7 +75,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	if s.client.view.Load().Installing {
 		return errSnapshotBusy
 	}
-	install, err := s.save(m.GetSnapshot().GetMetadata(), database)
+	install, err := s.save(m.GetSnapshot(), database)
 	if err != nil {
 		return err
 	}
@@ -91,8 +92,9 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 }
 
 // save makes the database durable if it is what the metadata describes.
-func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*proto.Install, error) {
+func (s *Snapshots) save(snapshot *raftpb.Snapshot, database io.Reader) (*proto.Install, error) {
 	defer s.meter.StartDatabaseSave()()
+	meta := snapshot.GetMetadata()
 	index := proto.Index(meta.GetIndex())
 	install := &proto.Install{Index: index, Term: proto.Term(meta.GetTerm()), Path: s.dir.Path(index)}
 	return install, s.dir.Save(index, database, func(path string) error {
@@ -102,6 +104,9 @@ func (s *Snapshots) save(meta *raftpb.SnapshotMetadata, database io.Reader) (*pr
 		}
 		if state.Index != index {
 			return fmt.Errorf("it holds index %d", state.Index)
+		}
+		if err := recovery.CheckOldSnapshot(snapshot, state.Membership); err != nil {
+			return err
 		}
 		if err := ConfStateOf(state.Membership).Equivalent(meta.GetConfState()); err != nil {
 			return fmt.Errorf("its members are not those of the snapshot: %w", err)

@@ -22,7 +22,7 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster, PeerURLs: URLStrings(t.cfg.AdvertisePeerURLs),
 		Version: CompatibleVersion, Seeds: seeds,
 		Dial: dialConfig(&t.cfg, t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
-		Raft: t.Raft, Snapshots: t.Raft.Snapshots(),
+		Raft: t.Raft, Snapshots: snapshots{t.Raft.Snapshots(), t},
 		Removed: func() { t.Member.Fail(raftactor.ErrRemovedFromCluster) },
 		Logger:  t.log, Metrics: t.Registry,
 	})

@@ -37,7 +37,7 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment,
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
-		Peers: t.peers, Reporter: localMember{t}, Archive: archive,
+		Peers: t.peers, PeerVersions: t.peerVersions().Poll, Reporter: localMember{t}, Archive: archive,
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
 		LeaderHasSpace: space.Available, CannotDialLeader: t.cannotDialLeader,
 		// A member that joins does not know the voters yet.

@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"io"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -26,4 +29,18 @@ func (database) Inspect(path string) (raftactor.DatabaseState, error) {
 
 func databaseState(info storeactor.SnapshotInfo) raftactor.DatabaseState {
 	return raftactor.DatabaseState{Index: info.Index, Term: info.Term, Membership: info.Membership}
+}
+
+// snapshots stops the member at a snapshot that it can never install, or the leader would send it again and again.
+type snapshots struct {
+	*raftactor.Snapshots
+	t *Troupe
+}
+
+func (s snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.Reader) error {
+	err := s.Snapshots.Receive(ctx, m, database)
+	if errors.Is(err, raftactor.ErrOldEtcd) {
+		s.t.Member.Fail(err)
+	}
+	return err
 }

@@ -15,6 +15,7 @@ import (
 	"troupe/authactor/audit"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/firstrestore"
@@ -126,7 +127,11 @@ func (t *Troupe) openFiles(ctx context.Context, seams Seams) (*datafiles.Files, 
 	if err := t.openBackup(seams); err != nil {
 		return nil, err
 	}
-	f, err := datafiles.Open(&t.cfg, seams.files(), t.planner(ctx, seams))
+	files := seams.files()
+	files.CheckPeers = func(m *proto.Membership, self proto.MemberID) error {
+		return bootstrap.CheckOldPeers(ctx, t.peers, m, self)
+	}
+	f, err := datafiles.Open(&t.cfg, files, t.planner(ctx, seams))
 	if err != nil {
 		return nil, datafiles.MarkReplaceable(ctx, &t.cfg, t.peers, err)
 	}

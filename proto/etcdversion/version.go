@@ -11,6 +11,10 @@ import (
 // Version is a major and a minor number.
 type Version struct{ Major, Minor int64 }
 
+// V35 is the oldest etcd that can share a cluster with troupe: 3.4 crashes on the entry that a member writes as it
+// starts. No downgrade leads back to 3.5, so a cluster keeps this version until an operator raises it.
+var V35 = Version{3, 5}
+
 // Parse reads major.minor or a whole semantic version, with the library that etcd uses. For anything else it returns
 // false and a Version below all others.
 func Parse(text string) (Version, bool) {
@@ -46,3 +50,12 @@ func (v Version) Previous() Version { return Version{v.Major, v.Minor - 1} }
 
 // String returns "major.minor.0", the form of a cluster version.
 func (v Version) String() string { return fmt.Sprintf("%d.%d.0", v.Major, v.Minor) }
+
+// CheckPeer refuses a peer that reports a version too old to share a cluster with.
+func CheckPeer(server string) error {
+	if v, known := Parse(server); known && v.Less(V35) {
+		return fmt.Errorf("a member runs etcd %s, and troupe shares a cluster only with etcd 3.5 or later: upgrade all "+
+			"members to 3.5 first, or stop them all and start troupe on each data directory", server)
+	}
+	return nil
+}

@@ -49,10 +49,10 @@ var (
 	errSnapshotLength = errors.New("database snapshot differs from its announced size")
 )
 
-// compatible reports whether the sender runs version 3 or later and does not require a later version than own.
+// compatible reports whether the sender runs version 3.5 or later and does not require a later version than own.
 func compatible(own etcdversion.Version, h http.Header) bool {
 	required, ok := etcdversion.Parse(cmp.Or(h.Get(headerMinVersion), minClusterVersion))
-	return ok && !own.Less(required) && etcdversion.Of(h.Get(headerVersion)).Major >= 3
+	return ok && !own.Less(required) && !etcdversion.Of(h.Get(headerVersion)).Less(etcdversion.V35)
 }
 
 // parseID returns 0 for anything but a hexadecimal member id.

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"troupe/proto/etcdversion"
 )
 
 const logRequestFailed = "request to remote peer failed"
@@ -73,6 +75,9 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 	if resp.StatusCode != r.status || resp.Header.Get(headerCluster) != cfg.Cluster.String() {
 		defer time.AfterFunc(cfg.ReadTimeout, cancel).Stop()
 		return p.responseError(resp)
+	}
+	if err := etcdversion.CheckPeer(resp.Header.Get(headerVersion)); err != nil {
+		return err
 	}
 	if r.read != nil {
 		isTroupe := resp.Header.Get(headerTroupe) != ""

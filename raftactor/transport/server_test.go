@@ -33,6 +33,7 @@ func TestRefusals(t *testing.T) {
 		{"GET /raft/snapshot", "", nil, 405, ""},
 		{"POST /raft/stream/message/2", "", nil, 405, ""},
 		{stream + "2", "X-Server-Version=", nil, 412, "incompatible version\n"},
+		{stream + "2", "X-Server-Version=3.4.23", nil, 412, "incompatible version\n"},
 		{stream + "2", "X-Server-Version=2.3.0", nil, 412, "incompatible version\n"},
 		{stream + "2", "X-Min-Cluster-Version=3.10.0", nil, 412, "incompatible version\n"},
 		{stream + "2", "X-Raft-To=5", nil, 412, "to field mismatch\n"},

@@ -1,10 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/proto/etcdversion"
@@ -32,6 +35,9 @@ func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.Dow
 			return nil, err
 		}
 		version, running := s.ClusterVersion()
+		if running == "" && etcdversion.Of(version) == etcdversion.V35 && s.cfg.PeerVersions != nil {
+			return s.downgradeResponse(s.raiseVersion(ctx))
+		}
 		if running == "" {
 			s.cfg.Log.Warn().Msg("there is no downgrade to cancel, the request is answered as if there had been one")
 			return s.downgradeResponse(version, nil)
@@ -39,6 +45,25 @@ func (s *Server) downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.Dow
 		return s.setDowngrade(ctx, version, &membershippb.DowngradeInfoSetRequest{})
 	}
 	return nil, rpcerr.ErrUnknownMethod
+}
+
+// raiseVersion gives up the way back to etcd 3.5, and returns the new cluster version: the lowest that a member runs.
+// Every member must answer, because the entry would stop one that runs 3.5.
+func (s *Server) raiseVersion(ctx context.Context) (string, error) {
+	lowest, versions := etcdversion.Of(s.cfg.Version), s.cfg.PeerVersions(ctx)
+	for _, m := range s.cfg.Store.State().Membership.Members {
+		switch v := etcdversion.Of(versions[m.ID]); {
+		case m.ID == s.cfg.Member:
+		case !etcdversion.V35.Less(v):
+			return "", status.Errorf(codes.FailedPrecondition, "etcdserver: the cluster version stays 3.5: the version of "+
+				"member %s (%q) is %s; start troupe on it or remove it", m.ID, m.Name, cmp.Or(versions[m.ID], "unknown"))
+		case v.Less(lowest):
+			lowest = v
+		}
+	}
+	set := &membershippb.ClusterVersionSetRequest{Ver: lowest.String()}
+	_, err := s.cfg.Guard.Propose(ctx, &pb.InternalRaftRequest{ClusterVersionSet: set})
+	return set.Ver, err
 }
 
 // setDowngrade begins or ends a downgrade through the log. version is the cluster's before it, for the response.
@@ -80,7 +105,7 @@ func (s *Server) checkDowngrade(ctx context.Context, text string) (
 	switch {
 	case !known:
 		return target, "", rpcerr.ErrClusterVersionUnknown
-	case target != now.Previous():
+	case target != now.Previous(), now == etcdversion.V35:
 		return target, "", rpcerr.ErrDowngradeTarget
 	case running != "":
 		return target, "", rpcerr.ErrDowngradeRunning

@@ -28,6 +28,8 @@ type Config struct {
 	Cluster proto.ClusterID
 	// Version is the etcd version that Status reports.
 	Version string
+	// PeerVersions asks the other members for theirs. It may be nil.
+	PeerVersions func(context.Context) map[proto.MemberID]string
 
 	Raft  upstream.RaftInfo
 	Store upstream.StoreInfo

@@ -75,6 +75,7 @@ var errorLines = []mapping{
 	{"raftactor.ErrConfig", raftactor.ErrConfig, nil},
 	{"raftactor.ErrRemovedFromCluster", raftactor.ErrRemovedFromCluster, nil},
 	{"raftactor.ErrDataRolledBack", raftactor.ErrDataRolledBack, nil},
+	{"raftactor.ErrOldEtcd", raftactor.ErrOldEtcd, nil},
 	{"raftactor.ErrFileBehindLog", raftactor.ErrFileBehindLog, nil},
 	{"raftactor.ErrFileAheadOfLog", raftactor.ErrFileAheadOfLog, nil},
 	{"raftactor.ErrLearnerAlone", raftactor.ErrLearnerAlone, nil},

@@ -5,6 +5,7 @@ package entries
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -24,6 +25,23 @@ type answer struct {
 	text     string
 	err      string
 	revision int64
+}
+
+var (
+	hashRevision = regexp.MustCompile(` hash_revision: ?-?\d+`)
+	leaseOfKey   = regexp.MustCompile(` lease: ?-?\d+`)
+	txnFault     = regexp.MustCompile(`required revision|not found$`)
+	unknownSort  = regexp.MustCompile(`sort_(target|order): *-?\d`)
+)
+
+// sameOn35 allows for the answers of etcd 3.5 that differ although the request has the same effect. It omits the hashed
+// revision, names leases despite keys_only, and may report another of a transaction's faults.
+func sameOn35(request string, got, want answer) bool {
+	got.text = hashRevision.ReplaceAllString(got.text, "")
+	if strings.Contains(request, "keys_only") {
+		got.text, want.text = leaseOfKey.ReplaceAllString(got.text, ""), leaseOfKey.ReplaceAllString(want.text, "")
+	}
+	return got == want || txnFault.MatchString(got.err) && txnFault.MatchString(want.err)
 }
 
 // send sends one request on a plain connection.

@@ -35,10 +35,13 @@ func must(t *testing.T, err error) {
 func TestEntries_SameWALWithAuthGivesSameBuckets(t *testing.T) {
 	t.Parallel()
 	t.Run("etcd", func(t *testing.T) {
-		compareReplays(t, harness.Etcd, authGenerator{newGenerator(cmp.Or(*seedFlag, 1)), true})
+		compareReplays(t, harness.Etcd, authGenerator{newGenerator(cmp.Or(*seedFlag, 1)), true, true})
 	})
 	t.Run("etcd-3.6", func(t *testing.T) {
-		compareReplays(t, harness.Etcd36, authGenerator{newGenerator(cmp.Or(*seedFlag, 2)), false})
+		compareReplays(t, harness.Etcd36, authGenerator{newGenerator(cmp.Or(*seedFlag, 2)), false, true})
+	})
+	t.Run("etcd-3.5", func(t *testing.T) {
+		compareReplays(t, harness.Etcd35, authGenerator{newGenerator(cmp.Or(*seedFlag, 3)), false, false})
 	})
 }
 
@@ -90,7 +93,8 @@ func replay(t *testing.T, s *harness.Server) (lines []string) {
 	s.Start(t)
 	_, metrics := s.Page(t, "/metrics")
 	counts := slices.DeleteFunc(applyCount.FindAllString(metrics, -1), func(line string) bool {
-		return strings.Contains(line, `op="Cluster`) || strings.Contains(line, `op="unknown"`) // the server's own entries
+		return strings.Contains(line, `op="Cluster`) || strings.Contains(line, `op="unknown"`) || // the server's own entries
+			strings.Contains(line, `version="v2"`)
 	})
 	if len(counts) == 0 {
 		t.Fatalf("%s has no apply metrics", s.Kind)

@@ -19,6 +19,8 @@ type authGenerator struct {
 	// only37 includes what etcd 3.6 applies differently from 3.7: ranges that end before they begin; NOSPACE, which in
 	// 3.6 overlooks nested puts; and a transaction's top-level reads, which 3.6 checks only on the proposing member.
 	only37 bool
+	// alarms is false for etcd 3.5, which checks no permissions while one is raised.
+	alarms bool
 }
 
 // entries returns n entries. It follows the auth revision with troupe's policy; if that were wrong, the revision in
@@ -30,7 +32,7 @@ func (g authGenerator) entries(t *testing.T, n int) []*pb.InternalRaftRequest {
 	for i := range list {
 		r, who := g.keyEntry(), proto.Identity{User: g.user(), AuthRevision: policy.Revision()}
 		switch {
-		case i%500 == 400 || i%500 == 430: // raised, and cleared 30 entries later
+		case g.alarms && (i%500 == 400 || i%500 == 430): // raised, and cleared 30 entries later
 			r = &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{
 				MemberID: 1, Alarm: pb.AlarmType(1 + i/500%2), Action: pb.AlarmRequest_AlarmAction(1 + i%500/430),
 			}}

@@ -8,7 +8,7 @@
 //	go test -tags compat ./integration/api/entries -entries.seed=N -entries.steps=M
 //
 // Without flags, three fixed seeds send 1,000 requests each. -entries.steps makes the run longer, and -entries.fresh
-// adds a new seed.
+// adds a new seed. The first seed also runs against etcd 3.5.
 //
 // A second test writes entries with users, roles and permissions into a WAL, lets both servers replay it, and compares
 // their databases and apply metrics. It takes the same flags.

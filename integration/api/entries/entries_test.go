@@ -44,9 +44,13 @@ func TestEntries_SameRequestsGiveSameAnswersAndSameHashesAsOnEtcd(t *testing.T) 
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			runSeed(t, seed, cmp.Or(*stepsFlag, requestsShort))
+			runSeed(t, harness.Etcd, seed, cmp.Or(*stepsFlag, requestsShort))
 		})
 	}
+	t.Run("etcd-3.5", func(t *testing.T) {
+		t.Parallel()
+		runSeed(t, harness.Etcd35, seeds[0], cmp.Or(*stepsFlag, requestsShort))
+	})
 }
 
 // pair is the two servers that must agree.
@@ -58,10 +62,10 @@ type pair struct {
 	steps, refused, done int
 }
 
-func runSeed(t *testing.T, seed uint64, steps int) {
+func runSeed(t *testing.T, kind harness.Kind, seed uint64, steps int) {
 	p := &pair{
 		troupe:    harness.Start(t, harness.Options{Kind: harness.Troupe}),
-		etcd:      harness.Start(t, harness.Options{Kind: harness.Etcd}),
+		etcd:      harness.Start(t, harness.Options{Kind: kind}),
 		generator: newGenerator(seed),
 	}
 	p.troupeConn, p.etcdConn = p.troupe.Conn(t), p.etcd.Conn(t)
@@ -88,6 +92,10 @@ func runSeed(t *testing.T, seed uint64, steps int) {
 // step sends one request to both servers and reports whether they agree.
 func (p *pair) step(ctx context.Context) bool {
 	request := p.generator.next()
+	text := prototext.MarshalOptions{}.Format(request.(proto.Message))
+	if p.etcd.Kind == harness.Etcd35 && unknownSort.MatchString(text) {
+		return true // it would crash
+	}
 	answers := make(chan answer, 1)
 	go func() { answers <- send(ctx, p.etcdConn, proto.Clone(request.(proto.Message))) }()
 	got := send(ctx, p.troupeConn, request)
@@ -95,7 +103,6 @@ func (p *pair) step(ctx context.Context) bool {
 	if len(p.script) == scriptShown {
 		p.script = p.script[1:]
 	}
-	text := prototext.MarshalOptions{}.Format(request.(proto.Message))
 	p.script = append(p.script, fmt.Sprintf("%d %T{%s} -> %s%s", p.steps, request, text, want.err, want.text))
 	if want.err != "" {
 		p.refused++
@@ -103,7 +110,7 @@ func (p *pair) step(ctx context.Context) bool {
 		p.done++
 	}
 	p.generator.observe(request, want)
-	if got != want {
+	if got != want && (p.etcd.Kind != harness.Etcd35 || !sameOn35(text, got, want)) {
 		p.script = append(p.script, fmt.Sprintf("but troupe -> %s%s", got.err, got.text))
 		return false
 	}

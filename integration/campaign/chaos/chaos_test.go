@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ var (
 	minutes = flag.Float64("chaos.minutes", 0, "repeat the faults for at least this many minutes")
 	seed    = flag.Uint64("chaos.seed", 1, "seed of the fault schedule and the workload")
 	members = flag.Int("chaos.members", 0, "size of the cluster; 0 runs three and five members side by side")
+	etcd35  = flag.Bool("chaos.etcd35", false, "run etcd 3.5 on every second member, without the disk faults")
 	// No assertion depends on it: a short timeout on a busy machine only adds elections.
 	election = flag.Duration("chaos.election", time.Second, "election timeout; pauses and other waits follow it")
 )
@@ -40,8 +42,12 @@ func TestChaos(t *testing.T) {
 	for _, size := range sizes {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			t.Parallel()
+			kinds := clustertest.Of(size, harness.Troupe)
+			for i := 1; *etcd35 && i < size; i += 2 {
+				kinds[i] = harness.Etcd35
+			}
 			c := clustertest.Start(t, clustertest.Options{
-				Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true, SlowDisks: true,
+				Kinds: kinds, Args: serverArgs(), Partitions: true, SlowDisks: true,
 			})
 			r := &run{Cluster: c, t: t, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, uint64(size)))}
 			end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
@@ -71,6 +77,10 @@ type run struct {
 // round injects every fault once. A lease that nobody renews must expire meanwhile.
 func (r *run) round() {
 	abandoned := r.grant(time.Second)
+	faults := slices.Concat(commonFaults, diskFaults)
+	if *etcd35 {
+		faults = append(slices.Clone(commonFaults), fault{"exchange the programs of two members", (*run).exchange})
+	}
 	for _, i := range r.random.Perm(len(faults)) {
 		r.inject(faults[i].name, faults[i].inject)
 	}
@@ -79,7 +89,7 @@ func (r *run) round() {
 
 // inject runs one fault. After it, all members must serve again and have the same hash, and a renewed lease must live.
 func (r *run) inject(name string, fault func(*run)) {
-	r.t.Logf("%s seed %d, leader %s: %s", time.Now().Format("15:04:05.000"), *seed, r.Leader(r.t).Name, name)
+	r.t.Logf("%s seed %d, leader %s: %s", time.Now().Format("15:04:05.000"), *seed, r.Leader(r.t), name)
 	checkLease := r.keepLease()
 	fault(r)
 	r.load.Progress(r.t, 3)

@@ -19,10 +19,12 @@ import (
 )
 
 // Each fault ends with all members running and connected.
-var faults = []struct {
+type fault struct {
 	name   string
 	inject func(*run)
-}{
+}
+
+var commonFaults = []fault{
 	{"kill the leader", func(r *run) { r.kill(r.leaderSide()) }},
 	{"kill followers", func(r *run) { r.kill(r.followers()) }},
 	{"kill a member while it catches up", (*run).killDuringCatchUp},
@@ -41,6 +43,10 @@ var faults = []struct {
 	{"drop messages to followers", func(r *run) { r.cutOneWay(r.followers(), incoming) }},
 	{"replace a member", (*run).replace},
 	{"compact and defragment", (*run).maintain},
+}
+
+// etcd does not pass these: it exits when its disk is full.
+var diskFaults = []fault{
 	{"slow down all disks", (*run).slowAll},
 	{"slow down a follower's disk", (*run).slowFollower},
 	{"hang the leader's disk", (*run).hangLeader},
@@ -203,10 +209,24 @@ func (r *run) replace() {
 		r.t.Fatal(err)
 	}
 	if r.random.IntN(2) == 0 {
-		r.Add(r.t, harness.Troupe)
+		r.Add(r.t, old.Kind)
 	} else {
-		r.Promote(r.t, r.AddLearner(r.t, harness.Troupe))
+		r.Promote(r.t, r.AddLearner(r.t, old.Kind))
 	}
+}
+
+// exchange kills two members of different kinds, and starts each kind on the other's data.
+func (r *run) exchange() {
+	a, b := r.anyMember(), r.anyMember()
+	for a.Kind == b.Kind {
+		b = r.anyMember()
+	}
+	a.Kill(r.t)
+	b.Kill(r.t)
+	kind := a.Kind
+	a.UseKind(r.t, b.Kind)
+	b.UseKind(r.t, kind)
+	r.Start(r.t)
 }
 
 func (r *run) maintain() {

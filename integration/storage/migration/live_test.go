@@ -21,7 +21,7 @@ import (
 var plaintext = flag.Bool("migration.plaintext", false, "run all scenarios without TLS")
 
 // A quick restart catches up from the raft log; a member that misses entriesForSnapshot entries needs a snapshot.
-var serverArgs = []string{"--snapshot-count=100", "--snapshot-catchup-entries=300"}
+var serverArgs = []string{"--snapshot-count=100", "--snapshot-catchup-entries=300", "--bcrypt-cost=4"}
 
 const (
 	entriesForSnapshot = 800
@@ -41,6 +41,8 @@ func TestMigration(t *testing.T) {
 	scenarios.Go(func() { t.Run("back by remove and add"+suffix, func(t *testing.T) { removeAndAddBack(t, ca) }) })
 	scenarios.Go(func() { t.Run("swap binaries"+suffix, func(t *testing.T) { swapBinaries(t, ca) }) })
 	scenarios.Go(func() { t.Run("from etcd 3.6", fromEtcd36) })
+	scenarios.Go(func() { t.Run("from etcd 3.5 and back"+suffix, func(t *testing.T) { fromEtcd35AndBack(t, ca) }) })
+	scenarios.Go(func() { t.Run("from etcd 3.5 for good", fromEtcd35ForGood) })
 	scenarios.Wait()
 }
 
@@ -110,6 +112,10 @@ type migration struct {
 
 func begin(t *testing.T, kind harness.Kind, ca *testpki.CA) *migration {
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Args: serverArgs, CA: ca})
+	return underLoad(t, c)
+}
+
+func underLoad(t *testing.T, c *clustertest.Cluster) *migration {
 	g := &migration{Cluster: c, t: t, load: c.StartWorkload(t, 1)}
 	clustertest.Retry(t, "put a leased key", func(ctx context.Context) error {
 		api := c.Leader(t).API
@@ -162,6 +168,10 @@ func (g *migration) checkStage() {
 
 func (g *migration) checkLease(m *clustertest.Member) {
 	clustertest.Retry(g.t, "renew the lease through "+m.String(), func(ctx context.Context) error {
+		ctx, err := g.AsRoot(ctx, m.API)
+		if err != nil {
+			return err
+		}
 		stream, err := m.API.LeaseKeepAlive(ctx)
 		if err != nil {
 			return err

@@ -6,6 +6,9 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -88,6 +91,27 @@ func requireRefusal(t *testing.T, s *harness.Server, report, reason string) {
 		if code == 0 || !strings.Contains(text, reason) || !strings.Contains(text, "sound; keep it") {
 			t.Errorf("exit code %d, and no %q with its advice in:\n%s", code, reason, text)
 		}
+	}
+	if !maps.Equal(before, checksums(t, s.Dir)) {
+		t.Error("the refused directory was changed")
+	}
+}
+
+func TestDirectory_IsRefusedUnchangedWhileAPeerRuns34(t *testing.T) {
+	root, want := unpack(t, "testdata/3.4-three-stopped.zip")
+	s := newMember(t, root, want.Names[0])
+	t.Chdir(root) // the socket's full path may be too long
+	peer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"etcdserver":"3.4.23","etcdcluster":"3.4.0"}`)
+	}))
+	must(t, peer.Listener.Close())
+	peer.Listener = ok(net.Listen("unix", strings.TrimPrefix(peerURL(want.Names[1]), "unix://")))(t)
+	peer.Start()
+	defer peer.Close()
+	before := checksums(t, s.Dir)
+	must(t, s.Launch())
+	if code := s.ExitCode(t); code == 0 || !s.Log().Contains("only with etcd 3.5 or later") {
+		t.Errorf("exit code %d, want a refusal", code)
 	}
 	if !maps.Equal(before, checksums(t, s.Dir)) {
 		t.Error("the refused directory was changed")

@@ -2,6 +2,7 @@ package logentry
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -77,6 +78,16 @@ func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 	}
 	r := &etcdserverpb.InternalRaftRequest{}
 	return r, Unmarshal(CommittedDecoder, data, r)
+}
+
+// validate checks a request that an etcd 3.5 member forwards. A new v2 key is refused: troupe would not store it, and
+// its next snapshot would erase the key on that member too.
+func (r V2Request) validate() error {
+	request, err := r.translate()
+	if err == nil && request == nil && (r.Method == V2Put || r.Method == V2Post) {
+		return errors.New("it writes through the v2 API, which troupe lacks; turn --enable-v2 off on all members")
+	}
+	return err
 }
 
 func (r V2Request) translate() (*etcdserverpb.InternalRaftRequest, error) {

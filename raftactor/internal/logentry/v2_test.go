@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	pb "google.golang.org/protobuf/proto"
 )
@@ -42,6 +43,22 @@ func TestDecodeCommitted_TranslatesV2Requests(t *testing.T) {
 	} {
 		if got, err := DecodeCommitted(test.data); err != nil || !pb.Equal(got, test.want) {
 			t.Errorf("%s: %v, %v", name, got, err)
+		}
+	}
+}
+
+func TestValidateProposals_TakesV2RequestsThatAddNoKey(t *testing.T) {
+	for _, test := range []struct {
+		method, path, value string
+		valid               bool
+	}{
+		{"PUT", "/0/members/1f/attributes", `{"name":"a"}`, true}, {"PUT", "/0/version", "3.5.0", true},
+		{"QGET", "", "", true}, {"SYNC", "", "", true}, {"DELETE", "/1/key", "", true},
+		{"PUT", "/0/members/1f/attributes", "{", false}, {"PUT", "/1/key", "v", false}, {"POST", "/1/dir", "v", false},
+	} {
+		err := validateProposals([]*raftpb.Entry{{Data: v2Entry(test.method, test.path, test.value)}})
+		if (err == nil) != test.valid {
+			t.Errorf("%+v: %v", test, err)
 		}
 	}
 }

@@ -100,6 +100,7 @@ func validateProposals(entries []*raftpb.Entry) error {
 	}
 	var r etcdserverpb.InternalRaftRequest
 	for _, e := range entries {
+		old, isV2 := DecodeV2(e.GetData())
 		switch {
 		case len(e.GetData()) > limits.EntryBytesMax:
 			return fmt.Errorf("it proposes an entry of %d bytes", len(e.GetData()))
@@ -109,6 +110,10 @@ func validateProposals(entries []*raftpb.Entry) error {
 			}
 		case e.GetType() != raftpb.EntryNormal:
 			return fmt.Errorf("it proposes an entry of type %v", e.GetType())
+		case isV2:
+			if err := old.validate(); err != nil {
+				return err
+			}
 		case Unmarshal(pb.UnmarshalOptions{}, e.GetData(), &r) != nil,
 			r.GetID() == 0 && r.GetHeader() == nil || !HasApplicable(&r):
 			return errors.New("it proposes an entry that is not a request")

@@ -174,6 +174,9 @@ func validatePromotion(m *proto.Membership, id proto.MemberID) error {
 }
 
 func validateAddition(m *proto.Membership, ctx *MemberContext, learnersMax int) error {
+	if etcdversion.Of(m.ClusterVersion) == etcdversion.V35 {
+		learnersMax = 1 // etcd 3.5 has no --max-learners, and all members must decide alike
+	}
 	switch {
 	case m.Member(ctx.ID) != nil:
 		return rafterr.ErrMemberExists

@@ -3,7 +3,6 @@ package raftcore
 import (
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
 
@@ -64,9 +63,8 @@ func (c *Core) hasRoomForForwarded(e *raftpb.Entry) bool {
 	if c.claimRoom(bytes, walactor.UseClient) {
 		return true
 	}
-	var r etcdserverpb.InternalRaftRequest
-	return !logentry.IsConfChange(e) && pb.Unmarshal(e.GetData(), &r) == nil &&
-		c.claimRoom(bytes, useOf(&Propose{Request: &r}))
+	r, err := logentry.DecodeCommitted(e.GetData())
+	return !logentry.IsConfChange(e) && err == nil && r != nil && c.claimRoom(bytes, useOf(&Propose{Request: r}))
 }
 
 // takeForwarded removes and returns the forwarded proposals that raft takes now.

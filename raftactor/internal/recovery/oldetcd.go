@@ -20,41 +20,69 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
+// ErrOldEtcd marks data of which etcd 3.5 or older keeps a part only in its v2 store.
+var ErrOldEtcd = errors.New("cannot take over from etcd 3.5 or older")
+
 var (
-	errV2Keys    = errors.New("the v2 store holds keys")
-	errV2Members = errors.New("the database lists other members than the v2 store")
+	errV2Keys    = fmt.Errorf("%w: the v2 store holds keys", ErrOldEtcd)
+	errV2Members = fmt.Errorf("%w: the database lists other members than the v2 store", ErrOldEtcd)
 )
 
-const oldEtcdAdvice = "The directory is sound; keep it. Start the etcd that wrote it, run `etcdctl snapshot save`, " +
-	"and restore that backup into new directories with `troupectl snapshot restore`"
+const oldEtcdAdvice = "Or run `etcdctl snapshot save` against it, and restore that backup, which has no v2 keys, " +
+	"into new directories with `troupectl snapshot restore`. The data is sound; keep it"
 
 // CheckOldEtcd refuses a data directory of etcd 3.5 or older that would open only in part. Those versions rebuild a v2
 // store from the last .snap file and the WAL, and take their members from it. troupe reads only the database, and its
 // own snapshots would replace that file.
 func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) error {
-	version, known := etcdversion.Parse(db.Membership.ClusterVersion)
-	if !known || !version.Less(etcdversion.Version{Major: 3, Minor: 6}) {
+	if !usesV2Store(db.Membership) {
 		return nil
 	}
 	members, keys, found := v2StoreAtStart(d, snapDir, r.Start)
 	if !found {
 		return nil // the old etcd cannot use this snapshot either, so the database is all there is
 	}
-	written := etcdversion.Short(db.Membership.ClusterVersion)
-	if keys = v2KeysAfter(keys, r); len(keys) > 0 {
-		return fmt.Errorf("%w of etcd %s, such as %q, and troupe has no v2 API. %s. A backup has no v2 keys, so first "+
-			"copy those that you need", errV2Keys, written, strings.TrimPrefix(keys[0], "/1"), oldEtcdAdvice)
+	keys = v2KeysAfter(keys, r)
+	compare := func(learnersMax int) error {
+		return compareStores(keys, membersAtCommit(members, r.Start.Index, r, db.Index, learnersMax),
+			membersAtCommit(db.Membership, db.Index, r, db.Index, learnersMax))
 	}
-	var want, got *raftpb.ConfState
-	// The log does not say whether a second learner was refused.
-	for _, learnersMax := range []int{math.MaxInt, 1} {
-		want = confAtCommit(members, r.Start.Index, r, db.Index, learnersMax)
-		if got = confAtCommit(db.Membership, db.Index, r, db.Index, learnersMax); SameMembers(want, got) {
-			return nil
-		}
+	if compare(math.MaxInt) == nil { // the log does not say whether a second learner was refused
+		return nil
 	}
-	return fmt.Errorf("%w, which is what etcd %s goes by: voters %x and learners %x instead of %x and %x. %s",
-		errV2Members, written, got.Voters, got.Learners, want.Voters, want.Learners, oldEtcdAdvice)
+	return compare(1)
+}
+
+// CheckOldSnapshot is CheckOldEtcd for a leader's snapshot, whose database has the membership db.
+func CheckOldSnapshot(snapshot *raftpb.Snapshot, db *proto.Membership) error {
+	if !usesV2Store(db) {
+		return nil
+	}
+	members, keys, err := membership.DecodeV2Store(snapshot.GetData())
+	if err != nil {
+		return err
+	}
+	return compareStores(keys, members, db)
+}
+
+func usesV2Store(m *proto.Membership) bool {
+	version, known := etcdversion.Parse(m.ClusterVersion)
+	return known && !etcdversion.V35.Less(version)
+}
+
+// compareStores requires a v2 store without keys and with the database's members. Nobody dials a sole member's URLs.
+func compareStores(keys []string, v2, db *proto.Membership) error {
+	if len(keys) > 0 {
+		return fmt.Errorf("%w, such as %q, and troupe has no v2 API. With the old etcd, copy those that you need, delete "+
+			"them all and turn --enable-v2 off. %s", errV2Keys, strings.TrimPrefix(keys[0], "/1"), oldEtcdAdvice)
+	}
+	if slices.EqualFunc(v2.Members, db.Members, func(a, b proto.Member) bool {
+		return a.ID == b.ID && a.IsLearner == b.IsLearner && (len(db.Members) == 1 || slices.Equal(a.PeerURLs, b.PeerURLs))
+	}) {
+		return nil
+	}
+	return fmt.Errorf("%w: %+v instead of %+v. First run etcd 3.5.30 or later on all members, which repairs this. %s",
+		errV2Members, db.Members, v2.Members, oldEtcdAdvice)
 }
 
 func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *proto.Membership, keys []string,
@@ -90,10 +118,10 @@ func v2KeysAfter(keys []string, r *wal.Recovered) []string {
 	return slices.Sorted(maps.Keys(live))
 }
 
-// confAtCommit returns the configuration that results from m and the committed conf changes after an index. applied
+// membersAtCommit returns the membership that results from m and the committed conf changes after an index. applied
 // counts as committed, because etcd's commit index can be behind its database.
-func confAtCommit(m *proto.Membership, after proto.Index, r *wal.Recovered, applied proto.Index,
-	learnersMax int) *raftpb.ConfState {
+func membersAtCommit(m *proto.Membership, after proto.Index, r *wal.Recovered, applied proto.Index,
+	learnersMax int) *proto.Membership {
 	commit := max(r.HardState.GetCommit(), uint64(applied))
 	for _, e := range slices.Concat(r.OmittedChanges, r.Entries) {
 		var change raftpb.ConfChange
@@ -105,5 +133,5 @@ func confAtCommit(m *proto.Membership, after proto.Index, r *wal.Recovered, appl
 			m, _ = membership.ApplyConfChange(m, &change, member)
 		}
 	}
-	return membership.ConfStateOf(m)
+	return m
 }

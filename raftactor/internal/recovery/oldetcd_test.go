@@ -46,3 +46,16 @@ func TestCheckOldEtcd_ComparesMembersAtTheCommitIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckOldSnapshot_ComparesPeerURLsUnlessTheMemberIsAlone(t *testing.T) {
+	for size, want := range map[int]error{1: nil, 2: errV2Members} {
+		at := func(url string) *proto.Membership {
+			members := []proto.Member{{ID: 1, PeerURLs: []string{url}}, {ID: 2}}
+			return &proto.Membership{ClusterVersion: "3.5.0", Members: members[:size]}
+		}
+		snapshot := membership.SnapshotOf(membership.DatabaseState{Index: 10, Term: 1, Membership: at("http://new")})
+		if err := CheckOldSnapshot(snapshot, at("http://old")); !errors.Is(err, want) {
+			t.Errorf("%d members: %v", size, err)
+		}
+	}
+}

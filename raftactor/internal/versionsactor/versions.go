@@ -73,7 +73,8 @@ const (
 	downgradeStuck
 )
 
-// decideVersions says what to do, as etcd's monitor does, and the version that it is about.
+// decideVersions says what to do, as etcd's monitor does, and the version that it is about. Unlike etcd it never
+// raises 3.5, which would close the way back.
 func decideVersions(f versionFacts) (versionStep, string) {
 	switch {
 	case f.cluster == "" && f.lowest == "":
@@ -84,7 +85,7 @@ func decideVersions(f versionFacts) (versionStep, string) {
 		return versionsSettled, ""
 	case f.target != "" && f.lowest == f.target && f.highest == f.target:
 		return downgradeEnd, f.target
-	case f.target == f.cluster:
+	case f.target == f.cluster, f.target == "" && etcdversion.Of(f.cluster) == etcdversion.V35:
 		return versionsSettled, ""
 	case f.target == "" && membership.VersionLess(f.cluster, f.lowest):
 		return versionSet, f.lowest

@@ -31,6 +31,7 @@ func TestDecideVersions(t *testing.T) {
 		"a new cluster, a member is unknown": {versionFacts{"", "", "", ""}, versionSet, "3.0.0"},
 		"settled":                            {versionFacts{"3.7.0", "", "3.7.0", "3.7.0"}, versionsSettled, ""},
 		"all upgraded":                       {versionFacts{"3.6.0", "", "3.7.0", "3.7.0"}, versionSet, "3.7.0"},
+		"3.5 is held":                        {versionFacts{"3.5.0", "", "3.7.0", "3.7.0"}, versionsSettled, ""},
 		"all upgraded by several":            {versionFacts{"3.0.0", "", "3.7.0", "3.7.0"}, versionSet, "3.7.0"},
 		"not all upgraded":                   {versionFacts{"3.6.0", "", "3.6.0", "3.7.0"}, versionsSettled, ""},
 		"upgraded, a member is unknown":      {versionFacts{"3.6.0", "", "", ""}, versionsSettled, ""},

@@ -103,7 +103,8 @@ func (c *Client) HashKV(ctx context.Context, peerURL string, cluster proto.Clust
 	if r.Header == nil {
 		return Hash{}, fmt.Errorf("%s%s: the response has no header", peerURL, pathHashKV)
 	}
-	return Hash{Sum: r.Hash, Revision: proto.Revision(r.HashRevision), Compacted: proto.Revision(r.CompactRevision),
+	hashed := cmp.Or(r.HashRevision, int64(revision), r.Header.Revision) // etcd 3.5 does not say
+	return Hash{Sum: r.Hash, Revision: proto.Revision(hashed), Compacted: proto.Revision(r.CompactRevision),
 		Current: proto.Revision(r.Header.Revision)}, nil
 }
 

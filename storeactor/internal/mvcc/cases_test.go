@@ -550,3 +550,21 @@ func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 		t.Error("the sweep has left no space for a write")
 	}
 }
+
+// etcd 3.5 stores checkpoints if a flag says so.
+func TestLeaseCheckpoint_ResetIsStoredAtClusterVersion35(t *testing.T) {
+	r := newRig(t)
+	r.must(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 600}})
+	checkpoint := func(version string, remaining int64) {
+		r.m.clusterVersion = version
+		r.must(&pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
+			Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: remaining}},
+		}})
+		r.restart()
+		if l, _ := r.m.State().Lease(1); l.Remaining != remaining {
+			t.Errorf("version %s: lease %+v, want %d s remaining", version, l, remaining)
+		}
+	}
+	checkpoint("3.6.0", 5)
+	checkpoint("3.5.0", 0)
+}

@@ -138,8 +138,9 @@ func (m *Machine) entriesOf(id proto.LeaseID) (entries []*keyEntry) {
 }
 
 // leaseCheckpoint sets what remains of leases; unknown ones are ignored. It is stored from cluster version 3.6 on.
+// A reset is always stored: etcd 3.5 may have stored a shorter time, which would end a renewed lease early.
 func (m *Machine) leaseCheckpoint(r *pb.LeaseCheckpointRequest) (*proto.Result, error) {
-	stored := !etcdversion.Of(m.clusterVersion).Less(etcdversion.Version{Major: 3, Minor: 6})
+	stored := etcdversion.V35.Less(etcdversion.Of(m.clusterVersion))
 	for _, c := range r.Checkpoints {
 		l, ok := m.leases.lease(proto.LeaseID(c.ID))
 		if !ok {
@@ -147,7 +148,7 @@ func (m *Machine) leaseCheckpoint(r *pb.LeaseCheckpointRequest) (*proto.Result, 
 		}
 		l.Remaining = c.Remaining_TTL
 		m.setLease(l, proto.LeaseCheckpointed)
-		if stored {
+		if stored || l.Remaining == 0 {
 			m.out.put(proto.BucketLease, leaseKey(l.ID), encodeLease(l))
 		}
 	}

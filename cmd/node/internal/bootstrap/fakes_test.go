@@ -20,6 +20,7 @@ const urlA, urlB, urlC = "http://a.test:2380", "http://b.test:2380", "http://c.t
 
 // network fakes the peers and DNS. A peer without a view accepts requests and never answers.
 type network struct {
+	server    string
 	mu        sync.Mutex
 	cluster   proto.ClusterID
 	views     map[string][]proto.Member
@@ -56,7 +57,7 @@ func (n *network) Members(ctx context.Context, url string) ([]proto.Member, prot
 }
 
 func (n *network) Version(context.Context, string) (peerapi.Versions, error) {
-	return peerapi.Versions{Cluster: n.version}, nil
+	return peerapi.Versions{Server: n.server, Cluster: n.version}, nil
 }
 
 func (n *network) DowngradeEnabled(context.Context, string) (bool, error) { return n.downgrade, nil }

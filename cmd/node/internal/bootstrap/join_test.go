@@ -89,6 +89,11 @@ func TestJoin(t *testing.T) {
 		_, err := Join(t.Context(), c)
 		wantError(t, err, "too many learner members")
 	})
+	run(t, "refuses etcd 3.4", func(t *testing.T, c *Config, n *network) {
+		n.views[urlA], n.server, n.version = with(added(4, urlC)), "3.4.23", "3.4.0"
+		_, err := Join(t.Context(), c)
+		wantError(t, err, "only with etcd 3.5 or later")
+	})
 	run(t, "needs a peer", func(t *testing.T, c *Config, _ *network) {
 		c.Cluster = map[string][]string{"c": {urlC}}
 		_, err := Join(t.Context(), c)

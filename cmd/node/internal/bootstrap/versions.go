@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"troupe/proto"
 	"troupe/proto/etcdversion"
@@ -23,6 +24,9 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 	versions, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.Version)
 	decided := false
 	for _, v := range versions {
+		if err := etcdversion.CheckPeer(v.Server); err != nil {
+			return true, err
+		}
 		running, ok := etcdversion.Parse(v.Cluster)
 		if !ok {
 			continue // "not_decided"
@@ -48,4 +52,25 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 			"check that the cluster has a leader")
 	}
 	return false, nil
+}
+
+// CheckOldPeers refuses to restart a member of a cluster of etcd 3.1 to 3.4 while another member still runs that
+// version. 3.0 is what any new cluster may have. A peer that does not answer in time is left to the transport.
+func CheckOldPeers(ctx context.Context, peers Peers, m *proto.Membership, self proto.MemberID) error {
+	if v := etcdversion.Of(m.ClusterVersion); v.Minor <= 0 || !v.Less(etcdversion.V35) {
+		return nil
+	}
+	var urls []string
+	for _, member := range m.Members {
+		if member.ID != self {
+			urls = append(urls, member.PeerURLs...)
+		}
+	}
+	versions, _ := askAll(ctx, urls, 2*time.Second, peers.Version)
+	for _, v := range versions {
+		if err := etcdversion.CheckPeer(v.Server); err != nil {
+			return err
+		}
+	}
+	return nil
 }

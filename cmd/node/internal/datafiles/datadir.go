@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/process"
+	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
@@ -28,6 +29,8 @@ type Seams struct {
 	// Inspect describes the database of a leader's snapshot.
 	Inspect func(path string) (raftactor.DatabaseState, error)
 	Memory  process.MemoryBudget
+	// CheckPeers can refuse an existing directory because of its other members, before anything changes. It may be nil.
+	CheckPeers func(m *proto.Membership, self proto.MemberID) error
 }
 
 // Files is a member's data directory, opened: the database file with what it holds, and the log with what it holds.

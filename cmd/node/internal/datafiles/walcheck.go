@@ -72,7 +72,11 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	err := dir.MatchBoth(wal, second, db)
 	if err == nil {
 		f.duplicateWAL = second != nil && walmatch.Unused(second) && walmatch.Unused(wal) && second.Meta == wal.Meta
-		if err := raftactor.CheckOldEtcd(seams.Disk, f.SnapDir, wal, db); err != nil {
+		err = raftactor.CheckOldEtcd(seams.Disk, f.SnapDir, wal, db)
+		if err == nil && seams.CheckPeers != nil && !cfg.ForceNewCluster {
+			err = seams.CheckPeers(db.Membership, wal.Meta.Member)
+		}
+		if err != nil {
 			return fmt.Errorf("data directory %s: %w", config.DataDir(cfg), err)
 		}
 		return checkIdentity(cfg, wal.Meta.Member, db.Membership)

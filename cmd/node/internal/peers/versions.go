@@ -44,8 +44,8 @@ func (v *Versions) Of(m *proto.Member) string {
 	return p.versions[m.ID]
 }
 
-// Poll asks all peers at once. Each URL of a peer gets an equal share of the time.
-func (v *Versions) Poll(ctx context.Context) {
+// Poll asks all peers at once, and returns the answers. Each URL of a peer gets an equal share of the time.
+func (v *Versions) Poll(ctx context.Context) map[proto.MemberID]string {
 	status := v.Status()
 	p := &versionPoll{began: time.Now(), term: status.LeaderTerm, membership: v.Membership(),
 		versions: make(map[proto.MemberID]string)}
@@ -71,4 +71,5 @@ func (v *Versions) Poll(ctx context.Context) {
 	}
 	asking.Wait()
 	v.last.Store(p)
+	return p.versions
 }
