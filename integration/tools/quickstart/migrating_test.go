@@ -1,0 +1,39 @@
+//go:build compat
+
+package quickstart
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+// TestMigratingGuide types the guide's code blocks into one shell, with etcd 3.5 as etcd.
+func TestMigratingGuide(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "it shares a cluster with etcd 3.5")
+	sh, move := startSites(t)
+	sh.enter(t, fmt.Sprintf("ln -s %q bin/etcd; ln -s %q bin/etcdctl; sleep() { command sleep 0.5; }",
+		harness.Peer(t, "etcd-3.5"), harness.Peer(t, "etcdctl")))
+	const hash = `http://\S+, (\d+), \d+\n`
+	hashes := func(members int) string { return fmt.Sprintf("(%s){%d}$", hash, members) }
+	outcomes := []string{
+		`OK\n$`, `greeting\nhello\n$`, hashes(4), `removed from cluster`, hashes(3), hashes(3), hashes(3),
+		`(?s)cancel success, cluster version 3\.7.*, 3\.7\.0,`,
+	}
+	blocks := guideBlocks(t, "migrating.md")
+	if len(blocks) != len(outcomes) {
+		t.Fatalf("the guide has %d code blocks, but the test knows %d", len(blocks), len(outcomes))
+	}
+	for i, block := range blocks {
+		sh.enter(t, move(block), outcomes[i])
+	}
+	printed := regexp.MustCompile(hash).FindAllStringSubmatch(sh.read("screen"), -1)
+	for _, line := range printed {
+		if line[1] != printed[0][1] {
+			t.Errorf("the hashes differ: %q and %q", printed[0][0], line[0])
+		}
+	}
+}
