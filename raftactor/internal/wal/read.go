@@ -80,7 +80,7 @@ func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error
 // error without having written anything.
 func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64, accept func(*Recovered) error) (*Log,
 	*Recovered, error) {
-	log, recovered, err := loadNewest(d, dir, applied, appliedBytes)
+	log, recovered, err := loadNewest(d, dir, omission{applied: applied, appliedBytes: appliedBytes})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,7 +103,7 @@ func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, recovered, err := loadSegments(d, dir, segments, applied, AppliedBytesMax)
+	log, recovered, err := loadSegments(d, dir, segments, omission{applied: applied, appliedBytes: AppliedBytesMax})
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +114,7 @@ func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
 }
 
 // loadSegments locks and reads segments without changing them. The log is positioned after the last valid record.
-func loadSegments(d disk.Disk, dir string, segments []segment, applied proto.Index, appliedBytes uint64) (*Log,
-	*Recovered, error) {
+func loadSegments(d disk.Disk, dir string, segments []segment, omit omission) (*Log, *Recovered, error) {
 	if len(segments) == 0 {
 		return nil, nil, fmt.Errorf("%w: %s", ErrMissing, dir)
 	}
@@ -123,7 +122,7 @@ func loadSegments(d disk.Disk, dir string, segments []segment, applied proto.Ind
 		return nil, nil, err
 	}
 	reader := logReader{dir: dir, collect: newLogCollector(segments[0].first)}
-	reader.collect.applied, reader.collect.appliedBytes = applied, appliedBytes
+	reader.collect.omission = omit
 	recovered, err := reader.read(segments)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeSegments(segments))

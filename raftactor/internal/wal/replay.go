@@ -29,10 +29,18 @@ type logCollector struct {
 	// ahead is a record from the leader that is not valid yet, with the entries that may follow it.
 	ahead *aheadSnapshot
 	state *raftpb.HardState
-	// applied is the database's consistent index. Committed entries up to it may be omitted.
+	omission
+}
+
+// omission says which committed entries a reading leaves out, to bound its memory.
+type omission struct {
+	// applied is the database's consistent index. Only entries up to it may be omitted.
 	applied proto.Index
 	// appliedBytes bounds those that are kept.
 	appliedBytes uint64
+	// newestSnapshot is the index of the log's newest snapshot record, or 0. That record will drop the entries up to it,
+	// so they need not be kept until it is read.
+	newestSnapshot proto.Index
 }
 
 type aheadSnapshot struct {
@@ -106,21 +114,18 @@ func (c *entryChain) add(entry *raftpb.Entry) error {
 	return nil
 }
 
-// shed drops the oldest entries, up to upTo at most, once they exceed bytesMax. It goes down to half of that to
-// amortize the copy.
+// shed drops the oldest entries, up to upTo at most, while they exceed bytesMax.
 func (c *entryChain) shed(upTo proto.Index, bytesMax uint64) {
-	if c.bytes <= bytesMax {
-		return
-	}
 	n := 0
-	for ; n < len(c.entries) && c.bytes > bytesMax/2 && c.base+proto.Index(n) < upTo; n++ {
+	for ; n < len(c.entries) && c.bytes > bytesMax && c.base+proto.Index(n) < upTo; n++ {
 		c.bytes -= EntryBytes(c.entries[n])
 		c.baseTerm = c.entries[n].GetTerm()
 		if c.entries[n].GetType() == raftpb.EntryConfChange {
 			c.omittedChanges = append(c.omittedChanges, c.entries[n])
 		}
 	}
-	c.entries = slices.Clone(c.entries[n:])
+	clear(c.entries[:n])
+	c.entries = c.entries[n:]
 	c.base += proto.Index(n)
 }
 
@@ -192,7 +197,8 @@ func (c *logCollector) hardState(hs *raftpb.HardState) error {
 		return errCommitBeyond
 	}
 	c.state = hs
-	if c.ahead == nil && c.started {
+	if c.ahead == nil {
+		c.chain.shed(min(c.applied, commit, c.newestSnapshot), 0)
 		c.chain.shed(min(c.applied, commit), c.appliedBytes)
 	}
 	return nil
@@ -212,8 +218,8 @@ func (c *logCollector) snapshot(r SnapshotRecord, place recordPos) error {
 	if c.started && r.Index < c.start.Index {
 		return nil
 	}
-	if r.Index < c.chain.base && r.Index <= min(c.applied, c.commit()) && c.started {
-		c.start = r // the entries after it were left out; the database holds them
+	if r.Index < c.chain.base && r.Index <= c.applied && r.Index >= c.floor {
+		c.start, c.started = r, true // the entries after it were left out; the database holds them
 		return nil
 	}
 	if r.Index < c.chain.base {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -80,6 +81,40 @@ func TestLogCollector_SnapshotRecords(t *testing.T) {
 				t.Errorf("start %d, last %d, cut %v", r.Start.Index, r.Last(), cut)
 			}
 		})
+	}
+}
+
+// The oldest segment of a purged log begins without a snapshot record.
+func TestLogCollector_HoldsLittleBeforeItsFirstSnapshotRecord(t *testing.T) {
+	const first, snapshot, last, size = 11, 97, 100, 1000
+	for name, test := range map[string]struct {
+		omit  omission
+		held  int
+		after proto.Index
+	}{
+		"announced":         {omission{applied: last, appliedBytes: AppliedBytesMax, newestSnapshot: snapshot}, 3, snapshot},
+		"beyond the bound":  {omission{applied: last, appliedBytes: size + EntryOverheadBytes}, 1, last - 1},
+		"announced wrongly": {omission{applied: 98, appliedBytes: AppliedBytesMax, newestSnapshot: 500}, 2, 98},
+	} {
+		c, held := newLogCollector(first), 0
+		c.omission = test.omit
+		for i := uint64(first); i <= last; i++ {
+			if err := errors.Join(c.entry(logEntry(3, i, make([]byte, size))), c.hardState(logState(3, 1, i))); err != nil {
+				t.Fatal(err)
+			}
+			held = max(held, len(c.chain.entries))
+		}
+		if err := c.snapshot(SnapshotRecord{Index: first - 2, Term: 3}, recordPos{}); err != nil || c.started {
+			t.Fatalf("%s: a record whose entries were purged starts the log: %v", name, err)
+		}
+		if err := c.snapshot(SnapshotRecord{Index: snapshot, Term: 3}, recordPos{}); err != nil {
+			t.Fatal(err)
+		}
+		r, err := c.finish()
+		if err != nil || held != test.held || r.Start.Index != snapshot || r.After != test.after || r.AfterTerm != 3 ||
+			r.Last() != last {
+			t.Errorf("%s: held %d entries and recovered %+v, %v", name, held, r, err)
+		}
 	}
 }
 

@@ -30,21 +30,23 @@ func (l *Log) SegmentsFrom(index proto.Index) int {
 
 // loadNewest loads a log without the old segments that are only retained for a Reader. They become its released
 // segments, as do those before a gap.
-func loadNewest(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64) (*Log, *Recovered, error) {
+func loadNewest(d disk.Disk, dir string, omit omission) (*Log, *Recovered, error) {
 	all, err := listAllSegments(d, dir)
 	if err != nil {
 		return nil, nil, err
 	}
 	run := lastRun(all)
-	needed := run[skippable(d, dir, run):]
-	log, recovered, err := loadSegments(d, dir, needed, applied, appliedBytes)
+	omit.newestSnapshot = newestSnapshot(d, dir, run)
+	skipped := max(0, min(segmentFor(run, omit.newestSnapshot), len(run)-openSegmentsMin))
+	needed := run[skipped:]
+	log, recovered, err := loadSegments(d, dir, needed, omit)
 	if len(needed) < len(run) && (err != nil || segmentFor(needed, recovered.Start.Index) < 0) {
 		// The newest snapshot record is not valid, or the log is damaged.
 		if err := closeSegments(needed); err != nil {
 			return nil, nil, err
 		}
 		needed = run
-		log, recovered, err = loadSegments(d, dir, needed, applied, appliedBytes)
+		log, recovered, err = loadSegments(d, dir, needed, omit)
 	}
 	if err == nil {
 		log.released = slices.Clone(all[:len(all)-len(needed)])
@@ -52,14 +54,11 @@ func loadNewest(d disk.Disk, dir string, applied proto.Index, appliedBytes uint6
 	return log, recovered, err
 }
 
-// skippable returns how many of the oldest segments lie before the newest snapshot record's index. It verifies nothing.
-func skippable(d disk.Disk, dir string, segments []segment) int {
-	if len(segments) <= openSegmentsMin {
-		return 0
-	}
+// newestSnapshot returns the index of the newest snapshot record, or 0. It verifies nothing.
+func newestSnapshot(d disk.Disk, dir string, segments []segment) proto.Index {
 	for _, s := range slices.Backward(segments) {
 		if index, ok := newestSnapshotIn(d, path.Join(dir, s.name())); ok {
-			return min(max(0, segmentFor(segments, index)), len(segments)-openSegmentsMin)
+			return index
 		}
 	}
 	return 0
