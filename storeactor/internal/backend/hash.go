@@ -21,11 +21,11 @@ type HashRule struct {
 	// Revision: nothing above it counts.
 	Revision proto.Revision
 	// Compacted is the compact revision the hash is made at, -1 when the store was never compacted. Of the records at or
-	// below it only those count that keep wants; and a tombstone exactly at it does not, because etcd before 3.5.16
+	// below it only those count that Keep lists; and a tombstone exactly at it does not, because etcd before 3.5.16
 	// deleted it and all must agree.
 	Compacted proto.Revision
-	// Keep is pure and looks at an immutable index only.
-	Keep func(key []byte, v proto.Version) bool
+	// Keep is ascending.
+	Keep []proto.Version
 }
 
 // emptyKeyHash is HashKV without records: CRC32-C over the bucket's name. Key and value of every record that counts are
@@ -34,9 +34,12 @@ var emptyKeyHash = crc32.Update(0, castagnoli, []byte(proto.BucketKey))
 
 // HashKeyValues computes HashKV over a view by the rule. It reads all of the key bucket up to the rule's revision.
 func HashKeyValues(view dbfile.FileView, rule HashRule) (uint32, error) {
-	sum := emptyKeyHash
+	sum, keep := emptyKeyHash, rule.Keep
 	err := scanVersions(view, rule.Revision, func(key, value []byte, v proto.Version, tombstone bool) {
-		if v.Main == rule.Compacted && tombstone || v.Main <= rule.Compacted && !rule.Keep(schema.KeyOfRecord(value), v) {
+		for len(keep) > 0 && keep[0].Less(v) {
+			keep = keep[1:]
+		}
+		if v.Main == rule.Compacted && tombstone || v.Main <= rule.Compacted && (len(keep) == 0 || keep[0] != v) {
 			return
 		}
 		sum = crc32.Update(crc32.Update(sum, castagnoli, key), castagnoli, value)

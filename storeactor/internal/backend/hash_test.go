@@ -46,7 +46,7 @@ func goldenFile(t *testing.T) *modelfile.ModelFile {
 }
 
 // goldenKeep is what a compaction of that session at 4 keeps: b, and the tombstone.
-func goldenKeep(_ []byte, v proto.Version) bool { return v.Main != 2 }
+var goldenKeep = []proto.Version{{Main: 3}, {Main: 4}}
 
 // TestHash_GoldenNumbersOfEtcd compares with numbers that etcd printed; every case is computed with the deletions still
 // to be done, and again after them.

@@ -91,12 +91,7 @@ func (r Removed) add(run []proto.Version) {
 	if len(run) == 0 {
 		return
 	}
-	slices.SortFunc(run, func(a, b proto.Version) int {
-		if a.Less(b) {
-			return -1
-		}
-		return 1 // no two are equal
-	})
+	slices.SortFunc(run, compareVersions)
 	r.runs.Set(run)
 }
 

@@ -28,6 +28,10 @@ const (
 	packedDamaged
 )
 
+func compareVersions(a, b proto.Version) int {
+	return cmp.Or(cmp.Compare(a.Main, b.Main), cmp.Compare(a.Sub, b.Sub))
+}
+
 // compareRecords orders records by key, then by version.
 func compareRecords(a, b *keyRecord) int {
 	if order := bytes.Compare(a.key, b.key); order != 0 {
@@ -35,7 +39,7 @@ func compareRecords(a, b *keyRecord) int {
 	}
 	switch {
 	case a.version != b.version:
-		return cmp.Or(cmp.Compare(a.version.Main, b.version.Main), cmp.Compare(a.version.Sub, b.version.Sub))
+		return compareVersions(a.version, b.version)
 	case a.tombstone == b.tombstone:
 		return 0
 	case a.tombstone:

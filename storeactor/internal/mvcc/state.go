@@ -72,29 +72,36 @@ func (s *State) LeaseKeys(id proto.LeaseID) [][]byte { return s.leases.keysOf(id
 // AttachedKeys implements proto.LeaseKeys.
 func (s *State) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return s.leases.AttachedKeys(id) }
 
-// HashKeep gives the rule by which HashKV at rev counts records at or below the compact revision. If no key has a
-// version to keep, all that the compaction leaves count, which is etcd's rule once it has deleted the others. The
-// function is pure and may be called from any goroutine.
-func HashKeep(s *State, rev proto.Revision) func(key []byte, v proto.Version) bool {
+// HashKeep returns, in ascending order, the versions at or below the compact revision that HashKV at rev counts. If no
+// key has a version to keep, all that the compaction leaves count, which is etcd's rule once it has deleted the others.
+// Any goroutine may call it. Walking the index once is several times faster than looking up the key of each record.
+func HashKeep(s *State, rev proto.Revision) []proto.Version {
+	if s.Compacted <= 0 {
+		return nil
+	}
 	none := true
 	s.tree.Ascend(nil, func(e *keyEntry) bool {
 		none = !e.keepsForHash(rev)
 		return none
 	})
-	tree, compacted := s.tree, s.Compacted
-	if none {
-		return func(key []byte, v proto.Version) bool {
-			e := tree.Get(key)
-			if e != nil {
-				e = e.compacted(compacted)
-			}
-			return e != nil && e.has(v)
+	kept := make([]proto.Version, 0, s.tree.Len())
+	s.tree.Ascend(nil, func(e *keyEntry) bool {
+		if none {
+			e = e.compacted(s.Compacted)
 		}
-	}
-	return func(key []byte, v proto.Version) bool {
-		e := tree.Get(key)
-		return e != nil && e.keptForHash(rev, v)
-	}
+		if e == nil {
+			return true
+		}
+		e.eachAfter(proto.Version{}, func(v proto.Version, _ versionKind) bool {
+			if v.Main <= s.Compacted && (none || e.keptForHash(rev, v)) {
+				kept = append(kept, v)
+			}
+			return v.Main <= s.Compacted
+		})
+		return true
+	})
+	slices.SortFunc(kept, compareVersions)
+	return kept
 }
 
 // leaseView is the lease table with the attached keys; leaseTable makes copies of itself for it.
