@@ -65,6 +65,8 @@ type published struct {
 	backendBusy atomic.Bool
 	// stored is written by the backend.
 	stored backend.StoredHashes
+	// traffic is told of each read and each batch of entries.
+	traffic backend.Traffic
 }
 
 // Start implements actors.Behavior.
@@ -91,6 +93,7 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 		case *applyBatch:
 			actors.Must(s.installing == nil, "entries to apply during an install")
 			s.queue = append(s.queue, m.batch)
+			s.out.traffic.Note()
 		case *backend.InstallRequest:
 			actors.Must(s.installing == nil, "a second snapshot during an install")
 			s.installing = &installation{request: m}

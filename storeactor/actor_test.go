@@ -104,6 +104,30 @@ func (s *stage) say(format string, args ...any) {
 	s.said = append(s.said, fmt.Sprintf(format, args...))
 }
 
+func TestStore_ReadsAndWritesMakeLongWorkPause(t *testing.T) {
+	s := newStage(t)
+	for name, act := range map[string]func() error{
+		"": func() error { // long work does not count itself
+			_, err := s.client.Keyspace(t.Context(), KeyspaceQuery{})
+			return err
+		},
+		"read": func() error {
+			_, err := s.client.Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
+			return err
+		},
+		"write": func() error {
+			return s.client.Apply(s.batch(new(int), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}}))
+		},
+	} {
+		s.clock.Advance(time.Second)
+		storetest.NoError(t, act())
+		s.run()
+		if pause := s.client.out.traffic.Pause(s.clock.Now(), 1); (pause > 0) != (name != "") {
+			t.Errorf("after the request %q: a pause of %v", name, pause)
+		}
+	}
+}
+
 // waiterOf records what becomes of a request under its name.
 type waiterOf struct {
 	s    *stage

@@ -79,7 +79,8 @@ type Client struct {
 	// installable reports whether the File can be replaced by a snapshot.
 	installable bool
 	// file is only asked for its disk's free space.
-	file File
+	file  File
+	clock actors.Clock
 }
 
 // Spawn starts the store and the backend. The restored state is published before it returns; a compaction that an
@@ -116,7 +117,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		CheckpointInterval: cfg.CheckpointInterval, CheckpointWrites: cfg.CheckpointWrites,
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Launch: cfg.Work, Busy: &out.backendBusy, Stored: &out.stored,
-		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault), CreditBytes: cfg.UnwrittenBytes,
+		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault), CreditBytes: cfg.UnwrittenBytes, Traffic: &out.traffic,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
@@ -130,6 +131,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 
 // reserve makes the store's mailbox. Its start needs the client's backend.
 func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (start func() error, err error) {
+	c.clock = sys.Clock()
 	s := &store{
 		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out, walk: c.walk,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
@@ -219,6 +221,7 @@ var views = sync.Pool{New: func() any { return &View{} }}
 
 // read runs f on a view that f must not keep.
 func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error)) (*proto.Result, error) {
+	c.out.traffic.Note()
 	v := views.Get().(*View)
 	defer func() {
 		*v = View{} // an idle view must not hold a state

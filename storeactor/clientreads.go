@@ -34,8 +34,8 @@ func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 }
 
 // Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
-// a millisecond, each with a view of its own, and rests thrice as long after each: it takes a quarter of a processor
-// at most, and nothing waits for it. Values are not read, only their lengths. Errors: the context's cause.
+// a millisecond, each with a view of its own. Beside requests it takes a quarter of a processor at most, and nothing
+// waits for it. Values are not read, only their lengths. Errors: the context's cause.
 func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
 	walk := mvcc.NewKeyspaceWalk(q)
 	from := c.State().Revision
@@ -55,7 +55,7 @@ func (c *Client) walk(ctx context.Context, piece func(v *View, most int) (done b
 		v := c.View()
 		done, err := piece(v, keyspacePieceVersions)
 		v.Release()
-		pause := min(keyspaceRest*time.Since(began), keyspaceRestMax)
+		pause := c.out.traffic.Pause(c.clock.Now(), keyspaceRest*time.Since(began))
 		switch {
 		case errors.Is(err, ErrViewCutOff):
 			pause = cutOffRetry

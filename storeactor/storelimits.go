@@ -40,10 +40,8 @@ const (
 	// keyspacePieceVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
 	// memory. A piece is not interrupted, and a member at rest has one processor.
 	keyspacePieceVersions = 256
-	// keyspaceRest is the rest after a piece, in lengths of the piece, keyspaceRestMax at most: when the disk is slow,
-	// resting as well helps nobody.
-	keyspaceRest    = 3
-	keyspaceRestMax = 250 * time.Millisecond
+	// keyspaceRest is the rest after a piece, in lengths of the piece.
+	keyspaceRest = 3
 )
 
 func init() {

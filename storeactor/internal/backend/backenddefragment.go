@@ -125,13 +125,7 @@ func (d *defragmenter) startRound() {
 	view, err := d.cfg.File.View()
 	mustWrite("view", err)
 	run.rounds++
-	job := &copyJob{
-		file: d.cfg.File, copier: run.copier, view: view, deleted: run.deleted, last: run.last(), now: d.self.Now,
-		pause: d.cfg.pause,
-	}
-	if job.last {
-		job.pause = noPause // commits wait for it
-	}
+	job := &copyJob{environment: d.environment, copier: run.copier, view: view, deleted: run.deleted, last: run.last()}
 	run.deleted, run.deletedBytes = nil, 0
 	d.b.startJob(jobDefragment, job.run)
 }
@@ -201,18 +195,22 @@ func (d *defragmenter) replacedFile(run *defragmentation) {
 
 // copyJob is the job of one round.
 type copyJob struct {
-	file    dbfile.File
+	*environment
 	copier  *copier
 	view    dbfile.FileView // one reference
 	deleted [][]byte
 	last    bool
-	now     func() time.Time
-	pause   pauseFunc
 }
 
 func (j *copyJob) run(ctx context.Context) backendMessage {
-	j.copier.rest = pacer(ctx, j.now, j.pause)
-	start := j.now()
+	j.copier.rest = j.pacer(ctx)
+	if j.last { // commits wait for it, so it does not pause
+		j.copier.rest = func() error {
+			actors.Progress(ctx)
+			return context.Cause(ctx)
+		}
+	}
+	start := j.self.Now()
 	report := &roundCopied{}
 	if report.err = j.copy(); report.err == nil && j.last {
 		report.renamed, report.err = j.copier.to.Become()
@@ -224,13 +222,13 @@ func (j *copyJob) run(ctx context.Context) backendMessage {
 	if report.err != nil && !report.renamed && j.copier.to != nil {
 		report.err = errors.Join(report.err, j.copier.to.Discard())
 	}
-	report.took = j.now().Sub(start)
+	report.took = j.self.Now().Sub(start)
 	return report
 }
 
 func (j *copyJob) copy() (err error) {
 	if j.copier.to == nil && !j.last {
-		if err := checkCopyFits(j.file, j.view, j.copier.rest); err != nil {
+		if err := checkCopyFits(j.cfg.File, j.view, j.copier.rest); err != nil {
 			return err
 		}
 		if j.copier.littleSpace() {
@@ -238,7 +236,7 @@ func (j *copyJob) copy() (err error) {
 		}
 	}
 	if j.copier.to == nil {
-		if j.copier.to, err = j.file.Copy(); err != nil {
+		if j.copier.to, err = j.cfg.File.Copy(); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -153,11 +154,11 @@ func (h *hasher) advance() {
 	if h.running != nil || len(h.ready) == 0 {
 		return
 	}
-	job, now, pause := h.ready[0], h.self.Now, h.cfg.pause
+	job, env := h.ready[0], h.environment
 	h.ready[0] = nil
 	h.running, h.ready = job.view, h.ready[1:]
 	h.b.startJob(jobHash, func(ctx context.Context) backendMessage {
-		job.run(now, pacer(ctx, now, pause))
+		job.run(env.self.Now, env.pacer(ctx))
 		return hashDone{}
 	})
 }
@@ -210,10 +211,12 @@ type hashJob struct {
 func (j *hashJob) run(now func() time.Time, pace func() error) {
 	defer j.view.Release()
 	start := now()
-	view := &restingView{FileView: j.view, rest: pace, left: j.left}
-	h, err := HashResult{}, view.callerLeft()
+	if j.left == nil {
+		j.left = func() error { return nil }
+	}
+	h, err := HashResult{}, j.left()
 	if err == nil {
-		h, err = j.compute(view)
+		h, err = j.compute(&restingView{FileView: j.view, rest: func() error { return cmp.Or(pace(), j.left()) }})
 	}
 	if err != nil {
 		j.reply.Fail(err)

@@ -72,7 +72,7 @@ func (c *compactor) advance() {
 	}
 	if len(d.current.writes) == 0 {
 		var err error
-		d.current, err = d.step(c.b.view, func() bool { return c.self.Now().Sub(start) > compactionStepTime })
+		d.current, err = d.step(c.b.view, func() bool { return c.self.Now().Sub(start) > d.stepTime() })
 		mustWrite("read for a compaction", err)
 	}
 	c.b.disk.tryDeletion(&fileCommit{

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -146,8 +147,10 @@ type Config struct {
 	Busy *atomic.Bool
 	// Stored is where the hashes of finished compactions are published.
 	Stored *StoredHashes
+	// Traffic is where the store notes requests. Without it, jobs do not pause.
+	Traffic *Traffic
 	// pause is how jobs wait between batches; tests observe it.
-	pause pauseFunc
+	pause func(context.Context, time.Duration) error
 	// status is where the backend publishes what it knows of the disk.
 	status *atomic.Pointer[FileStatus]
 }
@@ -179,9 +182,9 @@ func (cfg *Config) fillIn() {
 	}
 	if cfg.pause == nil {
 		cfg.pause = actors.Pause
-		if cfg.Launch != nil {
-			cfg.pause = noPause
-		}
+	}
+	if cfg.Traffic == nil || cfg.Launch != nil {
+		cfg.Traffic = new(Traffic)
 	}
 	if cfg.Stored == nil {
 		cfg.Stored = new(StoredHashes)

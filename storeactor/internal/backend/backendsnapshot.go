@@ -153,10 +153,10 @@ func (s *snapshotter) startCopy() {
 		}
 		return
 	}
-	job, file, log, clock, pause := s.pinning[i], s.cfg.File, s.cfg.Logger, s.self.Now, s.cfg.pause
+	job, file, log, pacer := s.pinning[i], s.cfg.File, s.cfg.Logger, s.pacer
 	s.pinning, s.copying = slices.Delete(s.pinning, i, i+1), true
 	s.b.startJob(jobCopySnapshot, func(ctx context.Context) backendMessage {
-		if err := job.copy(file, pacer(ctx, clock, pause)); !job.request.Streamed {
+		if err := job.copy(file, pacer(ctx)); !job.request.Streamed {
 			job.finish(err)
 		} else if err != nil && !job.snapshot.closed.Load() {
 			log.Warn().Err(err).Msg("a slow snapshot could not be copied; it goes on from its read transaction")

@@ -525,10 +525,10 @@ func TestRestingView_RestsAndStops(t *testing.T) {
 	rests := 0
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
-	resting := &restingView{FileView: view, rest: pacer(ctx, time.Now, func(ctx context.Context, d time.Duration) error {
+	resting := &restingView{FileView: view, rest: func() error {
 		rests++
-		return noPause(ctx, d)
-	})}
+		return context.Cause(ctx)
+	}}
 	if _, err := hashWholeFile(resting); err != nil || rests < 3 {
 		t.Fatalf("%d rests: %v", rests, err)
 	}

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -20,16 +19,14 @@ func checkCopyFits(file dbfile.File, view dbfile.FileView, rest func() error) er
 	if space() >= file.Sizes().InUse || dbfile.MayCompress(file) {
 		return nil
 	}
-	var needed, rested int64
+	var needed int64
+	view = &restingView{FileView: view, rest: rest}
 	for _, bucket := range dbfile.Buckets {
-		var stopped error
 		err := view.Scan(bucket, nil, nil, func(key, value []byte) bool {
-			if needed += int64(recordHeaderBytes + len(key) + len(value)); needed-rested >= copyBatchBytes {
-				rested, stopped = needed, rest()
-			}
-			return stopped == nil
+			needed += int64(recordHeaderBytes + len(key) + len(value))
+			return true
 		})
-		if err := cmp.Or(stopped, err); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -148,6 +148,15 @@ func (d *deletion) committed() (last bool) {
 	return d.current.done && len(d.current.writes) == 0
 }
 
+// stepTime returns how long the next step may read. Steps and checkpoints take turns, so on a busy member this time,
+// and not the size or the pause, decides which share of the backend the compaction gets.
+func (d *deletion) stepTime() time.Duration {
+	if d.deleted < compactionLeadMin*d.written {
+		return compactionStepTime * time.Duration(d.speed)
+	}
+	return compactionStepTime
+}
+
 // pace adjusts the speed after a step, and returns the pause before the next one.
 func (d *deletion) pace(pause time.Duration) time.Duration {
 	if d.deleted < compactionLead*d.written {

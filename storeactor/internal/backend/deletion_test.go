@@ -200,6 +200,31 @@ func TestCompaction_SpeedsUpOnlyWhenBehindTheWrites(t *testing.T) {
 	}
 }
 
+// Each record takes 1 ms to read, so it is the time that ends a step.
+func TestDeletion_TakesLongerStepsOnlyToKeepUp(t *testing.T) {
+	const records = 4000
+	file := modelfile.NewModelFile(modelfile.ModelOptions{})
+	storetest.NoError(t, storetest.CommitWrites(file, recordsOf(2*records, 1)))
+	view := viewOf(t, file)
+	for writesPerStep, want := range map[int]int{0: 50, 20: 50, 150: 400} {
+		d, largest := newDeletion(removing(2*records, 2), -1, 0, records), 0
+		for range records {
+			var took time.Duration
+			step, err := d.step(view, func() bool { took += time.Millisecond; return took >= d.stepTime() })
+			storetest.NoError(t, err)
+			if step.done {
+				break
+			}
+			largest, d.written = max(largest, step.deletes), d.written+writesPerStep
+			d.pace(0)
+		}
+		if largest != want || d.deleted != records || d.written > records*6/10 {
+			t.Errorf("%d writes per step: steps of up to %d deleted %d during %d writes",
+				writesPerStep, largest, d.deleted, d.written)
+		}
+	}
+}
+
 func TestCompactionHash_IsComputedOnlyWhenWanted(t *testing.T) {
 	stored := new(StoredHashes)
 	b := newSteppedBackend(t, Config{HashAtOnceBytes: -1, Stored: stored, CompactionPending: 1 << 30})

@@ -36,6 +36,8 @@ const (
 	// its steps larger and its pauses shorter, by up to compactionSpeedMax.
 	compactionLead     = 3
 	compactionSpeedMax = 8
+	// Below compactionLeadMin it might not end before the next one, so compactionStepTime grows by the same factor.
+	compactionLeadMin = 2
 	// compactionShrink divides a commit of deletions that found the disk full. Four retries reach one record from the
 	// default step. They keep their pauses, because bbolt may walk the file after a failed commit.
 	compactionShrink = 8
@@ -49,6 +51,13 @@ const (
 	compactionPendingMax = 256 << 10
 	// compactionsWaitingMax bounds the compactions that wait for their turn. The store sends one at a time.
 	compactionsWaitingMax = 1_024
+
+	// workPerPause is how many times longer a job works than it pauses: on two cores and one disk, requests come first.
+	workPerPause = 2
+	// pauseMax bounds a pause: when the disk stalls, pausing as well helps nobody.
+	pauseMax = 250 * time.Millisecond
+	// idleAfter is the time without a request after which long work does not pause.
+	idleAfter = 100 * time.Millisecond
 
 	// HashesWaitingMax bounds the hash requests that wait for their turn; one runs at a time, because each reads the whole
 	// file. More are refused.
@@ -70,11 +79,6 @@ const (
 	// copyBatchBytes and copyBatchRecords bound one write transaction of a defragmentation, and so its memory.
 	copyBatchBytes   = 4 << 20
 	copyBatchRecords = 10_000
-	// copyRest is how long copying rests after each batch, as a share of the time that the batch took: on two cores and
-	// one disk the requests of clients come first.
-	copyRest = 0.5
-	// copyRestMax bounds that rest: when the disk stalls, resting as well helps nobody.
-	copyRestMax = 250 * time.Millisecond
 	// copyRoundShort is a round after which the next one is the last: what it copies while no checkpoint is made is about
 	// as much. Below the checkpoint interval nobody can tell.
 	copyRoundShort = 50 * time.Millisecond

@@ -63,6 +63,29 @@ func closeSnapshot(s *Snapshot, err error) {
 	}
 }
 
+func TestTraffic_PausesOnlySoonAfterARequest(t *testing.T) {
+	var traffic Traffic
+	now := time.Unix(1, 0)
+	for i, c := range []struct {
+		request             bool
+		after, wanted, want time.Duration
+	}{
+		{false, 0, time.Millisecond, 0},
+		{true, time.Hour, time.Millisecond, time.Millisecond},
+		{false, idleAfter, time.Hour, pauseMax},
+		{false, 1, time.Millisecond, 0},
+		{true, 0, time.Millisecond, time.Millisecond},
+	} {
+		if c.request {
+			traffic.Note()
+		}
+		now = now.Add(c.after)
+		if got := traffic.Pause(now, c.wanted); got != c.want {
+			t.Errorf("step %d: a pause of %v, want %v", i, got, c.want)
+		}
+	}
+}
+
 func TestJobs_AreStuckOnlyWithoutProgress(t *testing.T) {
 	for name, start := range jobStarters {
 		t.Run(name, func(t *testing.T) {

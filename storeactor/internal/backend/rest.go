@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"troupe/actors"
@@ -10,20 +11,40 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// pauseFunc is actors.Pause or noPause.
-type pauseFunc func(context.Context, time.Duration) error
+// Traffic tells long work whether there are requests to pause for. Any goroutine may use it.
+type Traffic struct {
+	noted atomic.Bool
+	// until is when the last request that Pause has seen stops counting.
+	until atomic.Pointer[time.Time]
+}
 
-// noPause is for a job that others wait for. It only notices a cancellation.
-func noPause(ctx context.Context, _ time.Duration) error { return context.Cause(ctx) }
+// Note records a read or a write. It reads no clock, and stores only once between two calls of Pause.
+func (t *Traffic) Note() {
+	if !t.noted.Load() {
+		t.noted.Store(true)
+	}
+}
 
-// pacer returns what a job calls between two batches. That reports progress, and lets others through for a share of
+// Pause returns how much of a wanted pause is worth making: none on an idle member.
+func (t *Traffic) Pause(now time.Time, wanted time.Duration) time.Duration {
+	if t.noted.Swap(false) {
+		t.until.Store(new(now.Add(idleAfter)))
+	}
+	if until := t.until.Load(); until == nil || now.After(*until) {
+		return 0
+	}
+	return min(wanted, pauseMax)
+}
+
+// pacer returns what a job calls between two batches. That reports progress, and lets requests through for a share of
 // the time that the batch took. It fails once the job is cancelled.
-func pacer(ctx context.Context, now func() time.Time, pause pauseFunc) func() error {
-	since := now()
+func (e *environment) pacer(ctx context.Context) func() error {
+	since := e.self.Now()
 	return func() error {
 		actors.Progress(ctx)
-		err := pause(ctx, min(time.Duration(float64(now().Sub(since))*copyRest), copyRestMax))
-		since = now()
+		now := e.self.Now()
+		err := e.cfg.pause(ctx, e.cfg.Traffic.Pause(now, now.Sub(since)/workPerPause))
+		since = e.self.Now()
 		return err
 	}
 }
@@ -31,29 +52,19 @@ func pacer(ctx context.Context, now func() time.Time, pause pauseFunc) func() er
 // restingView is a view whose scans rest, for reading all of a file beside the work of others.
 type restingView struct {
 	dbfile.FileView
-	rest    func() error
-	left    func() error // if set, its error ends a scan at the next rest
+	rest    func() error // its error ends a scan
 	pending int          // bytes since the last rest
-}
-
-func (v *restingView) callerLeft() error {
-	if v.left == nil {
-		return nil
-	}
-	return v.left()
 }
 
 // Scan implements FileView.
 func (v *restingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
 	var stopped error
 	err := v.FileView.Scan(bucket, from, to, func(key, value []byte) bool {
-		if v.pending += len(key) + len(value); v.pending >= hashBatchBytes {
-			v.pending = 0
-			if stopped = cmp.Or(v.rest(), v.callerLeft()); stopped != nil {
-				return false
-			}
+		v.pending += len(key) + len(value)
+		if v.pending >= hashBatchBytes {
+			v.pending, stopped = 0, v.rest()
 		}
-		return f(key, value)
+		return stopped == nil && f(key, value)
 	})
 	return cmp.Or(stopped, err)
 }
