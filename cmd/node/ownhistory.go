@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/node/internal/config"
@@ -38,6 +40,12 @@ func (w withheld) Answer(context.Context, formation.Question) (*formation.Answer
 
 // awaitOwnHistory keeps a member with auto out of raft while its data is another member's, or superseded by a restore.
 func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams Seams) error {
+	// The member actor reports the other states, and does not run yet.
+	state := prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_member_state",
+		Help: "1 for the state that the member is in.", ConstLabels: prometheus.Labels{"state": "withheld"}})
+	if err := t.Registry.Register(state); err != nil {
+		return err
+	}
 	t.otherOwner = f.CheckOwner(&t.cfg)
 	if t.cfg.InitialClusterState != config.StateAuto {
 		return nil
@@ -48,6 +56,8 @@ func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams 
 	} else if seams.sockets == nil {
 		return withheld{reason}
 	}
+	state.Set(1)
+	defer state.Set(0)
 	closeLobby := t.openLobby(lobby.New(), withheld{reason}, seams.sockets)
 	for checks := 0; reason != nil; checks++ {
 		if checks%rechecksPerLine == 0 {

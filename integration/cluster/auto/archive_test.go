@@ -93,6 +93,7 @@ func TestInitialRestoreActsOnlyWhenAllAreEmptyAndSupersedesTheOldData(t *testing
 		awaitPage(t, m, "/livez", "200 ok")
 		awaitLog(t, m, "a restore has replaced it")
 	}
+	awaitPage(t, first, "/metrics", `troupe_member_state{state="withheld"} 1`)
 	out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t),
 		Args: []string{"--endpoints", first.URL, "doctor"}})
 	if said := strings.Join(strings.Fields(out.Stdout+out.Stderr), " "); !strings.Contains(said, "has replaced it") {

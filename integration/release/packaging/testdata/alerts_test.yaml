@@ -1,4 +1,5 @@
 # For `promtool test rules`. Each alert must fire for the instance "bad" and not for "good". One sample per minute.
+# job!="" leaves out TroupeClusterMissing, which fires in every case that has no "up".
 rule_files: [../../../../docs/deploy/alerts.yaml]
 tests:
   - interval: 1m
@@ -6,7 +7,7 @@ tests:
       - {series: 'troupe_actor_busy_age_seconds{job="troupe",instance="good",kind="raft"}', values: 1x40}
       - {series: 'troupe_actor_busy_age_seconds{job="troupe",instance="bad",kind="raft"}', values: 0+60x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeActorStuck",instance="bad"}', value: 1}]
   - interval: 1m
@@ -15,7 +16,7 @@ tests:
       - {series: 'troupe_actor_job_age_seconds{job="troupe",instance="good",kind="backend",name="hash"}', values: 0+60x40}
       - {series: 'troupe_actor_jobs_stuck{job="troupe",instance="bad",kind="backend",name="hash"}', values: 1x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeJobStuck",instance="bad"}', value: 1}]
   - interval: 1m
@@ -23,7 +24,7 @@ tests:
       - {series: 'troupe_actor_mailbox_rejected_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 0x26 500x13}
       - {series: 'troupe_actor_mailbox_rejected_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeMailboxRejecting",instance="bad"}', value: 1}]
   - interval: 1m
@@ -31,7 +32,7 @@ tests:
       - {series: 'troupe_actor_mailbox_dropped_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 5x40}
       - {series: 'troupe_actor_mailbox_dropped_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeMailboxDropping",instance="bad"}', value: 1}]
   - interval: 1m
@@ -43,7 +44,7 @@ tests:
       - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="good",kind="raft",lane="normal",le="+Inf"}', values: 0+100x40}
       - {series: 'troupe_actor_wait_seconds_bucket{job="troupe",instance="bad",kind="raft",lane="normal",le="+Inf"}', values: 0+100x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeMailboxSlow",instance="bad"}', value: 1}]
   - interval: 1m
@@ -51,7 +52,7 @@ tests:
       - {series: 'troupe_actor_feed_resyncs_total{job="troupe",instance="good",kind="raft",lane="normal"}', values: 5x40}
       - {series: 'troupe_actor_feed_resyncs_total{job="troupe",instance="bad",kind="raft",lane="normal"}', values: 0+10x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeWatchesResyncing",instance="bad"}', value: 1}]
   - interval: 1m
@@ -59,7 +60,7 @@ tests:
       - {series: 'troupe_actor_restarts_total{job="troupe",instance="good",kind="raft"}', values: 5x40}
       - {series: 'troupe_actor_restarts_total{job="troupe",instance="bad",kind="raft"}', values: 0+10x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeActorRestarted",instance="bad"}', value: 1}]
   - interval: 1m
@@ -67,7 +68,7 @@ tests:
       - {series: 'troupe_gateway_rejected_total{job="troupe",instance="good"}', values: 5x40}
       - {series: 'troupe_gateway_rejected_total{job="troupe",instance="bad"}', values: 0+10x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeGatewayRejecting",instance="bad"}', value: 1}]
   - interval: 1m
@@ -75,7 +76,7 @@ tests:
       - {series: 'up{job="troupe",instance="good"}', values: 1x28 0 0 1x9}
       - {series: 'up{job="troupe",instance="bad"}', values: 0x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeMemberDown",instance="bad"}', value: 1}]
   - interval: 1m
@@ -83,7 +84,7 @@ tests:
       - {series: 'etcd_server_has_leader{job="troupe",instance="good"}', values: 1x29 0 1x9}
       - {series: 'etcd_server_has_leader{job="troupe",instance="bad"}', values: 0x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeNoLeader",instance="bad"}', value: 1}]
   - interval: 1m
@@ -91,7 +92,7 @@ tests:
       - {series: 'etcd_server_leader_changes_seen_total{job="troupe",instance="good"}', values: 1x20 2 3 4x17}
       - {series: 'etcd_server_leader_changes_seen_total{job="troupe",instance="bad"}', values: 0+1x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeFrequentElections",instance="bad"}', value: 1}]
   - interval: 1m
@@ -99,7 +100,7 @@ tests:
       - {series: 'etcd_debugging_server_alarms{job="troupe",instance="good",alarm_type="NOSPACE"}', values: 0x40}
       - {series: 'etcd_debugging_server_alarms{job="troupe",instance="bad",alarm_type="NOSPACE"}', values: 1x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeAlarm",instance="bad"}', value: 1}]
   - interval: 1m
@@ -109,7 +110,7 @@ tests:
       - {series: 'troupe_raft_log_full{job="troupe",instance="good"}', values: 0x40}
       - {series: 'troupe_raft_log_full{job="troupe",instance="bad"}', values: 1x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeDiskFull",instance="bad"}', value: 1}]
   - interval: 1m
@@ -119,7 +120,7 @@ tests:
       - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="good"}', values: 100x40}
       - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="bad"}', values: 100x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeQuotaNearlyFull",instance="bad"}', value: 1}]
   - interval: 1m
@@ -130,7 +131,7 @@ tests:
       - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="a",prefix="/bad/"}', values: 100x40}
       - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="a",prefix="/unknown/"}', values: 100x40}
     promql_expr_test:
-      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupePrefixQuotaNearlyFull",prefix="/bad/"}', value: 1}]
   - interval: 1m
@@ -138,7 +139,7 @@ tests:
       - {series: 'troupe_store_prefix_quota_refusals_total{job="troupe",instance="a",prefix="/good/"}', values: 0x5 7x35}
       - {series: 'troupe_store_prefix_quota_refusals_total{job="troupe",instance="a",prefix="/bad/"}', values: 0x25 7x15}
     promql_expr_test:
-      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupePrefixQuotaRefusing",prefix="/bad/"}', value: 1}]
   - interval: 1m
@@ -150,7 +151,7 @@ tests:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="good",le="+Inf"}', values: 0+100x40}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="troupe",instance="bad",le="+Inf"}', values: 0+100x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeSlowFsync",instance="bad"}', value: 1}]
   - interval: 1m
@@ -158,7 +159,7 @@ tests:
       - {series: 'troupe_tls_certificate_expiry_timestamp_seconds{job="troupe",instance="good",flag="cert-file"}', values: 1296000x40}
       - {series: 'troupe_tls_certificate_expiry_timestamp_seconds{job="troupe",instance="bad",flag="cert-file"}', values: 1123200x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeCertificateExpiring",instance="bad"}', value: 1}]
   - interval: 1m
@@ -166,7 +167,7 @@ tests:
       - {series: 'troupe_backup_failures_total{job="troupe",instance="good"}', values: 5x40}
       - {series: 'troupe_backup_failures_total{job="troupe",instance="bad"}', values: 0+10x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeBackupFailing",instance="bad"}', value: 1}]
   - interval: 1m
@@ -176,7 +177,7 @@ tests:
       - {series: 'troupe_backup_interval_seconds{job="troupe",instance="good"}', values: 3600x40}
       - {series: 'troupe_backup_interval_seconds{job="troupe",instance="bad"}', values: 3600x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeBackupOld",instance="bad"}', value: 1}]
   # The next two alerts are about a whole cluster, so they fire for a job.
@@ -199,7 +200,7 @@ tests:
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="restarting"}', values: 3x40}
       - {series: 'troupe_archive_revision{job="troupe-bad",instance="restarting"}', values: 0x40}
     promql_expr_test:
-      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeArchiveStale",job="troupe-bad"}', value: 1}]
   - interval: 1m
@@ -210,10 +211,10 @@ tests:
       - {series: 'troupe_archive_flush_interval_seconds{job="troupe-bad",instance="writer"}', values: 3x140}
       - {series: 'troupe_archive_restorable{job="troupe-bad",instance="writer"}', values: 0x140}
     promql_expr_test:
-      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",job!=""})
         eval_time: 65m
         exp_samples: []
-      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",job!=""})
         eval_time: 130m
         exp_samples: [{labels: '{alertname="TroupeArchiveNotRestorable",job="troupe-bad"}', value: 1}]
   - interval: 1m
@@ -221,6 +222,54 @@ tests:
       - {series: 'troupe_archive_failing{job="troupe",instance="good"}', values: 0x26 1x13}
       - {series: 'troupe_archive_failing{job="troupe",instance="bad"}', values: 1x40}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeArchiveFailing",instance="bad"}', value: 1}]
+  # A lost volume. A change between the waiting states does not restart the clock.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_member_state{job="troupe",instance="good",state="searching"}', values: 0x28 1 1}
+      - {series: 'troupe_member_state{job="troupe",instance="good",state="serving"}', values: 1x28 0 0}
+      - {series: 'troupe_member_state{job="troupe",instance="bad",state="searching"}', values: 1x28 0 1}
+      - {series: 'troupe_member_state{job="troupe",instance="bad",state="enrolling"}', values: 0x28 1 0}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMemberWaiting",instance="bad"}', value: 1}]
+  # Another member's volume.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_member_state{job="troupe",instance="good",state="withheld"}', values: 0x40}
+      - {series: 'troupe_member_state{job="troupe",instance="bad",state="withheld"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeDataWithheld",instance="bad"}', value: 1}]
+  # One pod is being replaced, and one finds no node.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe-good",instance="a"}', values: 1x40}
+      - {series: 'up{job="troupe-good",instance="b"}', values: 1x27 stale}
+      - {series: 'up{job="troupe-bad",instance="a"}', values: 1x40}
+      - {series: 'up{job="troupe-bad",instance="b"}', values: 1x10 stale}
+      - {series: 'etcd_network_known_peers{job="troupe-good",instance="a",Remote="a"}', values: 1x40}
+      - {series: 'etcd_network_known_peers{job="troupe-good",instance="a",Remote="b"}', values: 1x40}
+      - {series: 'etcd_network_known_peers{job="troupe-good",instance="b",Remote="a"}', values: 1x40}
+      - {series: 'etcd_network_known_peers{job="troupe-good",instance="b",Remote="b"}', values: 1x40}
+      - {series: 'etcd_network_known_peers{job="troupe-bad",instance="a",Remote="a"}', values: 1x40}
+      - {series: 'etcd_network_known_peers{job="troupe-bad",instance="a",Remote="b"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMemberMissing",job="troupe-bad"}', value: 1}]
+  # All pods are gone.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x10 stale}
+      - {series: 'up{job="other",instance="good"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeClusterMissing"}', value: 1}]

@@ -57,6 +57,33 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The member cannot be scraped. Run troupectl doctor."
+      # A pod without a node has no address, and so no "up".
+      - alert: TroupeMemberMissing
+        expr: >-
+          max by (job) (count by (job, instance) (etcd_network_known_peers{job=~".*troupe.*"} == 1))
+          > count by (job) (up{job=~".*troupe.*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has more members than scrape targets. Look for a pod that is pending or gone."
+      - alert: TroupeClusterMissing
+        expr: absent(up{job=~".*troupe.*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member is a scrape target. Check the pods and the service discovery."
+      - alert: TroupeMemberWaiting
+        expr: sum without (state) (troupe_member_state{job=~".*troupe.*",state=~"searching|founding|enrolling"}) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "The member has no data, and its /readyz says what it waits for. If all wait, the cluster is down."
+      - alert: TroupeDataWithheld
+        expr: troupe_member_state{job=~".*troupe.*",state="withheld"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The member's data is another member's, or a restore has replaced it. Its /readyz says what to do."
       - alert: TroupeNoLeader
         expr: etcd_server_has_leader{job=~".*troupe.*"} == 0
         for: 1m
