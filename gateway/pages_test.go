@@ -24,7 +24,7 @@ func TestPages_Health(t *testing.T) {
 	want("/livez?verbose", 200, "[+]serializable_read ok\nok\n")
 	want("/livez/serializable_read", 200, "ok\n")
 	want("/readyz?verbose", 200, "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n"+
-		"[+]non_learner ok\n[+]disk ok\n[+]space ok\nok\n")
+		"[+]non_learner ok\n[+]peers ok\n[+]disk ok\n[+]space ok\nok\n")
 	want("/readyz/nope", 404, "404 page not found\n")
 	post, err := httpClient.Post("http://"+e.addr+"/health", "", nil)
 	if err != nil {
@@ -53,7 +53,7 @@ func TestPages_Health(t *testing.T) {
 	want("/health", 503, `{"health":"false","reason":"ALARM CORRUPT"}`+"\n")
 	want("/health?exclude=CORRUPT", 200, well)
 	want("/readyz", 503, "[-]data_corruption failed: alarm activated: CORRUPT\n[+]serializable_read ok\n"+
-		"[+]linearizable_read ok\n[-]non_learner failed: not ready: local node is learner\n"+
+		"[+]linearizable_read ok\n[-]non_learner failed: not ready: local node is learner\n[+]peers ok\n"+
 		"[-]disk failed: the disk of the log has not answered for 12 heartbeat intervals\n[+]space ok\n\n")
 	want("/readyz/disk", 503, "[-]disk failed: the disk of the log has not answered for 12 heartbeat intervals\n\n")
 	want("/readyz/disk?exclude=disk", 503,
@@ -75,11 +75,11 @@ func TestPages_ReadyzSaysThatAStartingMemberServesNoRead(t *testing.T) {
 		body string
 	}{
 		"/readyz": {503, "[+]data_corruption ok\n[-]serializable_read" + starting + "[-]linearizable_read" + starting +
-			"[+]non_learner ok\n[+]disk ok\n[+]space ok\n\n"},
+			"[+]non_learner ok\n[+]peers ok\n[+]disk ok\n[+]space ok\n\n"},
 		"/readyz/serializable_read": {503, "[-]serializable_read" + starting + "\n"},
 		"/livez?verbose":            {200, "[+]serializable_read ok\nok\n"},
 		"/readyz?exclude=linearizable_read&exclude=space": {503, "[+]data_corruption ok\n[-]serializable_read" + starting +
-			"[+]non_learner ok\n[+]disk ok\n\n"},
+			"[+]non_learner ok\n[+]peers ok\n[+]disk ok\n\n"},
 	} {
 		if code, body := get(t, e, path); code != want.code || body != want.body {
 			t.Errorf("%s while it starts: %d %q, want %d %q", path, code, body, want.code, want.body)

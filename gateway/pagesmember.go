@@ -37,6 +37,7 @@ func (m pagesMember) State() health.State {
 		Applied: state.Applied, Revision: state.Revision, DBSize: state.Sizes.Total, Quota: quota,
 		Ready: s.state.Ready(), Stopping: s.state.Stopping(), Behind: s.state.Behind(), Alone: s.state.Alone(),
 		Obstacle:         s.state.StartObstacle(),
+		AwaitedPeer:      s.state.AwaitedPeer(),
 		DatabaseDiskFull: s.guard.DiskFull(),
 		QuotaReached:     quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= quota,
 		ReadOnlyLearner:  s.cfg.ReadOnlyLearner, AuthUnsupported: state.AuthEnabled && s.cfg.Auth == nil}

@@ -13,6 +13,7 @@ import (
 	"troupe/cmd/node/internal/peers"
 	"troupe/gateway/member"
 	"troupe/gateway/serving"
+	"troupe/proto"
 	"troupe/raftactor"
 )
 
@@ -21,7 +22,8 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 	c := &t.cfg
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
-		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle, Clock: t.System.Clock()})
+		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle,
+		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock()})
 	cfg := member.Config{
 		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,
 		Tasks: map[member.Task]func(context.Context) error{
@@ -164,4 +166,10 @@ func (t *Troupe) peerObstacle() string {
 		return ""
 	}
 	return t.transport.Obstacle()
+}
+
+func (t *Troupe) awaitedPeer() func() string {
+	wait := &peers.DialBack{OneWay: func(id proto.MemberID) bool { return t.transport != nil && t.transport.OneWay(id) }}
+	began := time.Now()
+	return func() string { return wait.Awaited(t.Raft.Status(), t.Membership(), time.Since(began)) }
 }

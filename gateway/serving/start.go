@@ -66,3 +66,11 @@ func (s *State) StartObstacle() string {
 	}
 	return s.cfg.PeerObstacle()
 }
+
+// AwaitedPeer returns Config.AwaitedPeer once the member is ready.
+func (s *State) AwaitedPeer() string {
+	if s.cfg.AwaitedPeer == nil || !s.Ready() {
+		return ""
+	}
+	return s.cfg.AwaitedPeer()
+}

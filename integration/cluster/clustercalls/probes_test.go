@@ -92,3 +92,28 @@ func TestT63_IsolatedLeaderIsLiveButNotReady(t *testing.T) {
 		wantLive(t, m)
 	}
 }
+
+func TestReadyz_WaitsUntilTheRunningVotersHaveConnected(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	leader := c.Leader(t)
+	moved, dead := c.Others(leader)[0], c.Others(leader)[1]
+	id := moved.Status(t).Header.MemberId
+	announce := func(url string) {
+		clustertest.Retry(t, "update the peer URL", func(ctx context.Context) error {
+			_, err := pb.NewClusterClient(leader.Conn(t)).MemberUpdate(ctx,
+				&pb.MemberUpdateRequest{ID: id, PeerURLs: []string{strings.Replace(url, "127.0.0.1", "localhost", 1)}})
+			return err
+		})
+	}
+	moved.Terminate(t)
+	announce("http://" + harness.FreeAddress(t)) // as if the name still led to an old address
+	moved.Start(t)
+	waitPage(t, moved, "/readyz?exclude=peers", http.StatusOK, "ok")
+	waitPage(t, moved, "/readyz", http.StatusServiceUnavailable, "has not connected to this member yet")
+	waitHealth(t, moved, healthpb.HealthCheckResponse_SERVING)
+
+	dead.Kill(t)
+	announce(moved.PeerURL)
+	waitPage(t, moved, "/readyz", http.StatusOK, "ok")
+}

@@ -62,7 +62,7 @@ func normalise(s *harness.Server, text string) string {
 	if json.Unmarshal([]byte(text), &answer) != nil {
 		lines := strings.Split(text, "\n")
 		lines = slices.DeleteFunc(lines, func(l string) bool { // checks that only troupe has
-			return strings.HasPrefix(l, "[+]disk") || strings.HasPrefix(l, "[+]space")
+			return strings.HasPrefix(l, "[+]peers") || strings.HasPrefix(l, "[+]disk") || strings.HasPrefix(l, "[+]space")
 		})
 		slices.Sort(lines)
 		return strings.Join(lines, "\n")

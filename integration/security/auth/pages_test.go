@@ -25,6 +25,7 @@ var pageCases = map[string]struct {
 	"/readyz": {}, "/readyz/data_corruption": {}, "/readyz/linearizable_read": {}, "/readyz/non_learner": {},
 	"/readyz/serializable_read": {},
 
+	"/readyz/peers":        {anyone, "", troupePage},
 	"/readyz/disk":         {anyone, "", troupePage},
 	"/readyz/space":        {anyone, "", troupePage},
 	"/debug":               {rootOnly, "", troupePage},

@@ -34,7 +34,7 @@ func TestDaemon_HealthPagesAreEtcds(t *testing.T) {
 }
 
 // oursOnly takes out the checks that only troupe has.
-var oursOnly = strings.NewReplacer("[+]disk ok\n", "", "[+]space ok\n", "")
+var oursOnly = strings.NewReplacer("[+]peers ok\n", "", "[+]disk ok\n", "", "[+]space ok\n", "")
 
 func sortedLines(text string) string {
 	lines := strings.Split(text, "\n")

@@ -23,6 +23,8 @@ var missing = map[string]string{
 
 // additional is what troupe has more of a metric of etcd's.
 var additional = map[string]string{
+	`etcd_server_healthcheck{name="peers"`:        "only troupe has this check",
+	`etcd_server_healthchecks_total{name="peers"`: "only troupe has this check",
 	`etcd_server_healthcheck{name="disk"`:         "only troupe has this check",
 	`etcd_server_healthchecks_total{name="disk"`:  "only troupe has this check",
 	`etcd_server_healthcheck{name="space"`:        "only troupe has this check",

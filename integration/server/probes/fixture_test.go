@@ -56,4 +56,4 @@ func ask(t *testing.T, method, url string) answer {
 }
 
 // ownChecks are the lines of the checks that only troupe has.
-var ownChecks = regexp.MustCompile(`(?m)^\[.\](disk|space) .*\n`)
+var ownChecks = regexp.MustCompile(`(?m)^\[.\](peers|disk|space) .*\n`)

@@ -93,7 +93,8 @@ func counted(t *testing.T, s target) string {
 	t.Helper()
 	var lines []string
 	for line := range strings.SplitSeq(ask(t, http.MethodGet, s.metricsURL+"/metrics").body, "\n") {
-		own := strings.Contains(line, `name="disk"`) || strings.Contains(line, `name="space"`)
+		own := strings.Contains(line, `name="disk"`) || strings.Contains(line, `name="space"`) ||
+			strings.Contains(line, `name="peers"`)
 		if strings.HasPrefix(line, "etcd_server_health") && !own {
 			lines = append(lines, line)
 		}

@@ -41,7 +41,7 @@ var (
 )
 
 // ownChecks are the health checks that only troupe has.
-var ownChecks = regexp.MustCompile(`(?m)^\[.\](disk|space) .*\n`)
+var ownChecks = regexp.MustCompile(`(?m)^\[.\](peers|disk|space) .*\n`)
 
 // page gives status and body of an HTTP page. The lines are sorted: health checks run in any order.
 func (s *side) page(t *testing.T, path string) string {

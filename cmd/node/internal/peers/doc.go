@@ -1,2 +1,2 @@
-// Package peers asks the other members for their versions and their status.
+// Package peers asks the other members for their versions and their status, and waits for them to connect.
 package peers

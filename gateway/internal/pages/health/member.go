@@ -35,6 +35,8 @@ type State struct {
 	Alone bool
 	// Obstacle is what keeps a member that is not ready from a running peer, or "".
 	Obstacle string
+	// AwaitedPeer says which voter has yet to connect to a ready member after its start, or is "".
+	AwaitedPeer string
 	// Behind says that the member cannot keep up with the cluster.
 	Behind bool
 	// ReadOnlyLearner says that the member serves reads while it is a learner.

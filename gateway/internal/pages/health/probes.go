@@ -64,7 +64,7 @@ func Routes(
 	return routes
 }
 
-// checks lists etcd's checks, and disk and space, which etcd lacks.
+// checks lists etcd's checks, and peers, disk and space, which etcd lacks.
 func (p *probes) checks() map[string][]check {
 	return map[string][]check{
 		// A member that is starting or stopping is alive: a restart would not help it.
@@ -78,6 +78,7 @@ func (p *probes) checks() map[string][]check {
 			{"non_learner", func(_ context.Context, s State) string {
 				return when(s.Raft.Learner && !s.ReadOnlyLearner, "not ready: local node is learner")
 			}},
+			{"peers", func(_ context.Context, s State) string { return s.AwaitedPeer }},
 			{"disk", func(_ context.Context, s State) string { // raft's CheckQuorum misses the leader's own disk
 				return when(s.Raft.DiskStalledTicks > 0,
 					fmt.Sprintf("the disk of the log has not answered for %d heartbeat intervals", s.Raft.DiskStalledTicks))
