@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -35,13 +36,22 @@ func helm(t *testing.T, args ...string) (string, error) {
 	return string(out), err
 }
 
+type chartPod struct {
+	charttest.PodSpec
+	SecurityContext struct {
+		RunAsNonRoot                   bool
+		RunAsUser, RunAsGroup, FSGroup json.Number
+		SupplementalGroups             []int
+	}
+}
+
 type chartObject struct {
 	Kind string
 	Spec struct {
 		Replicas, MaxUnavailable int
 		PodManagementPolicy      string
 		UpdateStrategy           struct{ Type string }
-		Template                 struct{ Spec charttest.PodSpec }
+		Template                 struct{ Spec chartPod }
 		Ingress                  []struct{ From []struct{} }
 		Groups                   []struct{ Rules []struct{ Expr string } }
 		Endpoints                []struct {
@@ -156,6 +166,21 @@ func TestChart_Secrets(t *testing.T) {
 	}
 }
 
+func TestChart_UserAndGroups(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"openShift=false": "{true 65532 65532 65532 []}",
+		"openShift=true":  "{true    []}",
+		"podSecurityContext.runAsUser=1000680000,podSecurityContext.runAsGroup=0": "{true 1000680000 0 65532 []}",
+		"podSecurityContext.supplementalGroups=[2000]":                            "{true 65532 65532 65532 [2000]}",
+	} {
+		pod := render(t, "--set-json="+values)["StatefulSet"].Spec.Template.Spec
+		if got := fmt.Sprint(pod.SecurityContext); got != want {
+			t.Errorf("%s: got %s, want %s", values, got, want)
+		}
+	}
+}
+
 func TestChart_Retention(t *testing.T) {
 	t.Parallel()
 	for value, hours := range map[string]time.Duration{`0`: 0, `"0"`: 0, `"36h"`: 36, `"1d12h"`: 36, `"2w"`: 336} {
@@ -170,10 +195,11 @@ func TestChart_RefusesMistakes(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
 		"size=0":                            "size",
+		"updateStrategy=rolling":            "RollingUpdate",
 		"replicas=5":                        "replicas",
 		"backup.url=/tmp/backup":            "url",
 		"backup.url=s3://id:key@b":          "url",
-		"backup.claim=c,restore.moment=90m": "moment",
+		"backup.claim=c,restore.moment=90m": "must be latest, a revision",
 		"restore.moment=latest":             "need backup.url",
 		"backup.claim=c,backup.url=s3://b":  "only one of backup.url",
 		"backup.retention=168":              "with a unit",
@@ -183,6 +209,7 @@ func TestChart_RefusesMistakes(t *testing.T) {
 		"tls.peerSecret=p":                  "needs tls.secret",
 		"monitoring.alerts=true":            "needs monitoring.serviceMonitor",
 
+		"backup.claim=c,restore.moment=2026-12-26 14:02":              "lacks a time zone",
 		"tls.secret=s,tls.certManager.issuerRef.name=i":               "only one of tls.secret",
 		"backup.claim=c,backup.encryptTo={AGE-SECRET-KEY-1}":          "encryptTo",
 		"backup.claim=c,backup.encryptTo={age1x},restore.moment=4711": "needs restore.identitySecret",

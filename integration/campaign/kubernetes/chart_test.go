@@ -3,6 +3,7 @@
 package kubernetes
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,11 +12,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"filippo.io/age"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/s3test"
 	"troupe/integration/testpki"
@@ -177,10 +181,7 @@ func TestChart(t *testing.T) {
 	s.wantVoters(5)
 	load.check(t)
 
-	s.upgrade()
-	load.check(t)
-
-	s.follow("Replace a volume", "")
+	s.replaceOnADeadNode()
 	if ids := s.wantVoters(5); ids["troupe-1"] == first["troupe-1"] || ids["troupe-0"] != first["troupe-0"] {
 		t.Fatalf("the members were %v, and are %v", first, ids)
 	}
@@ -189,6 +190,9 @@ func TestChart(t *testing.T) {
 	s.refuses(`helm upgrade troupe "$CHART" --reuse-values --set size=2`, "troupe-2, which is still a member")
 	s.follow("Shrink", "")
 	s.wantVoters(3)
+	load.check(t)
+
+	s.replaceCorrupt(load)
 	load.check(t)
 
 	load.stop()
@@ -209,22 +213,31 @@ func (s *site) awaitLeader(pod string) {
 	})
 }
 
-// upgrade first changes the pods' template while the member is down that a rolling update would look at last.
-func (s *site) upgrade() {
-	s.locked(func() { s.held, s.readyMin = 0, 5 })
-	s.shell(`kubectl wait --timeout 3m --for 'jsonpath={.status.currentHealthy}=4' pdb/troupe
-helm upgrade troupe "$CHART" --reuse-values --set image.tag=interim
-kubectl wait --timeout 3m statefulset/troupe \
-  --for "jsonpath={.status.observedGeneration}=$(kubectl get statefulset/troupe -o 'jsonpath={.metadata.generation}')"`)
-	s.refuses(`echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "troupe-4"}}' |
-kubectl create --raw /api/v1/namespaces/default/pods/troupe-4/eviction -f -`, "disruption budget")
-	s.locked(func() { s.held = -1 })
-	s.follow("Upgrade", "VERSION=next")
-	s.locked(func() {
-		if s.readyMin != 4 || strings.Count(fmt.Sprint(s.images), "troupe:next") != 5 {
-			s.t.Fatalf("at one time %d pods were ready; they run %v", s.readyMin, s.images)
-		}
-	})
+// replaceOnADeadNode replaces troupe-1, whose kubelet confirms nothing.
+func (s *site) replaceOnADeadNode() {
+	pod, err := get[stored](s.t.Context(), s.api, "pods/troupe-1")
+	must(s.t, err)
+	s.locked(func() { s.dead = pod.Metadata.UID })
+	s.awaitReady(4)
+	s.follow("Replace a volume", "FORCE=--force")
+	s.awaitReady(5)
+}
+
+// replaceCorrupt raises CORRUPT for troupe-1, which makes all pods unready, and replaces it.
+func (s *site) replaceCorrupt(load *writer) {
+	id, err := strconv.ParseUint(s.wantVoters(3)["troupe-1"], 16, 64)
+	must(s.t, err)
+	must(s.t, s.throughService(load.password, func(ctx context.Context, c *clientv3.Client) error {
+		_, err := pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx,
+			&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: id, Alarm: pb.AlarmType_CORRUPT})
+		return err
+	}))
+	s.shell("kubectl wait --timeout 3m --for condition=Ready=false pods --all")
+	s.follow("Replace a volume", "FORCE=")
+	s.follow("Clear a CORRUPT alarm", "")
+	if s.wantVoters(3)["troupe-1"] == strconv.FormatUint(id, 16) {
+		s.t.Fatal("the corrupt member is still there")
+	}
 }
 
 func (s *site) loseEverythingAndRestore(load *writer) {
@@ -244,6 +257,7 @@ func (s *site) loseEverythingAndRestore(load *writer) {
 			t.Fatalf("empty pods are ready: %v", s.ready)
 		}
 	})
+	s.shell(`helm upgrade troupe "$CHART" --reuse-values --set updateStrategy=RollingUpdate`) // no obstacle to a restore
 	s.follow("Restore", "")
 	s.wantVoters(3)
 	load.verify(t)

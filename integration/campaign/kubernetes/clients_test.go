@@ -20,10 +20,20 @@ import (
 	"troupe/integration/testpki"
 )
 
-// throughService calls f with a new client of the chart's Service. It has a certificate, and any password is root's.
+// throughService calls f with a new client of the chart's Service.
 func (s *site) throughService(password string, f func(context.Context, *clientv3.Client) error) error {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
 	defer cancel()
+	c, err := s.newClient(ctx, password)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(ctx, c)
+}
+
+// newClient returns a client whose only endpoint is the Service. It has a certificate, and any password is root's.
+func (s *site) newClient(ctx context.Context, password string) (*clientv3.Client, error) {
 	config := clientv3.Config{
 		Endpoints: []string{"https://troupe-client.default.svc:2379"}, Context: ctx, Logger: zap.NewNop(),
 		TLS:         s.ca.Issue(testpki.Spec{CN: "app"}).ClientConfig(s.ca),
@@ -32,12 +42,7 @@ func (s *site) throughService(password string, f func(context.Context, *clientv3
 	if password != "" {
 		config.Username, config.Password = "root", password
 	}
-	c, err := clientv3.New(config)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return f(ctx, c)
+	return clientv3.New(config)
 }
 
 // keep repeats f until the result is called, or the test ends.

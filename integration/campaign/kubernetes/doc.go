@@ -18,7 +18,8 @@
 // /debug/clients must name the prefix first, and once its quota is reached other objects must still be written.
 //
 // A fifth test, which `just chart` runs, follows docs/kubernetes.md with Helm and the real StatefulSet and disruption
-// controllers. It plays the scheduler, the kubelets, the DNS, the client Service and cert-manager.
+// controllers. It plays the scheduler, the kubelets, the client Service and cert-manager. Each pod gets a new address,
+// which the others learn through a DNS cache of 30 s. A sixth upgrades the released chart there in both ways.
 //
 // The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
 // stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user

@@ -162,7 +162,7 @@ func (n *node) shopObjects(t *testing.T) map[string]string {
 // shell runs a script on the node, with troupectl, and returns its standard output.
 func (n *node) shell(t *testing.T, script string) string {
 	t.Helper()
-	cmd := n.command(harness.Context(t, limit), "env", "TROUPE_BACKUP_URL="+archiveDir, "ETCDCTL_DIAL_TIMEOUT=1m",
+	cmd := n.command(harness.Context(t, 2*limit), "env", "TROUPE_BACKUP_URL="+archiveDir, "ETCDCTL_DIAL_TIMEOUT=1m",
 		"ETCDCTL_COMMAND_TIMEOUT=1m", "PATH="+filepath.Dir(os.Getenv(troupectlEnv))+":"+os.Getenv("PATH"),
 		"sh", "-euc", "cd\n"+script)
 	cmd.WaitDelay = time.Second // a child of a killed shell keeps the output open

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"troupe/cmd/charttest"
-	"troupe/integration/testpki"
 )
 
 type podObject struct {
@@ -30,7 +29,7 @@ type podObject struct {
 
 type podList struct{ Items []podObject }
 
-// workers play the scheduler, the kubelets and the DNS for a StatefulSet. Pod N runs on node N.
+// workers play the scheduler, the kubelets and the network for a StatefulSet. Pod N runs on node N.
 type workers struct {
 	t     *testing.T
 	api   api
@@ -45,15 +44,22 @@ type workers struct {
 	readyMin int
 	// held is the ordinal of a pod whose process is kept from running, or -1.
 	held int
+	// dead is the UID of a pod whose node has died: its process is killed, and nobody confirms its deletion.
+	dead string
+	// records are by ordinal, and addresses counts those that were given out.
+	records   []record
+	addresses int
 }
 
 func startWorkers(t *testing.T, a api, nodes []*node) *workers {
 	w := &workers{t: t, api: a, nodes: nodes, dir: t.TempDir(), ready: map[int]bool{}, images: map[int]string{}, held: -1}
+	w.records = make([]record, len(nodes))
 	must(t, os.Mkdir(w.dir+"/exec", 0o700))
 	var running sync.WaitGroup
 	running.Go(func() {
 		stops := map[string]context.CancelFunc{}
 		for ctx := t.Context(); pause(ctx, 200*time.Millisecond); {
+			w.locked(w.publishNames)
 			pods, err := get[podList](ctx, a, "pods")
 			w.check(err)
 			for _, p := range pods.Items {
@@ -62,7 +68,7 @@ func startWorkers(t *testing.T, a api, nodes []*node) *workers {
 					stops[p.Metadata.UID] = stop
 					running.Go(func() { w.runPod(life, p) })
 				}
-				if p.Metadata.DeletionTimestamp != "" {
+				if p.Metadata.DeletionTimestamp != "" || w.isDead(p) {
 					stops[p.Metadata.UID]()
 				}
 			}
@@ -111,7 +117,7 @@ func (w *workers) dial(ctx context.Context, _ string) (net.Conn, error) {
 	address := ""
 	w.locked(func() {
 		for ordinal := range w.ready {
-			address = w.nodes[ordinal].ip + ":2379"
+			address = w.records[ordinal].address + ":2379"
 		}
 	})
 	if address == "" {
@@ -127,6 +133,7 @@ type workload struct {
 	charttest.Container
 	ordinal       int
 	node          *node
+	address       string
 	args, environ []string
 }
 
@@ -143,6 +150,7 @@ func (w *workers) runPod(ctx context.Context, object podObject) {
 		w.t.Log("a pod was deleted before it had a node:", err)
 		return
 	}
+	p.connect()
 	for err = p.prepare(ctx); err != nil && pause(ctx, time.Second); err = p.prepare(ctx) {
 		w.t.Log(name, "waits:", err)
 	}
@@ -151,10 +159,18 @@ func (w *workers) runPod(ctx context.Context, object podObject) {
 			p.runContainer(ctx)
 		}
 	}
-	p.publishName("")
+	p.disconnect()
+	if w.isDead(object) {
+		return
+	}
 	_, err = w.api.call(test, http.MethodDelete, "pods/"+name,
 		fmt.Sprintf(`{"gracePeriodSeconds":0,"preconditions":{"uid":%q}}`, p.Metadata.UID))
 	w.check(err)
+}
+
+func (w *workers) isDead(p podObject) (dead bool) {
+	w.locked(func() { dead = w.dead == p.Metadata.UID })
+	return dead
 }
 
 func (p *workload) isHeld() (held bool) {
@@ -162,7 +178,7 @@ func (p *workload) isHeld() (held bool) {
 	return held
 }
 
-// prepare provides the volumes, the variables and the host name.
+// prepare provides the volumes and the variables.
 func (p *workload) prepare(ctx context.Context) (err error) {
 	for _, m := range p.VolumeMounts {
 		i := slices.IndexFunc(p.Spec.Volumes, func(v charttest.Volume) bool { return v.Name == m.Name })
@@ -178,7 +194,6 @@ func (p *workload) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.publishName(fmt.Sprintf("%s %s.%s.default.svc\n", p.node.ip, p.Spec.Hostname, p.Spec.Subdomain))
 	p.locked(func() { p.images[p.ordinal] = p.Image })
 	script := "#!/bin/sh\nexec"
 	for _, word := range p.command(ctx).Args {
@@ -210,20 +225,6 @@ func (p *workload) mount(ctx context.Context, v charttest.Volume, path string) e
 	return err
 }
 
-// publishName replaces the pod's line in the hosts file of every node.
-func (p *workload) publishName(line string) {
-	p.locked(func() {
-		for _, n := range p.nodes {
-			path := n.root + "/etc/hosts"
-			old, err := os.ReadFile(path)
-			lines := slices.DeleteFunc(slices.Collect(strings.Lines(string(old))), func(l string) bool {
-				return strings.HasPrefix(l, p.node.ip+" ")
-			})
-			p.check(errors.Join(err, testpki.Replace(path, []byte(strings.Join(lines, "")+line))))
-		}
-	})
-}
-
 func (p *workload) command(ctx context.Context, args ...string) *exec.Cmd {
 	return p.node.command(ctx, slices.Concat([]string{"env", "-i"}, p.environ, args)...)
 }
@@ -236,7 +237,12 @@ func (p *workload) runContainer(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	cmd := p.command(ctx, slices.Concat(p.Command, p.args)...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = log, log, 30*time.Second
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Cancel = func() error {
+		if p.isDead(p.podObject) {
+			return cmd.Process.Kill()
+		}
+		return cmd.Process.Signal(syscall.SIGTERM)
+	}
 	var probes sync.WaitGroup
 	probes.Go(func() {
 		for pause(ctx, 200*time.Millisecond) && !p.isHeld() {
@@ -278,7 +284,7 @@ func (p *workload) probe(ctx context.Context, probe charttest.Probe) error {
 	for _, port := range p.Ports {
 		if port.Name == probe.HTTPGet.Port {
 			command = exec.CommandContext(ctx, "curl", "-fsS",
-				fmt.Sprintf("http://%s:%d%s", p.node.ip, port.ContainerPort, probe.HTTPGet.Path))
+				fmt.Sprintf("http://%s:%d%s", p.address, port.ContainerPort, probe.HTTPGet.Path))
 		}
 	}
 	_, err := output(command)

@@ -30,3 +30,5 @@ serviceAccountName: default
 podAnnotations: {example.com/owner: shop}
 extraArgs: [--auto-compaction-retention=5m]
 extraEnv: [{name: TROUPE_MAX_TXN_OPS, value: "256"}]
+updateStrategy: RollingUpdate
+podSecurityContext: {runAsUser: 1000680000, supplementalGroups: [2000]}

@@ -3,6 +3,10 @@
 # The number of members. Remove members before you lower it.
 size: 3
 
+# With OnDelete, pods keep their image and settings until you evict them. RollingUpdate replaces them by itself, as
+# Argo CD and Flux need, but does not wait for an old pod that is down.
+updateStrategy: OnDelete
+
 image:
   # The default is an image that you have loaded on every node.
   repository: troupe
@@ -46,7 +50,7 @@ backup:
   url: ""
   # A Secret whose key "credentials" has the format of ~/.aws/credentials.
   credentialsSecret: ""
-  # Instead of url: an existing ReadWriteMany PersistentVolumeClaim.
+  # Instead of url: an existing ReadWriteMany PersistentVolumeClaim in which the pods' user may write.
   claim: ""
   # Public age keys.
   encryptTo: []
@@ -85,6 +89,10 @@ topologySpreadConstraints: []
 priorityClassName: ""
 serviceAccountName: ""
 podAnnotations: {}
+
+# Fields that override the pods' securityContext, whose user and groups are 65532. openShift leaves those unset.
+podSecurityContext: {}
+openShift: false
 
 # Further flags, which override the chart's, and further variables.
 extraArgs: []

@@ -2,7 +2,13 @@
 {{- define "troupe.checkValues" -}}
 {{- $v := .Values -}}
 {{- $backup := or $v.backup.url $v.backup.claim -}}
-{{- if and $v.tls.secret $v.tls.certManager.issuerRef -}}
+{{- $moment := ternary $v.restore.moment "" (kindIs "string" $v.restore.moment) -}}
+{{- $time := `[0-9]{4}-[0-9]{2}-[0-9]{2}[ T][0-9]{2}:[0-9]{2}(:[0-9]{2}(\.[0-9]+)?)?` -}}
+{{- if regexMatch (printf "^%s$" $time) $moment -}}
+  {{- fail (printf "restore.moment lacks a time zone: write \"%s UTC\", or an offset such as +01:00" $moment) -}}
+{{- else if not (regexMatch (printf `^(latest|[1-9][0-9]*|%s ?(Z|UTC|[+-][0-9]{2}:?[0-9]{2}))?$` $time) $moment) -}}
+  {{- fail (printf "restore.moment=%s must be latest, a revision, or a time such as 2026-12-26 14:02 UTC" $moment) -}}
+{{- else if and $v.tls.secret $v.tls.certManager.issuerRef -}}
   {{- fail "set only one of tls.secret and tls.certManager.issuerRef" -}}
 {{- else if and $v.tls.peerSecret (eq (include "troupe.scheme" .) "http") -}}
   {{- fail "tls.peerSecret needs tls.secret or tls.certManager.issuerRef" -}}
@@ -33,12 +39,23 @@
   {{- end -}}
   {{- range untilStep (int $.Values.size) (int .spec.replicas) 1 -}}
     {{- $pod := printf "%s-%d" $name . -}}
-    {{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $pod) -}}
-      {{- if and (eq .type "Ready") (eq .status "True") -}}
-        {{- fail (printf "size=%v would stop %s, which is still a member: run `troupectl member remove` first"
-          $.Values.size $pod) -}}
-      {{- end -}}
+    {{- if include "troupe.isReady" (lookup "v1" "Pod" $.Release.Namespace $pod) -}}
+      {{- fail (printf "size=%v would stop %s, which is still a member: run `troupectl member remove` first"
+        $.Values.size $pod) -}}
     {{- end -}}
   {{- end -}}
+  {{- /* A rolling update begins with the last pod, whatever the state of the others. */ -}}
+  {{- $size := min $.Values.size .spec.replicas -}}
+  {{- $ready := int (dig "status" "readyReplicas" 0 .) -}}
+  {{- $last := printf "%s-%d" $name (sub $size 1) -}}
+  {{- if and (eq (toString $.Values.updateStrategy) "RollingUpdate") (lt $ready $size) (eq $ready (add1 (div $size 2)))
+    (include "troupe.isReady" (lookup "v1" "Pod" $.Release.Namespace $last)) -}}
+    {{- fail (printf "only %d of %d pods are ready, so restarting %s could lose the quorum: %s" $ready $size $last
+      "wait, or set updateStrategy=OnDelete and delete the pods that are not ready") -}}
+  {{- end -}}
 {{- end -}}
+{{- end }}
+
+{{- define "troupe.isReady" -}}
+{{- range dig "status" "conditions" list . }}{{ if and (eq .type "Ready") (eq .status "True") }}yes{{ end }}{{ end -}}
 {{- end }}

@@ -21,9 +21,12 @@ spec:
   replicas: {{ .Values.size }}
   # No member is ready until others run, at the first start and after a full outage.
   podManagementPolicy: Parallel
-  # Under Parallel, a rolling update stops a member while another is down. Update by evicting the pods instead, which
-  # obeys the PodDisruptionBudget.
+  {{- if eq (toString .Values.updateStrategy) "RollingUpdate" }}
+  # Without a partition, a pod that is deleted during an update may come back with its old settings.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- else }}
   updateStrategy: {type: OnDelete}
+  {{- end }}
   selector:
     matchLabels: {{- include "troupe.selector" . | nindent 6 }}
   template:
@@ -36,13 +39,13 @@ spec:
       automountServiceAccountToken: false
       # Service links are variables named TROUPE_*, which the server would take for settings.
       enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- $security := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch"
+        "seccompProfile" (dict "type" "RuntimeDefault") }}
+      {{- if not .Values.openShift }}
+        {{- $security = merge $security (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) }}
+      {{- end }}
+      {{- range $key, $value := .Values.podSecurityContext }}{{ $_ := set $security $key $value }}{{ end }}
+      securityContext: {{ toJson $security }}
       {{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName"
         "serviceAccountName" }}
         {{- with get $.Values $key }}
