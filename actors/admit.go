@@ -52,7 +52,7 @@ func (b *box[M]) admit(at Lane, m M, size int64, forced bool) verdict {
 			l.more().rejected++
 			return rejected
 		}
-		l.sampleAdmit(b.sys.now)
+		l.sampleAdmit(b.sys, b.busySince != 0 || b.held)
 		return admitted
 	case modeCoalesce:
 		if b.coalesce(l, rule, m) {
@@ -75,7 +75,7 @@ func (b *box[M]) admit(at Lane, m M, size int64, forced bool) verdict {
 	if l.index != nil {
 		l.index.note(s)
 	}
-	l.sampleAdmit(b.sys.now)
+	l.sampleAdmit(b.sys, b.busySince != 0 || b.held)
 	return admitted
 }
 

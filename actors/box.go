@@ -225,6 +225,7 @@ func (b *box[M]) endTurn(now int64) {
 		}
 		b.work.add(now - b.busySince)
 	}
+	b.kind.timeline.noteTurn(b.busySince, now)
 	b.busySince, b.busyWith = 0, nil
 	clear(b.batch.items)
 	b.batch.items = b.batch.items[:0]
@@ -299,6 +300,7 @@ func (b *box[M]) fillFrom(at Lane, now int64, full bool) {
 	if full || l.n == 0 {
 		return
 	}
+	b.kind.timeline.depth.raise(now, int64(l.n))
 	if rule.mode != modeBatch {
 		b.batch.items = append(b.batch.items, l.pop(rule, b.policy.pools))
 	}
@@ -311,7 +313,10 @@ func (b *box[M]) fillFrom(at Lane, now int64, full bool) {
 		bytes += size
 		b.batch.items = append(b.batch.items, l.pop(rule, b.policy.pools))
 	}
-	l.sampleTake(now)
+	waited := l.sampleTake(now)
+	if waited > 0 && !b.deaf[b.number(at)] {
+		b.kind.timeline.waitMicros.raise(now, waited.Microseconds())
+	}
 	l.wakeRoom(rule.bound)
 }
 

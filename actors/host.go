@@ -153,7 +153,7 @@ func (b *box[M]) empty(at Lane, into []M) []M {
 		into = append(into, l.pop(rule, b.policy.pools))
 	}
 	if l.extra != nil {
-		l.extra.sampleOf = 0
+		l.extra.sampleOf, l.extra.blockedAt = 0, 0
 		if l.extra.room != nil {
 			close(l.extra.room)
 			l.extra.room = nil

@@ -3,6 +3,7 @@ package actors
 import (
 	"reflect"
 	"sync"
+	"time"
 )
 
 // slot is one waiting message and what it counted for when it was admitted.
@@ -68,6 +69,7 @@ type laneExtra[M any] struct {
 	wait      histogram
 	sampleOf  uint64 // ordinal of the message whose waiting is measured; 0: none
 	sampledAt int64
+	blockedAt int64 // when the first message arrived, if the actor could not take it then; else 0
 }
 
 func (l *lane[M]) more() *laneExtra[M] {
@@ -168,21 +170,32 @@ func (l *lane[M]) wakeRoom(b Bound) {
 	}
 }
 
-// sampleAdmit notes the time of every 64th admitted message, unless one is being measured already.
-func (l *lane[M]) sampleAdmit(now func() int64) {
+// sampleAdmit notes the time of every 64th admitted message, unless one is being measured already. It also notes that
+// of the first message that finds the actor busy, since few may follow it during a stall.
+func (l *lane[M]) sampleAdmit(sys *System, busy bool) {
+	if l.n == 1 && busy && l.extra != nil {
+		l.extra.blockedAt = sys.now()
+	}
 	if l.admitted%waitSampleEvery != 0 {
 		return
 	}
 	if x := l.more(); x.sampleOf == 0 {
-		x.sampleOf, x.sampledAt = l.admitted, now()
+		x.sampleOf, x.sampledAt = l.admitted, sys.now()
 	}
 }
 
-// sampleTake records the waiting time once the measured message has been taken.
-func (l *lane[M]) sampleTake(now int64) {
-	if l.extra == nil || l.extra.sampleOf == 0 || l.admitted-uint64(l.n) < l.extra.sampleOf {
-		return
+// sampleTake returns the longest measured wait of the messages just taken. Only every 64th goes into the histogram.
+func (l *lane[M]) sampleTake(now int64) time.Duration {
+	x, since := l.extra, now
+	if x == nil {
+		return 0
 	}
-	l.extra.wait.add(now - l.extra.sampledAt)
-	l.extra.sampleOf = 0
+	if x.blockedAt != 0 {
+		since, x.blockedAt = x.blockedAt, 0
+	}
+	if x.sampleOf != 0 && l.admitted-uint64(l.n) >= x.sampleOf {
+		x.wait.add(now - x.sampledAt)
+		since, x.sampleOf = min(since, x.sampledAt), 0
+	}
+	return time.Duration(now - since)
 }

@@ -69,6 +69,8 @@ type KindStats struct {
 	BusyWith  string
 	// Jobs has an element for each name that a job has ever had, sorted by name.
 	Jobs []JobSums
+	// History covers the last ten minutes, or the time since the system began. The current period is last.
+	History []Period
 }
 
 // LaneSums adds up lanes of one kind; HighWater and Bound are the greatest of one mailbox.
@@ -255,7 +257,8 @@ func (s *System) Picture(perKind int) *Picture {
 		}
 		g.offer(m, m.tally(&g.sums, now), perKind)
 	}
-	for _, g := range groups {
+	for k, g := range groups {
+		g.sums.History = k.timeline.periods(p.At.Add(-time.Duration(now)), now, &g.sums)
 		p.Kinds = append(p.Kinds, g.sums)
 		for _, t := range g.top {
 			p.Actors = append(p.Actors, t.member.stats())

@@ -13,6 +13,8 @@ type kind struct {
 	labels context.Context //nolint:containedctx // carries pprof labels, which exist only in a context
 
 	ended KindStats // guarded by System.mu
+
+	timeline timeline
 }
 
 // remember enters an actor that has been spawned.
