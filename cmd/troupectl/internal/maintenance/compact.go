@@ -34,11 +34,16 @@ func Compact(e *cli.Env) *cobra.Command {
 		Use: "compact REVISION", Aliases: []string{"compaction"}, Short: "Discard the history before a revision",
 		Long: "Discards the history before REVISION, which is a number or \"current\", on all members. The current keys\n" +
 			"stay, and watches that are further behind are canceled. The files shrink only with \"troupectl defrag\".",
-		Args:              cli.Args(1, 1),
+		Args:              cli.Args(0, 1),
 		ValidArgsFunction: cobra.FixedCompletions([]string{currentRevision}, cobra.ShellCompDirectiveNoFileComp),
 	}
 	physical := cmd.Flags().Bool("physical", false, "wait until the old revisions are removed from the database")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 { // no default, because a compaction cannot be undone
+			return errors.New("say how much history to discard\n" +
+				"  troupectl compact current     all of it; the current keys stay\n" +
+				"  troupectl compact REVISION    what is older; \"troupectl status\" shows the current revision")
+		}
 		revision, err := strconv.ParseInt(args[0], 10, 64)
 		if args[0] != currentRevision && (err != nil || revision < 0) {
 			return errors.New(`REVISION must be a number or "current"; "troupectl status" shows the current revision`)
