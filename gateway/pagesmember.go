@@ -86,7 +86,8 @@ func (m pagesMember) Load() pages.Load {
 	for _, one := range s.admission.Usage() {
 		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}
-	queues := map[string]int64{"snapshot_slot": s.admission.DownloadsWaiting.Load()}
+	queues := map[string]int64{"snapshot_slot": s.admission.DownloadsWaiting.Load(),
+		"readiness": s.state.AwaitingReady.Load(), "quorum": s.state.AwaitingQuorum.Load()}
 	if s.cfg.Queues != nil {
 		maps.Copy(queues, s.cfg.Queues())
 	}

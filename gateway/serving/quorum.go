@@ -79,6 +79,8 @@ func (s *State) LeaderLost() bool { return s.published.Load().LeaderLost }
 // leadership transfer, which leaves every member without a leader for a moment. It uses at most half of the caller's
 // time, so that the caller learns the reason and can try another member.
 func (s *State) RequireLeader(ctx context.Context) error {
+	s.AwaitingQuorum.Add(1)
+	defer s.AwaitingQuorum.Add(-1)
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -113,7 +115,9 @@ func (s *State) RequireLeader(ctx context.Context) error {
 func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
 	for s.cfg.Raft.Status().Leader == 0 && ctx.Err() == nil {
 		none, cancel := s.cfg.WhileLeader(ctx, 0)
+		s.AwaitingQuorum.Add(1)
 		<-none.Done()
+		s.AwaitingQuorum.Add(-1)
 		cancel()
 	}
 	return s.cfg.Raft.Status().Leader

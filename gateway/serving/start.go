@@ -26,6 +26,8 @@ func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 }
 
 func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error {
+	s.AwaitingReady.Add(1)
+	defer s.AwaitingReady.Add(-1)
 	var paused <-chan time.Time
 	for alone := s.alone; ; alone = nil {
 		select {

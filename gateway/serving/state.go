@@ -60,6 +60,8 @@ func (r Readiness) Degraded() bool { return r.QuorumLost || r.Behind || r.Catchi
 type State struct {
 	// Health is the gRPC health service.
 	Health *health.Server
+	// AwaitingReady and AwaitingQuorum count the calls that are held until the member is ready, or has a quorum.
+	AwaitingReady, AwaitingQuorum atomic.Int64
 	// Lifetime ends with Drain. It is a context so that a stream can follow it without a goroutine.
 	Lifetime context.Context
 	Drain    context.CancelFunc

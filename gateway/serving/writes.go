@@ -33,12 +33,14 @@ func (s *State) AwaitQuorum(ctx context.Context) error {
 			wait = left
 		}
 		same, cancel := s.cfg.WhileLeader(ctx, raft.Leader)
+		s.AwaitingQuorum.Add(1)
 		select {
 		case <-same.Done():
 		case <-r.replaced:
 		case <-s.Lifetime.Done():
 		case <-time.After(wait):
 		}
+		s.AwaitingQuorum.Add(-1)
 		cancel()
 	}
 }
