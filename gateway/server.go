@@ -278,6 +278,7 @@ func (s *Server) setUpAPI() {
 	cfg := &s.cfg
 	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
 		Extensive: cfg.ExtensiveMetrics})
+	s.recorder.Turns, _ = cfg.Actors.(telemetry.Turns)
 	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Optional: s.optional,
 		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
 		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
@@ -338,11 +339,11 @@ func (s *Server) SetReady() { s.state.SetReady() }
 
 // linearize times the two phases of a linearizable read's wait.
 func (s *Server) linearize(ctx context.Context) error {
-	c, phase := telemetry.CallOf(ctx), telemetry.PhaseReadIndex
+	c, phase, actor := telemetry.CallOf(ctx), telemetry.PhaseReadIndex, "raft"
 	err := s.state.Linearize(ctx, func() {
-		c.Lap(phase)
-		phase = telemetry.PhaseApplyWait
+		c.WaitedAt(actor, c.Lap(phase))
+		phase, actor = telemetry.PhaseApplyWait, telemetry.AtCommitOrApply
 	})
-	c.Lap(phase)
+	c.WaitedAt(actor, c.Lap(phase))
 	return err
 }

@@ -57,7 +57,8 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 			g.resizeWindow()
 		}
 	}
-	g.writes.name, g.uploads.name, g.reads.name, g.scans.name = "writes", "uploads", "reads", "scans"
+	g.writes.name, g.uploads.name = "gateway/writes", "gateway/uploads"
+	g.reads.name, g.scans.name = "gateway/reads", "gateway/scans"
 	g.resizeWindow()
 	g.uploads.capacity.Store(uploadsCapacity)
 	g.reads.capacity.Store(procs * readsCapacity)
@@ -148,8 +149,9 @@ func (p *Pass) enterToRead(ctx context.Context, who Caller) error {
 
 // Pass is what a call holds after its gates. Unless it came with an error, the caller must call Leave or Fail.
 type Pass struct {
-	// Waited is how long the call was queued.
+	// Waited is how long the call was queued, and Gate the actor at which it spent most of that time.
 	Waited time.Duration
+	Gate   string
 
 	work, upload claim
 	// known is the cost without the keys looked at and the response. estimate is the connection's for those, or nil.
@@ -180,7 +182,11 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Du
 		patience = max(patience-p.Waited, 1)
 	}
 	c.queue, err = c.gate.wait(ctx, who, c.weight, c.cost, patience)
-	p.Waited += time.Since(began)
+	waited := time.Since(began)
+	if waited > p.Waited {
+		p.Gate = c.gate.name
+	}
+	p.Waited += waited
 	return err
 }
 

@@ -137,7 +137,9 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 		who := g.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
 		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
 		pass, err := g.cfg.Admission.Gates.Write(ctx, who, operations(r.Txn), bytes, ranges, 2*g.cfg.RequestTimeout)
-		if c.Waited += pass.Waited; errors.Is(err, context.DeadlineExceeded) {
+		c.Waited += pass.Waited
+		c.WaitedAt(pass.Gate, pass.Waited)
+		if errors.Is(err, context.DeadlineExceeded) {
 			return nil, raftactor.ErrNeverProposed
 		} else if err != nil {
 			return nil, err
@@ -162,7 +164,13 @@ func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.Inte
 	} else {
 		result, progress, err = g.cfg.Optional.ProposeTracked(ctx, r, &c.Write)
 	}
-	g.cfg.RequestTimes.Proposed(r, c.Lap(telemetry.PhaseApplyWait), err)
+	took := c.Lap(telemetry.PhaseApplyWait)
+	if progress.Outcome.Valid() { // raft still has the request
+		c.WaitedAt(telemetry.AtCommitOrApply, took)
+	} else {
+		c.WaitedForEntry(took, progress.Committed())
+	}
+	g.cfg.RequestTimes.Proposed(r, took, err)
 	return result, err
 }
 
@@ -209,7 +217,9 @@ func (g *Guard) runInTurn(ctx context.Context, kind readKind, run func() (*proto
 	} else {
 		pass, err = g.cfg.Admission.Gates.Read(ctx, who, kind == pieceRead)
 	}
-	if c.Waited += pass.Waited; err != nil {
+	c.Waited += pass.Waited
+	c.WaitedAt(pass.Gate, pass.Waited)
+	if err != nil {
 		return nil, err
 	}
 	defer func() { c.Scanned += leave(&pass, result) }()

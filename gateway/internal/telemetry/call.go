@@ -42,7 +42,8 @@ type Call struct {
 	began, last time.Duration
 	spent       [phaseCount]time.Duration
 	// rested is the time that is no phase's.
-	rested time.Duration
+	rested  time.Duration
+	longest wait
 	// User is the caller, once the guard has identified it.
 	User string
 	// Probe marks a health check, which never waits for other clients.
@@ -88,6 +89,7 @@ func (c *Call) Join(part *Call) {
 	for p, spent := range part.spent {
 		c.spent[p] += spent
 	}
+	c.keepLongest(part.longest)
 	c.last, c.Scanned, c.Waited = part.last, c.Scanned+part.Scanned, c.Waited+part.Waited
 }
 

@@ -54,6 +54,8 @@ type Recorder struct {
 	StreamFailures *prometheus.CounterVec
 	// Usage counts by client and by key prefix, which are too many for labels.
 	Usage *usage.Meter
+	// Turns may be nil. It is set before the first call.
+	Turns Turns
 
 	rpc          *rpcMetrics
 	ranges       *prometheus.HistogramVec

@@ -2,9 +2,11 @@ package telemetry
 
 import (
 	"context"
+	"regexp"
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	protobuf "google.golang.org/protobuf/proto"
 )
@@ -46,6 +48,12 @@ func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outc
 		Str("user", c.User).
 		Int64("revision", r.Revision).
 		Dict("phases", phases)
+	if c.longest.took > c.Took()/10 { // a shorter wait does not explain the delay
+		line.Str("waited at", m.waitedAt(c.longest)).Str("waited for", c.longest.took.String())
+	}
+	if id := traceID(c); id != "" {
+		line.Str("trace_id", id)
+	}
 	if r.Err != nil {
 		line.Str("answer", r.Err.Error())
 	}
@@ -53,6 +61,18 @@ func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outc
 		line.Int64("suppressed", n)
 	}
 	line.Msg("request stats")
+}
+
+// traceParent matches the header of W3C Trace Context, which OpenTelemetry sends: version, trace, span and flags.
+var traceParent = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-[0-9a-f]{16}-[0-9a-f]{2}`)
+
+func traceID(ctx context.Context) string {
+	for _, header := range metadata.ValueFromIncomingContext(ctx, "traceparent") {
+		if match := traceParent.FindStringSubmatch(header); match != nil {
+			return match[1]
+		}
+	}
+	return ""
 }
 
 // RemoteOf names the client of a call for the log, as etcd does.
