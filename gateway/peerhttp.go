@@ -26,3 +26,8 @@ func (m memberInfo) Versions() peerapi.Versions {
 	return peerapi.Versions{Server: m.s.cfg.Versions.Server, Cluster: cluster, Storage: m.s.cfg.Store.StorageVersion(),
 		Troupe: m.s.cfg.Versions.Troupe}
 }
+
+// WithLoad adds to the handler of the peer port the route from which other members' /debug/clients reads the load.
+func (s *Server) WithLoad(next http.Handler) http.Handler {
+	return peerapi.WithLoad(next, s.cfg.Cluster, s.cfg.Member, s.site.Load)
+}

@@ -73,7 +73,7 @@ func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 			}
 		}()
 	}
-	peerAPI, acceptor := t.peerHandler(), t.tls.peer.NewAcceptor(certs.PeerPort)
+	peerAPI, acceptor := edge.WithLoad(t.peerHandler()), t.tls.peer.NewAcceptor(certs.PeerPort)
 	for _, s := range bound.Peers {
 		serve(s.Listener, func(l net.Listener) error {
 			if s.Secure {

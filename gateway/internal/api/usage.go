@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/metadata"
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/conn"
@@ -32,7 +34,9 @@ func (s *stream) recordMessage(key []byte, c *usage.Counts) {
 func usageOf(call context.Context) *usage.Connection {
 	if c := conn.Of(call); c != nil {
 		if counted, ok := c.Session.(interface{ Usage() *usage.Connection }); ok {
-			return counted.Usage()
+			counts := counted.Usage()
+			counts.NoteAgent(func() string { return strings.Join(metadata.ValueFromIncomingContext(call, "user-agent"), " ") })
+			return counts
 		}
 	}
 	return nil

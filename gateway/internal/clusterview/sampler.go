@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/proto/loadreport"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -140,8 +141,8 @@ func (s *Source) ask(ctx context.Context, a *answer) {
 }
 
 // tryURLs returns the first answer or the last error. Each URL gets an equal share of the time.
-func tryURLs(ctx context.Context, urls []string, ask func(context.Context, string) (peerapi.Status, error)) (
-	status peerapi.Status, err error) {
+func tryURLs[A peerapi.Status | loadreport.Report](ctx context.Context, urls []string,
+	ask func(context.Context, string) (A, error)) (status A, err error) {
 	urls, err = urls[:min(len(urls), urlsMax)], errors.New("no URL is known")
 	for _, url := range urls {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout/time.Duration(len(urls)))
@@ -154,5 +155,6 @@ func tryURLs(ctx context.Context, urls []string, ask func(context.Context, strin
 			err = errors.New(url + " did not answer in time")
 		}
 	}
-	return peerapi.Status{}, err
+	var none A
+	return none, err
 }

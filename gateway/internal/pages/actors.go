@@ -21,6 +21,10 @@ const (
 
 func (p *Pages) serveActors(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
+	if query.Get("only") == "history" {
+		writeJSON(w, p.actors.get(p.sampleActors).Timeline)
+		return
+	}
 	count := func(name string, otherwise int) int {
 		if n, err := strconv.Atoi(query.Get(name)); err == nil && n >= 0 {
 			return n
@@ -84,6 +88,7 @@ func (v *actorsView) writeText(w io.Writer) {
 		}
 	}
 	_ = table.Flush()
+	v.Timeline.writeText(w)
 	v.writeJobs(w)
 	for _, k := range v.Kinds {
 		if k.Actors <= shown[k.Kind] {
@@ -98,7 +103,7 @@ func (v *actorsView) writeText(w io.Writer) {
 	}
 	_, _ = fmt.Fprintf(w, "%s\n%s\n", v.Requests, v.Gateway.Budget)
 	for _, queue := range v.Gateway.Gates {
-		if queue.Open > 0 && strings.HasPrefix(queue.Name, "awaiting_") {
+		if queue.Open > 0 && queue.Awaited() != "" {
 			_, _ = fmt.Fprintf(w, "%s: %d calls\n", queue.Name, queue.Open)
 		}
 	}

@@ -55,7 +55,7 @@ func (h *history) next(picture *actors.Picture) *actorsView {
 		h.previous = baseline{}
 	}
 	v := &actorsView{Time: now, PictureSeconds: picture.Took.Seconds(), IntervalSeconds: h.age(h.previous.at),
-		RecentSeconds: h.age(h.older.at)}
+		RecentSeconds: h.age(h.older.at), Timeline: viewTimeline(picture)}
 	for i := range picture.Kinds {
 		v.Totals.Actors += picture.Kinds[i].Living
 		v.Kinds = append(v.Kinds, h.kind(&picture.Kinds[i]))

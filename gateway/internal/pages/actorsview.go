@@ -27,6 +27,8 @@ type actorsView struct {
 	Kinds []kindView `json:"kinds"`
 	// Actors has the worst few of each kind, the worst first.
 	Actors []actorView `json:"actors"`
+	// Timeline is large, so its JSON is served only on request.
+	Timeline *timelineView `json:"-"`
 }
 
 // memberView says whose actors these are.

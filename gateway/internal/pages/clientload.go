@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 	"time"
 
+	"troupe/gateway/internal/clusterview"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/usage"
 )
@@ -28,7 +29,7 @@ type loadTable struct {
 }
 
 type loadRow struct {
-	Name, Mostly                                string
+	Name, Mostly, Agent                         string
 	Percent                                     int
 	Calls, Received, Sent, Scanned, WaitPerCall string
 }
@@ -37,7 +38,7 @@ func (p *Pages) sampleLoad() (*loadView, time.Duration) {
 	began, report := time.Now(), p.cfg.Member.Usage()
 	for _, rows := range [][]usage.Row{report.Clients, report.Connections, report.Prefixes} {
 		for i := range rows {
-			for _, name := range []*string{&rows[i].Name, &rows[i].Client, &rows[i].Mostly} {
+			for _, name := range []*string{&rows[i].Name, &rows[i].Client, &rows[i].Mostly, &rows[i].Agent} {
 				if *name != "" {
 					*name = formatKey([]byte(*name))
 				}
@@ -45,6 +46,34 @@ func (p *Pages) sampleLoad() (*loadView, time.Duration) {
 		}
 	}
 	return &loadView{report}, time.Since(began)
+}
+
+// Load returns a recent sample of who loads this member, which the caller must not change.
+func (p *Pages) Load() usage.Report { return p.load.get(p.sampleLoad).Load }
+
+// clusterLoadView is the sum over the members that have answered. Missing says why each of the others is left out.
+type clusterLoadView struct {
+	loadView
+	Members []string `json:"members"`
+	Missing []string `json:"missing"`
+}
+
+// sampleClusterLoad reports no cost, because it mostly waits.
+func (p *Pages) sampleClusterLoad() (*clusterLoadView, time.Duration) {
+	loads := []*clusterview.MemberLoad{{Name: clusterview.Name(p.self()), Report: p.Load()}}
+	if p.cluster != nil {
+		loads = append(loads, p.cluster.OtherLoads(p.cfg.ID)...)
+	}
+	v := &clusterLoadView{Missing: []string{}}
+	for _, m := range loads {
+		if m.Err != nil {
+			v.Missing = append(v.Missing, m.Name+" is left out: "+printable([]byte(m.Err.Error())))
+			continue
+		}
+		v.Members = append(v.Members, m.Name)
+		v.Load.Merge(m.Name, &m.Report)
+	}
+	return v, 0
 }
 
 // LoadTables returns the lists for the HTML page.
@@ -68,20 +97,10 @@ func (v *loadView) table(title string, rows []usage.Row, rowsMax int) loadTable 
 }
 
 func (v *loadView) row(r usage.Row) loadRow {
-	row := loadRow{Name: r.Name, Percent: int(min(100*r.Weight/max(v.Load.Total.Weight, 1), 100) + 0.5),
+	return loadRow{Name: r.Label(), Agent: r.Agent, Percent: int(v.Load.Percent(r.Rates) + 0.5),
 		Calls: formatSmallRate(r.Calls), Scanned: formatSmallRate(r.ScannedKeys), Mostly: r.Mostly,
 		Received: health.FormatBytes(int64(r.ReceivedBytes)), Sent: health.FormatBytes(int64(r.SentBytes)),
-		WaitPerCall: formatSeconds(r.WaitedSeconds / cmp.Or(r.Calls, 1))}
-	if r.Client != "" && !addressOf(r.Client, r.Name) {
-		row.Name += " (" + r.Client + ")"
-	}
-	return row
-}
-
-// addressOf reports whether a client's name is only the host of its remote address.
-func addressOf(client, remote string) bool {
-	host, _, _ := net.SplitHostPort(remote)
-	return host == client
+		WaitPerCall: formatSeconds(r.WaitPerCall())}
 }
 
 // formatSmallRate keeps a rare call from showing as none.
@@ -102,7 +121,7 @@ func (v *loadView) writeText(w io.Writer) {
 		_, _ = fmt.Fprintf(table, "load\tcalls/s\tin/s\tout/s\tkeys/s\twait\t%s\tmostly\n", t.Title)
 		for _, r := range t.Rows {
 			_, _ = fmt.Fprintf(table, "%d%%\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Percent, r.Calls, r.Received, r.Sent,
-				r.Scanned, r.WaitPerCall, r.Name, cmp.Or(r.Mostly, "-"))
+				r.Scanned, r.WaitPerCall, strings.TrimSpace(r.Name+" "+r.Agent), cmp.Or(r.Mostly, "-"))
 		}
 		_, _ = fmt.Fprintln(table)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 )
@@ -27,6 +28,7 @@ type clientsView struct {
 	Streams     streamsShown     `json:"watch_streams"`
 	Leases      leasesShown      `json:"leases"`
 	Budget      Budget           `json:"budget"`
+	Cluster     *clusterLoadView `json:"cluster"`
 	*loadView
 
 	leads bool
@@ -98,7 +100,7 @@ func (p *Pages) serveClients(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	v := *p.clients.get(p.sampleClients)
-	v.loadView = load
+	v.loadView, v.Cluster = load, p.clusterLoad.get(p.sampleClusterLoad)
 	p.render(w, r, "Clients", &v)
 }
 
@@ -154,7 +156,11 @@ func (v *clientsView) writeText(w io.Writer) {
 	}
 	_, _ = fmt.Fprintf(w, "connections: %d open, %d half open; watch streams: %d; leases: %d%s\n\n",
 		v.Connections.Open, v.Connections.HalfOpen, v.Streams.Open, v.Leases.Leases, overdue)
-	v.loadView.writeText(w)
+	_, _ = fmt.Fprintln(w, "the load on", strings.Join(v.Cluster.Members, ", "))
+	for _, reason := range v.Cluster.Missing {
+		_, _ = fmt.Fprintln(w, reason)
+	}
+	v.Cluster.writeText(w)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "connection\tclient\tage\tprotocol\tcalls\tstreams\tunsent bytes\tleases renewed")
 	for _, c := range v.Connections.Shown {

@@ -36,6 +36,19 @@ func formatSeconds(seconds float64) string {
 	return d.String()
 }
 
+// formatBriefly rounds a duration to the few digits that can be compared at a glance. Zero is a dash.
+func formatBriefly(seconds float64) string {
+	switch {
+	case seconds <= 0:
+		return "-"
+	case seconds < 0.001:
+		return strconv.FormatFloat(seconds*1e6, 'f', 0, 64) + " µs"
+	case seconds < 1:
+		return strconv.FormatFloat(seconds*1e3, 'f', 0, 64) + " ms"
+	}
+	return strconv.FormatFloat(seconds, 'f', 1, 64) + " s"
+}
+
 // formatRate returns a dash for an unknown rate.
 func formatRate(rate *float64) string {
 	if rate == nil {

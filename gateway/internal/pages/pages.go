@@ -71,10 +71,11 @@ type Pages struct {
 	lifetime context.Context
 	probes   map[string]http.HandlerFunc
 
-	cluster *clusterview.Sampler // nil without Config.Peers
-	clients cache[clientsView]
-	load    cache[loadView]
-	actors  cache[actorsView]
+	cluster     *clusterview.Sampler // nil without Config.Peers
+	clients     cache[clientsView]
+	load        cache[loadView]
+	clusterLoad cache[clusterLoadView]
+	actors      cache[actorsView]
 	// history and requests are of earlier samples, and guarded by the lock of actors.
 	history  history
 	requests telemetry.RequestCounts
@@ -109,7 +110,7 @@ const (
 )
 
 // cache shares an immutable sample between viewers.
-type cache[V actorsView | clientsView | loadView] struct {
+type cache[V actorsView | clientsView | loadView | clusterLoadView] struct {
 	mu      sync.Mutex // held while sampling
 	view    *V
 	expires time.Time

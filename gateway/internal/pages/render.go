@@ -26,7 +26,7 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"seconds": formatSeconds, "rate": formatRate, "size": health.FormatBytes, "alarms": alarmList, "key": formatKey,
 		"message":    func(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }, // without the package
-		"navigation": func() []pageLink { return navigation }, "quota": quotaSuffix,
+		"navigation": func() []pageLink { return navigation }, "quota": quotaSuffix, "brief": formatBriefly,
 	}).ParseFS(files, "html/*.html"))
 })
 
@@ -56,15 +56,17 @@ func writeJSON(w http.ResponseWriter, v view) {
 
 func isBrowser(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-// renderHTML writes a page that may load nothing and run only its own script. The template escapes all names, and the
-// scripts set only text.
+// renderHTML writes a page that may load nothing and run only its own script. The template escapes all names.
 func (p *Pages) renderHTML(w http.ResponseWriter, title string, v view) {
-	nonce := rand.Text()
+	nonce, alert := rand.Text(), ""
+	if page, ok := v.(*actorsView); ok {
+		alert = page.alert()
+	}
 	var body bytes.Buffer
 	if err := templates().ExecuteTemplate(&body, strings.ToLower(title)+".html", struct {
-		Nonce, Title, Member string
-		View                 view
-	}{nonce, title, clusterview.Name(p.self()), v}); err != nil {
+		Nonce, Title, Alert, Member string
+		View                        view
+	}{nonce, title, alert, clusterview.Name(p.self()), v}); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -3,6 +3,7 @@ package usage
 import (
 	"bytes"
 	"hash/maphash"
+	"strings"
 	"sync"
 	"time"
 )
@@ -25,9 +26,21 @@ func NewMeter(now time.Duration) *Meter { return &Meter{began: now, seed: maphas
 
 // Connection has the counts of one connection, which owns it. The zero value is ready for use.
 type Connection struct {
-	mu     sync.Mutex
-	client string
-	tally  tally
+	mu        sync.Mutex
+	client    string
+	tally     tally
+	agent     string
+	agentOnce sync.Once
+}
+
+// NoteAgent keeps the user agent of the connection's first call. Later calls do not pay for reading theirs.
+func (c *Connection) NoteAgent(read func() string) {
+	c.agentOnce.Do(func() {
+		agent := read()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.agent = strings.Clone(agent[:min(len(agent), nameBytesMax)])
+	})
 }
 
 // Client returns the client of the connection's latest call. It is empty if there was none, or c is nil.

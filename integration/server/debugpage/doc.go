@@ -3,5 +3,6 @@
 //
 // Environment:
 //
-//	TROUPE_SCREENSHOTS  a directory into which TestScreenshots makes the pictures in docs/screenshots anew, on Linux
+//	TROUPE_SCREENSHOTS  a directory into which TestScreenshots makes the pictures in docs/screenshots anew, on Linux;
+//	                    it needs -timeout=20m
 package debugpage

@@ -35,7 +35,7 @@ func TestPage_AStuckJobIsNamedAndItsActorIsNotStuck(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = ref.Stop(context.Background()) })
 	awaitMatch(t, func() string { return b.dom(t, m.url+"/debug/actors") }, `id="health"[^>]*"strip">healthy`,
-		`<h3>test/hung has a stuck job</h3><p>The job "upload" has run for [\d.]+ \w+, with no progress for [\d.]+ \w+\.`,
-		`<li class="warn">job <b>upload</b> · [\d.]+ \w+ · stuck</li>`,
-		`<tr class="job stuck"><td>test/hung</td><td class="left">upload</td><td>[\d.]+ \w+</td>`)
+		`<h3>test/hung has a stuck job</h3><p>The job "upload" has run for [\d.]+\S+, with no progress for [\d.]+\S+\.`,
+		`data-kind="test/hung"><summary class="row job stuck">`,
+		`<tr class="job stuck"><td>test/hung</td><td class="left">upload</td><td>[\d.]+\S+</td>`)
 }

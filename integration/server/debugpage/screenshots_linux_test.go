@@ -3,7 +3,6 @@
 package debugpage
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +19,9 @@ import (
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
+
+// historyShown is how long the load runs before the disk stalls.
+const historyShown = 8 * time.Minute
 
 // TestScreenshots makes the pictures in docs/screenshots from three members under load, with one fault after another.
 func TestScreenshots(t *testing.T) {
@@ -44,10 +46,12 @@ func TestScreenshots(t *testing.T) {
 	}
 	await(cluster, `^Healthy`, `reached revision \d{4,}, .* \(written by berlin\)`)
 
-	store.Set(s3test.Behavior{Fault: s3test.Stall, Only: func(r *http.Request) bool { return r.Method == http.MethodPut }})
-	await(actors, `job "upload segment" of archive: running for [\d.]+s`)
-	b.shoot(t, actors, "actors-desktop", 1360, 1360)
-	store.Set(s3test.Behavior{})
+	time.Sleep(historyShown) // the charts show real time
+	m.SetSyncDelay(5 * time.Second)
+	time.Sleep(5 * time.Second)
+	m.SetSyncDelay(0)
+	await(actors, `^raft/wal stalled for .*, 1m\d+s ago`)
+	b.shoot(t, actors, "actors-desktop", 1440, 900)
 
 	leave := leaveWatchesUnread(t, m)
 	await(actors, `memory budget: .*, \d+ waiting`)

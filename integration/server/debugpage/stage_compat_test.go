@@ -23,7 +23,7 @@ func (c clog) Handle(actors.Self[int], []int) { <-c.release }
 
 var firstAlarm = regexp.MustCompile(`(?s)id="alarms"[^>]*>\s*<section class="alarm (\w+)"><h3>([^<]+)</h3><p>([^<]*)`)
 
-// TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst: above the picture, and first in the table, whatever else goes on.
+// TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst: above the charts, whatever else goes on.
 func TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst(t *testing.T) {
 	b := findBrowser(t)
 	m := startMember(t)
@@ -55,8 +55,8 @@ func TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst(t *testing.T) {
 		!strings.Contains(first[3], "32 of 32 messages wait") {
 		t.Errorf("the first thing on the page is %q", first)
 	}
-	if all := rows(dom); len(all) == 0 || all[0].actor != "test/clogged" || all[0].condition != "full" {
-		t.Errorf("the table begins with %+v", all)
+	if !strings.Contains(dom, `data-kind="test/clogged"><summary class="row full">`) {
+		t.Error("its row is not marked")
 	}
 }
 
@@ -85,4 +85,9 @@ func TestPage_AStalledDiskIsNamedAsTheLogWriter(t *testing.T) {
 		!regexp.MustCompile(`^Busy for [\d.]+ s with \w+\.`).MatchString(first[3]) {
 		t.Errorf("%v after the disk stalled the first thing on the page is %q", time.Since(began), first)
 	}
+	m.disk.Set(false)
+	awaitMatch(t, func() string { return fetch(t, m.url+"/debug/actors") }, `^ *raft/wal +normal`, `^raft/wal stalled`)
+	awaitMatch(t, func() string { return fetch(t, m.url+"/debug/actors?only=history") }, `"kind":"raft/wal","seconds"`)
+	awaitMatch(t, func() string { return b.dom(t, m.url+"/debug/actors") }, `<b>raft/wal stalled for [\d.]+ s</b>`,
+		`<span class="stalled">raft/wal <`, `<path class="stalled" d="M`)
 }

@@ -21,14 +21,16 @@ var views = []string{"overview", "clients", "connections", "prefixes", "actors"}
 
 // orders are the figures by which the tables of load can be sorted.
 var orders = []struct {
-	name   string
-	figure func(load.Rates) float64
+	name string
+	// columns selects the cells of loadLines that show the figure.
+	columns string
+	figure  func(load.Rates) float64
 }{
-	{"load", func(r load.Rates) float64 { return r.Weight }},
-	{"calls", func(r load.Rates) float64 { return r.Calls }},
-	{"bytes", func(r load.Rates) float64 { return r.ReceivedBytes + r.SentBytes }},
-	{"keys", func(r load.Rates) float64 { return r.ScannedKeys }},
-	{"wait", load.Rates.WaitPerCall},
+	{"load", "%7[2]s", func(r load.Rates) float64 { return r.Weight }},
+	{"calls", "%7[2]s", func(r load.Rates) float64 { return r.Calls }},
+	{"bytes", "%10[3]s %10[4]s", func(r load.Rates) float64 { return r.ReceivedBytes + r.SentBytes }},
+	{"keys", "%8[5]s", func(r load.Rates) float64 { return r.ScannedKeys }},
+	{"wait", "%6[6]s", load.Rates.WaitPerCall},
 }
 
 func orderNames() (names []string) {

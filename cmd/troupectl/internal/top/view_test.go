@@ -48,3 +48,14 @@ func TestKeys_SwitchSortAndScroll(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadLines_LinkAClientToItsKeysIn80Columns(t *testing.T) {
+	rows := []load.Row{{Name: "kube-apiserver-etcd-client", Mostly: "/registry/pods/"}}
+	var f frame
+	for f.order = range orders {
+		line := f.loadLines("CLIENT", rows, 80)[1]
+		if len(line) > 80 || !strings.HasSuffix(line, "mostly /registry/pods/") || strings.Contains(line, "%!") {
+			t.Errorf("by %s: %q", orders[f.order].name, line)
+		}
+	}
+}

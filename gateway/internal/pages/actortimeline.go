@@ -1,0 +1,85 @@
+package pages
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"troupe/actors"
+)
+
+const (
+	// stallMin is the wait or turn from which a kind counts as stalled. A running turn is called stuck at the same age.
+	stallMin       = time.Second
+	stallsShownMax = 4
+)
+
+// timelineView is the last ten minutes of every kind of actor.
+type timelineView struct {
+	PeriodSeconds float64 `json:"period_seconds"`
+	// Stalls has the longest first, and Kinds the oldest period first.
+	Stalls []stallView             `json:"stalls"`
+	Kinds  map[string][]periodView `json:"kinds"`
+}
+
+// periodView is an actors.Period.
+type periodView struct {
+	Start time.Time `json:"start"`
+	Depth int       `json:"depth"`
+	Wait  float64   `json:"wait_seconds"`
+	Turn  float64   `json:"turn_seconds"`
+}
+
+// delay counts a turn as a wait, because the messages that it handles wait for its end.
+func (p periodView) delay() float64 { return max(p.Wait, p.Turn) }
+
+// stallView is a run of periods with a delay of stallMin or more. Seconds and Depth are the greatest among them.
+type stallView struct {
+	Kind    string  `json:"kind"`
+	Seconds float64 `json:"seconds"`
+	Depth   int     `json:"depth"`
+	// Until is the end of the last of those periods, or the present.
+	Until      time.Time `json:"until"`
+	AgoSeconds float64   `json:"ago_seconds"`
+}
+
+func viewTimeline(picture *actors.Picture) *timelineView {
+	v := &timelineView{actors.PeriodLength.Seconds(), []stallView{}, map[string][]periodView{}}
+	for _, k := range picture.Kinds {
+		periods := make([]periodView, len(k.History))
+		for i, p := range k.History {
+			periods[i] = periodView{p.Start, p.Depth, p.Wait.Seconds(), p.Turn.Seconds()}
+			if periods[i].delay() < stallMin.Seconds() {
+				continue
+			}
+			if i == 0 || periods[i-1].delay() < stallMin.Seconds() {
+				v.Stalls = append(v.Stalls, stallView{Kind: k.Kind})
+			}
+			s, ago := &v.Stalls[len(v.Stalls)-1], max(picture.At.Sub(p.Start)-actors.PeriodLength, 0)
+			s.Seconds, s.Depth = max(s.Seconds, periods[i].delay()), max(s.Depth, p.Depth)
+			s.Until, s.AgoSeconds = picture.At.Add(-ago), ago.Round(time.Second).Seconds()
+		}
+		v.Kinds[k.Kind] = periods
+	}
+	slices.SortStableFunc(v.Stalls, func(a, b stallView) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	return v
+}
+
+// Longest returns the stalls that the text and the HTML name.
+func (v *timelineView) Longest() []stallView { return v.Stalls[:min(len(v.Stalls), stallsShownMax)] }
+
+// When says when the stall was last seen.
+func (s stallView) When() string {
+	if s.AgoSeconds == 0 {
+		return "just now"
+	}
+	return formatSeconds(s.AgoSeconds) + " ago, at about " + s.Until.UTC().Format(time.TimeOnly) + " UTC"
+}
+
+func (v *timelineView) writeText(w io.Writer) {
+	for _, s := range v.Longest() {
+		_, _ = fmt.Fprintf(w, "%s stalled for %s, %s; %d queued\n", s.Kind, formatSeconds(s.Seconds), s.When(), s.Depth)
+	}
+}

@@ -1,0 +1,39 @@
+package peerapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"troupe/proto"
+	"troupe/proto/loadreport"
+)
+
+// pathLoad is troupe's own route. It has the IDs, so that another member at the same URL does not answer.
+func pathLoad(cluster proto.ClusterID, id proto.MemberID) string {
+	return "/troupe/load/" + cluster.String() + "/" + id.String()
+}
+
+// WithLoad adds the route that Client.Load calls.
+func WithLoad(next http.Handler, cluster proto.ClusterID, id proto.MemberID, load func() loadreport.Report,
+) http.Handler {
+	mux := clusterMux{http.NewServeMux(), cluster}
+	mux.Handle("/", next)
+	mux.handle(http.MethodGet, pathLoad(cluster, id), func(w http.ResponseWriter, _ *http.Request) {
+		body, err := json.Marshal(load())
+		respond(w, contentJSON, body, err)
+	})
+	return mux
+}
+
+// Load returns who loads the given member.
+func (c *Client) Load(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
+	report loadreport.Report, err error) {
+	_, err = c.do(ctx, peerURL, call{method: http.MethodGet, path: pathLoad(cluster, id), limit: metricsBytesMax,
+		decode: func(body []byte) error { return json.Unmarshal(body, &report) }})
+	if status, ok := errors.AsType[*statusError](err); ok && status.code == http.StatusNotFound {
+		err = errors.New("it does not report its load; it may be etcd or an older troupe")
+	}
+	return report, err
+}
