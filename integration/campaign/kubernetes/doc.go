@@ -21,6 +21,9 @@
 // controllers. It plays the scheduler, the kubelets, the client Service and cert-manager. Each pod gets a new address,
 // which the others learn through a DNS cache of 30 s. A sixth upgrades the released chart there in both ways.
 //
+// A sixth test lets kubeadm build the cluster of etcd 3.5. It swaps each member to troupe, and then back, with the
+// manifests unchanged, while the API server creates and watches objects.
+//
 // The test runs in its own user, PID, mount and network namespaces, with no route out. Each node has its own network
 // stack, /etc and /var/lib, so nothing reads or writes the machine's /etc/kubernetes. It needs Linux with user
 // namespaces, unshare, nsenter, ip, curl and openssl. kubeadm, kube-apiserver, kube-controller-manager, kubectl and

@@ -3,12 +3,16 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -36,11 +40,12 @@ type container struct {
 // pod is a running static pod.
 type pod struct {
 	container
-	node *node
-	kill func() // sends SIGKILL and waits for the exit
+	node      *node
+	kill      func() // sends SIGKILL and waits for the exit
+	terminate func() // likewise with SIGTERM
 }
 
-// startPod waits for a manifest and runs its command, with troupe as etcd. Any exit but by kill fails the test.
+// startPod waits for a manifest and runs its command, with n.program as etcd. An unasked exit fails the test.
 func (n *node) startPod(t *testing.T, name string) *pod {
 	t.Helper()
 	var manifest struct {
@@ -58,7 +63,7 @@ func (n *node) startPod(t *testing.T, name string) *pod {
 	if p.Command[0] == "etcd" {
 		troupe, err := harness.BinaryPath(harness.Troupe)
 		must(t, err)
-		p.Command[0] = troupe
+		p.Command[0] = cmp.Or(n.program, troupe)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cmd, log, exited := n.command(ctx, p.Command...), &strings.Builder{}, make(chan struct{})
@@ -67,9 +72,17 @@ func (n *node) startPod(t *testing.T, name string) *pod {
 		cancel()
 		<-exited
 	}
+	var terminated atomic.Bool
+	p.terminate = func() {
+		terminated.Store(true)
+		must(t, cmd.Process.Signal(syscall.SIGTERM))
+		defer time.AfterFunc(30*time.Second, cancel).Stop() // the kubelet's grace period
+		<-exited
+	}
+	must(t, cmd.Start())
 	go func() {
 		defer close(exited)
-		if err := cmd.Run(); ctx.Err() == nil {
+		if err := cmd.Wait(); ctx.Err() == nil && !terminated.Load() {
 			t.Errorf("%s on %s exited: %v", name, n.name, err)
 		}
 	}()

@@ -29,6 +29,9 @@ const (
 	imageEnv = "TROUPE_KUBERNETES_IMAGE"
 )
 
+// etcd35Env gives it the path of etcd 3.5.
+const etcd35Env = "TROUPE_KUBERNETES_ETCD35"
+
 func TestMain(m *testing.M) {
 	if os.Getenv(isolatedEnv) != "" && os.Getpid() == 1 {
 		os.Exit(m.Run())
@@ -59,6 +62,10 @@ func runIsolated() error {
 	if err != nil {
 		return err
 	}
+	etcd35, err := harness.BinaryPath(harness.Etcd35)
+	if err != nil {
+		return err
+	}
 	helm, err := charttest.Helm(context.Background())
 	if err != nil {
 		return err
@@ -75,7 +82,7 @@ func runIsolated() error {
 	cmd := exec.Command("unshare", slices.Concat(isolation, os.Args)...)
 	cmd.Env = []string{
 		isolatedEnv + "=1", "TROUPE_TEST_BINARY=" + troupe, "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(),
-		troupectlEnv + "=" + troupectl, helmEnv + "=" + helm, imageEnv + "=" + image,
+		troupectlEnv + "=" + troupectl, helmEnv + "=" + helm, imageEnv + "=" + image, etcd35Env + "=" + etcd35,
 	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

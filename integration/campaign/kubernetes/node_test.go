@@ -27,6 +27,7 @@ type node struct {
 	name, ip, root string
 	pid            string // of the process that holds the namespaces
 	etcd           *pod
+	program        string // what runs as etcd; empty means troupe
 }
 
 func newNodes(t *testing.T, count int) (nodes []*node) {
