@@ -95,3 +95,24 @@ func TestFlags_EveryFlagOfEtcdIsAccountedFor(t *testing.T) {
 		}
 	}
 }
+
+func TestFlags_EveryFlagOfOlderEtcdIsKnown(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd 3.7 has dropped some")
+	for _, kind := range []harness.Kind{harness.Etcd35, harness.Etcd36} {
+		args := []string{"--version"}
+		for name := range helpOf(t, kind) {
+			args = append(args, "--"+name+"=")
+		}
+		if len(args) < 90 {
+			t.Fatalf("only %d flags are in the help of %s", len(args), kind)
+		}
+		refused := harness.Program(t, harness.Troupe, nil, args...).Stderr
+		for _, match := range regexp.MustCompile(`not defined: (\S+)`).FindAllStringSubmatch(refused, -1) {
+			// etcd's help is written by hand, and may name a flag that etcd lacks.
+			if !strings.Contains(harness.Program(t, kind, nil, "--version", match[1]).Stderr, "not defined") {
+				t.Errorf("%s of %s is unknown", match[1], kind)
+			}
+		}
+	}
+}
