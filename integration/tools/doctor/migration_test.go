@@ -58,7 +58,7 @@ func TestMigration_V2KeysComeFirst(t *testing.T) {
 	c := newCluster(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Etcd35), Args: []string{"--enable-v2"}})
 	c.Start(t)
 	o := operator{t: t, at: c.Members[0]}
-	o.says("move to troupe: ready.*down meanwhile")
+	o.finds("migration: the v2 API is on")
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPut, o.at.URL+"/v2/keys/a?value=1", nil)
 	must(t, err)
 	response, err := o.at.HTTPClient().Do(request)

@@ -35,9 +35,10 @@ type member struct {
 	load      *load.Report
 	loadError string
 	signs
-	// clusterVersion is such as "3.5", or empty if unknown. hasV2Keys means that the v2 API lists keys.
+	// clusterVersion is such as "3.5", or empty if unknown.
 	clusterVersion string
-	hasV2Keys      bool
+	// servesV2 means that the v2 API answers, and hasV2Keys that it lists keys.
+	servesV2, hasV2Keys bool
 	// certificates come from handshakes with a member that does not publish their expiry.
 	certificates []certificate
 }

@@ -38,7 +38,7 @@ func (p *probe) readMigration(ctx context.Context) {
 	}
 	var pages struct {
 		EtcdCluster string
-		Node        struct{ Nodes []struct{} }
+		Node        *struct{ Nodes []struct{} }
 	}
 	paths := []string{"/version"}
 	if p.olderThan("3.6.0") {
@@ -48,7 +48,8 @@ func (p *probe) readMigration(ctx context.Context) {
 		page, _ := p.env.Get(ctx, p.endpoint, path)
 		_ = json.Unmarshal(page, &pages)
 	}
-	p.clusterVersion, p.hasV2Keys = etcdversion.Short(pages.EtcdCluster), len(pages.Node.Nodes) > 0
+	p.clusterVersion, p.servesV2 = etcdversion.Short(pages.EtcdCluster), pages.Node != nil
+	p.hasV2Keys = p.servesV2 && len(pages.Node.Nodes) > 0
 }
 
 // migration says whether the etcd members can move to troupe, what the next step is, and how to go back. It runs after
@@ -91,6 +92,8 @@ func (j *judgement) obstacles(etcds []*member) {
 	if slices.ContainsFunc(etcds, func(m *member) bool { return m.hasV2Keys }) {
 		j.find(warning, nil, "the v2 store holds keys, with which troupe does not start",
 			"Move their clients to v3, copy and delete the keys through the v2 API, and remove --enable-v2.")
+	} else if slices.ContainsFunc(etcds, func(m *member) bool { return m.servesV2 }) {
+		j.find(warning, nil, "the v2 API is on, and troupe does not serve it", "Restart etcd without --enable-v2.")
 	} else if slices.ContainsFunc(etcds, func(m *member) bool { return m.olderThan("3.6.0") }) {
 		j.skip(nil, "the v2 store's members and unlisted keys: run troupectl data verify on each member once it is stopped")
 	}
