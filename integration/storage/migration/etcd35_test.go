@@ -131,6 +131,10 @@ func TestEtcd35_SnapshotWithV2KeysIsRefusedUntilTheyAreDeleted(t *testing.T) {
 	requireExit(t, learner, "the v2 store holds keys")
 	callV2(t, old, http.MethodDelete)
 	learner.Start(t)
+	callV2(t, old, http.MethodPut)
+	if !learner.Log().Wait(harness.Context(t, clustertest.Timeout), "the raft log writes v2 keys") {
+		t.Error("no warning about a later key")
+	}
 }
 
 func changeDatabase(t *testing.T, m *clustertest.Member, change func(*bbolt.Tx) error) {

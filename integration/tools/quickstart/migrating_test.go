@@ -30,6 +30,10 @@ func TestMigratingGuide(t *testing.T) {
 	for i, block := range blocks {
 		sh.enter(t, move(block), outcomes[i])
 	}
+	sh.enter(t, move(`troupectl snapshot restore last-of-3.5.db --data-dir m5.etcd --name m5 \
+  --initial-cluster m5=http://127.0.0.1:5380 --initial-advertise-peer-urls http://127.0.0.1:5380
+SERVER=etcd member 5
+retry troupectl --endpoints 127.0.0.1:5379 get greeting`), `hello\n$`)
 	printed := regexp.MustCompile(hash).FindAllStringSubmatch(sh.read("screen"), -1)
 	for _, line := range printed {
 		if line[1] != printed[0][1] {

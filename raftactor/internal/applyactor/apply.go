@@ -52,8 +52,12 @@ func (a *applyActor) execute(w *raftcore.ApplyWork) error {
 	if w.Install != nil {
 		return a.install(w.Install)
 	}
-	before := a.core.Membership
+	before, warned := a.core.Membership, a.core.skippedV2Key
 	batch, changes := a.core.apply(w)
+	if a.core.skippedV2Key && !warned {
+		a.log.Warn().Msg("the raft log writes v2 keys, which troupe does not store: if any still exist, copy them from an " +
+			"etcd member and delete them before troupe leads, and turn --enable-v2 off")
+	}
 	a.sayVersions(before, a.core.Membership)
 	for _, c := range changes {
 		if errors.Is(c.Err, rafterr.ErrTooManyLearners) {

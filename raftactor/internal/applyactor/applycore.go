@@ -25,6 +25,8 @@ type Core struct {
 	next uint64
 	// installed is set from a leader's snapshot until the next batch, which replaces the conf state that came with it.
 	installed bool
+	// skippedV2Key is set once an entry has written a key of the v2 API.
+	skippedV2Key bool
 }
 
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
@@ -75,6 +77,8 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 		actors.Must(err == nil, "entry %d cannot be decoded: %v", e.GetIndex(), err)
 	}
 	if r == nil {
+		old, _ := logentry.DecodeV2(e.Data)
+		a.skippedV2Key = a.skippedV2Key || old.AddsKey()
 		return // it concerns only the v2 store
 	}
 	if r.GetID() == 0 && r.GetHeader() == nil {
