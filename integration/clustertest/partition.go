@@ -99,10 +99,10 @@ func (n *network) startProxy(t testing.TB, target *Member) string {
 		defer abort()
 		r = r.WithContext(ctx)
 		call := &peerCall{target, senderMatcher(r), abort}
+		defer n.forget(call)
 		if !n.admit(call) {
 			panic(http.ErrAbortHandler)
 		}
-		defer n.forget(call)
 		pass := n.gate(r, call)
 		if pass() != nil {
 			panic(http.ErrAbortHandler)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -46,7 +47,7 @@ func (c *Cluster) disconnect(m *Member, peers []*Member) {
 		n.broken[link{m, peer}], n.broken[link{peer, m}] = true, true
 	}
 	for call := range n.calls {
-		if n.isBroken(call) {
+		if slices.ContainsFunc(n.brokenTo(call.target), call.isSender) {
 			call.abort()
 		}
 	}
@@ -59,15 +60,14 @@ type peerCall struct {
 	abort    func()
 }
 
-// admit registers a call, unless its link is broken.
+// admit registers a call, and reports whether its link works. Finding the sender can take a slow search of /proc, which
+// under mu would stall the streams of all members.
 func (n *network) admit(call *peerCall) bool {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.isBroken(call) {
-		return false
-	}
 	n.calls[call] = true
-	return true
+	senders := n.brokenTo(call.target)
+	n.mu.Unlock()
+	return !slices.ContainsFunc(senders, call.isSender)
 }
 
 func (n *network) forget(call *peerCall) {
@@ -76,14 +76,14 @@ func (n *network) forget(call *peerCall) {
 	delete(n.calls, call)
 }
 
-// isBroken must be called with mu held.
-func (n *network) isBroken(call *peerCall) bool {
+// brokenTo returns the members whose link to target is broken. It must be called with mu held.
+func (n *network) brokenTo(target *Member) (senders []identity) {
 	for l := range n.broken {
-		if l.to == call.target && call.isSender(n.members[l.from]) {
-			return true
+		if l.to == target {
+			senders = append(senders, n.members[l.from])
 		}
 	}
-	return false
+	return senders
 }
 
 // proxyPort is the listening side of a proxy. Its address stays reserved while it refuses connections.
