@@ -157,9 +157,10 @@ func (r *run) forceSnapshot(group []*clustertest.Member, compact bool) {
 	r.Isolate(group...)
 	r.majorityServes(group)
 	for _, m := range group {
-		// A leader keeps its log for followers that it has heard from recently.
+		// troupe keeps its log for followers that it has heard from recently. etcd 3.5 counts a silent one as active.
 		clustertest.Retry(r.t, "the leader loses "+m.String(), func(context.Context) error {
-			if r.Leader(r.t).Metric(r.t, "etcd_network_active_peers", fmt.Sprintf(`Remote="%x"`, m.ID)) > 0 {
+			leader, label := r.Leader(r.t), fmt.Sprintf(`Remote="%x"`, m.ID)
+			if leader.Kind == harness.Troupe && leader.Metric(r.t, "etcd_network_active_peers", label) > 0 {
 				time.Sleep(200 * time.Millisecond) // scrapes are expensive
 				return errors.New("it is still an active peer")
 			}
@@ -170,7 +171,11 @@ func (r *run) forceSnapshot(group []*clustertest.Member, compact bool) {
 	if compact {
 		r.load.Compact(r.t)
 	}
+	sender := r.Leader(r.t)
 	r.Heal()
+	if sender.Log().Contains("skip compaction since there is an inflight snapshot") {
+		return // etcd keeps its log for 30 s after sending a snapshot, so entries may do
+	}
 	for _, m := range group {
 		m.WaitSnapshots(r.t, before[m]+1)
 	}
