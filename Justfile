@@ -19,7 +19,7 @@ check:
     @files=$(git ls-files '*.go' | xargs gofmt -l); [ -z "$files" ] || { echo "gofmt: $files"; exit 1; }
     go vet -pgo=off -tags compat,long,kubernetes ./...
     go test -count=1 -run Layering ./actors
-    for module in . cmd/packaging/roots integration/release/apidiff integration/peers{,/bench,/etcd35}; do (cd $module && go mod tidy -diff); done
+    for module in . cmd/packaging/{roots,etcdtools} integration/release/apidiff integration/peers{,/bench,/etcd35}; do (cd $module && go mod tidy -diff); done
     if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags compat,long,kubernetes --new-from-rev c285bf6; fi
 
 # the default tier, which needs only Go: just test, just test ./raftactor/...
@@ -177,3 +177,7 @@ release-reproduce *platforms:
 # install what `just release` built, and run three members from each form (Linux; the .deb needs root)
 release-test:
     go test -tags compat,long -count=1 -v -timeout 30m ./integration/release/packaging -release.dir="$(realpath "${RELEASE_DIR:-dist}")"
+
+# govulncheck over every shipped program; needs Go's vulnerability database, or the URL of a mirror
+vulncheck *database:
+    cmd/packaging/vulncheck {{database}}
