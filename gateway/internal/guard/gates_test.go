@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/upstream"
+	"troupe/raftactor"
 )
 
 // countingStore has so many keys in every range.
@@ -72,7 +73,7 @@ func TestWeigh_ExemptsOperatorsAndLogins(t *testing.T) {
 			{AuthUserAdd: &pb.AuthUserAddRequest{}}, {Authenticate: &pb.InternalAuthenticateRequest{}}},
 	} {
 		for _, r := range requests {
-			if _, _, gated := weigh(r); gated != want {
+			if _, _, gated := weigh(r, new(raftactor.EncodedWrite)); gated != want {
 				t.Errorf("%v is gated: %t", r, gated)
 			}
 		}
