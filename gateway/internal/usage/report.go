@@ -13,7 +13,7 @@ import (
 // rowsMax bounds each list of a Report.
 const rowsMax = 50
 
-// The types of a report are shared with peers and troupectl.
+// Report and its parts are shared with peers and troupectl.
 type (
 	Report = loadreport.Report
 	Row    = loadreport.Row

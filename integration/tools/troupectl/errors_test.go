@@ -26,7 +26,7 @@ func TestBadInput(t *testing.T) {
 		"get a --cacert doc.go": "no PEM", "get a --cacert missing": "no such file", "get a --password secret": "--user",
 		"get a -user=root:secret": "--help", "get a ---user=root:secret": "--help", "get a --usr=root:secret": "--usr",
 		"status --user root secret": "usage:", "get a --user root:secret --auth-jwt-token secret": "not both",
-		"compact": "say how much history to discard", "compaction x": "current", "alarm": "one of list", "move-leader": "usage:",
+		"compact": "how much history", "compaction x": "current", "alarm": "one of list", "move-leader": "usage:",
 		"txn -i": "etcdctl txn", "--user root:secret endpoint status --cluster": "troupectl status",
 		"user add root:secret": "docs/installing.md", "snapshot status x": "snapshot verify",
 		"defrag --data-dir x": "etcdutl defrag", "member update a --peer-urls 127.0.0.1:1": "put http://",

@@ -12,7 +12,7 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// The types of a report are shared with the server.
+// Report and its parts are shared with the server.
 type (
 	Report = loadreport.Report
 	Row    = loadreport.Row
