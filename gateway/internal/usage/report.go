@@ -13,11 +13,13 @@ import (
 // rowsMax bounds each list of a Report.
 const rowsMax = 50
 
-// Report and its parts are shared with peers and troupectl.
 type (
+	// Report is shared with peers and troupectl.
 	Report = loadreport.Report
-	Row    = loadreport.Row
-	Rates  = loadreport.Rates
+	// Row is one line of a Report.
+	Row = loadreport.Row
+	// Rates are the figures of a Row.
+	Rates = loadreport.Rates
 )
 
 func (c *Counts) rates(seconds float64) Rates {

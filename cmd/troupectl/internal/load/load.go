@@ -12,11 +12,13 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// Report and its parts are shared with the server.
 type (
+	// Report is shared with the server.
 	Report = loadreport.Report
-	Row    = loadreport.Row
-	Rates  = loadreport.Rates
+	// Row is one line of a Report.
+	Row = loadreport.Row
+	// Rates are the figures of a Row.
+	Rates = loadreport.Rates
 )
 
 // Fetch asks a member. The report is nil if the endpoint has none: it is etcd or an older troupe, or its debug pages
