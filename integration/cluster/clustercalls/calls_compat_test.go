@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -114,6 +115,11 @@ func everyCall(t *testing.T, c *clustertest.Cluster, leader *clustertest.Member)
 		for _, r := range rpcs(leader, put(t, m, "other", 0)) {
 			err := call(within(t), conn, "/etcdserverpb."+r.method, r.request, &emptypb.Empty{})
 			wantStatus(t, fmt.Sprint(r.method, " on ", m), err, r.err)
+			// An etcd leader silently drops a membership change until it has applied the previous one, which a follower
+			// may do first.
+			if strings.HasPrefix(r.method, "Cluster/") {
+				put(t, leader, "other", 0)
+			}
 		}
 		if s := m.Status(t); s.Leader != leader.ID || s.Header.MemberId != m.ID || s.IsLearner || len(s.Errors) > 0 {
 			t.Errorf("status of %s: %v", m, s)
