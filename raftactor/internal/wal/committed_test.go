@@ -340,3 +340,15 @@ func TestReader_MeasuresABacklogWithinSegments(t *testing.T) {
 		}
 	}
 }
+
+func TestOpen_KeepsTheEntriesBeforeASnapshotRecordThatNeverBecameValid(t *testing.T) {
+	h, d := overwrittenLog(t)
+	h.entries[50] = logEntry(h.term, 50, nil)
+	must(t, errors.Join(h.log.AppendSnapshot(h.record(50)), h.log.Close()))
+	log, r, err := Open(d, readDir, 12)
+	must(t, err)
+	must(t, log.Close())
+	if r.Start.Index != 0 || len(r.Entries) != 12 {
+		t.Errorf("the log starts at %d with %d entries, want all 12", r.Start.Index, len(r.Entries))
+	}
+}

@@ -38,8 +38,8 @@ type omission struct {
 	applied proto.Index
 	// appliedBytes bounds those that are kept.
 	appliedBytes uint64
-	// newestSnapshot is the index of the log's newest snapshot record, or 0. That record will drop the entries up to it,
-	// so they need not be kept until it is read.
+	// newestSnapshot is the index of the log's newest snapshot record, or 0. If that record is valid, it will drop the
+	// entries up to it, so they need not be kept until it is read. If it is not, the caller reads the log again.
 	newestSnapshot proto.Index
 }
 

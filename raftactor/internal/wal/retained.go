@@ -40,12 +40,12 @@ func loadNewest(d disk.Disk, dir string, omit omission) (*Log, *Recovered, error
 	skipped := max(0, min(segmentFor(run, omit.newestSnapshot), len(run)-openSegmentsMin))
 	needed := run[skipped:]
 	log, recovered, err := loadSegments(d, dir, needed, omit)
-	if len(needed) < len(run) && (err != nil || segmentFor(needed, recovered.Start.Index) < 0) {
+	if err != nil || recovered.Start.Index < omit.newestSnapshot {
 		// The newest snapshot record is not valid, or the log is damaged.
 		if err := closeSegments(needed); err != nil {
 			return nil, nil, err
 		}
-		needed = run
+		needed, omit.newestSnapshot = run, 0
 		log, recovered, err = loadSegments(d, dir, needed, omit)
 	}
 	if err == nil {
