@@ -12,14 +12,14 @@ import (
 // A proxy that has discarded part of a TLS handshake leaves it hanging until its timeout, even if the path works again
 // a moment later. A shorter timeout would fail on a slow link, so the old attempt goes on beside the new ones.
 func Dial(ctx context.Context, interval time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	connected := make(chan net.Conn)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	connected, failed := make(chan net.Conn), make(chan error, 1)
 	attempt := func(first bool) {
 		conn, err := dial(ctx)
 		if err != nil {
 			if first {
-				cancel(err)
+				failed <- err
 			}
 			return
 		}
@@ -34,6 +34,8 @@ func Dial(ctx context.Context, interval time.Duration, dial func(context.Context
 		select {
 		case conn := <-connected:
 			return conn, nil
+		case err := <-failed:
+			return nil, err
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-time.After(interval):
