@@ -216,7 +216,7 @@ var emptyMeansDefault = []string{"initial-cluster-state", "cors", "host-whitelis
 
 func setFromFile(fs *flag.FlagSet, key string, value any, o *options) error {
 	switch {
-	case legacy.Lookup(key) != nil, slices.Contains(ignoredFlags, key), key == flagConfigFile, key == "version":
+	case slices.Contains(ignoredFlags, key), key == flagConfigFile, key == "version":
 		o.warn("--config-file %s: %s is ignored, as by etcd", o.configFile, key)
 		return nil
 	case value == "" && slices.Contains(emptyMeansDefault, key):

@@ -56,7 +56,7 @@ func TestExperimental_SuccessorsWinAndLeftoversStopNothing(t *testing.T) {
 		check + " --corrupt-check-time=1h --experimental-corrupt-check-time=2h",
 		"--feature-gates=InitialCorruptCheck=true --corrupt-check-time=1h " + check + "=false",
 		both + "ETCD_EXPERIMENTAL_MEMORY_MLOCK=maybe ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST=true",
-		both + "ETCD_PROXY=on ETCD_DISCOVERY=x ETCD_ENABLE_V2=maybe",
+		both + "ETCD_PROXY=http://localhost:1 ETCD_ENABLE_V2=maybe",
 		"{experimental-corrupt-check-time: 3600000000000, experimental-initial-corrupt-check: true, " +
 			"experimental-compact-hash-check-time: 0, experimental-peer-magic: {a: 1}}",
 	} {
@@ -79,5 +79,17 @@ func TestLegacy_HarmlessFlagsAreIgnored(t *testing.T) {
 	}
 	if o, err := parse(args, nil); err != nil || len(o.warnings) != 6 {
 		t.Errorf("a member with data: error %v, warnings %q", err, o.warnings)
+	}
+}
+
+func TestLegacy_NoSourceLetsANewMemberFoundItsOwnCluster(t *testing.T) {
+	for input, refused := range map[string]bool{
+		"ETCD_DISCOVERY=x": true, "ETCD_PROXY=on": true, "discovery: x": true, "proxy: 'on'": true, "proxy: readonly": true,
+		"proxy: off": false, "proxy: 'off'": false, "discovery:": false, "enable-v2: true": false,
+		"ETCD_DISCOVERY=x ETCD_INITIAL_CLUSTER=default=http://localhost:2380": false,
+	} {
+		if _, err := parseAny(t, input); (err != nil) != refused || refused && !strings.Contains(err.Error(), "its own") {
+			t.Errorf("%s: error %v", input, err)
+		}
 	}
 }

@@ -26,7 +26,7 @@ func legacyFlags(fs *flag.FlagSet, _ *options) {
 	fs.String("discovery", "", "Ignored by a member that has data. A new one needs --initial-cluster instead.")
 	fs.Var(choiceValue{new("exit"), []string{"exit", "proxy"}}, "discovery-fallback", usage)
 	fs.String("discovery-proxy", "", usage)
-	fs.String("proxy", "off", "Must be off.")
+	fs.String("proxy", "off", "Ignored by a member that has data. Must be off on a new one.")
 	for _, name := range []string{"failure-wait", "refresh-interval", "dial-timeout", "write-timeout", "read-timeout"} {
 		fs.Uint("proxy-"+name, 0, usage)
 	}
@@ -39,23 +39,28 @@ func isOld(name string) bool {
 	return strings.HasPrefix(name, experimental) || legacy.Lookup(name) != nil
 }
 
+// errWouldFound stops a start whether the setting is a flag, a variable or a key.
+var errWouldFound = errors.New("this member has no data, and would found a cluster of its own")
+
 // checkLegacy warns of the legacy flags, and refuses those without which the process would do something else than it
-// was told: a proxy or a new member, for example, would found a cluster of its own.
+// was told. Like etcd 3.5, a member that has data ignores --proxy and --discovery.
 func (o *options) checkLegacy(fs *flag.FlagSet) (err error) {
-	refuse := func(name, remedy string) {
-		err = errors.Join(err, usageError{fmt.Errorf("--%s is not provided: %s", name, remedy)})
-	}
+	isNew := !holdsWAL(cmp.Or(o.node.WALDir, filepath.Join(o.dataDir(), "member/wal")))
+	hasMembers := o.set["initial-cluster"] || o.set["discovery-srv"] || o.set["discovery-endpoints"]
 	legacy.VisitAll(func(f *flag.Flag) {
-		changed := fs.Lookup(f.Name).Value.String() != f.DefValue
-		switch {
-		case changed && f.Name == "proxy":
-			refuse(f.Name, "the v2 proxy is gone; give its clients the members' URLs")
-		case changed && f.Name == "experimental-enable-v2v3":
-			refuse(f.Name, "the v2 API is gone; move its clients to v3, then remove the flag")
-		case changed && f.Name == "discovery" && !holdsWAL(cmp.Or(o.node.WALDir, filepath.Join(o.dataDir(), "member/wal"))):
-			refuse(f.Name, "v2 discovery is gone, and this member has no data; name the members with --initial-cluster")
+		var reason error
+		switch value := fs.Lookup(f.Name).Value.String(); {
+		case f.Name == "proxy" && isNew && (value == "on" || value == "readonly"):
+			reason = fmt.Errorf("%w; the v2 proxy is gone, so give its clients the members' URLs", errWouldFound)
+		case f.Name == "discovery" && isNew && value != "" && !hasMembers:
+			reason = fmt.Errorf("%w; v2 discovery is gone, so name the members with --initial-cluster", errWouldFound)
+		case f.Name == "experimental-enable-v2v3" && value != "":
+			reason = errors.New("the v2 API is gone; move its clients to v3, then remove the flag")
 		case o.set[f.Name]:
 			o.warn("--%s is ignored: there is no v2 API, proxy or discovery; leave it out", f.Name)
+		}
+		if reason != nil {
+			err = errors.Join(err, usageError{fmt.Errorf("--%s is not provided: %w", f.Name, reason)})
 		}
 	})
 	return err

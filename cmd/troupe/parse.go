@@ -16,6 +16,8 @@ var errHelp = errors.New("help asked for")
 // usageError is a command line that cannot be read, as opposed to one that asks for something wrong.
 type usageError struct{ error }
 
+func (e usageError) Unwrap() error { return e.error }
+
 // prefixes of the environment variables that set flags. TROUPE_ wins over ETCD_, since it is the more deliberate one.
 var environmentPrefixes = []string{"TROUPE_", "ETCD_"}
 
