@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -290,6 +291,26 @@ func VersionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.O
 func EncodePromotion(id proto.MemberID) []byte {
 	data, err := json.Marshal(&MemberContext{Member: proto.Member{ID: id}, IsPromote: true})
 	actors.Must(err == nil, "a promotion cannot be encoded: %v", err)
+	return data
+}
+
+// WithLearnerFlag returns an encoded conf change, corrected if it updates a member and misstates whether that is a
+// learner. Older etcd members store the flag of an update, which their own requests never set. They would list the
+// learner as a voter and ignore its promotion, and so count another quorum than troupe does.
+func WithLearnerFlag(m *proto.Membership, data []byte) []byte {
+	var change raftpb.ConfChange
+	if pb.Unmarshal(data, &change) != nil || change.GetType() != raftpb.ConfChangeUpdateNode {
+		return data
+	}
+	update := decodeContext(&change).Member
+	member := m.Member(update.ID)
+	if member == nil || member.IsLearner == update.IsLearner {
+		return data
+	}
+	update.IsLearner = member.IsLearner
+	change.Context = EncodeMember(&update)
+	data, err := pb.Marshal(&change)
+	actors.Must(err == nil, "a conf change cannot be encoded: %v", err)
 	return data
 }
 

@@ -9,6 +9,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -90,6 +91,7 @@ func (c *Core) takeForwarded(leads bool) []*raftpb.Entry {
 				return true
 			}
 			c.changes.forwarded = true
+			f.entry = &raftpb.Entry{Type: f.entry.Type, Data: membership.WithLearnerFlag(c.members, f.entry.Data)}
 		}
 		entries = append(entries, f.entry)
 		return true

@@ -78,6 +78,8 @@ func (c *Core) queueChange() {
 			c.fail(m, err)
 			continue
 		}
+		m.data = membership.WithLearnerFlag(c.members, m.data)
+		m.Entry.Data = m.data
 		c.changes.given = m
 		c.proposals.queue(m)
 	}

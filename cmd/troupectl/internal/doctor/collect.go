@@ -183,6 +183,6 @@ func (p *probe) read(ctx context.Context) {
 	}
 	ctx, cancel := p.env.Timeout(ctx)
 	defer cancel()
-	_, err := pb.NewClusterClient(p.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
-	p.readError = roster.Reason(err)
+	r, err := pb.NewClusterClient(p.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+	p.listed, p.readError = r.GetMembers(), roster.Reason(err)
 }

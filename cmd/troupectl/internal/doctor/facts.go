@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
 )
@@ -30,7 +32,9 @@ type member struct {
 	earlier sample
 	// readError says why a voter that knows a leader failed a linearizable read.
 	readError string
-	hash      hash
+	// listed are the members that this read returned.
+	listed []*pb.Member
+	hash   hash
 	// load is nil if the member has no such report, or loadError is set.
 	load      *load.Report
 	loadError string

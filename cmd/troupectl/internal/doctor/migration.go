@@ -8,6 +8,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"troupe/cmd/troupectl/internal/roster"
 	"troupe/proto/etcdversion"
 )
 
@@ -65,6 +66,7 @@ func (j *judgement) migration() {
 		return
 	}
 	j.obstacles(etcds)
+	j.compareRoles()
 	j.note("move to troupe: " + j.nextStep(etcds))
 	switch {
 	case len(etcds) == len(j.answering()):
@@ -96,6 +98,23 @@ func (j *judgement) obstacles(etcds []*member) {
 		j.find(warning, nil, "the v2 API is on, and troupe does not serve it", "Restart etcd without --enable-v2.")
 	} else if slices.ContainsFunc(etcds, func(m *member) bool { return m.olderThan("3.6.0") }) {
 		j.skip(nil, "the v2 store's members and unlisted keys: run troupectl data verify on each member once it is stopped")
+	}
+}
+
+// compareRoles finds a learner that etcd members list as a voter, as they do after they have updated its URLs.
+func (j *judgement) compareRoles() {
+	for _, m := range j.members {
+		roles := groupBy(j.members, func(asked *member) string {
+			for _, listed := range asked.listed {
+				if roster.Hex(listed.ID) == m.ID {
+					return map[bool]string{true: "a learner", false: "a voter"}[listed.IsLearner]
+				}
+			}
+			return ""
+		})
+		if len(roles) > 1 {
+			j.find(critical, m, "is "+describe(roles), "Unless it is being promoted right now, remove it and add it again.")
+		}
 	}
 }
 

@@ -3,6 +3,8 @@ package doctor
 import (
 	"strings"
 	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 func TestMigration(t *testing.T) {
@@ -22,6 +24,8 @@ func TestMigration(t *testing.T) {
 		{"3.7.3 3.7.3 3.7.3", "3.7", nil, "", "ready", "v2 store"},
 		{"3.5.30 troupe troupe", "3.5", nil, "version", "stop m0", "cancel"},
 		{"3.5.30 troupe troupe", "3.5", func(m *member) { m.hash.value = 1 }, "hash version", "back to etcd 3.5", "ready"},
+		{"3.5.30 3.5.30 3.5.30", "3.5", func(m *member) { m.listed[0].IsLearner = true },
+			"migration", "a voter on m0, m1; a learner on m2", "ready"},
 		{"troupe 3.6.12 3.6.12", "3.6", nil, "version", "downgrade enable 3.6", "v2 store"},
 		{"troupe 3.7.3 3.7.3", "3.7", nil, "", "back to etcd 3.7", "not yet"},
 		{"troupe troupe troupe", "3.5", nil, "", "etcdctl downgrade cancel", "ready"},
@@ -33,7 +37,7 @@ func TestMigration(t *testing.T) {
 		versions := strings.Fields(c.members)
 		f := cluster(t, len(versions), len(versions))
 		for i, m := range f.members {
-			m.clusterVersion = c.cluster
+			m.clusterVersion, m.listed = c.cluster, []*pb.Member{{ID: 0xa1}}
 			if versions[i] != "troupe" {
 				m.state.version = versions[i]
 				delete(m.metrics, "troupe_version")
