@@ -231,7 +231,7 @@ func (c *core) endPublish(err error) {
 	switch {
 	case err == nil:
 		c.run(SettleVersion, 0)
-	case errors.Is(err, raftactor.ErrStopped):
+	case errors.Is(err, raftactor.ErrStopped), errors.Is(err, raftactor.ErrOldEtcd):
 		c.leave(leave{cause: err})
 	case errors.Is(err, raftactor.ErrInvalidRequest), errors.Is(err, raftactor.ErrRequestTooLarge):
 		c.leave(leave{cause: fmt.Errorf("publish this member's name and URLs to the cluster: %w", err)})

@@ -211,3 +211,40 @@ func TestEtcd35_HashChecksFindAChangedValueOnTheOtherKind(t *testing.T) {
 		})
 	}
 }
+
+// The log is short, so the leader sends entries instead of a snapshot.
+func TestEtcd35_EntriesWithV2KeysAreRefusedUntilTheyAreDeleted(t *testing.T) {
+	t.Parallel()
+	c, old := startSole35(t, "--enable-v2")
+	callV2(t, old, http.MethodPut)
+	learner := c.NewMember(t, harness.Troupe)
+	c.Announce(t, learner, true)
+	requireExit(t, learner, "the v2 store holds keys")
+	callV2(t, old, http.MethodDelete)
+	learner.UseKind(t, harness.Etcd35)
+	learner.Start(t)
+	learner.Swap(t, harness.Troupe)
+}
+
+func TestEtcd35_AnUpdateThatTroupeProposesOrLeadsKeepsALearner(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Etcd35},
+		Args: []string{"--strict-reconfig-check=false", "--election-timeout=4000"}})
+	voters := c.Members[:2]
+	learner := c.NewMember(t, harness.Troupe)
+	c.Announce(t, learner, true)
+	learner.Start(t)
+	for i, leader := range voters {
+		clustertest.Retry(t, "update the learner through the follower", func(ctx context.Context) error {
+			c.MoveLeader(t, leader)
+			_, err := voters[1-i].API.MemberUpdate(ctx,
+				&pb.MemberUpdateRequest{ID: learner.ID, PeerURLs: []string{learner.PeerURL}})
+			return err
+		})
+		for _, m := range voters {
+			if list := m.MustCtl(t, "member", "list"); strings.Count(list, "true") != 1 {
+				t.Fatalf("while %s leads, %s lists no learner:\n%s", leader, m, list)
+			}
+		}
+	}
+}

@@ -29,7 +29,8 @@ type applyActor struct {
 	machine Machine
 	log     zerolog.Logger
 	// tell gives raft a conf change, or a membership.
-	tell func(raftcore.Message)
+	tell           func(raftcore.Message)
+	warnedOfV2Keys bool
 }
 
 // Start is part of actors.Behavior.
@@ -52,9 +53,10 @@ func (a *applyActor) execute(w *raftcore.ApplyWork) error {
 	if w.Install != nil {
 		return a.install(w.Install)
 	}
-	before, warned := a.core.Membership, a.core.skippedV2Key
+	before := a.core.Membership
 	batch, changes := a.core.apply(w)
-	if a.core.skippedV2Key && !warned {
+	if len(a.core.v2Keys) > 0 && !a.warnedOfV2Keys {
+		a.warnedOfV2Keys = true
 		a.log.Warn().Msg("the raft log writes v2 keys, which troupe does not store: if any still exist, copy them from an " +
 			"etcd member and delete them before troupe leads, and turn --enable-v2 off")
 	}
@@ -158,6 +160,7 @@ func (a *applyActor) install(s *proto.Install) error {
 		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
 	a.sayVersions(a.core.Membership, s.Membership)
 	a.core.Membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
+	a.core.v2Keys = nil
 	a.tell(&raftcore.MembersChanged{Membership: s.Membership})
 	installer, ok := a.machine.(Installer)
 	actors.Must(ok, "a %T cannot install a snapshot", a.machine)

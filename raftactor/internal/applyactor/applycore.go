@@ -1,6 +1,9 @@
 package applyactor
 
 import (
+	"maps"
+	"slices"
+
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
@@ -10,6 +13,7 @@ import (
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
+	"troupe/raftactor/internal/recovery"
 )
 
 // Core is the apply actor without its surroundings: committed entries in, one batch for the state machine out. It
@@ -25,8 +29,8 @@ type Core struct {
 	next uint64
 	// installed is set from a leader's snapshot until the next batch, which replaces the conf state that came with it.
 	installed bool
-	// skippedV2Key is set once an entry has written a key of the v2 API.
-	skippedV2Key bool
+	// v2Keys are those that entries have written since the start or the last snapshot, both of which require none.
+	v2Keys logentry.V2Keys
 }
 
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
@@ -77,8 +81,10 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 		actors.Must(err == nil, "entry %d cannot be decoded: %v", e.GetIndex(), err)
 	}
 	if r == nil {
-		old, _ := logentry.DecodeV2(e.Data)
-		a.skippedV2Key = a.skippedV2Key || old.AddsKey()
+		if a.v2Keys == nil {
+			a.v2Keys = logentry.V2Keys{}
+		}
+		a.v2Keys.Apply(e.Data)
 		return // it concerns only the v2 store
 	}
 	if r.GetID() == 0 && r.GetHeader() == nil {
@@ -89,6 +95,10 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 		a.Membership = next
 		c.Writes = writes
 		c.Answered = &proto.Result{}
+		if r.ClusterMemberAttrSet != nil && waiter != nil && len(a.v2Keys) > 0 {
+			// This member has caught up and is about to serve. The entry takes effect, but the answer stops the start.
+			c.Refused = recovery.V2KeysError(slices.Collect(maps.Keys(a.v2Keys)))
+		}
 		return
 	}
 	if !logentry.HasApplicable(r) {

@@ -80,15 +80,10 @@ func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 	return r, Unmarshal(CommittedDecoder, data, r)
 }
 
-// AddsKey reports whether a client of the v2 API stores something. Members keep their own records under /0.
-func (r V2Request) AddsKey() bool {
-	return (r.Method == V2Put || r.Method == V2Post) && !strings.HasPrefix(r.Path, "/0/")
-}
-
 // validate checks a request that an etcd 3.5 member forwards. A new v2 key is refused: troupe would not store it, and
 // its next snapshot would erase the key on that member too.
 func (r V2Request) validate() error {
-	if r.AddsKey() {
+	if (r.Method == V2Put || r.Method == V2Post) && !strings.HasPrefix(r.Path, "/0/") { // /0 holds the members
 		return errors.New("it writes through the v2 API, which troupe lacks; turn --enable-v2 off on all members")
 	}
 	_, err := r.translate()

@@ -73,16 +73,34 @@ func usesV2Store(m *proto.Membership) bool {
 // compareStores requires a v2 store without keys and with the database's members. Nobody dials a sole member's URLs.
 func compareStores(keys []string, v2, db *proto.Membership) error {
 	if len(keys) > 0 {
-		return fmt.Errorf("%w, such as %q, and troupe has no v2 API. With the old etcd, copy those that you need, delete "+
-			"them all and turn --enable-v2 off. %s", errV2Keys, strings.TrimPrefix(keys[0], "/1"), oldEtcdAdvice)
+		return V2KeysError(keys)
 	}
-	if slices.EqualFunc(v2.Members, db.Members, func(a, b proto.Member) bool {
-		return a.ID == b.ID && a.IsLearner == b.IsLearner && (len(db.Members) == 1 || slices.Equal(a.PeerURLs, b.PeerURLs))
-	}) {
-		return nil
+	describe := func(m *proto.Member) string {
+		switch {
+		case m == nil:
+			return "absent"
+		case m.IsLearner:
+			return "a learner at " + strings.Join(m.PeerURLs, ",")
+		case len(db.Members) == 1:
+			return "a voter"
+		}
+		return "a voter at " + strings.Join(m.PeerURLs, ",")
 	}
-	return fmt.Errorf("%w: %+v instead of %+v. First run etcd 3.5.30 or later on all members, which repairs this. %s",
-		errV2Members, db.Members, v2.Members, oldEtcdAdvice)
+	for _, m := range slices.Concat(db.Members, v2.Members) {
+		inDatabase, inV2 := describe(db.Member(m.ID)), describe(v2.Member(m.ID))
+		if inDatabase != inV2 {
+			return fmt.Errorf("%w: %s is %s instead of %s. Run etcd 3.5.30 or later on all members, and if that does not "+
+				"repair it, remove that member and add it again. %s", errV2Members, m.ID, inDatabase, inV2, oldEtcdAdvice)
+		}
+	}
+	return nil
+}
+
+// V2KeysError is the refusal of a cluster that has these v2 keys, of which there must be one.
+func V2KeysError(keys []string) error {
+	return fmt.Errorf("%w, such as %q, and troupe has no v2 API. Start the old etcd on this directory, copy the keys "+
+		"that you need, delete them all, even expired ones, and turn --enable-v2 off. %s", errV2Keys,
+		strings.TrimPrefix(slices.Min(keys), "/1"), oldEtcdAdvice)
 }
 
 func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *proto.Membership, keys []string,
@@ -97,22 +115,15 @@ func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *p
 	return m, keys, err == nil && len(m.Members) > 0
 }
 
-// v2KeysAfter returns the sorted keys that may exist after the WAL's entries. It takes every request for successful.
+// v2KeysAfter returns the sorted keys that may exist after the WAL's entries.
 func v2KeysAfter(keys []string, r *wal.Recovered) []string {
-	live := map[string]bool{}
+	live := logentry.V2Keys{}
 	for _, key := range keys {
 		live[key] = true
 	}
 	for _, e := range r.Entries {
-		request, ok := logentry.DecodeV2(e.GetData())
-		if !ok || e.GetType() != raftpb.EntryNormal || !strings.HasPrefix(request.Path, "/1/") {
-			continue
-		}
-		switch key := path.Clean(request.Path); request.Method {
-		case logentry.V2Put, logentry.V2Post:
-			live[key] = true
-		case logentry.V2Delete:
-			maps.DeleteFunc(live, func(k string, _ bool) bool { return k == key || strings.HasPrefix(k, key+"/") })
+		if e.GetType() == raftpb.EntryNormal {
+			live.Apply(e.GetData())
 		}
 	}
 	return slices.Sorted(maps.Keys(live))
