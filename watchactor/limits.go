@@ -78,7 +78,7 @@ const (
 	sendRateWindow = 250 * time.Millisecond
 	// eventCost and mebibyteCost estimate the processor time to send history and to decode it in a client.
 	eventCost    = 8 * time.Microsecond
-	mebibyteCost = 12 * time.Millisecond
+	mebibyteCost = 5 * time.Millisecond
 	// pauseMin is the least cost for which a stream pauses. pauseMax is its longest pause, however many others catch up.
 	pauseMin = 500 * time.Microsecond
 	pauseMax = 250 * time.Millisecond
