@@ -42,6 +42,9 @@ func runPipeline(o options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	loads, servers := commaList(cmp.Or(o.rows, pipelineLoads)), []string{floorName}
+	if len(loads) == 0 {
+		return fmt.Errorf("-rows names none of %s", pipelineLoads)
+	}
 	for _, load := range loads {
 		if !slices.Contains(commaList(pipelineLoads), load) {
 			return fmt.Errorf("no row %q; %s has %s", load, pipelineName, pipelineLoads)
@@ -82,6 +85,11 @@ func pipelineTrial(ctx context.Context, o options, server string, load pipeline.
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if o.settle {
+		if err := settle(ctx, dir); err != nil {
+			return nil, err
+		}
+	}
 	options := harness.Options{Dir: filepath.Join(dir, server)}
 	if o.tls {
 		options.CA = testpki.NewCA("bench")
