@@ -5,78 +5,62 @@ import (
 	"errors"
 )
 
-// verdict is what became of an offered message.
-type verdict uint8
-
-const (
-	admitted verdict = iota
-	rejected
-	discarded
-	late
-)
-
-// tell is Ref.Tell.
-func (b *box[M]) tell(at Lane, m M) error { return b.send(at, m, false) }
-
 // send is Ref.Tell, and Ref.Whisper when quiet.
 func (b *box[M]) send(at Lane, m M, quiet bool) error {
 	size := sizeOf(&b.policy.traits, m)
 	b.mu.Lock()
-	v := late
+	err := ErrStopped
 	if !b.refused {
-		v = b.admit(at, m, size, false)
+		err = b.admit(at, m, size, false)
 	}
-	if quiet = quiet && v == admitted && b.unheard(at); quiet {
+	if quiet = quiet && err == nil && b.unheard(at); quiet {
 		b.at(at).more().whispered++
 	}
 	b.unlock(quiet)
-	switch v {
-	case rejected:
-		return ErrFull
-	case late:
-		return ErrStopped
-	case discarded:
-		abort(m, ErrDropped)
+	if errors.Is(err, ErrDropped) {
+		abort(m, err)
+		return nil
 	}
-	return nil
+	return err
 }
 
-// admit applies the lane's policy. A forced message (a timer's) is admitted to a full lane too. The lock is held.
-func (b *box[M]) admit(at Lane, m M, size int64, forced bool) verdict {
+// admit applies the lane's policy, and fails with ErrFull or ErrDropped. A forced message (a timer's) is admitted to a
+// full lane too. The lock is held.
+func (b *box[M]) admit(at Lane, m M, size int64, forced bool) error {
 	l, rule := b.at(at), b.rule(at)
 	switch rule.mode {
 	case modeRing:
-		return rejected
+		return ErrFull
 	case modeFair:
 		if !l.admitFair(rule, b.policy.pools, m, size, forced) {
 			l.more().rejected++
-			return rejected
+			return ErrFull
 		}
 		l.sampleAdmit(b.sys, b.busySince != 0 || b.held)
-		return admitted
+		return nil
 	case modeCoalesce:
 		if b.coalesce(l, rule, m) {
-			return admitted
+			return nil
 		}
 	case modeResync:
 		if !forced && b.resync(l, rule, m, size) {
-			return admitted
+			return nil
 		}
 	}
 	if !forced && l.full(rule.bound, size) {
 		if rule.mode == modeDrop {
 			l.more().dropped++
-			return discarded
+			return ErrDropped
 		}
 		l.more().rejected++
-		return rejected
+		return ErrFull
 	}
 	s := l.push(b.policy.pools, m, size)
 	if l.index != nil {
 		l.index.note(s)
 	}
 	l.sampleAdmit(b.sys, b.busySince != 0 || b.held)
-	return admitted
+	return nil
 }
 
 // coalesce merges m into the waiting message with its key. The lock is held; a panic in the user's functions gives it
@@ -135,7 +119,7 @@ func (b *box[M]) unlockIfPanicked(whole *bool) {
 // offer is Ref.Offer.
 func (b *box[M]) offer(ctx context.Context, at Lane, m M) error {
 	for {
-		err := b.tell(at, m)
+		err := b.send(at, m, false)
 		if !errors.Is(err, ErrFull) {
 			return err
 		}

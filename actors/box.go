@@ -73,7 +73,7 @@ type boxExtra[M any] struct {
 	stopped  func(err error)
 	done     chan struct{} // made when someone waits for the end, closed then
 	err      error         // why the actor ended, nil for a plain stop
-	timers   *timer[M]
+	timers   []*timer[M]   // the armed ones, of which an actor has few
 	jobs     []*job
 	restarts uint64
 	// windowStart and windowCount bound the restarts.
@@ -317,7 +317,9 @@ func (b *box[M]) fillFrom(at Lane, now int64, full bool) {
 	if waited > 0 && !b.deaf[b.number(at)] {
 		b.kind.timeline.waitMicros.raise(now, waited.Microseconds())
 	}
-	l.wakeRoom(rule.bound)
+	if int(l.n) <= rule.bound.Messages/2 && l.bytes <= rule.bound.Bytes/2 { // there is room for many
+		l.wakeSenders()
+	}
 }
 
 // PostUserMessage is the library's own door. Nothing of ours uses it: senders hold a Ref. What a stranger sends by

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -91,7 +92,11 @@ func (b *box[M]) start() bool {
 	} else {
 		factory = b.extra.factory
 	}
-	behavior, err := b.startBehavior(factory)
+	var behavior Behavior[M]
+	err := b.recovering(func() error {
+		behavior = factory()
+		return behavior.Start(Self[M]{b, b.generation})
+	})
 	b.mu.Lock()
 	if err != nil {
 		b.more().err = err
@@ -114,14 +119,16 @@ func (b *box[M]) start() bool {
 
 // clear takes out everything that waits, disarms the timers and cancels the jobs. With refuse nothing is admitted from
 // then on.
-func (b *box[M]) clear(refuse bool) (waiting []M, timers *timer[M]) {
+func (b *box[M]) clear(refuse bool) (waiting []M, timers []*timer[M]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refused = b.refused || refuse
 	b.generation++ // what the old behaviour arms from now on has nowhere to go
 	b.ticks = 0
 	b.deaf, b.held = [2]bool{}, false // the next one has not said yet what will wake it
-	timers = b.takeTimers()
+	if b.extra != nil {
+		timers, b.extra.timers = b.extra.timers, nil
+	}
 	for _, j := range b.jobs() {
 		j.cancel(ErrStopped)
 	}
@@ -133,11 +140,11 @@ func (b *box[M]) clear(refuse bool) (waiting []M, timers *timer[M]) {
 }
 
 // abandon answers what clear took out.
-func abandon[M any](waiting []M, timers *timer[M]) {
+func abandon[M any](waiting []M, timers []*timer[M]) {
 	for _, m := range waiting {
 		abort(m, ErrStopped)
 	}
-	for t := timers; t != nil; t = t.next {
+	for _, t := range slices.Backward(timers) {
 		t.cancel()
 		abort(t.m, ErrStopped)
 	}
@@ -154,11 +161,8 @@ func (b *box[M]) empty(at Lane, into []M) []M {
 	}
 	if l.extra != nil {
 		l.extra.sampleOf, l.extra.blockedAt = 0, 0
-		if l.extra.room != nil {
-			close(l.extra.room)
-			l.extra.room = nil
-		}
 	}
+	l.wakeSenders()
 	return into
 }
 
@@ -214,16 +218,7 @@ func (b *box[M]) doneChannel() <-chan struct{} {
 func (b *box[M]) retire() {
 	b.mu.Lock()
 	b.refused, b.retiring = true, true
-	b.wakeWaiters()
+	b.at(Control).wakeSenders() // to find out that there will be no room
+	b.at(Normal).wakeSenders()
 	b.unlockAndWake()
-}
-
-// wakeWaiters lets senders that wait for room find out that there will be none. The lock is held.
-func (b *box[M]) wakeWaiters() {
-	for _, l := range [...]*lane[M]{&b.only, b.normal} {
-		if l != nil && l.extra != nil && l.extra.room != nil {
-			close(l.extra.room)
-			l.extra.room = nil
-		}
-	}
 }

@@ -157,7 +157,7 @@ func (s Self[M]) runJob(ctx context.Context, j *job, run func(context.Context) M
 	b.dropJob(j)
 	current := b.generation == s.generation
 	if current {
-		b.admit(Control, m, size, true)
+		_ = b.admit(Control, m, size, true)
 	}
 	b.unlockAndWake()
 	if !current {

@@ -159,12 +159,9 @@ func (l *lane[M]) dropIndex(lp *lanePolicy[M]) {
 	l.index = nil
 }
 
-// wakeRoom lets the senders that wait in Offer try again, once there is room for many.
-func (l *lane[M]) wakeRoom(b Bound) {
-	if l.extra == nil || l.extra.room == nil {
-		return
-	}
-	if int(l.n) <= b.Messages/2 && l.bytes <= b.Bytes/2 {
+// wakeSenders lets the senders that wait in Offer try again.
+func (l *lane[M]) wakeSenders() {
+	if l.extra != nil && l.extra.room != nil {
 		close(l.extra.room)
 		l.extra.room = nil
 	}

@@ -283,14 +283,8 @@ func (p *Picture) sortActors() {
 
 // busyOrder puts the older turn first, and any turn before none.
 func busyOrder(a, b time.Time) int {
-	switch {
-	case a.IsZero() && b.IsZero():
-		return 0
-	case a.IsZero():
-		return 1
-	case b.IsZero():
-		return -1
-	default:
-		return a.Compare(b)
+	if a.IsZero() || b.IsZero() {
+		return b.Compare(a)
 	}
+	return a.Compare(b)
 }

@@ -17,7 +17,7 @@ func (r Ref[M]) Tell(lane Lane, m M) error {
 	if r.b == nil {
 		return ErrStopped
 	}
-	return r.b.tell(lane, m)
+	return r.b.send(lane, m, false)
 }
 
 // Whisper is Tell for news that can wait: it does not wake an actor that has said, by Self.Listen, that it does not

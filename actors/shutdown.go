@@ -26,9 +26,7 @@ type Phase struct {
 func StopInOrder(ctx context.Context, phases []Phase, log zerolog.Logger) error {
 	var all []error
 	for i := range phases {
-		if err := phases[i].run(ctx, log); err != nil {
-			all = append(all, err)
-		}
+		all = append(all, phases[i].run(ctx, log))
 	}
 	return errors.Join(all...)
 }

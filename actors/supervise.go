@@ -96,8 +96,8 @@ func (b *box[M]) loseTurn() {
 	abandon(waiting, timers)
 }
 
-// startBehavior makes and starts a behaviour, and turns a panic into an error where the actor may survive one.
-func (b *box[M]) startBehavior(factory func() Behavior[M]) (behavior Behavior[M], err error) {
+// recovering runs a behaviour's Start or Stop, and turns a panic into an error where the actor may survive one.
+func (b *box[M]) recovering(run func() error) (err error) {
 	whole := false
 	defer func() {
 		if whole {
@@ -109,10 +109,9 @@ func (b *box[M]) startBehavior(factory func() Behavior[M]) (behavior Behavior[M]
 		}
 		err = b.failed(reason, debug.Stack())
 	}()
-	behavior = factory()
-	err = behavior.Start(Self[M]{b, b.generation})
+	err = run()
 	whole = true
-	return behavior, err
+	return err
 }
 
 // stopBehavior stops the behaviour if there is one. A panic in Stop must not keep the actor from ending: the library
@@ -126,19 +125,10 @@ func (b *box[M]) stopBehavior() {
 	b.behavior = nil
 	b.began = false
 	b.mu.Unlock()
-	whole := false
-	defer func() {
-		if whole {
-			return
-		}
-		reason := orGoexit(recover())
-		if b.dies() {
-			b.crash(reason)
-		}
-		_ = b.failed(reason, debug.Stack())
-	}()
-	behavior.Stop()
-	whole = true
+	_ = b.recovering(func() error { // Spec.Stopped gets it
+		behavior.Stop()
+		return nil
+	})
 }
 
 // supervisor decides for all actors of a system. It is the library's guardian strategy; its own ones count restarts

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,12 +24,10 @@ func (wallClock) AfterFunc(d time.Duration, f func()) func() bool { return time.
 
 // timer is one armed Self.After or Self.Arm. The mailbox lock guards it.
 type timer[M any] struct {
-	b          *box[M]
-	m          M
-	name       string // empty for After
-	cancel     func() bool
-	prev, next *timer[M]
-	armed      bool
+	b      *box[M]
+	m      M
+	name   string // empty for After
+	cancel func() bool
 }
 
 // After tells m to the actor itself on the Control lane when d has passed. The message is admitted to a full lane
@@ -62,11 +61,12 @@ func (s Self[M]) timer(name string) *timer[M] {
 	if b.extra == nil || b.generation != s.generation || name == "" {
 		return nil
 	}
-	t := b.extra.timers
-	for t != nil && t.name != name {
-		t = t.next
+	for _, t := range b.extra.timers {
+		if t.name == name {
+			return t
+		}
 	}
-	return t
+	return nil
 }
 
 func (s Self[M]) arm(name string, d time.Duration, m M) (stop func()) {
@@ -79,16 +79,11 @@ func (s Self[M]) arm(name string, d time.Duration, m M) (stop func()) {
 		return func() {}
 	}
 	if name != "" && d <= 0 {
-		b.admit(Control, m, sizeOf(&b.policy.traits, m), true)
+		_ = b.admit(Control, m, sizeOf(&b.policy.traits, m), true)
 		b.unlockAndWake()
 		return func() {}
 	}
-	x := b.more()
-	t.armed = true
-	if t.next = x.timers; t.next != nil {
-		t.next.prev = t
-	}
-	x.timers = t
+	b.more().timers = append(b.more().timers, t)
 	t.cancel = b.sys.clock.AfterFunc(d, t.fire)
 	b.mu.Unlock()
 	return t.disarm
@@ -100,7 +95,7 @@ func (t *timer[M]) fire() {
 	size := sizeOf(&b.policy.traits, t.m)
 	b.mu.Lock()
 	if t.unlink() {
-		b.admit(Control, t.m, size, true)
+		_ = b.admit(Control, t.m, size, true)
 	}
 	b.unlockAndWake()
 }
@@ -115,33 +110,12 @@ func (t *timer[M]) disarm() {
 
 // unlink takes the timer off its actor's list; false if it was not on it any more. The lock is held.
 func (t *timer[M]) unlink() bool {
-	if !t.armed {
-		return false
+	x := t.b.extra
+	i := slices.Index(x.timers, t)
+	if i >= 0 {
+		x.timers = slices.Delete(x.timers, i, i+1)
 	}
-	t.armed = false
-	if t.prev == nil {
-		t.b.extra.timers = t.next
-	} else {
-		t.prev.next = t.next
-	}
-	if t.next != nil {
-		t.next.prev = t.prev
-	}
-	t.prev, t.next = nil, nil
-	return true
-}
-
-// takeTimers disarms all timers and gives them as a list. The lock is held.
-func (b *box[M]) takeTimers() *timer[M] {
-	if b.extra == nil {
-		return nil
-	}
-	first := b.extra.timers
-	b.extra.timers = nil
-	for t := first; t != nil; t = t.next {
-		t.armed = false
-	}
-	return first
+	return i >= 0
 }
 
 // Every calls tick each time d has passed, until stop. tick must not wait; Ref.Tick is the usual argument. Calls that
