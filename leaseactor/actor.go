@@ -32,21 +32,11 @@ func (a *leaseActor) Start(self actors.Self[message]) error {
 func (a *leaseActor) Handle(_ actors.Self[message], batch []message) {
 	for _, m := range batch {
 		a.lead()
-		a.advance()
+		a.core.advance(moment(a.self.Now().Sub(a.began)))
 		a.handle(m)
 		a.execute()
 	}
 	a.publish()
-}
-
-// advance takes the time to the core. Only a primary's leases run out.
-func (a *leaseActor) advance() {
-	now := moment(a.self.Now().Sub(a.began))
-	if a.core.primary() {
-		a.core.advance(now)
-	} else {
-		a.core.set(now)
-	}
 }
 
 // publish shows what the core has now, if it is something else than before.
@@ -65,11 +55,10 @@ func (a *leaseActor) lead() {
 	if term == a.core.term {
 		return
 	}
+	a.core.lead(0, nil)
 	if term == 0 {
-		a.core.lead(0, nil)
 		return
 	}
-	a.core.lead(0, nil)
 	a.core.set(moment(a.self.Now().Sub(a.began))) // an empty wheel need not turn
 	a.core.lead(term, a.table())
 	a.cfg.Log.Info().Uint64("term", uint64(term)).Int("leases", len(a.core.leases)).Msg("primary for leases")

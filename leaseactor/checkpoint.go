@@ -1,6 +1,10 @@
 package leaseactor
 
-import "troupe/proto"
+import (
+	"slices"
+
+	"troupe/proto"
+)
 
 // Checkpoints store how much of a lease is left, so that a new leader does not begin with all of it. They are sent
 // only when the operator says that every member clears them on renewal (design 4.8): an etcd leader whose
@@ -64,9 +68,7 @@ func (c *core) saveDue() {
 		c.armCheckpoint(l)
 	}
 	c.due = nil
-	for len(list) > 0 {
-		n := min(len(list), checkpointsPerEntryMax)
-		c.emit(saveRemaining{term: c.term, leases: list[:n:n]})
-		list = list[n:]
+	for leases := range slices.Chunk(list, checkpointsPerEntryMax) {
+		c.emit(saveRemaining{term: c.term, leases: leases})
 	}
 }

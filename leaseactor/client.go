@@ -1,6 +1,7 @@
 package leaseactor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,23 +72,14 @@ func (c *Config) complete() error {
 	if c.Table == nil || c.Proposer == nil {
 		return fmt.Errorf("%w: Table and Proposer are required", ErrConfigInvalid)
 	}
-	for field, value := range map[*time.Duration]time.Duration{
-		&c.ElectionTimeout: electionDefault, &c.TickInterval: tickDefault,
-		&c.CheckpointInterval: checkpointIntervalDefault,
-	} {
-		if *field == 0 {
-			*field = value
-		}
-	}
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, electionDefault)
+	c.TickInterval = cmp.Or(c.TickInterval, tickDefault)
+	c.CheckpointInterval = cmp.Or(c.CheckpointInterval, checkpointIntervalDefault)
 	if c.TickInterval < 0 || c.TickInterval > tickMax || tickMax%c.TickInterval != 0 {
 		return fmt.Errorf("%w: a tick of %v does not divide a second", ErrConfigInvalid, c.TickInterval)
 	}
-	if c.control == (actors.Bound{}) {
-		c.control = actors.Bound{Messages: changesMessages, Bytes: changesBytes}
-	}
-	if c.requests == (actors.Bound{}) {
-		c.requests = actors.Bound{Messages: inboxMessages, Bytes: inboxBytes}
-	}
+	c.control = cmp.Or(c.control, actors.Bound{Messages: changesMessages, Bytes: changesBytes})
+	c.requests = cmp.Or(c.requests, actors.Bound{Messages: inboxMessages, Bytes: inboxBytes})
 	return nil
 }
 
@@ -183,11 +175,7 @@ func (c *Client) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 
 func (c *Client) renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	reply := actors.NewReply[int64]()
-	if err := c.ref.Offer(ctx, actors.Normal, &renew{id, []actors.Reply[int64]{reply}}); err != nil {
-		return 0, own(err)
-	}
-	ttl, err := actors.Await(ctx, c.ref, reply)
-	return ttl, own(err)
+	return ask(ctx, c, &renew{id, []actors.Reply[int64]{reply}}, reply)
 }
 
 // Remaining gives the seconds a lease has left, truncated and 0 or less when it has expired and is about to be
@@ -197,19 +185,21 @@ func (c *Client) Remaining(ctx context.Context, id proto.LeaseID) (seconds, gran
 	if committed := c.committed(); c.behind(committed) {
 		late = c.waitApplied(ctx, committed) // another member may have acknowledged a grant or a revocation
 	}
-	r, err := c.remaining(ctx, id)
+	reply := actors.NewReply[Remaining]()
+	r, err := ask(ctx, c, &remaining{id, reply}, reply)
 	if err == nil && !r.Found {
 		err = late
 	}
 	return r.Seconds, r.Granted, r.Found, err
 }
 
-func (c *Client) remaining(ctx context.Context, id proto.LeaseID) (Remaining, error) {
-	reply := actors.NewReply[Remaining]()
-	if err := c.ref.Offer(ctx, actors.Normal, &remaining{id, reply}); err != nil {
-		return Remaining{}, own(err)
+// ask sends a request and waits for its reply.
+func ask[R int64 | Remaining | endings](ctx context.Context, c *Client, m message, reply actors.Reply[R]) (
+	r R, err error) {
+	if err := c.ref.Offer(ctx, actors.Normal, m); err != nil {
+		return r, own(err)
 	}
-	r, err := actors.Await(ctx, c.ref, reply)
+	r, err = actors.Await(ctx, c.ref, reply)
 	return r, own(err)
 }
 

@@ -2,6 +2,8 @@ package leaseactor
 
 import (
 	"cmp"
+	"container/list"
+	"maps"
 	"slices"
 
 	"troupe/actors"
@@ -37,7 +39,7 @@ type lease struct {
 	checkpoint timer
 	waiters    []actors.Reply[int64]
 
-	before, after *lease // in overdue
+	overdue *list.Element // in core.overdue
 }
 
 // effect is one thing the shell does, in the order given.
@@ -95,13 +97,15 @@ type settings struct {
 // out. While term is 0 this member is not primary, holds nothing and answers nothing but that.
 type core struct {
 	settings
-	term    proto.Term
-	wheel   wheel
-	leases  map[proto.LeaseID]*lease
-	now     moment   // at least the beginning of the wheel's tick
-	queue   []*lease // expired, to be revoked, oldest first; also some that are gone
-	queued  int      // those that are not
-	overdue overdue  // expired, not revoked
+	term   proto.Term
+	wheel  wheel
+	leases map[proto.LeaseID]*lease
+	now    moment   // at least the beginning of the wheel's tick
+	queue  []*lease // expired, to be revoked, oldest first; also some that are gone
+	queued int      // those that are not
+	// overdue has the leases that have expired and are not revoked yet, the one that expired first in front: it says how
+	// late the latest revocation will be at least. A lease stays in its place whatever becomes of its revocation.
+	overdue list.List
 	pace    pace
 	waiting int // requests that wait for a revocation or a confirmation
 	confirmation
@@ -144,7 +148,7 @@ func (c *core) lead(term proto.Term, leases []proto.Lease) {
 
 // resign forgets everything at once: what it decided may be void already.
 func (c *core) resign() {
-	for _, id := range sortedIDs(c.leases) {
+	for _, id := range slices.Sorted(maps.Keys(c.leases)) {
 		c.refuse(c.leases[id].id, c.leases[id].waiters, ErrNotPrimary)
 	}
 	var asked []asking
@@ -159,7 +163,7 @@ func (c *core) resign() {
 	c.wheel = wheel{now: now}
 	c.leases = make(map[proto.LeaseID]*lease)
 	c.queue, c.due, c.waiting = nil, nil, 0
-	c.queued, c.overdue = 0, overdue{}
+	c.queued, c.overdue = 0, list.List{}
 	c.pace = newPace(c.now)
 	c.confirmation = confirmation{round: c.round + 1} // an answer that is still to come belongs to nobody
 }
@@ -225,7 +229,7 @@ func (c *core) forget(l *lease) {
 		c.queued--
 	}
 	if l.state != leaseLive {
-		c.overdue.drop(l)
+		c.overdue.Remove(l.overdue)
 	}
 }
 
@@ -273,7 +277,7 @@ func (c *core) reload(leases []proto.Lease) {
 			c.leases[l.ID].remaining = max(l.Remaining, known.remaining) // for the next renewal to clear
 		}
 	}
-	for _, id := range sortedIDs(c.leases) {
+	for _, id := range slices.Sorted(maps.Keys(c.leases)) {
 		if !there[id] {
 			c.remove(id)
 		}
@@ -333,7 +337,7 @@ func (c *core) fire(l *lease, t *timer) {
 		c.wheel.arm(&l.timer, l.expiry)
 	default: // expired, or to be tried again
 		if l.state == leaseLive {
-			c.overdue.add(l)
+			l.overdue = c.overdue.PushBack(l)
 		}
 		l.state = leaseExpired
 		c.queue = append(c.queue, l)
@@ -471,13 +475,4 @@ func (c *core) ends() endings {
 		e.leases = append(e.leases, ending{l.id, l.expiry})
 	}
 	return e
-}
-
-func sortedIDs(m map[proto.LeaseID]*lease) []proto.LeaseID {
-	ids := make([]proto.LeaseID, 0, len(m))
-	for id := range m {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
 }

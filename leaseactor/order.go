@@ -14,12 +14,9 @@ import (
 // context.Cause(ctx).
 func (c *Client) ByExpiry(ctx context.Context) ([]proto.LeaseID, error) {
 	reply := actors.NewReply[endings]()
-	if err := c.ref.Offer(ctx, actors.Normal, &listEnds{reply}); err != nil {
-		return nil, own(err)
-	}
-	ends, err := actors.Await(ctx, c.ref, reply)
+	ends, err := ask(ctx, c, &listEnds{reply}, reply)
 	if err != nil {
-		return nil, own(err)
+		return nil, err
 	}
 	var leases []proto.Lease
 	c.cfg.Table.All(func(l proto.Lease) { leases = append(leases, l) })

@@ -310,8 +310,8 @@ func BenchmarkExpiry(b *testing.B) {
 		c.advance(20 * c.tickLength())
 		b.StartTimer()
 		c.advance(21 * c.tickLength())
-		if c.overdue.count != 1<<20 {
-			b.Fatalf("%d are overdue", c.overdue.count)
+		if c.overdue.Len() != 1<<20 {
+			b.Fatalf("%d are overdue", c.overdue.Len())
 		}
 	}
 }

@@ -32,8 +32,6 @@ type timer struct {
 	prev, next *timer
 }
 
-func (t *timer) armed() bool { return t.next != nil }
-
 func (t *timer) disarm() {
 	if t.next != nil {
 		t.prev.next, t.next.prev = t.next, t.prev

@@ -83,3 +83,5 @@ func TestWheel_ReachesTheLongestLease(t *testing.T) {
 		t.Fatalf("the wheel reaches %d ticks, the longest lease has %d", reach, tick(longestTTL*10))
 	}
 }
+
+func (t *timer) armed() bool { return t.next != nil }
