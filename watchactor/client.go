@@ -53,13 +53,13 @@ func (c *Config) complete() error {
 	if c.History == nil {
 		return errors.New("watchactor: no History")
 	}
-	setDefault(&c.MaxRequestBytes, requestBytesDefault)
-	setDefault(&c.ProgressInterval, progressIntervalDefault)
+	c.MaxRequestBytes = cmp.Or(c.MaxRequestBytes, requestBytesDefault)
+	c.ProgressInterval = cmp.Or(c.ProgressInterval, progressIntervalDefault)
 	c.ProgressInterval = max(c.ProgressInterval, progressIntervalMin)
-	setDefault(&c.OutboxBytes, outboxBytesDefault)
-	setDefault(&c.OutboxTotalBytes, outboxTotalDefault)
-	setDefault(&c.Groups, groupsDefault)
-	setDefault(&c.bounds, &boundsDefault)
+	c.OutboxBytes = cmp.Or(c.OutboxBytes, outboxBytesDefault)
+	c.OutboxTotalBytes = cmp.Or(c.OutboxTotalBytes, outboxTotalDefault)
+	c.Groups = cmp.Or(c.Groups, groupsDefault)
+	c.bounds = cmp.Or(c.bounds, &boundsDefault)
 	if c.QueueBytes > 0 {
 		b := *c.bounds
 		b.hub.Bytes, b.group.Bytes, b.cacheBytes = c.QueueBytes, c.QueueBytes/2, int(c.QueueBytes/4)
@@ -70,13 +70,6 @@ func (c *Config) complete() error {
 		c.Random = rand.Float64
 	}
 	return nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var none T
-	if *field == none {
-		*field = value
-	}
 }
 
 // Client is how the rest of the process uses the room. Safe for any goroutine.

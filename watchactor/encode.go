@@ -3,8 +3,9 @@ package watchactor
 import (
 	"encoding/binary"
 	"iter"
-	"math/bits"
 	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -140,7 +141,8 @@ func (e *encoder) encode() *run {
 		}
 		r.marks = append(r.marks, eventMark{p.event.Version.Main, b.total()})
 	}
-	r.pieces = b.finish()
+	b.finishPiece()
+	r.pieces = b.pieces
 	r.first, r.last = r.marks[0].revision, r.marks[len(r.marks)-1].revision
 	if b.total() != r.bytes {
 		actors.Must(false, "an event run was measured at %d bytes and encoded into %d", r.bytes, b.total())
@@ -149,10 +151,7 @@ func (e *encoder) encode() *run {
 }
 
 // fieldBytes is the size of a length-delimited field with a one-byte tag.
-func fieldBytes(n int) int { return 1 + numberBytes(uint64(n)) + n }
-
-// numberBytes is the size of a varint.
-func numberBytes(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
+func fieldBytes(n int) int { return 1 + protowire.SizeBytes(n) }
 
 // splicedBytes is how much of a stored value is referred to instead of copied.
 func splicedBytes(stored []byte) int {
@@ -191,11 +190,6 @@ func (b *splicer) finishPiece() {
 		b.pieces = append(b.pieces, b.buffer[b.cut:n:n])
 		b.cut = n
 	}
-}
-
-func (b *splicer) finish() [][]byte {
-	b.finishPiece()
-	return b.pieces
 }
 
 // cut gives the bytes [from, to) of the run as pieces that share its memory.

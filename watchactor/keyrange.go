@@ -1,6 +1,7 @@
 package watchactor
 
 import (
+	"fmt"
 	"iter"
 	"strings"
 
@@ -61,17 +62,11 @@ func (r Range) name() string {
 }
 
 func writeEscaped(b *strings.Builder, s string) {
-	const hex = "0123456789abcdef"
-	if len(s) > rangeNameBytesMax {
-		s = s[:rangeNameBytesMax]
-	}
-	for i := range len(s) {
-		if c := s[i]; c > ' ' && c < 0x7f && c != '%' {
+	for _, c := range []byte(s[:min(len(s), rangeNameBytesMax)]) {
+		if c > ' ' && c < 0x7f && c != '%' {
 			b.WriteByte(c)
 		} else {
-			b.WriteByte('%')
-			b.WriteByte(hex[c>>4])
-			b.WriteByte(hex[c&15])
+			fmt.Fprintf(b, "%%%02x", c)
 		}
 	}
 }

@@ -1,5 +1,10 @@
 package watchactor
 
+import (
+	"crypto/sha256"
+	"encoding/binary"
+)
+
 // matchIndex tells which of a set of ranges a key lies in. It is pure: no clock, no lock, no randomness.
 //
 // Single keys are found by a map. Intervals are kept in a treap ordered by their bounds, each node knowing the
@@ -40,7 +45,9 @@ func (x *matchIndex[T]) put(r Range, value T) {
 		n.value = value
 		return
 	}
-	x.root = x.root.insert(&interval[T]{low: low, high: high, priority: priorityOf(low, high), value: value})
+	fresh := &interval[T]{low: low, high: high, reach: high, priority: priorityOf(low, high), value: value}
+	before, after := x.root.split(low, high)
+	x.root = before.join(fresh).join(after)
 	x.intervals++
 }
 
@@ -67,7 +74,8 @@ func (x *matchIndex[T]) remove(r Range) {
 	}
 	low, high := boundsOf(r)
 	if x.root.find(low, high) != nil {
-		x.root = x.root.remove(low, high)
+		before, after := x.root.split(low, high)
+		x.root = before.join(after)
 		x.intervals--
 	}
 }
@@ -103,17 +111,10 @@ func boundsOf(r Range) (low, high string) {
 	return r.Key, r.End
 }
 
-// priorityOf is FNV-1a over both bounds, finished so that short similar bounds spread.
+// priorityOf hashes both bounds.
 func priorityOf(low, high string) uint64 {
-	h := uint64(14695981039346656037)
-	for _, s := range [...]string{low, "\x00", high} {
-		for i := range len(s) {
-			h = (h ^ uint64(s[i])) * 1099511628211
-		}
-	}
-	h ^= h >> 33
-	h *= 0xff51afd7ed558ccd
-	return h ^ h>>33
+	sum := sha256.Sum256([]byte(low + "\x00" + high))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // order compares bounds with those of n.
@@ -146,34 +147,20 @@ func (n *interval[T]) find(low, high string) *interval[T] {
 	return nil
 }
 
-func (n *interval[T]) insert(fresh *interval[T]) *interval[T] {
+// split divides a treap into the intervals before the bounds and those after them. An equal one is left out.
+func (n *interval[T]) split(low, high string) (before, after *interval[T]) {
 	if n == nil {
-		return fresh.update()
+		return nil, nil
 	}
-	if n.order(fresh.low, fresh.high) < 0 {
-		n.left = n.left.insert(fresh)
-		if n.left.priority > n.priority {
-			return n.rotateRight()
-		}
-	} else {
-		n.right = n.right.insert(fresh)
-		if n.right.priority > n.priority {
-			return n.rotateLeft()
-		}
-	}
-	return n.update()
-}
-
-func (n *interval[T]) remove(low, high string) *interval[T] {
 	switch o := n.order(low, high); {
 	case o < 0:
-		n.left = n.left.remove(low, high)
+		before, n.left = n.left.split(low, high)
+		return before, n.update()
 	case o > 0:
-		n.right = n.right.remove(low, high)
-	default:
-		return n.left.join(n.right)
+		n.right, after = n.right.split(low, high)
+		return n.update(), after
 	}
-	return n.update()
+	return n.left, n.right
 }
 
 // join makes one treap of two whose intervals do not mix.
@@ -190,20 +177,6 @@ func (n *interval[T]) join(right *interval[T]) *interval[T] {
 		right.left = n.join(right.left)
 		return right.update()
 	}
-}
-
-func (n *interval[T]) rotateRight() *interval[T] {
-	top := n.left
-	n.left, top.right = top.right, n
-	n.update()
-	return top.update()
-}
-
-func (n *interval[T]) rotateLeft() *interval[T] {
-	top := n.right
-	n.right, top.left = top.left, n
-	n.update()
-	return top.update()
 }
 
 // update recomputes reach from the node and its children.

@@ -70,10 +70,11 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
-	for _, c := range append(m.sendLoop.all(),
+	for _, c := range []prometheus.Collector{
+		m.sendLoop.stream, m.sendLoop.perEvent, m.sendLoop.control, m.sendLoop.progress,
 		m.streams, m.watches, m.slow, m.waiting, m.events, m.encoded, m.groups, m.buffered, m.lost, m.history,
 		m.historyBytes, m.historyServed, m.cached, m.crowded, m.onTheWay,
-	) {
+	} {
 		if err := r.Register(c); err != nil {
 			return err
 		}
