@@ -7,22 +7,11 @@ import (
 	"troupe/raftactor"
 )
 
-// period is a time during which the member keeps up. Its context ends with ErrTryElsewhere.
-type period struct {
-	ctx context.Context
-	end context.CancelCauseFunc
-}
-
-func newPeriod() *period {
-	ctx, end := context.WithCancelCause(context.Background())
-	return &period{ctx, end}
-}
-
 // Behind reports whether the member cannot keep up with the cluster.
 func (s *State) Behind() bool { return s.published.Load().Behind }
 
 // KeepingUp returns a context that ends when the member is behind, with ErrTryElsewhere as its cause.
-func (s *State) KeepingUp() context.Context { return s.period.Load().ctx }
+func (s *State) KeepingUp() context.Context { return s.published.Load().keepingUp }
 
 // EndWhenBehind ends a stream or a wait with ErrTryElsewhere when the member is behind, until stop is called.
 func (s *State) EndWhenBehind(end context.CancelCauseFunc) (stop func() bool) {

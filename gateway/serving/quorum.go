@@ -2,7 +2,6 @@ package serving
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"troupe/proto"
@@ -21,12 +20,6 @@ const (
 	QuorumLostTicks = 10
 )
 
-// quorumStreams are the streams that need a quorum.
-type quorumStreams struct {
-	mu      sync.Mutex
-	streams map[*quorumStream]struct{}
-}
-
 // quorumStream is a stream that ends when the quorum is lost.
 type quorumStream struct {
 	end context.CancelCauseFunc
@@ -38,30 +31,21 @@ type quorumStream struct {
 
 // register adds a stream and returns the function that removes it.
 func (s *State) register(end context.CancelCauseFunc, patient bool) (remove func()) {
-	q := &s.streams
 	stream := &quorumStream{end: end, patient: patient}
 	if s.quorumLost() {
 		stream.spared = TicksPerElection // paces a client that reconnects without a pause
 	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.streams == nil {
-		q.streams = make(map[*quorumStream]struct{})
-	}
-	q.streams[stream] = struct{}{}
-	return func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		delete(q.streams, stream)
-	}
+	s.streams.Store(stream, nil)
+	return func() { s.streams.Delete(stream) }
 }
 
 // Shed ends the streams that do not outlast the loss of the quorum. The member actor calls it at each tick then.
 func (s *State) Shed() {
-	q, leaderLost := &s.streams, s.LeaderLost()
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for stream := range q.streams {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	leaderLost := s.LeaderLost()
+	for key := range s.streams.Range {
+		stream := key.(*quorumStream)
 		if stream.spared > 0 {
 			stream.spared--
 		} else if leaderLost || !stream.patient {
@@ -79,8 +63,6 @@ func (s *State) LeaderLost() bool { return s.published.Load().LeaderLost }
 // leadership transfer, which leaves every member without a leader for a moment. It uses at most half of the caller's
 // time, so that the caller learns the reason and can try another member.
 func (s *State) RequireLeader(ctx context.Context) error {
-	s.AwaitingQuorum.Add(1)
-	defer s.AwaitingQuorum.Add(-1)
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -100,25 +82,28 @@ func (s *State) RequireLeader(ctx context.Context) error {
 		if time.Since(began) >= wait {
 			break
 		}
-		same, cancel := s.cfg.WhileLeader(ctx, leader)
-		select {
-		case <-same.Done():
-		case <-r.replaced:
-		case <-time.After(wait - time.Since(began)):
-		}
-		cancel()
+		s.awaitChange(ctx, r, leader, time.After(wait-time.Since(began)))
 	}
 	return ErrNoLeader
+}
+
+// awaitChange waits until the publication or the leader is another, ctx ends, or timeout fires, which may be nil.
+func (s *State) awaitChange(ctx context.Context, r *publication, leader proto.MemberID, timeout <-chan time.Time) {
+	s.AwaitingQuorum.Add(1)
+	defer s.AwaitingQuorum.Add(-1)
+	same, cancel := s.cfg.WhileLeader(ctx, leader)
+	defer cancel()
+	select {
+	case <-same.Done():
+	case <-r.replaced:
+	case <-timeout:
+	}
 }
 
 // AwaitLeader returns the leader once one is known, or 0 if ctx ends first.
 func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
 	for s.cfg.Raft.Status().Leader == 0 && ctx.Err() == nil {
-		none, cancel := s.cfg.WhileLeader(ctx, 0)
-		s.AwaitingQuorum.Add(1)
-		<-none.Done()
-		s.AwaitingQuorum.Add(-1)
-		cancel()
+		s.awaitChange(ctx, s.published.Load(), 0, nil)
 	}
 	return s.cfg.Raft.Status().Leader
 }

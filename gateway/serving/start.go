@@ -29,19 +29,18 @@ func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error 
 	s.AwaitingReady.Add(1)
 	defer s.AwaitingReady.Add(-1)
 	var paused <-chan time.Time
-	for alone := s.alone; ; alone = nil {
-		select {
-		case <-alone:
-			if local() {
-				return nil
-			}
+	for {
+		r := s.published.Load()
+		if r.Ready || s.Draining() || r.Alone && local() {
+			return nil
+		}
+		if r.Alone && paused == nil {
 			paused = time.After(s.cfg.ElectionTimeout / 2)
+		}
+		select {
+		case <-r.replaced:
 		case <-paused:
 			return ErrTryElsewhere
-		case <-s.ready:
-			return nil
-		case <-s.Lifetime.Done():
-			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -58,7 +57,7 @@ func (s *State) refuseIfAlone(ctx context.Context) error {
 
 // CannotLogIn reports whether a login, which is an entry, would fail on this member for lack of a quorum or progress.
 func (s *State) CannotLogIn() bool {
-	return !s.Ready() || s.Behind() || !s.HasLeader(s.cfg.Raft.Status())
+	return !s.Ready() || s.Behind() || !s.InContact()
 }
 
 // StartObstacle returns Config.PeerObstacle until the member is ready.

@@ -73,109 +73,105 @@ type State struct {
 	// Clients is updated by the handlers.
 	Clients *Clients
 
-	cfg               Config
-	streams           quorumStreams
-	ready, alone      chan struct{}
-	release           func() // closes Started
-	isReady, stopping atomic.Bool
-	published         atomic.Pointer[publication]
-	period            atomic.Pointer[period]
-	defragments       atomic.Int64
-	healthMu          sync.Mutex // makes the last update of Health the current one
+	cfg       Config
+	streams   sync.Map // has a *quorumStream as each key
+	ready     chan struct{}
+	release   func() // closes Started
+	published atomic.Pointer[publication]
+
+	mu          sync.Mutex // orders the calls of update and Shed
+	defragments int64
 }
 
-// publication is a Readiness with a channel that is closed when the next one replaces it.
+// publication is an immutable Readiness, with what calls wait on.
 type publication struct {
 	Readiness
+	// replaced is closed when the next publication is there.
 	replaced chan struct{}
+	// keepingUp ends, by fallBehind, when the member is behind. Later publications share it until the member recovers.
+	keepingUp  context.Context
+	fallBehind context.CancelCauseFunc
 }
 
 // New returns the state of a starting member.
 func New(cfg Config) *State {
 	s := &State{cfg: cfg, Health: health.NewServer(), Started: make(chan struct{}), ready: make(chan struct{}),
-		alone: make(chan struct{}), Clients: new(Clients)}
+		Clients: new(Clients)}
 	s.release = sync.OnceFunc(func() { close(s.Started) })
 	lifetime, end := context.WithCancel(context.Background())
 	s.Lifetime, s.Drain = lifetime, func() {
 		end()
 		s.release()
+		s.update(func(*Readiness) {}) // wakes the calls that wait
 	}
 	s.StreamLifetime, s.EndStreams = context.WithCancel(s.Lifetime)
-	s.published.Store(&publication{replaced: make(chan struct{})})
-	s.period.Store(newPeriod())
+	first := &publication{replaced: make(chan struct{})}
+	first.keepingUp, first.fallBehind = context.WithCancelCause(context.Background())
+	s.published.Store(first)
 	s.Health.SetServingStatus(livenessService, healthpb.HealthCheckResponse_SERVING)
-	s.refreshHealth()
+	s.Health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	return s
 }
 
 // Publish shows a new decision and wakes the calls that wait for it. Only the member actor calls it.
-func (s *State) Publish(r Readiness) {
+func (s *State) Publish(r Readiness) { s.update(func(now *Readiness) { *now = r }) }
+
+// update publishes a changed Readiness and all that follows from it.
+func (s *State) update(change func(*Readiness)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	was := s.published.Load()
-	if was.Behind && !r.Behind {
-		s.period.Store(newPeriod())
+	now := *was
+	change(&now.Readiness)
+	now.Ready, now.Stopping = now.Ready || was.Ready, now.Stopping || was.Stopping
+	now.replaced = make(chan struct{})
+	if was.Behind && !now.Behind {
+		now.keepingUp, now.fallBehind = context.WithCancelCause(context.Background())
 	}
-	s.published.Store(&publication{r, make(chan struct{})})
-	if r.Stopping {
-		s.stopping.Store(true)
+	s.published.Store(&now)
+	status := healthpb.HealthCheckResponse_NOT_SERVING
+	if s.Healthy() && !now.Hidden && s.defragments == 0 {
+		status = healthpb.HealthCheckResponse_SERVING
 	}
-	s.refreshHealth() // before streams end, so that clients that check health reconnect elsewhere
-	if r.Behind {
-		s.period.Load().end(ErrTryElsewhere)
+	s.Health.SetServingStatus("", status) // before streams end, so that clients that check health reconnect elsewhere
+	if now.Behind {
+		now.fallBehind(ErrTryElsewhere)
 	}
-	if r.Alone && !was.Alone {
-		close(s.alone)
+	if now.Ready && !was.Ready {
+		close(s.ready)
 	}
-	if r.Leaderless {
+	if now.Ready || now.Leaderless {
 		s.release()
-	}
-	if r.Ready {
-		s.SetReady()
 	}
 	close(was.replaced)
 }
 
 // SetReady releases the calls that wait in AwaitReady.
-func (s *State) SetReady() {
-	if !s.isReady.Swap(true) {
-		s.refreshHealth()
-		close(s.ready)
-		s.release()
-	}
-}
+func (s *State) SetReady() { s.update(func(r *Readiness) { r.Ready = true }) }
 
 // WhenReady returns a channel that SetReady closes.
 func (s *State) WhenReady() <-chan struct{} { return s.ready }
 
 // Ready reports whether SetReady was called.
-func (s *State) Ready() bool { return s.isReady.Load() }
+func (s *State) Ready() bool { return s.published.Load().Ready }
 
 // Hidden reports whether the member is a learner that clients should not choose yet.
 func (s *State) Hidden() bool { return s.published.Load().Hidden }
 
 // SetStopping makes Health report NOT_SERVING for good.
-func (s *State) SetStopping() {
-	s.stopping.Store(true)
-	s.refreshHealth()
-}
+func (s *State) SetStopping() { s.update(func(r *Readiness) { r.Stopping = true }) }
 
 // Stopping reports whether SetStopping was called.
-func (s *State) Stopping() bool { return s.stopping.Load() }
+func (s *State) Stopping() bool { return s.published.Load().Stopping }
 
 // Draining reports whether Drain was called.
 func (s *State) Draining() bool { return s.Lifetime.Err() != nil }
 
 // AddDefragments changes and returns the number of defragmentations during which Health reports NOT_SERVING.
-func (s *State) AddDefragments(change int64) int64 {
-	defer s.refreshHealth()
-	return s.defragments.Add(change)
-}
-
-func (s *State) refreshHealth() {
-	s.healthMu.Lock()
-	defer s.healthMu.Unlock()
-	now := healthpb.HealthCheckResponse_NOT_SERVING
-	if r := s.published.Load(); s.Ready() && !s.Stopping() && s.defragments.Load() == 0 && !r.Degraded() && !r.Hidden {
-		now = healthpb.HealthCheckResponse_SERVING
-	}
-	s.Health.SetServingStatus("", now)
+func (s *State) AddDefragments(change int64) (running int64) {
+	s.update(func(*Readiness) {
+		s.defragments += change
+		running = s.defragments
+	})
+	return running
 }

@@ -32,16 +32,7 @@ func (s *State) AwaitQuorum(ctx context.Context) error {
 		if left := pause - time.Since(began); left > 0 {
 			wait = left
 		}
-		same, cancel := s.cfg.WhileLeader(ctx, raft.Leader)
-		s.AwaitingQuorum.Add(1)
-		select {
-		case <-same.Done():
-		case <-r.replaced:
-		case <-s.Lifetime.Done():
-		case <-time.After(wait):
-		}
-		s.AwaitingQuorum.Add(-1)
-		cancel()
+		s.awaitChange(ctx, r, raft.Leader, time.After(wait))
 	}
 }
 
