@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/gateway/internal/guard"
+	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
@@ -58,7 +59,7 @@ func NewRequestTimes(r prometheus.Registerer) (*RequestTimes, error) {
 //
 // Deprecated: the gateway does this by itself for a Store that implements Housekeeping.
 func GuardDisk(raft Raft, store interface{ FileStatus() storeactor.FileStatus }) Raft {
-	return guard.Disk(raft, store)
+	return intake.Disk(raft, store)
 }
 
 // TokenOf returns the token of the call that ctx belongs to, or "".

@@ -2,195 +2,120 @@ package gateway
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/actors"
 	"troupe/gateway/internal/upstream"
-	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
 	"troupe/watchactor"
 )
 
-// The interfaces in Config are promised, so they cannot gain methods. The daemon's actors have more methods than these
-// interfaces ask for. This file finds them, and has the default for each one that another implementation lacks.
+// This file adapts a Raft, Store or Watch that has only the promised methods; see internal/upstream/full.go.
 
 // unannouncedLeader is how long a call trusts the status of a Raft that has no WhileLeader.
 const unannouncedLeader = 10 * time.Millisecond
 
-// The optional interfaces that are not exported.
-type (
-	leaderWatcher interface {
-		WhileLeader(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
+func fullRaft(r Raft) upstream.FullRaft {
+	if full, ok := r.(upstream.FullRaft); ok {
+		return full
 	}
-	applier interface {
-		Applying() bool
-		ProposeTracked(context.Context, *pb.InternalRaftRequest, *raftactor.EncodedWrite) (
-			*proto.Result, raftactor.Progress, error)
-	}
-	compactions interface {
-		Compacting() <-chan struct{}
-	}
-	prefixQuotas interface {
-		CheckPrefixQuotas(*pb.InternalRaftRequest) error
-	}
-	spaceHolder interface {
-		HoldsSpace() bool
-	}
-	leaseInspector interface {
-		Inspect() leaseactor.Inspection
-	}
-	guardedWatch interface {
-		OpenWith(owner *WatchOwner, access watchactor.Access) (WatchStream, error)
-	}
-	watchInspector interface {
-		Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
-	}
-	creditedStream interface {
-		NextWith(ctx context.Context, credit watchactor.Credit) (WatchFrame, error)
-	}
-	halfCloser interface {
-		CloseSend(ctx context.Context) error
-	}
-	streamWithNumber interface {
-		Number() uint64
-	}
-)
+	return foreignRaft{r}
+}
 
-// The daemon needs none of the defaults.
-var (
-	_ leaderWatcher    = (*raftactor.Client)(nil)
-	_ applier          = (*raftactor.Client)(nil)
-	_ compactions      = storeRoom{}
-	_ prefixQuotas     = storeRoom{}
-	_ Keyspaces        = storeRoom{}
-	_ proto.LeaseKeys  = storeRoom{}
-	_ leaseInspector   = (*leaseactor.Client)(nil)
-	_ guardedWatch     = watchRoom{}
-	_ watchInspector   = watchRoom{}
-	_ creditedStream   = watchStreamRoom{}
-	_ halfCloser       = watchStreamRoom{}
-	_ streamWithNumber = watchStreamRoom{}
-)
+type foreignRaft struct{ Raft }
 
-// resolveOptional fails with ErrBadConfig if a method is missing that has no safe default.
-func resolveOptional(cfg *Config) (*upstream.Optional, error) {
-	o := defaultOptional(cfg.Store)
-	if raft, ok := cfg.Raft.(leaderWatcher); ok {
-		o.WhileLeader = raft.WhileLeader
+func (foreignRaft) WhileLeader(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, unannouncedLeader)
+}
+
+func (foreignRaft) Applying() bool { return false }
+
+func (f foreignRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftRequest, _ *raftactor.EncodedWrite) (
+	*proto.Result, raftactor.Progress, error) {
+	result, err := f.Propose(ctx, r)
+	return result, raftactor.Progress{}, err
+}
+
+func fullStore(s Store) upstream.FullStore {
+	if full, ok := s.(upstream.FullStore); ok {
+		return full
 	}
-	if raft, ok := cfg.Raft.(applier); ok {
-		o.Applying, o.ProposeTracked = raft.Applying, raft.ProposeTracked
+	return foreignStore{s, optional[Housekeeping](s, absent{}), optional[QuotaNotes](s, absent{}),
+		optional[upstream.PrefixQuotas](s, absent{}), s.LeaseKeys}
+}
+
+// optional returns the store as the interface I, if it implements that.
+func optional[I comparable](s Store, otherwise I) I {
+	if own, ok := s.(I); ok {
+		return own
+	}
+	return otherwise
+}
+
+type foreignStore struct {
+	Store
+	Housekeeping
+	QuotaNotes
+	upstream.PrefixQuotas
+	upstream.ListedKeys
+}
+
+func (foreignStore) Compacting() <-chan struct{} { return nil }
+
+// absent stands in for the optional interfaces that a Store lacks.
+type absent struct{}
+
+func (absent) Defragment(context.Context) error                { return ErrNotImplemented }
+func (absent) Hash(context.Context) (HashKV, error)            { return HashKV{}, ErrNotImplemented }
+func (absent) Snapshot(context.Context) (Snapshot, error)      { return nil, ErrNotImplemented }
+func (absent) FileStatus() storeactor.FileStatus               { return storeactor.FileStatus{} }
+func (absent) NoteQuotaRaise(proto.RequestID)                  {}
+func (absent) CheckPrefixQuotas(*pb.InternalRaftRequest) error { return nil }
+
+// guardedWatch is a Watch that checks permissions. There is no safe default, so Config.Auth requires it.
+type guardedWatch interface {
+	OpenWith(owner *WatchOwner, access watchactor.Access) (WatchStream, error)
+}
+
+// openWatch starts a watch stream for a call. access is nil without Config.Auth.
+func (s *Server) openWatch(ctx context.Context, access watchactor.Access) (_ upstream.FullStream, err error) {
+	var stream WatchStream
+	if owner := connectionOf(ctx).watchOwner(); access == nil {
+		stream, err = s.cfg.Watch.Open(owner)
 	} else {
-		o.ProposeTracked = func(ctx context.Context, r *pb.InternalRaftRequest, _ *raftactor.EncodedWrite) (
-			*proto.Result, raftactor.Progress, error) {
-			result, err := cfg.Raft.Propose(ctx, r)
-			return result, raftactor.Progress{}, err
-		}
+		stream, err = s.cfg.Watch.(guardedWatch).OpenWith(owner, access)
 	}
-	if store, ok := cfg.Store.(Housekeeping); ok {
-		o.Housekeeping, o.FileStatus = store, store.FileStatus
+	if full, ok := stream.(upstream.FullStream); ok || err != nil {
+		return full, err
 	}
-	if store, ok := cfg.Store.(compactions); ok {
-		o.Compacting = store.Compacting
-	}
-	if store, ok := cfg.Store.(QuotaNotes); ok {
-		o.NoteQuotaRaise = store.NoteQuotaRaise
-	}
-	if store, ok := cfg.Store.(prefixQuotas); ok {
-		o.CheckPrefixQuotas = store.CheckPrefixQuotas
-	}
-	if store, ok := cfg.Store.(proto.LeaseKeys); ok {
-		o.LeaseKeys = store
-	}
-	if store, ok := cfg.Store.(Keyspaces); ok {
-		o.Keyspace = store.Keyspace
-	}
-	if leases, ok := cfg.Leases.(leaseInspector); ok {
-		o.InspectLeases = leases.Inspect
-	}
-	if store, ok := cfg.Store.(storeRoom); ok {
-		o.InspectLeases = store.countLeases(o.InspectLeases)
-	}
-	if watch, ok := cfg.Watch.(watchInspector); ok {
-		o.InspectWatches = watch.Inspect
-	}
-	if cfg.Actors != nil {
-		o.Picture = cfg.Actors.Picture
-		o.System, _ = cfg.Actors.(*actors.System)
-	}
-	guarded, ok := cfg.Watch.(guardedWatch)
-	if cfg.Auth != nil && !ok {
-		return nil, fmt.Errorf("%w: Auth requires a Watch that checks permissions, such as WatchRoom's", ErrBadConfig)
-	}
-	o.OpenWatch = func(owner *WatchOwner, access watchactor.Access) (*upstream.Stream, error) {
-		if access == nil {
-			return resolveStream(cfg.Watch.Open(owner))
-		}
-		return resolveStream(guarded.OpenWith(owner, access))
-	}
-	return o, nil
+	return foreignStream{stream}, nil
 }
 
-func defaultOptional(store Store) *upstream.Optional {
-	return &upstream.Optional{
-		WhileLeader: func(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
-			return context.WithTimeout(ctx, unannouncedLeader)
-		},
-		Applying:   func() bool { return false },
-		FileStatus: func() storeactor.FileStatus { return storeactor.FileStatus{} },
-		HoldsSpace: func(s Snapshot) bool {
-			known, ok := s.(spaceHolder)
-			return !ok || known.HoldsSpace()
-		},
-		Compacting:        func() <-chan struct{} { return nil },
-		NoteQuotaRaise:    func(proto.RequestID) {},
-		CheckPrefixQuotas: func(*pb.InternalRaftRequest) error { return nil },
-		LeaseKeys:         upstream.ListedKeys(store.LeaseKeys),
-		Keyspace: func(context.Context, storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
-			return storeactor.Keyspace{}, ErrNotImplemented
-		},
-		InspectLeases: func() leaseactor.Inspection { return leaseactor.Inspection{} },
-		InspectWatches: func(context.Context, int, int) ([]proto.StreamInfo, error) {
-			return nil, errors.New("the watch room of this member does not describe its streams")
-		},
-		Picture: func(int) *actors.Picture { return &actors.Picture{At: time.Now()} },
-	}
-}
+// foreignStream builds its frames without asking for memory.
+type foreignStream struct{ WatchStream }
 
-// resolveStream does the same for a watch stream that has just been opened.
-func resolveStream(opened WatchStream, err error) (*upstream.Stream, error) {
+func (s foreignStream) NextWith(ctx context.Context, credit watchactor.Credit) (WatchFrame, error) {
+	frame, err := s.Next(ctx)
 	if err != nil {
-		return nil, err
+		return frame, err
 	}
-	s := &upstream.Stream{WatchStream: opened, CloseSend: func(context.Context) error { return nil }}
-	if credited, ok := opened.(creditedStream); ok {
-		s.NextWith = credited.NextWith
-	} else {
-		s.NextWith = reserveAfterNext(opened)
-	}
-	if half, ok := opened.(halfCloser); ok {
-		s.CloseSend = half.CloseSend
-	}
-	if numbered, ok := opened.(streamWithNumber); ok {
-		s.Number, s.HasNumber = numbered.Number(), true
-	}
-	return s, nil
+	events := proto.Body{Pieces: frame.Events}
+	return frame, credit.Reserve(ctx, events.Len())
 }
 
-// reserveAfterNext is the NextWith of a stream that builds its frames without asking for memory.
-func reserveAfterNext(s WatchStream) func(context.Context, watchactor.Credit) (WatchFrame, error) {
-	return func(ctx context.Context, credit watchactor.Credit) (WatchFrame, error) {
-		frame, err := s.Next(ctx)
-		if err != nil {
-			return frame, err
-		}
-		events := proto.Body{Pieces: frame.Events}
-		return frame, credit.Reserve(ctx, events.Len())
+func (s foreignStream) CloseSend(ctx context.Context) error {
+	if half, ok := s.WatchStream.(interface{ CloseSend(context.Context) error }); ok {
+		return half.CloseSend(ctx)
 	}
+	return nil
+}
+
+func (s foreignStream) Number() uint64 {
+	if numbered, ok := s.WatchStream.(interface{ Number() uint64 }); ok {
+		return numbered.Number()
+	}
+	return 0
 }

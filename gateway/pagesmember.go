@@ -10,7 +10,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"troupe/actors"
@@ -32,13 +31,13 @@ type pagesMember struct{ s *Server }
 
 func (m pagesMember) State() health.State {
 	s := m.s
-	state, quota := s.cfg.Store.State(), s.cfg.quotaBytes()
+	state, quota := s.cfg.Store.State(), s.cfg.QuotaBytes
 	return health.State{Raft: s.cfg.Raft.Status(), Membership: state.Membership, Alarms: state.Alarms,
 		Applied: state.Applied, Revision: state.Revision, DBSize: state.Sizes.Total, Quota: quota,
 		Ready: s.state.Ready(), Stopping: s.state.Stopping(), Behind: s.state.Behind(), Alone: s.state.Alone(),
 		Obstacle:         s.state.StartObstacle(),
 		AwaitedPeer:      s.state.AwaitedPeer(),
-		DatabaseDiskFull: s.guard.DiskFull(),
+		DatabaseDiskFull: s.store.FileStatus().Full(),
 		QuotaReached:     quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= quota,
 		ReadOnlyLearner:  s.cfg.ReadOnlyLearner, AuthUnsupported: state.AuthEnabled && s.cfg.Auth == nil}
 }
@@ -73,7 +72,12 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 	return err
 }
 
-func (m pagesMember) Actors(perKind int) *actors.Picture { return m.s.optional.Picture(perKind) }
+func (m pagesMember) Actors(perKind int) *actors.Picture {
+	if m.s.cfg.Actors == nil {
+		return &actors.Picture{At: time.Now()}
+	}
+	return m.s.cfg.Actors.Picture(perKind)
+}
 
 func (m pagesMember) Load() pages.Load {
 	s := m.s
@@ -126,14 +130,32 @@ func (m pagesMember) Usage() usage.Report {
 	})
 }
 
-func (m pagesMember) Leases() leaseactor.Inspection { return m.s.optional.InspectLeases() }
+func (m pagesMember) Leases() (i leaseactor.Inspection) {
+	if leases, ok := m.s.cfg.Leases.(interface{ Inspect() leaseactor.Inspection }); ok {
+		i = leases.Inspect()
+	}
+	if store, ok := m.s.cfg.Store.(storeRoom); ok {
+		i.Leases = store.Client.State().LeaseCount() // only the leader's lease actor has the leases
+	}
+	return i
+}
 
 func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
-	return m.s.optional.Keyspace(ctx, q)
+	if store, ok := m.s.cfg.Store.(Keyspaces); ok {
+		return store.Keyspace(ctx, q)
+	}
+	return storeactor.Keyspace{}, ErrNotImplemented
+}
+
+type watchInspector interface {
+	Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
 }
 
 func (m pagesMember) WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
-	return m.s.optional.InspectWatches(ctx, streamsMax, watchesMax)
+	if watch, ok := m.s.cfg.Watch.(watchInspector); ok {
+		return watch.Inspect(ctx, streamsMax, watchesMax)
+	}
+	return nil, errors.New("the watch room of this member does not describe its streams")
 }
 
 func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
@@ -148,11 +170,10 @@ func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
 type watchers struct{ sync.Map }
 
 // note adds a stream, if it has a number, until remove is called.
-func (w *watchers) note(ctx context.Context, stream *upstream.Stream) (remove func()) {
-	remote, hasPeer := peer.FromContext(ctx)
-	if !stream.HasNumber || !hasPeer {
+func (w *watchers) note(ctx context.Context, number uint64) (remove func()) {
+	if number == 0 {
 		return func() {}
 	}
-	w.Store(stream.Number, conn.At(remote.Addr))
-	return func() { w.Delete(stream.Number) }
+	w.Store(number, conn.Of(ctx))
+	return func() { w.Delete(number) }
 }

@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
+	"troupe/gateway/internal/upstream"
 	"troupe/leaseactor"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -16,12 +17,14 @@ import (
 
 // The clients of the rooms, as the ports of this package. raftactor's and leaseactor's fit as they are.
 var (
-	_ Raft   = (*raftactor.Client)(nil)
-	_ Leases = (*leaseactor.Client)(nil)
-	_ Actors = (*actors.System)(nil)
+	_ upstream.FullRaft = (*raftactor.Client)(nil)
+	_ Leases            = (*leaseactor.Client)(nil)
+	_ Actors            = (*actors.System)(nil)
 
-	_ Housekeeping = storeRoom{}
-	_ QuotaNotes   = storeRoom{}
+	_ upstream.FullStore  = storeRoom{}
+	_ Keyspaces           = storeRoom{}
+	_ upstream.FullStream = watchStreamRoom{}
+	_ watchInspector      = watchRoom{}
 )
 
 // StoreRoom is a storeactor.Client as a Store.
@@ -42,7 +45,7 @@ func (r storeRoom) State() State {
 	return out
 }
 
-// Compacting implements compactions.
+// Compacting implements upstream.FullStore.
 func (r storeRoom) Compacting() <-chan struct{} { return r.Client.State().Compacting() }
 
 // LeaseKeys lists the keys attached to a lease.
@@ -51,15 +54,6 @@ func (r storeRoom) LeaseKeys(id proto.LeaseID) [][]byte { return r.Client.State(
 // AttachedKeys implements proto.LeaseKeys without copying the list.
 func (r storeRoom) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
 	return r.Client.State().AttachedKeys(id)
-}
-
-// countLeases takes the count from the store, because only the leader's lease actor has the leases.
-func (r storeRoom) countLeases(inspect func() leaseactor.Inspection) func() leaseactor.Inspection {
-	return func() leaseactor.Inspection {
-		inspection := inspect()
-		inspection.Leases = r.Client.State().LeaseCount()
-		return inspection
-	}
 }
 
 // HashKV hashes the history up to a revision.
@@ -86,27 +80,20 @@ func (r storeRoom) Snapshot(ctx context.Context) (Snapshot, error) {
 // WatchRoom is a watchactor.Client as a Watch.
 func WatchRoom(c *watchactor.Client) Watch { return watchRoom{c} }
 
-type watchRoom struct{ client *watchactor.Client }
+// watchRoom takes Inspect and Full from the client as they are.
+type watchRoom struct{ *watchactor.Client }
 
 // Open starts a stream.
 func (r watchRoom) Open(owner *WatchOwner) (WatchStream, error) { return r.OpenWith(owner, nil) }
 
 // OpenWith starts a stream whose watches need permission.
 func (r watchRoom) OpenWith(owner *WatchOwner, access watchactor.Access) (WatchStream, error) {
-	s, err := r.client.OpenWith(owner, access)
+	s, err := r.Client.OpenWith(owner, access)
 	if err != nil {
 		return nil, err
 	}
 	return watchStreamRoom{s}, nil
 }
-
-// Inspect implements watchInspector.
-func (r watchRoom) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
-	return r.client.Inspect(ctx, streamsMax, watchesMax)
-}
-
-// Full reports whether who does not read should be cut off.
-func (r watchRoom) Full() bool { return r.client.Full() }
 
 // watchStreamRoom takes all but Next and NextWith from the stream as it is.
 type watchStreamRoom struct{ *watchactor.Stream }

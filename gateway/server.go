@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -20,6 +21,7 @@ import (
 	"troupe/gateway/internal/fair"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/httpserver"
+	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/telemetry"
@@ -157,42 +159,31 @@ type Config struct {
 }
 
 func (c *Config) fillDefaults() error {
-	switch {
+	switch _, guarded := c.Watch.(guardedWatch); {
 	case c.Raft == nil, c.Store == nil, c.Watch == nil, c.Leases == nil, c.Registry == nil:
 		return fmt.Errorf("%w: Raft, Store, Watch, Leases and Registry are required", ErrBadConfig)
+	case c.Auth != nil && !guarded:
+		return fmt.Errorf("%w: Auth requires a Watch that checks permissions, such as WatchRoom's", ErrBadConfig)
 	}
-	setDefault(&c.RequestBytesMax, requestBytesDefault)
-	setDefault(&c.TxnOpsMax, txnOpsDefault)
-	setDefault(&c.ConcurrentStreamsMax, math.MaxUint32)
-	setDefault(&c.AnswerBytesMax, budgetBytesDefault)
-	setDefault(&c.KeepaliveMinTime, keepaliveMinTimeDefault)
-	setDefault(&c.KeepaliveInterval, keepaliveIntervalDefault)
-	setDefault(&c.KeepaliveTimeout, keepaliveTimeoutDefault)
-	setDefault(&c.SlowRequest, slowRequestDefault)
-	setDefault(&c.ElectionTimeout, electionTimeoutDefault)
-	setDefault(&c.RequestTimeout, requestTimeoutBase+2*c.ElectionTimeout)
+	c.QuotaBytes = cmp.Or(c.QuotaBytes, quotaBytesDefault)
+	c.RequestBytesMax = cmp.Or(c.RequestBytesMax, requestBytesDefault)
+	c.TxnOpsMax = cmp.Or(c.TxnOpsMax, txnOpsDefault)
+	c.ConcurrentStreamsMax = cmp.Or(c.ConcurrentStreamsMax, math.MaxUint32)
+	c.AnswerBytesMax = cmp.Or(c.AnswerBytesMax, budgetBytesDefault)
+	c.KeepaliveMinTime = cmp.Or(c.KeepaliveMinTime, keepaliveMinTimeDefault)
+	c.KeepaliveInterval = cmp.Or(c.KeepaliveInterval, keepaliveIntervalDefault)
+	c.KeepaliveTimeout = cmp.Or(c.KeepaliveTimeout, keepaliveTimeoutDefault)
+	c.SlowRequest = cmp.Or(c.SlowRequest, slowRequestDefault)
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, electionTimeoutDefault)
+	c.RequestTimeout = cmp.Or(c.RequestTimeout, requestTimeoutBase+2*c.ElectionTimeout)
 	return nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
-}
-
-// quotaBytes is the effective quota; negative when there is none.
-func (c *Config) quotaBytes() int64 {
-	if c.QuotaBytes == 0 {
-		return quotaBytesDefault
-	}
-	return c.QuotaBytes
 }
 
 // Server is the edge of one member. Make it with New, give it listeners, tell it when the member is ready, Stop it.
 type Server struct {
 	cfg       Config
-	optional  *upstream.Optional
+	raft      upstream.FullRaft
+	store     upstream.FullStore
 	admission *admission.Gateway
 	recorder  *telemetry.Recorder
 	state     *serving.State
@@ -234,17 +225,15 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.fillDefaults(); err != nil {
 		return nil, err
 	}
-	optional, err := resolveOptional(&cfg)
-	if err != nil {
-		return nil, err
-	}
-	admitter, err := admission.Start(admission.Config{System: optional.System, Bytes: cfg.AnswerBytesMax,
+	raft, store := fullRaft(cfg.Raft), fullStore(cfg.Store)
+	system, _ := cfg.Actors.(*actors.System)
+	admitter, err := admission.Start(admission.Config{System: system, Bytes: cfg.AnswerBytesMax,
 		ClientBytes: cfg.ClientBytesMax, Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
-		Gates: fair.Config{Applying: optional.Applying}})
+		Gates: fair.Config{Applying: raft.Applying}})
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, optional: optional, admission: admitter, clientPorts: make(map[*conn.Port]struct{}),
+	s := &Server{cfg: cfg, raft: raft, store: store, admission: admitter, clientPorts: make(map[*conn.Port]struct{}),
 		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
 		acceptLines: zerolog.BurstSampler{Burst: 1, Period: time.Second}}
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
@@ -279,21 +268,21 @@ func (s *Server) setUpAPI() {
 	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
 		Extensive: cfg.ExtensiveMetrics})
 	s.recorder.Turns, _ = cfg.Actors.(telemetry.Turns)
-	s.guard = guard.New(guard.Config{Member: cfg.Member, Raft: cfg.Raft, Store: cfg.Store, Optional: s.optional,
-		Leases: cfg.Leases, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth, QuotaBytes: cfg.quotaBytes(),
-		ElectionTimeout: cfg.ElectionTimeout, RequestTimes: s.recorder.Requests, Log: cfg.Log,
-		Linearize: s.linearize, Renewing: noteLease, LeaderHasSpace: cfg.LeaderHasSpace,
-		CannotDialLeader: cfg.CannotDialLeader,
-		CannotLogIn:      s.state.CannotLogIn, Quorum: s.state, Admission: s.admission, RequestTimeout: cfg.RequestTimeout,
-		WatchOwner: func(ctx context.Context) *WatchOwner { return connectionOf(ctx).watchOwner() }})
+	permitted := intake.New(intake.Config{Member: cfg.Member, Raft: s.raft, Store: s.store, State: s.state,
+		Admission: s.admission, QuotaBytes: cfg.QuotaBytes, RequestTimeout: cfg.RequestTimeout,
+		LeaderHasSpace: cfg.LeaderHasSpace, RequestTimes: s.recorder.Requests, Log: cfg.Log})
+	s.guard = guard.New(guard.Config{Intake: permitted, Raft: intake.Disk(s.raft, s.store), Store: s.store,
+		Leases: cfg.Leases, OpenWatch: s.openWatch, Auth: cfg.Auth, Audit: cfg.Audit, CertAuth: cfg.CertAuth,
+		ElectionTimeout: cfg.ElectionTimeout, Linearize: s.linearize, Renewing: noteLease,
+		CannotDialLeader: cfg.CannotDialLeader, CannotLogIn: s.state.CannotLogIn})
 	s.codec = &wire.Codec{Sent: s.recorder.SentBytes, Received: s.recorder.ReceivedBytes,
 		ReceivedBytesMax: s.receivedBytesMax()}
 	s.api = api.New(api.Config{Member: cfg.Member, Cluster: cfg.Cluster, Version: cfg.Versions.Server,
-		Raft: cfg.Raft, Store: cfg.Store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
+		Raft: s.raft, Store: s.store, Guard: s.guard, State: s.state, Admission: s.admission, Recorder: s.recorder,
 		Linearize: s.linearize, Log: cfg.Log, Watching: s.watchers.note, Crowded: cfg.Crowded, HasAuth: cfg.Auth != nil,
-		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner, HoldsSpace: s.optional.HoldsSpace,
+		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
-		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.quotaBytes(), SlowRequest: cfg.SlowRequest, Codec: s.codec,
+		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.QuotaBytes, SlowRequest: cfg.SlowRequest, Codec: s.codec,
 		PeerVersions: cfg.PeerVersions})
 	pace := grpc.InTapHandle(conn.PaceArrivals())
 	s.grpc = grpc.NewServer(append(s.options(), pace)...)

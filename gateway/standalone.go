@@ -12,7 +12,7 @@ import (
 // This file serves programs that make a Server without package node, which leave Config.Serving empty.
 
 func (s *Server) ownState() *serving.State {
-	return serving.New(serving.Config{Raft: s.cfg.Raft, WhileLeader: s.optional.WhileLeader,
+	return serving.New(serving.Config{Raft: s.cfg.Raft, WhileLeader: s.raft.WhileLeader,
 		WaitApplied: s.cfg.Store.WaitApplied, ElectionTimeout: s.cfg.ElectionTimeout, RequestTimeout: s.cfg.RequestTimeout})
 }
 
@@ -47,7 +47,7 @@ func (s *Server) awaitSetReady(ctx context.Context) error {
 func (s *Server) facts() member.Facts {
 	cfg, state := &s.cfg, s.cfg.Store.State()
 	return member.Facts{Raft: cfg.Raft.Status(), Members: state.Membership, Applied: state.Applied,
-		SyncingVote: cfg.SyncingVote != nil && cfg.SyncingVote(), DatabaseBlocked: s.optional.FileStatus().Crowded(),
+		SyncingVote: cfg.SyncingVote != nil && cfg.SyncingVote(), DatabaseBlocked: s.store.FileStatus().Crowded(),
 		MayServeAlone: cfg.MayServeAlone != nil && cfg.MayServeAlone()}
 }
 

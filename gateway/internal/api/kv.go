@@ -78,7 +78,7 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*wire.Response,
 
 func (s *Server) put(ctx context.Context, r *pb.PutRequest) (*wire.Response, error) {
 	if err := storeactor.CheckPut(r); err != nil {
-		return nil, s.cfg.Guard.RefuseInvalid(ctx, storeactor.PutCost(r), err)
+		return nil, s.cfg.Guard.RefuseInvalid(storeactor.PutCost(r), err)
 	}
 	return s.write(ctx, &pb.InternalRaftRequest{Put: r})
 }
@@ -95,7 +95,7 @@ func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*wi
 func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, error) {
 	replaceUnknownCompares(r)
 	if err := storeactor.CheckTxn(r, s.cfg.TxnOpsMax); err != nil {
-		return nil, s.cfg.Guard.RefuseInvalid(ctx, storeactor.TxnCost(r), err)
+		return nil, s.cfg.Guard.RefuseInvalid(storeactor.TxnCost(r), err)
 	}
 	if storeactor.TxnReadOnly(r) {
 		return s.read(ctx, "ReadonlyTxn", storeactor.TxnSerializable(r), func(ctx context.Context) (*wire.Response, error) {
@@ -131,7 +131,7 @@ func (s *Server) compact(ctx context.Context, r *pb.CompactionRequest) (*wire.Re
 	result, err := s.cfg.Guard.Propose(ctx, &pb.InternalRaftRequest{Compaction: r})
 	if r.Physical && errors.Is(err, storeactor.ErrCompacted) {
 		// As on etcd, repeating a physical compaction on a member waits for that member's deletions.
-		if done := s.cfg.Guard.Compacting(); done != nil {
+		if done := s.cfg.Store.Compacting(); done != nil {
 			err = cmp.Or(s.waitDone(ctx, done), err)
 		}
 	}

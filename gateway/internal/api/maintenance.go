@@ -99,7 +99,7 @@ func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if raft.Leader == 0 {
 		out.Errors = append(out.Errors, rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader))
 	}
-	if s.cfg.Guard.DiskFull() {
+	if s.cfg.Store.FileStatus().Full() {
 		out.Errors = append(out.Errors, storeactor.ErrDiskFull.Error())
 	}
 	if s.cfg.State.Behind() {

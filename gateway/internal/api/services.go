@@ -42,10 +42,8 @@ type Config struct {
 	Recorder  *telemetry.Recorder
 	Log       zerolog.Logger
 	// Watching is told of each client's watch stream, and its result of the stream's end.
-	Watching func(context.Context, *upstream.Stream) (ended func())
+	Watching func(ctx context.Context, number uint64) (ended func())
 	Crowded  func()
-	// HoldsSpace is that of upstream.Optional, whose other functions would bypass the guard.
-	HoldsSpace func(upstream.Snapshot) bool
 
 	// HasAuth says that the guard can identify callers.
 	HasAuth bool

@@ -133,10 +133,10 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 		defer s.cfg.Recorder.Recover("Snapshot", &err)
 		err = sender.send()
 	}()
-	err = sender.watch(done, snapshotStallMax,
-		func() bool {
-			return (s.cfg.Raft.Status().LogFull || s.cfg.Guard.DiskFull()) && s.cfg.HoldsSpace(copied)
-		})
+	err = sender.watch(done, snapshotStallMax, func() bool {
+		holder, knows := copied.(interface{ HoldsSpace() bool })
+		return (s.cfg.Raft.Status().LogFull || s.cfg.Store.FileStatus().Full()) && (!knows || holder.HoldsSpace())
+	})
 	log := s.cfg.Log.Info()
 	message := "successfully sent database snapshot to client"
 	if err != nil {

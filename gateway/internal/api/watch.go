@@ -24,7 +24,7 @@ func (s *Server) watch(stream *stream) error {
 		return err
 	}
 	defer watches.Close()
-	defer s.cfg.Watching(stream.ctx, watches)()
+	defer s.cfg.Watching(stream.ctx, watches.Number())()
 	go func() {
 		if err := s.readWatchRequests(stream, watches); err != nil {
 			stream.end(err)
@@ -92,7 +92,7 @@ func watchEnd(ctx context.Context, err error) error {
 
 // readWatchRequests passes the client's requests on until the client has closed its side or the stream ends. A client
 // that closes its side still gets events, until its last watch has ended.
-func (s *Server) readWatchRequests(stream *stream, watches *upstream.Stream) (err error) {
+func (s *Server) readWatchRequests(stream *stream, watches upstream.FullStream) (err error) {
 	defer s.cfg.Recorder.Recover("Watch", &err)
 	defer stream.input.Release()
 	for {

@@ -1,70 +1,52 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
-	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
-	"troupe/gateway/nospace"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/watchactor"
 )
 
 // Config configures a Guard. Fields without a comment are those of gateway.Config.
 type Config struct {
-	Member          proto.MemberID
-	Raft            upstream.Raft
-	Store           upstream.Store
-	Leases          upstream.Leases
-	Auth            upstream.Auth
-	Audit           upstream.Auditor
-	CertAuth        bool
-	ElectionTimeout time.Duration
-	RequestTimeout  time.Duration
-	RequestTimes    *telemetry.RequestTimes
-	Log             zerolog.Logger
-	// Optional has the further methods of the store, and opens watch streams.
-	Optional *upstream.Optional
-	// Admission has the gates. Without it no call waits for its turn.
-	Admission *admission.Gateway
-	// QuotaBytes is negative if there is no quota.
-	QuotaBytes int64
+	// Intake gets the reads and writes that are permitted, and Raft the changes of the cluster.
+	Intake           *intake.Intake
+	Raft             upstream.Raft
+	Store            upstream.FullStore
+	Leases           upstream.Leases
+	Auth             upstream.Auth
+	Audit            upstream.Auditor
+	CertAuth         bool
+	ElectionTimeout  time.Duration
+	CannotDialLeader func() bool
 	// Linearize waits until the member has applied everything that was acknowledged before.
 	Linearize func(context.Context) error
 	// CannotLogIn reports whether this member is unable to issue tokens.
 	CannotLogIn func() bool
-	// LeaderHasSpace, CannotDialLeader and Quorum may be nil.
-	LeaderHasSpace   func() bool
-	CannotDialLeader func() bool
-	Quorum           Quorum
-	// WatchOwner returns the owner of a caller's watch streams.
-	WatchOwner func(context.Context) *upstream.WatchOwner
+	// OpenWatch starts a caller's watch stream. The Access is nil without Auth.
+	OpenWatch func(context.Context, watchactor.Access) (upstream.FullStream, error)
 	// Renewing is told of each permitted lease renewal.
 	Renewing func(context.Context, proto.LeaseID)
 }
 
 // Guard is safe for concurrent use.
-type Guard struct {
-	cfg Config
-	// raft refuses what a full disk cannot take.
-	raft  upstream.Raft
-	alarm *nospace.Alarm
-}
+type Guard struct{ cfg Config }
 
 // New returns a Guard.
-func New(cfg Config) *Guard {
-	return &Guard{cfg: cfg, raft: guardedRaft{cfg.Raft, cfg.Optional.FileStatus}, alarm: newAlarm(&cfg)}
-}
+func New(cfg Config) *Guard { return &Guard{cfg} }
 
 // Enabled reports whether authentication is enabled.
 func (g *Guard) Enabled() bool { return g.policy() != nil }
@@ -174,7 +156,7 @@ func (g *Guard) permitEntry(ctx context.Context, r *pb.InternalRaftRequest) (pro
 		default:
 			return p.CheckRoot(who)
 		}
-		return p.CheckEntry(who, r, g.cfg.Optional.LeaseKeys)
+		return p.CheckEntry(who, r, g.cfg.Store)
 	})
 	if err != nil && g.cfg.Audit != nil {
 		g.auditDenial(ctx, who, telemetry.KindOf(r), err, entryTargets(r)...)
@@ -194,7 +176,7 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 			telemetry.CallOf(ctx).Lap(telemetry.PhasePermission)
 			r.Header = &pb.RequestHeader{Username: who.User, AuthRevision: who.AuthRevision}
 		}
-		result, err := g.submit(ctx, r)
+		result, err := g.cfg.Intake.Propose(ctx, r)
 		if !errors.Is(err, authactor.ErrOldRevision) || attempt == authAttemptsMax {
 			g.auditEntry(ctx, who, r, result, err)
 			return result, err
@@ -203,24 +185,12 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 	}
 }
 
-// submit checks quota and disk space, proposes a permitted request and times it.
-func (g *Guard) submit(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	if err := g.checkQuotas(r); err != nil {
-		return nil, err
-	}
-	if err := g.redirectIfCutOff(ctx); err != nil {
-		return nil, err
-	}
-	result, err := g.proposeInTurn(ctx, telemetry.CallOf(ctx), r)
-	return result, g.redirectIfFull(err)
-}
-
 // Withdraw deletes the key that a failed Lock or Campaign was permitted to write. If the caller's token or permission
 // has ended since, the member does it as root: the key would block every waiter behind it.
 func (g *Guard) Withdraw(ctx context.Context, key []byte, created int64) error {
 	result, err := g.Propose(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created)})
 	for attempt := 0; rpcerr.IsDenial(err) && attempt < authAttemptsMax; attempt++ {
-		result, err = g.submit(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created),
+		result, err = g.cfg.Intake.Propose(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created),
 			Header: &pb.RequestHeader{Username: "root", AuthRevision: g.cfg.Auth.Policy().Revision()}})
 		g.audit(ctx, audit.Record{Kind: audit.Write, Operation: "Withdraw",
 			Targets: []audit.Target{{Op: "delete", Key: key}}}, err)
@@ -233,13 +203,11 @@ func (g *Guard) Withdraw(ctx context.Context, key []byte, created int64) error {
 
 // RefuseInvalid returns the error for an invalid write. As in etcd a full quota comes first, unless authentication is
 // enabled: then only a permitted request may raise the alarm.
-func (g *Guard) RefuseInvalid(ctx context.Context, cost int, invalid error) error {
-	if g.policy() == nil {
-		if err := g.checkQuota(cost); err != nil {
-			return err
-		}
+func (g *Guard) RefuseInvalid(cost int, invalid error) error {
+	if g.Enabled() {
+		return invalid
 	}
-	return invalid
+	return cmp.Or(g.cfg.Intake.CheckQuota(cost), invalid)
 }
 
 var memberOperations = map[raftactor.MemberVerb]string{
@@ -251,7 +219,7 @@ var memberOperations = map[raftactor.MemberVerb]string{
 func (g *Guard) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	after *proto.Membership, err error) {
 	err = g.administer(ctx, memberOperations[verb], m.ID, func() (err error) {
-		after, err = g.raft.ChangeMembers(ctx, verb, m)
+		after, err = g.cfg.Raft.ChangeMembers(ctx, verb, m)
 		return err
 	})
 	return after, err
@@ -259,7 +227,7 @@ func (g *Guard) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m 
 
 // MoveLeader transfers leadership for root.
 func (g *Guard) MoveLeader(ctx context.Context, to proto.MemberID) error {
-	return g.administer(ctx, "MoveLeader", to, func() error { return g.raft.MoveLeader(ctx, to) })
+	return g.administer(ctx, "MoveLeader", to, func() error { return g.cfg.Raft.MoveLeader(ctx, to) })
 }
 
 // administer runs a change of the cluster for root, and audits it.
@@ -284,4 +252,13 @@ func Removal(key []byte, created int64) *pb.TxnRequest {
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{
 			RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}},
 	}
+}
+
+// redirectIfUnchecked sends a write to another member if the check of its token timed out: this one has not applied the
+// login. A timeout would say that the write may have been applied, and clientv3 would not repeat it.
+func redirectIfUnchecked(ctx context.Context, err error) error {
+	if errors.Is(err, raftactor.ErrTimeout) && intake.RepeatsWrites(ctx) {
+		return rpcerr.ErrTryElsewhere
+	}
+	return err
 }

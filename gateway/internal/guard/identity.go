@@ -106,7 +106,7 @@ func (l loginLog) Linearize(ctx context.Context) error { return l.guard.cfg.Line
 
 // Propose implements authactor.Log.
 func (l loginLog) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	return l.guard.submit(ctx, r)
+	return l.guard.cfg.Intake.Propose(ctx, r)
 }
 
 // HashPassword hashes the new password of a request, unless the request would be denied: hashing is expensive.

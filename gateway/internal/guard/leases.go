@@ -5,6 +5,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
@@ -16,13 +17,13 @@ func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err err
 		if err := anyUser(p, who); err != nil {
 			return err
 		}
-		return p.CheckLeaseWrite(who, id, g.cfg.Optional.LeaseKeys)
+		return p.CheckLeaseWrite(who, id, g.cfg.Store)
 	}, audit.Target{Lease: int64(id)})
 	if err != nil {
 		return 0, err
 	}
 	g.cfg.Renewing(ctx, id)
-	if g.cfg.CannotDialLeader != nil && g.cfg.CannotDialLeader() && repeatsWrites(ctx) {
+	if g.cfg.CannotDialLeader != nil && g.cfg.CannotDialLeader() && intake.RepeatsWrites(ctx) {
 		// Raft works over the leader's own connections, but a renewal needs one of ours. It would hang for the request
 		// timeout, which is most of a usual lease. clientv3 opens another stream after this error, at its next endpoint.
 		var cancel context.CancelFunc
@@ -63,7 +64,7 @@ func (g *Guard) ListLeases(ctx context.Context) ([]proto.LeaseID, error) {
 	}
 	err = g.require(ctx, "LeaseLeases", func(p *authactor.Policy, who proto.Identity) error {
 		for _, id := range ids {
-			if err := p.CheckLeaseRead(who, id, g.cfg.Optional.LeaseKeys); err != nil {
+			if err := p.CheckLeaseRead(who, id, g.cfg.Store); err != nil {
 				return err
 			}
 		}

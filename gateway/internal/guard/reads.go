@@ -7,7 +7,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -15,13 +15,13 @@ import (
 
 // read runs a read if it is permitted. If the policy changes meanwhile it is checked again, so that nobody sees what
 // was written after their permission ended.
-func (g *Guard) read(ctx context.Context, kind readKind, permit func() error, run func() (*proto.Result, error)) (
-	*proto.Result, error) {
+func (g *Guard) read(ctx context.Context, kind intake.ReadKind, permit func() error,
+	run func() (*proto.Result, error)) (*proto.Result, error) {
 	before := g.policy()
 	if err := permit(); err != nil {
 		return nil, err
 	}
-	result, err := g.runInTurn(ctx, kind, run)
+	result, err := g.cfg.Intake.Read(ctx, kind, run)
 	if err == nil && g.policy() != before {
 		if err := permit(); err != nil {
 			upstream.Release(result)
@@ -39,7 +39,7 @@ func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
 
 // Range reads a range.
 func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, error) {
-	return g.read(ctx, readSize{store: g.cfg.Store}.withRange(r).kind(), func() error { return g.permitRange(ctx, r) },
+	return g.read(ctx, g.cfg.Intake.KindOfRange(r), func() error { return g.permitRange(ctx, r) },
 		func() (*proto.Result, error) { return g.cfg.Store.Range(ctx, r) })
 }
 
@@ -48,7 +48,7 @@ func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte,
 	storeactor.RangeChunk, error) {
 	var chunk storeactor.RangeChunk
 	permit := func() error { return g.permitRange(ctx, r) }
-	_, err := g.read(ctx, pieceRead, permit, func() (_ *proto.Result, err error) {
+	_, err := g.read(ctx, intake.PieceRead, permit, func() (_ *proto.Result, err error) {
 		chunk, err = g.cfg.Store.RangeChunk(ctx, r, from, limit)
 		return chunk.Result, err
 	})
@@ -68,15 +68,21 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 
 // ReadTxn runs a read-only transaction.
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
-	return g.read(ctx, readSize{store: g.cfg.Store}.withTxn(r).kind(), func() error {
+	return g.read(ctx, g.cfg.Intake.KindOfTxn(r), func() error {
 		who, err := g.checkLocal(ctx, func(p *authactor.Policy, who proto.Identity) error {
-			return p.CheckTxn(who, r, g.cfg.Optional.LeaseKeys)
+			return p.CheckTxn(who, r, g.cfg.Store)
 		})
 		if err != nil && g.cfg.Audit != nil {
 			g.auditDenial(ctx, who, "Txn", err, txnTargets(nil, r)...)
 		}
 		return err
 	}, func() (*proto.Result, error) { return g.cfg.Store.Txn(ctx, r) })
+}
+
+// ReadLease runs a read of a lease's keys, which checks its own permission, in its turn.
+func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*proto.Result, error)) (
+	*proto.Result, error) {
+	return g.cfg.Intake.Read(ctx, g.cfg.Intake.KindOfLease(id), run)
 }
 
 // State returns members, alarms and sizes, which every user may see.
@@ -95,9 +101,6 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.H
 	return g.cfg.Store.HashKV(ctx, revision)
 }
 
-// Compacting returns a channel that is closed when the compactions under way are done, or nil if there are none.
-func (g *Guard) Compacting() <-chan struct{} { return g.cfg.Optional.Compacting() }
-
 // Housekeeping gives root access to the whole database, and audits that.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Housekeeping, error) {
 	who, err := g.checkLocal(ctx, rootOnly)
@@ -106,17 +109,13 @@ func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Ho
 		return nil, err
 	}
 	g.audit(ctx, audit.Record{Kind: audit.Maintenance, User: who.User, Operation: operation}, nil)
-	h := g.cfg.Optional.Housekeeping
-	if h == nil {
-		return nil, rpcerr.ErrNotImplemented
-	}
-	return h, nil
+	return g.cfg.Store, nil
 }
 
 // ReadAuth answers a question about users and roles from the published policy. It needs no entry, so anonymous calls
 // of AuthStatus do not grow the WAL.
 func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	return g.read(ctx, exemptRead, func() error {
+	return g.read(ctx, intake.ExemptRead, func() error {
 		_, err := g.permitEntry(ctx, r)
 		return err
 	}, func() (*proto.Result, error) {

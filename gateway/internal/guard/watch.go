@@ -12,12 +12,11 @@ import (
 )
 
 // OpenWatch starts a watch stream on behalf of the caller.
-func (g *Guard) OpenWatch(ctx context.Context) (*upstream.Stream, error) {
-	owner := g.cfg.WatchOwner(ctx)
+func (g *Guard) OpenWatch(ctx context.Context) (upstream.FullStream, error) {
 	if g.cfg.Auth == nil {
-		return g.cfg.Optional.OpenWatch(owner, nil)
+		return g.cfg.OpenWatch(ctx, nil)
 	}
-	return g.cfg.Optional.OpenWatch(owner, &watchAccess{guard: g, caller: ctx})
+	return g.cfg.OpenWatch(ctx, &watchAccess{guard: g, caller: ctx})
 }
 
 // watchAccess is the watchactor.Access of one stream. A new watch needs a valid token. A running one needs only its

@@ -1,4 +1,4 @@
-package guard
+package intake
 
 import (
 	"context"
@@ -27,11 +27,11 @@ type guardedRaft struct {
 }
 
 // Propose refuses with storeactor.ErrDiskFull, or proposes.
-func (g guardedRaft) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	if lacksSpace(g.fileStatus(), r) {
+func (d guardedRaft) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
+	if lacksSpace(d.fileStatus(), r) {
 		return nil, storeactor.ErrDiskFull
 	}
-	return g.Raft.Propose(ctx, r)
+	return d.Raft.Propose(ctx, r)
 }
 
 func lacksSpace(status storeactor.FileStatus, r *pb.InternalRaftRequest) bool {
@@ -39,22 +39,19 @@ func lacksSpace(status storeactor.FileStatus, r *pb.InternalRaftRequest) bool {
 }
 
 // ChangeMembers is the same for a change of the members, which takes next to no space.
-func (g guardedRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
+func (d guardedRaft) ChangeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	*proto.Membership, error) {
-	if status := g.fileStatus(); status.Full() && status.Crowded() {
+	if status := d.fileStatus(); status.Full() && status.Crowded() {
 		return nil, storeactor.ErrDiskFull
 	}
-	return g.Raft.ChangeMembers(ctx, verb, m)
+	return d.Raft.ChangeMembers(ctx, verb, m)
 }
 
 // redirectIfFull sends a write that was refused for this member's disk to another member, if one would take it.
-func (g *Guard) redirectIfFull(err error) error {
+func (in *Intake) redirectIfFull(err error) error {
 	full := errors.Is(err, storeactor.ErrDiskFull) || errors.Is(err, raftactor.ErrNoSpace)
-	if full && g.cfg.LeaderHasSpace != nil && g.cfg.LeaderHasSpace() {
+	if full && in.cfg.LeaderHasSpace != nil && in.cfg.LeaderHasSpace() {
 		return rpcerr.ErrTryElsewhere
 	}
 	return err
 }
-
-// DiskFull reports whether the disk of the database is full.
-func (g *Guard) DiskFull() bool { return g.cfg.Optional.FileStatus().Full() }

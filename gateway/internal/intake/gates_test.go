@@ -1,4 +1,4 @@
-package guard
+package intake
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 
 // countingStore has so many keys in every range.
 type countingStore struct {
-	upstream.Store
+	upstream.FullStore
 	keys int64
 }
 
@@ -21,14 +21,14 @@ func TestReadSize_ARangeIsAScanByItsRealSize(t *testing.T) {
 	for name, c := range map[string]struct {
 		keys int64
 		r    *pb.RangeRequest
-		want readKind
+		want ReadKind
 	}{
-		"an election":     {fewKeys, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_CREATE}, pieceRead},
-		"many keys":       {fewKeys + 1, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_CREATE}, scanRead},
-		"few values":      {fewValues, &pb.RangeRequest{}, pieceRead},
-		"sorted values":   {fewValues + 1, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_VALUE}, scanRead},
-		"a count":         {1 << 20, &pb.RangeRequest{CountOnly: true}, pieceRead},
-		"an old revision": {0, &pb.RangeRequest{Revision: 1}, scanRead},
+		"an election":     {fewKeys, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_CREATE}, PieceRead},
+		"many keys":       {fewKeys + 1, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_CREATE}, ScanRead},
+		"few values":      {fewValues, &pb.RangeRequest{}, PieceRead},
+		"sorted values":   {fewValues + 1, &pb.RangeRequest{Limit: 1, SortTarget: pb.RangeRequest_VALUE}, ScanRead},
+		"a count":         {1 << 20, &pb.RangeRequest{CountOnly: true}, PieceRead},
+		"an old revision": {0, &pb.RangeRequest{Revision: 1}, ScanRead},
 	} {
 		c.r.RangeEnd = []byte("z")
 		if got := (readSize{store: countingStore{keys: c.keys}}).withRange(c.r).kind(); got != c.want {
@@ -38,7 +38,7 @@ func TestReadSize_ARangeIsAScanByItsRealSize(t *testing.T) {
 }
 
 func TestKindOfTxn_IsAScanIfItMayTakeLong(t *testing.T) {
-	kindOfTxn := func(txn *pb.TxnRequest) readKind {
+	kindOfTxn := func(txn *pb.TxnRequest) ReadKind {
 		return readSize{store: countingStore{keys: fewKeys + 1}}.withTxn(txn).kind()
 	}
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k")}}}
@@ -47,10 +47,10 @@ func TestKindOfTxn_IsAScanIfItMayTakeLong(t *testing.T) {
 	for name, c := range map[string]struct {
 		op    *pb.RequestOp
 		times int
-		want  readKind
+		want  ReadKind
 	}{
-		"nothing": {get, 0, keyRead}, "few keys": {get, fewValues, keyRead}, "many keys": {get, fewValues + 1, scanRead},
-		"a range": {all, 1, scanRead}, "a nested range": {nested, 1, scanRead},
+		"nothing": {get, 0, KeyRead}, "few keys": {get, fewValues, KeyRead}, "many keys": {get, fewValues + 1, ScanRead},
+		"a range": {all, 1, ScanRead}, "a nested range": {nested, 1, ScanRead},
 	} {
 		var ops []*pb.RequestOp
 		for range c.times {
@@ -60,7 +60,7 @@ func TestKindOfTxn_IsAScanIfItMayTakeLong(t *testing.T) {
 			t.Errorf("%s: not kind %d", name, c.want)
 		}
 	}
-	if kindOfTxn(&pb.TxnRequest{Compare: []*pb.Compare{{RangeEnd: []byte("z")}}}) != scanRead {
+	if kindOfTxn(&pb.TxnRequest{Compare: []*pb.Compare{{RangeEnd: []byte("z")}}}) != ScanRead {
 		t.Error("a comparison of a range is no scan")
 	}
 }

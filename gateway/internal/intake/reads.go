@@ -1,8 +1,7 @@
-package guard
+package intake
 
 import (
 	"context"
-	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -10,44 +9,65 @@ import (
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
-	"troupe/raftactor"
-	"troupe/storeactor"
 )
 
 // A read is a scan if it looks at more than fewKeys keys, or loads more than fewValues values, which may be large.
 const fewKeys, fewValues = 1024, 8
 
-// readKind decides at which gate a read waits.
-type readKind uint8
+// ReadKind decides at which gate a read waits.
+type ReadKind uint8
 
+// The kinds of read: one that never waits, one of single keys, one of a short range, and a long one.
 const (
-	exemptRead readKind = iota
-	keyRead
-	pieceRead
-	scanRead
+	ExemptRead ReadKind = iota
+	KeyRead
+	PieceRead
+	ScanRead
 )
+
+// KindOfRange classifies a range that is read whole.
+func (in *Intake) KindOfRange(r *pb.RangeRequest) ReadKind {
+	return readSize{store: in.cfg.Store}.withRange(r).kind()
+}
+
+// KindOfTxn classifies a read-only transaction.
+func (in *Intake) KindOfTxn(t *pb.TxnRequest) ReadKind {
+	return readSize{store: in.cfg.Store}.withTxn(t).kind()
+}
+
+// KindOfLease classifies a read of a lease's keys.
+func (in *Intake) KindOfLease(id proto.LeaseID) ReadKind {
+	keys := 0
+	for range in.cfg.Store.AttachedKeys(id) {
+		keys++
+		if keys > fewKeys {
+			return ScanRead
+		}
+	}
+	return PieceRead
+}
 
 // readSize adds up the keys that a read will look at and the values that it will load.
 type readSize struct {
-	store        upstream.Store
+	store        upstream.FullStore
 	keys, values int64
 	ranges       bool
 }
 
-func (s readSize) kind() readKind {
+func (s readSize) kind() ReadKind {
 	switch {
 	case s.keys > fewKeys || s.values > fewValues:
-		return scanRead
+		return ScanRead
 	case s.ranges:
-		return pieceRead
+		return PieceRead
 	}
-	return keyRead
+	return KeyRead
 }
 
 // withRange asks the index, which has the current count of a range without visiting all its keys.
 func (s readSize) withRange(r *pb.RangeRequest) readSize {
 	keys := int64(1)
-	if len(r.RangeEnd) > 0 && s.kind() != scanRead {
+	if len(r.RangeEnd) > 0 && s.kind() != ScanRead {
 		s.ranges = true
 		if r.Revision > 0 {
 			keys = fewKeys + 1 // counting them could take as long as the read
@@ -85,137 +105,18 @@ func (s readSize) withOps(ops []*pb.RequestOp) readSize {
 	return s
 }
 
-// hasRange reports whether a transaction may look at more keys than it names.
-func hasRange(t *pb.TxnRequest) bool {
-	for _, c := range t.GetCompare() {
-		if len(c.GetRangeEnd()) > 0 {
-			return true
-		}
-	}
-	for _, ops := range [...][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
-		for _, op := range ops {
-			if len(op.GetRequestRange().GetRangeEnd()) > 0 || len(op.GetRequestDeleteRange().GetRangeEnd()) > 0 ||
-				op.GetRequestTxn() != nil && hasRange(op.GetRequestTxn()) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// operations counts those of a transaction's longer branch. Any other write is one.
-func operations(t *pb.TxnRequest) int {
-	most := 1
-	for _, ops := range [...][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
-		count := 0
-		for _, op := range ops {
-			count += operations(op.GetRequestTxn())
-		}
-		most = max(most, count)
-	}
-	return most
-}
-
-// weigh returns the size of a write, and whether it has a range. Operators' requests and logins are not gated.
-func weigh(r *pb.InternalRaftRequest, encoded *raftactor.EncodedWrite) (bytes int, ranges, gated bool) {
-	switch {
-	case r.Put != nil:
-		return len(r.Put.Key) + len(r.Put.Value), false, true
-	case r.Txn != nil:
-		return encoded.Size(r.Txn), hasRange(r.Txn), true
-	case r.DeleteRange != nil:
-		return len(r.DeleteRange.Key) + len(r.DeleteRange.RangeEnd), len(r.DeleteRange.RangeEnd) > 0, true
-	}
-	return 0, false, r.LeaseGrant != nil || r.LeaseRevoke != nil
-}
-
-// proposeInTurn proposes a request once the gates let it through.
-func (g *Guard) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.InternalRaftRequest) (
-	result *proto.Result, err error) {
-	var progress raftactor.Progress
-	if bytes, ranges, gated := weigh(r, &c.Write); gated && g.cfg.Admission != nil {
-		who := g.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
-		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
-		pass, err := g.cfg.Admission.Gates.Write(ctx, who, operations(r.Txn), bytes, ranges, 2*g.cfg.RequestTimeout)
-		c.Waited += pass.Waited
-		c.WaitedAt(pass.Gate, pass.Waited)
-		if errors.Is(err, context.DeadlineExceeded) {
-			return nil, raftactor.ErrNeverProposed
-		} else if err != nil {
-			return nil, err
-		}
-		defer func() {
-			if progress.Outcome.Valid() {
-				go g.leaveWhenDone(pass, progress)
-				return
-			}
-			pass.Committed(progress.Committed())
-			c.Scanned += leave(&pass, result)
-		}()
-		if pass.Waited > 0 { // those ahead of it may have used up a quota
-			if err := g.checkQuotas(r); err != nil {
-				return nil, err
-			}
-		}
-	}
-	c.Lap(telemetry.PhaseQueue)
-	if lacksSpace(g.cfg.Optional.FileStatus(), r) {
-		err = storeactor.ErrDiskFull
-	} else {
-		result, progress, err = g.cfg.Optional.ProposeTracked(ctx, r, &c.Write)
-	}
-	took := c.Lap(telemetry.PhaseApplyWait)
-	if progress.Outcome.Valid() { // raft still has the request
-		c.WaitedAt(telemetry.AtCommitOrApply, took)
-	} else {
-		c.WaitedForEntry(took, progress.Committed())
-	}
-	g.cfg.RequestTimes.Proposed(r, took, err)
-	return result, err
-}
-
-// leaveWhenDone holds the slot of a write whose caller has left, and charges it. Otherwise a client with short
-// deadlines could put any amount of work into raft, for free. The window bounds the number of these goroutines.
-//
-// A leader that fails may take the write with it, and raft then waits for its timeout. Others must not wait that long.
-func (g *Guard) leaveWhenDone(pass fair.Pass, progress raftactor.Progress) {
-	ctx, cancel := g.cfg.Optional.WhileLeader(context.Background(), g.cfg.Raft.Status().Leader)
-	defer cancel()
-	result, err := progress.Outcome.Wait(ctx)
-	if ctx.Err() == nil {
-		pass.Committed(progress.Committed())
-	}
-	leave(&pass, result)
-	if err == nil {
-		upstream.Release(result)
-	}
-}
-
-// ReadLease runs a read of a lease's keys, which checks its own permission, in its turn.
-func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*proto.Result, error)) (
-	*proto.Result, error) {
-	size := readSize{ranges: true}
-	for range g.cfg.Optional.LeaseKeys.AttachedKeys(id) {
-		size.keys++
-		if size.kind() == scanRead {
-			break
-		}
-	}
-	return g.runInTurn(ctx, size.kind(), run)
-}
-
-// runInTurn runs a permitted read once its gate lets it through.
-func (g *Guard) runInTurn(ctx context.Context, kind readKind, run func() (*proto.Result, error)) (
+// Read runs a permitted read once its gate lets it through.
+func (in *Intake) Read(ctx context.Context, kind ReadKind, run func() (*proto.Result, error)) (
 	result *proto.Result, err error) {
 	c := telemetry.CallOf(ctx)
-	if kind == exemptRead || c.Probe || g.cfg.Admission == nil {
+	if kind == ExemptRead || c.Probe {
 		return run()
 	}
 	var pass fair.Pass
-	if who := g.cfg.Admission.Session(ctx).Caller(c.User); kind == scanRead {
-		pass, err = g.cfg.Admission.Gates.Scan(ctx, who)
+	if who := in.cfg.Admission.Session(ctx).Caller(c.User); kind == ScanRead {
+		pass, err = in.cfg.Admission.Gates.Scan(ctx, who)
 	} else {
-		pass, err = g.cfg.Admission.Gates.Read(ctx, who, kind == pieceRead)
+		pass, err = in.cfg.Admission.Gates.Read(ctx, who, kind == PieceRead)
 	}
 	c.Waited += pass.Waited
 	c.WaitedAt(pass.Gate, pass.Waited)
@@ -224,14 +125,4 @@ func (g *Guard) runInTurn(ctx context.Context, kind readKind, run func() (*proto
 	}
 	defer func() { c.Scanned += leave(&pass, result) }()
 	return run()
-}
-
-// leave returns the number of keys that the call was charged for.
-func leave(pass *fair.Pass, result *proto.Result) int64 {
-	if result == nil {
-		pass.Fail()
-		return 0
-	}
-	pass.Leave(result.Scanned, result.Body.Len())
-	return result.Scanned
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/storeactor"
 )
 
 // RaftInfo is the part of Raft that needs no permission: it reveals no key and changes nothing.
@@ -19,6 +20,8 @@ type StoreInfo interface {
 	WaitApplied(ctx context.Context, index proto.Index) error
 	State() State
 	StorageVersion() string
+	FileStatus() storeactor.FileStatus
+	Compacting() <-chan struct{}
 	NoteRange()
 	NoteRead(took time.Duration)
 }

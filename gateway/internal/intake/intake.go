@@ -1,0 +1,50 @@
+// Package intake decides whether and when the member takes on a call that package guard has permitted. A write must fit
+// the quotas and the disk, and needs a quorum. Writes and reads then wait their turn at the gates of package fair.
+package intake
+
+import (
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/fair"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
+	"troupe/gateway/nospace"
+	"troupe/gateway/serving"
+	"troupe/proto"
+)
+
+// Config configures an Intake. The settings are those of gateway.Config, with their defaults filled in.
+type Config struct {
+	Member         proto.MemberID
+	Raft           upstream.FullRaft
+	Store          upstream.FullStore
+	State          *serving.State
+	Admission      *admission.Gateway
+	QuotaBytes     int64
+	RequestTimeout time.Duration
+	LeaderHasSpace func() bool
+	RequestTimes   *telemetry.RequestTimes
+	Log            zerolog.Logger
+}
+
+// Intake is safe for concurrent use.
+type Intake struct {
+	cfg   Config
+	alarm *nospace.Alarm
+}
+
+// New returns an Intake.
+func New(cfg Config) *Intake { return &Intake{cfg: cfg, alarm: newAlarm(&cfg)} }
+
+// leave returns the number of keys that the call was charged for.
+func leave(pass *fair.Pass, result *proto.Result) int64 {
+	if result == nil {
+		pass.Fail()
+		return 0
+	}
+	pass.Leave(result.Scanned, result.Body.Len())
+	return result.Scanned
+}
