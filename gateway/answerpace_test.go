@@ -35,7 +35,7 @@ func TestPages_AClientThatNeverReadsItsAnswersIsCutOff(t *testing.T) {
 		t.Errorf("it has asked %d thousand times and waits: %v", asked, err)
 	}
 	eventually(t, "the place and the handler are free", func() bool {
-		return e.admission.Limits.HTTP.Open() == 0 && e.conns.size() == 0 && e.admission.Pages.Count() == 0
+		return e.admission.Limits.HTTP.Open() == 0 && e.conns.Len() == 0 && e.admission.Pages.Count() == 0
 	})
 }
 

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -36,12 +37,12 @@ type ClientInfo struct {
 func (s *Server) Clients(max int) []ClientInfo {
 	conns := s.conns.list()
 	infos := make([]ClientInfo, 0, len(conns))
-	weights, now := make(map[uint64]int64, len(conns)), telemetry.Now()
+	byID, weights, now := map[uint64]*connection{}, map[uint64]int64{}, telemetry.Now()
 	for _, c := range conns {
 		if c.protocol() == "" {
 			continue // half open, or another member's
 		}
-		weights[c.ID] = c.usage.Weight(now)
+		byID[c.ID], weights[c.ID] = c, c.usage.Weight(now)
 		infos = append(infos, ClientInfo{ID: c.ID, Remote: c.RemoteAddr().String(), Since: c.Since,
 			Protocol: c.protocol(), Calls: int(c.Calls()), Streams: int(c.Streams()), BytesInFlight: c.Session.Unsent()})
 	}
@@ -50,10 +51,6 @@ func (s *Server) Clients(max int) []ClientInfo {
 			cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.ID, b.ID))
 	})
 	infos = infos[:min(max, len(infos))]
-	byID := make(map[uint64]*connection, len(conns))
-	for _, c := range conns {
-		byID[c.ID] = c
-	}
 	for i := range infos {
 		infos[i].Leases = byID[infos[i].ID].notedLeases()
 	}
@@ -90,10 +87,7 @@ func (c *connection) noteLease(id proto.LeaseID) {
 func (c *connection) notedLeases() []proto.LeaseID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ids := make([]proto.LeaseID, 0, len(c.leases))
-	for id := range c.leases {
-		ids = append(ids, id)
-	}
+	ids := slices.AppendSeq([]proto.LeaseID{}, maps.Keys(c.leases))
 	slices.Sort(ids)
 	return ids
 }

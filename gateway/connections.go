@@ -21,8 +21,6 @@ func (c *connections) list() []*connection {
 	return list
 }
 
-func (c *connections) size() int { return c.Len() }
-
 // connection is the gateway's state for one connection.
 type connection struct {
 	*conn.Conn

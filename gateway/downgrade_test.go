@@ -88,7 +88,7 @@ func TestDowngrade_PeersAreToldWhetherOneRuns(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	ask := func() *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
-		e.peerMux().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/downgrade/enabled", nil))
+		e.peer.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/downgrade/enabled", nil))
 		return w
 	}
 	for target, want := range map[string]string{"": "false", "3.6.0": "true"} {

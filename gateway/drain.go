@@ -3,8 +3,6 @@ package gateway
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 )
@@ -13,11 +11,8 @@ import (
 // that were admitted go on.
 func (s *Server) Drain() {
 	s.SetStopping()
-	s.mu.Lock()
-	s.state.Drain()
-	ports := slices.Collect(maps.Keys(s.clientPorts))
-	s.mu.Unlock()
-	for _, port := range ports {
+	s.state.Drain() // first, so that a port that is added now closes itself
+	for _, port := range s.ports() {
 		port.Close()
 	}
 }
@@ -53,11 +48,9 @@ func (s *Server) waitForWork(ctx context.Context, ended <-chan struct{}) error {
 	if err := s.admission.Drain(ctx); err != nil {
 		return fmt.Errorf("gateway: requests were cut at the end of the drain: %w", err)
 	}
-	grace := time.NewTimer(stopGrace)
-	defer grace.Stop()
 	select {
 	case <-ended:
-	case <-grace.C:
+	case <-time.After(stopGrace):
 	case <-ctx.Done():
 	}
 	return nil
@@ -72,6 +65,7 @@ func (s *Server) cut() {
 	s.sharedGRPC.Stop()
 	_ = s.client.Close()
 	_ = s.scrape.Close()
-	s.debug.cut()
+	s.debugGRPC.Stop()
+	_ = s.debug.Close()
 	_ = s.peer.Close()
 }

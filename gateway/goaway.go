@@ -2,8 +2,6 @@ package gateway
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 )
 
@@ -18,11 +16,8 @@ func (s *Server) GoAway(ctx context.Context) {
 	if !s.state.Ready() {
 		return // waiting requests would never be served
 	}
-	s.mu.Lock()
-	ports := slices.Collect(maps.Keys(s.clientPorts))
-	s.mu.Unlock()
 	var wait sync.WaitGroup
-	for _, port := range ports {
+	for _, port := range s.ports() {
 		wait.Go(func() { port.Drain(ctx) })
 	}
 	wait.Wait()

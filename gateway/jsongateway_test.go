@@ -139,7 +139,7 @@ func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
 		!bytes.Contains(answer, []byte("took longer than 50ms")) {
 		t.Errorf("%v, %s", err, answer)
 	}
-	eventually(t, "the connection is closed", func() bool { return e.conns.size() == 0 })
+	eventually(t, "the connection is closed", func() bool { return e.conns.Len() == 0 })
 }
 
 func TestJSON_AStreamMayWaitWithItsFirstMessageAndAUnaryCallMayNot(t *testing.T) {

@@ -109,7 +109,7 @@ func TestListener_DrainEndsHalfOpenConnections(t *testing.T) {
 	for _, text := range []string{"", "PR", http2Preface, http2Preface + "\x00\x00\x0c\x04\x00\x00\x00\x00\x00abc"} {
 		conns = append(conns, say(t, e.addr, text))
 	}
-	eventually(t, "all are accepted", func() bool { return e.conns.size() == len(conns) })
+	eventually(t, "all are accepted", func() bool { return e.conns.Len() == len(conns) })
 	e.Drain()
 	for i, c := range conns {
 		_ = c.SetReadDeadline(time.Now().Add(stopTestMax))

@@ -26,7 +26,7 @@ func TestLogLevel_IsChangedOnADebugPortOnly(t *testing.T) {
 	level := &fakeLevel{"info"}
 	e := newReadyEdge(t, func(c *Config) { c.LogLevel = level })
 	client := "http://" + e.addr
-	own := httptest.NewServer(e.debug.pages.Handler)
+	own := httptest.NewServer(e.debug.Handler)
 	defer own.Close()
 	for _, c := range []struct {
 		url, method, body string

@@ -12,6 +12,7 @@ import (
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/facts"
 	"troupe/proto/archivehealth"
+	"troupe/raftactor/transport/peerapi"
 	"troupe/storeactor"
 )
 
@@ -38,12 +39,6 @@ type Keyspaces interface {
 	Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
 }
 
-// debugPort serves the debug pages and Introspect on --debug-listen-urls, which stay open while the member drains.
-type debugPort struct {
-	grpc  *grpc.Server
-	pages *http.Server
-}
-
 // setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.
 func (s *Server) setUpPages() {
 	c, m := &s.cfg, pagesMember{s}
@@ -58,19 +53,13 @@ func (s *Server) setUpPages() {
 	s.site.RegisterMetrics(metricsMux)
 	s.scrape = s.http.New(s.site.Restrict(metricsMux))
 	options := append(s.sharedOptions(), grpc.WaitForHandlers(true), grpc.InTapHandle(conn.PaceArrivals()))
-	s.debug = &debugPort{grpc: grpc.NewServer(options...),
-		pages: s.http.New(s.access.GuardHost(pages.LeadBrowsers(s.site.Restrict(debugMux))))}
-	s.site.RegisterIntrospect(s.debug.grpc, s.pageLife.Done())
+	s.debugGRPC = grpc.NewServer(options...)
+	s.debug = s.http.New(s.access.GuardHost(pages.LeadBrowsers(s.site.Restrict(debugMux))))
+	s.site.RegisterIntrospect(s.debugGRPC, s.pageLife.Done())
 	if !c.DebugElsewhere {
 		s.site.RegisterIntrospect(s.grpc, s.state.StreamLifetime.Done())
 		s.site.RegisterIntrospect(s.sharedGRPC, s.state.StreamLifetime.Done())
 	}
-}
-
-// cut closes the ports and all their connections and waits for the calls.
-func (p *debugPort) cut() {
-	p.grpc.Stop()
-	_ = p.pages.Close()
 }
 
 // clientMux serves HTTP/1.1 on the client port: health, metrics, the JSON gateway and, unless they have a port of their
@@ -78,7 +67,7 @@ func (p *debugPort) cut() {
 func (s *Server) clientMux() (http.Handler, error) {
 	mux := http.NewServeMux()
 	s.site.RegisterMetrics(mux)
-	mux.Handle("/version", s.versionHandler())
+	mux.Handle("/version", peerapi.VersionHandler(memberInfo{s}))
 	s.site.RegisterBackup(mux, s.cfg.Archive)
 	if !s.cfg.DebugElsewhere {
 		s.site.RegisterDebug(mux, false)

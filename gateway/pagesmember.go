@@ -81,12 +81,8 @@ func (m pagesMember) Actors(perKind int) *actors.Picture {
 
 func (m pagesMember) Load() pages.Load {
 	s := m.s
-	g := pages.Load{Connections: s.conns.size(), Requests: s.admission.Work.Count(),
-		AnswerBytesBound: s.cfg.AnswerBytesMax}
-	g.AnswerBytes = s.admission.Stats().ResponseBytes
-	for _, share := range s.admission.Shares() {
-		g.Budget = append(g.Budget, pages.Share(share))
-	}
+	g := pages.Load{Connections: s.conns.Len(), Requests: s.admission.Work.Count(),
+		AnswerBytes: s.admission.Stats().ResponseBytes, AnswerBytesBound: s.cfg.AnswerBytesMax, Budget: s.admission.Shares()}
 	for _, one := range s.admission.Usage() {
 		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}
@@ -99,9 +95,7 @@ func (m pagesMember) Load() pages.Load {
 		g.Gates = append(g.Gates,
 			pages.Limit{Name: "awaiting_" + name, Open: queues[name], Bound: s.admission.Limits.Requests.Bound()})
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for port := range s.clientPorts {
+	for _, port := range s.ports() {
 		g.HalfOpen += port.Pending()
 	}
 	return g

@@ -8,12 +8,6 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// peerMux is the handler of ServePeers.
-func (s *Server) peerMux() http.Handler { return peerapi.NewInfoHandler(s.cfg.Cluster, memberInfo{s}) }
-
-// versionHandler serves /version on the client port.
-func (s *Server) versionHandler() http.Handler { return peerapi.VersionHandler(memberInfo{s}) }
-
 // memberInfo implements peerapi.Info.
 type memberInfo struct{ s *Server }
 

@@ -91,7 +91,7 @@ func TestRelease_EndsTheKeepAliveOfJSONClients(t *testing.T) {
 		client := p.http(t, alpn)
 		for _, open := range []int{1, 0} {
 			wantFetched(t, client, "https://"+p.addr+"/v3/kv/put", `{"key":"aw=="}`, want)
-			eventually(t, "only the second refusal closes "+alpn, func() bool { return e.conns.size() == open })
+			eventually(t, "only the second refusal closes "+alpn, func() bool { return e.conns.Len() == open })
 		}
 	}
 }

@@ -40,18 +40,20 @@ func (s *Server) ServeClients(l net.Listener) error {
 	}
 	port := s.newPort(l, cfg)
 	s.mu.Lock()
-	s.clientPorts[port] = struct{}{}
+	s.clientPorts = append(s.clientPorts, port)
 	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.clientPorts, port)
-	}()
 	if s.state.Draining() {
 		port.Close()
 		return nil
 	}
 	return port.Serve()
+}
+
+// ports returns the client ports, including those that are closed.
+func (s *Server) ports() []*conn.Port {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.clientPorts
 }
 
 // ServePages serves HTTP without gRPC (--listen-client-http-urls) until the listener fails or the server stops.
@@ -67,8 +69,7 @@ func (s *Server) ServeMetrics(l net.Listener) error {
 // ServeDebug serves the debug pages over HTTP and Introspect over gRPC on one listener until it fails or the server
 // stops; then it returns nil for a stop and the error otherwise. The listener is closed.
 func (s *Server) ServeDebug(l net.Listener) error {
-	d := s.debug
-	return s.newPort(l, conn.PortConfig{GRPC: d.grpc, HTTP: d.pages, Kind: &s.admission.Limits.Debug}).Serve()
+	return s.newPort(l, conn.PortConfig{GRPC: s.debugGRPC, HTTP: s.debug, Kind: &s.admission.Limits.Debug}).Serve()
 }
 
 // ServePeers serves /members, /version and /downgrade/enabled until the listener fails or the server stops. It suits

@@ -194,13 +194,11 @@ type Server struct {
 	access    pages.Access
 	http      httpserver.Factory
 
-	// sharedGRPC serves the TLS ports that also serve HTTP, and grpc the other client ports.
-	grpc, sharedGRPC *grpc.Server
-	client           *http.Server
-	// scrape serves the metrics ports, debug the debug ports.
-	scrape *http.Server
-	peer   *http.Server
-	debug  *debugPort
+	// sharedGRPC serves the TLS ports that also serve HTTP, and grpc the other client ports. The debug ports stay open
+	// while the member drains.
+	grpc, sharedGRPC, debugGRPC *grpc.Server
+	// These serve HTTP on the client, metrics, debug and peer ports.
+	client, scrape, debug, peer *http.Server
 	// site has the handlers of the probes, the metrics and the debug pages.
 	site *pages.Pages
 
@@ -216,7 +214,7 @@ type Server struct {
 	background sync.WaitGroup
 
 	mu          sync.Mutex
-	clientPorts map[*conn.Port]struct{}
+	clientPorts []*conn.Port
 }
 
 // New makes a server that serves nothing yet. It registers the gateway's metrics, the process's and the actors' with
@@ -233,7 +231,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, raft: raft, store: store, admission: admitter, clientPorts: make(map[*conn.Port]struct{}),
+	s := &Server{cfg: cfg, raft: raft, store: store, admission: admitter,
 		access:      pages.Access{Hosts: cfg.Hosts, Origins: cfg.Origins},
 		acceptLines: zerolog.BurstSampler{Burst: 1, Period: time.Second}}
 	s.pageLife, s.endPages = context.WithCancel(context.Background())
@@ -253,7 +251,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.client = s.http.New(client)
-	s.peer = s.http.New(s.peerMux())
+	s.peer = s.http.New(peerapi.NewInfoHandler(cfg.Cluster, memberInfo{s}))
 	if cfg.Serving == nil {
 		if err := s.spawnMember(); err != nil {
 			return nil, err

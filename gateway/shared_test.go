@@ -148,7 +148,7 @@ func TestShared_CarriesHundredsOfWatchesAndEndsThemAtGoAway(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Error("GoAway outlasted its clients")
 		}
-		eventually(t, "the connection is closed", func() bool { return e.conns.size() == 0 })
+		eventually(t, "the connection is closed", func() bool { return e.conns.Len() == 0 })
 	})
 }
 
@@ -179,7 +179,7 @@ func TestShared_AStalledProxyIsDisconnected(t *testing.T) {
 	s.frames <- WatchFrame{Revision: 5, Events: blob(1<<20, 1<<20)} // which waits for memory
 	eventually(t, "the connection is closed and its memory released", func() bool {
 		clock.Advance(time.Minute)
-		return e.conns.size() == 0 && e.admission.Used(admission.Watch) == 0
+		return e.conns.Len() == 0 && e.admission.Used(admission.Watch) == 0
 	})
 }
 

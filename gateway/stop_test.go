@@ -38,7 +38,7 @@ func stopInTime(t *testing.T, e *edge) {
 	if took := time.Since(began); took > stopTestMax {
 		t.Errorf("the stop took %v", took)
 	}
-	conns, work, pages := e.conns.size(), e.admission.Work.Count(), e.admission.Pages.Count()
+	conns, work, pages := e.conns.Len(), e.admission.Work.Count(), e.admission.Pages.Count()
 	if conns+int(work+pages) != 0 {
 		t.Errorf("left after the stop: %d connections, %d calls, %d pages", conns, work, pages)
 	}
@@ -103,7 +103,7 @@ func TestStop_HalfOpenConnectionsDoNotHoldIt(t *testing.T) {
 			addr := map[string]string{"client": e.addr, "peer": serveAlso(t, e.ServePeers),
 				"metrics": serveAlso(t, e.ServeMetrics)}[c.port]
 			conn := say(t, addr, c.text)
-			eventually(t, "the connection is accepted", func() bool { return e.conns.size() == 1 })
+			eventually(t, "the connection is accepted", func() bool { return e.conns.Len() == 1 })
 			stopInTime(t, e)
 			_ = conn.SetReadDeadline(time.Now().Add(stopTestMax))
 			if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
@@ -350,7 +350,7 @@ func TestStop_LeavesNoGoroutineOfHalfOpenConnections(t *testing.T) {
 				say(t, addr, text)
 			}
 		}
-		eventually(t, "all are accepted", func() bool { return e.conns.size() == 7 })
+		eventually(t, "all are accepted", func() bool { return e.conns.Len() == 7 })
 		stopInTime(t, e)
 	})
 	if err := goleak.Find(before); err != nil {

@@ -251,7 +251,7 @@ func TestTLS_AStalledClientIsDisconnected(t *testing.T) {
 	s.frames <- WatchFrame{Revision: 5, Events: blob(1<<20, 1<<20)} // which waits for memory
 	eventually(t, "the connection is closed and its memory released", func() bool {
 		clock.Advance(time.Minute)
-		return e.conns.size() == 0 && e.admission.Used(admission.Watch) == 0
+		return e.conns.Len() == 0 && e.admission.Used(admission.Watch) == 0
 	})
 }
 
@@ -288,7 +288,7 @@ func TestTLS_StopEndsStreamsAndHandshakesAndAnswersAdmittedCalls(t *testing.T) {
 			t.Errorf("stream %d ends with %q, %v", i, rest, err)
 		}
 	}
-	if err := e.Stop(ctx); err != nil || e.conns.size() != 0 {
-		t.Errorf("%d connections are left, %v", e.conns.size(), err)
+	if err := e.Stop(ctx); err != nil || e.conns.Len() != 0 {
+		t.Errorf("%d connections are left, %v", e.conns.Len(), err)
 	}
 }

@@ -92,3 +92,22 @@ func (g *Gateway) warnLimit(kind string, bound int64) *zerolog.Event {
 	}
 	return g.log.Warn().Str("kind", kind).Int64("bound", bound)
 }
+
+// Share is one part of the budget, with the number of responses queued for it.
+type Share struct {
+	Name    string `json:"name"`
+	Bytes   int64  `json:"bytes"`
+	Bound   int64  `json:"bound"`
+	Waiting int64  `json:"waiting"`
+}
+
+// Shares returns the use of the whole budget.
+func (g *Gateway) Shares() (all []Share) {
+	b := &g.budget
+	names := [shares]string{requests: "requests", control: "control", bodies: "json", responses: "responses", bulk: "bulk",
+		reserve: "reserve"}
+	for i, name := range names {
+		all = append(all, Share{name, b.used[i].Load(), b.max[i], b.queued[i].Load()})
+	}
+	return all
+}

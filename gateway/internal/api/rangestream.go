@@ -7,10 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
-	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -79,7 +77,8 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 		}
 		sent += chunk.Keys
 		if chunk.Next == nil || sent >= limit {
-			return s.sendLast(stream, q, &chunk, sent, revision, out.Reservation)
+			out.Header = s.header(revision)
+			return s.sendLast(stream, q, out, chunk.Next, sent)
 		}
 		from = chunk.Next
 		switch { // twice as many keys while chunks are small, half as many when they are too large
@@ -88,28 +87,25 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 		case chunk.Bytes > 2*s.cfg.RequestBytesMax:
 			keys = max(keys/2, 1)
 		}
-		if err := s.sendChunk(stream, nil, out.Body, out.Reservation); err != nil {
+		if err := s.sendChunk(stream, nil, out); err != nil {
 			return err
 		}
 	}
 }
 
 // sendLast sends the last chunk, with what is known only now.
-func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, chunk *storeactor.RangeChunk, sent int64,
-	revision proto.Revision, held *admission.Reservation) error {
-	count := sent
-	if chunk.Next != nil {
-		rest, err := s.cfg.Guard.CountFrom(stream.call, q, chunk.Next)
+func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, out *wire.Response, next []byte, count int64) error {
+	if next != nil {
+		rest, err := s.cfg.Guard.CountFrom(stream.call, q, next)
 		if err != nil {
-			upstream.Release(chunk.Result)
-			held.Release()
+			out.Release()
+			out.Reservation.Release()
 			return err
 		}
 		count += rest
 	}
 	stream.count = count
-	front := s.header(revision).RangePrefix(chunk.Next != nil, count)
-	return s.sendChunk(stream, front, chunk.Result.Body, held)
+	return s.sendChunk(stream, out.Header.RangePrefix(next != nil, count), out)
 }
 
 func (s *Server) sendCount(stream *stream, q *pb.RangeRequest) error {
@@ -118,17 +114,16 @@ func (s *Server) sendCount(stream *stream, q *pb.RangeRequest) error {
 	if err != nil {
 		return err
 	}
-	return s.sendChunk(stream, s.header(result.Revision).RangePrefix(false, 0), result.Body, nil)
+	return s.sendChunk(stream, s.header(result.Revision).RangePrefix(false, 0), s.response(result))
 }
 
 // sendChunk sends one RangeStreamResponse: fields of a RangeResponse, then the body.
-func (s *Server) sendChunk(stream *stream, front []byte, body proto.Body, held *admission.Reservation) error {
-	size := body.Len()
+func (s *Server) sendChunk(stream *stream, front []byte, out *wire.Response) error {
+	size := out.Len()
 	prefix := protowire.AppendTag(make([]byte, 0, len(front)+wire.HeaderBytesMax), fieldStreamRange, protowire.BytesType)
 	prefix = protowire.AppendVarint(prefix, uint64(len(front)+size))
-	prefix = append(prefix, front...)
-	err := stream.send(&wire.Response{Prefix: prefix, Body: body, Reservation: held})
-	stream.call.Lap(telemetry.PhaseSend)
-	stream.bytes += len(prefix) + size
-	return err
+	out.Prefix = append(prefix, front...)
+	stream.bytes += len(out.Prefix) + size
+	defer stream.call.Lap(telemetry.PhaseSend)
+	return stream.send(out)
 }

@@ -117,7 +117,10 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	}()
 	copied, err := h.Snapshot(stream.ctx)
 	if err != nil {
-		s.countRefusedSnapshot(err)
+		// The store may refuse a download that has a slot here: a copy whose client has gone stays until that is noticed.
+		if errors.Is(err, storeactor.ErrSnapshotsOpen) {
+			s.cfg.Admission.Limits.Snapshots.Reject()
+		}
 		return housekeepingError(stream.ctx, err)
 	}
 	started := time.Now()
@@ -146,15 +149,6 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	log.Int64("total-bytes", copied.Size()).Int64("sent-bytes", sender.sent.Load()).
 		Str("took", time.Since(started).String()).Msg(message)
 	return err
-}
-
-// countRefusedSnapshot counts a snapshot that is refused because of those that are being downloaded, and logs it within
-// a rate. The store may refuse one that has a place here: a copy whose client has gone keeps its own there until that
-// is noticed.
-func (s *Server) countRefusedSnapshot(err error) {
-	if errors.Is(err, storeactor.ErrSnapshotsOpen) {
-		s.cfg.Admission.Limits.Snapshots.Reject()
-	}
 }
 
 // snapshotSender sends one snapshot.
@@ -198,9 +192,7 @@ func (s *snapshotSender) piece(blob []byte, remaining int64) error {
 // watch waits for the end of sending, for that of the call, or for a client that takes nothing any more. A download
 // also ends when the log or the database finds the disk full and it holds space: writes come first.
 func (s *snapshotSender) watch(done <-chan error, stall time.Duration, full func() bool) error {
-	ticker, look := time.NewTicker(stall), time.NewTicker(snapshotSpaceLook)
-	defer ticker.Stop()
-	defer look.Stop()
+	stalled, look := time.Tick(stall), time.Tick(snapshotSpaceLook)
 	last := int64(-1)
 	for {
 		select {
@@ -208,18 +200,17 @@ func (s *snapshotSender) watch(done <-chan error, stall time.Duration, full func
 			return err
 		case <-s.stream.ctx.Done():
 			return context.Cause(s.stream.ctx)
-		case <-look.C:
+		case <-look:
 			if full() {
 				return errSnapshotSpace
 			}
-			continue
-		case <-ticker.C:
+		case <-stalled:
+			sent := s.sent.Load()
+			if sent == last {
+				return errSnapshotStalled
+			}
+			last = sent
 		}
-		sent := s.sent.Load()
-		if sent == last {
-			return errSnapshotStalled
-		}
-		last = sent
 	}
 }
 

@@ -31,11 +31,7 @@ func (s *Service) Campaign(ctx context.Context, r *proto.CampaignRequest) (*prot
 		_, err = s.awaitTurn(ctx, p)
 	}
 	if err != nil {
-		err = s.abandon(ctx, p, err)
-		if errors.Is(err, errPlaceLost) {
-			err = rpcerr.ErrCandidateExpired
-		}
-		return nil, rpcerr.WithoutCode(err)
+		return nil, rpcerr.WithoutCode(s.abandon(ctx, p, err, rpcerr.ErrCandidateExpired))
 	}
 	return &proto.CampaignResponse{Header: ownHeader(p.header),
 		Leader: &proto.LeaderKey{Name: p.name, Key: p.key, Rev: p.created, Lease: int64(p.lease)}}, nil

@@ -2,7 +2,6 @@ package concurrency
 
 import (
 	"context"
-	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -18,11 +17,7 @@ func (s *Service) Lock(ctx context.Context, r *proto.LockRequest) (*proto.LockRe
 	}
 	header, err := s.awaitTurn(ctx, p)
 	if err != nil {
-		err = s.abandon(ctx, p, err)
-		if errors.Is(err, errPlaceLost) {
-			err = rpcerr.ErrLockExpired
-		}
-		return nil, rpcerr.WithoutCode(err)
+		return nil, rpcerr.WithoutCode(s.abandon(ctx, p, err, rpcerr.ErrLockExpired))
 	}
 	return &proto.LockResponse{Header: ownHeader(header), Key: p.key}, nil
 }

@@ -94,8 +94,11 @@ func (s *Service) revoke(ctx context.Context, lease proto.LeaseID) (revoked bool
 
 // abandon cleans up after a Lock or Campaign that failed after its first write, and returns the error for the client.
 // A refusal promises that the keys are as before the call. If they are not, it becomes a timeout: outcome unknown.
-func (s *Service) abandon(ctx context.Context, p *place, err error) error {
+func (s *Service) abandon(ctx context.Context, p *place, err, expired error) error {
 	switch {
+	case errors.Is(err, errPlaceLost):
+		s.leaveQueue(ctx, p)
+		return expired
 	case !rpcerr.IsRefusal(err):
 		s.leaveQueue(ctx, p)
 	case p.changed, p.found == nil && !s.leaveQueue(ctx, p):

@@ -75,23 +75,14 @@ func (g *Guard) policy() *authactor.Policy {
 }
 
 // check identifies the caller and applies a rule.
-func (g *Guard) check(ctx context.Context, permitted rule) (proto.Identity, error) {
-	return g.checkBy(ctx, (*Guard).identify, permitted)
-}
-
-// checkLocal is check for calls that stay on this member and change no key. They may bring a password.
-func (g *Guard) checkLocal(ctx context.Context, permitted rule) (proto.Identity, error) {
-	return g.checkBy(ctx, (*Guard).identifyLocally, permitted)
-}
-
-func (g *Guard) checkBy(ctx context.Context, identify identifier, permitted rule) (proto.Identity, error) {
+func (g *Guard) check(ctx context.Context, of scope, permitted rule) (proto.Identity, error) {
 	p := g.policy()
 	if p == nil {
 		return proto.Identity{}, nil
 	}
 	// Identifying may wait for entries. A caller and a policy of different auth revisions must not be combined.
 	for attempt := 1; ; attempt++ {
-		who, err := identify(g, ctx, p)
+		who, err := g.identify(ctx, of, p)
 		before := p
 		switch p = g.policy(); {
 		case p == nil:
@@ -110,28 +101,19 @@ func (g *Guard) checkBy(ctx context.Context, identify identifier, permitted rule
 // checkCurrent is check for requests that need a quorum anyway. Before a denial stands, the member catches up: the
 // grant may have been acknowledged by another member a moment ago.
 func (g *Guard) checkCurrent(ctx context.Context, permitted rule) (proto.Identity, error) {
-	who, err := g.check(ctx, permitted)
+	who, err := g.check(ctx, clusterWide, permitted)
 	if !rpcerr.IsDenial(err) {
 		return who, err
 	}
 	if err := g.cfg.Linearize(ctx); err != nil {
 		return who, err
 	}
-	return g.check(ctx, permitted)
+	return g.check(ctx, clusterWide, permitted)
 }
 
 // require is check with a denial audited.
-func (g *Guard) require(ctx context.Context, operation string, permitted rule, target audit.Target) error {
-	who, err := g.check(ctx, permitted)
-	if err != nil {
-		g.auditDenial(ctx, who, operation, err, target)
-	}
-	return err
-}
-
-// requireLocal is checkLocal with a denial audited.
-func (g *Guard) requireLocal(ctx context.Context, operation string, permitted rule, target audit.Target) error {
-	who, err := g.checkLocal(ctx, permitted)
+func (g *Guard) require(ctx context.Context, of scope, operation string, permitted rule, target audit.Target) error {
+	who, err := g.check(ctx, of, permitted)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err, target)
 	}
@@ -140,7 +122,7 @@ func (g *Guard) requireLocal(ctx context.Context, operation string, permitted ru
 
 // RequireRoot refuses callers without the root role.
 func (g *Guard) RequireRoot(ctx context.Context, operation string) error {
-	return g.require(ctx, operation, rootOnly, audit.Target{})
+	return g.require(ctx, clusterWide, operation, rootOnly, audit.Target{})
 }
 
 // permitEntry makes the checks that apply will repeat, and those that only the proposing member makes.
@@ -233,7 +215,7 @@ func (g *Guard) MoveLeader(ctx context.Context, to proto.MemberID) error {
 // administer runs a change of the cluster for root, and audits it.
 func (g *Guard) administer(ctx context.Context, operation string, member proto.MemberID, change func() error) error {
 	target := audit.Target{Member: uint64(member)}
-	who, err := g.check(ctx, rootOnly)
+	who, err := g.check(ctx, clusterWide, rootOnly)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err, target)
 		return err

@@ -34,27 +34,26 @@ func tokenOf(ctx context.Context) (token string, sent bool) {
 	return "", false
 }
 
-// identifier is Guard.identify or Guard.identifyLocally.
-type identifier func(*Guard, context.Context, *authactor.Policy) (proto.Identity, error)
+// scope says how far a call reaches.
+type scope bool
 
-// identifyLocally is identify, but accepts a password while no login is possible. The policy that it is checked against
-// may be stale, so it yields no token and must authorize nothing that reaches other members.
-func (g *Guard) identifyLocally(ctx context.Context, p *authactor.Policy) (proto.Identity, error) {
-	if !g.cfg.CannotLogIn() {
-		return g.identify(ctx, p)
-	}
-	names := metadata.ValueFromIncomingContext(ctx, proto.UserMetadata)
-	passwords := metadata.ValueFromIncomingContext(ctx, proto.PasswordMetadata)
-	if len(names) == 0 || len(passwords) == 0 {
-		return g.identify(ctx, p)
-	}
-	who, err := g.cfg.Auth.CheckPassword(ctx, names[0], passwords[0])
-	g.auditLogin(ctx, names[0], err)
-	return who, err
-}
+// A local call stays on this member and changes no key.
+const local, clusterWide scope = true, false
 
 // identify names the caller by its token or, without one, by its certificate. It may be anonymous.
-func (g *Guard) identify(ctx context.Context, p *authactor.Policy) (proto.Identity, error) {
+//
+// A local call may bring a password while no login is possible. The policy that it is checked against may be stale, so
+// it yields no token and must authorize nothing that reaches other members.
+func (g *Guard) identify(ctx context.Context, of scope, p *authactor.Policy) (proto.Identity, error) {
+	if of == local && g.cfg.CannotLogIn() {
+		names := metadata.ValueFromIncomingContext(ctx, proto.UserMetadata)
+		passwords := metadata.ValueFromIncomingContext(ctx, proto.PasswordMetadata)
+		if len(names) > 0 && len(passwords) > 0 {
+			who, err := g.cfg.Auth.CheckPassword(ctx, names[0], passwords[0])
+			g.auditLogin(ctx, "Authenticate", names[0], err)
+			return who, err
+		}
+	}
 	if token, sent := tokenOf(ctx); sent {
 		return g.cfg.Auth.Identify(ctx, token)
 	}
@@ -87,15 +86,15 @@ func (g *Guard) certificateUser(ctx context.Context) (user string, verified bool
 // Login exchanges a password for a token.
 func (g *Guard) Login(ctx context.Context, name, password string) (string, proto.Revision, error) {
 	token, revision, err := g.cfg.Auth.Login(ctx, loginLog{g}, name, password)
-	g.auditLogin(ctx, name, err)
+	g.auditLogin(ctx, "Authenticate", name, err)
 	return token, revision, err
 }
 
-func (g *Guard) auditLogin(ctx context.Context, name string, err error) {
+func (g *Guard) auditLogin(ctx context.Context, operation, name string, err error) {
 	if err != nil && g.cfg.Auth.Policy().User(name) == nil {
 		name = "" // it may be a password typed into the wrong field
 	}
-	g.audit(ctx, audit.Record{Kind: audit.Login, User: name, Operation: "Authenticate"}, err)
+	g.audit(ctx, audit.Record{Kind: audit.Login, User: name, Operation: operation}, err)
 }
 
 // loginLog is the authactor.Log of a client's login, whose password is its permission.

@@ -13,7 +13,7 @@ import (
 
 // Renew needs permission to write every key of the lease.
 func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err error) {
-	err = g.require(ctx, "LeaseKeepAlive", func(p *authactor.Policy, who proto.Identity) error {
+	err = g.require(ctx, clusterWide, "LeaseKeepAlive", func(p *authactor.Policy, who proto.Identity) error {
 		if err := anyUser(p, who); err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err err
 
 // Remaining returns a lease's remaining and granted time to any user.
 func (g *Guard) Remaining(ctx context.Context, id proto.LeaseID) (seconds, granted int64, ok bool, err error) {
-	if err := g.require(ctx, "LeaseTimeToLive", anyUser, audit.Target{Lease: int64(id)}); err != nil {
+	if err := g.require(ctx, clusterWide, "LeaseTimeToLive", anyUser, audit.Target{Lease: int64(id)}); err != nil {
 		return 0, 0, false, err
 	}
 	return g.cfg.Leases.Remaining(ctx, id)
@@ -44,7 +44,7 @@ func (g *Guard) Remaining(ctx context.Context, id proto.LeaseID) (seconds, grant
 // LeaseKeys checks the very list that it returns, so a key attached meanwhile cannot slip through.
 func (g *Guard) LeaseKeys(ctx context.Context, id proto.LeaseID) ([][]byte, error) {
 	keys := g.cfg.Store.LeaseKeys(id)
-	err := g.require(ctx, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
+	err := g.require(ctx, clusterWide, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
 		return p.CheckLeaseRead(who, id, upstream.ListedKeys(func(proto.LeaseID) [][]byte { return keys }))
 	}, audit.Target{Lease: int64(id)})
 	if err != nil {
@@ -55,14 +55,14 @@ func (g *Guard) LeaseKeys(ctx context.Context, id proto.LeaseID) ([][]byte, erro
 
 // ListLeases needs permission to read every key of every lease.
 func (g *Guard) ListLeases(ctx context.Context) ([]proto.LeaseID, error) {
-	if err := g.require(ctx, "LeaseLeases", anyUser, audit.Target{}); err != nil {
+	if err := g.require(ctx, clusterWide, "LeaseLeases", anyUser, audit.Target{}); err != nil {
 		return nil, err
 	}
 	ids, err := g.cfg.Leases.ByExpiry(ctx)
 	if err != nil {
 		return nil, err
 	}
-	err = g.require(ctx, "LeaseLeases", func(p *authactor.Policy, who proto.Identity) error {
+	err = g.require(ctx, clusterWide, "LeaseLeases", func(p *authactor.Policy, who proto.Identity) error {
 		for _, id := range ids {
 			if err := p.CheckLeaseRead(who, id, g.cfg.Store); err != nil {
 				return err

@@ -54,11 +54,7 @@ func (l *Pages) RequireRootLogin(ctx context.Context, route, name, password stri
 	login := basicLogin{digest: mac.Sum(nil), policy: p, at: time.Now()}
 	if !l.known(name, login) {
 		_, err := g.cfg.Auth.CheckPassword(ctx, name, password)
-		record := audit.Record{Kind: audit.Login, Operation: route}
-		if p.User(name) != nil { // an unknown name may be a password in the wrong field
-			record.User = name
-		}
-		g.audit(ctx, record, err)
+		g.auditLogin(ctx, route, name, err)
 		if errors.Is(err, authactor.ErrNoPassword) {
 			err = authactor.ErrAuthFailed
 		}
@@ -78,7 +74,7 @@ func (l *Pages) RequireRootLogin(ctx context.Context, route, name, password stri
 func (l *Pages) RecordMaintenance(ctx context.Context, operation, login string) {
 	record := audit.Record{Kind: audit.Maintenance, Operation: operation}
 	if login == "" {
-		who, _ := l.checkLocal(ctx, rootOnly)
+		who, _ := l.check(ctx, local, rootOnly)
 		record.User = who.User
 	} else if l.policy() != nil { // otherwise nobody has checked it
 		record.User = login

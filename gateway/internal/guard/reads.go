@@ -32,7 +32,7 @@ func (g *Guard) read(ctx context.Context, kind intake.ReadKind, permit func() er
 }
 
 func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
-	return g.requireLocal(ctx, "Range", func(p *authactor.Policy, who proto.Identity) error {
+	return g.require(ctx, local, "Range", func(p *authactor.Policy, who proto.Identity) error {
 		return p.CheckRead(who, r.Key, r.RangeEnd)
 	}, audit.Target{Key: r.Key, RangeEnd: r.RangeEnd})
 }
@@ -69,7 +69,7 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 // ReadTxn runs a read-only transaction.
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
 	return g.read(ctx, g.cfg.Intake.KindOfTxn(r), func() error {
-		who, err := g.checkLocal(ctx, func(p *authactor.Policy, who proto.Identity) error {
+		who, err := g.check(ctx, local, func(p *authactor.Policy, who proto.Identity) error {
 			return p.CheckTxn(who, r, g.cfg.Store)
 		})
 		if err != nil && g.cfg.Audit != nil {
@@ -87,7 +87,7 @@ func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*pr
 
 // State returns members, alarms and sizes, which every user may see.
 func (g *Guard) State(ctx context.Context, operation string) (upstream.State, error) {
-	if err := g.requireLocal(ctx, operation, anyUser, audit.Target{}); err != nil {
+	if err := g.require(ctx, local, operation, anyUser, audit.Target{}); err != nil {
 		return upstream.State{}, err
 	}
 	return g.cfg.Store.State(), nil
@@ -95,7 +95,7 @@ func (g *Guard) State(ctx context.Context, operation string) (upstream.State, er
 
 // HashKV hashes the history for root.
 func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.HashKV, error) {
-	if err := g.requireLocal(ctx, "HashKV", rootOnly, audit.Target{}); err != nil {
+	if err := g.require(ctx, local, "HashKV", rootOnly, audit.Target{}); err != nil {
 		return upstream.HashKV{}, err
 	}
 	return g.cfg.Store.HashKV(ctx, revision)
@@ -103,7 +103,7 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.H
 
 // Housekeeping gives root access to the whole database, and audits that.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Housekeeping, error) {
-	who, err := g.checkLocal(ctx, rootOnly)
+	who, err := g.check(ctx, local, rootOnly)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err)
 		return nil, err

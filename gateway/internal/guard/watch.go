@@ -33,9 +33,9 @@ type watchAccess struct {
 // Admit implements watchactor.Access.
 func (a *watchAccess) Admit(ctx context.Context, key, end []byte) string {
 	permitted := func(p *authactor.Policy, who proto.Identity) error { return checkWatch(p, who, key, end) }
-	who, err := a.guard.check(ctx, permitted)
+	who, err := a.guard.check(ctx, clusterWide, permitted)
 	if rpcerr.IsDenial(err) && a.catchUp(ctx) {
-		who, err = a.guard.check(ctx, permitted)
+		who, err = a.guard.check(ctx, clusterWide, permitted)
 	}
 	if err == nil && who.User != "" {
 		a.user.Store(&who.User)

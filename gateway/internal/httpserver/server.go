@@ -58,7 +58,7 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 		ReadHeaderTimeout: httpHeaderTimeout,
 		MaxHeaderBytes:    httpHeaderBytesMax,
 		ConnState:         endRequest,
-		ErrorLog:          quietLogger(f.Log),
+		ErrorLog:          log.New(lineWriter{f.Log}, "", 0),
 	}
 }
 
@@ -123,12 +123,8 @@ func endRequest(accepted net.Conn, state http.ConnState) {
 	}
 }
 
-// quietLogger sends what net/http says about single connections to the debug level: clients that speak nonsense must
+// lineWriter sends what net/http says about single connections to the debug level: clients that speak nonsense must
 // not fill the log.
-func quietLogger(to zerolog.Logger) *log.Logger {
-	return log.New(lineWriter{to}, "", 0)
-}
-
 type lineWriter struct{ to zerolog.Logger }
 
 // Write implements io.Writer.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"troupe/actors"
+	"troupe/gateway/internal/admission"
 )
 
 const (
@@ -121,7 +122,7 @@ func (l Limit) Reached() bool {
 }
 
 // Total adds up the bytes in use and the waiting responses.
-func (b Budget) Total() (total Share) {
+func (b Budget) Total() (total admission.Share) {
 	for _, s := range b {
 		total.Bytes, total.Waiting = total.Bytes+s.Bytes, total.Waiting+s.Waiting
 	}

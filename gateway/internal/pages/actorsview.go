@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"troupe/actors"
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/pages/health"
 )
 
@@ -56,15 +57,7 @@ type Load struct {
 }
 
 // Budget is the gateway's memory budget.
-type Budget []Share
-
-// Share is one part of the budget, with the number of responses queued for it.
-type Share struct {
-	Name    string `json:"name"`
-	Bytes   int64  `json:"bytes"`
-	Bound   int64  `json:"bound"`
-	Waiting int64  `json:"waiting"`
-}
+type Budget []admission.Share
 
 // Limit is the use of one limit.
 type Limit struct {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"troupe/actors"
 	"troupe/authactor"
 	"troupe/authactor/audit"
 	"troupe/gateway/internal/rpcerr"
@@ -106,13 +107,9 @@ func whilePermitted(parent context.Context, check func(context.Context) error) (
 		return nil, nil, err
 	}
 	go func() {
-		for ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(rootCheckInterval):
-				if err := bounded(); err != nil {
-					cancel(err)
-				}
+		for actors.Pause(ctx, rootCheckInterval) == nil {
+			if err := bounded(); err != nil {
+				cancel(err)
 			}
 		}
 	}()

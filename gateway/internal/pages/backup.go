@@ -20,18 +20,14 @@ type Archive interface {
 // --backup-url.
 func (p *Pages) RegisterBackup(mux *http.ServeMux, archive Archive) {
 	handle := func(method, path string, serve http.HandlerFunc) {
-		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.Method != method:
-				w.Header().Set("Allow", method)
-				http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
-			case archive == nil:
+		mux.Handle(path, only(method, func(w http.ResponseWriter, r *http.Request) {
+			if archive == nil {
 				http.Error(w, "this member has no --backup-url", http.StatusConflict)
-			default:
-				w.Header().Set("Content-Type", "application/json")
-				serve(w, r)
+				return
 			}
-		})
+			w.Header().Set("Content-Type", "application/json")
+			serve(w, r)
+		}))
 	}
 	handle(http.MethodGet, archivehealth.StatusPath, func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(archive.Report())

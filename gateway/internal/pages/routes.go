@@ -15,20 +15,20 @@ func (p *Pages) RegisterMetrics(mux *http.ServeMux) {
 	mux.Handle("/metrics", promhttp.InstrumentMetricHandler(p.cfg.Registry,
 		promhttp.HandlerFor(p.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})))
 	for path, probe := range p.probes {
-		mux.Handle(path, onlyGet(probe))
+		mux.Handle(path, only(http.MethodGet, probe))
 	}
 }
 
 // RegisterDebug adds the debug pages. Serve mux through Restrict. Only a debug port may change the log level.
 func (p *Pages) RegisterDebug(mux *http.ServeMux, debugPort bool) {
 	index := indexView{append(slices.Clone(navigation), pageLink{"/debug/vars", "Variables", "Process variables as JSON"})}
-	serveIndex := onlyGet(func(w http.ResponseWriter, r *http.Request) { p.render(w, r, "Debug", index) })
+	serveIndex := only(http.MethodGet, func(w http.ResponseWriter, r *http.Request) { p.render(w, r, "Debug", index) })
 	mux.Handle("/debug", serveIndex)
 	mux.Handle("/debug/{$}", serveIndex)
-	mux.Handle("/debug/cluster", onlyGet(p.serveCluster))
-	mux.Handle("/debug/actors", onlyGet(p.serveActors))
-	mux.Handle("/debug/clients", onlyGet(p.serveClients))
-	mux.Handle("/debug/keyspace", onlyGet(p.serveKeyspace))
+	mux.Handle("/debug/cluster", only(http.MethodGet, p.serveCluster))
+	mux.Handle("/debug/actors", only(http.MethodGet, p.serveActors))
+	mux.Handle("/debug/clients", only(http.MethodGet, p.serveClients))
+	mux.Handle("/debug/keyspace", only(http.MethodGet, p.serveKeyspace))
 	mux.HandleFunc("/debug/vars", serveVars)
 	if debugPort {
 		mux.Handle("/{$}", http.RedirectHandler("/debug/actors", http.StatusFound))
@@ -58,11 +58,11 @@ func LeadBrowsers(next http.Handler) http.Handler {
 	})
 }
 
-// onlyGet refuses other methods as etcd does.
-func onlyGet(next http.HandlerFunc) http.Handler {
+// only refuses other methods as etcd does.
+func only(method string, next http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet {
-			w.Header().Set("Allow", http.MethodGet)
+		if r.Method != method {
+			w.Header().Set("Allow", method)
 			http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
 			return
 		}

@@ -29,11 +29,11 @@ const (
 
 var phaseNames = [phaseCount]string{"queue", "read_index", "apply_wait", "permission", "read", "send"}
 
-// clockStart is what monotonic reads; only differences of it count.
+// clockStart is what Now reads; only differences of it count.
 var clockStart = time.Now()
 
-// monotonic is a clock that costs half of time.Now.
-func monotonic() time.Duration { return time.Since(clockStart) }
+// Now reads the monotonic clock of calls, which costs half of time.Now.
+func Now() time.Duration { return time.Since(clockStart) }
 
 // Call is one request in its handler: the context that the handler gets, which also knows how the time was spent. It is
 // part of the allocation that holds the request, so that it costs the hot path none.
@@ -57,13 +57,13 @@ type Call struct {
 
 // Begin starts the clock.
 func (c *Call) Begin(ctx context.Context) {
-	c.Context, c.began = ctx, monotonic()
+	c.Context, c.began = ctx, Now()
 	c.last = c.began
 }
 
 // Lap counts the time since the last lap as spent in a phase, and returns it.
 func (c *Call) Lap(p Phase) time.Duration {
-	now := monotonic()
+	now := Now()
 	took := now - c.last
 	c.spent[p] += took
 	c.last = now
@@ -72,7 +72,7 @@ func (c *Call) Lap(p Phase) time.Duration {
 
 // Rest counts the time since the last lap as the client's: it waits for other clients, which makes no request slow.
 func (c *Call) Rest() {
-	now := monotonic()
+	now := Now()
 	c.rested += now - c.last
 	c.last = now
 }
@@ -123,3 +123,6 @@ func (c *Call) End(err error) {
 		c.Lap(PhaseRead) // its handler has no phases
 	}
 }
+
+// LastLap returns what Now was at the call's last lap, which saves reading the clock.
+func (c *Call) LastLap() time.Duration { return c.last }

@@ -36,7 +36,7 @@ func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outc
 		phases.Str(name, c.spent[p].String())
 	}
 	line := m.log.Warn().
-		Time("start time", time.Now().Add(c.began-monotonic())).
+		Time("start time", time.Now().Add(c.began-Now())).
 		Str("time spent", c.Took().String()).
 		Str("remote", RemoteOf(c)).
 		Str("response type", method).

@@ -71,14 +71,6 @@ func AppendUint(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendVarint(b, v)
 }
 
-// appendBool appends a boolean field, or nothing for false.
-func appendBool(b []byte, field protowire.Number, v bool) []byte {
-	if !v {
-		return b
-	}
-	return AppendUint(b, field, 1)
-}
-
 // Response is spliced from encoded pieces: its header, a few fields, and the body as the actor made it.
 // Whoever encodes it calls the body's Release. It is encoded exactly once.
 type Response struct {
@@ -128,14 +120,14 @@ func (a *Response) prefix(b []byte) []byte {
 		return b
 	}
 	b = AppendUint(b, fieldWatchID, uint64(f.WatchID))
-	b = appendBool(b, fieldWatchCreated, f.Created)
-	b = appendBool(b, fieldWatchCanceled, f.Canceled)
+	b = AppendUint(b, fieldWatchCreated, protowire.EncodeBool(f.Created))
+	b = AppendUint(b, fieldWatchCanceled, protowire.EncodeBool(f.Canceled))
 	b = AppendUint(b, fieldWatchCompacted, uint64(f.CompactRevision))
 	if f.CancelReason != "" {
 		b = protowire.AppendTag(b, fieldWatchReason, protowire.BytesType)
 		b = protowire.AppendString(b, f.CancelReason)
 	}
-	return appendBool(b, fieldWatchFragment, f.Fragment)
+	return AppendUint(b, fieldWatchFragment, protowire.EncodeBool(f.Fragment))
 }
 
 // appendTo appends the bodies.
@@ -164,7 +156,7 @@ func (a *Response) Decode(into protobuf.Message) error {
 // RangePrefix encodes the fields of a RangeResponse other than its keys.
 func (h Header) RangePrefix(more bool, count int64) []byte {
 	b := h.append(make([]byte, 0, HeaderBytesMax+rangeFieldsBytesMax))
-	return AppendUint(appendBool(b, fieldRangeMore, more), fieldRangeCount, uint64(count))
+	return AppendUint(AppendUint(b, fieldRangeMore, protowire.EncodeBool(more)), fieldRangeCount, uint64(count))
 }
 
 // Send sends a response, and releases its budget if the call has ended. grpc-go never frees a message that is
@@ -196,16 +188,13 @@ func KeyCount(in protobuf.Message, out *Response) int64 {
 	}
 	for _, b := range out.Body.Pieces {
 		for len(b) > 0 {
-			number, kind, n := protowire.ConsumeTag(b)
+			number, value, n := consumeField(b)
 			if n < 0 {
 				return -1
 			}
-			if b = b[n:]; number == field && kind == protowire.VarintType {
-				count, _ := protowire.ConsumeVarint(b)
+			if number == field && value == nil {
+				count, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
 				return int64(count)
-			}
-			if n = protowire.ConsumeFieldValue(number, kind, b); n < 0 {
-				return -1
 			}
 			b = b[n:]
 		}

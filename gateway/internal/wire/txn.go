@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
@@ -116,20 +118,11 @@ func (w *txnWalk) operation(b []byte, depth int) bool {
 // consumeField returns the number of the first field, its value if that is bytes (not nil then), and the length of
 // both, which is negative for bad bytes.
 func consumeField(b []byte) (protowire.Number, []byte, int) {
-	field, kind, tag := protowire.ConsumeTag(b)
-	if tag < 0 {
-		return 0, nil, tag
+	field, kind, n := protowire.ConsumeField(b)
+	if n < 0 || kind != protowire.BytesType {
+		return field, nil, n
 	}
-	if kind == protowire.BytesType {
-		value, n := protowire.ConsumeBytes(b[tag:])
-		if n < 0 {
-			return 0, nil, n
-		}
-		return field, value[:len(value):len(value)], tag + n
-	}
-	n := protowire.ConsumeFieldValue(field, kind, b[tag:])
-	if n < 0 {
-		return 0, nil, n
-	}
-	return field, nil, tag + n
+	_, tag := protowire.ConsumeVarint(b)
+	value, _ := protowire.ConsumeBytes(b[tag:])
+	return field, slices.Clip(value), n
 }
