@@ -61,8 +61,10 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	}
 	if seams.Simulation == nil { // whose data directory is not on disk
 		cfg.OriginFile = archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-origin"))
+	} else if seams.Simulation.Archive != nil {
+		cfg = seams.Simulation.Archive(cfg)
 	}
-	t.archive, err = archiveactor.Spawn(t.System, seams.Simulation.archive(cfg))
+	t.archive, err = archiveactor.Spawn(t.System, cfg)
 	return err
 }
 

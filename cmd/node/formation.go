@@ -64,8 +64,7 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 		closeLobby := t.openLobby(doors, t.Member, seams.sockets)
 		defer func() { err = errors.Join(err, closeLobby()) }()
 	}
-	plan, err := t.Member.AwaitPlan(ctx)
-	return bootstrap.Plan(plan), err
+	return t.Member.AwaitPlan(ctx)
 }
 
 // checkListed requires the same text, because the peers compare URLs without resolving them.

@@ -2,28 +2,18 @@ package node
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
-	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/hashcheck"
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
-
-// checkHashAtStart returns an error if the initial check is enabled and this member's keys differ from its peers'.
-func (t *Troupe) checkHashAtStart(ctx context.Context) error {
-	if !t.cfg.InitialCorruptCheck {
-		return nil
-	}
-	return t.hashChecker().Initial(ctx)
-}
 
 // hashChecks are the enabled periodic and compaction checks.
 func (t *Troupe) hashChecks() (duties []member.Duty) {
@@ -90,13 +80,5 @@ func (c hashedCluster) RaiseAlarm(ctx context.Context, id proto.MemberID) error 
 	end := c.t.timer.start(r)
 	_, err := c.t.Raft.Propose(ctx, r)
 	end(err)
-	return err
-}
-
-// markInconsistent marks an error of the initial corruption check.
-func markInconsistent(err error) error {
-	if errors.Is(err, hashcheck.ErrInconsistent) {
-		return fatal.Mark(err)
-	}
 	return err
 }

@@ -45,18 +45,21 @@ func (p leaseProposer) ProposeInTerm(t proto.Term, r *pb.InternalRaftRequest,
 }
 
 // spawnLeases starts the lease room. It decides who is primary by raft's published status.
-func (t *Troupe) spawnLeases(seams Seams) error {
-	var err error
+func (t *Troupe) spawnLeases(seams Seams) (err error) {
+	confirm := func(done func(error)) {
+		answer := actors.ReplyTo(func(_ proto.Index, err error) { done(err) })
+		if err := t.Raft.ReadIndexTo(answer); err != nil {
+			done(err)
+		}
+	}
+	if seams.Simulation != nil {
+		confirm = seams.Simulation.ReadIndex(confirm)
+	}
 	t.Leases, err = leaseactor.Spawn(t.System, leaseactor.Config{
-		Table:    leaseTable{t},
-		Proposer: leaseProposer{t},
-		Status:   t.Raft.Status,
-		ConfirmLeader: seams.Simulation.readIndex(func(done func(error)) {
-			answer := actors.ReplyTo(func(_ proto.Index, err error) { done(err) })
-			if err := t.Raft.ReadIndexTo(answer); err != nil {
-				done(err)
-			}
-		}),
+		Table:           leaseTable{t},
+		Proposer:        leaseProposer{t},
+		Status:          t.Raft.Status,
+		ConfirmLeader:   confirm,
 		WaitApplied:     t.Store.WaitApplied,
 		ElectionTimeout: t.cfg.Election,
 		Checkpoint:      t.cfg.LeaseCheckpoint,

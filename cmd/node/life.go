@@ -8,8 +8,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/hashcheck"
 	"troupe/cmd/node/internal/peers"
 	"troupe/gateway/member"
 	"troupe/gateway/serving"
@@ -97,7 +99,14 @@ func (t *Troupe) checkData(ctx context.Context) error {
 	if self := t.Membership().Member(t.Meta.Member); self != nil {
 		config.WarnOfStoredPeerURLs(&t.cfg, t.log, *self)
 	}
-	return markInconsistent(t.checkHashAtStart(ctx))
+	if !t.cfg.InitialCorruptCheck {
+		return nil
+	}
+	err := t.hashChecker().Initial(ctx)
+	if errors.Is(err, hashcheck.ErrInconsistent) {
+		return fatal.Mark(err)
+	}
+	return err
 }
 
 func (t *Troupe) publish(ctx context.Context) error {

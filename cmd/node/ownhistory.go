@@ -63,10 +63,8 @@ func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams 
 		if checks%rechecksPerLine == 0 {
 			t.log.Error().Err(reason).Msg("this member does not serve its data")
 		}
-		select {
-		case <-ctx.Done():
+		if actors.Pause(ctx, recheckPause) != nil {
 			return errors.Join(ctx.Err(), closeLobby())
-		case <-time.After(recheckPause):
 		}
 		reason = t.objection(ctx, f.Meta.Cluster)
 	}

@@ -97,8 +97,16 @@ func (s Seams) system(name string) *actors.System {
 	})
 }
 
+// database is a store as raftactor.Database. Its Inspect needs no store.
+func (s Seams) database(store *storeactor.Client) database {
+	if s.Simulation != nil {
+		return database{store, s.Simulation.InspectSnapshot}
+	}
+	return database{store, storeactor.InspectSnapshot}
+}
+
 // files is the part that the data directory needs.
 func (s Seams) files() datafiles.Seams {
 	return datafiles.Seams{Log: s.Log, Disk: s.Disk, OpenFile: s.OpenFile, Memory: s.memory,
-		Inspect: s.Simulation.database(database{}).Inspect}
+		Inspect: s.database(nil).Inspect}
 }

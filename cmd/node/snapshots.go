@@ -12,7 +12,10 @@ import (
 )
 
 // database is the store as raftactor.Database.
-type database struct{ store *storeactor.Client }
+type database struct {
+	store   *storeactor.Client
+	inspect func(path string) (storeactor.SnapshotInfo, error)
+}
 
 func (d database) Export(ctx context.Context) (raftactor.DatabaseState, io.ReadCloser, int64, error) {
 	s, err := d.store.PeerSnapshot(ctx)
@@ -22,8 +25,8 @@ func (d database) Export(ctx context.Context) (raftactor.DatabaseState, io.ReadC
 	return databaseState(s.Info), s, s.Size, nil
 }
 
-func (database) Inspect(path string) (raftactor.DatabaseState, error) {
-	info, err := storeactor.InspectSnapshot(path)
+func (d database) Inspect(path string) (raftactor.DatabaseState, error) {
+	info, err := d.inspect(path)
 	return databaseState(info), err
 }
 

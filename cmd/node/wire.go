@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -27,14 +26,18 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 	}
 	t.timer, t.Raft = timer{t.System.Clock(), times}, raftactor.NewClient()
 	versions := t.peerVersions()
+	notify, peerVersion := t.notify(), versions.Of
+	if s := seams.Simulation; s != nil {
+		notify, peerVersion = s.Notify(notify), func(*proto.Member) string { return CompatibleVersion }
+	}
 	for _, spawn := range []func() error{
-		func() error { return t.spawnStore(f, seams) },
+		func() error { return t.spawnStore(f, notify, seams) },
 		func() error { return t.spawnWatch(seams) },
 		t.spawnAuth,
 		func() error { return t.spawnLeases(seams) },
 		func() error { return t.spawnRaft(f, seams) },
 		t.spawnCaretaker,
-		func() error { return t.spawnVersions(seams.Simulation.peerVersion(versions.Of)) },
+		func() error { return t.spawnVersions(peerVersion) },
 		func() error { return t.spawnMember(versions, seams) },
 		func() error { return t.spawnArchive(f, seams) },
 		t.spawnBackups,
@@ -92,10 +95,10 @@ func (t *Troupe) announceChange() {
 	t.Versions.Changed()
 }
 
-func (t *Troupe) spawnStore(f *datafiles.Files, seams Seams) (err error) {
+func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams Seams) (err error) {
 	cfg := &t.cfg
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
-		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: seams.Simulation.notify(t.notify()),
+		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: notify,
 		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas,
 		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
@@ -132,26 +135,17 @@ func (t *Troupe) spawnVersions(ofPeer func(*proto.Member) string) (err error) {
 
 func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 	cfg := &t.cfg
-	var askLearner func(context.Context, proto.Member) proto.LearnerPolicy
-	if seams.Simulation == nil {
-		if err := t.newTransport(f.Plan.Members); err != nil {
-			return err
-		}
-		askLearner = t.askLearner
-	}
-	err := t.Raft.Spawn(t.System, seams.Simulation.raftConfig(raftactor.Config{
+	raft := raftactor.Config{
 		Meta: f.Meta, Disk: seams.Disk, Log: f.Log, SnapDir: f.SnapDir, Recovered: f.Recovered,
 		Bootstrap: f.Plan.Members, Joining: f.Plan.Joining,
 		AppliedAtStart: f.Restored.Index, Membership: f.Restored.Membership,
 		ElectionTicks: config.ElectionTicks(cfg), HeartbeatTicks: 1, TickInterval: cfg.Heartbeat,
-		NoPreVote: !cfg.PreVote, Patient: !cfg.ElectionTickAdvance, MaxLearners: noneIsNegative(cfg.MaxLearners),
+		NoPreVote: !cfg.PreVote, Patient: !cfg.ElectionTickAdvance, MaxLearners: zeroIsNegative(cfg.MaxLearners),
 		NoStrictReconfig: !cfg.StrictReconfigCheck, NoFastFailover: !cfg.FastFailover,
 		SnapshotCount: cfg.SnapshotCount, CatchUpEntries: cfg.CatchUpEntries, RequestTimeout: config.RequestTimeout(cfg),
-		SegmentsKept: kept(cfg.MaxWALs), SnapFilesKept: kept(cfg.MaxSnapshots), Memory: seams.memory.Raft(),
+		SegmentsKept: zeroIsNegative(cfg.MaxWALs), SnapFilesKept: zeroIsNegative(cfg.MaxSnapshots),
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
-		Machine: seams.Machine(t.Store), Database: database{t.Store}, Peers: t.transport,
-		Expelled:       t.expelled,
-		LearnerPolicy:  askLearner,
+		Machine: seams.Machine(t.Store), Database: seams.database(t.Store), Memory: seams.memory.Raft(),
 		LeaderPriority: uint16(cfg.LeaderPriority), Serving: func() bool { return t.Serving.Healthy() },
 		Clients:      func() (uint64, int64) { return t.Serving.Clients.Counts() },
 		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
@@ -162,20 +156,25 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 			t.announceChange()
 			t.Leases.Led(t.Raft.Status().LeaderTerm)
 		},
-	}))
-	if err != nil {
+	}
+	if s := seams.Simulation; s != nil {
+		raft.Peers, raft.Expelled, raft.AskLearner = s.Transport, s.Expelled, s.AskLearner
+	} else {
+		if err := t.newTransport(f.Plan.Members); err != nil {
+			return err
+		}
+		raft.Peers, raft.Expelled, raft.LearnerPolicy = t.transport, t.expelled, t.askLearner
+	}
+	if err := t.Raft.Spawn(t.System, raft); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	return nil
 }
 
-// noneIsNegative turns a flag's "0 means none" into raftactor's negative number.
-func noneIsNegative(n int) int {
+// zeroIsNegative turns a flag's 0, which means no learners or all files, into raftactor's negative number.
+func zeroIsNegative(n int) int {
 	if n == 0 {
 		return -1
 	}
 	return n
 }
-
-// kept turns the flags' "0 keeps all" into raftactor's negative number.
-func kept(files int) int { return noneIsNegative(files) }

@@ -13,19 +13,14 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/actors"
+	"troupe/gateway/formation"
 	"troupe/proto"
 )
 
-// Plan is the identity that a member creates its WAL with.
-type Plan struct {
-	Member  proto.MemberID
-	Cluster proto.ClusterID
-	// Members includes the local member and is sorted by ID.
-	Members []proto.Member
-	// Joining means that the cluster already runs. Members then only tells the transport where the peers are: the raft
-	// log starts empty, and the membership arrives from the leader.
-	Joining bool
-}
+// Plan is the identity that a member creates its WAL with. If it is Joining, the cluster already runs. Members then
+// only tells the transport where the peers are: the raft log starts empty, and the membership arrives from the leader.
+type Plan = formation.Plan
 
 // Config describes the local member and the cluster it expects.
 type Config struct {
@@ -68,10 +63,8 @@ func (c *Config) retry(ctx context.Context, message string, attempt func() (fina
 			logged = err.Error()
 			c.Logger.Warn().Err(err).Stringer("time-left", time.Until(deadline).Round(time.Second)).Msg(message)
 		}
-		select {
-		case <-ctx.Done():
+		if actors.Pause(ctx, c.RetryInterval) != nil {
 			return ctx.Err()
-		case <-time.After(c.RetryInterval):
 		}
 	}
 }

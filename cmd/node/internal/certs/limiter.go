@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"troupe/actors"
 )
 
 const (
@@ -62,10 +64,7 @@ func (l *limiter) acquire(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	go func() {
-		select {
-		case <-time.After(slotTime):
-		case <-ctx.Done():
-		}
+		_ = actors.Pause(ctx, slotTime)
 		<-l.slots
 	}()
 	return nil

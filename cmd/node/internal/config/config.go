@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -286,12 +287,7 @@ func Default() Config {
 }
 
 // Quota is the effective quota in bytes; negative when there is none.
-func Quota(c *Config) int64 {
-	if c.QuotaBytes == 0 {
-		return quotaBytesDefault
-	}
-	return c.QuotaBytes
-}
+func Quota(c *Config) int64 { return cmp.Or(c.QuotaBytes, quotaBytesDefault) }
 
 // WALCatchUpBytes is the effective --wal-catchup-bytes. Whoever has lowered --snapshot-catchup-entries has asked for
 // earlier snapshots, and gets them.

@@ -1,18 +1,14 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 )
 
 // DataDir is where the member's files are.
-func DataDir(c *Config) string {
-	if c.DataDir != "" {
-		return c.DataDir
-	}
-	return c.Name + ".etcd"
-}
+func DataDir(c *Config) string { return cmp.Or(c.DataDir, c.Name+".etcd") }
 
 // SnapDirOf holds the database and the .snap files. The paths inside a data directory are etcd's.
 func SnapDirOf(c *Config) string { return filepath.Join(DataDir(c), "member", "snap") }

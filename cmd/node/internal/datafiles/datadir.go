@@ -209,25 +209,17 @@ func (f *Files) forceAlone(log zerolog.Logger) error {
 		return fmt.Errorf("--force-new-cluster: %w", err)
 	}
 	if len(removed) > 0 {
-		names := make([]string, len(removed))
+		ids, names := make([]string, len(removed)), make([]string, len(removed))
 		for i, id := range removed {
-			names[i] = f.Restored.Membership.NameOf(id)
+			ids[i], names[i] = id.String(), f.Restored.Membership.NameOf(id)
 		}
-		log.Warn().Stringers("removed", stringers(removed)).Strs("removed-names", names).
+		log.Warn().Strs("removed", ids).Strs("removed-names", names).
 			Stringer("local-member-id", f.Meta.Member).
 			Uint64("dropped-entries", uint64(last)+uint64(len(removed))-uint64(f.Recovered.Last())).
 			Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
 				"their data, and leave the flag out from now on")
 	}
 	return nil
-}
-
-func stringers[T fmt.Stringer](values []T) []fmt.Stringer {
-	out := make([]fmt.Stringer, len(values))
-	for i := range values {
-		out[i] = values[i]
-	}
-	return out
 }
 
 // Begun reports whether the log holds a cluster already, so that --initial-cluster does not count any more.

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -66,10 +67,8 @@ func Discover(ctx context.Context, c *Config) (string, error) {
 		}
 		c.Logger.Warn().Err(err).Strs("discovery-endpoints", c.Client.Endpoints).Stringer("backoff", backoff).
 			Msg("request to the discovery service failed; retrying")
-		select {
-		case <-ctx.Done():
+		if actors.Pause(ctx, backoff) != nil {
 			return "", ctx.Err()
-		case <-time.After(backoff):
 		}
 	}
 }

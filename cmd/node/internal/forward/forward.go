@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -107,10 +108,7 @@ func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err erro
 		done = err == nil
 	}
 	if !done {
-		select {
-		case <-time.After(retryPause):
-		case <-sameLeader.Done():
-		}
+		_ = actors.Pause(sameLeader, retryPause)
 	}
 	return done, err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -140,10 +141,8 @@ func confirmed(ctx context.Context, observe func() ([]proto.MemberID, error)) ([
 	if err != nil || len(first) == 0 {
 		return nil, err
 	}
-	select {
-	case <-time.After(recheckPause):
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if err := actors.Pause(ctx, recheckPause); err != nil {
+		return nil, err
 	}
 	second, err := observe()
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"runtime/metrics"
 	"syscall"
 	"time"
+
+	"troupe/actors"
 )
 
 // A member that has nothing to do collects every two minutes only, and gives hardly any pages back: after a load, or a
@@ -68,14 +70,7 @@ func GiveMemoryBack(ctx context.Context) {
 	go func() {
 		var b memoryBack
 		m := newMemoryMeter()
-		tick := time.NewTicker(memoryLook)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
+		for actors.Pause(ctx, memoryLook) == nil {
 			if b.due(m.read()) {
 				debug.FreeOSMemory()
 				b.done(m.read())

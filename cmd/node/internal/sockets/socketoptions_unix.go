@@ -3,20 +3,18 @@
 package sockets
 
 import (
+	"cmp"
 	"net"
 	"syscall"
 
-	"troupe/cmd/node/internal/config"
-
 	"golang.org/x/sys/unix"
+
+	"troupe/cmd/node/internal/config"
 )
 
 // socketOptions makes the sockets of a member as its flags ask. Go sets SO_REUSEADDR by itself on most systems; that is
 // not left to it when the flag is given.
 func socketOptions(cfg *config.Config) net.ListenConfig {
-	if !cfg.ReusePort && !cfg.ReuseAddress {
-		return net.ListenConfig{}
-	}
 	return net.ListenConfig{Control: func(_, _ string, conn syscall.RawConn) error {
 		var failed error
 		err := conn.Control(func(fd uintptr) {
@@ -27,9 +25,6 @@ func socketOptions(cfg *config.Config) net.ListenConfig {
 				failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 			}
 		})
-		if err != nil {
-			return err
-		}
-		return failed
+		return cmp.Or(err, failed)
 	}}
 }
