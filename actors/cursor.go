@@ -44,7 +44,8 @@ func (r *Reader[V, T]) Ready(tags []T) []T {
 	r.set.mu.Lock()
 	defer r.set.mu.Unlock()
 	for _, c := range r.ready {
-		if c.ready = false; !c.closed {
+		c.ready = false
+		if !c.closed {
 			tags = append(tags, c.tag)
 		}
 	}
@@ -82,7 +83,8 @@ func (r *Reader[V, T]) admit(e *ringEntry[V, T]) {
 func (r *Reader[V, T]) release(entries, bytes, items int64) {
 	r.stats.Bytes -= bytes
 	r.set.stats.Items -= items
-	if r.stats.Depth -= entries; r.stats.Depth == 0 {
+	r.stats.Depth -= entries
+	if r.stats.Depth == 0 {
 		r.largest = 0
 	}
 }
@@ -141,7 +143,8 @@ func (c *Cursor[V, T]) Advance(position int64) {
 		return
 	}
 	c.position = max(c.position, position)
-	if c.settle(); c.pending() {
+	c.settle()
+	if c.pending() {
 		c.markReady()
 	}
 	c.ring.trim()
@@ -223,7 +226,8 @@ func (c *Cursor[V, T]) point(e *ringEntry[V, T]) {
 	if c.next != nil {
 		c.next.cursors--
 	}
-	if c.next = e; e != nil {
+	c.next = e
+	if e != nil {
 		e.cursors++
 	}
 }

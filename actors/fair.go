@@ -84,7 +84,8 @@ type account[M any] struct {
 
 // count notes a new message in a child.
 func (a *account[M]) count(child *account[M]) {
-	if child.waiting++; child.waiting == 1 {
+	child.waiting++
+	if child.waiting == 1 {
 		a.tickets++
 		child.used, child.ticket = max(child.used+child.charged.Swap(0), a.level), a.tickets
 		child.index = len(a.children)

@@ -40,7 +40,8 @@ func (j *job) tally(k *KindStats, now int64) (stuck bool) {
 	if sum.Since.IsZero() || s.Since.Before(sum.Since) {
 		sum.Since = s.Since
 	}
-	if stuck = s.Stuck(j.sys.base.Add(time.Duration(now))); stuck {
+	stuck = s.Stuck(j.sys.base.Add(time.Duration(now)))
+	if stuck {
 		sum.Stuck++
 	}
 	return stuck

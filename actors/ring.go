@@ -148,7 +148,8 @@ func (r *Ring[V, T]) append(e *ringEntry[V, T]) {
 		switch {
 		case c.next == nil:
 			c.point(e)
-			if c.settle(); c.pending() {
+			c.settle()
+			if c.pending() {
 				c.notify()
 			}
 		case full:
@@ -193,7 +194,8 @@ func (r *Ring[V, T]) evict() {
 func (r *Ring[V, T]) trim() {
 	s := r.set
 	for e := r.head; e != nil && e.cursors == 0; e = r.head {
-		if r.head = e.next; r.head == nil {
+		r.head = e.next
+		if r.head == nil {
 			r.tail = nil
 		}
 		if e.older == nil {

@@ -87,7 +87,8 @@ func (c *Client) spawnWorkers(sys *actors.System) error {
 // submit gives a job to the worker that has the fewest, and waits for space in its mailbox.
 func (c *Client) submit(lane actors.Lane, j *job) {
 	byPending := func(a, b *worker) int { return cmp.Compare(a.pending.Load(), b.pending.Load()) }
-	if j.worker = slices.MinFunc(c.workers[:c.usual], byPending); j.worker.pending.Load() >= longQueue {
+	j.worker = slices.MinFunc(c.workers[:c.usual], byPending)
+	if j.worker.pending.Load() >= longQueue {
 		j.worker = slices.MinFunc(c.workers, byPending)
 	}
 	j.worker.pending.Add(1)

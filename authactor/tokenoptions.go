@@ -70,7 +70,8 @@ func LoadTokenOptions(text string) (TokenOptions, error) {
 		return options, nil
 	}
 	var err error
-	if options.jwt, err = loadJWTOptions(values); err == nil {
+	options.jwt, err = loadJWTOptions(values)
+	if err == nil {
 		options.Warnings = options.jwt.warnings()
 	}
 	return options, err

@@ -132,7 +132,8 @@ func (s *Stream) step(p *pull) bool {
 		s.catchUp(p)
 		s.catchup.turn = s.catchup.turn || p.need > 0
 	case s.turn < len(s.round):
-		if s.readRing(p, s.round[s.turn]); p.need == 0 {
+		s.readRing(p, s.round[s.turn])
+		if p.need == 0 {
 			s.round[s.turn] = nil
 			s.turn++
 		}
@@ -175,7 +176,8 @@ func (s *Stream) readRing(p *pull, w *watch) {
 	var last span
 	deferred := false
 	behind := w.cursor.Peek(func(r *run, sent int64) bool {
-		if deferred = b != nil && r.first > b.revision; deferred || f.events > 0 && f.bytes+r.bytes >= mergeMax {
+		deferred = b != nil && r.first > b.revision
+		if deferred || f.events > 0 && f.bytes+r.bytes >= mergeMax {
 			return false
 		}
 		last = r.response(proto.Revision(sent), limit, extra)
@@ -197,7 +199,8 @@ func (s *Stream) readRing(p *pull, w *watch) {
 // sendEvents sends a frame that ends with the span last, and advances the watch through a revision. Permissions are
 // checked after the events were obtained, so the check sees every policy under which they were written.
 func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto.Revision) {
-	if s.checkAccess(); w.removed {
+	s.checkAccess()
+	if w.removed {
 		return
 	}
 	w.cursor.Advance(int64(through))
@@ -242,7 +245,8 @@ func (s *Stream) send(p *pull, f Frame) {
 func shift[T any](queue *[]T) T {
 	first := (*queue)[0]
 	clear((*queue)[:1])
-	if *queue = (*queue)[1:]; len(*queue) == 0 {
+	*queue = (*queue)[1:]
+	if len(*queue) == 0 {
 		*queue = nil
 	}
 	return first

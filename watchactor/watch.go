@@ -51,7 +51,8 @@ func (s *Stream) handle(m request) {
 	answered := false
 	switch r := m.message.GetRequestUnion().(type) {
 	case *etcdserverpb.WatchRequest_CreateRequest:
-		if answered = r.CreateRequest != nil; answered {
+		answered = r.CreateRequest != nil
+		if answered {
 			s.create(r.CreateRequest, m.refusal)
 		}
 	case *etcdserverpb.WatchRequest_CancelRequest:

@@ -110,7 +110,8 @@ func (t *Troupe) formation(id proto.MemberID, seams Seams, complete func(*member
 			return formation.AskAll(ctx, t.peerHTTP, urls, q, timeout)
 		},
 	}
-	if complete(f); seams.Simulation != nil {
+	complete(f)
+	if seams.Simulation != nil {
 		seams.Simulation.Formation(f)
 	}
 	return f
@@ -131,7 +132,8 @@ func (t *Troupe) openLobby(doors *lobby.Lobby, m lobby.Member, bound *sockets.Li
 	lend := func(group []*sockets.Socket, h gateway.Handshaker, serve func(net.Listener)) {
 		for _, s := range group {
 			l := s.Lend()
-			if lent = append(lent, s); s.Secure {
+			lent = append(lent, s)
+			if s.Secure {
 				l = gateway.WithTLS(l, h, s.Plain)
 			}
 			serve(l)

@@ -71,7 +71,8 @@ func (r leaderRaft) forwardPromotion(ctx context.Context, m proto.Member) (*prot
 				return nil
 			}
 			members, err := r.peers.Promote(peerapi.WithToken(ctx, token), url, m.ID)
-			if refusal = promotionRefusal(err); refusal != nil {
+			refusal = promotionRefusal(err)
+			if refusal != nil {
 				return nil
 			}
 			after, uncertain = &proto.Membership{Members: members}, uncertain || err != nil

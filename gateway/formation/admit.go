@@ -198,7 +198,8 @@ func (a *Admission) checkHeard() error {
 		if m.IsLearner {
 			continue
 		}
-		if voters++; m.ID == a.Leader.ID || r.Answer != nil || errors.Is(r.Err, ErrNotAuto) {
+		voters++
+		if m.ID == a.Leader.ID || r.Answer != nil || errors.Is(r.Err, ErrNotAuto) {
 			heard++
 		}
 	}

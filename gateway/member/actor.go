@@ -52,7 +52,8 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 		case observed:
 			continue // only woke the actor
 		case begin:
-			if a.clients = m.clients; m.cfg != a.cfg {
+			a.clients = m.clients
+			if m.cfg != a.cfg {
 				a.cfg, a.core.cfg = m.cfg, m.cfg
 				a.observe()
 			}

@@ -58,7 +58,8 @@ func (c *core) endAdmission(m ended) {
 			c.emit(admitted{a.From.Name, m.change, m.err})
 		}
 	default:
-		if a.refused = ""; m.change.Verb == raftactor.RemoveMember {
+		a.refused = ""
+		if m.change.Verb == raftactor.RemoveMember {
 			answer.Obstacle = "it has removed this member's predecessor, and adds this one next"
 		}
 		c.emit(admitted{a.From.Name, m.change, nil})

@@ -254,7 +254,10 @@ func (c *core) awaitLeader(m message) {
 	c.armTick()
 	if c.facts.Raft.Leader != 0 || c.awaitsVote() {
 		c.leaderless = 0
-	} else if c.leaderless++; c.leaderless >= serving.QuorumLostTicks {
+		return
+	}
+	c.leaderless++
+	if c.leaderless >= serving.QuorumLostTicks {
 		c.readiness.Leaderless = true
 		if c.state == Joining && !c.readiness.Alone && !c.facts.SyncingVote && c.facts.MayServeAlone {
 			c.readiness.Alone = true

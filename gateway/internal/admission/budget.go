@@ -66,7 +66,8 @@ type budget struct {
 // 4 MiB, more than a page of a Kubernetes list; and the allowance is 128 KiB.
 func (b *budget) divide(bytes int64) {
 	for of, parts := range [shares]int64{requests: 8, control: 1, bodies: 7, responses: 16, bulk: 16, reserve: 16} {
-		if b.max[of] = parts * max(bytes/64, 1); share(of) < responses {
+		b.max[of] = parts * max(bytes/64, 1)
+		if share(of) < responses {
 			b.max[of] = max(b.max[of], requestBytesMin)
 		}
 	}

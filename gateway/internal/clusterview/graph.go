@@ -40,7 +40,8 @@ func (v *View) Graph() *Graph {
 		if name := []rune(node.Name); len(name) > labelRunesMax { // names often differ only at the end
 			node.Label = string(name[:labelRunesMax/2]) + "…" + string(name[len(name)-labelRunesMax/2+1:])
 		}
-		if node.LabelY = node.Y + 38; node.Y < 0 {
+		node.LabelY = node.Y + 38
+		if node.Y < 0 {
 			node.LabelY = node.Y - 38
 		}
 		for _, other := range g.Nodes {

@@ -21,7 +21,8 @@ func Name(m *proto.Member) string { return cmp.Or(printable(m.Name, nameRunesMax
 func printable(text string, runesMax int) string {
 	runes := 0
 	for i := range text {
-		if runes++; runes > runesMax {
+		runes++
+		if runes > runesMax {
 			text = text[:i] + "…"
 			break
 		}

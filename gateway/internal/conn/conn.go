@@ -165,7 +165,8 @@ type replay []byte
 // take moves bytes to p, and frees the buffer with the last of them.
 func (r *replay) take(p []byte) int {
 	n := copy(p, *r)
-	if *r = (*r)[n:]; len(*r) == 0 {
+	*r = (*r)[n:]
+	if len(*r) == 0 {
 		*r = nil
 	}
 	return n

@@ -130,7 +130,8 @@ func (s *tlsSocket) Write(p []byte) (int, error) {
 func (s *tlsSocket) beginBatch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.batch, _ = batches.Get().(*[]byte); s.batch == nil {
+	s.batch, _ = batches.Get().(*[]byte)
+	if s.batch == nil {
 		s.batch = new([]byte)
 	}
 }

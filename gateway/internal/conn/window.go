@@ -49,7 +49,8 @@ func (w *window) raise(p []byte, now func() time.Time) {
 			binary.BigEndian.PutUint32(p[frameHeaderBytes:], uint32(increment+w.grow(increment, now())))
 		}
 		n := copy(w.header[w.headerBytes:], p)
-		if p, w.headerBytes = p[n:], w.headerBytes+n; w.headerBytes == frameHeaderBytes {
+		p, w.headerBytes = p[n:], w.headerBytes+n
+		if w.headerBytes == frameHeaderBytes {
 			w.headerBytes, w.payload = 0, int(binary.BigEndian.Uint32(w.header[:])>>8)
 		}
 	}

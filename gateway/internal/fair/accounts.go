@@ -91,7 +91,8 @@ func (t *clients) acquire(name string) *client {
 func (t *clients) release(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.byName[name].connections--; t.byName[name].connections == 0 {
+	t.byName[name].connections--
+	if t.byName[name].connections == 0 {
 		delete(t.byName, name)
 	}
 }

@@ -84,7 +84,8 @@ func (g *Guard) check(ctx context.Context, of scope, permitted rule) (proto.Iden
 	for attempt := 1; ; attempt++ {
 		who, err := g.identify(ctx, of, p)
 		before := p
-		switch p = g.policy(); {
+		p = g.policy()
+		switch {
 		case p == nil:
 			return proto.Identity{}, nil
 		case err != nil:

@@ -14,7 +14,8 @@ func (a *Response) EventKey() []byte {
 	b := a.Body.Pieces[0]
 	for field := protowire.Number(0); field != fieldEventKeyValue; {
 		var tag int
-		if field, _, tag = protowire.ConsumeTag(b); tag < 0 {
+		field, _, tag = protowire.ConsumeTag(b)
+		if tag < 0 {
 			return nil
 		}
 		_, value := protowire.ConsumeVarint(b[tag:])

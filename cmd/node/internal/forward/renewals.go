@@ -106,7 +106,8 @@ func (r *Renewals) join(url string, id proto.LeaseID) (b *batch, position int) {
 		r.out++
 		return nil, 0
 	}
-	if b = r.open; b != nil && (b.url != url || len(b.ids) == peerapi.RenewManyMax) {
+	b = r.open
+	if b != nil && (b.url != url || len(b.ids) == peerapi.RenewManyMax) {
 		r.send()
 	}
 	if r.open == nil {
@@ -134,7 +135,8 @@ func (r *Renewals) newBatch(url string) *batch {
 func (r *Renewals) leave(b *batch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if b.waiting--; b.waiting > 0 {
+	b.waiting--
+	if b.waiting > 0 {
 		return
 	}
 	b.cancel()
@@ -153,7 +155,8 @@ func (r *Renewals) send() {
 	go func() {
 		defer close(b.done)
 		defer r.ended()
-		if b.ttls, b.err = r.leader.RenewMany(b.ctx, b.url, b.ids); errors.Is(b.err, errors.ErrUnsupported) {
+		b.ttls, b.err = r.leader.RenewMany(b.ctx, b.url, b.ids)
+		if errors.Is(b.err, errors.ErrUnsupported) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.unsupported, r.unsupportedAt = b.url, time.Now()
@@ -165,7 +168,8 @@ func (r *Renewals) send() {
 func (r *Renewals) ended() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.out--; r.out == 0 && r.open != nil {
+	r.out--
+	if r.out == 0 && r.open != nil {
 		r.send()
 	}
 }

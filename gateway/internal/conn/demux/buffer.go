@@ -47,7 +47,8 @@ func (b *buffer) add(p []byte) {
 }
 
 func (b *buffer) drop(n int) {
-	if b.data = b.data[n:]; len(b.data) == 0 && b.pooled != nil {
+	b.data = b.data[n:]
+	if len(b.data) == 0 && b.pooled != nil {
 		spare.Put(b.pooled)
 		*b = buffer{}
 	}

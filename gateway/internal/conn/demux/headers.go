@@ -31,7 +31,8 @@ func (d *decoder) decode(f frame) error {
 	if d.hpack == nil {
 		d.hpack = hpack.NewDecoder(tableBytes, d.emit)
 	}
-	if d.fields, d.bytes = d.fields[:0], 0; cap(d.fields) > fieldsKept {
+	d.fields, d.bytes = d.fields[:0], 0
+	if cap(d.fields) > fieldsKept {
 		d.fields = nil
 	}
 	fragment, padding := f.payload(), 0
@@ -52,14 +53,16 @@ func (d *decoder) decode(f frame) error {
 		if d.tooLarge() {
 			return errTooLarge
 		}
-		if f = f[frameHeaderBytes+f.length():]; len(f) == 0 {
+		f = f[frameHeaderBytes+f.length():]
+		if len(f) == 0 {
 			return d.hpack.Close()
 		}
 	}
 }
 
 func (d *decoder) emit(field hpack.HeaderField) {
-	if d.bytes += int(field.Size()); !d.tooLarge() {
+	d.bytes += int(field.Size())
+	if !d.tooLarge() {
 		d.fields = append(d.fields, field)
 	}
 }

@@ -76,7 +76,8 @@ func (c *shared) routeAll(p []byte) (int, error) {
 		} else {
 			c.first.deliver(f)
 		}
-		if n += len(f); f.kind() == http2.FrameRSTStream {
+		n += len(f)
+		if f.kind() == http2.FrameRSTStream {
 			delete(c.streams, f.stream())
 		}
 	}
@@ -96,7 +97,8 @@ func (c *shared) follow(f frame) error {
 		if len(p) != 4 || c.window+int64(uint31(p)) > windowMax {
 			return errMalformed
 		}
-		if c.window += int64(uint31(p)); !c.split {
+		c.window += int64(uint31(p))
+		if !c.split {
 			c.first.window = c.window
 		}
 	case f.kind() == http2.FrameSettings && !f.has(http2.FlagSettingsAck):
@@ -119,7 +121,8 @@ func (c *shared) openStream(id uint32) {
 	if c.cfg.IsGRPC(c.requests.fields) {
 		to = c.grpc
 	}
-	if c.lastStream = id; id > c.goAwayStream {
+	c.lastStream = id
+	if id > c.goAwayStream {
 		return // the client knows that nobody serves it
 	}
 	if to == c.second && !c.split {

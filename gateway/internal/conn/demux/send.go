@@ -16,7 +16,8 @@ func (s *side) Write(p []byte) (int, error) {
 func (s *side) sendAll(p []byte) (int, error) {
 	for n := 0; ; {
 		more, starved, err := s.send(p[n:])
-		if n += more; err != nil || !starved {
+		n += more
+		if err != nil || !starved {
 			return n, err
 		}
 		if err := s.shared.awaitSpace(); err != nil {
@@ -50,7 +51,8 @@ func (s *side) send(p []byte) (n int, starved bool, err error) {
 			s.translate(f, &translated)
 			starved = c.held.bytes > heldBytesMax && f.kind() == http2.FrameData
 		}
-		if n += len(f); f.endsStream() || f.kind() == http2.FrameRSTStream {
+		n += len(f)
+		if f.endsStream() || f.kind() == http2.FrameRSTStream {
 			delete(c.streams, f.stream())
 		}
 	}
@@ -145,7 +147,8 @@ func (s *side) translate(f frame, out *buffer) {
 	case kind == http2.FrameWindowUpdate && f.stream() == 0 && s.withheld > 0:
 		credit := uint31(f.payload())
 		held := min(credit, s.withheld)
-		if s.withheld -= held; credit > held {
+		s.withheld -= held
+		if credit > held {
 			out.addNumbers(kind, 0, credit-held)
 		}
 	default:

@@ -52,7 +52,8 @@ func (h *heldStreams) remove(id uint32) {
 	stream.side.held -= stream.data
 	h.bytes -= heldStreamBytes + len(stream.frames)
 	h.order.Remove(stream.place)
-	if delete(h.byID, id); h.empty() {
+	delete(h.byID, id)
+	if h.empty() {
 		h.byID = nil // a map never shrinks
 	}
 }
@@ -107,7 +108,8 @@ func (c *shared) release(out *buffer) {
 		}
 		stream.frames, stream.sent = f[end:], 0
 		c.held.bytes -= end
-		if c.held.order.MoveToBack(stream.place); len(stream.frames) == 0 {
+		c.held.order.MoveToBack(stream.place)
+		if len(stream.frames) == 0 {
 			c.held.remove(stream.id)
 		}
 	}
