@@ -72,8 +72,8 @@ func fewClients(c *Config) { c.ClientBytesMax = 32 << 20 }
 
 // reserved returns the reservation of a response.
 func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
-	credit := g.Credit(context.Background(), admission.Response)
-	return credit.Take(bytes)
+	reserver := g.Reserver(context.Background(), admission.Response)
+	return reserver.Take(bytes)
 }
 
 // smallBudget leaves no reserve for counted requests, and makes responses above 4 KiB bulk.

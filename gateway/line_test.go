@@ -153,7 +153,7 @@ func (e *edge) watched(t *testing.T) *fakeStream {
 func (e lineEdge) nobodyWaits(t *testing.T) {
 	t.Helper()
 	eventually(t, "all places of waiting calls are given back", func() bool {
-		return e.admission.Limits.Turns.Open() == 0
+		return e.admission.Limits.LockWaits.Open() == 0
 	})
 }
 

@@ -84,7 +84,7 @@ func (m pagesMember) Load() pages.Load {
 	g := pages.Load{Connections: s.conns.Len(), Requests: s.admission.Work.Count(),
 		AnswerBytes: s.admission.Stats().ResponseBytes, AnswerBytesBound: s.cfg.AnswerBytesMax, Budget: s.admission.Shares()}
 	for _, one := range s.admission.Usage() {
-		g.Gates = append(g.Gates, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
+		g.Limits = append(g.Limits, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}
 	queues := map[string]int64{"snapshot_slot": s.admission.DownloadsWaiting.Load(),
 		"readiness": s.state.AwaitingReady.Load(), "quorum": s.state.AwaitingQuorum.Load()}
@@ -92,7 +92,7 @@ func (m pagesMember) Load() pages.Load {
 		maps.Copy(queues, s.cfg.Queues())
 	}
 	for _, name := range slices.Sorted(maps.Keys(queues)) {
-		g.Gates = append(g.Gates,
+		g.Limits = append(g.Limits,
 			pages.Limit{Name: "awaiting_" + name, Open: queues[name], Bound: s.admission.Limits.Requests.Bound()})
 	}
 	for _, port := range s.ports() {

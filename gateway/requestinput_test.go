@@ -107,7 +107,7 @@ func openWatch(t *testing.T, e *edge, key []byte) pb.Watch_WatchClient {
 // gateShown is what the debug page says is inside a gate.
 func gateShown(e *edge, name string) int64 {
 	g := pagesMember{e.Server}.Load()
-	for _, one := range g.Gates {
+	for _, one := range g.Limits {
 		if one.Name == name {
 			return one.Open
 		}

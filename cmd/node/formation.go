@@ -40,9 +40,9 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 	} else if id == 0 {
 		id = raftactor.NewMemberID(nil, rand.Text())
 	}
-	doors := lobby.New()
+	ports := lobby.New()
 	f := t.formation(id, seams, func(f *member.Formation) {
-		f.Caller, f.FindArchive = doors.Caller, t.findArchive
+		f.Caller, f.FindArchive = ports.Caller, t.findArchive
 		f.KeepID = func(id proto.MemberID) error { return datafiles.KeepFounderID(c, seams.Disk, id) }
 		f.HasData = func() bool {
 			exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made
@@ -61,7 +61,7 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 	if seams.Simulation != nil {
 		seams.Simulation.Searching(t.Member)
 	} else if seams.sockets != nil {
-		closeLobby := t.openLobby(doors, t.Member, seams.sockets)
+		closeLobby := t.openLobby(ports, t.Member, seams.sockets)
 		defer func() { err = errors.Join(err, closeLobby()) }()
 	}
 	return t.Member.AwaitPlan(ctx)
@@ -127,7 +127,7 @@ func (t *Troupe) findArchive(ctx context.Context) member.Archive {
 }
 
 // openLobby lends the sockets to the lobby, until the function that it returns is called.
-func (t *Troupe) openLobby(doors *lobby.Lobby, m lobby.Member, bound *sockets.Listeners) (closeLobby func() error) {
+func (t *Troupe) openLobby(ports *lobby.Lobby, m lobby.Member, bound *sockets.Listeners) (closeLobby func() error) {
 	var lent []*sockets.Socket
 	lend := func(group []*sockets.Socket, h gateway.Handshaker, serve func(net.Listener)) {
 		for _, s := range group {
@@ -139,13 +139,13 @@ func (t *Troupe) openLobby(doors *lobby.Lobby, m lobby.Member, bound *sockets.Li
 			serve(l)
 		}
 	}
-	probes := func(l net.Listener) { doors.ServeProbes(l, m, t.Registry) }
-	lend(bound.Peers, t.tls.peer.NewAcceptor(certs.PeerPort), func(l net.Listener) { doors.ServePeers(l, m) })
+	probes := func(l net.Listener) { ports.ServeProbes(l, m, t.Registry) }
+	lend(bound.Peers, t.tls.peer.NewAcceptor(certs.PeerPort), func(l net.Listener) { ports.ServePeers(l, m) })
 	lend(slices.Concat(bound.Clients, bound.Pages), t.tls.client.NewAcceptor(certs.ClientPort), probes)
 	lend(bound.Metrics, t.tls.client.NewAcceptor(certs.MetricsPort), probes)
 	lend(bound.Debug, t.tls.client.NewAcceptor(certs.DebugPort), probes)
 	return func() (err error) {
-		doors.Close()
+		ports.Close()
 		for _, s := range lent {
 			err = errors.Join(err, s.Reclaim())
 		}

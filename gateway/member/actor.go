@@ -39,7 +39,7 @@ func (a *actor) Start(self actors.Self[message]) error {
 	a.self, a.started = self, self.Now()
 	a.Handle(self, nil)
 	if a.core.state == Searching {
-		a.step(due{timer{taskTimer, survey}})
+		a.step(due{timer{taskTimer, query}})
 	}
 	return nil
 }
@@ -173,11 +173,11 @@ func execute(ctx context.Context, cfg *Config, clients Clients, r run) ended {
 		cfg.Duties[r.task-firstDuty].Run(ctx)
 	case r.task == admit:
 		end.change, end.err = admitTask(ctx, cfg, r.question.From)
-	case r.task >= survey:
+	case r.task >= query:
 		return searchTask(ctx, cfg, r)
 	case r.task == confirm:
 		if r.overdue != 0 && (cfg.PeerApplied == nil || cfg.PeerApplied(ctx, r.overdue)) {
-			end.outrun = r.overdue
+			end.peerApplied = r.overdue
 		}
 		end.index, end.err = cfg.Confirm(ctx)
 	case r.task == goAway && clients != nil:

@@ -96,7 +96,7 @@ func admitTask(ctx context.Context, cfg *Config, candidate formation.Identity) (
 	if err := a.Check(); err != nil {
 		return change, err
 	}
-	a.Replies = f.AskAll(ctx, a.URLs(), formation.Question{Purpose: formation.Look, From: f.Self}, cfg.surveyTimeout())
+	a.Replies = f.AskAll(ctx, a.URLs(), formation.Question{Purpose: formation.Look, From: f.Self}, cfg.queryTimeout())
 	if change, err = a.Next(); err != nil {
 		return change, err
 	}

@@ -17,7 +17,7 @@ import (
 
 var (
 	taskNames = []string{"check-data", "publish", "settle-version", "prepare", "poll-versions", "hand-over", "go-away",
-		"close-clients", "confirm", "survey", "enroll", "examine", "accept", "restore", "admit", "permanent-duty",
+		"close-clients", "confirm", "query", "enroll", "find-backup", "accept", "restore", "admit", "permanent-duty",
 		"leader-duty"}
 	noteNames = []string{"unpublished", "alone", "quorum lost", "quorum regained", "slow apply", "disk full", "caught up",
 		"removed", "stopping", "cut off", "waiting", "learning"}
@@ -79,7 +79,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "end":
 		m := ended{task: Task(slices.Index(taskNames, d.CmdArgs[0].Key)), err: errorNames[failure]}
 		d.MaybeScanArgs(t, "index", (*uint64)(&m.index))
-		d.MaybeScanArgs(t, "outrun", (*uint64)(&m.outrun))
+		d.MaybeScanArgs(t, "peer-applied", (*uint64)(&m.peerApplied))
 		if !s.core.running[m.task] {
 			d.Fatalf(t, "that task does not run")
 		}

@@ -72,11 +72,11 @@ func (f *Formation) findArchive(ctx context.Context) Archive {
 	return a
 }
 
-// surveyTimeout lets a question on a new TLS connection take four round trips of an election timeout.
-func (c *Config) surveyTimeout() time.Duration { return 4 * max(time.Second, c.Election) }
+// queryTimeout lets a question on a new TLS connection take four round trips of an election timeout.
+func (c *Config) queryTimeout() time.Duration { return 4 * max(time.Second, c.Election) }
 
-// admitTimeout covers a read round, a survey and a proposal.
-func (c *Config) admitTimeout() time.Duration { return c.surveyTimeout() + 2*c.RequestTimeout }
+// admitTimeout covers a read round, a round of questions and a proposal.
+func (c *Config) admitTimeout() time.Duration { return c.queryTimeout() + 2*c.RequestTimeout }
 
 // Search starts the actor of a member that has no data, in the state Searching. It uses only Formation, Election,
 // RequestTimeout, Log and Metrics. Once AwaitPlan has returned, Configure takes the place of Spawn.

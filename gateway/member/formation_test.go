@@ -33,7 +33,7 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 		f := &Formation{Self: identity(name, proto.MemberID(id))}
 		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{}, state: Searching,
 			cfg: &Config{Election: time.Second, Formation: f}, search: search{self: f.Self}}}
-		s.tell(due{timer{taskTimer, survey}})
+		s.tell(due{timer{taskTimer, query}})
 	case "caller":
 		s.tell(observed{Facts{caller: name}})
 	case "asked":
@@ -41,7 +41,7 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 		s.tell(asked{Question: formation.Question{Purpose: formation.Purpose(purpose),
 			From: identity(name, proto.MemberID(id))}})
 	case "replies":
-		m := ended{task: survey, filled: d.HasArg("filled")}
+		m := ended{task: query, filled: d.HasArg("filled")}
 		if s.core.running[enroll] {
 			m.task = enroll
 		}
@@ -50,7 +50,7 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 		}
 		s.end(t, d, m)
 	case "examined":
-		m := ended{task: examine}
+		m := ended{task: findBackup}
 		d.MaybeScanArgs(t, "command", &m.archive.Command)
 		d.MaybeScanArgs(t, "fault", &m.archive.Backup.Fault)
 		if d.MaybeScanArgs(t, "backup", &name) {

@@ -44,8 +44,8 @@ type lag struct {
 	// index is 0 while none is followed.
 	index proto.Index
 	ticks int
-	// outrun says that another voter has applied it.
-	outrun bool
+	// peerApplied says that another voter has applied it.
+	peerApplied bool
 	// late says that this index has put the member behind. Only a later one can show that it has recovered.
 	late bool
 }
@@ -111,7 +111,7 @@ func (c *core) confirmed(e ended) {
 	if errors.Is(e.err, raftactor.ErrTooManyRequests) { // overload says nothing about the quorum
 		index, ok = raft.Commit, raft.Leader != 0
 	}
-	c.lag.outrun = c.lag.outrun || e.outrun != 0 && e.outrun == c.lag.index
+	c.lag.peerApplied = c.lag.peerApplied || e.peerApplied != 0 && e.peerApplied == c.lag.index
 	if !ok {
 		return
 	}
@@ -130,7 +130,7 @@ func (c *core) confirmed(e ended) {
 // first entry, before which it confirms nothing. That time does not count, up to the request timeout. Once this member
 // has applied that entry, the silence before the election is excused too, within the same limit.
 func (c *core) countSilence() {
-	raft, silence, patience := c.facts.Raft, &c.contact, slowQuorumTicks
+	raft, silence, ticksMax := c.facts.Raft, &c.contact, slowQuorumTicks
 	if raft.TermApplied && raft.Term > silence.term {
 		if !c.readiness.QuorumLost {
 			ticks := min(silence.unconfirmed, c.requestTicks()-silence.excused)
@@ -139,9 +139,9 @@ func (c *core) countSilence() {
 		silence.term = raft.Term
 	}
 	if raft.Leader == 0 || raft.DiskStalledTicks > 0 {
-		patience = serving.QuorumLostTicks
+		ticksMax = serving.QuorumLostTicks
 	}
-	if silence.unconfirmed >= patience && !c.readiness.QuorumLost {
+	if silence.unconfirmed >= ticksMax && !c.readiness.QuorumLost {
 		c.readiness.QuorumLost = true
 		c.emit(note{kind: noteQuorumLost})
 	}
@@ -163,7 +163,7 @@ func (c *core) countSilence() {
 
 // overdue returns the followed index if it is overdue at the next tick and no other voter is known to have applied it.
 func (c *core) overdue() proto.Index {
-	if c.lag.outrun || c.lag.ticks+1 < c.requestTicks() {
+	if c.lag.peerApplied || c.lag.ticks+1 < c.requestTicks() {
 		return 0
 	}
 	return c.lag.index
@@ -179,7 +179,7 @@ func (c *core) checkLag() {
 			c.keepUp()
 		}
 		*l = lag{}
-	case l.ticks >= c.requestTicks() && l.outrun:
+	case l.ticks >= c.requestTicks() && l.peerApplied:
 		c.fallBehind(noteSlowApply)
 	case l.ticks >= noSpaceTicks && (f.Raft.LogFull && f.Raft.Commit < l.index || f.DatabaseBlocked):
 		c.fallBehind(noteDiskFull)

@@ -75,11 +75,11 @@ const (
 	// confirm makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does a
 	// follower that hears it but cannot answer.
 	confirm
-	// survey asks the listed members, and enroll a leader. examine looks into the backup URL. accept keeps the
+	// query asks the listed members, and enroll a leader. findBackup looks into the backup URL. accept keeps the
 	// member's ID and the source of the new cluster.
-	survey
+	query
 	enroll
-	examine
+	findBackup
 	accept
 	// restore is Formation.RestoreCluster.
 	restore
@@ -143,12 +143,12 @@ type (
 	ended struct {
 		task Task
 		err  error
-		// confirm sets index, and outrun if another voter has applied run.overdue.
-		index, outrun proto.Index
-		// survey and enroll set replies. Every task of the search sets filled if the data directory is no longer empty.
+		// confirm sets index, and peerApplied if another voter has applied run.overdue.
+		index, peerApplied proto.Index
+		// query and enroll set replies. Every task of the search sets filled if the data directory is no longer empty.
 		replies []formation.Reply
 		filled  bool
-		// examine sets archive.
+		// findBackup sets archive.
 		archive Archive
 		// admit sets the change that it has made.
 		change formation.Change
@@ -180,7 +180,7 @@ type (
 		limit time.Duration
 		// overdue is the index that confirm first asks the other voters about, or 0.
 		overdue proto.Index
-		// question is what survey and enroll send to urls. accept, restore and admit use its sender.
+		// question is what query and enroll send to urls. accept, restore and admit use its sender.
 		question formation.Question
 		urls     []string
 		// found is what accept and restore act on.

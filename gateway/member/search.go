@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// surveyPause separates two rounds of questions.
-	surveyPause = 250 * time.Millisecond
+	// queryPause separates two rounds of questions.
+	queryPause = 250 * time.Millisecond
 	// confirmPause precedes the founder's second round. Members that it does not list have that long to call.
 	confirmPause = time.Second
 	// archivePause separates two looks at the backup while the members cannot decide what to begin from.
@@ -33,8 +33,8 @@ type search struct {
 	archiveAt time.Duration
 	// accepted is the source of the new cluster for which self.ID is on disk, or nil.
 	accepted *formation.Backup
-	// void discards the round that is under way.
-	void bool
+	// staleRound discards the round that is under way.
+	staleRound bool
 	// proposed are the IDs that the second round must confirm.
 	proposed []proto.MemberID
 	// reason is what the member waits for, and logged the last one that it logged, at loggedAt.
@@ -43,7 +43,7 @@ type search struct {
 }
 
 func (c *core) searching(m message) {
-	found, ok := c.lookAround(m)
+	found, ok := c.queryPeers(m)
 	if !ok {
 		return
 	}
@@ -54,7 +54,7 @@ func (c *core) searching(m message) {
 		s.proposed = found.IDs
 		c.enter(Founding)
 		c.wait("founding the cluster")
-		c.emit(arm{timer{taskTimer, survey}, confirmPause})
+		c.emit(arm{timer{taskTimer, query}, confirmPause})
 	case found.Earlier == s.self.Name:
 		c.waitAndAsk(cmp.Or(c.obstacle(), "all members are empty, but --backup-url holds a backup. To start empty, choose "+
 			"another URL. To restore, set --initial-restore=latest on all members, or run this for this member alone: "+
@@ -70,7 +70,7 @@ func (c *core) founding(m message) {
 		c.endRestore(e)
 		return
 	}
-	switch found, ok := c.lookAround(m); {
+	switch found, ok := c.queryPeers(m); {
 	case !ok:
 	case found.Verdict != formation.AllEmpty:
 		c.follow(found)
@@ -100,7 +100,7 @@ func (c *core) endRestore(e ended) {
 
 func (c *core) enrolling(m message) {
 	e, _ := m.(ended)
-	switch found, ok := c.lookAround(m); {
+	switch found, ok := c.queryPeers(m); {
 	case !ok:
 	case e.task == enroll && (found.Verdict == formation.Enroll || found.Verdict == formation.Wait):
 		c.waitAndAsk(formation.Refusal(e.replies))
@@ -109,21 +109,21 @@ func (c *core) enrolling(m message) {
 	}
 }
 
-// lookAround is what the three states share. It returns the finding of a round of questions that has just ended.
-func (c *core) lookAround(m message) (found formation.Finding, ok bool) {
+// queryPeers is what the three states share. It returns the finding of a round of questions that has just ended.
+func (c *core) queryPeers(m message) (found formation.Finding, ok bool) {
 	s := &c.search
 	switch m := m.(type) {
 	case observed:
 		s.caller = m.caller
 	case asked:
-		s.void = s.void || m.Purpose == formation.Confirm && m.From.ID != s.self.ID
+		s.staleRound = s.staleRound || m.Purpose == formation.Confirm && m.From.ID != s.self.ID
 		c.emit(respond{m.answer, c.emptyAnswer()})
 	case due:
 		purpose := formation.Look
 		if c.state == Founding {
 			purpose = formation.Confirm
 		}
-		c.ask(survey, purpose, s.self.ListedURLs())
+		c.ask(query, purpose, s.self.ListedURLs())
 	case ended:
 		return c.endRound(m)
 	}
@@ -134,11 +134,11 @@ func (c *core) endRound(m ended) (found formation.Finding, ok bool) {
 	switch s := &c.search; {
 	case m.err != nil || m.filled:
 		c.endSearch(formation.Plan{}, m.err)
-	case m.task == examine:
+	case m.task == findBackup:
 		s.archive, s.archiveAt = &m.archive, c.now
 		fallthrough
-	case m.task == accept || s.void:
-		c.emit(arm{timer{taskTimer, survey}, 0})
+	case m.task == accept || s.staleRound:
+		c.emit(arm{timer{taskTimer, query}, 0})
 	default:
 		return c.assess(m.replies)
 	}
@@ -157,7 +157,7 @@ func (c *core) assess(replies []formation.Reply) (found formation.Finding, ok bo
 		s.archive = nil
 	case c.state != Searching:
 	case s.archive == nil || found.Source == nil && c.now-s.archiveAt >= archivePause:
-		c.run(examine, 0)
+		c.run(findBackup, 0)
 		return found, false
 	case found.Source != nil && (s.accepted == nil || *s.accepted != *found.Source):
 		// Nothing is written without a source, because a restore by hand needs an empty directory.
@@ -233,13 +233,13 @@ func (c *core) emptyAnswer() *formation.Answer {
 }
 
 func (c *core) ask(task Task, purpose formation.Purpose, urls []string) {
-	c.search.void, c.running[task] = false, true
+	c.search.staleRound, c.running[task] = false, true
 	c.emit(run{task: task, urls: urls, question: formation.Question{Purpose: purpose, From: c.search.self}})
 }
 
 func (c *core) waitAndAsk(reason string) {
 	c.wait(reason)
-	c.emit(arm{timer{taskTimer, survey}, surveyPause})
+	c.emit(arm{timer{taskTimer, query}, queryPause})
 }
 
 // wait publishes what the member waits for, and logs it now and then.

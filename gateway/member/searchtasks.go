@@ -14,13 +14,13 @@ var errOutdated = errors.New("the restore was given up")
 
 // searchTask runs a task of the search, outside of the actor.
 func searchTask(ctx context.Context, cfg *Config, r run) ended {
-	f, end, timeout := cfg.Formation, ended{task: r.task}, cfg.surveyTimeout()
+	f, end, timeout := cfg.Formation, ended{task: r.task}, cfg.queryTimeout()
 	switch r.task {
-	case survey:
+	case query:
 		end.replies = f.AskAll(ctx, r.urls, r.question, timeout)
 	case enroll:
 		end.replies = f.AskAll(ctx, r.urls, r.question, timeout+cfg.admitTimeout())
-	case examine:
+	case findBackup:
 		end.archive = f.findArchive(ctx)
 	case accept:
 		if f.KeepSource != nil {
@@ -53,7 +53,7 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 				"`troupectl backup restore`, and give the copy a --backup-url of its own", errOutdated)
 		}
 	}
-	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.surveyTimeout())
+	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.queryTimeout())
 	// A member that has restarted keeps its ID, but accepts nothing. It may have served from another volume meanwhile.
 	withdrawn := slices.ContainsFunc(replies, func(reply formation.Reply) bool {
 		a := reply.Answer

@@ -23,17 +23,17 @@ const (
 // quorumStream is a stream that ends when the quorum is lost.
 type quorumStream struct {
 	end context.CancelCauseFunc
-	// patient says that it lasts until the leader is lost too.
-	patient bool
-	// spared is the number of ticks that it survives in any case.
-	spared int
+	// outlastsQuorum says that it lasts until the leader is lost too.
+	outlastsQuorum bool
+	// graceTicks is the number of ticks that it survives in any case.
+	graceTicks int
 }
 
 // register adds a stream and returns the function that removes it.
-func (s *State) register(end context.CancelCauseFunc, patient bool) (remove func()) {
-	stream := &quorumStream{end: end, patient: patient}
+func (s *State) register(end context.CancelCauseFunc, outlastsQuorum bool) (remove func()) {
+	stream := &quorumStream{end: end, outlastsQuorum: outlastsQuorum}
 	if s.quorumLost() {
-		stream.spared = TicksPerElection // paces a client that reconnects without a pause
+		stream.graceTicks = TicksPerElection // paces a client that reconnects without a pause
 	}
 	s.streams.Store(stream, nil)
 	return func() { s.streams.Delete(stream) }
@@ -46,9 +46,9 @@ func (s *State) Shed() {
 	leaderLost := s.LeaderLost()
 	for key := range s.streams.Range {
 		stream := key.(*quorumStream)
-		if stream.spared > 0 {
-			stream.spared--
-		} else if leaderLost || !stream.patient {
+		if stream.graceTicks > 0 {
+			stream.graceTicks--
+		} else if leaderLost || !stream.outlastsQuorum {
 			stream.end(ErrNoLeader)
 		}
 	}

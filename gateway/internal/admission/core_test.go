@@ -58,7 +58,7 @@ func (w *world) open() *Session {
 
 // respond reserves memory for a response, which becomes unsent if it need not wait.
 func (w *world) respond(s *Session, kind Kind, bytes int) *waiter {
-	c := Credit{gateway: w.Gateway, kind: kind, session: s, weight: 1}
+	c := Reserver{gateway: w.Gateway, kind: kind, session: s, weight: 1}
 	fits := c.Try(bytes)
 	m := &waiter{reply: make(reply), reservation: c.next, bytes: int64(bytes)}
 	if fits {
@@ -239,7 +239,7 @@ func TestCore_Eviction(t *testing.T) {
 		}, 0},
 		"reads small responses": {another, func(w *world, _ *Reservation) { w.output.Delivered += readStep }, stuckMax},
 		"goes on writing": {nothing, func(w *world, r *Reservation) {
-			c := Credit{gateway: w.Gateway, kind: Response, session: r.session, weight: 1}
+			c := Reserver{gateway: w.Gateway, kind: Response, session: r.session, weight: 1}
 			c.Take(gib).Progress() // the window of a new stream takes the first bytes
 			w.release(&waiter{})   // delivers the tick
 		}, stallMax},

@@ -41,7 +41,7 @@ func (m check) apply(c *core, now time.Time) {
 			c.sessions[s] = output
 			s.progress.moved.Store(true)
 			if min(before.Queued, output.Queued) >= backlogMin {
-				s.creditAll()
+				s.noteProgress()
 			}
 		}
 		stalled[s] = s.progress.stalled(now)
@@ -68,8 +68,8 @@ func (m check) apply(c *core, now time.Time) {
 	c.expire(now)
 }
 
-// creditAll records progress for every unsent response: on a saturated connection, each may just await its turn.
-func (s *Session) creditAll() {
+// noteProgress records progress for every unsent response: on a saturated connection, each may just await its turn.
+func (s *Session) noteProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := range s.unsent {

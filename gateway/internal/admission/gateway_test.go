@@ -35,7 +35,7 @@ func TestGateway_NothingIsLostUnderAFullMailbox(t *testing.T) {
 			clients.Go(func() {
 				for round := range 200 {
 					ctx := []context.Context{t.Context(), t.Context(), ended}[(i+round)%3]
-					c := Credit{gateway: g, kind: Watch, session: g.Open(nil), weight: 1}
+					c := Reserver{gateway: g, kind: Watch, session: g.Open(nil), weight: 1}
 					if err := c.Reserve(ctx, mib); err == nil {
 						c.Take(mib)
 					} else if !errors.Is(err, ctx.Err()) {
@@ -58,7 +58,7 @@ func TestGateway_TheFastPathNeedsNoActorAndNoAllocation(t *testing.T) {
 	g.budget.wake = func() { t.Error("the actor was woken") }
 	request := g.local.Reservation(Request)
 	allocations := testing.AllocsPerRun(10, func() {
-		c := g.Credit(ctx, Response)
+		c := g.Reserver(ctx, Response)
 		if g.local.Enter(&g.Limits.Requests) != nil || !request.Admit(mib) || c.Reserve(ctx, kib) != nil {
 			t.Error("refused")
 		}
@@ -66,7 +66,7 @@ func TestGateway_TheFastPathNeedsNoActorAndNoAllocation(t *testing.T) {
 		request.Release()
 		g.local.Leave(&g.Limits.Requests)
 	})
-	c := g.Credit(WithWeight(ctx, 8), Watch)
+	c := g.Reserver(WithWeight(ctx, 8), Watch)
 	if err := c.Reserve(ctx, mib); err != nil || allocations != 0 || g.Used(Watch) != 8*mib {
 		t.Errorf("%v; %v allocations; %d bytes reserved", err, allocations, g.Used(Watch))
 	}
@@ -78,14 +78,15 @@ func TestGateway_TheFastPathNeedsNoActorAndNoAllocation(t *testing.T) {
 func TestGateway_DrainWaitsForCallsAndTheirResponsesButNotForWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := start(t, nil)
-		events, credit := g.Credit(t.Context(), Watch), g.Credit(t.Context(), Response)
+		events, reserver := g.Reserver(t.Context(), Watch), g.Reserver(t.Context(), Response)
 		events.Take(mib)
 		g.Work.Enter()
 		drained := make(chan error, 1)
 		go func() { drained <- g.Drain(t.Context()) }()
 		var response *Reservation
 		for i, step := range []func(){
-			func() { response = credit.Take(mib) }, g.Work.Leave, func() { response.Shrink(kib) }, func() { response.Release() },
+			func() { response = reserver.Take(mib) }, g.Work.Leave, func() { response.Shrink(kib) },
+			func() { response.Release() },
 		} {
 			if synctest.Wait(); len(drained) > 0 {
 				t.Fatalf("drained before step %d", i)
@@ -106,7 +107,7 @@ func TestGateway_ASecondOneGetsAPrivateSystemAndStopEndsItsWaits(t *testing.T) {
 	if all := system.Snapshot(); len(all) != first || all[0].Name != "gateway" {
 		t.Errorf("actors: %+v", all)
 	}
-	c := g.Credit(t.Context(), Watch)
+	c := g.Reserver(t.Context(), Watch)
 	c.Take(mib)
 	go g.Stop()
 	if err := c.Reserve(within(t), mib); !errors.Is(err, actors.ErrStopped) {

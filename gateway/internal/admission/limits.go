@@ -51,7 +51,7 @@ type Limits struct {
 	Logins    Limit // which wait for bcrypt, and must not shut out the clients that have a token
 	Operators Limit // Maintenance, Cluster and Auth calls
 	Leases    Limit // Lease calls and streams
-	Turns     Limit // Lock and Campaign calls, which must not shut out the calls that end their wait
+	LockWaits Limit // Lock and Campaign calls, which must not shut out the calls that end their wait
 	Streams   Limit // watches and other long streams
 	Snapshots Limit // taken with Gateway.Download
 	HTTP2     Limit // HTTP/2 requests other than gRPC, beyond the first of each connection
@@ -75,7 +75,7 @@ func (g *Gateway) setLimits(bytes, descriptors int64) {
 		Logins:      Limit{Name: "login", cost: callBytes},
 		Operators:   Limit{Name: "operator_request", cost: callBytes, vital: true},
 		Leases:      Limit{Name: "lease_request", cost: keepaliveBytes, vital: true},
-		Turns:       Limit{Name: "turn", cost: streamBytes},
+		LockWaits:   Limit{Name: "turn", cost: streamBytes},
 		Streams:     Limit{Name: "stream", cost: streamBytes},
 		Snapshots:   Limit{Name: "snapshot"},
 		HTTP2:       Limit{Name: "http2_request", cost: callBytes},
@@ -86,7 +86,8 @@ func (g *Gateway) setLimits(bytes, descriptors int64) {
 		Debug:       conn.Kind{Name: "debug_connection"},
 	}
 	l := &g.Limits
-	l.calls = [...]*Limit{&l.Requests, &l.Logins, &l.Operators, &l.Leases, &l.Turns, &l.Streams, &l.Snapshots, &l.HTTP2}
+	l.calls = [...]*Limit{&l.Requests, &l.Logins, &l.Operators, &l.Leases, &l.LockWaits, &l.Streams, &l.Snapshots,
+		&l.HTTP2}
 	for i, limit := range l.calls {
 		limit.gateway, limit.index = g, i
 	}

@@ -39,13 +39,13 @@ func inPieces(q *pb.RangeRequest) bool {
 // gather answers a range for which inPieces holds. Errors: as of Store.RangeChunk; ErrTooManyAnswers.
 func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response, error) {
 	s.cfg.Store.NoteRange()
-	credit := s.cfg.Admission.Credit(ctx, admission.Response)
-	defer credit.Release()
+	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
+	defer reserver.Release()
 	for try := 0; ; try++ {
 		out, last := new(wire.Response), try == gatherTriesMax
-		needed, err := s.readPieces(ctx, q, out, func(bytes int) bool { return credit.Try(bytes) || last })
+		needed, err := s.readPieces(ctx, q, out, func(bytes int) bool { return reserver.Try(bytes) || last })
 		if needed == 0 && err == nil {
-			out.Reservation = credit.Take(out.Len())
+			out.Reservation = reserver.Take(out.Len())
 			return out, nil
 		}
 		out.Release()
@@ -53,7 +53,7 @@ func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response
 			continue // the client asked for the current revision, and a compaction has passed it
 		}
 		if err == nil {
-			err = credit.Reserve(ctx, needed)
+			err = reserver.Reserve(ctx, needed)
 		}
 		if err != nil {
 			return nil, err
@@ -107,13 +107,13 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 
 // readWhole answers a read whose size is known only afterwards. It waits for memory at most once.
 func (s *Server) readWhole(ctx context.Context, read func() (*proto.Result, error)) (*wire.Response, error) {
-	credit := s.cfg.Admission.Credit(ctx, admission.Response)
-	defer credit.Release()
+	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
+	defer reserver.Release()
 	result, err := read()
-	if err == nil && !credit.Try(result.Body.Len()) {
+	if err == nil && !reserver.Try(result.Body.Len()) {
 		needed := result.Body.Len()
 		upstream.Release(result)
-		if err := credit.Reserve(ctx, needed); err != nil {
+		if err := reserver.Reserve(ctx, needed); err != nil {
 			return nil, err
 		}
 		result, err = read()
@@ -122,6 +122,6 @@ func (s *Server) readWhole(ctx context.Context, read func() (*proto.Result, erro
 		return nil, err
 	}
 	out := s.response(result)
-	out.Reservation = credit.Take(out.Len())
+	out.Reservation = reserver.Take(out.Len())
 	return out, nil
 }

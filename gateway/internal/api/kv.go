@@ -121,8 +121,8 @@ func (s *Server) write(ctx context.Context, r *pb.InternalRaftRequest) (*wire.Re
 // responses, but does not wait for it.
 func (s *Server) countedResponse(ctx context.Context, result *proto.Result) *wire.Response {
 	out := s.response(result)
-	credit := s.cfg.Admission.Credit(ctx, admission.Response)
-	out.Reservation = credit.Take(out.Len())
+	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
+	out.Reservation = reserver.Take(out.Len())
 	return out
 }
 

@@ -111,7 +111,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		} else if err != nil {
 			return err
 		}
-		if v.limit == &s.cfg.Admission.Limits.Turns {
+		if v.limit == &s.cfg.Admission.Limits.LockWaits {
 			s.cfg.State.Clients.AddOpen(1)
 			defer s.cfg.State.Clients.AddOpen(-1)
 		}
@@ -206,5 +206,5 @@ func wantsLeader(ctx context.Context) bool {
 
 // Working returns the number of running requests, without Lock and Campaign, which mostly wait for other clients.
 func (s *Server) Working() int64 {
-	return s.cfg.Admission.Work.Count() - s.cfg.Admission.Limits.Turns.Open()
+	return s.cfg.Admission.Work.Count() - s.cfg.Admission.Limits.LockWaits.Open()
 }

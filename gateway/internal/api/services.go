@@ -138,11 +138,11 @@ func (s *Server) addServices(limits *admission.Limits) {
 	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log,
 		KeepingUp: s.cfg.State.KeepingUp}
 	lock := service{s, "v3lockpb.Lock", &limits.Requests}
-	unary(lock.under(&limits.Turns), "Lock", c.Lock)
+	unary(lock.under(&limits.LockWaits), "Lock", c.Lock)
 	unary(lock, "Unlock", c.Unlock)
 
 	election := service{s, "v3electionpb.Election", &limits.Requests}
-	unary(election.under(&limits.Turns), "Campaign", c.Campaign)
+	unary(election.under(&limits.LockWaits), "Campaign", c.Campaign)
 	unary(election, "Proclaim", c.Proclaim)
 	unary(election, "Leader", c.Leader)
 	unary(election, "Resign", c.Resign)

@@ -30,15 +30,15 @@ func (s *Server) watch(stream *stream) error {
 			stream.end(err)
 		}
 	}()
-	credit := s.cfg.Admission.Credit(stream.ctx, admission.Watch)
-	defer credit.Release()
+	reserver := s.cfg.Admission.Reserver(stream.ctx, admission.Watch)
+	defer reserver.Release()
 	// One response serves the whole stream: it is encoded when send returns.
 	var out wire.Response
 	var frame upstream.WatchFrame
 	var pinned *admission.Reservation // for a revision that is being sent in fragments
 	defer func() { pinned.Release() }()
 	for {
-		frame, err = watches.NextWith(stream.ctx, &credit)
+		frame, err = watches.NextWith(stream.ctx, &reserver)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -49,10 +49,10 @@ func (s *Server) watch(stream *stream) error {
 			return rpcerr.ErrWatchPermissionLost
 		}
 		if frame.Pinned > 0 {
-			pinned = credit.Take(frame.Pinned)
+			pinned = reserver.Take(frame.Pinned)
 		}
 		out = wire.Response{Header: s.header(frame.Revision), Frame: &frame, Body: proto.Body{Pieces: frame.Events}}
-		out.Reservation = credit.Take(out.Len())
+		out.Reservation = reserver.Take(out.Len())
 		err := stream.send(&out)
 		if pinned.Progress(); !frame.Fragment {
 			pinned.Release()

@@ -10,7 +10,7 @@ import (
 // goAwayFrame is a GOAWAY with no error and the highest stream ID, so it cancels no call (RFC 9113, section 6.8).
 const goAwayFrame = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00"
 
-// refusalMemory is how long a refusal counts beyond the patience. It outlasts the back-off of a client that retries.
+// refusalMemory is how long a refusal counts beyond the delay. It outlasts the back-off of a client that retries.
 const refusalMemory = 5 * time.Minute
 
 // release is the state of asking a client to reconnect.
@@ -21,16 +21,16 @@ type release struct {
 	grpc         atomic.Pointer[grpcConn] // nil without gRPC, and once GOAWAY has been sent
 }
 
-// Refused notes a call that another member might have served. If the first such call was at least patience ago, it
+// Refused notes a call that another member might have served. If the first such call was at least delay ago, it
 // asks the client to use a new connection. Running calls go on, and the client closes this one after the last.
 // After a long time without a refusal, the next is the first again.
-func (c *Conn) Refused(patience time.Duration) {
+func (c *Conn) Refused(delay time.Duration) {
 	r, age := &c.release, int64(time.Since(c.Since))
 	gap, first := time.Duration(age-r.lastRefusal.Load()), r.firstRefusal.Load()
 	defer r.lastRefusal.Store(age) // last, so that a concurrent call sees either the gap or the new first refusal
-	if first == 0 || gap > patience+refusalMemory {
+	if first == 0 || gap > delay+refusalMemory {
 		r.firstRefusal.Store(age)
-	} else if age-first >= int64(patience) {
+	} else if age-first >= int64(delay) {
 		r.asked.Store(true)
 		r.goAway()
 	}

@@ -18,13 +18,13 @@ type Connection struct {
 	ranges [gateCount]estimate
 
 	mu sync.Mutex
-	// members has an element for each client that has waited or scanned on this connection: one, unless it is a proxy's.
-	members map[string]*member
+	// senders has an element for each client that has waited or scanned on this connection: one, unless it is a proxy's.
+	senders map[string]*sender
 	closed  bool
 }
 
-// member is a connection's part of a client.
-type member struct {
+// sender is a connection's part of a client.
+type sender struct {
 	table  *clients
 	client *client
 	queues [gateCount]*actors.FairQueue[*ticket]
@@ -34,10 +34,10 @@ type member struct {
 func (c *Connection) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for name, m := range c.members {
-		m.table.release(name)
+	for name, s := range c.senders {
+		s.table.release(name)
 	}
-	c.members, c.closed = nil, true
+	c.senders, c.closed = nil, true
 }
 
 // queue returns the caller's queue at a gate, and its client.
@@ -48,18 +48,18 @@ func (who Caller) queue(g *gate) (*actors.FairQueue[*ticket], *client) {
 	if c.closed { // the call is about to be cancelled
 		return new(actors.FairClient[*ticket]).NewQueue(), new(client)
 	}
-	m := c.members[who.Client]
-	if m == nil {
-		if c.members == nil {
-			c.members = make(map[string]*member, 1)
+	s := c.senders[who.Client]
+	if s == nil {
+		if c.senders == nil {
+			c.senders = make(map[string]*sender, 1)
 		}
-		m = &member{table: g.clients, client: g.clients.acquire(who.Client)}
-		c.members[who.Client] = m
+		s = &sender{table: g.clients, client: g.clients.acquire(who.Client)}
+		c.senders[who.Client] = s
 	}
-	if m.queues[g.index] == nil {
-		m.queues[g.index] = m.client.accounts[g.index].NewQueue()
+	if s.queues[g.index] == nil {
+		s.queues[g.index] = s.client.accounts[g.index].NewQueue()
 	}
-	return m.queues[g.index], m.client
+	return s.queues[g.index], s.client
 }
 
 // clients has the accounts of each client for as long as one of its connections that has used them is open.

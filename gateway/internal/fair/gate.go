@@ -74,8 +74,8 @@ func (g *gate) tryPass(weight int64) bool {
 	return false
 }
 
-// wait queues a call until it may pass, and returns the queue to charge. A patience of 0 has no end.
-func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, patience time.Duration) (
+// wait queues a call until it may pass, and returns the queue to charge. A timeout of 0 has no end.
+func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, timeout time.Duration) (
 	*actors.FairQueue[*ticket], error) {
 	queue, _ := who.queue(g)
 	t := &ticket{queue: queue, weight: weight, cost: cost, answer: make(chan error, 1)}
@@ -88,18 +88,18 @@ func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, patienc
 	if first {
 		g.ref.Tick()
 	}
-	var timeout <-chan time.Time
-	if patience > 0 {
-		timer := time.NewTimer(patience)
+	var expired <-chan time.Time
+	if timeout > 0 {
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
-		timeout = timer.C
+		expired = timer.C
 	}
 	select {
 	case err := <-t.answer:
 		return t.queue, err
 	case <-ctx.Done():
 		err = context.Cause(ctx)
-	case <-timeout:
+	case <-expired:
 		err = context.DeadlineExceeded
 	}
 	if !t.decided.CompareAndSwap(false, true) && <-t.answer == nil {

@@ -44,8 +44,8 @@ type Gates struct {
 	writes, uploads, reads, scans gate
 	clients                       clients
 	window                        window
-	// spareScan is one more slot, for a client that has no other scan. Nobody waits for it, so its actor does not run.
-	spareScan gate
+	// reservedScan is one more slot, for a client that has no other scan. Nobody waits for it, so its actor does not run.
+	reservedScan gate
 }
 
 // Start spawns the actors of the gates.
@@ -63,7 +63,7 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 	g.uploads.capacity.Store(uploadsCapacity)
 	g.reads.capacity.Store(procs * readsCapacity)
 	g.scans.capacity.Store(min(max(procs, scansMin), scansMax))
-	g.spareScan.capacity.Store(1)
+	g.reservedScan.capacity.Store(1)
 	for i, one := range g.all() {
 		one.index, one.clients = i, &g.clients
 		if err := one.spawn(system); err != nil {
@@ -90,19 +90,19 @@ func (g *Gates) Stop(ctx context.Context) (err error) {
 }
 
 // Write waits until a write of so many operations and bytes may be proposed; ranges says that it may look at many keys.
-// It fails with the cause of ctx, with context.DeadlineExceeded after patience, or with actors.ErrFull or ErrStopped.
-func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bool, patience time.Duration) (
+// It fails with the cause of ctx, with context.DeadlineExceeded after timeout, or with actors.ErrFull or ErrStopped.
+func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bool, timeout time.Duration) (
 	Pass, error) {
 	known := usage.Weight(1, 0, int64(bytes))
 	p := newPass(&g.writes, who, known, ranges)
 	p.work.weight = min(p.work.cost-usage.CallWeight+int64(ops)*writeWeight, writeWeightMax)
 	if bytes > uploadBytesMin {
 		p.upload = claim{gate: &g.uploads, weight: min(int64(bytes), uploadsCapacity), cost: known}
-		if err := p.enter(ctx, &p.upload, who, patience); err != nil {
+		if err := p.enter(ctx, &p.upload, who, timeout); err != nil {
 			return p, err
 		}
 	}
-	err := p.enter(ctx, &p.work, who, patience)
+	err := p.enter(ctx, &p.work, who, timeout)
 	if err == nil {
 		p.writing, p.entered = g, now()
 		g.window.enter(p.entered)
@@ -113,7 +113,7 @@ func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bo
 }
 
 // Read waits until a short read may run: that of single keys or, with ranges, one piece of a range. It fails as Write
-// does, but has no patience to run out.
+// does, but has no timeout to run out.
 func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error) {
 	p := newPass(&g.reads, who, usage.CallWeight, ranges)
 	err := p.enterToRead(ctx, who)
@@ -121,13 +121,13 @@ func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error)
 }
 
 // Scan is Read for one that may take long and cannot be split. Scans wait only for each other. One client may
-// keep all processors busy, but then cannot take the spare slot.
+// keep all processors busy, but then cannot take the reserved slot.
 func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	p := newPass(&g.scans, who, usage.CallWeight, true)
 	queue, client := who.queue(&g.scans)
 	p.work.weight, p.scanning = 1, client
-	if client.scans.Add(1) == 1 && g.scans.full(g.scans.used.Load()) && g.spareScan.tryPass(1) {
-		p.work = claim{gate: &g.spareScan, weight: 1, queue: queue}
+	if client.scans.Add(1) == 1 && g.scans.full(g.scans.used.Load()) && g.reservedScan.tryPass(1) {
+		p.work = claim{gate: &g.reservedScan, weight: 1, queue: queue}
 		return p, nil
 	}
 	err := p.enterToRead(ctx, who)
@@ -173,15 +173,15 @@ func newPass(g *gate, who Caller, known int64, ranges bool) Pass {
 	return p
 }
 
-func (p *Pass) enter(ctx context.Context, c *claim, who Caller, patience time.Duration) (err error) {
+func (p *Pass) enter(ctx context.Context, c *claim, who Caller, timeout time.Duration) (err error) {
 	if c.gate.tryPass(c.weight) {
 		return nil
 	}
 	began := time.Now()
-	if patience > 0 {
-		patience = max(patience-p.Waited, 1)
+	if timeout > 0 {
+		timeout = max(timeout-p.Waited, 1)
 	}
-	c.queue, err = c.gate.wait(ctx, who, c.weight, c.cost, patience)
+	c.queue, err = c.gate.wait(ctx, who, c.weight, c.cost, timeout)
 	waited := time.Since(began)
 	if waited > p.Waited {
 		p.Gate = c.gate.name

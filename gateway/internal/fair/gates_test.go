@@ -12,7 +12,7 @@ import (
 	"troupe/actors"
 )
 
-const patience = time.Minute
+const timeout = time.Minute
 
 // start returns gates whose store is idle while the result says so.
 func start(t *testing.T) (*Gates, *atomic.Bool) {
@@ -29,7 +29,7 @@ func caller(name string) Caller { return Caller{Client: name, Connection: new(Co
 
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(timeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("waited in vain until %s", what)
 		}
@@ -96,7 +96,7 @@ func TestScan_AModestClientGoesBeforeAGreedyOnesQueue(t *testing.T) {
 func TestWrite_IsChargedForTheKeysThatItScans(t *testing.T) {
 	g, _ := start(t)
 	who := caller("locks")
-	txn := func() (Pass, error) { return g.Write(t.Context(), who, 1, 100, true, patience) }
+	txn := func() (Pass, error) { return g.Write(t.Context(), who, 1, 100, true, timeout) }
 	for _, c := range []struct {
 		keys        int64
 		least, most int
@@ -121,7 +121,7 @@ func TestWrite_IsChargedForTheKeysThatItScans(t *testing.T) {
 func TestWrite_EmptyRangesLowerTheEstimateAndFailuresDoNot(t *testing.T) {
 	g, _ := start(t)
 	who := caller("cleaner")
-	remove := func() (Pass, error) { return g.Write(t.Context(), who, 1, 100, true, patience) }
+	remove := func() (Pass, error) { return g.Write(t.Context(), who, 1, 100, true, timeout) }
 	first, _ := remove()
 	first.Leave(1_000_000, 0)
 	for range 100 {
@@ -146,7 +146,7 @@ func TestWrite_EmptyRangesLowerTheEstimateAndFailuresDoNot(t *testing.T) {
 func TestWrite_TheWindowOpensWhileWritesWaitForTheirCommit(t *testing.T) {
 	g, idle := start(t)
 	who := caller("far")
-	put := func() (Pass, error) { return g.Write(t.Context(), who, 1, 256, false, patience) }
+	put := func() (Pass, error) { return g.Write(t.Context(), who, 1, 256, false, timeout) }
 	fill(t, &g.writes, put)
 	queued := queueUp(t, &g.writes, 3000, put)
 	idle.Store(true)
@@ -157,11 +157,11 @@ func TestWrite_LargeOnesWaitForEachOtherAlsoWhenTheMemberIsIdle(t *testing.T) {
 	g, idle := start(t)
 	idle.Store(true)
 	who := caller("bulk")
-	huge, err := g.Write(t.Context(), who, 1, 2*uploadsCapacity, false, patience)
+	huge, err := g.Write(t.Context(), who, 1, 2*uploadsCapacity, false, timeout)
 	if err != nil {
 		t.Fatalf("a write larger than the capacity: %v", err)
 	}
-	if _, err := g.Write(t.Context(), who, 1, uploadBytesMin, false, patience); err != nil {
+	if _, err := g.Write(t.Context(), who, 1, uploadBytesMin, false, timeout); err != nil {
 		t.Errorf("a small write behind it: %v", err)
 	}
 	_, err = g.Write(t.Context(), who, 1, uploadBytesMin+1, false, time.Millisecond)
@@ -171,11 +171,11 @@ func TestWrite_LargeOnesWaitForEachOtherAlsoWhenTheMemberIsIdle(t *testing.T) {
 	left := errors.New("the caller has left")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(left)
-	if _, err := g.Write(ctx, who, 1, uploadsCapacity, false, patience); !errors.Is(err, left) {
+	if _, err := g.Write(ctx, who, 1, uploadsCapacity, false, timeout); !errors.Is(err, left) {
 		t.Errorf("a cancelled write: %v", err)
 	}
 	huge.Leave(0, 0)
-	if _, err := g.Write(t.Context(), who, 1, uploadsCapacity, false, patience); err != nil {
+	if _, err := g.Write(t.Context(), who, 1, uploadsCapacity, false, timeout); err != nil {
 		t.Errorf("after the first was answered: %v", err)
 	}
 }
@@ -213,16 +213,16 @@ func TestGates_LoseNoCapacityAndNoWakeUp(t *testing.T) {
 			random, who := rand.New(rand.NewPCG(i, 1)), caller(string(rune('a'+i%3)))
 			defer who.Connection.Close()
 			for range 300 {
-				wait := []time.Duration{patience, time.Duration(random.IntN(200)) * time.Microsecond}[random.IntN(2)]
+				wait := []time.Duration{timeout, time.Duration(random.IntN(200)) * time.Microsecond}[random.IntN(2)]
 				ctx, cancel := context.WithTimeout(t.Context(), wait)
 				p, err := []func() (Pass, error){
-					func() (Pass, error) { return g.Write(ctx, who, 1, random.IntN(3<<20), false, patience) },
+					func() (Pass, error) { return g.Write(ctx, who, 1, random.IntN(3<<20), false, timeout) },
 					func() (Pass, error) { return g.Read(ctx, who, true) },
 					func() (Pass, error) { return g.Scan(ctx, who) },
 				}[random.IntN(3)]()
 				if cancel(); err == nil {
 					p.Leave(random.Int64N(50_000), 0)
-				} else if wait == patience {
+				} else if wait == timeout {
 					t.Error(err)
 					return
 				}
@@ -235,8 +235,8 @@ func TestGates_LoseNoCapacityAndNoWakeUp(t *testing.T) {
 			return one.used.Load() == 0 && one.passed.Load() == 0 && one.waiting.Load() == 0
 		})
 	}
-	if g.window.writes != 0 || g.window.entered != 0 || g.spareScan.used.Load() != 0 {
-		t.Error("the window or the spare slot is not empty")
+	if g.window.writes != 0 || g.window.entered != 0 || g.reservedScan.used.Load() != 0 {
+		t.Error("the window or the reserved slot is not empty")
 	}
 	if len(g.clients.byName) != 0 {
 		t.Errorf("accounts are left: %v", g.clients.byName)
@@ -261,7 +261,7 @@ func TestStop_LeavesNoCallWaiting(t *testing.T) {
 func TestWrite_EachOperationOfATransactionFillsTheWindow(t *testing.T) {
 	g, _ := start(t)
 	who := caller("flood")
-	passes := fill(t, &g.writes, func() (Pass, error) { return g.Write(t.Context(), who, 128, 2000, false, patience) })
+	passes := fill(t, &g.writes, func() (Pass, error) { return g.Write(t.Context(), who, 128, 2000, false, timeout) })
 	if len(passes) > 10 {
 		t.Errorf("%d transactions of 128 puts pass at once", len(passes))
 	}

@@ -109,13 +109,13 @@ func (s *stream) decode(m any) (response protobuf.Message, held *admission.Reser
 	}
 	defer data.Free()
 	if held == nil {
-		credit := h.Admission.Credit(s.ctx, admission.Response)
+		reserver := h.Admission.Reserver(s.ctx, admission.Response)
 		if refusable {
-			if err := credit.Reserve(s.ctx, data.Len()); err != nil {
+			if err := reserver.Reserve(s.ctx, data.Len()); err != nil {
 				return nil, nil, rpcerr.Status(err)
 			}
 		}
-		held = credit.Take(data.Len())
+		held = reserver.Take(data.Len())
 	}
 	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer whole.Free()

@@ -102,7 +102,7 @@ func (v *actorsView) writeText(w io.Writer) {
 			k.Kind, k.Actors, shown[k.Kind], depth, deepest, k.Full, k.Busy, k.Handled)
 	}
 	_, _ = fmt.Fprintf(w, "%s\n%s\n", v.Requests, v.Gateway.Budget)
-	for _, queue := range v.Gateway.Gates {
+	for _, queue := range v.Gateway.Limits {
 		if queue.Open > 0 && queue.Awaited() != "" {
 			_, _ = fmt.Fprintf(w, "%s: %d calls\n", queue.Name, queue.Open)
 		}

@@ -52,7 +52,7 @@ type Load struct {
 	Requests         int64   `json:"requests_in_flight"`
 	AnswerBytes      int64   `json:"answer_bytes"`
 	AnswerBytesBound int64   `json:"answer_bytes_bound"`
-	Gates            []Limit `json:"gates"`
+	Limits           []Limit `json:"gates"`
 	Budget           Budget  `json:"budget"`
 }
 

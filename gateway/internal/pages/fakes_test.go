@@ -42,7 +42,7 @@ func (*fakeMember) RequireRoot(context.Context, string) error      { return nil 
 func (*fakeMember) Read(context.Context, bool) error               { return nil }
 func (*fakeMember) ReadIndex(context.Context) (proto.Index, error) { return 1, nil }
 func (*fakeMember) Load() Load {
-	return Load{Gates: []Limit{{"request", 1, 2}}, Budget: Budget{{Name: "bulk", Bytes: 2048, Bound: 1024, Waiting: 3}}}
+	return Load{Limits: []Limit{{"request", 1, 2}}, Budget: Budget{{Name: "bulk", Bytes: 2048, Bound: 1024, Waiting: 3}}}
 }
 func (f *fakeMember) Usage() usage.Report                   { return f.usage }
 func (*fakeMember) Clients(int) []Client                    { return nil }

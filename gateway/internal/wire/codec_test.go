@@ -303,6 +303,6 @@ func newAdmission(t *testing.T, budget int64) *admission.Gateway {
 }
 
 func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
-	credit := g.Credit(context.Background(), admission.Response)
-	return credit.Take(bytes)
+	reserver := g.Reserver(context.Background(), admission.Response)
+	return reserver.Take(bytes)
 }

@@ -60,7 +60,7 @@ type Checker struct {
 func (c *Checker) Initial(ctx context.Context) error {
 	c.Log.Info().Msg("starting initial corruption check")
 	corrupt, err := confirmed(ctx, func() ([]proto.MemberID, error) {
-		s, err := c.surveyCurrent(ctx)
+		s, err := c.gatherCurrent(ctx)
 		return s.initialSuspects(), err
 	})
 	if err != nil {
@@ -80,9 +80,9 @@ func (c *Checker) Initial(ctx context.Context) error {
 
 // Periodic compares the hashes at the current revision and raises alarms.
 func (c *Checker) Periodic(ctx context.Context) error {
-	var s survey
+	var s memberHashes
 	corrupt, err := confirmed(ctx, func() (_ []proto.MemberID, err error) {
-		if s, err = c.surveyCurrent(ctx); err != nil {
+		if s, err = c.gatherCurrent(ctx); err != nil {
 			return nil, err
 		}
 		current, compacted, err := c.Cluster.Revisions(ctx)
@@ -112,9 +112,9 @@ func (c *Checker) Compactions(ctx context.Context) error {
 			break
 		}
 		checked++
-		var s survey
+		var s memberHashes
 		corrupt, err := confirmed(ctx, func() ([]proto.MemberID, error) {
-			s = c.survey(ctx, own)
+			s = c.gather(ctx, own)
 			return s.compactionSuspects(), ctx.Err()
 		})
 		switch {
@@ -151,22 +151,22 @@ func confirmed(ctx context.Context, observe func() ([]proto.MemberID, error)) ([
 	return slices.DeleteFunc(second, func(id proto.MemberID) bool { return !slices.Contains(first, id) }), nil
 }
 
-// surveyCurrent gathers the hashes at this member's revision. Without peers it hashes nothing.
-func (c *Checker) surveyCurrent(ctx context.Context) (survey, error) {
+// gatherCurrent gathers the hashes at this member's revision. Without peers it hashes nothing.
+func (c *Checker) gatherCurrent(ctx context.Context) (memberHashes, error) {
 	if len(c.Cluster.Peers()) == 0 {
-		return survey{}, nil
+		return memberHashes{}, nil
 	}
 	own, err := c.Cluster.HashKV(ctx, 0)
 	if err != nil {
-		return survey{}, err
+		return memberHashes{}, err
 	}
-	return c.survey(ctx, own), ctx.Err()
+	return c.gather(ctx, own), ctx.Err()
 }
 
-// survey asks all peers at once for their hash at the revision of this member's.
-func (c *Checker) survey(ctx context.Context, own peerapi.Hash) survey {
+// gather asks all peers at once for their hash at the revision of this member's.
+func (c *Checker) gather(ctx context.Context, own peerapi.Hash) memberHashes {
 	peers := c.Cluster.Peers()
-	s := survey{self: c.Self, hashes: map[proto.MemberID]peerapi.Hash{c.Self: own}, members: len(peers) + 1}
+	s := memberHashes{self: c.Self, hashes: map[proto.MemberID]peerapi.Hash{c.Self: own}, members: len(peers) + 1}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, peer := range peers {
@@ -201,7 +201,7 @@ func (c *Checker) names() map[string]string {
 	return names
 }
 
-func (c *Checker) raise(ctx context.Context, corrupt []proto.MemberID, s survey) error {
+func (c *Checker) raise(ctx context.Context, corrupt []proto.MemberID, s memberHashes) error {
 	for _, id := range corrupt {
 		c.Log.Error().Stringer("corrupt-member-id", id).Str("corrupt-member-name", c.names()[id.String()]).
 			Str("hashes", fmt.Sprintf("%+v", s.hashes)).Msg("the data of the members differs; raising the CORRUPT alarm")
