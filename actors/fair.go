@@ -11,9 +11,11 @@ import (
 // that was served last, so idleness is not saved up.
 //
 // Equal shares alone would give a burst from one client beside 300 others 1/301 of the turns, however long it has
-// waited. So the oldest message goes next once messages of its own cost have overtaken it. At least half of the work
-// is thus done in arrival order, and a message waits for about twice the work that was ahead of it at most. Such a
-// turn is not charged, or one long queue would use up the turns of its client's other queues.
+// waited. So the oldest message goes next once messages of its own cost have overtaken it. For example, A has used
+// much and queues a1 and a2, and then B queues b1 and b2. At equal costs, the order is b1, a1, b2, a2. At least half of
+// the work is thus done in arrival order, and a message waits for at most about twice the work that was ahead of it.
+// A message that goes first for its age is not charged, or one long queue would use up the turns of its client's other
+// queues.
 //
 // At the bound, Tell returns ErrFull to the senders that hold at least an even part of the lane; at twice the bound, to
 // all. The order matters only while messages wait, so an actor uses Self.Hold to take one only when it can serve it.

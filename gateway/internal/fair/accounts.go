@@ -23,7 +23,7 @@ type Connection struct {
 	closed  bool
 }
 
-// sender is a connection's part of a client.
+// sender is one client on one connection, with its queue at each gate.
 type sender struct {
 	table  *clients
 	client *client
@@ -97,7 +97,10 @@ func (t *clients) release(name string) {
 	}
 }
 
-// estimate predicts a time, such as the cost of a connection's next range. It rises at once and falls slowly.
+// estimate predicts a time, such as the cost of a connection's next range.
+//
+// An estimate that is too low lets many costly calls pass together, while one that is too high only delays a few. So
+// it rises at once, and falls by a quarter of the difference. After ranges of 1, 9 and 1 ms it is 1, 9 and 7 ms.
 type estimate struct{ cost atomic.Int64 }
 
 func (e *estimate) get() int64 {

@@ -1,13 +1,33 @@
-// Package fair makes calls wait their turn while the member is short of something, so that one greedy client delays
-// only itself.
+// Package fair makes calls wait their turn while the member is busy, so that one greedy client delays only itself.
 //
-// A gate has a capacity. While some is free and nobody waits, a call passes with two atomic operations. Otherwise it
-// waits in the Fair mailbox of the gate's actor, which takes the next call only when there is capacity for it: that of
-// the client, and then of the connection, which has used least. Use is what calls really cost, known when they end.
-// The oldest call goes first once as much work has overtaken it as it costs itself.
+// # Gates
 //
-// The capacity for writes follows their delay; see window.
+// Raft and Go's scheduler serve calls in order of arrival. If client A sends 10,000 puts at once, one put of client B
+// would wait for all of them. So a call must first pass a gate, which is a weighted semaphore with a fair queue. The
+// gate lets in only as much work as keeps the member busy. The other puts of A wait in the gate's queue, where B's put
+// can overtake them.
 //
-// A call that ends frees its part before it looks whether any wait, and the first that waits is counted before it
-// ticks the actor, so no wake-up is lost.
+// The queue is the mailbox of the gate's actor; actors.Fair has the rules of its order. While capacity is free and no
+// call waits, a call passes with two atomic operations and the actor sleeps.
+//
+// # Weight and cost
+//
+// A call's weight is the part of the gate's capacity that it holds until it ends. Its cost is what its client is
+// charged, and decides who goes next. The two differ because each gate protects another resource:
+//
+//	gate     calls                          weight                     capacity
+//	writes   writes of keys and leases      the store's expected time  follows the delay of writes; see window
+//	uploads  writes above 4 KiB             bytes                      8 MiB
+//	reads    single keys, pieces of ranges  the expected cost          1.2 ms for each processor
+//	scans    reads that may take long       1                          2 to 4; see Gates.Scan
+//
+// The cost of a range is not known before it has run. So a call is charged an estimate when it passes, and the
+// difference when it ends. If a range was expected to cost 0.5 ms and cost 40 ms, its client is charged another
+// 39.5 ms. A call that finds the gate free is not charged, because it has taken nothing from other clients.
+//
+// # Waking the actor
+//
+// A call could end just as another begins to wait, and each could miss the other. So the call that ends first frees
+// its weight and then reads the number of waiting calls. The first call that waits raises that number and then wakes
+// the actor, which reads the free capacity. In either order, the actor sees both changes.
 package fair

@@ -59,7 +59,10 @@ func (g *gate) spawn(system *actors.System) (err error) {
 	return err
 }
 
-// tryPass takes a part of the capacity if nobody waits. One call may exceed it, so none is too large.
+// tryPass takes a part of the capacity, unless the gate is full or other calls wait.
+//
+// A call that had to fit would wait for ever if it weighed more than the capacity. So any call passes while the gate is
+// not full. With 7 of 8 MiB in use an upload of 2 MiB passes, and the next one waits.
 func (g *gate) tryPass(weight int64) bool {
 	for g.waiting.Load() == 0 {
 		used := g.used.Load()
@@ -74,7 +77,7 @@ func (g *gate) tryPass(weight int64) bool {
 	return false
 }
 
-// wait queues a call until it may pass, and returns the queue to charge. A timeout of 0 has no end.
+// wait queues a call until it may pass, and returns the queue to charge. A timeout of 0 means none.
 func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, timeout time.Duration) (
 	*actors.FairQueue[*ticket], error) {
 	queue, _ := who.queue(g)

@@ -21,7 +21,8 @@ const (
 	readsCapacity = int64(1200 * time.Microsecond)
 	// writeWeight is what the store does for each operation, one after another. Only that fills the window.
 	writeWeight = int64(2 * time.Microsecond)
-	// writeWeightMax lets the window outgrow a costly write that raft has lost, long before its timeout.
+	// writeWeightMax bounds the weight of one write. A write that raft has lost holds its weight until its timeout, and
+	// others pass only once the window has grown beyond that weight. With this bound, that takes milliseconds.
 	writeWeightMax = int64(8 * time.Millisecond)
 	// passedMax leaves a part of raft's mailbox to the requests that pass no gate.
 	passedMax = 15 << 10
@@ -53,7 +54,9 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 	procs := int64(runtime.GOMAXPROCS(0))
 	g := new(Gates)
 	g.writes.resize = func() {
-		if cfg.Applying == nil || !cfg.Applying() { // else the writes age in the store, by a delay that is not known yet
+		// While no write ends, the writes in flight grow older. If the store is idle, they wait for their commit, and the
+		// window should grow. If the store is busy, they may wait for the store, and more writes would only add to that.
+		if cfg.Applying == nil || !cfg.Applying() {
 			g.resizeWindow()
 		}
 	}
@@ -113,15 +116,19 @@ func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bo
 }
 
 // Read waits until a short read may run: that of single keys or, with ranges, one piece of a range. It fails as Write
-// does, but has no timeout to run out.
+// does, but has no timeout.
 func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error) {
 	p := newPass(&g.reads, who, usage.CallWeight, ranges)
 	err := p.enterToRead(ctx, who)
 	return p, err
 }
 
-// Scan is Read for one that may take long and cannot be split. Scans wait only for each other. One client may
-// keep all processors busy, but then cannot take the reserved slot.
+// Scan is Read for a read that may take long and cannot be split. Scans have a gate of their own, so that a short read
+// never waits for one.
+//
+// A fair queue cannot interrupt a scan that runs. If client A fills all slots with scans of 2 s, a scan of client B
+// would be next and still wait up to 2 s. So one more slot is reserved for a client that has no other scan running or
+// waiting. B takes it at once, and A cannot.
 func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	p := newPass(&g.scans, who, usage.CallWeight, true)
 	queue, client := who.queue(&g.scans)
@@ -137,8 +144,11 @@ func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	return p, err
 }
 
-// enterToRead lets other goroutines run before a long read. It would keep its processor to the end, so that the calls
-// behind it would wait in Go's run queue, in order of arrival, and each would find the gate free.
+// enterToRead passes the gate, and yields the processor before a long read.
+//
+// A gate can order only the calls that have reached it. If 100 long reads arrive on one processor, the first runs to
+// its end before the second even starts. Each finds the gate free, and all wait in Go's run queue in order of arrival.
+// So a long read yields while it holds its weight. The others then run as far as the gate, fill it, and queue there.
 func (p *Pass) enterToRead(ctx context.Context, who Caller) error {
 	err := p.enter(ctx, &p.work, who, 0)
 	if err == nil && p.work.cost >= longReadCost {

@@ -14,9 +14,10 @@ const applyBacklog = 2 * time.Millisecond
 // this member's processors. Writes share the first wait, but in the second each delays all behind it. A fixed capacity
 // is therefore too small for a slow link, or too large for costly transactions.
 //
-// Writes spread over the two stages as their time does. So the window is applyBacklog times a write's whole delay,
-// divided by its delay after the commit. If writes take 50 ms and 5 of them follow the commit, it holds 20 ms of work.
-// If all 50 follow the commit, it holds 2 ms.
+// The aim is to keep applyBacklog of work in the second stage. A stage that takes a tenth of each write's time holds a
+// tenth of the writes in flight. So the window is applyBacklog times a write's whole delay, divided by its delay after
+// the commit. If writes take 50 ms and 5 of them follow the commit, the window is 20 ms of work. If all 50 follow the
+// commit, it is 2 ms.
 //
 // The whole delay is twice the mean age of the writes in flight, which are half done on average. That needs no
 // response, so the window also opens when a disk suddenly slows down, or a failed leader has lost the writes in it.
