@@ -8,7 +8,7 @@
 // order:
 //
 //	       +- gRPC -------------------+
-//	conn --+                          +- api (admission, wire) - guard - actors
+//	conn --+                          +- api (admission, wire) - guard - intake - actors
 //	       +- httpserver -+- jsonapi -+
 //	                      +- pages
 package gateway
