@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -31,5 +32,5 @@ func executeOn(tb testing.TB, m *mvcc.Machine, file File, requests ...*pb.Intern
 	for _, a := range o.Answers {
 		storetest.NoError(tb, a.Err)
 	}
-	storetest.NoError(tb, storetest.CommitWrites(file, o.Writes))
+	storetest.NoError(tb, dbfile.Commit(file.Begin, o.Writes...))
 }

@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -67,7 +68,7 @@ func (r *Restored) internal() *mvcc.Restored {
 func (r *Restored) Put(file File, record proto.BucketWrite) error {
 	r.View.Release() // a commit that maps the file again waits for all handles
 	r.View = nil
-	err := mvcc.CommitRecord(file, record)
+	err := dbfile.Commit(file.Begin, record)
 	view, viewErr := file.View()
 	if viewErr != nil {
 		return viewErr

@@ -15,6 +15,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -159,7 +160,7 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 	s.apply(s.batch(&answered, storetest.PutOf("a", 3)))
 	s.run()
 	w := s.backend.writes[0]
-	storetest.NoError(t, storetest.CommitWrites(s.file, w.Batch))
+	storetest.NoError(t, dbfile.Commit(s.file.Begin, w.Batch...))
 	s.checkpoint(w.Index, w.Revision)
 	s.run()
 	s.file.CutOff()

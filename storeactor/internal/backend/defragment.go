@@ -181,22 +181,7 @@ func (c *copier) commit() error {
 	if len(c.writes) == 0 {
 		return nil
 	}
-	w, err := c.to.Begin()
-	if err != nil {
-		return err
-	}
-	for _, one := range c.writes {
-		if one.Delete {
-			err = w.Delete(one.Bucket, one.Key)
-		} else {
-			err = w.Put(one.Bucket, one.Key, one.Value)
-		}
-		if err != nil {
-			w.Rollback()
-			return err
-		}
-	}
-	if _, err := w.Commit(); err != nil {
+	if err := dbfile.Commit(c.to.Begin, c.writes...); err != nil {
 		return err
 	}
 	c.records += int64(len(c.writes))

@@ -68,7 +68,7 @@ func TestDeletion_StepsAreBoundedAndReadWhatTheyDelete(t *testing.T) {
 		"scattered":      {records: 3000, bytes: 1, nth: 2, limit: 5000, want: []int{1016, 484}},
 	} {
 		file := modelfile.NewModelFile(modelfile.ModelOptions{})
-		storetest.NoError(t, storetest.CommitWrites(file, recordsOf(c.records, c.bytes)))
+		storetest.NoError(t, dbfile.Commit(file.Begin, recordsOf(c.records, c.bytes)...))
 		view := &countingView{FileView: viewOf(t, file)}
 		d := newDeletion(removing(proto.Revision(c.records), proto.Revision(c.nth)), -1, 0, c.limit)
 		var got []int
@@ -110,7 +110,7 @@ func (v prefetchingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, 
 func TestDeletion_OnASlowDiskStepsEndEarlyAndAnnounceTheirRecords(t *testing.T) {
 	const records = 4*compactionAhead + 2
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
-	storetest.NoError(t, storetest.CommitWrites(file, recordsOf(records, 1)))
+	storetest.NoError(t, dbfile.Commit(file.Begin, recordsOf(records, 1)...))
 	view := prefetchingView{viewOf(t, file), map[string]bool{}, t}
 	d := newDeletion(removing(records, 2), -1, 0, records)
 	for n := 1; n <= records/2; n++ {
@@ -204,7 +204,7 @@ func TestCompaction_SpeedsUpOnlyWhenBehindTheWrites(t *testing.T) {
 func TestDeletion_TakesLongerStepsOnlyToKeepUp(t *testing.T) {
 	const records = 4000
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
-	storetest.NoError(t, storetest.CommitWrites(file, recordsOf(2*records, 1)))
+	storetest.NoError(t, dbfile.Commit(file.Begin, recordsOf(2*records, 1)...))
 	view := viewOf(t, file)
 	for writesPerStep, want := range map[int]int{0: 50, 20: 50, 150: 400} {
 		d, largest := newDeletion(removing(2*records, 2), -1, 0, records), 0

@@ -7,6 +7,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
@@ -74,7 +75,7 @@ func TestHash_GoldenNumbersOfEtcd(t *testing.T) {
 	d := newDeletion(&mvcc.CompactFile{Revision: 4, Removed: mvcc.NewRemoved([]proto.Version{{Main: 2}})}, -1, 0, 1)
 	step, err := d.step(viewOf(t, file), inTime)
 	storetest.NoError(t, err)
-	storetest.NoError(t, storetest.CommitWrites(file, step.writes))
+	storetest.NoError(t, dbfile.Commit(file.Begin, step.writes...))
 	if got, err := d.hash.compute(viewOf(t, file)); err != nil || got.Hash != compactionHash || !step.done {
 		t.Errorf("hash %+v (%v) after %+v, etcd's is %d", got, err, step, compactionHash)
 	}

@@ -15,7 +15,6 @@ import (
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
-	"troupe/storeactor/internal/storetest"
 )
 
 // history is what a store does, written down before it happens: the same index always makes the same writes, as a
@@ -279,7 +278,7 @@ func (h *history) state(index proto.Index) *mvcc.State {
 		}
 	}
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
-	actors.Must(storetest.CommitWrites(file, writes) == nil, "the model refuses the history")
+	actors.Must(dbfile.Commit(file.Begin, writes...) == nil, "the model refuses the history")
 	restored, err := mvcc.Restore(file, 0)
 	actors.Must(err == nil, "restore the history: %v", err)
 	s, step := mvcc.NewMachine(restored, 0, -1).State(), h.at(index)

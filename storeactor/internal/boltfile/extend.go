@@ -41,7 +41,7 @@ func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) 
 	}
 	file := readOnlyFile(db, sparse)
 	defer func() { _ = file.Close() }() // it is only in memory
-	if err := commitAll(file, writes); err != nil {
+	if err := dbfile.Commit(file.Begin, writes...); err != nil {
 		return nil, err
 	}
 	return extendImage(old, file, meta.pageSize)
@@ -129,26 +129,6 @@ func writeHeader(to io.WriterAt, meta boltMeta) error {
 		}
 	}
 	return nil
-}
-
-func commitAll(file *File, writes []proto.BucketWrite) error {
-	tx, err := file.Begin()
-	if err != nil {
-		return err
-	}
-	for _, w := range writes {
-		if w.Delete {
-			err = tx.Delete(w.Bucket, w.Key)
-		} else {
-			err = tx.Put(w.Bucket, w.Key, w.Value)
-		}
-		if err != nil {
-			tx.Rollback()
-			return err
-		}
-	}
-	_, err = tx.Commit()
-	return err
 }
 
 // extendImage takes from file its meta pages and what lies behind the end of old.

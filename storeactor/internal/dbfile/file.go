@@ -150,3 +150,24 @@ type CommitStats struct {
 	// Rebalance, Spill and Write are bbolt's phases.
 	Rebalance, Spill, Write time.Duration
 }
+
+// Commit makes the writes in one transaction. begin is the Begin of a File or a FileCopy.
+func Commit(begin func() (FileWrite, error), writes ...proto.BucketWrite) error {
+	tx, err := begin()
+	if err != nil {
+		return err
+	}
+	for _, w := range writes {
+		if w.Delete {
+			err = tx.Delete(w.Bucket, w.Key)
+		} else {
+			err = tx.Put(w.Bucket, w.Key, w.Value)
+		}
+		if err != nil {
+			tx.Rollback()
+			return err
+		}
+	}
+	_, err = tx.Commit()
+	return err
+}

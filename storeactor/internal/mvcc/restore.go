@@ -87,7 +87,8 @@ func writeAuthRevision(file dbfile.File) error {
 		return err
 	}
 	first := binary.BigEndian.AppendUint64(nil, 1)
-	return CommitRecord(file, proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthRevisionKey, Value: first})
+	return dbfile.Commit(file.Begin,
+		proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthRevisionKey, Value: first})
 }
 
 // read fills everything in. keys has the key bucket already, unless it is nil. Leases come before keys, because a key's
@@ -288,20 +289,6 @@ func (r *Restored) readAuth() error {
 	}
 	r.AuthEnabled = len(enabled) == 1 && enabled[0] == 1
 	r.AuthRevision, err = r.number(proto.BucketAuth, schema.AuthRevisionKey)
-	return err
-}
-
-// CommitRecord puts one record into the file in a commit of its own.
-func CommitRecord(file dbfile.File, record proto.BucketWrite) error {
-	w, err := file.Begin()
-	if err != nil {
-		return err
-	}
-	if err := w.Put(record.Bucket, record.Key, record.Value); err != nil {
-		w.Rollback()
-		return err
-	}
-	_, err = w.Commit()
 	return err
 }
 

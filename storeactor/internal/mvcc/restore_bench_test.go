@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -50,7 +51,7 @@ func BenchmarkRestore_AMillionKeys(b *testing.B) {
 		b.StopTimer()
 		// A commit drops the stored freelist, as a running member does.
 		record := proto.BucketWrite{Bucket: proto.BucketMeta, Key: schema.MetaTerm, Value: make([]byte, 8)}
-		if err := errors.Join(CommitRecord(file, record), file.Close()); err != nil {
+		if err := errors.Join(dbfile.Commit(file.Begin, record), file.Close()); err != nil {
 			b.Fatal(err)
 		}
 		b.StartTimer()

@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
@@ -96,7 +97,7 @@ func (r *rig) delete(key string) proto.Revision {
 // write commits writes to the file and gives the machine the new handle.
 func (r *rig) write(writes []proto.BucketWrite) {
 	r.tb.Helper()
-	storetest.NoError(r.tb, storetest.CommitWrites(r.file, writes))
+	storetest.NoError(r.tb, dbfile.Commit(r.file.Begin, writes...))
 	view, err := r.file.View()
 	if err != nil {
 		r.tb.Fatal(err)

@@ -75,32 +75,10 @@ func StoredVersions(view dbfile.FileView) []string {
 	return all
 }
 
-// CommitWrites puts the writes into the file in one transaction.
-func CommitWrites(file dbfile.File, writes []proto.BucketWrite) error {
-	w, err := file.Begin()
-	if err != nil {
-		return err
-	}
-	for _, one := range writes {
-		if one.Delete {
-			err = w.Delete(one.Bucket, one.Key)
-		} else {
-			err = w.Put(one.Bucket, one.Key, one.Value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if _, err := w.Commit(); err != nil {
-		return err
-	}
-	return nil
-}
-
 // FileWith makes a model file that holds the records.
 func FileWith(t *testing.T, writes ...proto.BucketWrite) *modelfile.ModelFile {
 	t.Helper()
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
-	NoError(t, CommitWrites(file, writes))
+	NoError(t, dbfile.Commit(file.Begin, writes...))
 	return file
 }
