@@ -16,12 +16,9 @@ import (
 // reads the published state and asks through the log like everybody else.
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
 	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{
-		State: c.State, Defragment: c.defragmentTo, DiskFree: c.diskFree, Raises: &c.raises,
+		State: c.State, Defragment: c.defragmentTo, DiskFree: dbfile.DiskOf(c.file).DiskFree, Raises: &c.raises,
 	})
 }
-
-// diskFree returns the free space on the disk of the database. One that is not on a disk has no limit.
-func (c *Client) diskFree() int64 { return dbfile.DiskFree(c.file) }
 
 // defragmentTo is Defragment for an actor: it never waits.
 func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {

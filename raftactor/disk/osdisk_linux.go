@@ -32,7 +32,7 @@ func (o *osFile) Preallocate(size int64) error {
 	if have.Size >= size && missing <= 0 {
 		return nil
 	}
-	if missing > 0 && missing > freeBytes(fd) {
+	if _, writable := probe(fd); missing > writable {
 		return fmt.Errorf("reserve %d bytes for %s: %w", missing, o.f.Name(), unix.ENOSPC)
 	}
 	err := retryInterrupted(func() error { return unix.Fallocate(fd, 0, 0, size) })
@@ -51,44 +51,42 @@ func (o *osFile) Preallocate(size int64) error {
 // statBlockBytes is the unit in which stat counts the space of a file, whatever the file system's blocks are.
 const statBlockBytes = 512
 
-// freeBytes is how much this process may surely still write to the file system; as much as there can be when the file
-// system does not say, as some that are reached over a network do not.
-func freeBytes(fd int) int64 {
+// probe describes the file system of an open file, and returns how much this process may surely still write to it. That
+// is math.MaxInt64 when the file system does not say, as some that are reached over a network do not.
+func probe(fd int) (usage Usage, writable int64) {
 	var space unix.Statfs_t
 	err := retryInterrupted(func() error { return unix.Fstatfs(fd, &space) })
 	block := int64(space.Bsize) //nolint:unconvert // of 32 bits on some architectures
-	if err != nil || space.Blocks == 0 || block <= 0 {
-		return math.MaxInt64
+	if err != nil || space.Blocks == 0 || block <= 0 ||
+		max(space.Blocks, space.Bavail, space.Bfree) > uint64(math.MaxInt64/block) {
+		return Usage{}, math.MaxInt64
 	}
 	free := space.Bavail
 	if os.Geteuid() == 0 {
 		free = space.Bfree // what is kept for root
 	}
-	if free > uint64(math.MaxInt64/block) {
-		return math.MaxInt64
+	return Usage{AvailableBytes: int64(space.Bavail) * block, TotalBytes: int64(space.Blocks) * block}, int64(free) * block
+}
+
+func probeDir(dir string) (usage Usage, writable int64) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return Usage{}, math.MaxInt64
 	}
-	return int64(free) * block
+	defer d.Close()
+	return probe(int(d.Fd()))
 }
 
 // FreeBytes implements the function of that name.
 func (osDisk) FreeBytes(dir string) int64 {
-	d, err := os.Open(dir)
-	if err != nil {
-		return math.MaxInt64
-	}
-	defer func() { _ = d.Close() }()
-	return freeBytes(int(d.Fd()))
+	_, writable := probeDir(dir)
+	return writable
 }
 
 // Usage implements UsageOf.
 func (osDisk) Usage(dir string) Usage {
-	var space unix.Statfs_t
-	err := retryInterrupted(func() error { return unix.Statfs(dir, &space) })
-	block := int64(space.Bsize) //nolint:unconvert // of 32 bits on some architectures
-	if err != nil || block <= 0 || max(space.Blocks, space.Bavail) > uint64(math.MaxInt64/block) {
-		return Usage{}
-	}
-	return Usage{AvailableBytes: int64(space.Bavail) * block, TotalBytes: int64(space.Blocks) * block}
+	usage, _ := probeDir(dir)
+	return usage
 }
 
 // lockedByEtcd looks for the open file description lock that etcd puts on its WAL, which flock does not see.

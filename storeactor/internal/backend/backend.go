@@ -87,8 +87,8 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	}
 	b.view, b.filed = view, b.core.position
 	b.tellStatus(FileStatus{})
-	dbfile.ReserveOf(b.cfg.File).HoldReserve()
-	dbfile.ReclaimerOf(b.cfg.File).OnReclaim(self.Ref().Tick)
+	dbfile.DiskOf(b.cfg.File).HoldReserve()
+	dbfile.DiskOf(b.cfg.File).OnReclaim(self.Ref().Tick)
 	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }
@@ -205,7 +205,7 @@ func (b *backend) Stop() {
 	b.snapshots.stop()
 	b.defrag.stop()
 	b.cfg.Busy.Store(false)
-	dbfile.ReclaimerOf(b.cfg.File).OnReclaim(nil)
+	dbfile.DiskOf(b.cfg.File).OnReclaim(nil)
 	if b.finishing != nil {
 		b.finishing.reply.Fail(actors.ErrStopped)
 	}

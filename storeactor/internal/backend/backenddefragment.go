@@ -111,7 +111,7 @@ func (d *defragmenter) advance() {
 	d.run = &defragmentation{callers: d.callers, started: d.self.Now(), before: d.cfg.File.Sizes()}
 	d.run.copier = &copier{}
 	file := d.cfg.File
-	d.run.copier.littleSpace = func() bool { return dbfile.DiskFree(file) < copySpareBytes }
+	d.run.copier.littleSpace = func() bool { return dbfile.DiskOf(file).DiskFree() < dbfile.CopyHeadroomBytes }
 	d.callers = nil
 	d.metrics.defragInflight.Set(1)
 	d.cfg.Logger.Info().Int64("current-db-size-bytes", d.run.before.Total).
@@ -138,7 +138,7 @@ func (d *defragmenter) copied(m *roundCopied) {
 	}
 	if m.err == nil && !m.renamed {
 		if m.cutShort {
-			dbfile.ReserveOf(d.cfg.File).ReleaseReserveForCopy()
+			dbfile.DiskOf(d.cfg.File).ReleaseReserveForCopy()
 		}
 		if m.cutShort || m.took <= copyRoundShort || run.rounds+1 >= copyRoundsMax {
 			run.final = d.self.Now()

@@ -44,7 +44,7 @@ func (f *diskFull) drop() { f.stuck, f.digging = nil, false }
 // restoreReserve takes the reserve again, unless a compaction has it.
 func (f *diskFull) restoreReserve() {
 	if !f.digging {
-		dbfile.ReserveOf(f.cfg.File).HoldReserve()
+		dbfile.DiskOf(f.cfg.File).HoldReserve()
 	}
 }
 
@@ -116,10 +116,10 @@ func (f *diskFull) foundFull(err error) {
 
 // foundSpace fills the reserve and ends the state, unless a compaction still needs all the space there is.
 func (f *diskFull) foundSpace() {
-	if f.digging && dbfile.DiskFree(f.cfg.File) < diskRegainedBytes {
+	if f.digging && dbfile.DiskOf(f.cfg.File).DiskFree() < dbfile.RegainedBytes {
 		return
 	}
-	dbfile.ReserveOf(f.cfg.File).HoldReserve()
+	dbfile.DiskOf(f.cfg.File).HoldReserve()
 	if f.since.IsZero() {
 		return
 	}

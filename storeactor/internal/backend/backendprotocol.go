@@ -59,7 +59,7 @@ type snapshotDone struct{}
 // snapshotExtended says that a job that adds the backlog to a snapshot has ended; it has answered already.
 type snapshotExtended struct{}
 
-// reclaimDue is the backend's tick: the database has that many new tasks for dbfile.Reclaimer.
+// reclaimDue is the backend's tick: the database has that many new tasks for dbfile.Disk.
 type reclaimDue struct{ tasks int }
 
 // reclaimed says that one of those tasks has ended.

@@ -15,8 +15,8 @@ var errLittleSpace = errors.New("storeactor: little space is left beside the cop
 // checkCopyFits refuses a defragmentation whose records alone exceed the disk space. The size in use cannot decide
 // that, because a compaction may have left its pages mostly empty. Where the file system compresses, only trying can.
 func checkCopyFits(file dbfile.File, view dbfile.FileView, rest func() error) error {
-	space := dbfile.ReserveOf(file).DiskObtainable
-	if space() >= file.Sizes().InUse || dbfile.MayCompress(file) {
+	space := dbfile.DiskOf(file).DiskObtainable
+	if space() >= file.Sizes().InUse || dbfile.DiskOf(file).MayCompress() {
 		return nil
 	}
 	var needed int64

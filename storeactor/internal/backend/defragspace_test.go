@@ -15,6 +15,7 @@ import (
 // copyHook is a database on a disk with so much space, which calls atCopy when a defragmentation creates its copy.
 type copyHook struct {
 	dbfile.File
+	dbfile.Disk
 	free       func() int64
 	atCopy     func()
 	compresses bool
@@ -22,7 +23,8 @@ type copyHook struct {
 
 func (f *copyHook) MayCompress() bool { return f.compresses }
 
-func (f *copyHook) DiskFree() int64 { return f.free() }
+func (f *copyHook) DiskFree() int64       { return f.free() }
+func (f *copyHook) DiskObtainable() int64 { return f.free() }
 
 func (f *copyHook) Copy() (dbfile.FileCopy, error) {
 	f.atCopy()
@@ -42,12 +44,13 @@ func TestDefragment_OnASmallDiskIsRefusedOrHoldsCheckpointsBack(t *testing.T) {
 		"shrinks after a batch": {10_000, records * 10_000, 8, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file := &copyHook{File: storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), free: func() int64 {
-				if c.plenty--; c.plenty >= 0 {
-					return 1 << 40
-				}
-				return c.free
-			}}
+			file := &copyHook{Disk: dbfile.DiskOf(nil),
+				File: storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), free: func() int64 {
+					if c.plenty--; c.plenty >= 0 {
+						return 1 << 40
+					}
+					return c.free
+				}}
 			fillFile(t, file, records, c.size)
 			b, m := newSteppedBackend(t, Config{File: file}), &DefragmentFile{Reply: actors.NewReply[struct{}]()}
 			copied, before, want := false, file.Sizes().Total, dumpFile(t, file)
@@ -80,7 +83,7 @@ func TestDefragment_OnASmallDiskIsRefusedOrHoldsCheckpointsBack(t *testing.T) {
 // the start of its last round.
 func defragmentWithoutSpace(t *testing.T) (*steppedBackend, *DefragmentFile) {
 	t.Helper()
-	file := &copyHook{
+	file := &copyHook{Disk: dbfile.DiskOf(nil),
 		File: storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), compresses: true,
 		free: func() int64 { return 1 }, atCopy: func() {},
 	}

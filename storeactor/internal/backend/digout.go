@@ -23,7 +23,7 @@ func (f *diskFull) digOut() {
 	changed := f.takeCompaction()
 	if !f.digging && (changed || f.b.compactions.busy()) {
 		f.digging, changed = true, true
-		dbfile.ReserveOf(f.cfg.File).ReleaseReserve()
+		dbfile.DiskOf(f.cfg.File).ReleaseReserve()
 	}
 	if changed {
 		f.pause = diskFullRetryMin
@@ -98,7 +98,7 @@ func (f *diskFull) dugOut() {
 		f.foundSpace()
 		return
 	}
-	dbfile.ReserveOf(f.cfg.File).HoldReserve()
+	dbfile.DiskOf(f.cfg.File).HoldReserve()
 	tellSelf(f.self.Ref(), pagesFreed{})
 }
 

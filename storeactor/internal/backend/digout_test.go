@@ -20,13 +20,15 @@ import (
 // smallFile is on a disk with so many bytes for the key bucket's values. A commit cannot use what it frees itself.
 type smallFile struct {
 	dbfile.File
+	dbfile.Disk
 	free, reserve int
 }
 
 const smallReserve = 3000
 
 func newSmallFile(free int) *smallFile {
-	return &smallFile{File: modelfile.NewModelFile(modelfile.ModelOptions{}), free: free + smallReserve}
+	return &smallFile{Disk: dbfile.DiskOf(nil),
+		File: modelfile.NewModelFile(modelfile.ModelOptions{}), free: free + smallReserve}
 }
 
 func (f *smallFile) DiskFree() int64       { return int64(f.free) }

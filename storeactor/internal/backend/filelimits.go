@@ -1,10 +1,6 @@
 package backend
 
-import (
-	"time"
-
-	"troupe/storeactor/internal/dbfile"
-)
+import "time"
 
 // Limits of the file and its owner, with the reason for each.
 const (
@@ -87,9 +83,6 @@ const (
 	// copyDeletionsMax bounds in bytes the keys of deleted records that are remembered until the next round of a
 	// defragmentation; beyond it a compaction waits for that round.
 	copyDeletionsMax = 8 << 20
-	// copySpareBytes is the free space below which a defragmentation holds checkpoints back until its end: a WAL segment,
-	// and some batches and checkpoints.
-	copySpareBytes = 96 << 20
 	// recordHeaderBytes is what bbolt stores for a record besides its key and value.
 	recordHeaderBytes = 16
 	// defragmentationsWaitingMax bounds the callers that wait for a defragmentation. One run answers all of them.
@@ -108,15 +101,11 @@ const (
 	snapshotGrace   = time.Second
 	// snapshotPinnedMin is the growth of the database below which a snapshot's transaction counts as free.
 	snapshotPinnedMin = 1 << 20
-	// snapshotSpareBytes is the space that the copy of a streamed snapshot leaves for writes: four WAL segments.
-	snapshotSpareBytes = 256 << 20
 
 	// diskFullRetryMin and diskFullRetryMax bound the pause after which a commit that found the disk full is tried again;
 	// it doubles. A failed commit makes bbolt read all its pages, so trying costs something.
 	diskFullRetryMin = 250 * time.Millisecond
 	diskFullRetryMax = 5 * time.Second
-	// diskRegainedBytes is the free space at which writes no longer wait for a compaction that was given the reserve.
-	diskRegainedBytes = 4 * dbfile.ReserveBytes
 	// BackendBytesOutstandingMax is the default credit: how many bytes may be on their way to the file before the
 	// store stops executing. At 100 ms per checkpoint it carries 640 MB/s; it is also the bound of `recent`.
 	BackendBytesOutstandingMax = 64 << 20

@@ -22,7 +22,7 @@ func (b *backend) startJob(name string, run func(context.Context) backendMessage
 	file := b.cfg.File
 	b.cfg.Busy.Store(true)
 	b.self.Go(actors.Job[backendMessage]{Name: name, Launch: b.cfg.Launch, Run: func(ctx context.Context) backendMessage {
-		release := dbfile.Hold(file)
+		release := dbfile.DiskOf(file).Hold()
 		defer release()
 		return run(ctx)
 	}})
@@ -46,7 +46,7 @@ func (b *backend) busy() bool {
 // reclaim starts a job for each of the database's tasks. They touch only files that it no longer uses, so a stop does
 // not wait for them; File.Close does.
 func (b *backend) reclaim(tasks int) {
-	reclaimer := dbfile.ReclaimerOf(b.cfg.File)
+	reclaimer := dbfile.DiskOf(b.cfg.File)
 	for range tasks {
 		b.self.Go(actors.Job[backendMessage]{Name: jobReclaim, Run: func(ctx context.Context) backendMessage {
 			reclaimer.Reclaim(ctx)

@@ -46,6 +46,7 @@ func TestSnapshotJob_CopiesOnlyWhereThatIsCheaper(t *testing.T) {
 // scratchHook is a File that calls before whenever a snapshot is about to be copied.
 type scratchHook struct {
 	dbfile.File
+	dbfile.Disk
 	before func() error
 	free   int64
 }
@@ -83,16 +84,17 @@ func TestStreamSnapshot_AStalledReaderGoesOnWithOrWithoutACopy(t *testing.T) {
 	}{
 		"copied":       {heavy, plenty, succeed, 1, 1, nil},
 		"light writes": {1, plenty, succeed, 0, 2, nil},
-		"little space": {heavy, snapshotSpareBytes, succeed, 0, 2, nil},
+		"little space": {heavy, dbfile.HeadroomBytes, succeed, 0, 2, nil},
 		"copy fails":   {heavy, plenty, func(*scratchHook, *Snapshot) error { return dbfile.ErrDiskFull }, 1, 2, nil},
 		"space shrinks": {heavy, plenty, func(f *scratchHook, _ *Snapshot) error {
-			f.free = snapshotSpareBytes
+			f.free = dbfile.HeadroomBytes
 			return nil
 		}, 1, 2, nil},
 		"closed meanwhile": {heavy, plenty, func(_ *scratchHook, s *Snapshot) error { return s.Close() }, 1, 1, os.ErrClosed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file := &scratchHook{File: storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), free: c.free}
+			file := &scratchHook{Disk: dbfile.DiskOf(nil),
+				File: storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), free: c.free}
 			fillFile(t, file, 100, 1000)
 			want, b := dumpFile(t, file), newSteppedBackend(t, Config{File: file})
 			s, copies := b.stream(&SnapshotFile{}), 0

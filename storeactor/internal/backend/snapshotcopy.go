@@ -52,7 +52,7 @@ func (j *snapshotJob) due(now time.Time, belowQuota int64) bool {
 // fits reports whether so many more bytes of the copy leave enough space for writes. Only a streamed snapshot can do
 // without its copy.
 func (j *snapshotJob) fits(file dbfile.File, bytes int64) bool {
-	return !j.request.Streamed || dbfile.DiskFree(file)-bytes >= snapshotSpareBytes
+	return !j.request.Streamed || dbfile.DiskOf(file).DiskFree()-bytes >= dbfile.HeadroomBytes
 }
 
 func (j *snapshotJob) copy(file dbfile.File, pace func() error) error {

@@ -55,8 +55,7 @@ type Options struct {
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
 }
 
-// File is an open bbolt database. It implements dbfile.File, dbfile.Installer, dbfile.Holder and
-// dbfile.Reclaimer.
+// File is an open bbolt database. It implements dbfile.File, dbfile.Installer and dbfile.Disk.
 type File struct {
 	txs *dbfile.Tracker
 	// generation is the database under the path. A defragmentation replaces it, under the lock and while nothing is
@@ -72,6 +71,8 @@ type File struct {
 	newLoader  func() Loader // nil if nobody wants the records
 	loaded     Loader        // has seen the database as it is now; nil if none has
 }
+
+var _ dbfile.Disk = (*File)(nil)
 
 // Path returns the path of the database.
 func (f *File) Path() string { return f.path }

@@ -1,6 +1,6 @@
 package boltfile
 
-// Hold implements dbfile.Holder.
+// Hold implements dbfile.Disk.
 func (f *File) Hold() (release func()) {
 	f.txs.Lock()
 	defer f.txs.Unlock()

@@ -2,11 +2,14 @@ package boltfile
 
 import (
 	"context"
+	"fmt"
+	"math"
 	"os"
 	"sync"
 	"time"
 
 	"troupe/actors"
+	"troupe/storeactor/internal/dbfile"
 )
 
 const (
@@ -14,13 +17,11 @@ const (
 	reclaimStepBytes = 4 << 20
 	// reclaimFilesMax bounds the files that hold disk space while they shrink. Further ones are freed at once.
 	reclaimFilesMax = 4
-	// reclaimReserveBytes is the free space needed for a few WAL segments.
-	reclaimReserveBytes = 256 << 20
 )
 
 // reclaimer frees unlinked files gradually. The last close of a large file frees, and may discard, all its blocks in
 // one go, and the WAL's syncs wait behind that. It only queues that work: the owner of the File runs it, see
-// dbfile.Reclaimer. The zero value is ready to use.
+// dbfile.Disk. The zero value is ready to use.
 type reclaimer struct {
 	mu      sync.Mutex
 	due     func() // nil without an owner
@@ -31,7 +32,7 @@ type reclaimer struct {
 	unfinished sync.WaitGroup
 }
 
-// OnReclaim implements dbfile.Reclaimer.
+// OnReclaim implements dbfile.Disk.
 func (f *File) OnReclaim(due func()) {
 	r := &f.reclaimer
 	r.mu.Lock()
@@ -45,7 +46,7 @@ func (f *File) OnReclaim(due func()) {
 	}
 }
 
-// Reclaim implements dbfile.Reclaimer.
+// Reclaim implements dbfile.Disk.
 func (f *File) Reclaim(ctx context.Context) { f.reclaimer.runNext(ctx) }
 
 // queue leaves a task to the owner, if there is one. The lock is held.
@@ -102,7 +103,13 @@ func (r *reclaimer) release(f *os.File, closeFile func() error) error {
 }
 
 // lowOnSpace reports whether the WAL or the next copy of the database may need the size bytes that f holds.
-func lowOnSpace(f *os.File, size int64) bool { return availableBytes(f) < size+reclaimReserveBytes }
+func lowOnSpace(f *os.File, size int64) bool {
+	free := freeBytes(descriptorPath(f), false)
+	return free == math.MaxInt64 || free < size+dbfile.HeadroomBytes // unknown counts as low
+}
+
+// descriptorPath names an open file on Linux, even if it is unlinked.
+func descriptorPath(f *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", f.Fd()) }
 
 func (r *reclaimer) start(f *os.File, size int64) bool {
 	r.mu.Lock()

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"troupe/storeactor/internal/dbfile"
 )
 
 // largeFile returns a database that is large enough to be freed in steps.
@@ -78,7 +80,7 @@ func skipWithoutReclaim(t *testing.T) {
 	noError(t, unix.Fstatfs(int(probe.Fd()), &fs))
 	_, err = unix.FcntlInt(probe.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 	known := fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC
-	if err != nil || !known || fs.Bavail*uint64(fs.Bsize) < 1<<30+reclaimReserveBytes {
+	if err != nil || !known || fs.Bavail*uint64(fs.Bsize) < 1<<30+dbfile.HeadroomBytes {
 		t.Skip("this file system is almost full or cannot tell who uses a file")
 	}
 }

@@ -1,6 +1,7 @@
 package boltfile
 
 import (
+	"math"
 	"os"
 	"sync"
 
@@ -18,7 +19,18 @@ type reserve struct {
 	closed bool
 }
 
-// HoldReserve implements dbfile.Reserver.
+// DiskFree implements dbfile.Disk.
+func (f *File) DiskFree() int64 { return freeBytes(f.path, false) }
+
+// DiskObtainable implements dbfile.Disk.
+func (f *File) DiskObtainable() int64 {
+	free := freeBytes(f.path, os.Geteuid() == 0)
+	f.reserve.mu.Lock()
+	defer f.reserve.mu.Unlock()
+	return free + min(f.reserve.bytes, math.MaxInt64-free)
+}
+
+// HoldReserve implements dbfile.Disk.
 func (f *File) HoldReserve() {
 	r := &f.reserve
 	r.mu.Lock()
@@ -32,10 +44,10 @@ func (f *File) HoldReserve() {
 	}
 }
 
-// ReleaseReserve implements dbfile.Reserver.
+// ReleaseReserve implements dbfile.Disk.
 func (f *File) ReleaseReserve() { f.reserve.shrinkTo(dbfile.CopyReserveBytes) }
 
-// ReleaseReserveForCopy implements dbfile.Reserver.
+// ReleaseReserveForCopy implements dbfile.Disk.
 func (f *File) ReleaseReserveForCopy() { f.reserve.shrinkTo(0) }
 
 func (r *reserve) shrinkTo(bytes int64) {
@@ -45,12 +57,6 @@ func (r *reserve) shrinkTo(bytes int64) {
 		r.bytes = bytes
 		_ = r.file.Sync() // a journal may hold the blocks until it commits
 	}
-}
-
-func (r *reserve) held() int64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.bytes
 }
 
 func (r *reserve) close() {

@@ -24,17 +24,18 @@ func memoryFile() (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// DiskObtainable implements dbfile.Reserver.
-func (f *File) DiskObtainable() int64 {
+// freeBytes returns the free space on the file system of path, or math.MaxInt64 if that does not say. With asRoot it
+// includes what is kept for root.
+func freeBytes(path string, asRoot bool) int64 {
 	var fs unix.Statfs_t
-	if unix.Statfs(f.path, &fs) != nil || fs.Blocks == 0 {
+	if unix.Statfs(path, &fs) != nil || fs.Blocks == 0 {
 		return math.MaxInt64
 	}
 	blocks := fs.Bavail
-	if os.Geteuid() == 0 {
+	if asRoot {
 		blocks = max(blocks, fs.Bfree)
 	}
-	return int64(min(blocks*uint64(fs.Bsize)+uint64(f.reserve.held()), math.MaxInt64))
+	return int64(min(blocks*uint64(fs.Bsize), math.MaxInt64))
 }
 
 // MayCompress reports whether the database takes clearly less disk space than its pages, or is on btrfs, which reports

@@ -27,7 +27,7 @@ func TestReserve_KeepsAPartForTheCopy(t *testing.T) {
 		step.do()
 		info, err := file.reserve.file.Stat()
 		noError(t, err)
-		if held := file.reserve.held(); held != step.want || info.Size() != step.want {
+		if held := file.reserve.bytes; held != step.want || info.Size() != step.want {
 			t.Errorf("step %d: holds %d in a file of %d, want %d", i, held, info.Size(), step.want)
 		}
 	}
@@ -42,13 +42,13 @@ func TestMayCompress_ComparesBlocksWithPages(t *testing.T) {
 	noError(t, file.generation.file.Sync())
 	var fs unix.Statfs_t
 	noError(t, unix.Statfs(file.path, &fs))
-	if got := dbfile.MayCompress(file); got != (uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC) {
+	if got := dbfile.DiskOf(file).MayCompress(); got != (uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC) {
 		t.Errorf("with random data: %v", got)
 	}
 	const punch = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
 	noError(t, unix.Fallocate(int(file.generation.file.Fd()), punch, 1<<20, 2<<20))
 	noError(t, file.generation.file.Sync())
-	if !dbfile.MayCompress(file) {
+	if !dbfile.DiskOf(file).MayCompress() {
 		t.Error("half of the blocks are not taken for compression")
 	}
 }

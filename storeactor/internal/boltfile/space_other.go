@@ -16,5 +16,8 @@ func allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }
 // memoryFile is not available on these systems.
 func memoryFile() (*os.File, error) { return nil, errors.ErrUnsupported }
 
-// DiskObtainable returns math.MaxInt64: the free space is not looked up on these systems.
-func (f *File) DiskObtainable() int64 { return math.MaxInt64 }
+// freeBytes returns math.MaxInt64: the free space is not looked up on these systems.
+func freeBytes(string, bool) int64 { return math.MaxInt64 }
+
+// MayCompress implements dbfile.Disk.
+func (f *File) MayCompress() bool { return false }

@@ -1,8 +1,6 @@
 package boltfile
 
 import (
-	"fmt"
-	"math"
 	"os"
 	"syscall"
 
@@ -48,27 +46,6 @@ func isLastReference(f *os.File) bool {
 	return err == nil
 }
 
-// availableBytes returns the free space on the file system of f, or 0 if it is unknown.
-func availableBytes(f *os.File) int64 {
-	var fs unix.Statfs_t
-	if unix.Fstatfs(int(f.Fd()), &fs) != nil {
-		return 0
-	}
-	return int64(fs.Bavail * uint64(fs.Bsize))
-}
-
-// DiskFree returns the free space on the disk of the database, or math.MaxInt64 if the file system does not say. Any
-// goroutine may call it.
-func (f *File) DiskFree() int64 {
-	var fs unix.Statfs_t
-	if unix.Statfs(f.path, &fs) != nil || fs.Blocks == 0 {
-		return math.MaxInt64
-	}
-	return int64(min(fs.Bavail*uint64(fs.Bsize), math.MaxInt64))
-}
-
 // reopen opens a file again, even if it is unlinked. Unlike a duplicate, the result shares nothing with f, so
 // isLastReference sees the duplicates and mappings of f.
-func reopen(f *os.File) (*os.File, error) {
-	return os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_RDWR, 0)
-}
+func reopen(f *os.File) (*os.File, error) { return os.OpenFile(descriptorPath(f), os.O_RDWR, 0) }

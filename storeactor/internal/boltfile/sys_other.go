@@ -4,7 +4,6 @@ package boltfile
 
 import (
 	"errors"
-	"math"
 	"os"
 )
 
@@ -19,12 +18,6 @@ func syncData(file *os.File) error { return file.Sync() }
 
 // isLastReference is false where the kernel cannot tell whether somebody else has a file open.
 func isLastReference(*os.File) bool { return false }
-
-// availableBytes is not needed without isLastReference.
-func availableBytes(*os.File) int64 { return 0 }
-
-// DiskFree returns math.MaxInt64: the free space is not looked up on these systems.
-func (f *File) DiskFree() int64 { return math.MaxInt64 }
 
 // reopen is not needed without isLastReference.
 func reopen(*os.File) (*os.File, error) { return nil, errors.ErrUnsupported }

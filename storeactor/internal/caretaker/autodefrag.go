@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
 )
 
 // defragPlanner decides when this member defragments. It is pure.
@@ -152,7 +153,7 @@ func (p *defragPlanner) worthwhile(f *defragFacts) bool {
 }
 
 // diskNeeded is the free space for a copy of so many bytes, for its growth while it is made, and for the WAL.
-func diskNeeded(used int64) int64 { return used + used/4 + defragDiskReserve }
+func diskNeeded(used int64) int64 { return used + used/4 + dbfile.HeadroomBytes }
 
 // claimed takes the result of defragClaim.
 func (p *defragPlanner) claimed(now time.Duration, applied bool) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"troupe/storeactor/internal/dbfile"
 )
 
 const gib = int64(1) << 30
@@ -101,7 +103,7 @@ func TestDefragPlanner_When(t *testing.T) {
 		"only when the disk has space": {
 			noDisk: []time.Duration{0, 1, 3}, starts: []time.Duration{7},
 			play: func(r *plannerRig) {
-				r.facts.noSpace, r.diskFree = true, 5*gib+defragDiskReserve-1
+				r.facts.noSpace, r.diskFree = true, 5*gib+dbfile.HeadroomBytes-1
 				r.cycle(kubernetes, 4*gib, 4*gib)
 				r.diskFree++
 				r.cycle(time.Hour, 4*gib, 4*gib)

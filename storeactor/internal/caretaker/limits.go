@@ -41,8 +41,6 @@ const (
 	defragQuotaDivisor = 20
 	// defragNoSpacePercent of the file are worth a defragmentation under NOSPACE.
 	defragNoSpacePercent = 10
-	// defragDiskReserve stays free beside the copy: four segments of the WAL.
-	defragDiskReserve = 256 << 20
 	// defragRenewal is the interval of a running member's notices, and defragQuiet how long the others wait after one. So
 	// several in a row may be lost, as in an election. Each member waits defragStagger longer than the one before it, so
 	// that rivals who both backed off do not meet again.

@@ -45,7 +45,7 @@ type File interface {
 	// Scratch creates an unlinked temporary file on the same disk.
 	Scratch() (Scratch, error)
 	// Close revokes all views and closes the database. No write transaction may be in progress, and a
-	// FileCopy.Become only under a hold (Holder).
+	// FileCopy.Become only under a hold (Disk.Hold).
 	Close() error
 }
 
@@ -92,6 +92,13 @@ type Revocable interface {
 type Copyable interface {
 	// Image returns the bytes of that file. Reads return ErrViewCutOff once the view has ended.
 	Image() (*io.SectionReader, error)
+}
+
+// Extendable is a view that can be read as a database file which also holds later writes.
+type Extendable interface {
+	// ImageWith is Copyable.Image as it would be after a commit of the writes. It needs no disk space, and memory for the
+	// writes. In the key bucket they may only append.
+	ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error)
 }
 
 // FileWrite is the write transaction. It belongs to one goroutine and ends with Commit or Rollback.
