@@ -15,7 +15,8 @@ var layers = map[string][][]string{
 		{"integration"},
 	},
 	"storeactor": {
-		{"dbfile", "keytree"}, {"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"},
+		{"dbfile", "keytree", "metricset"},
+		{"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"},
 		{"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {

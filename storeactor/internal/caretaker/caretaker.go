@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/metricset"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
@@ -70,9 +71,6 @@ func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, er
 		cfg: cfg, store: store, metrics: metrics,
 		compactor: newAutoCompactor(cfg.Retention, store.State().Revision),
 		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
-	}
-	if actor.defragResults, err = newDefragCounter(cfg.Metrics); err != nil {
-		return nil, err
 	}
 	if cfg.DefragPercent > 0 {
 		actor.planner = newDefragPlanner(cfg.DefragPercent, cfg.QuotaBytes, actor.defragFacts())
@@ -144,8 +142,7 @@ type caretaker struct {
 	quota     *quotaWatch
 	left      proto.RequestID // the alarm of which was said that it stays
 
-	planner       *defragPlanner // nil if it is off
-	defragResults *prometheus.CounterVec
+	planner *defragPlanner // nil if it is off
 }
 
 // Start implements actors.Behavior.
@@ -333,28 +330,26 @@ func (c *caretaker) tried(self actors.Self[careMessage], m quotaTried) {
 type careMetrics struct {
 	compactions, compactionsFailed, disarmed prometheus.Counter
 	warning                                  prometheus.Gauge
+	defragmentations                         *prometheus.CounterVec
 }
 
 func newCareMetrics(registry prometheus.Registerer, quota int64, state func() *mvcc.State) (*careMetrics, error) {
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-	}
+	var set metricset.Set
 	m := &careMetrics{
-		compactions: counter("troupe_store_auto_compactions_total",
+		compactions: set.Counter("troupe_store_auto_compactions_total",
 			"Compactions that --auto-compaction-retention asked this member for."),
-		compactionsFailed: counter("troupe_store_auto_compactions_failed_total",
+		compactionsFailed: set.Counter("troupe_store_auto_compactions_failed_total",
 			"Those of them that failed and are tried again."),
-		disarmed: counter("troupe_store_quota_disarmed_total",
+		disarmed: set.Counter("troupe_store_quota_disarmed_total",
 			"NOSPACE alarms that --quota-auto-disarm has ended."),
-		warning: prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_store_quota_warning",
-			Help: fmt.Sprintf("1 from when the database reaches %d %% of its quota until it is below %d %%, else 0.",
-				quotaHighPercent, quotaLowPercent)}),
+		warning: set.Gauge("troupe_store_quota_warning",
+			fmt.Sprintf("1 from when the database reaches %d %% of its quota until it is below %d %%, else 0.",
+				quotaHighPercent, quotaLowPercent)),
+		defragmentations: newDefragCounter(),
 	}
-	if registry == nil {
-		return m, nil
-	}
-	used := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "troupe_store_quota_used_ratio",
-		Help: "The size of the database, with what is not written yet, as a part of its quota; 0 without a quota."},
+	set = append(set, m.defragmentations)
+	set.GaugeFunc("troupe_store_quota_used_ratio",
+		"The size of the database, with what is not written yet, as a part of its quota; 0 without a quota.",
 		func() float64 {
 			if quota <= 0 {
 				return 0
@@ -362,10 +357,8 @@ func newCareMetrics(registry prometheus.Registerer, quota int64, state func() *m
 			s := state()
 			return float64(mvcc.TotalAfter(s.Sizes, s.Unwritten)) / float64(quota)
 		})
-	for _, c := range []prometheus.Collector{m.compactions, m.compactionsFailed, m.disarmed, m.warning, used} {
-		if err := registry.Register(c); err != nil {
-			return nil, fmt.Errorf("register the caretaker's metrics: %w", err)
-		}
+	if err := set.Register(registry); err != nil {
+		return nil, fmt.Errorf("register the caretaker's metrics: %w", err)
 	}
 	return m, nil
 }

@@ -2,7 +2,6 @@ package caretaker
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,7 +30,7 @@ const (
 	resultNoDisk = "no_disk_space"
 )
 
-func newDefragCounter(registry prometheus.Registerer) (*prometheus.CounterVec, error) {
+func newDefragCounter() *prometheus.CounterVec {
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "troupe_store_auto_defragmentations_total",
 		Help: "Defragmentations that --auto-defrag-percent called for, by result: done, failed or no_disk_space.",
@@ -39,12 +38,7 @@ func newDefragCounter(registry prometheus.Registerer) (*prometheus.CounterVec, e
 	for _, result := range []string{resultDone, resultFailed, resultNoDisk} {
 		counter.WithLabelValues(result)
 	}
-	if registry != nil {
-		if err := registry.Register(counter); err != nil {
-			return nil, fmt.Errorf("register the caretaker's metrics: %w", err)
-		}
-	}
-	return counter, nil
+	return counter
 }
 
 func (c *caretaker) defragFacts() *defragFacts {
@@ -88,7 +82,7 @@ func (c *caretaker) defragment(self actors.Self[careMessage]) {
 		c.describeWaste(c.cfg.Logger.Info(), f).Msg("starting auto defragmentation")
 		c.store.Defragment(actors.ReplyTo(func(_ struct{}, err error) { _ = ref.Tell(actors.Control, defragmented{err}) }))
 	case defragNoDisk:
-		c.defragResults.WithLabelValues(resultNoDisk).Inc()
+		c.metrics.defragmentations.WithLabelValues(resultNoDisk).Inc()
 		c.describeWaste(c.cfg.Logger.Warn(), f).Int64("free-disk-bytes", f.diskFree()).
 			Int64("needed-disk-bytes", diskNeeded(f.used)).Str("retry-after", c.planner.backoff.String()).
 			Msg("postponed auto defragmentation: the disk has no space for a copy of the database")
@@ -114,10 +108,10 @@ func (c *caretaker) defragmented(self actors.Self[careMessage], err error) {
 	switch {
 	case errors.Is(err, actors.ErrStopped):
 	case err != nil:
-		c.defragResults.WithLabelValues(resultFailed).Inc()
+		c.metrics.defragmentations.WithLabelValues(resultFailed).Inc()
 		c.cfg.Logger.Warn().Err(err).Str("retry-after", c.planner.backoff.String()).Msg("failed auto defragmentation")
 	default:
-		c.defragResults.WithLabelValues(resultDone).Inc()
+		c.metrics.defragmentations.WithLabelValues(resultDone).Inc()
 		c.cfg.Logger.Info().Int64("current-db-size-bytes", c.store.State().Sizes.Total).
 			Msg("completed auto defragmentation")
 	}
