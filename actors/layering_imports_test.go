@@ -16,7 +16,7 @@ var layers = map[string][][]string{
 	},
 	"storeactor": {
 		{"dbfile", "keytree", "metricset"},
-		{"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck"}, {"mvcc"},
+		{"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck", "applymetrics"}, {"mvcc"},
 		{"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"troupe/storeactor/internal/applymetrics"
 	"troupe/storeactor/internal/metricset"
 	"troupe/storeactor/internal/mvcc"
 )
@@ -15,7 +16,7 @@ type storeMetrics struct {
 	ranges, puts, deletes, txns prometheus.Counter
 	putBytes                    prometheus.Gauge
 	slowApplies                 prometheus.Counter
-	applies                     *mvcc.ApplyHistogram
+	applies                     *applymetrics.Histogram
 	indexCompaction             prometheus.Histogram
 	prefixQuotas                *prefixQuotaMetrics
 }
@@ -31,7 +32,7 @@ func newStoreMetrics(registry prometheus.Registerer, state func() *State) (*stor
 			"The total size of put kv pairs seen by this member."),
 		slowApplies: set.Counter("etcd_server_slow_apply_total",
 			"The total number of slow apply requests (likely overloaded from slow disk)."),
-		applies: mvcc.NewApplyHistogram(), prefixQuotas: newPrefixQuotaMetrics(state),
+		applies: applymetrics.NewHistogram(), prefixQuotas: newPrefixQuotaMetrics(state),
 		indexCompaction: set.Histogram("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
 			"Bucketed histogram of index compaction pause duration.", prometheus.ExponentialBuckets(0.5, 2, 14)),
 	}

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/applymetrics"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -37,7 +38,7 @@ func TestApplyHistogram_CountsAsEtcdDoes(t *testing.T) {
 		{Index: 9, Term: 1, Request: &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: 2}}},
 	}})
 	o := r.m.TakeOutput()
-	h := NewApplyHistogram()
+	h := applymetrics.NewHistogram()
 	h.Add(o.Applied, time.Second)
 	h.Add(nil, time.Second)
 	expected := prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -87,15 +88,15 @@ func histogramsOf(t *testing.T, c prometheus.Collector) string {
 }
 
 func BenchmarkApplyHistogram(b *testing.B) {
-	h := NewApplyHistogram()
+	h := applymetrics.NewHistogram()
 	c := &proto.Command{Request: storetest.PutOf("a", 1)}
 	for _, size := range []int{1, 100} {
 		b.Run(fmt.Sprintf("batch=%d", size), func(b *testing.B) {
-			var list []applied
+			var list []applymetrics.Entry
 			for i := 0; i < b.N; i += size {
 				list = list[:0]
 				for range size {
-					list = appendApplied(list, applyKindOf(c), nil, 3*time.Microsecond)
+					list = applymetrics.Append(list, applymetrics.OpOf(c.Request), nil, 3*time.Microsecond)
 				}
 				h.Add(list, time.Second)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/applymetrics"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
 )
@@ -83,7 +84,7 @@ type Output struct {
 	Compacted bool // the compact revision moved
 	puts      int  // keys written, for the cache
 	Tally     Tally
-	Applied   []applied
+	Applied   []applymetrics.Entry
 
 	Logins      []proto.Login
 	AuthChanged bool
@@ -174,7 +175,7 @@ func (m *Machine) Execute(b *proto.Batch) {
 			}
 		}
 		result, err := m.command(c)
-		m.out.Applied = appendApplied(m.out.Applied, m.countedKind(c, err), err, m.Lap())
+		m.out.Applied = applymetrics.Append(m.out.Applied, m.countedKind(c, err), err, m.Lap())
 		m.applied, m.term = c.Index, c.Term
 		if c.Answer != nil {
 			m.out.Answers = append(m.out.Answers, answer{c.Answer, result, err})

@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/storeactor/internal/applymetrics"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -80,12 +81,12 @@ func TestTally_CountsWhatEtcdCounts(t *testing.T) {
 
 // TestApplyHistogram_OneSlowEntryIsOne: entries of a turn have a time each, and only those that take longer are slow.
 func TestApplyHistogram_OneSlowEntryIsOne(t *testing.T) {
-	var list []applied
+	var list []applymetrics.Entry
 	for range 99 {
-		list = appendApplied(list, applyPut, nil, time.Millisecond)
+		list = applymetrics.Append(list, applymetrics.ClusterVersion, nil, time.Millisecond)
 	}
-	list = appendApplied(list, applyDeleteRange, nil, time.Minute)
-	count, slowest := NewApplyHistogram().Add(list, time.Second)
+	list = applymetrics.Append(list, applymetrics.Downgrade, nil, time.Minute)
+	count, slowest := applymetrics.NewHistogram().Add(list, time.Second)
 	if count != 1 || slowest != time.Minute {
 		t.Errorf("%d slow entries, the slowest took %v", count, slowest)
 	}
