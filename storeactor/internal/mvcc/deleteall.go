@@ -24,7 +24,7 @@ func (s *slab[T]) take(n, chunkMax int) []T {
 	return taken
 }
 
-// bulkDeletion deletes many keys in one revision, during which nothing else is executed. Deleting one key takes half a
+// bulkDeletion deletes the keys of one revision, during which nothing else is executed. Deleting one key takes half a
 // dozen small allocations; here they are shared.
 type bulkDeletion struct {
 	entries     slab[keyEntry]
@@ -35,12 +35,6 @@ type bulkDeletion struct {
 
 // deleteAll stores tombstones for entries of the index, all alive, in ascending order. They lose their leases.
 func (w *writing) deleteAll(doomed []*keyEntry) {
-	if len(doomed) < bulkDeletionMin {
-		for _, e := range doomed {
-			w.delete(e)
-		}
-		return
-	}
 	m := w.m
 	var b bulkDeletion
 	m.out.Events = slices.Grow(m.out.Events, len(doomed))
@@ -51,8 +45,13 @@ func (w *writing) deleteAll(doomed []*keyEntry) {
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 		kv := keyValue{key: e.key}
 		n := kv.size()
-		event.KeyValue = appendTombstone(b.bytes.take(n+sizeVarintField(uint64(v.Main)), bulkChunkBytes)[:0], e.key, v.Main)
-		m.replaceByTombstone(e, b.withTombstone(e, v))
+		event.KeyValue = appendTombstone(b.bytes.take(tombstoneSize(e.key, v.Main), bulkChunkBytes)[:0], e.key, v.Main)
+		m.obsolete.replacing(e, v.Main)
+		m.cache.retire(e.live.last())
+		m.tree.Set(b.withTombstone(e, v))
+		m.leases.move(e.key, e.lease, 0)
+		m.keys--
+		m.counts.add(e.key, v.Main, -1)
 		m.record(v, true, event.KeyValue[:n:n], event)
 	}
 }
@@ -73,10 +72,4 @@ func (b *bulkDeletion) withTombstone(e *keyEntry, v proto.Version) *keyEntry {
 	}
 	n.closed = append(n.closed, g)
 	return n
-}
-
-// appendTombstone appends what a watcher gets for a deletion. Without the last field it is what is stored.
-func appendTombstone(to, key []byte, mod proto.Revision) []byte {
-	kv := keyValue{key: key}
-	return appendVarintField(kv.appendTo(to), tagKeyValueMod, uint64(mod))
 }

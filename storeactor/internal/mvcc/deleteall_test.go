@@ -96,8 +96,8 @@ func TestDeleteAll_IsManyDeletions(t *testing.T) {
 	})
 }
 
-// bulkKeys is several times bulkDeletionMin, so that whole nodes of the trees go.
-const bulkKeys = 12 * bulkDeletionMin
+// bulkKeys is several times bulkChunkKeys, so that whole nodes of the trees go.
+const bulkKeys = 3 * bulkChunkKeys
 
 func bulkRound(rt *rapid.T, r *rig, n *storetest.Naive, leases []int64) {
 	one := rapid.SampledFrom(leases)

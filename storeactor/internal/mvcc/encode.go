@@ -163,14 +163,10 @@ func (kv *keyValue) setNumber(number protowire.Number, v uint64) {
 	}
 }
 
-// encodeTombstone gives what is stored for a deletion, the key alone, and what a watcher gets, with the modification
-// revision behind it. Both share one allocation.
-func encodeTombstone(key []byte, mod proto.Revision) (stored, event []byte) {
+// appendTombstone appends what a watcher gets for a deletion. Without the last field it is what is stored.
+func appendTombstone(to, key []byte, mod proto.Revision) []byte {
 	kv := keyValue{key: key}
-	n := kv.size()
-	event = kv.appendTo(make([]byte, 0, n+sizeVarintField(uint64(mod))))
-	event = appendVarintField(event, tagKeyValueMod, uint64(mod))
-	return event[:n:n], event
+	return appendVarintField(kv.appendTo(to), tagKeyValueMod, uint64(mod))
 }
 
 // tombstoneEvent gives what a watcher gets for a stored tombstone.
@@ -184,4 +180,9 @@ func encodeLease(l proto.Lease) []byte {
 	b := appendVarintField(nil, tagLeaseRecordID, uint64(l.ID))
 	b = appendVarintField(b, tagLeaseRecordTTL, uint64(l.TTL))
 	return appendVarintField(b, tagLeaseRecordRemaining, uint64(l.Remaining))
+}
+
+// tombstoneSize is the most that appendTombstone appends.
+func tombstoneSize(key []byte, mod proto.Revision) int {
+	return sizeBytesField(len(key)) + sizeVarintField(uint64(mod))
 }

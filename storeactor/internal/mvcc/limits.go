@@ -44,10 +44,9 @@ const (
 	// a key copies the leaf's bytes, and each read decodes all its versions.
 	packedVersionsMax = 4
 
-	// bulkDeletionMin is from how many keys on a deletion shares memory among its tombstones. bulkChunkKeys is how many
-	// share a piece, and so how many a single one can keep from being freed; bulkChunkBytes is the same for their
-	// encodings. bulkVersionsMax is the number of versions of a key up to which its list is copied into such a piece.
-	bulkDeletionMin = 16
+	// bulkChunkKeys is how many tombstones of a deletion share a piece of memory, and so how many a single one can keep
+	// from being freed; bulkChunkBytes is the same for their encodings. bulkVersionsMax is the number of versions of a key
+	// up to which its list is copied into such a piece.
 	bulkChunkKeys   = 64
 	bulkChunkBytes  = 4 << 10
 	bulkVersionsMax = 8

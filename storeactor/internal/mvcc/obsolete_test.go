@@ -62,11 +62,10 @@ func TestCompact_VisitsOnlyKeysWithSomethingToDrop(t *testing.T) {
 	}
 }
 
-// A bulk deletion takes another path than a single one.
 func TestCompact_RemovesARangeDeletion(t *testing.T) {
 	r := newRig(t)
-	for i := range 3 * bulkDeletionMin {
-		r.put(fmt.Sprint(i%(2*bulkDeletionMin)), "v")
+	for i := range 48 {
+		r.put(fmt.Sprint(i%32), "v")
 	}
 	r.must(txnOf(storetest.OpOfDelete("\x00", "\x00")))
 	rev := r.put("last", "v")

@@ -101,32 +101,8 @@ func (m *Machine) previous(e *keyEntry, main proto.Revision) (proto.Version, []b
 	return f.version, m.recent.find(f.version)
 }
 
-// delete stores a tombstone. The entry must be the index's and alive. The key loses its lease.
-func (w *writing) delete(e *keyEntry) {
-	m := w.m
-	v := w.next()
-	event := proto.Event{Version: v, Kind: proto.EventDelete, Key: e.key}
-	event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
-	stored, shown := encodeTombstone(e.key, v.Main)
-	event.KeyValue = shown
-	m.replaceByTombstone(e, e.withTombstone(v))
-	m.record(v, true, stored, event)
-}
-
-// replaceByTombstone puts the dead successor of a living entry into the index, and detaches the key from its lease.
-func (m *Machine) replaceByTombstone(e, dead *keyEntry) {
-	m.obsolete.replacing(e, dead.closed[len(dead.closed)-1].last().Main)
-	m.cache.retire(e.live.last())
-	m.tree.Set(dead)
-	m.leases.move(e.key, e.lease, 0)
-	m.keys--
-}
-
 // record hands one change to the file, to readers and to watchers.
 func (m *Machine) record(v proto.Version, tombstone bool, stored []byte, event proto.Event) {
-	if tombstone {
-		m.counts.add(event.Key, v.Main, -1)
-	}
 	m.tally.add(event.Key, tombstone, stored)
 	m.recent.append(v, tombstone, stored)
 	m.out.Events = append(m.out.Events, event)

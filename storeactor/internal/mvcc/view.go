@@ -200,8 +200,8 @@ func (c *collector) addChanges(changes []keyChange) {
 			return
 		}
 		if ch.tombstone {
-			_, shown := encodeTombstone(ch.entry.key, ch.version.Main)
-			c.add(ch.entry, ch.version, true, shown)
+			key, mod := ch.entry.key, ch.version.Main
+			c.add(ch.entry, ch.version, true, appendTombstone(make([]byte, 0, tombstoneSize(key, mod)), key, mod))
 			continue
 		}
 		f := found{version: ch.version, head: ch.entry.alive() && ch.entry.live.last() == ch.version}
