@@ -24,13 +24,6 @@ func AlarmIs(a Alarm, member proto.MemberID, kind pb.AlarmType) bool {
 	return a.Member == member && a.Type == kind
 }
 
-// sortAlarms puts alarms into the order in which they are listed: kind, then member.
-func sortAlarms(alarms []Alarm) {
-	slices.SortFunc(alarms, func(a, b Alarm) int {
-		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Member, b.Member))
-	})
-}
-
 // encode gives the AlarmMember; it is the key in the alarm bucket too.
 func (a Alarm) encode() []byte {
 	b := appendVarintField(nil, tagAlarmMember, uint64(a.Member))
@@ -73,14 +66,10 @@ func (m *Machine) alarm(r *pb.AlarmRequest, by proto.RequestID) (*proto.Result, 
 		}
 		listed = []Alarm{a}
 		if at >= 0 {
-			alarms := slices.Clone(m.alarms)
-			alarms[at] = a
-			m.setAlarms(alarms)
+			m.setAlarms(slices.Replace(slices.Clone(m.alarms), at, at+1, a))
 			break
 		}
-		alarms := append(slices.Clone(m.alarms), a)
-		sortAlarms(alarms)
-		m.setAlarms(alarms)
+		m.setAlarms(append(slices.Clone(m.alarms), a))
 		m.out.put(proto.BucketAlarm, a.encode(), nil)
 	case pb.AlarmRequest_DEACTIVATE:
 		if at < 0 {
@@ -93,7 +82,11 @@ func (m *Machine) alarm(r *pb.AlarmRequest, by proto.RequestID) (*proto.Result, 
 	return newBytesResult(m.revision, EncodeAlarms(listed, pb.AlarmType_NONE)), nil
 }
 
+// setAlarms takes over a new list, and puts it into the order in which alarms are listed: kind, then member.
 func (m *Machine) setAlarms(alarms []Alarm) {
+	slices.SortFunc(alarms, func(a, b Alarm) int {
+		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Member, b.Member))
+	})
 	m.alarms = alarms
 	m.noSpace = raised(alarms, pb.AlarmType_NOSPACE)
 	m.corrupt = raised(alarms, pb.AlarmType_CORRUPT)

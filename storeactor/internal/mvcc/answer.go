@@ -56,15 +56,15 @@ func (r *rangeResult) write(w *bodyWriter) {
 	w.number(tagRangeCount, uint64(r.count))
 }
 
-// opKind says what an operation of a txn was.
+// opKind says what an operation of a txn was. It is the tag of its field in a ResponseOp.
 type opKind uint8
 
 const (
-	opNone opKind = iota
-	opRange
-	opPut
-	opDelete
-	opTxn
+	opNone   opKind = 0
+	opRange  opKind = 1<<3 | 2
+	opPut    opKind = 2<<3 | 2
+	opDelete opKind = 3<<3 | 2
+	opTxn    opKind = 4<<3 | 2
 )
 
 // opResult is the result of one operation, alone or inside a txn.
@@ -133,20 +133,12 @@ func (o *opResult) measure() int {
 
 // writeOp writes the ResponseOp. measure must have been called.
 func (o *opResult) writeOp(w *bodyWriter) {
-	tag := byte(tagOpRange)
-	switch o.kind {
-	case opNone:
+	if o.kind == opNone {
 		w.head(tagTxnResponse, 0)
 		return
-	case opPut:
-		tag = tagOpPut
-	case opDelete:
-		tag = tagOpDelete
-	case opTxn:
-		tag = tagOpTxn
 	}
 	w.head(tagTxnResponse, sizeBytesField(o.bytes))
-	w.head(tag, o.bytes)
+	w.head(byte(o.kind), o.bytes)
 	w.head(tagHeader, sizeVarintField(uint64(o.revision)))
 	w.number(tagHeaderRevision, uint64(o.revision))
 	o.write(w)
@@ -205,7 +197,7 @@ func newResult(revision proto.Revision, m message, size int) *proto.Result {
 	if size <= answerSmallBytes {
 		w := bodyWriter{open: make([]byte, 0, size)}
 		m.write(&w)
-		return newOwnedResult(revision, w.open)
+		return newBytesResult(revision, w.open)
 	}
 	w := bodyWriter{pooled: true}
 	m.write(&w)
@@ -213,19 +205,15 @@ func newResult(revision proto.Revision, m message, size int) *proto.Result {
 	return &proto.Result{Revision: revision, Body: proto.Body{Pieces: w.pieces, Release: w.release}}
 }
 
-// newOwnedResult makes the answer with that body, which must not be empty.
-func newOwnedResult(revision proto.Revision, body []byte) *proto.Result {
-	r := &ownedResult{}
-	r.piece[0] = body
-	r.Revision, r.Body.Pieces = revision, r.piece[:]
-	return &r.Result
-}
-
+// newBytesResult makes the answer with that body, which may be empty.
 func newBytesResult(revision proto.Revision, body []byte) *proto.Result {
 	if len(body) == 0 {
 		return &proto.Result{Revision: revision}
 	}
-	return newOwnedResult(revision, body)
+	r := &ownedResult{}
+	r.piece[0] = body
+	r.Revision, r.Body.Pieces = revision, r.piece[:]
+	return &r.Result
 }
 
 // number writes a number; zero is omitted.
@@ -258,9 +246,6 @@ func (w *bodyWriter) room(n int) {
 		return
 	}
 	w.close()
-	if cap(w.open) >= n {
-		return
-	}
 	c := answerChunks.Get().(*answerChunk)
 	w.chunks = append(w.chunks, c)
 	w.open = c[:0]

@@ -32,11 +32,6 @@ const (
 	tagTxnSucceeded = 2 << 3
 	tagTxnResponse  = 3<<3 | 2
 
-	tagOpRange  = 1<<3 | 2
-	tagOpPut    = 2<<3 | 2
-	tagOpDelete = 3<<3 | 2
-	tagOpTxn    = 4<<3 | 2
-
 	tagAlarms      = 2<<3 | 2
 	tagAlarmMember = 1 << 3
 	tagAlarmType   = 2 << 3

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -226,7 +227,8 @@ func (m *Machine) request(r *pb.InternalRaftRequest, index proto.Index, waited b
 		if !waited {
 			return nil, nil
 		}
-		return m.rangeAlone(r.Range)
+		m.out.Tally.Ranges++
+		return m.answerRange(r.Range)
 	case r.Put != nil:
 		return m.put(r.Put)
 	case r.DeleteRange != nil:
@@ -269,9 +271,7 @@ func (m *Machine) authRequest(r *pb.InternalRaftRequest) (*proto.Result, error) 
 		return nil, schema.ErrAuthNotEnabled
 	case r.AuthUserGet != nil, r.AuthUserList != nil, r.AuthRoleList != nil, r.AuthRoleGet != nil:
 		return nil, schema.ErrAuthUnsupported
-	case r.AuthEnable != nil, r.AuthDisable != nil, r.AuthUserAdd != nil, r.AuthUserDelete != nil,
-		r.AuthUserChangePassword != nil, r.AuthUserGrantRole != nil, r.AuthUserRevokeRole != nil, r.AuthRoleAdd != nil,
-		r.AuthRoleDelete != nil, r.AuthRoleGrantPermission != nil, r.AuthRoleRevokePermission != nil:
+	case proto.RootOnlyEntry(r):
 		// At auth revision 1 no user or role has ever existed, so etcd refuses everything but adding one.
 		if !m.authEnabled && m.authRevision <= 1 && r.AuthUserAdd.GetName() == "" && r.AuthRoleAdd.GetName() == "" {
 			return nil, schema.ErrAuthUnsupported
@@ -282,12 +282,6 @@ func (m *Machine) authRequest(r *pb.InternalRaftRequest) (*proto.Result, error) 
 	// Going on would leave out a change that other members make. A member that does not know an entry must not pass it.
 	actors.Must(false, "entry %d holds a request of no known kind", m.applied+1)
 	return nil, nil
-}
-
-// rangeAlone executes a range that came through the log.
-func (m *Machine) rangeAlone(q *pb.RangeRequest) (*proto.Result, error) {
-	m.out.Tally.Ranges++
-	return m.answerRange(q)
 }
 
 // State makes the value to publish.
@@ -325,21 +319,16 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 			tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
 			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: RestoredRevision(r)},
 		},
-		leases: *r.Keys.leases, alarms: nil, keys: r.Keys.keys,
+		leases: *r.Keys.leases, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
-		leaseTTLMin: leaseTTLMin, quota: quota, obsolete: newObsoleteKeys(r.Keys.tree),
+		leaseTTLMin: leaseTTLMin, quota: cmp.Or(quota, QuotaBytesDefault), obsolete: newObsoleteKeys(r.Keys.tree),
 	}
 	m.cache.growFor(m.keys)
 	if r.Membership != nil {
 		m.clusterVersion = r.Membership.ClusterVersion
 	}
-	if m.quota == 0 {
-		m.quota = QuotaBytesDefault
-	}
-	alarms := append([]Alarm(nil), r.Alarms...)
-	sortAlarms(alarms)
-	m.setAlarms(alarms)
+	m.setAlarms(slices.Clone(r.Alarms))
 	for _, l := range r.Leases { // a longer minimum than the one they were granted under holds for them too
 		if l.TTL < m.leaseTTLMin {
 			l.TTL = m.leaseTTLMin

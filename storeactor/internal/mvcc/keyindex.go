@@ -110,7 +110,8 @@ func (e *keyEntry) withTombstone(v proto.Version) *keyEntry {
 	return &keyEntry{key: e.key, closed: append(e.closed, g)}
 }
 
-// closedAt gives the position of the first closed generation that ended at or above the revision.
+// closedAt gives the position of the first closed generation that ended at or above the revision, or else
+// len(closed), which stands for the living one. A compaction at that revision cuts this generation.
 func (e *keyEntry) closedAt(rev proto.Revision) int {
 	return sort.Search(len(e.closed), func(i int) bool { return e.closed[i].last().Main >= rev })
 }
@@ -179,10 +180,6 @@ const (
 	versionTombstone                    // a deletion
 )
 
-// generationAt gives the position of the generation that a compaction at rev cuts: the first whose last version is at
-// or above rev, else the living one, which is numbered len(closed) whether or not it has versions.
-func (e *keyEntry) generationAt(rev proto.Revision) int { return e.closedAt(rev) }
-
 func (e *keyEntry) generation(i int) *generation {
 	if i == len(e.closed) {
 		return &e.live
@@ -204,7 +201,7 @@ func (e *keyEntry) survivor(rev proto.Revision, cut int) (proto.Version, bool) {
 // compacted gives the entry after a compaction at rev: itself when nothing changes, nil when nothing is left of the
 // key.
 func (e *keyEntry) compacted(rev proto.Revision) *keyEntry {
-	cut := e.generationAt(rev)
+	cut := e.closedAt(rev)
 	from := e.generation(cut).at(rev)
 	keep, kept := e.survivor(rev, cut)
 	if cut == 0 && from <= 0 && !e.changesAfter(cut, rev) {
@@ -268,7 +265,7 @@ func trimFront(versions []proto.Version, n int) []proto.Version {
 // revision: the newest version at or below rev of the generation that rev cuts unless it is that generation's
 // tombstone, and the survivor.
 func (e *keyEntry) keptForHash(rev proto.Revision, v proto.Version) bool {
-	cut := e.generationAt(rev)
+	cut := e.closedAt(rev)
 	g := e.generation(cut)
 	if i := g.at(rev); i >= 0 && g.versions[i] == v {
 		return cut == len(e.closed) || i != len(g.versions)-1
@@ -279,7 +276,7 @@ func (e *keyEntry) keptForHash(rev proto.Revision, v proto.Version) bool {
 
 // keepsForHash reports whether any version of this key is kept for a hash at rev.
 func (e *keyEntry) keepsForHash(rev proto.Revision) bool {
-	cut := e.generationAt(rev)
+	cut := e.closedAt(rev)
 	g := e.generation(cut)
 	if i := g.at(rev); i >= 0 && (cut == len(e.closed) || i != len(g.versions)-1) {
 		return true

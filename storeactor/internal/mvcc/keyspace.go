@@ -3,8 +3,8 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
-	"container/heap"
 	"slices"
+	"sort"
 	"unicode"
 	"unicode/utf8"
 
@@ -125,12 +125,11 @@ func wordPrefixOf(key []byte, first int) []byte {
 type keyspaceSums struct {
 	depth, top int
 	// flat is KeyspaceQuery.Flat, and within the length of its Within.
-	flat    bool
-	within  int
-	open    []PrefixUse
-	largest useHeap
-	keys    keyRanking
-	report  Keyspace
+	flat   bool
+	within int
+	open   []PrefixUse
+	keys   keyRanking
+	report Keyspace
 }
 
 // skips reports whether a key of the range is left out.
@@ -164,9 +163,11 @@ func (s *keyspaceSums) close() {
 	if len(use.Prefix) > keyspacePrefixBytesMax {
 		use = use.detached()
 	}
-	heap.Push(&s.largest, use)
-	if len(s.largest) > s.top {
-		least := heap.Pop(&s.largest).(PrefixUse)
+	list := s.report.Prefixes
+	s.report.Prefixes = slices.Insert(list, rankOf(&use, list, compareUse), use)
+	if len(s.report.Prefixes) > s.top {
+		least := s.report.Prefixes[s.top]
+		s.report.Prefixes = s.report.Prefixes[:s.top]
 		s.report.Others.add(&least)
 		s.report.OtherPrefixes++
 	}
@@ -177,8 +178,6 @@ func (s *keyspaceSums) finish() Keyspace {
 	for len(s.open) > 0 {
 		s.close()
 	}
-	s.report.Prefixes = slices.Clone(s.largest)
-	slices.SortFunc(s.report.Prefixes, func(a, b PrefixUse) int { return compareUse(&b, &a) })
 	s.keys.rankCurrent()
 	s.report.LargestKeys, s.report.RewrittenKeys = s.keys.largest, s.keys.rewritten
 	return s.report
@@ -189,18 +188,7 @@ func compareUse(a, b *PrefixUse) int {
 	return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.LiveBytes, b.LiveBytes), bytes.Compare(b.Prefix, a.Prefix))
 }
 
-// useHeap has the least use at the front.
-type useHeap []PrefixUse
-
-// Len is part of heap.Interface, as are the others.
-func (h useHeap) Len() int           { return len(h) }
-func (h useHeap) Less(i, j int) bool { return compareUse(&h[i], &h[j]) < 0 }
-func (h useHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *useHeap) Push(x any)        { *h = append(*h, x.(PrefixUse)) }
-func (h *useHeap) Pop() any {
-	old := *h
-	last := old[len(old)-1]
-	old[len(old)-1] = PrefixUse{}
-	*h = old[:len(old)-1]
-	return last
+// rankOf returns where use belongs in a list that has the highest first.
+func rankOf(use *PrefixUse, list []PrefixUse, compare func(a, b *PrefixUse) int) int {
+	return sort.Search(len(list), func(i int) bool { return compare(use, &list[i]) > 0 })
 }

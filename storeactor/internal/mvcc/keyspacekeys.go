@@ -35,10 +35,7 @@ func (r *keyRanking) rankCurrent() {
 }
 
 func (r *keyRanking) insert(list []PrefixUse, compare func(a, b *PrefixUse) int) []PrefixUse {
-	at := len(list)
-	for at > 0 && compare(&r.current, &list[at-1]) > 0 {
-		at--
-	}
+	at := rankOf(&r.current, list, compare)
 	if at == r.top {
 		return list
 	}

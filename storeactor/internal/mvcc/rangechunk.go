@@ -44,7 +44,7 @@ func ReadChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChun
 	if limit <= 0 {
 		limit = math.MaxInt64
 	}
-	var found chunkBody
+	var found rangeResult
 	found.borrow()
 	defer found.giveBack()
 	keys := schema.StartingAt(schema.NewKeyRange(q.Key, q.RangeEnd), from)
@@ -62,9 +62,8 @@ func ReadChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChun
 }
 
 // chunkInKeyOrder is the common case: one walk over the index. It gives the key after the last one taken.
-func (v *View) chunkInKeyOrder(into *chunkBody, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
-	limit int64) (
-	next []byte, failed error) {
+func (v *View) chunkInKeyOrder(into *rangeResult, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
+	limit int64) (next []byte, failed error) {
 	v.visit(keys, func(e *keyEntry) bool {
 		f, ok := e.get(at)
 		if !ok {
@@ -86,8 +85,8 @@ func (v *View) chunkInKeyOrder(into *chunkBody, q *pb.RangeRequest, keys schema.
 }
 
 // chunkSorted sorts within the chunk.
-func (v *View) chunkSorted(into *chunkBody, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision, limit int64) (
-	next []byte, err error) {
+func (v *View) chunkSorted(into *rangeResult, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
+	limit int64) (next []byte, err error) {
 	var items []rangeItem
 	var copier entryCopier
 	v.visit(keys, func(e *keyEntry) bool {
@@ -112,15 +111,6 @@ func (v *View) chunkSorted(into *chunkBody, q *pb.RangeRequest, keys schema.KeyR
 		into.add(kv)
 	}
 	return next, nil
-}
-
-// chunkBody is the KeyValues of a chunk, as a message without more and count.
-type chunkBody struct{ rangeResult }
-
-func (c *chunkBody) write(w *bodyWriter) {
-	for _, kv := range c.kvs {
-		w.field(tagRangeKeyValue, kv)
-	}
 }
 
 // CountFrom counts the keys of the range of q from a key on, at q.Revision.

@@ -159,7 +159,7 @@ func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
 		return nil, err
 	}
 	body := append(appendBytesHead(make([]byte, 0, size), tagRangeKeyValue, len(kv)), kv...)
-	return newOwnedResult(r.revision, appendVarintField(body, tagRangeCount, 1)), nil
+	return newBytesResult(r.revision, appendVarintField(body, tagRangeCount, 1)), nil
 }
 
 // shown gives the encoded KeyValue as the range shows it.

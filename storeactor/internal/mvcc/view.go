@@ -52,8 +52,7 @@ func (v *View) Range(q *pb.RangeRequest) (*proto.Result, error) {
 // Txn executes a txn for which TxnReadOnly holds and whose form has been checked. Errors as of Range.
 func (v *View) Txn(t *pb.TxnRequest) (*proto.Result, error) {
 	actors.Must(requestcheck.TxnReadOnly(t), "a txn that writes was given to a view")
-	reads := 0
-	return v.withScanned(v.readOnlyTxn(t, &reads))
+	return CountedTxn(v, t, new(int))
 }
 
 // CountedTxn is View.Txn without its assertion. What counts as a range is added to reads.
@@ -113,9 +112,9 @@ func (v *View) Events(
 
 // keyChange is one change as the index knows it.
 type keyChange struct {
-	version   proto.Version
-	entry     *keyEntry
-	tombstone bool
+	version proto.Version
+	entry   *keyEntry
+	kind    versionKind
 }
 
 // fewEntries gives the entries of the range when they are few; few is false when they are many.
@@ -152,13 +151,12 @@ func changesThrough(entries []*keyEntry, from, through proto.Revision) proto.Rev
 // changesByIndex gives the changes of the entries in order.
 func changesByIndex(entries []*keyEntry, from, through proto.Revision) (changes []keyChange) {
 	for _, e := range entries {
-		for i := e.closedAt(from); i <= len(e.closed); i++ {
-			g := e.generation(i)
-			last := len(g.versions) - 1
-			for j := g.at(from-1) + 1; j <= last && g.versions[j].Main <= through; j++ {
-				changes = append(changes, keyChange{g.versions[j], e, i < len(e.closed) && j == last})
+		e.eachAfter(proto.Version{Main: from, Sub: -1}, func(v proto.Version, kind versionKind) bool {
+			if v.Main <= through {
+				changes = append(changes, keyChange{v, e, kind})
 			}
-		}
+			return v.Main <= through
+		})
 	}
 	if len(entries) > 1 {
 		sort.Slice(changes, func(i, j int) bool { return changes[i].version.Less(changes[j].version) })
@@ -199,13 +197,12 @@ func (c *collector) addChanges(changes []keyChange) {
 		if c.full(ch.version) {
 			return
 		}
-		if ch.tombstone {
+		if ch.kind == versionTombstone {
 			key, mod := ch.entry.key, ch.version.Main
 			c.add(ch.entry, ch.version, true, appendTombstone(make([]byte, 0, tombstoneSize(key, mod)), key, mod))
 			continue
 		}
-		f := found{version: ch.version, head: ch.entry.alive() && ch.entry.live.last() == ch.version}
-		b, err := c.view.value(f)
+		b, err := c.view.value(found{version: ch.version, head: ch.kind == versionHead})
 		if err != nil {
 			c.err = err
 			return
