@@ -100,19 +100,13 @@ func (b *backend) readStart(view dbfile.FileView) error {
 		return err
 	}
 	b.compactions.resume(start)
-	confState, found, err := view.Append(nil, proto.BucketMeta, schema.MetaConfState)
+	b.core.position.confState, _, err = view.Append(nil, proto.BucketMeta, schema.MetaConfState)
 	if err != nil {
 		return err
-	}
-	if found {
-		b.core.position.confState = confState
 	}
 	version, _, err := view.Append(nil, proto.BucketMeta, schema.MetaStorageVersion)
-	if err != nil {
-		return err
-	}
 	b.core.position.storageVersion = string(version)
-	return nil
+	return err
 }
 
 // Handle implements actors.Behavior.
@@ -154,7 +148,7 @@ func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) 
 			b.disk.retry()
 		case *snapshotPassed:
 			b.lowering.answered(m)
-		case checkpointDue, deletionDue, snapshotsDue, viewsDue, reclaimed: // the turn is all they ask for
+		case turnDue:
 		default:
 			actors.Must(false, "backend got a %T", m)
 		}
@@ -237,7 +231,7 @@ func (b *backend) checkpoint() {
 			b.ask(index)
 		case checkpointLater:
 			if !b.self.Armed(timerCheckpoint) {
-				b.self.Arm(timerCheckpoint, wait, checkpointDue{})
+				b.self.Arm(timerCheckpoint, wait, turnDue{})
 			}
 		}
 		return
@@ -345,7 +339,7 @@ func (b *backend) endOldViews(now time.Time) {
 	b.replaced = kept
 	if len(kept) > 0 && !b.self.Armed(timerViews) {
 		// Also when nothing is written: what was replaced by a defragmentation takes disk until its last handle is gone.
-		b.self.Arm(timerViews, viewAgeMax, viewsDue{})
+		b.self.Arm(timerViews, viewAgeMax, turnDue{})
 	}
 }
 

@@ -64,23 +64,18 @@ func (c *Ref) tell(m backendMessage) {
 }
 
 // Hash implements Client.
-func (c *Ref) Hash(r *HashRequest) {
-	if err := c.Ref.Tell(actors.Normal, r); err != nil {
-		r.Reply.Fail(err)
-	}
-}
+func (c *Ref) Hash(m *HashRequest) { c.request(m, m.Abort) }
 
 // Snapshot implements Client.
-func (c *Ref) Snapshot(m *SnapshotFile) {
-	if err := c.Ref.Tell(actors.Normal, m); err != nil {
-		m.fail(err)
-	}
-}
+func (c *Ref) Snapshot(m *SnapshotFile) { c.request(m, m.Abort) }
 
 // Defragment implements Client.
-func (c *Ref) Defragment(m *DefragmentFile) {
+func (c *Ref) Defragment(m *DefragmentFile) { c.request(m, m.Abort) }
+
+// request brings in what has a caller, who gets the error if it is refused.
+func (c *Ref) request(m backendMessage, abort func(error)) {
 	if err := c.Ref.Tell(actors.Normal, m); err != nil {
-		m.Reply.Fail(err)
+		abort(err)
 	}
 }
 

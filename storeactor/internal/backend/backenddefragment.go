@@ -23,11 +23,11 @@ func (d *defragmenter) busy() bool { return d.run != nil }
 // holdsCommits reports whether the last round copies, during which nothing may be written.
 func (d *defragmenter) holdsCommits() bool { return d.run.last() }
 
-// holdsDeletions reports whether a compaction has to wait for the next round.
-func (d *defragmenter) holdsDeletions() bool { return d.run.full() }
-
-// noteDeletions takes what a compaction has committed, for the next round.
-func (d *defragmenter) noteDeletions(writes []proto.BucketWrite) { d.run.forget(writes) }
+// holdsDeletions reports whether a compaction has to wait for the next round, because no more deletions can be
+// remembered.
+func (d *defragmenter) holdsDeletions() bool {
+	return d.run != nil && d.run.deletedBytes >= copyDeletionsMax
+}
 
 // stop answers all callers.
 func (d *defragmenter) stop() {
@@ -59,9 +59,6 @@ type defragmentation struct {
 
 // last reports whether the last round is under way. A nil defragmentation is none.
 func (d *defragmentation) last() bool { return d != nil && !d.final.IsZero() }
-
-// full reports whether no more deletions can be remembered before the next round.
-func (d *defragmentation) full() bool { return d != nil && d.deletedBytes >= copyDeletionsMax }
 
 // forget remembers what a compaction deleted.
 func (d *defragmentation) forget(writes []proto.BucketWrite) {

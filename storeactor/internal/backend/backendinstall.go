@@ -39,9 +39,8 @@ func (b *backend) install() {
 		Msg("restored mvcc store")
 	SayReady(b.cfg.Logger, m.Membership, b.filed.storageVersion)
 	report := &Installed{Restored: restored, ConfState: b.filed.confState}
-	if err := m.Store.Tell(actors.Control, report); err != nil {
-		actors.Must(errors.Is(err, actors.ErrStopped), "store refused an installed snapshot: %v", err)
-		report.Abort(err)
+	if !(StoreRef{m.Store}).tell(report) {
+		report.Abort(actors.ErrStopped)
 	}
 }
 

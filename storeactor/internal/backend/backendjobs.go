@@ -80,7 +80,7 @@ func (c *compactor) advance() {
 		write:  func(w dbfile.FileWrite) { apply(w, d.piece()) },
 		shrink: d.shrink,
 		done: func() {
-			c.b.defrag.noteDeletions(d.piece())
+			c.b.defrag.run.forget(d.piece())
 			c.b.tellStore()
 			c.stepped(d, start)
 		},
@@ -142,7 +142,7 @@ func (c *compactor) armSettling(d *deletion) {
 
 func (c *compactor) armDeletion(pause time.Duration) {
 	if len(c.queue) > 0 {
-		c.self.Arm(timerDeletion, pause, deletionDue{})
+		c.self.Arm(timerDeletion, pause, turnDue{})
 	}
 }
 

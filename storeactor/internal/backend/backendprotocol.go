@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -44,11 +45,9 @@ const (
 	timerViews      = "views"
 )
 
-// checkpointDue is the timer of the oldest write that is not in the file.
-type checkpointDue struct{}
-
-// deletionDue is the timer of the pause between two steps of a compaction.
-type deletionDue struct{}
+// turnDue asks only for a turn, at whose end every duty does what is due. Most timers send it, and so does the end of a
+// reclaim job.
+type turnDue struct{}
 
 // hashDone says that the hash job has ended; it has answered already.
 type hashDone struct{}
@@ -62,20 +61,11 @@ type snapshotExtended struct{}
 // reclaimDue is the backend's tick: the database has that many new tasks for dbfile.Disk.
 type reclaimDue struct{ tasks int }
 
-// reclaimed says that one of those tasks has ended.
-type reclaimed struct{}
-
-// snapshotsDue is the timer that checks the readers of streamed snapshots.
-type snapshotsDue struct{}
-
 // diskFullDue is the timer of the next try of a commit that found the disk full.
 type diskFullDue struct{}
 
 // pagesFreed says that a compaction has ended while a checkpoint waits for space.
 type pagesFreed struct{}
-
-// viewsDue is the timer of the handles on earlier commits.
-type viewsDue struct{}
 
 // finishBackend asks for a last commit of everything admitted. Told by stop, behind everything else on the Normal lane.
 // Answered when the file holds it, or with the log's error when the log refused to confirm.
@@ -87,18 +77,14 @@ type finishBackend struct {
 func (f *finishBackend) Abort(err error) { f.reply.Fail(err) }
 
 func (*commitConfirmed) backendMessage() {}
-func (checkpointDue) backendMessage()    {}
-func (deletionDue) backendMessage()      {}
+func (turnDue) backendMessage()          {}
 func (hashDone) backendMessage()         {}
 func (snapshotDone) backendMessage()     {}
 func (snapshotExtended) backendMessage() {}
 func (reclaimDue) backendMessage()       {}
-func (reclaimed) backendMessage()        {}
-func (snapshotsDue) backendMessage()     {}
 func (*roundCopied) backendMessage()     {}
 func (diskFullDue) backendMessage()      {}
 func (pagesFreed) backendMessage()       {}
-func (viewsDue) backendMessage()         {}
 func (*finishBackend) backendMessage()   {}
 
 // RaftNotify is the part of storeactor.Notify that the backend calls; a nil function is left out.
@@ -156,44 +142,22 @@ type Config struct {
 }
 
 func (cfg *Config) fillIn() {
-	if cfg.CreditBytes <= 0 {
-		cfg.CreditBytes = BackendBytesOutstandingMax
-	}
-	if cfg.CheckpointInterval <= 0 {
-		cfg.CheckpointInterval = checkpointIntervalDefault
-	}
-	if cfg.CheckpointWrites <= 0 {
-		cfg.CheckpointWrites = checkpointWritesDefault
-	}
-	if cfg.CheckpointBytes <= 0 {
-		cfg.CheckpointBytes = checkpointBytesMax
-	}
-	if cfg.CompactionBatch <= 0 {
-		cfg.CompactionBatch = compactionBatchDefault
-	}
-	if cfg.CompactionPause <= 0 {
-		cfg.CompactionPause = compactionPauseDefault
-	}
-	if cfg.CompactionPending <= 0 {
-		cfg.CompactionPending = compactionPendingMax
-	}
-	if cfg.HashAtOnceBytes == 0 {
-		cfg.HashAtOnceBytes = hashAtOnceBytes
-	}
+	cfg.CreditBytes = cmp.Or(max(cfg.CreditBytes, 0), BackendBytesOutstandingMax)
+	cfg.CheckpointInterval = cmp.Or(max(cfg.CheckpointInterval, 0), checkpointIntervalDefault)
+	cfg.CheckpointWrites = cmp.Or(max(cfg.CheckpointWrites, 0), checkpointWritesDefault)
+	cfg.CheckpointBytes = cmp.Or(max(cfg.CheckpointBytes, 0), checkpointBytesMax)
+	cfg.CompactionBatch = cmp.Or(max(cfg.CompactionBatch, 0), compactionBatchDefault)
+	cfg.CompactionPause = cmp.Or(max(cfg.CompactionPause, 0), compactionPauseDefault)
+	cfg.CompactionPending = cmp.Or(max(cfg.CompactionPending, 0), compactionPendingMax)
+	cfg.HashAtOnceBytes = cmp.Or(cfg.HashAtOnceBytes, hashAtOnceBytes)
 	if cfg.pause == nil {
 		cfg.pause = actors.Pause
 	}
 	if cfg.Traffic == nil || cfg.Launch != nil {
 		cfg.Traffic = new(Traffic)
 	}
-	if cfg.Stored == nil {
-		cfg.Stored = new(StoredHashes)
-	}
-	if cfg.Busy == nil {
-		cfg.Busy = new(atomic.Bool)
-	}
-	if cfg.status == nil {
-		cfg.status = new(atomic.Pointer[FileStatus])
-	}
+	cfg.Stored = cmp.Or(cfg.Stored, new(StoredHashes))
+	cfg.Busy = cmp.Or(cfg.Busy, new(atomic.Bool))
+	cfg.status = cmp.Or(cfg.status, new(atomic.Pointer[FileStatus]))
 	cfg.status.Store(&FileStatus{})
 }

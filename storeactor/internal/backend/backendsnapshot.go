@@ -36,8 +36,8 @@ func (m *SnapshotFile) deliver(s *Snapshot) {
 	m.Reply.Fail(errors.Join(errSnapshotAbandoned, s.Close()))
 }
 
-// fail answers with an error.
-func (m *SnapshotFile) fail(err error) {
+// Abort answers with an error.
+func (m *SnapshotFile) Abort(err error) {
 	m.claim.CompareAndSwap(claimOpen, claimAnswered)
 	m.Reply.Fail(err)
 }
@@ -67,15 +67,20 @@ type waitingSnapshot struct {
 	leave   func() // gives its place among SnapshotsOpenMax back
 }
 
+func (w waitingSnapshot) fail(err error) {
+	w.leave()
+	w.request.Abort(err)
+}
+
 // admit queues a snapshot behind the commit of everything sent before it.
 func (s *snapshotter) admit(m *SnapshotFile) {
 	if s.b.stopping {
-		m.fail(actors.ErrStopped)
+		m.Abort(actors.ErrStopped)
 		return
 	}
 	leave, ok := s.takeSlot(m)
 	if !ok {
-		m.fail(ErrSnapshotsOpen)
+		m.Abort(ErrSnapshotsOpen)
 		return
 	}
 	m.began = s.self.Now()
@@ -102,8 +107,7 @@ func (s *snapshotter) takeSlot(m *SnapshotFile) (release func(), ok bool) {
 // failWaiting answers those that wait for a commit.
 func (s *snapshotter) failWaiting(err error) {
 	for _, w := range s.waiting {
-		w.leave()
-		w.request.fail(err)
+		w.fail(err)
 	}
 	s.waiting = nil
 }
@@ -122,8 +126,7 @@ func (s *snapshotter) advance() {
 		next := s.waiting[0]
 		s.waiting = s.waiting[1:]
 		if err := s.open(next); err != nil {
-			next.leave()
-			next.request.fail(fmt.Errorf("snapshot: %w", err))
+			next.fail(fmt.Errorf("snapshot: %w", err))
 		}
 	}
 	s.pinning = slices.DeleteFunc(s.pinning, func(j *snapshotJob) bool { return j.snapshot.closed.Load() })
@@ -149,7 +152,7 @@ func (s *snapshotter) startCopy() {
 	})
 	if i < 0 {
 		if !s.self.Armed(timerSnapshots) {
-			s.self.Arm(timerSnapshots, snapshotGrace, snapshotsDue{})
+			s.self.Arm(timerSnapshots, snapshotGrace, turnDue{})
 		}
 		return
 	}

@@ -192,26 +192,19 @@ func (c *checkpointer) takeThrough(index proto.Index) *checkpointPlan {
 }
 
 // metaWrites are the records that say what the commit holds. They go into the very transaction that holds it.
-func (p *checkpointPlan) metaWrites() []proto.BucketWrite {
-	writes := []proto.BucketWrite{{
-		Bucket: proto.BucketMeta, Key: schema.MetaConsistentIndex,
-		Value: binary.BigEndian.AppendUint64(nil, uint64(p.position.index)),
-	}}
+func (p *checkpointPlan) metaWrites() (writes []proto.BucketWrite) {
+	put := func(key, value []byte) {
+		writes = append(writes, proto.BucketWrite{Bucket: proto.BucketMeta, Key: key, Value: value})
+	}
+	put(schema.MetaConsistentIndex, binary.BigEndian.AppendUint64(nil, uint64(p.position.index)))
 	if p.position.term != 0 {
-		writes = append(writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: schema.MetaTerm,
-			Value: binary.BigEndian.AppendUint64(nil, uint64(p.position.term)),
-		})
+		put(schema.MetaTerm, binary.BigEndian.AppendUint64(nil, uint64(p.position.term)))
 	}
 	if p.confStateDirty {
-		writes = append(writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: schema.MetaConfState, Value: p.position.confState,
-		})
+		put(schema.MetaConfState, p.position.confState)
 	}
 	if p.storageVersionDirty {
-		writes = append(writes, proto.BucketWrite{
-			Bucket: proto.BucketMeta, Key: schema.MetaStorageVersion, Value: []byte(p.position.storageVersion),
-		})
+		put(schema.MetaStorageVersion, []byte(p.position.storageVersion))
 	}
 	return writes
 }

@@ -50,7 +50,7 @@ func (b *backend) reclaim(tasks int) {
 	for range tasks {
 		b.self.Go(actors.Job[backendMessage]{Name: jobReclaim, Run: func(ctx context.Context) backendMessage {
 			reclaimer.Reclaim(ctx)
-			return reclaimed{}
+			return turnDue{}
 		}})
 	}
 }

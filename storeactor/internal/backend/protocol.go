@@ -130,9 +130,6 @@ type SnapshotFile struct {
 	claim atomic.Int32
 }
 
-// Abort answers a snapshot request that nobody will serve.
-func (m *SnapshotFile) Abort(err error) { m.fail(err) }
-
 // DefragmentFile asks for a defragmentation that begins after it was sent. Sent by store to backend; answered once,
 // when the file has been replaced, or with the reason why not.
 type DefragmentFile struct {

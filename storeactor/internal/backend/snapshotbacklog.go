@@ -21,14 +21,12 @@ func (s *snapshotter) extendWaiting() {
 func (s *snapshotter) extend(w waitingSnapshot) {
 	view, err := s.cfg.File.View()
 	if err != nil { // a shutdown that timed out has closed the database
-		w.leave()
-		w.request.fail(err)
+		w.fail(err)
 		return
 	}
 	fail := func(err error) {
 		view.Release()
-		w.leave()
-		w.request.fail(err)
+		w.fail(err)
 	}
 	extendable, ok := view.(dbfile.Extendable)
 	if !ok || !w.request.Download {

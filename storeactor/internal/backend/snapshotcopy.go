@@ -92,7 +92,7 @@ func (j *snapshotJob) finish(err error) {
 	case err != nil && j.request.Streamed:
 		_ = j.snapshot.fail(fmt.Errorf("snapshot: %w", err)) // it has no file to close
 	case err != nil:
-		j.request.fail(errors.Join(fmt.Errorf("snapshot: %w", err), j.snapshot.Close()))
+		j.request.Abort(errors.Join(fmt.Errorf("snapshot: %w", err), j.snapshot.Close()))
 	case !j.request.Streamed:
 		j.request.deliver(j.snapshot)
 	}
