@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"os"
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
@@ -32,14 +31,10 @@ func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) 
 	if err := errors.Join(c.copyTree(sparse, meta.root, rootTree), writeHeader(sparse, meta)); err != nil {
 		return nil, err
 	}
-	db, err := openBolt(sparse.Name(), &bbolt.Options{
-		NoSync: true, NoFreelistSync: true, Timeout: lockWaitDefault,
-		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return sparse, nil },
-	})
+	file, err := openDescriptor(sparse, bbolt.Options{NoSync: true, NoFreelistSync: true, Timeout: lockWaitDefault})
 	if err != nil {
 		return nil, err
 	}
-	file := readOnlyFile(db, sparse)
 	defer func() { _ = file.Close() }() // it is only in memory
 	if err := dbfile.Commit(file.Begin, writes...); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package boltfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -99,12 +100,7 @@ func describeOpenError(path string, err error) error {
 	return fmt.Errorf("open %s: %w", path, err)
 }
 
-func (o Options) lockWait() time.Duration {
-	if o.LockWait <= 0 {
-		return lockWaitDefault
-	}
-	return o.LockWait
-}
+func (o Options) lockWait() time.Duration { return cmp.Or(max(o.LockWait, 0), lockWaitDefault) }
 
 func (o Options) openFile() func(string, int, os.FileMode) (*os.File, error) {
 	if o.OpenFile == nil {

@@ -29,16 +29,12 @@ func Inspect(f *os.File, records Records, read func(view dbfile.FileView, tornHe
 		return err
 	}
 	_, metas := newestBoltMeta(f, math.MaxInt64)
-	db, err := openBolt(f.Name(), &bbolt.Options{
-		ReadOnly: true, Timeout: lockWaitDefault,
-		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f, nil },
-	})
+	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: lockWaitDefault})
 	if err != nil {
 		return describeOpenError(f.Name(), err)
 	}
-	file := readOnlyFile(db, f)
 	defer func() { err = errors.Join(err, file.Close()) }()
-	if err := db.View(checkBuckets); err != nil {
+	if err := file.generation.db.View(checkBuckets); err != nil {
 		return err
 	}
 	view, err := file.View()

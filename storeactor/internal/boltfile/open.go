@@ -73,18 +73,14 @@ func openChecked(path string, options Options, newLoader func() Loader) (*File, 
 //
 // A read-only open looks only at the meta pages, and its lock keeps other processes from committing meanwhile.
 func prepare(path string, options Options, loader Loader) (transaction uint64, err error) {
-	var f *os.File
-	db, err := openBolt(path, &bbolt.Options{
-		ReadOnly: true, Timeout: options.lockWait(),
-		OpenFile: func(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
-			f, err = os.OpenFile(path, flags, mode)
-			return f, err
-		},
-	})
+	f, err := os.Open(path)
 	if err != nil {
 		return 0, err
 	}
-	file := readOnlyFile(db, f)
+	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: options.lockWait()})
+	if err != nil {
+		return 0, err
+	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	w, err := checkPages(f, loader)
 	if err != nil {
@@ -104,7 +100,12 @@ func prepare(path string, options Options, loader Loader) (transaction uint64, e
 	return w.meta.transaction, err
 }
 
-// readOnlyFile wraps a database that is only viewed and closed.
-func readOnlyFile(db *bbolt.DB, f *os.File) *File {
-	return &File{txs: dbfile.NewTracker(), generation: &generation{db: db, file: f}, path: f.Name()}
+// openDescriptor opens the database in f, which it owns from then on, without the setup of a member's database.
+func openDescriptor(f *os.File, options bbolt.Options) (*File, error) {
+	options.OpenFile = func(string, int, os.FileMode) (*os.File, error) { return f, nil }
+	db, err := openBolt(f.Name(), &options)
+	if err != nil {
+		return nil, err
+	}
+	return &File{txs: dbfile.NewTracker(), generation: &generation{db: db, file: f}, path: f.Name()}, nil
 }

@@ -67,17 +67,8 @@ func (g *Gate) Leave() {
 
 // Revoke implements Revocable. It is idempotent.
 func (g *Gate) Revoke() {
-	for {
-		n := g.inside.Load()
-		if n >= gateShut {
-			return
-		}
-		if g.inside.CompareAndSwap(n, n|gateShut) {
-			if n == 0 {
-				g.closeOnce()
-			}
-			return
-		}
+	if g.inside.Or(gateShut) == 0 {
+		g.closeOnce()
 	}
 }
 

@@ -1,6 +1,8 @@
 package dbfile
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"troupe/actors"
@@ -67,10 +69,7 @@ func (t *Tracker) OpenViews() int {
 // CutOff implements File.
 func (t *Tracker) CutOff() {
 	t.Lock()
-	gates := make([]*Gate, 0, len(t.open))
-	for gate := range t.open {
-		gates = append(gates, gate)
-	}
+	gates := slices.Collect(maps.Keys(t.open))
 	t.Unlock()
 	for _, gate := range gates {
 		gate.Revoke()

@@ -2,7 +2,6 @@ package modelfile
 
 import (
 	"bytes"
-	"io"
 
 	"troupe/actors"
 	"troupe/storeactor/internal/dbfile"
@@ -78,8 +77,3 @@ func (s *modelScratch) Close() error {
 	s.closed = true
 	return nil
 }
-
-var (
-	_ io.ReaderAt     = (*modelScratch)(nil)
-	_ dbfile.FileCopy = (*modelCopy)(nil)
-)

@@ -3,6 +3,7 @@ package modelfile
 import (
 	"bytes"
 	"errors"
+	"maps"
 
 	"github.com/tidwall/btree"
 
@@ -155,13 +156,9 @@ func (f *ModelFile) Begin() (dbfile.FileWrite, error) {
 	f.txs.Lock()
 	defer f.txs.Unlock()
 	last := f.last()
-	w := &modelWrite{file: f, next: &modelCommit{buckets: make(map[proto.Bucket]*btree.BTreeG[modelPair])}}
-	w.next.bytes, w.next.givenUpBefore = last.bytes, last.givenUp
-	for name, tree := range last.buckets {
-		w.next.buckets[name] = tree // copied by the first write to it
-	}
-	w.copied = make(map[proto.Bucket]bool)
-	return w, nil
+	// A bucket's tree is copied by the first write to it.
+	next := &modelCommit{buckets: maps.Clone(last.buckets), bytes: last.bytes, givenUpBefore: last.givenUp}
+	return &modelWrite{file: f, next: next, copied: make(map[proto.Bucket]bool)}, nil
 }
 
 // modelWrite is FileWrite over the model.

@@ -2,6 +2,7 @@ package requestcheck
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,7 +16,7 @@ import (
 // nested txn. Two deletions of a key do not clash. Two kinds of deletion may cover a put, and are executed in order:
 // one with an open end, and one in a nested txn that follows the nested txn with the put.
 func CheckChanges(ops []*pb.RequestOp) error {
-	if len(ops) <= changesPairwiseMax && !hasTxn(ops) {
+	if len(ops) <= changesPairwiseMax && !slices.ContainsFunc(ops, isTxn) {
 		return checkPairs(ops)
 	}
 	_, err := changesOf(ops)
@@ -26,14 +27,7 @@ func CheckChanges(ops []*pb.RequestOp) error {
 // longer list, or a nested one, is judged by ordered sets.
 const changesPairwiseMax = 16
 
-func hasTxn(ops []*pb.RequestOp) bool {
-	for _, op := range ops {
-		if op.GetRequestTxn() != nil {
-			return true
-		}
-	}
-	return false
-}
+func isTxn(op *pb.RequestOp) bool { return op.GetRequestTxn() != nil }
 
 // checkPairs judges operations that are not nested.
 func checkPairs(ops []*pb.RequestOp) error {
