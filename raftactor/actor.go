@@ -3,7 +3,6 @@ package raftactor
 import (
 	"errors"
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -38,39 +37,21 @@ func raftPolicy(bytes limits.Bytes) actors.Policy[raftcore.Message] {
 
 // raftActor is the shell of the raft actor: it hands messages to the core and executes the effects.
 type raftActor struct {
-	core  *raftcore.Core
-	self  actors.Self[raftcore.Message]
-	view  *atomic.Pointer[raftcore.View]
-	wal   walLink
-	apply actors.Ref[*raftcore.ApplyWork]
-	peers Peers
-	// leader and complete are the Client's, and changed is Config.LeadershipChanged.
-	complete func(raftcore.Message)
-	leader   *atomic.Pointer[reign]
-	changed  func()
-	// member and heartbeatTicks are those of the Config.
-	member         proto.MemberID
-	heartbeatTicks int
+	core *raftcore.Core
+	self actors.Self[raftcore.Message]
+	// client has the links to wal and apply, the metrics, and all that raft publishes.
+	client *Client
+	cfg    *Config
 	// promoter makes the automatic membership changes.
 	promoter *promoter
 	// members is the membership that the transport was told last.
-	members *proto.Membership
-	// expelled is Config.Expelled.
-	expelled func(error)
-	// handedOver, othersEntries, appendBytes, syncingVote and placement are the Client's.
-	handedOver    *atomic.Uint64
-	othersEntries *atomic.Uint64
-	appendBytes   *atomic.Int64
-	syncingVote   *atomic.Bool
-	placement     *placementState
-	tickInterval  time.Duration
-	lastTick      time.Time
+	members  *proto.Membership
+	lastTick time.Time
 	// deaf is what raft has told its mailbox about whispers, by lane.
 	deaf [2]bool
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
-	unsent  []walactor.Message
-	metrics *metrics
-	log     zerolog.Logger
+	unsent []walactor.Message
+	log    zerolog.Logger
 }
 
 // Start is part of actors.Behavior. The first turn begins here: a sole voter campaigns at once.
@@ -90,7 +71,7 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 		case *raftcore.Propose:
 			proposed = true
 		case *raftcore.Receive:
-			a.appendBytes.Add(-m.AppendBytes())
+			a.client.appendBytes.Add(-m.AppendBytes())
 		case *raftcore.Tick:
 			a.checkHeartbeat(self.Now(), m.Count)
 			ticks += m.Count
@@ -107,12 +88,12 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 	effects := a.core.Advance()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
-	a.metrics.count(a.core.TakeTally(), a.core.Pending())
-	a.metrics.countWaiting(a.core.Waiting())
-	a.metrics.installing.Store(a.core.Installing())
-	a.syncingVote.Store(a.core.SyncingVote())
+	a.client.metrics.count(a.core.TakeTally(), a.core.Pending())
+	a.client.metrics.countWaiting(a.core.Waiting())
+	a.client.metrics.installing.Store(a.core.Installing())
+	a.client.syncingVote.Store(a.core.SyncingVote())
 	if ticks > 0 {
-		a.placement.elsewhere.Store(a.core.OthersMayHaveQuorum())
+		a.client.placement.elsewhere.Store(a.core.OthersMayHaveQuorum())
 	}
 	a.listen(self, actors.Control, a.core.AwaitsPublished())
 	a.listen(self, actors.Normal, !a.core.AwaitsLog())
@@ -135,7 +116,7 @@ func (a *raftActor) listen(self actors.Self[raftcore.Message], lane actors.Lane,
 // Stop is part of actors.Behavior. After it the log's last hard state is on its way to the disk.
 func (a *raftActor) Stop() {
 	a.execute(a.core.Stop())
-	a.metrics.count(a.core.TakeTally(), 0)
+	a.client.metrics.count(a.core.TakeTally(), 0)
 }
 
 // execute does what the core wants, in its order.
@@ -158,8 +139,8 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.HandOver:
 			a.handOver(e.Work)
 		case raftcore.SendPeers:
-			if a.peers != nil {
-				a.peers.Send(e.Messages)
+			if a.cfg.Peers != nil {
+				a.cfg.Peers.Send(e.Messages)
 			}
 		case raftcore.Refuse:
 			e.Answer.Fail(e.Err)
@@ -178,13 +159,13 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.AnswerOffer:
 			e.Answer.Send(e.Taken)
 		case raftcore.Expel:
-			a.expelled(e.Err)
+			a.cfg.Expelled(e.Err)
 		case raftcore.NoteInstalled:
 			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.Index)).Msg("applied snapshot")
 		case raftcore.ArmCampaign:
 			a.armCampaign(e)
 		case raftcore.ArmOverlap:
-			a.self.After(time.Duration(e.Rounds)*a.tickInterval/limits.ReadOverlapsPerTick, &raftcore.OverlapDue{})
+			a.self.After(a.duration(e.Rounds)/limits.ReadOverlapsPerTick, &raftcore.OverlapDue{})
 		case raftcore.NoteFailover:
 			a.noteFailover(e)
 		case raftcore.NoteLeader:
@@ -194,7 +175,7 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.NoteSlowLeader:
 			a.noteSlowLeader(e)
 		case raftcore.PublishPlacement:
-			a.placement.judgement.Store(&e.Placement)
+			a.client.placement.judgement.Store(&e.Placement)
 		case raftcore.NotePlacement:
 			a.notePlacement(e)
 		case raftcore.NoteSpace:
@@ -216,7 +197,7 @@ func (a *raftActor) tellWAL(m walactor.Message) {
 
 // readLog has the WAL's reader answer raft.
 func (a *raftActor) readLog(m *walactor.Read) {
-	m.Done = func(found wal.Committed, err error) { a.complete(&raftcore.LogRead{Found: found, Err: err}) }
+	m.Done = func(found wal.Committed, err error) { a.client.complete(&raftcore.LogRead{Found: found, Err: err}) }
 	a.tellWAL(m)
 }
 
@@ -229,7 +210,7 @@ func (a *raftActor) flush() {
 }
 
 func (a *raftActor) told(m walactor.Message) bool {
-	err := a.wal.Tell(m)
+	err := a.client.wal.Tell(m)
 	actors.Must(err == nil || errors.Is(err, actors.ErrFull), "wal has ended before raft: %v", err)
 	return err == nil
 }
@@ -253,12 +234,12 @@ func (o walReports) SnapshotFailed(index proto.Index) {
 }
 
 func (a *raftActor) armCampaign(e raftcore.ArmCampaign) {
-	a.self.After(time.Duration(e.Delay)*a.tickInterval/raftcore.FailoverUnitsPerTick, &raftcore.CampaignTurn{Turn: e.Turn})
+	a.self.After(a.duration(e.Delay)/raftcore.FailoverUnitsPerTick, &raftcore.CampaignTurn{Turn: e.Turn})
 }
 
 func (a *raftActor) handOver(work *raftcore.ApplyWork) {
 	if n := len(work.Entries); n > 0 {
-		a.handedOver.Store(work.Entries[n-1].GetIndex())
+		a.client.handedOver.Store(work.Entries[n-1].GetIndex())
 		now := a.self.Now()
 		for _, own := range work.Waiters {
 			if own != nil {
@@ -266,8 +247,8 @@ func (a *raftActor) handOver(work *raftcore.ApplyWork) {
 				n--
 			}
 		}
-		a.othersEntries.Add(uint64(n))
+		a.client.othersEntries.Add(uint64(n))
 	}
-	err := a.apply.Tell(actors.Normal, work)
+	err := a.client.apply.Tell(actors.Normal, work)
 	actors.Must(err == nil, "apply refused entries within its credit: %v", err)
 }

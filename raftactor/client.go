@@ -108,7 +108,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		Member:          cfg.Meta.Member,
 		ElectionTicks:   cfg.ElectionTicks,
 		HeartbeatTicks:  cfg.HeartbeatTicks,
-		RequestTicks:    cfg.requestTicks(),
+		RequestTicks:    cfg.ticks(cfg.RequestTimeout),
 		AppliedAtStart:  cfg.AppliedAtStart,
 		SnapshotCount:   cfg.SnapshotCount,
 		CatchUpEntries:  cfg.CatchUpEntries,
@@ -139,31 +139,14 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	cfg.Recovered = nil // the actor keeps cfg, which must not keep these entries
 	return c.spawn(sys, &cfg, core)
 }
 
 // spawn reserves raft's mailbox and starts the actors: those that raft tells before raft. After an error none of them
 // is left.
 func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) error {
-	shell := &raftActor{
-		core:           core,
-		view:           &c.view,
-		leader:         &c.leader,
-		complete:       c.complete,
-		changed:        cfg.LeadershipChanged,
-		peers:          cfg.Peers,
-		expelled:       cfg.Expelled,
-		handedOver:     &c.handedOver,
-		othersEntries:  &c.othersEntries,
-		appendBytes:    &c.appendBytes,
-		syncingVote:    &c.syncingVote,
-		placement:      &c.placement,
-		member:         cfg.Meta.Member,
-		heartbeatTicks: cfg.HeartbeatTicks,
-		tickInterval:   cfg.TickInterval,
-		metrics:        c.metrics,
-		log:            cfg.Logger,
-	}
+	shell := &raftActor{core: core, client: c, cfg: cfg, log: cfg.Logger}
 	ref, start, err := actors.Reserve(sys, actors.Spec[raftcore.Message]{
 		Name:     "raft",
 		Policy:   raftPolicy(cfg.byteLimits()),
@@ -190,7 +173,6 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 	}
 	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version}
 	if c.apply, err = applyactor.Spawn(sys, applies, cfg.Machine, cfg.Logger, c.complete); err == nil {
-		shell.wal, shell.apply = c.wal, c.apply
 		if cfg.Bind != nil {
 			cfg.Bind(c)
 		}

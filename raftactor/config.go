@@ -170,9 +170,6 @@ func setDefault[T comparable](field *T, value T) {
 // members are in the file it is empty, and the entries that add them give it to raft.
 func (cfg *Config) confState() *raftpb.ConfState { return ConfStateOf(cfg.Membership) }
 
-// requestTicks is the request timeout in ticks, at least one, rounded up.
-func (cfg *Config) requestTicks() int { return cfg.ticks(cfg.RequestTimeout) }
-
 // ticks is a time in ticks, at least one, rounded up.
 func (cfg *Config) ticks(d time.Duration) int {
 	return max(1, int((d+cfg.TickInterval-1)/cfg.TickInterval))

@@ -36,13 +36,13 @@ func (c *Client) WhileLeader(ctx context.Context, leader proto.MemberID) (contex
 // publish shows a new status and announces a change of leadership. The reign is replaced first, so that a caller of
 // WhileLeader who has seen the new status never gets the old one.
 func (a *raftActor) publish(v *raftcore.View) {
-	was, is := a.view.Load().Status, v.Status
+	was, is := a.client.view.Load().Status, v.Status
 	if is.Leader != was.Leader {
-		defer a.leader.Swap(newReign(is.Leader)).end()
+		defer a.client.leader.Swap(newReign(is.Leader)).end()
 	}
-	a.view.Store(v)
-	if a.changed != nil &&
+	a.client.view.Store(v)
+	if a.cfg.LeadershipChanged != nil &&
 		(is.Leader != was.Leader || is.Term != was.Term || is.LeaderTerm != was.LeaderTerm || is.Learner != was.Learner) {
-		a.changed()
+		a.cfg.LeadershipChanged()
 	}
 }

@@ -10,7 +10,7 @@ import (
 func TestPublish_AnnouncesLeadershipButNotProgress(t *testing.T) {
 	c, told := NewClient(), 0
 	c.view.Store(&raftcore.View{Status: &proto.RaftStatus{}})
-	a := &raftActor{view: &c.view, leader: &c.leader, changed: func() { told++ }}
+	a := &raftActor{client: c, cfg: &Config{LeadershipChanged: func() { told++ }}}
 	for _, step := range []struct {
 		status      proto.RaftStatus
 		told, ended bool

@@ -19,7 +19,7 @@ func (a *raftActor) noteLeader(e raftcore.NoteLeader) {
 }
 
 func (a *raftActor) noteFailover(e raftcore.NoteFailover) {
-	a.metrics.fastFailovers.Inc()
+	a.client.metrics.fastFailovers.Inc()
 	a.log.Warn().Stringer("leader", e.Leader).Str("leader-name", a.core.Members().NameOf(e.Leader)).
 		Msg("the leader closed its connections and refuses new ones; electing another at once")
 }
@@ -49,4 +49,6 @@ func (a *raftActor) noteStall(e raftcore.NoteStall) {
 	}
 }
 
-func (a *raftActor) duration(ticks int) time.Duration { return time.Duration(ticks) * a.tickInterval }
+func (a *raftActor) duration(ticks int) time.Duration {
+	return time.Duration(ticks) * a.cfg.TickInterval
+}

@@ -75,11 +75,11 @@ func (a *raftActor) followMembers() {
 		return
 	}
 	a.members = m
-	if t, ok := a.peers.(Transport); ok {
+	if t, ok := a.cfg.Peers.(Transport); ok {
 		t.SetMembers(m)
 	}
-	if membership.IsRemoved(m, a.member) {
-		a.expelled(ErrRemovedFromCluster)
+	if membership.IsRemoved(m, a.cfg.Meta.Member) {
+		a.cfg.Expelled(ErrRemovedFromCluster)
 	}
 }
 
@@ -88,13 +88,13 @@ func (a *raftActor) followMembers() {
 func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 	gap := now.Sub(a.lastTick)
 	a.lastTick = now
-	if !a.core.HeartbeatLate(int(gap / a.tickInterval)) {
+	if !a.core.HeartbeatLate(int(gap / a.cfg.TickInterval)) {
 		return
 	}
 	if !a.core.HeartbeatLate(ticks) {
-		a.metrics.heartbeatFailures.Inc()
+		a.client.metrics.heartbeatFailures.Inc()
 	}
-	interval := time.Duration(a.heartbeatTicks) * a.tickInterval
+	interval := a.duration(a.cfg.HeartbeatTicks)
 	a.log.Warn().Stringer("heartbeat-interval", interval).Stringer("expected-duration", 2*interval).
 		Stringer("exceeded-duration", gap-2*interval).
 		Str("hint", "heartbeats do not wait for the disk here: look for CPU starvation or a paused process").

@@ -53,7 +53,7 @@ func (a *raftActor) notePlacement(e raftcore.NotePlacement) {
 			"has most of the client calls and the voters that it misses have no clients")
 		return
 	}
-	a.metrics.placements.WithLabelValues(string(e.Reason)).Inc()
+	a.client.metrics.placements.WithLabelValues(string(e.Reason)).Inc()
 	line, why := a.log.Info, "another voter has a higher --leader-priority"
 	if e.Reason == proto.ReasonReach {
 		line, why = a.log.Warn, "another voter reaches more voters"
