@@ -58,9 +58,6 @@ type LogRead struct {
 func (ReadLog) effect()       {}
 func (*LogRead) raftMessage() {}
 
-// Size is a fixed share: there is one read at a time, and it must find room.
-func (*LogRead) Size() int { return limits.MessageOverheadBytes }
-
 // pendingRead is the read that is under way, and then its result.
 type pendingRead struct {
 	backfill *backfill

@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
-	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -59,13 +58,8 @@ type (
 func (*PeerDown) raftMessage()     {}
 func (*CampaignTurn) raftMessage() {}
 
-// Size is a fixed share.
-func (*PeerDown) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*CampaignTurn) Size() int { return limits.MessageOverheadBytes }
-func (ArmCampaign) effect()     {}
-func (NoteFailover) effect()    {}
+func (ArmCampaign) effect()  {}
+func (NoteFailover) effect() {}
 
 func (c *Core) onPeerDown(id proto.MemberID) {
 	f, status := &c.failover, c.node.BasicStatus()

@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"troupe/proto"
-	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/promotion"
 )
@@ -78,9 +77,3 @@ type (
 
 func (*LearnerAnswered) raftMessage() {}
 func (*DecisionEnded) raftMessage()   {}
-
-// Size is a fixed share.
-func (*LearnerAnswered) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*DecisionEnded) Size() int { return limits.MessageOverheadBytes }

@@ -5,7 +5,6 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
-	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
 )
@@ -36,15 +35,6 @@ type (
 func (*Unreachable) raftMessage()   {}
 func (*SnapshotSent) raftMessage()  {}
 func (*OfferSnapshot) raftMessage() {}
-
-// Size is a fixed share.
-func (*Unreachable) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*SnapshotSent) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*OfferSnapshot) Size() int { return limits.MessageOverheadBytes }
 
 // Abort says that raft never saw the snapshot.
 func (m *OfferSnapshot) Abort(err error) { m.Taken.Fail(rafterr.FromRuntime(err)) }

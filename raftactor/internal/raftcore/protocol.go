@@ -20,11 +20,9 @@ import (
 // forwarded ones too, and is refused when it is full (actors.ErrFull), which a client sees as ErrTooManyRequests. A
 // turn takes many messages, control first. Nothing is coalesced but ticks; nothing in Control but messages of members
 // may be dropped.
-type Message interface {
-	raftMessage()
-	// Size is the number of bytes the message counts for in the mailbox's bound.
-	Size() int
-}
+//
+// Requests and messages that carry entries are actors.Sized. The others are bounded by their number.
+type Message interface{ raftMessage() }
 
 // Propose asks for a request to become an entry. Sent by any goroutine that is not raft, lane Normal; what is bound to
 // a term, which is never a client's, in lane Control, where clients cannot crowd it out. Answered exactly once: refused
@@ -176,38 +174,8 @@ func (m *Receive) Size() int {
 	return limits.MessageOverheadBytes + int(logentry.TotalBytes(m.Message.GetEntries()))
 }
 
-// Size is a fixed share, as for all completions.
-func (*Tick) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*Persisted) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*SnapshotSaved) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*SnapshotFailed) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*Published) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*ConfChanged) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*MembersChanged) Size() int { return limits.MessageOverheadBytes }
-
 // Size is a fixed share.
 func (*Transfer) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*Checkpointed) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*ConfirmCommit) Size() int { return limits.MessageOverheadBytes }
-
-// Size is a fixed share.
-func (*PassSnapshot) Size() int { return limits.MessageOverheadBytes }
 
 // Abort answers the proposal. It was not proposed, but its sender cannot know.
 func (m *Propose) Abort(err error) { m.Answer.Fail(rafterr.FromRuntime(err)) }

@@ -18,9 +18,6 @@ type (
 func (ArmOverlap) effect()       {}
 func (*OverlapDue) raftMessage() {}
 
-// Size is a fixed share.
-func (*OverlapDue) Size() int { return limits.MessageOverheadBytes }
-
 // onRead takes a read, or refuses it. While the disk is stalled others may have elected another leader by now; a sole
 // voter knows that they have not, and its reads need no disk.
 func (c *Core) onRead(m *Read) {

@@ -27,9 +27,6 @@ type Read struct {
 
 func (*Read) walMessage() {}
 
-// Size is a fixed share.
-func (*Read) Size() int { return walMessageOverheadBytes }
-
 var errBacklog = errors.New("the entries that it lacks are too many")
 
 // readerActor reads entries for followers that are behind the log in memory.

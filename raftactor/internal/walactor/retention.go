@@ -20,9 +20,6 @@ type Retain struct {
 
 func (Retain) walMessage() {}
 
-// Size is a fixed share.
-func (Retain) Size() int { return walMessageOverheadBytes }
-
 // onRetain leaves the deletions to the timer if it is running.
 func (a *walActor) onRetain(m Retain) {
 	if m.Tail {

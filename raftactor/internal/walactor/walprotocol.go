@@ -14,11 +14,7 @@ import (
 // All messages travel on one lane and are executed in the order of arrival, many per turn: what arrived during the
 // last fsync becomes one write and at most one fsync. None is dropped, coalesced or reordered. When the mailbox is
 // full the sender keeps its message (actors.ErrFull).
-type Message interface {
-	walMessage()
-	// Size is the number of bytes the message counts for in the mailbox's bound.
-	Size() int
-}
+type Message interface{ walMessage() }
 
 // Append makes entries and a hard state part of the log. Sent by raft for each MsgStorageAppend, in order. Answered
 // by Owner.Persisted with a number at or above seq, once this append and all before it are durable as far as they
@@ -106,18 +102,6 @@ func (a *Append) Size() int {
 	}
 	return n
 }
-
-// Size is a fixed share.
-func (*Confirm) Size() int { return walMessageOverheadBytes }
-
-// Size is a fixed share.
-func (*walSpare) Size() int { return walMessageOverheadBytes }
-
-// Size is a fixed share.
-func (*walRetry) Size() int { return walMessageOverheadBytes }
-
-// Size is a fixed share.
-func (walPurge) Size() int { return walMessageOverheadBytes }
 
 // Size counts the data.
 func (s *Snapshot) Size() int { return walMessageOverheadBytes + len(s.Data) }
