@@ -167,8 +167,9 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 	if err != nil {
 		return fmt.Errorf("metrics of the log: %w", err)
 	}
-	c.snapshots.configure(cfg, &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now})
-	if c.wal, err = startWAL(sys, cfg, walReports{c}, logMetrics); err != nil {
+	meter := &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now}
+	c.snapshots.configure(cfg, meter)
+	if c.wal, err = startWAL(sys, cfg, walReports{c}, meter); err != nil {
 		return err
 	}
 	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version}

@@ -11,7 +11,7 @@ import (
 )
 
 // startWAL starts the wal actor, or what a test has in its place.
-func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, metrics *LogMetrics) (walLink, error) {
+func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, meter *walactor.Meter) (walLink, error) {
 	if cfg.startWAL != nil {
 		return cfg.startWAL(own)
 	}
@@ -27,7 +27,7 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, metrics *LogM
 		AvailablePercent: cfg.WALAvailablePercent,
 		Reads:            hasTransport,
 		Owner:            own,
-		Metrics:          metrics,
+		Meter:            meter,
 		Logger:           cfg.Logger,
 	})
 }

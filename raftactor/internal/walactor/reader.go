@@ -37,7 +37,7 @@ type readerActor struct {
 }
 
 func spawnReader(sys *actors.System, cfg *Config) (actors.Ref[*Read], error) {
-	a := &readerActor{reader: wal.NewReader(cfg.Log), metrics: cfg.Metrics, log: cfg.Logger}
+	a := &readerActor{reader: wal.NewReader(cfg.Log), metrics: cfg.Meter.Metrics, log: cfg.Logger}
 	return actors.Spawn(sys, actors.Spec[*Read]{
 		Name:     walName + "/reader",
 		Policy:   actors.Reject[*Read](actors.Bound{Messages: readerInboxMessagesMax, Bytes: readerInboxBytesMax}),
@@ -74,13 +74,11 @@ func (a *readerActor) read(m *Read) (wal.Committed, error) {
 }
 
 func (a *readerActor) report(m *Read, found wal.Committed, err error) {
-	if a.metrics != nil {
-		bytes := 0
-		for _, e := range found.Entries {
-			bytes += len(e.GetData())
-		}
-		a.metrics.catchUpBytes.Add(float64(bytes))
+	bytes := 0
+	for _, e := range found.Entries {
+		bytes += len(e.GetData())
 	}
+	a.metrics.catchUpBytes.Add(float64(bytes))
 	level, text := zerolog.InfoLevel, "member cannot catch up from the WAL and needs a snapshot"
 	switch {
 	case err == nil && m.BacklogBytesMax == 0:

@@ -71,9 +71,7 @@ func (a *walActor) purgeSegments(n int) {
 		a.after(purgeInterval, walPurge{})
 	}
 	a.retained = a.retained && surplus() > 0
-	if a.cfg.Metrics != nil {
-		a.cfg.Metrics.retainedBytes.Set(float64(int64(surplus()) * log.SegmentBytes()))
-	}
+	a.cfg.Meter.Metrics.retainedBytes.Set(float64(int64(surplus()) * log.SegmentBytes()))
 	if log.Segments() < before {
 		a.spares.again()
 	}

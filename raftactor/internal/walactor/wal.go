@@ -1,6 +1,7 @@
 package walactor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,11 +38,8 @@ type Config struct {
 	// AvailablePercent is the share of the file system that retained segments leave available. It may be 0.
 	AvailablePercent int64
 	// Reads starts the reader actor, without which no Read may be sent.
-	Reads bool
-	// Metrics may be nil.
-	Metrics *LogMetrics
-	// meter is set by Spawn if there are metrics.
-	meter  *Meter
+	Reads  bool
+	Meter  *Meter
 	Logger zerolog.Logger
 	// order has the next segment prepared beside the actor; nil: the log does it itself when it needs one.
 	order func(spareOrder)
@@ -77,16 +75,9 @@ func (c Client) stopHelpers(ctx context.Context) error {
 
 // Spawn starts the wal actor. It has a goroutine of its own, because its turns wait for the disk.
 func Spawn(sys *actors.System, cfg Config) (Client, error) {
-	if cfg.SegmentsKept == 0 {
-		cfg.SegmentsKept = segmentsKept
-	}
-	if cfg.SnapFilesKept == 0 {
-		cfg.SnapFilesKept = snapFilesKept
-	}
-	if cfg.Metrics != nil {
-		cfg.meter = &Meter{Metrics: cfg.Metrics, Now: sys.Clock().Now}
-		cfg.Log.SetMeter(cfg.meter)
-	}
+	cfg.SegmentsKept = cmp.Or(cfg.SegmentsKept, segmentsKept)
+	cfg.SnapFilesKept = cmp.Or(cfg.SnapFilesKept, snapFilesKept)
+	cfg.Log.SetMeter(cfg.Meter)
 	spares, err := spawnSpares(sys, cfg.Disk)
 	if err != nil {
 		return Client{}, fmt.Errorf("raftactor: %w", err)
@@ -168,21 +159,30 @@ func (a *walActor) Handle(_ actors.Self[Message], batch []Message) {
 			e.confirm.Done(nil)
 		case storeSnapshot:
 			a.storeSnapshot(e)
-		case takeSpare:
-			a.onSpare(e.spare)
-		case orderAgain:
-			a.onRetry(e.retry)
-		case purgeNext:
-			a.purgeScheduled = false
-			a.purgeSegments(1)
-		case setRetention:
-			a.onRetain(e.retain)
+		case manageSegments:
+			a.manageSegments(e.message)
 		default:
 			actors.Must(false, "wal has no way to execute a %T", e)
 		}
 	}
 	a.tellRoom()
 	a.mindSpare()
+}
+
+func (a *walActor) manageSegments(m Message) {
+	switch m := m.(type) {
+	case *walSpare:
+		a.onSpare(m)
+	case *walRetry:
+		if m.generation == a.spares.generation {
+			a.spares.again()
+		}
+	case walPurge:
+		a.purgeScheduled = false
+		a.purgeSegments(1)
+	case Retain:
+		a.onRetain(m)
+	}
 }
 
 // Stop is part of actors.Behavior. What was admitted is written; confirmations that nothing can give any more fail.
@@ -219,7 +219,7 @@ func (a *walActor) write(e writeLog) {
 // a start needs stays as it is.
 func (a *walActor) storeSnapshot(e storeSnapshot) {
 	record := e.snapshot.Record
-	saved := a.cfg.meter.startSnapSave()
+	saved := a.cfg.Meter.start(a.cfg.Meter.Metrics.snapSave)
 	err := a.saveSnapFile(e.snapshot)
 	if disk.Full(err) && a.freeSpace() {
 		err = a.saveSnapFile(e.snapshot)
@@ -240,13 +240,13 @@ func (a *walActor) storeSnapshot(e storeSnapshot) {
 
 // saveSnapFile writes the .snap file.
 func (a *walActor) saveSnapFile(s *Snapshot) error {
-	encoded := a.cfg.meter.startSnapMarshal()
+	encoded := a.cfg.Meter.start(a.cfg.Meter.Metrics.snapMarshal)
 	frame, err := wal.EncodeSnapFile(s.file())
 	if err != nil {
 		return err
 	}
 	encoded()
-	done := a.cfg.meter.startSnapSync()
+	done := a.cfg.Meter.start(a.cfg.Meter.Metrics.snapFsync)
 	name := wal.SnapFileName(s.Record.Term, s.Record.Index)
 	if err := wal.WriteSnapFile(a.cfg.Disk, a.cfg.SnapDir, name, frame); err != nil {
 		return err

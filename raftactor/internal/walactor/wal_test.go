@@ -85,7 +85,8 @@ func spawnTestWAL(t *testing.T, cfg actors.Config) *walFixture {
 	}
 	cfg.Log = zerolog.Nop()
 	f.client, err = Spawn(actors.NewSystem(cfg), Config{
-		Log: log, Disk: f.disk, SnapDir: crashSnapDir, Owner: f.owner, Metrics: f.metrics, Logger: zerolog.Nop(),
+		Log: log, Disk: f.disk, SnapDir: crashSnapDir, Owner: f.owner, Logger: zerolog.Nop(),
+		Meter: &Meter{Metrics: f.metrics, Now: time.Now},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -297,7 +298,7 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 		}
 		stepper, owner := actorstest.NewStepper(seed), &completions{}
 		client, err := Spawn(actors.NewSystem(actors.Config{Name: "wal", Dispatcher: stepper, Log: zerolog.Nop()}),
-			Config{Log: log, Disk: d, SnapDir: crashWALDir, Owner: owner, Logger: zerolog.Nop()})
+			Config{Meter: unregisteredMeter(), Log: log, Disk: d, SnapDir: crashWALDir, Owner: owner, Logger: zerolog.Nop()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -314,4 +315,9 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 			t.Errorf("seed %d, disk full %v: completions %v with %+v", seed, full, owner.persists, owner.room)
 		}
 	}
+}
+
+func unregisteredMeter() *Meter {
+	metrics, _ := NewLogMetrics(nil) // only registering can fail
+	return &Meter{Metrics: metrics, Now: time.Now}
 }

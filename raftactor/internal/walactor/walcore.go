@@ -31,26 +31,14 @@ type tellConfirmed struct{ confirm *Confirm }
 // storeSnapshot makes a snapshot durable and lets older segments and files go.
 type storeSnapshot struct{ snapshot *Snapshot }
 
-// takeSpare takes the answer to an order for the next segment; orderAgain ends a back-off.
-type (
-	takeSpare  struct{ spare *walSpare }
-	orderAgain struct{ retry *walRetry }
-)
+// manageSegments passes on a message about preparing or deleting segments, in which the core has no part.
+type manageSegments struct{ message Message }
 
-// purgeNext deletes the next surplus segment.
-type purgeNext struct{}
-
-// setRetention changes which segments are surplus.
-type setRetention struct{ retain Retain }
-
-func (setRetention) walEffect()  {}
-func (purgeNext) walEffect()     {}
-func (takeSpare) walEffect()     {}
-func (orderAgain) walEffect()    {}
-func (writeLog) walEffect()      {}
-func (tellPersisted) walEffect() {}
-func (tellConfirmed) walEffect() {}
-func (storeSnapshot) walEffect() {}
+func (manageSegments) walEffect() {}
+func (writeLog) walEffect()       {}
+func (tellPersisted) walEffect()  {}
+func (tellConfirmed) walEffect()  {}
+func (storeSnapshot) walEffect()  {}
 
 // walCore decides what becomes of the messages that arrived during the last fsync: how many writes, whether a sync is
 // needed, who is told what. It does no I/O.
@@ -83,14 +71,8 @@ func (c *walCore) plan(batch []Message) []walEffect {
 			// The sync of the snapshot's record covers all that was written before it, and takes place although the
 			// disk has no room for the snapshot's file.
 			c.synced = c.written
-		case *walSpare: // ahead of the writes of this batch, which may need it
-			c.effects = append(c.effects, takeSpare{m})
-		case *walRetry:
-			c.effects = append(c.effects, orderAgain{m})
-		case Retain:
-			c.effects = append(c.effects, setRetention{m})
-		case walPurge:
-			c.effects = append(c.effects, purgeNext{})
+		default: // ahead of the writes of this batch, which may need a spare
+			c.effects = append(c.effects, manageSegments{m})
 		}
 	}
 	c.closeRun()
@@ -100,7 +82,7 @@ func (c *walCore) plan(batch []Message) []walEffect {
 // gather adds an append to the current run.
 func (c *walCore) gather(m *Append) {
 	c.run.appends = append(c.run.appends, m)
-	if m.MustSync || len(m.responses) > 0 {
+	if m.MustSync {
 		c.run.sync = true
 	}
 	if m.HardState != nil && !raft.IsEmptyHardState(m.HardState) {

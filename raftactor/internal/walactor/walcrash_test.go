@@ -331,7 +331,7 @@ func (c *crashRun) spawn(log *wal.Log) {
 	c.actor = &walActor{
 		cfg: Config{
 			Log: log, Disk: c.disk, SnapDir: crashSnapDir, Owner: c, SegmentsKept: 2, SnapFilesKept: 2,
-			Logger: zerolog.Nop(),
+			Logger: zerolog.Nop(), Meter: unregisteredMeter(),
 		},
 		core: walCore{written: commit, synced: commit},
 	}

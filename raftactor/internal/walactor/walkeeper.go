@@ -180,13 +180,6 @@ func (a *walActor) onSpare(m *walSpare) {
 	a.after(delay, &walRetry{a.spares.generation})
 }
 
-// onRetry ends a back-off.
-func (a *walActor) onRetry(m *walRetry) {
-	if m.generation == a.spares.generation {
-		a.spares.again()
-	}
-}
-
 // freeSpace deletes the segments that no start reads, and reports whether there was one. Snapshot files are small, and
 // which of them a start needs is not known before the next record is durable: they stay. Who has asked to keep all
 // segments keeps all.

@@ -72,7 +72,8 @@ func newHandWAL(t *testing.T, segment int64) *handWAL {
 	log.UseSpares(true)
 	w.actor = &walActor{
 		cfg: Config{Log: log, Disk: w.disk, SnapDir: crashSnapDir, Owner: w.owner, SegmentsKept: 5, SnapFilesKept: 5,
-			Logger: zerolog.New(&w.log), order: func(o spareOrder) { w.orders = append(w.orders, o) }},
+			Logger: zerolog.New(&w.log), Meter: unregisteredMeter(),
+			order: func(o spareOrder) { w.orders = append(w.orders, o) }},
 		after: func(d time.Duration, _ Message) { w.delays = append(w.delays, d) },
 	}
 	return w

@@ -68,59 +68,25 @@ func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
 	return m, nil
 }
 
-// Meter measures with a clock that the shell passes in. A nil meter measures nothing.
+// Meter measures with a clock that the shell passes in.
 type Meter struct {
 	Metrics *LogMetrics
 	Now     func() time.Time
 }
 
-func nothing() {}
-
 // StartWrite begins a write of that many bytes; the result ends it.
 func (m *Meter) StartWrite(bytes int) func() {
-	if m == nil {
-		return nothing
-	}
 	m.Metrics.bytes.Add(float64(bytes))
 	return m.start(m.Metrics.write)
 }
 
 // StartSync begins a sync of the log.
-func (m *Meter) StartSync() func() {
-	if m == nil {
-		return nothing
-	}
-	return m.start(m.Metrics.fsync)
-}
+func (m *Meter) StartSync() func() { return m.start(m.Metrics.fsync) }
 
-// startSnapSync begins writing a snapshot file.
-func (m *Meter) startSnapSync() func() {
-	if m == nil {
-		return nothing
-	}
-	return m.start(m.Metrics.snapFsync)
-}
-
-// startSnapMarshal begins encoding a snapshot.
-func (m *Meter) startSnapMarshal() func() {
-	if m == nil {
-		return nothing
-	}
-	return m.start(m.Metrics.snapMarshal)
-}
-
-// startSnapSave begins saving a snapshot, from its file to the record in the log.
-func (m *Meter) startSnapSave() func() {
-	if m == nil {
-		return nothing
-	}
-	return m.start(m.Metrics.snapSave)
-}
-
-// StartDatabaseSave begins saving a database that another member sends. The meter must not be nil.
+// StartDatabaseSave begins saving a database that another member sends.
 func (m *Meter) StartDatabaseSave() func() { return m.start(m.Metrics.snapFileSave) }
 
-// StartDatabaseSync begins the sync of that database. The meter must not be nil.
+// StartDatabaseSync begins the sync of that database.
 func (m *Meter) StartDatabaseSync() func() { return m.start(m.Metrics.snapFileFsync) }
 
 func (m *Meter) start(h prometheus.Histogram) func() {

@@ -24,8 +24,6 @@ type Append struct {
 	HardState *raftpb.HardState
 	// Entries are contiguous; the first may overwrite what an earlier append wrote.
 	Entries []*raftpb.Entry
-	// responses are kept by raft; here only their number counts: an append someone waits for is synced.
-	responses []*raftpb.Message
 	// MustSync is raft's word that entries, term or vote changed.
 	MustSync bool
 	// Seq numbers the appends of one run, rising.
