@@ -131,24 +131,20 @@ func mergeWorks(works []*ApplyWork) *ApplyWork {
 	if len(works) == 1 {
 		return works[0]
 	}
-	total, waited := 0, false
+	total := 0
 	for _, w := range works {
 		total += len(w.Entries)
-		waited = waited || w.Waiters != nil
 	}
 	merged := &ApplyWork{Entries: make([]*raftpb.Entry, 0, total)}
-	if waited {
-		merged.Waiters = make([]*Propose, 0, total)
-	}
 	for _, w := range works {
+		if w.Waiters != nil {
+			if merged.Waiters == nil {
+				merged.Waiters = make([]*Propose, total)
+			}
+			copy(merged.Waiters[len(merged.Entries):], w.Waiters)
+		}
 		merged.Entries = append(merged.Entries, w.Entries...)
 		merged.Bytes += w.Bytes
-		switch {
-		case w.Waiters != nil:
-			merged.Waiters = append(merged.Waiters, w.Waiters...)
-		case waited:
-			merged.Waiters = append(merged.Waiters, make([]*Propose, len(w.Entries))...)
-		}
 	}
 	return merged
 }

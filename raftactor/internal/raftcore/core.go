@@ -513,11 +513,4 @@ func (c *Core) nextView() *View {
 	return &next
 }
 
-func (c *Core) isLearner() bool {
-	for _, id := range c.conf.GetLearners() {
-		if id == uint64(c.cfg.Member) {
-			return true
-		}
-	}
-	return false
-}
+func (c *Core) isLearner() bool { return slices.Contains(c.conf.GetLearners(), uint64(c.cfg.Member)) }

@@ -122,16 +122,12 @@ func (l *MemLog) append(entries []*raftpb.Entry) {
 	actors.Must(first > l.offset && first <= l.last()+1,
 		"append of entries from %d to a log of %d to %d", first, l.offset+1, l.last())
 	if keep := first - l.offset - 1; keep < uint64(len(l.entries)) {
-		for _, e := range l.entries[keep:] {
-			l.bytes -= logentry.Bytes(e)
-		}
+		l.bytes -= uint64(logentry.TotalBytes(l.entries[keep:]))
 		kept := make([]*raftpb.Entry, keep, keep+uint64(len(entries)))
 		copy(kept, l.entries)
 		l.entries = kept
 	}
-	for _, e := range entries {
-		l.bytes += logentry.Bytes(e)
-	}
+	l.bytes += uint64(logentry.TotalBytes(entries))
 	l.entries = append(l.entries, entries...)
 }
 

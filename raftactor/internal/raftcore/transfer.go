@@ -1,6 +1,8 @@
 package raftcore
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
@@ -47,8 +49,7 @@ func (c *Core) onTransfer(m *Transfer) {
 
 // endTransfers answers the transfers to the member that leads now, and those that have waited for the request timeout.
 func (c *Core) endTransfers(leader proto.MemberID) {
-	kept := c.transfers.waiting[:0]
-	for _, m := range c.transfers.waiting {
+	c.transfers.waiting = slices.DeleteFunc(c.transfers.waiting, func(m *Transfer) bool {
 		switch {
 		case m.To == leader, m.ToSuccessor && leader != 0 && leader != c.cfg.Member:
 			c.emit(AnswerTransfer{m.Answer, nil})
@@ -57,11 +58,10 @@ func (c *Core) endTransfers(leader proto.MemberID) {
 		case m.deadline <= c.now:
 			c.emit(AnswerTransfer{m.Answer, rafterr.ErrTransferTimeout})
 		default:
-			kept = append(kept, m)
+			return false
 		}
-	}
-	clear(c.transfers.waiting[len(kept):])
-	c.transfers.waiting = kept
+		return true
+	})
 }
 
 // handLeadershipOver asks the successor to take over. Nothing happens while a transfer is under way.

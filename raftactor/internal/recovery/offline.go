@@ -16,10 +16,8 @@ func CreateRestoredLog(d disk.Disk, walDir, snapDir string, meta wal.LogMeta,
 	members []proto.Member) (wal.SnapshotRecord, []proto.BucketWrite, error) {
 	cluster, index := &proto.Membership{Members: members}, uint64(len(members))
 	start := wal.SnapshotRecord{Index: proto.Index(index), Term: 1, ConfState: membership.ConfStateOf(cluster)}
-	err := wal.SaveSnapFile(d, snapDir, &raftpb.Snapshot{
-		Data:     membership.EncodeV2Members(cluster, index),
-		Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: new(uint64(1)), ConfState: start.ConfState},
-	})
+	db := membership.DatabaseState{Index: start.Index, Term: start.Term, Membership: cluster}
+	err := wal.SaveSnapFile(d, snapDir, membership.SnapshotOf(db))
 	if err != nil {
 		return start, nil, err
 	}

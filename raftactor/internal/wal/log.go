@@ -277,12 +277,7 @@ func (l *Log) fail(err error) error {
 
 // Release closes the segments that are not needed to recover from the snapshot record at upTo, which must be durable.
 func (l *Log) Release(upTo proto.Index) error {
-	keep := 0
-	for i := range l.segments {
-		if l.segments[i].first <= upTo {
-			keep = i
-		}
-	}
+	keep := max(0, segmentFor(l.segments, upTo))
 	err := closeSegments(l.segments[:keep])
 	l.released = append(l.released, l.segments[:keep]...)
 	l.segments = append([]segment(nil), l.segments[keep:]...)

@@ -217,7 +217,7 @@ func (l *logReader) qualify(damage *LogDamage, raw rawRecord, head bool) {
 	if raw.whole != nil && l.checkSum(raw, head) == nil {
 		damage.Garbled = false // only the padding is damaged
 	}
-	if chain := &l.collect.chain; chain.base+proto.Index(len(chain.entries)) >= l.collect.applied {
+	if l.collect.chain.last() >= l.collect.applied {
 		damage.HidesApplied = false
 	}
 }

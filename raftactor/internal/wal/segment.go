@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,20 +37,20 @@ func (s *segment) name() string {
 
 // parseSegmentName reads a segment's name; ok is false for any other file.
 func parseSegmentName(name string) (s segment, ok bool) {
-	base, ok := strings.CutSuffix(name, segmentSuffix)
-	if !ok || len(base) != 2*segmentNameDigits+1 || base[segmentNameDigits] != '-' {
-		return segment{}, false
-	}
-	number, err := strconv.ParseUint(base[:segmentNameDigits], 16, 64)
-	if err != nil {
-		return segment{}, false
-	}
-	first, err := strconv.ParseUint(base[segmentNameDigits+1:], 16, 64)
-	if err != nil {
-		return segment{}, false
-	}
+	number, first, ok := parseNumberedName(name, segmentSuffix)
 	s = segment{number: number, first: proto.Index(first)}
-	return s, s.name() == name
+	return s, ok && s.name() == name
+}
+
+// parseNumberedName reads the two hex numbers in the name of a segment or a .snap file.
+func parseNumberedName(name, suffix string) (first, second uint64, ok bool) {
+	base, ok := strings.CutSuffix(name, suffix)
+	if !ok || len(base) != 2*segmentNameDigits+1 || base[segmentNameDigits] != '-' {
+		return 0, 0, false
+	}
+	first, firstErr := strconv.ParseUint(base[:segmentNameDigits], 16, 64)
+	second, secondErr := strconv.ParseUint(base[segmentNameDigits+1:], 16, 64)
+	return first, second, firstErr == nil && secondErr == nil
 }
 
 // nextSegmentTemporary names the file a segment is prepared as. Two names alternate, as in etcd, which opens the next
@@ -120,9 +121,7 @@ func closeSegments(segments []segment) error {
 		if segments[i].file == nil {
 			continue
 		}
-		if err := segments[i].file.Close(); err != nil && first == nil {
-			first = err
-		}
+		first = cmp.Or(first, segments[i].file.Close())
 		segments[i].file = nil
 	}
 	return first

@@ -7,14 +7,13 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
-
-	"troupe/proto"
-	"troupe/raftactor/disk"
 
 	"go.etcd.io/raft/v3/raftpb"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
 )
 
 const (
@@ -26,20 +25,6 @@ const (
 // SnapFileName returns the name of the file for a snapshot: term and index, so that names sort by age.
 func SnapFileName(term proto.Term, index proto.Index) string {
 	return fmt.Sprintf("%016x-%016x%s", uint64(term), uint64(index), snapSuffix)
-}
-
-// parseSnapFileName reads such a name; ok is false for any other file.
-func parseSnapFileName(name string) (term proto.Term, index proto.Index, ok bool) {
-	base, ok := strings.CutSuffix(name, snapSuffix)
-	if !ok || len(base) != 33 || base[16] != '-' {
-		return 0, 0, false
-	}
-	t, termErr := strconv.ParseUint(base[:16], 16, 64)
-	i, indexErr := strconv.ParseUint(base[17:], 16, 64)
-	if termErr != nil || indexErr != nil {
-		return 0, 0, false
-	}
-	return proto.Term(t), proto.Index(i), true
 }
 
 // SaveSnapFile writes a .snap file atomically and durably, replacing one of the same term and index. It may be retried
@@ -132,7 +117,7 @@ func ListSnapFiles(d disk.Disk, dir string) ([]string, error) {
 		return nil, fmt.Errorf("list snapshot files: %w", err)
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
-		_, _, ok := parseSnapFileName(name)
+		_, _, ok := parseNumberedName(name, snapSuffix)
 		return !ok
 	})
 	slices.Sort(names)
