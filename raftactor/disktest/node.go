@@ -3,7 +3,7 @@ package disktest
 import (
 	"maps"
 	"math/rand/v2"
-	"sort"
+	"slices"
 )
 
 // node is a file or a directory: what is visible, what is durable, and the changes between the two, in order.
@@ -117,12 +117,7 @@ func (n *node) crash(random *rand.Rand) {
 		return
 	}
 	n.crashNames(random)
-	names := make([]string, 0, len(n.names))
-	for name := range n.names {
-		names = append(names, name)
-	}
-	sort.Strings(names) // a map's order is not the seed's
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(n.names)) { // a map's order is not the seed's
 		n.names[name].crash(random)
 	}
 }

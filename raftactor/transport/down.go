@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/transport/internal/codec"
 )
@@ -34,7 +35,7 @@ func (p *peer) suspect() {
 	}
 	p.t.tasks.Go(func() {
 		defer p.suspected.Store(false)
-		for wait := downPauseFirst; wait <= downPauseLast && pause(p.ctx, wait); wait *= 2 {
+		for wait := downPauseFirst; wait <= downPauseLast && actors.Pause(p.ctx, wait) == nil; wait *= 2 {
 			if p.disconnected() && p.refusesAll() && p.disconnected() {
 				reporter.ReportDown(p.id)
 				return

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"time"
+
+	"troupe/actors"
 )
 
 // probeReply is the JSON body of a probe's response.
@@ -23,7 +25,7 @@ func serveProbe(w http.ResponseWriter) {
 
 // runProbes probes the peer while it is reached. The stream readers report a peer that is down.
 func (p *peer) runProbes() {
-	for wait := redialInterval; pause(p.ctx, wait); {
+	for wait := redialInterval; actors.Pause(p.ctx, wait) == nil; {
 		wait = redialInterval
 		if _, reached := p.status.reached(); !reached {
 			continue

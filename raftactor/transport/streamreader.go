@@ -11,13 +11,14 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/transport/internal/codec"
 )
 
 // readStreams keeps one stream from the peer open until the peer ends.
 func (p *peer) readStreams(kind codec.Kind) {
-	for running := true; running; running = pause(p.ctx, redialInterval) {
+	for running := true; running; running = actors.Pause(p.ctx, redialInterval) == nil {
 		over := make(chan struct{})
 		next := sync.OnceFunc(func() { close(over) })
 		p.t.tasks.Go(func() {

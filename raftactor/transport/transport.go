@@ -173,13 +173,3 @@ func (t *Transport) beginTask() bool {
 	}
 	return !t.stopped
 }
-
-// pause waits for d and returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

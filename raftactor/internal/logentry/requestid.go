@@ -23,28 +23,22 @@ func RequestIDOf(data []byte) uint64 {
 		data = data[n:]
 		switch {
 		case number == requestFieldID && kind == protowire.VarintType:
-			id, n := protowire.ConsumeVarint(data)
-			if n < 0 {
-				return 0
-			}
+			var id uint64
+			id, n = protowire.ConsumeVarint(data) // 0 after an error
 			if id != 0 {
 				return id
 			}
-			data = data[n:]
 		case number == requestFieldHeader && kind == protowire.BytesType:
-			body, n := protowire.ConsumeBytes(data)
-			if n < 0 {
-				return 0
-			}
+			var body []byte
+			body, n = protowire.ConsumeBytes(data)
 			header = headerIDOf(body)
-			data = data[n:]
 		default:
-			n := protowire.ConsumeFieldValue(number, kind, data)
-			if n < 0 {
-				return 0
-			}
-			data = data[n:]
+			n = protowire.ConsumeFieldValue(number, kind, data)
 		}
+		if n < 0 {
+			return 0
+		}
+		data = data[n:]
 	}
 	return header
 }
@@ -57,10 +51,7 @@ func headerIDOf(data []byte) uint64 {
 		}
 		data = data[n:]
 		if number == headerFieldID && kind == protowire.VarintType {
-			id, n := protowire.ConsumeVarint(data)
-			if n < 0 {
-				return 0
-			}
+			id, _ := protowire.ConsumeVarint(data)
 			return id
 		}
 		if n = protowire.ConsumeFieldValue(number, kind, data); n < 0 {

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"crypto/sha1" //nolint:gosec // ids are etcd's hashes, not secrets
 	"encoding/binary"
 	"slices"
@@ -44,7 +45,7 @@ func NewClusterID(members []proto.Member) proto.ClusterID {
 // committed. They pass through apply like any others, and fill the members bucket there.
 func BootstrapEntries(members []proto.Member) []*raftpb.Entry {
 	sorted := slices.Clone(members)
-	slices.SortFunc(sorted, func(a, b proto.Member) int { return cmpIDs(a.ID, b.ID) })
+	slices.SortFunc(sorted, func(a, b proto.Member) int { return cmp.Compare(a.ID, b.ID) })
 	entries := make([]*raftpb.Entry, len(sorted))
 	for i := range sorted {
 		m := &sorted[i]

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -215,21 +216,11 @@ func changeMembers(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext
 		next.Member(id).IsLearner = false
 	default:
 		at, _ := slices.BinarySearchFunc(next.Members, id, func(x proto.Member, id proto.MemberID) int {
-			return cmpIDs(x.ID, id)
+			return cmp.Compare(x.ID, id)
 		})
 		next.Members = slices.Insert(next.Members, at, ctx.Member)
 	}
 	return next, []proto.BucketWrite{MemberWrite(next.Member(id))}
-}
-
-func cmpIDs(a, b proto.MemberID) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // MemberWrite returns the write that stores a member in the members bucket.

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -29,7 +30,7 @@ func DecodeV2Store(data []byte) (m *proto.Membership, keys []string, err error) 
 		}
 		m.Members = append(m.Members, member)
 	}
-	slices.SortFunc(m.Members, func(a, b proto.Member) int { return cmpIDs(a.ID, b.ID) })
+	slices.SortFunc(m.Members, func(a, b proto.Member) int { return cmp.Compare(a.ID, b.ID) })
 	for name := range cluster["removed_members"].children() {
 		id, err := strconv.ParseUint(name, 16, 64)
 		if err != nil {
