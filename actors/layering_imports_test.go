@@ -15,7 +15,7 @@ var layers = map[string][][]string{
 		{"integration"},
 	},
 	"storeactor": {
-		{"dbfile", "keytree", "metricset"},
+		{"dbfile", "keytree", "metricset", "valuecache"},
 		{"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck", "applymetrics"}, {"mvcc"},
 		{"backend"}, {"caretaker"}, {""},
 	},

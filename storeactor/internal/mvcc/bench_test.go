@@ -21,8 +21,8 @@ func filledRig(b *testing.B, n int, cold bool) *rig {
 	r.cache = 1 << 30
 	r.restart()
 	if cold {
-		r.m.cache.max = 0
-		r.m.cache.sweep(4 * n)
+		r.m.cache.Max = 0
+		r.m.cache.Sweep(4 * n)
 	}
 	return r
 }

@@ -493,7 +493,7 @@ func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
 	}
 	r.delete("a")
 	r.checkpoint()
-	r.m.cache.max = 0
+	r.m.cache.Max = 0
 	s := r.m.State()
 	if !s.file.Retain() {
 		t.Fatal("no handle")
@@ -531,10 +531,10 @@ func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
 func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 	const bound, valueBytes = 64 << 10, 1 << 10
 	r := newRig(t)
-	r.m.cache.max = bound
+	r.m.cache.Max = bound
 	for i := range 8 * bound / valueBytes {
 		r.mustRun(storetest.PutOf(strconv.Itoa(i), valueBytes))
-		if held := r.m.cache.table.Load().bytes.Load(); held > bound {
+		if held := r.m.cache.Bytes(); held > bound {
 			t.Fatalf("the cache holds %d bytes", held)
 		}
 	}
@@ -544,9 +544,9 @@ func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 		}
 		return true
 	})
-	r.m.cache.sweep(2 * r.m.tree.Len())
+	r.m.cache.Sweep(2 * r.m.tree.Len())
 	r.mustRun(storetest.PutOf("new", valueBytes))
-	if r.m.cache.load(r.m.entry([]byte("new")).live.last()) == nil {
+	if r.m.cache.Load(r.m.entry([]byte("new")).live.last()) == nil {
 		t.Error("the sweep has left no space for a write")
 	}
 }

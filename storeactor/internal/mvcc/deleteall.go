@@ -47,7 +47,7 @@ func (w *writing) deleteAll(doomed []*keyEntry) {
 		n := kv.size()
 		event.KeyValue = appendTombstone(b.bytes.take(tombstoneSize(e.key, v.Main), bulkChunkBytes)[:0], e.key, v.Main)
 		m.obsolete.replacing(e, v.Main)
-		m.cache.retire(e.live.last())
+		m.cache.Retire(e.live.last())
 		m.tree.Set(b.withTombstone(e, v))
 		m.leases.move(e.key, e.lease, 0)
 		m.keys--

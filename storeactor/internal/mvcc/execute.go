@@ -324,7 +324,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
 		leaseTTLMin: leaseTTLMin, quota: cmp.Or(quota, QuotaBytesDefault), obsolete: newObsoleteKeys(r.Keys.tree),
 	}
-	m.cache.growFor(m.keys)
+	m.cache.GrowFor(m.keys)
 	if r.Membership != nil {
 		m.clusterVersion = r.Membership.ClusterVersion
 	}
@@ -362,3 +362,12 @@ func (m *Machine) Handle() dbfile.FileView { return m.file }
 
 // OutputBytes is what the writes of this turn count for in the credit.
 func (m *Machine) OutputBytes() int { return m.out.Bytes }
+
+// SweepCache does one turn's share of the eviction.
+func (m *Machine) SweepCache() {
+	m.cache.GrowFor(m.keys)
+	m.cache.Sweep(cacheSweepValues + 4*m.out.puts)
+}
+
+// CacheBytes is the bound of the cache.
+func (m *Machine) CacheBytes() int64 { return m.cache.Max }

@@ -5,6 +5,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/valuecache"
 )
 
 // reader reads keys and values of one state: a published one, or the store's own in its turn. It belongs to one
@@ -13,7 +14,7 @@ type reader struct {
 	tree   *keyTree
 	counts countLog
 	recent recent
-	cache  *valueCache
+	cache  *valuecache.Cache
 	file   dbfile.FileView
 	// reopen gives a new handle when file was cut off. Only the store has it; everybody else begins again with a newer
 	// state.
@@ -77,7 +78,7 @@ func (r *reader) withScanned(result *proto.Result, err error) (*proto.Result, er
 // value gives the encoded KeyValue of a version that the index has. The bytes are shared and must not be written to.
 func (r *reader) value(f found) ([]byte, error) {
 	if f.head {
-		if b := r.cache.load(f.version); b != nil {
+		if b := r.cache.Load(f.version); b != nil {
 			return b, nil
 		}
 	}
@@ -89,14 +90,14 @@ func (r *reader) value(f found) ([]byte, error) {
 		return nil, err
 	}
 	if f.head {
-		r.cache.fill(f.version, b)
+		r.cache.Fill(f.version, b)
 	}
 	return b, nil
 }
 
 // cached gives the bytes of a head if they are in memory, else nil.
 func (r *reader) cached(v proto.Version) []byte {
-	if b := r.cache.load(v); b != nil {
+	if b := r.cache.Load(v); b != nil {
 		return b
 	}
 	return r.recent.find(v)

@@ -9,6 +9,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/valuecache"
 )
 
 // indexBuilder makes the index out of the records of the key bucket, which are added by key, then by version.
@@ -49,7 +50,7 @@ func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
 // RestoredKeys is a finished index.
 type RestoredKeys struct {
 	tree  *keyTree
-	cache *valueCache
+	cache *valuecache.Cache
 	// revision is the main revision of the last record, 1 when there is none.
 	revision proto.Revision
 	// keys is the number of living keys.
@@ -67,7 +68,7 @@ func newIndexBuilder(cacheBytes int64) *indexBuilder {
 		cacheBytes = cacheBytesDefault
 	}
 	return &indexBuilder{
-		restored: RestoredKeys{cache: newValueCache(cacheBytes), revision: 1, leases: new(newLeaseTable())},
+		restored: RestoredKeys{cache: valuecache.New(cacheBytes), revision: 1, leases: new(newLeaseTable())},
 		attached: map[proto.LeaseID]*keytree.Builder[keytree.NoRef]{},
 	}
 }

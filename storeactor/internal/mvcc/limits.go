@@ -20,18 +20,8 @@ const (
 	// cacheBytesDefault bounds the encoded current values held in memory.
 	cacheBytesDefault = 128 << 20
 	// cacheSweepValues is how many values one turn examines, beside four for each put, while the cache is over its
-	// target. cacheSweepEmptySlots empty slots count as one value.
-	cacheSweepValues     = 256
-	cacheSweepEmptySlots = 64
-	// cachedValueBytes is the size of a cachedValue.
-	cachedValueBytes = 48
-	// The cache has at least cacheSlotsMin slots, and at most about one for cacheBytesPerSlot of its bound. With
-	// cacheProbes places for each value, about 1 % of the values find none free in a table that is half full.
-	cacheSlotsMin     = 1024
-	cacheBytesPerSlot = 128
-	cacheProbes       = 4
-	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file.
-	cacheValueShare = 16
+	// target.
+	cacheSweepValues = 256
 
 	// recentChunkItems is how many stored changes one chunk of `recent` holds: small enough to be given back soon after
 	// a checkpoint, large enough that finding the chunk is cheap.

@@ -14,6 +14,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
+	"troupe/storeactor/internal/valuecache"
 )
 
 // TestMachine_IsTheNaiveStore executes random requests on the store and on the list of all changes, while
@@ -24,7 +25,7 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newRig(t)
 		if rapid.Bool().Draw(rt, "tiny cache") {
-			r.m.cache.max = 40
+			r.m.cache.Max = 40
 		}
 		n := storetest.NewNaive()
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
@@ -39,7 +40,7 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 			case 3:
 				r.stepOrCrash(rt)
 			case 4:
-				r.m.cache.sweep(5)
+				r.m.cache.Sweep(5)
 			}
 			step(rt, r, n)
 			checkState(rt, r, n)
@@ -177,12 +178,12 @@ func checkCache(rt *rapid.T, r *rig) {
 		if !e.alive() {
 			return true
 		}
-		if value, _ := r.m.cache.table.Load().find(e.live.last()); value != nil {
-			held += cacheCost(value.encoded)
+		if value := r.m.cache.Load(e.live.last()); value != nil {
+			held += valuecache.Cost(value)
 		}
 		return true
 	})
-	if counted := r.m.cache.table.Load().bytes.Load(); counted != held {
+	if counted := r.m.cache.Bytes(); counted != held {
 		rt.Fatalf("the cache counts %d bytes and holds %d", counted, held)
 	}
 }

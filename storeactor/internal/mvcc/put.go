@@ -74,11 +74,11 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	}
 	encoded := kv.encode()
 	if e.alive() {
-		m.cache.retire(e.live.last())
+		m.cache.Retire(e.live.last())
 	}
 	m.obsolete.replacing(e, v.Main)
 	n := e.withPut(v, lease)
-	m.cache.keep(v, encoded)
+	m.cache.Keep(v, encoded)
 	m.tree.Set(n)
 	m.leases.move(n.key, e.lease, lease)
 	event.Key, event.KeyValue = n.key, encoded

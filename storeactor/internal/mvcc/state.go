@@ -10,6 +10,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/keytree"
+	"troupe/storeactor/internal/valuecache"
 )
 
 // State is everything a reader may need of the store at one applied index. The store publishes a new one after each
@@ -45,7 +46,7 @@ type State struct {
 	counts countLog
 	recent recent
 	leases leaseView
-	cache  *valueCache
+	cache  *valuecache.Cache
 	file   dbfile.FileView // counted by the store; whoever else uses it retains it first
 	// defragNotices is the Machine's.
 	defragNotices uint64

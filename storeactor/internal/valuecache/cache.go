@@ -1,10 +1,25 @@
-package mvcc
+// Package valuecache keeps the current values of keys in memory, within a bound. Readers take no lock.
+package valuecache
 
 import (
 	"math/bits"
 	"sync/atomic"
 
 	"troupe/proto"
+)
+
+const (
+	// cacheSweepEmptySlots empty slots count as one value in a sweep.
+	cacheSweepEmptySlots = 64
+	// cachedValueBytes is the size of a cachedValue.
+	cachedValueBytes = 48
+	// The cache has at least cacheSlotsMin slots, and at most about one for cacheBytesPerSlot of its bound. With
+	// cacheProbes places for each value, about 1 % of the values find none free in a table that is half full.
+	cacheSlotsMin     = 1024
+	cacheBytesPerSlot = 128
+	cacheProbes       = 4
+	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file.
+	cacheValueShare = 16
 )
 
 // cachedValue is the encoded KeyValue of one version. A version's bytes never change, so all states share one cache.
@@ -14,8 +29,8 @@ type cachedValue struct {
 	used    atomic.Bool // read since the sweep passed by
 }
 
-// cacheCost is what an encoded value counts for in the cache.
-func cacheCost(encoded []byte) int64 { return int64(len(encoded)) + cachedValueBytes }
+// Cost is what an encoded value counts for in the cache.
+func Cost(encoded []byte) int64 { return int64(len(encoded)) + cachedValueBytes }
 
 // cacheSlot holds one value or none.
 type cacheSlot = atomic.Pointer[cachedValue]
@@ -61,43 +76,44 @@ func (t *cacheTable) place(value *cachedValue) {
 			return
 		}
 	}
-	t.bytes.Add(-cacheCost(value.encoded))
+	t.bytes.Add(-Cost(value.encoded))
 }
 
 func (t *cacheTable) evict(value *cachedValue, slot *cacheSlot) {
 	if slot.CompareAndSwap(value, nil) {
-		t.bytes.Add(-cacheCost(value.encoded))
+		t.bytes.Add(-Cost(value.encoded))
 	}
 }
 
-// valueCache holds current values in memory. What it drops is in `recent` or in the database. A hand moves over the
+// Cache holds current values in memory. What it drops is in `recent` or in the database. A hand moves over the
 // slots and drops what was not read since it last passed (second chance), so readers touch only atomic fields.
 //
-// It never holds more than max. Readers and the sweep keep it at its target, which leaves space for new writes.
-type valueCache struct {
+// It never holds more than Max. Readers and the sweep keep it at its target, which leaves space for new writes.
+type Cache struct {
 	table atomic.Pointer[cacheTable]
-	max   int64
+	Max   int64
 	hand  int // the slot the sweep goes on with
 }
 
-func newValueCache(max int64) *valueCache {
-	c := &valueCache{max: max}
+// New returns an empty cache of at most max bytes.
+func New(max int64) *Cache {
+	c := &Cache{Max: max}
 	c.table.Store(&cacheTable{slots: make([]cacheSlot, cacheSlotsMin)})
 	return c
 }
 
 // target leaves space for the largest value that fits.
-func (c *valueCache) target() int64 { return c.max - c.max/cacheValueShare }
+func (c *Cache) target() int64 { return c.Max - c.Max/cacheValueShare }
 
-// keep takes a value just written, if there is space. Otherwise readers find it in `recent` until the database has it.
-func (c *valueCache) keep(v proto.Version, encoded []byte) { c.add(v, encoded, c.max) }
+// Keep takes a value just written, if there is space. Otherwise readers find it in `recent` until the database has it.
+func (c *Cache) Keep(v proto.Version, encoded []byte) { c.add(v, encoded, c.Max) }
 
-// fill takes a value that a reader has read from the database, if there is space. Any goroutine.
-func (c *valueCache) fill(v proto.Version, encoded []byte) { c.add(v, encoded, c.target()) }
+// Fill takes a value that a reader has read from the database, if there is space. Any goroutine.
+func (c *Cache) Fill(v proto.Version, encoded []byte) { c.add(v, encoded, c.target()) }
 
-func (c *valueCache) add(v proto.Version, encoded []byte, limit int64) {
-	t, cost := c.table.Load(), cacheCost(encoded)
-	if len(encoded) == 0 || cost > c.max/cacheValueShare {
+func (c *Cache) add(v proto.Version, encoded []byte, limit int64) {
+	t, cost := c.table.Load(), Cost(encoded)
+	if len(encoded) == 0 || cost > c.Max/cacheValueShare {
 		return
 	}
 	if t.bytes.Add(cost) > limit {
@@ -107,8 +123,8 @@ func (c *valueCache) add(v proto.Version, encoded []byte, limit int64) {
 	t.place(&cachedValue{version: v, encoded: encoded})
 }
 
-// load returns the cached bytes or nil. Any goroutine.
-func (c *valueCache) load(v proto.Version) []byte {
+// Load returns the cached bytes or nil. Any goroutine.
+func (c *Cache) Load(v proto.Version) []byte {
 	value, _ := c.table.Load().find(v)
 	if value == nil {
 		return nil
@@ -119,16 +135,16 @@ func (c *valueCache) load(v proto.Version) []byte {
 	return value.encoded
 }
 
-// retire drops a value that was replaced. If a reader of an older state adds it again, it is evicted like any other.
-func (c *valueCache) retire(v proto.Version) {
+// Retire drops a value that was replaced. If a reader of an older state adds it again, it is evicted like any other.
+func (c *Cache) Retire(v proto.Version) {
 	t := c.table.Load()
 	if value, slot := t.find(v); value != nil {
 		t.evict(value, slot)
 	}
 }
 
-// sweep examines up to so many values while the cache is over its target. Store's turn only.
-func (c *valueCache) sweep(values int) {
+// Sweep examines up to so many values while the cache is over its target. Store's turn only.
+func (c *Cache) Sweep(values int) {
 	t, target := c.table.Load(), c.target()
 	for budget := values * cacheSweepEmptySlots; budget > 0 && t.bytes.Load() > target; budget-- {
 		c.hand = (c.hand + 1) & (len(t.slots) - 1)
@@ -141,28 +157,22 @@ func (c *valueCache) sweep(values int) {
 	}
 }
 
-// growFor makes two slots for each key, as far as the bound can fill them. What readers add to the old table meanwhile
+// GrowFor makes two slots for each key, as far as the bound can fill them. What readers add to the old table meanwhile
 // is dropped with it. Store's turn only.
-func (c *valueCache) growFor(keys int) {
-	old, slots := c.table.Load(), min(2*int64(keys), c.max/cacheBytesPerSlot)
+func (c *Cache) GrowFor(keys int) {
+	old, slots := c.table.Load(), min(2*int64(keys), c.Max/cacheBytesPerSlot)
 	if slots <= int64(len(old.slots)) {
 		return
 	}
 	t := &cacheTable{slots: make([]cacheSlot, 1<<bits.Len64(uint64(slots-1)))}
 	for i := range old.slots {
-		if value := old.slots[i].Load(); value != nil && t.bytes.Load()+cacheCost(value.encoded) <= c.max {
-			t.bytes.Add(cacheCost(value.encoded))
+		if value := old.slots[i].Load(); value != nil && t.bytes.Load()+Cost(value.encoded) <= c.Max {
+			t.bytes.Add(Cost(value.encoded))
 			t.place(value)
 		}
 	}
 	c.table.Store(t)
 }
 
-// SweepCache does one turn's share of the eviction.
-func (m *Machine) SweepCache() {
-	m.cache.growFor(m.keys)
-	m.cache.sweep(cacheSweepValues + 4*m.out.puts)
-}
-
-// CacheBytes is the bound of the cache.
-func (m *Machine) CacheBytes() int64 { return m.cache.max }
+// Bytes is what the cache counts against Max.
+func (c *Cache) Bytes() int64 { return c.table.Load().bytes.Load() }
