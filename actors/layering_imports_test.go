@@ -16,7 +16,7 @@ var layers = map[string][][]string{
 	},
 	"storeactor": {
 		{"dbfile", "keytree", "metricset", "valuecache"},
-		{"boltfile", "modelfile", "schema"}, {"storetest"}, {"requestcheck", "applymetrics"}, {"mvcc"},
+		{"boltfile", "modelfile", "schema", "keyspace"}, {"storetest"}, {"requestcheck", "applymetrics"}, {"mvcc"},
 		{"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {

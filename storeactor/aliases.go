@@ -5,6 +5,7 @@ import (
 
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/caretaker"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/requestcheck"
@@ -90,15 +91,15 @@ type (
 	// Alarm is one raised alarm: which member, which kind.
 	Alarm = mvcc.Alarm
 	// KeyspaceQuery asks which prefixes take the space.
-	KeyspaceQuery = mvcc.KeyspaceQuery
+	KeyspaceQuery = keyspace.Query
 	// PrefixUse is what the keys of one prefix take.
-	PrefixUse = mvcc.PrefixUse
+	PrefixUse = keyspace.PrefixUse
 	// Keyspace is a report of which prefixes take the space.
-	Keyspace = mvcc.Keyspace
+	Keyspace = keyspace.Report
 	// PrefixQuota limits what the keys of a prefix may take, history included.
-	PrefixQuota = mvcc.PrefixQuota
+	PrefixQuota = keyspace.PrefixQuota
 	// PrefixQuotaUse is such a quota and its use.
-	PrefixQuotaUse = mvcc.PrefixQuotaUse
+	PrefixQuotaUse = keyspace.PrefixQuotaUse
 	// RangeChunk is a piece of a range that is read bit by bit at one revision.
 	RangeChunk = mvcc.RangeChunk
 	// SnapshotInfo is what a database says about itself.
@@ -121,8 +122,8 @@ const (
 	LeaseCost = mvcc.LeaseCost
 	// KeyspaceDepthMax and KeyspaceTopMax bound a report on the keys: more rows are a list that nobody reads, and each
 	// level of depth may hold one prefix of the length of a key.
-	KeyspaceDepthMax = mvcc.KeyspaceDepthMax
-	KeyspaceTopMax   = mvcc.KeyspaceTopMax
+	KeyspaceDepthMax = keyspace.DepthMax
+	KeyspaceTopMax   = keyspace.TopMax
 )
 
 // EncodeAlarms gives the body, without header, of an AlarmResponse that lists the alarms of the type; NONE lists all.

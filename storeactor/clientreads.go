@@ -10,6 +10,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -44,7 +45,7 @@ func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error
 	}
 	report, state := walk.Finish(), c.State()
 	report.From, report.Through, report.Compacted = from, state.Revision, state.Compacted
-	report.Sizes, report.Quotas = state.Sizes, mvcc.QuotasWithin(state.PrefixQuotas, q.Within)
+	report.Sizes, report.Quotas = state.Sizes, keyspace.QuotasWithin(state.PrefixQuotas, q.Within)
 	return report, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -30,7 +31,7 @@ func (e *PrefixQuotaError) Error() string {
 // Requests that are not applied yet are not counted, so a prefix can exceed its quota by those. Only a put with
 // ignore_value under a quota reads the database, so only that can wait, or fail with ErrViewCutOff.
 func (c *Client) CheckPrefixQuotas(r *pb.InternalRaftRequest) (err error) {
-	q, cost := mvcc.ExceededQuota(c.State().PrefixQuotas, r, func(key []byte) (size int64) {
+	q, cost := keyspace.ExceededQuota(c.State().PrefixQuotas, r, func(key []byte) (size int64) {
 		if err == nil {
 			size, err = c.headBytes(key)
 		}

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,28 +11,12 @@ import (
 	"testing"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/schema"
 )
 
-func TestKeyspace_PrefixesOfKeys(t *testing.T) {
-	for _, c := range []struct {
-		key   string
-		depth int
-		want  string
-	}{
-		{"", 1, ""}, {"a", 1, ""}, {"a/", 1, "a/"}, {"a/b", 1, "a/"}, {"a/b", 2, "a/"}, {"a/b/c", 2, "a/b/"},
-		{"a/b/c/d", 2, "a/b/"}, {"/", 1, "/"}, {"/a", 1, "/"}, {"/a/b", 1, "/a/"},
-		{"/registry/pods/ns/p", 2, "/registry/pods/"},
-		{"//a", 1, "//"}, {"a//b", 2, "a//"},
-	} {
-		if got := string(prefixOf([]byte(c.key), c.depth)); got != c.want {
-			t.Errorf("prefix of %q at depth %d: %q, want %q", c.key, c.depth, got, c.want)
-		}
-	}
-}
-
 // walkAll makes a report in pieces of a size.
-func walkAll(t *testing.T, v func() *View, q KeyspaceQuery, most int) Keyspace {
+func walkAll(t *testing.T, v func() *View, q keyspace.Query, most int) keyspace.Report {
 	t.Helper()
 	w := NewKeyspaceWalk(q)
 	for range 1_000_000 {
@@ -44,14 +29,14 @@ func walkAll(t *testing.T, v func() *View, q KeyspaceQuery, most int) Keyspace {
 		}
 	}
 	t.Fatal("the walk does not end")
-	return Keyspace{}
+	return keyspace.Report{}
 }
 
 // naiveUses adds up the records of the key bucket, all of which must be in the file.
-func naiveUses(t *testing.T, r *rig, q KeyspaceQuery) map[string]PrefixUse {
+func naiveUses(t *testing.T, r *rig, q keyspace.Query) map[string]keyspace.PrefixUse {
 	t.Helper()
-	uses := map[string]PrefixUse{}
-	rowOf := func(key []byte) string { return max(string(prefixOf(key, q.Depth)), string(q.Within)) }
+	uses := map[string]keyspace.PrefixUse{}
+	rowOf := func(key []byte) string { return max(string(keyspace.PrefixOf(key, q.Depth)), string(q.Within)) }
 	newest := map[string][]byte{}
 	sizes := map[string]int64{}
 	err := r.m.file.Scan(proto.BucketKey, nil, nil, func(key, record []byte) bool {
@@ -107,20 +92,20 @@ func TestKeyspace_IsWhatTheFileHolds(t *testing.T) {
 			}
 			r.compactAll()
 		}
-		q := KeyspaceQuery{Depth: 1 + random.IntN(4), Top: 1000}
+		q := keyspace.Query{Depth: 1 + random.IntN(4), Top: 1000}
 		if random.IntN(3) == 0 {
 			q.Within = []byte(parts[random.IntN(len(parts))])
 		}
 		early := walkAll(t, r.view, q, 1+random.IntN(20))
 		r.checkpoint()
 		want := naiveUses(t, r, q)
-		for _, report := range []Keyspace{early, walkAll(t, r.view, q, 1<<20)} {
-			got := map[string]PrefixUse{}
+		for _, report := range []keyspace.Report{early, walkAll(t, r.view, q, 1<<20)} {
+			got := map[string]keyspace.PrefixUse{}
 			for _, use := range report.Prefixes {
-				got[string(use.Prefix)] = PrefixUse{Keys: use.Keys, LiveBytes: use.LiveBytes, Revisions: use.Revisions,
+				got[string(use.Prefix)] = keyspace.PrefixUse{Keys: use.Keys, LiveBytes: use.LiveBytes, Revisions: use.Revisions,
 					Bytes: use.Bytes}
 			}
-			same := func(a, b PrefixUse) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
+			same := func(a, b keyspace.PrefixUse) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 			if len(got) != len(report.Prefixes) || !maps.EqualFunc(got, want, same) {
 				t.Fatalf("seed %d, %+v:\n got %v\nwant %v", seed, q, got, want)
 			}
@@ -141,7 +126,7 @@ func TestKeyspace_FlatSplitsKeysWithoutASlashByWords(t *testing.T) {
 		"dir/":  {"dir/job-": 2},
 	} {
 		for _, piece := range []int{2, 100} {
-			report, got := walkAll(t, r.view, KeyspaceQuery{Top: 50, Within: []byte(within), Flat: true}, piece),
+			report, got := walkAll(t, r.view, keyspace.Query{Top: 50, Within: []byte(within), Flat: true}, piece),
 				map[string]int64{}
 			for _, use := range report.Prefixes {
 				got[string(use.Prefix)] = use.Keys
@@ -159,10 +144,10 @@ func TestKeyspace_IsBoundedAndLosesNothing(t *testing.T) {
 	for i := range 500 {
 		r.put(fmt.Sprintf("p%03d/key", i), strings.Repeat("v", i))
 	}
-	long := strings.Repeat("x", 10*keyspacePrefixBytesMax) + "/"
+	long := strings.Repeat("x", 10*keyspace.PrefixBytesMax) + "/"
 	r.put(long+"key", strings.Repeat("v", 1000))
-	all := walkAll(t, r.view, KeyspaceQuery{Depth: 1, Top: 1000}, 7)
-	few := walkAll(t, r.view, KeyspaceQuery{Depth: 1, Top: 3}, 7)
+	all := walkAll(t, r.view, keyspace.Query{Depth: 1, Top: 1000}, 7)
+	few := walkAll(t, r.view, keyspace.Query{Depth: 1, Top: 3}, 7)
 	if len(few.Prefixes) != 3 || few.OtherPrefixes != 498 || fmt.Sprint(few.Total) != fmt.Sprint(all.Total) {
 		t.Fatalf("%d rows, %d others, total %+v and %+v", len(few.Prefixes), few.OtherPrefixes, few.Total, all.Total)
 	}
@@ -173,13 +158,13 @@ func TestKeyspace_IsBoundedAndLosesNothing(t *testing.T) {
 	if sum.Bytes != few.Total.Bytes || sum.Keys != 501 {
 		t.Errorf("rows and others are %+v, total %+v", sum, few.Total)
 	}
-	if p := few.Prefixes[0]; !p.Cut || len(p.Prefix) != keyspacePrefixBytesMax {
+	if p := few.Prefixes[0]; !p.Cut || len(p.Prefix) != keyspace.PrefixBytesMax {
 		t.Errorf("the first row is %.20q of %d bytes, cut: %v", p.Prefix, len(p.Prefix), p.Cut)
 	}
 	if string(few.Prefixes[1].Prefix) != "p499/" || string(few.Prefixes[2].Prefix) != "p498/" {
 		t.Errorf("rows 2 and 3 are %q and %q", few.Prefixes[1].Prefix, few.Prefixes[2].Prefix)
 	}
-	largest := slices.MaxFunc(all.Prefixes, func(a, b PrefixUse) int { return compareUse(&a, &b) })
+	largest := slices.MaxFunc(all.Prefixes, func(a, b keyspace.PrefixUse) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	if !bytes.Equal(largest.Prefix, all.Prefixes[0].Prefix) {
 		t.Error("the rows are not sorted")
 	}
@@ -195,7 +180,7 @@ func TestKeyspace_OneKeyWithALongPastIsWalkedInPiecesToo(t *testing.T) {
 		}
 	}
 	pieces := 0
-	report := walkAll(t, func() *View { pieces++; return r.view() }, KeyspaceQuery{Depth: 1, Top: 1}, 5)
+	report := walkAll(t, func() *View { pieces++; return r.view() }, keyspace.Query{Depth: 1, Top: 1}, 5)
 	if use := report.Total; use.Revisions != 220 || use.Keys != 0 || pieces < 40 {
 		t.Errorf("%+v in %d pieces", use, pieces)
 	}
@@ -203,11 +188,11 @@ func TestKeyspace_OneKeyWithALongPastIsWalkedInPiecesToo(t *testing.T) {
 
 func TestKeyspace_OpensOneLevelBelowAPrefix(t *testing.T) {
 	r := newRig(t)
-	deep := strings.Repeat("x/", KeyspaceDepthMax+2)
+	deep := strings.Repeat("x/", keyspace.DepthMax+2)
 	for _, key := range []string{"/a/b/c/k1", "/a/b/d/e/k2", "/a/bb/c/k3", "user:1", deep + "y/k"} {
 		r.put(key, "v")
 	}
-	rows := func(q KeyspaceQuery) string {
+	rows := func(q keyspace.Query) string {
 		var names []string
 		for _, use := range walkAll(t, r.view, q, 2).Prefixes {
 			names = append(names, string(use.Prefix))
@@ -219,15 +204,15 @@ func TestKeyspace_OpensOneLevelBelowAPrefix(t *testing.T) {
 		"": " /a/b/ /a/bb/ x/x/", "/": "/a/", "/a/b/": "/a/b/c/ /a/b/d/", "/a/b": "/a/b/c/ /a/b/d/ /a/bb/c/",
 		"/a/b/c/": "/a/b/c/", "/a/b/c/k": "/a/b/c/k", "us": "us", deep: deep + "y/",
 	} {
-		q := KeyspaceQuery{Within: []byte(within), Top: 9}
+		q := keyspace.Query{Within: []byte(within), Top: 9}
 		if q.Depth = q.DepthBelow(); rows(q) != want {
 			t.Errorf("below %q: %q, want %q", within, rows(q), want)
 		}
 	}
-	if got := rows(KeyspaceQuery{Within: []byte("/a/b/c/"), Depth: 2, Top: 9}); got != "/a/b/c/" {
+	if got := rows(keyspace.Query{Within: []byte("/a/b/c/"), Depth: 2, Top: 9}); got != "/a/b/c/" {
 		t.Errorf("at a depth above the prefix: %q", got)
 	}
-	if k := walkAll(t, r.view, KeyspaceQuery{Within: []byte("/a/"), Flat: true}, 1); k.SkippedKeys != 3 {
+	if k := walkAll(t, r.view, keyspace.Query{Within: []byte("/a/"), Flat: true}, 1); k.SkippedKeys != 3 {
 		t.Errorf("flat skipped %d keys", k.SkippedKeys)
 	}
 }
@@ -237,29 +222,29 @@ func TestKeyspace_ListsTheLargestAndTheMostRewrittenKeys(t *testing.T) {
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(40) {
 		r.put(fmt.Sprintf("k/%d", i), strings.Repeat("v", 1000*i))
 	}
-	long := strings.Repeat("x", 2*keyspacePrefixBytesMax)
+	long := strings.Repeat("x", 2*keyspace.PrefixBytesMax)
 	r.put(long, strings.Repeat("v", 50_000))
 	for range 30 {
 		r.put("k/1", "v")
 	}
 	r.delete("k/38")
-	summary := func(keys []PrefixUse) (s string) {
+	summary := func(keys []keyspace.PrefixUse) (s string) {
 		for _, k := range keys {
 			s += fmt.Sprintf("%.4s:%d:%d ", k.Prefix, k.Keys, k.Revisions)
 		}
 		return s
 	}
 	for _, piece := range []int{3, 1000} {
-		k := walkAll(t, r.view, KeyspaceQuery{Depth: 1, Top: 3}, piece)
+		k := walkAll(t, r.view, keyspace.Query{Depth: 1, Top: 3}, piece)
 		if got := summary(k.LargestKeys) + "| " + summary(k.RewrittenKeys); got !=
 			"xxxx:1:1 k/39:1:1 k/38:0:2 | k/1:1:31 k/38:0:2 " {
 			t.Errorf("in pieces of %d: %s", piece, got)
 		}
-		if first := k.LargestKeys[0]; !first.Cut || len(first.Prefix) != keyspacePrefixBytesMax {
+		if first := k.LargestKeys[0]; !first.Cut || len(first.Prefix) != keyspace.PrefixBytesMax {
 			t.Errorf("a long key has %d bytes, cut: %t", len(first.Prefix), first.Cut)
 		}
 	}
-	if k := walkAll(t, r.view, KeyspaceQuery{Depth: 1, Top: 1000}, 9); len(k.LargestKeys) != keyspaceKeysMax {
+	if k := walkAll(t, r.view, keyspace.Query{Depth: 1, Top: 1000}, 9); len(k.LargestKeys) != keyspace.KeysMax {
 		t.Errorf("%d keys are listed", len(k.LargestKeys))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -12,17 +13,15 @@ type KeyspaceWalk struct {
 	keys schema.KeyRange // what is left
 	// after is the last version counted of the key that is first in keys.
 	after proto.Version
-	sums  keyspaceSums
+	sums  keyspace.Sums
 	bytes []byte // for the keys of versions
 }
 
-// NewKeyspaceWalk begins a walk, with the query's numbers brought within their limits.
-func NewKeyspaceWalk(q KeyspaceQuery) *KeyspaceWalk {
+// NewKeyspaceWalk begins a walk.
+func NewKeyspaceWalk(q keyspace.Query) *KeyspaceWalk {
 	keys := schema.PrefixRange(q.Within)
 	keys.From = bytes.Clone(keys.From) // overwritten as the walk goes on
-	top := min(max(q.Top, 1), KeyspaceTopMax)
-	return &KeyspaceWalk{keys: keys, sums: keyspaceSums{flat: q.Flat, within: len(q.Within), top: top,
-		depth: min(max(q.Depth, 1), max(KeyspaceDepthMax, q.DepthBelow())), keys: keyRanking{top: min(top, keyspaceKeysMax)}}}
+	return &KeyspaceWalk{keys: keys, sums: keyspace.NewSums(q)}
 }
 
 // Piece counts about so many versions and keys; done says that none are left. After an error the walk can go on with
@@ -40,23 +39,20 @@ func (w *KeyspaceWalk) Piece(v *View, most int) (done bool, err error) {
 			return false
 		}
 		most--
-		if w.sums.skips(e.key) {
-			w.sums.report.SkippedKeys++
+		if !w.sums.BeginKey(e.key) {
 			return true
 		}
-		ofPrefix, ofKey := w.sums.of(e.key), w.sums.keys.of(e.key)
 		e.eachAfter(w.after, func(version proto.Version, kind versionKind) bool {
 			if most <= 0 {
 				done = false
 				return false
 			}
 			most--
-			var use PrefixUse
+			var use keyspace.PrefixUse
 			if use, err = w.useOf(v, e, version, kind); err != nil {
 				return false
 			}
-			ofPrefix.add(&use)
-			ofKey.add(&use)
+			w.sums.Add(&use)
 			w.after = version
 			return true
 		})
@@ -66,7 +62,8 @@ func (w *KeyspaceWalk) Piece(v *View, most int) (done bool, err error) {
 }
 
 // useOf returns what one version takes.
-func (w *KeyspaceWalk) useOf(v *View, e *keyEntry, version proto.Version, kind versionKind) (PrefixUse, error) {
+func (w *KeyspaceWalk) useOf(v *View, e *keyEntry, version proto.Version,
+	kind versionKind) (keyspace.PrefixUse, error) {
 	size := schema.RevisionKeyBytes
 	if kind == versionTombstone {
 		kv := keyValue{key: e.key}
@@ -77,11 +74,11 @@ func (w *KeyspaceWalk) useOf(v *View, e *keyEntry, version proto.Version, kind v
 		w.bytes = schema.AppendVersionKey(w.bytes[:0], version)
 		stored, _, err := v.file.ValueSize(proto.BucketKey, w.bytes)
 		if err != nil {
-			return PrefixUse{}, err
+			return keyspace.PrefixUse{}, err
 		}
 		size += stored
 	}
-	use := PrefixUse{Revisions: 1, Bytes: int64(size)}
+	use := keyspace.PrefixUse{Revisions: 1, Bytes: int64(size)}
 	if kind == versionHead {
 		use.Keys, use.LiveBytes = 1, use.Bytes
 	}
@@ -89,4 +86,14 @@ func (w *KeyspaceWalk) useOf(v *View, e *keyEntry, version proto.Version, kind v
 }
 
 // Finish gives the report of a walk that is done.
-func (w *KeyspaceWalk) Finish() Keyspace { return w.sums.finish() }
+func (w *KeyspaceWalk) Finish() keyspace.Report { return w.sums.Finish() }
+
+// HeadBytes returns what the current revision of a key takes, or 0 if the key does not exist. It reads no value.
+func HeadBytes(v *View, key []byte) (int64, error) {
+	e := v.peek(key)
+	if e == nil || !e.alive() {
+		return 0, nil
+	}
+	use, err := new(KeyspaceWalk).useOf(v, e, e.live.last(), versionHead)
+	return use.Bytes, err
+}

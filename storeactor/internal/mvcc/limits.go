@@ -68,18 +68,6 @@ const (
 	eventScanMax = 1 << 16
 )
 
-// Limits of what is told about the space.
-const (
-	// KeyspaceDepthMax and KeyspaceTopMax bound a report on the keys: more rows are a list that nobody reads, and each
-	// level of depth may hold one prefix of the length of a key.
-	KeyspaceDepthMax = 16
-	KeyspaceTopMax   = 1000
-	// keyspacePrefixBytesMax cuts the prefixes in a report: keys may be as long as requests.
-	keyspacePrefixBytesMax = 256
-	// keyspaceKeysMax is the length of a report's two lists of single keys.
-	keyspaceKeysMax = 10
-)
-
 func init() {
 	if answerSmallBytes > answerChunkBytes {
 		panic("storeactor: limits contradict each other")

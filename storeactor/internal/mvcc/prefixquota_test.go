@@ -9,14 +9,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/storetest"
 )
 
 func TestPrefixQuota_WhichRequestsAreRefused(t *testing.T) {
-	quota := func(prefix string, used int64, known bool) PrefixQuotaUse {
-		return PrefixQuotaUse{PrefixQuota: PrefixQuota{Prefix: prefix, Limit: 1000}, Used: used, Known: known}
+	quota := func(prefix string, used int64, known bool) keyspace.PrefixQuotaUse {
+		return keyspace.PrefixQuotaUse{PrefixQuota: keyspace.PrefixQuota{Prefix: prefix, Limit: 1000},
+			Used: used, Known: known}
 	}
-	quotas := []PrefixQuotaUse{quota("/a/full/", 1200, true), quota("/a/", 500, true), quota("/a/free/", 0, true),
+	quotas := []keyspace.PrefixQuotaUse{quota("/a/full/", 1200, true), quota("/a/", 500, true), quota("/a/free/", 0, true),
 		quota("/new/", 0, false), quota("/b/", 2000, true), quota("/b/c/", 2000, true)}
 	put := func(key string, size int) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: storetest.PutOf(key, size).Put}}
@@ -46,14 +48,15 @@ func TestPrefixQuota_WhichRequestsAreRefused(t *testing.T) {
 		{"compaction", storetest.CompactAt(1), ""},
 	} {
 		got := ""
-		if q, _ := ExceededQuota(quotas, c.request, nil); q != nil {
+		if q, _ := keyspace.ExceededQuota(quotas, c.request, nil); q != nil {
 			got = q.Prefix
 		}
 		if got != c.want {
 			t.Errorf("%s: refused by %q, want %q", c.name, got, c.want)
 		}
 	}
-	if found := QuotasWithin(quotas, []byte("/a/fu")); len(found) != 2 || len(QuotasWithin(quotas, nil)) != len(quotas) {
+	if found := keyspace.QuotasWithin(quotas, []byte("/a/fu")); len(found) != 2 ||
+		len(keyspace.QuotasWithin(quotas, nil)) != len(quotas) {
 		t.Errorf("the quotas within /a/fu are %v", found)
 	}
 }
@@ -81,7 +84,7 @@ func (c *counter) step() bool {
 
 // Writes, compactions and restarts come in the middle of counts. The use is never too low, and exact at rest.
 func TestPrefixQuota_UseEqualsTheKeyspaceReport(t *testing.T) {
-	quotas := []PrefixQuota{{"a/", 1}, {"a/b/", 1}, {"c", 1}}
+	quotas := []keyspace.PrefixQuota{{"a/", 1}, {"a/b/", 1}, {"c", 1}}
 	for seed := range uint64(10) {
 		r, random := newRig(t), rand.New(rand.NewPCG(seed, 37))
 		r.m.SetPrefixQuotas(quotas)
@@ -106,7 +109,7 @@ func TestPrefixQuota_UseEqualsTheKeyspaceReport(t *testing.T) {
 			for atRest && c.step() {
 			}
 			for _, q := range r.m.State().PrefixQuotas {
-				want := walkAll(t, r.view, KeyspaceQuery{Within: []byte(q.Prefix)}, 1000).Total.Bytes
+				want := walkAll(t, r.view, keyspace.Query{Within: []byte(q.Prefix)}, 1000).Total.Bytes
 				if q.Known && q.Used < want || atRest && (!q.Known || q.Used != want) {
 					t.Fatalf("seed %d, step %d: %+v, and the report has %d", seed, i, q, want)
 				}
@@ -120,7 +123,7 @@ func TestPrefixQuota_CountsOnlyWhenItMust(t *testing.T) {
 	if r.put("a/k", "v"); r.m.State().PrefixQuotas != nil || r.m.NextPrefixCount() != nil {
 		t.Fatal("a store without quotas keeps a tally")
 	}
-	r.m.SetPrefixQuotas([]PrefixQuota{{"a/", 1}})
+	r.m.SetPrefixQuotas([]keyspace.PrefixQuota{{"a/", 1}})
 	if r.put("a/other", "v"); r.m.State().PrefixQuotas[0].Known {
 		t.Error("the use is known before a count")
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -18,11 +19,11 @@ type prefixTally struct {
 	due      []*talliedPrefix
 	counting *PrefixCount
 	// published is the immutable copy that states share; nil after a change.
-	published []PrefixQuotaUse
+	published []keyspace.PrefixQuotaUse
 }
 
 type talliedPrefix struct {
-	PrefixQuotaUse
+	keyspace.PrefixQuotaUse
 	// added is what was written since its last count began.
 	added int64
 	// stale says that it is to be counted when the next compaction of the index ends.
@@ -44,11 +45,11 @@ func (c *PrefixCount) Piece(v *View, most int) (done bool, err error) {
 }
 
 // SetPrefixQuotas is called before the machine executes anything. Their use is unknown until it is counted.
-func (m *Machine) SetPrefixQuotas(quotas []PrefixQuota) {
+func (m *Machine) SetPrefixQuotas(quotas []keyspace.PrefixQuota) {
 	m.tally = prefixTally{}
 	for _, q := range quotas {
 		m.tally.prefixes = append(m.tally.prefixes,
-			talliedPrefix{PrefixQuotaUse: PrefixQuotaUse{PrefixQuota: q}, stale: true})
+			talliedPrefix{PrefixQuotaUse: keyspace.PrefixQuotaUse{PrefixQuota: q}, stale: true})
 	}
 	m.tally.queueStale()
 }
@@ -62,7 +63,7 @@ func (m *Machine) NextPrefixCount() *PrefixCount {
 	p := t.due[0]
 	t.due, p.added = t.due[1:], 0
 	t.counting = &PrefixCount{prefix: p, tree: m.tree.Copy(),
-		walk: NewKeyspaceWalk(KeyspaceQuery{Within: []byte(p.Prefix)})}
+		walk: NewKeyspaceWalk(keyspace.Query{Within: []byte(p.Prefix)})}
 	return t.counting
 }
 
@@ -77,7 +78,7 @@ func (m *Machine) EndPrefixCount(c *PrefixCount, complete bool) {
 	p.Used, p.Known, p.stale = c.walk.Finish().Total.Bytes+p.added, complete, p.stale || !complete
 }
 
-func (t *prefixTally) quotas() (quotas []PrefixQuota) {
+func (t *prefixTally) quotas() (quotas []keyspace.PrefixQuota) {
 	for i := range t.prefixes {
 		quotas = append(quotas, t.prefixes[i].PrefixQuota)
 	}
@@ -87,7 +88,7 @@ func (t *prefixTally) quotas() (quotas []PrefixQuota) {
 // add counts a new record of a key.
 func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
 	for i := range t.prefixes {
-		if p := &t.prefixes[i]; p.covers(key) {
+		if p := &t.prefixes[i]; keyspace.Covers(&p.PrefixQuota, key) {
 			size := int64(schema.RevisionKeyBytes + len(record))
 			if tombstone {
 				size = int64(schema.TombstoneKeyBytes + len(record))
@@ -101,7 +102,7 @@ func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
 func (t *prefixTally) compacted(key []byte) {
 	for i := range t.prefixes {
 		p := &t.prefixes[i]
-		p.stale = p.stale || p.covers(key)
+		p.stale = p.stale || keyspace.Covers(&p.PrefixQuota, key)
 	}
 }
 
@@ -121,9 +122,9 @@ func (t *prefixTally) queueStale() {
 	})
 }
 
-func (t *prefixTally) publish() []PrefixQuotaUse {
+func (t *prefixTally) publish() []keyspace.PrefixQuotaUse {
 	if t.published == nil && len(t.prefixes) > 0 {
-		t.published = make([]PrefixQuotaUse, len(t.prefixes))
+		t.published = make([]keyspace.PrefixQuotaUse, len(t.prefixes))
 		for i := range t.prefixes {
 			if t.published[i] = t.prefixes[i].PrefixQuotaUse; !t.published[i].Known {
 				t.published[i].Used = 0

@@ -9,6 +9,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/valuecache"
 )
@@ -40,7 +41,7 @@ type State struct {
 	// Keys is the number of keys that exist.
 	Keys int
 	// PrefixQuotas are this member's quotas with their use; nil if it has none.
-	PrefixQuotas []PrefixQuotaUse
+	PrefixQuotas []keyspace.PrefixQuotaUse
 
 	tree   *keyTree
 	counts countLog

@@ -1,4 +1,4 @@
-package mvcc
+package keyspace
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,27 +24,18 @@ type PrefixQuotaUse struct {
 // under, and the other fields.
 const putRecordOverhead = 32
 
-func (q *PrefixQuota) covers(key []byte) bool {
+// Covers reports whether a key counts for a quota.
+func Covers(q *PrefixQuota, key []byte) bool {
 	return len(key) >= len(q.Prefix) && string(key[:len(q.Prefix)]) == q.Prefix
 }
 
-// HeadBytes returns what the current revision of a key takes, or 0 if the key does not exist. It reads no value.
-func HeadBytes(v *View, key []byte) (int64, error) {
-	e := v.peek(key)
-	if e == nil || !e.alive() {
-		return 0, nil
-	}
-	use, err := new(KeyspaceWalk).useOf(v, e, e.live.last(), versionHead)
-	return use.Bytes, err
-}
-
 // cost estimates what a request adds to the prefix. A txn costs as much as its dearer branch. A put with
-// ignore_value carries no value but stores the current one again, so it costs the HeadBytes of its key.
+// ignore_value carries no value but stores the current one again, so it costs the headBytes of its key.
 func (q *PrefixQuota) cost(put *pb.PutRequest, txn *pb.TxnRequest, headBytes func(key []byte) int64) int64 {
 	switch {
-	case put.GetIgnoreValue() && q.covers(put.Key):
+	case put.GetIgnoreValue() && Covers(q, put.Key):
 		return max(int64(putRecordOverhead+len(put.Key)), headBytes(put.Key))
-	case put != nil && q.covers(put.Key):
+	case put != nil && Covers(q, put.Key):
 		return int64(putRecordOverhead + len(put.Key) + len(put.Value))
 	case txn != nil:
 		return max(q.costOps(txn.Success, headBytes), q.costOps(txn.Failure, headBytes))

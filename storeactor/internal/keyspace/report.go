@@ -1,4 +1,6 @@
-package mvcc
+// Package keyspace adds up what the keys of each prefix take, and compares requests with the quotas of prefixes. It
+// reads nothing itself: package mvcc walks the index for it.
+package keyspace
 
 import (
 	"bytes"
@@ -12,14 +14,26 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// KeyspaceQuery asks which prefixes take the space.
-type KeyspaceQuery struct {
-	// Depth is how many parts of a key, each ended by '/', make its prefix: 1 to KeyspaceDepthMax. A '/' that a key begins
+// Limits of what is told about the space.
+const (
+	// DepthMax and TopMax bound a report on the keys: more rows are a list that nobody reads, and each
+	// level of depth may hold one prefix of the length of a key.
+	DepthMax = 16
+	TopMax   = 1000
+	// PrefixBytesMax cuts the prefixes in a report: keys may be as long as requests.
+	PrefixBytesMax = 256
+	// KeysMax is the length of a report's two lists of single keys.
+	KeysMax = 10
+)
+
+// Query asks which prefixes take the space.
+type Query struct {
+	// Depth is how many parts of a key, each ended by '/', make its prefix: 1 to DepthMax. A '/' that a key begins
 	// with ends no part, so that with 2 /registry/pods/default/web belongs to /registry/pods/. A key with fewer parts
 	// belongs to the prefix through its last '/', and one without any to the empty prefix. No prefix is shorter than
-	// Within. DepthBelow is permitted even if it is above KeyspaceDepthMax.
+	// Within. DepthBelow is permitted even if it is above DepthMax.
 	Depth int
-	// Top is how many prefixes are listed, 1 to KeyspaceTopMax; the others are summed up.
+	// Top is how many prefixes are listed, 1 to TopMax; the others are summed up.
 	Top int
 	// Within leaves out the keys that do not begin so.
 	Within []byte
@@ -30,7 +44,7 @@ type KeyspaceQuery struct {
 
 // DepthBelow returns the Depth that opens one level below Within. Unless Within ends with '/', its last part is
 // completed first: /registry/pods opens /registry/pods/default/, and the empty prefix /registry/pods/.
-func (q KeyspaceQuery) DepthBelow() int {
+func (q Query) DepthBelow() int {
 	parts := bytes.Count(bytes.TrimPrefix(q.Within, []byte("/")), []byte("/"))
 	if bytes.HasSuffix(q.Within, []byte("/")) {
 		return parts + 1
@@ -41,7 +55,7 @@ func (q KeyspaceQuery) DepthBelow() int {
 // PrefixUse is what the keys of one prefix take. Bytes are those of the records in the file, keys and values; what
 // pages add is in no prefix.
 type PrefixUse struct {
-	// Prefix is the prefix, at most keyspacePrefixBytesMax of it; Cut says that it is longer.
+	// Prefix is the prefix, at most PrefixBytesMax of it; Cut says that it is longer.
 	Prefix []byte
 	Cut    bool
 	// Keys is how many keys exist, LiveBytes what their present values take.
@@ -58,16 +72,16 @@ func (u *PrefixUse) add(v *PrefixUse) {
 	u.Bytes += v.Bytes
 }
 
-// detached returns u with a copy of its prefix, cut to keyspacePrefixBytesMax.
+// detached returns u with a copy of its prefix, cut to PrefixBytesMax.
 func (u PrefixUse) detached() PrefixUse {
-	u.Cut = len(u.Prefix) > keyspacePrefixBytesMax
-	u.Prefix = bytes.Clone(u.Prefix[:min(len(u.Prefix), keyspacePrefixBytesMax)])
+	u.Cut = len(u.Prefix) > PrefixBytesMax
+	u.Prefix = bytes.Clone(u.Prefix[:min(len(u.Prefix), PrefixBytesMax)])
 	return u
 }
 
-// Keyspace is a report. It is made in pieces beside all other work, each at the state published then, so that it is
+// Report answers a Query. It is made in pieces beside all other work, each at the state published then, so that it is
 // exact for a prefix that nobody wrote to meanwhile.
-type Keyspace struct {
+type Report struct {
 	// Prefixes are those that take the most, by Bytes.
 	Prefixes []PrefixUse
 	// Others sums up the other prefixes, of which there are OtherPrefixes; Total is everything.
@@ -75,9 +89,9 @@ type Keyspace struct {
 	OtherPrefixes int64
 	Total         PrefixUse
 	// LargestKeys are the single keys with the most Bytes, and RewrittenKeys those with the most Revisions, at least two.
-	// Prefix is the key. Each list has at most keyspaceKeysMax or Top of them.
+	// Prefix is the key. Each list has at most KeysMax or Top of them.
 	LargestKeys, RewrittenKeys []PrefixUse
-	// SkippedKeys is how many keys KeyspaceQuery.Flat left out, deleted ones with history among them.
+	// SkippedKeys is how many keys Query.Flat left out, deleted ones with history among them.
 	SkippedKeys int64
 	// Quotas are the prefix quotas that cover keys of the report, at the end.
 	Quotas []PrefixQuotaUse
@@ -87,8 +101,8 @@ type Keyspace struct {
 	Sizes                    dbfile.FileSizes
 }
 
-// prefixOf gives the prefix that a key belongs to at a depth.
-func prefixOf(key []byte, depth int) []byte {
+// PrefixOf gives the prefix that a key belongs to at a depth.
+func PrefixOf(key []byte, depth int) []byte {
 	end := 0
 	for depth > 0 {
 		i := bytes.IndexByte(key[end:], '/')
@@ -106,7 +120,7 @@ func prefixOf(key []byte, depth int) []byte {
 // no letter or digit, or before a digit that follows a letter.
 func wordPrefixOf(key []byte, first int) []byte {
 	// Words nest without limit (a, aa, aaa), so their length must bound the open prefixes.
-	key = key[:min(len(key), keyspacePrefixBytesMax+1)]
+	key = key[:min(len(key), PrefixBytesMax+1)]
 	for i := first + 1; i < len(key); i++ {
 		switch c := rune(key[i]); {
 		case c >= utf8.RuneSelf, unicode.IsLetter(c):
@@ -119,27 +133,40 @@ func wordPrefixOf(key []byte, first int) []byte {
 	return key
 }
 
-// keyspaceSums adds up prefixes whose keys come in order, and keeps those that take the most. It is pure. Its memory is
+// Sums adds up prefixes whose keys come in order, and keeps those that take the most. It is pure. Its memory is
 // bounded by depth and top, whatever the keys: one is open only while keys of it may follow, and each open one begins
 // with the one before.
-type keyspaceSums struct {
+type Sums struct {
 	depth, top int
-	// flat is KeyspaceQuery.Flat, and within the length of its Within.
+	// flat is Query.Flat, and within the length of its Within.
 	flat   bool
 	within int
 	open   []PrefixUse
 	keys   keyRanking
-	report Keyspace
+	report Report
 }
 
-// skips reports whether a key of the range is left out.
-func (s *keyspaceSums) skips(key []byte) bool {
-	return s.flat && bytes.IndexByte(key[s.within:], '/') >= 0
+// NewSums begins a report, with the query's numbers brought within their limits.
+func NewSums(q Query) Sums {
+	top := min(max(q.Top, 1), TopMax)
+	return Sums{flat: q.Flat, within: len(q.Within), top: top,
+		depth: min(max(q.Depth, 1), max(DepthMax, q.DepthBelow())), keys: keyRanking{top: min(top, KeysMax)}}
 }
 
-// of gives the sums of the prefix that a key belongs to, valid until the next call.
-func (s *keyspaceSums) of(key []byte) *PrefixUse {
-	prefix := key[:max(len(prefixOf(key, s.depth)), s.within)]
+// Add counts a version of the key that was begun last.
+func (s *Sums) Add(use *PrefixUse) {
+	s.open[len(s.open)-1].add(use)
+	s.keys.current.add(use)
+}
+
+// BeginKey goes on to a key, and returns false if the query leaves it out. A key may be begun again until another is.
+func (s *Sums) BeginKey(key []byte) bool {
+	if s.flat && bytes.IndexByte(key[s.within:], '/') >= 0 {
+		s.report.SkippedKeys++
+		return false
+	}
+	s.keys.begin(key)
+	prefix := key[:max(len(PrefixOf(key, s.depth)), s.within)]
 	if s.flat {
 		prefix = wordPrefixOf(key, s.within)
 	}
@@ -150,17 +177,17 @@ func (s *keyspaceSums) of(key []byte) *PrefixUse {
 	if n == 0 || len(s.open[n-1].Prefix) < len(prefix) {
 		s.open = append(s.open, PrefixUse{Prefix: bytes.Clone(prefix)})
 	}
-	return &s.open[len(s.open)-1]
+	return true
 }
 
 // close ends the innermost open prefix.
-func (s *keyspaceSums) close() {
+func (s *Sums) close() {
 	n := len(s.open) - 1
 	use := s.open[n]
 	s.open[n] = PrefixUse{}
 	s.open = s.open[:n]
 	s.report.Total.add(&use)
-	if len(use.Prefix) > keyspacePrefixBytesMax {
+	if len(use.Prefix) > PrefixBytesMax {
 		use = use.detached()
 	}
 	list := s.report.Prefixes
@@ -173,8 +200,8 @@ func (s *keyspaceSums) close() {
 	}
 }
 
-// finish gives the report.
-func (s *keyspaceSums) finish() Keyspace {
+// Finish gives the report.
+func (s *Sums) Finish() Report {
 	for len(s.open) > 0 {
 		s.close()
 	}

@@ -1,4 +1,4 @@
-package mvcc
+package keyspace
 
 import (
 	"bytes"
@@ -14,13 +14,12 @@ type keyRanking struct {
 	largest, rewritten []PrefixUse // the highest first
 }
 
-// of returns the sums of a key, valid until the next call. A key may be asked for again until another one is.
-func (r *keyRanking) of(key []byte) *PrefixUse {
+// begin makes a key the current one.
+func (r *keyRanking) begin(key []byte) {
 	if !bytes.Equal(key, r.current.Prefix) {
 		r.rankCurrent()
 		r.current.Prefix = append(r.current.Prefix, key...)
 	}
-	return &r.current
 }
 
 // rankCurrent enters the key that was summed up last.
