@@ -16,7 +16,8 @@ var layers = map[string][][]string{
 	},
 	"storeactor": {
 		{"dbfile", "keytree", "metricset", "valuecache"},
-		{"boltfile", "modelfile", "schema", "keyspace"}, {"storetest"}, {"requestcheck", "applymetrics"}, {"mvcc"},
+		{"boltfile", "modelfile", "schema", "keyspace"}, {"storetest"}, {"requestcheck", "applymetrics", "codec"},
+		{"mvcc"},
 		{"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {

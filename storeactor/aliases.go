@@ -5,6 +5,7 @@ import (
 
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/caretaker"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
@@ -89,7 +90,7 @@ func TxnSerializable(r *pb.TxnRequest) bool { return requestcheck.TxnSerializabl
 // Types of package internal/mvcc, which documents their fields and methods.
 type (
 	// Alarm is one raised alarm: which member, which kind.
-	Alarm = mvcc.Alarm
+	Alarm = codec.Alarm
 	// KeyspaceQuery asks which prefixes take the space.
 	KeyspaceQuery = keyspace.Query
 	// PrefixUse is what the keys of one prefix take.
@@ -127,7 +128,7 @@ const (
 )
 
 // EncodeAlarms gives the body, without header, of an AlarmResponse that lists the alarms of the type; NONE lists all.
-func EncodeAlarms(alarms []Alarm, kind pb.AlarmType) []byte { return mvcc.EncodeAlarms(alarms, kind) }
+func EncodeAlarms(alarms []Alarm, kind pb.AlarmType) []byte { return codec.EncodeAlarms(alarms, kind) }
 
 // QuotaCost estimates how many bytes a request adds to the file: PutCost, TxnCost, LeaseCost, otherwise 0.
 func QuotaCost(r *pb.InternalRaftRequest) int { return mvcc.QuotaCost(r) }

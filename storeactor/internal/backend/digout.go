@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
-	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -133,7 +133,7 @@ func (p *checkpointPlan) dropCompactedValues() (compacted proto.Revision, droppe
 			}
 			key := string(schema.KeyOfRecord(w.Value))
 			if changedLater[key] && !tombstone && v.Main < compacted {
-				own.Batch[j].Value, dropped = mvcc.WithoutValue(w.Value), true
+				own.Batch[j].Value, dropped = codec.WithoutValue(w.Value), true
 			}
 			changedLater[key] = true
 		}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
@@ -244,7 +245,7 @@ func (h *history) checkRecords(view dbfile.FileView, index proto.Index, compacti
 				bad = fmt.Errorf("record %v of index %d in a file at index %d", record.version, record.index, index)
 			}
 		case found && value != string(record.value) &&
-			(!h.diskWasFull || h.survives(record, compactions.Scheduled) || value != string(mvcc.WithoutValue(record.value))):
+			(!h.diskWasFull || h.survives(record, compactions.Scheduled) || value != string(codec.WithoutValue(record.value))):
 			bad = fmt.Errorf("record %v has the value %q", record.version, value)
 		case !found && h.survives(record, compactions.Scheduled):
 			bad = fmt.Errorf("record %v (key %s, tombstone %v) is lost; scheduled %d, finished %d",

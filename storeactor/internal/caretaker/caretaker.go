@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/metricset"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
@@ -275,7 +276,7 @@ func (c *caretaker) facts() quotaFacts {
 }
 
 // leave says once that an alarm which the quota did not raise stays.
-func (c *caretaker) leave(a mvcc.Alarm) {
+func (c *caretaker) leave(a codec.Alarm) {
 	if c.left == a.By || !c.cfg.AutoDisarm {
 		return
 	}

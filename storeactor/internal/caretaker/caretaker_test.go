@@ -14,6 +14,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
@@ -251,8 +252,8 @@ func TestQuotaRaises_AreBounded(t *testing.T) {
 	for id := range proto.RequestID(quotaRaisesMax + 2) {
 		q.Note(id) // 0 is none
 	}
-	if len(q.last) != quotaRaisesMax || q.raised(mvcc.Alarm{By: 1}) || !q.raised(mvcc.Alarm{By: 2}) ||
-		!q.raised(mvcc.Alarm{By: quotaRaisesMax + 1}) {
+	if len(q.last) != quotaRaisesMax || q.raised(codec.Alarm{By: 1}) || !q.raised(codec.Alarm{By: 2}) ||
+		!q.raised(codec.Alarm{By: quotaRaisesMax + 1}) {
 		t.Errorf("%d are known: %v", len(q.last), q.last)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -45,7 +46,7 @@ func (c *caretaker) defragFacts() *defragFacts {
 	s := c.store.State()
 	f := &defragFacts{
 		total: s.Sizes.Total, used: s.Sizes.InUse + s.Unwritten, compacted: s.Compacted, settling: c.quota.busy,
-		noSpace: slices.ContainsFunc(s.Alarms, func(a mvcc.Alarm) bool { return a.Type == pb.AlarmType_NOSPACE }),
+		noSpace: slices.ContainsFunc(s.Alarms, func(a codec.Alarm) bool { return a.Type == pb.AlarmType_NOSPACE }),
 		notices: mvcc.DefragNotices(s), diskFree: c.store.DiskFree,
 	}
 	if done := s.Compacting(); done != nil {

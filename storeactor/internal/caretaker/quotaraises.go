@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"troupe/proto"
-	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/codec"
 )
 
 // QuotaRaises knows the last requests with which this member's quota raised its NOSPACE alarm. An alarm says by which
@@ -31,7 +31,7 @@ func (q *QuotaRaises) Note(id proto.RequestID) {
 }
 
 // raised reports whether the quota raised the alarm. One that was found in the file counts as the quota's.
-func (q *QuotaRaises) raised(a mvcc.Alarm) bool {
+func (q *QuotaRaises) raised(a codec.Alarm) bool {
 	if a.By == 0 {
 		return true
 	}

@@ -10,6 +10,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 )
 
 // AuthLoader is the type of storeactor.Config.LoadAuth.
@@ -100,7 +101,7 @@ func (m *Machine) applyAuth(r *pb.InternalRaftRequest, index proto.Index) (*prot
 	for _, w := range outcome.Writes {
 		m.out.write(w)
 	}
-	result := newBytesResult(m.revision, outcome.Response)
+	result := codec.BytesResult(m.revision, outcome.Response)
 	if result.Login = outcome.Login; result.Login != nil {
 		m.out.Logins = append(m.out.Logins, *result.Login)
 	}

@@ -539,7 +539,7 @@ func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 		}
 	}
 	r.m.tree.Ascend(nil, func(e *keyEntry) bool {
-		if got := len(mustParse(r.m.mustHead(e), e.live.last()).value); got != valueBytes {
+		if got := len(mustParse(r.m.mustHead(e), e.live.last()).Value); got != valueBytes {
 			t.Errorf("%s has %d bytes", e.key, got)
 		}
 		return true

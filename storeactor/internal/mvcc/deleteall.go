@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 )
 
 // slab hands out small slices of one type, many of which share an allocation. What is taken from it is released when
@@ -43,9 +44,10 @@ func (w *writing) deleteAll(doomed []*keyEntry) {
 		v := w.next()
 		event := proto.Event{Version: v, Kind: proto.EventDelete, Key: e.key}
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
-		kv := keyValue{key: e.key}
-		n := kv.size()
-		event.KeyValue = appendTombstone(b.bytes.take(tombstoneSize(e.key, v.Main), bulkChunkBytes)[:0], e.key, v.Main)
+		kv := codec.KeyValue{Key: e.key}
+		n := kv.Size()
+		buffer := b.bytes.take(codec.TombstoneSize(e.key, v.Main), bulkChunkBytes)
+		event.KeyValue = codec.AppendTombstone(buffer[:0], e.key, v.Main)
 		m.obsolete.replacing(e, v.Main)
 		m.cache.Retire(e.live.last())
 		m.tree.Set(b.withTombstone(e, v))

@@ -4,6 +4,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -12,12 +13,12 @@ func (m *Machine) deleteRange(r *pb.DeleteRangeRequest) (*proto.Result, error) {
 	w := m.begin()
 	op := w.deleteRequest(r)
 	w.end()
-	return newResult(m.revision, &op, op.size()), nil
+	return codec.NewResult(m.revision, &op), nil
 }
 
 // deleteRequest deletes all living keys of a range, in order.
-func (w *writing) deleteRequest(r *pb.DeleteRangeRequest) opResult {
-	op := opResult{kind: opDelete}
+func (w *writing) deleteRequest(r *pb.DeleteRangeRequest) codec.OpResult {
+	op := codec.OpResult{Kind: codec.OpDelete}
 	var doomed []*keyEntry
 	var copier entryCopier
 	w.m.visit(schema.NewKeyRange(r.Key, r.RangeEnd), func(e *keyEntry) bool {
@@ -28,14 +29,14 @@ func (w *writing) deleteRequest(r *pb.DeleteRangeRequest) opResult {
 	})
 	if r.PrevKv {
 		w.m.out.Tally.Ranges++
-		op.previous = make([][]byte, len(doomed))
+		op.Previous = make([][]byte, len(doomed))
 		for i, e := range doomed {
-			op.previous[i] = w.m.mustHead(e)
+			op.Previous[i] = w.m.mustHead(e)
 		}
 	}
 	w.deleteAll(doomed)
-	op.deleted = int64(len(doomed))
-	op.revision = w.current()
+	op.Deleted = int64(len(doomed))
+	op.Revision = w.current()
 	w.m.out.Tally.Deletes++
 	return op
 }

@@ -4,6 +4,6 @@
 // must be told in an Output, and makes the immutable State that is published. A View reads one State. The Machine has
 // no clock or goroutine, and never writes the database.
 //
-// State, View and Alarm are public through package storeactor. What only the store's other packages need of
+// State and View are public through package storeactor. What only the store's other packages need of
 // them is therefore a function, not a method.
 package mvcc

@@ -11,6 +11,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/applymetrics"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
 )
@@ -23,7 +24,7 @@ import (
 type Machine struct {
 	reader // tree, recent, cache, file, revision, compacted: the live ones
 	leases leaseTable
-	alarms []Alarm
+	alarms []codec.Alarm
 	// defragNotices counts the entries made by DefragNotice.
 	defragNotices uint64
 	// noSpace and corrupt follow alarms.
@@ -193,7 +194,7 @@ func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 	case c.Answered != nil:
 		return c.Answered, nil
 	case c.Request == nil:
-		return newBytesResult(m.revision, nil), nil
+		return codec.BytesResult(m.revision, nil), nil
 	}
 	overQuota := m.quota > 0 && m.overQuota(c.Request)
 	m.scanned = 0
@@ -214,7 +215,7 @@ func isClusterVersion(w *proto.BucketWrite) bool {
 func (m *Machine) request(r *pb.InternalRaftRequest, index proto.Index, waited bool) (*proto.Result, error) {
 	if r.ClusterVersionSet != nil || r.ClusterMemberAttrSet != nil || r.DowngradeInfoSet != nil ||
 		r.DowngradeVersionTest != nil {
-		return newBytesResult(m.revision, nil), nil // apply's own cores have dealt with it
+		return codec.BytesResult(m.revision, nil), nil // apply's own cores have dealt with it
 	}
 	if err := m.gate(r); err != nil {
 		return nil, err
@@ -260,13 +261,9 @@ func (m *Machine) request(r *pb.InternalRaftRequest, index proto.Index, waited b
 func (m *Machine) authRequest(r *pb.InternalRaftRequest) (*proto.Result, error) {
 	switch {
 	case r.AuthStatus != nil:
-		var body []byte
-		if m.authEnabled {
-			body = appendVarintField(body, tagAuthOn, 1)
-		}
-		return newBytesResult(m.revision, appendVarintField(body, tagAuthNumber, m.authRevision)), nil
+		return codec.AuthStatusResult(m.revision, m.authEnabled, m.authRevision), nil
 	case r.AuthDisable != nil && !m.authEnabled:
-		return newBytesResult(m.revision, nil), nil
+		return codec.BytesResult(m.revision, nil), nil
 	case r.Authenticate != nil:
 		return nil, schema.ErrAuthNotEnabled
 	case r.AuthUserGet != nil, r.AuthUserList != nil, r.AuthRoleList != nil, r.AuthRoleGet != nil:

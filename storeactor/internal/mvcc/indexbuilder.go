@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/valuecache"
@@ -41,9 +42,9 @@ func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
 	if r.version, r.tombstone, ok = schema.ParseVersionKey(key); !ok {
 		return r, false
 	}
-	kv, whole := parseKeyValue(value)
+	kv, whole := codec.ParseKeyValue(value)
 	r.damaged = !whole
-	r.key, r.created, r.number, r.lease = kv.key, kv.create, kv.version, kv.lease
+	r.key, r.created, r.number, r.lease = kv.Key, kv.Create, kv.Version, kv.Lease
 	return r, true
 }
 

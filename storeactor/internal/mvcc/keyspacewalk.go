@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/schema"
 )
@@ -66,8 +67,8 @@ func (w *KeyspaceWalk) useOf(v *View, e *keyEntry, version proto.Version,
 	kind versionKind) (keyspace.PrefixUse, error) {
 	size := schema.RevisionKeyBytes
 	if kind == versionTombstone {
-		kv := keyValue{key: e.key}
-		size = schema.TombstoneKeyBytes + kv.size()
+		kv := codec.KeyValue{Key: e.key}
+		size = schema.TombstoneKeyBytes + kv.Size()
 	} else if record := v.recent.find(version); record != nil {
 		size += len(record)
 	} else {

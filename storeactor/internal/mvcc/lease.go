@@ -9,6 +9,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/proto/etcdversion"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/keytree"
 	"troupe/storeactor/internal/schema"
 )
@@ -97,9 +98,8 @@ func (m *Machine) leaseGrant(r *pb.LeaseGrantRequest) (*proto.Result, error) {
 	}
 	l := proto.Lease{ID: id, TTL: max(r.TTL, m.leaseTTLMin)}
 	m.setLease(l, proto.LeaseGranted)
-	m.out.put(proto.BucketLease, leaseKey(id), encodeLease(l))
-	body := appendVarintField(nil, tagLeaseID, uint64(id))
-	return newBytesResult(m.revision, appendVarintField(body, tagLeaseTTL, uint64(l.TTL))), nil
+	m.out.put(proto.BucketLease, leaseKey(id), codec.LeaseRecord(l))
+	return codec.GrantResult(m.revision, l), nil
 }
 
 // leaseRevoke executes a revocation: the attached keys are deleted in order in one revision, and the lease with them.
@@ -119,7 +119,7 @@ func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 	m.leases.dirty = true
 	m.out.Leases = append(m.out.Leases, proto.LeaseChange{Kind: proto.LeaseRevoked, Lease: l})
 	m.out.delete(proto.BucketLease, leaseKey(id))
-	return newBytesResult(m.revision, nil), nil
+	return codec.BytesResult(m.revision, nil), nil
 }
 
 // entriesOf gives the index entries of the keys attached to a lease, in order. All of them are alive, as a deletion
@@ -149,10 +149,10 @@ func (m *Machine) leaseCheckpoint(r *pb.LeaseCheckpointRequest) (*proto.Result, 
 		l.Remaining = c.Remaining_TTL
 		m.setLease(l, proto.LeaseCheckpointed)
 		if stored || l.Remaining == 0 {
-			m.out.put(proto.BucketLease, leaseKey(l.ID), encodeLease(l))
+			m.out.put(proto.BucketLease, leaseKey(l.ID), codec.LeaseRecord(l))
 		}
 	}
-	return newBytesResult(m.revision, nil), nil
+	return codec.BytesResult(m.revision, nil), nil
 }
 
 func (m *Machine) setLease(l proto.Lease, kind proto.LeaseChangeKind) {

@@ -45,12 +45,6 @@ const (
 	// less than that, and from the countLog, which may cost more.
 	countWalkMax = 128
 
-	// answerChunkBytes is the size of a pooled piece of an answer, answerSmallBytes the size up to which an answer is
-	// one allocation of its own, and answerReferenceBytes the size from which a value is referenced instead of copied.
-	answerChunkBytes     = 64 << 10
-	answerSmallBytes     = 4 << 10
-	answerReferenceBytes = 2 << 10
-
 	// CompactionsQueuedMax bounds the compactions that are not done: the one being worked on and the one that takes over
 	// what came meanwhile.
 	CompactionsQueuedMax = 2
@@ -67,9 +61,3 @@ const (
 	// range holds its file handle for some tens of milliseconds at a time.
 	eventScanMax = 1 << 16
 )
-
-func init() {
-	if answerSmallBytes > answerChunkBytes {
-		panic("storeactor: limits contradict each other")
-	}
-}

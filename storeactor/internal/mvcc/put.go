@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -55,13 +56,13 @@ func (w *writing) next() proto.Version {
 func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	m := w.m
 	v := w.next()
-	kv := keyValue{key: key, value: value, create: v.Main, mod: v.Main, version: 1, lease: lease}
+	kv := codec.KeyValue{Key: key, Value: value, Create: v.Main, Mod: v.Main, Version: 1, Lease: lease}
 	event := proto.Event{Version: v, Kind: proto.EventPut}
 	switch {
 	case e == nil:
 		e = &keyEntry{key: bytes.Clone(key)}
 	case e.alive():
-		kv.create, kv.version = e.live.created.Main, e.live.number+1
+		kv.Create, kv.Version = e.live.created.Main, e.live.number+1
 	default:
 		e = &keyEntry{key: bytes.Clone(key), closed: e.closed} // the old key may be part of a slab
 	}
@@ -69,10 +70,10 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 		m.keys++
 		m.counts.add(e.key, v.Main, +1)
 	}
-	if event.Created = kv.create == v.Main; !event.Created {
+	if event.Created = kv.Create == v.Main; !event.Created {
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 	}
-	encoded := kv.encode()
+	encoded := kv.Encode()
 	if e.alive() {
 		m.cache.Retire(e.live.last())
 	}
@@ -121,8 +122,8 @@ func (m *Machine) put(r *pb.PutRequest) (*proto.Result, error) {
 	if previous == nil {
 		return &proto.Result{Revision: m.revision}, nil
 	}
-	op := opResult{kind: opPut, previous: [][]byte{previous}}
-	return newResult(m.revision, &op, op.size()), nil
+	op := codec.OpResult{Kind: codec.OpPut, Previous: [][]byte{previous}}
+	return codec.NewResult(m.revision, &op), nil
 }
 
 // checkPut is all that can be wrong with a put once it is in the log.
@@ -156,7 +157,7 @@ func (w *writing) putRequest(r *pb.PutRequest, e *keyEntry) (previous []byte) {
 		if r.PrevKv || r.IgnoreValue {
 			encoded := w.m.mustHead(e)
 			if r.IgnoreValue {
-				value = mustParse(encoded, e.live.last()).value
+				value = mustParse(encoded, e.live.last()).Value
 			}
 			if r.PrevKv {
 				previous = encoded
@@ -175,8 +176,8 @@ func (m *Machine) mustHead(e *keyEntry) []byte {
 	return b
 }
 
-func mustParse(encoded []byte, v proto.Version) keyValue {
-	kv, ok := parseKeyValue(encoded)
+func mustParse(encoded []byte, v proto.Version) codec.KeyValue {
+	kv, ok := codec.ParseKeyValue(encoded)
 	if !ok {
 		actors.Must(false, "the value of revision %d/%d cannot be decoded", v.Main, v.Sub)
 	}

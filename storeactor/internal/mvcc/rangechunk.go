@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -44,9 +45,9 @@ func ReadChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChun
 	if limit <= 0 {
 		limit = math.MaxInt64
 	}
-	var found rangeResult
-	found.borrow()
-	defer found.giveBack()
+	var found codec.RangeResult
+	found.Borrow()
+	defer found.GiveBack()
 	keys := schema.StartingAt(schema.NewKeyRange(q.Key, q.RangeEnd), from)
 	var next []byte
 	if q.SortTarget == pb.RangeRequest_KEY {
@@ -57,19 +58,19 @@ func ReadChunk(v *View, q *pb.RangeRequest, from []byte, limit int64) (RangeChun
 	if err != nil {
 		return RangeChunk{}, err
 	}
-	result, _ := v.withScanned(newResult(v.revision, &found, found.bytes), nil)
-	return RangeChunk{Result: result, Keys: int64(len(found.kvs)), Bytes: found.bytes, Next: next, At: at}, nil
+	result, _ := v.withScanned(codec.NewResult(v.revision, &found), nil)
+	return RangeChunk{Result: result, Keys: int64(len(found.Kvs)), Bytes: found.Bytes, Next: next, At: at}, nil
 }
 
 // chunkInKeyOrder is the common case: one walk over the index. It gives the key after the last one taken.
-func (v *View) chunkInKeyOrder(into *rangeResult, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
+func (v *View) chunkInKeyOrder(into *codec.RangeResult, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
 	limit int64) (next []byte, failed error) {
 	v.visit(keys, func(e *keyEntry) bool {
 		f, ok := e.get(at)
 		if !ok {
 			return true
 		}
-		if int64(len(into.kvs)) == limit {
+		if int64(len(into.Kvs)) == limit {
 			next = bytes.Clone(e.key)
 			return false
 		}
@@ -78,14 +79,14 @@ func (v *View) chunkInKeyOrder(into *rangeResult, q *pb.RangeRequest, keys schem
 			failed = err
 			return false
 		}
-		into.add(kv)
+		into.Add(kv)
 		return true
 	})
 	return next, failed
 }
 
 // chunkSorted sorts within the chunk.
-func (v *View) chunkSorted(into *rangeResult, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
+func (v *View) chunkSorted(into *codec.RangeResult, q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision,
 	limit int64) (next []byte, err error) {
 	var items []rangeItem
 	var copier entryCopier
@@ -108,7 +109,7 @@ func (v *View) chunkSorted(into *rangeResult, q *pb.RangeRequest, keys schema.Ke
 		if err != nil {
 			return nil, err
 		}
-		into.add(kv)
+		into.Add(kv)
 	}
 	return next, nil
 }
@@ -119,5 +120,5 @@ func CountFrom(v *View, q *pb.RangeRequest, from []byte) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.counted(schema.StartingAt(schema.NewKeyRange(q.Key, q.RangeEnd), from), at).count, nil
+	return v.counted(schema.StartingAt(schema.NewKeyRange(q.Key, q.RangeEnd), from), at).Count, nil
 }

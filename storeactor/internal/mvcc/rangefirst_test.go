@@ -61,7 +61,7 @@ func TestFirstByRevision_AllocatesNothingPerKey(t *testing.T) {
 	q := &pb.RangeRequest{Key: []byte("lock/"), RangeEnd: []byte("lock0"), Limit: 1, SortTarget: pb.RangeRequest_CREATE,
 		SortOrder: pb.RangeRequest_DESCEND}
 	allocations := testing.AllocsPerRun(10, func() {
-		if result, err := v.ranged(q, v.revision); err != nil || result.count != 5000 || !result.more {
+		if result, err := v.ranged(q, v.revision); err != nil || result.Count != 5000 || !result.More {
 			t.Fatalf("%+v, %v", result, err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/requestcheck"
 	"troupe/storeactor/internal/schema"
 )
@@ -23,10 +24,10 @@ type rangeItem struct {
 // ranged executes a range as of `current`, the newest revision the caller may see, and leaves out nothing that etcd
 // 3.7.3 does: the limit is pushed down only in key order and without filters; the count ignores limit and filters;
 // keys_only is answered from the index, without the lease, unless the sort needs the values.
-func (r *reader) ranged(q *pb.RangeRequest, current proto.Revision) (rangeResult, error) {
+func (r *reader) ranged(q *pb.RangeRequest, current proto.Revision) (codec.RangeResult, error) {
 	at, err := r.readRevision(proto.Revision(q.Revision), current)
 	if err != nil {
-		return rangeResult{}, err
+		return codec.RangeResult{}, err
 	}
 	keys := schema.NewKeyRange(q.Key, q.RangeEnd)
 	if q.CountOnly {
@@ -53,17 +54,17 @@ func (r *reader) readRevision(wanted, current proto.Revision) (proto.Revision, e
 }
 
 // counted counts the keys of a range at a revision.
-func (r *reader) counted(keys schema.KeyRange, at proto.Revision) rangeResult {
-	var result rangeResult
+func (r *reader) counted(keys schema.KeyRange, at proto.Revision) codec.RangeResult {
+	var result codec.RangeResult
 	count := counting{recent: at >= r.counts.since}
 	r.visit(keys, func(e *keyEntry) bool {
 		if _, ok := e.get(at); ok {
-			result.count++
+			result.Count++
 		}
 		return count.goOn()
 	})
 	if count.cut {
-		result.count = r.livingAt(keys, at)
+		result.Count = r.livingAt(keys, at)
 	}
 	return result
 }
@@ -88,8 +89,8 @@ func filtersRevisions(q *pb.RangeRequest) bool {
 }
 
 // inKeyOrder is the common case: one walk over the index, values spliced as they are met.
-func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) (rangeResult, error) {
-	var result rangeResult
+func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) (codec.RangeResult, error) {
+	var result codec.RangeResult
 	var failed error
 	count := counting{recent: at >= r.counts.since}
 	limit := q.Limit
@@ -101,9 +102,9 @@ func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.R
 		if !ok {
 			return true
 		}
-		result.count++
-		if result.count > limit {
-			result.more = true
+		result.Count++
+		if result.Count > limit {
+			result.More = true
 			return count.goOn()
 		}
 		kv, err := r.shown(q, e.key, f)
@@ -111,14 +112,14 @@ func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.R
 			failed = err
 			return false
 		}
-		if result.kvs == nil && !keys.Single() {
-			result.borrow()
+		if result.Kvs == nil && !keys.Single() {
+			result.Borrow()
 		}
-		result.add(kv)
+		result.Add(kv)
 		return true
 	})
 	if count.cut {
-		result.count = r.livingAt(keys, at)
+		result.Count = r.livingAt(keys, at)
 	}
 	return result, failed
 }
@@ -131,11 +132,11 @@ func (r *reader) answerRange(q *pb.RangeRequest) (*proto.Result, error) {
 		}
 	}
 	result, err := r.ranged(q, r.revision)
-	defer result.giveBack()
+	defer result.GiveBack()
 	if err != nil {
 		return nil, err
 	}
-	return newResult(r.revision, &result, result.size()), nil
+	return codec.NewResult(r.revision, &result), nil
 }
 
 // answerKey answers the most frequent of all requests, the value of one key, in one allocation for the bytes and one
@@ -154,12 +155,10 @@ func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
 		return &proto.Result{Revision: r.revision}, nil
 	}
 	kv, err := r.value(f)
-	size := sizeBytesField(len(kv)) + sizeVarintField(1)
-	if err != nil || size > answerSmallBytes {
+	if err != nil {
 		return nil, err
 	}
-	body := append(appendBytesHead(make([]byte, 0, size), tagRangeKeyValue, len(kv)), kv...)
-	return newBytesResult(r.revision, appendVarintField(body, tagRangeCount, 1)), nil
+	return codec.KeyResult(r.revision, kv), nil
 }
 
 // shown gives the encoded KeyValue as the range shows it.
@@ -168,38 +167,39 @@ func (r *reader) shown(q *pb.RangeRequest, key []byte, f found) ([]byte, error) 
 		return r.value(f)
 	}
 	if q.SortTarget != pb.RangeRequest_VALUE {
-		kv := keyValue{key: key, create: f.created, mod: f.version.Main, version: f.number}
-		return kv.encode(), nil
+		kv := codec.KeyValue{Key: key, Create: f.created, Mod: f.version.Main, Version: f.number}
+		return kv.Encode(), nil
 	}
 	b, err := r.value(f)
 	if err != nil {
 		return nil, err
 	}
 	kv := mustParse(b, f.version)
-	kv.value = nil
-	return kv.encode(), nil
+	kv.Value = nil
+	return kv.Encode(), nil
 }
 
 // filteredAndSorted is the general case: the visible keys are collected, filtered, sorted and cut, and values are
 // read only for what is left, except to sort by them.
-func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) (rangeResult, error) {
+func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange,
+	at proto.Revision) (codec.RangeResult, error) {
 	items, count, err := r.sortedItems(q, keys, at)
 	if err != nil {
-		return rangeResult{}, err
+		return codec.RangeResult{}, err
 	}
-	result := rangeResult{count: count}
+	result := codec.RangeResult{Count: count}
 	if q.Limit > 0 && int64(len(items)) > q.Limit {
 		items = items[:q.Limit]
-		result.more = true
+		result.More = true
 	}
 	for i := range items {
 		kv := items[i].kv
 		if kv == nil || q.KeysOnly {
 			if kv, err = r.shown(q, items[i].key, items[i].found); err != nil {
-				return rangeResult{}, err
+				return codec.RangeResult{}, err
 			}
 		}
-		result.add(kv)
+		result.Add(kv)
 	}
 	return result, nil
 }
@@ -269,7 +269,7 @@ func (r *reader) sortItems(q *pb.RangeRequest, items []rangeItem) error {
 			if err != nil {
 				return err
 			}
-			items[i].kv, items[i].value = kv, mustParse(kv, items[i].found.version).value
+			items[i].kv, items[i].value = kv, mustParse(kv, items[i].found.version).Value
 		}
 	}
 	var by sort.Interface = itemOrder{items, less}

@@ -16,6 +16,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
 )
@@ -35,7 +36,7 @@ type Restored struct {
 	// Leases is the lease bucket.
 	Leases []proto.Lease
 	// Alarms is the alarm bucket.
-	Alarms []Alarm
+	Alarms []codec.Alarm
 	// Membership holds members, removed ids, cluster version and downgrade; ClusterID is not in the file and stays 0.
 	Membership *proto.Membership
 	// AuthEnabled and AuthRevision are the auth bucket's.
@@ -219,7 +220,7 @@ func (r *Restored) readAlarms() error {
 		if err := gproto.Unmarshal(key, &record); err != nil {
 			return err
 		}
-		r.Alarms = append(r.Alarms, Alarm{Member: proto.MemberID(record.GetMemberID()), Type: record.GetAlarm()})
+		r.Alarms = append(r.Alarms, codec.Alarm{Member: proto.MemberID(record.GetMemberID()), Type: record.GetAlarm()})
 		return nil
 	})
 }

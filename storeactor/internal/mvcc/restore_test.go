@@ -11,6 +11,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/storetest"
@@ -58,7 +59,7 @@ func TestRestore_ReadsEveryBucket(t *testing.T) {
 	if want := []proto.Lease{{ID: 7, TTL: 60, Remaining: 5}}; !slices.Equal(r.Leases, want) {
 		t.Errorf("leases %v", r.Leases)
 	}
-	if want := []Alarm{{Member: 0xabc, Type: pb.AlarmType_NOSPACE}}; !slices.Equal(r.Alarms, want) {
+	if want := []codec.Alarm{{Member: 0xabc, Type: pb.AlarmType_NOSPACE}}; !slices.Equal(r.Alarms, want) {
 		t.Errorf("alarms %v", r.Alarms)
 	}
 	m := r.Membership
@@ -147,10 +148,10 @@ func TestRestore_KeysOfManyRunsAreWhole(t *testing.T) {
 		t.Errorf("%d keys at revision %d, %d damaged", r.Keys.keys, r.Keys.revision, r.Keys.damaged)
 	}
 	for i := range records {
-		kv, _ := parseKeyValue([]byte(encoded(i)))
-		e := r.Keys.tree.Get(kv.key)
-		if e == nil || !e.has(proto.Version{Main: proto.Revision(i + 2)}) || e.alive() == (string(kv.key) == "often") {
-			t.Fatalf("record %d, key %q: %+v", i, kv.key, e)
+		kv, _ := codec.ParseKeyValue([]byte(encoded(i)))
+		e := r.Keys.tree.Get(kv.Key)
+		if e == nil || !e.has(proto.Version{Main: proto.Revision(i + 2)}) || e.alive() == (string(kv.Key) == "often") {
+			t.Fatalf("record %d, key %q: %+v", i, kv.Key, e)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -106,7 +107,7 @@ type DatabaseInfo struct {
 	// Revision is the revision at which a member would start.
 	Revision proto.Revision
 	Leases   int
-	Alarms   []Alarm
+	Alarms   []codec.Alarm
 	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
 	TornHeader bool
 	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.

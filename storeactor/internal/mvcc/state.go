@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/keytree"
@@ -28,7 +29,7 @@ type State struct {
 	// Membership is the cluster's membership; nil only before the first batch of a fresh member.
 	Membership *proto.Membership
 	// Alarms are the raised alarms, by kind and member.
-	Alarms []Alarm
+	Alarms []codec.Alarm
 	// AuthEnabled and AuthRevision are what the file says about authentication.
 	AuthEnabled  bool
 	AuthRevision uint64

@@ -8,6 +8,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -46,7 +47,7 @@ func (m *Machine) txn(r *pb.TxnRequest, waited bool) (*proto.Result, error) {
 	if !waited {
 		return nil, nil
 	}
-	return newResult(m.revision, result, result.size()), nil
+	return codec.NewResult(m.revision, result), nil
 }
 
 // choosePath evaluates the compares of the txn and of the nested txns on the way, and adds them to reads: each counts
@@ -92,7 +93,7 @@ func (r *reader) compare(c *pb.Compare) (bool, error) {
 	if failed != nil || any {
 		return holds, failed
 	}
-	return c.Target != pb.Compare_VALUE && compareHolds(c, compareNumber(c, keyValue{})), nil
+	return c.Target != pb.Compare_VALUE && compareHolds(c, compareNumber(c, codec.KeyValue{})), nil
 }
 
 func (r *reader) compareEntry(c *pb.Compare, e *keyEntry) (bool, error) {
@@ -102,24 +103,24 @@ func (r *reader) compareEntry(c *pb.Compare, e *keyEntry) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		return compareHolds(c, bytes.Compare(mustParse(b, f.version).value, c.GetValue())), nil
+		return compareHolds(c, bytes.Compare(mustParse(b, f.version).Value, c.GetValue())), nil
 	}
-	kv := keyValue{create: f.created, mod: f.version.Main, version: f.number, lease: e.lease}
+	kv := codec.KeyValue{Create: f.created, Mod: f.version.Main, Version: f.number, Lease: e.lease}
 	return compareHolds(c, compareNumber(c, kv)), nil
 }
 
 // compareNumber compares the key's number with the request's, which is 0 when the union holds another target. An
 // unknown target compares equal.
-func compareNumber(c *pb.Compare, kv keyValue) int {
+func compareNumber(c *pb.Compare, kv codec.KeyValue) int {
 	switch c.Target {
 	case pb.Compare_CREATE:
-		return cmp.Compare(int64(kv.create), c.GetCreateRevision())
+		return cmp.Compare(int64(kv.Create), c.GetCreateRevision())
 	case pb.Compare_MOD:
-		return cmp.Compare(int64(kv.mod), c.GetModRevision())
+		return cmp.Compare(int64(kv.Mod), c.GetModRevision())
 	case pb.Compare_VERSION:
-		return cmp.Compare(kv.version, c.GetVersion())
+		return cmp.Compare(kv.Version, c.GetVersion())
 	case pb.Compare_LEASE:
-		return cmp.Compare(int64(kv.lease), c.GetLease())
+		return cmp.Compare(int64(kv.Lease), c.GetLease())
 	}
 	return 0
 }
@@ -194,9 +195,9 @@ func (r *reader) checkTxnPut(put *pb.PutRequest, lease func(proto.LeaseID) (prot
 }
 
 // txn executes the operations of a path whose checks have passed.
-func (w *writing) txn(p *txnPath, waited bool) *txnResult {
+func (w *writing) txn(p *txnPath, waited bool) *codec.TxnResult {
 	ops := p.ops()
-	result := &txnResult{succeeded: p.succeeded, ops: make([]opResult, len(ops))}
+	result := &codec.TxnResult{Succeeded: p.succeeded, Ops: make([]codec.OpResult, len(ops))}
 	nested := p.nested
 	for i, op := range ops {
 		switch v := op.GetRequest().(type) {
@@ -207,17 +208,17 @@ func (w *writing) txn(p *txnPath, waited bool) *txnResult {
 			w.m.out.Tally.Ranges++
 			ranged, err := w.m.ranged(v.RequestRange, w.current())
 			actors.Must(err == nil, "a checked range failed in a txn: %v", err)
-			result.ops[i] = opResult{kind: opRange, revision: w.current(), ranged: ranged}
+			result.Ops[i] = codec.OpResult{Kind: codec.OpRange, Revision: w.current(), Ranged: ranged}
 		case *pb.RequestOp_RequestPut:
 			previous := w.putRequest(v.RequestPut, w.m.entry(v.RequestPut.Key))
-			result.ops[i] = opResult{kind: opPut, revision: w.main}
+			result.Ops[i] = codec.OpResult{Kind: codec.OpPut, Revision: w.main}
 			if previous != nil {
-				result.ops[i].previous = [][]byte{previous}
+				result.Ops[i].Previous = [][]byte{previous}
 			}
 		case *pb.RequestOp_RequestDeleteRange:
-			result.ops[i] = w.deleteRequest(v.RequestDeleteRange)
+			result.Ops[i] = w.deleteRequest(v.RequestDeleteRange)
 		case *pb.RequestOp_RequestTxn:
-			result.ops[i] = opResult{kind: opTxn, txn: w.txn(nested[0], waited)}
+			result.Ops[i] = codec.OpResult{Kind: codec.OpTxn, Txn: w.txn(nested[0], waited)}
 			nested = nested[1:]
 		}
 	}
@@ -234,14 +235,14 @@ func (r *reader) readOnlyTxn(t *pb.TxnRequest, reads *int) (*proto.Result, error
 		return nil, err
 	}
 	ops := path.ops()
-	result := &txnResult{succeeded: path.succeeded, ops: make([]opResult, len(ops))}
+	result := &codec.TxnResult{Succeeded: path.succeeded, Ops: make([]codec.OpResult, len(ops))}
 	for i, op := range ops {
 		*reads++
 		ranged, err := r.ranged(op.GetRequestRange(), r.revision)
 		if err != nil {
 			return nil, err
 		}
-		result.ops[i] = opResult{kind: opRange, revision: r.revision, ranged: ranged}
+		result.Ops[i] = codec.OpResult{Kind: codec.OpRange, Revision: r.revision, Ranged: ranged}
 	}
-	return newResult(r.revision, result, result.size()), nil
+	return codec.NewResult(r.revision, result), nil
 }

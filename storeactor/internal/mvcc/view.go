@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/requestcheck"
 	"troupe/storeactor/internal/schema"
 )
@@ -199,7 +200,7 @@ func (c *collector) addChanges(changes []keyChange) {
 		}
 		if ch.kind == versionTombstone {
 			key, mod := ch.entry.key, ch.version.Main
-			c.add(ch.entry, ch.version, true, appendTombstone(make([]byte, 0, tombstoneSize(key, mod)), key, mod))
+			c.add(ch.entry, ch.version, true, codec.AppendTombstone(make([]byte, 0, codec.TombstoneSize(key, mod)), key, mod))
 			continue
 		}
 		b, err := c.view.value(found{version: ch.version, head: ch.kind == versionHead})
@@ -252,7 +253,7 @@ func (c *collector) take(v proto.Version, tombstone bool, record []byte, borrowe
 	}
 	switch {
 	case tombstone:
-		record = tombstoneEvent(record, v.Main)
+		record = codec.TombstoneEvent(record, v.Main)
 	case borrowed:
 		record = append(make([]byte, 0, len(record)), record...)
 	}
@@ -271,7 +272,7 @@ func (c *collector) add(e *keyEntry, v proto.Version, tombstone bool, shown []by
 		event.Kind = proto.EventDelete
 	} else {
 		kv := mustParse(shown, v)
-		event.Created = kv.create == kv.mod
+		event.Created = kv.Create == kv.Mod
 	}
 	if v.Main-1 >= c.view.compacted && !event.Created {
 		if f, ok := e.get(v.Main - 1); ok {
