@@ -17,8 +17,7 @@ var layers = map[string][][]string{
 	"storeactor": {
 		{"dbfile", "keytree", "metricset", "valuecache"},
 		{"boltfile", "modelfile", "schema", "keyspace"}, {"storetest"}, {"requestcheck", "applymetrics", "codec"},
-		{"mvcc"},
-		{"backend"}, {"caretaker"}, {""},
+		{"dbread"}, {"mvcc"}, {"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {
 		{"wal", "snapdb", "promotion", "placement"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"},

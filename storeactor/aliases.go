@@ -6,6 +6,7 @@ import (
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/codec"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
@@ -87,7 +88,7 @@ func TxnReadOnly(r *pb.TxnRequest) bool { return requestcheck.TxnReadOnly(r) }
 // TxnSerializable reports whether a txn consists of serializable ranges alone, so that it needs no quorum.
 func TxnSerializable(r *pb.TxnRequest) bool { return requestcheck.TxnSerializable(r) }
 
-// Types of package internal/mvcc, which documents their fields and methods.
+// Types of the internal packages mvcc, codec, keyspace and dbread, which document their fields and methods.
 type (
 	// Alarm is one raised alarm: which member, which kind.
 	Alarm = codec.Alarm
@@ -104,16 +105,16 @@ type (
 	// RangeChunk is a piece of a range that is read bit by bit at one revision.
 	RangeChunk = mvcc.RangeChunk
 	// SnapshotInfo is what a database says about itself.
-	SnapshotInfo = mvcc.SnapshotInfo
+	SnapshotInfo = dbread.SnapshotInfo
 	// DatabaseInfo describes a database that passed its checks.
-	DatabaseInfo = mvcc.DatabaseInfo
+	DatabaseInfo = dbread.DatabaseInfo
 	// State is everything a reader may need of the store at one applied index.
 	State = mvcc.State
 	// View reads one published state.
 	View = mvcc.View
 )
 
-// Constants of package internal/mvcc.
+// Constants of the internal packages mvcc and keyspace.
 const (
 	// LeaseTTLMax is the longest time to live that a lease may be granted, in seconds.
 	LeaseTTLMax = mvcc.LeaseTTLMax
@@ -144,7 +145,7 @@ func TxnCost(r *pb.TxnRequest) int { return mvcc.TxnCost(r) }
 func CheckRangeStream(q *pb.RangeRequest) error { return mvcc.CheckRangeStream(q) }
 
 // InspectSnapshot checks a database received from a peer, without changing it.
-func InspectSnapshot(path string) (SnapshotInfo, error) { return mvcc.InspectSnapshot(path) }
+func InspectSnapshot(path string) (SnapshotInfo, error) { return dbread.InspectSnapshot(path) }
 
 // Types of package internal/backend, which documents their fields and methods.
 type (

@@ -3,7 +3,7 @@ package storeactor
 import (
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
-	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/dbread"
 )
 
 // The contract between the store and its database. Package internal/dbfile documents the methods and fields.
@@ -40,7 +40,7 @@ type BoltOptions boltfile.Options
 // OpenBoltFile opens and locks the bbolt database at path, creating it if necessary. It returns ErrFileLocked if
 // another process holds the lock, and ErrFileDamaged, without writing, if the file is not a valid database.
 func OpenBoltFile(path string, options BoltOptions) (File, error) {
-	f, err := boltfile.OpenLoading(path, boltfile.Options(options), mvcc.NewLoader)
+	f, err := boltfile.OpenLoading(path, boltfile.Options(options), dbread.NewLoader)
 	if err != nil {
 		return nil, err
 	}

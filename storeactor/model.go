@@ -1,8 +1,8 @@
 package storeactor
 
 import (
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/modelfile"
-	"troupe/storeactor/internal/mvcc"
 )
 
 // model is embedded under this name, which keeps the field private.
@@ -57,5 +57,5 @@ func (f *ModelFile) Inspect() (SnapshotInfo, error) {
 		return SnapshotInfo{}, err
 	}
 	defer view.Release()
-	return mvcc.ReadSnapshotInfo(view)
+	return dbread.ReadSnapshotInfo(view)
 }

@@ -8,7 +8,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
-	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -21,7 +21,7 @@ func InspectDatabase(path string) (DatabaseInfo, error) {
 	if err != nil {
 		return DatabaseInfo{}, err
 	}
-	return mvcc.InspectDatabase(f)
+	return dbread.InspectDatabase(f)
 }
 
 // ResetDatabase checks the copy of a backup at path and makes it the database of a new cluster: members replace the

@@ -5,6 +5,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -56,11 +57,11 @@ func Restore(file File, cacheBytes int64) (*Restored, error) {
 
 // internal converts r back, with what the caller has changed in it.
 func (r *Restored) internal() *mvcc.Restored {
-	return &mvcc.Restored{
+	return &mvcc.Restored{Keys: (*mvcc.RestoredKeys)(r.Keys), Sizes: r.Sizes, Buckets: dbread.Buckets{
 		Index: r.Index, Term: r.Term, ConfState: r.ConfState, Scheduled: r.Scheduled, Finished: r.Finished,
-		Keys: (*mvcc.RestoredKeys)(r.Keys), Leases: r.Leases, Alarms: r.Alarms, Membership: r.Membership,
-		AuthEnabled: r.AuthEnabled, AuthRevision: r.AuthRevision, View: r.View, Sizes: r.Sizes, AuthRecords: r.auth,
-	}
+		Leases: r.Leases, Alarms: r.Alarms, Membership: r.Membership,
+		AuthEnabled: r.AuthEnabled, AuthRevision: r.AuthRevision, View: r.View, AuthRecords: r.auth,
+	}}
 }
 
 // Put commits one record to the file that r was read from, before Spawn, and renews r's read handle. It is for records

@@ -7,6 +7,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -86,7 +87,7 @@ func checkConsistentIndex(file dbfile.File, index proto.Index) error {
 		return err
 	}
 	defer view.Release()
-	info, err := mvcc.ReadSnapshotInfo(view)
+	info, err := dbread.ReadSnapshotInfo(view)
 	if err == nil && info.Index != index {
 		return fmt.Errorf("the database is at index %d, the snapshot at index %d", info.Index, index)
 	}

@@ -11,7 +11,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
-	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/dbread"
 )
 
 // Who has the right to the answer of a snapshot request: the worker that has one, or the caller that has gone.
@@ -175,9 +175,9 @@ func (s *snapshotter) open(w waitingSnapshot) error {
 	copyable, ok := view.(dbfile.Copyable)
 	actors.Must(ok, "a view of type %T cannot be copied", view)
 	image, err := copyable.Image()
-	var info mvcc.SnapshotInfo
+	var info dbread.SnapshotInfo
 	if err == nil && w.request.ForPeer {
-		info, err = mvcc.ReadSnapshotInfo(view)
+		info, err = dbread.ReadSnapshotInfo(view)
 	}
 	if err != nil {
 		view.Release()

@@ -5,14 +5,14 @@ import (
 	"io"
 
 	"troupe/proto"
-	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/dbread"
 )
 
 // PeerSnapshot is the database for a follower: raw bbolt pages, without the checksum that ends a backup. The caller
 // closes it.
 type PeerSnapshot struct {
 	// Info was read in the transaction that is sent.
-	Info mvcc.SnapshotInfo
+	Info dbread.SnapshotInfo
 	// Size is the length in bytes.
 	Size int64
 

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"troupe/storeactor/internal/dbfile"
-	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/dbread"
 )
 
 // Snapshot is the whole database as of one commit, in the format that etcd and its tools open. It is backed by a read
 // transaction unless the backend has copied it to an unlinked file. The caller must close it.
 type Snapshot struct {
 	size    int64
-	info    mvcc.SnapshotInfo // set for a peer only
+	info    dbread.SnapshotInfo // set for a peer only
 	onClose func()
 	read    atomic.Int64 // bytes read so far
 	closed  atomic.Bool
@@ -87,9 +87,9 @@ func (s *Snapshot) switchTo(copied dbfile.Scratch) error {
 }
 
 // Inspect runs the checks of InspectDatabase on the snapshot. It must not run concurrently with Close.
-func (s *Snapshot) Inspect() (mvcc.DatabaseInfo, error) {
+func (s *Snapshot) Inspect() (dbread.DatabaseInfo, error) {
 	if s.extended {
-		return mvcc.DatabaseInfo{}, dbfile.ErrDiskFull
+		return dbread.DatabaseInfo{}, dbfile.ErrDiskFull
 	}
 	s.mu.RLock()
 	f, ok := s.scratch.(interface{ Fd() uintptr })
@@ -98,17 +98,17 @@ func (s *Snapshot) Inspect() (mvcc.DatabaseInfo, error) {
 	s.mu.RUnlock()
 	if held {
 		defer view.Release()
-		return mvcc.InspectView(view)
+		return dbread.InspectView(view)
 	}
 	if err != nil {
-		return mvcc.DatabaseInfo{}, err
+		return dbread.DatabaseInfo{}, err
 	}
 	if !ok {
-		return mvcc.DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
+		return dbread.DatabaseInfo{}, errors.New("the snapshot is not a bbolt file")
 	}
 	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
-		return mvcc.DatabaseInfo{}, err
+		return dbread.DatabaseInfo{}, err
 	}
-	return mvcc.InspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
+	return dbread.InspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
 }

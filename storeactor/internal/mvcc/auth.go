@@ -1,13 +1,9 @@
 package mvcc
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 
-	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/codec"
@@ -15,43 +11,6 @@ import (
 
 // AuthLoader is the type of storeactor.Config.LoadAuth.
 type AuthLoader func([]proto.BucketWrite) (proto.AuthPolicy, error)
-
-// readAuthRecords copies the three auth buckets, and checks that users and roles can be decoded.
-func (r *Restored) readAuthRecords() error {
-	for _, bucket := range []proto.Bucket{proto.BucketAuth, proto.BucketAuthRoles, proto.BucketAuthUsers} {
-		err := r.each(bucket, func(key, value []byte) error {
-			r.AuthRecords = append(r.AuthRecords, proto.BucketWrite{Bucket: bucket, Key: bytes.Clone(key),
-				Value: bytes.Clone(value)})
-			return checkAuthRecord(bucket, key, value)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func checkAuthRecord(bucket proto.Bucket, key, value []byte) error {
-	var record interface {
-		gproto.Message
-		GetName() []byte
-	}
-	switch bucket {
-	case proto.BucketAuthUsers:
-		record = &authpb.User{}
-	case proto.BucketAuthRoles:
-		record = &authpb.Role{}
-	default:
-		return nil
-	}
-	if err := gproto.Unmarshal(value, record); err != nil {
-		return err
-	}
-	if !bytes.Equal(record.GetName(), key) {
-		return errors.New("the record holds another name") // not quoted: a damaged name may run into the password hash
-	}
-	return nil
-}
 
 // LoadAuth builds the policy from the restored records. Without a loader the machine has no policy.
 func (m *Machine) LoadAuth(load AuthLoader, r *Restored) error {

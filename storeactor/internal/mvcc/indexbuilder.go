@@ -7,9 +7,8 @@ import (
 	"slices"
 
 	"troupe/proto"
-	"troupe/storeactor/internal/codec"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/keytree"
-	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/valuecache"
 )
 
@@ -22,30 +21,6 @@ type indexBuilder struct {
 	// buffer that the next key reuses.
 	open  *keyEntry
 	first singleEntry
-}
-
-// keyRecord is what the index wants of a record of the key bucket. An empty value, which etcdutl's --bump-revision
-// leaves, counts as a value of the empty key, which no request can name.
-type keyRecord struct {
-	version   proto.Version
-	tombstone bool
-	damaged   bool // the value could not be decoded
-	key       []byte
-	created   proto.Revision
-	number    int64
-	lease     proto.LeaseID
-}
-
-// parseKeyRecord reads a record of the key bucket; ok is false when its key is not that of a revision. The key of the
-// result is a part of value.
-func parseKeyRecord(key, value []byte) (r keyRecord, ok bool) {
-	if r.version, r.tombstone, ok = schema.ParseVersionKey(key); !ok {
-		return r, false
-	}
-	kv, whole := codec.ParseKeyValue(value)
-	r.damaged = !whole
-	r.key, r.created, r.number, r.lease = kv.Key, kv.Create, kv.Version, kv.Lease
-	return r, true
 }
 
 // RestoredKeys is a finished index.
@@ -76,30 +51,30 @@ func newIndexBuilder(cacheBytes int64) *indexBuilder {
 
 // add takes the next record and copies what it keeps. That is not the value: what readers want is read again when they
 // want it, and a start with a large file would hold up to the whole cache that nobody has asked for.
-func (b *indexBuilder) add(r *keyRecord) {
-	b.restored.revision = max(b.restored.revision, r.version.Main)
-	if r.damaged {
+func (b *indexBuilder) add(r *dbread.KeyRecord) {
+	b.restored.revision = max(b.restored.revision, r.Version.Main)
+	if r.Damaged {
 		b.restored.damaged++
 	}
-	if b.open == nil || string(b.open.key) != string(r.key) {
+	if b.open == nil || string(b.open.key) != string(r.Key) {
 		b.closeEntry()
-		b.first.keyEntry = keyEntry{key: append(b.first.key[:0], r.key...)}
-		if b.open = &b.first.keyEntry; !r.tombstone {
+		b.first.keyEntry = keyEntry{key: append(b.first.key[:0], r.Key...)}
+		if b.open = &b.first.keyEntry; !r.Tombstone {
 			// The oldest surviving record of a key tells when its life began; what was before it has been compacted.
-			b.first.only[0], b.first.lease = r.version, r.lease
-			b.first.live = generation{created: proto.Version{Main: r.created}, number: r.number, versions: b.first.only[:]}
+			b.first.only[0], b.first.lease = r.Version, r.Lease
+			b.first.live = generation{created: proto.Version{Main: r.Created}, number: r.Number, versions: b.first.only[:]}
 			return
 		}
 	}
 	switch e := b.open; {
-	case !r.tombstone:
-		b.open = e.withPut(r.version, r.lease)
+	case !r.Tombstone:
+		b.open = e.withPut(r.Version, r.Lease)
 	case e.alive():
-		b.open = e.withTombstone(r.version)
+		b.open = e.withTombstone(r.Version)
 	default:
 		// A tombstone that is a key's first surviving record gets a life that is nothing else. So does a second one in a
 		// row: a compaction deletes only the records that the index has.
-		b.open = &keyEntry{key: e.key, closed: append(e.closed, generation{number: 1, versions: []proto.Version{r.version}})}
+		b.open = &keyEntry{key: e.key, closed: append(e.closed, generation{number: 1, versions: []proto.Version{r.Version}})}
 	}
 }
 

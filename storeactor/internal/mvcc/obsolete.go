@@ -6,6 +6,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // obsoleteKeys tells a compaction which entries of the index to visit. It has exactly one item for each key with
@@ -91,7 +92,7 @@ func (r Removed) add(run []proto.Version) {
 	if len(run) == 0 {
 		return
 	}
-	slices.SortFunc(run, compareVersions)
+	slices.SortFunc(run, schema.CompareVersions)
 	r.runs.Set(run)
 }
 

@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -55,7 +56,7 @@ func BenchmarkRestore_AMillionKeys(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.StartTimer()
-		if file, err = boltfile.OpenLoading(path, boltfile.Options{NoSync: true}, NewLoader); err != nil {
+		if file, err = boltfile.OpenLoading(path, boltfile.Options{NoSync: true}, dbread.NewLoader); err != nil {
 			b.Fatal(err)
 		}
 		r, err := Restore(file, 0)

@@ -12,6 +12,7 @@ import (
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/keyspace"
 	"troupe/storeactor/internal/keytree"
+	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/valuecache"
 )
 
@@ -103,7 +104,7 @@ func HashKeep(s *State, rev proto.Revision) []proto.Version {
 		})
 		return true
 	})
-	slices.SortFunc(kept, compareVersions)
+	slices.SortFunc(kept, schema.CompareVersions)
 	return kept
 }
 

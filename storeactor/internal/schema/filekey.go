@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -61,4 +62,9 @@ func KeyOfRecord(record []byte) []byte {
 		record = record[n+size:]
 	}
 	return nil
+}
+
+// CompareVersions orders versions as their keys are ordered.
+func CompareVersions(a, b proto.Version) int {
+	return cmp.Or(cmp.Compare(a.Main, b.Main), cmp.Compare(a.Sub, b.Sub))
 }

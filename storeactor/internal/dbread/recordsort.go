@@ -1,12 +1,12 @@
-package mvcc
+package dbread
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"slices"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/schema"
 )
 
 // A start reads the records in the order of the file's pages, and the index needs each key's versions in order. So they
@@ -28,21 +28,17 @@ const (
 	packedDamaged
 )
 
-func compareVersions(a, b proto.Version) int {
-	return cmp.Or(cmp.Compare(a.Main, b.Main), cmp.Compare(a.Sub, b.Sub))
-}
-
 // compareRecords orders records by key, then by version.
-func compareRecords(a, b *keyRecord) int {
-	if order := bytes.Compare(a.key, b.key); order != 0 {
+func compareRecords(a, b *KeyRecord) int {
+	if order := bytes.Compare(a.Key, b.Key); order != 0 {
 		return order
 	}
 	switch {
-	case a.version != b.version:
-		return compareVersions(a.version, b.version)
-	case a.tombstone == b.tombstone:
+	case a.Version != b.Version:
+		return schema.CompareVersions(a.Version, b.Version)
+	case a.Tombstone == b.Tombstone:
 		return 0
-	case a.tombstone:
+	case a.Tombstone:
 		return 1
 	}
 	return -1
@@ -51,17 +47,17 @@ func compareRecords(a, b *keyRecord) int {
 // recordSorter turns records into sorted runs. The zero value is ready.
 type recordSorter struct {
 	runs    []*sortedRun
-	waiting []keyRecord
+	waiting []KeyRecord
 	keys    []byte // of the waiting records
-	order   []*keyRecord
+	order   []*KeyRecord
 }
 
 // add copies a record.
-func (s *recordSorter) add(r *keyRecord) {
+func (s *recordSorter) add(r *KeyRecord) {
 	at := len(s.keys)
-	s.keys = append(s.keys, r.key...)
+	s.keys = append(s.keys, r.Key...)
 	waiting := *r
-	waiting.key = s.keys[at:] // stays valid when keys moves
+	waiting.Key = s.keys[at:] // stays valid when keys moves
 	s.waiting = append(s.waiting, waiting)
 	if len(s.waiting) == runRecordsMax || len(s.keys) >= runKeyBytesMax {
 		s.flush()
@@ -82,7 +78,7 @@ func (s *recordSorter) flush() {
 	var previous []byte
 	for _, r := range s.order {
 		run.pack(r, previous)
-		previous = r.key
+		previous = r.Key
 	}
 	s.runs = append(s.runs, run)
 	s.waiting, s.keys = s.waiting[:0], s.keys[:0]
@@ -93,30 +89,30 @@ func (s *recordSorter) flush() {
 type sortedRun struct {
 	blocks [][]byte // no record spans two
 	// record is the one that next has unpacked.
-	record keyRecord
+	record KeyRecord
 }
 
-func (s *sortedRun) pack(r *keyRecord, previous []byte) {
+func (s *sortedRun) pack(r *KeyRecord, previous []byte) {
 	shared := 0
-	for shared < len(previous) && shared < len(r.key) && previous[shared] == r.key[shared] {
+	for shared < len(previous) && shared < len(r.Key) && previous[shared] == r.Key[shared] {
 		shared++
 	}
-	suffix, last := r.key[shared:], len(s.blocks)-1
+	suffix, last := r.Key[shared:], len(s.blocks)-1
 	if need := packedNumbersBytesMax + len(suffix); last < 0 || cap(s.blocks[last])-len(s.blocks[last]) < need {
 		s.blocks = append(s.blocks, make([]byte, 0, max(need, runBlockBytes)))
 		last++
 	}
 	var flags int64
-	if r.tombstone {
+	if r.Tombstone {
 		flags |= packedTombstone
 	}
-	if r.damaged {
+	if r.Damaged {
 		flags |= packedDamaged
 	}
 	b := s.blocks[last]
 	for _, n := range [...]int64{
-		int64(shared), int64(len(suffix)), flags, int64(r.version.Main), int64(r.version.Sub),
-		int64(r.version.Main - r.created), r.number, int64(r.lease),
+		int64(shared), int64(len(suffix)), flags, int64(r.Version.Main), int64(r.Version.Sub),
+		int64(r.Version.Main - r.Created), r.Number, int64(r.Lease),
 	} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
@@ -135,11 +131,11 @@ func (s *sortedRun) next() bool {
 		return int64(n)
 	}
 	shared, suffix, flags := number(), number(), number()
-	r.tombstone, r.damaged = flags&packedTombstone != 0, flags&packedDamaged != 0
-	r.version = proto.Version{Main: proto.Revision(number()), Sub: proto.SubRevision(number())}
-	r.created = r.version.Main - proto.Revision(number())
-	r.number, r.lease = number(), proto.LeaseID(number())
-	r.key = append(r.key[:shared], b[:suffix]...)
+	r.Tombstone, r.Damaged = flags&packedTombstone != 0, flags&packedDamaged != 0
+	r.Version = proto.Version{Main: proto.Revision(number()), Sub: proto.SubRevision(number())}
+	r.Created = r.Version.Main - proto.Revision(number())
+	r.Number, r.Lease = number(), proto.LeaseID(number())
+	r.Key = append(r.Key[:shared], b[:suffix]...)
 	if s.blocks[0] = b[suffix:]; len(s.blocks[0]) == 0 {
 		s.blocks[0] = nil
 		s.blocks = s.blocks[1:]
@@ -148,7 +144,7 @@ func (s *sortedRun) next() bool {
 }
 
 // mergeRuns passes the records of all runs to f, by key and then by version. A record is valid only during the call.
-func mergeRuns(runs []*sortedRun, f func(*keyRecord)) {
+func mergeRuns(runs []*sortedRun, f func(*KeyRecord)) {
 	heap := slices.DeleteFunc(runs, func(s *sortedRun) bool { return !s.next() })
 	slices.SortFunc(heap, func(a, b *sortedRun) int { return compareRecords(&a.record, &b.record) })
 	for len(heap) > 0 {

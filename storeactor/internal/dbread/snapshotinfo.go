@@ -1,4 +1,4 @@
-package mvcc
+package dbread
 
 import (
 	"cmp"
@@ -50,7 +50,7 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 			return fmt.Errorf("%w; if this repeats, the sender's database is damaged: choose another leader with "+
 				"`troupectl move-leader`, or overwrite the affected key and compact", err)
 		}
-		r := &Restored{View: view}
+		r := &Buckets{View: view}
 		err := errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords())
 		if err == nil {
 			info, err = ReadSnapshotInfo(view)
@@ -75,10 +75,10 @@ func (k *keyInspector) Part() func(key, value []byte) {
 	k.parts = append(k.parts, part)
 	return func(key, value []byte) {
 		record, ok := parseKeyRecord(key, value)
-		if (!ok || record.damaged) && part.err == nil {
+		if (!ok || record.Damaged) && part.err == nil {
 			part.err = damagedRecord(proto.BucketKey, key, errors.New("not a revision of a key"))
 		}
-		part.revision = max(part.revision, record.version.Main)
+		part.revision = max(part.revision, record.Version.Main)
 	}
 }
 
@@ -92,7 +92,7 @@ func (k *keyInspector) result() (revision proto.Revision, err error) {
 
 // ReadSnapshotInfo reads what a database says about itself.
 func ReadSnapshotInfo(view dbfile.FileView) (SnapshotInfo, error) {
-	r := &Restored{View: view}
+	r := &Buckets{View: view}
 	for _, read := range []func() error{r.readMeta, r.readMembers, r.readCluster, r.readAuth} {
 		if err := read(); err != nil {
 			return SnapshotInfo{}, err
@@ -135,7 +135,7 @@ func InspectView(view dbfile.FileView) (DatabaseInfo, error) {
 }
 
 func readDatabaseInfo(view dbfile.FileView, keys *keyInspector) (info DatabaseInfo, err error) {
-	r := &Restored{View: view}
+	r := &Buckets{View: view}
 	if err := errors.Join(r.readMeta(), r.readLeases(), r.readAlarms(), r.readAuthRecords()); err != nil {
 		return info, err
 	}
