@@ -130,7 +130,8 @@ func (p *peer) post(ctx context.Context, m *raftpb.Message, wrote func()) bool {
 	// net/http repeats a POST only if it wrote none of it.
 	err = p.do(ctx, request{via: p.t.pipeline, method: http.MethodPost, path: pathPipeline,
 		contentType: "application/protobuf", body: bytes.NewReader(data), status: http.StatusNoContent})
-	if p.posted.Store(err == nil); err != nil {
+	p.posted.Store(err == nil)
+	if err != nil {
 		p.status.failed(err)
 		p.pipelineFailed.Store(new(time.Now()))
 		if !connected.Load() {

@@ -81,7 +81,8 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 	}
 	if r.read != nil {
 		isTroupe := resp.Header.Get(headerTroupe) != ""
-		if p.isTroupe.Store(isTroupe); !isTroupe {
+		p.isTroupe.Store(isTroupe)
+		if !isTroupe {
 			p.etcdStreams.Add(1)
 			defer p.etcdStreams.Add(-1)
 		}

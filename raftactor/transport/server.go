@@ -101,7 +101,8 @@ func (t *Transport) serveRaft(
 		http.Error(w, errStopped.Error(), http.StatusServiceUnavailable)
 	default:
 		defer t.tasks.Done()
-		if refused = serve(w, r); refused != nil && method == http.MethodPost {
+		refused = serve(w, r)
+		if refused != nil && method == http.MethodPost {
 			t.receivedFrom(parseID(r.Header.Get(headerFrom))).failures.Inc()
 		}
 	}

@@ -35,7 +35,8 @@ func (s *snapshotSender) Start(self actors.Self[snapshotSent]) error {
 // Handle implements actors.Behavior.
 func (s *snapshotSender) Handle(self actors.Self[snapshotSent], batch []snapshotSent) {
 	err := batch[0].err
-	if s.sent = err == nil; err != nil {
+	s.sent = err == nil
+	if err != nil {
 		s.peer.metrics.sent.failures.Inc()
 		s.peer.log.change(zerolog.WarnLevel, "snapshot failed").Err(err).Msg("failed to send database snapshot")
 	}

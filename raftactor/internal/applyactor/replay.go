@@ -24,7 +24,8 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 			return err
 		}
 		batch.Commands, batch.Membership, m = append(batch.Commands, command), next, next
-		if batch.Bytes += len(e.GetData()); batch.Bytes < limits.CommittedBytesMax && i < len(entries)-1 {
+		batch.Bytes += len(e.GetData())
+		if batch.Bytes < limits.CommittedBytesMax && i < len(entries)-1 {
 			continue
 		}
 		if err := apply(batch); err != nil {

@@ -48,7 +48,8 @@ func DecodeV2(data []byte) (V2Request, bool) {
 		return r, false
 	}
 	data = data[n:]
-	if r.ID, n = protowire.ConsumeVarint(data); n < 0 {
+	r.ID, n = protowire.ConsumeVarint(data)
+	if n < 0 {
 		return r, false
 	}
 	r.Method, data = takeString(data[n:], v2FieldMethod)

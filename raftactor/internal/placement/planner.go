@@ -105,7 +105,8 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 		c := p.judge(v, f)
 		wanted := c.gain > 0 && c.obstacle == "" || c.priority > v.Priority
 		if before := p.candidates[f.ID]; wanted && c.obstacle == "" {
-			if c.betterFor = before.betterFor + ticks; c.gain > 0 {
+			c.betterFor = before.betterFor + ticks
+			if c.gain > 0 {
 				c.gainingFor = before.gainingFor + ticks
 			}
 		}

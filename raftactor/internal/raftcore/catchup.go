@@ -92,7 +92,8 @@ func (c *Core) watchFollowers() {
 func (c *Core) findFloor() {
 	u := &c.catchUp
 	maps.DeleteFunc(u.following, func(id proto.MemberID, _ bool) bool { return !c.live(id) })
-	if u.floor = 0; !c.leads() {
+	u.floor = 0
+	if !c.leads() {
 		return
 	}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {

@@ -28,7 +28,8 @@ func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 		before := c.restored
 		_ = c.node.Step(m.Message) // a MsgSnap has no error
 		c.absorbReady()            // at once, so that no entry shares a write with the snapshot
-		if taken = c.restored != before; taken {
+		taken = c.restored != before
+		if taken {
 			c.installing = m.Install
 		}
 	}

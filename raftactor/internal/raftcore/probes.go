@@ -44,7 +44,8 @@ func (c *Core) repeatsProbe(m *raftpb.Message) bool {
 		m.Entries = m.Entries[min(int(sent.last-sent.after), len(m.Entries)):]
 		m.Index, m.LogTerm = new(sent.last), new(sent.lastTerm)
 	}
-	if sent.followed = slices.Compact(append(sent.followed, m.GetIndex())); len(sent.followed) > 1 {
+	sent.followed = slices.Compact(append(sent.followed, m.GetIndex()))
+	if len(sent.followed) > 1 {
 		// Raft will go on from the end of the large append, and a follower ignores one that begins before its commit index.
 		m.Commit = new(min(m.GetCommit(), sent.followed[1]))
 	}

@@ -75,8 +75,11 @@ func (c *Core) attachNote(m *raftpb.Message) {
 		if c.placer.plan.Survey {
 			n.Kind = placement.Survey
 		}
-	} else if n.Priority = c.cfg.Placement.Priority; c.surveying() {
-		n.Kind, n.Links, n.Demand = placement.Survey, c.links(), c.placer.demand.own
+	} else {
+		n.Priority = c.cfg.Placement.Priority
+		if c.surveying() {
+			n.Kind, n.Links, n.Demand = placement.Survey, c.links(), c.placer.demand.own
+		}
 	}
 	if n != (placement.Note{Kind: placement.Plain}) {
 		n.Ready = kind == raftpb.MsgHeartbeatResp && c.readyToLead()
@@ -89,7 +92,8 @@ func (c *Core) links() placement.Links {
 	links := placement.Links{Voters: placement.Fingerprint(voters)}
 	for i, id := range voters {
 		if answer, answers := c.placer.survey.pongs[id]; answers {
-			if links.Answering = links.Answering.With(i); answer.unused {
+			links.Answering = links.Answering.With(i)
+			if answer.unused {
 				links.Unused = links.Unused.With(i)
 			}
 		}

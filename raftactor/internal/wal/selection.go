@@ -69,7 +69,8 @@ func (s *selection) scan(file disk.File, name string) error {
 	if err != nil {
 		return err
 	}
-	if scanner.offset = s.at.offset; scanner.offset > scanner.size {
+	scanner.offset = s.at.offset
+	if scanner.offset > scanner.size {
 		return scanner.damage("the segment has been truncated")
 	}
 	for !s.complete() {
@@ -97,7 +98,8 @@ func (s *selection) take(raw rawRecord) error {
 		s.at.crc, s.at.chained = raw.crc, true
 	}
 	s.at.records++
-	if s.at.crc = crc32.Update(s.at.crc, crcTable, raw.data); s.at.crc != raw.crc {
+	s.at.crc = crc32.Update(s.at.crc, crcTable, raw.data)
+	if s.at.crc != raw.crc {
 		return errChecksum
 	}
 	switch raw.kind {
@@ -162,7 +164,8 @@ func (s *selection) hardState(data []byte) error {
 	if hs.GetTerm() == 0 || len(hs.ProtoReflect().GetUnknown()) > 0 {
 		return errStateFields
 	}
-	if s.at.commit = proto.Index(hs.GetCommit()); s.at.commit > max(s.after, s.last) {
+	s.at.commit = proto.Index(hs.GetCommit())
+	if s.at.commit > max(s.after, s.last) {
 		return ErrNotRetained
 	}
 	return nil

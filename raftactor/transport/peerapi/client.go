@@ -159,7 +159,8 @@ func (c *Client) do(ctx context.Context, peerURL string, call call) (http.Header
 	if err != nil {
 		return nil, err
 	}
-	if request.Close = call.once; !call.once {
+	request.Close = call.once
+	if !call.once {
 		hedge.Allow(request)
 	}
 	if call.contentType != "" {

@@ -26,7 +26,8 @@ type snapshotJob struct {
 
 // measure updates pinned. Growth counts only as far as freed pages wait for a reader: the rest is new data.
 func (j *snapshotJob) measure(sizes dbfile.FileSizes) {
-	if j.pinned = min(sizes.Pending, sizes.Total-j.snapshot.size); j.replaced {
+	j.pinned = min(sizes.Pending, sizes.Total-j.snapshot.size)
+	if j.replaced {
 		j.pinned = 0
 	}
 	if j.replaced || j.pinned >= snapshotPinnedMin {
@@ -73,7 +74,8 @@ func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pace func() err
 			return dbfile.ErrDiskFull
 		}
 		n, err := io.CopyN(to, j.image, min(left, snapshotBatchBytes))
-		if left -= n; err != nil || left == 0 {
+		left -= n
+		if err != nil || left == 0 {
 			return err
 		}
 		if err := to.Flush(); err != nil {

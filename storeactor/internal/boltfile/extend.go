@@ -95,7 +95,8 @@ func (c *pageChecker) subtrees(p *boltPage, tree treeKind) (below []subtree, err
 			if err != nil {
 				return nil, err
 			}
-			if s = (subtree{binary.LittleEndian.Uint64(header), otherTree}); string(e.key) == string(proto.BucketKey) {
+			s = subtree{binary.LittleEndian.Uint64(header), otherTree}
+			if string(e.key) == string(proto.BucketKey) {
 				s.tree = keyTree
 			}
 		}

@@ -40,7 +40,8 @@ type prefixWriter []byte
 
 func (w *prefixWriter) Write(b []byte) (int, error) {
 	n := min(len(b), cap(*w)-len(*w))
-	if *w = append(*w, b[:n]...); len(*w) == cap(*w) {
+	*w = append(*w, b[:n]...)
+	if len(*w) == cap(*w) {
 		return n, io.ErrShortWrite
 	}
 	return n, nil

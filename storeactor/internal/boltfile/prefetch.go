@@ -80,7 +80,8 @@ func (f *leafFinder) header(id uint64) boltPage {
 func (f *leafFinder) descend(at leafPlace, depth int, keys [][]byte) {
 	var p boltPage
 	if depth != f.leafDepth {
-		if p = f.header(at.id); p.size == 0 || depth > boltDepthMax {
+		p = f.header(at.id)
+		if p.size == 0 || depth > boltDepthMax {
 			return
 		}
 	}

@@ -53,7 +53,8 @@ func (f *File) ReleaseReserveForCopy() { f.reserve.shrinkTo(0) }
 func (r *reserve) shrinkTo(bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if bytes = min(bytes, r.bytes); r.file != nil && r.file.Truncate(bytes) == nil {
+	bytes = min(bytes, r.bytes)
+	if r.file != nil && r.file.Truncate(bytes) == nil {
 		r.bytes = bytes
 		_ = r.file.Sync() // a journal may hold the blocks until it commits
 	}

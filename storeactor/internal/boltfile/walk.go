@@ -111,7 +111,8 @@ func (w *walk) spans(level []pageRef) (spans []span) {
 	for i, ref := range level {
 		end := ref.id + 1
 		if i+1 < len(level) && level[i+1].id-ref.id <= gapPages {
-			if end = level[i+1].id; end-level[first].id < spanPages {
+			end = level[i+1].id
+			if end-level[first].id < spanPages {
 				continue
 			}
 		}

@@ -136,7 +136,8 @@ func (s *sortedRun) next() bool {
 	r.Created = r.Version.Main - proto.Revision(number())
 	r.Number, r.Lease = number(), proto.LeaseID(number())
 	r.Key = append(r.Key[:shared], b[:suffix]...)
-	if s.blocks[0] = b[suffix:]; len(s.blocks[0]) == 0 {
+	s.blocks[0] = b[suffix:]
+	if len(s.blocks[0]) == 0 {
 		s.blocks[0] = nil
 		s.blocks = s.blocks[1:]
 	}
@@ -152,7 +153,8 @@ func mergeRuns(runs []*sortedRun, f func(*KeyRecord)) {
 		f(&top.record)
 		if !top.next() {
 			last := len(heap) - 1
-			if top, heap = heap[last], heap[:last]; last == 0 {
+			top, heap = heap[last], heap[:last]
+			if last == 0 {
 				return
 			}
 		}

@@ -31,7 +31,8 @@ func (b *Builder[R]) Add(key, data []byte, ref R) {
 		b.separators, shared = append(b.separators, string(key[:shared+1])), 0
 	}
 	b.records = record{shared, key[shared:], data, ref != none}.appendTo(b.records)
-	if b.keys++; ref != none {
+	b.keys++
+	if ref != none {
 		b.refs = append(b.refs, ref)
 	}
 }
@@ -53,7 +54,8 @@ func (b *Builder[R]) Tree() *Tree[R] {
 		var between []string
 		for from := 0; from < len(level); from += children {
 			to := min(from+children, len(level))
-			if parents = append(parents, newBranch(0, level[from:to], separators[from:to-1])); to < len(level) {
+			parents = append(parents, newBranch(0, level[from:to], separators[from:to-1]))
+			if to < len(level) {
 				between = append(between, separators[to-1])
 			}
 		}

@@ -131,7 +131,8 @@ func (n *node[R]) setInLeaf(key, data []byte, ref R) (replaced R, found bool) {
 	}
 	switch {
 	case hadRef && r.hasRef:
-		if n.refs[p.refs] = ref; string(old.data) == string(data) {
+		n.refs[p.refs] = ref
+		if string(old.data) == string(data) {
 			return replaced, true
 		}
 	case hadRef:
@@ -171,7 +172,8 @@ func (n *node[R]) deleteInLeaf(key []byte) {
 }
 
 func (n *node[R]) deleteRef(i int) {
-	if n.refs = slices.Delete(n.refs, i, i+1); len(n.refs) == 0 {
+	n.refs = slices.Delete(n.refs, i, i+1)
+	if len(n.refs) == 0 {
 		n.refs = nil
 	}
 }
@@ -180,10 +182,12 @@ func (n *node[R]) deleteRef(i int) {
 func (n *node[R]) keyAt(i int, buffer []byte) (key []byte, offset, refs int) {
 	for key = buffer; ; i-- {
 		r, next := decode(n.records, offset)
-		if key = append(key[:r.shared], r.suffix...); i == 0 {
+		key = append(key[:r.shared], r.suffix...)
+		if i == 0 {
 			return key, offset, refs
 		}
-		if offset = next; r.hasRef {
+		offset = next
+		if r.hasRef {
 			refs++
 		}
 	}

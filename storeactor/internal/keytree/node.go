@@ -67,13 +67,15 @@ func (n *node[R]) childFor(key []byte) int {
 func (n *node[R]) set(key, data []byte, ref R) (keys, deleted int) {
 	if n.leaf() {
 		replaced, found := n.setInLeaf(key, data, ref)
-		if deleted = countDeleted(ref) - countDeleted(replaced); !found {
+		deleted = countDeleted(ref) - countDeleted(replaced)
+		if !found {
 			keys = 1
 		}
 	} else {
 		i := n.childFor(key)
 		child := n.ownChild(i)
-		if keys, deleted = child.set(key, data, ref); child.tooLarge() {
+		keys, deleted = child.set(key, data, ref)
+		if child.tooLarge() {
 			separator, right := child.split()
 			n.children = slices.Insert(n.children, i+1, right)
 			n.separators = slices.Concat(n.separators[:i], []string{separator}, n.separators[i:])
@@ -113,13 +115,15 @@ func newBranch[R Ref](owner uint64, children []*node[R], separators []string) *n
 // delete removes a key that is in or below the node; deleted is 1 if it counts as deleted. The caller drops the node
 // if it is then empty.
 func (n *node[R]) delete(key []byte, deleted int) {
-	if n.keys, n.deleted = n.keys-1, n.deleted-deleted; n.leaf() {
+	n.keys, n.deleted = n.keys-1, n.deleted-deleted
+	if n.leaf() {
 		n.deleteInLeaf(key)
 		return
 	}
 	i := n.childFor(key)
 	child := n.ownChild(i)
-	switch child.delete(key, deleted); {
+	child.delete(key, deleted)
+	switch {
 	case child.keys == 0:
 		n.dropChild(i)
 	case !child.small():
@@ -158,7 +162,8 @@ func (n *node[R]) joinChildren(i int) {
 }
 
 func (n *node[R]) dropChild(i int) {
-	if n.children = slices.Delete(n.children, i, i+1); len(n.separators) > 0 {
+	n.children = slices.Delete(n.children, i, i+1)
+	if len(n.separators) > 0 {
 		i = max(i-1, 0)
 		n.separators = slices.Concat(n.separators[:i], n.separators[i+1:])
 	}
@@ -170,7 +175,8 @@ func (n *node[R]) ascend(from, buffer []byte, f func(key, data []byte, ref R) bo
 		return n.ascendLeaf(n.seek(from).offset, buffer, f)
 	}
 	for _, child := range n.children[n.childFor(from):] {
-		if buffer, more = child.ascend(from, buffer, f); !more {
+		buffer, more = child.ascend(from, buffer, f)
+		if !more {
 			return buffer, false
 		}
 		from = nil

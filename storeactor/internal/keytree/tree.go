@@ -92,7 +92,8 @@ func (t *Tree[R]) Ascend(from []byte, f func(key, data []byte, ref R) bool) {
 // Set inserts or replaces a key. It copies key and data.
 func (t *Tree[R]) Set(key, data []byte, ref R) {
 	t.root = t.root.ownedBy(t.owner)
-	if t.root.set(key, data, ref); t.root.tooLarge() {
+	t.root.set(key, data, ref)
+	if t.root.tooLarge() {
 		separator, right := t.root.split()
 		t.root = newBranch(t.owner, []*node[R]{t.root, right}, []string{separator})
 	}

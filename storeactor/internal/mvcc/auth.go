@@ -61,7 +61,8 @@ func (m *Machine) applyAuth(r *pb.InternalRaftRequest, index proto.Index) (*prot
 		m.out.write(w)
 	}
 	result := codec.BytesResult(m.revision, outcome.Response)
-	if result.Login = outcome.Login; result.Login != nil {
+	result.Login = outcome.Login
+	if result.Login != nil {
 		m.out.Logins = append(m.out.Logins, *result.Login)
 	}
 	return result, nil

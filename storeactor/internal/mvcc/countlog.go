@@ -35,7 +35,8 @@ type countChange struct {
 // add appends a change, and drops the older half of a full log.
 func (l *countLog) add(key []byte, revision proto.Revision, delta int64) {
 	l.changes = append(l.changes, countChange{key, revision, delta})
-	if l.bytes += countChangeBytes + len(key); l.bytes <= countLogBytesMax {
+	l.bytes += countChangeBytes + len(key)
+	if l.bytes <= countLogBytesMax {
 		return
 	}
 	kept := l.changes

@@ -126,7 +126,8 @@ func (t *prefixTally) publish() []keyspace.PrefixQuotaUse {
 	if t.published == nil && len(t.prefixes) > 0 {
 		t.published = make([]keyspace.PrefixQuotaUse, len(t.prefixes))
 		for i := range t.prefixes {
-			if t.published[i] = t.prefixes[i].PrefixQuotaUse; !t.published[i].Known {
+			t.published[i] = t.prefixes[i].PrefixQuotaUse
+			if !t.published[i].Known {
 				t.published[i].Used = 0
 			}
 		}

@@ -40,7 +40,8 @@ func (r *reader) firstByRevision(q *pb.RangeRequest, keys schema.KeyRange,
 		if !ok {
 			return true
 		}
-		if count++; !passesFilters(q, f) {
+		count++
+		if !passesFilters(q, f) {
 			return true
 		}
 		place := len(items)

@@ -125,7 +125,8 @@ func (r *race) run(req *http.Request) (*http.Response, error) {
 	for running := 1; ; {
 		select {
 		case reused := <-r.connected:
-			if late = nil; reused {
+			late = nil
+			if reused {
 				wait = r.t.patience(req.URL.Host)
 				late = time.After(wait)
 			}
@@ -137,7 +138,8 @@ func (r *race) run(req *http.Request) (*http.Response, error) {
 			wait *= 2
 			late = time.After(wait)
 		case o := <-r.ended:
-			if running--; o.err == nil || running == 0 {
+			running--
+			if o.err == nil || running == 0 {
 				return o.response, o.err
 			}
 			if o.first {
@@ -176,7 +178,8 @@ func (r *race) attempt(req *http.Request, first bool) {
 
 // rewind returns a copy of a request with an unread body.
 func rewind(req *http.Request) (again *http.Request, err error) {
-	if again = req.Clone(req.Context()); req.GetBody != nil {
+	again = req.Clone(req.Context())
+	if req.GetBody != nil {
 		again.Body, err = req.GetBody()
 	}
 	return again, err
