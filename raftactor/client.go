@@ -49,8 +49,8 @@ type Client struct {
 	syncingVote atomic.Bool
 	placement   placementState
 	snapshots   Snapshots
-	// leader is the reign of the leader that raft published last.
-	leader atomic.Pointer[reign]
+	// leader is the period of the leader that raft published last.
+	leader atomic.Pointer[leaderPeriod]
 	// invalidLog takes at most one line a second about invalid messages.
 	invalidLog zerolog.Logger
 	// invalidRate is separate because Logger.Sample would replace the sampler that implements the log level.
@@ -72,7 +72,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 func NewClient() *Client {
 	c := new(Client)
 	c.snapshots.client = c
-	c.leader.Store(newReign(0))
+	c.leader.Store(newLeaderPeriod(0))
 	return c
 }
 

@@ -7,16 +7,16 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// reign is the time during which this member knows one leader, or none.
-type reign struct {
+// leaderPeriod is the time during which this member knows one leader, or none.
+type leaderPeriod struct {
 	leader proto.MemberID
 	ctx    context.Context
 	end    context.CancelFunc
 }
 
-func newReign(leader proto.MemberID) *reign {
+func newLeaderPeriod(leader proto.MemberID) *leaderPeriod {
 	ctx, end := context.WithCancel(context.Background())
-	return &reign{leader, ctx, end}
+	return &leaderPeriod{leader, ctx, end}
 }
 
 // WhileLeader returns a context that ends when the leader is no longer the given one, which may be 0 for none.
@@ -33,12 +33,12 @@ func (c *Client) WhileLeader(ctx context.Context, leader proto.MemberID) (contex
 	}
 }
 
-// publish shows a new status and announces a change of leadership. The reign is replaced first, so that a caller of
+// publish shows a new status and announces a change of leadership. The period is replaced first, so that a caller of
 // WhileLeader who has seen the new status never gets the old one.
 func (a *raftActor) publish(v *raftcore.View) {
 	was, is := a.client.view.Load().Status, v.Status
 	if is.Leader != was.Leader {
-		defer a.client.leader.Swap(newReign(is.Leader)).end()
+		defer a.client.leader.Swap(newLeaderPeriod(is.Leader)).end()
 	}
 	a.client.view.Store(v)
 	if a.cfg.LeadershipChanged != nil &&

@@ -227,7 +227,7 @@ func (s *store) finish(request *mvcc.CompactFile) {
 		s.backend.Write(&backend.Write{
 			Batch: o.Writes, Index: state.Applied, Term: state.Term, ConfState: o.ConfState,
 			Membership: state.Membership, Revision: state.Revision, Bytes: o.Bytes,
-			Overdraft: backend.Overdraft(o.Bytes, m.Outstanding(), s.unwrittenMax),
+			Excess: backend.Excess(o.Bytes, m.Outstanding(), s.unwrittenMax),
 		})
 	}
 	if request != nil {

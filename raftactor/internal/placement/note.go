@@ -13,10 +13,10 @@ type Kind uint8
 const (
 	// None is the kind of a message without a note.
 	None Kind = iota
-	// Plain is a leader's note or a follower's report outside a survey.
+	// Plain is a leader's note or a follower's report outside a link check.
 	Plain
-	// Survey is a leader's request for Links, or a follower's report with them.
-	Survey
+	// LinkCheck is a leader's request for Links, or a follower's report with them.
+	LinkCheck
 	// Ping asks another follower for a Pong. Both travel as heartbeat responses, which raft ignores on a follower.
 	Ping
 	// Pong proves that messages flow both ways.
@@ -36,8 +36,8 @@ type Note struct {
 	// Ready says that it serves its clients and keeps up with the log.
 	Ready bool
 	Links
-	// Demand is also part of a Pong.
-	Demand Demand
+	// Load is also part of a Pong.
+	Load Load
 }
 
 // Links are the voters that a follower reaches.
@@ -78,7 +78,7 @@ const (
 
 // The layout of LogTerm. Its high half is Unused.
 const (
-	// CallsMax is the highest Demand.Calls that a note holds.
+	// CallsMax is the highest Load.Calls that a note holds.
 	CallsMax = 1<<30 - 1
 	openBit  = 1 << 30
 	knownBit = 1 << 31
@@ -95,24 +95,24 @@ func (n Note) Attach(m *raftpb.Message) {
 	if sets := uint64(n.Answering) | uint64(n.Connected)<<highShift; sets != 0 {
 		m.Vote = new(sets)
 	}
-	demand := uint64(min(n.Demand.Calls, CallsMax)) | uint64(n.Unused)<<highShift
-	if n.Demand.Open {
-		demand |= openBit
+	load := uint64(min(n.Load.Calls, CallsMax)) | uint64(n.Unused)<<highShift
+	if n.Load.Open {
+		load |= openBit
 	}
-	if n.Demand.Known {
-		demand |= knownBit
+	if n.Load.Known {
+		load |= knownBit
 	}
-	if demand != 0 {
-		m.LogTerm = new(demand)
+	if load != 0 {
+		m.LogTerm = new(load)
 	}
 }
 
 // NoteOf returns the note of a heartbeat or a heartbeat response.
 func NoteOf(m *raftpb.Message) Note {
-	word, sets, demand := m.GetRejectHint(), m.GetVote(), m.GetLogTerm()
+	word, sets, load := m.GetRejectHint(), m.GetVote(), m.GetLogTerm()
 	return Note{Kind: Kind(word & kindMask), Ready: word&readyBit != 0, PauseSeconds: uint8(word >> pauseShift),
 		Priority: uint16(word >> priorityShift),
 		Links: Links{Voters: uint32(word >> highShift), Answering: Set(sets), Connected: Set(sets >> highShift),
-			Unused: Set(demand >> highShift)},
-		Demand: Demand{Known: demand&knownBit != 0, Open: demand&openBit != 0, Calls: uint32(demand & CallsMax)}}
+			Unused: Set(load >> highShift)},
+		Load: Load{Known: load&knownBit != 0, Open: load&openBit != 0, Calls: uint32(load & CallsMax)}}
 }

@@ -5,7 +5,7 @@
 // leadership cannot go round in a circle while the network stays the same. A member that sends no notes, such as etcd,
 // is never chosen and never counts as gained, but does count as lost.
 //
-// A transfer for reach is withheld while it would slow most calls down and help no client; see demand.go.
+// A transfer for reach is withheld while it would slow most calls down and help no client; see clientload.go.
 package placement
 
 import (
@@ -35,7 +35,7 @@ type View struct {
 	// Busy says that the leader has not applied an entry of its term, or that a membership change is under way.
 	Busy bool
 	// Calls is the number of recent calls by the leader's own clients. Forwarded counts the proposals, in the same time,
-	// of the members that report no Demand.
+	// of the members that report no Load.
 	Calls, Forwarded uint64
 }
 
@@ -55,8 +55,8 @@ type Follower struct {
 // Plan is the outcome of a tick.
 type Plan struct {
 	proto.Placement
-	// Survey says that the followers should find out whom they reach.
-	Survey bool
+	// LinkCheck says that the followers should find out whom they reach.
+	LinkCheck bool
 }
 
 // Due reports whether leadership should be handed to Preferred now.
@@ -99,7 +99,7 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 	}
 	p.age += ticks
 	var best candidate
-	var survey bool
+	var linkCheck bool
 	for i := range v.Followers {
 		f := &v.Followers[i]
 		c := p.judge(v, f)
@@ -114,10 +114,10 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 		if wanted && (best.id == 0 || c.outranks(best)) {
 			best = c
 		}
-		survey = survey || !f.Heard || c.priority != v.Priority
+		linkCheck = linkCheck || !f.Heard || c.priority != v.Priority
 	}
 	// A new leader has heard nobody yet.
-	return Plan{Placement: p.conclude(v, best), Survey: survey && p.age > p.electionTicks}
+	return Plan{Placement: p.conclude(v, best), LinkCheck: linkCheck && p.age > p.electionTicks}
 }
 
 // outranks prefers a candidate without an obstacle, and then one that is not withheld, so that a voter that cannot take
@@ -144,7 +144,7 @@ func (p *Planner) judge(v *View, f *Follower) candidate {
 		c.obstacle = proto.ObstacleBehind
 	case f.Report.Kind != None && !f.Report.Ready:
 		c.obstacle = proto.ObstacleUnready
-	case f.Report.Kind != Survey || f.Report.Voters != p.voters:
+	case f.Report.Kind != LinkCheck || f.Report.Voters != p.voters:
 		c.obstacle = proto.ObstacleObserving
 	default:
 		gained, lost := compareLinks(v, f)
@@ -187,7 +187,7 @@ func compareLinks(v *View, f *Follower) (gained, lost int) {
 // over the candidate's connections, but the follower could not forward lease renewals.
 func dialsOnlyTheLeader(v *View, follower, candidate *Follower) bool {
 	r := &follower.Report
-	return r.Kind == Survey && r.Voters == Fingerprint(v.Voters) && r.Connected.Has(slices.Index(v.Voters, v.Self)) &&
+	return r.Kind == LinkCheck && r.Voters == Fingerprint(v.Voters) && r.Connected.Has(slices.Index(v.Voters, v.Self)) &&
 		!r.Connected.Has(slices.Index(v.Voters, candidate.ID))
 }
 

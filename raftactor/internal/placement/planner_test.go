@@ -11,7 +11,7 @@ import (
 
 const election = 10
 
-// whole is the view of leader 1 during a survey in which everybody reaches everybody.
+// whole is the view of leader 1 during a link check in which everybody reaches everybody.
 func whole(size int) *View {
 	v := &View{Term: 2, Self: 1}
 	for id := range proto.MemberID(size) {
@@ -20,7 +20,7 @@ func whole(size int) *View {
 	for _, id := range v.Voters[1:] {
 		others := Set(1<<size-1) &^ Set(0).With(int(id-1))
 		v.Followers = append(v.Followers, Follower{ID: id, Heard: true, Connected: true, Sound: true, CaughtUp: true,
-			Report: Note{Kind: Survey, Ready: true, Links: Links{Fingerprint(v.Voters), others &^ 1, others, 0}}})
+			Report: Note{Kind: LinkCheck, Ready: true, Links: Links{Fingerprint(v.Voters), others &^ 1, others, 0}}})
 	}
 	return v
 }
@@ -159,17 +159,17 @@ func TestPlanner_ALateTickIsNoObservation(t *testing.T) {
 	}
 }
 
-func TestPlanner_SurveysOnlyWhenItMayMatter(t *testing.T) {
+func TestPlanner_ChecksLinksOnlyWhenItMayMatter(t *testing.T) {
 	p, v := New(election), whole(3)
 	v.Priority, v.at(2).Report.Priority, v.at(3).Report.Priority = 4, 4, 4
-	if plan, _ := run(p, v, 2*election); plan.Survey {
-		t.Error("a survey with equal priorities and a whole network")
+	if plan, _ := run(p, v, 2*election); plan.LinkCheck {
+		t.Error("a link check with equal priorities and a whole network")
 	}
-	if v.at(3).Heard = false; !p.Tick(1, v).Survey {
-		t.Error("no survey although a voter is silent")
+	if v.at(3).Heard = false; !p.Tick(1, v).LinkCheck {
+		t.Error("no link check although a voter is silent")
 	}
-	if v.at(3).Heard, v.at(3).Report.Priority = true, 3; !p.Tick(1, v).Survey {
-		t.Error("no survey although priorities differ")
+	if v.at(3).Heard, v.at(3).Report.Priority = true, 3; !p.Tick(1, v).LinkCheck {
+		t.Error("no link check although priorities differ")
 	}
 }
 
@@ -199,8 +199,8 @@ func TestPause_IsPassedOnAndStillEnds(t *testing.T) {
 }
 
 func TestNote_SurvivesAMessage(t *testing.T) {
-	for _, n := range []Note{{}, {Kind: Pong}, {Kind: Pong, Demand: Demand{Known: true}},
-		{Survey, 255, 65535, true, Links{1<<32 - 1, 1<<31 | 1, 1<<31 | 2, 1<<31 | 4}, Demand{true, true, CallsMax}}} {
+	for _, n := range []Note{{}, {Kind: Pong}, {Kind: Pong, Load: Load{Known: true}},
+		{LinkCheck, 255, 65535, true, Links{1<<32 - 1, 1<<31 | 1, 1<<31 | 2, 1<<31 | 4}, Load{true, true, CallsMax}}} {
 		var m raftpb.Message
 		if n.Attach(&m); NoteOf(&m) != n {
 			t.Errorf("%+v became %+v", n, NoteOf(&m))

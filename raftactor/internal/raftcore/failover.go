@@ -39,8 +39,8 @@ type failover struct {
 	stagger int
 	// supported is the member that this one has yielded to until its own next turn, or 0.
 	supported uint64
-	// orphans are the proposals that were forwarded to the lost leader.
-	orphans []*Propose
+	// inDoubt are the proposals that were forwarded to the lost leader.
+	inDoubt []*Propose
 }
 
 type (
@@ -71,7 +71,7 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 		until: c.now + c.cfg.ElectionTicks, next: c.now + FailoverPauseElections*c.cfg.ElectionTicks}
 	for _, m := range c.proposals.order[c.proposals.head:] {
 		if !m.done && m.Entry == nil {
-			f.orphans = append(f.orphans, m)
+			f.inDoubt = append(f.inDoubt, m)
 		}
 	}
 	c.emit(NoteFailover{id})
@@ -138,26 +138,26 @@ func (c *Core) admitPreVote(m *raftpb.Message) bool {
 
 // spareUndelivered keeps the proposals that provably never reached the lost leader: they are proposed again.
 func (f *failover) spareUndelivered() {
-	f.orphans = slices.DeleteFunc(f.orphans, func(m *Propose) bool { return m.Entry != nil })
+	f.inDoubt = slices.DeleteFunc(f.inDoubt, func(m *Propose) bool { return m.Entry != nil })
 }
 
-// endFailover answers the orphans once the successor's first entry is applied, which saves their clients the request
-// timeout. Their outcome is unknown: a leader that is alive after all may still pass them on.
+// endFailover answers the proposals in doubt once the successor's first entry is applied, which saves their clients the
+// request timeout. Their outcome is unknown: a leader that is alive after all may still pass them on.
 func (c *Core) endFailover() {
 	f := &c.failover
 	switch {
 	case f.term == 0:
 		return
 	case c.publishedTerm > f.term:
-		for _, m := range f.orphans {
+		for _, m := range f.inDoubt {
 			if !m.done {
 				c.fail(m, rafterr.ErrTimeoutLeaderFail)
 			}
 		}
 	case c.term == f.term && c.leader != 0, c.now >= f.until+c.cfg.RequestTicks:
-		// The leader is back, or all orphans have timed out.
+		// The leader is back, or all proposals in doubt have timed out.
 	default:
 		return
 	}
-	f.term, f.orphans = 0, nil
+	f.term, f.inDoubt = 0, nil
 }

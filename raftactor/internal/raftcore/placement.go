@@ -12,8 +12,8 @@ import (
 	"troupe/raftactor/internal/placement"
 )
 
-// The leader's side of placement: it gives the planner its view at each tick, and carries out the plan. survey.go has
-// what members tell each other for that.
+// The leader's side of placement: it gives the planner its view at each tick, and carries out the plan. linkcheck.go
+// has what members tell each other for that.
 
 // PlacementConfig configures the search for a better leader. Without a TickInterval there is none.
 type PlacementConfig struct {
@@ -42,17 +42,17 @@ type placer struct {
 	// commits are the commit indexes of the last election timeout, and the one before it.
 	commits []commitSample
 	// reports are the notes of the followers' last heartbeat responses in this term.
-	reports map[proto.MemberID]placement.Note
-	survey  survey
-	demand  demandMeter
+	reports   map[proto.MemberID]placement.Note
+	linkCheck linkCheck
+	load      loadMeter
 	// stayNotedUntil is the uptime until which a stay for the clients is the one that was logged.
 	stayNotedUntil time.Duration
 }
 
-// demandMeter measures the use of this member at each tick.
-type demandMeter struct {
-	own placement.Demand
-	// forwarded counts the proposals of members that report no demand, and recentlyForwarded is its increase.
+// loadMeter measures the use of this member at each tick.
+type loadMeter struct {
+	own placement.Load
+	// forwarded counts the proposals of members that report no load, and recentlyForwarded is its increase.
 	forwarded, recentlyForwarded uint64
 	callWindow, forwardedWindow  placement.Window
 }
@@ -80,7 +80,7 @@ func (NotePlacement) effect()    {}
 
 func newPlacer(electionTicks int) placer {
 	return placer{planner: placement.New(electionTicks), reports: map[proto.MemberID]placement.Note{},
-		survey: survey{pongs: map[proto.MemberID]pong{}}}
+		linkCheck: linkCheck{pongs: map[proto.MemberID]pong{}}}
 }
 
 func (c *Core) places() bool { return c.cfg.Placement.TickInterval > 0 && !c.soleVoter() }
@@ -93,8 +93,8 @@ func (c *Core) place() {
 	var plan placement.Plan
 	if c.places() {
 		c.sampleCommit()
-		c.sampleDemand()
-		c.runSurvey()
+		c.sampleLoad()
+		c.runLinkCheck()
 	}
 	if c.places() && c.leads() {
 		if c.node.BasicStatus().LeadTransferee != raft.None || len(c.transfers.waiting) > 0 {
@@ -126,22 +126,22 @@ func (c *Core) notePlan() {
 	c.emit(NotePlacement{p.plan.Placement, p.reports[p.plan.Preferred].Priority, missed})
 }
 
-func (c *Core) sampleDemand() {
+func (c *Core) sampleLoad() {
 	if c.cfg.Placement.Clients == nil {
 		return
 	}
-	d := &c.placer.demand
+	d := &c.placer.load
 	total, open := c.cfg.Placement.Clients()
 	calls := d.callWindow.Observe(c.now, c.cfg.ElectionTicks, total)
-	d.own = placement.Demand{Known: true, Open: open > 0, Calls: uint32(min(calls, placement.CallsMax))}
+	d.own = placement.Load{Known: true, Open: open > 0, Calls: uint32(min(calls, placement.CallsMax))}
 	d.recentlyForwarded = d.forwardedWindow.Observe(c.now, c.cfg.ElectionTicks, d.forwarded)
 }
 
-// countForwarded stands in for the report of a learner or an etcd member. It runs during a survey only, because before
-// that nobody reports.
+// countForwarded stands in for the report of a learner or an etcd member. It runs during a link check only, because
+// before that nobody reports.
 func (c *Core) countForwarded(m *raftpb.Message) {
-	if p := &c.placer; p.plan.Survey && !p.reports[proto.MemberID(m.GetFrom())].Demand.Known {
-		p.demand.forwarded += uint64(len(m.GetEntries()))
+	if p := &c.placer; p.plan.LinkCheck && !p.reports[proto.MemberID(m.GetFrom())].Load.Known {
+		p.load.forwarded += uint64(len(m.GetEntries()))
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *Core) voterIDs() []proto.MemberID {
 func (c *Core) placementView() *placement.View {
 	v := &placement.View{Term: c.term, Self: c.cfg.Member, Priority: c.cfg.Placement.Priority, Voters: c.voterIDs(),
 		PauseSeconds: int(c.placer.pause.Seconds(c.uptime())), Busy: c.publishedTerm != c.term || !c.mayChange(),
-		Calls: uint64(c.placer.demand.own.Calls), Forwarded: c.placer.demand.recentlyForwarded}
+		Calls: uint64(c.placer.load.own.Calls), Forwarded: c.placer.load.recentlyForwarded}
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id := proto.MemberID(raftID); !p.IsLearner && id != c.cfg.Member {
 			v.Followers = append(v.Followers, placement.Follower{ID: id, Heard: c.heard(id), Connected: !c.gone(id),

@@ -16,12 +16,12 @@ import (
 //   - A disk that has been silent for the request timeout is stalled, and requests are refused instead of timing out.
 
 const (
-	// handOverElections is the silence, in election timeouts, after which a leader may hand over. etcd's leader sends no
+	// stepDownElections is the silence, in election timeouts, after which a leader may hand over. etcd's leader sends no
 	// heartbeats during a sync, and has lost its office by then.
-	handOverElections = 2
-	// handOverRatio is how much faster the others must be. On equal disks the leader can seem four times slower, because
+	stepDownElections = 2
+	// stepDownRatio is how much faster the others must be. On equal disks the leader can seem four times slower, because
 	// an append that starts a new segment takes four syncs. One more is margin for jitter and for rounding to ticks.
-	handOverRatio = 5
+	stepDownRatio = 5
 )
 
 // diskWatch is what the core remembers about its disk. Times are in ticks.
@@ -30,8 +30,8 @@ type diskWatch struct {
 	answeredAt int
 	// voteSeq is the append that holds the newest term and vote.
 	voteSeq uint64
-	// handOverAt is the earliest time of another hand-over. Proposals wait during one, so failed ones need a pause.
-	handOverAt int
+	// stepDownAt is the earliest time of another hand-over. Proposals wait during one, so failed ones need a pause.
+	stepDownAt int
 	stallNoted bool
 	// sound are the followers whose last heartbeat response in this term did not report a bad disk.
 	sound map[proto.MemberID]bool
@@ -82,7 +82,7 @@ func (c *Core) diskFull() bool {
 // neither sets nor reads Reject in this type of message.
 func (c *Core) reportDisk(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp &&
-		(c.diskFull() || c.diskSilence() >= handOverElections*c.cfg.ElectionTicks) {
+		(c.diskFull() || c.diskSilence() >= stepDownElections*c.cfg.ElectionTicks) {
 		m.Reject = new(true)
 	}
 }
@@ -112,13 +112,13 @@ func (c *Core) watchDisk() {
 
 func (c *Core) stepDownForSpeed() {
 	others, known := c.othersLatency()
-	silent, patience := c.diskSilence(), handOverElections*c.cfg.ElectionTicks
-	if !known || silent < max(patience, handOverRatio*others) || c.now < c.disk.handOverAt {
+	silent, patience := c.diskSilence(), stepDownElections*c.cfg.ElectionTicks
+	if !known || silent < max(patience, stepDownRatio*others) || c.now < c.disk.stepDownAt {
 		return
 	}
 	// A full disk is worse than a slow one, but unlike a stalled one it still lets a leader renew leases.
 	if to := c.successor(); c.disk.sound[to] || to != 0 && c.stalled() {
-		c.disk.handOverAt = c.now + patience
+		c.disk.stepDownAt = c.now + patience
 		c.emit(NoteSlowLeader{To: to, Silent: silent, Others: others})
 		c.handLeadershipOver()
 	}

@@ -163,7 +163,7 @@ func (b *backend) advance() {
 
 	// Commits. The one that waits for space holds back the next checkpoint, and a checkpoint may lower the cluster
 	// version, which the storage version follows.
-	b.disk.digOut()
+	b.disk.unblockCompaction()
 	b.checkpoint()
 	b.lowerStorage()
 

@@ -40,9 +40,9 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 }
 
 // Write implements Client. The backend need not wake for each write: between two checkpoints it only collects
-// them. One with an overdraft wakes it, because the mailbox does not see its whole size.
+// them. One with an excess wakes it, because the mailbox does not see its whole size.
 func (c *Ref) Write(w *Write) {
-	if w.Overdraft > 0 {
+	if w.Excess > 0 {
 		c.tell(w)
 		return
 	}

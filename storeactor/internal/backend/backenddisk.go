@@ -23,27 +23,27 @@ type fileCommit struct {
 }
 
 // diskFull makes the commits, and keeps the one that finds the disk full. That commit has changed nothing: it is tried
-// again until there is space, and only a compaction may pass it (digout.go). Any other failed commit ends the process,
-// because after a failed fsync nobody knows what the database holds.
+// again until there is space, and only a compaction may pass it (fulldiskcompaction.go). Any other failed commit ends
+// the process, because after a failed fsync nobody knows what the database holds.
 type diskFull struct {
 	part
 	// stuck is the commit that found the disk full, nil when there is none.
 	stuck *fileCommit
 	since time.Time     // zero: there is space
 	pause time.Duration // before the next try
-	// digging says that the reserve has been released for a compaction.
-	digging bool
+	// reserveReleased says that the reserve has been released for a compaction.
+	reserveReleased bool
 }
 
 // waiting reports whether a commit waits for space.
 func (f *diskFull) waiting() bool { return f.stuck != nil }
 
 // drop forgets the database that an install replaces.
-func (f *diskFull) drop() { f.stuck, f.digging = nil, false }
+func (f *diskFull) drop() { f.stuck, f.reserveReleased = nil, false }
 
 // restoreReserve takes the reserve again, unless a compaction has it.
 func (f *diskFull) restoreReserve() {
-	if !f.digging {
+	if !f.reserveReleased {
 		dbfile.DiskOf(f.cfg.File).HoldReserve()
 	}
 }
@@ -116,7 +116,7 @@ func (f *diskFull) foundFull(err error) {
 
 // foundSpace fills the reserve and ends the state, unless a compaction still needs all the space there is.
 func (f *diskFull) foundSpace() {
-	if f.digging && dbfile.DiskOf(f.cfg.File).DiskFree() < dbfile.RegainedBytes {
+	if f.reserveReleased && dbfile.DiskOf(f.cfg.File).DiskFree() < dbfile.RegainedBytes {
 		return
 	}
 	dbfile.DiskOf(f.cfg.File).HoldReserve()
@@ -125,7 +125,7 @@ func (f *diskFull) foundSpace() {
 	}
 	f.cfg.Logger.Info().Str("full-for", f.self.Now().Sub(f.since).String()).
 		Msg("there is space again on the disk of the database file: writes are accepted")
-	f.since, f.pause, f.digging = time.Time{}, 0, false
+	f.since, f.pause, f.reserveReleased = time.Time{}, 0, false
 	f.b.tellStatus(FileStatus{})
 }
 

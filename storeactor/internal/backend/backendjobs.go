@@ -167,7 +167,7 @@ func (c *compactor) compacted(d *deletion, now time.Time) {
 		Int64("current-db-size-in-use-bytes", sizes.InUse).
 		Str("current-db-size-in-use", SizeText(sizes.InUse)).
 		Msg("finished scheduled compaction")
-	c.b.disk.dugOut()
+	c.b.disk.compactionEnded()
 	c.cfg.Store.CompactedPhysically(&CompactedPhysically{Revision: d.request.Revision})
 }
 

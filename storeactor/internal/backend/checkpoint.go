@@ -142,7 +142,7 @@ type checkpointPlan struct {
 	position checkpointPosition
 	// confStateDirty and storageVersionDirty say that the position's confState and storage version go into the file.
 	confStateDirty, storageVersionDirty bool
-	// compactionAt is the write up to whose compaction obsolete values have been dropped (digout.go).
+	// compactionAt is the write up to whose compaction obsolete values have been dropped (fulldiskcompaction.go).
 	compactionAt proto.Index
 }
 

@@ -383,7 +383,7 @@ func TestBackend_TakesAWriteFarAboveTheCredit(t *testing.T) {
 		testWrite(2, 0, 1), testWrite(3, 0, 10_000_000*mvcc.BackendWriteOverhead), testWrite(4, 0, 1),
 	} {
 		outstanding += int64(w.Bytes)
-		w.Overdraft = Overdraft(w.Bytes, outstanding, BackendBytesOutstandingMax) // as the store does
+		w.Excess = Excess(w.Bytes, outstanding, BackendBytesOutstandingMax) // as the store does
 		handle.Write(w)
 	}
 	close(resume)

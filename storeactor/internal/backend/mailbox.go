@@ -17,14 +17,14 @@ func mailboxPolicy(credit int64) actors.Policy[backendMessage] {
 			actors.Bound{Messages: backendTurnMessagesMax, Bytes: backendTurnBytesMax}))
 }
 
-// Overdraft returns how many of a write's bytes the credit does not cover. outstanding includes the write. The credit's
+// Excess returns how many of a write's bytes the credit does not cover. outstanding includes the write. The credit's
 // last byte counts as not covered, because a lane that reaches its bound is reported as refusing its senders.
-func Overdraft(bytes int, outstanding, credit int64) int {
+func Excess(bytes int, outstanding, credit int64) int {
 	return int(min(max(outstanding-(credit-1), 0), int64(bytes)))
 }
 
 // Size is what the write counts for in the backend's mailbox.
-func (w *Write) Size() int { return w.Bytes - w.Overdraft }
+func (w *Write) Size() int { return w.Bytes - w.Excess }
 
 // Size implements actors.Sized. Requests take no credit, so only their number is bounded.
 func (*HashRequest) Size() int { return 0 }

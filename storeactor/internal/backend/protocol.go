@@ -13,7 +13,7 @@ import (
 
 // Write is everything one applied batch changes in the file: it is committed as a whole and in order, together
 // with the index of its last entry. Sent by store to backend after publishing; never dropped, never reordered; the
-// store keeps the sum of Bytes within its credit, but for an Overdraft. Immutable once sent.
+// store keeps the sum of Bytes within its credit, but for its Excess. Immutable once sent.
 type Write struct {
 	// Batch holds the writes of all commands in their order, the scheduled compact revision included.
 	Batch []proto.BucketWrite
@@ -28,8 +28,8 @@ type Write struct {
 	Revision proto.Revision
 	// Bytes is what the write counts for in the credit: keys, values and a fixed share per write.
 	Bytes int
-	// Overdraft is the part of Bytes that the credit did not cover; see the function Overdraft.
-	Overdraft int
+	// Excess is the part of Bytes that the credit did not cover; see the function Excess.
+	Excess int
 }
 
 // HashRequest asks for the hash of all key records at or below revision (0: the state's revision), as HashKV defines

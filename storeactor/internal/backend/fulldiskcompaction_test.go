@@ -143,7 +143,7 @@ func TestDropCompactedValues_KeepsWhatCanStillBeRead(t *testing.T) {
 	}
 }
 
-func TestDigOut_ADeletionRescuesACompactionThatDidNotFit(t *testing.T) {
+func TestFullDisk_ADeletionRescuesACompactionThatDidNotFit(t *testing.T) {
 	file, stored := newSmallFile(11_000), new(StoredHashes)
 	b := newSteppedBackend(t, Config{File: file, Stored: stored})
 	b.write(putAt(t, 2, "old", 10_000))
@@ -167,7 +167,7 @@ func TestDigOut_ADeletionRescuesACompactionThatDidNotFit(t *testing.T) {
 	}
 }
 
-func TestDigOut_WritesAreRefusedUntilTheCompactionEnds(t *testing.T) {
+func TestFullDisk_WritesAreRefusedUntilTheCompactionEnds(t *testing.T) {
 	b := newSteppedBackend(t, Config{File: newSmallFile(11_000)})
 	b.write(putAt(t, 2, "a", 10_000))
 	b.write(slices.Concat(putAt(t, 3, "a", 2000), compactionAt(3)))
@@ -177,7 +177,7 @@ func TestDigOut_WritesAreRefusedUntilTheCompactionEnds(t *testing.T) {
 	b.want(false, 1)
 }
 
-func TestDigOut_ACompactionPassesLaterWritesThatDoNotFit(t *testing.T) {
+func TestFullDisk_ACompactionPassesLaterWritesThatDoNotFit(t *testing.T) {
 	file := newSmallFile(11_000)
 	b := newSteppedBackend(t, Config{File: file})
 	b.write(slices.Concat(putAt(t, 2, "a", 10_000), putAt(t, 3, "a", 1), compactionAt(3)))

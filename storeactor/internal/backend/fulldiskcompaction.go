@@ -10,19 +10,19 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// digOut lets a compaction free pages on a full disk.
+// unblockCompaction lets a compaction free pages on a full disk.
 //
 // A compaction may delete nothing until the database holds every entry up to its own: a start replays the later ones,
 // and must find the keys that they saw. But those entries are what does not fit. So their commit leaves out the values
 // that the compaction is going to delete, and gets the reserve for the rest. Writes stay refused until the compaction
 // ends, or they would take that space.
-func (f *diskFull) digOut() {
+func (f *diskFull) unblockCompaction() {
 	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
 	}
 	changed := f.takeCompaction()
-	if !f.digging && (changed || f.b.compactions.busy()) {
-		f.digging, changed = true, true
+	if !f.reserveReleased && (changed || f.b.compactions.busy()) {
+		f.reserveReleased, changed = true, true
 		dbfile.DiskOf(f.cfg.File).ReleaseReserve()
 	}
 	if changed {
@@ -83,17 +83,17 @@ func (f *diskFull) tryDeletion(c *fileCommit) {
 
 // releasePending makes an empty commit, after which bbolt can reuse the pages that the last one freed.
 func (f *diskFull) releasePending() {
-	if f.digging && f.cfg.File.Sizes().Pending > 0 {
+	if f.reserveReleased && f.cfg.File.Sizes().Pending > 0 {
 		f.attempt(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() { f.b.tellStore() }})
 	}
 }
 
-// dugOut follows the end of a compaction.
-func (f *diskFull) dugOut() {
-	if !f.digging {
+// compactionEnded takes the reserve again, and has the stuck commit retried.
+func (f *diskFull) compactionEnded() {
+	if !f.reserveReleased {
 		return
 	}
-	f.digging = false
+	f.reserveReleased = false
 	if f.stuck == nil {
 		f.foundSpace()
 		return

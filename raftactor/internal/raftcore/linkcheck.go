@@ -13,19 +13,19 @@ import (
 // What members tell each other for placement. It rides on heartbeats and their responses, so it takes the way that
 // raft's messages take, and is absent while no priority is set, all voters answer and no transfer is recent.
 //
-// Followers do not talk to each other, and an open connection proves little. So while the leader asks for a survey,
+// Followers do not talk to each other, and an open connection proves little. So while the leader asks for a link check,
 // they ping each other.
 
 const (
 	// pingsPerElection lets a link survive the loss of two pings.
 	pingsPerElection = 3
-	// slowDiskRest is for how long a leader that handed over for its slow disk does not want leadership back. Without
+	// slowDiskPause is for how long a leader that handed over for its slow disk does not want leadership back. Without
 	// writes a slow disk looks sound.
-	slowDiskRest = 10 * time.Minute
+	slowDiskPause = 10 * time.Minute
 )
 
-// survey is a follower's search for the voters that it reaches. Times are in ticks.
-type survey struct {
+// linkCheck is a follower's search for the voters that it reaches. Times are in ticks.
+type linkCheck struct {
 	// until is when the leader's last request ends.
 	until, nextPing int
 	// pongs are those of the last election timeout.
@@ -38,13 +38,15 @@ type pong struct {
 	unused bool
 }
 
-func (c *Core) surveying() bool { return c.now < c.placer.survey.until && !c.leads() && !c.isLearner() }
+func (c *Core) checksLinks() bool {
+	return c.now < c.placer.linkCheck.until && !c.leads() && !c.isLearner()
+}
 
-// runSurvey runs at each tick.
-func (c *Core) runSurvey() {
-	s := &c.placer.survey
+// runLinkCheck runs at each tick.
+func (c *Core) runLinkCheck() {
+	s := &c.placer.linkCheck
 	maps.DeleteFunc(s.pongs, func(_ proto.MemberID, p pong) bool { return p.at < c.now-c.cfg.ElectionTicks })
-	if !c.surveying() || c.now < s.nextPing || c.leader == 0 {
+	if !c.checksLinks() || c.now < s.nextPing || c.leader == 0 {
 		return
 	}
 	s.nextPing = c.now + c.cfg.ElectionTicks/pingsPerElection
@@ -72,13 +74,13 @@ func (c *Core) attachNote(m *raftpb.Message) {
 	}
 	n := placement.Note{Kind: placement.Plain, PauseSeconds: c.placer.pause.Seconds(c.uptime())}
 	if kind == raftpb.MsgHeartbeat {
-		if c.placer.plan.Survey {
-			n.Kind = placement.Survey
+		if c.placer.plan.LinkCheck {
+			n.Kind = placement.LinkCheck
 		}
 	} else {
 		n.Priority = c.cfg.Placement.Priority
-		if c.surveying() {
-			n.Kind, n.Links, n.Demand = placement.Survey, c.links(), c.placer.demand.own
+		if c.checksLinks() {
+			n.Kind, n.Links, n.Load = placement.LinkCheck, c.links(), c.placer.load.own
 		}
 	}
 	if n != (placement.Note{Kind: placement.Plain}) {
@@ -91,7 +93,7 @@ func (c *Core) links() placement.Links {
 	voters := c.voterIDs()
 	links := placement.Links{Voters: placement.Fingerprint(voters)}
 	for i, id := range voters {
-		if answer, answers := c.placer.survey.pongs[id]; answers {
+		if answer, answers := c.placer.linkCheck.pongs[id]; answers {
 			links.Answering = links.Answering.With(i)
 			if answer.unused {
 				links.Unused = links.Unused.With(i)
@@ -107,8 +109,8 @@ func (c *Core) links() placement.Links {
 // readyToLead leaves out the disk's present state, which reportDisk tells.
 func (c *Core) readyToLead() bool {
 	cfg := &c.cfg.Placement
-	rests := c.disk.handOverAt != 0 && time.Duration(c.now-c.disk.handOverAt)*cfg.TickInterval < slowDiskRest
-	return !rests && c.installing == nil && c.keepsUp(uint64(c.published)) && (cfg.Serving == nil || cfg.Serving())
+	paused := c.disk.stepDownAt != 0 && time.Duration(c.now-c.disk.stepDownAt)*cfg.TickInterval < slowDiskPause
+	return !paused && c.installing == nil && c.keepsUp(uint64(c.published)) && (cfg.Serving == nil || cfg.Serving())
 }
 
 // takeNote reads what a message says about placement, and reports whether it is a ping or a pong. Raft must not see
@@ -123,15 +125,15 @@ func (c *Core) takeNote(m *raftpb.Message) (consumed bool) {
 	p.pause.Adopt(c.uptime(), n.PauseSeconds)
 	switch {
 	case kind == raftpb.MsgHeartbeat:
-		if n.Kind == placement.Survey {
-			p.survey.until = c.now + c.cfg.ElectionTicks
+		if n.Kind == placement.LinkCheck {
+			p.linkCheck.until = c.now + c.cfg.ElectionTicks
 		}
 	case n.Kind == placement.Ping:
-		c.sendNote(from, placement.Note{Kind: placement.Pong, Demand: p.demand.own})
+		c.sendNote(from, placement.Note{Kind: placement.Pong, Load: p.load.own})
 		return true
 	case n.Kind == placement.Pong:
-		if c.surveying() {
-			p.survey.pongs[from] = pong{c.now, n.Demand.Unused()}
+		if c.checksLinks() {
+			p.linkCheck.pongs[from] = pong{c.now, n.Load.Unused()}
 		}
 		return true
 	case c.leads() && proto.Term(m.GetTerm()) == c.term && c.members.Member(from) != nil:

@@ -2,11 +2,11 @@ package placement
 
 import "slices"
 
-// demandElections is for how many election timeouts a call counts. A leader with fewer calls than that is idle.
-const demandElections = 5
+// loadElections is for how many election timeouts a call counts. A leader with fewer calls than that is idle.
+const loadElections = 5
 
-// Demand is how clients use a member. The zero value means that it is unknown, as for a member that sends none.
-type Demand struct {
+// Load is how clients use a member. The zero value means that it is unknown, as for a member that sends none.
+type Load struct {
 	Known bool
 	// Open says that it has streams, or calls that wait for other clients.
 	Open bool
@@ -15,9 +15,9 @@ type Demand struct {
 }
 
 // Unused reports whether the member is known to have no clients.
-func (d Demand) Unused() bool { return d == Demand{Known: true} }
+func (d Load) Unused() bool { return d == Load{Known: true} }
 
-// Window turns a growing count into its increase over the last demandElections.
+// Window turns a growing count into its increase over the last loadElections.
 type Window struct{ samples []sample }
 
 type sample struct {
@@ -28,7 +28,7 @@ type sample struct {
 // Observe takes the count at a tick and returns the increase.
 func (w *Window) Observe(now, electionTicks int, total uint64) uint64 {
 	w.samples = append(w.samples, sample{now, total})
-	for len(w.samples) > 1 && w.samples[1].at <= now-demandElections*electionTicks {
+	for len(w.samples) > 1 && w.samples[1].at <= now-loadElections*electionTicks {
 		w.samples = slices.Delete(w.samples, 0, 1)
 	}
 	return total - w.samples[0].total
@@ -43,10 +43,10 @@ func servesMostCalls(v *View) bool {
 	others := v.Forwarded
 	for i := range v.Followers {
 		if f := &v.Followers[i]; f.Heard {
-			others += uint64(f.Report.Demand.Calls)
+			others += uint64(f.Report.Load.Calls)
 		}
 	}
-	return v.Calls >= demandElections && v.Calls > others
+	return v.Calls >= loadElections && v.Calls > others
 }
 
 // gainsClients reports whether follower f reaches a voter that the leader does not hear, and that may have clients.

@@ -49,18 +49,18 @@ func wantNotes(t *testing.T, got []placement.Note, want ...placement.Note) {
 	}
 }
 
-func TestSurvey_AFollowerWithoutPrioritySaysNothing(t *testing.T) {
+func TestLinkCheck_AFollowerWithoutPrioritySaysNothing(t *testing.T) {
 	c := newFollower(t, 0)
 	wantNotes(t, notesTo(c, 2, noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{})), placement.Note{})
 	wantNotes(t, notesTo(c, 3, &Tick{1}))
 }
 
-func TestSurvey_AFollowerReportsWhoAnswersItsPings(t *testing.T) {
+func TestLinkCheck_AFollowerReportsWhoAnswersItsPings(t *testing.T) {
 	c := newFollower(t, 7)
-	ask := func() *Receive { return noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.Survey}) }
+	ask := func() *Receive { return noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.LinkCheck}) }
 	notesTo(c, 2, ask())
 	wantNotes(t, notesTo(c, 3, &Tick{1}), placement.Note{Kind: placement.Ping})
-	report := placement.Note{Kind: placement.Survey, Priority: 7, Ready: true,
+	report := placement.Note{Kind: placement.LinkCheck, Priority: 7, Ready: true,
 		Links: placement.Links{Voters: placement.Fingerprint(c.voterIDs()), Answering: 0b100, Connected: 0b110}}
 	wantNotes(t, notesTo(c, 2, noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong}), ask()), report)
 	for range 11 {
@@ -70,40 +70,40 @@ func TestSurvey_AFollowerReportsWhoAnswersItsPings(t *testing.T) {
 	wantNotes(t, notesTo(c, 2, ask()), report)
 }
 
-func TestSurvey_APongSaysWhetherTheMemberHasClients(t *testing.T) {
+func TestLinkCheck_APongSaysWhetherTheMemberHasClients(t *testing.T) {
 	c := newFollower(t, 0)
 	var calls uint64
 	var open int64
 	c.cfg.Placement.Clients = func() (uint64, int64) { return calls, open }
-	wantAfter := func(ticks int, want placement.Demand) {
+	wantAfter := func(ticks int, want placement.Load) {
 		t.Helper()
 		notesTo(c, 3, &Tick{ticks})
 		wantNotes(t, notesTo(c, 3, noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Ping})),
-			placement.Note{Kind: placement.Pong, Demand: want})
+			placement.Note{Kind: placement.Pong, Load: want})
 	}
-	wantAfter(1, placement.Demand{Known: true})
+	wantAfter(1, placement.Load{Known: true})
 	calls, open = 2, 1
-	wantAfter(1, placement.Demand{Known: true, Open: true, Calls: 2})
-	wantAfter(50, placement.Demand{Known: true, Open: true})
+	wantAfter(1, placement.Load{Known: true, Open: true, Calls: 2})
+	wantAfter(50, placement.Load{Known: true, Open: true})
 	open = 0
-	wantAfter(1, placement.Demand{Known: true})
+	wantAfter(1, placement.Load{Known: true})
 }
 
-func TestSurvey_AVoterIsUnusedOnlyIfItSaysSo(t *testing.T) {
-	for demand, want := range map[placement.Demand]placement.Set{
+func TestLinkCheck_AVoterIsUnusedOnlyIfItSaysSo(t *testing.T) {
+	for load, want := range map[placement.Load]placement.Set{
 		{}: 0, {Known: true}: 0b100, {Known: true, Open: true}: 0, {Known: true, Calls: 1}: 0,
 	} {
 		c := newFollower(t, 0)
-		ask := func() *Receive { return noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.Survey}) }
-		answer := noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong, Demand: demand})
+		ask := func() *Receive { return noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.LinkCheck}) }
+		answer := noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong, Load: load})
 		notesTo(c, 2, ask())
 		if got := notesTo(c, 2, answer, ask()); len(got) != 1 || got[0].Unused != want {
-			t.Errorf("%+v is reported as %+v", demand, got)
+			t.Errorf("%+v is reported as %+v", load, got)
 		}
 	}
 }
 
-func TestSurvey_RaftDoesNotSeeAPing(t *testing.T) {
+func TestLinkCheck_RaftDoesNotSeeAPing(t *testing.T) {
 	c := newFollower(t, 0)
 	wantNotes(t, notesTo(c, 3, noted(raftpb.MsgHeartbeatResp, 3, 9, placement.Note{Kind: placement.Ping})),
 		placement.Note{Kind: placement.Pong})
@@ -112,7 +112,7 @@ func TestSurvey_RaftDoesNotSeeAPing(t *testing.T) {
 	}
 }
 
-func TestSurvey_ThePauseReachesTheNextLeader(t *testing.T) {
+func TestLinkCheck_ThePauseReachesTheNextLeader(t *testing.T) {
 	c := newFollower(t, 0)
 	notesTo(c, 2, noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.Plain, PauseSeconds: 40}))
 	if left := c.placer.pause.Left(c.uptime()); left != 40*time.Second {

@@ -12,7 +12,7 @@ func busyAndCut(size int) *View {
 	v.Calls, v.at(size).Heard = 50, false
 	for i := range v.Followers {
 		r := &v.Followers[i].Report
-		r.Demand.Known, r.Unused = true, r.Answering
+		r.Load.Known, r.Unused = true, r.Answering
 	}
 	return v
 }
@@ -27,12 +27,12 @@ func TestPlanner_StaysOnlyForItsOwnClients(t *testing.T) {
 		{"the cut-off voter has clients, or does not say", 3, func(v *View) { v.at(2).Report.Unused = 0 }, to(2)},
 		{"idle", 3, func(v *View) { v.Calls = 4 }, to(2)},
 		{"barely busy", 3, func(v *View) { v.Calls = 5 }, stay},
-		{"a follower has fewer calls", 3, func(v *View) { v.at(2).Report.Demand.Calls = 49 }, stay},
-		{"a follower has as many", 3, func(v *View) { v.at(2).Report.Demand.Calls = 50 }, to(2)},
+		{"a follower has fewer calls", 3, func(v *View) { v.at(2).Report.Load.Calls = 49 }, stay},
+		{"a follower has as many", 3, func(v *View) { v.at(2).Report.Load.Calls = 50 }, to(2)},
 		{"the others together have as many", 5, func(v *View) {
-			v.at(3).Report.Demand.Calls, v.at(4).Report.Demand.Calls, v.Forwarded = 20, 20, 10
+			v.at(3).Report.Load.Calls, v.at(4).Report.Load.Calls, v.Forwarded = 20, 20, 10
 		}, to(2)},
-		{"the cut-off voter's last report is old", 3, func(v *View) { v.at(3).Report.Demand.Calls = 99 }, stay},
+		{"the cut-off voter's last report is old", 3, func(v *View) { v.at(3).Report.Load.Calls = 99 }, stay},
 		{"a voter that the leader reaches has clients", 5, func(v *View) { v.at(2).Report.Unused &^= 0b100 }, stay},
 		{"only one candidate reaches the clients", 5, func(v *View) {
 			v.at(4).Heard = false
@@ -49,7 +49,7 @@ func TestPlanner_StaysOnlyForItsOwnClients(t *testing.T) {
 				t.Fatalf("before the change: %+v", plan.Placement)
 			}
 			c.change(v)
-			if plan := p.Tick(1, v); plan.Placement != c.want || !plan.Survey {
+			if plan := p.Tick(1, v); plan.Placement != c.want || !plan.LinkCheck {
 				t.Errorf("got %+v, want %+v", plan, c.want)
 			}
 		})
