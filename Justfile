@@ -36,7 +36,7 @@ long: release release-test
     RAPID_SEED=0 go test -pgo=off -count=1 {{rooms}} ./authactor/...
     go test -count=1 ./raftactor/internal/walactor -wal.runs=1500
     go test -count=1 ./storeactor/internal/backend -backend.runs=1000
-    go test -count=1 ./storeactor ./storeactor/internal/mvcc ./storeactor/internal/requestcheck -rapid.seed=0
+    go test -count=1 ./storeactor ./storeactor/internal/mvcc ./storeactor/internal/codec ./storeactor/internal/requestcheck -rapid.seed=0
     just sim runs=300
     just sim-cluster
     just differential
