@@ -2,7 +2,6 @@ package clustersim
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"testing"
 	"time"
@@ -92,11 +91,11 @@ func (p *process) mutateStart(cfg *node.Config, s *node.Simulation) {
 // unlistedStore looks empty until the member runs.
 type unlistedStore struct{ bucketClient }
 
-func (s unlistedStore) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
+func (s unlistedStore) List(ctx context.Context, r objectstore.Range, visit func(objectstore.Item)) error {
 	if s.p.troupe == nil {
-		dir = "nothing"
+		r.Dir = "nothing"
 	}
-	return s.bucketClient.List(ctx, dir)
+	return s.bucketClient.List(ctx, r, visit)
 }
 
 func (p *process) mutateFormation(f *lifecycle.Formation) {

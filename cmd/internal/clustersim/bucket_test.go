@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -207,15 +206,8 @@ func (c bucketClient) Read(ctx context.Context, name string, limit int64) (data 
 	return data, err
 }
 
-func (c bucketClient) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
-	var items iter.Seq2[objectstore.Item, error]
-	if err := c.call(ctx, func(v *volume) error {
-		items = v.List(ctx, dir)
-		return nil
-	}); err != nil {
-		return func(yield func(objectstore.Item, error) bool) { yield(objectstore.Item{}, err) }
-	}
-	return items
+func (c bucketClient) List(ctx context.Context, r objectstore.Range, visit func(objectstore.Item)) error {
+	return c.call(ctx, func(v *volume) error { return v.List(ctx, r, visit) })
 }
 
 func (c bucketClient) Delete(ctx context.Context, name string) error {

@@ -82,13 +82,13 @@ func (a Archive) ChainNames(ctx context.Context) ([]string, error) {
 // names lists the directories or the objects in dir that match. Everything else is not ours, and is left alone.
 func (a Archive) names(ctx context.Context, dir string, pattern *regexp.Regexp, dirs bool) ([]string, error) {
 	var names []string
-	for item, err := range a.Store.List(ctx, dir) {
-		if err != nil {
-			return nil, err
-		}
+	err := a.Store.List(ctx, objectstore.Range{Dir: dir}, func(item objectstore.Item) {
 		if item.Dir == dirs && pattern.MatchString(item.Name) {
 			names = append(names, item.Name)
 		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	slices.Sort(names)
 	return names, nil
@@ -102,21 +102,21 @@ func (a Archive) numbers(ctx context.Context, dir string) (numbers []uint64, byt
 // numbersIn is numbers from one number on and before another. 0 is no bound.
 func (a Archive) numbersIn(ctx context.Context, dir string, from, before uint64) (numbers []uint64, bytes int64,
 	err error) {
-	var low, high string
+	r := objectstore.Range{Dir: dir}
 	if from > 1 {
-		low = fmt.Sprintf("%012d", from-1)
+		r.After = fmt.Sprintf("%012d", from-1)
 	}
 	if before > 0 {
-		high = fmt.Sprintf("%012d", before)
+		r.Before = fmt.Sprintf("%012d", before)
 	}
-	for item, err := range objectstore.ListBetween(ctx, a.Store, dir, low, high) {
-		if err != nil {
-			return nil, 0, err
-		}
+	err = a.Store.List(ctx, r, func(item objectstore.Item) {
 		if !item.Dir && numberPattern.MatchString(item.Name) {
 			n, _ := strconv.ParseUint(item.Name, 10, 64) // twelve digits fit
 			numbers, bytes = append(numbers, n), bytes+item.Bytes
 		}
+	})
+	if err != nil {
+		return nil, 0, err
 	}
 	slices.Sort(numbers)
 	return slices.Compact(numbers), bytes, nil

@@ -2,7 +2,6 @@ package archiveactor
 
 import (
 	"context"
-	"iter"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -29,17 +28,13 @@ func (m *metered) Read(ctx context.Context, name string, limit int64) ([]byte, e
 	return m.Store.Read(ctx, name, limit)
 }
 
-func (m *metered) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[objectstore.Item, error] {
-	return func(yield func(objectstore.Item, error) bool) {
-		for item, err := range objectstore.ListBetween(ctx, m.Store, dir, after, before) {
-			if strings.HasSuffix(dir, "/log") {
-				m.listedSegments.Add(1)
-			}
-			if !yield(item, err) {
-				return
-			}
+func (m *metered) List(ctx context.Context, r objectstore.Range, visit func(objectstore.Item)) error {
+	return m.Store.List(ctx, r, func(item objectstore.Item) {
+		if strings.HasSuffix(r.Dir, "/log") {
+			m.listedSegments.Add(1)
 		}
-	}
+		visit(item)
+	})
 }
 
 // docs/continuous-backup.md states these numbers per month.

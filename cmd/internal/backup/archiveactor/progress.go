@@ -2,7 +2,6 @@ package archiveactor
 
 import (
 	"context"
-	"iter"
 
 	"troupe/actors"
 	"troupe/cmd/internal/backup/objectstore"
@@ -27,16 +26,9 @@ func (s progressStore) Delete(ctx context.Context, name string) error {
 	return s.Store.Delete(ctx, name)
 }
 
-func (s progressStore) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
-	return s.ListBetween(ctx, dir, "", "")
-}
-
-func (s progressStore) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[objectstore.Item, error] {
-	return func(yield func(objectstore.Item, error) bool) {
-		for item, err := range objectstore.ListBetween(ctx, s.Store, dir, after, before) {
-			if actors.Progress(ctx); !yield(item, err) {
-				return
-			}
-		}
-	}
+func (s progressStore) List(ctx context.Context, r objectstore.Range, visit func(objectstore.Item)) error {
+	return s.Store.List(ctx, r, func(item objectstore.Item) {
+		actors.Progress(ctx)
+		visit(item)
+	})
 }

@@ -3,7 +3,6 @@ package archiveactor
 import (
 	"context"
 	"fmt"
-	"iter"
 	"path/filepath"
 	"slices"
 
@@ -37,11 +36,6 @@ func (s SameDisk) Create(ctx context.Context, name string, data []byte) error {
 			fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", s.Dir, s.MemberDirs[i]))
 	}
 	return s.Store.Create(ctx, name, data)
-}
-
-// ListBetween implements objectstore.RangeLister.
-func (s SameDisk) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[objectstore.Item, error] {
-	return objectstore.ListBetween(ctx, s.Store, dir, after, before)
 }
 
 // sameFileSystem takes the nearest existing parent for a path that does not exist.

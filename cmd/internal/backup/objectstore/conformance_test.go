@@ -39,7 +39,7 @@ func open(t *testing.T, url string) objectstore.Store {
 
 func openWith(t *testing.T, url, credentials string) objectstore.Store {
 	t.Helper()
-	s, err := objectstore.Open(url, objectstore.Options{CredentialsFile: credentials})
+	s, err := objectstore.Open(url, credentials)
 	must(t, err)
 	objectstore.SetTimes(s, time.Minute, time.Millisecond)
 	return s
@@ -48,18 +48,15 @@ func openWith(t *testing.T, url, credentials string) objectstore.Store {
 // list returns a sorted listing, with entries such as "dir/" and "object:SIZE".
 func list(t *testing.T, s objectstore.Store, dir string) (string, error) {
 	var entries []string
-	for item, err := range s.List(t.Context(), dir) {
-		if err != nil {
-			return "", err
-		}
+	err := s.List(t.Context(), objectstore.Range{Dir: dir}, func(item objectstore.Item) {
 		if item.Dir {
 			entries = append(entries, item.Name+"/")
 		} else {
 			entries = append(entries, fmt.Sprintf("%s:%d", item.Name, item.Bytes))
 		}
-	}
+	})
 	slices.Sort(entries)
-	return strings.Join(entries, " "), nil
+	return strings.Join(entries, " "), err
 }
 
 func wantList(t *testing.T, s objectstore.Store, dir, want string) {
@@ -150,10 +147,8 @@ func conformListBetween(t *testing.T, s objectstore.Store) {
 		{"", ""}: "1234567", {"2", ""}: "34567", {"", "4"}: "123", {"1", "7"}: "23456", {"7", ""}: "", {"3", "4"}: "",
 	} {
 		var names []string
-		for item, err := range objectstore.ListBetween(t.Context(), s, "a", bounds[0], bounds[1]) {
-			must(t, err)
-			names = append(names, item.Name)
-		}
+		r := objectstore.Range{Dir: "a", After: bounds[0], Before: bounds[1]}
+		must(t, s.List(t.Context(), r, func(item objectstore.Item) { names = append(names, item.Name) }))
 		if slices.Sort(names); strings.Join(names, "") != want {
 			t.Errorf("between %q: got %q, want %s", bounds, names, want)
 		}
@@ -170,9 +165,6 @@ func conformList(t *testing.T, s objectstore.Store) {
 	wantList(t, s, "a/b", "2:5 c/")
 	wantList(t, s, "absent/too", "")
 	wantObject(t, s, "a/é +%&=?", 2, []byte("a/"))
-	for range s.List(t.Context(), "a") {
-		break // the runtime panics if the store yields again
-	}
 }
 
 func conformDelete(t *testing.T, s objectstore.Store) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"iter"
 	"os"
 	"path"
 	"path/filepath"
@@ -59,22 +58,19 @@ func (d *directory) Read(ctx context.Context, name string, limit int64) ([]byte,
 	return data, nil
 }
 
-func (d *directory) List(ctx context.Context, dir string) iter.Seq2[Item, error] {
-	return d.ListBetween(ctx, dir, "", "")
-}
-
-// ListBetween reads all names, but saves the stat of those outside the range.
-func (d *directory) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[Item, error] {
-	return listing(dir, func(yield func(Item) bool) error {
-		err := d.list(ctx, d.path(dir), after, before, yield)
-		if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
+// List reads all names, but saves the stat of those outside the range.
+func (d *directory) List(ctx context.Context, r Range, visit func(Item)) error {
+	if err := checkName(r.Dir); r.Dir != "" && err != nil {
 		return err
-	})
+	}
+	err := listDir(ctx, d.path(r.Dir), r, visit)
+	if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
-func (d *directory) list(ctx context.Context, dir, after, before string, yield func(Item) bool) error {
+func listDir(ctx context.Context, dir string, r Range, visit func(Item)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -89,10 +85,10 @@ func (d *directory) list(ctx context.Context, dir, after, before string, yield f
 			return err
 		}
 		for _, entry := range entries {
-			if !between(entry.Name(), after, before) {
+			if !r.Contains(entry.Name()) || strings.HasPrefix(entry.Name(), temporaryPrefix) {
 				continue
 			}
-			if item, ok, err := describe(dir, entry); err != nil || ok && !yield(item) {
+			if err := visitEntry(dir, entry, visit); err != nil {
 				return err
 			}
 		}
@@ -100,25 +96,22 @@ func (d *directory) list(ctx context.Context, dir, after, before string, yield f
 	return ctx.Err()
 }
 
-// describe returns the item for an entry, unless it is temporary, special or gone. Only a file's size needs a stat.
-func describe(dir string, entry fs.DirEntry) (item Item, ok bool, err error) {
-	item.Name = entry.Name()
-	if strings.HasPrefix(item.Name, temporaryPrefix) {
-		return item, false, nil
+// visitEntry skips an entry that is special or gone. It follows symbolic links.
+func visitEntry(dir string, entry fs.DirEntry, visit func(Item)) error {
+	if entry.IsDir() { // it needs no stat
+		visit(Item{Name: entry.Name(), Dir: true})
+		return nil
 	}
-	if item.Dir = entry.IsDir(); item.Dir {
-		return item, true, nil
+	switch info, err := os.Stat(filepath.Join(dir, entry.Name())); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case info.IsDir():
+		visit(Item{Name: entry.Name(), Dir: true})
+	case info.Mode().IsRegular():
+		visit(Item{Name: entry.Name(), Bytes: info.Size()})
 	}
-	info, err := os.Stat(filepath.Join(dir, item.Name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return item, false, nil
-	} else if err != nil {
-		return item, false, err
-	}
-	if item.Dir = info.IsDir(); !item.Dir {
-		item.Bytes = info.Size()
-	}
-	return item, item.Dir || info.Mode().IsRegular(), nil
+	return nil
 }
 
 // Delete does not sync: an object that returns after a power failure can be deleted again.

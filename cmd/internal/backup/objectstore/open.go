@@ -8,12 +8,6 @@ import (
 	"strings"
 )
 
-// Options are the settings of a store that do not belong in its URL.
-type Options struct {
-	// CredentialsFile holds S3 keys in the format of ~/.aws/credentials. A directory ignores it.
-	CredentialsFile string
-}
-
 var (
 	schemePattern = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*:`)
 	errLocation   = errors.New("the URL must be a path, file:///PATH or s3://BUCKET/PREFIX")
@@ -21,9 +15,10 @@ var (
 
 // Open returns the store at a path, file:///PATH or s3://BUCKET/PREFIX?PARAMETERS. It does not touch the store and
 // reads no credentials. Its errors do not repeat the URL, in which a user may have put a secret.
-func Open(location string, o Options) (Store, error) {
+// credentialsFile, if set, holds S3 keys in the format of ~/.aws/credentials.
+func Open(location, credentialsFile string) (Store, error) {
 	if strings.EqualFold(schemePattern.FindString(location), "s3:") {
-		return openBucket(location, o)
+		return openBucket(location, credentialsFile)
 	}
 	top, err := parseDir(location)
 	if err != nil {

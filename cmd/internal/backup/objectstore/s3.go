@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net/http"
 	"strconv"
 	"strings"
@@ -42,7 +41,7 @@ type bucket struct {
 	enforced atomic.Bool
 }
 
-func openBucket(location string, o Options) (Store, error) {
+func openBucket(location, credentialsFile string) (Store, error) {
 	config, err := parseS3(location)
 	if err != nil {
 		return nil, err
@@ -52,7 +51,7 @@ func openBucket(location string, o Options) (Store, error) {
 	if b.transport, err = newTransport(config); err != nil {
 		return nil, err
 	}
-	if b.keys, err = chooseKeys(o.CredentialsFile, config.instance, b.transport); err != nil {
+	if b.keys, err = chooseKeys(credentialsFile, config.instance, b.transport); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -169,34 +168,32 @@ func (b *bucket) get(ctx context.Context, c minio.Core, name string, limit int64
 	return data.Bytes(), nil
 }
 
-func (b *bucket) List(ctx context.Context, dir string) iter.Seq2[Item, error] {
-	return b.ListBetween(ctx, dir, "", "")
-}
-
-// ListBetween relies on the order of an S3 listing only to end early, and works with a server that ignores start-after.
-func (b *bucket) ListBetween(ctx context.Context, dir, after, before string) iter.Seq2[Item, error] {
-	prefix, start := b.config.prefix+strings.TrimPrefix(dir+"/", "/"), ""
-	if after != "" {
-		start = prefix + after
+// List relies on the order of an S3 listing only to end early, and works with a server that ignores start-after.
+func (b *bucket) List(ctx context.Context, r Range, visit func(Item)) error {
+	if err := checkName(r.Dir); r.Dir != "" && err != nil {
+		return err
 	}
-	return listing(dir, func(yield func(Item) bool) error {
-		for token := ""; ; {
-			page, err := b.page(ctx, prefix, start, token)
-			if err != nil {
-				return b.wrap("listing", dir, err)
-			}
-			passed := false
-			for _, item := range pageItems(page, prefix) {
-				if between(item.Name, after, before) && !yield(item) {
-					return nil
-				}
-				passed = passed || before != "" && item.Name >= before
-			}
-			if start, token = "", page.NextContinuationToken; !page.IsTruncated || passed {
-				return nil
-			}
+	prefix, start := b.config.prefix+strings.TrimPrefix(r.Dir+"/", "/"), ""
+	if r.After != "" {
+		start = prefix + r.After
+	}
+	for token := ""; ; {
+		page, err := b.page(ctx, prefix, start, token)
+		if err != nil {
+			return b.wrap("listing", r.Dir, err)
 		}
-	})
+		passed := false
+		for _, item := range pageItems(page, prefix) {
+			if r.Contains(item.Name) {
+				visit(item)
+			}
+			passed = passed || r.Before != "" && item.Name >= r.Before
+		}
+		if !page.IsTruncated || passed {
+			return nil
+		}
+		start, token = "", page.NextContinuationToken
+	}
 }
 
 func (b *bucket) page(ctx context.Context, prefix, start, token string) (page minio.ListBucketV2Result, err error) {

@@ -230,12 +230,10 @@ func TestS3_CancelledListingEndsWithAnError(t *testing.T) {
 		}
 		return ctx.Err() != nil
 	}})
-	var errs []error
-	for _, err := range open(t, f.URL("")).List(ctx, "") {
-		errs = append(errs, err)
-	}
-	if len(errs) != 2 || errs[0] != nil || !errors.Is(errs[1], context.Canceled) {
-		t.Fatal(errs)
+	items := 0
+	err := open(t, f.URL("")).List(ctx, objectstore.Range{}, func(objectstore.Item) { items++ })
+	if items != 1 || !errors.Is(err, context.Canceled) {
+		t.Fatal(items, err)
 	}
 }
 
@@ -252,7 +250,7 @@ func TestS3_PrivateCA(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", ca)
 	wantList(t, open(t, url), "", "1:4")
 	t.Setenv("AWS_CA_BUNDLE", writeFile(t, "text"))
-	_, err = objectstore.Open(url, objectstore.Options{})
+	_, err = objectstore.Open(url, "")
 	wantFailure(t, err, "no PEM certificate")
 }
 

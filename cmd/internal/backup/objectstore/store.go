@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"iter"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -26,13 +25,20 @@ type Store interface {
 	Create(ctx context.Context, name string, data []byte) error
 	// Read returns the first limit bytes of an object, or all of a shorter one, or ErrNotFound.
 	Read(ctx context.Context, name string, limit int64) ([]byte, error)
-	// List yields what lies directly in a directory, in no particular order; "" is the top. A directory that does not
-	// exist is empty. An error is the last thing yielded.
-	List(ctx context.Context, dir string) iter.Seq2[Item, error]
+	// List calls visit for each item of a range, in no particular order. A directory that does not exist is empty.
+	List(ctx context.Context, r Range, visit func(Item)) error
 	// Delete removes an object, if it exists.
 	Delete(ctx context.Context, name string) error
 	// String returns the location, for messages.
 	String() string
+}
+
+// Range selects what lies directly in a directory; "" is the top. After and Before bound the names, unless empty.
+type Range struct{ Dir, After, Before string }
+
+// Contains reports whether the name of an item lies strictly between the bounds.
+func (r Range) Contains(name string) bool {
+	return name > r.After && (r.Before == "" || name < r.Before)
 }
 
 // Item is an object or a directory in a listing. A directory may be empty.
@@ -49,22 +55,6 @@ func checkName(name string) error {
 		return fmt.Errorf("%q is not a valid name of an object", name)
 	}
 	return nil
-}
-
-// listing makes the result of List from a function that stops when yield returns false.
-func listing(dir string, list func(yield func(Item) bool) error) iter.Seq2[Item, error] {
-	return func(yield func(Item, error) bool) {
-		var err error
-		if dir != "" {
-			err = checkName(dir)
-		}
-		if err == nil {
-			err = list(func(item Item) bool { return yield(item, nil) })
-		}
-		if err != nil {
-			yield(Item{}, err)
-		}
-	}
 }
 
 // pause waits for between half of d and d, so that rivals do not retry in step.

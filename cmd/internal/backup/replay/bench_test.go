@@ -60,7 +60,7 @@ func cpuTime(b *testing.B) time.Duration {
 }
 
 func longArchive(b *testing.B, entries int) archive.Archive {
-	store, err := objectstore.Open(b.TempDir(), objectstore.Options{})
+	store, err := objectstore.Open(b.TempDir(), "")
 	must(b, err)
 	h, value := archivetest.New(b, store, 1), strings.Repeat("v", 100)
 	h.Base()

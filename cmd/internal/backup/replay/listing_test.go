@@ -2,7 +2,6 @@ package replay_test
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"testing"
 
@@ -19,14 +18,12 @@ type skipping struct {
 	names []string
 }
 
-func (s skipping) List(ctx context.Context, dir string) iter.Seq2[objectstore.Item, error] {
-	return func(yield func(objectstore.Item, error) bool) {
-		for item, err := range s.Store.List(ctx, dir) {
-			if !slices.Contains(s.names, dir+"/"+item.Name) && !yield(item, err) {
-				return
-			}
+func (s skipping) List(ctx context.Context, r objectstore.Range, visit func(objectstore.Item)) error {
+	return s.Store.List(ctx, r, func(item objectstore.Item) {
+		if !slices.Contains(s.names, r.Dir+"/"+item.Name) {
+			visit(item)
 		}
-	}
+	})
 }
 
 func TestRestore_SegmentsThatAListingSkipsAreNotMissing(t *testing.T) {

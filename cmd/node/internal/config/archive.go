@@ -29,7 +29,7 @@ func defaultArchive() ArchiveConfig {
 
 // OpenArchive returns the store of --backup-url, without touching it.
 func OpenArchive(c *Config) (objectstore.Store, error) {
-	store, err := objectstore.Open(c.Archive.URL, objectstore.Options{CredentialsFile: c.Archive.CredentialsFile})
+	store, err := objectstore.Open(c.Archive.URL, c.Archive.CredentialsFile)
 	if err != nil {
 		return nil, fmt.Errorf("--backup-url: %w", err)
 	}

@@ -64,9 +64,7 @@ func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
 	if url == "" {
 		return nil, errors.New("name the backup with --url or TROUPE_BACKUP_URL")
 	}
-	store, err := objectstore.Open(url, objectstore.Options{
-		CredentialsFile: cmp.Or(s.credentialsFile, os.Getenv("TROUPE_BACKUP_CREDENTIALS_FILE")),
-	})
+	store, err := objectstore.Open(url, cmp.Or(s.credentialsFile, os.Getenv("TROUPE_BACKUP_CREDENTIALS_FILE")))
 	if err != nil {
 		return nil, err
 	}

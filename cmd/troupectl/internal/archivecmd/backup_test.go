@@ -57,7 +57,7 @@ func expect(t *testing.T, status int, pattern string, args ...string) string {
 // (104) and the end of the lease (105). It returns the flag that names the archive.
 func accident(t *testing.T, publicKey string) (*archivetest.History, string) {
 	dir := t.TempDir()
-	store, err := objectstore.Open(dir, objectstore.Options{})
+	store, err := objectstore.Open(dir, "")
 	must(t, err)
 	recipients, err := archive.ParseRecipients(publicKey)
 	must(t, err)

@@ -16,7 +16,7 @@ import (
 // begun returns a chain with a base and a put, whose last moment has an age, and the flag that names it.
 func begun(t *testing.T, age time.Duration, recipients ...age.Recipient) (*archivetest.History, string) {
 	dir := t.TempDir()
-	store, err := objectstore.Open(dir, objectstore.Options{})
+	store, err := objectstore.Open(dir, "")
 	must(t, err)
 	h := archivetest.New(t, store, 1, recipients...)
 	h.Now = time.Now().Add(-age).Truncate(time.Millisecond)
@@ -47,7 +47,7 @@ func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
 	_, url := begun(t, time.Hour, key.Recipient())
 	expect(t, 1, "cannot be checked with these keys.*--identity-file\n$", "verify", url)
 
-	store, err := objectstore.Open(strings.TrimPrefix(url, "--url="), objectstore.Options{})
+	store, err := objectstore.Open(strings.TrimPrefix(url, "--url="), "")
 	must(t, err)
 	restored := archivetest.New(t, store, 2)
 	restored.Now = time.Now().Truncate(time.Millisecond)

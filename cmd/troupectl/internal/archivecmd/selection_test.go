@@ -11,7 +11,7 @@ import (
 // archiveOf archives keys with empty values, and returns the flag that names the archive.
 func archiveOf(t *testing.T, keys ...string) string {
 	dir := t.TempDir()
-	store, err := objectstore.Open(dir, objectstore.Options{})
+	store, err := objectstore.Open(dir, "")
 	must(t, err)
 	h := archivetest.New(t, store, 1)
 	h.Base()

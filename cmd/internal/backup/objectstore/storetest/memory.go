@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -48,13 +47,13 @@ func (m *Memory) Read(_ context.Context, name string, limit int64) ([]byte, erro
 	return bytes.Clone(data[:min(int64(len(data)), limit)]), nil
 }
 
-// List implements objectstore.Store. It yields in reverse order, so that no caller can depend on the usual one.
-func (m *Memory) List(_ context.Context, dir string) iter.Seq2[objectstore.Item, error] {
+// List implements objectstore.Store. It visits in reverse order, so that no caller can depend on the usual one.
+func (m *Memory) List(_ context.Context, r objectstore.Range, visit func(objectstore.Item)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	items := map[string]objectstore.Item{}
 	for name, data := range m.objects {
-		if rest, ok := strings.CutPrefix(name, strings.TrimPrefix(dir+"/", "/")); ok {
+		if rest, ok := strings.CutPrefix(name, strings.TrimPrefix(r.Dir+"/", "/")); ok {
 			if first, _, deeper := strings.Cut(rest, "/"); deeper {
 				items[first] = objectstore.Item{Name: first, Dir: true}
 			} else {
@@ -62,13 +61,12 @@ func (m *Memory) List(_ context.Context, dir string) iter.Seq2[objectstore.Item,
 			}
 		}
 	}
-	return func(yield func(objectstore.Item, error) bool) {
-		for _, name := range slices.Backward(slices.Sorted(maps.Keys(items))) {
-			if !yield(items[name], nil) {
-				return
-			}
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(items))) {
+		if r.Contains(name) {
+			visit(items[name])
 		}
 	}
+	return nil
 }
 
 // Delete implements objectstore.Store.
