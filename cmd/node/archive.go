@@ -9,6 +9,7 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/firstrestore"
@@ -54,13 +55,13 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
 			Bootstrap: bootstrapOf(f)},
 		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
-		ChainList: archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
+		ChainList: snapshotfile.StateFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
 	}
 	if c.InitialClusterState == config.StateAuto {
 		cfg.CheckHistory = t.checkHistory
 	}
 	if seams.Simulation == nil { // whose data directory is not on disk
-		cfg.OriginFile = archiveactor.ChainsFile(filepath.Join(config.DataDir(c), "member", "backup-origin"))
+		cfg.OriginFile = snapshotfile.StateFile(filepath.Join(config.DataDir(c), "member", "backup-origin"))
 	} else if seams.Simulation.Archive != nil {
 		cfg = seams.Simulation.Archive(cfg)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/snapshotactor"
 )
 
 // actor is the shell: it gives messages to the core and executes the effects.
@@ -113,7 +114,7 @@ func (a *actor) run(j job) {
 	case catchUp:
 		spec.Timeout = catchUpTimeout
 	case copyDatabase:
-		spec.StuckAfter = stallTimeout
+		spec.StuckAfter = snapshotactor.StallTimeout
 	}
 	a.self.Go(spec)
 }

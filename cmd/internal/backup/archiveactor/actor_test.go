@@ -19,6 +19,7 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
 	"troupe/proto/archivehealth"
 )
@@ -320,7 +321,7 @@ func TestActor_HungBaseIsShownAndGivenUpWhileSegmentsGoOn(t *testing.T) {
 		if _, stuck := jobsOf(a); !slices.Equal(stuck, []string{"upload base"}) || a.copies != 1 {
 			t.Errorf("stuck: %q, with %d copies", stuck, a.copies)
 		}
-		write(stallTimeout, a)
+		write(snapshotactor.StallTimeout, a)
 		head, err := archive.Archive{Store: store}.Head(t.Context(), "c1-0001")
 		if all, _ := jobsOf(a); err != nil || head.Segment.Last+3 < a.last() || len(all) != 1 || a.copies != 0 {
 			t.Errorf("the chain ends with %+v (%v); jobs: %q, with %d copies", head, err, all, a.copies)

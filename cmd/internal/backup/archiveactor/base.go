@@ -8,14 +8,12 @@ import (
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto/archivehealth"
 )
 
 var (
-	errDiskFull = blame(archivehealth.Disk,
-		errors.New("the member's disk is full, and writes need the space that a backup takes"))
 	errBaseLost    = blame(archivehealth.Lost, errors.New("the store does not hold all that it has accepted"))
-	errStalled     = fmt.Errorf("no progress for %v", stallTimeout)
 	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", upkeepInterval)
 )
 
@@ -37,7 +35,7 @@ type newBase struct {
 
 func (c *core) beginBase() {
 	c.upkeep.base = &newBase{began: c.now, progressed: c.now, copying: true}
-	c.emit(arm{copyTimer, copyCheckInterval})
+	c.emit(arm{copyTimer, snapshotactor.CheckInterval})
 	c.runUpkeep(copyDatabase{c.now.Add(c.wallOffset)})
 }
 
@@ -47,16 +45,16 @@ func (c *core) checkCopy() {
 	if u == nil || u.base == nil || !u.base.copying {
 		return
 	}
-	switch b := u.base; {
-	case c.diskFull:
-		b.givenUp = errDiskFull
-	case c.now.Sub(b.progressed) >= stallTimeout:
-		b.givenUp = errStalled
-	default:
-		c.emit(arm{copyTimer, copyCheckInterval})
+	err := snapshotactor.AbortReason(c.diskFull, c.now.Sub(u.base.progressed))
+	if err == nil {
+		c.emit(arm{copyTimer, snapshotactor.CheckInterval})
 		return
 	}
-	c.emit(cancel{u.running, u.base.givenUp})
+	if c.diskFull {
+		err = blame(archivehealth.Disk, err)
+	}
+	u.base.givenUp = err
+	c.emit(cancel{u.running, err})
 	c.releaseCopy()
 }
 

@@ -1,16 +1,10 @@
 package archiveactor
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"strings"
 
 	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/internal/backup/snapshotfile"
 )
 
 // link names a chain that holds this member's history. The data directory lists them, oldest first, because after a gap
@@ -34,24 +28,4 @@ func formatLinks(links []link) (text []byte) {
 		text = fmt.Appendln(text, l.chain, l.series)
 	}
 	return text
-}
-
-// ChainsFile is a ChainList at a path in the data directory.
-type ChainsFile string
-
-// Read implements ChainList.
-func (f ChainsFile) Read() ([]byte, error) {
-	text, err := os.ReadFile(string(f))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return text, err
-}
-
-// Write implements ChainList.
-func (f ChainsFile) Write(ctx context.Context, text []byte) error {
-	return snapshotfile.Write(ctx, string(f), func(w io.Writer) error {
-		_, err := w.Write(text)
-		return err
-	}, nil)
 }

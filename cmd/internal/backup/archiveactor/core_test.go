@@ -15,6 +15,7 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
 )
 
@@ -300,10 +301,10 @@ func (s *script) announce() {
 	}
 }
 
-// wait advances in steps of copyCheckInterval, of which all timers are multiples.
+// wait advances in steps of snapshotactor.CheckInterval, of which all timers are multiples.
 func (s *script) wait(period time.Duration, busy bool) {
 	for end := s.now.Add(period); s.now.Before(end); {
-		if s.now = s.now.Add(copyCheckInterval); busy && s.now.Nanosecond() == 0 {
+		if s.now = s.now.Add(snapshotactor.CheckInterval); busy && s.now.Nanosecond() == 0 {
 			s.commit()
 		}
 		for _, m := range s.living() {

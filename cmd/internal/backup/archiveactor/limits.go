@@ -46,17 +46,12 @@ const (
 	// partAttempts is how often a part is sent before its base is given up, and the copy of the database released.
 	partAttempts = 5
 	partPauseMax = 3 * time.Second
-	// stallTimeout is how long one job of a base may take. It must cover the check of the largest database, which
-	// reports no progress.
-	stallTimeout = 15 * time.Minute
 	// copyBytesPerSecond is the least speed at which a writer is expected to copy and check its database.
 	copyBytesPerSecond = 8 << 20
 	// abandonedAfter is the age from which the parts of a base that was never completed are deleted.
 	abandonedAfter = 24 * time.Hour
 	// lateArrivalMax is how long after its failure a request may still take effect.
 	lateArrivalMax = time.Minute
-	// copyCheckInterval bounds how long the copy of the database stays on a full disk.
-	copyCheckInterval = 250 * time.Millisecond
 
 	// logInterval separates two log lines about a lasting failure.
 	logInterval = time.Minute

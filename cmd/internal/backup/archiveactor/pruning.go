@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
 )
 
@@ -60,7 +61,7 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now) - outdated
 		own, isOwn := c.seen[unanswered+id]
 		if still >= abandonedAfter || isOwn && c.upkeep.listed.Sub(own.first) >= lateArrivalMax ||
-			still >= 2*stallTimeout && c.now.Add(c.wallOffset).Sub(archive.BaseBegan(id)) >= abandonedAfter {
+			still >= 2*snapshotactor.StallTimeout && c.now.Add(c.wallOffset).Sub(archive.BaseBegan(id)) >= abandonedAfter {
 			plan.Bases = append(plan.Bases, id)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -146,8 +147,8 @@ func (c *copied) Inspect() (info storeactor.DatabaseInfo, err error) {
 
 func testConfig(t *testing.T, store objectstore.Store, s *source, id proto.MemberID) Config {
 	return Config{Settings: Settings{FlushInterval: 3 * time.Second, BaseInterval: time.Hour, Cluster: 0xc1, Member: id},
-		Store: store, ChainList: ChainsFile(filepath.Join(t.TempDir(), "chains")), Source: s, Log: zerolog.Nop(),
-		OriginFile: ChainsFile(filepath.Join(t.TempDir(), "origin")), Metrics: prometheus.NewRegistry()}
+		Store: store, ChainList: snapshotfile.StateFile(filepath.Join(t.TempDir(), "chains")), Source: s, Log: zerolog.Nop(),
+		OriginFile: snapshotfile.StateFile(filepath.Join(t.TempDir(), "origin")), Metrics: prometheus.NewRegistry()}
 }
 
 // hooked is a store whose Create goes through a function.

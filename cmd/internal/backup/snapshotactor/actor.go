@@ -3,26 +3,14 @@ package snapshotactor
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
 	"troupe/actors"
 )
 
-const (
-	// The delay after a failure doubles between these, but never exceeds the interval.
-	retryMin, retryMax = 10 * time.Second, 15 * time.Minute
-	// stallTimeout must cover the check of the largest database, which reports no progress.
-	stallTimeout  = 15 * time.Minute
-	checkInterval = 250 * time.Millisecond
-)
-
-var (
-	errDiskFull = errors.New("the member's disk is full, and writes need the space that a backup takes")
-	errStalled  = fmt.Errorf("no progress for %v", stallTimeout)
-)
+// The delay after a failure doubles between these, but never exceeds the interval.
+const retryMin, retryMax = 10 * time.Second, 15 * time.Minute
 
 // actor runs one job at a time, so that blocked jobs cannot pile up.
 type actor struct {
@@ -83,7 +71,7 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 
 func (a *actor) start(job actors.Job[message]) {
 	a.attempt.job, a.attempt.movedAt = job.Name, a.self.Now()
-	a.self.Arm("check", checkInterval, checkDue{})
+	a.self.Arm("check", CheckInterval, checkDue{})
 	a.self.Go(job)
 }
 
@@ -97,13 +85,9 @@ func (a *actor) check() {
 	if t.moved.Swap(false) {
 		t.movedAt = now
 	}
-	switch {
-	case a.cfg.Source.DiskFull():
-		t.givenUp = errDiskFull
-	case now.Sub(t.movedAt) >= stallTimeout:
-		t.givenUp = errStalled
-	default:
-		a.self.Arm("check", checkInterval, checkDue{})
+	t.givenUp = AbortReason(a.cfg.Source.DiskFull(), now.Sub(t.movedAt))
+	if t.givenUp == nil {
+		a.self.Arm("check", CheckInterval, checkDue{})
 		return
 	}
 	a.self.Cancel(t.job, t.givenUp)

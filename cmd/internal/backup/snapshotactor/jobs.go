@@ -17,7 +17,7 @@ func listJob(cfg *Config) actors.Job[message] {
 }
 
 func inspectJob(source Source) actors.Job[message] {
-	return actors.Job[message]{Name: "check snapshot", StuckAfter: stallTimeout, Run: func(ctx context.Context) message {
+	return actors.Job[message]{Name: "check snapshot", StuckAfter: StallTimeout, Run: func(ctx context.Context) message {
 		snapshot, err := source.Snapshot(ctx)
 		if err != nil {
 			return inspected{err: err}

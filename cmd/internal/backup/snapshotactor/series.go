@@ -6,8 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -51,7 +49,7 @@ type file struct {
 
 // openSeries lists the member's backups and removes the temporary files that it left when it last stopped.
 func openSeries(ctx context.Context, c *Config) (*series, error) {
-	id, err := seriesID(ctx, c.SeriesFile)
+	id, err := seriesID(ctx, snapshotfile.StateFile(c.SeriesFile))
 	if err != nil {
 		return nil, err
 	}
@@ -86,9 +84,9 @@ func openSeries(ctx context.Context, c *Config) (*series, error) {
 }
 
 // seriesID reads the ID. If it is missing or damaged, a new series begins.
-func seriesID(ctx context.Context, path string) (string, error) {
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+func seriesID(ctx context.Context, f snapshotfile.StateFile) (string, error) {
+	text, err := f.Read()
+	if err != nil {
 		return "", err
 	}
 	id := strings.TrimSpace(string(text))
@@ -96,10 +94,7 @@ func seriesID(ctx context.Context, path string) (string, error) {
 		return id, nil
 	}
 	id = strings.ToLower(rand.Text()[:idLength])
-	return id, snapshotfile.Write(ctx, path, func(w io.Writer) error {
-		_, err := io.WriteString(w, id+"\n")
-		return err
-	}, nil)
+	return id, f.Write(ctx, []byte(id+"\n"))
 }
 
 // newest returns the zero file if there is none.

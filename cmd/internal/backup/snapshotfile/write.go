@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -60,4 +61,24 @@ func syncPath(path string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// StateFile is the path of a small file in which a member keeps what it knows of its backups.
+type StateFile string
+
+// Read returns what was last written, or nothing.
+func (f StateFile) Read() ([]byte, error) {
+	text, err := os.ReadFile(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return text, err
+}
+
+// Write replaces the file atomically and durably.
+func (f StateFile) Write(ctx context.Context, text []byte) error {
+	return Write(ctx, string(f), func(w io.Writer) error {
+		_, err := w.Write(text)
+		return err
+	}, nil)
 }
