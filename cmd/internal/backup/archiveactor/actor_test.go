@@ -89,7 +89,7 @@ func onlySpan(t *testing.T, store objectstore.Store, chain string) archive.Span 
 func wantFresh(t *testing.T, members ...running) {
 	t.Helper()
 	for i, m := range members {
-		if s := m.Status(); !s.Restorable || s.Failing || s.Age > 3*s.FlushInterval {
+		if s := m.Report(); !s.Restorable || s.Failing || s.Age > 3*s.FlushInterval {
 			t.Fatalf("member %d has %+v", i, s)
 		}
 	}
@@ -108,8 +108,8 @@ func TestActor_RetentionKeepsEveryMomentOfItsPeriod(t *testing.T) {
 				t.Fatalf("the oldest moment is %v old", age)
 			}
 		}
-		if n := len(store.Names()); n > 200 || a.Status().Writer == b.Status().Writer {
-			t.Errorf("%d objects; writers: %v, %v", n, a.Status().Writer, b.Status().Writer)
+		if n := len(store.Names()); n > 200 || a.Report().Writer == b.Report().Writer {
+			t.Errorf("%d objects; writers: %v, %v", n, a.Report().Writer, b.Report().Writer)
 		}
 	})
 }
@@ -167,7 +167,7 @@ func TestActor_ResumesAfterTheStoreWasAway(t *testing.T) {
 		write(time.Minute, a)
 		away.Store(true)
 		write(5*time.Minute, a)
-		if s := a.Status(); !s.Failing || s.Age < 5*time.Minute-time.Second {
+		if s := a.Report(); !s.Failing || s.Age < 5*time.Minute-time.Second {
 			t.Fatalf("got %+v", s)
 		}
 		away.Store(false)
@@ -205,7 +205,7 @@ func TestActor_FullStoreIsPruned(t *testing.T) {
 		write(5*time.Minute, a)
 		room.Store(int64(len(memory.Names())))
 		write(4*time.Minute, a)
-		if s := a.Status(); !s.Failing || onlySpan(t, store, "c1-0001").Bases[0].Base.Segment != 1 {
+		if s := a.Report(); !s.Failing || onlySpan(t, store, "c1-0001").Bases[0].Base.Segment != 1 {
 			t.Fatalf("before anything has expired: %+v", s)
 		}
 		write(4*time.Minute, a)
@@ -227,7 +227,7 @@ func TestActor_FailingBaseReleasesItsCopyAndIsRetried(t *testing.T) {
 		}}
 		a := spawn(t, store, newHistory(1), 1, nil)
 		write(17*time.Second, a)
-		if s := a.Status(); s.Restorable || !s.Failing || s.Age != 17*time.Second || a.copies != 0 {
+		if s := a.Report(); s.Restorable || !s.Failing || s.Age != 17*time.Second || a.copies != 0 {
 			t.Fatalf("got %+v, with %d copies", s, a.copies)
 		}
 		accept.Store(true)

@@ -12,24 +12,11 @@ import (
 	"troupe/proto/archivehealth"
 )
 
-// Status is what a member knows of the archive.
-type Status struct {
-	// Restorable is set if the stored chain ends in the member's head, and reaches back to a complete base, all of which
-	// the member's keys open.
-	Restorable bool
-	// Newest is the newest moment known to be restorable, or zero.
-	Newest archive.Moment
-	// Age is that of Newest, or the time since the start.
-	Age, FlushInterval time.Duration
-	// CheckAge is that of archivehealth.Report.
-	CheckAge time.Duration
-	// Writer is set on the member that wrote the last segment, and Failing while the last round or upkeep has failed,
-	// or the writer has other keys. Cause and Reason then say why.
-	Writer, Failing bool
-	Cause           archivehealth.Cause
-	Reason          string
-
-	// asOf is the monotonic time of Newest, and checked the one from which CheckAge counts.
+// status is what a member knows of the archive.
+type status struct {
+	// Client.Report fills in Age and CheckAge.
+	archivehealth.Report
+	// asOf is the monotonic time of Revision, and checked the one from which CheckAge counts.
 	asOf, checked time.Time
 	otherChains   string // see survey.chains
 }
@@ -38,7 +25,7 @@ type Status struct {
 type Client struct {
 	ref     actors.Ref[message]
 	clock   clock
-	status  atomic.Pointer[Status]
+	status  atomic.Pointer[status]
 	metrics *metrics
 }
 
@@ -48,9 +35,9 @@ var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * message
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.Log = cfg.Log.With().Stringer("backup-url", cfg.Store).Logger()
 	c := &Client{clock: clock{read: sys.Clock().Now, start: sys.Clock().Now(), wall: cfg.WallClock}}
-	c.status.Store(&Status{FlushInterval: cfg.FlushInterval})
+	c.status.Store(&status{Report: archivehealth.Report{FlushInterval: cfg.FlushInterval}})
 	var err error
-	if c.metrics, err = newMetrics(cfg.Metrics, c.Status); err != nil {
+	if c.metrics, err = newMetrics(cfg.Metrics, c); err != nil {
 		return nil, err
 	}
 	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.settings()), worker: newWorker(&cfg, c.clock.now)}
@@ -75,22 +62,14 @@ func (c *Client) Applied(index proto.Index, revision proto.Revision) {
 	_ = c.ref.Whisper(actors.Normal, applied{Index: index, Revision: revision, Time: c.clock.now()})
 }
 
-// Status does not wait.
-func (c *Client) Status() Status {
+// Report returns what the member knows of the archive. It does not wait.
+func (c *Client) Report() archivehealth.Report {
 	s := *c.status.Load()
 	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
 	if s.Restorable {
 		s.CheckAge = max(1, c.clock.now().Sub(s.checked))
 	}
-	return s
-}
-
-// Report is Status for other processes.
-func (c *Client) Report() archivehealth.Report {
-	s := c.Status()
-	return archivehealth.Report{Restorable: s.Restorable, Revision: int64(s.Newest.Revision), Age: s.Age,
-		FlushInterval: s.FlushInterval, Writer: s.Writer, Failing: s.Failing, Cause: s.Cause, Reason: s.Reason,
-		CheckAge: s.CheckAge}
+	return s.Report
 }
 
 // TakeBase takes a base that begins after the call, and returns once it has been found complete in the store.

@@ -7,6 +7,7 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 )
 
 // core makes every decision of the archive actor. It has no clock, I/O, goroutine or logger.
@@ -16,8 +17,8 @@ type core struct {
 	out []effect
 
 	state  state
-	status Status
-	// newestIn is the chain of status.Newest, and keysDiffer is set while the status says that.
+	status status
+	// newestIn is the chain of status.Revision, and keysDiffer is set while the status says that.
 	newestIn   link
 	keysDiffer bool
 	stop       stopStage
@@ -98,8 +99,10 @@ type roundResult struct {
 }
 
 func newCore(cfg Settings) *core {
-	return &core{cfg: cfg, status: Status{FlushInterval: cfg.FlushInterval}, bootstrap: cfg.Bootstrap,
-		origins: map[string]archive.Origin{}, survey: survey{twins: map[string]bool{}}, seen: sightings{}}
+	return &core{cfg: cfg, status: status{Report: archivehealth.Report{FlushInterval: cfg.FlushInterval}},
+		bootstrap: cfg.Bootstrap,
+		origins:   map[string]archive.Origin{}, survey: survey{twins: map[string]bool{}},
+		seen: sightings{}}
 }
 
 // handle takes a message and returns its effects, which are valid until the next one.

@@ -238,7 +238,7 @@ func (s *script) printStatus() {
 	for _, m := range s.living() {
 		r := m.core.status
 		fmt.Fprintf(&s.out, "m%v: restorable=%t revision=%d writer=%t failing=%t%s\n", m.cfg.Member, r.Restorable,
-			r.Newest.Revision, r.Writer, r.Failing, strings.TrimSuffix(" "+string(r.Cause), " "))
+			r.Revision, r.Writer, r.Failing, strings.TrimSuffix(" "+string(r.Cause), " "))
 	}
 	chains, _ := archive.Archive{Store: s.store}.Chains(s.t.Context())
 	for _, c := range chains {
@@ -411,7 +411,7 @@ func describe(e effect) (text string, important bool) {
 		return "state: " + e.state.String(), true
 	case publish:
 		return fmt.Sprintf("publish restorable=%t revision=%d writer=%t failing=%t", e.status.Restorable,
-			e.status.Newest.Revision, e.status.Writer, e.status.Failing), false
+			e.status.Revision, e.status.Writer, e.status.Failing), false
 	case answer:
 		return fmt.Sprintf("answer %d: base=%t error=%v", e.requests, e.base != nil, e.err), true
 	case finished:

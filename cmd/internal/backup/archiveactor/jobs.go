@@ -235,6 +235,9 @@ func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, err
 }
 
 func (w *worker) checkHead(ctx context.Context, j checkHead) error {
+	if j.head == nil { // a chain's first segment follows none
+		return nil
+	}
 	if err := w.archive.Holds(ctx, j.head); err != nil || !j.joinable {
 		return err
 	}
@@ -242,9 +245,6 @@ func (w *worker) checkHead(ctx context.Context, j checkHead) error {
 }
 
 func (w *worker) uploadSegment(ctx context.Context, j uploadSegment) error {
-	if j.after.head == nil {
-		return w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data)
-	}
 	if err := w.checkHead(ctx, j.after); err != nil {
 		return err
 	}

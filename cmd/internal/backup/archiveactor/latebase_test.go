@@ -39,8 +39,8 @@ func TestActor_KeepsABaseThatWasCompletedAfterTheListing(t *testing.T) {
 			return store()
 		}}, newHistory(1), 1, nil)
 		write(5*time.Minute, a)
-		if countObjects(memory, "/bases/") != 1 || !a.Status().Restorable {
-			t.Errorf("the status is %+v, and the store has %v", a.Status(), memory.Names())
+		if countObjects(memory, "/bases/") != 1 || !a.Report().Restorable {
+			t.Errorf("the status is %+v, and the store has %v", a.Report(), memory.Names())
 		}
 	})
 }
@@ -68,7 +68,7 @@ func TestActor_DeletesPartsThatFillTheStoreAfterAMinute(t *testing.T) {
 			}
 			before := countObjects(memory, "/log/")
 			if write(2*lateArrivalMax, a); countObjects(memory, "/log/") == before {
-				t.Fatalf("no segment was stored after base %d: %+v", round, a.Status())
+				t.Fatalf("no segment was stored after base %d: %+v", round, a.Report())
 			}
 		}
 	})

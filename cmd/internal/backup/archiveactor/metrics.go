@@ -11,47 +11,48 @@ import (
 
 type metrics struct{ failures, gaps, written prometheus.Counter }
 
-func newMetrics(registry prometheus.Registerer, status func() Status) (m *metrics, err error) {
+func newMetrics(registry prometheus.Registerer, c *Client) (m *metrics, err error) {
+	var all []prometheus.Collector
 	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-		err = errors.Join(err, registry.Register(c))
-		return c
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
-	gauge := func(name, help string, of func(Status) float64) {
-		err = errors.Join(err, registry.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help},
-			func() float64 { return of(status()) })))
+	gauge := func(name, help string, value func() float64) {
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	gauge("troupe_archive_age_seconds", "Age of the newest restorable moment; time since the start if none is known.",
-		func(s Status) float64 { return s.Age.Seconds() })
+		func() float64 { return c.Report().Age.Seconds() })
 	gauge("troupe_archive_revision", "Revision of the newest restorable moment.",
-		func(s Status) float64 { return float64(s.Newest.Revision) })
+		func() float64 { return float64(c.Report().Revision) })
 	gauge("troupe_archive_restorable", "1 if the end of the member's chain can be restored with its keys.",
-		func(s Status) float64 { return number(s.Restorable) })
+		func() float64 { return number(c.Report().Restorable) })
 	gauge("troupe_archive_check_age_seconds", "Time since a listing last found the chain restorable; 0 if it is not.",
-		func(s Status) float64 { return s.CheckAge.Seconds() })
+		func() float64 { return c.Report().CheckAge.Seconds() })
 	gauge("troupe_archive_writer", "1 if this member wrote the last segment.",
-		func(s Status) float64 { return number(s.Writer) })
+		func() float64 { return number(c.Report().Writer) })
 	gauge("troupe_archive_failing", "1 if the latest attempt at a segment, a base or pruning failed, or keys differ.",
-		func(s Status) float64 { return number(s.Failing) })
+		func() float64 { return number(c.Report().Failing) })
 	gauge("troupe_archive_flush_interval_seconds", "The value of --backup-flush-interval.",
-		func(s Status) float64 { return s.FlushInterval.Seconds() })
+		func() float64 { return c.Report().FlushInterval.Seconds() })
 	for _, cause := range archivehealth.Causes() {
-		err = errors.Join(err, registry.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "troupe_archive_failure_cause", Help: "1 for the cause while troupe_archive_failing is 1.",
 			ConstLabels: prometheus.Labels{"cause": string(cause)},
-		}, func() float64 { return number(status().Cause == cause) })))
+		}, func() float64 { return number(c.Report().Cause == cause) }))
 	}
 	other := prometheus.NewDesc("troupe_archive_other_chain_info",
 		"1 for each other chain with this cluster's ID that the member last saw in the store.", []string{"chain"}, nil)
-	err = errors.Join(err, registry.Register(prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
-		for chain := range strings.FieldsSeq(status().otherChains) {
+	all = append(all, prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		for chain := range strings.FieldsSeq(c.status.Load().otherChains) {
 			to <- prometheus.MustNewConstMetric(other, prometheus.GaugeValue, 1, chain)
 		}
-	})))
+	}))
 	m = &metrics{
 		failures: counter("troupe_archive_failures_total", "Failed attempts at a segment, a base or pruning."),
 		gaps:     counter("troupe_archive_gaps_total", "Chains that this member began after a gap."),
 		written:  counter("troupe_archive_written_bytes_total", "Bytes that this member has stored in the archive."),
+	}
+	for _, metric := range append(all, m.failures, m.gaps, m.written) {
+		err = errors.Join(err, registry.Register(metric))
 	}
 	return m, err
 }

@@ -323,7 +323,7 @@ type (
 	// retain asks the WAL to keep the entries after an index.
 	retain  struct{ after proto.Index }
 	entered struct{ state state }
-	publish struct{ status Status }
+	publish struct{ status status }
 	// count adds to the metrics.
 	count    struct{ failures, gaps, writtenBytes int }
 	finished struct{}

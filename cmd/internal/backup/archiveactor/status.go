@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"time"
-
-	"troupe/cmd/internal/backup/archive"
 )
 
 // publish updates the status. After a gap the member no longer checks the chain that it has left, so it does not call
@@ -22,17 +20,18 @@ func (c *core) publish() {
 	s.checked, s.otherChains = c.schedule.checked, c.survey.chains
 	switch head := c.last.head; {
 	case head != nil && c.readable(c.schedule.base, head):
-		c.newestIn, s.Restorable, s.Newest, s.asOf = linkOf(head), true, head.Segment.End, c.last.headTime
-		p := c.times.present()
+		c.newestIn, s.Restorable, s.asOf = linkOf(head), true, c.last.headTime
+		newest, p := head.Segment.End, c.times.present()
 		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
-			s.Newest, s.asOf = p.wall(p.confirmed), p.confirmed.Time // nothing has changed since
+			newest, s.asOf = p.confirmed, p.confirmed.Time // nothing has changed since
 		}
 		// A standby may find a base before the segments that lead to it. The head may then have no base that opens.
-		if at := c.schedule.base.Base.At; at.Index > s.Newest.Index {
-			s.Newest = at
+		if at := c.schedule.base.Base.At; at.Index > newest.Index {
+			newest = at
 		}
+		s.Revision = int64(newest.Revision)
 	case c.newestIn == link{} || head != nil && c.newestIn == linkOf(head):
-		c.newestIn, s.Restorable, s.Newest, s.asOf = link{}, false, archive.Moment{}, time.Time{}
+		c.newestIn, s.Restorable, s.Revision, s.asOf = link{}, false, 0, time.Time{}
 	default:
 		s.Restorable = false
 	}

@@ -17,7 +17,7 @@ type survey struct {
 	unchecked []*archive.Header
 	// twins says of other series whether their ends are in this member's history.
 	twins map[string]bool
-	// chains has their names, separated by spaces so that a Status stays comparable. They are only reported.
+	// chains has their names, separated by spaces so that a status stays comparable. They are only reported.
 	chains string
 }
 
