@@ -29,8 +29,8 @@ func (b *Base) Elapsed() (elapsed time.Duration, known bool) {
 }
 
 // ReadBase writes the database of a base to w, without the checksum that ends a snapshot file. What it has written is
-// valid only if it returns nil.
-func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer) error {
+// valid only if it returns nil. progress is told of each part.
+func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer, progress func(done, total int64)) error {
 	name := func(n uint64) string { return PartName(base.Chain(), base.baseID(), n) }
 	previous, written := "", int64(0)
 	for part, err := range a.fetch(ctx, 1, base.Base.Parts, name) {
@@ -44,6 +44,7 @@ func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer) error 
 			return err
 		}
 		previous, written = part.Checksum, written+int64(len(part.plain))
+		progress(written, base.Base.Bytes)
 	}
 	if previous != base.Previous || written != base.Base.Bytes {
 		return notLastPart(name(base.Base.Parts), base)
@@ -76,7 +77,7 @@ func (a Archive) CheckBase(ctx context.Context, base *Header) error {
 }
 
 func notLastPart(name string, base *Header) error {
-	return faulty(name, ErrForeign, "it is not the last part of "+base.Name)
+	return Faulty(name, ErrForeign, "it is not the last part of "+base.Name)
 }
 
 // Encrypted reports whether the database of a base is encrypted.

@@ -208,7 +208,7 @@ func (a Archive) base(ctx context.Context, c *Chain, id string) (*Header, error)
 		return nil, err
 	}
 	if h.Base == nil || h.Base.Parts == 0 || h.Base.Segment >= 1e12 {
-		return nil, faulty(h.Name, ErrAltered, "its header is not that of a base")
+		return nil, Faulty(h.Name, ErrAltered, "its header is not that of a base")
 	}
 	parts, bytes, err := a.numbers(ctx, c.Name+"/parts/"+id)
 	if err != nil {
@@ -235,7 +235,7 @@ func runEnd(sorted []uint64, after uint64) uint64 {
 // addBase adds a base to the last span if that reaches it, and otherwise begins a span.
 func (a Archive) addBase(ctx context.Context, c *Chain, base *Header) error {
 	if base.Series != c.Series {
-		return c.note(faulty(base.Name, ErrForeign, "it is from another series"))
+		return c.note(Faulty(base.Name, ErrForeign, "it is from another series"))
 	}
 	b := base.Base
 	if n := len(c.Spans); n > 0 && b.Segment <= c.Spans[n-1].Last && b.At.Index <= c.Spans[n-1].lastIndex {
@@ -263,7 +263,7 @@ func (a Archive) addBase(ctx context.Context, c *Chain, base *Header) error {
 }
 
 func (s *Span) reach(m Moment) {
-	if m.Index > s.To.Index || m.Index == s.To.Index && m.Time.After(s.To.Time) {
+	if later(m, s.To) {
 		s.To = m
 	}
 }
@@ -277,7 +277,7 @@ func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64)
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)
 		if err == nil && c.Series != "" && h.Series != c.Series {
-			c.mixed, err = true, faulty(h.Name, ErrForeign, "it is from another series")
+			c.mixed, err = true, Faulty(h.Name, ErrForeign, "it is from another series")
 		} else if err == nil {
 			err = a.checkStray(ctx, c, h)
 		}

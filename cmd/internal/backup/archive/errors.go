@@ -32,6 +32,7 @@ func Unusable(err error) bool {
 	return ok
 }
 
-func faulty(name string, kind error, detail string) error {
+// Faulty returns an ObjectError of a kind such as ErrAltered.
+func Faulty(name string, kind error, detail string) error {
 	return &ObjectError{name, fmt.Errorf("%w: %s", kind, detail)}
 }

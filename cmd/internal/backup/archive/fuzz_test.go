@@ -159,7 +159,8 @@ func readAll(t *testing.T, a Archive, database []byte) error {
 	}
 	span := chains[0].Spans[0]
 	var read bytes.Buffer
-	readErr, checkErr := a.ReadBase(t.Context(), span.Bases[0], &read), a.CheckBase(t.Context(), span.Bases[0])
+	readErr := a.ReadBase(t.Context(), span.Bases[0], &read, func(_, _ int64) {})
+	checkErr := a.CheckBase(t.Context(), span.Bases[0])
 	if readErr == nil && (checkErr != nil || !bytes.Equal(read.Bytes(), database)) {
 		return fmt.Errorf("the base holds %q, and its check says %q", read.Bytes(), fmt.Sprint(checkErr))
 	}

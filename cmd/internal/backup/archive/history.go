@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// faultsShownMax bounds the objects that one error names.
-const faultsShownMax = 5
+// FaultsShownMax bounds the objects that one error names.
+const FaultsShownMax = 5
 
 // OriginKind says what data the cluster had when a series began.
 type OriginKind string
@@ -134,21 +134,20 @@ func (h History) Origin() Origin {
 
 // End returns the last moment that the history's headers name, restorable or not.
 func (h History) End() (end Moment) {
+	consider := func(m Moment) {
+		if later(m, end) {
+			end = m
+		}
+	}
 	for _, c := range h {
-		moments := []Moment{}
 		if c.Head != nil {
-			moments = append(moments, c.Head.Segment.End)
+			consider(c.Head.Segment.End)
 		}
 		if c.partless != nil {
-			moments = append(moments, c.partless.Base.At)
+			consider(c.partless.Base.At)
 		}
 		for _, s := range c.Spans {
-			moments = append(moments, s.To)
-		}
-		for _, m := range moments {
-			if later(m, end) {
-				end = m
-			}
+			consider(s.To)
 		}
 	}
 	return end
@@ -218,5 +217,5 @@ func (c *Chain) mayOutlast(other *Chain) bool {
 
 // ShownFaults returns as many of the faults as one error should name.
 func (c *Chain) ShownFaults() []error {
-	return slices.Clone(c.Faults[:min(len(c.Faults), faultsShownMax)])
+	return slices.Clone(c.Faults[:min(len(c.Faults), FaultsShownMax)])
 }

@@ -41,17 +41,15 @@ func ParseChainName(name string) (owner string, number int) {
 }
 
 // SegmentName returns the name of a chain's segment. Numbers begin at 1.
-func SegmentName(chain string, number uint64) string {
-	return fmt.Sprintf("%s/log/%012d", chain, number)
-}
+func SegmentName(chain string, number uint64) string { return numbered(chain+"/log", number) }
 
 // BaseName returns the name of the object that completes a base.
 func BaseName(chain, id string) string { return chain + "/bases/" + id }
 
 // PartName returns the name of a part of a base. Numbers begin at 1.
-func PartName(chain, id string, number uint64) string {
-	return fmt.Sprintf("%s/parts/%s/%012d", chain, id, number)
-}
+func PartName(chain, id string, number uint64) string { return numbered(chain+"/parts/"+id, number) }
+
+func numbered(dir string, number uint64) string { return fmt.Sprintf("%s/%012d", dir, number) }
 
 // NewID returns a random ID, as for a series.
 func NewID() string { return strings.ToLower(rand.Text()[:10]) }

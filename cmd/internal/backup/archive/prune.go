@@ -73,13 +73,7 @@ func (a Archive) Prune(ctx context.Context, p Pruning) error {
 	if p.SegmentsBefore <= 1 {
 		return nil
 	}
-	numbers, _, err := a.numbersIn(ctx, p.Chain+"/log", 0, p.SegmentsBefore)
-	for _, n := range numbers {
-		if err := a.Store.Delete(ctx, SegmentName(p.Chain, n)); err != nil {
-			return err
-		}
-	}
-	return err
+	return a.deleteNumbered(ctx, p.Chain+"/log", p.SegmentsBefore, "")
 }
 
 // deleteChain deletes every base and segment of a chain, damaged or not. The object that names the series goes last, so
@@ -102,20 +96,11 @@ func (a Archive) deleteChain(ctx context.Context, last *Header) error {
 			return err
 		}
 	}
-	numbers, _, err := a.numbers(ctx, chain+"/log")
-	if err != nil {
+	if err := a.deleteNumbered(ctx, chain+"/log", 0, last.Name); err != nil {
 		return err
 	}
-	for _, n := range numbers {
-		if SegmentName(chain, n) == last.Name {
-			continue
-		}
-		if err := a.Store.Delete(ctx, SegmentName(chain, n)); err != nil {
-			return err
-		}
-	}
 	if last.Segment == nil {
-		if err := a.deleteParts(ctx, chain, last.baseID()); err != nil {
+		if err := a.deleteNumbered(ctx, chain+"/parts/"+last.baseID(), 0, ""); err != nil {
 			return err
 		}
 	}
@@ -127,14 +112,17 @@ func (a Archive) DeleteBase(ctx context.Context, chain, id string) error {
 	if err := a.Store.Delete(ctx, BaseName(chain, id)); err != nil {
 		return err
 	}
-	return a.deleteParts(ctx, chain, id)
+	return a.deleteNumbered(ctx, chain+"/parts/"+id, 0, "")
 }
 
-func (a Archive) deleteParts(ctx context.Context, chain, id string) error {
-	parts, _, err := a.numbers(ctx, chain+"/parts/"+id)
-	for _, n := range parts {
-		if err := a.Store.Delete(ctx, PartName(chain, id, n)); err != nil {
-			return err
+// deleteNumbered deletes the segments or parts in dir, oldest first, except one name. before is as in numbersIn.
+func (a Archive) deleteNumbered(ctx context.Context, dir string, before uint64, except string) error {
+	numbers, _, err := a.numbersIn(ctx, dir, 0, before)
+	for _, n := range numbers {
+		if name := numbered(dir, n); name != except {
+			if err := a.Store.Delete(ctx, name); err != nil {
+				return err
+			}
 		}
 	}
 	return err

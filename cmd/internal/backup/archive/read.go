@@ -42,7 +42,7 @@ func (a Archive) SegmentHeader(ctx context.Context, chain string, number uint64)
 func (h *Header) checkSegment(number uint64) error {
 	if s := h.Segment; s == nil || s.Number != number || s.Last < s.After || s.End.Index > s.Last ||
 		s.Anchor.Index > s.Last {
-		return faulty(h.Name, ErrAltered, "its header is not that of a segment")
+		return Faulty(h.Name, ErrAltered, "its header is not that of a segment")
 	}
 	return nil
 }
@@ -51,9 +51,9 @@ func (h *Header) checkSegment(number uint64) error {
 func (h *Header) follows(series, previous string) error {
 	switch {
 	case h.Series != series:
-		return faulty(h.Name, ErrForeign, "it is from another series")
+		return Faulty(h.Name, ErrForeign, "it is from another series")
 	case h.Previous != previous:
-		return faulty(h.Name, ErrForeign, "it does not continue the object before it")
+		return Faulty(h.Name, ErrForeign, "it does not continue the object before it")
 	}
 	return nil
 }
@@ -93,10 +93,10 @@ func (b *Batch) check(base *Header, number uint64, previous string, before *Segm
 		return err
 	}
 	if after := b.Segment.After; before == nil && after > base.Base.At.Index || before != nil && after != before.Last {
-		return faulty(b.Name, ErrAltered, "its entries do not continue those before it")
+		return Faulty(b.Name, ErrAltered, "its entries do not continue those before it")
 	}
 	if err := b.Segment.checkEntries(b.plain); err != nil {
-		return faulty(b.Name, ErrAltered, err.Error())
+		return Faulty(b.Name, ErrAltered, err.Error())
 	}
 	return nil
 }

@@ -195,7 +195,7 @@ func (a Archive) HasEncryptedBase(ctx context.Context, chain string) (encrypted 
 func (a Archive) Holds(ctx context.Context, want *Header) error {
 	h, _, err := a.read(ctx, want.Name, headerBytesMax)
 	if err == nil && h.Checksum != want.Checksum {
-		return faulty(h.Name, ErrForeign, "it has been replaced")
+		return Faulty(h.Name, ErrForeign, "it has been replaced")
 	}
 	return err
 }

@@ -73,7 +73,7 @@ func onlySpan(t *testing.T, store objectstore.Store, chain string) archive.Span 
 	}
 	for _, base := range c.Spans[0].Bases {
 		var database bytes.Buffer
-		if err := a.ReadBase(t.Context(), base, &database); err != nil ||
+		if err := a.ReadBase(t.Context(), base, &database, func(_, _ int64) {}); err != nil ||
 			!bytes.Equal(database.Bytes(), databaseAt(base.Base.At.Index)) {
 			t.Fatalf("%s holds %q, %v", base.Name, database.Bytes(), err)
 		}
@@ -143,7 +143,7 @@ func TestActor_NewKeyAloneReadsTheLatestMoment(t *testing.T) {
 				t.Fatalf("want %d bases: %+v, %v", bases, c, err)
 			}
 			base := c.Current().Bases[bases-1]
-			err = a.ReadBase(t.Context(), base, io.Discard)
+			err = a.ReadBase(t.Context(), base, io.Discard, func(_, _ int64) {})
 			for _, failed := range a.Segments(t.Context(), base, c.Current().Last) {
 				err = errors.Join(err, failed)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -21,7 +20,7 @@ func (r Replayer) open(ctx context.Context, base *archive.Header, path string, r
 	if err != nil {
 		return nil, err
 	}
-	err = r.Archive.ReadBase(ctx, base, &countingWriter{to: f, total: base.Base.Bytes, progress: r.phase("Reading")})
+	err = r.Archive.ReadBase(ctx, base, f, r.phase("Reading"))
 	var store *Store
 	if err = errors.Join(err, f.Close()); err == nil {
 		store, err = r.load(base, path, revisionMax)
@@ -37,14 +36,14 @@ func (r Replayer) load(base *archive.Header, path string, revisionMax proto.Revi
 		openFile: r.OpenFile})
 	if errors.Is(err, storeactor.ErrFileDamaged) {
 		cause, _, _ := strings.Cut(err.Error(), "; ") // the advice that follows is for a member
-		return nil, altered(base.Name, "its database is invalid: "+cause)
+		return nil, archive.Faulty(base.Name, archive.ErrAltered, "its database is invalid: "+cause)
 	} else if err != nil {
 		return nil, err
 	}
 	if state, at := store.State(), base.Base.At; state.Applied != at.Index || state.Revision != at.Revision {
 		detail := fmt.Sprintf("its database has index %d and revision %d, its header %d and %d", state.Applied,
 			state.Revision, at.Index, at.Revision)
-		return nil, errors.Join(altered(base.Name, detail), store.Close())
+		return nil, errors.Join(archive.Faulty(base.Name, archive.ErrAltered, detail), store.Close())
 	}
 	return store, nil
 }
@@ -58,23 +57,6 @@ func removeFile(path string) error {
 
 // discard closes a store and removes its database.
 func discard(store *Store, path string) error { return errors.Join(store.Close(), removeFile(path)) }
-
-func altered(name, detail string) error {
-	return &archive.ObjectError{Name: name, Err: fmt.Errorf("%w: %s", archive.ErrAltered, detail)}
-}
-
-type countingWriter struct {
-	to          io.Writer
-	done, total int64
-	progress    func(done, total int64)
-}
-
-func (w *countingWriter) Write(p []byte) (int, error) {
-	n, err := w.to.Write(p)
-	w.done += int64(n)
-	w.progress(w.done, w.total)
-	return n, err
-}
 
 // openFirst opens the first sound base, and warns of the others.
 func (r Replayer) openFirst(ctx context.Context, starts []start, path string, revisionMax proto.Revision) (
@@ -91,7 +73,7 @@ func (r Replayer) openFirst(ctx context.Context, starts []start, path string, re
 		}
 		return store, from, err
 	}
-	return nil, start{}, errors.Join(faults[:min(len(faults), faultsShownMax)]...)
+	return nil, start{}, errors.Join(faults[:min(len(faults), archive.FaultsShownMax)]...)
 }
 
 func lacksKey(err error) bool {

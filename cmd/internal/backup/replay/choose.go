@@ -10,9 +10,6 @@ import (
 	"troupe/cmd/internal/backup/archive"
 )
 
-// faultsShownMax bounds the objects that one error names.
-const faultsShownMax = 5
-
 // span is a span with its chain.
 type span struct {
 	*archive.Span

@@ -135,7 +135,7 @@ func reaches(h archive.History, from, to archive.Moment) bool {
 
 func (r Replayer) readings(ctx context.Context, runs archive.Timeline, at time.Time) (readings []string, err error) {
 	for _, run := range runs {
-		if !run.Covers(at) || len(readings) == faultsShownMax {
+		if !run.Covers(at) || len(readings) == archive.FaultsShownMax {
 			continue
 		}
 		low, _, err := r.Archive.Around(ctx, run, at)

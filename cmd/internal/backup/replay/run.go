@@ -62,7 +62,8 @@ func (r *run) replay(ctx context.Context, progress func(done, total int64)) erro
 		return err
 	}
 	if !r.reached && (r.at.Index < r.from.To.Index || r.at.Revision < r.from.To.Revision) {
-		return altered(archive.SegmentName(r.from.chain.Name, r.from.Last), fmt.Sprint("it does not reach ", r.from.To))
+		return archive.Faulty(archive.SegmentName(r.from.chain.Name, r.from.Last), archive.ErrAltered,
+			fmt.Sprint("it does not reach ", r.from.To))
 	}
 	return nil
 }
