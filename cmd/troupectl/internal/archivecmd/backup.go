@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
@@ -82,8 +81,14 @@ func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
 		}
 		a.Identities = append(a.Identities, identities...)
 	}
-	chains, err := s.readChains(ctx, a)
+	chains, err := a.Chains(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if len(chains) == 0 {
+		return nil, fmt.Errorf("there is no continuous backup at %s; --url must be the members' --backup-url", a.Store)
+	}
+	if chains, err = a.Select(chains, s.chain); err != nil {
 		return nil, err
 	}
 	bar := cli.NewProgressBar(e.Err)
@@ -92,17 +97,6 @@ func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
 		fmt.Fprintln(e.Err, "Warning:", cli.Lines(err.Error()))
 	}
 	return &session{replay.Replayer{Archive: a, Phase: bar.Phase, Warn: warn}, chains, bar}, nil
-}
-
-func (s *source) readChains(ctx context.Context, a archive.Archive) ([]*archive.Chain, error) {
-	chains, err := a.Chains(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(chains) == 0 {
-		return nil, fmt.Errorf("there is no continuous backup at %s; --url must be the members' --backup-url", a.Store)
-	}
-	return a.Select(chains, s.chain)
 }
 
 // scratch is the directory for a database that is not kept.
@@ -139,9 +133,4 @@ func written(err error) error {
 		return errOutputClosed
 	}
 	return err
-}
-
-// prefixRange returns the key and range end of the keys with a prefix.
-func prefixRange(prefix string) (key, end []byte) {
-	return []byte(cmp.Or(prefix, "\x00")), []byte(clientv3.GetPrefixRangeEnd(prefix))
 }

@@ -2,6 +2,7 @@ package archivecmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/internal/backup/replay"
 )
@@ -58,7 +60,7 @@ func (s *selection) each(ctx context.Context, store *replay.Store, f func(*mvccp
 		return s.eachExact(ctx, store, f)
 	}
 	for _, prefix := range s.names {
-		key, end := prefixRange(prefix)
+		key, end := []byte(cmp.Or(prefix, "\x00")), []byte(clientv3.GetPrefixRangeEnd(prefix))
 		err := store.Keys(ctx, key, end, func(kv *mvccpb.KeyValue) error {
 			if s.namespace != "" && string(namespaceOf(kv.Key)) != s.namespace {
 				return nil

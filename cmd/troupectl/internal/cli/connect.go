@@ -115,7 +115,8 @@ func (e *Env) Unanswered(ctx context.Context, err error) error {
 	if !Unavailable(err) {
 		return err
 	}
-	return e.Explain(ctx, fmt.Sprintf("no response (%v); if this was a write, it may still take effect", plain(err)))
+	return e.Explain(ctx,
+		fmt.Sprintf("no response (%v); if this was a write, it may still take effect", rpctypes.Error(err)))
 }
 
 // connect waits --dial-timeout for a connection. If a member is there but not serving, an election may be under way,

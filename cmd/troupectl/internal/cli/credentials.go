@@ -20,15 +20,6 @@ func (e *Env) wantsTLS() bool {
 	return e.caFile+e.certFile+e.keyFile != "" || e.skipVerify || !e.insecureTransport
 }
 
-// TLS returns the configuration that the TLS flags describe, or nil if none is set.
-func (e *Env) TLS() (*tls.Config, error) {
-	if !e.wantsTLS() {
-		return nil, nil
-	}
-	config, err := e.tlsConfig()
-	return config.Clone(), err
-}
-
 func (e *Env) loadTLS() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: e.skipVerify}
 	if !e.insecureDiscovery {

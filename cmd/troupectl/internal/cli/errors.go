@@ -47,7 +47,7 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	if ctx.Err() != nil {
 		err = errInterrupted
 	}
-	message := strings.TrimSpace(strings.ReplaceAll(plain(err).Error(), "\t", "  "))
+	message := strings.TrimSpace(strings.ReplaceAll(rpctypes.Error(err).Error(), "\t", "  "))
 	for _, r := range remedies {
 		if strings.Contains(message, r.cause) {
 			message += "\n  " + r.remedy
@@ -58,13 +58,10 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	return 1
 }
 
-// plain converts a gRPC status from a member to clientv3's error, which has no "rpc error" prefix.
-func plain(err error) error { return rpctypes.Error(err) }
-
 // Unavailable reports whether a request failed for lack of a connection, a leader or time.
 func Unavailable(err error) bool {
 	code := status.Code(err)
-	if refusal, ok := errors.AsType[rpctypes.EtcdError](plain(err)); ok {
+	if refusal, ok := errors.AsType[rpctypes.EtcdError](rpctypes.Error(err)); ok {
 		if errors.Is(refusal, rpctypes.ErrUnhealthy) {
 			return false // a membership change was refused
 		}

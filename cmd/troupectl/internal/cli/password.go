@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -44,5 +45,5 @@ func (e *Env) withoutLogin(ctx context.Context, found *Finding) (*clientv3.Clien
 	if anonymous(err) {
 		return nil, found
 	}
-	return nil, fmt.Errorf("%s: %w", Text(found.endpoint), plain(err))
+	return nil, fmt.Errorf("%s: %w", Text(found.endpoint), rpctypes.Error(err))
 }

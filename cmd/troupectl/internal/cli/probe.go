@@ -77,7 +77,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	response, err := maintenance.Status(ctx, &pb.StatusRequest{})
 	if f.Reachable = err == nil || strings.Contains(err.Error(), "etcdserver:") || anonymous(err); f.Reachable {
 		_, errLeader := maintenance.Status(clientv3.WithRequireLeader(ctx), &pb.StatusRequest{})
-		f.NoQuorum = errors.Is(plain(errLeader), rpctypes.ErrNoLeader) ||
+		f.NoQuorum = errors.Is(rpctypes.Error(errLeader), rpctypes.ErrNoLeader) ||
 			errLeader != nil && err == nil && response.Leader == 0
 		f.behind = status.Convert(errLeader).Message() == tryElsewhere
 	}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"troupe/cmd/internal/shellword"
 	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -125,12 +125,4 @@ func setAside(paths ...string) []string {
 	return commands
 }
 
-var plainWord = regexp.MustCompile(`^[\w./:=,@+-]+$`)
-
-// quote makes s one word for a shell.
-func quote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+var quote = shellword.Quote

@@ -27,7 +27,7 @@ type probe struct {
 func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	var f facts
 	listed, err := roster.Find(ctx, e, e.Endpoints())
-	if errors.Is(err, roster.ErrSeveralClusters) {
+	if errors.Is(err, cli.ErrSeveralClusters) {
 		return f, err
 	} else if err != nil {
 		f.listError, listed = err.Error(), roster.Bare(e)
@@ -39,7 +39,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	}
 	defer cli.Each(probes, func(_ int, p *probe) { p.close() })
 	cli.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
-	pause(ctx, o.sample)
+	cli.Pause(ctx, o.sample)
 	cli.Each(probes, func(_ int, p *probe) {
 		if p.earlier = p.sample; p.answers() {
 			p.sample = p.look(ctx, p.statusError)
@@ -59,13 +59,6 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	collectHashes(ctx, probes, o.hashTimeout)
 	f.now = time.Now()
 	return f, ctx.Err()
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // connect takes the first sample, at the first endpoint where the member answers.

@@ -7,8 +7,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto/loadreport"
 )
 
 // facts are the input of judge.
@@ -36,7 +36,7 @@ type member struct {
 	listed []*pb.Member
 	hash   hash
 	// load is nil if the member has no such report, or loadError is set.
-	load      *load.Report
+	load      *loadreport.Report
 	loadError string
 	signs
 	// clusterVersion is such as "3.5", or empty if unknown.
@@ -95,6 +95,14 @@ func (m *member) serves() bool {
 
 func filter(members []*member, keep func(*member) bool) []*member {
 	return slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !keep(m) })
+}
+
+// first returns the first member that matches, or nil.
+func first(members []*member, matches func(*member) bool) *member {
+	if i := slices.IndexFunc(members, matches); i >= 0 {
+		return members[i]
+	}
+	return nil
 }
 
 func names(members []*member) string {

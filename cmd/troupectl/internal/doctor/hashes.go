@@ -54,7 +54,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 		if !slices.ContainsFunc(hashes, hash.transient) {
 			return
 		}
-		pause(ctx, hashPause)
+		cli.Pause(ctx, hashPause)
 	}
 }
 

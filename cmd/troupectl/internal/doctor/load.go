@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/load"
+	"troupe/proto/loadreport"
 )
 
 const (
@@ -45,9 +45,9 @@ func (j *judgement) contention() {
 }
 
 // longestWait returns whose calls wait longest, the heaviest client aside: one client's, or those of all the others.
-func longestWait(r *load.Report) (who string, wait time.Duration) {
+func longestWait(r *loadreport.Report) (who string, wait time.Duration) {
 	heaviest := r.Clients[0]
-	consider := func(name string, rates load.Rates) {
+	consider := func(name string, rates loadreport.Rates) {
 		mean := time.Duration(rates.WaitPerCall() * float64(time.Second)).Round(time.Millisecond)
 		if rates.WaitedSeconds >= waitedMin && mean > wait {
 			who, wait = name, mean
@@ -56,12 +56,12 @@ func longestWait(r *load.Report) (who string, wait time.Duration) {
 	for _, c := range r.Clients[1:] {
 		consider("the calls of "+c.Name, c.Rates)
 	}
-	consider("the other clients' calls", load.Rates{Calls: r.Total.Calls - heaviest.Calls,
+	consider("the other clients' calls", loadreport.Rates{Calls: r.Total.Calls - heaviest.Calls,
 		WaitedSeconds: r.Total.WaitedSeconds - heaviest.WaitedSeconds})
 	return who, wait
 }
 
-func describeHeaviest(r *load.Report) string {
+func describeHeaviest(r *loadreport.Report) string {
 	c, where := r.Clients[0], ""
 	if c.Mostly != "" {
 		where = ", mostly on " + c.Mostly

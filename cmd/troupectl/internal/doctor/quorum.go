@@ -11,12 +11,7 @@ const activePeers = "etcd_network_active_peers"
 func (f facts) majority() int { return len(filter(f.members, (*member).voter))/2 + 1 }
 
 // server returns a voter that commands can be sent to, or nil if there is no proof of a quorum.
-func (f facts) server() *member {
-	if i := slices.IndexFunc(f.members, (*member).serves); i >= 0 {
-		return f.members[i]
-	}
-	return nil
-}
+func (f facts) server() *member { return first(f.members, (*member).serves) }
 
 // link reports whether any member that has a leader is connected to m, and whether one of them could tell.
 func (f facts) link(m *member) (connected, known bool) {

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -19,8 +18,8 @@ func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 		"delete keys (see troupectl keyspace) or raise --quota-backend-bytes."
 	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
 		commands = j.compactEach(server, members, strconv.FormatInt(now, 10))
-	} else if i := slices.IndexFunc(members, j.filledByKeys); i >= 0 {
-		fix, commands = j.makeSpace(members[i])
+	} else if full := first(members, j.filledByKeys); full != nil {
+		fix, commands = j.makeSpace(full)
 		commands = append(commands, j.compactEach(server, members, "current")...)
 	} else {
 		fix = "The history is compacted, so defragment."
@@ -62,9 +61,9 @@ func (j *judgement) makeSpace(full *member) (fix string, commands []string) {
 	fix = fmt.Sprintf("No history is left to compact: the current keys take %s of the quota of %s on %s. Either restart "+
 		"the members one at a time with --quota-backend-bytes=%d, or delete keys with troupectl del, which still works.",
 		cli.Size(s.inUse), cli.Size(s.quota), full.Name, 2*max(s.inUse, s.quota))
-	if i := slices.IndexFunc(j.members, func(m *member) bool { return m.serves() && m.isTroupe() }); i >= 0 {
+	if m := first(j.members, func(m *member) bool { return m.serves() && m.isTroupe() }); m != nil {
 		fix += " The first command shows what takes the space."
-		commands = append(commands, j.command(j.members[i], "keyspace"))
+		commands = append(commands, j.command(m, "keyspace"))
 	}
 	return fix + " Afterwards run these:", commands
 }

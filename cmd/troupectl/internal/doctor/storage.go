@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -33,16 +34,13 @@ func (f facts) alarmed(kind string) (ids []string) {
 }
 
 func (f facts) named(ids []string) string {
-	var members []*member
-	for _, id := range ids {
-		m := &member{}
-		m.Name = id
-		if i := slices.IndexFunc(f.members, func(m *member) bool { return m.ID == id }); i >= 0 {
-			m = f.members[i]
+	all := slices.Clone(ids)
+	for i, id := range ids {
+		if m := first(f.members, func(m *member) bool { return m.ID == id }); m != nil {
+			all[i] = m.Name
 		}
-		members = append(members, m)
 	}
-	return names(members)
+	return strings.Join(all, ", ")
 }
 
 // diverged reports whether the hash check, which runs earlier, had a finding.

@@ -33,8 +33,6 @@ type memberStatus struct {
 	Release string `json:",omitempty"`
 
 	members []*pb.Member
-	// split means that other endpoints belong to another cluster.
-	split bool
 }
 
 // Status returns the status command.
@@ -50,17 +48,19 @@ func Status(e *cli.Env) *cobra.Command {
 			return err
 		}
 		members := make([]memberStatus, len(endpoints))
+		headers := make([]*pb.ResponseHeader, len(endpoints))
 		failed := forEach(endpoints, func(i int) error {
 			members[i].Endpoint = endpoints[i]
 			err := members[i].fetch(cmd.Context(), e)
 			if err != nil {
 				members[i].Error = err.Error()
 			}
+			headers[i] = members[i].Status.GetHeader()
 			return err
 		})
 		nameMembers(members)
-		split := compareClusters(endpoints, members)
-		return errors.Join(cli.Print(e, members, func(w io.Writer) { printStatus(w, members) }), failed, split)
+		split := cli.CompareClusters(endpoints, headers)
+		return errors.Join(cli.Print(e, members, func(w io.Writer) { printStatus(w, members, split != nil) }), failed, split)
 	}
 	return cmd
 }
@@ -107,19 +107,6 @@ func release(ctx context.Context, e *cli.Env, endpoint string) string {
 	return "etcd " + versions.EtcdServer
 }
 
-// compareClusters fails, and marks the members, if they belong to different clusters.
-func compareClusters(endpoints []string, members []memberStatus) error {
-	headers := make([]*pb.ResponseHeader, len(members))
-	for i, m := range members {
-		headers[i] = m.Status.GetHeader()
-	}
-	err := cli.CompareClusters(endpoints, headers)
-	for i := range members {
-		members[i].split = err != nil
-	}
-	return err
-}
-
 // nameMembers takes the names from all member lists, so that learners and members that are down have one too.
 func nameMembers(members []memberStatus) {
 	for _, source := range members {
@@ -135,7 +122,8 @@ func nameMembers(members []memberStatus) {
 	}
 }
 
-func printStatus(w io.Writer, members []memberStatus) {
+// printStatus names each member's cluster if the endpoints are split between several.
+func printStatus(w io.Writer, members []memberStatus, split bool) {
 	if !slices.ContainsFunc(members, func(m memberStatus) bool { return m.Status != nil }) {
 		return
 	}
@@ -146,16 +134,16 @@ func printStatus(w io.Writer, members []memberStatus) {
 			row = append(row, "-", "-", "-", "-", "-", "unavailable")
 		} else {
 			row = append(row, cmp.Or(m.Release, s.Version), fmt.Sprint(s.RaftTerm), fmt.Sprint(s.Header.GetRevision()),
-				cli.Size(s.DbSize), cli.Size(s.DbSizeInUse), m.state())
+				cli.Size(s.DbSize), cli.Size(s.DbSizeInUse), m.state(split))
 		}
 		rows = append(rows, row)
 	}
 	cli.Table(w, rows)
 }
 
-func (m *memberStatus) state() string {
+func (m *memberStatus) state(split bool) string {
 	var problems []string
-	if m.split {
+	if split {
 		problems = append(problems, fmt.Sprintf("in cluster %x", m.Status.Header.GetClusterId()))
 	}
 	if !m.Quorum {

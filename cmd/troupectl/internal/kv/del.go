@@ -34,9 +34,7 @@ func Del(e *cli.Env) *cobra.Command {
 		if len(args) == 2 && !*confirmed {
 			fmt.Fprintf(e.Err, "Deleting ALL keys from %q up to %q in %v. Ctrl-C cancels; --range skips this wait.\n",
 				key, end, rangeDelay)
-			select {
-			case <-time.After(rangeDelay):
-			case <-cmd.Context().Done():
+			if !cli.Pause(cmd.Context(), rangeDelay) {
 				return cmd.Context().Err()
 			}
 		}

@@ -94,14 +94,9 @@ func (w *watcher) follow(ctx context.Context) error {
 
 func requestProgress(ctx context.Context, stream pb.Watch_WatchClient) {
 	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-	for {
-		select {
-		case <-ctx.Done():
+	for cli.Pause(ctx, progressInterval) {
+		if stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
 			return
-		case <-time.After(progressInterval):
-			if stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
-				return
-			}
 		}
 	}
 }

@@ -12,25 +12,16 @@ import (
 	"troupe/proto/loadreport"
 )
 
-type (
-	// Report is shared with the server.
-	Report = loadreport.Report
-	// Row is one line of a Report.
-	Row = loadreport.Row
-	// Rates are the figures of a Row.
-	Rates = loadreport.Rates
-)
-
 // Fetch asks a member. The report is nil if the endpoint has none: it is etcd or an older troupe, or its debug pages
 // are on another port.
-func Fetch(ctx context.Context, e *cli.Env, endpoint string) (*Report, error) {
+func Fetch(ctx context.Context, e *cli.Env, endpoint string) (*loadreport.Report, error) {
 	body, err := e.Get(ctx, endpoint, "/debug/clients?format=json&only=load")
 	if refused, ok := errors.AsType[*cli.HTTPError](err); ok && refused.Status == http.StatusNotFound {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	var page struct{ Load *Report }
+	var page struct{ Load *loadreport.Report }
 	if err := json.Unmarshal(body, &page); err != nil {
 		return nil, fmt.Errorf("/debug/clients: %w", err)
 	}

@@ -101,10 +101,7 @@ func moveLeader(ctx context.Context, e *cli.Env, members []roster.Member, to ros
 		return from, fmt.Errorf("only the leader, %s, can hand over: %w", from.Name, err)
 	}
 	defer c.Close()
-	target, err := strconv.ParseUint(to.ID, 16, 64)
-	if err != nil {
-		return from, err
-	}
+	target, _ := strconv.ParseUint(to.ID, 16, 64) // roster.Hex wrote it
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
 	_, err = c.Maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: target})

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 // Command returns the member command.
@@ -147,7 +148,7 @@ func SuggestIDs(ctx context.Context, c *clientv3.Client, typed string) (words []
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	for _, m := range r.Members {
-		word := hex(m.ID)
+		word := roster.Hex(m.ID)
 		if cli.ShellSafe(m.Name) {
 			word = cobra.CompletionWithDesc(word, cmp.Or(m.Name, "unstarted"))
 		}

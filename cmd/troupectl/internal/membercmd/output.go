@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 // response is what the responses of the Cluster service have in common.
@@ -36,19 +37,17 @@ type hexMember struct {
 	*pb.Member
 }
 
-func hex(id uint64) string { return strconv.FormatUint(id, 16) }
-
 func printResponse(e *cli.Env, r response, text func(io.Writer)) error {
 	if !e.Hex() {
 		return cli.Print(e, r, text)
 	}
 	h := r.GetHeader()
-	view := hexResponse{Header: hexHeader{hex(h.GetClusterId()), hex(h.GetMemberId()), h}}
+	view := hexResponse{Header: hexHeader{roster.Hex(h.GetClusterId()), roster.Hex(h.GetMemberId()), h}}
 	if added, ok := r.(*pb.MemberAddResponse); ok {
-		view.Member = &hexMember{hex(added.Member.GetID()), added.Member}
+		view.Member = &hexMember{roster.Hex(added.Member.GetID()), added.Member}
 	}
 	for _, m := range r.GetMembers() {
-		view.Members = append(view.Members, hexMember{hex(m.ID), m})
+		view.Members = append(view.Members, hexMember{roster.Hex(m.ID), m})
 	}
 	return cli.Print(e, view, text)
 }
@@ -61,7 +60,7 @@ func printList(e *cli.Env, w io.Writer, members []*pb.Member) {
 			state = "unstarted"
 		}
 		peers, clients := strings.Join(m.PeerURLs, ","), strings.Join(m.ClientURLs, ",")
-		rows = append(rows, []string{hex(m.ID), state, m.Name, peers, clients, strconv.FormatBool(m.IsLearner)})
+		rows = append(rows, []string{roster.Hex(m.ID), state, m.Name, peers, clients, strconv.FormatBool(m.IsLearner)})
 	}
 	if e.Tabular() {
 		cli.Table(w, rows)

@@ -16,9 +16,6 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// ErrSeveralClusters means that the endpoints report different cluster IDs.
-var ErrSeveralClusters = cli.ErrSeveralClusters
-
 // Member is an entry of the member list, or a bare endpoint if there is no list.
 type Member struct {
 	// ID and Cluster are hexadecimal, and empty for a bare endpoint.

@@ -69,7 +69,7 @@ func (v *viewer) run(ctx context.Context) error {
 	}
 	f := frame{choice: chosen}
 	members, err := roster.Find(ctx, v.env, v.env.Endpoints())
-	if errors.Is(err, roster.ErrSeveralClusters) {
+	if errors.Is(err, cli.ErrSeveralClusters) {
 		return err
 	} else if err != nil {
 		f.Warning, members = err.Error(), roster.Bare(v.env)

@@ -46,10 +46,7 @@ func (v *viewer) fetchWithRates(ctx context.Context, old member) member {
 	if m.State != stateUp || m.Requests.Rate != nil {
 		return m
 	}
-	select {
-	case <-time.After(intervalMin):
-	case <-ctx.Done():
-	}
+	cli.Pause(ctx, intervalMin)
 	return v.fetch(ctx, m)
 }
 

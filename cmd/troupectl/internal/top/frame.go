@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto/loadreport"
 )
 
 type state string
@@ -23,10 +23,10 @@ const (
 
 // frame is one view of the cluster.
 type frame struct {
-	Warning string      `json:"warning,omitempty"`
-	Members []member    `json:"members"`
-	Actors  []actor     `json:"actors"`
-	Load    load.Report `json:"load"`
+	Warning string            `json:"warning,omitempty"`
+	Members []member          `json:"members"`
+	Actors  []actor           `json:"actors"`
+	Load    loadreport.Report `json:"load"`
 
 	choice
 }
@@ -43,7 +43,7 @@ type member struct {
 	health          health
 	clusterProblems []string
 	actors          []actor
-	load            *load.Report // nil if the member has none
+	load            *loadreport.Report // nil if the member has none
 	loadError       string
 	fetched         time.Time
 }

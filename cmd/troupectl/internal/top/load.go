@@ -4,12 +4,12 @@ import (
 	"fmt"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/load"
+	"troupe/proto/loadreport"
 )
 
 // sumLoad adds up the members' clients and prefixes, and lists the connections of all.
 func (f *frame) sumLoad() {
-	sum := load.Report{Clients: []load.Row{}, Connections: []load.Row{}, Prefixes: []load.Row{}}
+	sum := loadreport.Report{Clients: []loadreport.Row{}, Connections: []loadreport.Row{}, Prefixes: []loadreport.Row{}}
 	for _, m := range f.Members {
 		if m.load != nil {
 			sum.Merge(m.Name, m.load)
@@ -21,7 +21,7 @@ func (f *frame) sumLoad() {
 
 // loadLines returns a heading and the rows. The columns have fixed widths, so that tables line up. A narrow screen has
 // only the load and the figure that the rows are sorted by, which leaves room for the names.
-func (f *frame) loadLines(title string, rows []load.Row, width int) []string {
+func (f *frame) loadLines(title string, rows []loadreport.Row, width int) []string {
 	columns := "%4s %7s %10s %10s %8s %6s  %s"
 	if width < wideColumns {
 		columns = "%4s " + orders[f.order].columns + "  %[7]s"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"troupe/cmd/troupectl/internal/load"
+	"troupe/proto/loadreport"
 )
 
 // A view is the tables below the members.
@@ -24,13 +24,13 @@ var orders = []struct {
 	name string
 	// columns selects the cells of loadLines that show the figure.
 	columns string
-	figure  func(load.Rates) float64
+	figure  func(loadreport.Rates) float64
 }{
-	{"load", "%7[2]s", func(r load.Rates) float64 { return r.Weight }},
-	{"calls", "%7[2]s", func(r load.Rates) float64 { return r.Calls }},
-	{"bytes", "%10[3]s %10[4]s", func(r load.Rates) float64 { return r.ReceivedBytes + r.SentBytes }},
-	{"keys", "%8[5]s", func(r load.Rates) float64 { return r.ScannedKeys }},
-	{"wait", "%6[6]s", load.Rates.WaitPerCall},
+	{"load", "%7[2]s", func(r loadreport.Rates) float64 { return r.Weight }},
+	{"calls", "%7[2]s", func(r loadreport.Rates) float64 { return r.Calls }},
+	{"bytes", "%10[3]s %10[4]s", func(r loadreport.Rates) float64 { return r.ReceivedBytes + r.SentBytes }},
+	{"keys", "%8[5]s", func(r loadreport.Rates) float64 { return r.ScannedKeys }},
+	{"wait", "%6[6]s", loadreport.Rates.WaitPerCall},
 }
 
 func orderNames() (names []string) {
@@ -89,7 +89,7 @@ func (f *frame) tables(width int) (tables [][]string) {
 	for _, t := range []struct {
 		view  int
 		title string
-		rows  []load.Row
+		rows  []loadreport.Row
 	}{
 		{viewPrefixes, "KEY PREFIX", f.Load.Prefixes}, {viewClients, "CLIENT", f.Load.Clients},
 		{viewConnections, "CONNECTION", f.Load.Connections},

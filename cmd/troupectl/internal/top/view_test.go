@@ -5,20 +5,20 @@ import (
 	"strings"
 	"testing"
 
-	"troupe/cmd/troupectl/internal/load"
+	"troupe/proto/loadreport"
 )
 
 // afterKeys returns the screen of a loaded cluster after some typing, with one line for each row.
 func afterKeys(t *testing.T, typed string) string {
-	row := func(name string, weight, calls float64) load.Row {
-		return load.Row{Name: name, Rates: load.Rates{Weight: weight, Calls: calls}}
+	row := func(name string, weight, calls float64) loadreport.Row {
+		return loadreport.Row{Name: name, Rates: loadreport.Rates{Weight: weight, Calls: calls}}
 	}
 	f := frame{Members: []member{
-		{Name: "m1", actors: []actor{{Name: "raft"}}, load: &load.Report{Total: load.Rates{Weight: 70},
-			Prefixes:    []load.Row{row("/small/", 40, 90), row("/large/", 30, 1)},
-			Clients:     []load.Row{{Name: "app\x1b[2J", Mostly: "/small/"}},
-			Connections: []load.Row{{Name: "10.0.0.1:5", Client: "app"}}}},
-		{Name: "m2", load: &load.Report{Total: load.Rates{Weight: 30}, Prefixes: []load.Row{row("/large/", 30, 1)}}},
+		{Name: "m1", actors: []actor{{Name: "raft"}}, load: &loadreport.Report{Total: loadreport.Rates{Weight: 70},
+			Prefixes:    []loadreport.Row{row("/small/", 40, 90), row("/large/", 30, 1)},
+			Clients:     []loadreport.Row{{Name: "app\x1b[2J", Mostly: "/small/"}},
+			Connections: []loadreport.Row{{Name: "10.0.0.1:5", Client: "app"}}}},
+		{Name: "m2", load: &loadreport.Report{Total: loadreport.Rates{Weight: 30}, Prefixes: []loadreport.Row{row("/large/", 30, 1)}}},
 		{Name: "etcd"},
 	}}
 	keys := make(chan string, len(typed))
@@ -50,7 +50,7 @@ func TestKeys_SwitchSortAndScroll(t *testing.T) {
 }
 
 func TestLoadLines_LinkAClientToItsKeysIn80Columns(t *testing.T) {
-	rows := []load.Row{{Name: "kube-apiserver-etcd-client", Mostly: "/registry/pods/"}}
+	rows := []loadreport.Row{{Name: "kube-apiserver-etcd-client", Mostly: "/registry/pods/"}}
 	var f frame
 	for f.order = range orders {
 		line := f.loadLines("CLIENT", rows, 80)[1]
