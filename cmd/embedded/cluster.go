@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
 
 	"troupe/cmd/node"
 )
@@ -115,21 +116,11 @@ func (c *Cluster) memberConfig(name string, o Options) (node.Config, error) {
 
 // start starts all members at once, because none is ready without a quorum. It returns the first failure.
 func (c *Cluster) start(ctx context.Context) error {
-	ctx, abort := context.WithCancel(ctx)
-	defer abort()
-	var first error
-	var once sync.Once
-	var starts sync.WaitGroup
+	starts, ctx := errgroup.WithContext(ctx)
 	for _, m := range c.Members {
-		starts.Go(func() {
-			if err := m.Start(ctx); err != nil {
-				once.Do(func() { first = err })
-				abort()
-			}
-		})
+		starts.Go(func() error { return m.Start(ctx) })
 	}
-	starts.Wait()
-	return first
+	return starts.Wait()
 }
 
 // Endpoints returns the client URLs of all members, running or not.
