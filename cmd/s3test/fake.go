@@ -108,7 +108,8 @@ func (f *Fake) Object(key string) []byte {
 func (f *Fake) SetObject(key string, data []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.objects[key] = bytes.Clone(data); data == nil {
+	f.objects[key] = bytes.Clone(data)
+	if data == nil {
 		delete(f.objects, key)
 	}
 }

@@ -116,7 +116,8 @@ func (f *Fake) list(w http.ResponseWriter, query url.Values) {
 	for key := range f.objects {
 		rest, inside := strings.CutPrefix(key, prefix)
 		first, _, deeper := strings.Cut(rest, delimiter)
-		if deeper = deeper && delimiter != ""; deeper {
+		deeper = deeper && delimiter != ""
+		if deeper {
 			key = prefix + first + delimiter
 		}
 		if inside && key > max(string(after), query.Get("start-after")) {

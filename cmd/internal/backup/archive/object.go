@@ -171,7 +171,8 @@ func (h *Header) encode() ([]byte, error) {
 	}
 	head := fmt.Appendf(nil, "%s%s\n%s\n", magic, formatVersion, text)
 	h.Checksum = checksum(head)
-	if head = fmt.Appendf(head, "%s\n", h.Checksum); len(head) > headerBytesMax {
+	head = fmt.Appendf(head, "%s\n", h.Checksum)
+	if len(head) > headerBytesMax {
 		return nil, fmt.Errorf("the header of %s has %d bytes", h.Name, len(head))
 	}
 	return head, nil

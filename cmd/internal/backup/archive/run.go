@@ -65,7 +65,8 @@ func (a Archive) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 		}
 		width = scanWidth
 		for _, h := range slices.Backward(headers) {
-			if left = left[:len(left)-1]; h == nil {
+			left = left[:len(left)-1]
+			if h == nil {
 				flush()
 				continue
 			}
@@ -79,7 +80,8 @@ func (a Archive) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 				c.Runs, left, width = append(c.Runs, run), left[:before], 1
 				break
 			}
-			if unnamed = append(unnamed, h); len(left) >= scanMax {
+			unnamed = append(unnamed, h)
+			if len(left) >= scanMax {
 				c.RunsIncomplete, left, unnamed = true, nil, nil
 				break
 			}
@@ -129,7 +131,8 @@ func (a Archive) namedRun(ctx context.Context, c *Chain, last *Header) (Run, err
 		if err != nil {
 			return r, err
 		}
-		if r.Step = 0; first[0] != nil && first[0].Segment.End.Index >= r.From.Index {
+		r.Step = 0
+		if first[0] != nil && first[0].Segment.End.Index >= r.From.Index {
 			r.From = first[0].Segment.End
 		}
 	}

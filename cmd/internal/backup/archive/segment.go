@@ -77,7 +77,8 @@ func cutRecord(plain []byte) (r record, rest []byte, err error) {
 	var fields [4]uint64
 	for i := range fields {
 		var n int
-		if fields[i], n = binary.Uvarint(plain); n <= 0 {
+		fields[i], n = binary.Uvarint(plain)
+		if n <= 0 {
 			return r, nil, errRecord
 		}
 		plain = plain[n:]
@@ -121,7 +122,8 @@ func (b *Batch) Entries() iter.Seq[Entry] {
 		var millis int64
 		for plain, index := b.plain, b.Segment.After+1; len(plain) > 0; index++ {
 			r, rest, _ := cutRecord(plain) // checkEntries has passed
-			if plain, millis = rest, millis+r.elapsed; index <= b.skip {
+			plain, millis = rest, millis+r.elapsed
+			if index <= b.skip {
 				continue
 			}
 			e := &raftpb.Entry{Index: new(uint64(index)), Term: new(r.term), Type: new(raftpb.EntryType(r.kind)),

@@ -41,7 +41,8 @@ func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
 	})
 	complete := len(t.Bases)
 	t.Bases = slices.DeleteFunc(t.Bases, func(base *Header) bool { return base.Series != c.Series })
-	if c.mixed = c.mixed || len(t.Bases) < complete; len(t.Bases) == 0 {
+	c.mixed = c.mixed || len(t.Bases) < complete
+	if len(t.Bases) == 0 {
 		err := a.readSegments(ctx, c, 0)
 		c.adoptPartless()
 		return t, err
@@ -53,7 +54,8 @@ func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
 	if err := a.addBase(ctx, c, newest); err != nil {
 		return nil, err
 	}
-	if t.Encrypted, err = a.Encrypted(ctx, newest); c.note(err) != nil {
+	t.Encrypted, err = a.Encrypted(ctx, newest)
+	if c.note(err) != nil {
 		return nil, err
 	}
 	return t, a.checkLink(ctx, c, newest)

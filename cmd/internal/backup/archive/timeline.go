@@ -56,7 +56,8 @@ func NewTimeline(chains []*Chain, now time.Time) Timeline {
 	for _, c := range chains {
 		var step time.Duration
 		for _, r := range c.Runs {
-			if step += r.Step; r.From != (Moment{}) {
+			step += r.Step
+			if r.From != (Moment{}) {
 				r.Step, step = step, 0
 				t = append(t, TimedRun{Run: r, Chain: c})
 			}
@@ -170,7 +171,8 @@ func (r Run) Covers(at time.Time) bool { return !at.Before(r.From.Time) && !at.A
 // Around returns the moments of a run's headers that are nearest to a time which it covers: the last that is not
 // later, and the first that is. They are the same at the run's end.
 func (a Archive) Around(ctx context.Context, r TimedRun, at time.Time) (before, after Moment, err error) {
-	if before, after = r.From, r.To; !after.Time.After(at) {
+	before, after = r.From, r.To
+	if !after.Time.After(at) {
 		return after, after, nil
 	}
 	sort.Search(int(r.Last-r.First), func(i int) bool {
@@ -208,7 +210,8 @@ func (t Timeline) WithoutNested(at time.Time) (outer Timeline) {
 		if r.Doubt == "" && nested && (widest.Covers(at) || !r.Covers(at)) {
 			continue
 		}
-		if outer = append(outer, r); r.Doubt == "" && r.To.Index >= widest.To.Index {
+		outer = append(outer, r)
+		if r.Doubt == "" && r.To.Index >= widest.To.Index {
 			widest = r
 		}
 	}

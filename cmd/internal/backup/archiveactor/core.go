@@ -163,7 +163,8 @@ func (c *core) onTimer(t timer) {
 
 // armFlush keeps to multiples of the interval, so that lateness does not add up.
 func (c *core) armFlush() {
-	if c.nextFlush = c.nextFlush.Add(c.cfg.FlushInterval); !c.nextFlush.After(c.now) {
+	c.nextFlush = c.nextFlush.Add(c.cfg.FlushInterval)
+	if !c.nextFlush.After(c.now) {
 		c.nextFlush = c.now.Add(c.cfg.FlushInterval)
 	}
 	c.emit(arm{flushTimer, c.nextFlush.Sub(c.now)})

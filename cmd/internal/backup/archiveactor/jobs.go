@@ -132,10 +132,12 @@ func (w *worker) saveOrigin(ctx context.Context, kind archive.OriginKind) error 
 }
 
 func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
-	if m.head, m.err = w.archive.Head(ctx, chain); m.head == nil || m.err != nil {
+	m.head, m.err = w.archive.Head(ctx, chain)
+	if m.head == nil || m.err != nil {
 		return m
 	}
-	if m.origin, m.err = w.archive.OriginOf(ctx, m.head); m.err == nil {
+	m.origin, m.err = w.archive.OriginOf(ctx, m.head)
+	if m.err == nil {
 		m.err = w.archive.CheckJoinable(ctx, m.head)
 	}
 	return m
@@ -185,7 +187,8 @@ func (w *worker) readHeads(ctx context.Context, names []string) (m chainsSurveye
 func (w *worker) follow(ctx context.Context, after *archive.Header) (m followed) {
 	for i := range uint64(followMax) {
 		h, err := w.archive.SegmentHeader(ctx, after.Chain(), after.Segment.Number+1+i)
-		if m.err = err; err != nil {
+		m.err = err
+		if err != nil {
 			break
 		}
 		m.headers = append(m.headers, h)

@@ -47,7 +47,8 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 		if !c.expired(age) {
 			break
 		}
-		if damage = c.seen[t.Bases[i].Checksum].content.damage; damage == nil {
+		damage = c.seen[t.Bases[i].Checksum].content.damage
+		if damage == nil {
 			old = i + 1
 		}
 	}
@@ -96,7 +97,8 @@ func (c *core) onPruned(m pruned) {
 		}
 		c.seen.setContent(base, content)
 	}
-	if c.upkeep.fail("prune", m.err); c.upkeep.checkedOld {
+	c.upkeep.fail("prune", m.err)
+	if c.upkeep.checkedOld {
 		c.endUpkeep()
 	} else {
 		c.checkOldChains()
@@ -112,7 +114,8 @@ func (c *core) checkOldChains() {
 			old = append(old, l.chain)
 		}
 	}
-	if u.checkedOld = true; c.cfg.Retention == 0 || len(old) == 0 {
+	u.checkedOld = true
+	if c.cfg.Retention == 0 || len(old) == 0 {
 		c.endUpkeep()
 		return
 	}

@@ -18,7 +18,8 @@ type requests struct{ received, answered uint64 }
 func (r requests) waiting() bool { return r.received > r.answered }
 
 func (c *core) onBaseRequested() {
-	if c.requests.received++; c.stop != notStopping {
+	c.requests.received++
+	if c.stop != notStopping {
 		c.answer(c.requests.received, nil, actors.ErrStopped)
 		return
 	}

@@ -40,7 +40,8 @@ func (c *core) confirmQuorum() {
 	if c.confirming || c.stop != notStopping {
 		return
 	}
-	if c.confirming = c.ready; c.confirming {
+	if c.ready {
+		c.confirming = true
 		c.emit(run{confirm{}})
 	} else {
 		c.emit(arm{confirmTimer, c.cfg.confirmInterval()})
@@ -48,7 +49,8 @@ func (c *core) confirmQuorum() {
 }
 
 func (c *core) onConfirmed(m confirmed) {
-	if c.confirming = false; m.err == nil {
+	c.confirming = false
+	if m.err == nil {
 		c.times.confirm(m.asked, m.at)
 	}
 	if c.stop == notStopping {

@@ -85,12 +85,14 @@ func (c *core) searching(m message) {
 
 // onProbed decides whether members share a chain. That takes a store that lets only one of them create a segment.
 func (c *core) onProbed(m probed) {
-	if c.search.links = m.links; m.err != nil {
+	c.search.links = m.links
+	if m.err != nil {
 		c.endRound(m.err)
 		return
 	}
 	c.search.owner = c.cfg.Cluster.String()
-	if c.bootstrap = cmp.Or(c.bootstrap, m.bootstrap); !m.exclusive {
+	c.bootstrap = cmp.Or(c.bootstrap, m.bootstrap)
+	if !m.exclusive {
 		c.search.owner += "-" + c.cfg.Member.String()
 		c.emit(note{kind: noteNotExclusive})
 	}
@@ -116,7 +118,8 @@ func (c *core) onListed(m chainsListed) {
 		}
 	}
 	if n := len(s.links); n > 0 && !slices.Contains(m.names, s.links[n-1].chain) {
-		if c.forgetRestorable(); s.gap == "" {
+		c.forgetRestorable()
+		if s.gap == "" {
 			s.gap = "chain " + s.links[n-1].chain + " is missing"
 			c.emit(note{kind: noteLost, chain: s.links[n-1].chain})
 		}

@@ -100,7 +100,8 @@ func (t *timeline) confirm(asked time.Time, at archive.Moment) {
 	if at.Index == t.last().Index {
 		at.Time = latest(at.Time, t.last().Time, p.confirmed.Time)
 	}
-	if p.confirmed, p.asked = at, latest(asked, p.asked); p.since.Time.IsZero() {
+	p.confirmed, p.asked = at, latest(asked, p.asked)
+	if p.since.Time.IsZero() {
 		p.since = at
 	}
 }
@@ -111,7 +112,8 @@ func (t *timeline) addMark(m archive.Moment) {
 		t.marks[n-1] = m
 		return
 	}
-	if t.marks = append(t.marks, m); len(t.marks) < marksMax {
+	t.marks = append(t.marks, m)
+	if len(t.marks) < marksMax {
 		return
 	}
 	all := t.marks
@@ -123,7 +125,8 @@ func (t *timeline) addMark(m archive.Moment) {
 
 // trim forgets the moments before the last one that is at or before an index.
 func (t *timeline) trim(through proto.Index) {
-	if t.marks = slices.Delete(t.marks, 0, max(0, countThrough(t.marks, through)-1)); len(t.marks) < marksMax/4 {
+	t.marks = slices.Delete(t.marks, 0, max(0, countThrough(t.marks, through)-1))
+	if len(t.marks) < marksMax/4 {
 		t.coarseness = 0
 	}
 	for len(t.periods) > 1 && len(t.marks) > 0 && t.periods[1].after < t.marks[0].Index {

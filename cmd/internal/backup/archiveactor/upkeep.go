@@ -114,7 +114,8 @@ func (c *core) abandonUpkeep(cause error) {
 // onChainChecked judges the chain by the readers' rule: before a base, and again after one.
 func (c *core) onChainChecked(m chainChecked) {
 	u, s := c.upkeep, &c.schedule
-	if u.chain = nil; m.err != nil {
+	u.chain = nil
+	if m.err != nil {
 		if archive.Unusable(m.err) { // the next round leaves the chain, unless the head was only pruned
 			s.base = nil
 		}

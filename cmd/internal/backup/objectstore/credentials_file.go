@@ -80,7 +80,8 @@ func parseKeys(text, profile string) (keys, error) {
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
 		if m := sectionPattern.FindStringSubmatch(line); m != nil {
-			if section = strings.Trim(m[1], `"'`); strings.EqualFold(section, defaultProfile) {
+			section = strings.Trim(m[1], `"'`)
+			if strings.EqualFold(section, defaultProfile) {
 				section = defaultProfile
 			}
 			found = found || section == profile

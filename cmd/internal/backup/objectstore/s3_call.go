@@ -112,7 +112,8 @@ func (b *bucket) attempt(ctx context.Context, do request) error {
 		return err
 	}
 	client.SetS3EnableDualstack(strings.Contains(b.config.endpoint.Host, ".dualstack."))
-	switch err = do(watched, *client); {
+	err = do(watched, *client)
+	switch {
 	case err == nil || errors.Is(err, ErrExists) || errors.Is(err, ErrNotFound):
 		return err
 	case ctx.Err() != nil:

@@ -50,7 +50,8 @@ func parseS3(location string) (c s3Config, err error) {
 	if err != nil || strings.Contains(location, "#") {
 		return c, errors.New("the URL is malformed: write s3://BUCKET/PREFIX?NAME=VALUE&NAME=VALUE")
 	}
-	if c.bucket = u.Host; c.bucket == "" {
+	c.bucket = u.Host
+	if c.bucket == "" {
 		return c, errors.New("the URL names no bucket: write s3://BUCKET/PREFIX")
 	}
 	if u.Port() != "" || s3utils.CheckValidBucketName(c.bucket) != nil {
@@ -76,10 +77,12 @@ func parseS3(location string) (c s3Config, err error) {
 		return c, errors.New("the region, from the URL, AWS_REGION or AWS_DEFAULT_REGION, is not a name like us-east-1")
 	}
 	var known bool
-	if c.lookup, known = lookups[query.Get("addressing")]; !known {
+	c.lookup, known = lookups[query.Get("addressing")]
+	if !known {
 		return c, errors.New("the URL parameter addressing must be path or virtual")
 	}
-	if c.instance = query.Has("credentials"); c.instance && query.Get("credentials") != "instance" {
+	c.instance = query.Has("credentials")
+	if c.instance && query.Get("credentials") != "instance" {
 		return c, errors.New("the URL parameter credentials can only be instance")
 	}
 	c.caFile = cmp.Or(query.Get("ca-file"), getenv("AWS_CA_BUNDLE"))

@@ -103,7 +103,8 @@ func (d *decoder) decode(segment *archive.Batch, send func(chunk) bool) bool {
 		}
 		c.commands, d.membership = append(c.commands, command), membership
 		c.details = append(c.details, detail{e.Time, len(e.GetData()), membership})
-		if bytes += len(e.GetData()); index == s.End.Index || len(c.commands) == chunkEntriesMax || bytes >= chunkBytesMax {
+		bytes += len(e.GetData())
+		if index == s.End.Index || len(c.commands) == chunkEntriesMax || bytes >= chunkBytesMax {
 			if !send(c) {
 				return false
 			}

@@ -31,7 +31,8 @@ func (s *Store) Keys(ctx context.Context, key, end []byte, f func(*mvccpb.KeyVal
 		for i := 0; err == nil && i < len(response.Kvs); i++ {
 			err = f(response.Kvs[i])
 		}
-		if from = chunk.Next; err != nil || from == nil {
+		from = chunk.Next
+		if err != nil || from == nil {
 			return err
 		}
 	}

@@ -122,7 +122,8 @@ func Copy(ctx context.Context, w io.Writer, from io.ReaderAt, size int64, progre
 		if _, err := w.Write(chunk); err != nil {
 			return nil, err
 		}
-		if done += int64(len(chunk)); progress != nil {
+		done += int64(len(chunk))
+		if progress != nil {
 			progress(done, size)
 		}
 	}

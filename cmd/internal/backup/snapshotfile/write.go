@@ -48,7 +48,8 @@ type syncingWriter struct {
 
 func (w *syncingWriter) Write(b []byte) (int, error) {
 	n, err := w.file.Write(b)
-	if w.unsynced += n; err != nil || w.unsynced < syncBytes {
+	w.unsynced += n
+	if err != nil || w.unsynced < syncBytes {
 		return n, err
 	}
 	w.unsynced = 0

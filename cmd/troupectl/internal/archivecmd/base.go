@@ -33,7 +33,8 @@ func baseCommand(e *cli.Env) *cobra.Command {
 							cli.Text(base.Chain))
 					})
 				}
-				if failures = append(failures, err); cmd.Context().Err() != nil {
+				failures = append(failures, err)
+				if cmd.Context().Err() != nil {
 					break
 				}
 			}

@@ -84,13 +84,15 @@ func (s *session) export(ctx context.Context, e *cli.Env, plan replay.Plan, data
 			lease, _ := store.State().Lease(proto.LeaseID(kv.Lease))
 			pending = append(pending, exported{kv.Key, append([]byte{}, kv.Value...), kv.CreateRevision, kv.ModRevision,
 				kv.Version, kv.Lease, lease.TTL})
-			if count++; len(pending) < exportKeysPerWrite {
+			count++
+			if len(pending) < exportKeysPerWrite {
 				return nil
 			}
 			return flush()
 		})
 	})
-	if s.bar.Clear(); err == nil {
+	s.bar.Clear()
+	if err == nil {
 		err = flush()
 	}
 	if err == nil {

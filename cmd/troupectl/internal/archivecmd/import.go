@@ -127,12 +127,14 @@ func (im *importer) findTTLs(ctx context.Context) error {
 		if _, known := ttls[k.Lease]; !known {
 			limited, cancel := im.env.Timeout(ctx)
 			lease, err := im.client.TimeToLive(limited, clientv3.LeaseID(k.Lease))
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return fmt.Errorf("lease %x: %w", k.Lease, im.env.Unanswered(ctx, err))
 			}
 			ttls[k.Lease] = cmp.Or(lease.GrantedTTL, int64(im.leaseTTL/time.Second))
 		}
-		if k.LeaseTTL = ttls[k.Lease]; k.LeaseTTL > 0 {
+		k.LeaseTTL = ttls[k.Lease]
+		if k.LeaseTTL > 0 {
 			continue
 		}
 		if planned, err := im.predict(ctx, k.exported); err != nil {

@@ -98,7 +98,8 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 			printed = true
 			return written(err)
 		})
-		if s.bar.Clear(); err == nil && !printed {
+		s.bar.Clear()
+		if err == nil && !printed {
 			fmt.Fprintln(e.Err, "No change matches")
 		}
 		return err

@@ -92,7 +92,8 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		result, err = s.Restore(ctx, plan, database, nil)
 		return err
 	})
-	if s.bar.Clear(); err != nil {
+	s.bar.Clear()
+	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
 	s.warnOfGoingBack(target, r.Revision, result, "restore again with")
@@ -133,7 +134,8 @@ func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan,
 		result, err = s.Restore(ctx, plan, database, nil)
 		return err
 	}, s.bar.Phase("Saving"))
-	if s.bar.Clear(); err != nil {
+	s.bar.Clear()
+	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
 	s.warnOfGoingBack(t, info.Revision, result, "restore this file with")

@@ -62,7 +62,8 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 			verdict := errors.Join(append(failures, s.checkLatest(r.Latest, began, maxAge))...)
 			r.Valid = verdict == nil
 			return errors.Join(verdict, cli.Print(e, r, func(w io.Writer) {
-				if r.printChains(w); r.Valid {
+				r.printChains(w)
+				if r.Valid {
 					fmt.Fprintln(w, r.conclusion())
 				}
 			}))

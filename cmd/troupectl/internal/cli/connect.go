@@ -158,12 +158,14 @@ func (e *Env) configure(ctx context.Context, config clientv3.Config) (clientv3.C
 	if err := e.AskPassword(ctx); err != nil {
 		return config, err
 	}
-	if config.Token = e.token; e.user != "" {
+	config.Token = e.token
+	if e.user != "" {
 		config.Username, config.Password = e.user, e.password
 	}
 	config.DialKeepAliveTime, config.DialKeepAliveTimeout = e.keepaliveTime, e.keepaliveTimeout
 	config.MaxCallSendMsgSize, config.MaxCallRecvMsgSize = e.sendBytesMax, e.receiveBytesMax
-	if config.Logger = zap.NewNop(); e.debug {
+	config.Logger = zap.NewNop()
+	if e.debug {
 		config.Logger, err = zap.NewDevelopment(zap.AddStacktrace(zap.FatalLevel))
 	}
 	return config, err

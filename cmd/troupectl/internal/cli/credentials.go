@@ -79,7 +79,8 @@ func (e *Env) parseCredentials() error {
 	}
 	name, password, joined := strings.Cut(e.user, ":")
 	if joined && (e.password == "" || e.flags.Changed("user") != e.flags.Changed("password")) {
-		if e.user = name; !e.flags.Changed("password") {
+		e.user = name
+		if !e.flags.Changed("password") {
 			e.password = password
 		}
 	}

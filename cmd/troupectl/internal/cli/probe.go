@@ -75,7 +75,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	defer cancel()
 	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
 	response, err := maintenance.Status(ctx, &pb.StatusRequest{})
-	if f.Reachable = err == nil || strings.Contains(err.Error(), "etcdserver:") || anonymous(err); f.Reachable {
+	f.Reachable = err == nil || strings.Contains(err.Error(), "etcdserver:") || anonymous(err)
+	if f.Reachable {
 		_, errLeader := maintenance.Status(clientv3.WithRequireLeader(ctx), &pb.StatusRequest{})
 		f.NoQuorum = errors.Is(rpctypes.Error(errLeader), rpctypes.ErrNoLeader) ||
 			errLeader != nil && err == nil && response.Leader == 0

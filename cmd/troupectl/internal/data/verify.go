@@ -244,7 +244,8 @@ func (v *verifier) checkConsistency() error {
 func (v *verifier) checkConfStates() {
 	db, start := v.state(), v.wal.Start
 	want := raftactor.ConfStateOf(db.Membership)
-	if v.wrongVoters = raftactor.SnapshotConfIsWrong(v.wal, db); v.wrongVoters {
+	v.wrongVoters = raftactor.SnapshotConfIsWrong(v.wal, db)
+	if v.wrongVoters {
 		v.add(partSnap, statusDamaged, fmt.Sprintf("the snapshot at index %d names the voters %x, but the database has %x",
 			start.Index, start.ConfState.GetVoters(), want.GetVoters()))
 	}

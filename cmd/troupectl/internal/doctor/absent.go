@@ -50,7 +50,8 @@ func (p *probe) knock(ctx context.Context) {
 		}
 		_ = response.Body.Close()
 		if cluster := response.Header.Get("X-Etcd-Cluster-Id"); cluster != "" {
-			if p.peerPort = peer + " answers"; cluster != p.Cluster {
+			p.peerPort = peer + " answers"
+			if cluster != p.Cluster {
 				p.otherCluster = cluster
 			}
 			return

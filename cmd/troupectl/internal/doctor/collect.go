@@ -41,7 +41,8 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	cli.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
 	cli.Pause(ctx, o.sample)
 	cli.Each(probes, func(_ int, p *probe) {
-		if p.earlier = p.sample; p.answers() {
+		p.earlier = p.sample
+		if p.answers() {
 			p.sample = p.look(ctx, p.statusError)
 		}
 		p.read(ctx)
@@ -72,7 +73,8 @@ func (p *probe) connect(ctx context.Context) {
 			p.signs = signs{clientTLS: found.BadCertificate, silent: found.Silent, waiting: found.Waiting,
 				unreached: !found.Reachable}
 		}
-		if p.sample = p.look(ctx, roster.Reason(err)); p.statusError != "" {
+		p.sample = p.look(ctx, roster.Reason(err))
+		if p.statusError != "" {
 			p.close()
 		}
 		if p.answers() || p.waiting != "" {
@@ -162,7 +164,8 @@ func (p *probe) identify(id string) error {
 	if id == "" {
 		return fmt.Errorf("%s is not a member", p.endpoint)
 	}
-	if p.ID = cmp.Or(p.ID, id); id != p.ID {
+	p.ID = cmp.Or(p.ID, id)
+	if id != p.ID {
 		p.otherMember = id
 		return fmt.Errorf("another member, %s, answers at %s", id, p.endpoint)
 	}

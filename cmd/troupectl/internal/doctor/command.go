@@ -91,7 +91,8 @@ func connectionFlags(cmd *cobra.Command) (flags []string) {
 		value := flag.Value.String()
 		if name == "user" {
 			// The flag would hide the password in the variable.
-			if value, _, _ = strings.Cut(value, ":"); strings.HasPrefix(os.Getenv("ETCDCTL_USER"), value+":") {
+			value, _, _ = strings.Cut(value, ":")
+			if strings.HasPrefix(os.Getenv("ETCDCTL_USER"), value+":") {
 				continue
 			}
 		}

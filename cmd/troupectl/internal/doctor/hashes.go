@@ -95,7 +95,8 @@ func keepComparable(hashes []hash) int {
 	counts, most := map[int64]int{}, int64(0)
 	for _, h := range hashes {
 		if h.err == "" {
-			if counts[h.compacted]++; counts[h.compacted] > counts[most] {
+			counts[h.compacted]++
+			if counts[h.compacted] > counts[most] {
 				most = h.compacted
 			}
 		}

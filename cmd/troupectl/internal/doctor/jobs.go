@@ -10,7 +10,8 @@ func (j *judgement) jobs() {
 	j.check.Status = notApplicable
 	for _, m := range j.scraped() {
 		for _, series := range m.metrics["troupe_actor_jobs_stuck"].GetMetric() {
-			if j.check.Status = passed; value(series) == 0 {
+			j.check.Status = passed
+			if value(series) == 0 {
 				continue
 			}
 			actor, name := label(series, "kind"), label(series, "name")

@@ -28,7 +28,8 @@ func (j *judgement) contention() {
 		if m.load == nil {
 			continue
 		}
-		if j.check.Status = passed; len(m.load.Clients) == 0 {
+		j.check.Status = passed
+		if len(m.load.Clients) == 0 {
 			continue
 		}
 		if who, wait := longestWait(m.load); wait > j.limits.wait {

@@ -34,7 +34,8 @@ func Clients(e *cli.Env) *cobra.Command {
 		members := make([]memberClients, len(endpoints))
 		failed := forEach(endpoints, func(i int) error {
 			page, err := fetchPage(cmd.Context(), e, endpoints[i], "/debug/clients", url.Values{})
-			if members[i] = (memberClients{Endpoint: endpoints[i], Page: page}); err != nil {
+			members[i] = memberClients{Endpoint: endpoints[i], Page: page}
+			if err != nil {
 				members[i].Error = err.Error()
 			}
 			return err

@@ -30,7 +30,8 @@ func suggestKeys(ctx context.Context, c *clientv3.Client, typed string) ([]strin
 		for _, pair := range page.Kvs {
 			segment, _, deeper := strings.Cut(strings.TrimPrefix(string(pair.Key), typed), "/")
 			word := typed + segment
-			if from = word + "\x00"; deeper {
+			from = word + "\x00"
+			if deeper {
 				word += "/"
 				from = clientv3.GetPrefixRangeEnd(word)
 			}
@@ -42,7 +43,8 @@ func suggestKeys(ctx context.Context, c *clientv3.Client, typed string) ([]strin
 			break
 		}
 	}
-	if words = slices.Compact(words); len(words) == 1 && !strings.HasSuffix(words[0], "/") {
+	words = slices.Compact(words)
+	if len(words) == 1 && !strings.HasSuffix(words[0], "/") {
 		return words, cobra.ShellCompDirectiveDefault
 	}
 	return words, cobra.ShellCompDirectiveNoSpace

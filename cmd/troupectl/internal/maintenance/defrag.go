@@ -81,10 +81,12 @@ func defragmentAll(ctx context.Context, e *cli.Env, members []roster.Member) err
 	var failures []error
 	for i, m := range members {
 		r, err := &results[i], errNotTried
-		if r.Member = m.Name; !busy {
+		r.Member = m.Name
+		if !busy {
 			err = r.run(ctx, e, m)
 		}
-		if busy = busy || errors.Is(err, errUnfinished); err != nil {
+		busy = busy || errors.Is(err, errUnfinished)
+		if err != nil {
 			r.Error = err.Error()
 			if m.ID != "" || errors.Is(err, errNotTried) { // other errors begin with the endpoint
 				err = fmt.Errorf("%s: %w", m.Name, err)

@@ -131,7 +131,8 @@ func peerURLs(cmd *cobra.Command) *[]string {
 			return errors.New("--peer-urls is required, for example --peer-urls=http://HOST:2380")
 		}
 		for _, url := range *urls {
-			if url = strings.TrimSpace(url); !strings.Contains(url, "://") && !strings.HasPrefix(url, "unix:") &&
+			url = strings.TrimSpace(url)
+			if !strings.Contains(url, "://") && !strings.HasPrefix(url, "unix:") &&
 				!strings.HasPrefix(url, "unixs:") {
 				return fmt.Errorf("--peer-urls: %q has no scheme; put http:// or https:// before it", url)
 			}

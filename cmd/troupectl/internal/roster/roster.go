@@ -59,7 +59,8 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 	var newest *pb.MemberListResponse
 	headers := make([]*pb.ResponseHeader, len(lists))
 	for i, l := range lists {
-		if headers[i] = l.GetHeader(); headers[i] != nil && (newest == nil || l.Header.RaftTerm > newest.Header.RaftTerm) {
+		headers[i] = l.GetHeader()
+		if headers[i] != nil && (newest == nil || l.Header.RaftTerm > newest.Header.RaftTerm) {
 			newest = l
 		}
 	}

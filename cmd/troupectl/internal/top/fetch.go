@@ -30,7 +30,8 @@ type page struct {
 func (v *viewer) fetch(ctx context.Context, old member) member {
 	m := old.blank(stateUnreachable, "it has never started")
 	for i, endpoint := range old.entry.Endpoints {
-		if m = v.fetchAt(ctx, old, endpoint); m.State != stateUnreachable {
+		m = v.fetchAt(ctx, old, endpoint)
+		if m.State != stateUnreachable {
 			all := old.entry.Endpoints
 			m.entry.Endpoints = append(all[i:len(all):len(all)], all[:i]...) // start here next time
 			break

@@ -22,7 +22,8 @@ func readKeys(ctx context.Context, in io.Reader, keys chan<- string) {
 		}
 		for typed := string(buffer[:n]); typed != ""; {
 			var key string
-			if key, typed = nextKey(typed); strings.Contains(quitKeys, key) {
+			key, typed = nextKey(typed)
+			if strings.Contains(quitKeys, key) {
 				return
 			}
 			send(ctx, keys, key)

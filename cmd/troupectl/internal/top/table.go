@@ -58,7 +58,8 @@ func (f *frame) problemLines(width int) []string {
 		notes = append(notes, m.stuckJobNotes()...)
 		cluster = append(cluster, m.clusterProblems...)
 	}
-	if slices.Sort(cluster); len(cluster) > 0 {
+	slices.Sort(cluster)
+	if len(cluster) > 0 {
 		notes = append(notes, "cluster: "+strings.Join(slices.Compact(cluster), "; "))
 	}
 	var lines []string
@@ -75,7 +76,8 @@ func (f *frame) actorLines(width int) []string {
 		var fullest lane
 		var overflowed uint64
 		for _, l := range a.Lanes {
-			if overflowed += l.Rejected + l.Dropped + l.Resynced; l.Fill >= fullest.Fill {
+			overflowed += l.Rejected + l.Dropped + l.Resynced
+			if l.Fill >= fullest.Fill {
 				fullest = l
 			}
 		}

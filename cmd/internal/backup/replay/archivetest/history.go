@@ -72,7 +72,8 @@ func New(t testing.TB, store objectstore.Store, chain int, recipients ...age.Rec
 }
 
 func (h *History) must(err error) {
-	if h.t.Helper(); err != nil {
+	h.t.Helper()
+	if err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -125,7 +126,8 @@ func (h *History) Segment() *archive.Header {
 	end := h.Moment()
 	s := &archive.Segment{Number: 1, After: h.archived, Last: end.Index, LastTerm: 1, End: end, LogBytes: h.builder.Len()}
 	header := archive.Header{Segment: s}
-	if s.Origin = h.Origin; h.Run != nil {
+	s.Origin = h.Origin
+	if h.Run != nil {
 		s.Run = new(*h.Run)
 	}
 	if h.head != nil {
@@ -184,7 +186,8 @@ func (h *History) Gap() {
 }
 
 func (h *History) create(header archive.Header) *archive.Header {
-	if header.Series, header.Member = h.series, "1"; h.Edit != nil {
+	header.Series, header.Member = h.series, "1"
+	if h.Edit != nil {
 		h.Edit(&header)
 	}
 	object, err := h.builder.Seal(header)
