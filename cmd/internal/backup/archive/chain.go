@@ -16,7 +16,7 @@ type Chain struct {
 	Name, Series string
 	// Spans are the restorable parts, oldest first. There is one, unless objects are lost or no base is complete.
 	Spans []Span
-	// Head is the last readable segment that is no stray, or nil.
+	// Head is the last readable segment that is not misdirected, or nil.
 	Head *Header
 	// Gap says why the chain before this one ended, for as long as the first segment is kept.
 	Gap string
@@ -37,7 +37,7 @@ type Chain struct {
 	mixed bool
 }
 
-// Span is a run of moments that can all be restored.
+// Span is a range of moments that can all be restored.
 type Span struct {
 	From, To Moment
 	// Bases are complete, and sorted by index. From is the moment of the first.
@@ -214,7 +214,7 @@ func (a Archive) base(ctx context.Context, c *Chain, id string) (*Header, error)
 	if err != nil {
 		return nil, err
 	}
-	if last := runEnd(parts, 0); last < h.Base.Parts {
+	if last := lastConsecutive(parts, 0); last < h.Base.Parts {
 		if c.partless == nil || later(h.Base.At, c.partless.Base.At) {
 			c.partless = h
 		}
@@ -224,8 +224,8 @@ func (a Archive) base(ctx context.Context, c *Chain, id string) (*Header, error)
 	return h, nil
 }
 
-// runEnd returns the last of the consecutive numbers that follow after, or after itself.
-func runEnd(sorted []uint64, after uint64) uint64 {
+// lastConsecutive returns the last of the consecutive numbers that follow after, or after itself.
+func lastConsecutive(sorted []uint64, after uint64) uint64 {
 	for i, _ := slices.BinarySearch(sorted, after+1); i < len(sorted) && sorted[i] == after+1; i++ {
 		after++
 	}
@@ -244,7 +244,7 @@ func (a Archive) addBase(ctx context.Context, c *Chain, base *Header) error {
 		return nil
 	}
 	span := Span{From: b.At, To: b.At, Bases: []*Header{base}, Last: b.Segment, lastIndex: b.At.Index}
-	end := runEnd(c.segments, b.Segment)
+	end := lastConsecutive(c.segments, b.Segment)
 	last, fault, err := a.lastReadable(ctx, c, b.Segment, end)
 	if err != nil {
 		return err
@@ -271,15 +271,15 @@ func (s *Span) reach(m Moment) {
 // unreadableMax bounds the search for the last readable segment.
 const unreadableMax = 100
 
-// lastReadable returns the last segment after one number and up to another whose header is valid and that is no stray,
-// or nil. fault is what is wrong with the segment that follows it, if that is among them.
+// lastReadable returns the last segment after one number and up to another whose header is valid and that is not
+// misdirected, or nil. fault is what is wrong with the segment that follows it, if that is among them.
 func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)
 		if err == nil && c.Series != "" && h.Series != c.Series {
 			c.mixed, err = true, Faulty(h.Name, ErrForeign, "it is from another series")
 		} else if err == nil {
-			err = a.checkStray(ctx, c, h)
+			err = a.checkMisdirected(ctx, c, h)
 		}
 		if err == nil {
 			return h, fault, nil

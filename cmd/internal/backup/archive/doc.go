@@ -1,9 +1,9 @@
 // Package archive is the format of continuous backups, and reads, describes and prunes them. docs/archive-format.md
 // specifies it.
 //
-// A chain is an unbroken run of a cluster's committed raft entries, in numbered segments, with bases: copies of the
-// database, in parts, from which the entries can be replayed. A series is the chains of one history, with a gap between
-// each two. Objects are small and never change.
+// A chain is an unbroken sequence of a cluster's committed raft entries, in numbered segments, with bases: copies of
+// the database, in parts, from which the entries can be replayed. A series is the chains of one history, with a gap
+// between each two. Objects are small and never change.
 package archive
 
 import (

@@ -30,11 +30,12 @@ type Origin struct {
 	Kind OriginKind `json:"kind"`
 	// At is the first moment of the series.
 	At Moment `json:"at"`
-	// Twins are other series in which the writer has found its own entries.
-	Twins []string `json:"twins,omitempty"`
+	// SameHistory are other series in which the writer has found its own entries.
+	SameHistory []string `json:"twins,omitempty"`
 }
 
-// History is the chains that hold the past of one cluster: a series, its twins, and those that continue them.
+// History is the chains that hold the past of one cluster: the series that Origin.SameHistory links, and those that
+// continue them.
 type History []*Chain
 
 // Histories groups chains, the history with the newest end first. It joins proven histories that continue each other.
@@ -51,8 +52,8 @@ func Histories(chains []*Chain) []History {
 	return all
 }
 
-// ProvenHistories groups the chains of a series and its twins. A chain whose series cannot be read is a history of its
-// own.
+// ProvenHistories groups the chains of the series that Origin.SameHistory links. A chain whose series cannot be read is
+// a history of its own.
 func ProvenHistories(chains []*Chain) []History {
 	var all []History
 	for _, c := range chains {
@@ -70,7 +71,7 @@ func ProvenHistories(chains []*Chain) []History {
 }
 
 func (c *Chain) sameAs(other *Chain) bool {
-	return c.Series != "" && (c.Series == other.Series || slices.Contains(c.origin().Twins, other.Series))
+	return c.Series != "" && (c.Series == other.Series || slices.Contains(c.origin().SameHistory, other.Series))
 }
 
 // origin takes the oldest known moment where the headers name no origin.

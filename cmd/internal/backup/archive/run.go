@@ -54,7 +54,7 @@ func (a Archive) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 		c.Runs, unnamed = append(c.Runs, inferRuns(unnamed)...), nil
 	}
 	left := c.segments
-	if c.Head != nil { // a stray's run would pass for that of the segments before it
+	if c.Head != nil { // a misdirected segment's run would pass for that of the segments before it
 		head, _ := slices.BinarySearch(left, c.Head.Segment.Number)
 		left = left[:head+1]
 	}
@@ -113,17 +113,17 @@ func (a Archive) segmentHeaders(ctx context.Context, c *Chain, numbers []uint64)
 	return headers, nil
 }
 
-// runStart returns the first of the consecutive numbers that end with last.
-func runStart(sorted []uint64, last uint64) uint64 {
+// firstConsecutive returns the first of the consecutive numbers that end with last.
+func firstConsecutive(sorted []uint64, last uint64) uint64 {
 	end, _ := slices.BinarySearch(sorted, last)
 	return sorted[sort.Search(end, func(i int) bool { return last-sorted[i] == uint64(end-i) })]
 }
 
 // namedRun describes the run that ends with a segment. It does not reach back over a missing one, because what follows
-// that may be a stray.
+// that may be misdirected.
 func (a Archive) namedRun(ctx context.Context, c *Chain, last *Header) (Run, error) {
 	s := last.Segment
-	r := Run{First: max(min(s.Run.First, s.Number), runStart(c.segments, s.Number)), Last: s.Number,
+	r := Run{First: max(min(s.Run.First, s.Number), firstConsecutive(c.segments, s.Number)), Last: s.Number,
 		From: s.Run.Since, To: s.End, Keys: last.Keys, Encrypted: len(last.Keys) > 0, Plain: len(last.Keys) == 0,
 		Step: time.Duration(s.Run.StepMillis) * time.Millisecond}
 	if r.First > s.Run.First && r.From != (Moment{}) { // its beginning has been pruned or lost

@@ -62,7 +62,7 @@ func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
 }
 
 // Elapsed returns the highest elapsed time of the bases and the head. A head after a hole does not count: it may be a
-// stray, with the time of another store's chain.
+// misdirected segment, with the time of another store's chain.
 func (t *Tail) Elapsed() time.Duration {
 	var millis int64
 	if t.Head != nil && t.Head.Segment.Run != nil && t.Current() != nil {
@@ -75,7 +75,7 @@ func (t *Tail) Elapsed() time.Duration {
 }
 
 // Last returns the object that shows whose chain this is: the head, or if that is lost the newest base. It is nil if
-// there is none, or if the base may be a stray in another cluster's chain.
+// there is none, or if the base may be misdirected in another cluster's chain.
 func (t *Tail) Last() *Header {
 	switch {
 	case t.Head != nil || t.mixed:
@@ -86,7 +86,8 @@ func (t *Tail) Last() *Header {
 	return t.partless
 }
 
-// End is where a chain ends. It changes whenever a segment is added, even below a stray that stays the head.
+// End is where a chain ends. It changes whenever a segment is added, even below a misdirected segment that stays the
+// head.
 type End struct {
 	// Index is the highest entry that the chain is known to hold.
 	Index proto.Index

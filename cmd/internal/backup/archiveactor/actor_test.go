@@ -257,7 +257,7 @@ func TestActor_BaseWhoseLastObjectFailsEndsWholeOrGone(t *testing.T) {
 					t.Fatalf("the base ends with %v", err)
 				}
 				failing.Store(false)
-				write(upkeepInterval+time.Minute, a)
+				write(maintenanceInterval+time.Minute, a)
 				want := 2
 				if delay == never {
 					want = 1
@@ -368,7 +368,7 @@ func TestActor_DeletedObjectsBringANewBase(t *testing.T) {
 					_ = store.Delete(t.Context(), name)
 				}
 			}
-			write(upkeepInterval, a)
+			write(maintenanceInterval, a)
 			c, err := archive.Archive{Store: store}.Chain(t.Context(), chain)
 			if err != nil || c.Current() == nil || time.Since(c.Current().To.Time) > 9*time.Second {
 				t.Fatalf("without %q: %+v, %v", part, c, err)
@@ -435,7 +435,7 @@ func TestActor_NewSegmentsDoNotVouchForTheBase(t *testing.T) {
 		if r := a.Report(); r.Age > 3*r.FlushInterval || r.CheckAge < time.Minute {
 			t.Errorf("a minute after the base was deleted: %+v", r)
 		}
-		time.Sleep(upkeepInterval - time.Minute)
+		time.Sleep(maintenanceInterval - time.Minute)
 		onlySpan(t, store, "c1-0001")
 		if r := a.Report(); r.CheckAge == 0 || r.CheckAge > time.Minute {
 			t.Errorf("after the next listing: %+v", r)

@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	errBaseLost    = blame(archivehealth.Lost, errors.New("the store does not hold all that it has accepted"))
-	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", upkeepInterval)
+	errBaseLost    = withCause(archivehealth.Lost, errors.New("the store does not hold all that it has accepted"))
+	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", maintenanceInterval)
 )
 
 // newBase is a base that is being taken: it copies the database, uploads the parts, waits for the chain, and uploads
@@ -34,33 +34,33 @@ type newBase struct {
 }
 
 func (c *core) beginBase() {
-	c.upkeep.base = &newBase{began: c.now, progressed: c.now, copying: true}
+	c.maintenance.base = &newBase{began: c.now, progressed: c.now, copying: true}
 	c.emit(arm{copyTimer, snapshotactor.CheckInterval})
-	c.runUpkeep(copyDatabase{c.now.Add(c.wallOffset)})
+	c.runMaintenance(copyDatabase{c.now.Add(c.wallOffset)})
 }
 
 // checkCopy gives up a base that stalls, or whose copy takes the space that the member needs.
 func (c *core) checkCopy() {
-	u := c.upkeep
-	if u == nil || u.base == nil || !u.base.copying {
+	pass := c.maintenance
+	if pass == nil || pass.base == nil || !pass.base.copying {
 		return
 	}
-	err := snapshotactor.AbortReason(c.diskFull, c.now.Sub(u.base.progressed))
+	err := snapshotactor.AbortReason(c.diskFull, c.now.Sub(pass.base.progressed))
 	if err == nil {
 		c.emit(arm{copyTimer, snapshotactor.CheckInterval})
 		return
 	}
 	if c.diskFull {
-		err = blame(archivehealth.Disk, err)
+		err = withCause(archivehealth.Disk, err)
 	}
-	u.base.givenUp = err
-	c.emit(cancel{u.running, err})
+	pass.base.givenUp = err
+	c.emit(cancel{pass.running, err})
 	c.releaseCopy()
 }
 
 // releaseCopy ends the part of a base that needs the copy of the database.
 func (c *core) releaseCopy() {
-	b := c.upkeep.base
+	b := c.maintenance.base
 	if b == nil {
 		return
 	}
@@ -74,9 +74,9 @@ func (c *core) releaseCopy() {
 }
 
 func (c *core) onCopied(m databaseCopied) {
-	head, b := c.upkeep.head, c.upkeep.base
+	head, b := c.maintenance.head, c.maintenance.base
 	if err := cmp.Or(b.givenUp, m.err); err != nil {
-		c.failBase(blame(archivehealth.Source, err))
+		c.failBase(withCause(archivehealth.Source, err))
 		return
 	}
 	b.id = m.id
@@ -88,20 +88,20 @@ func (c *core) onCopied(m databaseCopied) {
 }
 
 func (c *core) uploadNextPart() {
-	b := c.upkeep.base
+	b := c.maintenance.base
 	h := &b.header
 	b.progressed = c.now
 	if offset := int64(h.Base.Parts) * archive.ObjectBytes; offset < h.Base.Bytes {
 		part := archive.Header{Name: archive.PartName(h.Chain(), b.id, h.Base.Parts+1), Series: h.Series, Member: h.Member,
 			Previous: h.Previous}
-		c.runUpkeep(uploadBase{part, offset, min(archive.ObjectBytes, h.Base.Bytes-offset)})
+		c.runMaintenance(uploadBase{part, offset, min(archive.ObjectBytes, h.Base.Bytes-offset)})
 		return
 	}
 	c.releaseCopy()
 	if c.completeBase() {
 		return
 	}
-	c.emit(arm{chainTimer, upkeepInterval})
+	c.emit(arm{chainTimer, maintenanceInterval})
 	if c.last.err == nil {
 		c.beginRound()
 	}
@@ -110,28 +110,28 @@ func (c *core) uploadNextPart() {
 // completeBase uploads the last object of a base that waits for the chain, if that has reached the base's index. Until
 // then the chain could still continue with the entries of a copy of this cluster.
 func (c *core) completeBase() bool {
-	u, head := c.upkeep, c.last.head
-	if u.running != nil || head == nil || head.Segment.Last < u.base.header.Base.At.Index {
+	pass, head := c.maintenance, c.last.head
+	if pass.running != nil || head == nil || head.Segment.Last < pass.base.header.Base.At.Index {
 		return false
 	}
 	c.emit(disarm{chainTimer})
 	if head.Segment.Run != nil { // a count from before this head may be ahead of its writer's
-		u.base.header.Base.ElapsedMillis = max(1, c.elapsed().Milliseconds())
+		pass.base.header.Base.ElapsedMillis = max(1, c.elapsed().Milliseconds())
 	}
-	u.head = head
-	c.runUpkeep(uploadBase{header: u.base.header})
+	pass.head = head
+	c.runMaintenance(uploadBase{header: pass.base.header})
 	return true
 }
 
 // checkChainWait gives up a base that waits for the chain: a full store takes no segment until it is pruned.
 func (c *core) checkChainWait() {
-	if u := c.upkeep; u != nil && u.running == nil {
+	if pass := c.maintenance; pass != nil && pass.running == nil {
 		c.failBase(errChainBehind)
 	}
 }
 
 func (c *core) onBaseUploaded(m baseUploaded) {
-	u, b := c.upkeep, c.upkeep.base
+	pass, b := c.maintenance, c.maintenance.base
 	if m.stored > 0 {
 		c.emit(count{writtenBytes: m.stored})
 	}
@@ -141,7 +141,7 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 		c.seen.age(unanswered+b.id, c.now)
 		c.schedule.lateUntil = c.now.Add(lateArrivalMax)
 		c.schedule.nextPrune = time.Time{} // the parts may have filled the store
-		u.fail("take a base", err)
+		pass.fail("take a base", err)
 		c.prune()
 	case err != nil:
 		c.failBase(err)
@@ -151,23 +151,24 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 		c.uploadNextPart()
 	default:
 		b.saved = m.header
-		c.runUpkeep(checkChain{u.head})
+		c.runMaintenance(checkChain{pass.head})
 	}
 }
 
 // verifyBase counts a base only if the store holds it whole, and has the segments that follow. fault is why the chain's
 // end cannot be restored.
 func (c *core) verifyBase(fault error) {
-	u, b, own := c.upkeep, c.upkeep.base, c.last.head.Segment.Number
+	pass, b, own := c.maintenance, c.maintenance.base, c.last.head.Segment.Number
+	isNewBase := func(h *archive.Header) bool { return h.Checksum == b.saved.Checksum }
 	switch {
-	case !slices.ContainsFunc(u.chain.Bases, func(h *archive.Header) bool { return h.Checksum == b.saved.Checksum }):
+	case !slices.ContainsFunc(pass.chain.Bases, isNewBase):
 		c.failBase(errBaseLost)
-	case fault != nil && (u.writing && u.chain.Head.Segment.Number > own ||
-		len(u.chain.Spans) > 0 && u.chain.Spans[0].Last >= own):
+	case fault != nil && (pass.writing && pass.chain.Head.Segment.Number > own ||
+		len(pass.chain.Spans) > 0 && pass.chain.Spans[0].Last >= own):
 		c.giveUpChain(fault) // it lies ahead of the member, where no base gets past it
-	case fault != nil && len(u.chain.Spans) > 0 && !c.schedule.keptPartial:
+	case fault != nil && len(pass.chain.Spans) > 0 && !c.schedule.keptPartial:
 		c.schedule.keptPartial = true // it restores at least its own moment, but retries must not fill the store
-		u.fail("take a base", fault)
+		pass.fail("take a base", fault)
 		c.prune()
 	case fault != nil:
 		c.failBase(fault)
@@ -175,18 +176,18 @@ func (c *core) verifyBase(fault error) {
 		c.schedule.dueSince, c.schedule.keptPartial = time.Time{}, false
 		c.emit(note{kind: noteBaseSaved, object: b.saved, took: c.now.Sub(b.began)})
 		c.publish()
-		c.answer(u.requests, b.saved, nil)
+		c.answer(pass.requests, b.saved, nil)
 		c.prune()
 	}
 }
 
 func (c *core) failBase(err error) {
-	u := c.upkeep
-	u.fail("take a base", err)
+	pass := c.maintenance
+	pass.fail("take a base", err)
 	c.releaseCopy()
-	if u.base.id == "" { // nothing is stored
+	if pass.base.id == "" { // nothing is stored
 		c.prune()
 		return
 	}
-	c.runUpkeep(discardBase{u.head.Chain(), u.base.id})
+	c.runMaintenance(discardBase{pass.head.Chain(), pass.base.id})
 }

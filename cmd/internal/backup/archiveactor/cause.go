@@ -7,24 +7,24 @@ import (
 	"troupe/proto/archivehealth"
 )
 
-// blamed is a failure that is not the object store's.
-type blamed struct {
+// causedError is a failure that is not the object store's.
+type causedError struct {
 	error
 	cause archivehealth.Cause
 }
 
-func (b blamed) Unwrap() error { return b.error }
+func (b causedError) Unwrap() error { return b.error }
 
-// blame keeps a nil error, and a cause that the error has already.
-func blame(cause archivehealth.Cause, err error) error {
-	if _, known := errors.AsType[blamed](err); known || err == nil {
+// withCause keeps a nil error, and a cause that the error has already.
+func withCause(cause archivehealth.Cause, err error) error {
+	if _, known := errors.AsType[causedError](err); known || err == nil {
 		return err
 	}
-	return blamed{err, cause}
+	return causedError{err, cause}
 }
 
 func causeOf(err error) archivehealth.Cause {
-	if b, known := errors.AsType[blamed](err); known {
+	if b, known := errors.AsType[causedError](err); known {
 		return b.cause
 	}
 	if archive.Unusable(err) {

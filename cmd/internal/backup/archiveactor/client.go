@@ -18,7 +18,7 @@ type status struct {
 	archivehealth.Report
 	// asOf is the monotonic time of Revision, and checked the one from which CheckAge counts.
 	asOf, checked time.Time
-	otherChains   string // see survey.chains
+	otherChains   string // see otherChains.chains
 }
 
 // Client is the address of the archive actor.

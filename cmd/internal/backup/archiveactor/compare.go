@@ -20,8 +20,8 @@ const (
 	unconfirmed verdict = iota
 	ours
 	foreign
-	// forgotten: the WAL does not reach back to the chain's end, or the chain is empty.
-	forgotten
+	// notRetained: the WAL does not reach back to the chain's end, or the chain is empty.
+	notRetained
 )
 
 // compare checks that a chain that ends with this segment holds the member's history, and that the WAL continues it.
@@ -55,7 +55,7 @@ func verdictOf(m walCompared) compared {
 	case m.differs:
 		return compared{verdict: foreign}
 	case errors.Is(m.err, raftactor.ErrNotRetained):
-		return compared{verdict: forgotten}
+		return compared{verdict: notRetained}
 	case m.err != nil:
 		return compared{outcome{fmt.Errorf("read the WAL: %w", m.err)}, unconfirmed}
 	}

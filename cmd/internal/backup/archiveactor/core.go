@@ -19,13 +19,13 @@ type core struct {
 	state  state
 	status status
 	// newestIn is the chain of status.Revision, and keysDiffer is set while the status says that.
-	newestIn   link
+	newestIn   chainRef
 	keysDiffer bool
 	stop       stopStage
 	// loggedAt is when a failure was last logged.
 	loggedAt time.Time
 
-	times timeline
+	times applyTimes
 	// confirming is set while the job confirm runs.
 	confirming bool
 	headClock  headClock
@@ -34,9 +34,9 @@ type core struct {
 	drafted *period
 
 	// bootstrap says how the data directory began, if that is known. origins has those of the series that were read.
-	bootstrap archive.OriginKind
-	origins   map[string]archive.Origin
-	survey    survey
+	bootstrap   archive.OriginKind
+	origins     map[string]archive.Origin
+	otherChains otherChains
 
 	nextFlush time.Time
 	// round is nil between two rounds, and last is how the previous one ended.
@@ -46,10 +46,10 @@ type core struct {
 	chain    position
 	search   search
 	schedule schedule
-	// upkeep is nil between two upkeeps.
-	upkeep   *upkeep
-	seen     sightings
-	requests requests
+	// maintenance is nil between two maintenance passes.
+	maintenance *maintenance
+	seen        seenObjects
+	requests    requests
 }
 
 // position is the member's place in its chain.
@@ -65,9 +65,9 @@ type position struct {
 	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
 	// late cannot put other content under its name.
 	pending *archive.Object
-	// overtaken is set from when another member has taken the next segment's name until the head has moved on.
-	overtaken bool
-	// damage is set if an upkeep has found that no base can make the chain restorable.
+	// lostRace is set from when another member has taken the next segment's name until the head has moved on.
+	lostRace bool
+	// damage is set if a maintenance pass has found that no base can make the chain restorable.
 	damage error
 }
 
@@ -101,8 +101,8 @@ type roundResult struct {
 func newCore(cfg Settings) *core {
 	return &core{cfg: cfg, status: status{Report: archivehealth.Report{FlushInterval: cfg.FlushInterval}},
 		bootstrap: cfg.Bootstrap,
-		origins:   map[string]archive.Origin{}, survey: survey{twins: map[string]bool{}},
-		seen: sightings{}}
+		origins:   map[string]archive.Origin{}, otherChains: otherChains{sameHistory: map[string]bool{}},
+		seen: seenObjects{}}
 }
 
 // handle takes a message and returns its effects, which are valid until the next one.
@@ -134,7 +134,7 @@ func (c *core) handle(f facts, m message) []effect {
 		c.onTimer(m.timer)
 	case copyReleased:
 	case chainChecked, databaseCopied, baseUploaded, baseDiscarded, pruned, oldChainsChecked:
-		c.continueUpkeep(m)
+		c.continueMaintenance(m)
 	default:
 		c.continueRound(m)
 	}
@@ -183,14 +183,14 @@ func (c *core) beginRound() {
 	switch {
 	case c.chain.damage != nil:
 		if c.state == writing { // a standby may join again beyond the damage, where the writer goes on
-			c.search.broken = linkOf(c.chain.head)
+			c.search.broken = refOf(c.chain.head)
 		}
 		c.lose(c.chain.damage)
 	case c.chain.pending != nil:
 		c.round.backlog = true
 		c.emit(run{uploadSegment{*c.chain.pending, c.headCheck()}})
-	case c.surveyDue():
-		c.beginSurvey()
+	case c.otherChainsDue():
+		c.checkOtherChains()
 	default:
 		c.inState(roundBegan{})
 	}
@@ -201,15 +201,15 @@ func (c *core) continueRound(m message) {
 	switch m := m.(type) {
 	case caughtUp:
 		c.caughtUp(m.err)
-	case chainsSurveyed:
+	case otherChainsRead:
 		if c.state == searching {
 			c.searching(m)
 		} else {
-			c.onSurveyed(m)
+			c.onOtherChainsRead(m)
 		}
 	case walCompared:
-		if len(c.survey.unchecked) > 0 {
-			c.onTwinCompared(m)
+		if len(c.otherChains.unchecked) > 0 {
+			c.onSeriesCompared(m)
 		} else {
 			c.inState(verdictOf(m))
 		}
@@ -217,9 +217,9 @@ func (c *core) continueRound(m message) {
 		c.onHeadChecked(m.err)
 	case segmentUploaded:
 		c.onUploaded(m.err)
-	case linksSaved:
+	case chainListSaved:
 		if m.err != nil {
-			c.emit(note{kind: noteLinksNotSaved, err: m.err})
+			c.emit(note{kind: noteChainListNotSaved, err: m.err})
 		}
 		c.repeatRound()
 	default:
@@ -253,7 +253,7 @@ func (c *core) closeRound(more bool, err error) {
 		c.times.trim(head.Segment.Last)
 	}
 	c.refuseRequests()
-	c.scheduleUpkeep()
+	c.scheduleMaintenance()
 	c.publish()
 	switch {
 	case c.stop == stopping:
@@ -267,7 +267,7 @@ func (c *core) nextState() state {
 	switch head := c.chain.head; {
 	case head == nil:
 		return searching
-	case !c.chain.overtaken && head.Member == c.cfg.Member.String() && !head.Segment.Final:
+	case !c.chain.lostRace && head.Member == c.cfg.Member.String() && !head.Segment.Final:
 		return writing
 	}
 	return standby
@@ -294,7 +294,7 @@ func (c *core) neededAfter() proto.Index {
 	switch {
 	case h != nil:
 		return max(1, h.Segment.Anchor.Index) - 1
-	case c.search.owner != "" && len(c.search.links) == 0:
+	case c.search.owner != "" && len(c.search.joined) == 0:
 		return math.MaxUint64
 	}
 	return 0

@@ -37,7 +37,7 @@ import (
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	swap late                                           the last segment's upload reaches the other store
 //	damage object=PATTERN [flip]                        empties the last object that matches, or changes its last byte
-//	stray number=N                                      adds a segment of another store to the chain of member 1
+//	misdirect number=N                                  adds a segment of another store to the chain of member 1
 //	objects                                             prints the names in the store
 //	status                                              prints the members' reports and the store's chains
 //	headers                                             prints the runs and origins of all segments
@@ -116,9 +116,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "damage":
 		d.ScanArgs(t, "object", &name)
 		s.damage(regexp.MustCompile(name), d.HasArg("flip"))
-	case "stray":
+	case "misdirect":
 		d.ScanArgs(t, "number", &id)
-		s.addStray(id)
+		s.addMisdirected(id)
 	case "objects":
 		fmt.Fprintln(&s.out, randomID.ReplaceAllString(strings.Join(s.store.Names(), "\n"), "Z"))
 	case "fill":
@@ -172,7 +172,7 @@ func (s *script) swap(late bool) {
 	s.store.Memory, s.otherStore = s.otherStore, s.store.Memory
 }
 
-func (s *script) addStray(number uint64) {
+func (s *script) addMisdirected(number uint64) {
 	h := *s.members[1].core.chain.head
 	segment := *h.Segment
 	h.Name, h.Previous, h.Segment, segment.Number = archive.SegmentName(h.Chain(), number), "elsewhere", &segment, number
@@ -269,14 +269,14 @@ func (s *script) printHeaders() {
 			if err != nil {
 				continue
 			}
-			run, origin, twins := h.Segment.Run, h.Segment.Origin, []string{}
-			for _, series := range origin.Twins {
-				twins = append(twins, names[series])
+			run, origin, sameHistory := h.Segment.Run, h.Segment.Origin, []string{}
+			for _, series := range origin.SameHistory {
+				sameHistory = append(sameHistory, names[series])
 			}
-			slices.Sort(twins)
+			slices.Sort(sameHistory)
 			fmt.Fprintf(&s.out, "%s/%d m%s end=%s first=%d since=%s step=%dms elapsed=%dms origin=%s:%s twins=%v\n", c.Name,
 				n+1, h.Member, moment(h.Segment.End), run.First, moment(run.Since), run.StepMillis, run.ElapsedMillis,
-				origin.Kind, moment(origin.At), twins)
+				origin.Kind, moment(origin.At), sameHistory)
 		}
 	}
 }

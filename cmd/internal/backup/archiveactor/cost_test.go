@@ -42,12 +42,12 @@ func TestActor_RequestsOfThreeBusyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, h := &metered{Store: &storetest.Memory{}}, newHistory(1)
 		a, b, c := spawn(t, store, h, 1, nil), spawn(t, store, h, 2, nil), spawn(t, store, h, 3, nil)
-		write(upkeepInterval-time.Minute, a, b, c)
+		write(maintenanceInterval-time.Minute, a, b, c)
 		if _, err := a.TakeBase(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		creates, reads, listed := store.creates.Load(), store.reads.Load(), store.listedSegments.Load()
-		const flushes = 100 // these include the upkeep of both standbys
+		const flushes = 100 // these include the maintenance of both standbys
 		write(flushes*3*time.Second, a, b, c)
 		wantFresh(t, a, b, c)
 		creates, reads, listed = store.creates.Load()-creates, store.reads.Load()-reads, store.listedSegments.Load()-listed

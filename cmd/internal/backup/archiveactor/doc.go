@@ -20,11 +20,11 @@
 // Members coordinate only through the object store: whoever creates segment N+1 is the writer. A stop runs rounds until
 // the chain holds all that was applied, for at most a second.
 //
-// # Upkeep
+// # Maintenance
 //
-// An upkeep runs beside the rounds, so that neither delays the other. It lists the chain from its newest base on, takes
-// a base if one is due or requested, and prunes. A standby leaves a due base to the writer for a while. schedule.go
-// decides when, base.go has the steps of a base, and pruning.go chooses what to delete, by monotonic time.
+// A maintenance pass runs beside the rounds, so that neither delays the other. It lists the chain from its newest base
+// on, takes a base if one is due or requested, and prunes. A standby leaves a due base to the writer for a while.
+// schedule.go decides when, base.go has the steps of a base, and pruning.go chooses what to delete, by monotonic time.
 //
 // # Ordering
 //

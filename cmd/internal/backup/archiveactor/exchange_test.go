@@ -24,8 +24,8 @@ func (r *returning) Read(ctx context.Context, name string, limit int64) ([]byte,
 	return r.Store.Read(ctx, name, limit)
 }
 
-func chainInNewStore(t *testing.T, head *archive.Header) *strayedChain {
-	return &strayedChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}, head: head}
+func chainInNewStore(t *testing.T, head *archive.Header) *manualChain {
+	return &manualChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}, head: head}
 }
 
 func TestFollow_IgnoresASegmentOfAStoreThatHasGoneAgain(t *testing.T) {
@@ -49,7 +49,7 @@ func TestStandby_MayJoinTheChainOfTheSameNameInAnotherStore(t *testing.T) {
 	member := newCore(Settings{FlushInterval: time.Second})
 	member.state, member.chain.head, member.round = standby, own.head, &round{}
 	member.onFollowed((&worker{archive: other.archive}).follow(t.Context(), own.head))
-	if member.state != searching || member.search.broken != (link{}) {
+	if member.state != searching || member.search.broken != (chainRef{}) {
 		t.Errorf("the member is %v, and shuns %v", member.state, member.search.broken)
 	}
 }

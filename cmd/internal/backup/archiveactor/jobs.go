@@ -59,8 +59,8 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		return chainsListed{outcome{err}, names}
 	case readHead:
 		return w.readHead(ctx, j.chain)
-	case surveyChains:
-		return w.surveyChains(ctx, j)
+	case readOtherChains:
+		return w.readOtherChains(ctx, j)
 	case follow:
 		return w.follow(ctx, j.after)
 	case checkHead:
@@ -76,8 +76,8 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		return segmentBuilt{outcome{err}, object}
 	case uploadSegment:
 		return segmentUploaded{outcome{w.uploadSegment(ctx, j)}}
-	case saveLinks:
-		return linksSaved{outcome{w.cfg.ChainList.Write(ctx, formatLinks(j.links))}}
+	case saveChainList:
+		return chainListSaved{outcome{w.cfg.ChainList.Write(ctx, formatChainList(j.joined))}}
 	case checkChain:
 		chain, err := w.archive.Tail(ctx, j.head.Chain())
 		if err == nil {
@@ -110,9 +110,9 @@ func (w *worker) position() archive.Moment {
 func (w *worker) probe(ctx context.Context) (m probed) {
 	text, err := w.cfg.ChainList.Read()
 	if err != nil {
-		return probed{outcome: outcome{blame(archivehealth.Source, err)}}
+		return probed{outcome: outcome{withCause(archivehealth.Source, err)}}
 	}
-	m.links = parseLinks(text)
+	m.joined = parseChainList(text)
 	if w.cfg.OriginFile != nil {
 		text, _ = w.cfg.OriginFile.Read() // without it the origin is archive.Running, from which no reader concludes much
 		if kind := archive.OriginKind(bytes.TrimSpace(text)); kind == archive.Empty || kind == archive.Restored {
@@ -143,10 +143,10 @@ func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
 	return m
 }
 
-func (w *worker) surveyChains(ctx context.Context, j surveyChains) chainsSurveyed {
+func (w *worker) readOtherChains(ctx context.Context, j readOtherChains) otherChainsRead {
 	names, err := w.archive.ChainNames(ctx)
 	if err != nil {
-		return chainsSurveyed{outcome: outcome{err}}
+		return otherChainsRead{outcome: outcome{err}}
 	}
 	var own, foreign []string
 	for _, name := range names {
@@ -164,19 +164,19 @@ func (w *worker) surveyChains(ctx context.Context, j surveyChains) chainsSurveye
 	return m
 }
 
-func (w *worker) readHeads(ctx context.Context, names []string) (m chainsSurveyed) {
+func (w *worker) readHeads(ctx context.Context, names []string) (m otherChainsRead) {
 	for _, name := range names[max(0, len(names)-chainsMax):] {
 		if len(w.cfg.Recipients) == 0 {
 			if found, err := w.archive.HasEncryptedBase(ctx, name); found || err != nil {
-				return chainsSurveyed{outcome: outcome{err}, encrypted: name}
+				return otherChainsRead{outcome: outcome{err}, encrypted: name}
 			}
 		}
 		switch head, err := w.archive.Head(ctx, name); {
 		case err != nil && !archive.Unusable(err):
-			return chainsSurveyed{outcome: outcome{err}}
+			return otherChainsRead{outcome: outcome{err}}
 		case head == nil:
 		case len(w.cfg.Recipients) == 0 && encrypted(head):
-			return chainsSurveyed{encrypted: name}
+			return otherChainsRead{encrypted: name}
 		default:
 			m.heads = append(m.heads, head)
 		}
@@ -276,7 +276,7 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 	if j.bytes > 0 {
 		payload = database.payload
 		if _, err := io.Copy(payload, io.NewSectionReader(database.snapshot, j.offset, j.bytes)); err != nil {
-			return baseUploaded{outcome: outcome{blame(archivehealth.Source, err)}}
+			return baseUploaded{outcome: outcome{withCause(archivehealth.Source, err)}}
 		}
 		actors.Progress(ctx)
 	}

@@ -10,7 +10,7 @@ import (
 	"troupe/proto/archivehealth"
 )
 
-var errUnencrypted = blame(archivehealth.Keys, errors.New("this member has no --backup-encrypt-to and writes "+
+var errUnencrypted = withCause(archivehealth.Keys, errors.New("this member has no --backup-encrypt-to and writes "+
 	"nothing: give it the backup's public keys, or, to turn encryption off, give all members a new --backup-url"))
 
 // encrypted reports whether a segment's writer encrypts. An empty segment of version 0.2 does not tell.
@@ -54,8 +54,8 @@ func (c *core) keysError() error {
 	if h == nil || c.state != standby || h.Segment.Run == nil || h.Segment.Final || c.hasOwnKeys(h) {
 		return nil
 	}
-	return blame(archivehealth.Keys, fmt.Errorf("the keys differ: member %s writes the backup with %v, and this member "+
-		"has %v; give all members the same --backup-encrypt-to", h.Member, h.Keys, c.cfg.keys))
+	return withCause(archivehealth.Keys, fmt.Errorf("the keys differ: member %s writes the backup with %v, and this "+
+		"member has %v; give all members the same --backup-encrypt-to", h.Member, h.Keys, c.cfg.keys))
 }
 
 // replacesPlainWriter reports whether this member encrypts and the writer does not. It then takes over at once, and the
@@ -68,31 +68,31 @@ func (c *core) replacesPlainWriter() bool {
 func (c *core) refusePlaintext(chain string) {
 	c.search.refusal = fmt.Errorf("chain %s is encrypted, but %w", chain, errUnencrypted)
 	c.search.refusedUntil = c.now.Add(c.cfg.refusalPause())
-	c.search.metPlaintext, c.search.yieldUntil = false, time.Time{}
+	c.search.metPlaintext, c.search.headStartUntil = false, time.Time{}
 	c.forgetChain()
 	c.forgetRestorable()
 	c.endRound(c.search.refusal)
 }
 
-// yieldsToKeys ends the round of a member without keys that is about to begin the only chain of its cluster. Only a
-// chain can tell it that the other members encrypt, so they get a head start.
-func (c *core) yieldsToKeys() bool {
+// waitsForEncryptedChain ends the round of a member without keys that is about to begin the only chain of its cluster.
+// Only a chain can tell it that the other members encrypt, so they get a head start.
+func (c *core) waitsForEncryptedChain() bool {
 	s := &c.search
 	if len(c.cfg.keys) > 0 || c.alone || s.metPlaintext {
 		return false
 	}
-	if s.yieldUntil.IsZero() {
+	if s.headStartUntil.IsZero() {
 		// A writer needs two flushes to notice that its chain is gone, and to begin another.
 		wait := 3 * c.cfg.FlushInterval
 		if c.cfg.Bootstrap != "" && c.last.err == nil { // the others have just become ready too
 			wait = min(c.cfg.FlushInterval, headStartMax)
 		}
-		s.yieldUntil = c.now.Add(wait)
+		s.headStartUntil = c.now.Add(wait)
 	}
-	if !c.now.Before(s.yieldUntil) {
+	if !c.now.Before(s.headStartUntil) {
 		return false
 	}
-	c.emit(arm{searchTimer, s.yieldUntil.Sub(c.now)})
+	c.emit(arm{searchTimer, s.headStartUntil.Sub(c.now)})
 	c.endRound(nil)
 	return true
 }

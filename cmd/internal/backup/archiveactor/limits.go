@@ -6,9 +6,9 @@ const (
 	// inboxMessages holds the marks of a second of the busiest store. One that does not fit only makes a time less exact.
 	inboxMessages = 16384
 	messageBytes  = 64
-	// marksMax bounds the timeline to 2.5 MB while the object store is away. Beyond it, times get less exact.
+	// marksMax bounds applyTimes to 2.5 MB while the object store is away. Beyond it, times get less exact.
 	marksMax = 1 << 16
-	// periodsMax bounds the breaks in the timeline. Beyond it, more times are in doubt.
+	// periodsMax bounds the breaks in applyTimes. Beyond it, more times are in doubt.
 	periodsMax = 256
 	// stepMin is the least step of the wall clock that is followed. Smaller ones add up until they reach it.
 	stepMin = 250 * time.Millisecond
@@ -19,24 +19,25 @@ const (
 	catchUpTimeout = time.Second
 	// followMax is how many headers a standby reads in one round.
 	followMax = 256
-	// patienceMin is the least time for which a member that cannot check a chain waits for another to continue it.
-	patienceMin = 5 * time.Second
+	// takeoverTimeoutMin is the least time for which a member that cannot check a chain waits for another to continue it.
+	takeoverTimeoutMin = 5 * time.Second
 	// headStartMax bounds how long a new member without keys leaves an empty store to members that may have some.
 	headStartMax = 3 * time.Second
 	// chainsMax bounds the chains that a member remembers, and those that it compares with its WAL.
 	chainsMax = 64
-	// twinsMax keeps a header small.
-	twinsMax = 32
-	// surveyPauseMax separates two looks at the other chains of the cluster, and surveyRetry follows one that has failed.
-	surveyPauseMax = time.Hour
-	surveyRetry    = time.Minute
+	// sameHistoryMax keeps a header small.
+	sameHistoryMax = 32
+	// otherChainsPauseMax separates two looks at the other chains of the cluster, and otherChainsRetry follows one that
+	// has failed.
+	otherChainsPauseMax = time.Hour
+	otherChainsRetry    = time.Minute
 	// requestsMax bounds the requests that wait for a base.
 	requestsMax = 64
 	// stopTimeout bounds the last rounds.
 	stopTimeout = time.Second
 
-	// upkeepInterval separates two checks that the chain is whole.
-	upkeepInterval = 15 * time.Minute
+	// maintenanceInterval separates two checks that the chain is whole.
+	maintenanceInterval = 15 * time.Minute
 	// basePause is the least time between two bases, unless the flag asks for less.
 	basePause = time.Minute
 	// A base is also due when the entries since the last one exceed both baseLogBytes and baseLogFactor times the
@@ -64,23 +65,23 @@ func (c Settings) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2
 // confirmInterval separates two requests to a quorum. It leaves most of archive.ClockTolerance for an election.
 func (c Settings) confirmInterval() time.Duration { return min(time.Second, c.FlushInterval) }
 
-// patience outlasts a takeover.
-func (c Settings) patience() time.Duration { return max(patienceMin, 4*c.FlushInterval) }
+// takeoverTimeout outlasts a takeover.
+func (c Settings) takeoverTimeout() time.Duration { return max(takeoverTimeoutMin, 4*c.FlushInterval) }
 
 // refusalPause separates two looks of a member without keys at an encrypted backup.
-func (c Settings) refusalPause() time.Duration { return 5 * c.patience() }
+func (c Settings) refusalPause() time.Duration { return 5 * c.takeoverTimeout() }
 
 // baseDelay is how long a standby leaves a base that is due to the writer, or to a member that is adding parts. It
 // differs between members, so that they rarely begin together.
 func (c Settings) baseDelay(databaseBytes int64) time.Duration {
-	delay := 2*c.patience() + time.Duration(databaseBytes/copyBytesPerSecond)*time.Second
+	delay := 2*c.takeoverTimeout() + time.Duration(databaseBytes/copyBytesPerSecond)*time.Second
 	return delay + delay/32*time.Duration(c.Member%16)
 }
 
-// upkeepPeriod is upkeepInterval, or less for a short retention.
-func (c Settings) upkeepPeriod() time.Duration {
+// maintenancePeriod is maintenanceInterval, or less for a short retention.
+func (c Settings) maintenancePeriod() time.Duration {
 	if c.Retention > 0 {
-		return min(upkeepInterval, c.Retention/4)
+		return min(maintenanceInterval, c.Retention/4)
 	}
-	return upkeepInterval
+	return maintenanceInterval
 }

@@ -33,23 +33,23 @@ func (c *core) firstOrigin(series string, at archive.Moment) *archive.Origin {
 	return &origin
 }
 
-// nextOrigin returns the origin of the head's series, with what this member has found out about its twins.
+// nextOrigin returns the origin of the head's series, with what this member has found out about other series.
 func (c *core) nextOrigin() *archive.Origin {
-	origin, twins := c.origins[c.chain.head.Series], map[string]bool{}
-	for _, series := range origin.Twins {
-		twins[series] = true
+	origin, sameHistory := c.origins[c.chain.head.Series], map[string]bool{}
+	for _, series := range origin.SameHistory {
+		sameHistory[series] = true
 	}
-	maps.Copy(twins, c.survey.twins)
-	origin.Twins = nil
-	for _, series := range slices.Sorted(maps.Keys(twins)) {
-		if twins[series] && series != c.chain.head.Series && len(origin.Twins) < twinsMax {
-			origin.Twins = append(origin.Twins, series)
+	maps.Copy(sameHistory, c.otherChains.sameHistory)
+	origin.SameHistory = nil
+	for _, series := range slices.Sorted(maps.Keys(sameHistory)) {
+		if sameHistory[series] && series != c.chain.head.Series && len(origin.SameHistory) < sameHistoryMax {
+			origin.SameHistory = append(origin.SameHistory, series)
 		}
 	}
 	return &origin
 }
 
-// twinsChanged reports whether the next segment would name other twins than the head.
-func (c *core) twinsChanged() bool {
-	return !slices.Equal(c.nextOrigin().Twins, c.origins[c.chain.head.Series].Twins)
+// sameHistoryChanged reports whether the next segment would have another Origin.SameHistory than the head.
+func (c *core) sameHistoryChanged() bool {
+	return !slices.Equal(c.nextOrigin().SameHistory, c.origins[c.chain.head.Series].SameHistory)
 }

@@ -131,7 +131,7 @@ type (
 	probe  struct{}
 	probed struct {
 		outcome
-		links     []link
+		joined    []chainRef
 		bootstrap archive.OriginKind
 		exclusive bool
 	}
@@ -151,14 +151,14 @@ type (
 		origin archive.Origin
 	}
 
-	// surveyChains reads the heads of the cluster's other chains. For a member without keys it ends at the first chain
+	// readOtherChains reads the heads of the cluster's other chains. For a member without keys it ends at the first chain
 	// that is encrypted.
-	surveyChains struct {
+	readOtherChains struct {
 		except string
 		// maybeRestored looks for encryption in other clusters' chains too, because a restore changes the ID.
 		maybeRestored bool
 	}
-	chainsSurveyed struct {
+	otherChainsRead struct {
 		outcome
 		heads []*archive.Header
 		// encrypted names such a chain of this cluster, and encryptedForeign one of another.
@@ -214,25 +214,25 @@ type (
 	}
 	segmentUploaded struct{ outcome }
 
-	// saveLinks replaces the member's list of chains.
-	saveLinks  struct{ links []link }
-	linksSaved struct{ outcome }
+	// saveChainList replaces the member's list of chains.
+	saveChainList  struct{ joined []chainRef }
+	chainListSaved struct{ outcome }
 )
 
-func (catchUp) name() string       { return "catch up" }
-func (surveyChains) name() string  { return "survey chains" }
-func (probe) name() string         { return "probe store" }
-func (listChains) name() string    { return "list chains" }
-func (readHead) name() string      { return "read head" }
-func (follow) name() string        { return "follow chain" }
-func (checkHead) name() string     { return "check head" }
-func (compareWAL) name() string    { return "compare WAL" }
-func (propose) name() string       { return "propose" }
-func (buildSegment) name() string  { return "build segment" }
-func (uploadSegment) name() string { return "upload segment" }
-func (saveLinks) name() string     { return "save chain list" }
+func (catchUp) name() string         { return "catch up" }
+func (readOtherChains) name() string { return "survey chains" }
+func (probe) name() string           { return "probe store" }
+func (listChains) name() string      { return "list chains" }
+func (readHead) name() string        { return "read head" }
+func (follow) name() string          { return "follow chain" }
+func (checkHead) name() string       { return "check head" }
+func (compareWAL) name() string      { return "compare WAL" }
+func (propose) name() string         { return "propose" }
+func (buildSegment) name() string    { return "build segment" }
+func (uploadSegment) name() string   { return "upload segment" }
+func (saveChainList) name() string   { return "save chain list" }
 
-// The jobs of an upkeep, each followed by its result. One runs at a time, beside that of a round.
+// The jobs of a maintenance pass, each followed by its result. One runs at a time, beside that of a round.
 type (
 	// checkChain describes the end of a chain. Its error is an archive.ObjectError if that lacks the head.
 	checkChain   struct{ head *archive.Header }

@@ -39,7 +39,7 @@ func (c *core) baseAges(t *archive.Tail, elapsed time.Duration) []time.Duration 
 func (c *core) expired(age time.Duration) bool { return c.cfg.Retention > 0 && age >= c.cfg.Retention }
 
 // planPruning keeps the last base that is older than the retention and not known to be damaged, and all that follows.
-// The upkeep fails for as long as damage holds pruning back.
+// The maintenance pass fails for as long as damage holds pruning back.
 func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruning {
 	var old int
 	var damage error
@@ -53,15 +53,15 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 		}
 	}
 	if damage != nil {
-		c.upkeep.fail("prune", damage)
+		c.maintenance.fail("prune", damage)
 	}
 	plan := t.PlanPruning(old)
 	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
-		outdated := c.now.Sub(c.upkeep.listed) // a base may have been completed since
+		outdated := c.now.Sub(c.maintenance.listed) // a base may have been completed since
 		// The wall clock may shorten the wait, because these parts hold no moment, and restarts must not keep them.
 		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now) - outdated
 		own, isOwn := c.seen[unanswered+id]
-		if still >= abandonedAfter || isOwn && c.upkeep.listed.Sub(own.first) >= lateArrivalMax ||
+		if still >= abandonedAfter || isOwn && c.maintenance.listed.Sub(own.first) >= lateArrivalMax ||
 			still >= 2*snapshotactor.StallTimeout && c.now.Add(c.wallOffset).Sub(archive.BaseBegan(id)) >= abandonedAfter {
 			plan.Bases = append(plan.Bases, id)
 		}
@@ -71,35 +71,36 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 
 // prune lets the writer prune the chain, and any member whose segment or base has failed, since the store may be full.
 func (c *core) prune() {
-	if u := c.upkeep; u.chain != nil && (u.writing || u.pruneOnly || u.base != nil) {
-		c.carryOut(c.planPruning(u.chain, c.elapsedIn(u.chain)))
+	if pass := c.maintenance; pass.chain != nil && (pass.writing || pass.pruneOnly || pass.base != nil) {
+		c.runPruning(c.planPruning(pass.chain, c.elapsedIn(pass.chain)))
 	} else {
 		c.checkOldChains()
 	}
 }
 
-// carryOut has each base read once before it takes the place of others, because listings and headers miss damage in it.
-func (c *core) carryOut(plans ...archive.Pruning) {
+// runPruning has each base read once before it takes the place of others, because listings and headers miss damage in
+// it.
+func (c *core) runPruning(plans ...archive.Pruning) {
 	j := prune{plans: plans, known: map[string]content{}}
 	for _, p := range plans {
 		if base := p.Successor; base != nil {
 			j.known[base.Checksum] = c.seen[base.Checksum].content
 		}
 	}
-	c.runUpkeep(j)
+	c.runMaintenance(j)
 }
 
 func (c *core) onPruned(m pruned) {
 	for _, base := range slices.Sorted(maps.Keys(m.known)) {
 		content := m.known[base]
-		if content.damage != nil && c.upkeep.pruneOnly { // whose failures are not logged
-			c.emit(note{kind: noteUpkeepFailed, err: content.damage})
+		if content.damage != nil && c.maintenance.pruneOnly { // whose failures are not logged
+			c.emit(note{kind: noteMaintenanceFailed, err: content.damage})
 		}
 		c.seen.setContent(base, content)
 	}
-	c.upkeep.fail("prune", m.err)
-	if c.upkeep.checkedOld {
-		c.endUpkeep()
+	c.maintenance.fail("prune", m.err)
+	if c.maintenance.checkedOld {
+		c.endMaintenance()
 	} else {
 		c.checkOldChains()
 	}
@@ -107,34 +108,35 @@ func (c *core) onPruned(m pruned) {
 
 // checkOldChains lets any member prune the chains that it was part of before.
 func (c *core) checkOldChains() {
-	u := c.upkeep
+	pass := c.maintenance
 	var old []string
-	for _, l := range u.links {
-		if u.head == nil || l.chain != u.head.Chain() {
+	for _, l := range pass.joined {
+		if pass.head == nil || l.chain != pass.head.Chain() {
 			old = append(old, l.chain)
 		}
 	}
-	u.checkedOld = true
+	pass.checkedOld = true
 	if c.cfg.Retention == 0 || len(old) == 0 {
-		c.endUpkeep()
+		c.endMaintenance()
 		return
 	}
-	c.runUpkeep(checkOldChains{old})
+	c.runMaintenance(checkOldChains{old})
 }
 
 // pruneOldChains prunes each down to its newest base. That goes too once the current chain can be restored, and the old
 // one's last state has been out of date for the retention.
 func (c *core) pruneOldChains(chains []*archive.Tail) {
-	u := c.upkeep
+	pass := c.maintenance
 	var plans []archive.Pruning
 	for _, t := range chains {
-		if t.Last() == nil || !slices.Contains(u.links, link{t.Name, t.Series}) {
+		if t.Last() == nil || !slices.Contains(pass.joined, chainRef{t.Name, t.Series}) {
 			continue
 		}
-		if end := t.End(); u.chain != nil && c.readable(u.newest, u.head) && u.head.Segment.Last > end.Index &&
+		end := t.End()
+		if pass.chain != nil && c.readable(pass.newest, pass.head) && pass.head.Segment.Last > end.Index &&
 			c.expired(max(c.laterBaseAge(end.Index), c.seen.age(fmt.Sprint("after ", end), c.now))) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
-			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Last(), All: true, End: end, Successor: u.newest})
+			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Last(), All: true, End: end, Successor: pass.newest})
 			continue
 		}
 		// Another member may still add to the chain, so time counts from when it was first seen at this elapsed time.
@@ -142,15 +144,15 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		plans = append(plans, c.planPruning(t, t.Elapsed()+still))
 	}
 	if len(plans) == 0 {
-		c.endUpkeep()
+		c.endMaintenance()
 		return
 	}
-	c.carryOut(plans...)
+	c.runPruning(plans...)
 }
 
 // laterBaseAge returns the least age of the oldest base with entries after an earlier chain's last one, or 0.
 func (c *core) laterBaseAge(last proto.Index) time.Duration {
-	if t := c.upkeep.chain; t != nil {
+	if t := c.maintenance.chain; t != nil {
 		for i, baseAge := range c.baseAges(t, c.elapsedIn(t)) {
 			if t.Bases[i].Base.At.Index > last {
 				return baseAge

@@ -19,9 +19,9 @@ func TestPruning_BaseThatAnotherMemberAddsDoesNotAgeAnEarlierChain(t *testing.T)
 	c := newCore(Settings{Retention: 10 * time.Second})
 	expect := func(second int64, deleted ...string) {
 		t.Helper()
-		c.now, c.upkeep = time.Unix(second, 0), &upkeep{links: []link{{name, "s"}}}
+		c.now, c.maintenance = time.Unix(second, 0), &maintenance{joined: []chainRef{{name, "s"}}}
 		c.pruneOldChains([]*archive.Tail{tail})
-		if got := c.upkeep.running.(prune).plans[0].Bases; !slices.Equal(got, deleted) {
+		if got := c.maintenance.running.(prune).plans[0].Bases; !slices.Equal(got, deleted) {
 			t.Errorf("at second %d, %v are deleted, want %v", second, got, deleted)
 		}
 	}

@@ -32,7 +32,7 @@ func (s *limitedDeletions) Delete(ctx context.Context, name string) error {
 func TestPruning_LogsOnlyWhatWasDeleted(t *testing.T) {
 	const objects = 4 // a base, its part, and two segments
 	for allowed := range objects + 1 {
-		chain := &strayedChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
+		chain := &manualChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
 		chain.addSegment(10, time.Second)
 		chain.addBase()
 		chain.addSegment(20, 2*time.Second)

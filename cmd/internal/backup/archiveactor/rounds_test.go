@@ -36,7 +36,7 @@ type member struct {
 	// last is how the last round has left the member.
 	last struct {
 		roundResult
-		links   []link
+		joined  []chainRef
 		writing bool
 	}
 }
@@ -64,10 +64,11 @@ func (m *member) flush(final bool) {
 		}
 		next = m.step(next)
 	}
-	m.last.roundResult, m.last.links, m.last.writing = c.last, c.search.links, c.status.Writer
+	m.last.roundResult, m.last.joined, m.last.writing = c.last, c.search.joined, c.status.Writer
 }
 
-// step gives a message to the core, and returns the result of the job that follows. No upkeep gets past its first job.
+// step gives a message to the core, and returns the result of the job that follows. No maintenance gets past its first
+// job.
 func (m *member) step(in message) (result message) {
 	f := observe(m.source, clock{read: func() time.Time { return m.world.now }, start: m.world.now})
 	if at := m.worker.position(); at.Index != m.seen {
@@ -210,7 +211,7 @@ func TestWriter_GapBeginsAChainOfTheSameSeries(t *testing.T) {
 		w.intervals(6, true, a)
 		a.wantComplete("c1-0002")
 		first, _ := archive.Archive{Store: w.store}.SegmentHeader(t.Context(), "c1-0002", 1)
-		if first.Series != before.Series || !strings.Contains(first.Segment.Gap, "WAL") || len(a.last.links) != 2 {
+		if first.Series != before.Series || !strings.Contains(first.Segment.Gap, "WAL") || len(a.last.joined) != 2 {
 			t.Errorf("the new chain begins with %+v, %+v", first, first.Segment)
 		}
 	}
@@ -241,7 +242,7 @@ func TestWriter_OtherHistoriesWithTheSameIDsGetTheirOwnSeries(t *testing.T) {
 		},
 		"copied data directory": func(w *world, a *member) *member {
 			b := w.member(&history{entries: slices.Clone(a.entries), ids: 2 << 32}, 1)
-			if err := b.cfg.ChainList.Write(t.Context(), formatLinks(a.last.links)); err != nil {
+			if err := b.cfg.ChainList.Write(t.Context(), formatChainList(a.last.joined)); err != nil {
 				t.Fatal(err)
 			}
 			b.flush(false)
@@ -263,8 +264,8 @@ func TestWriter_OtherHistoriesWithTheSameIDsGetTheirOwnSeries(t *testing.T) {
 			}
 			a.wantComplete("c1-0001")
 			b.wantComplete("c1-0002")
-			if a.last.head.Series == b.last.head.Series || len(b.last.links) != 1 {
-				t.Errorf("the other cluster has the chains %v, and the first %v", b.last.links, a.last.links)
+			if a.last.head.Series == b.last.head.Series || len(b.last.joined) != 1 {
+				t.Errorf("the other cluster has the chains %v, and the first %v", b.last.joined, a.last.joined)
 			}
 		})
 	}
@@ -307,7 +308,7 @@ func TestWriter_BrokenLinkBeginsAnotherChain(t *testing.T) {
 }
 
 // Two members begin chains of one name in different stores. Then one's upload reaches the other's store.
-func TestWriter_NobodyAddsToAStraySegment(t *testing.T) {
+func TestWriter_NobodyAddsToAMisdirectedSegment(t *testing.T) {
 	for name, ahead := range map[string]int{"as the next segment": 0, "after a hole": 2} {
 		t.Run(name, func(t *testing.T) {
 			w, h, shared := newWorld(t), newHistory(1), &storetest.Memory{}
@@ -325,14 +326,14 @@ func TestWriter_NobodyAddsToAStraySegment(t *testing.T) {
 			for a.last.head == nil || a.last.head.Segment.Number < b.last.head.Segment.Number+uint64(ahead) {
 				w.intervals(1, true, a)
 			}
-			stray := archive.SegmentName("c1-0001", a.last.head.Segment.Number+1)
+			want := archive.SegmentName("c1-0001", a.last.head.Segment.Number+1)
 			swap = true
 			w.intervals(6, true, a)
 			w.intervals(6, true, a, b)
 			a.wantComplete("c1-0002")
 			b.wantComplete("c1-0002")
-			if head, err := (archive.Archive{Store: shared}).Head(t.Context(), "c1-0001"); err != nil || head.Name != stray {
-				t.Errorf("the chain ends with %+v, want %s: %v", head, stray, err)
+			if head, err := (archive.Archive{Store: shared}).Head(t.Context(), "c1-0001"); err != nil || head.Name != want {
+				t.Errorf("the chain ends with %+v, want %s: %v", head, want, err)
 			}
 		})
 	}
@@ -463,7 +464,7 @@ func TestWriter_FaultsLeaveOneWholeChain(t *testing.T) {
 }
 
 func TestTimeline_StaysBoundedAndNeverDatesAnEntryEarly(t *testing.T) {
-	var times timeline
+	var times applyTimes
 	start := time.UnixMilli(1e12)
 	times.setClock(start, 0)
 	at := func(i proto.Index) time.Time { return start.Add(time.Duration(i) * time.Millisecond) }

@@ -32,7 +32,7 @@ func (s SameDisk) Create(ctx context.Context, name string, data []byte) error {
 		if _, err := s.Read(ctx, name, 0); err == nil {
 			return fmt.Errorf("%s: %w", name, objectstore.ErrExists)
 		}
-		return blame(archivehealth.Disk,
+		return withCause(archivehealth.Disk,
 			fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", s.Dir, s.MemberDirs[i]))
 	}
 	return s.Store.Create(ctx, name, data)

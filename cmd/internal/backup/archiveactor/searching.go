@@ -14,10 +14,10 @@ import (
 // search is what a member knows while it looks for the chain of its history.
 type search struct {
 	// owner begins the names of the chains that it may continue. It is empty until the store has been probed.
-	owner string
-	links []link
+	owner  string
+	joined []chainRef
 	// broken is a chain in which it has met a damaged segment. No replay gets past that, so it is not joined again.
-	broken link
+	broken chainRef
 	// gap says why the member has left its last chain.
 	gap string
 	// waitingSince is when it began to wait for a chain that it cannot check, or saw its own grow to waitedFor.
@@ -28,9 +28,9 @@ type search struct {
 	refusal      error
 	refusedUntil time.Time
 	// metPlaintext is set once such a member has met a chain of its cluster, until it meets an encrypted one. Without it,
-	// the member begins no chain before yieldUntil.
-	metPlaintext bool
-	yieldUntil   time.Time
+	// the member begins no chain before headStartUntil.
+	metPlaintext   bool
+	headStartUntil time.Time
 
 	// untried are the numbers of the chains that this round has yet to compare, and unused is the number of a new one.
 	untried []int
@@ -54,7 +54,7 @@ func (c *core) searching(m message) {
 		default:
 			c.emit(run{listChains{}})
 		}
-	case chainsSurveyed:
+	case otherChainsRead:
 		switch {
 		case m.err != nil:
 			c.endRound(m.err)
@@ -85,7 +85,7 @@ func (c *core) searching(m message) {
 
 // onProbed decides whether members share a chain. That takes a store that lets only one of them create a segment.
 func (c *core) onProbed(m probed) {
-	c.search.links = m.links
+	c.search.joined = m.joined
 	if m.err != nil {
 		c.endRound(m.err)
 		return
@@ -101,7 +101,7 @@ func (c *core) onProbed(m probed) {
 
 func (c *core) onListed(m chainsListed) {
 	if m.err != nil {
-		c.search.yieldUntil = time.Time{}
+		c.search.headStartUntil = time.Time{}
 		c.endRound(m.err)
 		return
 	}
@@ -112,23 +112,23 @@ func (c *core) onListed(m chainsListed) {
 			s.untried, s.unused = append(s.untried, number), max(s.unused, number+1)
 		}
 	}
-	for _, l := range s.links { // the store that holds them may come back
+	for _, l := range s.joined { // the store that holds them may come back
 		if owner, number := archive.ParseChainName(l.chain); owner == s.owner {
 			s.unused = max(s.unused, number+1)
 		}
 	}
-	if n := len(s.links); n > 0 && !slices.Contains(m.names, s.links[n-1].chain) {
+	if n := len(s.joined); n > 0 && !slices.Contains(m.names, s.joined[n-1].chain) {
 		c.forgetRestorable()
 		if s.gap == "" {
-			s.gap = "chain " + s.links[n-1].chain + " is missing"
-			c.emit(note{kind: noteLost, chain: s.links[n-1].chain})
+			s.gap = "chain " + s.joined[n-1].chain + " is missing"
+			c.emit(note{kind: noteLost, chain: s.joined[n-1].chain})
 		}
 	}
 	slices.Sort(s.untried)
 	slices.Reverse(s.untried)
 	s.untried = s.untried[:min(len(s.untried), chainsMax)]
 	if len(c.cfg.keys) == 0 && len(m.names) > 0 {
-		c.emit(run{surveyChains{maybeRestored: c.bootstrap != archive.Empty && len(s.links) == 0}})
+		c.emit(run{readOtherChains{maybeRestored: c.bootstrap != archive.Empty && len(s.joined) == 0}})
 		return
 	}
 	c.tryNextChain()
@@ -146,13 +146,13 @@ func (c *core) tryNextChain() {
 	if s.undecided && s.waitingSince.IsZero() {
 		s.waitingSince = c.now
 	}
-	if s.undecided && c.now.Sub(s.waitingSince) < c.cfg.patience() {
+	if s.undecided && c.now.Sub(s.waitingSince) < c.cfg.takeoverTimeout() {
 		c.endRound(nil)
 		return
 	}
 	if s.encryptedForeign != "" {
 		c.refusePlaintext(s.encryptedForeign)
-	} else if !c.yieldsToKeys() {
+	} else if !c.waitsForEncryptedChain() {
 		c.emit(run{propose{}}) // members recognize the chain by this request
 	}
 }
@@ -163,7 +163,7 @@ func (c *core) onHeadRead(m headRead) {
 		// Another member may have made the directory and be about to add the first segment, or have pruned past the head.
 		c.search.undecided = true
 		c.tryNextChain()
-	case archive.Unusable(m.err) || m.head != nil && c.search.broken == linkOf(m.head):
+	case archive.Unusable(m.err) || m.head != nil && c.search.broken == refOf(m.head):
 		c.tryNextChain()
 	case m.err != nil:
 		c.endRound(m.err)
@@ -184,15 +184,15 @@ func (c *core) onChainCompared(m compared) {
 		c.join(h)
 		return
 	case unconfirmed:
-		c.endRound(blame(archivehealth.Source, m.err))
+		c.endRound(withCause(archivehealth.Source, m.err))
 		return
 	case foreign:
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
-			s.links, c.bootstrap, c.headClock = nil, archive.Running, headClock{}
+			s.joined, c.bootstrap, c.headClock = nil, archive.Running, headClock{}
 			c.recordOrigin()
 		}
-	case forgotten:
+	case notRetained:
 		s.undecided = true
 		if s.wasLastIn(h) && s.waitedFor != h.Checksum {
 			s.waitingSince, s.waitedFor = c.now, h.Checksum
@@ -204,13 +204,13 @@ func (c *core) onChainCompared(m compared) {
 
 // wasLastIn reports whether a segment is from the last chain that the member was part of.
 func (s *search) wasLastIn(h *archive.Header) bool {
-	return len(s.links) > 0 && s.links[len(s.links)-1] == linkOf(h)
+	return len(s.joined) > 0 && s.joined[len(s.joined)-1] == refOf(h)
 }
 
 // beginChain builds the first segment of a chain. It continues the series of the member's last chain, if there is one.
 func (c *core) beginChain(m proposed) {
 	if m.err != nil {
-		c.endRound(blame(archivehealth.Source, fmt.Errorf("begin a chain: %w", m.err)))
+		c.endRound(withCause(archivehealth.Source, fmt.Errorf("begin a chain: %w", m.err)))
 		return
 	}
 	c.times.confirm(m.before.Time, m.after)
@@ -219,9 +219,9 @@ func (c *core) beginChain(m proposed) {
 	h := archive.Header{Name: archive.SegmentName(archive.ChainName(s.owner, s.unused), 1), Member: c.cfg.Member.String(),
 		Segment: &archive.Segment{Number: 1, After: m.before.Index, Last: m.before.Index, End: p.wall(m.before),
 			Run: c.firstRun(p, end)}}
-	if n := len(s.links); n > 0 {
-		h.Series = s.links[n-1].series
-		h.Segment.Gap = fmt.Sprintf("%.500s", cmp.Or(s.gap, "chain "+s.links[n-1].chain+" is missing or damaged"))
+	if n := len(s.joined); n > 0 {
+		h.Series = s.joined[n-1].series
+		h.Segment.Gap = fmt.Sprintf("%.500s", cmp.Or(s.gap, "chain "+s.joined[n-1].chain+" is missing or damaged"))
 	}
 	h.Segment.Origin, c.drafted = c.firstOrigin(h.Series, end), p
 	c.emit(run{buildSegment{draft{header: h, marks: []archive.Moment{end}}}})
@@ -232,7 +232,7 @@ func (c *core) join(h *archive.Header) {
 	s := &c.search
 	c.advance(h)
 	c.adoptOrigin(h.Series)
-	c.planSurvey(c.cfg.FlushInterval)
+	c.scheduleOtherChains(c.cfg.FlushInterval)
 	s.gap, s.waitingSince, s.waitedFor = "", time.Time{}, ""
 	s.metPlaintext = len(c.cfg.keys) == 0
 	c.emit(note{kind: noteJoined, object: h})
@@ -244,9 +244,9 @@ func (c *core) join(h *archive.Header) {
 		c.emit(count{gaps: 1})
 		c.emit(note{kind: noteGap, reason: h.Segment.Gap})
 	}
-	kept := slices.DeleteFunc(slices.Clone(s.links), func(old link) bool { return old.chain == h.Chain() })
-	s.links = append(kept[max(0, len(kept)+1-chainsMax):], linkOf(h))
-	c.emit(run{saveLinks{s.links}})
+	kept := slices.DeleteFunc(slices.Clone(s.joined), func(old chainRef) bool { return old.chain == h.Chain() })
+	s.joined = append(kept[max(0, len(kept)+1-chainsMax):], refOf(h))
+	c.emit(run{saveChainList{s.joined}})
 }
 
 // leave gives up the chain. The next round looks for one again, and may find the same.
@@ -269,6 +269,6 @@ func (c *core) lose(err error) {
 
 // forgetChain drops all that the member believes of its chain, so that nothing is pruned or reported on that belief.
 func (c *core) forgetChain() {
-	c.abandonUpkeep(errChainLeft)
+	c.abandonMaintenance(errChainLeft)
 	c.chain, c.built, c.schedule = position{}, builtSegment{}, schedule{nextPrune: c.schedule.nextPrune}
 }

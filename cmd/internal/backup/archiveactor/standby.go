@@ -21,8 +21,8 @@ func (c *core) standby(m message) {
 			c.advance(h)
 			c.considerTakeover()
 		case unconfirmed:
-			c.endRound(blame(archivehealth.Source, m.err))
-		case forgotten:
+			c.endRound(withCause(archivehealth.Source, m.err))
+		case notRetained:
 			c.leave("the WAL no longer reaches back to " + h.Name)
 		default:
 			c.leave("this member's WAL does not match " + h.Name)
@@ -50,7 +50,7 @@ func (c *core) onFollowed(m followed) {
 		c.round.atEnd = true
 	case archive.Unusable(err):
 		if !m.exchanged {
-			c.search.broken = linkOf(h)
+			c.search.broken = refOf(h)
 		}
 		c.lose(err)
 		return
@@ -61,8 +61,8 @@ func (c *core) onFollowed(m followed) {
 	switch {
 	case h != c.chain.head:
 		c.compare(h)
-	case c.chain.overtaken:
-		c.chain.overtaken = false
+	case c.chain.lostRace:
+		c.chain.lostRace = false
 		c.endRound(fmt.Errorf("the store has %s, but does not return it",
 			archive.SegmentName(h.Chain(), h.Segment.Number+1)))
 	default:

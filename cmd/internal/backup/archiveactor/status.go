@@ -17,10 +17,10 @@ func (c *core) publish() {
 	if err := cmp.Or(c.last.err, keysErr, c.schedule.err); err != nil {
 		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.500s", err)
 	}
-	s.checked, s.otherChains = c.schedule.checked, c.survey.chains
+	s.checked, s.otherChains = c.schedule.checked, c.otherChains.chains
 	switch head := c.last.head; {
 	case head != nil && c.readable(c.schedule.base, head):
-		c.newestIn, s.Restorable, s.asOf = linkOf(head), true, c.last.headTime
+		c.newestIn, s.Restorable, s.asOf = refOf(head), true, c.last.headTime
 		newest, p := head.Segment.End, c.times.present()
 		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
 			newest, s.asOf = p.confirmed, p.confirmed.Time // nothing has changed since
@@ -30,8 +30,8 @@ func (c *core) publish() {
 			newest = at
 		}
 		s.Revision = int64(newest.Revision)
-	case c.newestIn == link{} || head != nil && c.newestIn == linkOf(head):
-		c.newestIn, s.Restorable, s.Revision, s.asOf = link{}, false, 0, time.Time{}
+	case c.newestIn == chainRef{} || head != nil && c.newestIn == refOf(head):
+		c.newestIn, s.Restorable, s.Revision, s.asOf = chainRef{}, false, 0, time.Time{}
 	default:
 		s.Restorable = false
 	}
@@ -42,4 +42,4 @@ func (c *core) publish() {
 }
 
 // forgetRestorable withdraws the newest moment from the next status.
-func (c *core) forgetRestorable() { c.newestIn = link{} }
+func (c *core) forgetRestorable() { c.newestIn = chainRef{} }

@@ -13,12 +13,12 @@ const (
 	stopped
 )
 
-// beginStop gives up the upkeep and flushes once more, unless the store is failing.
+// beginStop gives up the maintenance pass and flushes once more, unless the store is failing.
 func (c *core) beginStop() {
 	c.stop = stopping
 	c.emit(disarm{flushTimer})
 	c.emit(disarm{confirmTimer})
-	c.abandonUpkeep(actors.ErrStopped)
+	c.abandonMaintenance(actors.ErrStopped)
 	if c.last.head != nil && c.last.err == nil {
 		c.emit(arm{stopTimer, stopTimeout})
 	}

@@ -53,7 +53,7 @@ func (c *core) appendSegment() {
 
 // checkHead notices a store that was emptied or replaced while there is nothing to write.
 func (c *core) checkHead() {
-	if c.round.final || c.state == standby && c.now.Sub(c.chain.checked) < c.cfg.patience() {
+	if c.round.final || c.state == standby && c.now.Sub(c.chain.checked) < c.cfg.takeoverTimeout() {
 		c.endRound(nil)
 		return
 	}
@@ -66,7 +66,7 @@ func (c *core) headCheck() checkHead { return checkHead{c.chain.head, !c.chain.s
 func (c *core) segmentDue() bool {
 	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
 	return c.round.goesBeyond(last) || confirmed.Index == last &&
-		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.twinsChanged() || !c.hasOwnKeys(c.chain.head))
+		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.sameHistoryChanged() || !c.hasOwnKeys(c.chain.head))
 }
 
 func (c *core) onAppended(m segmentBuilt) {
@@ -84,7 +84,7 @@ func (r *round) goesBeyond(index proto.Index) bool {
 // upload makes a segment the pending one. backlog asks for the next round as soon as it is stored.
 func (c *core) upload(m segmentBuilt, backlog bool) {
 	if m.err != nil {
-		c.endRound(blame(archivehealth.Source, m.err))
+		c.endRound(withCause(archivehealth.Source, m.err))
 		return
 	}
 	c.chain.pending, c.round.backlog = &m.object, backlog
@@ -97,7 +97,7 @@ func (c *core) upload(m segmentBuilt, backlog bool) {
 func (c *core) onUploaded(err error) {
 	object, inChain := c.chain.pending, c.chain.head != nil
 	if errors.Is(err, objectstore.ErrExists) {
-		c.chain.pending, c.chain.overtaken = nil, inChain
+		c.chain.pending, c.chain.lostRace = nil, inChain
 		c.closeRound(inChain, nil)
 		return
 	} else if archive.Unusable(err) {

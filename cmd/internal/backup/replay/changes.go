@@ -48,7 +48,7 @@ func awaitOutcomes(commands []proto.Command) []outcome {
 }
 
 // report gives the events of each revision to the first command that was answered with it.
-func (r *run) report(commands []proto.Command, details []detail, outcomes []outcome, events []proto.Event) error {
+func (r *playback) report(commands []proto.Command, details []detail, outcomes []outcome, events []proto.Event) error {
 	for i, o := range outcomes {
 		n := 0
 		for n < len(events) && events[n].Version.Main == o.revision {
@@ -70,30 +70,30 @@ func (r *run) report(commands []proto.Command, details []detail, outcomes []outc
 // goes on after a damaged object with the next base, but then ends with an error. It removes the database at path.
 func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to Target, path string,
 	f func(Change) error) error {
-	h := history{Replayer: r, from: from, to: to, path: path, changed: f}
-	spans, err := h.choose(ctx, chains)
+	l := changeLog{Replayer: r, from: from, to: to, path: path, changed: f}
+	spans, err := l.choose(ctx, chains)
 	if err != nil {
 		return err
 	}
 	for _, s := range byStart(spans) {
-		if err := h.walk(ctx, s); err != nil {
+		if err := l.walk(ctx, s); err != nil {
 			return err
 		}
 	}
-	if last := spans[len(spans)-1]; !to.Latest() && h.to.compare(last.To) > 0 {
+	if last := spans[len(spans)-1]; !to.Latest() && l.to.compare(last.To) > 0 {
 		r.warn(fmt.Errorf("the backup has no changes after %v", last.To))
 	}
-	return withKeyAdvice(errors.Join(h.faults...))
+	return withKeyAdvice(errors.Join(l.faults...))
 }
 
 // choose returns the spans between the bounds, and locates the bounds in their history. Of several histories it takes
 // the one that "latest" means, unless a bound is a revision.
-func (h *history) choose(ctx context.Context, chains []*archive.Chain) (spans []span, err error) {
+func (l *changeLog) choose(ctx context.Context, chains []*archive.Chain) (spans []span, err error) {
 	var found []archive.History
 	var bounds [2]location
 	for _, candidate := range slices.Backward(archive.Histories(chains)) {
-		from, fromErr := h.locate(ctx, candidate, h.from)
-		to, toErr := h.locate(ctx, candidate, h.to)
+		from, fromErr := l.locate(ctx, candidate, l.from)
+		to, toErr := l.locate(ctx, candidate, l.to)
 		if err := cmp.Or(fromErr, toErr); err != nil {
 			return nil, err
 		}
@@ -111,28 +111,28 @@ func (h *history) choose(ctx context.Context, chains []*archive.Chain) (spans []
 	}
 	_, err = Newest(found)
 	switch {
-	case len(found) == 0 && h.from.Latest():
-		return nil, uncovered(chains, h.to)
+	case len(found) == 0 && l.from.Latest():
+		return nil, uncovered(chains, l.to)
 	case len(found) == 0:
-		return nil, uncovered(chains, h.from)
-	case err != nil || len(found) > 1 && h.from.Revision+h.to.Revision != 0:
+		return nil, uncovered(chains, l.from)
+	case err != nil || len(found) > 1 && l.from.Revision+l.to.Revision != 0:
 		return nil, ambiguous("the changes", found)
 	case len(found) > 1:
-		h.warn(fmt.Errorf("these are the changes since the cluster was restored; those before are in:%s",
+		l.warn(fmt.Errorf("these are the changes since the cluster was restored; those before are in:%s",
 			Describe(found[1:])))
 	}
 	for _, b := range bounds {
 		if b.doubt != nil {
-			h.warn(fmt.Errorf("%s; all of those are included", b.doubt.summary()))
+			l.warn(fmt.Errorf("%s; all of those are included", b.doubt.summary()))
 		}
 	}
-	h.from, h.to = bounds[0].target, bounds[1].target
-	h.timeline, err = h.Timeline(ctx, found[0], QuickScanMax)
+	l.from, l.to = bounds[0].target, bounds[1].target
+	l.timeline, err = l.Timeline(ctx, found[0], QuickScanMax)
 	return spans, err
 }
 
-// history is the state of Changes.
-type history struct {
+// changeLog is the state of Changes.
+type changeLog struct {
 	Replayer
 	from, to Target
 	path     string
@@ -144,40 +144,40 @@ type history struct {
 }
 
 // walk reports the changes of a span. It begins at the last base before the lower bound, or else at the first.
-func (h *history) walk(ctx context.Context, s span) error {
+func (l *changeLog) walk(ctx context.Context, s span) error {
 	var starts []start
 	for _, base := range s.Bases {
 		at := base.Base.At
-		if !h.from.Latest() && h.from.compare(at) > 0 || at.Index <= h.seen.Index {
+		if !l.from.Latest() && l.from.compare(at) > 0 || at.Index <= l.seen.Index {
 			starts = slices.Insert(starts, 0, start{s, base})
-		} else if h.to.compare(at) >= 0 {
+		} else if l.to.compare(at) >= 0 {
 			starts = append(starts, start{s, base})
 		}
 	}
 	for len(starts) > 0 {
-		err := h.replay(ctx, starts)
+		err := l.replay(ctx, starts)
 		if !archive.Unusable(err) {
-			if err == nil && s.Fault != nil && h.to.compare(s.To) > 0 {
-				h.faults = append(h.faults, s.Fault)
+			if err == nil && s.Fault != nil && l.to.compare(s.To) > 0 {
+				l.faults = append(l.faults, s.Fault)
 			}
 			return err
 		}
-		h.faults = append(h.faults, err)
+		l.faults = append(l.faults, err)
 		if _, unopened := errors.AsType[noBase](err); unopened {
 			break
 		}
-		starts = slices.DeleteFunc(starts, func(s start) bool { return s.base.Base.At.Index <= h.seen.Index })
+		starts = slices.DeleteFunc(starts, func(s start) bool { return s.base.Base.At.Index <= l.seen.Index })
 	}
 	return nil
 }
 
 // precedes reports whether a change is before the lower bound. The entry of the bound's own state is, unless it has the
 // bound's very time.
-func (h *history) precedes(m archive.Moment) bool {
-	if h.from.located && m.Index == h.from.low.Index {
-		return !m.Time.Equal(h.from.Time.Truncate(time.Millisecond))
+func (l *changeLog) precedes(m archive.Moment) bool {
+	if l.from.located && m.Index == l.from.low.Index {
+		return !m.Time.Equal(l.from.Time.Truncate(time.Millisecond))
 	}
-	return !h.from.Latest() && h.from.compare(m) > 0
+	return !l.from.Latest() && l.from.compare(m) > 0
 }
 
 // noBase wraps the errors of all bases that were tried.
@@ -185,28 +185,28 @@ type noBase struct{ error }
 
 func (e noBase) Unwrap() error { return e.error }
 
-func (h *history) replay(ctx context.Context, starts []start) error {
-	store, from, err := h.openFirst(ctx, starts, h.path, h.to.Revision)
+func (l *changeLog) replay(ctx context.Context, starts []start) error {
+	store, from, err := l.openFirst(ctx, starts, l.path, l.to.Revision)
 	if err != nil {
 		return noBase{err}
 	}
 	switch at := from.base.Base.At; {
-	case h.seen.Index != 0 && at.Revision > h.seen.Revision:
-		h.warn(fmt.Errorf("the backup lacks the changes after %v, up to %v", h.seen, at))
-	case h.seen.Index == 0 && at.Revision > 1 && (h.from.Latest() || h.from.compare(at) <= 0):
-		h.warn(fmt.Errorf("the changes begin after %v", at))
+	case l.seen.Index != 0 && at.Revision > l.seen.Revision:
+		l.warn(fmt.Errorf("the backup lacks the changes after %v, up to %v", l.seen, at))
+	case l.seen.Index == 0 && at.Revision > 1 && (l.from.Latest() || l.from.compare(at) <= 0):
+		l.warn(fmt.Errorf("the changes begin after %v", at))
 	}
-	run := h.newRun(store, from, h.to)
-	run.changed = func(c Change) error {
-		if c.Index <= h.seen.Index || h.precedes(c.Moment) {
+	playback := l.newPlayback(store, from, l.to)
+	playback.changed = func(c Change) error {
+		if c.Index <= l.seen.Index || l.precedes(c.Moment) {
 			return nil
 		}
-		c.TimeDoubtful = h.timeline.Doubts(from.chain, c.Index)
-		return h.changed(c)
+		c.TimeDoubtful = l.timeline.Doubts(from.chain, c.Index)
+		return l.changed(c)
 	}
-	err = run.replay(ctx, h.phase("Replaying"))
-	if run.at.Index > h.seen.Index {
-		h.seen = run.at
+	err = playback.replay(ctx, l.phase("Replaying"))
+	if playback.at.Index > l.seen.Index {
+		l.seen = playback.at
 	}
-	return errors.Join(err, discard(store, h.path))
+	return errors.Join(err, discard(store, l.path))
 }

@@ -20,7 +20,7 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 	type series struct {
 		kind                 archive.OriginKind
 		begins, after, lasts int
-		twin                 string
+		sameHistory          string
 	}
 	const empty, restored, running = archive.Empty, archive.Restored, archive.Running
 	first := series{kind: empty, lasts: 10}
@@ -38,9 +38,10 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 		"learner replaced": {
 			[]series{first, {kind: running, begins: 20, after: 5}}, "c1-0002"},
 		"twins": {
-			[]series{{kind: empty, after: 3, lasts: 11}, {kind: empty, lasts: 10, twin: "series1"}}, "c1-0001"},
+			[]series{{kind: empty, after: 3, lasts: 11}, {kind: empty, lasts: 10, sameHistory: "series1"}}, "c1-0001"},
 		"twins of a restore": {
-			[]series{first, {kind: restored, begins: 20}, {kind: running, begins: 20, after: 1, twin: "series2"}}, "c1-0003"},
+			[]series{first, {kind: restored, begins: 20}, {kind: running, begins: 20, after: 1, sameHistory: "series2"}},
+			"c1-0003"},
 		"started empty": {
 			[]series{first, {kind: empty, begins: 20, after: 5}}, "c1-0002 c1-0001"},
 		"a learner of an empty one": {
@@ -57,7 +58,7 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 				h := archivetest.New(t, store, i+1)
 				h.Now = h.Now.Add(time.Duration(s.begins) * time.Minute)
 				puts(h, s.after)
-				h.Origin = &archive.Origin{Kind: s.kind, At: h.Moment(), Twins: strings.Fields(s.twin)}
+				h.Origin = &archive.Origin{Kind: s.kind, At: h.Moment(), SameHistory: strings.Fields(s.sameHistory)}
 				h.Base()
 				h.Now = h.Now.Add(time.Duration(s.lasts) * time.Minute)
 				puts(h, 2)
@@ -134,13 +135,13 @@ func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
 	for _, lost := range []string{"/log/", "/log/|/parts/"} {
 		for _, overtaken := range []bool{true, false} {
 			store := &storetest.Memory{}
-			h, stray := archivetest.New(t, store, 1), archivetest.New(t, store, 1)
+			h, misdirected := archivetest.New(t, store, 1), archivetest.New(t, store, 1)
 			h.Base()
-			puts(stray, 2)
-			stray.Gap()
+			puts(misdirected, 2)
+			misdirected.Gap()
 			var names []string
-			stray.Edit = func(header *archive.Header) { names = append(names, header.Name) }
-			stray.Base()
+			misdirected.Edit = func(header *archive.Header) { names = append(names, header.Name) }
+			misdirected.Base()
 			for _, name := range names {
 				if regexp.MustCompile(lost).MatchString(name) {
 					must(t, store.Delete(t.Context(), name))

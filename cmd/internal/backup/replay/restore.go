@@ -64,8 +64,8 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 	if err != nil {
 		return Result{}, p.withoutBase(err)
 	}
-	run := r.newRun(store, from, p.target)
-	if fault := r.reach(ctx, run, p.earlier); fault != nil {
+	playback := r.newPlayback(store, from, p.target)
+	if fault := r.reach(ctx, playback, p.earlier); fault != nil {
 		if err := discard(store, path); err != nil {
 			return Result{}, errors.Join(fault, err)
 		}
@@ -85,8 +85,8 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 		r.warn(fmt.Errorf("%v was taken from chain %s; %w", p.target, from.chain.Name, p.others))
 	}
 	return Result{
-		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, Moment: run.at,
-		Open: !run.reached && p.target.Index == 0,
+		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, Moment: playback.at,
+		Open: !playback.reached && p.target.Index == 0,
 	}, nil
 }
 
@@ -131,27 +131,27 @@ func (p Plan) withoutBase(err error) error {
 
 // reach replays to the target. A fault beyond a confirmed moment that is the target is only a warning. earlier,
 // if not nil, is offered after a fault if it goes further than the replay.
-func (r Replayer) reach(ctx context.Context, run *run, earlier *span) error {
-	t, chain := run.target, run.from.chain
-	err := run.replay(ctx, r.phase("Replaying"))
+func (r Replayer) reach(ctx context.Context, playback *playback, earlier *span) error {
+	t, chain := playback.target, playback.from.chain
+	err := playback.replay(ctx, r.phase("Replaying"))
 	if err != nil && !archive.Unusable(err) {
 		return err
 	}
 	crashed := errors.Is(err, errCrashed)
-	if err != nil && (crashed || t.compare(run.checked) > 0 && t.Index != run.at.Index) {
-		if !crashed && earlier != nil && earlier.To.Index > run.checked.Index {
+	if err != nil && (crashed || t.compare(playback.checked) > 0 && t.Index != playback.at.Index) {
+		if !crashed && earlier != nil && earlier.To.Index > playback.checked.Index {
 			return withLastMoment(withKeyAdvice(err), earlier.chain.Name, earlier.To)
 		} else if !crashed {
-			return withLastMoment(withKeyAdvice(err), chain.Name, run.checked)
+			return withLastMoment(withKeyAdvice(err), chain.Name, playback.checked)
 		}
 		// To find the last moment of a revision, a replay would execute the entry again.
 		return fmt.Errorf("%w\n  the last moment that can be restored is %v: --chain %s --to-index %d", err,
-			run.checked, chain.Name, run.checked.Index)
+			playback.checked, chain.Name, playback.checked.Index)
 	}
-	if err == nil && !run.reached {
-		err = run.from.Fault
+	if err == nil && !playback.reached {
+		err = playback.from.Fault
 	}
-	run.reached = run.reached || err != nil
+	playback.reached = playback.reached || err != nil
 	if err != nil && t.Revision != 0 {
 		r.warn(fmt.Errorf("%w; the keys are complete, but the last changes to leases and users at %v may be missing",
 			err, t))

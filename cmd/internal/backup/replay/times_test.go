@@ -199,32 +199,33 @@ func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
 func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(8)
-		stray := archivetest.New(t, h.archive.Store, 2)
-		stray.Origin = &archive.Origin{Kind: archive.Running, Twins: []string{"series1"}}
-		puts(stray, 2)
-		stray.Run = &archive.RunHeader{First: 1, Since: stray.Moment()}
-		puts(stray, 1)
-		stray.Segment()
+		misdirected := archivetest.New(t, h.archive.Store, 2)
+		misdirected.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+		puts(misdirected, 2)
+		misdirected.Run = &archive.RunHeader{First: 1, Since: misdirected.Moment()}
+		puts(misdirected, 1)
+		misdirected.Segment()
 		wantRevisions(t, h.unsure(t))
 	})
 }
 
 // A segment that was meant for another store lands in a chain of the same name and series, from a wrong clock.
-func TestTimes_AStraySegmentEndsTheSpanAndDatesNothing(t *testing.T) {
+func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 	for _, beyond := range []uint64{1, 2} {
 		inBothFormats(t, func(t *testing.T, h *timed) {
 			h.work(6)
 			head := h.Segment()
-			stray, s := *head, *head.Segment
+			misdirected, s := *head, *head.Segment
 			s.Number, s.After, s.Last, s.End.Index = s.Number+beyond, s.Last, s.Last+1, s.Last+1
 			if s.End.Time = s.End.Time.Add(time.Hour); s.Run != nil {
 				s.Run = &archive.RunHeader{First: 1, Since: s.Run.Since}
 				s.Run.Since.Time = s.Run.Since.Time.Add(time.Hour)
 			}
-			stray.Name, stray.Previous, stray.Segment = archive.SegmentName(h.Chain, s.Number), "of another store", &s
-			object, err := archive.NewBuilder(nil).Seal(stray)
+			misdirected.Name = archive.SegmentName(h.Chain, s.Number)
+			misdirected.Previous, misdirected.Segment = "of another store", &s
+			object, err := archive.NewBuilder(nil).Seal(misdirected)
 			must(t, err)
-			must(t, h.archive.Store.Create(t.Context(), stray.Name, object.Data))
+			must(t, h.archive.Store.Create(t.Context(), misdirected.Name, object.Data))
 
 			chain, err := h.archive.Chain(t.Context(), h.Chain)
 			must(t, err)
@@ -244,12 +245,12 @@ func TestTimes_AStraySegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 func TestTimes_AShortChainThatBeginsJustBeforeTheWritersRun(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(8)
-		stray := archivetest.New(t, h.archive.Store, 2)
-		stray.Origin = &archive.Origin{Kind: archive.Running, Twins: []string{"series1"}}
-		stray.Now = stray.Now.Add(-3 * time.Second)
-		puts(stray, 2)
-		stray.Run = &archive.RunHeader{First: 1, Since: stray.Moment()}
-		stray.Segment()
+		misdirected := archivetest.New(t, h.archive.Store, 2)
+		misdirected.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+		misdirected.Now = misdirected.Now.Add(-3 * time.Second)
+		puts(misdirected, 2)
+		misdirected.Run = &archive.RunHeader{First: 1, Since: misdirected.Moment()}
+		misdirected.Segment()
 		wantRevisions(t, h.unsure(t))
 	})
 }
@@ -259,7 +260,7 @@ func TestTimes_OverlappingChainsWhoseClocksDisagree(t *testing.T) {
 		inBothFormats(t, func(t *testing.T, h *timed) {
 			h.work(8)
 			other := archivetest.New(t, h.archive.Store, 2)
-			other.Origin = &archive.Origin{Kind: archive.Running, Twins: []string{"series1"}}
+			other.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
 			other.Now = other.Now.Add(wrongBy)
 			puts(other, 2)
 			other.Run = &archive.RunHeader{First: 1, Since: other.Moment()}

@@ -88,7 +88,7 @@ func (v *verification) span(ctx context.Context, s span) error {
 		}
 		if err == nil {
 			sound = base
-			replayed, err = v.interval(ctx, v.newRun(store, start{s, base}, next), replayed)
+			replayed, err = v.interval(ctx, v.newPlayback(store, start{s, base}, next), replayed)
 			if err := discard(store, v.path); err != nil {
 				return err
 			}
@@ -102,8 +102,9 @@ func (v *verification) span(ctx context.Context, s span) error {
 	return nil
 }
 
-// interval compares a base with the replay that led to it, if any, and returns the digest at the run's target, if any.
-func (v *verification) interval(ctx context.Context, r *run, replayed *Digest) (*Digest, error) {
+// interval compares a base with the replay that led to it, if any, and returns the digest at the playback's target, if
+// any.
+func (v *verification) interval(ctx context.Context, r *playback, replayed *Digest) (*Digest, error) {
 	if replayed != nil {
 		own, err := r.store.Digest(ctx)
 		if err != nil {

@@ -29,9 +29,9 @@ type signs struct {
 	peerPort string
 }
 
-// knock looks for a process at the member's peer URLs. It sends no credentials. An accepted connection proves
+// probePeerPort looks for a process at the member's peer URLs. It sends no credentials. An accepted connection proves
 // nothing, because a proxy accepts it too.
-func (p *probe) knock(ctx context.Context) {
+func (p *probe) probePeerPort(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
 	defer cancel()
 	// Trusting no CA ends the handshake at the server's certificate.
@@ -79,9 +79,9 @@ func (f facts) listed(id string) bool {
 	return slices.ContainsFunc(f.members, func(m *member) bool { return m.ID == id })
 }
 
-// stray reports a member whose address answers for another cluster. That does not prove the member at fault: a stale
-// DNS name may lead to a healthy member of that cluster. removable means that this cluster can do without it.
-func (j *judgement) stray(m *member, removable bool) {
+// wrongCluster reports a member whose address answers for another cluster. That does not prove the member at fault: a
+// stale DNS name may lead to a healthy member of that cluster. removable means that this cluster can do without it.
+func (j *judgement) wrongCluster(m *member, removable bool) {
 	var ids []string
 	if m.otherMember != "" {
 		ids = append(ids, "member "+m.otherMember)

@@ -43,12 +43,12 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	cli.Each(probes, func(_ int, p *probe) {
 		p.earlier = p.sample
 		if p.answers() {
-			p.sample = p.look(ctx, p.statusError)
+			p.sample = p.takeSample(ctx, p.statusError)
 		}
 		p.read(ctx)
 		p.readMigration(ctx)
 		if p.statusError != "" && !p.follows() {
-			p.knock(ctx)
+			p.probePeerPort(ctx)
 		}
 		var err error
 		if !p.isTroupe() {
@@ -73,7 +73,7 @@ func (p *probe) connect(ctx context.Context) {
 			p.signs = signs{clientTLS: found.BadCertificate, silent: found.Silent, waiting: found.Waiting,
 				unreached: !found.Reachable}
 		}
-		p.sample = p.look(ctx, roster.Reason(err))
+		p.sample = p.takeSample(ctx, roster.Reason(err))
 		if p.statusError != "" {
 			p.close()
 		}
@@ -90,8 +90,8 @@ func (p *probe) close() {
 	}
 }
 
-// look takes a sample. clientError says why there is no client.
-func (p *probe) look(ctx context.Context, clientError string) sample {
+// takeSample takes a sample. clientError says why there is no client.
+func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 	s := sample{statusError: clientError}
 	var err error
 	if p.client != nil {

@@ -14,11 +14,13 @@ func TestJudge_WarnsOnlyIfOthersWaitBehindTheHeaviestClient(t *testing.T) {
 		listed, unlisted loadreport.Rates
 		failed, want     string
 	}{
-		"alone":        {want: `on m0, client greedy makes 100% of the load, mostly on /a/\x1b (500 calls`},
-		"others pass":  {listed: loadreport.Rates{Calls: 100, WaitedSeconds: 0.5}, want: "No check failed"},
-		"one delay":    {listed: loadreport.Rates{Calls: 0.2, WaitedSeconds: 0.05}, want: "No check failed"},
-		"another":      {loadreport.Rates{Calls: 10, WaitedSeconds: 2}, loadreport.Rates{Calls: 900}, "load", "of other wait 200ms"},
-		"many, little": {unlisted: loadreport.Rates{Calls: 10, WaitedSeconds: 2}, failed: "load", want: "clients' calls wait"},
+		"alone":       {want: `on m0, client greedy makes 100% of the load, mostly on /a/\x1b (500 calls`},
+		"others pass": {listed: loadreport.Rates{Calls: 100, WaitedSeconds: 0.5}, want: "No check failed"},
+		"one delay":   {listed: loadreport.Rates{Calls: 0.2, WaitedSeconds: 0.05}, want: "No check failed"},
+		"another": {loadreport.Rates{Calls: 10, WaitedSeconds: 2}, loadreport.Rates{Calls: 900}, "load",
+			"of other wait 200ms"},
+		"many, little": {unlisted: loadreport.Rates{Calls: 10, WaitedSeconds: 2}, failed: "load",
+			want: "clients' calls wait"},
 	} {
 		f, r := cluster(t, 3, 3), &loadreport.Report{Total: greedy.Rates, Clients: []loadreport.Row{greedy}}
 		if c.listed.Calls > 0 {

@@ -52,7 +52,7 @@ func (j *judgement) reachability() {
 			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
 				"If it is not hung, check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
 		case !m.follows() && j.foreign(m):
-			j.stray(m, removable)
+			j.wrongCluster(m, removable)
 		case !m.answers():
 			j.absent(m, removable)
 		case !m.follows() && server != nil:

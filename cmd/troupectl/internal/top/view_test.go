@@ -18,7 +18,8 @@ func afterKeys(t *testing.T, typed string) string {
 			Prefixes:    []loadreport.Row{row("/small/", 40, 90), row("/large/", 30, 1)},
 			Clients:     []loadreport.Row{{Name: "app\x1b[2J", Mostly: "/small/"}},
 			Connections: []loadreport.Row{{Name: "10.0.0.1:5", Client: "app"}}}},
-		{Name: "m2", load: &loadreport.Report{Total: loadreport.Rates{Weight: 30}, Prefixes: []loadreport.Row{row("/large/", 30, 1)}}},
+		{Name: "m2", load: &loadreport.Report{Total: loadreport.Rates{Weight: 30},
+			Prefixes: []loadreport.Row{row("/large/", 30, 1)}}},
 		{Name: "etcd"},
 	}}
 	keys := make(chan string, len(typed))

@@ -10,24 +10,24 @@ import (
 	"troupe/proto"
 )
 
-// strayedChain is a chain that is written object by object, and has a stray far beyond its end.
-type strayedChain struct {
+// manualChain is a chain that is written object by object, and has a misdirected segment far beyond its end.
+type manualChain struct {
 	t       *testing.T
 	archive archive.Archive
 	head    *archive.Header
 }
 
-const strayedName = "c1-0001"
+const manualChainName = "c1-0001"
 
-func newStrayedChain(t *testing.T, last proto.Index, elapsed time.Duration) *strayedChain {
-	c := &strayedChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
-	c.create(archive.Header{Name: archive.SegmentName(strayedName, 21), Previous: "in another store",
+func newMisdirectedChain(t *testing.T, last proto.Index, elapsed time.Duration) *manualChain {
+	c := &manualChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
+	c.create(archive.Header{Name: archive.SegmentName(manualChainName, 21), Previous: "in another store",
 		Segment: &archive.Segment{Number: 21, After: last, Last: last,
 			Run: &archive.RunHeader{First: 1, ElapsedMillis: elapsed.Milliseconds()}}})
 	return c
 }
 
-func (c *strayedChain) create(h archive.Header) *archive.Header {
+func (c *manualChain) create(h archive.Header) *archive.Header {
 	h.Series = "s"
 	object, err := archive.NewBuilder(nil).Seal(h)
 	if err == nil {
@@ -39,28 +39,28 @@ func (c *strayedChain) create(h archive.Header) *archive.Header {
 	return object.Header
 }
 
-func (c *strayedChain) addSegment(last proto.Index, elapsed time.Duration) {
+func (c *manualChain) addSegment(last proto.Index, elapsed time.Duration) {
 	h := archive.Header{Segment: &archive.Segment{Number: 1, Last: last,
 		Run: &archive.RunHeader{First: 1, ElapsedMillis: elapsed.Milliseconds()}}}
 	if c.head != nil {
 		h.Previous, h.Segment.Number, h.Segment.After = c.head.Checksum, c.head.Segment.Number+1, c.head.Segment.Last
 	}
-	h.Name = archive.SegmentName(strayedName, h.Segment.Number)
+	h.Name = archive.SegmentName(manualChainName, h.Segment.Number)
 	c.head = c.create(h)
 }
 
 // addBase adds a base at the head.
-func (c *strayedChain) addBase() {
+func (c *manualChain) addBase() {
 	s := c.head.Segment
 	id := archive.NewBaseID(scriptStart.Add(time.Duration(s.Run.ElapsedMillis) * time.Millisecond))
-	part := c.create(archive.Header{Name: archive.PartName(strayedName, id, 1)})
-	c.create(archive.Header{Name: archive.BaseName(strayedName, id), Previous: part.Checksum,
+	part := c.create(archive.Header{Name: archive.PartName(manualChainName, id, 1)})
+	c.create(archive.Header{Name: archive.BaseName(manualChainName, id), Previous: part.Checksum,
 		Base: &archive.Base{At: archive.Moment{Index: s.Last}, Parts: 1, Segment: s.Number,
 			SegmentChecksum: c.head.Checksum, ElapsedMillis: s.Run.ElapsedMillis}})
 }
 
-func (c *strayedChain) tail() *archive.Tail {
-	t, err := c.archive.Tail(c.t.Context(), strayedName)
+func (c *manualChain) tail() *archive.Tail {
+	t, err := c.archive.Tail(c.t.Context(), manualChainName)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -68,18 +68,19 @@ func (c *strayedChain) tail() *archive.Tail {
 }
 
 // planAsOldChain returns what a member of a later chain, whose end is at an index, deletes of the chain.
-func (c *strayedChain) planAsOldChain(member *core, second int64, last proto.Index) archive.Pruning {
+func (c *manualChain) planAsOldChain(member *core, second int64, last proto.Index) archive.Pruning {
 	base := &archive.Header{Checksum: "later", Base: &archive.Base{At: archive.Moment{Index: last}}}
 	member.now = time.Unix(second, 0)
 	member.headClock.zero = member.now
-	member.upkeep = &upkeep{links: []link{{strayedName, "s"}}, chain: &archive.Tail{Chain: &archive.Chain{}},
-		head: &archive.Header{Segment: &archive.Segment{Last: last}}, newest: base}
+	member.maintenance = &maintenance{joined: []chainRef{{manualChainName, "s"}},
+		chain: &archive.Tail{Chain: &archive.Chain{}},
+		head:  &archive.Header{Segment: &archive.Segment{Last: last}}, newest: base}
 	member.pruneOldChains([]*archive.Tail{c.tail()})
-	return member.upkeep.running.(prune).plans[0]
+	return member.maintenance.running.(prune).plans[0]
 }
 
-func TestPruning_StrayDoesNotAgeBases(t *testing.T) {
-	chain := newStrayedChain(t, 500, time.Hour)
+func TestPruning_MisdirectedSegmentDoesNotAgeBases(t *testing.T) {
+	chain := newMisdirectedChain(t, 500, time.Hour)
 	chain.addSegment(10, time.Second)
 	chain.addBase()
 	chain.addSegment(20, 2*time.Second)
@@ -101,7 +102,7 @@ func TestPruning_StrayDoesNotAgeBases(t *testing.T) {
 	}
 }
 
-func TestPruning_ChainThatGrowsBelowAStrayStays(t *testing.T) {
+func TestPruning_ChainThatGrowsBelowAMisdirectedSegmentStays(t *testing.T) {
 	for _, c := range []struct {
 		// The old chain gets a segment that ends at grown 5 s after it was first seen, and the current one ends at last.
 		grown, last proto.Index
@@ -109,7 +110,7 @@ func TestPruning_ChainThatGrowsBelowAStrayStays(t *testing.T) {
 		expires int64
 	}{{grown: 20, last: 30, expires: 15}, {grown: 40, last: 30}} {
 		t.Run(fmt.Sprintf("to %d", c.grown), func(t *testing.T) {
-			chain := newStrayedChain(t, 5, time.Second)
+			chain := newMisdirectedChain(t, 5, time.Second)
 			chain.addSegment(10, time.Second)
 			chain.addBase()
 			member := newCore(Settings{Retention: 10 * time.Second})
@@ -128,7 +129,7 @@ func TestPruning_ChainThatGrowsBelowAStrayStays(t *testing.T) {
 
 func TestPruning_ChainThatGrowsAfterThePlanStays(t *testing.T) {
 	for _, grows := range []bool{false, true} {
-		chain := &strayedChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
+		chain := &manualChain{t: t, archive: archive.Archive{Store: &storetest.Memory{}}}
 		chain.addSegment(10, time.Second)
 		chain.addBase()
 		member := newCore(Settings{Retention: 10 * time.Second})

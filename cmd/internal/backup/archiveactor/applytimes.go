@@ -9,9 +9,9 @@ import (
 	"troupe/proto"
 )
 
-// timeline has the moments that the member has been in and the archive lacks, by index, with monotonic times. Raft
+// applyTimes has the moments that the member has been in and the archive lacks, by index, with monotonic times. Raft
 // entries carry no time, so an entry gets that of the first moment that includes it.
-type timeline struct {
+type applyTimes struct {
 	marks []archive.Moment
 	// coarseness is the binary logarithm of the resolution in milliseconds.
 	coarseness int
@@ -47,9 +47,9 @@ func (p *period) vouches(index proto.Index) bool {
 	return !p.since.Time.IsZero() && index > p.since.Index
 }
 
-func (t *timeline) present() *period { return t.periods[len(t.periods)-1] }
+func (t *applyTimes) present() *period { return t.periods[len(t.periods)-1] }
 
-func (t *timeline) last() archive.Moment {
+func (t *applyTimes) last() archive.Moment {
 	if len(t.marks) == 0 {
 		return archive.Moment{}
 	}
@@ -57,7 +57,7 @@ func (t *timeline) last() archive.Moment {
 }
 
 // setClock begins the first period, and another when the wall clock has stepped.
-func (t *timeline) setClock(now time.Time, offset time.Duration) {
+func (t *applyTimes) setClock(now time.Time, offset time.Duration) {
 	if len(t.periods) == 0 || (offset-t.present().offset).Abs() >= stepMin {
 		t.stepped = now
 		t.beginPeriod(offset)
@@ -66,7 +66,7 @@ func (t *timeline) setClock(now time.Time, offset time.Duration) {
 
 // beginPeriod takes over the entries of the present period if that has none, or if there are too many periods. They
 // precede its first confirmed moment, so it does not vouch for them.
-func (t *timeline) beginPeriod(offset time.Duration) {
+func (t *applyTimes) beginPeriod(offset time.Duration) {
 	p := &period{after: t.last().Index, offset: offset}
 	if n := len(t.periods); n == periodsMax || n > 0 && t.present().after == p.after {
 		p.after, t.periods = t.present().after, t.periods[:n-1]
@@ -75,7 +75,7 @@ func (t *timeline) beginPeriod(offset time.Duration) {
 }
 
 // add notes a moment, which begins a period if no quorum has confirmed the member for too long.
-func (t *timeline) add(m archive.Moment) {
+func (t *applyTimes) add(m archive.Moment) {
 	p := t.present()
 	if !p.since.Time.IsZero() && m.Time.Sub(p.asked) > archive.ClockTolerance {
 		t.beginPeriod(p.offset)
@@ -88,7 +88,7 @@ func (t *timeline) add(m archive.Moment) {
 
 // confirm notes that the member had, at a moment, all that a quorum had committed when it asked. A step of the wall
 // clock meanwhile may have been a suspension, which the monotonic clock does not count.
-func (t *timeline) confirm(asked time.Time, at archive.Moment) {
+func (t *applyTimes) confirm(asked time.Time, at archive.Moment) {
 	t.add(at)
 	if at.Time.Sub(asked) > archive.ClockTolerance || asked.Before(t.stepped) {
 		return
@@ -107,7 +107,7 @@ func (t *timeline) confirm(asked time.Time, at archive.Moment) {
 }
 
 // addMark replaces the last mark if both are in the same step of the resolution.
-func (t *timeline) addMark(m archive.Moment) {
+func (t *applyTimes) addMark(m archive.Moment) {
 	if n := len(t.marks); n > 1 && t.last().Time.UnixMilli()>>t.coarseness == m.Time.UnixMilli()>>t.coarseness {
 		t.marks[n-1] = m
 		return
@@ -124,7 +124,7 @@ func (t *timeline) addMark(m archive.Moment) {
 }
 
 // trim forgets the moments before the last one that is at or before an index.
-func (t *timeline) trim(through proto.Index) {
+func (t *applyTimes) trim(through proto.Index) {
 	t.marks = slices.Delete(t.marks, 0, max(0, countThrough(t.marks, through)-1))
 	if len(t.marks) < marksMax/4 {
 		t.coarseness = 0
@@ -135,7 +135,7 @@ func (t *timeline) trim(through proto.Index) {
 }
 
 // periodOf returns the period of a mark, and its last entry.
-func (t *timeline) periodOf(index proto.Index) (p *period, through proto.Index) {
+func (t *applyTimes) periodOf(index proto.Index) (p *period, through proto.Index) {
 	for i, next := range t.periods[1:] {
 		if index <= next.after {
 			return t.periods[i], next.after
@@ -145,7 +145,7 @@ func (t *timeline) periodOf(index proto.Index) (p *period, through proto.Index) 
 }
 
 // appliedAt returns when the member applied an entry, if that was soon after its commit.
-func (t *timeline) appliedAt(index proto.Index) (at time.Time, known bool) {
+func (t *applyTimes) appliedAt(index proto.Index) (at time.Time, known bool) {
 	i := countThrough(t.marks, index-1)
 	if index == 0 || i == len(t.marks) || i == 0 && t.marks[0].Index != index {
 		return at, false

@@ -11,8 +11,8 @@ import (
 	"troupe/proto"
 )
 
-// run is one replay from a base.
-type run struct {
+// playback is one replay from a base.
+type playback struct {
 	decoder
 	store *Store
 	// changed, if set, is told of each revision.
@@ -24,17 +24,17 @@ type run struct {
 	reached bool
 }
 
-func (r Replayer) newRun(store *Store, from start, t Target) *run {
+func (r Replayer) newPlayback(store *Store, from start, t Target) *playback {
 	at := from.base.Base.At
 	d := decoder{archive: r.Archive, from: from, target: t, membership: store.State().Membership}
 	if starts := from.startsBefore(t); len(starts) > 0 {
 		d.floor = starts[0].base.Base.At.Index
 	}
-	return &run{decoder: d, store: store, at: at, checked: at}
+	return &playback{decoder: d, store: store, at: at, checked: at}
 }
 
 // replay applies the entries up to the target or the end of the span.
-func (r *run) replay(ctx context.Context, progress func(done, total int64)) error {
+func (r *playback) replay(ctx context.Context, progress func(done, total int64)) error {
 	before := r.from.base.Base.LogBytes
 	total := r.logBytes(ctx) - before
 	for c := range r.chunks(ctx) {
@@ -69,7 +69,7 @@ func (r *run) replay(ctx context.Context, progress func(done, total int64)) erro
 }
 
 // logBytes returns LogBytes of the segment that holds the target. It is only for showing progress.
-func (r *run) logBytes(ctx context.Context) (bytes int64) {
+func (r *playback) logBytes(ctx context.Context) (bytes int64) {
 	first := r.from.base.Base.Segment + 1
 	sort.Search(int(r.from.Last+1-first), func(i int) bool {
 		h, err := r.archive.SegmentHeader(ctx, r.from.chain.Name, first+uint64(i))
@@ -86,7 +86,7 @@ func (r *run) logBytes(ctx context.Context) (bytes int64) {
 }
 
 // check compares the revision with the End of a segment, if the store is there.
-func (r *run) check(segment *archive.Header) error {
+func (r *playback) check(segment *archive.Header) error {
 	end := segment.Segment.End
 	if end.Index != r.at.Index {
 		return nil
@@ -104,7 +104,7 @@ func (r *run) check(segment *archive.Header) error {
 
 // apply executes a chunk. An entry raises the revision by at most one, so a batch with no more entries than revisions
 // are left cannot pass the target. At the target each entry goes alone, and the store drops the one that passes it.
-func (r *run) apply(ctx context.Context, c chunk) error {
+func (r *playback) apply(ctx context.Context, c chunk) error {
 	for commands, details := c.commands, c.details; len(commands) > 0; {
 		n := len(commands)
 		if r.target.Revision != 0 {
@@ -124,7 +124,7 @@ func (r *run) apply(ctx context.Context, c chunk) error {
 	return nil
 }
 
-func (r *run) execute(ctx context.Context, commands []proto.Command, details []detail) error {
+func (r *playback) execute(ctx context.Context, commands []proto.Command, details []detail) error {
 	last := details[len(details)-1]
 	batch := &proto.Batch{Commands: commands, Membership: last.membership}
 	for _, d := range details {

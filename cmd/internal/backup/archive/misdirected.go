@@ -7,8 +7,8 @@ import (
 
 // A stray is a segment that was on its way to one store when another was mounted. That store may have a chain of the
 // same name and series, where the stray then takes the next number, or a later one. No name can prevent that, because
-// the store may be a copy of the first. So members never add to a stray, which keeps it at the end of its chain, and
-// readers check the link there.
+// the store may be a copy of the first. So members never add to a misdirected segment, which keeps it at the end of its
+// chain, and readers check the link there.
 
 // CheckJoinable returns an ObjectError unless a chain's last segment is known to belong to this store: it is the first,
 // or it continues the one before it, or a base names it.
@@ -30,8 +30,8 @@ func (a Archive) CheckJoinable(ctx context.Context, head *Header) error {
 	return fault
 }
 
-// checkStray returns an ObjectError if the chain has a valid segment before h that h does not continue.
-func (a Archive) checkStray(ctx context.Context, c *Chain, h *Header) error {
+// checkMisdirected returns an ObjectError if the chain has a valid segment before h that h does not continue.
+func (a Archive) checkMisdirected(ctx context.Context, c *Chain, h *Header) error {
 	if _, listed := slices.BinarySearch(c.segments, h.Segment.Number-1); !listed || c.baseNames(h) {
 		return nil
 	}

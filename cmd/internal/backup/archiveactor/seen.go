@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// sightings has when this process first saw each object. That bounds its age from below, whatever any wall clock says.
-type sightings map[string]sighting
+// seenObjects has when this process first saw each object. That bounds its age from below, whatever any wall clock
+// says.
+type seenObjects map[string]seenObject
 
 // unanswered precedes the ID of a base whose last object this process has failed to store.
 const unanswered = "unanswered "
 
-type sighting struct {
+type seenObject struct {
 	first, last time.Time
 	// content is known only for a base that pruning was about to rely on.
 	content content
@@ -23,7 +24,7 @@ type content struct {
 	damage error
 }
 
-func (s sightings) age(object string, now time.Time) time.Duration {
+func (s seenObjects) age(object string, now time.Time) time.Duration {
 	seen, known := s[object]
 	if !known {
 		seen.first = now
@@ -33,13 +34,13 @@ func (s sightings) age(object string, now time.Time) time.Duration {
 	return now.Sub(seen.first)
 }
 
-func (s sightings) setContent(base string, c content) {
+func (s seenObjects) setContent(base string, c content) {
 	if seen, known := s[base]; known {
 		seen.content = c
 		s[base] = seen
 	}
 }
 
-func (s sightings) forget(before time.Time) {
-	maps.DeleteFunc(s, func(_ string, seen sighting) bool { return seen.last.Before(before) })
+func (s seenObjects) forget(before time.Time) {
+	maps.DeleteFunc(s, func(_ string, seen seenObject) bool { return seen.last.Before(before) })
 }
