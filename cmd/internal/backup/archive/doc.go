@@ -1,9 +1,14 @@
 // Package archive is the format of continuous backups, and reads, describes and prunes them. docs/archive-format.md
 // specifies it.
 //
-// A chain is an unbroken sequence of a cluster's committed raft entries, in numbered segments, with bases: copies of
-// the database, in parts, from which the entries can be replayed. A series is the chains of one history, with a gap
-// between each two. Objects are small and never change.
+// Objects are small and never change. The terms, from the smallest to the largest:
+//
+//   - A moment is the cluster's state after one raft entry, with its revision and time.
+//   - A segment is a numbered object with committed entries. A base is a copy of the database, stored in parts.
+//   - A chain is an unbroken sequence of segments, with the bases to replay them from. Its head is its last segment.
+//   - A span is the moments of a chain that can be restored. A run is the segments that one clock has dated.
+//   - A series is the chains that members have written one after the other, with a gap between each two.
+//   - A history is the series that hold the past of one cluster.
 package archive
 
 import (

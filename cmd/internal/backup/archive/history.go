@@ -96,9 +96,14 @@ func (c *Chain) Cluster() string {
 	return cluster
 }
 
-// continues reports whether a member has begun h in the cluster of an earlier history, after that had ended or in a gap
-// that holds all of h. So does a learner that replaces the one that was archiving. It has no WAL from that time with
-// which to prove it.
+// continues reports whether h is the same cluster as an earlier history, although no writer has proven that.
+//
+// A learner that replaces the only archiving member has no WAL from before it joined, so it must begin a new series. If
+// that counted as another cluster, a restore of the latest moment would be refused as ambiguous.
+//
+// So h continues the earlier history if both have one cluster ID, h began in a running cluster, and index, revision and
+// time fit: for example, the earlier history ends with entry 500 at 10:00, and h begins with 520 at 10:05. Chains that
+// begin after the end of h are left out of that comparison, because the replaced member may have returned.
 func (h History) continues(earlier History) bool {
 	o, end := h.first().origin(), h.End()
 	before := slices.DeleteFunc(slices.Clone(earlier), func(c *Chain) bool {

@@ -5,10 +5,14 @@ import (
 	"slices"
 )
 
-// A stray is a segment that was on its way to one store when another was mounted. That store may have a chain of the
-// same name and series, where the stray then takes the next number, or a later one. No name can prevent that, because
-// the store may be a copy of the first. So members never add to a misdirected segment, which keeps it at the end of its
-// chain, and readers check the link there.
+// A misdirected segment was on its way to one store when another was mounted at the same URL. That store may be a copy
+// of the first, with a chain of the same name and series, so no choice of names can keep the segment out of it.
+//
+// For example, m1 uploads segment 21 just as a copy that ends with segment 12 is mounted. The copy's chain now seems to
+// end with 21. If a member added 22 there, it would report a fresh backup, although no restore gets past 12.
+//
+// So a member adds to a chain only if the last segment is known to belong there. That keeps a misdirected segment at
+// the end of its chain, which is where readers check the link.
 
 // CheckJoinable returns an ObjectError unless a chain's last segment is known to belong to this store: it is the first,
 // or it continues the one before it, or a base names it.

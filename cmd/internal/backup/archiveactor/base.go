@@ -107,8 +107,11 @@ func (c *core) uploadNextPart() {
 	}
 }
 
-// completeBase uploads the last object of a base that waits for the chain, if that has reached the base's index. Until
-// then the chain could still continue with the entries of a copy of this cluster.
+// completeBase uploads the last object of a base, once the chain has reached the base's index.
+//
+// For example, the base holds entry 120, and the chain ends with 100. A copy of this cluster that was made at entry 110
+// could still continue the chain with its own 111 to 130. A restore would then replay the copy's 121 to 130 onto this
+// cluster's database. Once the chain holds this cluster's 120, the copy's WAL no longer matches it.
 func (c *core) completeBase() bool {
 	pass, head := c.maintenance, c.last.head
 	if pass.running != nil || head == nil || head.Segment.Last < pass.base.header.Base.At.Index {

@@ -26,6 +26,10 @@ const (
 
 // compare checks that a chain that ends with this segment holds the member's history, and that the WAL continues it.
 // The state's function gets the verdict as the message compared.
+//
+// A cluster that is bootstrapped again with the same flags has the same ID, and soon the same indexes and terms. If it
+// continued the old chain, a restore would mix two clusters. Request IDs do differ, so the WAL must hold the segment's
+// anchor: if the chain's last request is 7a3 at index 90, entry 90 of the WAL must be request 7a3 too.
 func (c *core) compare(h *archive.Header) {
 	c.round.candidate = h
 	switch s, head := h.Segment, c.chain.head; {

@@ -74,8 +74,10 @@ func (c *core) refusePlaintext(chain string) {
 	c.endRound(c.search.refusal)
 }
 
-// waitsForEncryptedChain ends the round of a member without keys that is about to begin the only chain of its cluster.
-// Only a chain can tell it that the other members encrypt, so they get a head start.
+// waitsForEncryptedChain ends the round of a member without keys that is about to begin its cluster's only chain.
+//
+// If m1 and m2 have --backup-encrypt-to and m3 lacks it by mistake, m3 must not store the data in plaintext. It refuses
+// once it sees an encrypted chain, but an empty store has none. So m3 gives the others a head start.
 func (c *core) waitsForEncryptedChain() bool {
 	s := &c.search
 	if len(c.cfg.keys) > 0 || c.alone || s.metPlaintext {

@@ -8,8 +8,14 @@ import (
 	"troupe/cmd/internal/backup/archive"
 )
 
-// otherChains is what a member knows of the other chains of its cluster. It looks at them soon after it has joined its
-// own, and then ever more rarely. That is part of a round, because only one job can read the WAL.
+// otherChains is what a member knows of the other chains with its cluster's ID.
+//
+// In a store without conditional writes, m1 and m2 each write a series of their own, which a reader cannot tell from
+// two clusters with the same ID. So if m1 finds the end of m2's series in its own WAL, it names that series in
+// archive.Origin.SameHistory.
+//
+// A member checks soon after it has joined its chain, and then ever more rarely. The check is part of a round, because
+// only one job can read the WAL.
 type otherChains struct {
 	next  time.Time
 	pause time.Duration

@@ -12,6 +12,11 @@ import (
 )
 
 // baseAge returns the least age of a base in a chain with this elapsed time.
+//
+// A wall clock that jumps a month ahead would expire all bases but the newest, so pruning uses two monotonic counts:
+// for how long this process has seen the base, and how far the chain's elapsed time has grown since the base. Both can
+// only be too low. For example, a base from hour 10 of a chain that is at hour 34 is 24 hours old, even if the cluster
+// was down for a week in between.
 func (c *core) baseAge(base *archive.Header, elapsed time.Duration) time.Duration {
 	age := c.seen.age(base.Checksum, c.now)
 	if at, known := base.Base.Elapsed(); known {
@@ -123,8 +128,12 @@ func (c *core) checkOldChains() {
 	c.runMaintenance(checkOldChains{old})
 }
 
-// pruneOldChains prunes each down to its newest base. That goes too once the current chain can be restored, and the old
-// one's last state has been out of date for the retention.
+// pruneOldChains prunes the chains that the member has left. Each keeps its newest base until the whole chain expires.
+//
+// An old chain may be the only backup, and its end may have been the cluster's state until long after it was written.
+// So it expires only if the current chain can be restored, and has had later entries for the whole retention. For
+// example, with a retention of a day, chain 1 ends on Monday and chain 2 begins on Friday: chain 1 stays until
+// Saturday.
 func (c *core) pruneOldChains(chains []*archive.Tail) {
 	pass := c.maintenance
 	var plans []archive.Pruning

@@ -60,7 +60,8 @@ func (c *core) checkHead() {
 	c.emit(run{c.headCheck()})
 }
 
-// headCheck is thorough unless the head can be in one store only, in which this process has seen the segment before it.
+// headCheck also checks that the head continues the segment before it, unless this process stored the head at its first
+// attempt. After a second attempt the same segment can be in two stores, so finding it does not identify the store.
 func (c *core) headCheck() checkHead { return checkHead{c.chain.head, !c.chain.storedOnce} }
 
 func (c *core) segmentDue() bool {

@@ -70,6 +70,10 @@ func (r Replayer) Timeline(ctx context.Context, h archive.History, scanMax int) 
 }
 
 // locate bounds a target's time by two moments. Other targets need no clock.
+//
+// Only a trusted run can date a moment. If one run ends at 10:00 with revision 50 and the next begins at 10:30 with
+// revision 80, 10:15 could mean any revision between them, and the location carries that doubt. If both have revision
+// 50, no key has changed, and 10:15 means the end of the first run.
 func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (location, error) {
 	if t.Time.IsZero() {
 		return location{target: t}, nil
