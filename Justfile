@@ -17,20 +17,24 @@ dev *args:
 # formatting, vet, layering, tidy modules; golangci-lint too if it is there
 check:
     @files=$(git ls-files '*.go' | xargs gofmt -l); [ -z "$files" ] || { echo "gofmt: $files"; exit 1; }
-    go vet -pgo=off -tags compat,long,kubernetes ./...
+    go vet -pgo=off -tags slow,compat,long,kubernetes ./...
     go test -count=1 -run Layering ./actors
     for module in . cmd/packaging/{roots,etcdtools} integration/release/apidiff integration/peers{,/bench,/etcd35}; do (cd $module && go mod tidy -diff); done
-    if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags compat,long,kubernetes --new-from-rev c285bf6; fi
+    if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags slow,compat,long,kubernetes --new-from-rev c285bf6; fi
 
 # the default tier, which needs only Go: just test, just test ./raftactor/...
 test packages="./...":
     go test -pgo=off -vet=off {{packages}}
 
+# the default tier and the slow one, which also needs only Go: just slow, just slow ./integration/cluster/...
+slow packages="./...":
+    go test -pgo=off -vet=off -tags slow -p 3 -timeout 30m {{packages}}
+
 # the tier that needs etcd and its tools, Chromium, npm, curl or promtool
 compat:
     bash .ci/tier compat -p 3
 
-# the tier of campaigns, with more seeds for the simulators and with the packages installed; about an hour
+# the tier of campaigns, with more seeds for the simulator and with the packages installed; about an hour
 long: release release-test
     bash .ci/tier long -count=1 -timeout 0 -skip TestInstall_
     RAPID_SEED=0 go test -pgo=off -count=1 {{rooms}} ./authactor/...
@@ -87,7 +91,7 @@ chaos *args:
 # members with --initial-cluster-state=auto lose their data under load: just wipes rounds=50 megabytes=100 seed=17
 wipes *args:
     flags=(-wipes.rounds=50 -wipes.megabytes=100 -wipes.ttl=10 -wipes.defaults); for a in {{args}}; do flags+=("-wipes.$a"); done; \
-    go test -pgo=off -count=1 -v -timeout 0 ./integration/cluster/auto -run Wipes "${flags[@]}"
+    go test -pgo=off -tags slow -count=1 -v -timeout 0 ./integration/cluster/auto -run Wipes "${flags[@]}"
 
 # the same scenarios on troupe and etcd, over bad links (Linux; see docs/parity.md): just parity seed=1 count=150
 parity *args:
@@ -102,12 +106,12 @@ powercut *args:
 
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
-    rounds={{rounds}}; go test -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
+    rounds={{rounds}}; go test -tags slow -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
 
 # seven members, and three far apart, under load without an election: just stability minutes=5 puts=200
 stability *args:
     flags=(-failover.minutes=5); for a in {{args}}; do flags+=("-failover.$a"); done; \
-    go test -count=1 -v -timeout 0 -parallel 3 ./integration/cluster/failover -run Stability "${flags[@]}"
+    go test -tags slow -count=1 -v -timeout 0 -parallel 3 ./integration/cluster/failover -run Stability "${flags[@]}"
 
 # kubeadm, kube-apiserver and kubectl on three members, in private namespaces (Linux): just kubernetes objects=300
 kubernetes *args:

@@ -322,7 +322,7 @@ func checkHeadings(s source) []string {
 }
 
 // testConstraints are the build constraints of the test files that some tier or recipe runs.
-var testConstraints = []string{"compat", "long", "kubernetes", "unix", "race", "!race"}
+var testConstraints = []string{"slow", "compat", "long", "kubernetes", "unix", "race", "!race"}
 
 // checkTier finds test files that nothing would run. .ci/tier selects files by the exact text of their constraint.
 func checkTier(s source) []string {

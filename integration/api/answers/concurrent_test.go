@@ -102,6 +102,7 @@ func (r *round) run() {
 }
 
 func TestAnswers_EqualTheModelAtTheirRevision(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's Observe may report a later revision than its value's")
 	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}})
 	// A small, fixed window makes the server wait in the middle of a stream.

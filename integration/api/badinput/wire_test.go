@@ -80,6 +80,7 @@ func TestBadInput_RandomBytesAsMessages(t *testing.T) {
 }
 
 func TestBadInput_ManyClientVersionsDoNotGrowTheMetricsWithoutBound(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd keeps one series for each text that a client calls its version")
 	surviving(t, func(s *harness.Server) {
@@ -108,6 +109,7 @@ func TestBadInput_ManyClientVersionsDoNotGrowTheMetricsWithoutBound(t *testing.T
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 func TestBadInput_GarbageAndHalfOpenConnections(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	random := randomBytes(0, 100_000)
 	texts := map[string][]byte{
@@ -150,6 +152,7 @@ func TestBadInput_GarbageAndHalfOpenConnections(t *testing.T) {
 
 // The peer port is as public as the client port.
 func TestBadInput_GarbageOnThePeerPort(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	surviving(t, func(s *harness.Server) {
 		address := s.PeerURL[len("http://"):]

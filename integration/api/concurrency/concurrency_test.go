@@ -30,6 +30,7 @@ func session(t *testing.T, s *harness.Server, ttl int) *concurrency.Session {
 }
 
 func TestConcurrency_LockHasOneHolderAtATime(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
@@ -66,6 +67,7 @@ func TestConcurrency_LockHasOneHolderAtATime(t *testing.T) {
 }
 
 func TestConcurrency_LockPassesOnWhenItsHolderDies(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
@@ -84,6 +86,7 @@ func TestConcurrency_LockPassesOnWhenItsHolderDies(t *testing.T) {
 }
 
 func TestConcurrency_AFormerHolderIsFenced(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	client, ctx := s.Client(t), harness.Context(t, limit)
@@ -116,6 +119,7 @@ func TestConcurrency_AFormerHolderIsFenced(t *testing.T) {
 }
 
 func TestConcurrency_ElectionHandsOverAndObserversSeeIt(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)
@@ -165,6 +169,7 @@ func TestConcurrency_ElectionHandsOverAndObserversSeeIt(t *testing.T) {
 
 // Money moved by concurrent transactions is neither made nor lost: reads and the write of one are one revision.
 func TestConcurrency_TransactionalMemoryKeepsTheSum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, limit)

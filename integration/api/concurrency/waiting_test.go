@@ -69,6 +69,7 @@ func observed(t *testing.T, seen <-chan *proto.LeaderResponse) *proto.LeaderResp
 // Calls that wait are counted, and leave nothing behind when their client disconnects: no place in the line, no watch,
 // no counted call. The holder keeps the lock.
 func TestLockService_DisconnectFreesWhatWaits(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "these gauges")
 	s := harness.Start(t, harness.Options{})
@@ -101,6 +102,7 @@ func TestLockService_DisconnectFreesWhatWaits(t *testing.T) {
 // A stop ends what waits with an error that sends clients elsewhere, and gives the places up: who is not told that it
 // has the lock must not get it after the restart.
 func TestLockService_StopFreesWhatWaits(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the answer while it stops")
 	s := harness.Start(t, harness.Options{})
@@ -142,6 +144,7 @@ func TestLockService_StopFreesWhatWaits(t *testing.T) {
 
 // Who has lost its place will never get a turn, and is told at once, also while the holder stays.
 func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd waits for the holder first, and then elects a candidate that has no key")
 	s := harness.Start(t, harness.Options{})
@@ -177,6 +180,7 @@ func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
 
 // Waiting survives what the store does meanwhile: compactions pass the revisions from which the calls watch.
 func TestLockService_WaitsThroughCompactions(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	ctx := harness.Context(t, 2*limit)

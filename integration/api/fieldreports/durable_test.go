@@ -20,6 +20,7 @@ import (
 // T16 (etcd-io/etcd#14382): entries that change no key move the applied index too, so a server whose log was cut after
 // nothing but such entries starts again.
 func TestRestart_AfterEntriesThatChangeNoKey(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--snapshot-count=5", "--snapshot-catchup-entries=2"}})
 	for round := range 3 {
@@ -46,6 +47,7 @@ func TestRestart_AfterEntriesThatChangeNoKey(t *testing.T) {
 // T27 (etcd-io/etcd#14370): what was acknowledged is on the disk. A kill cannot take back what the kernel has, so the
 // second half counts the flushes: each write of a lone client waits for one of its own.
 func TestPut_IsAcknowledgedOnlyAfterItsFlush(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	for round := range 8 {
@@ -103,6 +105,7 @@ const memoryMax = 220 << 20
 
 // T58 (etcd-io/etcd#17098, #12548): the log kept in memory is bounded in bytes, not only in entries.
 func TestMemory_LargeValuesDoNotPileUpInTheLog(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd bounds the log by the number of its entries")
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)

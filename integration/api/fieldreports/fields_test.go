@@ -30,6 +30,7 @@ var notTried = []string{"Downgrade"}
 // meant, and every message inside is left empty. Each is answered with success or a clear refusal, and nothing that the
 // log may hold of it keeps the server from starting.
 func TestRequests_EveryFieldOfEveryRequestTakesExtremesWithoutHarm(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd dies of an alarm request with an unknown action")
 	s := harness.Start(t, harness.Options{})

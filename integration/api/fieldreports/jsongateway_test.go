@@ -27,6 +27,7 @@ func nothingWatched(t *testing.T, s *harness.Server) {
 
 // T68 (etcd#19509): JSON that is none, on /v3/watch, made the server panic.
 func TestJSONGateway_InvalidJSONOnAWatchIsAnsweredAndLeaksNothing(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd answers nothing")
 	s := harness.Start(t, harness.Options{})
@@ -52,6 +53,7 @@ func TestJSONGateway_InvalidJSONOnAWatchIsAnsweredAndLeaksNothing(t *testing.T) 
 
 // T68 (etcd#12333): a cancellation over the gateway was never answered, and connections piled up.
 func TestJSONGateway_CancellationIsAnswered(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd answers nothing while the client may still send")
 	s := harness.Start(t, harness.Options{})
@@ -83,6 +85,7 @@ func TestJSONGateway_CancellationIsAnswered(t *testing.T) {
 
 // T68 (etcd#8237): of the messages of a streamed keepalive only the first counted.
 func TestJSONGateway_EveryRenewalOfAStreamCounts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd reads the whole body before it answers")
 	s := harness.Start(t, harness.Options{})
@@ -103,6 +106,7 @@ func TestJSONGateway_EveryRenewalOfAStreamCounts(t *testing.T) {
 
 // T68: whoever closes the request has no watch any more, whether his body is at its end or not.
 func TestJSONGateway_ClosingTheRequestFreesTheWatch(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	for _, ended := range []bool{true, false} {

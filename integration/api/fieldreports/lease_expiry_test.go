@@ -116,6 +116,7 @@ func (w *writing) between(from, to int64) (between int) {
 // them anew. Each of them ends once, in a revision of its own, those with the shorter time before the others; writes go
 // on in between, renewals of other leases too, and the member shows how late it was.
 func TestLease_MassExpiryLetsWritesGoOn(t *testing.T) {
+	harness.Slow(t)
 	s := harness.Start(t, harness.Options{})
 	newAPI(t, s).grantMass()
 	s.Kill(t)
@@ -232,6 +233,7 @@ func (a *api) count(from, to string) int64 {
 // T52 (etcd-io/etcd#12105, kubernetes/kubernetes#110210): the keys of one lease, however many, go in one revision, in
 // order, while others write.
 func TestLease_ManyKeysOfOneLeaseGoInOneRevision(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const keys, together = 20_000, 100
 	s := harness.Start(t, harness.Options{})

@@ -26,6 +26,7 @@ func (a *api) campaign(name string, lease int64) (*proto.CampaignResponse, error
 // T54 (Jepsen's analysis of etcd 3.4.3, etcdv3/etcd-client#14, cagriekin/charts#327): who waits for longer than its
 // lease lives gets an error, never the lock or the lead.
 func TestLock_WaiterWhoseLeaseHasExpiredGetsAnError(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd elects a candidate whose lease has ended")
 	a := newAPI(t, harness.Start(t, harness.Options{}))
@@ -67,6 +68,7 @@ func TestLock_WaiterWhoseLeaseHasExpiredGetsAnError(t *testing.T) {
 
 // T54 (shubhamranjan/dotnet-etcd#321): a lock without a lease holds for 60 s, and nobody renews it.
 func TestLock_WithoutALeaseHoldsForSixtySeconds(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
 	held, err := a.lock("lock", 0)

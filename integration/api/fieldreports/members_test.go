@@ -42,6 +42,7 @@ func (a *api) addLearner(url string) error {
 // T31 (etcd-io/etcd#21694): an update of a learner leaves it one, in memory and in the file: it is listed as one, no
 // second one may come, and it is still asked to catch up before it votes.
 func TestMembers_AnUpdatedLearnerIsStillALearner(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
@@ -82,6 +83,7 @@ func TestMembers_AnUpdatedLearnerIsStillALearner(t *testing.T) {
 // T32 (etcd-io/etcd#21640, #16798): the checks before a change refuse only what would lose the quorum. A lone member
 // takes a learner as soon as it serves, and while that one is not there it goes on as before.
 func TestMembers_ALearnerIsTakenAtOnceAndHoldsNothingUp(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)

@@ -91,6 +91,7 @@ func answersInFlight(t *testing.T, s *harness.Server) {
 // T57 (etcd-io/etcd#14667 and others): many lists of everything at a time hold a bounded number of bytes, be they read
 // or not, and every reader that waits gets its list. Lease renewals and probes go on meanwhile.
 func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd holds them all")
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
@@ -148,6 +149,7 @@ func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
 // T57: a list that is streamed while others write and compact is the list at its revision, and streams that are
 // abandoned in the middle leave nothing behind.
 func TestRange_StreamedListsAreTheListAndAbandonedOnesCostNothing(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the official server of this version needs a flag for RangeStream, and has no such gauge")
 	s := harness.Start(t, harness.Options{})
@@ -274,6 +276,7 @@ func (f *flood) end() {
 // A flood of reads and writes does not keep clients from renewing, nor probes from being answered. The limit is far
 // above what either takes on any machine and far below the lease's time to live; what is kept out waits for ever.
 func TestRange_FloodLeavesRenewalsAndProbesAlone(t *testing.T) {
+	harness.Slow(t)
 	const most = 20 * time.Second
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)

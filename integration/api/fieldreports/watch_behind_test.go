@@ -59,6 +59,7 @@ func readRevisions(stream pb.Watch_WatchClient, first, last int64) error {
 // T08 (etcd-io/etcd#22264, #18109): the work for watchers that are far behind follows what is delivered: nothing is
 // read while nobody takes it, and the whole is not read again for every piece or for every watcher.
 func TestWatch_CatchingUpCostsWhatIsDelivered(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "the pieces of history read are counted by troupe")
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)

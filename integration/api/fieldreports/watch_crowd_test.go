@@ -97,6 +97,7 @@ func (c *crowd) event(a *api, i int, e *mvccpb.Event) {
 // T06 (etcd-io/etcd#17529): 500 watches with previous values on a stream that is not read for a while: nobody's events
 // are skipped, and what waits for the client is bounded.
 func TestWatch_CrowdedStreamThatPausesLosesNothing(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
@@ -121,6 +122,7 @@ func TestWatch_CrowdedStreamThatPausesLosesNothing(t *testing.T) {
 // T06, the other half: watches that a compaction overtakes are told so, each of them, and none gets events from after a
 // gap.
 func TestWatch_CrowdOvertakenByCompactionIsTold(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)

@@ -35,6 +35,7 @@ func (a *api) defaultClient(s *harness.Server) *api {
 // T10 (etcd-io/etcd#19441, #9294): several large revisions are several responses, live and from history, so that a
 // client with the usual limit survives; one revision is never split unless the client has asked for it.
 func TestWatch_ResponsesAreSplitBetweenRevisions(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd packs history into one response, however large")
 	s := harness.Start(t, harness.Options{})
@@ -77,6 +78,7 @@ func TestWatch_ResponsesAreSplitBetweenRevisions(t *testing.T) {
 // T10 (etcd-io/etcd#8188): the end of a lease with very many keys is one revision: one response without fragments, and
 // with them pieces below the limit, all marked but the last.
 func TestWatch_LeaseWithManyKeysEndsInFragments(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)

@@ -21,6 +21,7 @@ const (
 // T09 (etcd-io/etcd#16839, #18965): clients that stop reading cost a bounded number of bytes; when they read again they
 // have missed nothing.
 func TestWatch_ClientsThatDoNotReadCostABoundedBuffer(t *testing.T) {
+	harness.Slow(t)
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	streams := make([]pb.Watch_WatchClient, stalledStreams)

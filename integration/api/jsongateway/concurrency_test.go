@@ -10,6 +10,7 @@ import (
 
 // A client that closes the request with which it waits for a lock has no place in the line any more.
 func TestConcurrency_ClosingARequestGivesUpItsPlace(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	holder := ask(t, s, post("/v3/lock/lock", `{"name":"`+b64("n")+`"}`))

@@ -109,6 +109,7 @@ func number(t *testing.T, s *harness.Server, name string) float64 {
 }
 
 func TestLeaks_NothingIsLeftOfClientsThatLeaveInTheMiddle(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the gauges are troupe's")
 	s := harness.Start(t, harness.Options{})

@@ -42,6 +42,7 @@ func awaitBackup(t *testing.T, c *clustertest.Cluster) {
 }
 
 func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := loseEverything(t)
 	for _, m := range c.Members {
@@ -67,6 +68,7 @@ func TestEmptyMembersPrintTheCommandThatRestoresThem(t *testing.T) {
 }
 
 func TestInitialRestoreActsOnlyWhenAllAreEmptyAndSupersedesTheOldData(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := loseEverything(t)
 	for _, m := range c.Members {

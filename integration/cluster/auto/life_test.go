@@ -58,6 +58,7 @@ func TestAClusterFormsHealsAndGrowsOverTLS(t *testing.T) {
 }
 
 func TestAClusterFormsAndHealsOnASlowNetwork(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly}, Delay: 200 * time.Millisecond})
 	put(t, c.Members[0], "key")
@@ -68,6 +69,7 @@ func TestAClusterFormsAndHealsOnASlowNetwork(t *testing.T) {
 }
 
 func TestAClusterThatWasFoundedByHandHeals(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
 	put(t, c.Members[0], "key")
@@ -85,6 +87,7 @@ func TestAClusterThatWasFoundedByHandHeals(t *testing.T) {
 }
 
 func TestNothingHappensWithoutAQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly}})
 	m1, m2, m3 := c.Members[0], c.Members[1], c.Members[2]
@@ -106,6 +109,7 @@ func TestNothingHappensWithoutAQuorum(t *testing.T) {
 }
 
 func TestASecondProcessAndAStrangerAreRefused(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Args: []string{auto}})
 	put(t, c.Members[0], "key")
@@ -134,6 +138,7 @@ func TestASecondProcessAndAStrangerAreRefused(t *testing.T) {
 }
 
 func TestASoleMemberGrowsOnceItListsTheOthers(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe),
 		Args: []string{auto, promoteEarly}})
@@ -150,6 +155,7 @@ func TestASoleMemberGrowsOnceItListsTheOthers(t *testing.T) {
 }
 
 func TestFlagsThatCannotWorkAreRefused(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: []string{auto}})
 	m := c.Members[0]
@@ -166,6 +172,7 @@ func TestFlagsThatCannotWorkAreRefused(t *testing.T) {
 }
 
 func TestAVolumeThatReturnsToAnotherClusterSaysSo(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Args: []string{auto}})
 	late := c.Members[0]

@@ -34,6 +34,7 @@ var steps = []string{"", "this member has no data yet", "made a new data directo
 // TestWipes wipes one member of three after the other, under load from clients with default settings. In all rounds but
 // every fourth, it kills that member, the leader or both at a random step. It reports how long the member took to vote.
 func TestWipes(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	args := []string{auto, "--auto-compaction-mode=revision", "--auto-compaction-retention=100000"}
 	if !*defaults {

@@ -14,6 +14,7 @@ import (
 
 // One at a time, these renewals would take half an hour, and no confirmation arrives within half an election timeout.
 func TestLease_ThousandsOfRenewalsOnOneStreamAtALongRoundTrip(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "an etcd follower forwards one renewal of a stream at a time")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Delay: 275 * time.Millisecond})

@@ -10,6 +10,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 	"troupe/proto"
 )
 
@@ -28,6 +29,7 @@ func wantRenewal(t *testing.T, m *clustertest.Member, id, want int64) {
 }
 
 func TestT49_FrozenLeaderLosesNoLease(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const ttl = 6
 	c := clustertest.Start(t, clustertest.Options{})
@@ -80,6 +82,7 @@ func TestT49_FrozenLeaderLosesNoLease(t *testing.T) {
 
 // A leader writes its first checkpoint after five minutes, so the test stores one in each database itself.
 func TestT48_CheckpointSurvivesLeaderChangesAndRestarts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const ttl, checkpoint, electionSeconds = 6000, 3000, 1
 	c := clustertest.Start(t, clustertest.Options{Args: []string{"--feature-gates=LeaseCheckpoint=true"}})

@@ -56,6 +56,7 @@ func requireTimedElection(t *testing.T, c *clustertest.Cluster, fault string) {
 }
 
 func TestKilledLeader_IsLeftToTheTimer(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for name, o := range map[string]clustertest.Options{
 		"fast failover off": {Args: shortTimeout("--fast-failover=false")},
@@ -78,6 +79,7 @@ func killFirstAsLeader(t *testing.T, o clustertest.Options) {
 }
 
 func TestLeaderThatRefusesNoConnection_IsLeftToTheTimer(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Args: shortTimeout(), Partitions: true})
 	waitConnected(t, c)
@@ -99,6 +101,7 @@ func TestLeaderThatRefusesNoConnection_IsLeftToTheTimer(t *testing.T) {
 }
 
 func TestMistakenFollower_DeposesNobody(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startUntimed(t, 3, clustertest.Options{Partitions: true})
 	leader := c.Leader(t)

@@ -28,6 +28,7 @@ const (
 // The followers take a living leader for dead and replace it at once, while it still believes that it leads. Two owners
 // fail the test in any round, but only rounds that took the fast path with the lock held count as done.
 func TestLock_NeverHasTwoOwners(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for done, round := 0, 0; done < *rounds && !t.Failed(); round++ {
 		if round-done > spareRounds {

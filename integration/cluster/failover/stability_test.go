@@ -26,6 +26,7 @@ const valueBytes = 1024
 // An overloaded machine is a valid reason for an election, so the short form has an election timeout that cannot
 // expire. It shows only that these clusters serve correctly and that nothing but the timer starts an election.
 func TestStability_NoElectionUnderLoad(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	if *putRate < 1 {
 		t.Fatal("-failover.puts must be positive")

@@ -89,6 +89,7 @@ func TestByDefaultAndAutomaticPromotion(t *testing.T) {
 }
 
 func TestStandbyReplacesADeadLeader(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Args: []string{"--max-learners=2"}})
 	reader := addLearner(t, c, "--learner-role=read-only")
@@ -111,6 +112,7 @@ func TestStandbyReplacesADeadLeader(t *testing.T) {
 }
 
 func TestPromotingAStoppedLearnerIsRefusedOnlyIfTheQuorumNeedsIt(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for voters, refused := range map[int]bool{1: true, 2: false} {
 		// An election would make the leader forget how far the stopped learner is.

@@ -58,6 +58,7 @@ func startSecured(t *testing.T) (voter, learner *clustertest.Member) {
 }
 
 func TestReadOnlyWithAuthAndTLS(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	voter, learner := startSecured(t)
 	writer := login(t, voter, "root", clustertest.RootPassword)

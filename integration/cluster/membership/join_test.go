@@ -28,6 +28,7 @@ func TestGrowWithVoters(t *testing.T) {
 }
 
 func TestGrowWithLearners(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 1, noStrictCheck)
 	load := c.StartWorkload(t, 2)
@@ -41,6 +42,7 @@ func TestGrowWithLearners(t *testing.T) {
 }
 
 func TestPromoteThroughAFollower(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c, leader, follower := startStable(t, noStrictCheck)
 	learner := c.NewMember(t, harness.Troupe)
@@ -58,6 +60,7 @@ func TestPromoteThroughAFollower(t *testing.T) {
 }
 
 func TestT32_AddWhileAMemberIsDown(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd refuses the learner")
 	t.Parallel()
 	c, leader, follower := startStable(t)
@@ -78,6 +81,7 @@ func TestT32_AddWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestT33_ReplaceAMemberRepeatedlyUnderLoad(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 3, noStrictCheck, "--snapshot-count=10", "--snapshot-catchup-entries=5")
 	load := c.StartWorkload(t, 3)
@@ -93,6 +97,7 @@ func TestT33_ReplaceAMemberRepeatedlyUnderLoad(t *testing.T) {
 }
 
 func TestV09_StartBeforeTheAdditionWithALaggingPeer(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd asks one peer, once")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Partitions: true, Args: []string{noStrictCheck}})
@@ -118,6 +123,7 @@ func TestV09_StartBeforeTheAdditionWithALaggingPeer(t *testing.T) {
 }
 
 func TestMemberOfAForeignClusterIsKeptOut(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{})
 	foreign := c.Members[2]

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 // systemd restarts a Type=notify service that exits before READY=1, even with status 0.
 func TestRemovedWhileDown_NotifiesSystemd(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "n")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

@@ -118,6 +118,7 @@ func absentURL(t *testing.T) string { return "http://" + harness.FreeAddress(t) 
 // Whoever has lost the quorum that way gets the member back with all data, and the voter that never came is gone for
 // good. Before that a start serves nobody, and says why.
 func TestMembers_ForcedToBeAloneTheMemberHasAllItsData(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "the line of the log is troupe's")
 	t.Parallel()
 	learnerURL, voterURL := absentURL(t), absentURL(t)
@@ -169,6 +170,7 @@ func TestMembers_ForcedToBeAloneTheMemberHasAllItsData(t *testing.T) {
 // The checks can be turned off; what would leave a cluster of nobody is refused all the same. etcd ends over it, at
 // every later start, too.
 func TestMembers_TheLastVoterStays(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd ends")
 	t.Parallel()
 	learnerURL := absentURL(t)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestForceNewClusterAndRegrow(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 3, noStrictCheck)
 	c.AdvanceLog(t, 20)
@@ -32,6 +33,7 @@ func TestForceNewClusterAndRegrow(t *testing.T) {
 }
 
 func TestT34_AnOlderCopyOfTheDataIsRefused(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd panics")
 	t.Parallel()
 	// Only the leader that received the acknowledgements can notice.
@@ -57,6 +59,7 @@ func TestT34_AnOlderCopyOfTheDataIsRefused(t *testing.T) {
 }
 
 func TestV11_AMemberWithoutItsWALIsRefused(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd panics")
 	t.Parallel()
 	c, leader, m := startStable(t, noStrictCheck)

@@ -47,6 +47,7 @@ func changeAtOnce(t *testing.T, s *harness.Server, cluster pb.ClusterClient, beg
 // Changes that come at a time wait for each other; each gets its own answer, and none is lost to raft's rule that one
 // of them may be under way.
 func TestMembers_ChangesAtATimeAreAllAnswered(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd lets all but one wait for ever")
 	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--max-learners=200"}})
@@ -76,6 +77,7 @@ func TestMembers_ChangesAtATimeAreAllAnswered(t *testing.T) {
 
 // A member that stops answers the changes that wait, also when it has no quorum and none of them could ever be decided.
 func TestMembers_WhoeverWaitsIsAnsweredWhenTheMemberStops(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd cuts them off")
 	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--max-learners=200"}})

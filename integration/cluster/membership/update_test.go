@@ -12,6 +12,7 @@ import (
 )
 
 func TestUpdatePeerURL(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 3)
 	moved := c.Members[0]
@@ -31,6 +32,7 @@ func TestUpdatePeerURL(t *testing.T) {
 }
 
 func TestT31_UpdateKeepsALearnerALearner(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 1, noStrictCheck)
 	voter, learner := c.Members[0], c.AddLearner(t, harness.Troupe)

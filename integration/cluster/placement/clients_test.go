@@ -63,6 +63,7 @@ func startStay(t *testing.T) stay {
 }
 
 func TestCutLink_ABusyLeaderStaysUntilMovingHelpsClients(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's leader stays")
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, stay){

@@ -16,6 +16,7 @@ import (
 )
 
 func TestCutLink_LeaderMovesToTheMemberThatReachesBoth(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's leader stays")
 	t.Parallel()
 	for name, cut := range map[string]struct{ toFollower, toLeader bool }{
@@ -48,6 +49,7 @@ func TestCutLink_LeaderMovesToTheMemberThatReachesBoth(t *testing.T) {
 }
 
 func TestCutOffMember_SendsOnlyClientsThatRetryElsewhere(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd lets these writes time out")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Partitions: true})
@@ -98,6 +100,7 @@ func TestCutOffMember_SendsOnlyClientsThatRetryElsewhere(t *testing.T) {
 
 // The member cannot check a token that was issued after the cut.
 func TestCutOffMember_SendsAWriteWithANewTokenElsewhere(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd lets these writes time out")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Partitions: true})
@@ -144,6 +147,7 @@ func putJSON(ctx context.Context, m *clustertest.Member) error {
 }
 
 func TestMajorityDown_WritesWaitAsInEtcd(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd's health service ignores partitions")
 	c := clustertest.Start(t, clustertest.Options{Args: quick})

@@ -79,6 +79,7 @@ func TestPriority_LeaderMovesAndAnOperatorIsNotOverruled(t *testing.T) {
 }
 
 func TestPriority_AMemberThatIsCutFromAnotherDoesNotLead(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd has no priorities")
 	t.Parallel()
 	c, leader, preferred := startLate(t, true)
@@ -88,6 +89,7 @@ func TestPriority_AMemberThatIsCutFromAnotherDoesNotLead(t *testing.T) {
 }
 
 func TestPriority_AStoppingLeaderChoosesTheNextHighest(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd has no priorities")
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{})

@@ -18,6 +18,7 @@ import (
 )
 
 func TestBadInputOnThePeerPortHarmsNobody(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
 	load := c.StartWorkload(t, 1)

@@ -57,6 +57,7 @@ func returnsWithoutASnapshot(t *testing.T, kind harness.Kind, megabytes int, arg
 }
 
 func TestCatchUp_AReturningMemberNeedsNoSnapshot(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	returnsWithoutASnapshot(t, harness.Troupe, beyondMemory)
 }
@@ -94,6 +95,7 @@ func returnsBelowTheQuota(t *testing.T, kind harness.Kind, args ...string) *clus
 }
 
 func TestCatchUp_ReplayingStaysBelowTheQuota(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	if n := returnsBelowTheQuota(t, harness.Troupe).SnapshotsReceived(t); n != 0 {
 		t.Errorf("%d snapshots were received", n)
@@ -101,6 +103,7 @@ func TestCatchUp_ReplayingStaysBelowTheQuota(t *testing.T) {
 }
 
 func TestCatchUp_ASmallDatabaseIsSentInPlaceOfALongLog(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	away := returnsBelowTheQuota(t, harness.Troupe, "--snapshot-catchup-entries=100", "--wal-catchup-bytes=1000000000")
 	if n := away.SnapshotsReceived(t); n != 1 {
@@ -171,6 +174,7 @@ func joinsWithOneSnapshot(t *testing.T, kind harness.Kind, database, during int,
 }
 
 func TestCatchUp_ANewMemberNeedsOneSnapshotOnASlowLink(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	joinsWithOneSnapshot(t, harness.Troupe, beyondMemory, beyondMemory)
 }

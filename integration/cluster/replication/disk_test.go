@@ -102,6 +102,7 @@ func (m *diskMember) wantStallShown(t *testing.T) {
 
 // etcd-io/etcd#13527, and the slow disk of T63.
 func TestT59_ALeaderWithAStalledDiskStepsDown(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	old, others := split(t, startWithDisks(t, time.Second))
 	old.disk.Set(true)
@@ -131,6 +132,7 @@ func TestT59_ALeaderWithAStalledDiskStepsDown(t *testing.T) {
 
 // etcd-io/etcd#14758: a positive TTL means that the keys are still there, on every member.
 func TestT51_ALaggingLeaderDoesNotRenewARevokedLease(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	leader, followers := split(t, startWithDisks(t, 5*time.Second))
 	ctx := harness.Context(t, clustertest.Timeout)
@@ -149,6 +151,7 @@ func TestT51_ALaggingLeaderDoesNotRenewARevokedLease(t *testing.T) {
 
 // etcd-io/etcd#14501. The follower's sync never returns, so a write that waited for it in any way would fail.
 func TestV13_AFollowerWithASlowDiskSlowsNobody(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	leader, followers := split(t, startWithDisks(t, 5*time.Second))
 	slow, healthy := followers[0], followers[1]

@@ -61,6 +61,7 @@ func (p *discardingProxy) relay(from, to net.Conn) {
 
 // With -v it logs how long the member takes to serve again.
 func TestSnapshot_DoesNotWaitForASwallowedHandshake(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Troupe), CA: testpki.NewCA("peers"),
 		Args: shortLog})

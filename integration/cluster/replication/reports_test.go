@@ -20,6 +20,7 @@ func isCompacted(err error) bool { return errors.Is(err, rpctypes.ErrGRPCCompact
 
 // etcd-io/etcd#19179: a deletion at the compacted revision survives a crash in the middle of the compaction.
 func TestT03_ACrashDuringCompactionKeepsMembersEqual(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{
 		Args: []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=20ms"}})
@@ -52,6 +53,7 @@ var calm = []string{"--election-timeout=5000"}
 
 // etcd-io/etcd#9222: writes and renewals go on while the leader defragments.
 func TestT15_DefragmentingTheLeaderStopsNobody(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Grow(t, clustertest.Options{Args: calm})
 	leader := c.Leader(t)
@@ -89,6 +91,7 @@ func TestT15_DefragmentingTheLeaderStopsNobody(t *testing.T) {
 
 // etcd-io/etcd#8499 and #8129: a follower that was cut off, wholly or one way, does not depose the leader.
 func TestT62_AReturningFollowerCausesNoElection(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Partitions: true, Args: calm})
 	leader, m := c.Members[0], c.Members[1]
@@ -113,6 +116,7 @@ func TestT62_AReturningFollowerCausesNoElection(t *testing.T) {
 }
 
 func TestAPausedLeaderWarnsOfItsLateHeartbeat(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	leader := clustertest.Grow(t, clustertest.Options{Args: calm}).Leader(t)
 	leader.Freeze(t)

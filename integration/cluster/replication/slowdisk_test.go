@@ -14,6 +14,7 @@ import (
 
 // The followers commit without the leader, so under writes it always has entries that it has not applied.
 func TestSlowDisk_ALaggingLeaderRenewsLeasesForItsFollowers(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Grow(t, clustertest.Options{SlowDisks: true, Args: []string{"--election-timeout=10000"}})
 	leader, ctx := c.Leader(t), harness.Context(t, clustertest.Timeout)

@@ -15,6 +15,7 @@ import (
 )
 
 func TestOneAddress_ClientsLeaveAnIsolatedMember(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd keeps such clients")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Partitions: true})

@@ -16,6 +16,7 @@ import (
 
 // A replacement often has its predecessor's address, so clients dial it while it is still empty.
 func TestJoiningMember_HoldsConnections(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd answers no probe before it is ready")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe),
@@ -42,6 +43,7 @@ func TestJoiningMember_HoldsConnections(t *testing.T) {
 
 // Clients must know a standby before it is promoted, but a watch that reaches it fails for good.
 func TestStandby_ServesOnlyOncePromoted(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd has no standby")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})

@@ -75,6 +75,7 @@ func (p pinnedClient) wantMoved(t *testing.T, from *clustertest.Member) {
 }
 
 func TestT55_V14_ClientsLeaveAMemberWithoutQuorum(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's health service ignores partitions")
 	t.Parallel()
 	type member = *clustertest.Member
@@ -122,6 +123,7 @@ func TestT55_V14_ClientsLeaveAMemberWithoutQuorum(t *testing.T) {
 }
 
 func TestLostQuorum_ClientsWaitWithoutSpinning(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's health service ignores partitions")
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})

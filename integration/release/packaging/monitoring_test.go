@@ -97,6 +97,7 @@ func (q query) check(scrape string) error {
 }
 
 func TestMonitoring_MetricsAreExported(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	// Some metrics exist only with peers, TLS, backups, a prefix quota or an alarm.
 	cluster := clustertest.Start(t, clustertest.Options{})

@@ -42,6 +42,7 @@ func startArchiving(t *testing.T) (m *clustertest.Member, url string) {
 }
 
 func TestContinuousBackup_KeepsItsMetricsAndJSONFields(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	m, url := startArchiving(t)
 	harness.Eventually(t, patience, "the released metrics", func() error {

@@ -46,6 +46,7 @@ func requireLines(lines []string, texts ...string) error {
 
 // The cluster has one voter, so that the leader is known, and a learner.
 func TestClusterJSONFields_KeepNamesAndTypes(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 1, clustertest.Options{})
 	leader, learner := c.Members[0], c.AddLearner(t, harness.Troupe)
@@ -73,6 +74,7 @@ func TestClusterJSONFields_KeepNamesAndTypes(t *testing.T) {
 
 // These metrics exist only with peers, TLS, authentication, an audit log or backups, or after a certain event.
 func TestClusterMetrics_KeepNamesTypesAndLabels(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := testpki.NewCA("ca")
 	c := startCluster(t, 1, clustertest.Options{CA: ca, Args: []string{"--bcrypt-cost=4", "--audit-log=audit.log",

@@ -20,6 +20,7 @@ func keep(lines []string, texts ...string) []string {
 }
 
 func TestAuto_KeepsItsMetricsAndJSONFields(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	m := startCluster(t, 1, clustertest.Options{Args: []string{"--initial-cluster-state=auto"}}).Members[0]
 	harness.Eventually(t, patience, "the released metrics and JSON fields", func() error {
@@ -38,6 +39,7 @@ func TestAuto_KeepsItsMetricsAndJSONFields(t *testing.T) {
 }
 
 func TestPrefixQuotas_KeepTheirMetricsAndJSONFields(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := start(t, "--quota-prefix-bytes=a/=1MiB")
 	_, err := s.Client(t).Put(harness.Context(t, patience), "a/b", "c")

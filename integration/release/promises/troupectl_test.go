@@ -31,6 +31,7 @@ var (
 )
 
 func TestTroupectlCommands_KeepNamesFlagsAndDefaults(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	must(t, compare(t, "troupectl-flags.txt", commandTree(t)))
 }
@@ -97,6 +98,7 @@ func (o *jsonOutput) run(code int, command string, args ...string) json.RawMessa
 }
 
 func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, 1, clustertest.Options{})
 	m := c.Members[0]

@@ -104,6 +104,7 @@ func decode[T any](t *testing.T, text string) (value T) {
 }
 
 func TestAuto_OpensWholeHealsAndContinuesItsArchive(t *testing.T) {
+	harness.Slow(t)
 	forEachFixture(t, []string{foundedKind, restoredKind}, func(t *testing.T, _, root, listing string) {
 		c := newAuto(t, root, harness.TroupeCtlPath(t))
 		stored, err := os.ReadFile(filepath.Join(root, listFile))
@@ -133,6 +134,7 @@ func TestAuto_OpensWholeHealsAndContinuesItsArchive(t *testing.T) {
 }
 
 func TestAuto_RestoresTheLatestMomentAfterLosingAllData(t *testing.T) {
+	harness.Slow(t)
 	forEachFixture(t, []string{foundedKind, restoredKind}, func(t *testing.T, _, root, listing string) {
 		c := newAuto(t, root, harness.TroupeCtlPath(t))
 		c.loseAllAndRestore(t)
@@ -165,6 +167,7 @@ func keysAndLeases(listing string) string {
 
 // m1 has founded the cluster with the IDs that the others have only in member/founder-id. It needs them for a quorum.
 func TestAuto_CompletesAnInterruptedFounding(t *testing.T) {
+	harness.Slow(t)
 	forEachFixture(t, []string{foundingKind}, func(t *testing.T, _, root, listing string) {
 		c := newCluster(t, root)
 		setArgs(c, c.Members, autoArgs()...)
@@ -177,6 +180,7 @@ func TestAuto_CompletesAnInterruptedFounding(t *testing.T) {
 
 // The removal precedes the voters' last snapshots, so only the key troupeVacancy tells them of it.
 func TestVacancy_IsFilledByTheStandby(t *testing.T) {
+	harness.Slow(t)
 	forEachFixture(t, []string{vacancyKind}, func(t *testing.T, _, root, listing string) {
 		c := newCluster(t, root)
 		setArgs(c, c.Members[2:], "--learner-role=standby")

@@ -54,6 +54,7 @@ func backupArgs(interval time.Duration) []string {
 }
 
 func TestBackups_SeriesContinuesAndOnlyItsOldestAreDeleted(t *testing.T) {
+	harness.Slow(t)
 	forEachRelease(t, func(t *testing.T, _, root string) {
 		c := newCluster(t, root)
 		old := map[*clustertest.Member][]backup{}
@@ -95,6 +96,7 @@ func continues(last backup, list []backup) error {
 }
 
 func TestBackups_VerifyAndRestore(t *testing.T) {
+	harness.Slow(t)
 	forEachRelease(t, func(t *testing.T, release, root string) {
 		c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 		m := c.Members[0]

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 // The files in a release's folder under testdata.
@@ -59,6 +60,7 @@ func setArgs(c *clustertest.Cluster, members []*clustertest.Member, args ...stri
 }
 
 func TestCluster_OpensWholeAndSurvivesALeaderKill(t *testing.T) {
+	harness.Slow(t)
 	forEachRelease(t, func(t *testing.T, release, root string) {
 		listing := filepath.Join(release, clusterListing)
 		c := newCluster(t, root)

@@ -180,6 +180,7 @@ func forEachFixture(t *testing.T, kinds []string, test func(t *testing.T, kind, 
 }
 
 func TestContinuousBackup_ListsVerifiesAndRestoresExactly(t *testing.T) {
+	harness.Slow(t)
 	forEachArchive(t, func(t *testing.T, c *continuous, listing string) {
 		var want, got report
 		stored, err := os.ReadFile(filepath.Join(c.root, listFile))
@@ -207,6 +208,7 @@ func TestContinuousBackup_ListsVerifiesAndRestoresExactly(t *testing.T) {
 }
 
 func TestContinuousBackup_ItsMemberContinuesTheChain(t *testing.T) {
+	harness.Slow(t)
 	forEachArchive(t, func(t *testing.T, c *continuous, listing string) {
 		m, before := c.Members[0], c.objects(t)
 		chainsFile := filepath.Join(m.Dir, "member", "backup-chains")

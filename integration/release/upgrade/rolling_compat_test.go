@@ -52,6 +52,13 @@ func buildRelease(t *testing.T) string {
 	return binary
 }
 
+// CI runs this test early, so that the upgrade finds the release in the cache.
+func TestLastRelease_Builds(t *testing.T) {
+	if os.Getenv(baselineVariable) == "" {
+		buildRelease(t)
+	}
+}
+
 // Whenever a member is wiped, the other two run the same version. So the leader's version is known, whoever leads.
 func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
 	if os.Getenv(baselineVariable) == "" {

@@ -56,6 +56,7 @@ func expectWatchError(t *testing.T, watch clientv3.WatchChan, want error) {
 }
 
 func TestAuthEnable_GoClientsWithAPasswordGoOn(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f, ctx := prepare(t, harness.Options{}), harness.Context(t, patience)
 	client := f.goClient(t, "writer")
@@ -91,6 +92,7 @@ func TestAuthEnable_GoClientsWithAPasswordGoOn(t *testing.T) {
 }
 
 func TestAuthEnable_AnonymousWatchesEndWithTheReason(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, checksOnce)
 	f, ctx := prepare(t, harness.Options{}), harness.Context(t, patience)
@@ -121,6 +123,7 @@ func TestAuthEnable_AnonymousWatchesEndWithTheReason(t *testing.T) {
 }
 
 func TestRevocation_GoClientSeesTheDenialAndKeepsItsOtherWatches(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, checksOnce)
 	f, ctx := start(t), harness.Context(t, patience)

@@ -11,6 +11,7 @@ import (
 // Patroni lists members and renews its lease over JSON, as an ordinary user, on any member. A follower forwards lease
 // calls to the leader without the user, so it must check them itself.
 func TestFollower_ChecksLeaseCallsAndMemberList(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	cluster := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(2, harness.Troupe),
 		Args: []string{"--bcrypt-cost=4", "--election-timeout=4000"}})

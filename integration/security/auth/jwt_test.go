@@ -68,6 +68,7 @@ func (f *fixture) signed(t *testing.T, algorithm string, key crypto.PrivateKey, 
 }
 
 func TestJWT_EveryFamilyOfSigningMethods(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for _, algorithm := range []string{"RS256", "PS384", "ES256", "EdDSA", "HS512"} {
 		t.Run(algorithm, func(t *testing.T) {
@@ -91,6 +92,7 @@ func TestJWT_EveryFamilyOfSigningMethods(t *testing.T) {
 }
 
 func TestJWT_SurvivesARestartButNotAnAuthChange(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	k := newKey(t, "ES256")
 	f := start(t, "--auth-token=jwt,sign-method=ES256,priv-key="+k.private+",pub-key="+k.public)
@@ -113,6 +115,7 @@ func TestJWT_SurvivesARestartButNotAnAuthChange(t *testing.T) {
 }
 
 func TestJWT_VerifyOnly(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	k := newKey(t, "ES256")
 	f := prepare(t, harness.Options{Args: []string{"--auth-token=jwt,sign-method=ES256,pub-key=" + k.public}})
@@ -162,6 +165,7 @@ func TestJWT_VerifyOnly(t *testing.T) {
 }
 
 func TestJWT_BadOptionsPreventTheStart(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	k, other := newKey(t, "ES256"), newKey(t, "ES256")
 	valid := "jwt,sign-method=ES256,priv-key=" + k.private

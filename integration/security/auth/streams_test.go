@@ -41,6 +41,7 @@ func (s stream) expectRefusal(t *testing.T) {
 }
 
 func TestWatch_StreamOutlivesRefusals(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f := start(t)
 	t.Run("a denied create", func(t *testing.T) {
@@ -85,6 +86,7 @@ func TestWatch_StreamOutlivesRefusals(t *testing.T) {
 }
 
 func TestRunningCalls_EndWhenAccessIsLost(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, checksOnce)
 	f := prepare(t, harness.Options{})
@@ -126,6 +128,7 @@ func (f *fixture) checkLoss(t *testing.T, who caller, revoke func()) {
 
 // The member removes a refused waiter's key on its own authority. That must not let a caller release another's lock.
 func TestLock_RefusalRemovesOnlyTheCallersOwnKey(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f := start(t)
 	const held = `{"name":'/a/lock',"lease":1}`

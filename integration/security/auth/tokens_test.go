@@ -35,6 +35,7 @@ func (f *fixture) writerClient(t *testing.T) *clientv3.Client {
 }
 
 func TestSimpleToken_IsValidUntilCredentialsChange(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f := start(t)
 	client := f.writerClient(t)
@@ -69,6 +70,7 @@ func TestSimpleToken_IsValidUntilCredentialsChange(t *testing.T) {
 
 // A client logs in again after "invalid auth token", but not after "permission denied".
 func TestSimpleToken_ExpiryRefusesOnlyNewWatches(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f := prepare(t, harness.Options{Args: []string{"--auth-token-ttl=1"}}).enable(t)
 	client := f.writerClient(t)
@@ -98,6 +100,7 @@ func TestSimpleToken_ExpiryRefusesOnlyNewWatches(t *testing.T) {
 }
 
 func TestCertificate_CommonNameIsTheUser(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := testpki.NewCA("ca")
 	f := prepare(t, harness.Options{CA: ca})
@@ -160,6 +163,7 @@ func TestCertificate_CommonNameIsTheUser(t *testing.T) {
 }
 
 func TestCertificate_IsNoUserWithoutClientCertAuth(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f := prepare(t, harness.Options{CA: testpki.NewCA("ca"), Args: []string{"--client-cert-auth=false"}})
 	f.addUser(t, "client", prefix("READWRITE", "/a")) // the CN of the harness's certificate
@@ -167,6 +171,7 @@ func TestCertificate_IsNoUserWithoutClientCertAuth(t *testing.T) {
 }
 
 func TestLoginFlood_WaitsWhileRequestsAreServed(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd hashes every password at once")
 	const logins = 5000
@@ -211,6 +216,7 @@ func TestLoginFlood_WaitsWhileRequestsAreServed(t *testing.T) {
 }
 
 func TestUserAdd_UsesTheHashInEitherForm(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ignores the hash and sets the empty password")
 	f := start(t)

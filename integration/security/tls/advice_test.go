@@ -9,6 +9,7 @@ import (
 
 // The other member of the cluster is a second server that trusts another CA.
 func TestRejectedMemberIsNotToldToForceANewCluster(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "a member explains why it has no leader")
 	ca := testpki.NewCA("ca")

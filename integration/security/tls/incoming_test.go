@@ -71,7 +71,10 @@ func (a accepted) without(names ...string) accepted {
 	return accepted{a.client.without(names...), a.peer.without(names...), a.metrics.without(names...)}
 }
 
-func TestIncoming(t *testing.T) { checkIncoming(t, harness.Troupe) }
+func TestIncoming(t *testing.T) {
+	harness.Slow(t)
+	checkIncoming(t, harness.Troupe)
+}
 
 func checkIncoming(t *testing.T, kind harness.Kind) {
 	t.Parallel()

@@ -32,7 +32,10 @@ var outgoing = []struct {
 }
 
 // The member's initial cluster has one fake peer for each party.
-func TestOutgoing(t *testing.T) { checkOutgoing(t, harness.Troupe) }
+func TestOutgoing(t *testing.T) {
+	harness.Slow(t)
+	checkOutgoing(t, harness.Troupe)
+}
 
 func checkOutgoing(t *testing.T, kind harness.Kind) {
 	t.Parallel()

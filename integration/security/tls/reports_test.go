@@ -18,6 +18,7 @@ import (
 
 // etcd#15402. Lag is counted in range responses that overtake an event, which does not depend on the machine's speed.
 func TestT14_LargeRangesDoNotStarveAWatch(t *testing.T) {
+	harness.Slow(t)
 	const readers, rangesEach, megabytes = 20, 4, 10
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"), Args: quickStart})
 	ctx, shared, writer := harness.Context(t, 3*limit), s.Conn(t), pb.NewKVClient(s.Conn(t))
@@ -58,6 +59,7 @@ func TestT14_LargeRangesDoNotStarveAWatch(t *testing.T) {
 
 // etcd#11555.
 func TestT65_TrustedCAFileIsReloaded(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "CA files are reloaded")
 	oldCA, newCA := testpki.NewCA("old"), testpki.NewCA("new")
@@ -84,6 +86,7 @@ func TestT65_TrustedCAFileIsReloaded(t *testing.T) {
 
 // etcd#15740.
 func TestV03_ExpiredCertificatesAreReplacedWithoutRestart(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "a half-replaced pair leaves the old one in use")
 	ca, spec := testpki.NewCA("ca"), testpki.Local("stale-member")
@@ -108,6 +111,7 @@ func TestV03_ExpiredCertificatesAreReplacedWithoutRestart(t *testing.T) {
 
 // etcd#15949.
 func TestV04_AnotherNodesCertificateIsReported(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "a member checks its own certificate")
 	ca := testpki.NewCA("ca")
@@ -149,6 +153,7 @@ func checkRecovery(t *testing.T, c *clustertest.Cluster) {
 
 // etcd#16590.
 func TestV05_JSONWorksWithAServerOnlyCertificate(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the JSON gateway does not dial its own server")
 	serverCA, clientCA, spec := testpki.NewCA("servers"), testpki.NewCA("clients"), testpki.Local("server")

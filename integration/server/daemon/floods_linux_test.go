@@ -99,6 +99,7 @@ func reconnecting(call func() error) error {
 }
 
 func TestDaemon_FloodsAreRefusedWithinTheMemoryLimit(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd refuses nothing for memory")
 	const containerBytes = 256 << 20
 	put := &pb.PutRequest{Key: []byte("large"), Value: make([]byte, 1<<20)}

@@ -15,6 +15,7 @@ import (
 )
 
 func TestDaemon_OutlivesTheReaderOfItsLog(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd dies of SIGPIPE")
 	binary, err := harness.BinaryPath(harness.Troupe)

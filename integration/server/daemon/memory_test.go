@@ -16,6 +16,7 @@ import (
 
 // The data is larger than the limit, and a response larger than the gateway's share for it.
 func TestDaemon_CachesFollowTheMemoryLimit(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no value cache")
 	const memoryLimit, pages, keysPerPage = 64 << 20, 8, 20

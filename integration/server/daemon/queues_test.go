@@ -8,6 +8,7 @@ import (
 )
 
 func TestDaemon_ShowsTheQueuesThatAreNoMailboxes(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no actors")
 	_, page := harness.Start(t, harness.Options{}).Page(t, "/debug/actors?format=json")

@@ -32,6 +32,7 @@ func atOnce(t *testing.T, n int, call func(i int) error) {
 
 // With this limit raft takes 16 MiB of proposals, and the gateway holds 43 MiB of requests.
 func TestDaemon_LargePutsWaitForEachOther(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}, Env: []string{"GOMEMLIMIT=64MiB"}})
 	client, ctx, value := s.Client(t), harness.Context(t, 2*time.Minute), strings.Repeat("v", 1<<20)
@@ -42,6 +43,7 @@ func TestDaemon_LargePutsWaitForEachOther(t *testing.T) {
 }
 
 func TestDaemon_AFloodOfRangesIsAnsweredAndReported(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd reports no load")
 	const batches, keysPerBatch = 20, 100

@@ -120,6 +120,7 @@ func (s *secured) audited(t *testing.T, values ...string) (n int) {
 }
 
 func TestAuth_PagesNeedRootAndShowNoSecrets(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := startSecured(t, nil, "--log-level=debug", "--warning-unary-request-duration=1ns",
 		"--discovery-user=name:"+password, "--discovery-password", password)
@@ -182,6 +183,7 @@ func (s *secured) startProfile(t *testing.T, debug, user string) <-chan error {
 }
 
 func TestAuth_LosingRootEndsAccess(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s, ctx := startSecured(t, nil), harness.Context(t, limit)
 	conn, admin := s.Conn(t), s.clientOf(t, "admin")
@@ -220,6 +222,7 @@ func TestAuth_LosingRootEndsAccess(t *testing.T) {
 }
 
 func TestAuth_DebugPortNeedsRootForProfiles(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	debug := "http://" + harness.FreeAddress(t)
 	s := startSecured(t, nil, "--debug-listen-urls", debug)
@@ -233,6 +236,7 @@ func TestAuth_DebugPortNeedsRootForProfiles(t *testing.T) {
 }
 
 func TestAuth_DebugPortWithoutQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	debug, metrics := "http://"+harness.FreeAddress(t), "http://"+harness.FreeAddress(t)
 	s := startSecured(t, nil, "--debug-listen-urls", debug, "--listen-metrics-urls", metrics)
@@ -252,6 +256,7 @@ func TestAuth_DebugPortWithoutQuorum(t *testing.T) {
 }
 
 func TestAuth_Certificates(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ca := testpki.NewCA("ca")
 	s := startSecured(t, ca)
@@ -265,6 +270,7 @@ func TestAuth_Certificates(t *testing.T) {
 }
 
 func TestAuth_Browsers(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s, ctx := startSecured(t, nil), harness.Context(t, limit)
 	token := s.token(t, "root")

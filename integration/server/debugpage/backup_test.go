@@ -9,6 +9,7 @@ import (
 )
 
 func TestCluster_ShowsTheContinuousBackup(t *testing.T) {
+	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd has no such page")
 	t.Parallel()
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 // TestPage_ThousandsOfStreamsAreOneBox: what is shown does not grow with the number of clients, and neither does the
 // number of metrics.
 func TestPage_ThousandsOfStreamsAreOneBox(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd has no actors")
 	s := harness.Start(t, harness.Options{})

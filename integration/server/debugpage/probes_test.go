@@ -11,6 +11,7 @@ import (
 // A disk that stops answering is no reason to restart the member: nothing would be better afterwards. It reads on, and
 // says what is wrong.
 func TestProbes_LivezOutlivesAStalledDiskAndReadyzNamesIt(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	m := startMember(t)
 	if _, err := m.client(t).Put(harness.Context(t, limit), "before", "x"); err != nil {

@@ -28,6 +28,7 @@ const (
 // entry, the store encodes the record, and bbolt fills a page. The WAL, the watchers and prev_kv add none. The bound
 // leaves no space for a sixth.
 func TestAllocations_PerRequest(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the bounds are troupe's")
 	// Commits then follow the writes, not the clock, so a slow machine makes no more of them.

@@ -16,6 +16,7 @@ import (
 // TestMetrics_ClientsCannotMakeSeries: whatever clients send, the page stays as long as it is, but for a bounded number
 // of client versions, and stays readable.
 func TestMetrics_ClientsCannotMakeSeries(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd makes a series for each version that a client says it is")
 	const (
@@ -72,6 +73,7 @@ func TestMetrics_ClientsCannotMakeSeries(t *testing.T) {
 
 // TestMetrics_ScrapeStaysSmallWithThousandsOfStreams: every stream and every watched range has an actor, none a series.
 func TestMetrics_ScrapeStaysSmallWithThousandsOfStreams(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "its actors are counted")
 	const streams, connections, looks = 4000, 8, 10

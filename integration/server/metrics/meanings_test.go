@@ -30,6 +30,7 @@ func writeAtOnce(t *testing.T, kv pb.KVClient, clients int) {
 
 // TestMetrics_OneSlowApplyIsNotItsNeighbours: entries that are applied together have a time each.
 func TestMetrics_OneSlowApplyIsNotItsNeighbours(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "it applies several entries at once")
 	s := harness.Start(t, harness.Options{Args: []string{"--warning-apply-duration", "1h"}})
@@ -41,6 +42,7 @@ func TestMetrics_OneSlowApplyIsNotItsNeighbours(t *testing.T) {
 
 // TestMetrics_DescriptorsAreCounted: an operator sees the limit coming.
 func TestMetrics_DescriptorsAreCounted(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd counts its descriptors once in ten minutes")
 	const sockets = 100

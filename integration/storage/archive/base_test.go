@@ -20,6 +20,7 @@ func ctl(t *testing.T, endpoints string, args ...string) (output string, code in
 }
 
 func TestBase_IsTakenForRootAndAMemberWithoutKeysSaysWhyNot(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	b, auditLog := newBackup(t, t.TempDir()), filepath.Join(t.TempDir(), "audit.log")
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: quick})

@@ -23,6 +23,7 @@ func (b backup) requireLatest(t *testing.T, revision int64) {
 }
 
 func TestLatest_AfterTheLearnerIsReplaced(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	b := newBackup(t, t.TempDir())
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: quick})
@@ -42,6 +43,7 @@ func TestLatest_AfterTheLearnerIsReplaced(t *testing.T) {
 }
 
 func TestLatest_WithoutConditionalWrites(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	fake := s3test.NewFake(t)
 	fake.Set(s3test.Behavior{Conditions: s3test.Ignore})

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 // With the cluster's own token the restored member has its old ID, and the leader would replay its log over the backup.
 func TestRestore_OfOneMemberIntoItsRunningClusterIsRefused(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
 	c.AdvanceLog(t, 5)

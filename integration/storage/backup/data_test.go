@@ -34,6 +34,7 @@ func repair(t *testing.T, dir, damage string) {
 }
 
 func TestDataVerify(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	fails(t, verifyData(t, t.TempDir()), "not the data directory")
 	damageAndRepair(t, harness.Troupe)

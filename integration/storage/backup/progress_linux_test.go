@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"troupe/integration/harness"
 )
 
 func TestProgressBarOnATerminal(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	file, s := savedBackup(t)
 	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

@@ -28,6 +28,7 @@ func awaitBackups(t *testing.T, s *harness.Server, n int) {
 }
 
 func TestScheduled_SharedDirectoryAndLostQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	dir, file := t.TempDir()+"/backups", t.TempDir()+"/backup.db"
 	c := clustertest.Start(t, clustertest.Options{
@@ -54,6 +55,7 @@ func TestScheduled_SharedDirectoryAndLostQuorum(t *testing.T) {
 }
 
 func TestScheduled_TroubleDoesNotReachTheMember(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	dir := t.TempDir() + "/backups"
 	must(t, os.WriteFile(dir, nil, 0o600))

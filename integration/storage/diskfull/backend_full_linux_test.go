@@ -58,6 +58,7 @@ func snapFiles(t *testing.T, s *harness.Server) (left []string) {
 // the log has one line, a kill loses nothing although the file lacks what the log has, and all goes on by itself when
 // there is space.
 func TestBackendFull_WritesAreRefusedReadsGoOnNothingIsLost(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s, disk := startOnSmallDisk(t)
 	f := newFiller(t, s)
@@ -138,6 +139,7 @@ func checkWithoutSpace(t *testing.T, s *harness.Server, f *filler) {
 // TestBackendFull_CopiesThatDoNotFitChangeNothing: without room for a copy, at several amounts of what is left, a
 // defragmentation says so and a slow snapshot does without. Neither leaves anything on the disk or disturbs a write.
 func TestBackendFull_CopiesThatDoNotFitChangeNothing(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s, disk := startOnSmallDisk(t)
 	f := newFiller(t, s)

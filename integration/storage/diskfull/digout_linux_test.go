@@ -40,6 +40,7 @@ func mustRun(t *testing.T, args ...string) {
 
 // The disk has no free byte, and the database lacks acknowledged writes that exceed its reserve.
 func TestBackendFull_DoctorsAdviceSavesABackupAndDigsTheMemberOut(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when its disk is full")
 	disk, elsewhere := smallDisk(t, "size=128m"), t.TempDir()

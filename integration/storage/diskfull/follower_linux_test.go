@@ -37,6 +37,7 @@ func awaitHealth(t *testing.T, m *clustertest.Member, service string, want healt
 
 // etcd exits when its disk is full, so that a client with default options moves to the other members.
 func TestFollower_WithAFullDiskSendsItsClientsAway(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when its disk is full")
 	mount := smallDisk(t, "size=400m")

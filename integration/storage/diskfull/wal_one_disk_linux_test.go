@@ -13,6 +13,7 @@ import (
 // The usual case: one disk for the log and the database. Whichever of the two finds no room first, writes are refused,
 // reads go on, a killed process starts again without a free byte, and space heals everything.
 func TestWAL_AndDatabaseOnOneDisk(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when its disk is full")
 	mount := smallDisk(t, "size=320m")

@@ -18,6 +18,7 @@ import (
 // TestSnapshot_AbandonedDownloadsGiveTheirPlacesBack: more downloads than may be open at a time, each left in its
 // middle without a word to the server but the end of the call; the next one is served.
 func TestSnapshot_AbandonedDownloadsGiveTheirPlacesBack(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	writeHistory(t, s.Conn(t), 1)

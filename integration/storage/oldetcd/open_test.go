@@ -51,6 +51,7 @@ func troupectl(t *testing.T, args ...string) string {
 }
 
 func TestDirectories_OpenWholeOrAreRefusedUnchanged(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	eachFixture(t, func(t *testing.T, root string, want expected) {
 		var members []*harness.Server
@@ -98,6 +99,7 @@ func requireRefusal(t *testing.T, s *harness.Server, report, reason string) {
 }
 
 func TestDirectory_IsRefusedUnchangedWhileAPeerRuns34(t *testing.T) {
+	harness.Slow(t)
 	root, want := unpack(t, "testdata/3.4-three-stopped.zip")
 	s := newMember(t, root, want.Names[0])
 	t.Chdir(root) // the socket's full path may be too long

@@ -10,6 +10,7 @@ import (
 )
 
 func TestAutoDefrag_ShrinksTheFileUnderNoSpaceAndLeavesTheAlarm(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag, "--auto-defrag-percent=40")
 	ctx := harness.Context(t, 4*limit)

@@ -49,6 +49,7 @@ func count(s *side, line string) int {
 
 // etcd-io/etcd#9992, #20753: before the quota is reached the log says so, once, with the remedy, and a metric does.
 func TestQuota_IsWarnedOfBeforeItIsReached(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag)
 	ctx := harness.Context(t, 4*limit)
@@ -74,6 +75,7 @@ func TestQuota_IsWarnedOfBeforeItIsReached(t *testing.T) {
 // With --quota-auto-disarm a compaction is all it takes: the member defragments its file, because a file full of free
 // pages would raise the alarm again, ends its alarm, and takes puts. Alarms of others and CORRUPT stay.
 func TestQuota_AutoDisarmEndsTheAlarmOnceSpaceIsFree(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag, "--quota-auto-disarm")
 	ctx := harness.Context(t, 4*limit)
@@ -103,6 +105,7 @@ func TestQuota_AutoDisarmEndsTheAlarmOnceSpaceIsFree(t *testing.T) {
 // until it is disarmed. The quota's alarm ends by itself before and after. At a start nobody knows any more who raised
 // what, whether it is in the file or, after kill -9, in the log behind it: it ends.
 func TestQuota_AutoDisarmLeavesWhatWasRaisedByHand(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe, quotaFlag, "--quota-auto-disarm")
 	ctx := harness.Context(t, 8*limit)
@@ -154,6 +157,7 @@ func TestQuota_AutoDisarmLeavesWhatWasRaisedByHand(t *testing.T) {
 
 // The start defragments the file before it serves, if that gives back as much as was asked for.
 func TestBootstrapDefrag_MakesTheFileSmallWhenItIsWorthIt(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe)
 	ctx := harness.Context(t, 4*limit)
@@ -182,6 +186,7 @@ func TestBootstrapDefrag_MakesTheFileSmallWhenItIsWorthIt(t *testing.T) {
 
 // T63: while NOSPACE is raised the member lives and serves reads, and says what is wrong to whoever asks.
 func TestReadyz_NamesTheAlarmAndDoesNotFail(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe)
 	if status, body := s.fetch(t, "/readyz/space"); status != 200 {

@@ -84,6 +84,7 @@ func (s *side) compactAll(ctx context.Context, t *testing.T) {
 // Once a physical compaction has answered, the pages it freed count for the next put, without a defragmentation. etcd
 // does not promise this: whether its file grows to the quota here depends on the timing of its commits.
 func TestQuota_FreePagesAreUsedBelowTheQuota(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "free pages count for the quota")
 	s := newSide(t, harness.Troupe, quotaFlag)
@@ -104,6 +105,7 @@ func TestQuota_FreePagesAreUsedBelowTheQuota(t *testing.T) {
 // T16 (etcd-io/etcd#14382, #21636): entries that change no key, alarms among them, move the applied index: after a
 // snapshot and a kill -9 the member starts.
 func TestAlarms_ManyOfThemDoNotKeepAMemberFromStarting(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe, "--snapshot-count=5", quotaFlag)
 	ctx := harness.Context(t, 4*limit)

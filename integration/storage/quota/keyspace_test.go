@@ -16,6 +16,7 @@ import (
 // etcd-io/etcd#22079, #13310, #14645: which prefix uses the space, as a table, as JSON and over gRPC, while others
 // write; what a compaction frees is gone from the report.
 func TestKeyspace_SaysWhichPrefixTakesTheSpace(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe)
 	ctx := harness.Context(t, 4*limit)

@@ -16,6 +16,7 @@ import (
 // T19 (k3s-io/k3s#14130): alarms, members and status are told whatever is being written: a start-up check must not loop
 // because the member has much to do.
 func TestAlarms_AreListedUnderAnyWriteLoad(t *testing.T) {
+	harness.Slow(t)
 	s := newSide(t, harness.Troupe)
 	ctx, cancel := context.WithCancel(harness.Context(t, 4*limit))
 	var writers sync.WaitGroup

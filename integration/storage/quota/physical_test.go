@@ -13,6 +13,7 @@ import (
 
 // doctor's remedy for NOSPACE relies on this: it defragments a member only after that member's own deletions.
 func TestCompact_ARepeatedPhysicalOneWaitsForTheDeletions(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := newSide(t, harness.Troupe, "--compaction-batch-limit=1", "--compaction-sleep-interval=50ms")
 	kv, ctx := pb.NewKVClient(s.conn), harness.Context(t, 4*limit)

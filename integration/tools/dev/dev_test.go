@@ -58,6 +58,7 @@ func TestDev_SurvivesAKilledMemberAndKeepsItsData(t *testing.T) {
 }
 
 func TestDev_LeavesNoMemberWhenKilled(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.start(binary(t))
@@ -67,6 +68,7 @@ func TestDev_LeavesNoMemberWhenKilled(t *testing.T) {
 }
 
 func TestDev_StopsWhenGoRunIsTerminated(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	binary(t) // fills the build cache, so that the wait below does not include compiling

@@ -7,6 +7,7 @@ import (
 )
 
 func TestDev_RestoresOnlyIntoAnEmptyDirectory(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s, dir := harness.Start(t, harness.Options{}), t.TempDir()
 	for _, args := range [][]string{{"put", "key", "saved"}, {"snapshot", "save", dir + "/backup.db"}} {

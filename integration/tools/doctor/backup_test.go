@@ -14,6 +14,7 @@ import (
 )
 
 func TestFailingBackups(t *testing.T) {
+	harness.Slow(t)
 	// The link lets the test replace the directory atomically.
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "backups")
 	point := func(target string) {
@@ -36,6 +37,7 @@ func TestFailingBackups(t *testing.T) {
 }
 
 func TestStoreWithoutConditionalWritesKeepsTheChainOfARemovedMember(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for name, mode := range map[string]s3test.Conditions{"ignored": s3test.Ignore, "400": s3test.RejectAsBadRequest} {
 		t.Run(name, func(t *testing.T) {

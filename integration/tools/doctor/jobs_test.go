@@ -108,6 +108,7 @@ func runInProcess(t *testing.T, seams node.Seams) *clustertest.Member {
 }
 
 func TestHungHash(t *testing.T) {
+	harness.Slow(t)
 	var clock skippingClock
 	var hung atomic.Bool
 	release := make(chan struct{})

@@ -17,6 +17,7 @@ import (
 
 // One process has both faults, so that the test waits only once for a job to count as stuck.
 func TestHungBackupAndUpload(t *testing.T) {
+	harness.Slow(t)
 	store := s3test.NewFake(t)
 	c := newCluster(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Env: store.Env(), Args: []string{
 		"--backup-dir", t.TempDir(), "--backup-interval=1s", "--backup-url", store.URL("c"), "--backup-flush-interval=100ms",

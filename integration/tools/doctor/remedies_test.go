@@ -70,6 +70,7 @@ func TestFollowingDoctorClearsNOSPACE(t *testing.T) {
 }
 
 func TestCurrentKeysExceedTheQuota(t *testing.T) {
+	harness.Slow(t)
 	c := grow(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe),
 		Args: []string{"--quota-backend-bytes=1500000"}})
 	m, n := c.Members[0], 0
@@ -90,6 +91,7 @@ func TestCurrentKeysExceedTheQuota(t *testing.T) {
 }
 
 func TestRunningMemberIsNotCalledDown(t *testing.T) {
+	harness.Slow(t)
 	ca := testpki.NewCA("ca")
 	c := grow(t, clustertest.Options{CA: ca})
 	leader := c.Leader(t)

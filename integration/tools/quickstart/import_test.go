@@ -26,6 +26,7 @@ troupectl get ready`, url, base+1))
 }
 
 func TestImportOfGet(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	sh, _ := startMember(t)
 	sh.enter(t, `troupectl put /a 1; troupectl put /b ''; troupectl put "$(printf '/c\033[2J\nkeep')" 3
@@ -52,6 +53,7 @@ troupectl del /b --from-key; troupectl put /a changed`)
 }
 
 func TestImportOfGet_Leases(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	sh, client := startMember(t)
 	ctx := harness.Context(t, patience)
@@ -79,6 +81,7 @@ troupectl backup import all; troupectl get /leased -w json`, lease.ID), fmt.Spri
 }
 
 func TestImport_OverwritesWithoutReadPermission(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	sh, client := startMember(t)
 	ctx := harness.Context(t, patience)

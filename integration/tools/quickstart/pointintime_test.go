@@ -11,6 +11,7 @@ import (
 // TestPointInTimeGuide types the guide's code blocks into one shell. It then imports keys that exist, are binary,
 // or have leases.
 func TestPointInTimeGuide(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
 	blocks := guideBlocks(t, "point-in-time-restore.md", "Undo a deleted Kubernetes namespace") // see `just kubernetes`

@@ -8,6 +8,7 @@ import (
 
 // TestRecoveryGuide replaces a member, and then continues from a survivor. TestSiteLossGuide runs the guide's restore.
 func TestRecoveryGuide(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the manual")
 	blocks := guideBlocks(t, "recovery.md", "Restore the cluster")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestSelfHealingGuide(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "--initial-cluster-state=auto")
 	sh, move := startSites(t)

@@ -26,6 +26,7 @@ CLUSTER=m4=http://127.0.0.1:4380,m5=http://127.0.0.1:5380,m6=http://127.0.0.1:63
 // TestSiteLossGuide types the code blocks of the guide and of the restore that it refers to, once for each source of
 // the data.
 func TestSiteLossGuide(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup and read-only learners")
 	blocks, restore := guideBlocks(t, "site-loss.md"), guideBlocks(t, "recovery.md", "Replace a member")

@@ -32,6 +32,7 @@ func wantRefusal(t *testing.T, what string, got, want error) {
 
 // etcd-io/etcd#13524.
 func TestMemberRestartedWithoutQuorum(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd answers nothing until it has a quorum")
 	c := clustertest.Start(t, clustertest.Options{Partitions: true,

@@ -9,6 +9,7 @@ import (
 )
 
 func TestEnableAuth_RunsAtOnceAndAgain(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	c := troupectl(t, s.Endpoint())

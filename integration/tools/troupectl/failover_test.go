@@ -25,7 +25,10 @@ func put(t *testing.T, m *clustertest.Member, key string) {
 	})
 }
 
-func TestWatchFailover(t *testing.T) { checkWatchFailover(t, harness.Troupe) }
+func TestWatchFailover(t *testing.T) {
+	harness.Slow(t)
+	checkWatchFailover(t, harness.Troupe)
+}
 
 func checkWatchFailover(t *testing.T, kind harness.Kind) {
 	t.Parallel()
@@ -90,7 +93,10 @@ func checkWatchFailover(t *testing.T, kind harness.Kind) {
 	matches(t, notices, "resumed at revision")
 }
 
-func TestWatchReportsCompactionDuringAnOutage(t *testing.T) { checkWatchCompaction(t, harness.Troupe) }
+func TestWatchReportsCompactionDuringAnOutage(t *testing.T) {
+	harness.Slow(t)
+	checkWatchCompaction(t, harness.Troupe)
+}
 
 func checkWatchCompaction(t *testing.T, kind harness.Kind) {
 	t.Parallel()

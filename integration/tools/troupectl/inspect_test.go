@@ -11,6 +11,7 @@ import (
 )
 
 func TestInspectionAndCompletion(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := single(t, harness.Troupe)
 	c, client := troupectl(t, s.URL), s.Client(t)

@@ -19,6 +19,7 @@ import (
 // Each way of reading a large value must outweigh more frequent small writes. Counts expire, so each attempt makes
 // its own load.
 func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := single(t, harness.Troupe)
 	c, writer, reader, ctx := troupectl(t, s.URL), s.Client(t), pb.NewKVClient(s.Conn(t)), harness.Context(t, patience)

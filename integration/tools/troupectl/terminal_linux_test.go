@@ -32,6 +32,7 @@ func (c tool) inTerminal(t *testing.T, args ...string) (p *process, keyboard *os
 }
 
 func TestTerminal(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const name, escaped = "é\x1b[2J\u009b\u202e", `é\x1b[2J\u009b\u202e`
 	s := harness.New(t, harness.Options{})

@@ -1,0 +1,5 @@
+//go:build slow
+
+package harness
+
+const slowTag = true
