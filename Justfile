@@ -129,7 +129,7 @@ durability rounds="100":
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
-# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also kubernetes-30k and gigabytes.
+# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also kubernetes-30k.
 # troupe and etcd alternating in one run: just bench rows=put-100 rounds=7 out=docs/benchmarks.md
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	kubeSmallName, kubeLargeName, gigabytesName = "kubernetes-5k", "kubernetes-30k", "gigabytes"
+	kubeSmallName, kubeLargeName = "kubernetes-5k", "kubernetes-30k"
 	// capacityQuotaFlag is far above any database here: the free disk is the limit.
 	capacityQuotaFlag = "--quota-backend-bytes=100000000000"
 	// retainedWAL is how much WAL a member may keep under these loads: the default size.
@@ -20,16 +20,15 @@ const (
 )
 
 // capacityNames are the scenarios that take capacityOptions.
-var capacityNames = []string{kubeSmallName, kubeLargeName, gigabytesName}
+var capacityNames = []string{kubeSmallName, kubeLargeName}
 
-// capacityOptions are the flags of the scenarios with large clusters and databases.
+// capacityOptions are the flags of the Kubernetes scenarios.
 type capacityOptions struct {
 	phases, troupeFlags   string
 	interval, down, limit time.Duration
 	compactions, patience int
 	pageBytes             int
 	rate, joinGB          float64
-	smallGB, largeGB      float64
 }
 
 func (o *capacityOptions) declare(set *flag.FlagSet) {
@@ -43,21 +42,18 @@ func (o *capacityOptions) declare(set *flag.FlagSet) {
 	set.IntVar(&o.pageBytes, "page-size", 0, kube+"bytes of a page of the starting database; 0: as the servers create it")
 	set.DurationVar(&o.down, "down", time.Minute, kube+"length of the follower's outage")
 	set.Float64Var(&o.joinGB, "outlast", 1.05, kube+"GB of writes that a new member's snapshot takes, times -scale")
-	set.Float64Var(&o.smallGB, "small", 3, "gigabytes: size of the first database")
-	set.Float64Var(&o.largeGB, "large", 30, "gigabytes: size of the second database")
-	set.DurationVar(&o.limit, "limit", time.Hour, "kubernetes-5k, -30k and gigabytes: time limit for each server")
-	set.StringVar(&o.troupeFlags, "troupe-flags", "",
-		"kubernetes-5k, -30k and gigabytes: more flags for troupe, separated by commas")
+	set.DurationVar(&o.limit, "limit", time.Hour, kube+"time limit for each server")
+	set.StringVar(&o.troupeFlags, "troupe-flags", "", kube+"more flags for troupe, separated by commas")
 }
 
 func (o capacityOptions) scenarios() []scenario {
-	return []scenario{o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.gigabytesScenario()}
+	return []scenario{o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge)}
 }
 
 // choose checks the options and returns the scenario with one of capacityNames.
 func (o capacityOptions) choose(name string) ([]scenario, error) {
-	if o.interval <= 0 || o.compactions <= 0 || o.limit <= 0 || min(o.rate, o.joinGB, o.smallGB, o.largeGB) <= 0 {
-		return nil, errors.New("-interval, -compactions, -rate, -outlast, -small, -large and -limit must be positive")
+	if o.interval <= 0 || o.compactions <= 0 || o.limit <= 0 || min(o.rate, o.joinGB) <= 0 {
+		return nil, errors.New("-interval, -compactions, -rate, -outlast and -limit must be positive")
 	}
 	if n := o.pageBytes; n != 0 && (n < 1<<10 || n > 1<<20 || n&(n-1) != 0) {
 		return nil, errors.New("-page-size must be a power of two from 1024 to 1048576")

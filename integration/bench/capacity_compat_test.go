@@ -14,7 +14,7 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the benchmark reads /proc")
 	}
-	const short = "-interval 400ms -compactions 2 -patience 0 -down 100ms -outlast 0.002 -small 1 -large 2 " +
+	const short = "-interval 400ms -compactions 2 -patience 0 -down 100ms -outlast 0.002 " +
 		"-limit 5m -page-size 16384 -troupe-flags --strict-reconfig-check=false"
 	for name, c := range map[string]struct {
 		want     values
@@ -22,7 +22,6 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 	}{
 		kubeSmallName: {values{"hash members": 4}, []string{"p99", "outage", "join", "join snapshots", "restart"}},
 		kubeLargeName: {values{"failed writes": 0, "lost": 0}, []string{"p99", "lag", "anonymous", "restart"}},
-		gigabytesName: {measured: gigabytesHeadlines()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

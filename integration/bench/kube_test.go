@@ -65,7 +65,7 @@ func TestEventLags_CountFromTheNewValue(t *testing.T) {
 
 func TestCapacityOptions_RefuseWhatCannotRun(t *testing.T) {
 	for args, want := range map[string]string{
-		"-interval 0s": "positive", "-large -1": "positive", "-phases load,rest": "no phase", "-phases outage": "no follower",
+		"-interval 0s": "positive", "-rate -1": "positive", "-phases load,rest": "no phase", "-phases outage": "no follower",
 	} {
 		if _, err := parseCapacity(t, args).choose(kubeLargeName); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", args, err, want)

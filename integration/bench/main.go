@@ -15,7 +15,6 @@
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also kubernetes-30k
-//	go run ./integration/bench -scenario gigabytes           load, compact, hash and restart at 3 GB and 30 GB
 //	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin

@@ -45,7 +45,6 @@ var headlines = map[string][]string{
 
 	kubeSmallName: kubeHeadlines,
 	kubeLargeName: kubeHeadlines,
-	gigabytesName: gigabytesHeadlines(),
 }
 
 // loses reports whether troupe's value is worse than etcd's by more than noise.
