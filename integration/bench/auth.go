@@ -122,14 +122,14 @@ func numberedPrefix(i int) string { return fmt.Sprintf("%s%04d/", authPrefix, i%
 // cpuPerPut runs one piece of the load and returns the server's CPU time per put in microseconds.
 func cpuPerPut(ctx context.Context, t *trial) (float64, error) {
 	n, value := t.count(authPuts, authPrefixes), make([]byte, valueBytes)
-	before, errBefore := cpuTime(t.server.Pid())
+	cpu := t.startCPU()
 	err := parallel(ctx, t.server, authClients, n, func(ctx context.Context, conn *grpc.ClientConn, i int) error {
 		_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: fmt.Append(nil, numberedPrefix(i), i), Value: value})
 		return err
 	})
 	time.Sleep(workBehind)
-	after, errAfter := cpuTime(t.server.Pid())
-	return float64((after - before).Microseconds()) / float64(n), errors.Join(err, errBefore, errAfter)
+	used, errCPU := cpu()
+	return float64(used.Microseconds()) / float64(n), errors.Join(err, errCPU)
 }
 
 // addUsers creates the users, each with a role of the same name, and grants userOne its permission.

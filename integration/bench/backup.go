@@ -17,6 +17,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
 
@@ -74,28 +75,21 @@ func backupTable(with, without []sample) (table, verdicts string) {
 // backupTrial runs the load on a fresh cluster. The clusters do not run side by side, because the flushes of one would
 // fall into the load of the other.
 func backupTrial(ctx context.Context, o options, archives bool) (sample, error) {
-	dir, err := os.MkdirTemp("", "troupe-bench-")
+	dir, remove, err := scratchDir(ctx, o.settle)
 	if err != nil {
 		return sample{}, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if o.settle {
-		if err := settle(ctx, dir); err != nil {
-			return sample{}, err
-		}
-	}
-	var args []string
+	defer remove()
+	member := o.memberOptions(filepath.Join(dir, "member"))
 	if archives {
 		key, err := age.GenerateX25519Identity()
 		if err != nil {
 			return sample{}, err
 		}
-		args = []string{"--backup-url", filepath.Join(dir, "archive"), "--backup-encrypt-to", key.Recipient().String()}
+		member.Args = append(member.Args,
+			"--backup-url", filepath.Join(dir, "archive"), "--backup-encrypt-to", key.Recipient().String())
 	}
-	if o.profiles != "" {
-		args = append(args, pprofFlag)
-	}
-	c, err := startCluster(harness.Troupe, dir, 3, false, args)
+	c, err := startCluster(member, clustertest.Of(3, harness.Troupe)...)
 	if err != nil {
 		return sample{}, err
 	}
@@ -104,20 +98,17 @@ func backupTrial(ctx context.Context, o options, archives bool) (sample, error) 
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
 	puts := max(int(backupPuts*o.scale), backupClients)
-	before, err := sumOver(c, cpuTime)
-	if err != nil {
-		return sample{}, err
-	}
+	cpu := c.startCPU()
 	s, err := putDistinctValues(ctx, c, puts)
 	if err != nil {
 		return s, err
 	}
 	time.Sleep(backupTail)
-	after, err := sumOver(c, cpuTime)
+	used, err := cpu()
 	if err != nil {
 		return s, err
 	}
-	s.cpu = float64((after - before).Microseconds()) / float64(puts)
+	s.cpu = float64(used.Microseconds()) / float64(puts)
 	if s.peak, err = sumOver(c, peakMemory); err != nil || !archives {
 		return s, err
 	}

@@ -49,10 +49,7 @@ func playCatchup(t *trial) error {
 	}
 	resetPeak(t.server.Pid())
 	profile := t.profile("while")
-	used, err := cpuTime(t.server.Pid())
-	if err != nil {
-		return err
-	}
+	cpu := t.startCPU()
 	begin := time.Now()
 	report, err := readAll(t, readersOrder{
 		Connections: catchupWatchers, Streams: catchupWatchers, Watches: 1,
@@ -62,7 +59,7 @@ func playCatchup(t *trial) error {
 		return err
 	}
 	end := time.Now()
-	after, err := cpuTime(t.server.Pid())
+	used, err := cpu()
 	if err != nil {
 		return err
 	}
@@ -77,7 +74,7 @@ func playCatchup(t *trial) error {
 	t.set("p50 while", while.quantile(0.5))
 	t.set("p99 while", while.quantile(0.99))
 	t.set("seconds", report.Seconds)
-	t.set("cpu", float64((after-used).Microseconds())/float64(revisions*catchupWatchers))
+	t.set("cpu", float64(used.Microseconds())/float64(revisions*catchupWatchers))
 	peak, err := peakMemory(t.server.Pid())
 	t.set("peak", peak)
 	return err

@@ -2,14 +2,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/integration/harness"
-	"troupe/integration/testpki"
 )
 
 const (
@@ -21,21 +23,13 @@ const (
 // cluster is the members of one cluster, all of the same kind. It may have a single member.
 type cluster []*harness.Server
 
-// startCluster starts n members with their data under dir and waits until all serve.
-func startCluster(kind harness.Kind, dir string, n int, tls bool, args []string) (cluster, error) {
-	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
-	if tls {
-		options.CA = testpki.NewCA("bench")
-	}
-	return startMembers(options, n, args)
-}
-
-// startMembers is startCluster for any options. Each member's number is appended to their directory.
-func startMembers(options harness.Options, n int, args []string) (cluster, error) {
+// startCluster starts a member of each kind, and waits until all serve. Each member's number is appended to the
+// directory in options.
+func startCluster(options harness.Options, kinds ...harness.Kind) (cluster, error) {
 	var c cluster
 	dir := options.Dir
-	for i := range n {
-		options.Dir = fmt.Sprintf("%s-%d", dir, i+1)
+	for i, kind := range kinds {
+		options.Kind, options.Dir = kind, fmt.Sprintf("%s-%d", dir, i+1)
 		s, err := harness.NewServer(options)
 		if err != nil {
 			c.close()
@@ -43,7 +37,7 @@ func startMembers(options harness.Options, n int, args []string) (cluster, error
 		}
 		c = append(c, s)
 	}
-	if err := c.bootstrap(args); err != nil {
+	if err := c.bootstrap(options.Args); err != nil {
 		c.close()
 		return nil, err
 	}
@@ -131,4 +125,53 @@ func (c cluster) profile(dir, name string) (finish func()) {
 		group.Go(t.profile(name))
 	}
 	return group.Wait
+}
+
+// leadFromFirst makes the first member the leader, and returns the term.
+func (c cluster) leadFromFirst(ctx context.Context) (uint64, error) {
+	conns, term, err := c.connect(ctx)
+	conns.close()
+	return term, err
+}
+
+// connect is leadFromFirst, and also returns a connection to each member through which a write has succeeded.
+func (c cluster) connect(ctx context.Context) (conns connections, term uint64, err error) {
+	for _, s := range c {
+		conn, err := s.Dial()
+		if err != nil {
+			conns.close()
+			return nil, 0, err
+		}
+		conns = append(conns, conn)
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterStartLimit)
+	defer cancel()
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		var failed error
+		for _, conn := range conns {
+			_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte("leader")})
+			failed = errors.Join(failed, err)
+		}
+		status, err := pb.NewMaintenanceClient(conns[0]).Status(ctx, &pb.StatusRequest{})
+		if err != nil {
+			conns.close()
+			return nil, 0, fmt.Errorf("move the leader: %w", errors.Join(err, failed))
+		}
+		if failed == nil && status.Leader == status.Header.MemberId {
+			return conns, status.RaftTerm, nil
+		}
+		for _, conn := range conns[1:] {
+			// Followers refuse. The next iteration checks the outcome.
+			_, _ = pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: status.Header.MemberId})
+		}
+	}
+}
+
+// startCPU returns a function that tells how much CPU time all members have used since this call.
+func (c cluster) startCPU() func() (time.Duration, error) {
+	before, errBefore := sumOver(c, cpuTime)
+	return func() (time.Duration, error) {
+		after, err := sumOver(c, cpuTime)
+		return after - before, errors.Join(errBefore, err)
+	}
 }

@@ -167,10 +167,7 @@ func playDownload(t *trial) error {
 	}
 	return t.withConn(func(conn *grpc.ClientConn) error {
 		return t.measured(func() error {
-			before, err := cpuTime(t.server.Pid())
-			if err != nil {
-				return err
-			}
+			cpu := t.startCPU()
 			begin := time.Now()
 			stream, err := pb.NewMaintenanceClient(conn).Snapshot(t.ctx, &pb.SnapshotRequest{})
 			if err != nil {
@@ -185,8 +182,8 @@ func playDownload(t *trial) error {
 			}
 			t.set("seconds", time.Since(begin).Seconds())
 			t.set("size", float64(size)/megabyte)
-			after, err := cpuTime(t.server.Pid())
-			t.set("cpu", (after - before).Seconds())
+			used, err := cpu()
+			t.set("cpu", used.Seconds())
 			return err
 		})
 	})

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"troupe/integration/harness"
 )
@@ -111,11 +110,16 @@ func failLeaders(t *trial, kinds []harness.Kind, signal syscall.Signal, n int) (
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	clusters, took, errs := make([]failoverCluster, n), make([]time.Duration, n), make([]error, n)
+	clusters, took, errs := make([]cluster, n), make([]time.Duration, n), make([]error, n)
 	var group sync.WaitGroup
 	for i := range clusters {
-		defer clusters[i].close()
-		group.Go(func() { errs[i] = clusters[i].start(t.ctx, kinds, filepath.Join(dir, fmt.Sprint(i))) })
+		defer func() { clusters[i].close() }()
+		group.Go(func() {
+			clusters[i], errs[i] = startCluster(harness.Options{Dir: filepath.Join(dir, fmt.Sprint(i))}, kinds...)
+			if errs[i] == nil {
+				_, errs[i] = clusters[i].leadFromFirst(t.ctx)
+			}
+		})
 	}
 	group.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -123,84 +127,26 @@ func failLeaders(t *trial, kinds []harness.Kind, signal syscall.Signal, n int) (
 	}
 	for i := range clusters {
 		time.Sleep(failureSpacing)
-		group.Go(func() { took[i], errs[i] = clusters[i].failLeader(t.ctx, signal) })
+		group.Go(func() { took[i], errs[i] = failLeader(t.ctx, clusters[i], signal) })
 	}
 	group.Wait()
 	return took, errors.Join(errs...)
 }
 
-// failoverCluster is a cluster with an open client connection to each member.
-type failoverCluster struct {
-	members cluster
-	conns   []*grpc.ClientConn
-	// slowDisks starts members whose syncs can be delayed.
-	slowDisks bool
-}
-
-func (c *failoverCluster) start(ctx context.Context, kinds []harness.Kind, dirPrefix string) error {
-	for i, kind := range kinds {
-		s, err := harness.NewServer(harness.Options{Kind: kind, Dir: dirPrefix + memberName(i), SlowDisk: c.slowDisks})
-		if err != nil {
-			return err
-		}
-		c.members = append(c.members, s)
-		conn, err := s.Dial()
-		if err != nil {
-			return err
-		}
-		c.conns = append(c.conns, conn)
-	}
-	if err := c.members.bootstrap(nil); err != nil {
-		return err
-	}
-	_, err := c.leadFromFirst(ctx)
-	return err
-}
-
-func (c *failoverCluster) close() {
-	for _, conn := range c.conns {
-		_ = conn.Close()
-	}
-	c.members.close()
-}
-
-// leadFromFirst makes the first member the leader, writes through every member, and returns the term.
-func (c *failoverCluster) leadFromFirst(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, failoverLimit)
-	defer cancel()
-	for ; ; time.Sleep(putInterval) {
-		var failed error
-		for _, conn := range c.conns {
-			_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(failoverName)})
-			failed = errors.Join(failed, err)
-		}
-		status, err := pb.NewMaintenanceClient(c.conns[0]).Status(ctx, &pb.StatusRequest{})
-		if err != nil {
-			return 0, fmt.Errorf("move the leader: %w", errors.Join(err, failed))
-		}
-		if failed == nil && status.Leader == status.Header.MemberId {
-			return status.RaftTerm, nil
-		}
-		for _, conn := range c.conns[1:] {
-			// Followers refuse. The next iteration checks the outcome.
-			_, _ = pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: status.Header.MemberId})
-		}
-	}
-}
-
 // failLeader signals the leader and returns the time until a put is acknowledged in a later term. Puts do not wait for
 // each other, so neither a client timeout nor a put that was lost with the leader affects the result.
-func (c *failoverCluster) failLeader(ctx context.Context, signal syscall.Signal) (time.Duration, error) {
-	term, err := c.leadFromFirst(ctx)
+func failLeader(ctx context.Context, c cluster, signal syscall.Signal) (time.Duration, error) {
+	conns, term, err := c.connect(ctx)
 	if err != nil {
 		return 0, err
 	}
+	defer conns.close()
 	ctx, cancel := context.WithTimeout(ctx, failoverLimit)
 	defer cancel()
 	ticker := time.NewTicker(putInterval)
 	defer ticker.Stop()
-	followers, written, began := c.conns[1:], make(chan time.Duration), time.Now()
-	c.members[0].Signal(signal)
+	followers, written, began := conns[1:], make(chan time.Duration), time.Now()
+	c[0].Signal(signal)
 	for i := 0; ; i++ {
 		go func() {
 			r, err := pb.NewKVClient(followers[i%len(followers)]).Put(ctx, &pb.PutRequest{Key: []byte(failoverName)})

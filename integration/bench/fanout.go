@@ -65,10 +65,7 @@ func fanOut(t *trial, streams, watches int, suffix string) error {
 	}
 	defer c.end()
 	resetPeak(t.server.Pid())
-	used, err := cpuTime(t.server.Pid())
-	if err != nil {
-		return err
-	}
+	cpu := t.startCPU()
 	profile := t.profile("fanout" + suffix)
 	begin := time.Now()
 	puts, err := putProbe(t, at, key, fanoutValueBytes)
@@ -79,7 +76,7 @@ func fanOut(t *trial, streams, watches int, suffix string) error {
 	if err != nil {
 		return err
 	}
-	after, err := cpuTime(t.server.Pid())
+	used, err := cpu()
 	if err != nil {
 		return err
 	}
@@ -88,7 +85,7 @@ func fanOut(t *trial, streams, watches int, suffix string) error {
 	if report.Complete != streams*watches {
 		return fmt.Errorf("%d of %d watches have every event", report.Complete, streams*watches)
 	}
-	t.set("cpu"+suffix, float64((after-used).Microseconds())/float64(streams*watches*at.sent()))
+	t.set("cpu"+suffix, float64(used.Microseconds())/float64(streams*watches*at.sent()))
 	t.set("p99"+suffix, within(timings, begin, time.Now()).quantile(0.99))
 	peak, err := peakMemory(t.server.Pid())
 	t.set("peak"+suffix, peak)

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 const (
@@ -75,32 +78,31 @@ func (f floods) playRow(t *trial, r floodRow) error {
 	if t.profiles != "" {
 		args = append(args, pprofFlag)
 	}
-	var c failoverCluster
-	defer c.close()
-	if c.members, err = startCluster(t.server.Kind, dir, f.nodes, false, args); err != nil {
-		return err
-	}
-	for _, member := range c.members {
-		conn, err := member.Dial()
-		if err != nil {
-			return err
-		}
-		c.conns = append(c.conns, conn)
-	}
-	order, err := loadForFlood(t, &c)
+	options := harness.Options{Dir: filepath.Join(dir, "member"), Args: args}
+	c, err := startCluster(options, clustertest.Of(f.nodes, t.server.Kind)...)
 	if err != nil {
 		return err
 	}
+	defer c.close()
+	order, err := loadForFlood(t, c[0])
+	if err != nil {
+		return err
+	}
+	conns, _, err := c.connect(t.ctx) // also waits until all members have caught up
+	if err != nil {
+		return err
+	}
+	defer conns.close()
 	// With three members each client has a follower of its own.
 	first, second := 1%f.nodes, 2%f.nodes
 	order.Load, order.Callers = r.load.name, t.count(r.load.callers, 4)
-	order.Endpoint, order.From, order.Connections = c.members[first].Endpoint(), "127.0.0.2", 1
+	order.Endpoint, order.From, order.Connections = c[first].Endpoint(), "127.0.0.2", 1
 	var orders []greedyOrder
 	if order.Callers > 0 {
 		orders = append(orders, order)
 	}
 	if r.kind == twoGreedy {
-		order.Endpoint, order.From, order.Connections = c.members[second].Endpoint(), "127.0.0.3", 4
+		order.Endpoint, order.From, order.Connections = c[second].Endpoint(), "127.0.0.3", 4
 		orders = append(orders, order)
 	}
 	greedy, err := startGreedy(t.ctx, orders)
@@ -114,11 +116,11 @@ func (f floods) playRow(t *trial, r floodRow) error {
 	if err := t.rest(floodWarmUp); err != nil {
 		return err
 	}
-	defer c.members.profile(t.profiles, r.name)()
-	if err := f.measure(t, r, greedy, pb.NewKVClient(c.conns[second])); err != nil {
+	defer c.profile(t.profiles, r.name)()
+	if err := f.measure(t, r, greedy, pb.NewKVClient(conns[second])); err != nil {
 		return err
 	}
-	for _, member := range c.members {
+	for _, member := range c {
 		if !member.Running() {
 			return fmt.Errorf("a member has ended:\n%s", member.Log().Ending())
 		}
@@ -126,15 +128,11 @@ func (f floods) playRow(t *trial, r floodRow) error {
 	return nil
 }
 
-// loadForFlood writes each key at a revision of its own, makes the first member the leader and waits until all members
-// have caught up. It returns an order that describes the data.
-func loadForFlood(t *trial, c *failoverCluster) (greedyOrder, error) {
+// loadForFlood writes each key at a revision of its own, and returns an order that describes the data.
+func loadForFlood(t *trial, server *harness.Server) (greedyOrder, error) {
 	order := greedyOrder{Keys: t.count(floodKeys, 100)}
-	loading := &trial{ctx: t.ctx, server: c.members[0]}
+	loading := &trial{ctx: t.ctx, server: server}
 	if err := loadRevisions(loading, order.Keys, floodKey, make([]byte, floodValueBytes)); err != nil {
-		return order, err
-	}
-	if _, err := c.leadFromFirst(t.ctx); err != nil {
 		return order, err
 	}
 	var err error

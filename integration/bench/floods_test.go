@@ -68,7 +68,7 @@ func TestFloodClients_CompleteEveryKindOfCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conns.close()
-	order, err := loadForFlood(&trial{ctx: ctx}, &failoverCluster{members: cluster{server}, conns: conns})
+	order, err := loadForFlood(&trial{ctx: ctx}, server)
 	if err != nil || order.Revision <= int64(order.Keys) {
 		t.Fatalf("loaded %+v, %v; want a revision for each key", order, err)
 	}

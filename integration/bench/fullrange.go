@@ -50,10 +50,7 @@ func playRanges(t *trial) error {
 		return err
 	}
 	resetPeak(t.server.Pid())
-	used, err := cpuTime(t.server.Pid())
-	if err != nil {
-		return err
-	}
+	cpu := t.startCPU()
 	profile := t.profile("ranges")
 	begin := time.Now()
 	bytes := make([]int, rangesReaders)
@@ -69,7 +66,7 @@ func playRanges(t *trial) error {
 		return err
 	}
 	end := time.Now()
-	after, err := cpuTime(t.server.Pid())
+	used, err := cpu()
 	if err != nil {
 		return err
 	}
@@ -86,7 +83,7 @@ func playRanges(t *trial) error {
 		}
 		total += one
 	}
-	t.set("cpu", (after-used).Seconds()/(float64(total)/1e9))
+	t.set("cpu", used.Seconds()/(float64(total)/1e9))
 	t.set("base", base)
 	t.set("over", peak-base)
 	t.set("seconds", end.Sub(begin).Seconds())

@@ -226,7 +226,8 @@ func (k *kubeRun) start() error {
 			return err
 		}
 	}
-	if err := errors.Join(k.leadFromFirst(), k.setSize("size")); err != nil {
+	_, err = k.members.leadFromFirst(k.ctx)
+	if err := errors.Join(err, k.setSize("size")); err != nil {
 		return err
 	}
 	k.note("started with %.0f MB in %.1f s, anonymous %.0f MB",
@@ -269,18 +270,4 @@ func (k *kubeRun) restoreEmpty() error {
 
 func (k *kubeRun) newMember() (*harness.Server, error) {
 	return harness.NewServer(harness.Options{Kind: k.server.Kind, Dir: k.server.Dir + "-" + memberName(len(k.members))})
-}
-
-func (k *kubeRun) leadFromFirst() error {
-	var c failoverCluster
-	defer func() { connections(c.conns).close() }()
-	for _, s := range k.members {
-		conn, err := s.Dial()
-		if err != nil {
-			return err
-		}
-		c.conns = append(c.conns, conn)
-	}
-	_, err := c.leadFromFirst(k.ctx)
-	return err
 }

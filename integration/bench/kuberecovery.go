@@ -62,7 +62,7 @@ func (o capacityOptions) outageFigures(kubeSize) []figure {
 
 // outage kills the last member and starts it again, while the API servers use the others.
 func (k *kubeRun) outage() error {
-	if err := k.leadFromFirst(); err != nil {
+	if _, err := k.members.leadFromFirst(k.ctx); err != nil {
 		return err
 	}
 	others, follower := k.members[:len(k.members)-1], k.members[len(k.members)-1]

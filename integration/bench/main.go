@@ -48,7 +48,9 @@ import (
 	"syscall"
 	"time"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/testpki"
 )
 
 func main() {
@@ -326,25 +328,18 @@ func chooseRows(all []row, names string) ([]row, error) {
 
 // runRound starts fresh servers and runs every row on each.
 func runRound(round int, rows []row, o options, results *results) error {
-	dir, err := os.MkdirTemp("", "troupe-bench-")
+	dir, remove, err := scratchDir(context.Background(), true)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if err := settle(context.Background(), dir); err != nil {
-		return err
-	}
+	defer remove()
 	order := o.kinds()
 	if round%2 == 1 {
 		slices.Reverse(order)
 	}
 	servers := map[harness.Kind]cluster{}
 	for _, kind := range order {
-		var args []string
-		if o.profiles != "" {
-			args = []string{pprofFlag}
-		}
-		c, err := startCluster(kind, dir, o.nodes, o.tls, args)
+		c, err := startCluster(o.memberOptions(filepath.Join(dir, kind.String())), clustertest.Of(o.nodes, kind)...)
 		if err != nil {
 			return err
 		}
@@ -396,4 +391,16 @@ func playRow(r row, servers map[harness.Kind]cluster, order []harness.Kind, o op
 		slices.Reverse(order)
 	}
 	return played, nil
+}
+
+// memberOptions returns the settings that the flags ask of every member.
+func (o options) memberOptions(dir string) harness.Options {
+	member := harness.Options{Dir: dir}
+	if o.tls {
+		member.CA = testpki.NewCA("bench")
+	}
+	if o.profiles != "" {
+		member.Args = []string{pprofFlag}
+	}
+	return member
 }

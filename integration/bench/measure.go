@@ -60,15 +60,12 @@ func measure(c cluster, r row, scale float64) (sample, error) {
 	for _, s := range c {
 		resetPeak(s.Pid())
 	}
-	before, err := sumOver(c, cpuTime)
-	if err != nil {
-		return sample{}, err
-	}
+	cpu := c.startCPU()
 	if err := cmd.Run(); err != nil {
 		return sample{}, fmt.Errorf("%w\n%.2000s", err, stderr.String())
 	}
 	time.Sleep(workBehind)
-	after, err := sumOver(c, cpuTime)
+	used, err := cpu()
 	if err != nil {
 		return sample{}, err
 	}
@@ -76,7 +73,7 @@ func measure(c cluster, r row, scale float64) (sample, error) {
 	if err != nil {
 		return sample{}, fmt.Errorf("%w:\n%.2000s", err, stdout.String())
 	}
-	result.cpu = float64((after - before).Microseconds()) / float64(total)
+	result.cpu = float64(used.Microseconds()) / float64(total)
 	result.peak, err = sumOver(c, peakMemory)
 	return result, err
 }

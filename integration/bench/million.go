@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"syscall"
@@ -64,11 +63,8 @@ func playMillion(t *trial) error {
 		return err
 	}
 	t.set("peak", peak)
-	t.server.Signal(syscall.SIGTERM)
-	select {
-	case <-t.server.Exited():
-	case <-t.ctx.Done():
-		return errors.New("the server does not stop")
+	if err := stopServer(t, syscall.SIGTERM); err != nil {
+		return err
 	}
 	begin := time.Now()
 	if err := t.server.Run(); err != nil {

@@ -40,20 +40,17 @@ func measureMix(t *trial, clients, n int, operate func(context.Context, *grpc.Cl
 		return err
 	}
 	return t.measured(func() error {
-		before, err := cpuTime(t.server.Pid())
-		if err != nil {
-			return err
-		}
+		cpu := t.startCPU()
 		begin := time.Now()
-		err = parallel(t.ctx, t.server, clients, n, func(ctx context.Context, conn *grpc.ClientConn, i int) error {
+		err := parallel(t.ctx, t.server, clients, n, func(ctx context.Context, conn *grpc.ClientConn, i int) error {
 			return operate(ctx, conn, rand.New(rand.NewPCG(1, uint64(i))))
 		})
 		t.set("rate", float64(n)/time.Since(begin).Seconds())
 		if err := errors.Join(err, t.rest(workBehind)); err != nil {
 			return err
 		}
-		after, err := cpuTime(t.server.Pid())
-		t.set("cpu", float64((after-before).Microseconds())/float64(n))
+		used, err := cpu()
+		t.set("cpu", float64(used.Microseconds())/float64(n))
 		return err
 	})
 }

@@ -15,7 +15,6 @@ import (
 
 	"troupe/integration/bench/internal/pipeline"
 	"troupe/integration/harness"
-	"troupe/integration/testpki"
 )
 
 const (
@@ -80,20 +79,12 @@ func runPipeline(o options) error {
 func pipelineTrial(ctx context.Context, o options, server string, load pipeline.Load) (values, error) {
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
-	dir, err := os.MkdirTemp("", "troupe-bench-")
+	dir, remove, err := scratchDir(ctx, o.settle)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if o.settle {
-		if err := settle(ctx, dir); err != nil {
-			return nil, err
-		}
-	}
-	options := harness.Options{Dir: filepath.Join(dir, server)}
-	if o.tls {
-		options.CA = testpki.NewCA("bench")
-	}
+	defer remove()
+	options := o.memberOptions(filepath.Join(dir, server))
 	if o.pin {
 		options.Prefix = []string{"taskset", "-c", "0"}
 		out, err := exec.Command("taskset", "-apc", "1", strconv.Itoa(os.Getpid())).CombinedOutput()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"troupe/integration/bench/internal/pipeline"
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
 
@@ -32,23 +33,19 @@ type pipelineTarget struct {
 }
 
 func startPipelineCluster(ctx context.Context, options harness.Options, nodes int) (*pipelineTarget, error) {
-	members, err := startMembers(options, nodes, []string{capacityQuotaFlag, pprofFlag})
+	options.Args = []string{capacityQuotaFlag, pprofFlag}
+	members, err := startCluster(options, clustertest.Of(nodes, options.Kind)...)
 	if err != nil {
 		return nil, err
 	}
-	c, first := &failoverCluster{members: members}, members[0]
+	first := members[0]
 	t := &pipelineTarget{endpoint: first.Endpoint(), url: first.URL, tls: first.TLS, http: first.HTTPClient(),
-		members: members, stop: c.close}
+		members: members, stop: members.close}
 	for _, member := range members {
-		conn, err := member.Dial()
-		if err != nil {
-			c.close()
-			return nil, err
-		}
-		c.conns, t.pids = append(c.conns, conn), append(t.pids, member.Pid())
+		t.pids = append(t.pids, member.Pid())
 	}
-	if _, err := c.leadFromFirst(ctx); err != nil {
-		c.close()
+	if _, err := members.leadFromFirst(ctx); err != nil {
+		members.close()
 		return nil, err
 	}
 	return t, nil

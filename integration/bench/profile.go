@@ -1,9 +1,9 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -47,30 +47,11 @@ func (t *trial) heap(name string) {
 // fetchProfile tells the person at the terminal when it fails: a scenario does not depend on it.
 func (t *trial) fetchProfile(query, name string) {
 	path := filepath.Join(t.profiles, name+".pprof")
-	if err := download(t.server.HTTPClient(), t.server.URL+"/debug/pprof/"+query, path); err != nil {
+	data, err := fetch(context.Background(), t.server.HTTPClient(), t.server.URL+"/debug/pprof/"+query)
+	if err == nil {
+		err = errors.Join(os.MkdirAll(t.profiles, 0o755), os.WriteFile(path, data, 0o644))
+	}
+	if err != nil {
 		t.note("profile %s: %v", path, err)
 	}
-}
-
-func download(client *http.Client, url, path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	answer, err := client.Get(url)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s", answer.Status)
-	}
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	if _, err := io.Copy(file, answer.Body); err != nil {
-		file.Close()
-		return err
-	}
-	return file.Close()
 }

@@ -210,16 +210,11 @@ func (s scenario) line(v values) string {
 
 // trial plays a scenario on one server.
 func (p plan) trial(ctx context.Context, s scenario, kind harness.Kind) (values, error) {
-	dir, err := os.MkdirTemp("", "troupe-bench-")
+	dir, remove, err := scratchDir(ctx, p.settles)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if p.settles {
-		if err := settle(ctx, dir); err != nil {
-			return nil, err
-		}
-	}
+	defer remove()
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
 	if p.profiles != "" || s.needsPprof {
 		options.Args = []string{pprofFlag}
@@ -261,3 +256,6 @@ func (p plan) trial(ctx context.Context, s scenario, kind harness.Kind) (values,
 	}
 	return t.values, nil
 }
+
+// startCPU returns a function that tells how much CPU time the server has used since this call.
+func (t *trial) startCPU() func() (time.Duration, error) { return cluster{t.server}.startCPU() }

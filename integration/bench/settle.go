@@ -90,3 +90,14 @@ func busyTime() (time.Duration, error) {
 	}
 	return time.Duration(ticks) * clockTick, nil
 }
+
+// scratchDir creates a directory for servers' data. With settles, it then waits until the machine is idle.
+func scratchDir(ctx context.Context, settles bool) (dir string, remove func(), err error) {
+	dir, err = os.MkdirTemp("", "troupe-bench-")
+	if err == nil && settles {
+		if err := settle(ctx, dir); err != nil {
+			return "", nil, errors.Join(err, os.RemoveAll(dir))
+		}
+	}
+	return dir, func() { _ = os.RemoveAll(dir) }, err
+}

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
 
@@ -106,19 +107,23 @@ func slowDiskTable(p plan, troupe, reference values, brief bool) string {
 func playSlowDisks(t *trial) error {
 	t.server.Close() // only its kind and directory are needed
 	rows := slowRows()
-	clusters, loads := make([]failoverCluster, len(rows)), make([]slowLoad, len(rows))
+	clusters, loads := make([]cluster, len(rows)), make([]slowLoad, len(rows))
 	for i, r := range rows {
-		clusters[i].slowDisks = true
-		defer clusters[i].close()
-		dir := filepath.Join(filepath.Dir(t.server.Dir), fmt.Sprint(i))
-		if err := clusters[i].start(t.ctx, slices.Repeat([]harness.Kind{t.server.Kind}, r.members), dir); err != nil {
+		options := harness.Options{Dir: filepath.Join(filepath.Dir(t.server.Dir), fmt.Sprint(i)), SlowDisk: true}
+		c, err := startCluster(options, clustertest.Of(r.members, t.server.Kind)...)
+		if err != nil {
 			return err
 		}
+		defer c.close()
+		if _, err := c.leadFromFirst(t.ctx); err != nil {
+			return err
+		}
+		clusters[i] = c
 	}
 	var group sync.WaitGroup
 	errs, length := make([]error, len(rows)), time.Duration(t.count(slowSeconds, 1))*time.Second
 	for i, r := range rows {
-		group.Go(func() { errs[i] = loads[i].run(t.ctx, &clusters[i], r, length) })
+		group.Go(func() { errs[i] = loads[i].run(t.ctx, clusters[i], r, length) })
 	}
 	group.Wait()
 	for i, r := range rows {
@@ -149,12 +154,12 @@ type slowLoad struct {
 	failures   map[string]int
 }
 
-func (l *slowLoad) run(ctx context.Context, c *failoverCluster, row slowRow, length time.Duration) error {
+func (l *slowLoad) run(ctx context.Context, c cluster, row slowRow, length time.Duration) error {
 	term, err := c.leadFromFirst(ctx)
 	if err != nil {
 		return err
 	}
-	endpoints := strings.Split(c.members.endpoints(), ",")
+	endpoints := strings.Split(c.endpoints(), ",")
 	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
 	if err != nil {
 		return err
@@ -166,7 +171,7 @@ func (l *slowLoad) run(ctx context.Context, c *failoverCluster, row slowRow, len
 	l.failures = map[string]int{}
 	stopWatches := l.watch(ctx, client, row.members)
 	for _, i := range row.slow {
-		c.members[i].SetSyncDelay(row.delay)
+		c[i].SetSyncDelay(row.delay)
 	}
 	var calls sync.WaitGroup
 	ticks := time.Tick(slowInterval)
@@ -178,7 +183,7 @@ func (l *slowLoad) run(ctx context.Context, c *failoverCluster, row slowRow, len
 	calls.Wait()
 	stopWatches()
 	for _, i := range row.slow {
-		c.members[i].SetSyncDelay(0)
+		c[i].SetSyncDelay(0)
 	}
 	leased, err := client.Get(ctx, "leased/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {

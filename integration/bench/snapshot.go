@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"troupe/integration/harness"
 )
@@ -84,21 +86,13 @@ func playSnapshot(t *trial) error {
 
 // addLearner records the database size and adds the learner to the membership, without starting it.
 func addLearner(t *trial, learner *harness.Server, args ...string) error {
-	conn, err := t.server.Dial()
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	status, err := pb.NewMaintenanceClient(conn).Status(t.ctx, &pb.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	t.set("size", float64(status.DbSize)/megabyte)
 	learner.SetArgs(append(args, "--name=learner", "--initial-cluster-state=existing",
 		"--initial-cluster=default="+t.server.PeerURL+",learner="+learner.PeerURL)...)
 	request := &pb.MemberAddRequest{PeerURLs: []string{learner.PeerURL}, IsLearner: true}
-	_, err = pb.NewClusterClient(conn).MemberAdd(t.ctx, request)
-	return err
+	return errors.Join(t.setSize("size"), t.withConn(func(conn *grpc.ClientConn) error {
+		_, err := pb.NewClusterClient(conn).MemberAdd(t.ctx, request)
+		return err
+	}))
 }
 
 // measureJoin starts the learner and measures the sender until the learner serves.
@@ -113,10 +107,7 @@ func measureJoin(t *trial, learner *harness.Server) error {
 	if err != nil {
 		return err
 	}
-	before, err := cpuTime(t.server.Pid())
-	if err != nil {
-		return err
-	}
+	cpu := t.startCPU()
 	begin := time.Now()
 	if err := learner.Launch(); err != nil {
 		return err
@@ -149,10 +140,10 @@ func measureJoin(t *trial, learner *harness.Server) error {
 		}
 		peak = max(peak, heap)
 	}
-	after, err := cpuTime(t.server.Pid())
+	used, err := cpu()
 	t.set("heap", base)
 	t.set("extra", peak-base)
-	t.set("cpu", (after - before).Seconds())
+	t.set("cpu", used.Seconds())
 	return err
 }
 
