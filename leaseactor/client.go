@@ -175,7 +175,7 @@ func (c *Client) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 
 func (c *Client) renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	reply := actors.NewReply[int64]()
-	return ask(ctx, c, &renew{id, []actors.Reply[int64]{reply}}, reply)
+	return exchange(ctx, c, &renew{id, []actors.Reply[int64]{reply}}, reply)
 }
 
 // Remaining gives the seconds a lease has left, truncated and 0 or less when it has expired and is about to be
@@ -186,15 +186,15 @@ func (c *Client) Remaining(ctx context.Context, id proto.LeaseID) (seconds, gran
 		late = c.waitApplied(ctx, committed) // another member may have acknowledged a grant or a revocation
 	}
 	reply := actors.NewReply[Remaining]()
-	r, err := ask(ctx, c, &remaining{id, reply}, reply)
+	r, err := exchange(ctx, c, &remaining{id, reply}, reply)
 	if err == nil && !r.Found {
 		err = late
 	}
 	return r.Seconds, r.Granted, r.Found, err
 }
 
-// ask sends a request and waits for its reply.
-func ask[R int64 | Remaining | endings](ctx context.Context, c *Client, m message, reply actors.Reply[R]) (
+// exchange sends a request and waits for its reply.
+func exchange[R int64 | Remaining | endings](ctx context.Context, c *Client, m message, reply actors.Reply[R]) (
 	r R, err error) {
 	if err := c.ref.Offer(ctx, actors.Normal, m); err != nil {
 		return r, own(err)

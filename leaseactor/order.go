@@ -14,7 +14,7 @@ import (
 // context.Cause(ctx).
 func (c *Client) ByExpiry(ctx context.Context) ([]proto.LeaseID, error) {
 	reply := actors.NewReply[endings]()
-	ends, err := ask(ctx, c, &listEnds{reply}, reply)
+	ends, err := exchange(ctx, c, &listEnds{reply}, reply)
 	if err != nil {
 		return nil, err
 	}

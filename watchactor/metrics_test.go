@@ -50,7 +50,7 @@ func TestMetrics_HaveEtcdsNames(t *testing.T) {
 		found[f.GetName()] = f.GetType().String()
 		if h := f.GetMetric()[0].GetHistogram(); h != nil {
 			counts[f.GetName()] = h.GetSampleCount()
-			if n := len(h.GetBucket()); n != durationBuckets {
+			if n := len(h.GetBucket()); n != 14 {
 				t.Errorf("%s has %d buckets", f.GetName(), n)
 			}
 		}

@@ -347,13 +347,13 @@ func startWith(t *testing.T, cfg Config) Client {
 // TestDefragmentation_CompactionWaitsWhenTooMuchIsRemembered: the keys of deleted records are bounded.
 func TestDefragmentation_CompactionWaitsWhenTooMuchIsRemembered(t *testing.T) {
 	var none *defragmentation
-	if none.full() || none.last() {
+	if new(defragmenter).holdsDeletions() || none.last() {
 		t.Fatal("no run holds a compaction back")
 	}
 	d := &defragmentation{}
 	key := schema.AppendVersionKey(nil, proto.Version{Main: 1})
 	steps := 0
-	for ; !d.full(); steps++ {
+	for ; !(&defragmenter{run: d}).holdsDeletions(); steps++ {
 		d.forget([]proto.BucketWrite{
 			{Bucket: proto.BucketKey, Key: key, Delete: true}, {Bucket: proto.BucketMeta, Key: schema.MetaFinished, Value: key},
 		})

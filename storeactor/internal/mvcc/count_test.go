@@ -98,10 +98,10 @@ func checkCounts(t *testing.T, r *reader, random *rand.Rand) {
 		} {
 			q.Key, q.RangeEnd = from, end
 			result, err := r.ranged(q, r.revision)
-			if err != nil || result.count != want || result.more != (q.Limit > 0 && want > q.Limit) {
-				t.Fatalf("%v: count %d of %d, more %v, %v", q, result.count, want, result.more, err)
+			if err != nil || result.Count != want || result.More != (q.Limit > 0 && want > q.Limit) {
+				t.Fatalf("%v: count %d of %d, more %v, %v", q, result.Count, want, result.More, err)
 			}
-			result.giveBack()
+			result.GiveBack()
 		}
 	}
 }
@@ -121,8 +121,8 @@ func TestCount_ARestoredIndexKnowsTheDead(t *testing.T) {
 	checkCounts(t, &r.m.reader, random)
 	view := r.view()
 	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true}
-	if result, err := view.ranged(all, view.revision); err != nil || result.count != keys-keys/4 {
-		t.Errorf("%d keys after a restart, %v, want %d", result.count, err, keys-keys/4)
+	if result, err := view.ranged(all, view.revision); err != nil || result.Count != keys-keys/4 {
+		t.Errorf("%d keys after a restart, %v, want %d", result.Count, err, keys-keys/4)
 	}
 	for i := range keys / 8 {
 		r.put(countKey(i), "again")
@@ -144,8 +144,8 @@ func TestCount_AnOlderRevisionIsCountedAsItWas(t *testing.T) {
 	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true}
 	for at, want := range map[proto.Revision]int64{0: keys / 2, before: keys, r.m.revision: keys / 2} {
 		all.Revision = int64(at)
-		if result, err := r.m.ranged(all, r.m.revision); err != nil || result.count != want {
-			t.Errorf("at %d: %d keys, %v, want %d", at, result.count, err, want)
+		if result, err := r.m.ranged(all, r.m.revision); err != nil || result.Count != want {
+			t.Errorf("at %d: %d keys, %v, want %d", at, result.Count, err, want)
 		}
 	}
 }
@@ -161,10 +161,10 @@ func BenchmarkCount_FirstPageOfAMillion(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		result, err := r.m.ranged(q, r.m.revision)
-		if err != nil || result.count != 1_000_000 {
-			b.Fatal(result.count, err)
+		if err != nil || result.Count != 1_000_000 {
+			b.Fatal(result.Count, err)
 		}
-		result.giveBack()
+		result.GiveBack()
 	}
 }
 
