@@ -15,6 +15,7 @@ type status struct {
 	log     *limitedLog
 	metrics *peerMetrics
 	since   atomic.Pointer[time.Time] // nil while not reached
+	tried   atomic.Bool               // an attempt to reach it has succeeded or failed
 
 	mu      sync.Mutex
 	streams int
@@ -51,4 +52,5 @@ func (s *status) update(streams int, posted bool, cause error) {
 		}
 		s.since.Store(nil)
 	}
+	s.tried.Store(true)
 }
