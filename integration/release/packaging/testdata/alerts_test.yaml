@@ -237,6 +237,16 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeMemberWaiting",instance="bad"}', value: 1}]
+  # One member catches up in ten minutes, and one never does.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_member_state{job="troupe",instance="good",state="learning"}', values: 0x20 1x10 0}
+      - {series: 'troupe_member_state{job="troupe",instance="bad",state="learning"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMemberNotVoting",instance="bad"}', value: 1}]
   # Another member's volume.
   - interval: 1m
     input_series:

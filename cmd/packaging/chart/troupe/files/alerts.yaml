@@ -78,6 +78,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The member has no data, and its /readyz says what it waits for. If all wait, the cluster is down."
+      - alert: TroupeMemberNotVoting
+        expr: troupe_member_state{job=~".*troupe.*",state="learning"} == 1
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "The member has rejoined without data, and is still catching up. The cluster has one voter less."
       - alert: TroupeDataWithheld
         expr: troupe_member_state{job=~".*troupe.*",state="withheld"} == 1
         for: 1m

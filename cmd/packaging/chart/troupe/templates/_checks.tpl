@@ -48,7 +48,7 @@
   {{- $size := min $.Values.size .spec.replicas -}}
   {{- $ready := int (dig "status" "readyReplicas" 0 .) -}}
   {{- $last := printf "%s-%d" $name (sub $size 1) -}}
-  {{- if and (eq (toString $.Values.updateStrategy) "RollingUpdate") (lt $ready $size) (eq $ready (add1 (div $size 2)))
+  {{- if and (eq (toString $.Values.updateStrategy) "RollingUpdate") (lt $ready $size) (le $ready (add1 (div $size 2)))
     (include "troupe.isReady" (lookup "v1" "Pod" $.Release.Namespace $last)) -}}
     {{- fail (printf "only %d of %d pods are ready, so restarting %s could lose the quorum: %s" $ready $size $last
       "wait, or set updateStrategy=OnDelete and delete the pods that are not ready") -}}
