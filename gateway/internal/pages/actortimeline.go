@@ -70,6 +70,16 @@ func viewTimeline(picture *actors.Picture) *timelineView {
 // Longest returns the stalls that the text and the HTML name.
 func (v *timelineView) Longest() []stallView { return v.Stalls[:min(len(v.Stalls), stallsShownMax)] }
 
+// Span names the time that the timeline covers. A stall before a restart is not in it.
+func (v *timelineView) Span() string {
+	for _, periods := range v.Kinds {
+		if time.Duration(len(periods))*actors.PeriodLength >= 10*time.Minute {
+			return "in the last ten minutes"
+		}
+	}
+	return "since this member started"
+}
+
 // When says when the stall was last seen.
 func (s stallView) When() string {
 	if s.AgoSeconds == 0 {
