@@ -7,7 +7,8 @@ import (
 	"troupe/actors"
 )
 
-// Caller is whom a call counts for: a client by its name, and the connection that brought it.
+// Caller is whom a call counts for: a client by its name, and the connection that brought it. The name is the
+// call's user, else the common name of its certificate, else its IP address.
 type Caller struct {
 	Client     string
 	Connection *Connection

@@ -7,8 +7,10 @@
 // gate lets in only as much work as keeps the member busy. The other puts of A wait in the gate's queue, where B's put
 // can overtake them.
 //
-// The queue is the mailbox of the gate's actor; actors.Fair has the rules of its order. While capacity is free and no
-// call waits, a call passes with two atomic operations and the actor sleeps.
+// The client that has been charged least goes next, and among its connections again the one charged least. The calls of
+// one client on one connection keep their order. So that no call starves, half of the work passes in order of arrival.
+// The queue is the mailbox of the gate's actor, and actors.Fair has the details. While capacity is free and no call
+// waits, a call passes with two atomic operations and the actor sleeps.
 //
 // # Weight and cost
 //

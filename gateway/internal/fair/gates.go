@@ -19,7 +19,8 @@ const (
 
 	// readsCapacity is per processor, and has room for one piece of a range.
 	readsCapacity = int64(1200 * time.Microsecond)
-	// writeWeight is what the store does for each operation, one after another. Only that fills the window.
+	// writeWeight is what the store does for each operation, one after another. A write weighs that, its bytes and the
+	// keys that it may scan. It does not weigh usage.CallWeight, which handlers spend side by side.
 	writeWeight = int64(2 * time.Microsecond)
 	// writeWeightMax bounds the weight of one write. A write that raft has lost holds its weight until its timeout, and
 	// others pass only once the window has grown beyond that weight. With this bound, that takes milliseconds.

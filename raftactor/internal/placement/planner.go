@@ -1,6 +1,10 @@
 // Package placement decides when a leader hands over to a better voter: one that reaches more voters, or the same ones
 // and has a higher priority. It has no clock and does no I/O.
 //
+// A voter must be healthy (see judge), and stay better for reachElections or priorityElections. Reach is a net count: a
+// voter that gains m4 and m5 and loses m3 is better, whatever its priority. A transfer for priority may lose nobody.
+// Among several better voters, outranks chooses. No transfer is due during the Pause that follows the last one.
+//
 // Every transfer raises the number of voters that the leader reaches, or keeps it and raises the leader's priority. So
 // leadership cannot go round in a circle while the network stays the same. A member that sends no notes, such as etcd,
 // is never chosen and never counts as gained, but does count as lost.
@@ -46,7 +50,8 @@ type Follower struct {
 	Heard bool
 	// Connected says that the leader's transport is connected to it.
 	Connected bool
-	// Sound says that its disk is neither full nor slow, and CaughtUp that it has what was committed a while ago.
+	// Sound says that its disk is neither full nor slow, and CaughtUp that it has what was committed an election
+	// timeout ago.
 	Sound, CaughtUp bool
 	// Report is the note of its last heartbeat response.
 	Report Note
@@ -217,8 +222,9 @@ func (p *Planner) conclude(v *View, best candidate) proto.Placement {
 	return placement
 }
 
-// Rank orders the successors of a leader that must go: a healthy voter by its priority, one that has said that it is
-// not ready last. It refers to the last tick.
+// Rank orders the successors of a leader that stops, or whose disk is full or slow. Package raftcore decides on those
+// transfers, and they ignore the Pause. A healthy voter ranks by its priority, and one that has said that it is not
+// ready ranks last. Rank refers to the last tick.
 func (p *Planner) Rank(id proto.MemberID) int {
 	switch c := p.candidates[id]; c.obstacle {
 	case "":

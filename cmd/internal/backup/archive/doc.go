@@ -6,7 +6,8 @@
 //   - A moment is the cluster's state after one raft entry, with its revision and time.
 //   - A segment is a numbered object with committed entries. A base is a copy of the database, stored in parts.
 //   - A chain is an unbroken sequence of segments, with the bases to replay them from. Its head is its last segment.
-//   - A span is the moments of a chain that can be restored. A run is the segments that one clock has dated.
+//   - A span is the moments of a chain that can be restored.
+//   - A run is consecutive segments that one process has dated without a break; see RunHeader.
 //   - A series is the chains that members have written one after the other, with a gap between each two.
 //   - A history is the series that hold the past of one cluster.
 package archive

@@ -23,6 +23,10 @@ type applyTimes struct {
 
 // period is a time in which the wall clock did not step and the member kept up with the cluster. What the member
 // archives of it without a change of writer is a run.
+//
+// It ends when the wall clock steps by stepMin, or when the member notes a moment more than archive.ClockTolerance
+// after it asked for its last confirmation. If m1 was confirmed at 12:00:00, is cut off, and applies entry 8 at
+// 12:00:30, that entry may have been committed 30 s earlier. So it belongs to a new period.
 type period struct {
 	// after is the last entry of the period before.
 	after proto.Index

@@ -20,6 +20,13 @@
 // Members coordinate only through the object store: whoever creates segment N+1 is the writer. A stop runs rounds until
 // the chain holds all that was applied, for at most a second.
 //
+// # Runs
+//
+// An entry is dated when the writer applies it, so a restore by time must know where the dates may jump or be late. A
+// segment therefore continues the head's run only if this process wrote the head, in the same period. A restart, a
+// takeover, a step of the wall clock and a lost quorum each begin a run. An outage of the object store does not,
+// because the member goes on noting times. applytimes.go ends periods, and nextRun in runs.go describes the run.
+//
 // # Maintenance
 //
 // A maintenance pass runs beside the rounds, so that neither delays the other. It lists the chain from its newest base

@@ -134,7 +134,8 @@ func (c *core) nextMoments() (*period, []archive.Moment) {
 }
 
 // nextRun describes the run of the next segment, whose first moment is given. The segment continues the head's run if
-// this member wrote the head in the same period, and otherwise begins a run.
+// this process wrote the head in the same period, and otherwise begins a run. Keys change only with a restart, so a run
+// has one set of them.
 //
 // The difficulty is Since, after which the run vouches for times. If Since is too early, a restore by time trusts
 // entries that were dated long after their commit. If it is too late, each change of writer leaves times that cannot be
