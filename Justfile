@@ -93,7 +93,7 @@ wipes *args:
     flags=(-wipes.rounds=50 -wipes.megabytes=100 -wipes.ttl=10 -wipes.defaults); for a in {{args}}; do flags+=("-wipes.$a"); done; \
     go test -pgo=off -tags slow -count=1 -v -timeout 0 ./integration/cluster/auto -run Wipes "${flags[@]}"
 
-# the same scenarios on troupe and etcd, over bad links (Linux; see docs/parity.md): just parity seed=1 count=150
+# the same scenarios on troupe and etcd, over bad links (Linux; see integration/campaign/parity): just parity seed=1 count=150
 parity *args:
     flags=(-parity.count=40); for a in {{args}}; do flags+=("-parity.$a"); done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/parity -run Parity "${flags[@]}"

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The kinds of crowd, by what they hold. docs/parity.md says what each does.
+// The kinds of crowd, by what they hold. README.md says what each does.
 var (
 	connectionCrowds = []string{"json", "grpc", "probes", "silent"}
 	callCrowds       = []string{

@@ -1,3 +1,3 @@
 // Package parity runs scenarios on troupe and on real etcd, and reports where troupe does worse.
-// docs/parity.md describes the scenarios, the rows that are compared, and how to run it.
+// README.md describes the scenarios, the rows that are compared, and how to run it.
 package parity

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// The kinds of fault. docs/parity.md says what each does.
+// The kinds of fault. README.md says what each does.
 var (
 	networkFaults = []string{
 		"latency", "jitter", "loss", "bandwidth", "firewall", "blocked-port", "one-way", "cut", "isolation",
