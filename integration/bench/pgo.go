@@ -11,6 +11,10 @@ import (
 	"path/filepath"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"troupe/integration/bench/internal/report"
+	"troupe/integration/bench/internal/runner"
+	"troupe/integration/bench/internal/speed"
 )
 
 // The profile that the compiler optimises the daemon with (cmd/troupe/default.pgo) is taken from what this program
@@ -23,26 +27,26 @@ const (
 )
 
 // makeProfile plays the load on troupe alone, and writes one profile of all of it to the file.
-func makeProfile(o options) error {
+func makeProfile(o flags) error {
 	dir, err := os.MkdirTemp("", "troupe-pgo-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	o.only, o.rounds, o.profiles, o.out = "troupe", 1, dir, ""
-	if err := runRows(o); err != nil {
+	o.Only, o.Rounds, o.Profiles, o.Out = "troupe", 1, dir, ""
+	if err := speed.RunRows(o.Options, report.SpeedSection); err != nil {
 		return err
 	}
-	for _, o.nodes = range []int{1, 3} {
-		if err := runPipeline(o); err != nil {
+	for _, o.Nodes = range []int{1, 3} {
+		if err := speed.RunPipeline(o.Options); err != nil {
 			return err
 		}
 	}
-	o.scenario, o.scale = pgoScenarios, pgoScale
+	o.Scenario, o.Scale = pgoScenarios, pgoScale
 	if err := runScenarios(o); err != nil {
 		return err
 	}
-	parts, err := filepath.Glob(filepath.Join(dir, "*", cpuProfilePrefix+"*"))
+	parts, err := filepath.Glob(filepath.Join(dir, "*", runner.CPUProfilePrefix+"*"))
 	if err != nil {
 		return err
 	}
@@ -58,7 +62,7 @@ func makeProfile(o options) error {
 	if profile, err = withoutPaths(profile); err != nil {
 		return fmt.Errorf("merged profile: %w", err)
 	}
-	return os.WriteFile(o.pgo, profile, 0o644)
+	return os.WriteFile(o.PGO, profile, 0o644)
 }
 
 // withoutPaths gives the compressed profile with file names instead of paths: those of the machine it was taken on

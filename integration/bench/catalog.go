@@ -1,0 +1,99 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/integration/bench/internal/faults"
+	"troupe/integration/bench/internal/floods"
+	"troupe/integration/bench/internal/kubernetes"
+	"troupe/integration/bench/internal/largedb"
+	"troupe/integration/bench/internal/report"
+	"troupe/integration/bench/internal/runner"
+	"troupe/integration/bench/internal/security"
+	"troupe/integration/bench/internal/speed"
+	"troupe/integration/bench/internal/stress"
+	"troupe/integration/bench/internal/workloads"
+)
+
+// combinable lists the scenarios that can share a run and a table.
+func combinable() []runner.Scenario { return slices.Concat(stress.Scenarios(), workloads.Scenarios()) }
+
+// standalone lists the scenarios that run alone and take no flags of their own.
+func standalone() []runner.Scenario {
+	return append(security.AuthScenarios(), largedb.SnapshotScenario(), security.IdleTLSScenario(),
+		faults.FailoverScenario(), largedb.ScaleScenario(), faults.SlowDiskScenario())
+}
+
+func named(name string) func(runner.Scenario) bool {
+	return func(s runner.Scenario) bool { return s.Name == name }
+}
+
+// chooseScenarios returns what -scenario names: a group, one scenario, or several that can be combined.
+func chooseScenarios(o flags) ([]runner.Scenario, error) {
+	switch o.Scenario {
+	case "all":
+		return stress.Scenarios(), nil
+	case workloads.Name:
+		return workloads.Scenarios(), nil
+	case security.AuthName:
+		return security.AuthScenarios(), nil
+	case floods.Name:
+		return floods.Choose(o.Options)
+	case kubernetes.SmallName, kubernetes.LargeName:
+		return o.capacity.Choose(o.Scenario)
+	}
+	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
+		return standalone()[i : i+1], nil
+	}
+	var chosen []runner.Scenario
+	for name := range strings.SplitSeq(o.Scenario, ",") {
+		i := slices.IndexFunc(combinable(), named(strings.TrimSpace(name)))
+		if i < 0 {
+			return nil, fmt.Errorf("no scenario %q; -list shows them, and only letters and workloads can be combined", name)
+		}
+		chosen = append(chosen, combinable()[i])
+	}
+	return chosen, nil
+}
+
+func list(o flags) {
+	speed.ListRows(o.Options)
+	others := []runner.Scenario{
+		{Name: speed.BackupName, Title: speed.BackupTitle},
+		{Name: floods.Name, Title: floods.Title},
+		{Name: speed.PipelineName, Title: speed.PipelineTitle},
+	}
+	for _, s := range slices.Concat(combinable(), standalone(), o.capacity.Scenarios(), others) {
+		fmt.Printf("%-16s %s\n", s.Name, s.Title)
+	}
+}
+
+// namesWorkload reports whether a -scenario list names an individual workload.
+func namesWorkload(list string) bool {
+	return slices.ContainsFunc(workloads.Scenarios(), func(s runner.Scenario) bool {
+		return strings.Contains(list, s.Name)
+	})
+}
+
+// sectionOf returns the section of the -out file that this run replaces.
+func sectionOf(o runner.Options) report.Section {
+	switch {
+	case o.Scenario == floods.Name && o.Nodes > 1:
+		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
+	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
+		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
+	}, o.Scenario):
+		return report.NamedSection(o.Scenario)
+	case o.Scenario != "":
+		return report.StressSection
+	case o.TLS && o.Nodes > 1:
+		return report.NamedSection(fmt.Sprintf("tls %d members", o.Nodes))
+	case o.TLS:
+		return report.NamedSection("tls")
+	case o.Nodes > 1:
+		return report.NamedSection(fmt.Sprintf("%d members", o.Nodes))
+	}
+	return report.SpeedSection
+}

@@ -1,0 +1,2 @@
+// Package floods measures what one greedy client does to others.
+package floods

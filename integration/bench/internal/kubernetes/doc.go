@@ -1,0 +1,2 @@
+// Package kubernetes simulates the writes, watches and compactions of large Kubernetes clusters.
+package kubernetes

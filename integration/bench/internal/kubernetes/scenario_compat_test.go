@@ -1,0 +1,50 @@
+//go:build compat
+
+package kubernetes
+
+import (
+	"runtime"
+	"testing"
+
+	"troupe/integration/bench/internal/report"
+	"troupe/integration/bench/internal/runner"
+	"troupe/integration/harness"
+)
+
+// The shortest form of each scenario. Only figures that do not depend on the machine's speed are checked.
+func TestCapacityScenarios_Finish(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the benchmark reads /proc")
+	}
+	const short = "-interval 400ms -compactions 2 -patience 0 -down 100ms -outlast 0.002 " +
+		"-limit 5m -page-size 16384 -troupe-flags --strict-reconfig-check=false"
+	for name, c := range map[string]struct {
+		want     report.Values
+		measured []string
+	}{
+		SmallName: {report.Values{"hash members": 4}, []string{"p99", "outage", "join", "join snapshots", "restart"}},
+		LargeName: {report.Values{"failed writes": 0, "lost": 0}, []string{"p99", "lag", "anonymous", "restart"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			scenarios, err := parseCapacity(t, short).Choose(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := runner.Plan{Scale: 0.005}.Trial(t.Context(), scenarios[0], harness.Troupe)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for key, want := range c.want {
+				if got[key] != want {
+					t.Errorf("%s is %v, want %v", key, got[key], want)
+				}
+			}
+			for _, key := range c.measured {
+				if !report.Finite(got[key]) || got[key] <= 0 {
+					t.Errorf("%s is %v", key, got[key])
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,76 @@
+package kubernetes
+
+import (
+	"encoding/binary"
+	"flag"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"troupe/integration/bench/internal/rpc"
+)
+
+func parseCapacity(t *testing.T, args string) (o Options) {
+	t.Helper()
+	set := flag.NewFlagSet("bench", flag.ContinueOnError)
+	o.Declare(set)
+	if err := set.Parse(strings.Fields(args)); err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func TestResources_ScaleObjectsAndRates(t *testing.T) {
+	for want, size := range map[float64]kubeSize{1400: kubeSmall, 5700: kubeLarge} {
+		k := kubeRun{resources: size.resources(0.001, 1000)}
+		if got := k.writesPerSecond(); math.Round(got) != want {
+			t.Errorf("%s: %v writes a second, want %v", size.name, got, want)
+		}
+		keys := map[string]bool{}
+		for _, r := range k.resources {
+			for range r.order {
+				keys[string(r.appendKey(nil, r.next()))] = true
+			}
+		}
+		if objects := (size.nodes + size.pods + size.events) / 1000; len(keys) != objects {
+			t.Errorf("%s: one round of updates writes %d keys, want %d", size.name, len(keys), objects)
+		}
+	}
+}
+
+func TestEventLags_CountFromTheNewValue(t *testing.T) {
+	written := func(ago time.Duration) *mvccpb.KeyValue {
+		return &mvccpb.KeyValue{Value: binary.BigEndian.AppendUint64(nil, uint64(time.Now().Add(-ago).UnixNano()))}
+	}
+	data, err := rpc.RawCodec{}.Marshal(&pb.WatchResponse{Events: []*mvccpb.Event{
+		{Kv: written(2 * time.Hour), PrevKv: written(9 * time.Hour)}, {Kv: written(time.Hour)},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lags := eventLags{time.Second}
+	if err := lags.Take(data); err != nil {
+		t.Fatal(err)
+	}
+	for i := range lags {
+		lags[i] = lags[i].Round(time.Hour)
+	}
+	if want := (eventLags{2 * time.Hour, time.Hour}); !slices.Equal(lags, want) {
+		t.Errorf("lags %v, want %v", lags, want)
+	}
+}
+
+func TestCapacityOptions_RefuseWhatCannotRun(t *testing.T) {
+	for args, want := range map[string]string{
+		"-interval 0s": "positive", "-rate -1": "positive", "-phases load,rest": "no phase", "-phases outage": "no follower",
+	} {
+		if _, err := parseCapacity(t, args).Choose(LargeName); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", args, err, want)
+		}
+	}
+}

@@ -1,0 +1,2 @@
+// Package speed measures throughput and CPU under etcd's benchmark tool, with a full pipeline, and during a backup.
+package speed

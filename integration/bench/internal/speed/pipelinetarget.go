@@ -1,0 +1,126 @@
+package speed
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"troupe/integration/bench/internal/meter"
+	"troupe/integration/bench/internal/pipeline"
+	"troupe/integration/bench/internal/report"
+	"troupe/integration/bench/internal/rpc"
+	"troupe/integration/bench/internal/runner"
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// kube-apiserver, too, keeps many calls in flight on few connections.
+const pipelineConnections, pipelineCallers = 6, 256
+
+// pipelineTarget is the floor, or a cluster whose leader gets all calls.
+type pipelineTarget struct {
+	endpoint, url string
+	tls           *tls.Config
+	http          *http.Client
+	// pids begins with the process that gets the calls.
+	pids    []int
+	members runner.Cluster
+	stop    func()
+}
+
+func startPipelineCluster(ctx context.Context, options harness.Options, nodes int) (*pipelineTarget, error) {
+	options.Args = []string{runner.LargeQuotaFlag, runner.PprofFlag}
+	members, err := runner.StartCluster(options, clustertest.Of(nodes, options.Kind)...)
+	if err != nil {
+		return nil, err
+	}
+	first := members[0]
+	t := &pipelineTarget{endpoint: first.Endpoint(), url: first.URL, tls: first.TLS, http: first.HTTPClient(),
+		members: members, stop: members.Close}
+	for _, member := range members {
+		t.pids = append(t.pids, member.Pid())
+	}
+	if _, err := members.LeadFromFirst(ctx); err != nil {
+		members.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+// measure writes every caller's key, makes so many calls, and returns the figures of pipelineColumns.
+func (t *pipelineTarget) measure(
+	ctx context.Context, load pipeline.Load, calls int, profiles string,
+) (report.Values, error) {
+	var conns []*pipeline.Conn
+	for i := range pipelineConnections {
+		conn, err := pipeline.Dial(ctx, t.endpoint, t.tls, fmt.Sprint("/registry/leases/", i), pipelineCallers)
+		if err != nil {
+			return nil, err
+		}
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
+	if _, err := runOnEach(ctx, conns, pipeline.Put, 4*pipelineCallers); err != nil {
+		return nil, err
+	}
+	before, err := t.counters()
+	if err != nil {
+		return nil, err
+	}
+	defer t.members.Profile(profiles, fmt.Sprint(PipelineName, "-", load))()
+	began := time.Now()
+	took, err := runOnEach(ctx, conns, load, max(calls/len(conns), 1))
+	if err != nil {
+		return nil, err
+	}
+	made, seconds := float64(len(took)), time.Since(began).Seconds()
+	after, err := t.counters()
+	perCall := func(key string) float64 { return (after[key] - before[key]) / made }
+	slices.Sort(took)
+	v := report.Values{"rate": made / seconds, "p99": took.Quantile(0.99),
+		"cpu": perCall("cpu"), "follower": perCall("follower"),
+		"allocations": perCall("go_memstats_mallocs_total"), "kB": perCall("go_memstats_alloc_bytes_total") / 1000}
+	syncs := perCall("etcd_disk_wal_fsync_duration_seconds_count")
+	if syncs > 0 && load != pipeline.Get {
+		v["batch"] = 1 / syncs
+	}
+	return v, err
+}
+
+func runOnEach(ctx context.Context, conns []*pipeline.Conn, load pipeline.Load, calls int) (meter.Latencies, error) {
+	took, errs := make([]meter.Latencies, len(conns)), make([]error, len(conns))
+	var all sync.WaitGroup
+	for i, conn := range conns {
+		all.Go(func() { took[i], errs[i] = conn.Run(ctx, load, calls) })
+	}
+	all.Wait()
+	return slices.Concat(took...), errors.Join(errs...)
+}
+
+// counters waits for the work behind the last response. It returns the first process's metrics, the microseconds of CPU
+// of all processes as "cpu", and the mean of all but the first as "follower".
+func (t *pipelineTarget) counters() (report.Values, error) {
+	if len(t.members) > 0 {
+		time.Sleep(runner.WorkBehind)
+	}
+	v, err := rpc.Scrape(t.http, t.url)
+	if err != nil {
+		return nil, err
+	}
+	for i, pid := range t.pids {
+		used, err := meter.CPUTime(pid)
+		if err != nil {
+			return nil, err
+		}
+		v["cpu"] += float64(used.Microseconds())
+		if i > 0 {
+			v["follower"] += float64(used.Microseconds()) / float64(len(t.pids)-1)
+		}
+	}
+	return v, nil
+}

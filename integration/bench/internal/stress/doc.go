@@ -1,0 +1,2 @@
+// Package stress has the scenarios a to h, which measure one member under a heavy task.
+package stress

@@ -1,0 +1,2 @@
+// Package workloads has short scenarios for watch lag, large puts and mixes of requests.
+package workloads
