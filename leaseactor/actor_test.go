@@ -397,7 +397,7 @@ func TestMetrics_Count(t *testing.T) {
 	m := newModel()
 	var got *metrics
 	_, step, clock := steppedClient(t, m, nil)
-	a := &leaseActor{metrics: newMetrics(func() Inspection { return Inspection{} })}
+	a := &leaseActor{metrics: newMetrics(nil, func() Inspection { return Inspection{} })}
 	a.count([]proto.LeaseChange{{Kind: proto.LeaseGranted, Lease: proto.Lease{TTL: 3}}, {Kind: proto.LeaseRevoked}})
 	got = a.metrics
 	if testutil.ToFloat64(got.granted) != 1 || testutil.ToFloat64(got.revoked) != 1 {

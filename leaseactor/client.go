@@ -113,9 +113,12 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, clock: sys.Clock(), began: sys.Clock().Now()}
 	c.shown.Store(&inspection{})
-	m := newMetrics(c.Inspect)
-	if err := m.register(cfg.Metrics); err != nil {
-		return nil, fmt.Errorf("leaseactor: %w", err)
+	all := prometheus.NewRegistry()
+	m := newMetrics(all, c.Inspect)
+	if cfg.Metrics != nil {
+		if err := cfg.Metrics.Register(all); err != nil {
+			return nil, fmt.Errorf("leaseactor: %w", err)
+		}
 	}
 	ref, err := actors.Spawn(sys, actors.Spec[message]{
 		Name: "lease", Policy: policy(cfg.control, cfg.requests),

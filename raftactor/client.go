@@ -160,9 +160,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 	}
 	c.ref = ref
 	c.metrics.priority.Set(float64(cfg.LeaderPriority))
-	if shell.promoter, err = newPromoter(cfg, core, c.metrics, c.complete); err != nil {
-		return err
-	}
+	shell.promoter = newPromoter(cfg, core, c.metrics, c.complete)
 	logMetrics, err := NewLogMetrics(cfg.Metrics)
 	if err != nil {
 		return fmt.Errorf("metrics of the log: %w", err)

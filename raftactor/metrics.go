@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"troupe/proto"
 	"troupe/raftactor/internal/raftcore"
@@ -26,6 +27,7 @@ type metrics struct {
 	fastFailovers     prometheus.Counter
 	promotions        prometheus.Counter
 	promotionsFailed  *prometheus.CounterVec
+	automaticChanges  *prometheus.CounterVec
 	placements        *prometheus.CounterVec
 	priority          prometheus.Gauge
 }
@@ -34,8 +36,10 @@ type metrics struct {
 // status is what raft published last, applied the index that the store has published.
 func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *proto.RaftStatus,
 	applied func() proto.Index) (*metrics, error) {
+	all := prometheus.NewRegistry()
+	declare := promauto.With(all)
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: "etcd_server_" + name, Help: help})
+		return declare.NewCounter(prometheus.CounterOpts{Name: "etcd_server_" + name, Help: help})
 	}
 	m := &metrics{
 		leaderChanges:     counter("leader_changes_seen_total", "Changes of the leader that this member has seen."),
@@ -44,35 +48,32 @@ func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *p
 		failedReads:       counter("read_indexes_failed_total", "Reads that were refused an index."),
 		heartbeatFailures: counter("heartbeat_send_failures_total", "Heartbeats that were sent too late."),
 		promotions:        counter("learner_promote_successes", "Learners that this member, leading, gave a vote."),
-		promotionsFailed: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "etcd_server_learner_promote_failures",
+		promotionsFailed: declare.NewCounterVec(prometheus.CounterOpts{Name: "etcd_server_learner_promote_failures",
 			Help: "Promotions that failed while this member led, by reason."}, []string{"Reason"}),
-		fastFailovers: prometheus.NewCounter(prometheus.CounterOpts{Name: "troupe_raft_fast_failovers_total",
+		fastFailovers: declare.NewCounter(prometheus.CounterOpts{Name: "troupe_raft_fast_failovers_total",
 			Help: "Times that this member gave up its leader because it refused connections."}),
+		automaticChanges: declare.NewCounterVec(prometheus.CounterOpts{Name: "troupe_raft_automatic_member_changes_total",
+			Help: "Membership changes that this member decided and applied as leader."}, []string{"action"}),
 		placements: newPlacementTransfers(),
-		priority: prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_raft_leader_priority",
+		priority: declare.NewGauge(prometheus.GaugeOpts{Name: "troupe_raft_leader_priority",
 			Help: "This member's --leader-priority."}),
 	}
 	if r == nil {
 		return m, nil
 	}
-	id := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+	id := declare.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "etcd_server_id", Help: "The id of this member, in hex.",
 	}, []string{"server_id"})
 	id.WithLabelValues(member.String()).Set(1)
-	all := []prometheus.Collector{id, m.leaderChanges, m.failed, m.slowReads, m.failedReads, m.heartbeatFailures,
-		m.promotions, m.promotionsFailed, m.fastFailovers, m.placements, m.priority}
-	for _, c := range append(all, m.gauges(status, applied)...) {
-		if err := r.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
+	all.MustRegister(m.placements)
+	m.declareGauges(declare, status, applied)
+	return m, r.Register(all)
 }
 
-// gauges are the numbers that a scrape reads. Some are counters by name and gauges by type, as in etcd.
-func (m *metrics) gauges(status func() *proto.RaftStatus, applied func() proto.Index) []prometheus.Collector {
-	gauge := func(name, help string, f func() float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "etcd_server_" + name, Help: help}, f)
+// declareGauges adds the numbers that a scrape reads. Some are counters by name and gauges by type, as in etcd.
+func (m *metrics) declareGauges(declare promauto.Factory, status func() *proto.RaftStatus, applied func() proto.Index) {
+	gauge := func(name, help string, f func() float64) {
+		declare.NewGaugeFunc(prometheus.GaugeOpts{Name: "etcd_server_" + name, Help: help}, f)
 	}
 	flag := func(b bool) float64 {
 		if b {
@@ -80,22 +81,20 @@ func (m *metrics) gauges(status func() *proto.RaftStatus, applied func() proto.I
 		}
 		return 0
 	}
-	return []prometheus.Collector{
-		gauge("has_leader", "Whether a leader is known.", func() float64 { return flag(status().Leader != 0) }),
-		gauge("is_leader", "Whether this member leads.", func() float64 { return flag(status().IsLeader()) }),
-		gauge("is_learner", "Whether this member has no vote.", func() float64 { return flag(status().Learner) }),
-		gauge("proposals_committed_total", "The index up to which entries are committed.",
-			func() float64 { return float64(status().Commit) }),
-		gauge("proposals_applied_total", "The index up to which entries are applied.",
-			func() float64 { return float64(applied()) }),
-		gauge("proposals_pending", "Proposals of this member that are not committed.",
-			func() float64 { return float64(m.pending.Load()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "troupe_raft_log_full", Help: "Whether writes are refused because the disk of the log is full.",
-		}, func() float64 { return flag(status().LogFull) }),
-		gauge("snapshot_apply_in_progress_total", "Whether a snapshot is being installed.",
-			func() float64 { return flag(m.installing.Load()) }),
-	}
+	gauge("has_leader", "Whether a leader is known.", func() float64 { return flag(status().Leader != 0) })
+	gauge("is_leader", "Whether this member leads.", func() float64 { return flag(status().IsLeader()) })
+	gauge("is_learner", "Whether this member has no vote.", func() float64 { return flag(status().Learner) })
+	gauge("proposals_committed_total", "The index up to which entries are committed.",
+		func() float64 { return float64(status().Commit) })
+	gauge("proposals_applied_total", "The index up to which entries are applied.",
+		func() float64 { return float64(applied()) })
+	gauge("proposals_pending", "Proposals of this member that are not committed.",
+		func() float64 { return float64(m.pending.Load()) })
+	declare.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "troupe_raft_log_full", Help: "Whether writes are refused because the disk of the log is full.",
+	}, func() float64 { return flag(status().LogFull) })
+	gauge("snapshot_apply_in_progress_total", "Whether a snapshot is being installed.",
+		func() float64 { return flag(m.installing.Load()) })
 }
 
 // count adds what a turn has seen.

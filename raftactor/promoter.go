@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
@@ -29,23 +28,15 @@ type promoter struct {
 	policyOf func(context.Context, proto.Member) proto.LearnerPolicy
 	tell     func(raftcore.Message)
 	metrics  *metrics
-	changes  *prometheus.CounterVec
 	log      zerolog.Logger
 	election time.Duration
 	lastTick time.Time
 }
 
-func newPromoter(cfg *Config, c *raftcore.Core, m *metrics, tell func(raftcore.Message)) (*promoter, error) {
-	changes := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_raft_automatic_member_changes_total",
-		Help: "Membership changes that this member decided and applied as leader."}, []string{"action"})
-	if cfg.Metrics != nil {
-		if err := cfg.Metrics.Register(changes); err != nil {
-			return nil, err
-		}
-	}
+func newPromoter(cfg *Config, c *raftcore.Core, m *metrics, tell func(raftcore.Message)) *promoter {
 	return &promoter{planner: promotion.New(cfg.TickInterval, cfg.ElectionTicks), core: c, ask: cfg.AskLearner,
-		policyOf: cfg.LearnerPolicy, tell: tell, metrics: m, changes: changes, log: cfg.Logger,
-		election: time.Duration(cfg.ElectionTicks) * cfg.TickInterval}, nil
+		policyOf: cfg.LearnerPolicy, tell: tell, metrics: m, log: cfg.Logger,
+		election: time.Duration(cfg.ElectionTicks) * cfg.TickInterval}
 }
 
 // tick runs at the end of a turn in which count ticks have passed.
@@ -106,7 +97,7 @@ func (p *promoter) onEnd(m *raftcore.DecisionEnded) {
 		p.describeDecision(p.log.Warn(), m.Decision).Err(m.Err).Msg("automatic membership change failed")
 		return
 	}
-	p.changes.WithLabelValues(string(m.Decision.Action)).Inc()
+	p.metrics.automaticChanges.WithLabelValues(string(m.Decision.Action)).Inc()
 	p.describeDecision(p.log.Info(), m.Decision).Msg("applied an automatic membership change")
 }
 

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"troupe/proto"
 )
@@ -12,7 +13,7 @@ type peerMetrics struct {
 	disconnects    prometheus.Counter
 	roundTrip      prometheus.Histogram
 	sent, received trafficMetrics
-	all            []prometheus.Collector
+	all            *prometheus.Registry
 }
 
 // trafficMetrics describe one direction.
@@ -28,7 +29,7 @@ const metricPrefix = "etcd_network_"
 func newPeerMetrics(local, remote proto.MemberID) *peerMetrics {
 	pair := prometheus.Labels{"Local": local.String(), "Remote": remote.String()}
 	to, from := prometheus.Labels{"To": remote.String()}, prometheus.Labels{"From": remote.String()}
-	m := new(peerMetrics)
+	m := &peerMetrics{all: prometheus.NewRegistry()}
 	m.active = m.gauge("active_peers", "Whether the peer is reached.", pair)
 	m.disconnects = m.counter("disconnected_peers_total", "Times the peer became unreachable.", pair)
 	m.roundTrip = m.histogram("peer_round_trip_time_seconds", "Round-trip time of probes to the peer.", to,
@@ -52,22 +53,17 @@ func (m *peerMetrics) traffic(verb, past string, labels prometheus.Labels) traff
 }
 
 func (m *peerMetrics) counter(name, help string, labels prometheus.Labels) prometheus.Counter {
-	c := prometheus.NewCounter(prometheus.CounterOpts{Name: metricPrefix + name, Help: help, ConstLabels: labels})
-	m.all = append(m.all, c)
-	return c
+	return promauto.With(m.all).NewCounter(
+		prometheus.CounterOpts{Name: metricPrefix + name, Help: help, ConstLabels: labels})
 }
 
 func (m *peerMetrics) gauge(name, help string, labels prometheus.Labels) prometheus.Gauge {
-	g := prometheus.NewGauge(prometheus.GaugeOpts{Name: metricPrefix + name, Help: help, ConstLabels: labels})
-	m.all = append(m.all, g)
-	return g
+	return promauto.With(m.all).NewGauge(prometheus.GaugeOpts{Name: metricPrefix + name, Help: help, ConstLabels: labels})
 }
 
 func (m *peerMetrics) histogram(name, help string, labels prometheus.Labels, buckets []float64) prometheus.Histogram {
-	h := prometheus.NewHistogram(
+	return promauto.With(m.all).NewHistogram(
 		prometheus.HistogramOpts{Name: metricPrefix + name, Help: help, ConstLabels: labels, Buckets: buckets})
-	m.all = append(m.all, h)
-	return h
 }
 
 // receivedFrom returns the metrics for a sender. Senders that are not peers share a set that is not exported.
@@ -87,8 +83,6 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, p := range c.t.table.Load().peers {
-		for _, series := range p.metrics.all {
-			series.Collect(out)
-		}
+		p.metrics.all.Collect(out)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 // LogMetrics are the metrics of the log and of the snapshot files, named as etcd names them.
@@ -22,14 +23,14 @@ type LogMetrics struct {
 	retainedBytes prometheus.Gauge
 }
 
-// diskBuckets are etcd's: 1 ms doubling to 8.192 s.
-func diskBuckets() []float64 { return prometheus.ExponentialBuckets(0.001, 2, 14) }
-
 // NewLogMetrics makes the metrics and registers them with r, which may be nil for none.
 func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
+	all := prometheus.NewRegistry()
+	declare := promauto.With(all)
+	buckets := prometheus.ExponentialBuckets(0.001, 2, 14) // etcd's: 1 ms doubling to 8.192 s
 	histogram := func(name, help string) prometheus.Histogram {
-		return prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: "etcd", Name: name, Help: help, Buckets: diskBuckets(),
+		return declare.NewHistogram(prometheus.HistogramOpts{
+			Namespace: "etcd", Name: name, Help: help, Buckets: buckets,
 		})
 	}
 	m := &LogMetrics{
@@ -40,30 +41,25 @@ func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
 		snapMarshal: histogram("debugging_snap_save_marshalling_duration_seconds", "Latency of encoding a snapshot."),
 		snapFileFsync: histogram("snap_db_fsync_duration_seconds",
 			"Latency of making a database file from another member durable."),
-		snapFileSave: prometheus.NewHistogram(prometheus.HistogramOpts{
+		snapFileSave: declare.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "etcd", Name: "snap_db_save_total_duration_seconds",
 			Help: "Latency of taking a database file from another member.", Buckets: prometheus.ExponentialBuckets(0.1, 2, 10),
 		}),
-		catchUpBytes: prometheus.NewCounter(prometheus.CounterOpts{
+		catchUpBytes: declare.NewCounter(prometheus.CounterOpts{
 			Name: "troupe_wal_catchup_bytes_total", Help: "Bytes of entries read from the WAL for members that are behind.",
 		}),
-		retainedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
+		retainedBytes: declare.NewGauge(prometheus.GaugeOpts{
 			Name: "troupe_wal_retained_bytes", Help: "Bytes of WAL segments beyond --max-wals that no start needs.",
 		}),
-		bytes: prometheus.NewGauge(prometheus.GaugeOpts{
+		bytes: declare.NewGauge(prometheus.GaugeOpts{
 			Namespace: "etcd", Name: "disk_wal_write_bytes_total", Help: "Bytes written to the log.",
 		}),
 	}
 	if r == nil {
 		return m, nil
 	}
-	for _, c := range []prometheus.Collector{
-		m.fsync, m.write, m.bytes, m.snapFsync, m.snapSave, m.snapMarshal, m.snapFileFsync, m.snapFileSave,
-		m.catchUpBytes, m.retainedBytes,
-	} {
-		if err := r.Register(c); err != nil {
-			return nil, err
-		}
+	if err := r.Register(all); err != nil {
+		return nil, err
 	}
 	return m, nil
 }
