@@ -19,8 +19,7 @@ import (
 // NewMemberID computes the id of a member of a new cluster, as etcd does: the first 8 bytes of SHA-1 over the sorted
 // peer URLs and the cluster token. All members of a new cluster compute the same ids.
 func NewMemberID(peerURLs []string, token string) proto.MemberID {
-	sorted := slices.Clone(peerURLs)
-	slices.Sort(sorted)
+	sorted := slices.Sorted(slices.Values(peerURLs))
 	sum := sha1.Sum([]byte(strings.Join(sorted, "") + token)) //nolint:gosec // see the import
 	return proto.MemberID(binary.BigEndian.Uint64(sum[:8]))
 }

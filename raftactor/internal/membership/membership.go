@@ -39,15 +39,27 @@ type downgradeInfo struct {
 	Enabled       bool   `json:"enabled"`
 }
 
+// confStateRecord is a conf state as in the meta bucket: the fields of raftpb.ConfState under their proto names.
+type confStateRecord struct {
+	Voters         []uint64 `json:"voters,omitempty"`
+	Learners       []uint64 `json:"learners,omitempty"`
+	VotersOutgoing []uint64 `json:"voters_outgoing,omitempty"`
+	LearnersNext   []uint64 `json:"learners_next,omitempty"`
+	AutoLeave      bool     `json:"auto_leave"`
+}
+
+func encodeJSON[T proto.Member | MemberContext | downgradeInfo | confStateRecord | v2Node | v2RaftAttributes |
+	v2Attributes](record *T) []byte {
+	data, err := json.Marshal(record)
+	actors.Must(err == nil, "a %T cannot be encoded: %v", record, err)
+	return data
+}
+
 // memberKey is the key of a member in the buckets members and members_removed.
 func memberKey(id proto.MemberID) []byte { return []byte(id.String()) }
 
 // EncodeMember gives the member as in the members bucket.
-func EncodeMember(m *proto.Member) []byte {
-	data, err := json.Marshal(m)
-	actors.Must(err == nil, "a member cannot be encoded: %v", err)
-	return data
-}
+func EncodeMember(m *proto.Member) []byte { return encodeJSON(m) }
 
 // ConfStateOf gives raft's view of a membership: who votes and who learns, sorted by id. It is never joint, as members
 // of etcd use simple changes only.
@@ -69,17 +81,9 @@ func ConfStateOf(m *proto.Membership) *raftpb.ConfState {
 	return cs
 }
 
-// EncodeConfState gives a conf state as in the meta bucket: the fields of raftpb.ConfState under their proto names.
+// EncodeConfState gives a conf state as in the meta bucket.
 func EncodeConfState(cs *raftpb.ConfState) []byte {
-	data, err := json.Marshal(&struct {
-		Voters         []uint64 `json:"voters,omitempty"`
-		Learners       []uint64 `json:"learners,omitempty"`
-		VotersOutgoing []uint64 `json:"voters_outgoing,omitempty"`
-		LearnersNext   []uint64 `json:"learners_next,omitempty"`
-		AutoLeave      bool     `json:"auto_leave"`
-	}{cs.Voters, cs.Learners, cs.VotersOutgoing, cs.LearnersNext, cs.GetAutoLeave()})
-	actors.Must(err == nil, "a conf state cannot be encoded: %v", err)
-	return data
+	return encodeJSON(&confStateRecord{cs.Voters, cs.Learners, cs.VotersOutgoing, cs.LearnersNext, cs.GetAutoLeave()})
 }
 
 // Clone copies the membership, so that the copy's lists can be changed. Members share their URL lists, which nobody
@@ -107,18 +111,10 @@ func Learners(m *proto.Membership) int {
 
 // peerURLTaken reports whether a member other than id has one of the URLs.
 func peerURLTaken(m *proto.Membership, urls []string, id proto.MemberID) bool {
-	for i := range m.Members {
-		other := &m.Members[i]
-		if other.ID == id {
-			continue
-		}
-		for _, u := range urls {
-			if slices.Contains(other.PeerURLs, u) {
-				return true
-			}
-		}
-	}
-	return false
+	wanted := func(url string) bool { return slices.Contains(urls, url) }
+	return slices.ContainsFunc(m.Members, func(other proto.Member) bool {
+		return other.ID != id && slices.ContainsFunc(other.PeerURLs, wanted)
+	})
 }
 
 // ValidateConfChange checks a conf change against the membership in force, as etcd does at apply. It gives the decoded
@@ -269,9 +265,7 @@ func ApplyDowngrade(m *proto.Membership, r *membershippb.DowngradeInfoSetRequest
 	}
 	next := Clone(m)
 	next.DowngradeTarget = info.TargetVersion
-	data, err := json.Marshal(&info)
-	actors.Must(err == nil, "a downgrade cannot be encoded: %v", err)
-	return next, []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: downgradeKey, Value: data}}
+	return next, []proto.BucketWrite{{Bucket: proto.BucketCluster, Key: downgradeKey, Value: encodeJSON(&info)}}
 }
 
 // VersionLess compares two versions by major and minor number only, as compatibility does. A version that cannot be
@@ -280,9 +274,7 @@ func VersionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.O
 
 // EncodePromotion gives the context of a promotion.
 func EncodePromotion(id proto.MemberID) []byte {
-	data, err := json.Marshal(&MemberContext{Member: proto.Member{ID: id}, IsPromote: true})
-	actors.Must(err == nil, "a promotion cannot be encoded: %v", err)
-	return data
+	return encodeJSON(&MemberContext{Member: proto.Member{ID: id}, IsPromote: true})
 }
 
 // WithLearnerFlag returns an encoded conf change, corrected if it updates a member and misstates whether that is a

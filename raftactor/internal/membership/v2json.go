@@ -1,11 +1,11 @@
 package membership
 
 import (
-	"encoding/json"
+	"fmt"
 	"path"
+	"strings"
 	"time"
 
-	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -17,8 +17,15 @@ import (
 // v2HistorySlots is the number of slots in the store's history, all of which are written out.
 const v2HistorySlots = 1000
 
-// v2StoreVersion is the version of the store's form.
-const v2StoreVersion = 2
+// v2StoreFormat is the whole store. Its arguments are the root node, the history's slots, their number, and the index.
+const v2StoreFormat = `{"Root":%[1]s,` +
+	`"WatcherHub":{"EventHistory":{` +
+	`"Queue":{"Events":[%[2]s],"Size":0,"Front":0,"Back":0,"Capacity":%[3]d},"StartIndex":%[4]d,"LastIndex":%[4]d}},` +
+	`"CurrentIndex":%[4]d,` +
+	`"Stats":{"getsSuccess":0,"getsFail":0,"setsSuccess":0,"setsFail":0,"deleteSuccess":0,"deleteFail":0,` +
+	`"updateSuccess":0,"updateFail":0,"createSuccess":0,"createFail":0,"compareAndSwapSuccess":0,` +
+	`"compareAndSwapFail":0,"compareAndDeleteSuccess":0,"compareAndDeleteFail":0,"expireCount":0,"watchers":0},` +
+	`"CurrentVersion":2}`
 
 // v2Node is a file or a directory. A file's Children are null, a directory's an object.
 type v2Node struct {
@@ -28,54 +35,6 @@ type v2Node struct {
 	ExpireTime    time.Time
 	Value         string
 	Children      map[string]*v2Node
-}
-
-// v2Queue is the history's ring.
-type v2Queue struct {
-	Events   []*struct{}
-	Size     int
-	Front    int
-	Back     int
-	Capacity int
-}
-
-// v2History is the store's history of events.
-type v2History struct {
-	Queue      v2Queue
-	StartIndex uint64
-	LastIndex  uint64
-}
-
-// v2Hub holds the history.
-type v2Hub struct{ EventHistory v2History }
-
-// v2Stats are the store's counters.
-type v2Stats struct {
-	GetSuccess            uint64 `json:"getsSuccess"`
-	GetFail               uint64 `json:"getsFail"`
-	SetSuccess            uint64 `json:"setsSuccess"`
-	SetFail               uint64 `json:"setsFail"`
-	DeleteSuccess         uint64 `json:"deleteSuccess"`
-	DeleteFail            uint64 `json:"deleteFail"`
-	UpdateSuccess         uint64 `json:"updateSuccess"`
-	UpdateFail            uint64 `json:"updateFail"`
-	CreateSuccess         uint64 `json:"createSuccess"`
-	CreateFail            uint64 `json:"createFail"`
-	CompareAndSwapSuccess uint64 `json:"compareAndSwapSuccess"`
-	CompareAndSwapFail    uint64 `json:"compareAndSwapFail"`
-	CompareDeleteSuccess  uint64 `json:"compareAndDeleteSuccess"`
-	CompareDeleteFail     uint64 `json:"compareAndDeleteFail"`
-	ExpireCount           uint64 `json:"expireCount"`
-	Watchers              uint64 `json:"watchers"`
-}
-
-// v2Store is the whole.
-type v2Store struct {
-	Root           *v2Node
-	WatcherHub     v2Hub
-	CurrentIndex   uint64
-	Stats          v2Stats
-	CurrentVersion int
 }
 
 // v2RaftAttributes is what a member's raftAttributes file holds.
@@ -115,9 +74,9 @@ func EncodeV2Members(m *proto.Membership, index uint64) []byte {
 	for i := range m.Members {
 		member := &m.Members[i]
 		dir := members.dir(member.ID.String(), index)
-		dir.file("raftAttributes", v2Encode(v2RaftAttributes{member.PeerURLs, member.IsLearner}), index)
+		dir.file("raftAttributes", string(encodeJSON(&v2RaftAttributes{member.PeerURLs, member.IsLearner})), index)
 		if len(member.ClientURLs) > 0 {
-			dir.file("attributes", v2Encode(v2Attributes{member.Name, member.ClientURLs}), index)
+			dir.file("attributes", string(encodeJSON(&v2Attributes{member.Name, member.ClientURLs})), index)
 		}
 	}
 	if len(m.Removed) > 0 {
@@ -129,20 +88,6 @@ func EncodeV2Members(m *proto.Membership, index uint64) []byte {
 	if m.ClusterVersion != "" {
 		cluster.file("version", m.ClusterVersion, index)
 	}
-	return []byte(v2Encode(&v2Store{
-		Root: root,
-		WatcherHub: v2Hub{v2History{
-			Queue:      v2Queue{Events: make([]*struct{}, v2HistorySlots), Capacity: v2HistorySlots},
-			StartIndex: index,
-			LastIndex:  index,
-		}},
-		CurrentIndex:   index,
-		CurrentVersion: v2StoreVersion,
-	}))
-}
-
-func v2Encode(v any) string {
-	data, err := json.Marshal(v)
-	actors.Must(err == nil, "the v2 form of the membership cannot be encoded: %v", err)
-	return string(data)
+	slots := strings.Repeat("null,", v2HistorySlots-1) + "null"
+	return fmt.Appendf(nil, v2StoreFormat, encodeJSON(root), slots, v2HistorySlots, index)
 }
