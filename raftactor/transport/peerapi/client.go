@@ -153,6 +153,11 @@ type statusError struct {
 
 func (e *statusError) Error() string { return fmt.Sprintf("status %d: %q", e.code, e.text) }
 
+func noRoute(err error) bool {
+	status, ok := errors.AsType[*statusError](err)
+	return ok && status.code == http.StatusNotFound
+}
+
 func (c *Client) do(ctx context.Context, peerURL string, call call) (http.Header, error) {
 	url := peerURL + call.path
 	request, err := http.NewRequestWithContext(ctx, call.method, url, bytes.NewReader(call.body))

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/proto/loadreport"
 	"troupe/raftactor"
 )
 
@@ -48,10 +49,13 @@ func NewHandler(cluster proto.ClusterID, m Member) http.Handler {
 	mux.handle(http.MethodPost, pathRenewMany, leases.renewMany)
 	mux.handle(http.MethodPost, pathTimeToLive, leases.timeToLive)
 	if l, ok := m.(Learner); ok {
-		mux.handle(http.MethodGet, pathLearner, learnerHandler(l))
+		mux.handle(http.MethodGet, pathLearner, serveJSON(func() learnerResponse {
+			id, policy := l.LearnerPolicy()
+			return learnerResponse{id, policy.Role, policy.Delay}
+		}))
 	}
 	if r, ok := m.(Reporter); ok {
-		mux.handle(http.MethodGet, pathStatus, statusHandler(r))
+		mux.handle(http.MethodGet, pathStatus, serveJSON(r.Status))
 	}
 	return mux
 }
@@ -60,7 +64,13 @@ func NewHandler(cluster proto.ClusterID, m Member) http.Handler {
 func NewInfoHandler(cluster proto.ClusterID, info Info) http.Handler { return infoMux(cluster, info) }
 
 // VersionHandler serves /version, which the client port has too.
-func VersionHandler(info Info) http.Handler { return only(http.MethodGet, infoHandler{info}.version) }
+func VersionHandler(info Info) http.Handler {
+	return only(http.MethodGet, serveJSON(func() Versions {
+		v := info.Versions()
+		v.Cluster, v.Storage = cmp.Or(v.Cluster, "not_decided"), cmp.Or(v.Storage, "unknown")
+		return v
+	}))
+}
 
 // clusterMux adds the cluster ID to the responses of its routes.
 type clusterMux struct {
@@ -98,13 +108,6 @@ type infoHandler struct{ info Info }
 
 func (h infoHandler) members(w http.ResponseWriter, _ *http.Request) {
 	writeMembers(w, h.info.Membership())
-}
-
-func (h infoHandler) version(w http.ResponseWriter, _ *http.Request) {
-	v := h.info.Versions()
-	v.Cluster, v.Storage = cmp.Or(v.Cluster, "not_decided"), cmp.Or(v.Storage, "unknown")
-	body, err := json.Marshal(v)
-	respond(w, contentJSON, body, err)
 }
 
 func (h infoHandler) downgradeEnabled(w http.ResponseWriter, r *http.Request) {
@@ -187,6 +190,13 @@ func writeMembers(w http.ResponseWriter, m *proto.Membership) {
 	}
 	body, err := json.Marshal(members)
 	respond(w, contentJSON, append(body, '\n'), err)
+}
+
+func serveJSON[T Versions | Status | learnerResponse | loadreport.Report](report func() T) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		body, err := json.Marshal(report())
+		respond(w, contentJSON, body, err)
+	}
 }
 
 // respond writes a body, or the error from encoding it.

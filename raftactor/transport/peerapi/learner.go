@@ -3,7 +3,6 @@ package peerapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -26,14 +25,6 @@ type learnerResponse struct {
 	Delay time.Duration     `json:"delayNanoseconds"`
 }
 
-func learnerHandler(l Learner) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		id, policy := l.LearnerPolicy()
-		body, err := json.Marshal(learnerResponse{id, policy.Role, policy.Delay})
-		respond(w, contentJSON, body, err)
-	}
-}
-
 // LearnerPolicy returns the policy of the given member, or an error if another member answers at that URL. A peer
 // without the route has the manual role.
 func (c *Client) LearnerPolicy(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
@@ -41,9 +32,8 @@ func (c *Client) LearnerPolicy(ctx context.Context, peerURL string, cluster prot
 	var r learnerResponse
 	header, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathLearner,
 		decode: func(body []byte) error { return json.Unmarshal(body, &r) }})
-	var status *statusError
 	switch {
-	case errors.As(err, &status) && status.code == http.StatusNotFound:
+	case noRoute(err):
 		return proto.LearnerPolicy{Role: proto.LearnerManual}, nil
 	case err != nil:
 		return proto.LearnerPolicy{}, err

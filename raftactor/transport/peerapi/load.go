@@ -20,10 +20,7 @@ func WithLoad(next http.Handler, cluster proto.ClusterID, id proto.MemberID, loa
 ) http.Handler {
 	mux := clusterMux{http.NewServeMux(), cluster}
 	mux.Handle("/", next)
-	mux.handle(http.MethodGet, pathLoad(cluster, id), func(w http.ResponseWriter, _ *http.Request) {
-		body, err := json.Marshal(load())
-		respond(w, contentJSON, body, err)
-	})
+	mux.handle(http.MethodGet, pathLoad(cluster, id), serveJSON(load))
 	return mux
 }
 
@@ -32,7 +29,7 @@ func (c *Client) Load(ctx context.Context, peerURL string, cluster proto.Cluster
 	report loadreport.Report, err error) {
 	_, err = c.do(ctx, peerURL, call{method: http.MethodGet, path: pathLoad(cluster, id), limit: metricsBytesMax,
 		decode: func(body []byte) error { return json.Unmarshal(body, &report) }})
-	if status, ok := errors.AsType[*statusError](err); ok && status.code == http.StatusNotFound {
+	if noRoute(err) {
 		err = errors.New("it does not report its load; it may be etcd or an older troupe")
 	}
 	return report, err

@@ -3,7 +3,6 @@ package peerapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -49,13 +48,6 @@ type Reporter interface {
 	Status() Status
 }
 
-func statusHandler(r Reporter) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		body, err := json.Marshal(r.Status())
-		respond(w, contentJSON, body, err)
-	}
-}
-
 // Status returns the status of the given member, or an error if another one answers at that URL. A peer without the
 // route, such as etcd, reveals only its cluster and versions: the result then has no ID. See StatusFromMetrics.
 func (c *Client) Status(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
@@ -63,9 +55,8 @@ func (c *Client) Status(ctx context.Context, peerURL string, cluster proto.Clust
 	var s Status
 	header, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathStatus,
 		decode: func(body []byte) error { return json.Unmarshal(body, &s) }})
-	var status *statusError
 	switch {
-	case errors.As(err, &status) && status.code == http.StatusNotFound:
+	case noRoute(err):
 		s.Versions, err = c.versionInCluster(ctx, peerURL, cluster)
 		return s, err
 	case err != nil:
