@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -126,16 +127,16 @@ type walLink interface {
 
 // complete fills in defaults and checks the rest.
 func (cfg *Config) complete() error {
-	setDefault(&cfg.ElectionTicks, 10)
-	setDefault(&cfg.HeartbeatTicks, 1)
-	setDefault(&cfg.TickInterval, 100*time.Millisecond)
-	setDefault(&cfg.SnapshotCount, limits.SnapshotCountDefault)
-	setDefault(&cfg.CatchUpEntries, limits.CatchUpEntriesDefault)
-	setDefault(&cfg.MaxRequestBytes, limits.MaxRequestBytesDefault)
+	cfg.ElectionTicks = cmp.Or(cfg.ElectionTicks, 10)
+	cfg.HeartbeatTicks = cmp.Or(cfg.HeartbeatTicks, 1)
+	cfg.TickInterval = cmp.Or(cfg.TickInterval, 100*time.Millisecond)
+	cfg.SnapshotCount = cmp.Or(cfg.SnapshotCount, limits.SnapshotCountDefault)
+	cfg.CatchUpEntries = cmp.Or(cfg.CatchUpEntries, limits.CatchUpEntriesDefault)
+	cfg.MaxRequestBytes = cmp.Or(cfg.MaxRequestBytes, limits.MaxRequestBytesDefault)
 	cfg.MaxRequestBytes = min(cfg.MaxRequestBytes, EntryBytesMax)
-	setDefault(&cfg.MaxLearners, limits.MaxLearnersDefault)
-	setDefault(&cfg.Version, "3.7.3")
-	setDefault(&cfg.RequestTimeout, 5*time.Second+2*time.Duration(cfg.ElectionTicks)*cfg.TickInterval)
+	cfg.MaxLearners = cmp.Or(cfg.MaxLearners, limits.MaxLearnersDefault)
+	cfg.Version = cmp.Or(cfg.Version, "3.7.3")
+	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, 5*time.Second+2*time.Duration(cfg.ElectionTicks)*cfg.TickInterval)
 	if cfg.Membership == nil {
 		cfg.Membership = &proto.Membership{ClusterID: cfg.Meta.Cluster}
 	}
@@ -157,13 +158,6 @@ func (cfg *Config) complete() error {
 			cfg.HeartbeatTicks)
 	}
 	return nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // confState is raft's configuration at start: that of the members in the file, at AppliedAtStart. Before the first

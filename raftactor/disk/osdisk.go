@@ -24,20 +24,18 @@ func OS() Disk { return osDisk{} }
 
 type osDisk struct{}
 
-func (osDisk) Open(path string) (File, error) {
-	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
-	if err != nil {
-		return nil, err
-	}
-	return &osFile{f: f}, nil
-}
+func (osDisk) Open(path string) (File, error) { return openFile(path, os.O_RDWR) }
 
 func (osDisk) Create(path string) (File, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
+	return openFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+}
+
+func openFile(path string, flags int) (File, error) {
+	f, err := os.OpenFile(path, flags, fileMode)
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f: f}, nil
+	return &osFile{f}, nil
 }
 
 func (osDisk) Rename(from, to string) error { return os.Rename(from, to) }
@@ -94,18 +92,10 @@ func (osDisk) SyncDir(dir string, point Point) error {
 }
 
 // osFile is a file of the operating system.
-type osFile struct{ f *os.File }
-
-func (o *osFile) ReadAt(p []byte, offset int64) (int, error) { return o.f.ReadAt(p, offset) }
-
-func (o *osFile) WriteAt(p []byte, offset int64) (int, error) { return o.f.WriteAt(p, offset) }
-
-func (o *osFile) Truncate(size int64) error { return o.f.Truncate(size) }
-
-func (o *osFile) Close() error { return o.f.Close() }
+type osFile struct{ *os.File }
 
 func (o *osFile) Size() (int64, error) {
-	info, err := o.f.Stat()
+	info, err := o.Stat()
 	if err != nil {
 		return 0, err
 	}
@@ -114,14 +104,14 @@ func (o *osFile) Size() (int64, error) {
 
 func (o *osFile) Lock() error {
 	if o.lockedByEtcd() {
-		return fmt.Errorf("%w: %s", ErrLocked, o.f.Name())
+		return fmt.Errorf("%w: %s", ErrLocked, o.Name())
 	}
-	err := retryInterrupted(func() error { return unix.Flock(int(o.f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
+	err := retryInterrupted(func() error { return unix.Flock(int(o.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return fmt.Errorf("%w: %s", ErrLocked, o.f.Name())
+		return fmt.Errorf("%w: %s", ErrLocked, o.Name())
 	}
 	if err != nil {
-		return fmt.Errorf("lock %s: %w", o.f.Name(), err)
+		return fmt.Errorf("lock %s: %w", o.Name(), err)
 	}
 	o.lockAgainstEtcd()
 	return nil

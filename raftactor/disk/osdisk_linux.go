@@ -12,8 +12,8 @@ import (
 // Sync uses fdatasync: it writes the bytes and a changed length, but not the times, which saves a journal commit when
 // the space was preallocated.
 func (o *osFile) Sync(point Point) error {
-	if err := retryInterrupted(func() error { return unix.Fdatasync(int(o.f.Fd())) }); err != nil {
-		return fmt.Errorf("fdatasync %s (%s): %w", o.f.Name(), point, err)
+	if err := retryInterrupted(func() error { return unix.Fdatasync(int(o.Fd())) }); err != nil {
+		return fmt.Errorf("fdatasync %s (%s): %w", o.Name(), point, err)
 	}
 	return nil
 }
@@ -23,27 +23,27 @@ func (o *osFile) Sync(point Point) error {
 // it finds that it is not enough, and others on the disk would see that for a moment each time it is tried; so the free
 // space is looked at first.
 func (o *osFile) Preallocate(size int64) error {
-	fd := int(o.f.Fd())
+	fd := int(o.Fd())
 	var have unix.Stat_t
 	if err := retryInterrupted(func() error { return unix.Fstat(fd, &have) }); err != nil {
-		return fmt.Errorf("stat %s: %w", o.f.Name(), err)
+		return fmt.Errorf("stat %s: %w", o.Name(), err)
 	}
 	missing := size - have.Blocks*statBlockBytes
 	if have.Size >= size && missing <= 0 {
 		return nil
 	}
 	if _, writable := probe(fd); missing > writable {
-		return fmt.Errorf("reserve %d bytes for %s: %w", missing, o.f.Name(), unix.ENOSPC)
+		return fmt.Errorf("reserve %d bytes for %s: %w", missing, o.Name(), unix.ENOSPC)
 	}
 	err := retryInterrupted(func() error { return unix.Fallocate(fd, 0, 0, size) })
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
 		if have.Size >= size {
 			return nil
 		}
-		return o.f.Truncate(size)
+		return o.Truncate(size)
 	}
 	if err != nil {
-		return fmt.Errorf("fallocate %s: %w", o.f.Name(), err)
+		return fmt.Errorf("fallocate %s: %w", o.Name(), err)
 	}
 	return nil
 }
@@ -92,10 +92,10 @@ func (osDisk) Usage(dir string) Usage {
 // lockedByEtcd looks for the open file description lock that etcd puts on its WAL, which flock does not see.
 func (o *osFile) lockedByEtcd() bool {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	return unix.FcntlFlock(o.f.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
+	return unix.FcntlFlock(o.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
 }
 
 // lockAgainstEtcd takes that lock. It may fail on a network file system, which makes the flock such a lock already.
 func (o *osFile) lockAgainstEtcd() {
-	_ = unix.FcntlFlock(o.f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+	_ = unix.FcntlFlock(o.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 }

@@ -3,7 +3,7 @@
 package disk
 
 // Sync flushes the file; os.File.Sync knows the strongest call of each system.
-func (o *osFile) Sync(Point) error { return o.f.Sync() }
+func (o *osFile) Sync(Point) error { return o.File.Sync() }
 
 // Preallocate only sets the length: there is no portable way to reserve space.
 func (o *osFile) Preallocate(size int64) error {
@@ -11,7 +11,7 @@ func (o *osFile) Preallocate(size int64) error {
 	if err != nil || have >= size {
 		return err
 	}
-	return o.f.Truncate(size)
+	return o.Truncate(size)
 }
 
 // On these systems etcd uses flock too.

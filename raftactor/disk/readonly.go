@@ -32,16 +32,16 @@ func (readOnlyDisk) Open(path string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &readOnlyFile{osFile{f: f}}, nil
+	return &readOnlyFile{osFile{f}}, nil
 }
 
 type readOnlyFile struct{ osFile }
 
 // Lock succeeds on a file system without locks, where no member can run.
 func (r *readOnlyFile) Lock() error {
-	err := retryInterrupted(func() error { return unix.Flock(int(r.f.Fd()), unix.LOCK_SH|unix.LOCK_NB) })
+	err := retryInterrupted(func() error { return unix.Flock(int(r.Fd()), unix.LOCK_SH|unix.LOCK_NB) })
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return fmt.Errorf("%w: %s", ErrLocked, r.f.Name())
+		return fmt.Errorf("%w: %s", ErrLocked, r.Name())
 	}
 	return nil
 }

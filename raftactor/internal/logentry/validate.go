@@ -1,6 +1,7 @@
 package logentry
 
 import (
+	"cmp"
 	"fmt"
 
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -62,14 +63,16 @@ func hasAuthContent(r *etcdserverpb.InternalRaftRequest) bool {
 		r.AuthRoleGrantPermission != nil || r.AuthRoleRevokePermission != nil
 }
 
-func validateRange(r *etcdserverpb.RangeRequest) error {
-	if _, ok := etcdserverpb.RangeRequest_SortOrder_name[int32(r.SortOrder)]; !ok {
-		return fmt.Errorf("%w: sort order %d is unknown", rafterr.ErrInvalidRequest, r.SortOrder)
-	}
-	if _, ok := etcdserverpb.RangeRequest_SortTarget_name[int32(r.SortTarget)]; !ok {
-		return fmt.Errorf("%w: sort target %d is unknown", rafterr.ErrInvalidRequest, r.SortTarget)
+func knownEnum[E ~int32](field string, value E, names map[int32]string) error {
+	if _, ok := names[int32(value)]; !ok {
+		return fmt.Errorf("%w: %s %d is unknown", rafterr.ErrInvalidRequest, field, value)
 	}
 	return nil
+}
+
+func validateRange(r *etcdserverpb.RangeRequest) error {
+	return cmp.Or(knownEnum("sort order", r.SortOrder, etcdserverpb.RangeRequest_SortOrder_name),
+		knownEnum("sort target", r.SortTarget, etcdserverpb.RangeRequest_SortTarget_name))
 }
 
 // validateTxn goes through both branches and all nested transactions. The outermost one has level 1.
@@ -97,13 +100,8 @@ func validateCompare(c *etcdserverpb.Compare) error {
 	if c == nil {
 		return fmt.Errorf("%w: a comparison is missing", rafterr.ErrInvalidRequest)
 	}
-	if _, ok := etcdserverpb.Compare_CompareResult_name[int32(c.Result)]; !ok {
-		return fmt.Errorf("%w: comparison result %d is unknown", rafterr.ErrInvalidRequest, c.Result)
-	}
-	if _, ok := etcdserverpb.Compare_CompareTarget_name[int32(c.Target)]; !ok {
-		return fmt.Errorf("%w: comparison target %d is unknown", rafterr.ErrInvalidRequest, c.Target)
-	}
-	return nil
+	return cmp.Or(knownEnum("comparison result", c.Result, etcdserverpb.Compare_CompareResult_name),
+		knownEnum("comparison target", c.Target, etcdserverpb.Compare_CompareTarget_name))
 }
 
 func validateOp(op *etcdserverpb.RequestOp, level int) error {
@@ -119,22 +117,16 @@ func validateOp(op *etcdserverpb.RequestOp, level int) error {
 }
 
 func validateAlarm(a *etcdserverpb.AlarmRequest) error {
-	if _, ok := etcdserverpb.AlarmRequest_AlarmAction_name[int32(a.Action)]; !ok {
-		return fmt.Errorf("%w: alarm action %d is unknown", rafterr.ErrInvalidRequest, a.Action)
+	if a.Action == etcdserverpb.AlarmRequest_DEACTIVATE {
+		return nil // an alarm of an unknown type that etcd has raised must be cleared somehow
 	}
-	// An alarm of an unknown type that etcd has raised must be cleared somehow.
-	if _, ok := etcdserverpb.AlarmType_name[int32(a.Alarm)]; !ok && a.Action != etcdserverpb.AlarmRequest_DEACTIVATE {
-		return fmt.Errorf("%w: alarm type %d is unknown", rafterr.ErrInvalidRequest, a.Alarm)
-	}
-	return nil
+	return cmp.Or(knownEnum("alarm action", a.Action, etcdserverpb.AlarmRequest_AlarmAction_name),
+		knownEnum("alarm type", a.Alarm, etcdserverpb.AlarmType_name))
 }
 
 func validatePermission(p *authpb.Permission) error {
 	if p == nil {
 		return nil // etcd answers "permission not given" itself
 	}
-	if _, ok := authpb.Permission_Type_name[int32(p.PermType)]; !ok {
-		return fmt.Errorf("%w: permission type %d is unknown", rafterr.ErrInvalidRequest, p.PermType)
-	}
-	return nil
+	return knownEnum("permission type", p.PermType, authpb.Permission_Type_name)
 }

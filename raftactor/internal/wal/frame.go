@@ -238,10 +238,8 @@ func parseRecord(frame []byte, size int64) (rawRecord, error) {
 	if r.hasData {
 		r.data = frame[header:size]
 	}
-	for _, b := range frame[size:] {
-		if b != 0 {
-			return r, errRecordHeader
-		}
+	if !allZero(frame[size:]) {
+		return r, errRecordHeader
 	}
 	return r, nil
 }

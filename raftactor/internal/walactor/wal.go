@@ -67,9 +67,6 @@ func (c Client) Stop(ctx context.Context) error {
 }
 
 func (c Client) stopHelpers(ctx context.Context) error {
-	if !c.reader.Valid() {
-		return c.spares.Stop(ctx)
-	}
 	return errors.Join(c.spares.Stop(ctx), c.reader.Stop(ctx))
 }
 

@@ -49,10 +49,7 @@ func KeyOfRecord(record []byte) []byte {
 			return nil
 		}
 		if number == 1 && kind == protowire.BytesType {
-			key, size := protowire.ConsumeBytes(record[n:])
-			if size < 0 {
-				return nil
-			}
+			key, _ := protowire.ConsumeBytes(record[n:]) // nil if it is cut short
 			return key
 		}
 		size := protowire.ConsumeFieldValue(number, kind, record[n:])

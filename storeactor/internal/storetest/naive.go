@@ -204,21 +204,13 @@ func naiveSort(q *pb.RangeRequest, kvs []*mvccpb.KeyValue) {
 		}
 		return bytes.Compare(a.Value, b.Value)
 	}
-	var list sort.Interface = naiveList{kvs, by}
-	if q.SortOrder == pb.RangeRequest_DESCEND {
-		list = sort.Reverse(list)
-	}
-	sort.Sort(list)
+	sort.Slice(kvs, func(i, j int) bool {
+		if q.SortOrder == pb.RangeRequest_DESCEND {
+			i, j = j, i
+		}
+		return by(kvs[i], kvs[j]) < 0
+	})
 }
-
-type naiveList struct {
-	kvs []*mvccpb.KeyValue
-	by  func(a, b *mvccpb.KeyValue) int
-}
-
-func (l naiveList) Len() int           { return len(l.kvs) }
-func (l naiveList) Swap(i, j int)      { l.kvs[i], l.kvs[j] = l.kvs[j], l.kvs[i] }
-func (l naiveList) Less(i, j int) bool { return l.by(l.kvs[i], l.kvs[j]) < 0 }
 
 // choose evaluates the compares of the whole path.
 func (n *Naive) choose(t *pb.TxnRequest, path map[*pb.TxnRequest]bool) {
