@@ -13,8 +13,8 @@ import (
 // are merge-sorted in memory: each reading goroutine sorts runs that fit the processor's cache and packs them, and one
 // merge feeds the index. Filling the index in key order is also several times faster than inserting at random.
 const (
-	// runRecordsMax and runKeyBytesMax bound the records that wait unpacked for their run.
-	runRecordsMax  = 16 << 10
+	// RunRecordsMax and runKeyBytesMax bound the records that wait unpacked for their run.
+	RunRecordsMax  = 16 << 10
 	runKeyBytesMax = 2 << 20
 	// runBlockBytes is the unit in which the merge gives the memory of a run back, while the index grows.
 	runBlockBytes = 16 << 10
@@ -59,7 +59,7 @@ func (s *recordSorter) add(r *KeyRecord) {
 	waiting := *r
 	waiting.Key = s.keys[at:] // stays valid when keys moves
 	s.waiting = append(s.waiting, waiting)
-	if len(s.waiting) == runRecordsMax || len(s.keys) >= runKeyBytesMax {
+	if len(s.waiting) == RunRecordsMax || len(s.keys) >= runKeyBytesMax {
 		s.flush()
 	}
 }

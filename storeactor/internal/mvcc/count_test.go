@@ -182,8 +182,8 @@ func TestCount_EveryRevisionMatchesAWalk(t *testing.T) {
 			q := &pb.RangeRequest{Key: []byte(key(random.IntN(100))), RangeEnd: []byte(key(keys - random.IntN(100))),
 				Revision: int64(at), CountOnly: random.IntN(2) == 0, KeysOnly: true, Limit: 3}
 			want := walkedCount(r, schema.NewKeyRange(q.Key, q.RangeEnd), at)
-			if got, err := r.ranged(q, r.revision); err != nil || got.count != want {
-				t.Fatalf("at %d of %d: %d keys, %v; want %d", at, r.revision, got.count, err, want)
+			if got, err := r.ranged(q, r.revision); err != nil || got.Count != want {
+				t.Fatalf("at %d of %d: %d keys, %v; want %d", at, r.revision, got.Count, err, want)
 			}
 		}
 	}

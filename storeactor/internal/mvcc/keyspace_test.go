@@ -25,7 +25,7 @@ func walkAll(t *testing.T, v func() *View, q keyspace.Query, most int) keyspace.
 			t.Fatal(err)
 		}
 		if done {
-			return w.sums.finish()
+			return w.sums.Finish()
 		}
 	}
 	t.Fatal("the walk does not end")
@@ -153,7 +153,8 @@ func TestKeyspace_IsBoundedAndLosesNothing(t *testing.T) {
 	}
 	sum := few.Others
 	for _, use := range few.Prefixes {
-		sum.add(&use)
+		sum.Keys += use.Keys
+		sum.Bytes += use.Bytes
 	}
 	if sum.Bytes != few.Total.Bytes || sum.Keys != 501 {
 		t.Errorf("rows and others are %+v, total %+v", sum, few.Total)

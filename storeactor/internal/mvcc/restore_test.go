@@ -13,6 +13,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/storetest"
 )
@@ -125,11 +126,11 @@ func TestRestore_DamagedRecordIsNamed(t *testing.T) {
 
 // Keys of different lengths fill several runs. One key is put in each run and deleted in the last.
 func TestRestore_KeysOfManyRunsAreWhole(t *testing.T) {
-	const records = 2*runRecordsMax + 17
+	const records = 2*dbread.RunRecordsMax + 17
 	writes := make([]proto.BucketWrite, 0, records+1)
 	encoded := func(i int) string {
 		key := strings.Repeat("k", i%50) + big(uint64(i))
-		if i%runRecordsMax == 0 {
+		if i%dbread.RunRecordsMax == 0 {
 			key = "often"
 		}
 		return "\n" + string(rune(len(key))) + key
@@ -143,7 +144,7 @@ func TestRestore_KeysOfManyRunsAreWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.View.Release()
-	often := records/runRecordsMax + 1
+	often := records/dbread.RunRecordsMax + 1
 	if r.Keys.keys != records-often || r.Keys.revision != records+2 || r.Keys.damaged != 0 {
 		t.Errorf("%d keys at revision %d, %d damaged", r.Keys.keys, r.Keys.revision, r.Keys.damaged)
 	}
