@@ -18,20 +18,24 @@ import (
 // unannouncedLeader is how long a call trusts the status of a Raft that has no WhileLeader.
 const unannouncedLeader = 10 * time.Millisecond
 
+// tracking marks a Raft whose ProposeTracked may replace its Propose. Having that method is not enough: a Raft that
+// embeds the client in order to wrap Propose inherits it.
+type tracking interface{ TracksProposals() }
+
 func fullRaft(r Raft) upstream.FullRaft {
-	if full, ok := r.(upstream.FullRaft); ok {
-		return full
+	foreign := foreignRaft{r, optional[upstream.LeaderWatcher](r, absent{}), optional[upstream.Applier](r, absent{})}
+	switch r.(type) {
+	case *raftactor.Client, tracking:
+		return optional[upstream.FullRaft](r, foreign)
 	}
-	return foreignRaft{r}
+	return foreign
 }
 
-type foreignRaft struct{ Raft }
-
-func (foreignRaft) WhileLeader(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, unannouncedLeader)
+type foreignRaft struct {
+	Raft
+	upstream.LeaderWatcher
+	upstream.Applier
 }
-
-func (foreignRaft) Applying() bool { return false }
 
 func (f foreignRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftRequest, _ *raftactor.EncodedWrite) (
 	*proto.Result, raftactor.Progress, error) {
@@ -40,34 +44,40 @@ func (f foreignRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftReque
 }
 
 func fullStore(s Store) upstream.FullStore {
-	if full, ok := s.(upstream.FullStore); ok {
-		return full
-	}
-	return foreignStore{s, optional[Housekeeping](s, absent{}), optional[QuotaNotes](s, absent{}),
-		optional[upstream.PrefixQuotas](s, absent{}), s.LeaseKeys}
+	return completeStore{s, optional[Housekeeping](s, absent{}), optional[QuotaNotes](s, absent{}),
+		optional[upstream.PrefixQuotas](s, absent{}), optional[upstream.Compactions](s, absent{}),
+		optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys))}
 }
 
-// optional returns the store as the interface I, if it implements that.
-func optional[I comparable](s Store, otherwise I) I {
-	if own, ok := s.(I); ok {
+// optional returns an actor as the interface I, if it implements that.
+func optional[I, A comparable](actor A, otherwise I) I {
+	if own, ok := any(actor).(I); ok {
 		return own
 	}
 	return otherwise
 }
 
-type foreignStore struct {
+// attachedKeys can be embedded beside Store, which has a method LeaseKeys.
+type attachedKeys = proto.LeaseKeys
+
+type completeStore struct {
 	Store
 	Housekeeping
 	QuotaNotes
 	upstream.PrefixQuotas
-	upstream.ListedKeys
+	upstream.Compactions
+	attachedKeys
 }
 
-func (foreignStore) Compacting() <-chan struct{} { return nil }
-
-// absent stands in for the optional interfaces that a Store lacks.
+// absent stands in for the optional interfaces that a Raft or Store lacks.
 type absent struct{}
 
+func (absent) WhileLeader(ctx context.Context, _ proto.MemberID) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, unannouncedLeader)
+}
+
+func (absent) Applying() bool                                  { return false }
+func (absent) Compacting() <-chan struct{}                     { return nil }
 func (absent) Defragment(context.Context) error                { return ErrNotImplemented }
 func (absent) Hash(context.Context) (HashKV, error)            { return HashKV{}, ErrNotImplemented }
 func (absent) Snapshot(context.Context) (Snapshot, error)      { return nil, ErrNotImplemented }
@@ -94,10 +104,13 @@ func (s *Server) openWatch(ctx context.Context, access watchactor.Access) (_ ups
 	return foreignStream{stream}, nil
 }
 
-// foreignStream builds its frames without asking for memory.
+// foreignStream adds the methods that a stream lacks.
 type foreignStream struct{ WatchStream }
 
 func (s foreignStream) NextWith(ctx context.Context, credit watchactor.Credit) (WatchFrame, error) {
+	if own, ok := s.WatchStream.(upstream.ReservingStream); ok {
+		return own.NextWith(ctx, credit)
+	}
 	frame, err := s.Next(ctx)
 	if err != nil {
 		return frame, err

@@ -18,14 +18,20 @@ import (
 // FullRaft is all that the gateway uses of the raft actor.
 type FullRaft interface {
 	Raft
-	// WhileLeader returns a context that ends when the member no longer leads.
-	WhileLeader(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
-	// Applying reports whether the store has entries to work on. It never waits.
-	Applying() bool
+	LeaderWatcher
+	Applier
 	// ProposeTracked is Propose that also tells how far the request has come.
 	ProposeTracked(context.Context, *pb.InternalRaftRequest, *raftactor.EncodedWrite) (
 		*proto.Result, raftactor.Progress, error)
 }
+
+// LeaderWatcher returns a context that ends when a member no longer leads.
+type LeaderWatcher interface {
+	WhileLeader(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
+}
+
+// Applier reports whether the store has entries to work on. It never waits.
+type Applier interface{ Applying() bool }
 
 // FullStore is all that the gateway uses of the store actor.
 type FullStore interface {
@@ -34,9 +40,11 @@ type FullStore interface {
 	QuotaNotes
 	PrefixQuotas
 	proto.LeaseKeys
-	// Compacting returns a channel that is closed when the compactions under way are done, or nil if there are none.
-	Compacting() <-chan struct{}
+	Compactions
 }
+
+// Compactions returns a channel that is closed when the compactions under way are done, or nil if there are none.
+type Compactions interface{ Compacting() <-chan struct{} }
 
 // PrefixQuotas refuses a request whose puts do not fit into the quota of a prefix.
 type PrefixQuotas interface {
@@ -46,12 +54,16 @@ type PrefixQuotas interface {
 // FullStream is all that the gateway uses of a watch stream.
 type FullStream interface {
 	WatchStream
-	// NextWith waits for a frame and for its memory.
-	NextWith(context.Context, watchactor.Credit) (WatchFrame, error)
+	ReservingStream
 	// CloseSend says that no more requests follow. NextWith may then return io.EOF once no watch is left.
 	CloseSend(context.Context) error
 	// Number names the stream on /debug/clients. It is 0 if the stream has no number.
 	Number() uint64
+}
+
+// ReservingStream waits for a frame and for its memory.
+type ReservingStream interface {
+	NextWith(context.Context, watchactor.Credit) (WatchFrame, error)
 }
 
 // ListedKeys is a proto.LeaseKeys made of a function that lists them.
