@@ -18,8 +18,7 @@ import (
 func TestKeyspace_SaysWhichPrefixTakesTheSpace(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	s := newSide(t, harness.Troupe)
-	ctx := harness.Context(t, 4*limit)
+	s, ctx := newSide(t, harness.Troupe), harness.Context(t, 4*limit)
 	kv := pb.NewKVClient(s.conn)
 	putInto := func(key string, bytes int) {
 		t.Helper()
