@@ -59,6 +59,7 @@ type call struct {
 // session is a connection without state.
 type session struct{}
 
+func (session) EndStreams()    {}
 func (session) Streams() int64 { return 0 }
 func (session) Calls() int64   { return 0 }
 func (session) Closed()        {}

@@ -36,7 +36,8 @@ type Session struct {
 	name        atomic.Pointer[string] // of the certificate or the address, once a call has asked
 
 	mu     sync.Mutex
-	unsent map[*Reservation]struct{} // responses that wait for the client; nil once closed
+	unsent map[*Reservation]struct{}                   // responses that wait for the client; nil once closed
+	ends   map[context.Context]context.CancelCauseFunc // of the open streams
 }
 
 // Open starts the session of a connection. The connection's conn.Session must be the result, or embed it.
@@ -128,12 +129,6 @@ func (s *Session) Calls() (calls int64) {
 	}
 	return calls
 }
-
-// AddStreams changes the number of open streams.
-func (s *Session) AddStreams(change int64) { s.streams.Add(change) }
-
-// Streams returns the number of open streams.
-func (s *Session) Streams() int64 { return s.streams.Load() }
 
 // Unsent returns the bytes of the large responses that wait for the client.
 func (s *Session) Unsent() (bytes int64) {

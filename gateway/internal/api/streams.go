@@ -48,11 +48,9 @@ type stream struct {
 // streaming registers a streaming method.
 func streaming(v service, kind telemetry.CallType, name, api string, handle func(*stream) error) {
 	v.add(kind, name, func(m *method, raw grpc.ServerStream, session *admission.Session) error {
-		session.AddStreams(1)
-		defer session.AddStreams(-1)
 		began := time.Now()
 		m.counters.Started.Inc()
-		err := v.server.serveStream(raw, m, api, handle)
+		err := v.server.serveStream(raw, session, m, api, handle)
 		if err != nil {
 			err = rpcerr.Status(v.server.spareLeases(raw.Context(), api, err))
 		}
@@ -74,7 +72,8 @@ func serverStream[T any, P message[T]](v service, name, api string, handle func(
 }
 
 // serveStream admits a stream and runs it until it ends or the member stops.
-func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handle func(*stream) error) (err error) {
+func (s *Server) serveStream(raw grpc.ServerStream, session *admission.Session, m *method, api string,
+	handle func(*stream) error) (err error) {
 	defer s.cfg.Recorder.Recover(m.name, &err)
 	if clients := s.cfg.State.Clients; api != apiSnapshot {
 		clients.Call()
@@ -87,6 +86,8 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 	}
 	ctx, end := context.WithCancelCause(raw.Context())
 	defer end(nil)
+	session.AddStream(ctx, end)
+	defer session.RemoveStream(ctx)
 	switch {
 	case api == apiKeepAlive:
 		defer s.cfg.State.EndRenewalsWhenBehind(end)()
@@ -108,7 +109,7 @@ func (s *Server) serveStream(raw grpc.ServerStream, m *method, api string, handl
 	keep := context.AfterFunc(life, func() { end(rpcerr.ErrDraining) })
 	defer keep()
 	return handle(&stream{ServerStream: raw, ctx: ctx, end: end, counters: m.counters, server: s, api: api, keep: keep,
-		session: s.cfg.Admission.Session(ctx), usage: usageOf(ctx)})
+		session: session, usage: usageOf(ctx)})
 }
 
 // receive reads one message. The error is io.EOF when the client has closed its side. It counts whatever comes of it,

@@ -14,6 +14,7 @@ import (
 // streams is a Session with a fixed number of streams.
 type streams int64
 
+func (streams) EndStreams()      {}
 func (s streams) Streams() int64 { return int64(s) }
 
 func (streams) Calls() int64 { return 0 }

@@ -44,23 +44,10 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 	return c.acks.Write(p)
 }
 
-// manyStreams is the number of streams from which connections take turns to close.
-const manyStreams = 256
-
-// closing is shared by the process, as Go's run queue is.
-var closing sync.Mutex
-
-// Close implements net.Conn. When it returns, grpc-go wakes the handlers of all streams at once. If a client with
-// 100,000 watches dies, ending them takes seconds, and raft's heartbeats would wait behind that. So a connection with
-// many streams first lets the handlers of the previous one run.
+// Close implements net.Conn. When it returns, grpc-go ends all remaining streams at once.
 func (c *grpcConn) Close() error {
-	err := c.Conn.Close()
-	if c.session.Streams() >= manyStreams {
-		closing.Lock()
-		runtime.Gosched()
-		closing.Unlock()
-	}
-	return err
+	defer c.session.EndStreams()
+	return c.Conn.Close()
 }
 
 // ReadOnReady takes a buffer from the pool only when there is input. grpc-go looks for this method; without it, every

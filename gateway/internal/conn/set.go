@@ -12,6 +12,8 @@ import (
 type Session interface {
 	// Streams returns the number of open long-lived streams.
 	Streams() int64
+	// EndStreams may end those streams. The gRPC server waits for it when it closes the connection.
+	EndStreams()
 	// Calls returns the number of running calls, including streams.
 	Calls() int64
 	// Closed is called once, after the connection has been closed.
