@@ -39,14 +39,14 @@ func (v *verifier) remedies() (all []remedy) {
 		if !strings.HasPrefix(v.walDir, v.dir+"/") {
 			commands = append(commands, setSegmentsAside(v.walDir)...)
 		}
-		advice := "If other members have a quorum, nothing is lost. Replace this one, and start it with the settings " +
-			"that `member add` prints."
+		advice := "If other members have a quorum, nothing is lost. Replace this one, start it with the settings that " +
+			"`member add` prints, and run `troupectl member promote` with its new ID if it was a voter."
 		if name == unknownName {
 			advice += " First look up the values in capitals with `troupectl member list`."
 		}
 		all = append(all, remedy{
 			advice,
-			append(commands, "troupectl member add "+quote(name)+" --peer-urls "+quote(strings.Join(urls, ","))),
+			append(commands, "troupectl member add "+quote(name)+" --learner --peer-urls "+quote(strings.Join(urls, ","))),
 		})
 	}
 	// With the token of an earlier recovery, the new cluster would get the IDs of the damaged one.

@@ -74,6 +74,7 @@ func TestConsistency(t *testing.T) {
 	must(t, os.Rename(good+"/member/snap/db", behind+"/member/snap/000000000000000a.snap.db"))
 	wantReport(t, behind, false, "finishes installing")
 	wantReport(t, good, true, "member remove 1")
+	wantReport(t, good, true, "--learner")
 	wantReport(t, good, true, "troupectl member list")
 }
 

@@ -73,7 +73,7 @@ func (j *judgement) reachability() {
 
 func (j *judgement) quorum() {
 	const restore = "Start or reconnect the missing voters; nothing is lost then. Only if they are gone for good, " +
-		"follow Lost quorum in docs/clustering.md."
+		"follow docs/recovery.md."
 	voters := filter(j.members, (*member).voter)
 	if j.listError != "" {
 		if up := filter(voters, (*member).answers); len(up) > 0 && !slices.ContainsFunc(up, (*member).follows) {
