@@ -332,10 +332,8 @@ func setKey(fs *flag.FlagSet, key, name string, value any, o *options) error {
 
 // spelled is a value as the file would spell it.
 func spelled(value any) string {
-	if text, err := json.Marshal(value); err == nil {
-		return string(text)
-	}
-	return fmt.Sprint(value)
+	text, _ := json.Marshal(value) // it was decoded from JSON
+	return string(text)
 }
 
 // takesList reports whether the file may give a flag as a list.

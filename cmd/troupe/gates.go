@@ -3,17 +3,9 @@ package main
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 )
-
-// gate is one of etcd's feature gates.
-type gate struct {
-	name  string
-	stage string
-	on    bool // by default
-}
 
 const (
 	stageAlpha = "ALPHA"
@@ -33,20 +25,22 @@ const (
 
 // knownGates are those of etcd 3.7, and NonBlockingDefrag, which is proposed for etcd 3.8. Both values are fine for it
 // and for TxnModeWriteWithSharedBuffer: troupe's defragmentation never blocks, and the other is about how etcd copies.
-var knownGates = []gate{
-	{gateAllAlpha, stageAlpha, false},
-	{gateAllBeta, stageBeta, false},
-	{gateCompactHash, stageAlpha, false},
-	{gateFastKeepAlive, stageBeta, true},
-	{gateInitialCorrupt, stageAlpha, false},
-	{gateCheckpoint, stageAlpha, false},
-	{gateCheckpointPersist, stageAlpha, false},
-	{"NonBlockingDefrag", stageBeta, true},
-	{gatePriority, stageAlpha, false},
-	{gateLocalAddr, stageAlpha, false},
-	{gateStopOnDefragment, stageAlpha, false},
-	{"TxnModeWriteWithSharedBuffer", stageBeta, true},
+var knownGates = map[string]string{
+	gateAllAlpha:                   stageAlpha,
+	gateAllBeta:                    stageBeta,
+	gateCompactHash:                stageAlpha,
+	gateFastKeepAlive:              stageBeta,
+	gateInitialCorrupt:             stageAlpha,
+	gateCheckpoint:                 stageAlpha,
+	gateCheckpointPersist:          stageAlpha,
+	"NonBlockingDefrag":            stageBeta,
+	gatePriority:                   stageAlpha,
+	gateLocalAddr:                  stageAlpha,
+	gateStopOnDefragment:           stageAlpha,
+	"TxnModeWriteWithSharedBuffer": stageBeta,
 }
+
+func onByDefault(gate string) bool { return knownGates[gate] == stageBeta && gate != gateAllBeta }
 
 // gateValues is --feature-gates: Name=true,Name=false. Repetitions of the flag add up, and the last value of a name
 // counts.
@@ -71,8 +65,8 @@ func (v *gateValues) Set(s string) error {
 		if !ok {
 			return fmt.Errorf("missing bool value for %s: write %s=true or %s=false", name, name, name)
 		}
-		if !slices.ContainsFunc(knownGates, func(g gate) bool { return g.name == name }) {
-			return fmt.Errorf("unrecognized feature gate: %s%s", name, didYouMeanOneOf(name, gateNames()))
+		if knownGates[name] == "" {
+			return fmt.Errorf("unrecognized feature gate: %s%s", name, didYouMeanOneOf(name, sortedKeys(knownGates)))
 		}
 		on, err := strconv.ParseBool(word)
 		if err != nil {
@@ -87,25 +81,13 @@ func (v *gateValues) Set(s string) error {
 // String implements flag.Value.
 func (v *gateValues) String() string { return v.text }
 
-func gateNames() []string {
-	names := make([]string, len(knownGates))
-	for i, g := range knownGates {
-		names[i] = g.name
-	}
-	return names
-}
-
 // effective is the state of every gate: what was given, else what AllAlpha or AllBeta say, else the default.
 func (v *gateValues) effective() map[string]bool {
-	state := map[string]bool{}
-	for _, g := range knownGates {
-		state[g.name] = g.on
-		all := gateAllAlpha
-		if g.stage == stageBeta {
-			all = gateAllBeta
-		}
-		if on, ok := v.given[all]; ok && g.name != all {
-			state[g.name] = on
+	state, all := map[string]bool{}, map[string]string{stageAlpha: gateAllAlpha, stageBeta: gateAllBeta}
+	for name, stage := range knownGates {
+		state[name] = onByDefault(name)
+		if on, ok := v.given[all[stage]]; ok {
+			state[name] = on
 		}
 	}
 	maps.Copy(state, v.experimental)
@@ -127,8 +109,8 @@ func (v *gateValues) validate() error {
 func (v *gateValues) help() string {
 	var b strings.Builder
 	b.WriteString("Name=true or Name=false, comma-separated:")
-	for _, g := range knownGates {
-		fmt.Fprintf(&b, "\n%s (%s, default %t)", g.name, g.stage, g.on)
+	for _, name := range sortedKeys(knownGates) {
+		fmt.Fprintf(&b, "\n%s (%s, default %t)", name, knownGates[name], onByDefault(name))
 	}
 	return b.String()
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -33,19 +34,23 @@ const logTimeFormat = "2006-01-02T15:04:05.999999Z0700"
 // stops reading, a full pipe for instance, costs lines of its own output, never a request and not the others' lines.
 // What was lost is counted and said once there is room again.
 type logSink struct {
-	queues  []logQueue
+	outputs []*lineWriter
 	close   func()
-	dropped atomic.Uint64
 }
 
 // Dropped is how many lines were lost so far, of all outputs together.
-func (s *logSink) Dropped() uint64 { return s.dropped.Load() }
+func (s *logSink) Dropped() (lines uint64) {
+	for _, w := range s.outputs {
+		lines += w.dropped.Load()
+	}
+	return lines
+}
 
 // Write gives a line to every output. The line may be reused afterwards.
 func (s *logSink) Write(line []byte) (int, error) {
 	line = bytes.Clone(line)
-	for _, q := range s.queues {
-		q.put(line)
+	for _, w := range s.outputs {
+		w.put(line)
 	}
 	return len(line), nil
 }
@@ -69,18 +74,18 @@ func newSinkTo(format string, outs ...io.Writer) *logSink {
 	s, closing := &logSink{}, make(chan struct{})
 	var flushed sync.WaitGroup
 	for _, out := range outs {
-		lines := &lineWriter{format: format, out: out}
-		lines.lose = func(missed int) {
-			lines.dropped.Add(uint64(missed))
-			s.dropped.Add(uint64(missed))
-		}
-		q := logQueue{lines: make(chan []byte, logLinesBuffered), out: lines}
-		s.queues = append(s.queues, q)
-		flushed.Go(func() { q.run(closing) })
+		w := &lineWriter{format: format, out: out, queue: make(chan []byte, logLinesBuffered)}
+		s.outputs = append(s.outputs, w)
+		flushed.Go(func() { w.run(closing) })
 	}
 	s.close = sync.OnceFunc(func() {
 		close(closing)
-		waitAtMost(&flushed, logFlushMax)
+		flushing, done := context.WithTimeout(context.Background(), logFlushMax)
+		go func() {
+			defer done()
+			flushed.Wait()
+		}()
+		<-flushing.Done()
 	})
 	return s
 }
@@ -113,28 +118,45 @@ func (l *logOptions) open(target string, isFile bool) (io.Writer, error) {
 	return l.rotationOf(target)
 }
 
-// waitAtMost waits for the queues to empty, but lets no reader hold the process up.
-func waitAtMost(flushed *sync.WaitGroup, limit time.Duration) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		flushed.Wait()
-	}()
-	select {
-	case <-done:
-	case <-time.After(limit):
-	}
-}
-
 // lineWriter writes the lines of one output in the form asked for, and says how many were lost before the next one
-// that gets through. It is used by the goroutine of the output's queue.
+// that gets through. Only put is for other goroutines than that of run.
 type lineWriter struct {
 	format string
 	out    io.Writer
-	// lose counts lines that nobody got; dropped is how many there were on this output, reported how many were told.
-	lose     func(lines int)
+	queue  chan []byte
+	// dropped counts the lines that this output has lost, and reported those of them that it has told of.
 	dropped  atomic.Uint64
 	reported uint64
+}
+
+// put never waits for the output. If the queue is full it drops the oldest line: the last ones explain an exit.
+func (w *lineWriter) put(line []byte) {
+	for {
+		select {
+		case w.queue <- line:
+			return
+		default:
+		}
+		select {
+		case <-w.queue:
+			w.dropped.Add(1)
+		default:
+		}
+	}
+}
+
+// run writes lines until closing is closed and the queue is empty.
+func (w *lineWriter) run(closing <-chan struct{}) {
+	for {
+		select {
+		case line := <-w.queue:
+			_, _ = w.Write(line) // counts a failure itself
+		case <-closing:
+			if len(w.queue) == 0 {
+				return
+			}
+		}
+	}
 }
 
 func (w *lineWriter) Write(line []byte) (int, error) {
@@ -143,7 +165,7 @@ func (w *lineWriter) Write(line []byte) (int, error) {
 		_, err = w.out.Write(w.form(arrange(line)))
 	}
 	if err != nil { // a full disk, for instance
-		w.lose(1)
+		w.dropped.Add(1)
 	}
 	return len(line), err
 }
@@ -180,13 +202,8 @@ func consoleLine(line []byte) []byte {
 		return line
 	}
 	for i, want := range []string{"level", "ts", "caller", "msg"} {
-		key, err := decoder.Token()
-		if err != nil || key != want {
-			return line
-		}
-		value, err := decoder.Token()
-		text, ok := value.(string)
-		if err != nil || !ok {
+		var text string
+		if key, err := decoder.Token(); err != nil || key != want || decoder.Decode(&text) != nil {
 			return line
 		}
 		head[i] = printable.String(text)

@@ -30,12 +30,9 @@ func (l *logLevel) Level() string { return zerolog.Level(l.least.Load()).String(
 
 // SetLevel is part of gateway.LogLevel.
 func (l *logLevel) SetLevel(name string) error {
-	if !slices.Contains(logLevels, name) {
-		return fmt.Errorf("%q is no level of the log, which are %s", name, strings.Join(logLevels, ", "))
-	}
 	level, err := zerolog.ParseLevel(name)
-	if err != nil {
-		return err
+	if err != nil || !slices.Contains(logLevels, name) {
+		return fmt.Errorf("%q is no level of the log, which are %s", name, strings.Join(logLevels, ", "))
 	}
 	l.least.Store(int32(level))
 	return nil

@@ -45,8 +45,9 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 			args = args[1:]
 		}
 	}
-	if code, done := subcommand(args, stderr); done {
-		return code
+	if len(args) > 0 && subcommands[args[0]] != "" {
+		fmt.Fprintf(stderr, "troupe: the sub-command %q of etcd is not provided: %s\n", args[0], subcommands[args[0]])
+		return exitUsage
 	}
 	o, err := parse(args, environ)
 	switch {
@@ -151,13 +152,4 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 var subcommands = map[string]string{
 	"gateway":    "a TCP proxy in front of the members, HAProxy or envoy for instance, does the same",
 	"grpc-proxy": "clients balance over all members themselves; a gRPC proxy such as envoy does the rest",
-}
-
-// subcommand answers the sub-commands of etcd that troupe does not have.
-func subcommand(args []string, stderr io.Writer) (code int, done bool) {
-	if len(args) == 0 || subcommands[args[0]] == "" {
-		return 0, false
-	}
-	fmt.Fprintf(stderr, "troupe: the sub-command %q of etcd is not provided: %s\n", args[0], subcommands[args[0]])
-	return exitUsage, true
 }

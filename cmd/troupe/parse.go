@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -142,12 +143,7 @@ func explainParseError(fs *flag.FlagSet, err error) error {
 }
 
 // shown is a default value as a person would write it.
-func shown(value string) string {
-	if value == "" {
-		return "''"
-	}
-	return value
-}
+func shown(value string) string { return cmp.Or(value, "''") }
 
 // variable is one that sets a flag.
 type variable struct{ key, value, flag string }

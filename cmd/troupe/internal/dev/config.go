@@ -114,10 +114,7 @@ func (l layout) create(path string) error {
 	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
 		return errors.New("it is the data directory of a single member; choose another directory")
 	}
-	text, err := json.Marshal(l)
-	if err != nil {
-		return err
-	}
+	text, _ := json.Marshal(l) // it holds two numbers
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
