@@ -4,8 +4,6 @@ import (
 	"context"
 	"path/filepath"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/objectstore"
@@ -41,7 +39,7 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 		return nil
 	}
 	store := t.backup.Store
-	source := archiveSource{backupSource{t}, t.Raft.Tail(f.Log), seams.Disk}
+	source := archiveSource{backupSource{localMember{t}}, t.Raft.Tail(f.Log), seams.Disk}
 	if dir, local := objectstore.LocalDir(c.Archive.URL); local {
 		store = archiveactor.SameDisk{Store: store, Dir: dir, MemberDirs: []string{config.DataDir(c), config.WalDirOf(c)},
 			SpareBytes: source.spareBytes}
@@ -84,7 +82,7 @@ func bootstrapOf(f *datafiles.Files) archive.OriginKind {
 // archiveSource implements archiveactor.Source.
 type archiveSource struct {
 	backupSource
-	tail *raftactor.Tail
+	*raftactor.Tail
 	disk raftactor.Disk
 }
 
@@ -110,14 +108,8 @@ func (s archiveSource) Position() (proto.Index, proto.Revision) {
 
 func (s archiveSource) DatabaseBytes() int64 { return s.t.Store.Sizes().Total }
 
-func (s archiveSource) Linearize(ctx context.Context) error { return localMember{s.t}.Linearize(ctx) }
-
 func (s archiveSource) Propose(ctx context.Context) error { return s.t.publish(ctx) }
 
-func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
-	return s.tail.Read(ctx, after, through)
-}
-
 func (s archiveSource) Retain(after proto.Index) {
-	_ = s.tail.Retain(after, config.WALCatchUpBytes(&s.t.cfg), s.DatabaseBytes()) // repeated in every flush interval
+	_ = s.Tail.Retain(after, config.WALCatchUpBytes(&s.t.cfg), s.DatabaseBytes()) // repeated in every flush interval
 }

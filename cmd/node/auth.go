@@ -11,7 +11,6 @@ import (
 	"troupe/authactor/audit"
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/config"
-	"troupe/gateway"
 	"troupe/proto"
 )
 
@@ -47,10 +46,7 @@ func (t *Troupe) spawnAuth() (err error) {
 		SimpleTokenTTL: time.Duration(min(t.cfg.Waiting.AuthTokenTTL, math.MaxInt32)) * time.Second,
 		Metrics:        t.Registry,
 	})
-	if err != nil {
-		return fmt.Errorf("start the auth actor: %w", err)
-	}
-	return nil
+	return err
 }
 
 func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
@@ -78,14 +74,6 @@ func (t *Troupe) requireRoot(ctx context.Context, token string) (err error) {
 		}
 	}
 	return t.Auth.Policy().CheckRoot(who)
-}
-
-// auditor returns a nil interface if there is no audit log.
-func (t *Troupe) auditor() gateway.Auditor {
-	if t.audit == nil {
-		return nil
-	}
-	return t.audit
 }
 
 // stopAudit drains the audit log. A stalled audit disk does not fail the shutdown.

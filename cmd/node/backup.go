@@ -18,17 +18,17 @@ func (t *Troupe) spawnBackups() (err error) {
 		return nil
 	}
 	t.backups, err = snapshotactor.Spawn(t.System, snapshotactor.Config{
-		Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{t}, Log: t.log,
-		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"), Metrics: t.Registry,
+		Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{localMember{t}},
+		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"), Log: t.log, Metrics: t.Registry,
 	})
 	return err
 }
 
 // backupSource implements snapshotactor.Source.
-type backupSource struct{ t *Troupe }
+type backupSource struct{ localMember }
 
 func (s backupSource) Snapshot(ctx context.Context) (snapshotactor.Snapshot, error) {
-	if err := localMember(s).Linearize(ctx); err != nil {
+	if err := s.Linearize(ctx); err != nil {
 		return nil, fmt.Errorf("this member is behind, or no quorum has confirmed that it is up to date: %w", err)
 	}
 	for _, alarm := range s.t.Store.State().Alarms {
@@ -41,8 +41,4 @@ func (s backupSource) Snapshot(ctx context.Context) (snapshotactor.Snapshot, err
 		return nil, err
 	}
 	return snapshot, nil
-}
-
-func (s backupSource) DiskFull() bool {
-	return s.t.diskFull()
 }

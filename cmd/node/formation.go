@@ -72,7 +72,7 @@ func checkListed(c *Config) error {
 	if config.Enabled(&c.Discovery) {
 		return errors.New("--initial-cluster-state=auto needs --initial-cluster, and cannot be combined with discovery")
 	}
-	if err := config.CheckName(c); err != nil {
+	if _, err := config.InitialMembers(c); err != nil {
 		return err
 	}
 	listed, advertised := listOf(c)[c.Name], slices.Sorted(slices.Values(URLStrings(c.AdvertisePeerURLs)))

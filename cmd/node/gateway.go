@@ -19,19 +19,23 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 	if t.archive != nil {
 		archive = t.archive
 	}
+	var auditor gateway.Auditor
+	if t.audit != nil {
+		auditor = t.audit
+	}
 	return gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
 		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
 		Raft:     t.forwardingRaft(),
 		Store:    gateway.StoreRoom(t.Store), Watch: gateway.WatchRoom(t.Watch), Leases: t.forwardingLeases(),
-		Auth: t.Auth, Audit: t.auditor(), CertAuth: c.ClientTLS.ClientCertAuth,
+		Auth: t.Auth, Audit: auditor, CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: config.RequestBytes(c), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
 		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: seams.memory.Gateway,
 		ClientBytesMax: seams.memory.Clients, Queues: t.queues,
 		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
-		RequestTimes: t.timer.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
+		RequestTimes: t.own.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
 		LogLevel:       seams.LogLevel,
 		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,

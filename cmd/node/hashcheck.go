@@ -75,10 +75,6 @@ func (c hashedCluster) Revisions(ctx context.Context) (current, compacted proto.
 }
 
 func (c hashedCluster) RaiseAlarm(ctx context.Context, id proto.MemberID) error {
-	r := &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(id),
-		Alarm: pb.AlarmType_CORRUPT}}
-	end := c.t.timer.start(r)
-	_, err := c.t.Raft.Propose(ctx, r)
-	end(err)
-	return err
+	return c.t.own.commit(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE,
+		MemberID: uint64(id), Alarm: pb.AlarmType_CORRUPT}})
 }

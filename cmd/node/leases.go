@@ -1,8 +1,6 @@
 package node
 
 import (
-	"fmt"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -41,7 +39,7 @@ func (p leaseProposer) ProposeInTerm(t proto.Term, r *pb.InternalRaftRequest,
 	if policy := p.t.Auth.Policy(); r.LeaseRevoke != nil && policy.Enabled() {
 		r.Header = &pb.RequestHeader{Username: "root", AuthRevision: policy.Revision()}
 	}
-	return timedRaft{p.t.Raft, p.t.timer}.ProposeInTerm(t, r, answer)
+	return p.t.own.ProposeInTerm(t, r, answer)
 }
 
 // spawnLeases starts the lease room. It decides who is primary by raft's published status.
@@ -67,8 +65,5 @@ func (t *Troupe) spawnLeases(seams Seams) (err error) {
 		Metrics:         t.Registry,
 		Log:             t.log,
 	})
-	if err != nil {
-		return fmt.Errorf("start the lease room: %w", err)
-	}
-	return nil
+	return err
 }

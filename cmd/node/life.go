@@ -110,16 +110,12 @@ func (t *Troupe) checkData(ctx context.Context) error {
 }
 
 func (t *Troupe) publish(ctx context.Context) error {
-	r := &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
+	return t.own.commit(ctx, &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
 		Member_ID: uint64(t.Meta.Member),
 		MemberAttributes: &membershippb.Attributes{
 			Name: t.cfg.Name, ClientUrls: URLStrings(t.cfg.AdvertiseClientURLs),
 		},
-	}}
-	end := t.timer.start(r)
-	_, err := t.Raft.Propose(ctx, r)
-	end(err)
-	return err
+	}})
 }
 
 func (t *Troupe) prepare(ctx context.Context) error {

@@ -48,7 +48,10 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	seams.Registry.MustRegister(config.SettingsGauge(&cfg))
 	t, files, err := open(ctx, cfg, seams)
 	if err != nil {
-		return errors.Join(ignoreEnd(ctx, err), bound.Close())
+		if ctx.Err() != nil {
+			err = nil // it only says that ctx has ended
+		}
+		return errors.Join(err, bound.Close())
 	}
 	var edge *gateway.Server
 	if err := t.start(files, func() (err error) {
@@ -92,12 +95,4 @@ func countLostLines(seams Seams) {
 	seams.Registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "troupe_log_lines_dropped_total", Help: "Lines of the log that an output, too slow or failing, has lost.",
 	}, func() float64 { return float64(seams.LogDropped()) }))
-}
-
-// ignoreEnd is nil for an error that only says that ctx has ended.
-func ignoreEnd(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return nil
-	}
-	return err
 }

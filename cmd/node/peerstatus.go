@@ -14,7 +14,7 @@ func (m localMember) Status() peerapi.Status {
 		Leads: raft.Leader == raft.Member, Follows: raft.Leader != 0 && raft.Leader != raft.Member,
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
-		Links: map[proto.MemberID]bool{}, DiskFull: m.t.diskFull(), Behind: m.t.Serving.Behind(),
+		Links: map[proto.MemberID]bool{}, DiskFull: m.DiskFull(), Behind: m.t.Serving.Behind(),
 		LeaderPriority: new(m.t.cfg.LeaderPriority),
 	}
 	if s.Leads {
@@ -33,5 +33,7 @@ func (m localMember) Status() peerapi.Status {
 	return s
 }
 
-// diskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database.
-func (t *Troupe) diskFull() bool { return t.Raft.Status().LogFull || t.Store.FileStatus().Full() }
+// DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database.
+func (m localMember) DiskFull() bool {
+	return m.t.Raft.Status().LogFull || m.t.Store.FileStatus().Full()
+}

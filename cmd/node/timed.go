@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -9,39 +11,36 @@ import (
 	"troupe/raftactor"
 )
 
-// timer times the proposals that the member makes itself, from the proposal to its answer, like those of clients.
-type timer struct {
+// timedRaft is raft for the proposals that the member makes itself. They are timed like those of clients.
+type timedRaft struct {
+	*raftactor.Client
 	clock actors.Clock
 	times *gateway.RequestTimes
 }
 
-// start begins; the result ends it with the answer's error.
-func (t timer) start(r *pb.InternalRaftRequest) (end func(err error)) {
-	began := t.clock.Now()
-	return func(err error) { t.times.Proposed(r, t.clock.Now().Sub(began), err) }
-}
-
-// timedRaft is raft for an actor whose proposals are timed.
-type timedRaft struct {
-	*raftactor.Client
-	timer timer
+// commit proposes a request and waits until it is applied.
+func (r timedRaft) commit(ctx context.Context, request *pb.InternalRaftRequest) error {
+	began := r.clock.Now()
+	_, err := r.Propose(ctx, request)
+	r.times.Proposed(request, r.clock.Now().Sub(began), err)
+	return err
 }
 
 // ProposeInTerm is raftactor.Client's, timed.
 func (r timedRaft) ProposeInTerm(t proto.Term, request *pb.InternalRaftRequest,
 	answer actors.Reply[*proto.Result]) error {
-	return r.Client.ProposeInTerm(t, request, r.timer.answered(request, answer))
+	return r.Client.ProposeInTerm(t, request, r.timed(request, answer))
 }
 
-// answered gives a reply that ends the time of a proposal and passes the answer on.
-func (t timer) answered(r *pb.InternalRaftRequest, answer actors.Reply[*proto.Result]) actors.Reply[*proto.Result] {
-	end := t.start(r)
+// timed gives a reply that ends the time of a proposal and passes the answer on.
+func (r timedRaft) timed(request *pb.InternalRaftRequest, to actors.Reply[*proto.Result]) actors.Reply[*proto.Result] {
+	began := r.clock.Now()
 	return actors.ReplyTo(func(result *proto.Result, err error) {
-		end(err)
+		r.times.Proposed(request, r.clock.Now().Sub(began), err)
 		if err != nil {
-			answer.Fail(err)
+			to.Fail(err)
 			return
 		}
-		answer.Send(result)
+		to.Send(result)
 	})
 }

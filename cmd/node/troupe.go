@@ -72,7 +72,7 @@ type Troupe struct {
 	cfg   Config
 	log   zerolog.Logger
 	file  storeactor.File
-	timer timer
+	own   timedRaft
 	peers *peerapi.Client
 }
 

@@ -24,26 +24,30 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 	if err != nil {
 		return err
 	}
-	t.timer, t.Raft = timer{t.System.Clock(), times}, raftactor.NewClient()
+	t.Raft = raftactor.NewClient()
+	t.own = timedRaft{t.Raft, t.System.Clock(), times}
 	versions := t.peerVersions()
 	notify, peerVersion := t.notify(), versions.Of
 	if s := seams.Simulation; s != nil {
 		notify, peerVersion = s.Notify(notify), func(*proto.Member) string { return CompatibleVersion }
 	}
-	for _, spawn := range []func() error{
-		func() error { return t.spawnStore(f, notify, seams) },
-		func() error { return t.spawnWatch(seams) },
-		t.spawnAuth,
-		func() error { return t.spawnLeases(seams) },
-		func() error { return t.spawnRaft(f, seams) },
-		t.spawnCaretaker,
-		func() error { return t.spawnVersions(peerVersion) },
-		func() error { return t.spawnMember(versions, seams) },
-		func() error { return t.spawnArchive(f, seams) },
-		t.spawnBackups,
+	for _, actor := range []struct {
+		name  string
+		spawn func() error
+	}{
+		{"the store", func() error { return t.spawnStore(f, notify, seams) }},
+		{"the watch hub", func() error { return t.spawnWatch(seams) }},
+		{"the auth actor", t.spawnAuth},
+		{"the lease room", func() error { return t.spawnLeases(seams) }},
+		{"raft", func() error { return t.spawnRaft(f, seams) }},
+		{"the caretaker", t.spawnCaretaker},
+		{"the versions actor", func() error { return t.spawnVersions(peerVersion) }},
+		{"the member actor", func() error { return t.spawnMember(versions, seams) }},
+		{"the archive actor", func() error { return t.spawnArchive(f, seams) }},
+		{"the backup actor", t.spawnBackups},
 	} {
-		if err := spawn(); err != nil {
-			return err
+		if err := actor.spawn(); err != nil {
+			return fmt.Errorf("start %s: %w", actor.name, err)
 		}
 	}
 	return nil
@@ -55,7 +59,7 @@ func (t *Troupe) notify() storeactor.Notify {
 		Note: func(id proto.RequestID) { t.Store.NoteQuotaRaise(id) },
 		Propose: func(r *pb.InternalRaftRequest, done func(error)) {
 			answer := actors.ReplyTo(func(_ *proto.Result, err error) { done(err) })
-			if err := t.Raft.ProposeTo(r, t.timer.answered(r, answer)); err != nil {
+			if err := t.Raft.ProposeTo(r, t.own.timed(r, answer)); err != nil {
 				done(err)
 			}
 		}}
@@ -105,10 +109,7 @@ func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams 
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
 		UnwrittenBytes: seams.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
 	})
-	if err != nil {
-		return fmt.Errorf("start the store: %w", err)
-	}
-	return nil
+	return err
 }
 
 func (t *Troupe) spawnWatch(seams Seams) (err error) {
@@ -118,17 +119,14 @@ func (t *Troupe) spawnWatch(seams Seams) (err error) {
 		OutboxTotalBytes: seams.memory.WatchRings, QueueBytes: seams.memory.WatchQueues,
 		Random: seams.Random, Metrics: t.Registry, Log: t.log,
 	})
-	if err != nil {
-		return fmt.Errorf("start the watch hub: %w", err)
-	}
-	return nil
+	return err
 }
 
 func (t *Troupe) spawnVersions(ofPeer func(*proto.Member) string) (err error) {
 	t.Versions, err = t.Raft.SpawnVersions(t.System, raftactor.VersionsConfig{
 		Membership: t.Membership, Member: t.Meta.Member, Version: CompatibleVersion,
 		ServerVersion: ofPeer,
-		EndInterval:   t.cfg.DowngradeCheckTime, Raft: timedRaft{t.Raft, t.timer}, Logger: t.log,
+		EndInterval:   t.cfg.DowngradeCheckTime, Raft: t.own, Logger: t.log,
 	})
 	return err
 }
@@ -165,10 +163,7 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		}
 		raft.Peers, raft.Expelled, raft.LearnerPolicy = t.transport, t.expelled, t.askLearner
 	}
-	if err := t.Raft.Spawn(t.System, raft); err != nil {
-		return fmt.Errorf("start raft: %w", err)
-	}
-	return nil
+	return t.Raft.Spawn(t.System, raft)
 }
 
 // zeroIsNegative turns a flag's 0, which means no learners or all files, into raftactor's negative number.

@@ -50,7 +50,7 @@ func For(ctx context.Context, c *config.Config, peers *peerapi.Client, log zerol
 		cfg.Token = d.Token
 		cfg.Cluster, err = discoverCluster(ctx, c, log)
 	default:
-		cfg.Cluster, err = staticCluster(c)
+		cfg.Cluster, err = config.InitialMembers(c)
 	}
 	if err != nil {
 		return Plan{}, fatal.Mark(err)
@@ -62,14 +62,6 @@ func For(ctx context.Context, c *config.Config, peers *peerapi.Client, log zerol
 		return Join(ctx, cfg)
 	}
 	return NewCluster(ctx, cfg)
-}
-
-// staticCluster returns the peer URLs in InitialCluster by member name.
-func staticCluster(c *config.Config) (map[string][]string, error) {
-	if err := config.CheckName(c); err != nil {
-		return nil, err
-	}
-	return config.ParseCluster(c.InitialCluster)
 }
 
 // discoverCluster returns the peer URLs by member name, from the v3 discovery service. The member is checked before
@@ -96,7 +88,7 @@ func discoverCluster(ctx context.Context, c *config.Config, log zerolog.Logger) 
 	if err != nil {
 		return nil, fmt.Errorf("discovery failed: %w", err)
 	}
-	cluster, err := staticCluster(&found)
+	cluster, err := config.InitialMembers(&found)
 	if err != nil {
 		return nil, fmt.Errorf("discovery failed: invalid registration under --discovery-token=%s: %w", token, err)
 	}

@@ -25,15 +25,22 @@ func (s Side) flag(name string) string {
 	return name
 }
 
-// Flags are the TLS flags of one side. node.TLSConfig documents the fields.
+// Flags are the TLS flags of one side. node.TLSConfig exports the fields.
 type Flags struct {
-	CertFile, KeyFile             string
+	// CertFile and KeyFile are the certificate chain and the private key that listeners present, in PEM.
+	CertFile, KeyFile string
+	// ClientCertFile and ClientKeyFile replace them when dialing. Only peers are dialed.
 	ClientCertFile, ClientKeyFile string
-	TrustedCAFile, CRLFile        string
-	ClientCertAuth                bool
-	AllowedCNs, AllowedHostnames  []string
-	SkipClientSANVerification     bool
-	AutoTLS                       bool
+	// TrustedCAFile verifies the other end and implies ClientCertAuth. CRLFile lists revoked certificates.
+	TrustedCAFile, CRLFile string
+	// ClientCertAuth requires a certificate of callers. Without TrustedCAFile, the system's CAs verify it.
+	ClientCertAuth bool
+	// AllowedCNs or AllowedHostnames, if not empty, admit only certificates with one of these names.
+	AllowedCNs, AllowedHostnames []string
+	// SkipClientSANVerification admits callers of the peer or metrics port from addresses their certificate lacks.
+	SkipClientSANVerification bool
+	// AutoTLS creates a self-signed certificate if CertFile is empty. Peers are not verified then.
+	AutoTLS bool
 }
 
 // VerifiesClients reports whether callers must present a certificate. As in etcd, a CA file implies it.

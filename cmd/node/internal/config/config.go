@@ -201,13 +201,10 @@ const (
 	peerURLDefault   = "http://localhost:2380"
 	nameDefault      = "default"
 
-	heartbeatDefault = 100 * time.Millisecond
-	electionDefault  = 1000 * time.Millisecond
-	electionMax      = 50 * time.Second
+	electionMax = 50 * time.Second
 
 	quotaBytesDefault = 2 << 30
 
-	snapshotCountDefault  = 10_000
 	catchUpEntriesDefault = 5_000
 	// walCatchUpBytesDefault lasts four minutes at 18 MB/s, the writes of a Kubernetes cluster of 30,000 nodes.
 	walCatchUpBytesDefault = 4 << 30
@@ -218,14 +215,10 @@ const (
 	// batchIntervalDefault is five times etcd's: the log has what the file lacks, and each commit of the file costs as
 	// much as many puts.
 	batchIntervalDefault = 500 * time.Millisecond
-	batchLimitDefault    = 10_000
 
 	freelistMap = "map"
 	// FreelistArray is the other value of Config.FreelistType.
 	FreelistArray = "array"
-
-	compactionBatchDefault = 1_000
-	compactionSleepDefault = 10 * time.Millisecond
 )
 
 // Default is the configuration of `troupe` without any flag.
@@ -243,22 +236,22 @@ func Default() Config {
 		Discovery:             defaultDiscovery(),
 		Backup:                defaultBackup(),
 		Archive:               defaultArchive(),
-		Heartbeat:             heartbeatDefault,
-		Election:              electionDefault,
+		Heartbeat:             100 * time.Millisecond,
+		Election:              1000 * time.Millisecond,
 		ElectionTickAdvance:   true,
 		PreVote:               true,
 		FastFailover:          true,
 		MaxLearners:           1,
 		StrictReconfigCheck:   true,
 		FreelistType:          freelistMap,
-		SnapshotCount:         snapshotCountDefault,
+		SnapshotCount:         10_000,
 		CatchUpEntries:        catchUpEntriesDefault,
 		MaxWALs:               maxWALsDefault,
 		MaxSnapshots:          5,
 		BatchInterval:         batchIntervalDefault,
-		BatchLimit:            batchLimitDefault,
-		CompactionBatchLimit:  compactionBatchDefault,
-		CompactionSleep:       compactionSleepDefault,
+		BatchLimit:            10_000,
+		CompactionBatchLimit:  1_000,
+		CompactionSleep:       10 * time.Millisecond,
 		MaxTxnOps:             128,
 		MaxRequestBytes:       1_572_864,
 		MaxConcurrentStreams:  1<<32 - 1,

@@ -18,22 +18,7 @@ import (
 
 // TLSConfig holds the TLS settings for clients or for peers. They apply to URLs with the scheme https or unixs. All
 // files are reloaded when they change.
-type TLSConfig struct {
-	// CertFile and KeyFile are the certificate chain and the private key that listeners present, in PEM.
-	CertFile, KeyFile string
-	// ClientCertFile and ClientKeyFile replace them when dialing. Only peers are dialed.
-	ClientCertFile, ClientKeyFile string
-	// TrustedCAFile verifies the other end and implies ClientCertAuth. CRLFile lists revoked certificates.
-	TrustedCAFile, CRLFile string
-	// ClientCertAuth requires a certificate of callers. Without TrustedCAFile, the system's CAs verify it.
-	ClientCertAuth bool
-	// AllowedCNs or AllowedHostnames, if not empty, admit only certificates with one of these names.
-	AllowedCNs, AllowedHostnames []string
-	// SkipClientSANVerification admits callers of the peer or metrics port from addresses their certificate lacks.
-	SkipClientSANVerification bool
-	// AutoTLS creates a self-signed certificate if CertFile is empty. Peers are not verified then.
-	AutoTLS bool
-}
+type TLSConfig certs.Flags
 
 // TLSSides returns the TLS configuration for clients and for peers.
 func TLSSides(c *Config) (client, peer certs.Config) {

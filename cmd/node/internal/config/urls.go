@@ -31,28 +31,28 @@ func (c *Config) validateURLs() (err error) {
 	return err
 }
 
-// CheckName refuses a new member that --initial-cluster does not name. A member that has been in a cluster before is
-// not asked: --initial-cluster does not count for it.
-func CheckName(c *Config) error {
+// InitialMembers returns the peer URLs in --initial-cluster by name, and refuses a new member that is not among them. A
+// member that has been in a cluster before is not asked: --initial-cluster does not count for it.
+func InitialMembers(c *Config) (map[string][]string, error) {
 	members, err := ParseCluster(c.InitialCluster)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if _, ok := members[c.Name]; !ok {
-		return fmt.Errorf("couldn't find local name %q in the initial cluster configuration: --name must be one of the "+
-			"names in --initial-cluster (%s)", c.Name, c.InitialCluster)
+		return nil, fmt.Errorf("couldn't find local name %q in the initial cluster configuration: --name must be one "+
+			"of the names in --initial-cluster (%s)", c.Name, c.InitialCluster)
 	}
 	owners := map[string]string{}
 	for name, urls := range members {
 		for _, u := range urls {
 			if other, taken := owners[u]; taken && other != name {
-				return fmt.Errorf("initial cluster %s has duplicate url: %s is that of %s and of %s", c.InitialCluster, u,
+				return nil, fmt.Errorf("initial cluster %s has duplicate url: %s is that of %s and of %s", c.InitialCluster, u,
 					min(name, other), max(name, other))
 			}
 			owners[u] = name
 		}
 	}
-	return nil
+	return members, nil
 }
 
 // checkListenURL refuses what one cannot bind to.

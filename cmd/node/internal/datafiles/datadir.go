@@ -16,7 +16,6 @@ import (
 	"troupe/cmd/node/internal/process"
 	"troupe/proto"
 	"troupe/raftactor"
-	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
@@ -249,14 +248,6 @@ func (f *Files) createLog(cfg *config.Config, seams Seams, plan Planner) error {
 	}
 	f.Log, err = raftactor.CreateLog(seams.Disk, config.WalDirOf(cfg), f.Meta)
 	return err
-}
-
-// describeLogError says what to do about a log that cannot be opened.
-func describeLogError(err error, dir string) error {
-	if errors.Is(err, disk.ErrLocked) {
-		err = fmt.Errorf("%w (is another member running on %s?)", err, dir)
-	}
-	return markWAL(err)
 }
 
 // Close gives everything back that was opened and has no other owner yet.

@@ -3,6 +3,7 @@ package datafiles
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -12,13 +13,17 @@ import (
 	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/disk"
 	"troupe/raftactor/transport/peerapi"
 )
 
 // The functions of this file mark an error if etcd logs the same situation at level fatal. See package fatal.
 
-// markWAL marks an error of opening the WAL.
-func markWAL(err error) error {
+// describeLogError marks an error of opening the WAL, and says what to do about a locked one.
+func describeLogError(err error, dir string) error {
+	if errors.Is(err, disk.ErrLocked) {
+		err = fmt.Errorf("%w (is another member running on %s?)", err, dir)
+	}
 	damage, damaged := errors.AsType[*raftactor.LogDamage](err)
 	// etcd panics if it finds no record at all.
 	if damaged && damage.Garbled && damage.Offset > 0 || errors.Is(err, raftactor.ErrLogLocked) {

@@ -101,11 +101,9 @@ func staleSocket(path string) bool {
 // Close closes the sockets that are still open.
 func (l *Listeners) Close() error {
 	var errs []error
-	for _, group := range [][]*Socket{l.Clients, l.Pages, l.Peers, l.Metrics, l.Debug} {
-		for _, s := range group {
-			if err := s.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-				errs = append(errs, err)
-			}
+	for _, s := range slices.Concat(l.Clients, l.Pages, l.Peers, l.Metrics, l.Debug) {
+		if err := s.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
