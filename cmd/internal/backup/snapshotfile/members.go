@@ -5,18 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"troupe/cmd/internal/peerurl"
 	"troupe/proto"
 	"troupe/raftactor"
 )
-
-const lookupTimeout = 15 * time.Second
 
 // members returns the new cluster and this member's identity in it. The IDs are hashes of the URLs as etcd's parser
 // normalizes them.
@@ -40,7 +37,8 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	if err != nil {
 		return nil, self, fmt.Errorf("--initial-advertise-peer-urls needs http://HOST:PORT or https://HOST:PORT: %w", err)
 	}
-	if !containsAll(ctx, own, advertised) || !containsAll(ctx, advertised, own) {
+	comparer, a, b := peerurl.NewComparer(net.DefaultResolver), own.StringSlice(), advertised.StringSlice()
+	if !comparer.ContainsAll(ctx, a, b) || !comparer.ContainsAll(ctx, b, a) {
 		return nil, self, fmt.Errorf("--initial-advertise-peer-urls=%s differs from %s=%s in --initial-cluster",
 			advertised, o.Name, own)
 	}
@@ -50,27 +48,4 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	}
 	self.Member, self.Cluster = raftactor.NewMemberID(own.StringSlice(), o.Token), raftactor.NewClusterID(members)
 	return members, self, nil
-}
-
-// containsAll resolves host names only for URLs that differ as text.
-func containsAll(ctx context.Context, list, wanted types.URLs) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	for _, w := range wanted {
-		if !slices.Contains(list.StringSlice(), w.String()) &&
-			!slices.ContainsFunc(list, func(u url.URL) bool { return sameEndpoint(ctx, u, w) }) {
-			return false
-		}
-	}
-	return true
-}
-
-func sameEndpoint(ctx context.Context, a, b url.URL) bool {
-	if a.Scheme != b.Scheme || a.Port() != b.Port() {
-		return false
-	}
-	// A host that does not resolve matches nothing.
-	first, _ := net.DefaultResolver.LookupHost(ctx, a.Hostname())
-	second, _ := net.DefaultResolver.LookupHost(ctx, b.Hostname())
-	return slices.ContainsFunc(first, func(address string) bool { return slices.Contains(second, address) })
 }

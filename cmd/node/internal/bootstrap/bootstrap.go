@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/internal/peerurl"
 	"troupe/gateway/formation"
 	"troupe/proto"
 )
@@ -40,7 +41,7 @@ type Config struct {
 	RetryInterval, RetryTimeout time.Duration
 
 	Peers    Peers
-	Resolver Resolver
+	Resolver peerurl.Resolver
 	Logger   zerolog.Logger
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/internal/peerurl"
 	"troupe/proto"
 )
 
@@ -59,7 +60,7 @@ func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final boo
 		started    []proto.MemberID
 		mismatch   error
 	)
-	urls := c.newURLComparer()
+	urls := peerurl.NewComparer(c.Resolver)
 	for _, v := range views {
 		local, err := c.match(ctx, v, urls)
 		switch {

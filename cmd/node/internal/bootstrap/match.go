@@ -6,12 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"troupe/cmd/internal/peerurl"
 	"troupe/proto"
 )
 
 // match pairs the members of a view with the initial cluster by peer URLs. It returns the local member, whose ID is 0
 // if the view lacks it, and an error that names every member without a counterpart.
-func (c *Config) match(ctx context.Context, v view, urls *urlComparer) (local proto.Member, err error) {
+func (c *Config) match(ctx context.Context, v view, urls *peerurl.Comparer) (local proto.Member, err error) {
 	names, members := c.names(), slices.Clone(v.members)
 	pair := func(equal func(a, b []string) bool) {
 		var unpaired []string
@@ -29,7 +30,7 @@ func (c *Config) match(ctx context.Context, v view, urls *urlComparer) (local pr
 		names = unpaired
 	}
 	pair(func(a, b []string) bool { return slices.Equal(sorted(a), sorted(b)) })
-	pair(func(a, b []string) bool { return urls.equal(ctx, a, b) })
+	pair(func(a, b []string) bool { return urls.Equal(ctx, a, b) })
 	if len(names) == 0 && len(members) == 0 {
 		return local, nil
 	}
@@ -38,7 +39,7 @@ func (c *Config) match(ctx context.Context, v view, urls *urlComparer) (local pr
 		reason = "PeerURLs: no match found for existing member"
 	}
 	return local, fmt.Errorf("error validating peerURLs of cluster %s, as reported by %s: %s: %s%s",
-		v.cluster, v.url, reason, c.describeDifference(names, members), urls.errorSuffix())
+		v.cluster, v.url, reason, c.describeDifference(names, members), urls.ErrorSuffix())
 }
 
 // describeDifference lists the names that only the initial cluster has and the members that only the cluster has.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/internal/peerurl"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -40,13 +41,13 @@ func NewCluster(ctx context.Context, c *Config) (Plan, error) {
 func (c *Config) checkAdvertised(ctx context.Context) error {
 	listed := c.Cluster[c.Name]
 	return c.retry(ctx, "failed to resolve a peer URL; retrying", func() (bool, error) {
-		urls := c.newURLComparer()
-		if urls.equal(ctx, listed, c.AdvertisePeerURLs) {
+		urls := peerurl.NewComparer(c.Resolver)
+		if urls.Equal(ctx, listed, c.AdvertisePeerURLs) {
 			return true, nil
 		}
-		return urls.lookupErr == nil, fmt.Errorf("--initial-cluster has %s=%s but missing from "+
+		return urls.LookupErr == nil, fmt.Errorf("--initial-cluster has %s=%s but missing from "+
 			"--initial-advertise-peer-urls=%s: give both the same URLs%s", c.Name, strings.Join(listed, ","),
-			strings.Join(c.AdvertisePeerURLs, ","), urls.errorSuffix())
+			strings.Join(c.AdvertisePeerURLs, ","), urls.ErrorSuffix())
 	})
 }
 

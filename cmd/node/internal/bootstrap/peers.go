@@ -75,3 +75,5 @@ func hasStarted(m proto.Member) bool { return len(m.ClientURLs) > 0 }
 func sortedByID(members []proto.Member) []proto.Member {
 	return slices.SortedFunc(slices.Values(members), func(a, b proto.Member) int { return cmp.Compare(a.ID, b.ID) })
 }
+
+func sorted(urls []string) []string { return slices.Sorted(slices.Values(urls)) }

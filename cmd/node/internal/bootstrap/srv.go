@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"troupe/cmd/internal/peerurl"
 )
 
 // LookupSRV builds the initial cluster from the SRV records of a domain; suffix, if not empty, extends the service
@@ -34,7 +36,7 @@ func LookupSRV(ctx context.Context, c *Config, domain, suffix string) (cluster m
 }
 
 func (c *Config) lookupService(ctx context.Context, scheme, service, domain string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerurl.LookupTimeout)
 	defer cancel()
 	_, records, err := c.Resolver.LookupSRV(ctx, service, "tcp", domain)
 	if err != nil {
@@ -53,11 +55,11 @@ func (c *Config) nameRecords(ctx context.Context, records []string) (map[string]
 	unlisted := slices.DeleteFunc(slices.Clone(c.AdvertisePeerURLs), func(u string) bool {
 		return slices.Contains(records, u)
 	})
-	urls := c.newURLComparer()
+	urls := peerurl.NewComparer(c.Resolver)
 	cluster := map[string][]string{}
 	for i, record := range records {
 		name := strconv.Itoa(i)
-		if slices.Contains(c.AdvertisePeerURLs, record) || urls.containsAll(ctx, unlisted, []string{record}) {
+		if slices.Contains(c.AdvertisePeerURLs, record) || urls.ContainsAll(ctx, unlisted, []string{record}) {
 			name = c.Name
 		} else if name == c.Name {
 			name = strconv.Itoa(len(records))
@@ -66,7 +68,7 @@ func (c *Config) nameRecords(ctx context.Context, records []string) (map[string]
 	}
 	if cluster[c.Name] == nil {
 		return nil, fmt.Errorf("cannot find local etcd member %q in SRV records: none of %v matches "+
-			"--initial-advertise-peer-urls=%s%s", c.Name, records, strings.Join(c.AdvertisePeerURLs, ","), urls.errorSuffix())
+			"--initial-advertise-peer-urls=%s%s", c.Name, records, strings.Join(c.AdvertisePeerURLs, ","), urls.ErrorSuffix())
 	}
 	return cluster, nil
 }

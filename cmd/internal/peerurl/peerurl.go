@@ -1,4 +1,5 @@
-package bootstrap
+// Package peerurl compares peer URLs, which may name one endpoint by different hosts.
+package peerurl
 
 import (
 	"context"
@@ -10,8 +11,8 @@ import (
 	"time"
 )
 
-// lookupTimeout leaves the system resolver, which waits 5 s for a name server, time to try the next one.
-const lookupTimeout = 15 * time.Second
+// LookupTimeout leaves the system resolver, which waits 5 s for a name server, time to try the next one.
+const LookupTimeout = 15 * time.Second
 
 // Resolver looks up DNS records. *net.Resolver implements it.
 type Resolver interface {
@@ -19,26 +20,29 @@ type Resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// urlComparer compares peer URLs during one attempt. It looks a host up at most once, and only if the text leaves
+// Comparer compares peer URLs during one attempt. It looks a host up at most once, and only if the text leaves
 // the answer open: a pod's name often does not resolve until the pod is ready.
-type urlComparer struct {
+type Comparer struct {
 	resolver  Resolver
 	addresses map[string][]netip.Addr
-	lookupErr error // the most recent one
+	// LookupErr is that of the last lookup that failed.
+	LookupErr error
 }
 
-func (c *Config) newURLComparer() *urlComparer {
-	return &urlComparer{resolver: c.Resolver, addresses: map[string][]netip.Addr{
+// NewComparer returns a Comparer that has looked nothing up yet.
+func NewComparer(r Resolver) *Comparer {
+	return &Comparer{resolver: r, addresses: map[string][]netip.Addr{
 		"localhost": {netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()},
 	}}
 }
 
-// equal reports whether two lists name the same endpoints, in any order.
-func (u *urlComparer) equal(ctx context.Context, a, b []string) bool {
-	return len(a) == len(b) && u.containsAll(ctx, a, b) && u.containsAll(ctx, b, a)
+// Equal reports whether two lists name the same endpoints, in any order.
+func (u *Comparer) Equal(ctx context.Context, a, b []string) bool {
+	return len(a) == len(b) && u.ContainsAll(ctx, a, b) && u.ContainsAll(ctx, b, a)
 }
 
-func (u *urlComparer) containsAll(ctx context.Context, list, wanted []string) bool {
+// ContainsAll reports whether list names every endpoint in wanted.
+func (u *Comparer) ContainsAll(ctx context.Context, list, wanted []string) bool {
 	for _, w := range wanted {
 		same := func(s string) bool { return u.sameEndpoint(ctx, s, w) }
 		if !slices.Contains(list, w) && !slices.ContainsFunc(list, same) {
@@ -49,7 +53,7 @@ func (u *urlComparer) containsAll(ctx context.Context, list, wanted []string) bo
 }
 
 // sameEndpoint reports whether two TCP URLs have the same scheme and port, and hosts that share an address.
-func (u *urlComparer) sameEndpoint(ctx context.Context, a, b string) bool {
+func (u *Comparer) sameEndpoint(ctx context.Context, a, b string) bool {
 	x, errX := url.Parse(a)
 	y, errY := url.Parse(b)
 	if errX != nil || errY != nil || x.Scheme != y.Scheme || x.Port() != y.Port() || x.Port() == "" {
@@ -63,18 +67,18 @@ func (u *urlComparer) sameEndpoint(ctx context.Context, a, b string) bool {
 	})
 }
 
-func (u *urlComparer) lookup(ctx context.Context, host string) []netip.Addr {
+func (u *Comparer) lookup(ctx context.Context, host string) []netip.Addr {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip.Unmap()}
 	}
 	if ips, ok := u.addresses[host]; ok {
 		return ips
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, LookupTimeout)
 	defer cancel()
 	ips, err := u.resolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		u.lookupErr = err
+		u.LookupErr = err
 	}
 	for i := range ips {
 		ips[i] = ips[i].Unmap()
@@ -83,12 +87,10 @@ func (u *urlComparer) lookup(ctx context.Context, host string) []netip.Addr {
 	return ips
 }
 
-// errorSuffix names the failed lookup that may explain a mismatch.
-func (u *urlComparer) errorSuffix() string {
-	if u.lookupErr == nil {
+// ErrorSuffix names the failed lookup that may explain a mismatch.
+func (u *Comparer) ErrorSuffix() string {
+	if u.LookupErr == nil {
 		return ""
 	}
-	return fmt.Sprintf(" (last resolver error: %v)", u.lookupErr)
+	return fmt.Sprintf(" (last resolver error: %v)", u.LookupErr)
 }
-
-func sorted(urls []string) []string { return slices.Sorted(slices.Values(urls)) }
