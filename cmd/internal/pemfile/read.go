@@ -32,3 +32,12 @@ func Read(path string) ([]byte, error) {
 	data = bytes.ReplaceAll(data, []byte(byteOrderMark+begin), []byte(begin))
 	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
 }
+
+// ReadBundle reads and parses a CA file.
+func ReadBundle(path string) (Certificates, error) {
+	data, err := Read(path)
+	if err != nil {
+		return Certificates{}, err
+	}
+	return ParseBundle(data)
+}

@@ -71,8 +71,12 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 	}
 	src.addFlags(cmd)
 	temp.addFlag(cmd)
-	cmd.Flags().Var((*ageFlag)(&maxAge), "max-age",
-		"Fail if the latest moment is older than this (5m, 1d) at the start; an idle cluster adds one every minute")
+	cmd.Flags().Func("max-age",
+		"Fail if the latest moment is older than this `duration` (5m, 1d) at the start; an idle cluster adds one a minute",
+		func(text string) (err error) {
+			maxAge, err = replay.ParseDuration(text)
+			return err
+		})
 	return cmd
 }
 

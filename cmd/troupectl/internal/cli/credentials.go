@@ -26,7 +26,7 @@ func (e *Env) loadTLS() (*tls.Config, error) {
 		config.ServerName = e.srvDomain // the host names come from DNS, which is not authenticated
 	}
 	if e.caFile != "" {
-		bundle, err := readBundle(e.caFile)
+		bundle, err := pemfile.ReadBundle(e.caFile)
 		if err != nil {
 			return nil, fmt.Errorf("--cacert %s: %w", e.caFile, err)
 		}
@@ -47,14 +47,6 @@ func (e *Env) loadTLS() (*tls.Config, error) {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config, nil
-}
-
-func readBundle(path string) (pemfile.Certificates, error) {
-	data, err := pemfile.Read(path)
-	if err != nil {
-		return pemfile.Certificates{}, err
-	}
-	return pemfile.ParseBundle(data)
 }
 
 func readPair(certFile, keyFile string) (tls.Certificate, pemfile.Certificates, error) {

@@ -139,16 +139,6 @@ func (e *Env) TimeoutOr(ctx context.Context, fallback time.Duration) (context.Co
 	return context.WithTimeout(ctx, fallback)
 }
 
-// Pause waits for d, and reports false if ctx ends first.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // RequestBytesMax returns the size of the largest request that a client sends.
 func (e *Env) RequestBytesMax() int { return cmp.Or(e.sendBytesMax, 2<<20) }
 

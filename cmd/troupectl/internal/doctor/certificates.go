@@ -4,13 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"troupe/cmd/internal/pemfile"
 )
 
 // handshakes reads the certificates that a member presents on its TLS ports.
@@ -40,17 +40,11 @@ func presented(ctx context.Context, source, address string) certificate {
 }
 
 func certificateFile(path string) certificate {
-	data, err := os.ReadFile(path)
+	bundle, err := pemfile.ReadBundle(path)
 	if err != nil {
 		return certificate{source: path, err: err.Error()}
 	}
-	var chain []*x509.Certificate
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			chain = append(chain, c)
-		}
-	}
-	return earliest(path, chain)
+	return earliest(path, bundle.List)
 }
 
 func earliest(source string, chain []*x509.Certificate) certificate {

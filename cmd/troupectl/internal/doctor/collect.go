@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
@@ -39,7 +40,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	}
 	defer cli.Each(probes, func(_ int, p *probe) { p.close() })
 	cli.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
-	cli.Pause(ctx, o.sample)
+	_ = actors.Pause(ctx, o.sample)
 	cli.Each(probes, func(_ int, p *probe) {
 		p.earlier = p.sample
 		if p.answers() {

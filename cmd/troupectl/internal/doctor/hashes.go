@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
 )
@@ -54,7 +55,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 		if !slices.ContainsFunc(hashes, hash.transient) {
 			return
 		}
-		cli.Pause(ctx, hashPause)
+		_ = actors.Pause(ctx, hashPause)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
@@ -34,7 +35,7 @@ func Del(e *cli.Env) *cobra.Command {
 		if len(args) == 2 && !*confirmed {
 			fmt.Fprintf(e.Err, "Deleting ALL keys from %q up to %q in %v. Ctrl-C cancels; --range skips this wait.\n",
 				key, end, rangeDelay)
-			if !cli.Pause(cmd.Context(), rangeDelay) {
+			if actors.Pause(cmd.Context(), rangeDelay) != nil {
 				return cmd.Context().Err()
 			}
 		}

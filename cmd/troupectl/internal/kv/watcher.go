@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
@@ -94,7 +95,7 @@ func (w *watcher) follow(ctx context.Context) error {
 
 func requestProgress(ctx context.Context, stream pb.Watch_WatchClient) {
 	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-	for cli.Pause(ctx, progressInterval) {
+	for actors.Pause(ctx, progressInterval) == nil {
 		if stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
@@ -47,7 +48,7 @@ func (v *viewer) fetchWithRates(ctx context.Context, old member) member {
 	if m.State != stateUp || m.Requests.Rate != nil {
 		return m
 	}
-	cli.Pause(ctx, intervalMin)
+	_ = actors.Pause(ctx, intervalMin)
 	return v.fetch(ctx, m)
 }
 

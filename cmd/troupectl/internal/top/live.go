@@ -3,12 +3,15 @@ package top
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
+	"golang.org/x/term"
+
+	"troupe/actors"
+	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -26,14 +29,21 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster
 	ctx, quit := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
 	defer quit()
 	keys := make(chan string)
-	s, err := openScreen(v.env.In, out, func(in io.Reader) {
-		defer quit()
-		readKeys(ctx, in, keys)
-	})
-	if err != nil {
-		return err
+	if in, ok := v.env.In.(*os.File); ok && cli.IsTerminal(in) { // otherwise only signals end the program
+		fd := int(in.Fd())
+		before, err := term.MakeRaw(fd)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = term.Restore(fd, before) }()
+		go func() {
+			defer quit()
+			readKeys(ctx, in, keys)
+		}()
 	}
-	defer s.close()
+	fmt.Fprint(out, enterScreen) // draw reports a broken terminal
+	defer fmt.Fprint(out, leaveScreen)
+	s := screen{out: out}
 	results, lists, inFlight := make(chan member), make(chan []roster.Member), map[string]bool{}
 	go v.relist(ctx, known, lists)
 	for redraw := time.Tick(redrawInterval); ; {
@@ -71,12 +81,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster
 
 // relist follows membership changes, also after the members in --endpoints have left.
 func (v *viewer) relist(ctx context.Context, known []roster.Member, lists chan<- []roster.Member) {
-	for tick := time.Tick(listInterval); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
+	for actors.Pause(ctx, listInterval) == nil {
 		members, err := roster.Find(ctx, v.env, v.env.Endpoints())
 		for i := 0; err != nil && i < len(known); i++ {
 			members, err = roster.Find(ctx, v.env, known[i].Endpoints)

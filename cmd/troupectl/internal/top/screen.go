@@ -2,7 +2,6 @@ package top
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -19,32 +18,10 @@ const (
 	bold, reverse, red, yellow, reset = "\x1b[1m", "\x1b[7m", "\x1b[31m", "\x1b[33m", "\x1b[m"
 )
 
-// screen owns the terminal until close.
+// screen is a terminal with the text that it shows.
 type screen struct {
-	out     *os.File
-	restore func()
-	shown   string
-}
-
-// openScreen starts read on the keyboard. If in is not a terminal, it does not, and only signals end the program.
-func openScreen(in io.Reader, out *os.File, read func(io.Reader)) (*screen, error) {
-	s := &screen{out: out, restore: func() {}}
-	if keys, ok := in.(*os.File); ok && term.IsTerminal(int(keys.Fd())) {
-		fd := int(keys.Fd())
-		before, err := term.MakeRaw(fd)
-		if err != nil {
-			return nil, err
-		}
-		s.restore = func() { _ = term.Restore(fd, before) }
-		go read(keys)
-	}
-	_, _ = out.WriteString(enterScreen) // draw reports a broken terminal
-	return s, nil
-}
-
-func (s *screen) close() {
-	_, _ = s.out.WriteString(leaveScreen)
-	s.restore()
+	out   *os.File
+	shown string
 }
 
 func screenSize(out *os.File) (width, height int) {
