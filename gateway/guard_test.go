@@ -28,19 +28,21 @@ import (
 func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	// These reveal no key and change nothing.
 	harmless := []string{"Raft.Status", "Raft.ReadIndex", "Raft.NextRequestID", "Store.State", "Store.WaitApplied",
-		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Applying"}
+		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Store.FileStatus", "Store.Compacting"}
 	exempt := map[string][]string{
-		"aliases.go":    {"Raft", "Store", "Watch", "Leases"},
-		"compat.go":     {"Raft", "Raft.Propose", "Store", "Watch", "Watch.Open", "Leases"}, // fills Optional
-		"server.go":     {"Raft", "Store", "Leases", "System", "HoldsSpace"},                // passes them on
-		"standalone.go": {"Raft", "WhileLeader", "FileStatus"},                              // leadership and the disk
+		"aliases.go":    {"Raft", "Store", "Watch", "Leases", "intake"},
+		"compat.go":     {"Watch", "Watch.Open"},                        // opens streams for the guard
+		"server.go":     {"Raft", "Store", "Watch", "Leases", "intake"}, // passes them on
+		"standalone.go": {"Raft"},                                       // leadership
 		// Probes, and debug pages, which need root.
-		"pagesmember.go": {"Store.Range", "Picture", "Keyspace", "InspectLeases", "InspectWatches"},
+		"pagesmember.go": {"Store.Range", "Store", "Leases", "Watch"},
 	}
-	port := regexp.MustCompile(`(?:cfg|backend)\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)|[oO]ptional\.([A-Z]\w+)`)
+	// The intake lies behind the guard, so importing it counts as a use.
+	guarded := []string{"internal/guard", "internal/intake"}
+	port := regexp.MustCompile(`(?:cfg|backend)\.((?:Raft|Store|Watch|Leases)\b(?:\.\w+)?)|internal/(intake)"`)
 	seen := 0
 	err := filepath.WalkDir(".", func(name string, _ os.DirEntry, err error) error {
-		if err != nil || filepath.Dir(name) == filepath.Join("internal", "guard") || filepath.Ext(name) != ".go" ||
+		if err != nil || slices.Contains(guarded, filepath.Dir(name)) || filepath.Ext(name) != ".go" ||
 			strings.HasSuffix(name, "_test.go") {
 			return err
 		}
