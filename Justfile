@@ -55,7 +55,7 @@ race packages=rooms:
 # seeded runs: a whole member through crashes, watches, leases: just sim seed=17 runs=1; seed=0 walks through 1, 2, ...
 sim *args:
     seed=0; runs=200; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; esac; done; \
-    go test -count=1 -v -timeout 60m ./integration/sim -run Lives_Nothing -sim.seed=$seed -sim.runs=$runs; \
+    go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run Crashes -sim.seed=$((seed ? seed : 1)) -sim.runs=$runs; \
     go test -count=1 ./watchactor -run TestStreams -watch.seed=$seed -watch.runs=$runs; \
     go test -count=1 ./leaseactor -run TestLeases -lease.seed=$seed -lease.runs=$runs
 

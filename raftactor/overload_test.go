@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/actors/actorstest"
 	"troupe/proto"
+	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
@@ -19,11 +20,13 @@ import (
 // A mailbox full of clients' requests refuses the next of those, and takes the ends of leases, which are answered with
 // the first turn that there is.
 func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
-	s := newSim(t, 3)
+	rig := &clusterRig{t: t, steps: actorstest.NewStepper(3), clock: actorstest.NewManualClock(),
+		configure: func(c *Config) { c.Bootstrap = fixture.Membership(1).Members }}
+	s := &rigMember{rig: rig, id: 1, disk: disktest.New(3)}
+	rig.members = []*rigMember{s}
 	s.start()
-	if t.Failed() {
-		return
-	}
+	s.put(1)
+	rig.until("the member serves", func() bool { return len(rig.acked) == 1 })
 	term := s.client.Status().Term
 	flooded := false
 	for i := range limits.InboxMessagesMax + 1 {
@@ -51,7 +54,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 	turns := s.client.ref.Depth(actors.Normal)/limits.TurnMessagesMax + 1
 	answered := 0
 	for step := 0; answered < leases && step < 100*turns; step++ {
-		s.step()
+		rig.steps.Step()
 		answered = 0
 		for _, r := range replies {
 			if _, err, ok := r.Poll(); ok {

@@ -3,7 +3,6 @@ package clustersim
 import (
 	"context"
 	"slices"
-	"testing"
 	"time"
 
 	"troupe/cmd/internal/backup/archiveactor"
@@ -27,27 +26,6 @@ const (
 	verdictForgotten   mutation = "superseded history forgotten at a restart"
 	learnersOnly       mutation = "no healing without a slot for a learner"
 )
-
-func TestAccidentMutations(t *testing.T) {
-	for _, c := range []struct {
-		bug     mutation
-		checker invariant
-		seed    uint64
-	}{
-		{restoredAlone, oneCluster, 23},
-		{restoreUnconfirmed, restoreComplete, 11},
-		{firstArchive, restoreComplete, 2},
-		{anyAnswer, ownCluster, 28},
-		{anyVolume, ownVolume, 3},
-		{startUnchecked, supersededStays, 4},
-		{writerUnchecked, supersededStays, 92},
-		{sourceForgotten, restoreComplete, 1},
-		{verdictForgotten, supersededStays, 5},
-		{learnersOnly, unattended, 10},
-	} {
-		requireCaught(t, simulateAccidents, c.bug, c.checker, c.seed)
-	}
-}
 
 // drawAccident prefers the accident that a mutation needs if that shows only in a race, to keep the search short.
 func (w *world) drawAccident(kinds int) int {

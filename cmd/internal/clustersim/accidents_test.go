@@ -301,4 +301,6 @@ var accidentCoverage = []string{
 	"superseded history serves unknowingly", "member stops serving", "operator chooses a chain",
 }
 
-func TestAccidents(t *testing.T) { runSeeds(t, simulateAccidents, accidentCoverage) }
+var accidentSuite = suite{simulate: simulateAccidents, seeds: 36, coverage: accidentCoverage, rare: []uint64{115}}
+
+func TestAccidents(t *testing.T) { accidentSuite.run(t) }

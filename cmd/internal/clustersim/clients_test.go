@@ -27,19 +27,32 @@ func isAny(err error, targets []error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
+// requestID identifies a request. See writeAlone for why it includes the user.
+type requestID struct {
+	id   uint64
+	user string
+}
+
+func idOf(r *pb.InternalRaftRequest) requestID {
+	return requestID{r.GetHeader().GetID(), r.GetHeader().GetUsername()}
+}
+
 // write proposes a request as a user and checks the answer against the log. It returns nil unless it succeeded.
 func (p *process) write(user string, r *pb.InternalRaftRequest) *proto.Result {
 	w := p.w
 	r.Header = &pb.RequestHeader{Username: user, AuthRevision: p.troupe.Auth.Policy().Revision()}
 	result, err := p.propose(r)
-	switch e := w.applied[r.Header.ID]; {
+	e := w.applied[idOf(r)]
+	switch {
+	case w.crashes != nil && p.givesUpNeedlessly(err):
+		w.fail(truthfulAnswer, "%s answered %v to %v without a reason", p.Name, err, r)
 	case isAny(err, outcomeUnknown):
 		w.count["write with unknown outcome"]++
 	case e == nil && isAny(err, neverProposed):
 		if w.count["write refused"]++; errors.Is(err, raftactor.ErrNoSpace) {
 			w.count["write refused for space"]++
 		}
-		w.refused[r.Header.ID] = err
+		w.refused[idOf(r)] = err
 	case e == nil:
 		w.fail(truthfulAnswer, "%s answered %v to %v, which is not applied", p.Name, err, r)
 	case !errors.Is(err, e.err) || err == nil && int64(result.Revision) != e.revision:
@@ -80,9 +93,13 @@ func (w *world) compareAndPut(expected string, lease int64, slots ...int) *pb.In
 	txn := &pb.TxnRequest{Compare: []*pb.Compare{c}}
 	for _, slot := range slots {
 		put := &pb.PutRequest{Key: keyOf(slot), Value: w.uniqueValue(), Lease: lease}
-		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
+		txn.Success = append(txn.Success, putOp(put))
 	}
 	return &pb.InternalRaftRequest{Txn: txn}
+}
+
+func putOp(put *pb.PutRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}}
 }
 
 func (w *world) txnSucceeded(result *proto.Result) bool {

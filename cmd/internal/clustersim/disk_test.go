@@ -3,7 +3,10 @@ package clustersim
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io/fs"
+	"path"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +23,35 @@ const (
 	// databasePath exists on the disk only from the rename of a snapshot until the model database has loaded it.
 	databasePath = snapDir + "/db"
 )
+
+// The steps of a commit of the database. Between its write and its sync, a commit is not durable.
+const databaseWrite, databaseSync, databaseSynced = "write database", "sync database", "database synced"
+
+var commitSteps = map[storeactor.ModelStep]string{
+	storeactor.ModelBeforeWrite: databaseWrite,
+	storeactor.ModelBeforeSync:  databaseSync,
+	storeactor.ModelAfterSync:   databaseSynced,
+}
+
+func syncOf(point disk.Point) string { return "sync " + string(point) }
+
+// kindOf returns what a file is called in the names of disk operations.
+func kindOf(name string) string {
+	switch path.Ext(name) {
+	case ".wal":
+		return "segment"
+	case ".tmp":
+		return "new segment"
+	case ".broken":
+		return "copy of a torn segment"
+	case ".snap":
+		if strings.HasPrefix(path.Base(name), "tmp") {
+			return "new snap"
+		}
+		return "snap"
+	}
+	return path.Base(name)
+}
 
 // crashPoint is a place between two disk operations. It does not return if the planned crash is due.
 func (p *process) crashPoint() {
@@ -77,42 +109,81 @@ func (d slowDisk) Create(name string) (disk.File, error) {
 		d.p.w.note("no space for a file", d.p.member)
 		return nil, &fs.PathError{Op: "create", Path: name, Err: syscall.ENOSPC}
 	}
-	return d.wrap(d.Disk.Create(name))
+	file := slowFile{p: d.p, kind: kindOf(name)}
+	err := d.p.diskOperation("create "+file.kind, func() (err error) {
+		file.File, err = d.Disk.Create(name)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return file, nil
 }
 
-func (d slowDisk) Open(name string) (disk.File, error) { return d.wrap(d.Disk.Open(name)) }
+func (d slowDisk) Open(name string) (disk.File, error) {
+	file, err := d.Disk.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	return slowFile{file, d.p, kindOf(name)}, nil
+}
 
 func (d slowDisk) Rename(from, to string) error {
-	err := d.Disk.Rename(from, to)
+	err := d.p.diskOperation("rename to "+kindOf(to), func() error { return d.Disk.Rename(from, to) })
 	if err == nil && strings.HasSuffix(to, ".snap") {
 		d.p.checkSnapFile(to)
 	}
 	return err
 }
 
-func (d slowDisk) wrap(f disk.File, err error) (disk.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return slowFile{f, d.p}, nil
+func (d slowDisk) Remove(name string) error {
+	return d.p.diskOperation("remove "+kindOf(name), func() error { return d.Disk.Remove(name) })
+}
+
+func (d slowDisk) RemoveAll(name string) error {
+	return d.p.diskOperation("remove all "+kindOf(name), func() error { return d.Disk.RemoveAll(name) })
+}
+
+func (d slowDisk) MakeDir(dir string) error {
+	return d.p.diskOperation("make directory "+kindOf(dir), func() error { return d.Disk.MakeDir(dir) })
 }
 
 func (d slowDisk) SyncDir(dir string, point disk.Point) error {
 	d.p.waitForDisk()
-	err := d.Disk.SyncDir(dir, point)
+	err := d.p.diskOperation(syncOf(point), func() error { return d.Disk.SyncDir(dir, point) })
 	d.p.crashPoint()
 	return err
 }
 
 type slowFile struct {
 	disk.File
-	p *process
+	p    *process
+	kind string
+}
+
+func (f slowFile) WriteAt(data []byte, offset int64) (n int, err error) {
+	if f.p.w.crashes != nil {
+		fmt.Fprint(f.p.w.trace, f.kind, offset, crc32.ChecksumIEEE(data))
+	}
+	err = f.p.diskOperation("write "+f.kind, func() error {
+		n, err = f.File.WriteAt(data, offset)
+		return err
+	})
+	return n, err
+}
+
+func (f slowFile) Truncate(size int64) error {
+	return f.p.diskOperation("truncate "+f.kind, func() error { return f.File.Truncate(size) })
+}
+
+func (f slowFile) Preallocate(size int64) error {
+	return f.p.diskOperation("preallocate "+f.kind, func() error { return f.File.Preallocate(size) })
 }
 
 func (f slowFile) Sync(point disk.Point) error {
 	f.p.meets(f.p.stalledUntil)
 	f.p.waitForDisk()
-	err := f.File.Sync(point)
+	err := f.p.diskOperation(syncOf(point), func() error { return f.File.Sync(point) })
 	f.p.crashPoint()
 	return err
 }
@@ -128,7 +199,7 @@ func (m *member) databaseOptions() storeactor.ModelOptions {
 		default:
 			p.crashPoint()
 		}
-		return nil
+		return m.process.diskOperation(commitSteps[step], func() error { return nil })
 	}}
 }
 

@@ -1,4 +1,4 @@
-// Package clustersim simulates clusters of three and five members with their clients, in virtual time. It has no code
+// Package clustersim simulates clusters and single members with their clients, in virtual time. It has no code
 // outside its tests.
 //
 // Each member is node.Assemble on a simulated disk, database and transport; its member actor joins, watches the quorum,
@@ -8,7 +8,8 @@
 // Every job starts after a delay that the seed draws. Every member runs the archive actor, on an object store in memory
 // whose calls take virtual time.
 //
-// A run starts a cluster, injects faults under load, heals it, waits for it to recover, and restores its archive.
+// A run of TestSeeds starts three or five members, injects faults under load, heals the cluster, waits for it to
+// recover, and restores its archive.
 //
 // Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock, as
 // three users whose access changes meanwhile. An operator hashes and defragments members.
@@ -116,23 +117,44 @@
 // A volume changes only while its process is down, and is cloned only once its database names its member. Wrong names
 // misdirect questions, not raft's messages. Clocks are right. A member that would wait with its data exits instead.
 //
+// # Crashes of a single member
+//
+// TestCrashes starts one member several times, without a backup. Each process ends with a kill, a power loss or a clean
+// stop, often just before or after a chosen disk operation, and the clock may be set back for the next. Clients do not
+// wait for answers or for the member to serve. They also delete ranges, reuse lease IDs and send requests that must
+// fail. Beside the invariants of the log, the states, the answers and the watches, these hold:
+//
+//   - After each crash the WAL opens and holds all that was applied. Its snapshot record has a whole .snap file and is
+//     not ahead of the database, which is not ahead of the commit index. A clean stop saves all that was applied.
+//   - A member is ready only once it has applied all that it had applied before, and no read misses an earlier write.
+//   - No request times out or stays unanswered while the member runs.
+//   - Old revisions, stored events, leases and their keys match the model, and no lease ends early.
+//   - HashKV of a revision is the same after every restart, and in two different recoveries from the same disk.
+//
+// TestCrashAtEveryWrite tries each disk operation of one run in turn. In TestFullDisk the disk counts bytes and fills
+// up, also before a start. The member must keep running, and take writes again soon after there is space.
+//
 // # Mutations
 //
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
-// TestFormingMutations does the same with four, and TestAccidentMutations with ten.
+// TestFormingMutations does the same with four, and TestAccidentMutations with ten. TestCrashMutations leaves out each
+// sync in turn, and lets the database commit without asking the WAL.
 //
 // # Limits
 //
 // The gateway (tokens, its permission checks, the Lock service, connections), the HTTP transport with its failure
 // detection and forwarded renewals, and bbolt do not run here. Clocks do not drift. Leaked goroutines, gauges after a
-// stop and memory bounds are not checked. A full disk refuses new files and commits, but never a write to an open WAL
-// segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
+// stop and memory bounds are not checked. In a cluster, a full disk refuses new files and commits, but never a write to
+// an open WAL segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
 //
 // The archive's bases are model databases of one part. They are restored by package replay, but without bbolt's page
 // check, and no data directory is written. The object store has conditional writes and loses no single object; neither
 // the S3 client nor the directory store runs. No request stalls for longer than the retention.
 //
 // # Running
+//
+// The default tier runs a few seeds of each kind. The build tag slow adds enough seeds for every kind of event, the
+// mutations and TestCrashAtEveryWrite.
 //
 //	just sim-cluster seed=1000 runs=5000
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
@@ -141,4 +163,5 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000
 //	go test ./cmd/internal/clustersim -run Accidents$ -sim.runs=1000
+//	go test ./cmd/internal/clustersim -run Crashes -sim.runs=5000
 package clustersim

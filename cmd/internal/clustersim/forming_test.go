@@ -2,18 +2,13 @@ package clustersim
 
 import (
 	"fmt"
-	"hash/fnv"
-	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"testing/cryptotest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/actors/actorstest"
 	lifecycle "troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor/disktest"
@@ -41,14 +36,7 @@ type formingRun struct {
 var growths = [][2]int{{3, 3}, {3, 5}, {1, 3}, {3, 5}, {5, 5}, {3, 6}, {2, 4}}
 
 func newFormingWorld(t *testing.T, seed uint64, bug mutation) *world {
-	cryptotest.SetGlobalRandom(t, seed)
-	clock := actorstest.NewManualClock()
-	w := &world{
-		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, 0xf0)), clock: clock, began: clock.Now()},
-		bug:       bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
-	}
-	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }
-	w.configure(seed)
+	w := newWorld(t, seed, 0xf0, bug)
 	w.cfg.Learner.PromoteAfter, w.cfg.MaxLearners = w.cfg.Election, 1+w.random.IntN(2)
 	w.forming = &formingRun{listed: map[*member]int{}, reckless: w.oneIn(2), heard: w.oneIn(3), backedUp: w.oneIn(4),
 		machines: map[proto.MemberID]*member{}, disks: map[proto.MemberID]*disktest.Disk{}}
@@ -74,22 +62,6 @@ func simulateForming(t *testing.T, seed uint64, bug mutation) *world {
 		}
 	}
 	return w.play(func() { w.formAndGrow(growth[0]) })
-}
-
-// play runs a main task to its end, or to the first violation.
-func (w *world) play(main func()) *world {
-	defer w.close()
-	done := false
-	w.spawn(nil, func() {
-		main()
-		done = true
-	})
-	for !done && w.failure == nil {
-		if w.step(); w.steps > stepsMax {
-			w.fail(liveness, "the run does not end%s", w.describeForming())
-		}
-	}
-	return w
 }
 
 func (w *world) newDisk(m *member) {
@@ -309,33 +281,6 @@ var formingCoverage = []string{
 	"first member wiped behind a partition",
 }
 
-func TestForming(t *testing.T) { runSeeds(t, simulateForming, formingCoverage) }
+var formingSuite = suite{simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122}}
 
-// runSeeds adds seeds as TestSeeds does.
-func runSeeds(t *testing.T, simulate func(*testing.T, uint64, mutation) *world, coverage []string) {
-	total, count := map[string]int{}, *runs
-	if count == runsDefault {
-		count /= 2
-	}
-	missing := func() []string {
-		return slices.DeleteFunc(slices.Clone(coverage), func(event string) bool { return total[event] > 0 })
-	}
-	mustCover := *runs >= runsDefault
-	for i := uint64(0); i < count || mustCover && i < count+runsExtraMax && len(missing()) > 0; i++ {
-		seed := *firstSeed + i
-		w := simulate(t, seed, none)
-		if total["seeds"]++; w.failure != nil {
-			t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run %s$ -sim.seed=%d -sim.runs=1 -sim.log",
-				seed, w.failure, t.Name(), seed)
-		}
-		for event, n := range w.count {
-			total[event] += n
-		}
-	}
-	for _, event := range slices.Sorted(maps.Keys(total)) {
-		t.Logf("%8d %s", total[event], event)
-	}
-	if mustCover && len(missing()) > 0 {
-		t.Errorf("no seed exercised %q", missing())
-	}
-}
+func TestForming(t *testing.T) { formingSuite.run(t) }

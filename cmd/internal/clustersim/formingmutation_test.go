@@ -3,7 +3,6 @@ package clustersim
 import (
 	"errors"
 	"fmt"
-	"testing"
 
 	"troupe/gateway/formation"
 	"troupe/raftactor/disk"
@@ -15,30 +14,6 @@ const (
 	archiveIgnored mutation = "backup URL not looked into"
 	idFromFlags    mutation = "ID kept through a wipe"
 )
-
-// formingCaughtAt is like caughtAt.
-var formingCaughtAt = map[mutation]uint64{silenceIsEmpty: 77, listsIgnored: 93, archiveIgnored: 36, idFromFlags: 1}
-
-func TestFormingMutations(t *testing.T) {
-	for bug, checker := range map[mutation]invariant{
-		silenceIsEmpty: foundedEmpty, listsIgnored: oneCluster, archiveIgnored: foundedEmpty, idFromFlags: oneDisk,
-	} {
-		requireCaught(t, simulateForming, bug, checker, formingCaughtAt[bug])
-	}
-}
-
-func requireCaught(t *testing.T, simulate func(*testing.T, uint64, mutation) *world, bug mutation, checker invariant,
-	first uint64) {
-	t.Run(string(bug), func(t *testing.T) {
-		for seed := first; seed < first+200; seed++ {
-			if f := simulate(t, seed, bug).failure; f != nil && f.invariant == checker {
-				t.Logf("seed %d: %.200s", seed, f)
-				return
-			}
-		}
-		t.Fatalf("no violation of %q in 200 seeds", checker)
-	})
-}
 
 func (p *process) mutateReplies(replies []formation.Reply, q formation.Question) []formation.Reply {
 	for i, r := range replies {

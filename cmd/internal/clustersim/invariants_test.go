@@ -56,11 +56,13 @@ const (
 	restoreComplete   invariant = "an automatic restore loses no archived write"
 	supersededStays   invariant = "a superseded history does not serve once its member can know"
 	unattended        invariant = "an unambiguous loss heals without an operator"
+	filesAgree        invariant = "after a crash the WAL, the .snap files and the database agree"
 	noFailStop        invariant = "no member panics or refuses to start"
 )
 
 // entry is an entry of the agreed log, with the model's state and answer after it.
 type entry struct {
+	index   proto.Index
 	term    proto.Term
 	request []byte
 	model
@@ -92,6 +94,9 @@ func (r recorder) Install(install *proto.Install) error {
 
 func (r recorder) Apply(b *proto.Batch) error {
 	w, known := r.p.w, len(r.p.w.log)
+	if w.crashes != nil {
+		r.p.checkBatch(b)
+	}
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		request, err := gproto.Marshal(c.Request)
@@ -115,7 +120,7 @@ func (r recorder) Apply(b *proto.Batch) error {
 
 // commit adds an entry that is applied for the first time.
 func (w *world) commit(c *proto.Command, request []byte) {
-	e := &entry{term: c.Term, request: request, model: w.head().model, appliedAt: w.tick(), time: w.now()}
+	e := &entry{index: c.Index, term: c.Term, request: request, model: w.head().model, appliedAt: w.tick(), time: w.now()}
 	e.before, e.after = w.membership(), w.membership()
 	w.log = append(w.log, e)
 	if c.Request == nil {
@@ -124,8 +129,9 @@ func (w *world) commit(c *proto.Command, request []byte) {
 	w.trace.Write(request)
 	e.err = e.apply(c.Request)
 	w.logf("entry %d of term %d: %v: revision %d, %v", c.Index, c.Term, c.Request, e.revision, e.err)
-	id := c.Request.Header.GetID()
-	if w.applied[id] != nil {
+	id := idOf(c.Request)
+	mayRepeat := id.user == "" && w.members[0].clockBehind > 0 // a member derives its request IDs from its clock
+	if w.applied[id] != nil && !mayRepeat {
 		w.fail(atMostOnce, "entry %d repeats %v", c.Index, c.Request)
 	}
 	if err := w.refused[id]; err != nil {
@@ -137,8 +143,12 @@ func (w *world) commit(c *proto.Command, request []byte) {
 	if !slices.ContainsFunc(recent, func(m *proto.Membership) bool { return w.onQuorum(m, request) }) {
 		w.fail(quorumDurability, "entry %d: %v", c.Index, c.Request)
 	}
-	if revoke := c.Request.LeaseRevoke; revoke != nil && e.err == nil {
-		w.leaseEnded(w.leases[revoke.ID-1])
+	switch {
+	case e.err != nil:
+	case w.crashes != nil:
+		w.checkExpiry(c)
+	case c.Request.LeaseRevoke != nil:
+		w.leaseEnded(w.leases[c.Request.LeaseRevoke.ID-1])
 	}
 }
 
@@ -195,6 +205,9 @@ func (p *process) checkPublished() {
 	}
 	p.checkLeadership()
 	p.checkLife()
+	if w.crashes != nil {
+		p.checkReady()
+	}
 	s := p.troupe.Store.State()
 	if p.serving {
 		if s.Revision < p.served {
@@ -206,6 +219,9 @@ func (p *process) checkPublished() {
 		return
 	}
 	p.checkState(s)
+	if p.checked != nil && s.Applied < p.checked.Applied {
+		w.fail(revisionGrows, "%s publishes index %d after %d", p.Name, s.Applied, p.checked.Applied)
+	}
 	if p.checked == nil || w.oneIn(10) {
 		p.readKeys()
 	}
@@ -252,6 +268,7 @@ func (p *process) checkLeadership() {
 	if w.network != nil {
 		w.network.elected(w.now())
 	}
+	p.electedAt = w.now()
 	p.led, w.leaders[status.Term], w.highestTerm = status.Term, p.member, max(w.highestTerm, status.Term)
 }
 
@@ -304,7 +321,7 @@ func (m *model) differsFrom(s *storeactor.State) error {
 	if want := (summary{m.revision, m.compacted, len(m.leases), m.authEnabled, m.authRevision}); got != want {
 		return fmt.Errorf("has %+v, want %+v", got, want)
 	}
-	for _, id := range m.leases {
+	for id := range m.leases {
 		if _, ok := s.Lease(proto.LeaseID(id)); !ok {
 			return fmt.Errorf("lacks lease %d", id)
 		}
@@ -313,19 +330,27 @@ func (m *model) differsFrom(s *storeactor.State) error {
 }
 
 // readKeys reads all keys from the published state and compares them with the model at the same index.
-func (p *process) readKeys() (keys keyspace) {
+func (p *process) readKeys() keyspace {
 	view := p.troupe.Store.View()
 	defer view.Release()
-	result, err := view.Range(&pb.RangeRequest{Key: keyOf(0), RangeEnd: keyOf(len(keys))})
+	return p.checkKeys(view, 0, p.w.log[view.State().Applied].keys)
+}
+
+// checkKeys reads all keys at a revision, or the current ones for 0.
+func (p *process) checkKeys(view *storeactor.View, revision int64, want keyspace) (keys keyspace) {
+	result, err := view.Range(&pb.RangeRequest{Key: unbounded, RangeEnd: unbounded, Revision: revision})
 	var response pb.RangeResponse
 	if err == nil {
 		p.w.decode(result.Body.Pieces, &response)
 	}
-	for _, kv := range response.Kvs {
+	wellFormed := int(response.Count) == len(response.Kvs)
+	for i, kv := range response.Kvs {
 		keys[slotOf(kv.Key)] = recordOf(kv)
+		wellFormed = wellFormed && (i == 0 || slotOf(response.Kvs[i-1].Key) < slotOf(kv.Key))
 	}
-	if index := view.State().Applied; err != nil || keys != p.w.log[index].keys {
-		p.w.fail(statesMatch, "%s at index %d has %v (%v), want %v", p.Name, index, keys, err, p.w.log[index].keys)
+	if err != nil || !wellFormed || keys != want {
+		p.w.fail(statesMatch, "%s at index %d, revision %d has %v (%v), want %v", p.Name, view.State().Applied, revision,
+			&response, err, want)
 	}
 	return keys
 }
@@ -368,7 +393,7 @@ func (w *world) checkRecovery() {
 	w.requireOfAll("all members catch up", func(p *process) bool {
 		return int(p.troupe.Store.State().Applied) == len(w.log)-1
 	})
-	w.requireOfAll("all watches catch up", func(p *process) bool { return p.watchFrom > w.head().revision })
+	w.requireOfAll("all watches catch up", (*process).watchesCaughtUp)
 	known := hashes{}
 	w.requireOfAll("all members hash their keys", func(p *process) bool { return known.compare(p, 0, time.Minute) })
 }

@@ -56,7 +56,7 @@ func (w *world) checkHistory() {
 	var history []porcupine.Operation
 	for _, op := range w.operations {
 		returned := op.returned
-		if e := w.applied[op.request.GetHeader().GetID()]; op.request != nil && e != nil && e.err == nil {
+		if e := w.applied[idOf(op.request)]; op.request != nil && e != nil && e.err == nil {
 			returned, op.position = cmp.Or(returned, e.appliedAt), 2*e.appliedAt
 		}
 		if returned != 0 {

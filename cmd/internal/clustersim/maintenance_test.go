@@ -34,12 +34,15 @@ func (known hashes) compare(p *process, revision proto.Revision, patience time.D
 	return p.call("hash", patience, func() bool {
 		h, err := p.troupe.Store.HashKV(context.Background(), revision)
 		if err != nil {
+			if p.w.crashes != nil {
+				p.w.fail(statesMatch, "%s cannot hash revision %d: %v", p.Name, revision, err)
+			}
 			return false
 		}
 		at := [2]proto.Revision{h.CompactRevision, h.HashRevision}
 		if other, ok := known[at]; ok {
 			if p.w.count["hash compared"]++; other != h.Hash {
-				p.w.fail(statesMatch, "%s has HashKV %+v, another member %d", p.Name, h, other)
+				p.w.fail(statesMatch, "%s has HashKV %+v, but it was %d before", p.Name, h, other)
 			}
 		}
 		known[at] = h.Hash

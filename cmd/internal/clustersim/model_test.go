@@ -1,8 +1,8 @@
 package clustersim
 
 import (
+	"bytes"
 	"maps"
-	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -19,6 +19,17 @@ const (
 
 func keyOf(slot int) []byte { return []byte{byte('a' + slot)} }
 func slotOf(key []byte) int { return int(key[0] - 'a') }
+
+// unbounded, as both ends of a range, selects every key.
+var unbounded = []byte{0}
+
+// inRange reports whether a slot's key lies in the range of a request.
+func inRange(slot int, key, end []byte) bool {
+	if len(end) == 0 {
+		return slot == slotOf(key)
+	}
+	return bytes.Equal(end, unbounded) || slotOf(key) <= slot && slot < slotOf(end)
+}
 
 // record is a key's state; the zero value means that the key does not exist.
 type record struct {
@@ -43,7 +54,7 @@ type event struct {
 type model struct {
 	revision, compacted int64
 	keys                keyspace
-	leases              []int64
+	leases              map[int64]int64 // the TTL that was asked for, by ID
 	events              []event
 	authEnabled         bool
 	authRevision        uint64
@@ -54,6 +65,10 @@ type model struct {
 
 const writerRole = "writer"
 
+func newModel() model {
+	return model{revision: 1, compacted: -1, leases: map[int64]int64{}, authRevision: 1, hasRole: map[string]bool{}}
+}
+
 // apply executes a request and returns the error that its client must get.
 func (m *model) apply(r *pb.InternalRaftRequest) error {
 	if err := m.authorize(r); err != nil {
@@ -63,17 +78,22 @@ func (m *model) apply(r *pb.InternalRaftRequest) error {
 	before := len(m.events)
 	switch {
 	case r.Put != nil:
-		err = m.put(r.Put)
+		err = m.txn(&pb.TxnRequest{Success: []*pb.RequestOp{putOp(r.Put)}})
 	case r.DeleteRange != nil:
-		m.delete(slotOf(r.DeleteRange.Key))
+		m.deleteRange(r.DeleteRange)
 	case r.Txn != nil:
 		err = m.txn(r.Txn)
+	case r.LeaseGrant != nil && m.leases[r.LeaseGrant.ID] != 0:
+		err = storeactor.ErrLeaseExists
 	case r.LeaseGrant != nil:
-		m.leases = append(m.leases, r.LeaseGrant.ID)
+		m.leases = maps.Clone(m.leases)
+		m.leases[r.LeaseGrant.ID] = r.LeaseGrant.TTL
 	case r.LeaseRevoke != nil:
 		err = m.revoke(r.LeaseRevoke.ID)
 	case r.Compaction != nil && r.Compaction.Revision <= m.compacted:
 		err = storeactor.ErrCompacted
+	case r.Compaction != nil && r.Compaction.Revision > m.revision:
+		err = storeactor.ErrFutureRevision
 	case r.Compaction != nil:
 		m.compacted = r.Compaction.Revision
 	default:
@@ -85,17 +105,13 @@ func (m *model) apply(r *pb.InternalRaftRequest) error {
 	return err
 }
 
-func (m *model) put(r *pb.PutRequest) error {
-	if r.Lease != 0 && !slices.Contains(m.leases, r.Lease) {
-		return storeactor.ErrLeaseNotFound
-	}
+func (m *model) put(r *pb.PutRequest) {
 	k := &m.keys[slotOf(r.Key)]
 	if k.version++; k.version == 1 {
 		k.created = m.revision + 1
 	}
 	k.value, k.modified, k.lease = string(r.Value), m.revision+1, r.Lease
 	m.events = append(m.events, event{slotOf(r.Key), *k})
-	return nil
 }
 
 func (m *model) delete(slot int) {
@@ -105,29 +121,68 @@ func (m *model) delete(slot int) {
 	}
 }
 
-// txn executes a transaction made by compareAndPut.
-func (m *model) txn(r *pb.TxnRequest) error {
-	if c := r.Compare[0]; m.keys[slotOf(c.Key)].value != string(c.GetValue()) {
-		return nil
+func (m *model) deleteRange(r *pb.DeleteRangeRequest) {
+	for slot := range m.keys {
+		if inRange(slot, r.Key, r.RangeEnd) {
+			m.delete(slot)
+		}
 	}
-	for _, op := range r.Success {
-		if err := m.put(op.GetRequestPut()); err != nil {
-			return err
+}
+
+// txn executes a transaction that compares versions or values for equality, and puts or deletes.
+func (m *model) txn(r *pb.TxnRequest) error {
+	ops := r.Success
+	for _, c := range r.Compare {
+		k := m.keys[slotOf(c.Key)]
+		if c.Target == pb.Compare_VERSION && k.version != c.GetVersion() ||
+			c.Target == pb.Compare_VALUE && k.value != string(c.GetValue()) {
+			ops = r.Failure
+		}
+	}
+	for _, op := range ops {
+		if id := op.GetRequestPut().GetLease(); id != 0 && m.leases[id] == 0 {
+			return storeactor.ErrLeaseNotFound
+		}
+	}
+	for _, op := range ops {
+		if put := op.GetRequestPut(); put != nil {
+			m.put(put)
+		} else {
+			m.deleteRange(op.GetRequestDeleteRange())
 		}
 	}
 	return nil
 }
 
 func (m *model) revoke(id int64) error {
-	i := slices.Index(m.leases, id)
-	if i < 0 {
+	if m.leases[id] == 0 {
 		return storeactor.ErrLeaseNotFound
 	}
-	m.leases = slices.Concat(m.leases[:i], m.leases[i+1:])
-	if m.keys[lockSlot].lease == id {
-		m.delete(lockSlot)
+	m.leases = maps.Clone(m.leases)
+	delete(m.leases, id)
+	for _, slot := range m.attached(id) {
+		m.delete(slot)
 	}
 	return nil
+}
+
+func (m *model) attached(lease int64) (slots []int) {
+	for slot, k := range m.keys {
+		if k.lease == lease {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// eventsIn returns the events of a range of keys, from one revision through another.
+func (m *model) eventsIn(key, end []byte, from, through int64) (events []event) {
+	for _, e := range m.events {
+		if from <= e.modified && e.modified <= through && inRange(e.slot, key, end) {
+			events = append(events, e)
+		}
+	}
+	return events
 }
 
 func (m *model) authorize(r *pb.InternalRaftRequest) error {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"filippo.io/age"
@@ -21,6 +20,7 @@ import (
 	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
@@ -41,46 +41,38 @@ const (
 	shortRetention   mutation = "retention cut to a quarter"
 	plaintextPart    mutation = "base uploaded without encryption"
 	stuckReadOnly    mutation = "uploads given up after a refusal"
+
+	unsyncedCommit    mutation = "database committed without a sync"
+	unconfirmedCommit mutation = "database committed without asking the WAL"
 )
 
-// caughtAt is where the search begins for bugs that the first seed misses. An outdated entry costs only time.
-var caughtAt = map[mutation]uint64{
-	staleReadIndex: 2, resentProposal: 10, droppedAtResync: 62, deposedRenewal: 54, halfInstalled: 113,
-	staleKey: 13, guessedTime: 13, stuckReadOnly: 53,
-}
+// skippedSync is the mutation in which one sync reports success and does nothing.
+func skippedSync(point disk.Point) mutation { return mutation("no " + syncOf(point)) }
 
-// TestMutations requires that each bug is caught within 200 seeds, and by the checker that is meant for it.
-func TestMutations(t *testing.T) {
-	for bug, checker := range map[mutation]invariant{
-		ackBeforeFsync: quorumDurability, staleReadIndex: linearizable, deposedRenewal: leaseHolds,
-		resentProposal: atMostOnce, halfInstalled: statesMatch, droppedAtResync: watchComplete,
-		alteredInArchive: archiveRestores,
-	} {
-		t.Run(string(bug), func(t *testing.T) { mustCatch(t, bug, checker, func(uint64) bool { return true }) })
+// mutateStorage applies the mutations of a new member's disk and database.
+func (w *world) mutateStorage(m *member) {
+	for _, point := range disk.Points() {
+		if w.bug == skippedSync(point) || w.bug == ackBeforeFsync && point == disk.Append {
+			m.disk.Break(point)
+		}
 	}
-	for bug, checker := range map[mutation]invariant{
-		staleKey: reportRestores, guessedTime: timeIsRight, shortRetention: pruningKeeps, plaintextPart: staysEncrypted,
-		stuckReadOnly: backupRecovers,
-	} {
-		t.Run(string(bug), func(t *testing.T) { mustCatch(t, bug, checker, isBackupSeed) })
+	if w.bug == unsyncedCommit {
+		options := m.databaseOptions()
+		options.NoSync = true
+		m.database = storeactor.NewModelFile(options)
 	}
 }
 
-func mustCatch(t *testing.T, bug mutation, checker invariant, tries func(seed uint64) bool) {
-	for i := range uint64(200) {
-		seed := *firstSeed + (max(caughtAt[bug], 1)-1+i)%200
-		if !tries(seed) {
-			continue
-		}
-		if f := simulate(t, seed, bug).failure; f != nil && f.invariant == checker {
-			if t.Logf("seed %d: %.200s", seed, f); !passed[seed] {
-				mustPass(t, seed)
-			}
-			return
-		}
+func (w *world) wrapCommitLog(log storeactor.CommitLog) storeactor.CommitLog {
+	if w.bug == unconfirmedCommit {
+		return confirmAll{}
 	}
-	t.Fatalf("no violation of %q in 200 seeds", checker)
+	return log
 }
+
+type confirmAll struct{}
+
+func (confirmAll) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
 
 // intercept applies the transport's mutations, and reports whether it has consumed the message.
 func (p *process) intercept(m *raftpb.Message) bool {

@@ -39,9 +39,8 @@ type member struct {
 	fault    diskFault
 	brokenAt time.Duration
 	// led is the last term in which the member was the leader.
-	led proto.Term
-	// watchFrom is the first revision that this member's watch client has not seen.
-	watchFrom int64
+	led      proto.Term
+	watchers []*watcher
 	// served is the highest revision that the member has published while serving.
 	served proto.Revision
 	// chainList and originFile are the archive actor's files.
@@ -52,6 +51,8 @@ type member struct {
 	mountPoint *volume
 	// clockError is how far the machine's wall clock is ahead.
 	clockError time.Duration
+	// clockBehind is how far the clock of all actors has been set back between starts.
+	clockBehind time.Duration
 }
 
 // process is one run of a member's program. It is the dispatcher, clock and transport of its actors.
@@ -87,6 +88,11 @@ type process struct {
 	searching *lifecycle.Client
 	// storeFailedAt is when a call to the object store last failed.
 	storeFailedAt time.Duration
+	// electedAt is when the process last became the leader.
+	electedAt time.Duration
+	// In crash runs, ready is set once raft has been ready, and batchEnds has the last index of each unpublished batch.
+	ready     bool
+	batchEnds []proto.Index
 }
 
 type waiter struct {
@@ -123,7 +129,7 @@ func (p *process) main() {
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
-		Random:  w.random.Float64,
+		Random: w.random.Float64, CommitLog: w.wrapCommitLog,
 		Fatal:   func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, m} },
 		Simulation: &node.Simulation{
@@ -139,7 +145,9 @@ func (p *process) main() {
 	life := p.troupe.Member
 	if life.Begin(p); life.AwaitServing(context.Background()) && !p.drained {
 		p.serving = true
-		w.spawn(p, p.watch)
+		for i := range p.watchers {
+			w.spawn(p, func() { p.watch(i) })
+		}
 	}
 	outcome := life.AwaitStopped(context.Background())
 	p.stopping = true
@@ -159,8 +167,20 @@ func (p *process) Stop(context.Context) error {
 	return nil
 }
 
-func (p *process) propose(r *pb.InternalRaftRequest) (*proto.Result, error) {
-	return ask(p, func(answer actors.Reply[*proto.Result]) error { return p.troupe.Raft.ProposeTo(r, answer) })
+// propose waits for the answer to a request. When the member sends the store's answer, the entry must be published.
+func (p *process) propose(r *pb.InternalRaftRequest) (result *proto.Result, err error) {
+	done := false
+	answer := actors.ReplyTo(func(value *proto.Result, failure error) {
+		result, err, done = value, failure, true
+		if e := p.w.applied[idOf(r)]; e != nil && errors.Is(err, e.err) && p.troupe.Store.State().Applied < e.index {
+			p.w.fail(truthfulAnswer, "%s answered entry %d before publishing it", p.Name, e.index)
+		}
+	})
+	if refusal := p.troupe.Raft.ProposeTo(r, answer); refusal != nil {
+		return nil, refusal
+	}
+	p.await(func() bool { return done })
+	return result, err
 }
 
 func (p *process) expelled(err error) {
@@ -193,9 +213,7 @@ func (p *process) exit(powerLoss bool, downtime time.Duration) {
 		w.note("exit during an install", p.member)
 	}
 	if powerLoss {
-		w.note("power loss", p.member)
-		p.disk.Crash(w.random.Uint64())
-		p.database = p.database.Crash(func(unsynced int) int { return w.random.IntN(unsynced + 1) })
+		p.losePower()
 	} else {
 		w.note("process exit", p.member)
 		p.disk.Kill()
@@ -207,7 +225,17 @@ func (p *process) exit(powerLoss bool, downtime time.Duration) {
 		c.release()
 	}
 	p.calls = nil
-	w.clock.AfterFunc(downtime, func() { w.start(p.member) })
+	if w.crashes == nil { // a crash run starts the member itself, after checking its disk
+		w.clock.AfterFunc(downtime, func() { w.start(p.member) })
+	}
+}
+
+// losePower drops or tears what was not synced.
+func (p *process) losePower() {
+	w := p.w
+	w.note("power loss", p.member)
+	p.disk.Crash(w.random.Uint64())
+	p.database = p.database.Crash(func(unsynced int) int { return w.random.IntN(unsynced + 1) })
 }
 
 // interrupt runs f now, or after the pause, or never if the process is dead.
@@ -229,7 +257,7 @@ func (p *process) resume() {
 	}
 }
 
-func (p *process) Now() time.Time { return p.w.clock.Now() }
+func (p *process) Now() time.Time { return p.w.clock.Now().Add(-p.clockBehind) }
 
 func (p *process) AfterFunc(d time.Duration, f func()) func() bool {
 	return p.w.clock.AfterFunc(d, func() { p.interrupt(f) })
@@ -325,14 +353,19 @@ func (p *process) call(name string, patience time.Duration, handler func() bool)
 			w.wake(client)
 		}
 	}}
-	p.calls = append(p.calls, c)
-	w.spawn(p, func() {
-		ok = p.serving && handler()
-		p.calls = slices.DeleteFunc(p.calls, func(other *call) bool { return other == c })
-		c.release()
-	})
+	p.handle(c, func() { ok = p.serving && handler() })
 	cancel := w.clock.AfterFunc(patience, c.release)
 	w.suspend()
 	cancel()
 	return ok
+}
+
+// handle runs a call's handler in a new task of p.
+func (p *process) handle(c *call, handler func()) {
+	p.calls = append(p.calls, c)
+	p.w.spawn(p, func() {
+		handler()
+		p.calls = slices.DeleteFunc(p.calls, func(other *call) bool { return other == c })
+		c.release()
+	})
 }

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
+	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -16,9 +18,6 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/cmd/node"
 	"troupe/proto"
-	"troupe/raftactor/disk"
-	"troupe/raftactor/disktest"
-	"troupe/storeactor"
 )
 
 // faultsPerRun come one and a half election timeouts apart on average.
@@ -46,6 +45,8 @@ type world struct {
 	forming *formingRun
 	// accidents is nil unless such members also meet accidents of volumes and names, and restore their archive.
 	accidents *accidentRun
+	// crashes is nil unless the run is about the crashes of a single member.
+	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
 	roundTrip, slowNetworkUntil time.Duration
 	priorities                  [membersMax]int
@@ -60,8 +61,8 @@ type world struct {
 
 	log            []*entry // by index
 	configurations []*proto.Membership
-	applied        map[uint64]*entry // by request ID
-	refused        map[uint64]error
+	applied        map[requestID]*entry
+	refused        map[requestID]error
 	leaders        map[proto.Term]*member
 	highestTerm    proto.Term
 	leases         []*lease
@@ -84,20 +85,27 @@ func (v *violation) String() string {
 	return fmt.Sprintf("%q violated at %v: %s", v.invariant, v.at, v.detail)
 }
 
-func newWorld(seed uint64, bug mutation) *world {
+// newWorld has no members yet. Each kind of run has its own stream of random numbers.
+func newWorld(t *testing.T, seed, stream uint64, bug mutation) *world {
+	cryptotest.SetGlobalRandom(t, seed)
 	clock := actorstest.NewManualClock()
 	w := &world{
-		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, 0xc1)), clock: clock, began: clock.Now()},
+		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, stream)), clock: clock, began: clock.Now()},
 		bug:       bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
-		applied: map[uint64]*entry{}, refused: map[uint64]error{},
+		applied: map[requestID]*entry{}, refused: map[requestID]error{},
 	}
 	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }
 	w.configure(seed)
+	return w
+}
+
+func simulateCluster(t *testing.T, seed uint64, bug mutation) *world {
+	w := newWorld(t, seed, 0xc1, bug)
 	size := 3
 	if w.oneIn(3) {
 		size = 5
 	}
-	// The kinds of run take turns, so that any runsDefault consecutive seeds have them all.
+	// The kinds of run take turns, so that any 72 consecutive seeds have them all.
 	if seed%4 == 0 {
 		w.planDiskRun(diskPlans[seed/4%uint64(len(diskPlans))])
 	}
@@ -114,6 +122,15 @@ func newWorld(seed uint64, bug mutation) *world {
 		w.planBackupRun(backupPlans[seed/8%uint64(len(backupPlans))])
 	}
 	w.found(size)
+	scratchDir := t.TempDir() // for the downloads of restores
+	defer w.close()
+	w.runTask(w.scenario)
+	if w.failure == nil && w.backups != nil {
+		w.auditBackup(scratchDir)
+	}
+	if w.failure == nil {
+		w.checkArchive(scratchDir)
+	}
 	return w
 }
 
@@ -123,20 +140,16 @@ var restoreSizes = [][2]int{{1, 3}, {3, 5}, {5, 3}}
 // found makes the machines of a new cluster.
 func (w *world) found(size int) {
 	w.members, w.founders = nil, nil
-	w.log = []*entry{{model: model{revision: 1, compacted: -1, authRevision: 1, hasRole: map[string]bool{}}}}
+	w.log = []*entry{{model: newModel()}}
 	w.leaders, w.highestTerm = map[proto.Term]*member{}, 0
 	for id := 1; id <= size+1; id++ {
-		m := &member{joiner: id > size, disk: disktest.New(w.random.Uint64()), watchFrom: 1}
-		m.ID, m.Name, m.PeerURLs = proto.MemberID(id), fmt.Sprint("m", id), []string{fmt.Sprint("http://127.0.0.1:", id)}
+		m := w.addMachine()
+		m.joiner, m.watchers = id > size, []*watcher{{key: keyOf(0), end: keyOf(lockSlot + 1), from: 1}}
 		if w.backups != nil {
 			m.flags = w.backups.flags
 		}
-		m.database = storeactor.NewModelFile(m.databaseOptions())
-		m.disk.SetSegmentBytes(w.segmentBytes)
-		if w.bug == ackBeforeFsync {
-			m.disk.Break(disk.Append)
-		}
-		if w.members = append(w.members, m); !m.joiner {
+		w.mutateStorage(m)
+		if !m.joiner {
 			w.founders = append(w.founders, m.Member)
 		}
 	}
@@ -201,7 +214,9 @@ func (w *world) startFounders() {
 }
 
 // chaotic reports whether faults of every kind are being injected.
-func (w *world) chaotic() bool { return w.faulty && w.disks == nil && w.network == nil }
+func (w *world) chaotic() bool {
+	return w.faulty && w.disks == nil && w.network == nil && w.crashes == nil
+}
 
 // breakAnything injects random faults under load.
 func (w *world) breakAnything() {
@@ -227,24 +242,25 @@ func (w *world) breakAnything() {
 	}
 }
 
-// run plays the scenario. Restores put their downloads into scratchDir.
-func (w *world) run(scratchDir string) {
+// play runs a main task, and ends the run.
+func (w *world) play(main func()) *world {
 	defer w.close()
+	w.runTask(main)
+	return w
+}
+
+// runTask runs a main task to its end, or to the first violation.
+func (w *world) runTask(main func()) {
 	done := false
 	w.spawn(nil, func() {
-		w.scenario()
+		main()
 		done = true
 	})
 	for !done && w.failure == nil {
-		if w.step(); w.steps > stepsMax {
+		w.step()
+		if w.steps > stepsMax {
 			w.fail(liveness, "the run does not end%s", w.describe())
 		}
-	}
-	if w.failure == nil && w.backups != nil {
-		w.auditBackup(scratchDir)
-	}
-	if w.failure == nil {
-		w.checkArchive(scratchDir)
 	}
 }
 
@@ -282,9 +298,15 @@ func (w *world) leader() *process { return w.leaders[w.highestTerm].process }
 func (p *process) leads() bool { return p.serving && p.troupe.Raft.Status().IsLeader() }
 
 func (w *world) describe() string {
+	if w.forming != nil {
+		return w.describeForming()
+	}
 	var text strings.Builder
 	for _, p := range w.processes() {
-		fmt.Fprintf(&text, "\n%s: dead %t, serving %t, watch from %d", p.Name, p.dead, p.serving, p.watchFrom)
+		fmt.Fprintf(&text, "\n%s: dead %t, serving %t", p.Name, p.dead, p.serving)
+		for _, v := range p.watchers {
+			fmt.Fprintf(&text, ", watch from %d", v.from)
+		}
 		if p.troupe != nil {
 			fmt.Fprintf(&text, ", %+v", *p.troupe.Raft.Status())
 		}

@@ -1,0 +1,76 @@
+package clustersim
+
+import (
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// spaceRetryMax is the WAL's longest pause between two attempts to get space.
+const spaceRetryMax = 5 * time.Second
+
+var fullDiskSuite = suite{simulate: simulateFullDisk, seeds: 18, coverage: []string{
+	"start on a full disk", "write refused for space", "writes resumed",
+}}
+
+func TestFullDisk(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the model keeps all the large values
+	total := fullDiskSuite.run(t)
+	least := min(total["start on a full disk"], total["write refused for space"], 2*total["writes resumed"])
+	if fullDiskSuite.mustCover() && least < 10 {
+		t.Error("the disk was not full often enough to show anything")
+	}
+}
+
+// simulateFullDisk is a crash run with large values, on a disk that counts bytes and fills up at any moment.
+func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
+	w := newCrashWorld(t, seed, bug)
+	m := w.members[0]
+	m.disk.SetSegmentBytes(1 << 20)
+	w.crashes.fills, w.crashes.valueBytes, m.watchers = true, 100<<10, nil
+	return w.play(func() {
+		for range 6 {
+			m.disk.SetSpace(-1)
+			if w.oneIn(2) && m.lastSegmentIsPreallocated() {
+				w.note("start on a full disk", m)
+				m.disk.SetSpace(w.random.Int64N(100))
+			}
+			p := w.startAlone(crashPlan{n: w.random.IntN(1000), after: w.oneIn(2)})
+			p.work(5)
+			p.freeSpace()
+			for range 8 {
+				m.disk.SetSpace([]int64{w.random.Int64N(100), w.random.Int64N(3 << 20), -1}[w.random.IntN(3)])
+				p.work(w.random.IntN(40))
+			}
+			if !p.dead && p.troupe.Raft.Status().LogFull {
+				p.freeSpace()
+			}
+			p.crash(!w.oneIn(3))
+		}
+	})
+}
+
+// lastSegmentIsPreallocated is false after a crash in the middle of a cut. A start then needs space.
+func (m *member) lastSegmentIsPreallocated() bool {
+	names, _ := m.disk.List(walDir) // none before the first start
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
+	return len(names) > 0 && int64(len(must(m.disk.ReadFile(walDir+"/"+slices.Max(names))))) >= m.disk.SegmentBytes()
+}
+
+// freeSpace requires that the member soon takes writes again, by itself.
+func (p *process) freeSpace() {
+	w, wasFull := p.w, !p.dead && p.troupe.Raft.Status().LogFull
+	p.disk.SetSpace(-1)
+	resumed := w.eventually(spaceRetryMax+time.Second, func() bool {
+		return p.dead || p.call("write", time.Minute, func() bool { return p.writeAlone(w.newPut()) != nil })
+	})
+	if !resumed {
+		w.fail(liveness, "there is space, and writes are refused")
+	}
+	p.awaitAnswers()
+	if wasFull && !p.dead {
+		w.note("writes resumed", p.member)
+	}
+}
