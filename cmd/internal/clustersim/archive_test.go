@@ -66,6 +66,15 @@ type archiveSource struct {
 	p *process
 }
 
+// Linearize ends with the turn in which the member falls behind. The daemon ends it from another goroutine, at a moment
+// that the seed does not decide.
+func (s archiveSource) Linearize(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s.p.cancelWhenBehind = append(s.p.cancelWhenBehind, cancel)
+	return s.Source.Linearize(ctx)
+}
+
 func (s archiveSource) Snapshot(ctx context.Context) (snapshotactor.Snapshot, error) {
 	snapshot, err := s.Source.Snapshot(ctx)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/node"
 	lifecycle "troupe/gateway/member"
+	"troupe/gateway/serving"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disktest"
@@ -88,6 +89,8 @@ type process struct {
 	searching *lifecycle.Client
 	// storeFailedAt is when a call to the object store last failed.
 	storeFailedAt time.Duration
+	// cancelWhenBehind ends the archive's linearizable reads.
+	cancelWhenBehind []context.CancelCauseFunc
 	// electedAt is when the process last became the leader.
 	electedAt time.Duration
 	// In crash runs, ready is set once raft has been ready, and batchEnds has the last index of each unpublished batch.
@@ -298,6 +301,12 @@ func (p *process) ScheduleJob(kind, _ string, run func()) {
 func (p *process) runTurn(turn func()) {
 	turn()
 	p.turns++
+	if p.troupe != nil && p.troupe.Serving.Behind() {
+		for _, cancel := range p.cancelWhenBehind {
+			cancel(serving.ErrTryElsewhere)
+		}
+		p.cancelWhenBehind = nil
+	}
 	p.checkPublished()
 	p.waiters = slices.DeleteFunc(p.waiters, func(v waiter) bool {
 		met := v.condition()

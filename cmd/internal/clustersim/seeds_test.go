@@ -101,17 +101,20 @@ func (s suite) run(t *testing.T) map[string]int {
 }
 
 func TestReplayDoesNotDependOnProcessors(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	for _, s := range []suite{clusterSuite, crashSuite} {
 		for i := range max(1, s.seedsToRun()/12) {
-			seed := *firstSeed + i
-			runtime.GOMAXPROCS(1)
-			a := s.simulate(t, seed, none)
-			runtime.GOMAXPROCS(8)
-			b := s.simulate(t, seed, none)
-			if a.trace.Sum64() != b.trace.Sum64() || a.steps != b.steps || !maps.Equal(a.count, b.count) {
-				t.Errorf("seed %d: trace %x in %d steps, then %x in %d", seed, a.trace.Sum64(), a.steps, b.trace.Sum64(), b.steps)
-			}
+			s.requireSameRun(t, *firstSeed+i)
 		}
+	}
+	clusterSuite.requireSameRun(t, 52) // a follower falls behind on a full disk
+}
+
+func (s suite) requireSameRun(t *testing.T, seed uint64) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	a := s.simulate(t, seed, none)
+	runtime.GOMAXPROCS(8)
+	b := s.simulate(t, seed, none)
+	if a.trace.Sum64() != b.trace.Sum64() || a.steps != b.steps || !maps.Equal(a.count, b.count) {
+		t.Errorf("seed %d: trace %x in %d steps, then %x in %d", seed, a.trace.Sum64(), a.steps, b.trace.Sum64(), b.steps)
 	}
 }
