@@ -92,8 +92,8 @@ func TestAccidentMutations(t *testing.T) {
 func TestCrashMutations(t *testing.T) {
 	mutants := []mutant{{unsyncedCommit, filesAgree, 1}, {unconfirmedCommit, filesAgree, 2}}
 	seeds := map[disk.Point]uint64{
-		disk.CreateFile: 20, disk.CreateDir: 4, disk.CreateParent: 6, disk.Confirm: 2, disk.CutTail: 2, disk.CutNew: 9,
-		disk.SnapDir: 2, disk.SnapRecord: 4,
+		disk.CreateFile: 20, disk.CreateDir: 4, disk.CreateParent: 8, disk.Confirm: 2, disk.CutTail: 2, disk.CutNew: 31,
+		disk.OpenDir: 3, disk.OpenParent: 3, disk.SnapDir: 2, disk.SnapRecord: 4,
 	}
 	for _, point := range disk.Points() {
 		switch point {
