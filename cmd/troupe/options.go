@@ -113,11 +113,8 @@ func (o *options) fill() {
 	}
 	c.MaxConcurrentStreams = cmp.Or(c.MaxConcurrentStreams, standard.MaxConcurrentStreams)
 	c.SnapshotCount = cmp.Or(c.SnapshotCount, standard.SnapshotCount)
-	c.BatchInterval = cmp.Or(c.BatchInterval, standard.BatchInterval)
 	c.BatchLimit = cmp.Or(c.BatchLimit, standard.BatchLimit)
 	c.CompactionBatchLimit = cmp.Or(c.CompactionBatchLimit, standard.CompactionBatchLimit)
-	c.CompactionSleep = cmp.Or(c.CompactionSleep, standard.CompactionSleep)
-	c.WatchProgressInterval = cmp.Or(c.WatchProgressInterval, standard.WatchProgressInterval)
 }
 
 // fillURLs gives an empty list its default.

@@ -369,27 +369,9 @@ func (c *Config) validateLimits() error {
 		positive("max-concurrent-streams", c.MaxConcurrentStreams),
 		positive("compaction-batch-limit", c.CompactionBatchLimit),
 		positive("backend-batch-limit", c.BatchLimit),
-		positive("backend-batch-interval", c.BatchInterval),
-		positive("watch-progress-notify-interval", c.WatchProgressInterval),
-		notNegative("compaction-sleep-interval", c.CompactionSleep),
-		notNegative("warning-unary-request-duration", c.WarningUnaryDuration),
-		notNegative("warning-apply-duration", c.WarningApplyDuration),
-		notNegative("downgrade-check-time", c.DowngradeCheckTime),
-		notNegative("raft-read-timeout", c.RaftReadTimeout),
-		notNegative("raft-write-timeout", c.RaftWriteTimeout),
-		notNegative("corrupt-check-time", c.CorruptCheckTime),
-		notNegative("discovery-dial-timeout", c.Discovery.DialTimeout),
-		notNegative("discovery-request-timeout", c.Discovery.RequestTimeout),
-		notNegative("discovery-keepalive-time", c.Discovery.KeepaliveTime),
-		notNegative("discovery-keepalive-timeout", c.Discovery.KeepaliveTimeout),
-		notNegative("grpc-keepalive-min-time", c.KeepaliveMinTime),
-		notNegative("grpc-keepalive-interval", c.KeepaliveInterval),
-		notNegative("grpc-keepalive-timeout", c.KeepaliveTimeout),
 		notNegative("max-wals", c.MaxWALs),
 		notNegative("max-snapshots", c.MaxSnapshots),
 		fatal.Mark(notNegative("max-learners", c.MaxLearners)),
-		require("compact-hash-check-time", c.CompactHashCheckTime, !c.CompactHashCheck || c.CompactHashCheckTime > 0,
-			"be >0"),
 		require("auto-defrag-percent", c.AutoDefragPercent, 0 <= c.AutoDefragPercent && c.AutoDefragPercent <= 99,
 			"be from 1 to 99, or 0 to turn it off"),
 		require("leader-priority", c.LeaderPriority, 0 <= c.LeaderPriority && c.LeaderPriority <= proto.LeaderPriorityMax,
@@ -398,6 +380,9 @@ func (c *Config) validateLimits() error {
 			c.FreelistType == freelistMap || c.FreelistType == FreelistArray, "be map or array"),
 		require("initial-cluster-state", c.InitialClusterState,
 			slices.Contains([]string{"new", "existing", StateAuto}, c.InitialClusterState), "be new, existing or auto"),
+	}
+	for _, f := range c.durationFlags() {
+		errs = append(errs, f.validate(f.name, *f.value))
 	}
 	if err := validatePrefixQuotas(c.PrefixQuotas); err != nil {
 		errs = append(errs, fmt.Errorf("--quota-prefix-bytes: %w", err))
