@@ -56,7 +56,8 @@ func (j *jwtTokens) identify(token string) (proto.Identity, error) {
 	v, ok := j.cache[token]
 	j.mu.RUnlock()
 	if !ok {
-		if v, ok = j.verify(token); ok {
+		v, ok = j.verify(token)
+		if ok {
 			j.remember(token, v)
 		}
 	}

@@ -21,7 +21,8 @@ type prefixQuotasValue struct{ o *options }
 
 func (v prefixQuotasValue) Set(s string) error {
 	for item := range strings.SplitSeq(s, ",") {
-		if item = strings.TrimSpace(item); item == "" {
+		item = strings.TrimSpace(item)
+		if item == "" {
 			continue
 		}
 		at := strings.LastIndexByte(item, '=') // a prefix may contain one

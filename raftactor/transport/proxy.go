@@ -26,7 +26,8 @@ func (d *proxyDialer) dial(ctx context.Context, via *url.URL, address string) (n
 	if err != nil {
 		direct = !direct
 		var otherErr error
-		if conn, otherErr = d.dialRoute(ctx, direct, via, address); otherErr != nil {
+		conn, otherErr = d.dialRoute(ctx, direct, via, address)
+		if otherErr != nil {
 			// Only the first error is wrapped: a firewall that refuses the other route does not mean that the peer is down.
 			return nil, fmt.Errorf("%w; %s", err, otherErr.Error())
 		}

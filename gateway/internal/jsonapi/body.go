@@ -91,7 +91,8 @@ func (b *body) Read(p []byte) (int, error) {
 	} else if b.untimed && b.text <= b.decoded {
 		return 0, err // a heartbeat between messages belongs to none
 	}
-	if b.read += int64(n); b.untimed && b.read-b.decoded > bodyBytesFree {
+	b.read += int64(n)
+	if b.untimed && b.read-b.decoded > bodyBytesFree {
 		b.untimed = false
 		b.extendTimeout()
 	} else if b.read-b.extended >= bodyStepBytes {
@@ -127,7 +128,8 @@ func (b *body) discard() {
 
 // extendTimeout restarts the timeout of a message that has one.
 func (b *body) extendTimeout() {
-	if b.extended = b.read; !b.untimed && !b.complete.Load() {
+	b.extended = b.read
+	if !b.untimed && !b.complete.Load() {
 		b.call.onLargeMessage()
 	}
 }
@@ -147,10 +149,12 @@ func (b *body) buffer(size int64) error {
 
 // reserve waits for the memory to decode a message that has arrived.
 func (b *body) reserve(size int64) error {
-	if size = max(size, b.reserved); size <= bodyBytesFree {
+	size = max(size, b.reserved)
+	if size <= bodyBytesFree {
 		return nil
 	}
-	if b.reserved = size; b.memory.Admit(size) {
+	b.reserved = size
+	if b.memory.Admit(size) {
 		return nil
 	}
 	b.call.onPause() // the wait is not the client's fault
@@ -214,7 +218,8 @@ func (b *body) advance() {
 		b.call.onMessage()
 	}
 	previous := b.decoded
-	if b.decoded = b.start + b.decoder.InputOffset(); b.decoded-previous > bodyBytesFree {
+	b.decoded = b.start + b.decoder.InputOffset()
+	if b.decoded-previous > bodyBytesFree {
 		ahead, _ := io.ReadAll(b.decoder.Buffered()) // reads from memory
 		b.decoder, b.start, b.unread = nil, b.decoded, append(ahead, b.unread...)
 	}
