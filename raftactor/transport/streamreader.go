@@ -30,6 +30,7 @@ func (p *peer) readStreams(kind codec.Kind) {
 			if err != nil && !errors.Is(err, errUnknownSender) {
 				p.status.failed(err)
 			}
+			p.status.tried.Store(true)
 		})
 		<-over
 	}

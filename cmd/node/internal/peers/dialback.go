@@ -21,9 +21,10 @@ const dialBackMax = 90 * time.Second
 // a DNS cache still has its old one. If m2 is restarted now, m2 and m3 cannot dial each other, and stopping m1 loses
 // the quorum. m3 therefore fails /readyz until every voter that it reaches has dialed it.
 //
-// The wait must cause no outage itself. It refuses no request, and a voter that is down or cut off does not count. The
-// leader does not wait, so a cluster with a quorum has a ready member, also after all have restarted. A firewall may
-// block one direction for good, so the wait ends after dialBackMax. Once over, it does not begin again.
+// The wait must cause no outage itself. It refuses no request, and a voter that is down or cut off counts only until
+// the first dial has failed. The leader does not wait, so a cluster with a quorum has a ready member, also after all
+// have restarted. A firewall may block one direction for good, so the wait ends after dialBackMax. Once over, it does
+// not begin again.
 type DialBack struct {
 	// OneWay is transport.Transport.OneWay.
 	OneWay func(proto.MemberID) bool
