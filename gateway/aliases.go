@@ -15,7 +15,8 @@ import (
 
 // The interfaces through which the gateway uses the actors, and their values.
 type (
-	// Raft proposes entries and confirms reads. *raftactor.Client satisfies it.
+	// Raft proposes entries and confirms reads. *raftactor.Client satisfies it. A type that embeds the client, and does
+	// not wrap Propose, should declare an empty method TracksProposals, which makes writes cheaper.
 	Raft = upstream.Raft
 	// Store reads the published state; see StoreRoom.
 	Store = upstream.Store

@@ -196,6 +196,7 @@ func TestChart(t *testing.T) {
 	load.check(t)
 
 	load.stop()
+	s.continueFromASurvivor(load)
 	s.loseEverythingAndRestore(load)
 	s.goBack(load)
 	if denials.Load() == 0 {
@@ -240,6 +241,22 @@ func (s *site) replaceCorrupt(load *writer) {
 	}
 }
 
+func (s *site) continueFromASurvivor(load *writer) {
+	before := s.wantVoters(3)
+	s.shell("kubectl exec troupe-1 -- troupectl get any") // it now has every write
+	s.shell("kubectl delete pvc data-troupe-0 data-troupe-2 --wait=false; kubectl delete pods troupe-0 troupe-2\n" +
+		"until kubectl get pods troupe-0 troupe-2; do sleep 1; done")
+	s.follow("Continue from a survivor", "SURVIVOR=troupe-1")
+	s.shell(`until [ "$(kubectl exec troupe-1 -- troupectl member list | grep -c ', started,.*false$')" = 3 ]; do
+  sleep 2
+done`)
+	s.awaitReady(3)
+	if after := s.wantVoters(3); after["troupe-1"] != before["troupe-1"] || after["troupe-0"] == before["troupe-0"] {
+		s.t.Fatalf("the members were %v, and are %v", before, after)
+	}
+	load.verify(s.t)
+}
+
 func (s *site) loseEverythingAndRestore(load *writer) {
 	t := s.t
 	last := load.mark(t, "last")
@@ -272,6 +289,7 @@ func (s *site) goBack(load *writer) {
 	kept := load.mark(s.t, "kept")
 	load.mark(s.t, "undone")
 	s.awaitBackup("undone")
+	s.follow("Check the backup", "URL='"+backupURL+"'")
 	s.follow("Go back in time", fmt.Sprint("MOMENT=", kept.Revision))
 	s.wantVoters(3)
 	load.verify(s.t)

@@ -83,7 +83,7 @@ groups:
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "The member has rejoined without data, and is still catching up. The cluster has one voter less."
+          summary: "The member has joined without data, and does not vote yet. Run troupectl doctor."
       - alert: TroupeDataWithheld
         expr: troupe_member_state{job=~".*troupe.*",state="withheld"} == 1
         for: 1m
