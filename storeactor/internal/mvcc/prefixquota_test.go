@@ -84,7 +84,7 @@ func (c *counter) step() bool {
 
 // Writes, compactions and restarts come in the middle of counts. The use is never too low, and exact at rest.
 func TestPrefixQuota_UseEqualsTheKeyspaceReport(t *testing.T) {
-	quotas := []keyspace.PrefixQuota{{"a/", 1}, {"a/b/", 1}, {"c", 1}}
+	quotas := []keyspace.PrefixQuota{{Prefix: "a/", Limit: 1}, {Prefix: "a/b/", Limit: 1}, {Prefix: "c", Limit: 1}}
 	for seed := range uint64(10) {
 		r, random := newRig(t), rand.New(rand.NewPCG(seed, 37))
 		r.m.SetPrefixQuotas(quotas)
@@ -123,7 +123,7 @@ func TestPrefixQuota_CountsOnlyWhenItMust(t *testing.T) {
 	if r.put("a/k", "v"); r.m.State().PrefixQuotas != nil || r.m.NextPrefixCount() != nil {
 		t.Fatal("a store without quotas keeps a tally")
 	}
-	r.m.SetPrefixQuotas([]keyspace.PrefixQuota{{"a/", 1}})
+	r.m.SetPrefixQuotas([]keyspace.PrefixQuota{{Prefix: "a/", Limit: 1}})
 	if r.put("a/other", "v"); r.m.State().PrefixQuotas[0].Known {
 		t.Error("the use is known before a count")
 	}
