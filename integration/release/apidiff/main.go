@@ -130,12 +130,20 @@ func isUnusedImport(e packages.Error) bool {
 }
 
 // undoMoves gives each type that old declared, and that current only aliases, its old package and name back.
-// The library matches types by these, and looks only into the types of the package that it compares.
+// The library matches types by these, and looks only into the types of the package that it compares. An
+// internal type that old aliased counts as declared by old, because programs know it by that name alone.
 func undoMoves(old, current *types.Package) {
 	for _, name := range old.Scope().Names() {
 		declared, ok := old.Scope().Lookup(name).(*types.TypeName)
-		if !ok || declared.IsAlias() || !declared.Exported() {
+		if !ok || !declared.Exported() {
 			continue
+		}
+		if declared.IsAlias() {
+			target, ok := types.Unalias(declared.Type()).(*types.Named)
+			if !ok || target.Obj().Pkg() == nil || !strings.Contains(target.Obj().Pkg().Path(), "/internal/") {
+				continue
+			}
+			*target.Obj() = *types.NewTypeName(declared.Pos(), old, name, target)
 		}
 		alias, ok := current.Scope().Lookup(name).(*types.TypeName)
 		if !ok {

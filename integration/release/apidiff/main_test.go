@@ -73,3 +73,13 @@ func TestBreaks_OnlyTheVersionMayChangeItsValue(t *testing.T) {
 		t.Errorf("got %q and error %v, want only the change of Other", found, err)
 	}
 }
+
+func TestBreaks_AnInternalTypeIsKnownByItsAlias(t *testing.T) {
+	old := module(t, aliases, declarations)
+	for internal, want := range map[string]int{declarations: 0, strings.Replace(declarations, "Field int", "", 1): 1} {
+		renamed := module(t, strings.Replace(aliases, "moved.T", "moved.U", 1), strings.ReplaceAll(internal, "T", "U"))
+		if found, err := breaks(old, renamed); err != nil || len(found) != want {
+			t.Errorf("%s: got %q and error %v, want %d changes", internal, found, err, want)
+		}
+	}
+}
