@@ -81,6 +81,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		client.CountAs(&h.Admission.Limits.JSON)
 	}
 	c := &call{handler: h, route: h.routes[r.URL.Path], onMessage: func() {}}
+	c.yield()
 	c.body = body{call: c, from: r.Body, memory: h.Admission.Session(request).Reservation(admission.JSONBody)}
 	c.body.untimed = c.route.ClientStreams
 	defer c.body.memory.Release()
@@ -90,6 +91,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer c.end(nil)
 	defer context.AfterFunc(request, func() {
 		if h.Lifetime.Err() == nil {
+			c.yield()
 			c.body.reading.Lock()
 			defer c.body.reading.Unlock()
 		}
