@@ -11,8 +11,28 @@ import (
 // endsPerYield is how many streams end together.
 const endsPerYield = 64
 
-// ending is shared by the process, as Go's run queue is.
-var ending sync.Mutex
+// These are shared by the process, as Go's run queue is.
+var (
+	ending   sync.Mutex
+	yielding = make(chan struct{}, 4)
+)
+
+// Yield lets other goroutines run before a stream opens or ends, which is costly. If thousands did that at once, each
+// step of every other call, and each message from a peer, would wait behind them in Go's run queue. So only a few
+// callers are in that queue, and the others sleep.
+func Yield() {
+	yielding <- struct{}{}
+	runtime.Gosched()
+	<-yielding
+}
+
+// YieldIfCrowded is Yield on a connection with many streams, which its client may cancel all at once. New streams must
+// call it too, or they could open faster than the old ones end.
+func (s *Session) YieldIfCrowded() {
+	if s.Streams() > endsPerYield {
+		Yield()
+	}
+}
 
 // AddStream counts an open stream until RemoveStream.
 func (s *Session) AddStream(stream context.Context, end context.CancelCauseFunc) {

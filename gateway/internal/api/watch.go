@@ -19,6 +19,7 @@ import (
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
 // actor behind upstream.WatchStream.
 func (s *Server) watch(stream *stream) error {
+	stream.session.YieldIfCrowded()
 	watches, err := s.cfg.Guard.OpenWatch(stream.ctx)
 	if err != nil {
 		return err
@@ -37,6 +38,7 @@ func (s *Server) watch(stream *stream) error {
 	var frame upstream.WatchFrame
 	var pinned *admission.Reservation // for a revision that is being sent in fragments
 	defer func() { pinned.Release() }()
+	defer stream.session.YieldIfCrowded()
 	for {
 		frame, err = watches.NextWith(stream.ctx, &reserver)
 		if errors.Is(err, io.EOF) {

@@ -39,6 +39,13 @@ type call struct {
 	sending atomic.Pointer[admission.Reservation]
 }
 
+// yield comes before a stream opens or ends.
+func (c *call) yield() {
+	if c.route.ServerStreams {
+		admission.Yield()
+	}
+}
+
 // wrote records that the client has read more of the response.
 func (c *call) wrote() { c.sending.Load().Progress() }
 
