@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/semaphore"
 
 	"troupe/actors"
 	"troupe/actors/actorstest"
@@ -73,7 +74,8 @@ func newStage(t *testing.T, edits ...func(*Config)) *stage {
 		File: s.file, Restored: restored, Log: storetest.ConfirmingLog{}, LeaseTTLMin: 2, QuotaBytes: -1,
 		Logger: zerolog.Nop(),
 	}
-	s.client = &Client{backend: s.backend, out: &published{}}
+	s.client = &Client{backend: s.backend, out: &published{}, hashing: semaphore.NewWeighted(callersMax),
+		defragmenting: semaphore.NewWeighted(callersMax)}
 	state := s.client.State
 	cfg.Notify = Notify{
 		Leases:  func(c []proto.LeaseChange) { s.say("leases %d at %d", len(c), state().Applied) },

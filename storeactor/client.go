@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/semaphore"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -81,7 +82,13 @@ type Client struct {
 	// file is only asked for its disk's free space.
 	file  File
 	clock actors.Clock
+	// hashing and defragmenting make callers wait instead of meeting the backend's bounds. Those are then reached only
+	// by requests whose callers have left.
+	hashing, defragmenting *semaphore.Weighted
 }
+
+// callersMax is half of each of those bounds.
+const callersMax = backend.HashesWaitingMax / 2
 
 // Spawn starts the store and the backend. The restored state is published before it returns; a compaction that an
 // earlier process did not finish goes on.
@@ -103,7 +110,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault)}
+	c := &Client{out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault),
+		hashing: semaphore.NewWeighted(callersMax), defragmenting: semaphore.NewWeighted(callersMax)}
 	c.file = cfg.File
 	_, c.installable = cfg.File.(dbfile.Installer)
 	start, err := c.reserve(sys, &cfg, m)
@@ -270,6 +278,10 @@ func (c *Client) Hash(ctx context.Context) (HashResult, error) {
 }
 
 func (c *Client) hash(ctx context.Context, request backend.HashRequest) (HashResult, error) {
+	if c.hashing.Acquire(ctx, 1) != nil {
+		return HashResult{}, context.Cause(ctx)
+	}
+	defer c.hashing.Release(1)
 	request.Left = func() error { return context.Cause(ctx) }
 	for {
 		r := new(request)
@@ -290,6 +302,10 @@ func (c *Client) hash(ctx context.Context, request backend.HashRequest) (HashRes
 // calls. Errors, after which the file is as before: ErrDiskFull, ErrDefragmentationsWaiting, ErrViewCutOff (the file
 // had to grow beyond its address space; try again), the context's cause, actors.ErrStopped.
 func (c *Client) Defragment(ctx context.Context) error {
+	if c.defragmenting.Acquire(ctx, 1) != nil {
+		return context.Cause(ctx)
+	}
+	defer c.defragmenting.Release(1)
 	m := &backend.DefragmentFile{Reply: actors.NewReply[struct{}]()}
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
 		return err
