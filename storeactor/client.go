@@ -29,6 +29,9 @@ type Config struct {
 	Restored *Restored
 	// Log confirms what may be committed to the file.
 	Log CommitLog
+	// Damaged, if set, is called once, from any goroutine, when the database turns out to be damaged. It must not wait.
+	// From then on the store fails all requests with ErrFileDamaged, and applies and commits nothing.
+	Damaged func(error)
 	// Notify is whom to tell.
 	Notify Notify
 	// LoadAuth builds the auth policy from the records of the three auth buckets, at the start and after an install.

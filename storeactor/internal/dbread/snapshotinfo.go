@@ -108,6 +108,8 @@ type DatabaseInfo struct {
 	Revision proto.Revision
 	Leases   int
 	Alarms   []codec.Alarm
+	// Verified reports that checksums cover all records. It is false if another program wrote last.
+	Verified bool
 	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
 	TornHeader bool
 	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.
