@@ -124,10 +124,10 @@ func (d Dir) SecondWAL(db raftactor.DatabaseState) *raftactor.Recovered {
 // --wal-dir leaves one. So does copying the WAL to its own volume, but then the two tell the same history.
 func (d Dir) MatchBoth(wal, second *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if err := Match(wal, db); err != nil || second == nil {
-		return err
+		return d.confirm(err, wal, db)
 	}
 	// The .snap file ties the second WAL to this database's directory.
-	found, err := d.inSnapDir(fmt.Sprintf("%016x-%016x.snap", uint64(second.Start.Term), uint64(second.Start.Index)))
+	found, err := d.inSnapDir(SnapFile(second))
 	if err != nil || !found {
 		return err
 	}

@@ -50,7 +50,7 @@ func checkLoneWAL(cfg *config.Config, log zerolog.Logger) error {
 		return err
 	}
 	advice := fmt.Sprintf("to start as a new member, remove the *.wal files from %s", config.WalDirOf(cfg))
-	if err := walmatch.Match(wal, empty); err != nil {
+	if err := dirOf(cfg, disk.ReadOnly()).MatchBoth(wal, nil, empty); err != nil {
 		return fmt.Errorf("the database %s is missing, but %s holds the WAL of member %s: %w. Check --data-dir and that "+
 			"its volume is mounted; %s. If the database is lost: %s", config.FilePathOf(cfg), config.WalDirOf(cfg),
 			wal.Meta.Member, err,
