@@ -22,7 +22,12 @@ type (
 	Recovered = wal.Recovered
 	// LogDamage reports the file, offset and kind of a corruption. It wraps ErrLogDamaged.
 	LogDamage = wal.LogDamage
+	// SalvagedLog is what can be read from a damaged WAL.
+	SalvagedLog = wal.Salvaged
 )
+
+// SyncPointFile is the file in the WAL directory that says how far the WAL was synced.
+const SyncPointFile = wal.SyncPointFile
 
 // Errors of the WAL and .snap files. They prevent a start and never reach a client.
 var (
@@ -74,6 +79,14 @@ func OpenLogWithin(d Disk, dir string, applied proto.Index, m Memory, accept fun
 func InspectLog(d Disk, dir string, applied proto.Index) (*Recovered, error) {
 	return wal.Inspect(d, dir, applied)
 }
+
+// SalvageLog reads the entries after an index from a WAL, and skips what is damaged. It changes nothing.
+func SalvageLog(d Disk, dir string, after proto.Index) (*SalvagedLog, error) {
+	return wal.Salvage(d, dir, after)
+}
+
+// LastLogWriter returns whose WAL was last synced in dir, even if its segments are gone. It is zero if that is unknown.
+func LastLogWriter(d Disk, dir string) LogMeta { return wal.LastWriter(d, dir) }
 
 // SaveSnapFile writes a .snap file atomically and durably. It may be retried after an error for which disk.Full holds.
 func SaveSnapFile(d Disk, dir string, s *raftpb.Snapshot) error { return wal.SaveSnapFile(d, dir, s) }

@@ -3,7 +3,9 @@ package walmatch
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
+	"troupe/cmd/internal/shellword"
 	"troupe/raftactor"
 	"troupe/storeactor"
 )
@@ -30,9 +32,35 @@ func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseS
 	return err
 }
 
+// LostWAL is for a WAL directory without segments. It returns an error for which IsDamage holds if a member of this
+// database last synced its WAL there, which rules out a wrong flag and a missing mount. Otherwise it returns nil.
+func (d Dir) LostWAL(db raftactor.DatabaseState) error {
+	writer := raftactor.LastLogWriter(d.Disk, d.WALDir())
+	if db.Membership.Member(writer.Member) == nil || JustRestored(db) || d.SecondWAL(db) != nil {
+		return nil
+	}
+	return lostError{fmt.Errorf("the WAL is missing or empty: %s has lost the *.wal files of member %s", d.WALDir(),
+		writer.Member)}
+}
+
+// SalvageCommand returns the shell command that saves what is readable into a new directory.
+func (d Dir) SalvageCommand() string {
+	word := func(path, suffix string) string {
+		if absolute, err := filepath.Abs(path); err == nil {
+			path = absolute
+		}
+		return shellword.Quote(path + suffix)
+	}
+	command := "troupectl data salvage " + word(d.Data, "") + " --output-dir " + word(d.Data, ".salvaged")
+	if d.WAL != "" {
+		command += " --wal-dir " + word(d.WAL, "")
+	}
+	return command
+}
+
 // wrote reports whether the WAL is known to be that of the data directory.
 func (d Dir) wrote(wal *raftactor.Recovered) bool {
-	if d.WAL == "" || sameDirectory(d.WAL, d.DefaultWAL()) {
+	if !d.SeparateWAL() {
 		return true
 	}
 	found, err := d.inSnapDir(SnapFile(wal))

@@ -7,6 +7,7 @@ package walmatch
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,6 +36,15 @@ func (d Dir) Snap() string { return filepath.Join(d.Data, "member", "snap") }
 
 // DefaultWAL returns the WAL directory of a member without --wal-dir.
 func (d Dir) DefaultWAL() string { return filepath.Join(d.Data, "member", "wal") }
+
+// SeparateWAL reports whether the WAL is elsewhere than in DefaultWAL.
+func (d Dir) SeparateWAL() bool { return d.WAL != "" && !sameDirectory(d.WAL, d.DefaultWAL()) }
+
+// WALDir returns the directory of the WAL.
+func (d Dir) WALDir() string { return cmp.Or(d.WAL, d.DefaultWAL()) }
+
+// Database returns the path of the database.
+func (d Dir) Database() string { return filepath.Join(d.Snap(), "db") }
 
 // JustRestored reports whether a restore wrote the database and no entry has been applied to it since. A new cluster's
 // database is at the same position after its bootstrap entries, but has no cluster version yet.
@@ -80,8 +90,8 @@ func Match(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 			"copy: failed to find database snapshot file (snap: snapshot file doesn't exist)",
 			raftactor.ErrFileBehindLog, db.Index, wal.Start.Index)
 	case db.Index > wal.Last():
-		return fmt.Errorf("%w: the database is at index %d, but the WAL ends at %d: entries are missing (a crash of etcd "+
-			"can leave this; then start etcd once more and stop it cleanly)", raftactor.ErrFileAheadOfLog, db.Index, wal.Last())
+		return fmt.Errorf("%w: the database is at index %d, but the WAL ends at %d: entries are missing",
+			raftactor.ErrFileAheadOfLog, db.Index, wal.Last())
 	case db.Index > 0 && len(m.Members) == 0:
 		return errors.New("the database has no members")
 	case Overtaken(wal, db) && uint64(db.Index) <= wal.HardState.GetCommit():
@@ -110,7 +120,7 @@ func onlyConfChanges(wal *raftactor.Recovered, index proto.Index) bool {
 // SecondWAL returns the WAL in DefaultWAL if the member runs with another one and the database matches it too. It
 // returns nil for a leftover that is outdated, damaged or from another cluster.
 func (d Dir) SecondWAL(db raftactor.DatabaseState) *raftactor.Recovered {
-	if d.WAL == "" || db.Index == 0 || sameDirectory(d.WAL, d.DefaultWAL()) {
+	if db.Index == 0 || !d.SeparateWAL() {
 		return nil
 	}
 	second, err := raftactor.InspectLog(d.Disk, d.DefaultWAL(), db.Index)

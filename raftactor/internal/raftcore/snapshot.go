@@ -68,10 +68,12 @@ func (c *Core) onSnapshotSaved(index proto.Index) {
 	c.snapshotForPass()
 }
 
-// snapshotForSpace takes a snapshot before it is due when the disk is full and that gives back a segment.
+// snapshotForSpace takes a snapshot before it is due when the disk is full or the WAL is damaged, and that gives back
+// a segment.
 func (c *Core) snapshotForSpace() {
 	m := c.checkpoint
-	if c.room.Full && c.room.Release > 0 && m != nil && m.Index >= c.room.Release && m.Index > c.snapshotIndex {
+	wanted := c.room.Full || c.room.Damaged
+	if wanted && c.room.Release > 0 && m != nil && m.Index >= c.room.Release && m.Index > c.snapshotIndex {
 		c.takeSnapshot(m)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path"
 	"slices"
+	"syscall"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -131,6 +132,9 @@ func (r *Reader) scan(name string, s *selection) error {
 	err = s.scan(file, name)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = s.scan(file, name) // a cut has truncated the preallocated space, which happens once
+	}
+	if errors.Is(err, syscall.EIO) {
+		err = &LogDamage{File: name, Offset: s.at.offset, Reason: err.Error()} // a bad sector stays unreadable
 	}
 	return errors.Join(err, file.Close())
 }

@@ -44,9 +44,11 @@
 // Reading has three layers: scan.go splits a segment into frames, read.go verifies checksums, and replay.go reduces
 // the records to the newest valid snapshot record, the entries after it and the hard state.
 //
-// An invalid record in the last segment is a torn write if the file ends inside it or its part of some 512-byte sector
-// is all zeros. Open copies that segment to NAME.broken and truncates it. Any other invalid record, and any sequence
-// of records that raft cannot have produced, is reported as a [LogDamage] and left unchanged.
+// An invalid record in the last segment is a torn write if the file ends inside it, if its part of some 512-byte sector
+// is all zeros, or if nothing from there on resembles a record. Open copies that segment to NAME.broken and truncates
+// it, unless synced.go shows that the record had been synced. Open also passes over damage in the segments before the
+// last snapshot, and an empty segment that never held a record. Any other invalid record, and any sequence of records
+// that raft cannot have produced, is reported as a [LogDamage] and left unchanged. [Salvage] reads past it.
 //
 // # Snapshot files
 //

@@ -38,10 +38,9 @@ type LogDamage struct {
 	HidesApplied bool
 }
 
-// Error names the place, the reason and what an operator can do.
+// Error names the place and the reason.
 func (d *LogDamage) Error() string {
-	return fmt.Sprintf("%v: file %s, offset %d: %s; restore this member from a snapshot, or remove it from the cluster "+
-		"and add it again with an empty data directory", ErrDamaged, d.File, d.Offset, d.Reason)
+	return fmt.Sprintf("%v: file %s, offset %d: %s", ErrDamaged, d.File, d.Offset, d.Reason)
 }
 
 // Unwrap makes errors.Is(err, ErrDamaged) true.

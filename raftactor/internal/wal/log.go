@@ -44,6 +44,11 @@ type Log struct {
 	segments []segment
 	// released are closed and unlocked, and stay on disk until Purge.
 	released []segment
+	// empty follow the last segment and never held a record. Open deletes them.
+	empty []segment
+	// soundFrom is the number of the first segment after all that were abandoned.
+	soundFrom uint64
+	recorder  syncRecorder
 
 	// spare is the next segment, prepared ahead of need; nil when there is none.
 	spare disk.File
@@ -112,14 +117,21 @@ func (l *Log) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
 		l.encoder.entry(entry)
 		l.last = index
 	}
+	if len(entries) > 0 {
+		l.advanceSyncPoint()
+	}
 	if hs == nil || hs.GetTerm() == 0 && hs.GetVote() == 0 && hs.GetCommit() == 0 {
 		return nil
 	}
 	if err := l.ensureSpace(EntryOverheadBytes); err != nil {
 		return err
 	}
+	voted := hs.GetTerm() != l.state.term || hs.GetVote() != l.state.vote
 	l.state.set(hs)
 	l.encoder.hardState(l.state.term, l.state.vote, l.state.commit)
+	if voted {
+		l.advanceSyncPoint()
+	}
 	return nil
 }
 
@@ -171,7 +183,7 @@ func (l *Log) Flush() error {
 	if cap(l.encoder.buf) > writeBufferBytesKept {
 		l.encoder.buf = nil
 	}
-	if l.offset >= l.segmentBytes && l.mayCut() {
+	if (l.offset >= l.segmentBytes || l.tailAbandoned()) && l.mayCut() {
 		return l.cut()
 	}
 	return nil
@@ -186,6 +198,7 @@ func (l *Log) SyncAt(point disk.Point) error {
 		return err
 	}
 	if !l.unsynced {
+		l.recorder.synced() // by a cut
 		return nil
 	}
 	done := l.meter.StartSync()
@@ -194,6 +207,7 @@ func (l *Log) SyncAt(point disk.Point) error {
 	}
 	done()
 	l.unsynced = false
+	l.recorder.synced()
 	return nil
 }
 
@@ -221,6 +235,7 @@ func (l *Log) AppendSnapshotWithState(r SnapshotRecord, hs *raftpb.HardState) er
 	if err := l.Append(hs, nil); err != nil {
 		return err
 	}
+	l.advanceSyncPoint()
 	return l.SyncAt(disk.SnapRecord)
 }
 
@@ -319,6 +334,7 @@ func (l *Log) Close() error {
 		err = l.Sync()
 		l.dropSpare()
 	}
+	l.recorder.close()
 	err = errors.Join(err, closeSegments(l.segments))
 	if l.failed == nil {
 		l.failed = errLogClosed

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"path"
 	"slices"
 
@@ -33,6 +34,8 @@ type Recovered struct {
 	Repaired bool
 	// Uncopied means that the disk was too full for the .broken copy.
 	Uncopied bool
+	// Harmless is damage in segments that hold nothing that a start needs.
+	Harmless []*LogDamage
 }
 
 // Last returns the index of the last entry, or After if there is none.
@@ -80,7 +83,7 @@ func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error
 // error without having written anything.
 func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64, accept func(*Recovered) error) (*Log,
 	*Recovered, error) {
-	log, recovered, err := loadNewest(d, dir, omission{applied: applied, appliedBytes: appliedBytes})
+	log, recovered, err := load(d, dir, omission{applied: applied, appliedBytes: appliedBytes}, openSegmentsMin)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -99,11 +102,7 @@ func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint6
 // Inspect reads a log as Open does, but reads every segment and writes nothing: Repaired means that Open would truncate
 // its tail.
 func Inspect(d disk.Disk, dir string, applied proto.Index) (*Recovered, error) {
-	segments, err := listSegments(d, dir)
-	if err != nil {
-		return nil, err
-	}
-	log, recovered, err := loadSegments(d, dir, segments, omission{applied: applied, appliedBytes: AppliedBytesMax})
+	log, recovered, err := load(d, dir, omission{applied: applied, appliedBytes: AppliedBytesMax}, math.MaxInt)
 	if err != nil {
 		return nil, err
 	}
@@ -128,6 +127,9 @@ func loadSegments(d disk.Disk, dir string, segments []segment, omit omission) (*
 		return nil, nil, errors.Join(err, closeSegments(segments))
 	}
 	recovered.Repaired = reader.torn
+	if err := checkSyncPoint(d, dir, &segments[len(segments)-1], reader.valid, recovered); err != nil {
+		return nil, nil, errors.Join(err, closeSegments(segments))
+	}
 	log := &Log{
 		disk: d, dir: dir, meta: reader.meta, segmentBytes: segmentBytesOf(d), segments: segments, meter: noMeter{},
 		offset: reader.end, last: recovered.Last(), encoder: recordEncoder{crc: reader.crc},
@@ -144,8 +146,8 @@ type logReader struct {
 	meta    []byte // data of the metadata records, nil before the first
 	// segment is the position of the current segment in the list.
 	segment int
-	// end is the offset in the last segment after the last valid record.
-	end int64
+	// valid is the offset in the last segment after the last valid record, and end that after the last one to keep.
+	valid, end int64
 	// torn means that the last segment must be truncated at end.
 	torn bool
 }
@@ -164,6 +166,7 @@ func (l *logReader) read(segments []segment) (*Recovered, error) {
 			return nil, err
 		}
 	}
+	l.valid = scanner.offset
 	l.end = scanner.offset
 	if place, ok := l.collect.cutAt(l.segment); ok {
 		l.end, l.crc, l.torn = place.offset, place.crc, true
@@ -183,6 +186,10 @@ func (l *logReader) readSegment(s *segmentScanner) error {
 	for count := 0; ; count++ {
 		raw, frame, v, err := s.next()
 		if damage, ok := errors.AsType[*LogDamage](err); ok {
+			if s.last && count >= 2 && s.onlyForeignBytes() {
+				l.torn = true
+				return nil
+			}
 			l.qualify(damage, raw, count == 0)
 		}
 		if err != nil {

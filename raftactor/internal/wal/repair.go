@@ -18,6 +18,9 @@ func (l *Log) resume(torn bool) (uncopied bool, err error) {
 			return false, fmt.Errorf("remove an unfinished segment: %w", err)
 		}
 	}
+	if err := l.removeEmpty(); err != nil {
+		return false, err
+	}
 	if torn {
 		if uncopied, err = l.repairTail(); err != nil {
 			return false, err

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"path"
 	"slices"
 
@@ -28,30 +29,46 @@ func (l *Log) SegmentsFrom(index proto.Index) int {
 	return l.Segments() - max(0, segmentFor(l.released, index))
 }
 
-// loadNewest loads a log without the old segments that are only retained for a Reader. They become its released
-// segments, as do those before a gap.
-func loadNewest(d disk.Disk, dir string, omit omission) (*Log, *Recovered, error) {
+// load reads the segments that a start needs, and at least the newest segmentsMin. The older ones, which are only
+// retained for a Reader, become the log's released segments, as do those before a gap.
+func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recovered, error) {
 	all, err := listAllSegments(d, dir)
 	if err != nil {
 		return nil, nil, err
 	}
-	run := lastRun(all)
+	all, empty := splitEmpty(d, dir, all)
+	log, recovered, err := loadRun(d, dir, lastRun(all), omit, segmentsMin)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := log.ignoreEmpty(empty, recovered); err != nil {
+		return nil, nil, errors.Join(err, closeSegments(log.segments))
+	}
+	log.released = slices.Clone(all[:len(all)-len(log.segments)])
+	return log, recovered, nil
+}
+
+// loadRun loads the end of a run of segments. If that is damaged, it reads only the segments that a purge would leave.
+func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin int) (*Log, *Recovered, error) {
 	omit.newestSnapshot = newestSnapshot(d, dir, run)
-	skipped := max(0, min(segmentFor(run, omit.newestSnapshot), len(run)-openSegmentsMin))
-	needed := run[skipped:]
-	log, recovered, err := loadSegments(d, dir, needed, omit)
-	if err != nil || recovered.Start.Index < omit.newestSnapshot {
-		// The newest snapshot record is not valid, or the log is damaged.
-		if err := closeSegments(needed); err != nil {
-			return nil, nil, err
+	obsolete := max(0, segmentFor(run, omit.newestSnapshot))
+	skipped := max(0, min(obsolete, len(run)-segmentsMin))
+	log, recovered, err := loadSegments(d, dir, run[skipped:], omit)
+	if damage, ok := errors.AsType[*LogDamage](err); ok && skipped < obsolete {
+		log, recovered, err = loadSegments(d, dir, run[obsolete:], omit)
+		if err == nil {
+			recovered.Harmless = append(recovered.Harmless, damage)
 		}
-		needed, omit.newestSnapshot = run, 0
-		log, recovered, err = loadSegments(d, dir, needed, omit)
 	}
-	if err == nil {
-		log.released = slices.Clone(all[:len(all)-len(needed)])
+	if err == nil && recovered.Start.Index >= omit.newestSnapshot {
+		return log, recovered, nil
 	}
-	return log, recovered, err
+	// The newest snapshot record is not valid, or the log is damaged.
+	if err := closeSegments(run); err != nil {
+		return nil, nil, err
+	}
+	omit.newestSnapshot = 0
+	return loadSegments(d, dir, run, omit)
 }
 
 // newestSnapshot returns the index of the newest snapshot record, or 0. It verifies nothing.

@@ -37,7 +37,7 @@ func (l *Log) PrepareEarlier(bytes int64) { l.earlier = bytes }
 
 // WantsSpare reports whether it is time to prepare the next segment.
 func (l *Log) WantsSpare() bool {
-	return l.spare == nil && l.failed == nil && (l.offset+l.earlier)*spareAtPart >= l.segmentBytes
+	return l.spare == nil && l.failed == nil && ((l.offset+l.earlier)*spareAtPart >= l.segmentBytes || l.tailAbandoned())
 }
 
 // SparePath is the name of the next segment's file until it is in use.
@@ -66,6 +66,8 @@ type Space struct {
 	PerSegment int64
 	// ReleaseAt is the lowest index at which Release would release a segment, or 0 if there is none.
 	ReleaseAt proto.Index
+	// Damaged means that a start would need an abandoned segment.
+	Damaged bool
 }
 
 // Space returns the space left after everything appended so far.
@@ -74,6 +76,7 @@ func (l *Log) Space() Space {
 		Free:       l.reserved - l.offset - int64(len(l.encoder.buf)),
 		Reserve:    l.segmentBytes / logReservePart,
 		PerSegment: l.segmentBytes - segmentHeadBytesMax,
+		Damaged:    l.segments[0].number < l.soundFrom,
 	}
 	if l.spare != nil {
 		// Not the sum: an entry that does not fit into the current segment leaves the rest of it unused.

@@ -23,6 +23,8 @@ type Read struct {
 	BacklogBytesMax int64
 	// Done runs in the reader's turn and must only tell.
 	Done func(wal.Committed, error)
+	// tell reaches the wal actor. The Client sets it.
+	tell func(Message) error
 }
 
 func (*Read) walMessage() {}
@@ -56,6 +58,7 @@ func (a *readerActor) Handle(_ actors.Self[*Read], batch []*Read) {
 	for _, m := range batch {
 		found, err := a.read(m)
 		a.report(m, found, err)
+		reportDamage(err, m.tell)
 		m.Done(found, err)
 	}
 }
@@ -87,10 +90,6 @@ func (a *readerActor) report(m *Read, found wal.Committed, err error) {
 		text = "member is catching up from the WAL"
 	case !errors.Is(err, wal.ErrNotRetained) && !errors.Is(err, errBacklog):
 		level = zerolog.WarnLevel
-	}
-	if damage, ok := errors.AsType[*wal.LogDamage](err); ok {
-		// Without LogDamage's advice to replace the member, which is meant for a failed start.
-		err = fmt.Errorf("%s is damaged at offset %d: %s", damage.File, damage.Offset, damage.Reason)
 	}
 	a.log.WithLevel(level).Err(err).Stringer("remote-peer-id", m.For).Uint64("remote-peer-index", uint64(m.After)).
 		Uint64("commit-index", uint64(m.Through)).Msg(text)

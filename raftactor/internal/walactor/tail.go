@@ -2,6 +2,7 @@ package walactor
 
 import (
 	"context"
+	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -34,6 +35,9 @@ func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.
 		t.durable = through
 	}
 	found, err := t.reader.Read(after, through, limits.MessageBytesMax)
+	if reportDamage(err, t.tell) {
+		return nil, fmt.Errorf("%w: %w", wal.ErrNotRetained, err) // no retry would read them
+	}
 	return found.Entries, err
 }
 

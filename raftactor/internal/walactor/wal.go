@@ -56,6 +56,7 @@ type Client struct {
 // later one overtake it.
 func (c Client) Tell(m Message) error {
 	if read, ok := m.(*Read); ok {
+		read.tell = c.Tell
 		return c.reader.Tell(actors.Normal, read)
 	}
 	return c.ref.Tell(actors.Normal, m)
@@ -179,6 +180,8 @@ func (a *walActor) manageSegments(m Message) {
 		a.purgeSegments(1)
 	case Retain:
 		a.onRetain(m)
+	case walDamaged:
+		a.onDamaged(m)
 	}
 }
 

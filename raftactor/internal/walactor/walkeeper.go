@@ -203,7 +203,8 @@ func (a *walActor) freeSpace() bool {
 // tellRoom tells raft of room that has changed without an append.
 func (a *walActor) tellRoom() {
 	room := a.room()
-	if room.Full != a.told.Full || room.Release != a.told.Release || room.Bytes > a.told.Bytes {
+	if room.Full != a.told.Full || room.Release != a.told.Release || room.Bytes > a.told.Bytes ||
+		room.Damaged != a.told.Damaged {
 		a.tellPersisted(a.seq)
 	}
 }

@@ -24,6 +24,8 @@ type Room struct {
 	Full bool
 	// Release is the least index at which a snapshot would give back a segment; 0 when none would.
 	Release proto.Index
+	// Damaged says that a start would need a damaged segment, until snapshots have given it back.
+	Damaged bool
 }
 
 // Use is what an entry is for, and so how much of the log's last room must be left over behind it.
@@ -58,6 +60,6 @@ func RoomOf(log *wal.Log, full bool) Room {
 	s := log.Space()
 	return Room{
 		Limited: full || log.SegmentBytes() >= CreditSegmentBytesMin, Full: full,
-		Bytes: s.Free, Reserve: s.Reserve, Segment: s.PerSegment, Release: s.ReleaseAt,
+		Bytes: s.Free, Reserve: s.Reserve, Segment: s.PerSegment, Release: s.ReleaseAt, Damaged: s.Damaged,
 	}
 }

@@ -117,6 +117,7 @@ func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
 	if err != nil {
 		return describeLogError(err, config.WalDirOf(cfg))
 	}
+	f.recordSyncs(cfg, seams)
 	if err := forgetFounderID(cfg, seams.Disk); err != nil {
 		return err
 	}
@@ -163,6 +164,10 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 	if f.Recovered.Repaired {
 		seams.Log.Warn().Str("directory", config.WalDirOf(cfg)).
 			Msg("the end of the log was torn by a crash and has been cut off; nothing acknowledged was in it")
+	}
+	for _, damage := range f.Recovered.Harmless {
+		seams.Log.Warn().Str("file", damage.File).Int64("offset", damage.Offset).Str("reason", damage.Reason).
+			Msg("ignored a damaged WAL segment that holds nothing that this member needs; check the disk")
 	}
 	if err := f.finishInstall(cfg, seams); err != nil {
 		return err

@@ -50,7 +50,11 @@ func checkLoneWAL(cfg *config.Config, log zerolog.Logger) error {
 		return err
 	}
 	advice := fmt.Sprintf("to start as a new member, remove the *.wal files from %s", config.WalDirOf(cfg))
-	if err := dirOf(cfg, disk.ReadOnly()).MatchBoth(wal, nil, empty); err != nil {
+	err = dirOf(cfg, disk.ReadOnly()).MatchBoth(wal, nil, empty)
+	if IsDamage(err) {
+		return fmt.Errorf("the database %s is missing: %w", config.FilePathOf(cfg), err)
+	}
+	if err != nil {
 		return fmt.Errorf("the database %s is missing, but %s holds the WAL of member %s: %w. Check --data-dir and that "+
 			"its volume is mounted; %s. If the database is lost: %s", config.FilePathOf(cfg), config.WalDirOf(cfg),
 			wal.Meta.Member, err,
@@ -81,16 +85,20 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 		}
 		return checkIdentity(cfg, wal.Meta.Member, db.Membership)
 	}
+	if IsDamage(err) {
+		return fmt.Errorf("the WAL in %s or the database %s has lost data: %w", config.WalDirOf(cfg),
+			config.FilePathOf(cfg), err)
+	}
 	advice := "Check --data-dir and --wal-dir, and bring the right files back. If they are lost: " + replaceAdvice +
-		". `troupectl data verify` shows what can be saved"
+		", or save what is left with `" + dir.SalvageCommand() + "`"
 	switch {
 	case walmatch.JustRestored(db):
 		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. If other members still hold the cluster's "+
 			"data, do not start from the backup: remove this member and add it again with both directories empty. If all "+
 			"members were restored from it, remove the *.wal files from %s", config.WalDirOf(cfg))
 	case second != nil:
-		advice = fmt.Sprintf("Remove the *.wal files from %s, and move those from %s there", config.WalDirOf(cfg),
-			dir.DefaultWAL())
+		advice = fmt.Sprintf("Remove %s and the *.wal files from %s, and move those from %s there",
+			raftactor.SyncPointFile, config.WalDirOf(cfg), dir.DefaultWAL())
 	}
 	return fmt.Errorf("the WAL in %s and the database %s do not belong together: %w. %s", config.WalDirOf(cfg),
 		config.FilePathOf(cfg), err, advice)
@@ -185,17 +193,22 @@ func removeDuplicateWAL(dir walmatch.Dir) error {
 // missingWAL explains why a database that has applied entries does not start without its WAL.
 func (f *Files) missingWAL(cfg *config.Config, seams Seams) error {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
+	if err := dir.LostWAL(db); err != nil {
+		return err
+	}
+	dir.WAL = dir.WALDir() // salvage accepts a missing WAL directory only if it is named
 	advice := "check --wal-dir and that its volume is mounted, or bring the log back, or "
 	switch {
 	case dir.SecondWAL(db) != nil:
-		advice = fmt.Sprintf("move the *.wal files from %s there", dir.DefaultWAL())
+		advice = fmt.Sprintf("move the *.wal files from %s there, and delete its %s", dir.DefaultWAL(),
+			raftactor.SyncPointFile)
 	case walmatch.JustRestored(db):
 		advice = "pass the --wal-dir, or the --initial-cluster and --initial-cluster-token, that the restore was given"
 	case len(db.Membership.Members) > 1:
 		advice += "run `troupectl member remove` for this member, delete its data directory, run `troupectl member add`, " +
 			"and start it with --initial-cluster-state=existing"
 	default:
-		advice += "restore from a snapshot"
+		advice += "restore from a snapshot, or save the database with `" + dir.SalvageCommand() + "`"
 	}
 	return fmt.Errorf("the log directory %s is missing or empty, but the database %s holds index %d: %s",
 		config.WalDirOf(cfg), config.FilePathOf(cfg), db.Index, advice)

@@ -144,6 +144,9 @@ func (v *verifier) checkWAL() (err error) {
 	w := v.wal
 	v.add(partWAL, statusOK, fmt.Sprintf("member %s of cluster %s: snapshot index %d, commit index %d, last index %d",
 		w.Meta.Member, w.Meta.Cluster, w.Start.Index, w.HardState.GetCommit(), w.Last()))
+	for _, damage := range w.Harmless {
+		v.add(partWAL, statusNote, "a start does not need this segment: "+damage.Error())
+	}
 	if w.Repaired {
 		v.add(partWAL, statusNote, "the tail is torn, as after a crash; the next start cuts it off")
 	}

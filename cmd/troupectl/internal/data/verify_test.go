@@ -119,7 +119,7 @@ func TestEachRecoveryGetsANewToken(t *testing.T) {
 func TestOldSegmentsAreExpendable(t *testing.T) {
 	dir, segments := newDirectory(t, 12)
 	must(t, os.Truncate(segments[0], 700))
-	wantReport(t, dir, true, "mv "+quote(segments[0]))
+	wantReport(t, dir, false, "does not need")
 	must(t, os.Rename(segments[0], segments[0]+".broken"))
 	wantReport(t, dir, false, "No damage")
 	must(t, os.Truncate(segments[len(segments)-1], 10))
@@ -150,7 +150,8 @@ func TestRandomDamageIsReported(t *testing.T) {
 			must(t, os.WriteFile(path, bad, 0o600))
 			r, err := verify(dir, "")
 			must(t, err)
-			if r.Damaged && len(r.Remedies) > 0 {
+			if slices.ContainsFunc(r.Findings, func(f finding) bool { return strings.Contains(f.Detail, "damaged") }) ||
+				r.Damaged && len(r.Remedies) > 0 {
 				found++
 			}
 		}

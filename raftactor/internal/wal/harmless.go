@@ -1,0 +1,102 @@
+package wal
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path"
+
+	"troupe/raftactor/disk"
+)
+
+// This file recognizes damage at the end of a log that has destroyed no record.
+
+// nextFrame returns the first offset, from an aligned one on, at which a length word and a record header agree. It
+// returns the size of the file if there is none.
+func (s *segmentScanner) nextFrame(from int64) (int64, error) {
+	for ; from+frameWordBytes < s.size; from += frameAlignment {
+		b, err := s.bytes(from, min(frameWordBytes+recordHeaderMax, s.size-from))
+		if err != nil {
+			return 0, err
+		}
+		size, _, err := frameSizes(binary.LittleEndian.Uint64(b))
+		if err != nil {
+			continue
+		}
+		if _, _, err := parseHeader(b[frameWordBytes:], size); err == nil {
+			return from, nil
+		}
+	}
+	return s.size, nil
+}
+
+// onlyForeignBytes reports whether nothing from the offset on resembles a record, as when a file system exposes the
+// blocks of a deleted file. A damaged record keeps its length word, its header or a successor.
+func (s *segmentScanner) onlyForeignBytes() bool {
+	b, err := s.bytes(s.offset, min(frameWordBytes+recordHeaderMax, s.size-s.offset))
+	if err != nil || len(b) < frameWordBytes {
+		return false
+	}
+	if _, _, err := frameSizes(binary.LittleEndian.Uint64(b)); err == nil {
+		return false
+	}
+	header := b[frameWordBytes:]
+	if len(header) > 2 && header[0] == recordTagType && header[2] == recordTagCRC {
+		return false
+	}
+	next, err := s.nextFrame(s.offset)
+	return err == nil && next == s.size
+}
+
+// splitEmpty separates the segments at the end that hold only zeros, or nothing, from the others. One always remains.
+func splitEmpty(d disk.Disk, dir string, all []segment) (used, empty []segment) {
+	n := len(all)
+	for n > 1 && isEmpty(d, path.Join(dir, all[n-1].name())) {
+		n--
+	}
+	return all[:n:n], all[n:]
+}
+
+// isEmpty is false for a file that cannot be read.
+func isEmpty(d disk.Disk, name string) bool {
+	file, err := d.Open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	scanner, err := newSegmentScanner(file, name, true)
+	if err != nil {
+		return false
+	}
+	zero, err := scanner.zeros(0, scanner.size)
+	return err == nil && zero
+}
+
+// ignoreEmpty accepts empty segments after the log's last one if they never held a record. A segment is truncated to
+// its content before the next one gets its name, so preallocated zeros at its end prove that.
+func (l *Log) ignoreEmpty(empty []segment, r *Recovered) error {
+	for _, s := range empty {
+		size, err := l.tail().file.Size()
+		if err != nil {
+			return err
+		}
+		damage := &LogDamage{File: path.Join(l.dir, s.name()), Reason: "the segment is empty"}
+		if size == l.offset || r.Repaired {
+			return damage
+		}
+		r.Harmless = append(r.Harmless, damage)
+	}
+	l.empty = empty
+	return nil
+}
+
+// removeEmpty deletes the segments that ignoreEmpty has accepted.
+func (l *Log) removeEmpty() (err error) {
+	for _, s := range l.empty {
+		err = errors.Join(err, l.disk.Remove(path.Join(l.dir, s.name())))
+	}
+	if err != nil {
+		return fmt.Errorf("remove an empty segment: %w", err)
+	}
+	return nil
+}
