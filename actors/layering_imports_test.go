@@ -30,7 +30,7 @@ var layers = map[string][][]string{
 	},
 	"cmd/node": {
 		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config"},
-		{"bootstrap", "sockets"}, {"datafiles"}, {"firstrestore"}, {""},
+		{"bootstrap", "sockets"}, {"datafiles"}, {"firstrestore", "repair"}, {""},
 	},
 	"cmd/internal/backup": {
 		{"objectstore"}, {"archive"}, {"replay"}, {"snapshotfile"}, {"snapshotactor"}, {"archiveactor"},

@@ -35,6 +35,7 @@ func (m pagesMember) State() health.State {
 	return health.State{Raft: s.cfg.Raft.Status(), Membership: state.Membership, Alarms: state.Alarms,
 		Applied: state.Applied, Revision: state.Revision, DBSize: state.Sizes.Total, Quota: quota,
 		Ready: s.state.Ready(), Stopping: s.state.Stopping(), Behind: s.state.Behind(), Alone: s.state.Alone(),
+		Detached:         s.state.Detached(),
 		Obstacle:         s.state.StartObstacle(),
 		AwaitedPeer:      s.state.AwaitedPeer(),
 		DatabaseDiskFull: s.store.FileStatus().Full(),

@@ -43,6 +43,7 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 	ports := lobby.New()
 	f := t.formation(id, seams, func(f *member.Formation) {
 		f.Caller, f.FindArchive = ports.Caller, t.findArchive
+		f.Damaged = t.damage.origin()
 		f.KeepID = func(id proto.MemberID) error { return datafiles.KeepFounderID(c, seams.Disk, id) }
 		f.HasData = func() bool {
 			exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made
@@ -61,7 +62,7 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 	if seams.Simulation != nil {
 		seams.Simulation.Searching(t.Member)
 	} else if seams.sockets != nil {
-		closeLobby := t.openLobby(ports, t.Member, seams.sockets)
+		closeLobby := t.openLobby(ports, t.damage.inLobby(t.Member), seams.sockets)
 		defer func() { err = errors.Join(err, closeLobby()) }()
 	}
 	return t.Member.AwaitPlan(ctx)

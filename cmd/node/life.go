@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,14 +26,15 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
 		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle,
-		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock()})
+		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock(), Fail: func(err error) { t.Member.FailAtOnce(err) }})
 	cfg := member.Config{
 		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,
 		Tasks: map[member.Task]func(context.Context) error{
 			member.CheckData: t.checkData, member.Publish: t.publish, member.SettleVersion: t.Versions.Settle,
 			member.Prepare: t.prepare, member.HandOver: t.stepDown,
+			member.Withdraw: t.withdraw, member.CheckReplaceable: t.checkReplaceable,
 		},
-		Duties: append(t.hashChecks(), t.historyChecks()...), Entered: t.entered,
+		Duties: slices.Concat(t.hashChecks(), t.historyChecks(), t.pathChecks()), Entered: t.entered,
 		Heartbeat: c.Heartbeat, Election: c.Election, RequestTimeout: config.RequestTimeout(c),
 		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
 		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry,

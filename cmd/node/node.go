@@ -17,6 +17,7 @@ import (
 	"troupe/cmd/node/internal/process"
 	"troupe/cmd/node/internal/sockets"
 	"troupe/gateway"
+	"troupe/raftactor/disk"
 )
 
 // Run runs a member until ctx ends or it fails. A context that ends is a clean stop: the answer is nil then. The
@@ -37,6 +38,8 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 		if err := datafiles.CheckAccess(&cfg); err != nil {
 			return err
 		}
+		seams.pinned = new(disk.Pinned)
+		defer seams.pinned.Unpin()
 	}
 	bound, err := sockets.Listen(&cfg)
 	if err != nil {
@@ -82,7 +85,7 @@ func (t *Troupe) live(ctx context.Context, edge *gateway.Server, ready func()) e
 		ready()
 	}
 	outcome := t.Member.AwaitStopped(context.Background())
-	err := errors.Join(outcome.Failure, t.Stop(context.Background()))
+	err := errors.Join(t.referToNextStart(outcome.Failure), t.Stop(context.Background()))
 	t.log.Info().Str("took", time.Since(outcome.StopBegan).Round(time.Millisecond).String()).Msg("stopped")
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"troupe/cmd/node/internal/sockets"
 	"troupe/gateway"
 	"troupe/raftactor"
+	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
@@ -57,12 +58,17 @@ type Seams struct {
 	memory process.MemoryBudget
 	// sockets is set by Run too. A member without data answers on them while it searches.
 	sockets *sockets.Listeners
+	// pinned is set by Run too, unless Disk is replaced.
+	pinned *disk.Pinned
 }
 
 // withDefaults fills in the real things.
 func (s Seams) withDefaults(cfg *Config) Seams {
 	if s.Disk == nil {
 		s.Disk = raftactor.OSDisk()
+		if s.pinned != nil {
+			s.Disk = s.pinned
+		}
 		if cfg.UnsafeNoFsync {
 			s.Disk = datafiles.Unsynced(s.Disk)
 		}

@@ -69,6 +69,9 @@ type Troupe struct {
 	// steps is the dispatcher of a Simulation, or nil.
 	steps actors.Stepping
 
+	damage damageState
+	paths  pathState
+
 	cfg   Config
 	log   zerolog.Logger
 	file  storeactor.File
@@ -96,6 +99,8 @@ func open(ctx context.Context, cfg Config, seams Seams) (*Troupe, *datafiles.Fil
 	if seams.Simulation != nil {
 		t.steps, _ = seams.Dispatcher.(actors.Stepping)
 	}
+	t.damage = newDamageState(&t.cfg, seams)
+	t.paths.pinned = seams.pinned
 	f, err := t.openFiles(ctx, seams)
 	if err != nil {
 		return nil, nil, errors.Join(err, actors.StopInOrder(context.Background(), t.phases(), t.log))
@@ -131,11 +136,14 @@ func (t *Troupe) openFiles(ctx context.Context, seams Seams) (*datafiles.Files, 
 	files.CheckPeers = func(m *proto.Membership, self proto.MemberID) error {
 		return bootstrap.CheckOldPeers(ctx, t.peers, m, self)
 	}
-	f, err := datafiles.Open(&t.cfg, files, t.planner(ctx, seams))
+	f, err := t.openOrRepair(ctx, files, seams)
 	if err != nil {
-		return nil, datafiles.MarkReplaceable(ctx, &t.cfg, t.peers, err)
+		return nil, err
 	}
-	err = t.awaitOwnHistory(ctx, f, seams)
+	err = t.pinDirectories()
+	if err == nil {
+		err = t.awaitOwnHistory(ctx, f, seams)
+	}
 	if err == nil && seams.Simulation == nil {
 		err = f.CheckRestoredAlone(ctx, t.peers)
 	}
@@ -155,5 +163,5 @@ func (t *Troupe) Stop(ctx context.Context) error {
 
 func (t *Troupe) stopActors(ctx context.Context) error {
 	defer t.peerHTTP.CloseIdleConnections()
-	return actors.StopInOrder(ctx, t.phases(), t.log)
+	return actors.StopInOrder(ctx, t.remainingPhases(), t.log)
 }

@@ -103,7 +103,7 @@ func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams 
 	cfg := &t.cfg
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
 		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: notify,
-		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas,
+		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas, Damaged: t.foundDamage,
 		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,

@@ -69,6 +69,8 @@ const (
 	Ready Stage = "ready"
 	// Opening is creating or opening its data directory.
 	Opening Stage = "opening"
+	// Damaged has files that it cannot use, and asks to be replaced.
+	Damaged Stage = "damaged"
 	// Running has data.
 	Running Stage = "running"
 )

@@ -139,6 +139,14 @@ func (c *Client) Shutdown(signal error) { _ = c.ref.Tell(actors.Normal, leave{si
 // Fail stops the member because it cannot go on. Only the first reason for a stop counts.
 func (c *Client) Fail(err error) { _ = c.ref.Tell(actors.Normal, leave{cause: err}) }
 
+// FailAtOnce is Fail for a member whose data cannot be trusted. Its clients are sent elsewhere before it hands over.
+func (c *Client) FailAtOnce(err error) {
+	_ = c.ref.Tell(actors.Normal, leave{cause: err, atOnce: true})
+}
+
+// Detach says that the member's files are no longer at their path. Call it only after Begin.
+func (c *Client) Detach(err error) { _ = c.ref.Tell(actors.Normal, detach{err}) }
+
 // Changed says that leadership or the membership has changed.
 func (c *Client) Changed() { c.ref.Tick() }
 

@@ -51,6 +51,8 @@ func (c *core) handle(now time.Duration, m message) []effect {
 		c.readiness.Hidden = m.Raft != nil && (c.cfg.HideLearner && m.Raft.Learner || c.awaitsVote())
 	case ended:
 		delete(c.running, m.task)
+	case detach:
+		c.detach(m)
 	}
 	if !c.state.searches() && c.answerPeers(m) {
 		return c.out
@@ -72,6 +74,8 @@ func (c *core) handle(now time.Duration, m message) []effect {
 		c.serving(m)
 	case Degraded:
 		c.degraded(m)
+	case Detached:
+		c.detached(m)
 	case HandingOver:
 		c.handingOver(m)
 	case Draining:

@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	taskNames = []string{"check-data", "publish", "settle-version", "prepare", "poll-versions", "hand-over", "go-away",
-		"close-clients", "confirm", "query", "enroll", "find-backup", "accept", "restore", "admit", "permanent-duty",
-		"leader-duty"}
+	taskNames = []string{"check-data", "publish", "settle-version", "prepare", "poll-versions", "hand-over", "withdraw",
+		"check-replaceable", "go-away", "close-clients", "confirm", "query", "enroll", "find-backup", "accept", "restore",
+		"admit", "permanent-duty", "leader-duty"}
 	noteNames = []string{"unpublished", "alone", "quorum lost", "quorum regained", "slow apply", "disk full", "caught up",
-		"removed", "stopping", "cut off", "waiting", "learning"}
+		"removed", "stopping", "cut off", "waiting", "learning", "detached"}
 	timerNames = []string{"tick", "task", "grace", "relay"}
 	errorNames = map[string]error{"timeout": raftactor.ErrTimeout, "invalid": raftactor.ErrInvalidRequest,
 		"overload": raftactor.ErrTooManyRequests, "removed": raftactor.ErrRemovedFromCluster, "broken": errors.New("broken")}
@@ -75,7 +75,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "signal":
 		s.tell(leave{signal: context.Canceled})
 	case "fail":
-		s.tell(leave{cause: errorNames[failure]})
+		s.tell(leave{cause: errorNames[failure], atOnce: d.HasArg("at-once")})
+	case "detach":
+		s.tell(detach{errorNames[failure]})
 	case "end":
 		m := ended{task: Task(slices.Index(taskNames, d.CmdArgs[0].Key)), err: errorNames[failure]}
 		d.MaybeScanArgs(t, "index", (*uint64)(&m.index))

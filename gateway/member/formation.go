@@ -25,6 +25,8 @@ type Formation struct {
 	// The next fields are for Search. Caller returns the URL of a peer that has just sent a raft request, or "". It must
 	// not wait.
 	Caller func() string
+	// Damaged, unless nil, says that the member is not empty: it has damaged files from that cluster.
+	Damaged *formation.Origin
 	// HasData reports whether somebody has filled the data directory.
 	HasData func() bool
 	// FindArchive looks into the backup URL.

@@ -31,6 +31,10 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 	switch d.Cmd {
 	case "search":
 		f := &Formation{Self: identity(name, proto.MemberID(id))}
+		if d.HasArg("damaged") {
+			f.Damaged = new(formation.Origin)
+			d.ScanArgs(t, "damaged", (*uint64)(&f.Damaged.Cluster))
+		}
 		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{}, state: Searching,
 			cfg: &Config{Election: time.Second, Formation: f}, search: search{self: f.Self}}}
 		s.tell(due{timer{taskTimer, query}})

@@ -1,6 +1,9 @@
 package member
 
-import "troupe/raftactor"
+import (
+	"troupe/gateway/serving"
+	"troupe/raftactor"
+)
 
 type noteKind uint8
 
@@ -17,6 +20,7 @@ const (
 	noteCutOff
 	noteWaiting
 	noteLearning
+	noteDetached
 )
 
 // log writes the line of a note.
@@ -54,7 +58,13 @@ func (a *actor) log(n note) {
 	case noteCutOff:
 		log.Warn().Err(n.err).Msg("requests were cut off")
 	case noteWaiting:
-		log.Info().Stringer("state", a.core.state).Str("status", n.err.Error()).Msg("this member has no data yet")
+		text := "this member has no data yet"
+		if a.cfg.Formation.Damaged != nil {
+			text = "this member waits for its repair"
+		}
+		log.Info().Stringer("state", a.core.state).Str("status", n.err.Error()).Msg(text)
+	case noteDetached:
+		log.Error().Err(n.err).Str("data-dir", a.cfg.DataDir).Msg(serving.DetachedAdvice)
 	case noteLearning:
 		log.Info().Msg("this member has caught up as a learner; clients use the other members until it is promoted")
 	}

@@ -38,10 +38,12 @@ const (
 	Enrolling
 	// Learning comes after Joining. It keeps clients away until the member votes.
 	Learning
+	// Detached has left raft because its files are no longer at their path. It serves only local calls, such as Snapshot.
+	Detached
 )
 
 var stateNames = [...]string{"starting", "joining", "serving", "degraded", "handing-over", "draining", "stopped",
-	"searching", "founding", "enrolling", "learning"}
+	"searching", "founding", "enrolling", "learning", "detached"}
 
 func (s State) String() string { return stateNames[s] }
 
@@ -69,6 +71,10 @@ const (
 	PollVersions
 	// HandOver transfers leadership.
 	HandOver
+	// Withdraw takes a Detached member out of raft. CheckReplaceable then repeats, until its error says that the member
+	// may stop.
+	Withdraw
+	CheckReplaceable
 	// goAway and closeClients are the methods of Clients.
 	goAway
 	closeClients
@@ -90,8 +96,8 @@ const (
 )
 
 var jobNames = [firstDuty]string{"check data", "publish", "settle version", "prepare", "poll versions", "hand over",
-	"move clients", "close clients", "confirm quorum", "ask peers", "ask leader", "look for a backup",
-	"keep the ID", "restore", "admit a member"}
+	"leave raft", "look for a quorum", "move clients", "close clients", "confirm quorum", "ask peers", "ask leader",
+	"look for a backup", "keep the ID", "restore", "admit a member"}
 
 // Facts are what raft and the store have published.
 type Facts struct {
@@ -137,8 +143,14 @@ type (
 		cfg     *Config
 	}
 	// leave asks for the stop, because of a failure or a signal.
-	leave struct{ cause, signal error }
-	due   struct{ timer }
+	leave struct {
+		cause, signal error
+		// atOnce says that the member must not serve until its clients have left.
+		atOnce bool
+	}
+	// detach says that the member's files are no longer at their path.
+	detach struct{ cause error }
+	due    struct{ timer }
 	// ended is the end of a task.
 	ended struct {
 		task Task
@@ -163,6 +175,7 @@ type (
 func (observed) isMessage() {}
 func (begin) isMessage()    {}
 func (leave) isMessage()    {}
+func (detach) isMessage()   {}
 func (due) isMessage()      {}
 func (ended) isMessage()    {}
 func (asked) isMessage()    {}

@@ -148,6 +148,9 @@ func (c *core) endRound(m ended) (found formation.Finding, ok bool) {
 // assess returns the finding of a round, unless the member has something to do before it can act on one.
 func (c *core) assess(replies []formation.Reply) (found formation.Finding, ok bool) {
 	s := &c.search
+	if origin := c.cfg.Formation.Damaged; origin != nil {
+		return formation.AssessDamaged(&s.self, origin, replies), true
+	}
 	for _, url := range s.self.PeerURLs() { // which it may not reach
 		replies = append(replies, formation.Reply{URL: url, Answer: c.emptyAnswer()})
 	}
@@ -221,6 +224,9 @@ func (c *core) emptyAnswer() *formation.Answer {
 		a.Accepts = s.accepted
 	}
 	switch nothing := (formation.Backup{}); {
+	case c.cfg.Formation.Damaged != nil:
+		a.Stage = formation.Damaged
+		a.Obstacle = "its files are damaged, and may hold the newest data; its /readyz says what to do"
 	case c.running[restore]:
 		a.Stage, a.Obstacle = formation.Opening, "it is restoring the cluster"
 	case s.archive != nil:

@@ -36,7 +36,7 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 		}
 		end.err = f.RestoreCluster(ctx, r.found.Plan, *r.found.Source, func() error { return confirmRestore(ctx, cfg, r) })
 	}
-	end.filled = f.HasData()
+	end.filled = f.Damaged == nil && f.HasData()
 	return end
 }
 

@@ -40,11 +40,8 @@ type stopPlan struct {
 // leave begins the stop.
 func (c *core) leave(m leave) {
 	c.stop = stopPlan{leave: m}
-	for _, task := range slices.Sorted(maps.Keys(c.running)) {
-		if task != confirm {
-			c.emit(cancel{task, context.Canceled})
-		}
-	}
+	c.readiness.Behind = c.readiness.Behind || m.atOnce
+	c.cancelTasks()
 	c.enter(HandingOver)
 	if !errors.Is(m.cause, raftactor.ErrRemovedFromCluster) {
 		c.turnUnready()
@@ -53,6 +50,14 @@ func (c *core) leave(m leave) {
 	c.stop.cause, c.stop.removed = nil, true
 	c.emit(note{noteRemoved, m.cause})
 	c.emit(arm{timer{kind: graceTimer}, removalGrace})
+}
+
+func (c *core) cancelTasks() {
+	for _, task := range slices.Sorted(maps.Keys(c.running)) {
+		if task != confirm {
+			c.emit(cancel{task, context.Canceled})
+		}
+	}
 }
 
 func (c *core) handingOver(m message) {
@@ -98,7 +103,7 @@ func (c *core) draining(m message) {
 }
 
 func (c *core) monitorUntilDrained(m message) {
-	if c.readiness.Ready && !c.stop.drained {
+	if c.readiness.Ready && !c.stop.drained && !c.stop.atOnce && !c.readiness.Detached {
 		c.monitor(m)
 	}
 }
@@ -129,7 +134,7 @@ func (c *core) endHandOver() {
 	c.enter(Draining)
 	c.stop.drainEnds = c.now + drainMax
 	switch {
-	case c.stop.removed:
+	case c.stop.removed, c.stop.atOnce:
 		c.stop.drainEnds = c.now + removedDrainMax
 		c.closeClients()
 	case c.stop.cause != nil:
@@ -146,6 +151,8 @@ func (c *core) closeClients() {
 	c.run(closeClients, max(c.stop.drainEnds-c.now, 1))
 }
 
-func (c *core) mustHandOver() bool { return c.facts.Raft.IsLeader() && c.hasOtherVoters() }
+func (c *core) mustHandOver() bool {
+	return c.facts.Raft.IsLeader() && c.hasOtherVoters() && !c.readiness.Detached
+}
 
 func (c *core) hasOtherVoters() bool { return c.facts.Members.HasOtherVoters(c.facts.Raft.Member) }

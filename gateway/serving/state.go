@@ -35,6 +35,8 @@ type Config struct {
 	PeerObstacle func() string
 	// AwaitedPeer, unless nil, says which voter has yet to connect to this member after its start, or returns "".
 	AwaitedPeer func() string
+	// Fail, unless nil, stops the member. It must not wait.
+	Fail func(error)
 	// Clock times out a read round while the quorum is lost; nil means real time.
 	Clock actors.Clock
 }
@@ -51,7 +53,13 @@ type Readiness struct {
 	LeaderLost bool
 	// Hidden says that the member is a learner that clients should not choose yet.
 	Hidden bool
+	// Detached says that the member's files are no longer at their path. It is then also behind, and has no quorum.
+	Detached bool
 }
+
+// DetachedAdvice is what a detached member tells the operator.
+const DetachedAdvice = "this member's files are no longer at their path, so it accepts no writes. It may hold the " +
+	"only copy of the data: run `troupectl snapshot save` against it before you stop it"
 
 // Degraded reports whether clients are better off with another member.
 func (r Readiness) Degraded() bool { return r.QuorumLost || r.Behind || r.CatchingUp }
@@ -157,6 +165,16 @@ func (s *State) Ready() bool { return s.published.Load().Ready }
 
 // Hidden reports whether the member is a learner that clients should not choose yet.
 func (s *State) Hidden() bool { return s.published.Load().Hidden }
+
+// Detached reports whether the member's files are no longer at their path.
+func (s *State) Detached() bool { return s.published.Load().Detached }
+
+// Fail stops the member because a handler has found its state broken.
+func (s *State) Fail(err error) {
+	if s.cfg.Fail != nil {
+		s.cfg.Fail(err)
+	}
+}
 
 // SetStopping makes Health report NOT_SERVING for good.
 func (s *State) SetStopping() { s.update(func(r *Readiness) { r.Stopping = true }) }

@@ -11,6 +11,7 @@ import (
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/serving"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -102,7 +103,10 @@ func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if s.cfg.Store.FileStatus().Full() {
 		out.Errors = append(out.Errors, storeactor.ErrDiskFull.Error())
 	}
-	if s.cfg.State.Behind() {
+	if s.cfg.State.Detached() {
+		out.Leader = 0 // raft has stopped, so its status is old
+		out.Errors = append(out.Errors, "etcdserver: "+serving.DetachedAdvice)
+	} else if s.cfg.State.Behind() {
 		out.Errors = append(out.Errors, "etcdserver: this member cannot keep up with the cluster")
 	}
 	for _, a := range state.Alarms {

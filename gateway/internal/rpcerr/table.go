@@ -116,7 +116,7 @@ var errorLines = []mapping{
 	{"storeactor.ErrSnapshotsOpen", storeactor.ErrSnapshotsOpen, statusSnapshotsOpen},
 	{"storeactor.ErrHashesWaiting", storeactor.ErrHashesWaiting, statusTooManyRequests},
 	{"storeactor.ErrFileLocked", storeactor.ErrFileLocked, nil},
-	{"storeactor.ErrFileDamaged", storeactor.ErrFileDamaged, nil},
+	{"storeactor.ErrFileDamaged", storeactor.ErrFileDamaged, statusDamaged},
 
 	{"watchactor.ErrCompacted", watchactor.ErrCompacted, rpctypes.ErrGRPCCompacted},
 	{"watchactor.ErrRestarted", watchactor.ErrRestarted, statusWatchRestarted},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"troupe/actors"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/usage"
 )
@@ -56,6 +58,8 @@ type Recorder struct {
 	Usage *usage.Meter
 	// Turns may be nil. It is set before the first call.
 	Turns Turns
+	// Broken, likewise, is told when a handler meets a broken invariant.
+	Broken func(error)
 
 	rpc          *rpcMetrics
 	ranges       *prometheus.HistogramVec
@@ -143,6 +147,7 @@ func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 }
 
 // Recover is deferred to turn a handler's panic into its error. Handlers own no state that could be left half-changed.
+// A broken invariant is about the state of an actor, and so stops the member.
 func (m *Recorder) Recover(method string, err *error) {
 	reason := recover()
 	if reason == nil {
@@ -154,4 +159,8 @@ func (m *Recorder) Recover(method string, err *error) {
 			Msg("request handler panicked")
 	}
 	*err = status.Error(codes.Internal, "etcdserver: internal error")
+	if text, ok := reason.(string); ok && strings.HasPrefix(text, actors.BrokenInvariant) && m.Broken != nil {
+		m.Broken(fmt.Errorf("%s: %s", method, text))
+		*err = rpcerr.ErrDraining
+	}
 }

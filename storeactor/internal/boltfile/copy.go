@@ -72,7 +72,7 @@ type replacement struct {
 
 // Copy implements dbfile.File.
 func (f *File) Copy() (dbfile.FileCopy, error) {
-	temporary, err := os.CreateTemp(filepath.Dir(f.path), copyPattern)
+	temporary, err := f.createBeside(copyPattern)
 	if err != nil {
 		return nil, describeWriteError(err)
 	}
@@ -112,6 +112,11 @@ func (c *replacement) Become() (renamed bool, err error) {
 	if err := c.of.atCopyStep(dbfile.CopyBeforeRename); err != nil {
 		return false, err
 	}
+	if err := c.of.checkPlace(); err != nil {
+		return false, err
+	}
+	c.of.replaceSteps.Add(1)
+	defer c.of.replaceSteps.Add(1)
 	if err := os.Rename(c.path, c.of.path); err != nil {
 		return false, err
 	}
@@ -162,7 +167,7 @@ func (f *File) Scratch() (dbfile.Scratch, error) {
 }
 
 func (f *File) createUnlinked() (*os.File, error) {
-	file, err := os.CreateTemp(filepath.Dir(f.path), scratchPattern)
+	file, err := f.createBeside(scratchPattern)
 	if err != nil {
 		return nil, describeWriteError(err)
 	}

@@ -58,6 +58,9 @@ type Options struct {
 
 // File is an open bbolt database. It implements dbfile.File, dbfile.Installer and dbfile.Disk.
 type File struct {
+	// replaceSteps is odd from the rename of a copy until that copy is the generation.
+	replaceSteps atomic.Uint64
+
 	txs *dbfile.Tracker
 	// generation is the database under the path. A defragmentation replaces it, under the lock and while nothing is
 	// being written; so View reads it under the lock and the owner without.

@@ -33,6 +33,8 @@ type State struct {
 	Ready, Stopping, QuotaReached, DatabaseDiskFull bool
 	// Alone says that the member is not ready, has found no quorum, and serves local calls.
 	Alone bool
+	// Detached says that the member's files are no longer at their path.
+	Detached bool
 	// Obstacle is what keeps a member that is not ready from a running peer, or "".
 	Obstacle string
 	// AwaitedPeer says which voter has yet to connect to a ready member after its start, or is "".

@@ -14,6 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/serving"
 )
 
 // check is one named check of /livez or /readyz. Its failure is the reason why it fails, or "".
@@ -113,6 +115,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 	switch {
 	case s.Stopping:
 		return "the member is stopping"
+	case s.Detached:
+		return serving.DetachedAdvice
 	case s.Obstacle != "" && linearizable:
 		return "the member has found no quorum: " + s.Obstacle
 	case s.Alone:

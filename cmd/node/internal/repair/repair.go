@@ -1,0 +1,157 @@
+// Package repair makes room for the replacement of a member whose files are damaged.
+//
+// Nothing changes until the member's own cluster has admitted it under a new ID, which proves that a quorum has the
+// data. Then the file member/repair records each step, so that a start after a crash goes on from there:
+//
+//  1. The record is written. From now on the directory does not count as empty, whatever else it holds.
+//  2. The database, the WAL and the snapshot files are set aside, and the record says so.
+//  3. The caller creates a new database and WAL, and the record is removed.
+//
+// Files that were set aside are never deleted, and prevent a second repair until the operator removes them. A disk that
+// keeps failing can therefore neither fill up nor keep the membership changing.
+package repair
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/gateway/formation"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+)
+
+// newWALBytes is the space for the new WAL: one segment and its spare.
+const newWALBytes = 128 << 20
+
+// Dir is a member's data directory and WAL directory.
+type Dir struct {
+	Config *config.Config
+	Disk   raftactor.Disk
+}
+
+// Record describes a repair.
+type Record struct {
+	// Damage is the error that was found.
+	Damage string           `json:"damage"`
+	Origin formation.Origin `json:"origin"`
+	// Aside says that all damaged files are out of the way, so that those in their place are new.
+	Aside bool `json:"aside"`
+}
+
+func (d Dir) recordPath() string { return filepath.Join(config.DataDir(d.Config), "member", "repair") }
+
+// Prepare returns the record for a repair, or why there can be none. It writes nothing.
+func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.DatabaseState, error)) (*Record, error) {
+	kept, err := d.Kept()
+	if err != nil {
+		return nil, err
+	}
+	if len(kept) > 0 {
+		return nil, fmt.Errorf("it has been repaired before, so its disk may be failing. Check the disk; to allow another "+
+			"repair, remove %s", strings.Join(kept, " "))
+	}
+	if err := d.checkSpace(); err != nil {
+		return nil, err
+	}
+	origin := formation.Origin{Cluster: raftactor.ReadLogMeta(d.Disk, config.WalDirOf(d.Config)).Cluster}
+	if origin.Cluster == 0 {
+		db, err := inspect(config.FilePathOf(d.Config))
+		if err != nil || db.Membership == nil || len(db.Membership.Members) == 0 {
+			return nil, errors.New("neither the WAL nor the database tells which cluster it belongs to; check --wal-dir")
+		}
+		for _, m := range db.Membership.Members {
+			origin.Members = append(origin.Members, m.ID)
+		}
+	}
+	return &Record{Damage: damage.Error(), Origin: origin}, nil
+}
+
+func (d Dir) checkSpace() error {
+	dataDir := config.SnapDirOf(d.Config)
+	walDir := config.WalDirOf(d.Config)
+	needed := d.databaseBytes()
+	if disk.UsageOf(d.Disk, dataDir).TotalBytes == disk.UsageOf(d.Disk, walDir).TotalBytes { // likely one file system
+		needed += newWALBytes
+	}
+	if err := d.requireFree(dataDir, needed); err != nil {
+		return err
+	}
+	return d.requireFree(walDir, newWALBytes)
+}
+
+func (d Dir) requireFree(dir string, needed int64) error {
+	if free := disk.FreeBytes(d.Disk, dir); free < needed {
+		return fmt.Errorf("new files need %d MiB beside the damaged ones, and %s has %d MiB; free some space",
+			needed>>20, dir, free>>20)
+	}
+	return nil
+}
+
+// databaseBytes is 0 for a database that is missing: the space that it took is free for the next.
+func (d Dir) databaseBytes() int64 {
+	file, err := d.Disk.Open(config.FilePathOf(d.Config))
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = file.Close() }() // it was not written
+	size, _ := file.Size()
+	return size
+}
+
+// Begin sets the damaged files aside. Call it only once the cluster has admitted the member.
+func (d Dir) Begin(r *Record) error {
+	if err := d.write(r); err != nil {
+		return err
+	}
+	if err := d.setAside(r.Damage); err != nil {
+		return fmt.Errorf("set the damaged files aside: %w", err)
+	}
+	r.Aside = true
+	return d.write(r)
+}
+
+// Resume returns the record of an interrupted repair, after completing its Begin, or nil.
+func (d Dir) Resume() (*Record, error) {
+	text, err := datafiles.ReadSmall(d.Disk, d.recordPath())
+	if err != nil || text == nil {
+		return nil, err
+	}
+	const advice = "if the other members have a quorum, move the data directory and any --wal-dir aside"
+	var r Record
+	if err := json.Unmarshal(text, &r); err != nil {
+		return nil, fmt.Errorf("%s, the record of an interrupted repair, is unreadable: %w; %s", d.recordPath(), err, advice)
+	}
+	if !Enabled(d.Config) {
+		return nil, fmt.Errorf("a repair of %s was interrupted: start with --initial-cluster-state=auto and without "+
+			"--force-new-cluster, or, %s", config.DataDir(d.Config), advice)
+	}
+	if r.Aside {
+		return &r, d.syncRecord() // the last process may have died before that
+	}
+	return &r, d.Begin(&r)
+}
+
+// End removes the record. Call it once the new WAL exists.
+func (d Dir) End() error {
+	if err := d.Disk.Remove(d.recordPath()); err != nil {
+		return err
+	}
+	return d.syncRecord()
+}
+
+// Enabled reports whether the flags ask for repairs.
+func Enabled(c *config.Config) bool {
+	return c.InitialClusterState == config.StateAuto && !c.ForceNewCluster
+}
+
+func (d Dir) write(r *Record) error {
+	text, _ := json.Marshal(r) // strings and numbers always encode
+	return datafiles.WriteSmall(d.Disk, d.recordPath(), text)
+}
+
+func (d Dir) syncRecord() error { return d.Disk.SyncDir(filepath.Dir(d.recordPath()), disk.CreateDir) }
