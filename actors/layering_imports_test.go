@@ -16,7 +16,8 @@ var layers = map[string][][]string{
 	},
 	"storeactor": {
 		{"dbfile", "keytree", "metricset", "valuecache"},
-		{"boltfile", "modelfile", "schema", "keyspace"}, {"storetest"}, {"requestcheck", "applymetrics", "codec"},
+		{"schema"}, {"checksum"}, {"boltfile", "modelfile", "keyspace"}, {"storetest"},
+		{"requestcheck", "applymetrics", "codec"},
 		{"dbread"}, {"mvcc"}, {"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {

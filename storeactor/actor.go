@@ -10,6 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -34,6 +35,8 @@ type store struct {
 	// unwrittenMax is the backend's credit.
 	unwrittenMax int64
 	revisionMax  proto.Revision
+	// haltOnDamage says that somebody stops the store when the file reports damage. Otherwise it panics.
+	haltOnDamage bool
 	// walk is the Client's, for jobs.
 	walk func(context.Context, func(*View, int) (bool, error)) error
 
@@ -88,6 +91,10 @@ func (s *store) Start(self actors.Self[backend.StoreMessage]) error {
 
 // Handle implements actors.Behavior.
 func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.StoreMessage) {
+	if damage := dbfile.DamageOf(s.file); damage != nil {
+		s.halt(damage, batch)
+		return
+	}
 	for _, m := range batch {
 		switch m := m.(type) {
 		case *applyBatch:
@@ -120,7 +127,10 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 		case workDue:
 		}
 	}
-	s.execute()
+	if damage := dbfile.UnlessDamaged(s.file, s.execute); damage != nil {
+		s.halt(damage, nil)
+		return
+	}
 	request := s.compact()
 	s.machine.SweepCache()
 	s.finish(request)

@@ -15,8 +15,7 @@ import (
 )
 
 func explainsDamage(err error, path string) bool {
-	return errors.Is(err, ErrFileDamaged) && strings.Contains(err.Error(), path) &&
-		strings.Contains(err.Error(), "troupectl snapshot restore")
+	return errors.Is(err, ErrFileDamaged) && strings.Contains(err.Error(), path)
 }
 
 // Each page is zeroed in turn. A free page or one of the two meta pages may be lost without harm.

@@ -30,7 +30,7 @@ type Config struct {
 	// Log confirms what may be committed to the file.
 	Log CommitLog
 	// Damaged, if set, is called once, from any goroutine, when the database turns out to be damaged. It must not wait.
-	// From then on the store fails all requests with ErrFileDamaged, and applies and commits nothing.
+	// From then on the store fails all requests, and applies and commits nothing. If it is nil, the store panics.
 	Damaged func(error)
 	// Notify is whom to tell.
 	Notify Notify
@@ -121,6 +121,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.reportDamageTo(cfg.Damaged)
 	c.backend, err = backend.Spawn(sys, backend.Config{
 		File: cfg.File, Log: cfg.Log, Store: backend.StoreRef{Ref: c.ref}, Membership: state.Membership,
 		Notify: backend.RaftNotify{Checkpointed: cfg.Notify.Checkpointed, SnapshotPast: cfg.Notify.SnapshotPast},
@@ -129,6 +130,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Launch: cfg.Work, Busy: &out.backendBusy, Stored: &out.stored,
 		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault), CreditBytes: cfg.UnwrittenBytes, Traffic: &out.traffic,
+		HaltOnDamage: cfg.Damaged != nil,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
@@ -146,7 +148,7 @@ func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (star
 	s := &store{
 		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out, walk: c.walk,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
-		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax),
+		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax), haltOnDamage: cfg.Damaged != nil,
 	}
 	c.ref, start, err = actors.Reserve(sys, actors.Spec[backend.StoreMessage]{
 		Name: "store",
@@ -232,6 +234,9 @@ var views = sync.Pool{New: func() any { return &View{} }}
 
 // read runs f on a view that f must not keep.
 func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error)) (*proto.Result, error) {
+	if err := c.Damage(); err != nil {
+		return nil, err
+	}
 	c.out.traffic.Note()
 	v := views.Get().(*View)
 	defer func() {

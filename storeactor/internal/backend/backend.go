@@ -35,6 +35,7 @@ type backend struct {
 	hashes      hasher
 	snapshots   snapshotter
 	defrag      defragmenter
+	scrubs      scrubber
 	lowering    lowering
 
 	// installing waits for a running defragmentation to end.
@@ -71,6 +72,7 @@ func newBackend(cfg Config, metrics *fileMetrics) *backend {
 	}}
 	p := part{environment: b.environment, b: b}
 	b.disk.part, b.compactions.part, b.hashes.part, b.snapshots.part, b.defrag.part = p, p, p, p, p
+	b.scrubs.part = p
 	return b
 }
 
@@ -89,6 +91,7 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	b.tellStatus(FileStatus{})
 	dbfile.DiskOf(b.cfg.File).HoldReserve()
 	dbfile.DiskOf(b.cfg.File).OnReclaim(self.Ref().Tick)
+	b.scrubs.passed() // opening the database has checked all of it
 	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }
@@ -111,49 +114,64 @@ func (b *backend) readStart(view dbfile.FileView) error {
 
 // Handle implements actors.Behavior.
 func (b *backend) Handle(_ actors.Self[backendMessage], batch []backendMessage) {
-	for _, m := range batch {
-		switch m := m.(type) {
-		case *Write:
-			b.core.admit(b.self.Now(), m)
-		case compactRequest:
-			b.compactions.admit(m.file)
-		case *HashRequest:
-			b.hashes.admit(m)
-		case *SnapshotFile:
-			b.snapshots.admit(m)
-		case *DefragmentFile:
-			b.defrag.admit(m)
-		case *InstallRequest:
-			b.installing = m
-		case *finishBackend:
-			b.core.want()
-			b.stopping, b.finishing = true, m
-			b.cancelJobs()
-		case *commitConfirmed:
-			b.confirmed(m)
-		case hashDone:
-			b.hashes.ended()
-		case snapshotDone:
-			b.snapshots.copyEnded()
-		case snapshotExtended:
-			b.snapshots.extensionEnded()
-		case reclaimDue:
-			b.reclaim(m.tasks)
-		case *roundCopied:
-			b.defrag.copied(m)
-		case diskFullDue:
-			b.core.refused = false
-			b.disk.retry()
-		case pagesFreed:
-			b.disk.retry()
-		case *snapshotPassed:
-			b.lowering.answered(m)
-		case turnDue:
-		default:
-			actors.Must(false, "backend got a %T", m)
+	damage := dbfile.UnlessDamaged(b.cfg.File, func() {
+		for len(batch) > 0 {
+			m := batch[0]
+			batch = batch[1:]
+			b.take(m)
 		}
+		b.advance()
+	})
+	if damage != nil {
+		b.halt(damage, batch)
 	}
-	b.advance()
+}
+
+func (b *backend) take(m backendMessage) {
+	switch m := m.(type) {
+	case *Write:
+		b.core.admit(b.self.Now(), m)
+	case compactRequest:
+		b.compactions.admit(m.file)
+	case *HashRequest:
+		b.hashes.admit(m)
+	case *SnapshotFile:
+		b.snapshots.admit(m)
+	case *DefragmentFile:
+		b.defrag.admit(m)
+	case *InstallRequest:
+		b.installing = m
+	case *finishBackend:
+		b.core.want()
+		b.stopping, b.finishing = true, m
+		b.cancelJobs()
+	case *commitConfirmed:
+		b.confirmed(m)
+	case hashDone:
+		b.hashes.ended()
+	case snapshotDone:
+		b.snapshots.copyEnded()
+	case snapshotExtended:
+		b.snapshots.extensionEnded()
+	case reclaimDue:
+		b.reclaim(m.tasks)
+	case *roundCopied:
+		b.defrag.copied(m)
+	case diskFullDue:
+		b.core.refused = false
+		b.disk.retry()
+	case pagesFreed:
+		b.disk.retry()
+	case *snapshotPassed:
+		b.lowering.answered(m)
+	case scrubDue:
+		b.scrubs.start()
+	case scrubEnded:
+		b.scrubs.ended(m)
+	case turnDue:
+	default:
+		actors.Must(false, "backend got a %T", m)
+	}
 }
 
 // advance ends each turn: every duty does what the messages have made possible.
@@ -296,10 +314,15 @@ func (b *backend) begin(bytes int64) dbfile.FileWrite {
 
 func apply(w dbfile.FileWrite, writes []proto.BucketWrite) {
 	for i := range writes {
+		var err error
 		if writes[i].Delete {
-			mustWrite("delete", w.Delete(writes[i].Bucket, writes[i].Key))
+			err = w.Delete(writes[i].Bucket, writes[i].Key)
 		} else {
-			mustWrite("put", w.Put(writes[i].Bucket, writes[i].Key, writes[i].Value))
+			err = w.Put(writes[i].Bucket, writes[i].Key, writes[i].Value)
+		}
+		if err != nil {
+			w.Rollback() // a damaged database must still be closed
+			mustWrite("write", err)
 		}
 	}
 }

@@ -30,13 +30,17 @@ func (d *defragmenter) holdsDeletions() bool {
 }
 
 // stop answers all callers.
-func (d *defragmenter) stop() {
+func (d *defragmenter) stop() { d.failCallers(actors.ErrStopped) }
+
+func (d *defragmenter) failCallers(err error) {
 	if d.run != nil {
 		d.callers = append(d.run.callers, d.callers...)
+		d.run.callers = nil
 	}
 	for _, c := range d.callers {
-		c.Reply.Fail(actors.ErrStopped)
+		c.Reply.Fail(err)
 	}
+	d.callers = nil
 }
 
 // defragmentation is one run: rounds of copying in a job, each over a handle of its own, beside all other work. When

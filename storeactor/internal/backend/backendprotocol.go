@@ -42,6 +42,7 @@ const (
 	timerDeletion   = "deletion"
 	timerSnapshots  = "snapshots"
 	timerDiskFull   = "disk full"
+	timerScrub      = "scrub"
 	timerViews      = "views"
 )
 
@@ -103,6 +104,8 @@ type Config struct {
 	Store storeSink
 	// Notify.Checkpointed tells raft of every commit.
 	Notify RaftNotify
+	// HaltOnDamage says that somebody stops the backend when the file reports damage. Otherwise it panics.
+	HaltOnDamage bool
 	// Index and Term are those of the file at start.
 	Index proto.Index
 	Term  proto.Term

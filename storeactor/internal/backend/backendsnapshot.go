@@ -171,7 +171,9 @@ func (s *snapshotter) startCopy() {
 // open opens the transaction of a snapshot and queues its copy. A streamed snapshot is delivered at once.
 func (s *snapshotter) open(w waitingSnapshot) error {
 	view, err := s.cfg.File.View() // its own: a large database may take longer than viewAgeMax
-	mustWrite("view", err)
+	if err != nil {
+		return err
+	}
 	copyable, ok := view.(dbfile.Copyable)
 	actors.Must(ok, "a view of type %T cannot be copied", view)
 	image, err := copyable.Image()
@@ -183,7 +185,8 @@ func (s *snapshotter) open(w waitingSnapshot) error {
 		view.Release()
 		return err
 	}
-	snapshot := &Snapshot{size: image.Size(), info: info, source: image, view: view, onClose: s.onClose(w)}
+	snapshot := newSnapshot(view, image, s.onClose(w))
+	snapshot.info = info
 	s.pinning = append(s.pinning, &snapshotJob{request: w.request, snapshot: snapshot, image: image, opened: s.self.Now()})
 	if w.request.Streamed {
 		w.request.deliver(snapshot)

@@ -15,7 +15,7 @@ type fileMetrics struct {
 	commit, rebalance, spill, write prometheus.Histogram
 	hash, hashRevision              prometheus.Histogram
 	compactionPause, compactionAll  prometheus.Histogram
-	compactionLast                  prometheus.Gauge
+	compactionLast, lastCheck       prometheus.Gauge
 	compactionKeys                  prometheus.Counter
 	viewsCutOff                     prometheus.Counter
 	defrag, snapshot                prometheus.Histogram
@@ -49,6 +49,8 @@ func newFileMetrics(
 			"The unix time of the last db compaction."),
 		compactionKeys: set.Counter("etcd_debugging_mvcc_db_compaction_keys_total",
 			"Total number of db keys compacted."),
+		lastCheck: set.Gauge("troupe_database_last_check_timestamp_seconds",
+			"When the whole database last passed its check, at the start or in the daily scrub."),
 		viewsCutOff: set.Counter("troupe_store_file_views_cut_off_total",
 			"Read handles ended because they were too old."),
 		defrag: set.Histogram("etcd_disk_backend_defrag_duration_seconds",

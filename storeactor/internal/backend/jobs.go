@@ -13,6 +13,7 @@ const (
 	jobCopySnapshot   = "copy snapshot"
 	jobExtendSnapshot = "extend snapshot"
 	jobDefragment     = "defragment"
+	jobScrub          = "scrub"
 	jobReclaim        = "reclaim"
 )
 

@@ -20,6 +20,7 @@ type Snapshot struct {
 	size    int64
 	info    dbread.SnapshotInfo // set for a peer only
 	onClose func()
+	checked io.ReaderAt
 	read    atomic.Int64 // bytes read so far
 	closed  atomic.Bool
 	// extended says that the source holds later writes than the view.
@@ -33,22 +34,39 @@ type Snapshot struct {
 	err     error // why reads fail
 }
 
+// newSnapshot takes over a view and its image.
+func newSnapshot(view dbfile.FileView, image *io.SectionReader, onClose func()) *Snapshot {
+	s := &Snapshot{size: image.Size(), source: image, view: view, onClose: onClose}
+	s.checked = (*uncheckedSnapshot)(s)
+	if checker, ok := view.(dbfile.CopyChecker); ok {
+		s.checked = checker.Checked(s.checked, s.size)
+	}
+	return s
+}
+
 // Size returns the length in bytes.
 func (s *Snapshot) Size() int64 { return s.size }
 
 // HoldsSpace reports whether closing a streamed snapshot would give the database or the disk some space back.
 func (s *Snapshot) HoldsSpace() bool { return s.holdsSpace.Load() }
 
-// ReadAt implements io.ReaderAt.
+// ReadAt implements io.ReaderAt. If the database is damaged, it fails before it has returned the last byte.
 func (s *Snapshot) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := s.checked.ReadAt(b, offset)
+	s.read.Add(int64(n))
+	return n, err
+}
+
+// uncheckedSnapshot reads from whichever source a snapshot has at the moment.
+type uncheckedSnapshot Snapshot
+
+func (s *uncheckedSnapshot) ReadAt(b []byte, offset int64) (int, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.err != nil {
 		return 0, s.err
 	}
-	n, err := s.source.ReadAt(b, offset)
-	s.read.Add(int64(n))
-	return n, err
+	return s.source.ReadAt(b, offset)
 }
 
 // Close releases the transaction or the disk space. It may be called more than once, and during a read.

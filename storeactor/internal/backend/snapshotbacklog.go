@@ -41,7 +41,9 @@ func (s *snapshotter) extend(w waitingSnapshot) {
 			fail(fmt.Errorf("%w, and the latest writes could not be added to the snapshot: %w", dbfile.ErrDiskFull, err))
 			return snapshotExtended{}
 		}
-		w.request.deliver(&Snapshot{size: image.Size(), source: image, view: view, extended: true, onClose: onClose})
+		snapshot := newSnapshot(view, image, onClose)
+		snapshot.extended = true
+		w.request.deliver(snapshot)
 		return snapshotExtended{}
 	})
 }

@@ -1,6 +1,7 @@
 package boltfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -24,13 +25,21 @@ const (
 // generation is one of the successive databases under the path of a File. Once replaced, it is closed with its last
 // view.
 type generation struct {
-	db   *bbolt.DB
-	file *os.File // owned by db
+	db       *bbolt.DB
+	file     *os.File // owned by db
+	pageSize int64
+	// committed describes the last commit, and is nil if the database is only inspected. committing describes the one
+	// under way, which a new view may see before it is complete. Both change under the lock of the file.
+	committed, committing *manifest
 
 	mu    sync.Mutex
 	views int
 	// retired, once set, runs when no view is left.
 	retired func()
+}
+
+func newGeneration(db *bbolt.DB, file *os.File, committed *manifest) *generation {
+	return &generation{db: db, file: file, pageSize: int64(db.Info().PageSize), committed: committed}
 }
 
 // enter counts a view. It is called under the lock of the file.
@@ -83,7 +92,7 @@ func (f *File) Copy() (dbfile.FileCopy, error) {
 	options := f.options
 	options.NoSync = true // until Become; Flush does it in between
 	options.AddressBytes = f.address
-	copied, err := openUnchecked(path, options)
+	copied, err := openUnchecked(path, options, emptyManifest())
 	if err != nil {
 		return nil, errors.Join(describeWriteError(err), os.Remove(path))
 	}
@@ -104,8 +113,17 @@ func (c *replacement) Discard() error {
 	return errors.Join(os.Remove(c.path), c.of.reclaimer.release(c.generation.file, c.Close))
 }
 
-// Become implements dbfile.FileCopy. The rename is atomic, so a crash leaves either the old database or the new one.
+// Become implements dbfile.FileCopy. The copy has sealed whatever was read from the original, so their sums must agree.
 func (c *replacement) Become() (renamed bool, err error) {
+	if c.lastManifest().sums != c.of.lastManifest().sums {
+		// Each record of the key bucket was checked when it was read.
+		return false, cmp.Or(c.of.checkSmallBuckets(), errors.New("the copy does not hold the same records"))
+	}
+	return c.rename()
+}
+
+// rename is atomic, so a crash leaves either the old database or the new one.
+func (c *replacement) rename() (renamed bool, err error) {
 	if err := errors.Join(c.of.atCopyStep(dbfile.CopyBeforeSync), c.Flush()); err != nil {
 		return false, err
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 
@@ -27,7 +26,7 @@ func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) 
 	}
 	defer sparse.Close()
 	meta, _ := newestBoltMeta(old, old.Size())
-	c := &pageChecker{walk: &walk{pages: old, meta: meta, used: make([]atomic.Uint64, meta.pages/64+1)}}
+	c := &pageChecker{walk: newWalk(old, meta, nil)}
 	if err := errors.Join(c.copyTree(sparse, meta.root, rootTree), writeHeader(sparse, meta)); err != nil {
 		return nil, err
 	}
@@ -35,7 +34,8 @@ func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) 
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = file.Close() }() // it is only in memory
+	defer func() { _ = file.Close() }()                             // it is only in memory
+	file.generation.committed = v.manifest.at(meta.transaction + 2) // see writeHeader
 	if err := dbfile.Commit(file.Begin, writes...); err != nil {
 		return nil, err
 	}

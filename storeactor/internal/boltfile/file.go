@@ -13,7 +13,6 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"troupe/actors"
-	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -71,6 +70,7 @@ type File struct {
 	sizes      atomic.Pointer[dbfile.FileSizes]
 	reclaimer  reclaimer
 	reserve    reserve
+	damage     damageLatch
 	holds      int           // under the lock; see Hold
 	newLoader  func() Loader // nil if nobody wants the records
 	loaded     Loader        // has seen the database as it is now; nil if none has
@@ -80,15 +80,6 @@ var _ dbfile.Disk = (*File)(nil)
 
 // Path returns the path of the database.
 func (f *File) Path() string { return f.path }
-
-// WithRecoveryAdvice tells the operator what to do about dbfile.ErrDamaged. Other errors pass unchanged.
-func WithRecoveryAdvice(err error) error {
-	if !errors.Is(err, dbfile.ErrDamaged) {
-		return err
-	}
-	return fmt.Errorf("%w; to recover, move the data directory aside, then remove this member and add it again if the "+
-		"rest of the cluster has a quorum, or else restore a backup with `troupectl snapshot restore`", err)
-}
 
 func describeOpenError(path string, err error) error {
 	switch {
@@ -112,8 +103,8 @@ func (o Options) openFile() func(string, int, os.FileMode) (*os.File, error) {
 	return o.OpenFile
 }
 
-// openUnchecked opens a database that is new or has been checked.
-func openUnchecked(path string, options Options) (*File, error) {
+// openUnchecked opens a database that is new or has been checked, and holds what the manifest says.
+func openUnchecked(path string, options Options, checked *manifest) (*File, error) {
 	address := mappedBytes(addressBytes(path, options))
 	freelist := bbolt.FreelistMapType
 	if options.ArrayFreelist {
@@ -136,12 +127,12 @@ func openUnchecked(path string, options Options) (*File, error) {
 		return nil, describeOpenError(path, err)
 	}
 	f := &File{
-		txs: dbfile.NewTracker(), generation: &generation{db: db, file: file},
+		txs: dbfile.NewTracker(), generation: newGeneration(db, file, checked),
 		options: options, path: path, address: address,
 	}
 	if err := f.createBuckets(); err != nil {
 		_ = db.Close()
-		return nil, fmt.Errorf("create the buckets of %s: %w", path, err)
+		return nil, fmt.Errorf("open the buckets of %s: %w", path, err)
 	}
 	return f, nil
 }
@@ -191,6 +182,10 @@ func mappedBytes(size int64) int64 {
 func (f *File) createBuckets() error {
 	missing := false
 	err := f.generation.db.View(func(tx *bbolt.Tx) error {
+		if uint64(tx.ID()) != f.generation.committed.transaction { // the lock was free for a moment after the check
+			return fmt.Errorf("%w, which has just written to it (is another member running on this data directory?)",
+				dbfile.ErrLocked)
+		}
 		for _, name := range dbfile.Buckets {
 			missing = missing || tx.Bucket([]byte(name)) == nil
 		}
@@ -201,6 +196,7 @@ func (f *File) createBuckets() error {
 		return err
 	}
 	err = f.generation.db.Update(func(tx *bbolt.Tx) error {
+		f.generation.committed = f.generation.committed.at(uint64(tx.ID()))
 		for _, name := range dbfile.Buckets {
 			if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {
 				return err
@@ -264,86 +260,4 @@ func (f *File) Close() error {
 	f.CutOff() // which retires every replaced database
 	f.reclaimer.stop()
 	return f.dropHold()
-}
-
-// Begin implements dbfile.File.
-func (f *File) Begin() (dbfile.FileWrite, error) {
-	if err := f.txs.BeginWrite(); err != nil {
-		return nil, err
-	}
-	f.loaded = nil
-	tx, err := f.generation.db.Begin(true)
-	if err != nil {
-		f.txs.EndWrite()
-		return nil, fmt.Errorf("begin a write transaction on %s: %w", f.path, err)
-	}
-	return &writeTx{file: f, tx: tx}, nil
-}
-
-// writeTx is dbfile.FileWrite over bbolt.
-type writeTx struct {
-	file *File
-	tx   *bbolt.Tx
-}
-
-func (w *writeTx) bucket(name proto.Bucket) *bbolt.Bucket {
-	b := w.tx.Bucket([]byte(name))
-	if b == nil {
-		actors.Must(false, "file %s has no bucket %s", w.file.path, name)
-	}
-	if name == proto.BucketKey {
-		// Revisions only grow, so nothing is inserted into a page once it has been split, and it may be filled. That also
-		// holds for the pages that a compaction merges.
-		b.FillPercent = revisionFillPercent
-	}
-	return b
-}
-
-// Put implements dbfile.FileWrite.
-func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
-	if err := w.bucket(bucket).Put(key, value); err != nil {
-		return fmt.Errorf("put %x into bucket %s: %w", key, bucket, err)
-	}
-	return nil
-}
-
-// Delete implements dbfile.FileWrite.
-func (w *writeTx) Delete(bucket proto.Bucket, key []byte) error {
-	if err := w.bucket(bucket).Delete(key); err != nil {
-		return fmt.Errorf("delete %x from bucket %s: %w", key, bucket, err)
-	}
-	return nil
-}
-
-// Commit implements dbfile.FileWrite.
-func (w *writeTx) Commit() (dbfile.CommitStats, error) {
-	start := time.Now()
-	db := w.file.generation.db
-	before := db.Stats().TxStats
-	err := w.tx.Commit()
-	w.file.txs.EndWrite()
-	if err != nil {
-		return dbfile.CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, describeWriteError(err))
-	}
-	after := db.Stats().TxStats
-	stats := dbfile.CommitStats{
-		Total:     time.Since(start),
-		Rebalance: after.GetRebalanceTime() - before.GetRebalanceTime(),
-		Spill:     after.GetSpillTime() - before.GetSpillTime(),
-		Write:     after.GetWriteTime() - before.GetWriteTime(),
-	}
-	if err := w.file.measure(); err != nil {
-		return dbfile.CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, err)
-	}
-	// A commit that had to map the file again did so in steps of bbolt's choice; the bound moves with it.
-	if total := w.file.Sizes().Total; total >= w.file.address {
-		w.file.address = mappedBytes(total + 1)
-	}
-	return stats, nil
-}
-
-// Rollback implements dbfile.FileWrite.
-func (w *writeTx) Rollback() {
-	_ = w.tx.Rollback()
-	w.file.txs.EndWrite()
 }

@@ -63,10 +63,21 @@ func newestBoltMeta(f io.ReaderAt, size int64) (newest boltMeta, valid int) {
 		}
 	}
 	try(0)
-	for pageSize := int64(boltPageSizeMin); pageSize <= boltPageSizeMax && pageSize < size; pageSize *= 2 {
+	for pageSize := int64(boltPageSizeMin); pageSize <= boltPageSizeMax && pageSize < size && valid < 2; pageSize *= 2 {
 		try(pageSize)
 	}
 	return newest, valid
+}
+
+// olderBoltMeta returns the meta page that is not the newest.
+func olderBoltMeta(f io.ReaderAt, newest *boltMeta) (boltMeta, bool) {
+	for _, offset := range [...]int64{0, newest.pageSize} {
+		meta, valid := readBoltMeta(f, offset)
+		if valid && meta.transaction < newest.transaction && meta.pageSize == newest.pageSize && meta.pages <= newest.pages {
+			return meta, true
+		}
+	}
+	return boltMeta{}, false
 }
 
 // boltMeta is the content of a meta page.

@@ -9,7 +9,10 @@ import (
 
 // Image implements dbfile.Copyable. It has the bytes that bbolt's Tx.WriteTo writes, but allows random access. Free
 // pages may change between two reads; nothing refers to them.
-func (v *view) Image() (*io.SectionReader, error) {
+func (v *view) Image() (*io.SectionReader, error) { return v.imageOn(v.file) }
+
+// imageOn is Image with another way to read the view's file.
+func (v *view) imageOn(file io.ReaderAt) (*io.SectionReader, error) {
 	if !v.Enter() {
 		return nil, dbfile.ErrViewCutOff
 	}
@@ -18,7 +21,7 @@ func (v *view) Image() (*io.SectionReader, error) {
 	if _, err := v.tx.WriteTo(&metas); len(metas) < cap(metas) {
 		return nil, fmt.Errorf("encode the meta pages: %w", err)
 	}
-	return v.Guard(image{metas: metas, file: v.file}, v.tx.Size()), nil
+	return v.Guard(image{metas: metas, file: file}, v.tx.Size()), nil
 }
 
 // image is the database file with the meta pages of one transaction in place of the current ones.

@@ -15,12 +15,12 @@ func (f *File) Install(path string, check func(dbfile.File) error) error {
 	}
 	received, err := openChecked(path, f.options, f.newLoader)
 	if err != nil {
-		return err
+		return f.noteDamage(err) // the snapshot was sound when it arrived
 	}
 	if err := check(received); err != nil {
 		return errors.Join(err, received.Close())
 	}
-	if _, err := (&replacement{File: received, of: f}).Become(); err != nil {
+	if _, err := (&replacement{File: received, of: f}).rename(); err != nil {
 		return errors.Join(err, received.Close())
 	}
 	return nil

@@ -1,11 +1,10 @@
 package boltfile
 
 import (
+	"bytes"
 	"errors"
-	"fmt"
 	"math"
 	"os"
-	"runtime/debug"
 
 	"go.etcd.io/bbolt"
 
@@ -13,20 +12,30 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// Inspect checks the pages and buckets of the database in f, passes its key bucket to records, calls read with a view
-// of it, and closes f. It writes nothing. tornHeader reports that one of the two meta pages is invalid, as after a
-// crash during a commit.
-func Inspect(f *os.File, records Records, read func(view dbfile.FileView, tornHeader bool) error) (err error) {
+// Condition is what the check of a sound database has found.
+type Condition struct {
+	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
+	TornHeader bool
+	// Verified reports that checksums cover all records.
+	Verified bool
+}
+
+// Inspect checks the pages, buckets and checksums of the database in f, passes its key bucket to records, calls read
+// with a view of it, and closes f. It writes nothing.
+func Inspect(f *os.File, records Records, read func(dbfile.FileView, Condition) error) error {
 	defer f.Close()
-	// A bad sector under a mapped page raises SIGBUS.
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if reason := recover(); reason != nil {
-			err = fmt.Errorf("%w: %v", dbfile.ErrDamaged, reason)
-		}
-	}()
-	if _, err := checkPages(f, records); err != nil {
+	return catchFaults(func() error { return inspect(f, records, read) })
+}
+
+func inspect(f *os.File, records Records, read func(dbfile.FileView, Condition) error) (err error) {
+	w, err := checkPages(f, records)
+	if err != nil {
 		return err
+	}
+	for i, b := range w.buckets {
+		if !b.exists {
+			return missingBucket(dbfile.Buckets[i])
+		}
 	}
 	_, metas := newestBoltMeta(f, math.MaxInt64)
 	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: lockWaitDefault})
@@ -34,18 +43,15 @@ func Inspect(f *os.File, records Records, read func(view dbfile.FileView, tornHe
 		return describeOpenError(f.Name(), err)
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	if err := file.generation.db.View(checkBuckets); err != nil {
-		return err
-	}
 	view, err := file.View()
 	if err != nil {
 		return err
 	}
 	defer view.Release()
-	return read(view, metas < 2)
+	return read(view, Condition{TornHeader: metas < 2, Verified: w.verified()})
 }
 
-// InspectView checks the pages that a view of an open database sees, and passes its key bucket to records.
+// InspectView checks the pages and checksums that a view of an open database sees, and passes its key bucket to records.
 func InspectView(of dbfile.FileView, records Records) error {
 	v, ok := of.(*view)
 	if !ok {
@@ -55,40 +61,55 @@ func InspectView(of dbfile.FileView, records Records) error {
 	if err != nil {
 		return err
 	}
-	_, err = checkImage(pages, pages.Size(), records)
-	return err
-}
-
-func checkBuckets(tx *bbolt.Tx) error {
-	for _, name := range dbfile.Buckets {
-		if tx.Bucket([]byte(name)) == nil {
-			return fmt.Errorf("%w: bucket %s is missing", dbfile.ErrDamaged, name)
-		}
+	w, err := walkOf(pages, pages.Size(), records)
+	if err == nil {
+		err = w.checkAll()
 	}
-	return nil
+	if err == nil {
+		err = compareSums(w.sums(), v.manifest.sums)
+	}
+	return v.of.noteDamage(err)
 }
 
-// Rewrite empties some buckets and then stores records, in one commit. The database must have passed Inspect.
-func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) error {
-	db, err := openBolt(path, &bbolt.Options{Timeout: lockWaitDefault, NoFreelistSync: true})
+// Rewrite empties some buckets and then stores records, in one sealed commit. The database must have passed Inspect.
+func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) (err error) {
+	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	w, err := checkPages(f, nil)
+	if err != nil {
+		return err
+	}
+	file, err := openDescriptor(f, bbolt.Options{Timeout: lockWaitDefault, NoFreelistSync: true})
 	if err != nil {
 		return describeOpenError(path, err)
 	}
-	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range empty {
-			if err := tx.DeleteBucket([]byte(name)); err != nil {
-				return err
-			}
-			if _, err := tx.CreateBucket([]byte(name)); err != nil {
-				return err
-			}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	file.generation.committed = w.manifest()
+	deletions, err := deletionsOf(file, empty)
+	if err != nil {
+		return err
+	}
+	return dbfile.Commit(file.Begin, append(deletions, puts...)...)
+}
+
+// deletionsOf returns the writes that empty some buckets.
+func deletionsOf(file *File, buckets []proto.Bucket) (writes []proto.BucketWrite, err error) {
+	view, err := file.View()
+	if err != nil {
+		return nil, err
+	}
+	defer view.Release()
+	for _, name := range buckets {
+		err := view.Scan(name, nil, nil, func(key, _ []byte) bool {
+			writes = append(writes, proto.BucketWrite{Bucket: name, Key: bytes.Clone(key), Delete: true})
+			return true
+		})
+		if err != nil {
+			return nil, err
 		}
-		for _, w := range puts {
-			if err := tx.Bucket([]byte(w.Bucket)).Put(w.Key, w.Value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return errors.Join(err, db.Close())
+	}
+	return writes, nil
 }

@@ -24,8 +24,7 @@ func Open(path string, options Options) (*File, error) { return OpenLoading(path
 // OpenLoading is Open for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
 // passed to a new Loader, which TakeLoader then returns.
 func OpenLoading(path string, options Options, newLoader func() Loader) (*File, error) {
-	f, err := openChecked(path, options, newLoader)
-	return f, WithRecoveryAdvice(err)
+	return openChecked(path, options, newLoader)
 }
 
 // TakeLoader returns, once, the Loader that has seen the database. It returns nil if there is none, or if the database
@@ -41,7 +40,7 @@ func openChecked(path string, options Options, newLoader func() Loader) (*File, 
 	if newLoader != nil {
 		loader = newLoader()
 	}
-	var checked uint64
+	checked := emptyManifest()
 	if info, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) && (err != nil || info.Size() > 0) {
 		if err := checkHeader(path); err != nil {
 			return nil, err
@@ -50,54 +49,47 @@ func openChecked(path string, options Options, newLoader func() Loader) (*File, 
 			return nil, describeOpenError(path, err)
 		}
 	}
-	f, err := openUnchecked(path, options)
+	f, err := openUnchecked(path, options, checked)
 	if err != nil {
 		return nil, err
 	}
 	f.newLoader = newLoader
-	// The lock was free for a moment, and missing buckets may have been created.
-	err = f.generation.db.View(func(tx *bbolt.Tx) error {
-		if uint64(tx.ID()) == checked {
-			f.loaded = loader
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
+	if f.generation.committed == checked { // otherwise it is new, or buckets have been created
+		f.loaded = loader
 	}
 	return f, nil
 }
 
 // prepare reads the file once. It finds the damage that would crash bbolt when it opens a database for writing, feeds
-// the loader, and stores the freelist. It returns the number of the file's last transaction.
+// the loader, and stores the freelist. It returns what the file's last transaction holds.
 //
 // A read-only open looks only at the meta pages, and its lock keeps other processes from committing meanwhile.
-func prepare(path string, options Options, loader Loader) (transaction uint64, err error) {
+func prepare(path string, options Options, loader Loader) (checked *manifest, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: options.lockWait()})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	w, err := checkPages(f, loader)
+	w, err := checkFile(f, loader, true)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if loader == nil || !w.worthStoringFreelist() {
-		return w.meta.transaction, nil
+		return w.manifest(), nil
 	}
 	view, err := file.View()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer view.Release()
 	if loader.Accepts(view) {
 		err = w.storeFreelist(path, options)
 	}
-	return w.meta.transaction, err
+	return w.manifest(), err
 }
 
 // openDescriptor opens the database in f, which it owns from then on, without the setup of a member's database.
@@ -107,5 +99,5 @@ func openDescriptor(f *os.File, options bbolt.Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{txs: dbfile.NewTracker(), generation: &generation{db: db, file: f}, path: f.Name()}, nil
+	return &File{txs: dbfile.NewTracker(), generation: newGeneration(db, f, nil), path: f.Name()}, nil
 }

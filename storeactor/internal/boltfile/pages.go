@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/checksum"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -40,8 +41,9 @@ const (
 
 // parent is what a branch page requires of its children. Above the top page of a tree is a parent without keys.
 type parent struct {
-	keys []byte // the first key of each child, then the limit of the last
-	tree treeKind
+	keys   []byte // the first key of each child, then the limit of the last
+	tree   treeKind
+	bucket int // see bucketNumber
 }
 
 // pageRef is a page that has been claimed and is still to be checked. There is one for every leaf of the file at the
@@ -58,6 +60,8 @@ func (r pageRef) limits() (low, high []byte) {
 	return r.parent.keys[r.low:r.high], r.parent.keys[r.high:][:r.highSize]
 }
 
+func (r pageRef) inKeyBucket() bool { return r.parent.tree == keyTree }
+
 // pageChecker is one worker of a walk.
 type pageChecker struct {
 	*walk
@@ -65,6 +69,11 @@ type pageChecker struct {
 	children []pageRef               // of the pages checked on this level
 	buffer   []byte                  // the current span
 	value    []byte                  // a value that reaches beyond it
+
+	added      bucketSums // of the records that this worker has read
+	checksums  checksum.Builder
+	nextLeaf   []byte // the first key of the leaf that would continue the builder's run
+	foreignKey bool   // the key bucket has a key that is no revision
 }
 
 // boltPage is a page with its overflow pages, or the page inside an inline bucket.
@@ -179,7 +188,12 @@ func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
 	tree := ref.parent.tree
 	var branch *parent
 	if p.kind() == boltBranchPage {
-		branch = &parent{tree: tree}
+		branch = &parent{tree: tree, bucket: ref.parent.bucket}
+	} else if tree == keyTree {
+		if !bytes.Equal(low, c.nextLeaf) {
+			c.checksums.EndRun()
+		}
+		c.nextLeaf = high
 	}
 	for i := range p.count() {
 		e, err := c.element(p, i)
@@ -197,8 +211,8 @@ func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
 			err = c.checkBucket(p, e)
 		case tree == rootTree || e.flags != 0:
 			err = damagedPage(p.id, "has an element of the wrong type")
-		case tree == keyTree && c.record != nil:
-			err = c.passRecord(p, e)
+		case ref.parent.bucket >= 0:
+			err = c.passRecord(p, e, ref.parent.bucket)
 		}
 		if err != nil {
 			return err
@@ -225,35 +239,60 @@ func (c *pageChecker) limitLastChild(high []byte) {
 	c.children[len(c.children)-1].highSize = uint32(len(high))
 }
 
-// passRecord hands over an element of the key bucket.
-func (c *pageChecker) passRecord(p *boltPage, e boltElement) error {
-	if end := e.valueAt + e.valueSize; end <= int64(len(p.head)) {
-		c.record(e.key, p.head[e.valueAt:end])
+// passRecord adds a record to its bucket's sum, and hands over one of the key bucket.
+func (c *pageChecker) passRecord(p *boltPage, e boltElement, bucket int) error {
+	value, err := c.valueOf(p, e)
+	if err != nil {
+		return err
+	}
+	crc := checksum.Of(e.key, value)
+	c.added[bucket] += crc.Term()
+	if bucket != keyBucket {
 		return nil
+	}
+	if c.keepChecksums {
+		position, ok := checksum.PositionOf(e.key)
+		c.foreignKey = c.foreignKey || !ok
+		c.checksums.Add(position, crc)
+	}
+	if c.record != nil {
+		c.record(e.key, value)
+	}
+	return nil
+}
+
+// valueOf returns an element's value, which is valid until the next call.
+func (c *pageChecker) valueOf(p *boltPage, e boltElement) ([]byte, error) {
+	if end := e.valueAt + e.valueSize; end <= int64(len(p.head)) {
+		return p.head[e.valueAt:end], nil
 	}
 	c.value = slices.Grow(c.value[:0], int(e.valueSize))[:e.valueSize]
 	if _, err := c.pages.ReadAt(c.value, p.offset+e.valueAt); err != nil {
-		return fmt.Errorf("page %d: %w", p.id, err)
+		return nil, fmt.Errorf("page %d: %w", p.id, err)
 	}
-	c.record(e.key, c.value)
-	return nil
+	return c.value, nil
 }
 
 // checkBucket checks a bucket: its value names a root page, or contains a leaf page.
 func (c *pageChecker) checkBucket(p *boltPage, e boltElement) error {
-	top := &parent{tree: otherTree}
-	if string(e.key) == string(proto.BucketKey) {
+	top := &parent{tree: otherTree, bucket: bucketNumber(proto.Bucket(e.key))}
+	if top.bucket == keyBucket {
 		top.tree = keyTree
 	}
 	value := &boltPage{id: p.id, offset: p.offset + e.valueAt, size: e.valueSize}
+	value.head = p.head[min(e.valueAt, int64(len(p.head))):]
 	header, err := c.read(value, 0, boltBucketHeader)
 	if err != nil {
 		return err
+	}
+	if top.bucket >= 0 {
+		c.buckets[top.bucket] = storedBucket{exists: true, sequence: binary.LittleEndian.Uint64(header[8:])}
 	}
 	if root := binary.LittleEndian.Uint64(header); root != 0 {
 		return c.queue(root, top, nil)
 	}
 	inline := &boltPage{id: p.id, offset: value.offset + boltBucketHeader, size: value.size - boltBucketHeader}
+	inline.head = value.head[min(boltBucketHeader, len(value.head)):]
 	if inline.head, err = c.read(inline, 0, max(boltPageHeader, min(inline.size, c.meta.pageSize))); err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 const (
 	// mergedLeafRecords is the size of a leaf that bbolt merges with a neighbour after one deletion.
 	mergedLeafRecords = 2
+	// prefetchPageBytesMax keeps a damaged header from costing gigabytes.
+	prefetchPageBytesMax = 64 << 20
 	// pagingLasts is how long a major page fault counts. Prefetching prevents them, so it ends from time to time, and
 	// begins again if it is still needed.
 	pagingLasts = time.Second
@@ -41,17 +43,16 @@ func (*view) Paging() bool {
 // Prefetch implements dbfile.Prefetcher. The view keeps its pages from being reused, so they can be read from the file.
 // It is only a hint, and ignores what it cannot read.
 func (v *view) Prefetch(bucket proto.Bucket, keys [][]byte, deleting bool) {
-	if !v.Enter() {
-		return
-	}
-	defer v.Leave()
-	if b := v.buckets[bucket]; b != nil && b.Root() != 0 && len(keys) > 0 {
-		f := leafFinder{file: v.file, pageSize: int64(v.tx.DB().Info().PageSize)}
-		f.descend(leafPlace{id: uint64(b.Root())}, 1, keys)
-		if neighbours := f.fetch(f.leaves); deleting {
-			f.fetch(neighbours)
+	_ = v.read(bucket, func(bucket int) error {
+		if b := v.buckets[bucket]; b.Root() != 0 && len(keys) > 0 {
+			f := leafFinder{file: v.file, pageSize: int64(v.tx.DB().Info().PageSize)}
+			f.descend(leafPlace{id: uint64(b.Root())}, 1, keys)
+			if neighbours := f.fetch(f.leaves); deleting {
+				f.fetch(neighbours)
+			}
 		}
-	}
+		return nil
+	})
 }
 
 // leafFinder finds the leaves of keys through the branch pages, which are few and usually cached.
@@ -73,6 +74,9 @@ func (f *leafFinder) header(id uint64) boltPage {
 	p := boltPage{id: id, offset: int64(id) * f.pageSize, head: make([]byte, boltPageHeader)}
 	if _, err := f.file.ReadAt(p.head, p.offset); err == nil && binary.LittleEndian.Uint64(p.head) == id {
 		p.size = (1 + int64(binary.LittleEndian.Uint32(p.head[12:]))) * f.pageSize
+	}
+	if p.size > prefetchPageBytesMax {
+		p.size = 0
 	}
 	return p
 }

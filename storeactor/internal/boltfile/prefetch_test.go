@@ -31,7 +31,7 @@ func TestPrefetch_FindsExactlyTheLeavesOfItsKeys(t *testing.T) {
 		noError(t, err)
 		v := opened.(*view)
 		v.Prefetch(proto.BucketKey, append([][]byte{{0}}, append(slices.Clone(keys), []byte{0xff})...), true)
-		if root := uint64(v.buckets[proto.BucketKey].Root()); root != 0 {
+		if root := uint64(v.buckets[keyBucket].Root()); root != 0 {
 			f := leafFinder{file: v.file, pageSize: int64(v.tx.DB().Info().PageSize)}
 			f.descend(leafPlace{id: root}, 1, keys)
 			for _, leaf := range f.leaves {

@@ -24,7 +24,7 @@ func largeFile(t *testing.T) *File {
 func replaceAndReclaim(t *testing.T, f *File) {
 	copied, err := f.Copy()
 	noError(t, err)
-	_, err = copied.Become()
+	_, err = copied.(*replacement).rename()
 	noError(t, err)
 	reclaimAll(t, f)
 }
@@ -151,7 +151,7 @@ func TestReclaim_NeedsNoOwner(t *testing.T) {
 		isOpen := func() bool { _, err := old.Stat(); return err == nil }
 		copied, err := f.Copy()
 		noError(t, err)
-		_, err = copied.Become()
+		_, err = copied.(*replacement).rename()
 		noError(t, err)
 		if isOpen() != c.open {
 			t.Errorf("%s: the replaced database is open: %v", name, isOpen())

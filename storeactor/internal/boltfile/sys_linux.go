@@ -49,3 +49,8 @@ func isLastReference(f *os.File) bool {
 // reopen opens a file again, even if it is unlinked. Unlike a duplicate, the result shares nothing with f, so
 // isLastReference sees the duplicates and mappings of f.
 func reopen(f *os.File) (*os.File, error) { return os.OpenFile(descriptorPath(f), os.O_RDWR, 0) }
+
+// reopenDirect opens a file again, for reads that bypass the page cache.
+func reopenDirect(f *os.File, options Options) (*os.File, error) {
+	return options.openFile()(descriptorPath(f), os.O_RDONLY|unix.O_DIRECT, 0)
+}

@@ -31,7 +31,7 @@ func TestFile_StaysLockedInMemoryAfterDefragmentation(t *testing.T) {
 	copied, err := f.Copy()
 	noError(t, err)
 	putRecords(t, copied.Begin, 600)
-	_, err = copied.Become()
+	_, err = copied.(*replacement).rename()
 	noError(t, err)
 	if locked, size := lockedBytes(t), f.Sizes().Total; locked < size {
 		t.Errorf("%d of %d bytes are locked", locked, size)

@@ -21,3 +21,5 @@ func isLastReference(*os.File) bool { return false }
 
 // reopen is not needed without isLastReference.
 func reopen(*os.File) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func reopenDirect(*os.File, Options) (*os.File, error) { return nil, errors.ErrUnsupported }

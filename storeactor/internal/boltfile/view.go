@@ -2,8 +2,10 @@ package boltfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"unsafe"
 
 	"go.etcd.io/bbolt"
@@ -21,32 +23,65 @@ type view struct {
 	dbfile.Gate
 	tx      *bbolt.Tx
 	file    *os.File
-	buckets map[proto.Bucket]*bbolt.Bucket // filled at open, only read afterwards
+	of      *File
+	buckets [bucketCount]*bbolt.Bucket // filled at open, only read afterwards
+	// manifest is what the view must hold. It is nil in a database that is only inspected, right after its check.
+	manifest *manifest
+	// spareCursor saves a lookup in the key bucket the allocations of a new one.
+	spareCursor atomic.Pointer[bbolt.Cursor]
 }
 
 // View implements dbfile.File.
 func (f *File) View() (dbfile.FileView, error) {
-	v := &view{buckets: make(map[proto.Bucket]*bbolt.Bucket, len(dbfile.Buckets))}
+	v, err := f.openView()
+	if err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+func (f *File) openView() (*view, error) {
+	v := &view{of: f}
 	var g *generation
 	err := f.txs.OpenView(&v.Gate, func() (err error) {
 		g = f.generation
-		if v.tx, err = g.db.Begin(false); err != nil {
+		if v.tx, err = g.begin(false); err != nil {
 			return fmt.Errorf("begin a read transaction on %s: %w", f.path, err)
 		}
 		g.enter()
 		v.file = g.file
-		for _, name := range dbfile.Buckets {
-			v.buckets[name] = v.tx.Bucket([]byte(name))
+		v.manifest = g.committed
+		if g.committing != nil && g.committing.transaction == uint64(v.tx.ID()) {
+			v.manifest = g.committing
 		}
-		return nil
+		return catchFaults(v.openBuckets)
 	}, func() {
 		_ = v.tx.Rollback()
 		g.leave()
 	})
 	if err != nil {
-		return nil, err
+		if v.tx != nil {
+			_ = v.tx.Rollback()
+			g.leave()
+		}
+		return nil, f.noteDamage(err)
 	}
 	return v, nil
+}
+
+func (v *view) openBuckets() error {
+	v.buckets = bucketsOf(v.tx)
+	if v.manifest == nil {
+		return nil
+	}
+	return v.manifest.checkRoot(uint64(v.tx.ID()), &v.buckets)
+}
+
+func bucketsOf(tx *bbolt.Tx) (buckets [bucketCount]*bbolt.Bucket) {
+	for i, name := range dbfile.Buckets {
+		buckets[i] = tx.Bucket([]byte(name))
+	}
+	return buckets
 }
 
 // OpenViews implements dbfile.File.
@@ -58,48 +93,69 @@ func (f *File) CutOff() { f.txs.CutOff() }
 // PrepareRemap implements dbfile.File.
 func (f *File) PrepareRemap() { f.txs.PrepareRemap() }
 
-// Append implements dbfile.FileView.
-func (v *view) Append(to []byte, bucket proto.Bucket, key []byte) ([]byte, bool, error) {
+// read calls access with the number of a bucket, if that exists, and keeps the view open meanwhile.
+func (v *view) read(name proto.Bucket, access func(bucket int) error) error {
 	if !v.Enter() {
-		return to, false, dbfile.ErrViewCutOff
+		return cmp.Or(v.of.Damage(), dbfile.ErrViewCutOff)
 	}
 	defer v.Leave()
-	b := v.buckets[bucket]
-	if b == nil {
-		return to, false, nil
+	bucket := bucketNumber(name)
+	if bucket < 0 || v.buckets[bucket] == nil {
+		return nil
 	}
-	value := b.Get(key)
-	if value == nil {
-		return to, false, nil
-	}
-	return append(to, value...), true, nil
+	return v.of.guard(func() error { return access(bucket) })
 }
 
-// ValueSize implements dbfile.FileView.
-func (v *view) ValueSize(bucket proto.Bucket, key []byte) (int, bool, error) {
-	if !v.Enter() {
-		return 0, false, dbfile.ErrViewCutOff
+// get returns a value unchecked, or nil.
+func (v *view) get(bucket int, key []byte) []byte {
+	if bucket != keyBucket {
+		return v.buckets[bucket].Get(key)
 	}
-	defer v.Leave()
-	b := v.buckets[bucket]
-	if b == nil {
-		return 0, false, nil
+	c := v.spareCursor.Swap(nil)
+	if c == nil {
+		c = v.buckets[bucket].Cursor()
 	}
-	value := b.Get(key)
-	return len(value), value != nil, nil
+	found, value := c.Seek(key)
+	v.spareCursor.Store(c)
+	if !bytes.Equal(found, key) {
+		return nil
+	}
+	return value
+}
+
+// Append implements dbfile.FileView.
+func (v *view) Append(to []byte, name proto.Bucket, key []byte) (_ []byte, found bool, err error) {
+	err = v.read(name, func(bucket int) error {
+		value := v.get(bucket, key)
+		if err := v.checkLookup(bucket, key, value); err != nil {
+			return err
+		}
+		to = append(to, value...)
+		found = value != nil
+		return nil
+	})
+	return to, found, err
+}
+
+// ValueSize implements dbfile.FileView. It reads no value, and so checks none.
+func (v *view) ValueSize(name proto.Bucket, key []byte) (size int, found bool, err error) {
+	err = v.read(name, func(bucket int) error {
+		value := v.get(bucket, key)
+		size = len(value)
+		found = value != nil
+		return nil
+	})
+	return size, found, err
 }
 
 // Scan implements dbfile.FileView.
-func (v *view) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
-	if !v.Enter() {
-		return dbfile.ErrViewCutOff
-	}
-	defer v.Leave()
-	b := v.buckets[bucket]
-	if b == nil {
-		return nil
-	}
-	c := b.Cursor()
+func (v *view) Scan(name proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
+	return v.read(name, func(bucket int) error { return v.scan(bucket, from, to, f) })
+}
+
+func (v *view) scan(bucket int, from, to []byte, f func(key, value []byte) bool) error {
+	c := v.buckets[bucket].Cursor()
+	check := v.checkScan(bucket, from, to)
 	n := 0
 	var ahead readAhead
 	mapping := v.tx.DB().Info().Data
@@ -109,16 +165,19 @@ func (v *view) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []by
 			return dbfile.ErrViewCutOff
 		}
 		if to != nil && bytes.Compare(key, to) >= 0 {
-			return nil
+			break
 		}
 		// The records of a small bucket may be a copy outside the mapping.
 		if offset := uintptr(unsafe.Pointer(unsafe.SliceData(key))) - mapping; uint64(offset) < uint64(v.tx.Size()) {
 			first, end := ahead.next(int64(offset), int64(len(key)+len(value)))
 			prefetch(v.file, first, end)
 		}
+		if err := check.record(key, value); err != nil {
+			return err
+		}
 		if !f(key, value) {
 			return nil
 		}
 	}
-	return nil
+	return check.end(to)
 }

@@ -40,47 +40,96 @@ type walk struct {
 	records Records         // nil if nobody wants them
 	used    []atomic.Uint64 // one bit per page
 	workers []*pageChecker
+
+	workersMax    int
+	keepChecksums bool // of the key bucket's records, for the manifest
+	buckets       [bucketCount]storedBucket
 }
 
-// checkPages verifies the page structure of a bbolt file, checking all bounds. bbolt's own check trusts the offsets
+// checkPages verifies the checksums and the page structure of a bbolt file. bbolt's own check trusts the offsets
 // in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
 // One valid meta page is enough, because a crash may tear the other.
-func checkPages(f *os.File, records Records) (*walk, error) {
+func checkPages(f *os.File, records Records) (*walk, error) { return checkFile(f, records, false) }
+
+// checkFile is checkPages with the choice to keep the checksum of each record.
+func checkFile(f *os.File, records Records, keepChecksums bool) (*walk, error) {
 	stat, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	w, err := checkImage(f, stat.Size(), records)
+	w, err := walkOf(f, stat.Size(), records)
 	if err != nil {
 		return nil, err
 	}
 	w.file = f
-	return w, nil
+	w.keepChecksums = keepChecksums
+	return w, w.checkAll()
 }
 
-// checkImage is checkPages for the bytes of a file.
-func checkImage(pages io.ReaderAt, size int64, records Records) (_ *walk, err error) {
+// walkOf prepares a walk over the last commit in the bytes of a file.
+func walkOf(pages io.ReaderAt, size int64, records Records) (*walk, error) {
 	meta, valid := newestBoltMeta(pages, size)
 	if valid == 0 {
+		// A view that has ended is no damage.
+		if _, err := (diskReader{pages}).ReadAt(make([]byte, min(size, 1)), 0); err != nil {
+			return nil, err
+		}
 		return nil, fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, size)
 	}
 	if have := uint64(size / meta.pageSize); have < meta.pages {
 		return nil, fmt.Errorf("%w: truncated after %d of %d pages", dbfile.ErrDamaged, have, meta.pages)
 	}
-	w := &walk{pages: pages, meta: meta, records: records, used: make([]atomic.Uint64, meta.pages/64+1)}
-	if err := w.claim(meta.root); err != nil {
-		return nil, err
+	return newWalk(pages, meta, records), nil
+}
+
+func newWalk(pages io.ReaderAt, meta boltMeta, records Records) *walk {
+	return &walk{
+		pages: diskReader{pages}, meta: meta, records: records,
+		used: make([]atomic.Uint64, meta.pages/64+1), workersMax: walkWorkers,
 	}
-	level := []pageRef{{id: meta.root, parent: &parent{tree: rootTree}}}
+}
+
+// checkAll checks all pages, the freelist and the checksums.
+func (w *walk) checkAll() error {
+	if err := w.run(func(level []pageRef) ([]pageRef, error) { return level, nil }); err != nil {
+		return err
+	}
+	if err := w.workers[0].checkFreelist(); err != nil {
+		return err
+	}
+	return w.checkSeal()
+}
+
+// run checks, from the root down, the pages that choose selects on each level.
+func (w *walk) run(choose func(level []pageRef) ([]pageRef, error)) error {
+	if err := w.claim(w.meta.root); err != nil {
+		return err
+	}
+	level := []pageRef{{id: w.meta.root, parent: &parent{tree: rootTree}}}
 	for depth := 0; len(level) > 0; depth++ {
 		if depth == boltDepthMax {
-			return nil, damagedPage(level[0].id, "is too deep in the tree")
+			return damagedPage(level[0].id, "is too deep in the tree")
 		}
-		if level, err = w.checkLevel(level); err != nil {
-			return nil, err
+		chosen, err := choose(level)
+		if err != nil {
+			return err
+		}
+		if level, err = w.checkLevel(chosen); err != nil {
+			return err
 		}
 	}
-	return w, w.workers[0].checkFreelist()
+	return nil
+}
+
+// reachedKeyLeaves reports whether a level holds the leaves of the key bucket, which all have the same depth.
+func (w *walk) reachedKeyLeaves(level []pageRef) (bool, error) {
+	i := slices.IndexFunc(level, pageRef.inKeyBucket)
+	if i < 0 {
+		return false, nil
+	}
+	p := boltPage{head: make([]byte, boltPageHeader)}
+	_, err := w.pages.ReadAt(p.head, int64(level[i].id)*w.meta.pageSize)
+	return err == nil && p.kind() == boltLeafPage, err
 }
 
 // claim records the one permitted use of a page.
@@ -125,7 +174,7 @@ func (w *walk) spans(level []pageRef) (spans []span) {
 // checkLevel checks the pages of one level and returns their children. Of several damaged pages it names the first.
 func (w *walk) checkLevel(level []pageRef) (children []pageRef, err error) {
 	spans := w.spans(level)
-	workers := min(walkWorkers, len(spans))
+	workers := min(w.workersMax, len(spans))
 	for len(w.workers) < workers {
 		c := &pageChecker{walk: w}
 		if w.records != nil {

@@ -16,23 +16,21 @@ import (
 type KeyRecord struct {
 	Version   proto.Version
 	Tombstone bool
-	Damaged   bool // the value could not be decoded
 	Key       []byte
 	Created   proto.Revision
 	Number    int64
 	Lease     proto.LeaseID
 }
 
-// parseKeyRecord reads a record of the key bucket; ok is false when its key is not that of a revision. The key of the
+// parseKeyRecord reads a record of the key bucket; ok is false when its key or value cannot be decoded. The key of the
 // result is a part of value.
 func parseKeyRecord(key, value []byte) (r KeyRecord, ok bool) {
 	if r.Version, r.Tombstone, ok = schema.ParseVersionKey(key); !ok {
 		return r, false
 	}
 	kv, whole := codec.ParseKeyValue(value)
-	r.Damaged = !whole
 	r.Key, r.Created, r.Number, r.Lease = kv.Key, kv.Create, kv.Version, kv.Lease
-	return r, true
+	return r, whole
 }
 
 // keyLoader collects what the index needs of the key bucket, from several goroutines and in any order. It implements
@@ -59,7 +57,7 @@ func (k *keyLoader) Part() func(key, value []byte) {
 		if record, ok := parseKeyRecord(key, value); ok {
 			part.sorter.add(&record)
 		} else {
-			part.err = damagedRecord(proto.BucketKey, key, errors.New("not the key of a revision"))
+			part.err = damagedRecord(proto.BucketKey, key, errors.New("not a revision of a key"))
 		}
 	}
 }

@@ -22,11 +22,8 @@ const (
 	packedNumbersBytesMax = 8 * binary.MaxVarintLen64
 )
 
-// Flags of a packed record.
-const (
-	packedTombstone = 1 << iota
-	packedDamaged
-)
+// packedTombstone is the flag of a packed record.
+const packedTombstone = 1
 
 // compareRecords orders records by key, then by version.
 func compareRecords(a, b *KeyRecord) int {
@@ -106,9 +103,6 @@ func (s *sortedRun) pack(r *KeyRecord, previous []byte) {
 	if r.Tombstone {
 		flags |= packedTombstone
 	}
-	if r.Damaged {
-		flags |= packedDamaged
-	}
 	b := s.blocks[last]
 	for _, n := range [...]int64{
 		int64(shared), int64(len(suffix)), flags, int64(r.Version.Main), int64(r.Version.Sub),
@@ -131,7 +125,7 @@ func (s *sortedRun) next() bool {
 		return int64(n)
 	}
 	shared, suffix, flags := number(), number(), number()
-	r.Tombstone, r.Damaged = flags&packedTombstone != 0, flags&packedDamaged != 0
+	r.Tombstone = flags&packedTombstone != 0
 	r.Version = proto.Version{Main: proto.Revision(number()), Sub: proto.SubRevision(number())}
 	r.Created = r.Version.Main - proto.Revision(number())
 	r.Number, r.Lease = number(), proto.LeaseID(number())

@@ -18,8 +18,8 @@ func TestMergeRuns_YieldsEveryRecordByKeyThenVersion(t *testing.T) {
 		for _, i := range random.Perm(count) {
 			r := KeyRecord{
 				Version:   proto.Version{Main: proto.Revision(i / 3), Sub: proto.SubRevision(i % 3)},
-				Tombstone: random.IntN(5) == 0, Damaged: random.IntN(5) == 0,
-				Created: proto.Revision(random.Uint64()), Number: int64(random.Uint64()),
+				Tombstone: random.IntN(5) == 0,
+				Created:   proto.Revision(random.Uint64()), Number: int64(random.Uint64()),
 				Lease: proto.LeaseID(random.Uint64()),
 			}
 			for range random.IntN(6) {

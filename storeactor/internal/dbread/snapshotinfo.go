@@ -26,8 +26,8 @@ type SnapshotInfo struct {
 }
 
 // InspectSnapshot checks a database received from a peer, without changing it. It returns ErrFileDamaged if the file is
-// truncated, its pages do not form a valid tree, or a record cannot be decoded. bbolt has no checksums for data, so a
-// changed byte inside a client's key or value goes unnoticed.
+// truncated, its pages do not form a valid tree, or a record cannot be decoded or does not match its checksum.
+// A database from etcd has no checksums, so a changed byte inside a client's key or value goes unnoticed there.
 func InspectSnapshot(path string) (SnapshotInfo, error) {
 	info, err := inspectSnapshot(path)
 	if err != nil {
@@ -42,8 +42,8 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 		return info, err
 	}
 	var keys keyInspector
-	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, tornHeader bool) error {
-		if tornHeader {
+	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, found boltfile.Condition) error {
+		if found.TornHeader {
 			return fmt.Errorf("%w: one of the two bbolt headers is invalid", dbfile.ErrDamaged)
 		}
 		if _, err := keys.result(); err != nil {
@@ -75,7 +75,7 @@ func (k *keyInspector) Part() func(key, value []byte) {
 	k.parts = append(k.parts, part)
 	return func(key, value []byte) {
 		record, ok := parseKeyRecord(key, value)
-		if (!ok || record.Damaged) && part.err == nil {
+		if !ok && part.err == nil {
 			part.err = damagedRecord(proto.BucketKey, key, errors.New("not a revision of a key"))
 		}
 		part.revision = max(part.revision, record.Version.Main)
@@ -119,9 +119,10 @@ type DatabaseInfo struct {
 // InspectDatabase checks f and closes it.
 func InspectDatabase(f *os.File) (info DatabaseInfo, err error) {
 	var keys keyInspector
-	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, tornHeader bool) (err error) {
+	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, found boltfile.Condition) (err error) {
 		info, err = readDatabaseInfo(view, &keys)
-		info.TornHeader = tornHeader
+		info.TornHeader = found.TornHeader
+		info.Verified = found.Verified
 		return err
 	})
 	return info, err

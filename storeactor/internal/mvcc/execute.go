@@ -186,6 +186,9 @@ func (m *Machine) Execute(b *proto.Batch) {
 	m.out.Executed = m.out.Executed || len(b.Commands) > 0
 }
 
+// Applied returns the index of the last command that was executed to its end.
+func (m *Machine) Applied() proto.Index { return m.applied }
+
 // command executes one command. Exactly one of result and err is set.
 func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 	switch {

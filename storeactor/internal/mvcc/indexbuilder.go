@@ -34,8 +34,6 @@ type RestoredKeys struct {
 	leases *leaseTable // a pointer, because the released API has this type comparable
 	// unknownLeases counts keys whose lease is not in the lease bucket: they are not attached to any.
 	unknownLeases int
-	// damaged counts values that could not be decoded; what they were is unknown.
-	damaged int
 }
 
 // newIndexBuilder begins a restore. cacheBytes bounds the values kept in memory later; 0 is the default.
@@ -53,9 +51,6 @@ func newIndexBuilder(cacheBytes int64) *indexBuilder {
 // want it, and a start with a large file would hold up to the whole cache that nobody has asked for.
 func (b *indexBuilder) add(r *dbread.KeyRecord) {
 	b.restored.revision = max(b.restored.revision, r.Version.Main)
-	if r.Damaged {
-		b.restored.damaged++
-	}
 	if b.open == nil || string(b.open.key) != string(r.Key) {
 		b.closeEntry()
 		b.first.keyEntry = keyEntry{key: append(b.first.key[:0], r.Key...)}

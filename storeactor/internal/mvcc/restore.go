@@ -42,7 +42,7 @@ func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {
 	if err := r.read(keys, cacheBytes); err != nil {
 		view.Release()
 		if f, ok := file.(*boltfile.File); ok {
-			err = boltfile.WithRecoveryAdvice(fmt.Errorf("read %s: %w", f.Path(), err))
+			err = fmt.Errorf("read %s: %w", f.Path(), err)
 		}
 		return nil, err
 	}
@@ -86,8 +86,8 @@ func RestoredRevision(r *Restored) proto.Revision {
 
 // WarnOfUnsoundKeys logs what the index builder found wrong.
 func WarnOfUnsoundKeys(log zerolog.Logger, k *RestoredKeys) {
-	if k.unknownLeases > 0 || k.damaged > 0 {
-		log.Error().Int("keys-with-unknown-lease", k.unknownLeases).Int("damaged-values", k.damaged).
+	if k.unknownLeases > 0 {
+		log.Error().Int("keys-with-unknown-lease", k.unknownLeases).
 			Msg("the restored keys are not all sound")
 	}
 }

@@ -145,8 +145,8 @@ func TestRestore_KeysOfManyRunsAreWhole(t *testing.T) {
 	}
 	defer r.View.Release()
 	often := records/dbread.RunRecordsMax + 1
-	if r.Keys.keys != records-often || r.Keys.revision != records+2 || r.Keys.damaged != 0 {
-		t.Errorf("%d keys at revision %d, %d damaged", r.Keys.keys, r.Keys.revision, r.Keys.damaged)
+	if r.Keys.keys != records-often || r.Keys.revision != records+2 {
+		t.Errorf("%d keys at revision %d", r.Keys.keys, r.Keys.revision)
 	}
 	for i := range records {
 		kv, _ := codec.ParseKeyValue([]byte(encoded(i)))

@@ -1,0 +1,100 @@
+package boltfile
+
+import (
+	"fmt"
+
+	"troupe/storeactor/internal/checksum"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// checkLookup compares the result of a lookup with the manifest. A nil value is none.
+func (v *view) checkLookup(bucket int, key, value []byte) error {
+	if bucket != keyBucket {
+		// Only the whole bucket has a checksum. Lookups are rare, and in buckets with a few records.
+		return v.checkBucket(bucket)
+	}
+	position, ok := checksum.PositionOf(key)
+	if !ok || v.manifest == nil || v.manifest.records == nil {
+		return nil
+	}
+	crc, stored := v.manifest.records.Find(position)
+	if stored != (value != nil) || stored && crc != checksum.Of(key, value) {
+		return wrongRecord(position)
+	}
+	return nil
+}
+
+// checkSmallBuckets checks all buckets but the key bucket.
+func (f *File) checkSmallBuckets() error {
+	v, err := f.openView()
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	for bucket, name := range dbfile.Buckets {
+		if bucket == keyBucket {
+			continue
+		}
+		if err := v.read(name, v.checkBucket); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *view) checkBucket(bucket int) error {
+	return v.scan(bucket, nil, nil, func(_, _ []byte) bool { return true })
+}
+
+// scanCheck compares a scan with the manifest. In the key bucket it checks each record before the caller sees it, and
+// that none is skipped. Another bucket is checked at the end, if all of it was read.
+type scanCheck struct {
+	bucket int
+
+	byRecord bool
+	next     checksum.Cursor
+
+	bySum  bool
+	unseen checksum.Sum
+}
+
+func (v *view) checkScan(bucket int, from, to []byte) scanCheck {
+	switch m := v.manifest; {
+	case m == nil:
+		return scanCheck{}
+	case bucket == keyBucket && m.records != nil:
+		return scanCheck{bucket: bucket, byRecord: true, next: m.records.From(from)}
+	default:
+		return scanCheck{bucket: bucket, bySum: len(from) == 0 && to == nil, unseen: m.sums[bucket]}
+	}
+}
+
+func (s *scanCheck) record(key, value []byte) error {
+	switch {
+	case s.bySum:
+		s.unseen -= checksum.Of(key, value).Term()
+	case !s.byRecord:
+	case !s.next.Before(nil):
+		return wrongSum(string(dbfile.Buckets[s.bucket]))
+	case s.next.CRC() != checksum.Of(key, value):
+		return wrongRecord(s.next.Position())
+	default:
+		s.next.Next()
+	}
+	return nil
+}
+
+func (s *scanCheck) end(to []byte) error {
+	switch {
+	case s.bySum && s.unseen != 0:
+		return wrongSum(string(dbfile.Buckets[s.bucket]))
+	case s.byRecord && s.next.Before(to):
+		return wrongRecord(s.next.Position())
+	}
+	return nil
+}
+
+func wrongRecord(p checksum.Position) error {
+	return fmt.Errorf("%w: the record of revision %d is missing or does not match its checksum", dbfile.ErrDamaged,
+		p.Revision())
+}

@@ -1,0 +1,186 @@
+package boltfile
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/storeactor/internal/checksum"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// sealBytes is far more than a commit needs to store only a seal.
+const sealBytes = 1 << 20
+
+// Begin implements dbfile.File.
+func (f *File) Begin() (dbfile.FileWrite, error) {
+	if err := f.txs.BeginWrite(); err != nil {
+		return nil, err
+	}
+	f.loaded = nil
+	tx, err := f.generation.begin(true)
+	if err != nil {
+		f.txs.EndWrite()
+		return nil, fmt.Errorf("begin a write transaction on %s: %w", f.path, f.noteDamage(err))
+	}
+	last := f.lastManifest()
+	w := &writeTx{file: f, tx: tx, manifest: last.at(uint64(tx.ID()))}
+	err = f.guard(func() error {
+		w.buckets = bucketsOf(tx)
+		return last.checkRoot(uint64(tx.ID()-1), &w.buckets)
+	})
+	if err != nil {
+		w.Rollback()
+		return nil, err
+	}
+	// Revisions only grow, so nothing is inserted into a page once it has been split, and it may be filled. That also
+	// holds for the pages that a compaction merges.
+	w.buckets[keyBucket].FillPercent = revisionFillPercent
+	return w, nil
+}
+
+// lastManifest describes the last commit.
+func (f *File) lastManifest() *manifest {
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	return f.generation.committed
+}
+
+// writeTx is dbfile.FileWrite over bbolt.
+type writeTx struct {
+	file    *File
+	tx      *bbolt.Tx
+	buckets [bucketCount]*bbolt.Bucket
+	// manifest describes the coming commit, except for the edits to the key bucket.
+	manifest *manifest
+	edits    []checksum.Edit
+	written  bool
+}
+
+// Put implements dbfile.FileWrite.
+func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
+	edit := checksum.Edit{CRC: checksum.Of(key, value)}
+	if err := w.change(bucket, key, edit, func(b *bbolt.Bucket) error { return b.Put(key, value) }); err != nil {
+		return fmt.Errorf("put %x into bucket %s: %w", key, bucket, err)
+	}
+	return nil
+}
+
+// Delete implements dbfile.FileWrite.
+func (w *writeTx) Delete(bucket proto.Bucket, key []byte) error {
+	edit := checksum.Edit{Delete: true}
+	if err := w.change(bucket, key, edit, func(b *bbolt.Bucket) error { return b.Delete(key) }); err != nil {
+		return fmt.Errorf("delete %x from bucket %s: %w", key, bucket, err)
+	}
+	return nil
+}
+
+// change writes one record and accounts for it. Outside the key bucket it subtracts the old record as the file has it.
+// If that is damaged, the sum stays wrong, and the next check finds it.
+func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, write func(*bbolt.Bucket) error) error {
+	bucket := bucketNumber(name)
+	if bucket < 0 {
+		actors.Must(false, "file %s has no bucket %s", w.file.path, name)
+	}
+	inTable := false
+	if bucket == keyBucket && w.manifest.records != nil {
+		edit.Position, inTable = checksum.PositionOf(key)
+	}
+	var replaced checksum.Sum
+	err := w.file.guard(func() error {
+		if !inTable {
+			if found, old := w.buckets[bucket].Cursor().Seek(key); found != nil && bytes.Equal(found, key) {
+				replaced = checksum.Of(key, old).Term()
+			}
+		}
+		return write(w.buckets[bucket])
+	})
+	if err != nil {
+		return err
+	}
+	w.written = true
+	if inTable {
+		w.edits = append(w.edits, edit)
+		return nil
+	}
+	if bucket == keyBucket {
+		w.applyEdits()
+		w.manifest.records = nil
+	}
+	w.manifest.sums[bucket] -= replaced
+	if !edit.Delete {
+		w.manifest.sums[bucket] += edit.CRC.Term()
+	}
+	return nil
+}
+
+func (w *writeTx) applyEdits() {
+	records, added := w.manifest.records.With(w.edits)
+	w.manifest.records = records
+	w.manifest.sums[keyBucket] += added
+	w.edits = nil
+}
+
+// commit seals the transaction and commits it. An empty commit exists to release pages, so it must not fail on a full
+// disk or wait for a larger mapping. It then keeps the old seal, as another program's commit would.
+func (w *writeTx) commit() error {
+	f := w.file
+	w.applyEdits()
+	if w.written || f.hasSpaceForSeal() {
+		if err := f.guard(func() error { return w.manifest.store(&w.buckets) }); err != nil {
+			return err
+		}
+	}
+	f.txs.Lock()
+	f.generation.committing = w.manifest
+	f.txs.Unlock()
+	if err := f.guard(w.tx.Commit); err != nil {
+		return err
+	}
+	f.txs.Lock()
+	f.generation.committed = w.manifest
+	f.txs.Unlock()
+	return nil
+}
+
+// hasSpaceForSeal is true for an offline database, which reserves no address space and has no views to wait for.
+func (f *File) hasSpaceForSeal() bool {
+	return f.address == 0 || min(f.DiskFree(), f.address-f.Sizes().Total) > sealBytes
+}
+
+// Commit implements dbfile.FileWrite.
+func (w *writeTx) Commit() (dbfile.CommitStats, error) {
+	start := time.Now()
+	db := w.file.generation.db
+	before := db.Stats().TxStats
+	if err := w.commit(); err != nil {
+		w.Rollback() // bbolt has not done that if it panicked
+		return dbfile.CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, describeWriteError(err))
+	}
+	w.file.txs.EndWrite()
+	after := db.Stats().TxStats
+	stats := dbfile.CommitStats{
+		Total:     time.Since(start),
+		Rebalance: after.GetRebalanceTime() - before.GetRebalanceTime(),
+		Spill:     after.GetSpillTime() - before.GetSpillTime(),
+		Write:     after.GetWriteTime() - before.GetWriteTime(),
+	}
+	if err := w.file.measure(); err != nil {
+		return dbfile.CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, err)
+	}
+	// A commit that had to map the file again did so in steps of bbolt's choice; the bound moves with it.
+	if total := w.file.Sizes().Total; total >= w.file.address {
+		w.file.address = mappedBytes(total + 1)
+	}
+	return stats, nil
+}
+
+// Rollback implements dbfile.FileWrite.
+func (w *writeTx) Rollback() {
+	_ = w.tx.Rollback()
+	w.file.txs.EndWrite()
+}
