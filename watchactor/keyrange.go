@@ -92,3 +92,9 @@ type Prefetcher interface {
 	// Prefetch announces calls of Value.
 	Prefetch(versions iter.Seq[proto.Version])
 }
+
+// Damageable is a History that can lose data. Value then reports a version as absent that has not been compacted.
+type Damageable interface {
+	// Damage returns an error from before the first such result on. All streams then end instead of sending anything.
+	Damage() error
+}

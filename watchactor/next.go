@@ -116,6 +116,9 @@ func (s *Stream) pull(p *pull) (err error) {
 		}
 	}
 	s.catchup.read = nil // the caller may block now, so it must not pin the result; the cache will have it
+	if h, ok := s.client.cfg.History.(Damageable); ok && h.Damage() != nil {
+		return ErrStreamFailed // the frame may lack a previous value
+	}
 	return nil
 }
 

@@ -44,3 +44,6 @@ func (h history) Value(version proto.Version) ([]byte, bool) {
 
 // Prefetch is watchactor.Prefetcher.
 func (h history) Prefetch(versions iter.Seq[proto.Version]) { h.store.Prefetch(versions) }
+
+// Damage is watchactor.Damageable.
+func (h history) Damage() error { return h.store.Damage() }
