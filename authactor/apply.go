@@ -7,7 +7,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	gproto "google.golang.org/protobuf/proto"
 
-	"troupe/actors"
 	"troupe/proto"
 )
 
@@ -19,9 +18,9 @@ func (p *Policy) Apply(index proto.Index, r *pb.InternalRaftRequest) (proto.Auth
 	case r.AuthStatus != nil:
 		return p.respond(&pb.AuthStatusResponse{Enabled: p.enabled, AuthRevision: p.revision})
 	case r.AuthUserList != nil:
-		return p.respond(&pb.AuthUserListResponse{Users: p.users.Keys()})
+		return p.respond(&pb.AuthUserListResponse{Users: listable(p.users.Keys())})
 	case r.AuthRoleList != nil:
-		return p.respond(&pb.AuthRoleListResponse{Roles: p.roles.Keys()})
+		return p.respond(&pb.AuthRoleListResponse{Roles: listable(p.roles.Keys())})
 	case r.AuthUserGet != nil:
 		return p.getUser(r.AuthUserGet.Name)
 	case r.AuthRoleGet != nil:
@@ -66,7 +65,7 @@ func (p *Policy) getUser(name string) (proto.AuthOutcome, error) {
 	if user == nil {
 		return proto.AuthOutcome{}, ErrUserNotFound
 	}
-	return p.respond(&pb.AuthUserGetResponse{Roles: user.Roles})
+	return p.respond(&pb.AuthUserGetResponse{Roles: listable(user.Roles)})
 }
 
 func (p *Policy) getRole(name string) (proto.AuthOutcome, error) {
@@ -140,12 +139,6 @@ func (c *policyChange) disable() {
 
 func (c *policyChange) put(bucket proto.Bucket, key string, value []byte) {
 	c.writes = append(c.writes, proto.BucketWrite{Bucket: bucket, Key: []byte(key), Value: value})
-}
-
-func (c *policyChange) putRecord(bucket proto.Bucket, key string, record gproto.Message) {
-	value, err := gproto.Marshal(record)
-	actors.Must(err == nil, "encode %q of bucket %s: %v", key, bucket, err) // it consists of decoded fields
-	c.put(bucket, key, value)
 }
 
 func (c *policyChange) delete(bucket proto.Bucket, key string) {

@@ -25,7 +25,7 @@ func (p *Policy) holders(role string) []policyUser {
 func (c *policyChange) storeRole(name string, permissions []*authpb.Permission) {
 	record := &authpb.Role{Name: []byte(name), KeyPermission: permissions}
 	c.roles.Set(name, newPolicyRole(record))
-	c.putRecord(proto.BucketAuthRoles, name, record)
+	c.put(proto.BucketAuthRoles, name, encodeRecord(record))
 	for _, u := range c.holders(name) {
 		c.users.Set(string(u.record.Name), c.resolveUser(u.record, u.passwordSetAt))
 	}

@@ -16,7 +16,7 @@ import (
 func (c *policyChange) storeUser(record *authpb.User, passwordSetAt uint64) {
 	name := string(record.Name)
 	c.users.Set(name, c.resolveUser(record, passwordSetAt))
-	c.putRecord(proto.BucketAuthUsers, name, record)
+	c.put(proto.BucketAuthUsers, name, encodeUser(record))
 }
 
 func (c *policyChange) addUser(r *pb.AuthUserAddRequest) error {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/tidwall/btree"
 	"go.etcd.io/etcd/api/v3/authpb"
-	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/proto/gogo"
 )
 
 // rootName names both the role that may do everything and the user who must hold it.
@@ -88,13 +88,13 @@ func (p *Policy) load(r proto.BucketWrite) error {
 	switch key := string(r.Key); {
 	case r.Bucket == proto.BucketAuthRoles:
 		record := &authpb.Role{}
-		if err := gproto.Unmarshal(r.Value, record); err != nil {
+		if err := gogo.UnmarshalStored(r.Value, record); err != nil {
 			return err
 		}
 		p.roles.Set(key, newPolicyRole(record))
 	case r.Bucket == proto.BucketAuthUsers:
 		record := &authpb.User{}
-		if err := gproto.Unmarshal(r.Value, record); err != nil {
+		if err := gogo.UnmarshalStored(r.Value, record); err != nil {
 			return err
 		}
 		p.users.Set(key, p.resolveUser(record, 0))

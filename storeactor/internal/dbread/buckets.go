@@ -18,6 +18,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/proto/gogo"
 	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
@@ -129,7 +130,7 @@ func (r *Buckets) readLeases() error {
 			return errors.New("the key of a lease has 8 bytes")
 		}
 		var record proto.LeaseRecord
-		if err := gproto.Unmarshal(value, &record); err != nil {
+		if err := gogo.UnmarshalStored(value, &record); err != nil {
 			return err
 		}
 		r.Leases = append(r.Leases, proto.Lease{
@@ -142,7 +143,7 @@ func (r *Buckets) readLeases() error {
 func (r *Buckets) readAlarms() error {
 	return r.each(proto.BucketAlarm, func(key, _ []byte) error {
 		var record pb.AlarmMember
-		if err := gproto.Unmarshal(key, &record); err != nil {
+		if err := gogo.UnmarshalStored(key, &record); err != nil {
 			return err
 		}
 		r.Alarms = append(r.Alarms, codec.Alarm{Member: proto.MemberID(record.GetMemberID()), Type: record.GetAlarm()})
@@ -246,7 +247,7 @@ func checkAuthRecord(bucket proto.Bucket, key, value []byte) error {
 	default:
 		return nil
 	}
-	if err := gproto.Unmarshal(value, record); err != nil {
+	if err := gogo.UnmarshalStored(value, record); err != nil {
 		return err
 	}
 	if !bytes.Equal(record.GetName(), key) {
