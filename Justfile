@@ -65,7 +65,7 @@ fuzz *args:
     target=.; time=30s; for a in {{args}}; do case $a in target=*) target=${a#target=};; time=*) time=${a#time=};; esac; done; \
     grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u | while read -r dir; do \
         sed -n 's/^func \(Fuzz[^(]*\).*/\1/p' "$dir"/*_test.go | { grep -E "$target" || true; } | while read -r name; do \
-            echo "== $dir $name"; go test -C "$dir" -pgo=off -gcflags='../...=-d=libfuzzer' -timeout 0 -run '^$' -args \
+            echo "== $dir $name"; go test -C "$dir" -tags compat -pgo=off -gcflags='../...=-d=libfuzzer' -timeout 0 -run '^$' -args \
                 -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 20x \
                 -test.fuzzcachedir "$(go env GOCACHE)/fuzz/troupe/$dir"; done; done
 

@@ -8,8 +8,12 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// Codec is the gRPC codec of the client port. Requests are decoded as by the official Unmarshal, which
-// refuses invalid text, so that a request that was decoded can be decoded by every member. Responses are
+// requestDecoder leaves nothing in a request that another member would read differently. It refuses invalid text, and
+// drops unknown fields. A field of the wrong wire type counts as unknown; in an entry, it would make etcd 3.5 skip the
+// request or panic.
+var requestDecoder = protobuf.UnmarshalOptions{DiscardUnknown: true}
+
+// Codec is the gRPC codec of the client port. Requests are decoded as by requestDecoder. Responses are
 // spliced: what the store keeps is already encoded, and unmarshalling and marshalling it again is nearly all that a
 // large range costs otherwise.
 //
@@ -33,7 +37,7 @@ func (c *Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	case *Request:
 		return m.decode(data)
 	case protobuf.Message:
-		return protobuf.Unmarshal(data.Materialize(), m)
+		return requestDecoder.Unmarshal(data.Materialize(), m)
 	}
 	return fmt.Errorf("gateway: cannot decode into %T", v)
 }

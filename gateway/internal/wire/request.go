@@ -64,7 +64,7 @@ func (in *Request) decode(data mem.BufferSlice) error {
 	if txn, ok := in.Into.(*pb.TxnRequest); ok {
 		return in.decodeTxn(buffer.ReadOnlyData(), txn)
 	}
-	return protobuf.Unmarshal(buffer.ReadOnlyData(), in.Into)
+	return requestDecoder.Unmarshal(buffer.ReadOnlyData(), in.Into)
 }
 
 // reserve waits for a share, or notes that the request is refused.

@@ -5,7 +5,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
-	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
 )
@@ -39,7 +38,7 @@ func (in *Request) decodeTxn(b []byte, into *pb.TxnRequest) error {
 			return nil
 		}
 	}
-	return protobuf.Unmarshal(b, into)
+	return requestDecoder.Unmarshal(b, into)
 }
 
 // txnWalk looks at the wire form of a transaction, without an allocation.
