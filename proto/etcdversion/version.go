@@ -59,3 +59,20 @@ func CheckPeer(server string) error {
 	}
 	return nil
 }
+
+// minimumPatch has the minor versions that share a cluster with troupe. Their earlier patch releases check fewer
+// permissions, so they apply some entries that troupe denies.
+var minimumPatch = map[Version]int64{V35: 30, {3, 6}: 11, {3, 7}: 0}
+
+// MinimumRelease returns the oldest release of a server's minor version that is safe beside troupe, or "" if none is
+// known, and whether the server is older than that.
+func MinimumRelease(server string) (minimum string, older bool) {
+	v := Of(server)
+	patch, known := minimumPatch[v]
+	if !known {
+		return "", false
+	}
+	release := semver.Version{Major: v.Major, Minor: v.Minor, Patch: patch}
+	running, err := semver.NewVersion(server)
+	return release.String(), err == nil && running.LessThan(release)
+}

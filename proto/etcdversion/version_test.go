@@ -20,3 +20,12 @@ func TestLess_ComparesNumbersAndIgnoresThePatch(t *testing.T) {
 		t.Error("wrong order")
 	}
 }
+
+func TestMinimumRelease(t *testing.T) {
+	for server, want := range map[string]bool{"3.5.9": true, "3.5.29": true, "3.6.10": true, "3.7.0-rc.0": true,
+		"3.5.30": false, "3.5.100": false, "3.6.11": false, "3.7.3": false, "3.8.0": false, "": false} {
+		if minimum, older := MinimumRelease(server); older != want {
+			t.Errorf("%q: minimum %q, older %t", server, minimum, older)
+		}
+	}
+}

@@ -79,6 +79,7 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 	if err := etcdversion.CheckPeer(resp.Header.Get(headerVersion)); err != nil {
 		return err
 	}
+	p.warnOfOldRelease(resp.Header.Get(headerVersion))
 	if r.read != nil {
 		isTroupe := resp.Header.Get(headerTroupe) != ""
 		p.isTroupe.Store(isTroupe)
@@ -89,6 +90,17 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 		r.read(resp.Body)
 	}
 	return nil
+}
+
+// warnOfOldRelease names a peer below the minimum release. Refusing it could cost a running cluster its quorum.
+func (p *peer) warnOfOldRelease(version string) {
+	minimum, older := etcdversion.MinimumRelease(version)
+	if !older {
+		return
+	}
+	p.log.problem("release").Str("remote-peer-server-version", version).Str("minimum-version", minimum).
+		Str("hint", "upgrade that member to the minimum version, then compare the hashes with `troupectl doctor`").
+		Msg("remote peer runs an etcd release that applies some requests differently; the members can diverge")
 }
 
 // foreignClusterError holds the cluster ID of a peer that is not in our cluster.

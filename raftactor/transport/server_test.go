@@ -154,3 +154,17 @@ func TestLogIsLimitedByTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestAPeerBelowTheMinimumReleaseIsNamedAndServed(t *testing.T) {
+	t.Parallel()
+	ours := startNode(t, 1)
+	old := startNode(t, 2, func(cfg *Config) { cfg.Version = "3.5.9" })
+	ours.know(old.self)
+	old.know(ours.self)
+	ours.waitReached(t, 2, true)
+	old.waitReached(t, 1, true)
+	eventually(t, "the warning", func() bool { return ours.logged(`"3.5.9","minimum-version":"3.5.30"`) > 0 })
+	if old.logged("minimum-version") > 0 {
+		t.Error("a warning about a current release")
+	}
+}

@@ -65,7 +65,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 
 // connect takes the first sample, at the first endpoint where the member answers.
 func (p *probe) connect(ctx context.Context) {
-	p.statusError = "it has never started"
+	p.statusError = roster.NoEndpoint
 	for _, p.endpoint = range p.Endpoints {
 		var err error
 		p.client, err = p.env.Member(ctx, p.endpoint)

@@ -81,6 +81,8 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.state.committed, m.state.applied = 9000, 9000 }, "", "No check failed", "behind"},
 		{func(m *member) { m.state.applied = 10 }, "lag", "4990 entries", "remove"},
 		{func(m *member) { m.sample, m.hash.err = sample{}, "x" }, "members", "connected to its peers", "remove"},
+		{func(m *member) { m.sample, m.hash.err = sample{statusError: roster.NoEndpoint}, "x" }, "members",
+			"early etcd 3.5", "never started"},
 		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
 		{func(m *member) { m.metrics = nil }, "", "not checked [quota, disk, peers, version, backups, jobs]", "takes"},
 		{func(m *member) { m.state.size = 80 }, "quota", "compact --physical 70", "disarm"},

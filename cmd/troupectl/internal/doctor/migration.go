@@ -12,9 +12,6 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// oldestPatch has the minor versions of etcd that share a cluster with troupe, and the patch release to move from.
-var oldestPatch = map[string]string{"3.5": "3.5.30", "3.6": "3.6.11", "3.7": "3.7.0"}
-
 // waysBack is keyed by the cluster version, because etcd does not start below it.
 var waysBack = map[string]string{
 	"3.5": "swap any member back to etcd 3.5",
@@ -80,14 +77,16 @@ func (j *judgement) migration() {
 // obstacles reports what must change before a member is swapped.
 func (j *judgement) obstacles(etcds []*member) {
 	for _, g := range groupBy(etcds, func(m *member) string { return m.state.version }) {
-		problem, oldest := "etcd "+g.value+" on "+names(g.members), oldestPatch[etcdversion.Short(g.value)]
+		problem := "etcd " + g.value + " on " + names(g.members)
+		oldest, older := etcdversion.MinimumRelease(g.value)
 		switch m := g.members[0]; {
 		case m.olderThan("3.5.0"):
+			oldest, _ = etcdversion.MinimumRelease("3.5")
 			j.find(warning, nil, problem+" cannot share a cluster with troupe", "Upgrade every member to etcd "+
-				oldestPatch["3.5"]+" first. Or take a backup, stop all members, and start troupe on each directory.")
+				oldest+" first. Or take a backup, stop all members, and start troupe on each directory.")
 		case oldest == "":
 			j.find(warning, nil, problem+" is unknown to this troupectl", "Downgrade it to 3.7, or use a newer troupe.")
-		case m.olderThan(oldest):
+		case older:
 			j.find(warning, nil, problem+" is older than the releases to move from", "Upgrade it to "+oldest+" or later.")
 		}
 	}

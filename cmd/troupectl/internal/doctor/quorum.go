@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 const activePeers = "etcd_network_active_peers"
@@ -48,6 +50,10 @@ func (j *judgement) reachability() {
 		case j.listError != "":
 		case m.waiting != "":
 			j.find(warning, m, "is running but waits: "+m.waiting, "It goes on once that is resolved. Its log has more.")
+		case m.statusError == roster.NoEndpoint && connected:
+			j.find(warning, m, "is connected to its peers, but the member list lacks its client URLs",
+				"Add its URL to --endpoints. Unless it is still starting, an early etcd 3.5 did not store them: upgrade it "+
+					"if it runs one, and restart it.")
 		case !m.answers() && connected:
 			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
 				"If it is not hung, check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")

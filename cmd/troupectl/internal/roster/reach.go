@@ -26,7 +26,7 @@ func (c *Connection) Maintenance() pb.MaintenanceClient {
 
 // Reach connects to the first endpoint at which the member itself answers.
 func (m Member) Reach(ctx context.Context, e *cli.Env) (c *Connection, err error) {
-	err = fmt.Errorf("%s has never started", m.Name)
+	err = fmt.Errorf("%s: %s", m.Name, NoEndpoint)
 	for _, endpoint := range m.Endpoints {
 		if c, err = m.reachAt(ctx, e, endpoint); err == nil {
 			break

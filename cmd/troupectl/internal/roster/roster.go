@@ -28,6 +28,10 @@ type Member struct {
 	Endpoints []string
 }
 
+// NoEndpoint says why a member without endpoints cannot be asked. Early releases of etcd 3.5 do not store client URLs
+// in the database, so a member that took over from one lists none for peers that have not restarted since.
+const NoEndpoint = "it has never started, or the member list lacks its client URLs"
+
 // Hex formats a member ID.
 func Hex(id uint64) string { return strconv.FormatUint(id, 16) }
 

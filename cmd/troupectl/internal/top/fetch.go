@@ -29,7 +29,7 @@ type page struct {
 
 // fetch returns the member with fresh data, from the first of its endpoints that answers.
 func (v *viewer) fetch(ctx context.Context, old member) member {
-	m := old.blank(stateUnreachable, "it has never started")
+	m := old.blank(stateUnreachable, roster.NoEndpoint)
 	for i, endpoint := range old.entry.Endpoints {
 		m = v.fetchAt(ctx, old, endpoint)
 		if m.State != stateUnreachable {
