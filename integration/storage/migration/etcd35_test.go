@@ -218,9 +218,12 @@ func TestEtcd35_EntriesWithV2KeysAreRefusedUntilTheyAreDeleted(t *testing.T) {
 	c, old := startSole35(t, "--enable-v2")
 	callV2(t, old, http.MethodPut)
 	learner := c.NewMember(t, harness.Troupe)
+	learner.SetArgs("--snapshot-count=1") // a snapshot of its own would hide the key from the second start
 	c.Announce(t, learner, true)
 	requireExit(t, learner, "the v2 store holds keys")
+	requireExit(t, learner, "the v2 store holds keys")
 	callV2(t, old, http.MethodDelete)
+	learner.SetArgs()
 	learner.UseKind(t, harness.Etcd35)
 	learner.Start(t)
 	learner.Swap(t, harness.Troupe)

@@ -31,6 +31,8 @@ type applyActor struct {
 	// tell gives raft a conf change, or a membership.
 	tell           func(raftcore.Message)
 	warnedOfV2Keys bool
+	// snapshotsHeld is what raft was last told.
+	snapshotsHeld bool
 }
 
 // Start is part of actors.Behavior.
@@ -59,6 +61,10 @@ func (a *applyActor) execute(w *raftcore.ApplyWork) error {
 		a.warnedOfV2Keys = true
 		a.log.Warn().Msg("the raft log writes v2 keys, which troupe does not store: if any still exist, copy them from an " +
 			"etcd member and delete them before troupe leads, and turn --enable-v2 off")
+	}
+	if a.snapshotsHeld != a.core.holdsSnapshots() {
+		a.snapshotsHeld = !a.snapshotsHeld
+		a.tell(&raftcore.HoldSnapshots{Held: a.snapshotsHeld})
 	}
 	a.sayVersions(before, a.core.Membership)
 	for _, c := range changes {

@@ -14,6 +14,7 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/recovery"
+	"troupe/raftactor/internal/v2request"
 )
 
 // Core is the apply actor without its surroundings: committed entries in, one batch for the state machine out. It
@@ -30,8 +31,15 @@ type Core struct {
 	// installed is set from a leader's snapshot until the next batch, which replaces the conf state that came with it.
 	installed bool
 	// v2Keys are those that entries have written since the start or the last snapshot, both of which require none.
-	v2Keys logentry.V2Keys
+	v2Keys v2request.Keys
+	// joined is set once this member has applied its own attributes without v2 keys, after which it serves.
+	joined bool
 }
+
+// holdsSnapshots reports whether v2 keys are about to stop this start. A snapshot would replace their entries, so the
+// next start would not find the keys, and the old etcd would have lost them. A member that already serves holds no
+// snapshot back, because its WAL would grow without end.
+func (a *Core) holdsSnapshots() bool { return !a.joined && len(a.v2Keys) > 0 }
 
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
 //
@@ -82,9 +90,11 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 	}
 	if r == nil {
 		if a.v2Keys == nil {
-			a.v2Keys = logentry.V2Keys{}
+			a.v2Keys = v2request.Keys{}
 		}
-		a.v2Keys.Apply(e.Data)
+		if change, ok := v2request.ChangeOf(e); ok {
+			a.v2Keys.Apply(change)
+		}
 		return // it concerns only the v2 store
 	}
 	if r.GetID() == 0 && r.GetHeader() == nil {
@@ -95,9 +105,8 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 		a.Membership = next
 		c.Writes = writes
 		c.Answered = &proto.Result{}
-		if r.ClusterMemberAttrSet != nil && waiter != nil && len(a.v2Keys) > 0 {
-			// This member has caught up and is about to serve. The entry takes effect, but the answer stops the start.
-			c.Refused = recovery.V2KeysError(slices.Collect(maps.Keys(a.v2Keys)))
+		if r.ClusterMemberAttrSet != nil && waiter != nil {
+			c.Refused = a.join()
 		}
 		return
 	}
@@ -105,6 +114,16 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 		actors.Must(false, "entry %d has no content", e.GetIndex())
 	}
 	c.Request = r
+}
+
+// join is called for this member's own attributes: it has caught up and is about to serve. The entry takes effect in
+// any case, but an error stops the start.
+func (a *Core) join() error {
+	if len(a.v2Keys) > 0 {
+		return recovery.V2KeysError(slices.Collect(maps.Keys(a.v2Keys)))
+	}
+	a.joined = true
+	return nil
 }
 
 // internal executes the requests that change the membership and the versions. mine is false for all others. The order

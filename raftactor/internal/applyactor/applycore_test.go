@@ -134,3 +134,41 @@ func TestValidateRequest_AdmitsTheNestingThatPeersDecode(t *testing.T) {
 		}
 	}
 }
+
+type discardingMachine struct{}
+
+func (discardingMachine) Apply(*proto.Batch) error { return nil }
+
+func attributesRequest(name string) *etcdserverpb.InternalRaftRequest {
+	return &etcdserverpb.InternalRaftRequest{ID: 1, ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
+		Member_ID: 1, MemberAttributes: &membershippb.Attributes{Name: name}}}
+}
+
+func TestApply_V2KeysHoldSnapshotsOnlyUntilTheMemberHasJoined(t *testing.T) {
+	const put, deletion = "\x08\x07\x12\x03PUT\x1a\x04/1/a", "\x08\x08\x12\x06DELETE\x1a\x04/1/a"
+	own := &raftcore.Propose{Request: attributesRequest("one")}
+	held := false
+	a := &applyActor{core: *newApplyCore(), machine: discardingMachine{}, tell: func(m raftcore.Message) {
+		if hold, ok := m.(*raftcore.HoldSnapshots); ok {
+			held = hold.Held
+		}
+	}}
+	for i, step := range []struct {
+		data   string
+		waiter *raftcore.Propose
+		held   bool
+	}{{put, nil, true}, {"refused", own, true}, {deletion, nil, false}, {"joined", own, false}, {put, nil, false}} {
+		err := a.execute(&raftcore.ApplyWork{Entries: []*raftpb.Entry{normalEntry(uint64(i+1), []byte(step.data))},
+			Waiters: []*raftcore.Propose{step.waiter}})
+		if err != nil || held != step.held {
+			t.Errorf("step %d: held %t, %v", i, held, err)
+		}
+	}
+}
+
+func TestApply_AMembersNameBecomesValidText(t *testing.T) {
+	next, _, _ := newApplyCore().internal(attributesRequest("jos\xe9"), 1)
+	if name := next.Member(1).Name; name != "jos\uFFFD" {
+		t.Errorf("the name is %q", name)
+	}
+}

@@ -3,7 +3,6 @@ package logentry
 import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/raftactor/internal/wal"
 )
@@ -31,12 +30,11 @@ func HasApplicable(r *etcdserverpb.InternalRaftRequest) bool {
 // counts.
 func CountRequests(entries []*raftpb.Entry) (n int) {
 	for _, e := range entries {
-		if _, old := DecodeV2(e.GetData()); old {
+		if e.GetType() != raftpb.EntryNormal {
 			continue
 		}
-		var r etcdserverpb.InternalRaftRequest
-		if e.GetType() == raftpb.EntryNormal && (pb.Unmarshal(e.GetData(), &r) != nil || HasApplicable(&r) &&
-			r.GetClusterMemberAttrSet() == nil && r.GetClusterVersionSet() == nil) {
+		r, err := DecodeCommitted(e.GetData())
+		if err != nil || r != nil && HasApplicable(r) && r.ClusterMemberAttrSet == nil && r.ClusterVersionSet == nil {
 			n++
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
-	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 	"troupe/raftactor/internal/rafterr"
@@ -17,15 +16,10 @@ import (
 // messages: the entry takes one, each level two, and the innermost operation one.
 const TxnLevelsMax = (protowire.DefaultRecursionLimit - 2) / 2
 
-// CommittedDecoder also reads the entries that a leader without that limit has let in. They are one message deeper
-// than the deepest request.
-var CommittedDecoder = pb.UnmarshalOptions{RecursionLimit: protowire.DefaultRecursionLimit + 1}
-
 // ValidateRequest refuses what must not enter the log: enum values that no version defines, and operations without
 // content. Such an entry is decoded by some readers and not by others (etcd's scan of its log for versions panics on an
-// unknown enum value), and it stops every member at every start. The official Unmarshal of the client's bytes, which
-// has happened before, has settled the rest (UTF-8, lengths), except that an entry is nested more deeply than its
-// request.
+// unknown enum value), and it stops every member at every start. The gateway's decoder has settled the rest
+// (UTF-8, lengths, unknown fields), except that an entry is nested more deeply than its request.
 //
 // The request must have content; that it has exactly one is not checked, as apply takes the first in etcd's order.
 // The error wraps ErrInvalidRequest and names the field.

@@ -13,6 +13,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -20,7 +21,8 @@ import (
 const contextBytesMax = 256
 
 // ValidateMessage refuses a peer's message that no member would send. The raft library trusts its input and panics on
-// these. It does not make peers untrusted: a well-formed lie is believed.
+// these. It does not make peers untrusted: a well-formed lie is believed. It may remove unknown fields from a proposal;
+// see admitRequest.
 func ValidateMessage(m *raftpb.Message, self proto.MemberID) error {
 	if err := validateEnvelope(m, self); err != nil {
 		return err
@@ -100,7 +102,7 @@ func validateProposals(entries []*raftpb.Entry) error {
 	}
 	var r etcdserverpb.InternalRaftRequest
 	for _, e := range entries {
-		old, isV2 := DecodeV2(e.GetData())
+		old, isV2 := v2request.Decode(e.GetData())
 		switch {
 		case len(e.GetData()) > limits.EntryBytesMax:
 			return fmt.Errorf("it proposes an entry of %d bytes", len(e.GetData()))
@@ -111,12 +113,13 @@ func validateProposals(entries []*raftpb.Entry) error {
 		case e.GetType() != raftpb.EntryNormal:
 			return fmt.Errorf("it proposes an entry of type %v", e.GetType())
 		case isV2:
-			if err := old.validate(); err != nil {
+			if err := validateV2(old); err != nil {
 				return err
 			}
-		case Unmarshal(pb.UnmarshalOptions{}, e.GetData(), &r) != nil,
-			r.GetID() == 0 && r.GetHeader() == nil || !HasApplicable(&r):
-			return errors.New("it proposes an entry that is not a request")
+		default:
+			if err := admitRequest(e, &r); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -74,15 +74,6 @@ func (w *Write) Marshal(r *etcdserverpb.InternalRaftRequest) ([]byte, error) {
 	return pb.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, r.Header)
 }
 
-// Unmarshal is decoder.Unmarshal, except that the request may refer to data.
-func Unmarshal(decoder pb.UnmarshalOptions, data []byte, r *etcdserverpb.InternalRaftRequest) error {
-	r.Reset()
-	if readEntry(data, r) {
-		return nil
-	}
-	return decoder.Unmarshal(data, r)
-}
-
 func readEntry(f fields, r *etcdserverpb.InternalRaftRequest) (ok bool) {
 	put, txn, header := f.bytes(requestFieldPut), f.bytes(requestFieldTxn), f.bytes(requestFieldHeader)
 	switch {

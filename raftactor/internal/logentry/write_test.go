@@ -103,9 +103,11 @@ func compareWithLibrary(t *testing.T, data []byte) {
 		}
 	}
 	var got, want etcdserverpb.InternalRaftRequest
-	gotErr, wantErr := Unmarshal(pb.UnmarshalOptions{}, data, &got), pb.Unmarshal(data, &want)
-	if (gotErr == nil) != (wantErr == nil) || gotErr == nil && !pb.Equal(&got, &want) {
-		t.Fatalf("%x: decoded %v, %v; want %v, %v", data, &got, gotErr, &want, wantErr)
+	if !readEntry(data, &got) {
+		return
+	}
+	if err := pb.Unmarshal(data, &want); err != nil || !pb.Equal(&got, &want) {
+		t.Fatalf("%x: decoded %v; want %v, %v", data, &got, &want, err)
 	}
 }
 

@@ -238,7 +238,14 @@ func ApplyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRe
 	member := next.Member(id)
 	member.Name = r.GetMemberAttributes().GetName()
 	member.ClientURLs = r.GetMemberAttributes().GetClientUrls()
-	return next, []proto.BucketWrite{MemberWrite(member)}
+	write := MemberWrite(member)
+	// etcd 3.6 publishes text that is not UTF-8, which no response could hold. The record has U+FFFD for each such byte.
+	member.Name = string([]rune(member.Name))
+	member.ClientURLs = slices.Clone(member.ClientURLs)
+	for i, address := range member.ClientURLs {
+		member.ClientURLs[i] = string([]rune(address))
+	}
+	return next, []proto.BucketWrite{write}
 }
 
 // ApplyClusterVersion gives the membership after a ClusterVersionSet. A version above this program's own stops it: it

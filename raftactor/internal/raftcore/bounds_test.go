@@ -211,3 +211,15 @@ func TestCore_KeepsNoMoreOfTheLogThanItsMemoryAllows(t *testing.T) {
 		}
 	}
 }
+
+func TestCore_TakesNoSnapshotWhileTheyAreHeld(t *testing.T) {
+	s := &coreScript{}
+	s.begin(t, []uint64{1}, 1, 12, 12, 12, 1, 70, false)
+	for _, held := range []bool{true, false} {
+		s.core.Handle(&HoldSnapshots{Held: held})
+		s.turn(t, "checkpointed 12")
+		if strings.Contains(s.out.String(), "save snapshot") == held {
+			t.Errorf("held %t: %s", held, s.out.String())
+		}
+	}
+}

@@ -133,6 +133,7 @@ type Core struct {
 
 	snapshotIndex proto.Index
 	snapshotting  bool
+	snapshotsHeld bool
 	// checkpoint is the last one of the file. snapshotDelay is the back-off after a snapshot that found no room, 0 when
 	// there was none, and snapshotAt the tick before which none is tried again.
 	checkpoint                *Checkpointed
@@ -240,6 +241,8 @@ func (c *Core) Handle(m Message) {
 		c.onConfChanged(m)
 	case *MembersChanged:
 		c.members = m.Membership
+	case *HoldSnapshots:
+		c.snapshotsHeld = m.Held
 	case *Transfer:
 		c.onTransfer(m)
 	case *Checkpointed:

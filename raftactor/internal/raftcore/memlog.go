@@ -8,6 +8,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/v2request"
 )
 
 // MemLog is the part of the log that is in memory, as raft reads it (raft.Storage). The raft actor alone owns it, so it
@@ -51,7 +52,7 @@ func NewMemLog(after proto.Index, afterTerm proto.Term, hard *raftpb.HardState, 
 	}
 	for _, e := range entries {
 		l.bytes += logentry.Bytes(e)
-		if _, old := logentry.DecodeV2(e.GetData()); old && !logentry.IsConfChange(e) {
+		if _, old := v2request.Decode(e.GetData()); old && !logentry.IsConfChange(e) {
 			l.lastV2 = e.GetIndex()
 		}
 	}

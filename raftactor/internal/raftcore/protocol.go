@@ -126,6 +126,10 @@ type ConfChanged struct {
 // has changed, before the batch goes to the store: what is checked before a change is proposed is checked against it.
 type MembersChanged struct{ Membership *proto.Membership }
 
+// HoldSnapshots stops or resumes this member's own snapshots. Sent by apply, lane Control, before the batch goes to the
+// store, and so before its checkpoint.
+type HoldSnapshots struct{ Held bool }
+
 // Checkpointed says that the file durably holds everything up to index. Sent by backend, lane Control.
 type Checkpointed struct {
 	Index      proto.Index
@@ -158,6 +162,7 @@ func (*SnapshotFailed) raftMessage() {}
 func (*Published) raftMessage()      {}
 func (*ConfChanged) raftMessage()    {}
 func (*MembersChanged) raftMessage() {}
+func (*HoldSnapshots) raftMessage()  {}
 func (*Transfer) raftMessage()       {}
 func (*Checkpointed) raftMessage()   {}
 func (*ConfirmCommit) raftMessage()  {}

@@ -17,6 +17,7 @@ import (
 	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -39,12 +40,15 @@ func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.D
 		return nil
 	}
 	members, keys, found := v2StoreAtStart(d, snapDir, r.Start)
+	keys = v2KeysAfter(keys, r)
+	if len(keys) > 0 {
+		return V2KeysError(keys)
+	}
 	if !found {
 		return nil // the old etcd cannot use this snapshot either, so the database is all there is
 	}
-	keys = v2KeysAfter(keys, r)
 	compare := func(learnersMax int) error {
-		return compareStores(keys, membersAtCommit(members, r.Start.Index, r, db.Index, learnersMax),
+		return compareMembers(membersAtCommit(members, r.Start.Index, r, db.Index, learnersMax),
 			membersAtCommit(db.Membership, db.Index, r, db.Index, learnersMax))
 	}
 	if compare(math.MaxInt) == nil { // the log does not say whether a second learner was refused
@@ -62,7 +66,10 @@ func CheckOldSnapshot(snapshot *raftpb.Snapshot, db *proto.Membership) error {
 	if err != nil {
 		return err
 	}
-	return compareStores(keys, members, db)
+	if len(keys) > 0 {
+		return V2KeysError(keys)
+	}
+	return compareMembers(members, db)
 }
 
 func usesV2Store(m *proto.Membership) bool {
@@ -70,11 +77,8 @@ func usesV2Store(m *proto.Membership) bool {
 	return known && !etcdversion.V35.Less(version)
 }
 
-// compareStores requires a v2 store without keys and with the database's members. Nobody dials a sole member's URLs.
-func compareStores(keys []string, v2, db *proto.Membership) error {
-	if len(keys) > 0 {
-		return V2KeysError(keys)
-	}
+// compareMembers requires a v2 store with the database's members. Nobody dials a sole member's URLs.
+func compareMembers(v2, db *proto.Membership) error {
 	describe := func(m *proto.Member) string {
 		switch {
 		case m == nil:
@@ -99,8 +103,8 @@ func compareStores(keys []string, v2, db *proto.Membership) error {
 // V2KeysError is the refusal of a cluster that has these v2 keys, of which there must be one.
 func V2KeysError(keys []string) error {
 	return fmt.Errorf("%w, such as %q, and troupe has no v2 API. Start the old etcd on this directory, copy the keys "+
-		"that you need, delete them all, even expired ones, and turn --enable-v2 off. %s", errV2Keys,
-		strings.TrimPrefix(slices.Min(keys), "/1"), oldEtcdAdvice)
+		"that you need, delete them all with recursive=true, even expired ones, and turn --enable-v2 off. %s",
+		errV2Keys, strings.TrimPrefix(slices.Min(keys), "/1"), oldEtcdAdvice)
 }
 
 func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *proto.Membership, keys []string,
@@ -117,13 +121,18 @@ func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *p
 
 // v2KeysAfter returns the sorted keys that may exist after the WAL's entries.
 func v2KeysAfter(keys []string, r *wal.Recovered) []string {
-	live := logentry.V2Keys{}
+	live := v2request.Keys{}
 	for _, key := range keys {
 		live[key] = true
 	}
+	for _, change := range r.OmittedV2 {
+		if change.Index > uint64(r.Start.Index) {
+			live.Apply(change)
+		}
+	}
 	for _, e := range r.Entries {
-		if e.GetType() == raftpb.EntryNormal {
-			live.Apply(e.GetData())
+		if change, ok := v2request.ChangeOf(e); ok {
+			live.Apply(change)
 		}
 	}
 	return slices.Sorted(maps.Keys(live))

@@ -10,6 +10,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/disktest"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -56,6 +57,26 @@ func TestCheckOldSnapshot_ComparesPeerURLsUnlessTheMemberIsAlone(t *testing.T) {
 		snapshot := membership.SnapshotOf(membership.DatabaseState{Index: 10, Term: 1, Membership: at("http://new")})
 		if err := CheckOldSnapshot(snapshot, at("http://old")); !errors.Is(err, want) {
 			t.Errorf("%d members: %v", size, err)
+		}
+	}
+}
+
+func TestCheckOldEtcd_FindsV2KeysInOmittedEntries(t *testing.T) {
+	put, _ := v2request.ChangeOf(&raftpb.Entry{Index: new(uint64(5)), Data: []byte("\x08\x07\x12\x03PUT\x1a\x04/1/a")})
+	deletion := &raftpb.Entry{Data: []byte("\x08\x08\x12\x06DELETE\x1a\x04/1/a")}
+	db := membership.DatabaseState{Index: 10, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
+	for name, test := range map[string]struct {
+		log  wal.Recovered
+		want error
+	}{
+		"without a snapshot":  {wal.Recovered{}, errV2Keys},
+		"after the snapshot":  {wal.Recovered{Start: wal.SnapshotRecord{Index: 4}}, errV2Keys},
+		"before the snapshot": {wal.Recovered{Start: wal.SnapshotRecord{Index: 5}}, nil},
+		"deleted later":       {wal.Recovered{Entries: []*raftpb.Entry{deletion}}, nil},
+	} {
+		test.log.OmittedV2 = []v2request.Change{put}
+		if err := CheckOldEtcd(disktest.New(1), "/snap", &test.log, db); !errors.Is(err, test.want) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

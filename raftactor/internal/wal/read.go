@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/internal/v2request"
 
 	"go.etcd.io/raft/v3/raftpb"
 	protobuf "google.golang.org/protobuf/proto"
@@ -30,6 +31,8 @@ type Recovered struct {
 	AfterTerm proto.Term
 	// OmittedChanges are the conf changes among the omitted entries. Some may be older than Start.
 	OmittedChanges []*raftpb.Entry
+	// OmittedV2 are the changes of v2 keys among them, likewise.
+	OmittedV2 []v2request.Change
 	// Repaired means that a torn tail, or the record of an incompletely installed snapshot, was truncated.
 	Repaired bool
 	// Uncopied means that the disk was too full for the .broken copy.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/v2request"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -73,6 +74,8 @@ type entryChain struct {
 	bytes uint64
 	// omittedChanges are the conf changes that shed has dropped.
 	omittedChanges []*raftpb.Entry
+	// omittedV2 are the changes of v2 keys that it has dropped.
+	omittedV2 []v2request.Change
 }
 
 // newLogCollector makes a collector for a log whose first segment was to begin with the entry at first.
@@ -122,6 +125,9 @@ func (c *entryChain) shed(upTo proto.Index, bytesMax uint64) {
 		c.baseTerm = c.entries[n].GetTerm()
 		if c.entries[n].GetType() == raftpb.EntryConfChange {
 			c.omittedChanges = append(c.omittedChanges, c.entries[n])
+		}
+		if change, ok := v2request.ChangeOf(c.entries[n]); ok {
+			c.omittedV2 = append(c.omittedV2, change)
 		}
 	}
 	clear(c.entries[:n])
@@ -255,5 +261,6 @@ func (c *logCollector) finish() (*Recovered, error) {
 	return &Recovered{
 		Start: c.start, HardState: c.state, Entries: c.chain.entries,
 		After: c.chain.base, AfterTerm: proto.Term(c.chain.baseTerm), OmittedChanges: c.chain.omittedChanges,
+		OmittedV2: c.chain.omittedV2,
 	}, nil
 }

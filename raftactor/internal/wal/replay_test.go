@@ -158,3 +158,17 @@ func TestLogCollector_LeavesOutOldEntriesThatTheFileHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestLogCollector_KeepsTheV2ChangesOfOmittedEntries(t *testing.T) {
+	c := newLogCollector(0)
+	c.applied = 2
+	err := errors.Join(c.snapshot(SnapshotRecord{}, recordPos{}), c.entry(logEntry(1, 1, []byte("other"))),
+		c.entry(logEntry(1, 2, []byte("\x08\x07\x12\x03PUT\x1a\x04/1/a"))), c.hardState(logState(1, 1, 2)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := c.finish()
+	if err != nil || len(r.Entries) != 0 || len(r.OmittedV2) != 1 || r.OmittedV2[0].Index != 2 {
+		t.Errorf("recovered %+v, %v", r, err)
+	}
+}
