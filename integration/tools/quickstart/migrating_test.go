@@ -5,10 +5,18 @@ package quickstart
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"troupe/integration/harness"
 )
+
+// swapBesideALearner runs the guide's checks while an ordinary learner, which refuses them, is listed with its URL.
+const swapBesideALearner = `retry etcdctl member add m5 --learner --peer-urls http://127.0.0.1:5380
+member 5 --initial-cluster $CLUSTER,m5=http://127.0.0.1:5380 --initial-cluster-state existing
+listed() { test -n "$(id_of m5)"; }
+retry listed && swap troupe 5 2>&1 && etcdctl member remove $(id_of m5)
+wait $(cat m5.pid) || true; rm -r m5.etcd`
 
 // TestMigratingGuide types the guide's code blocks into one shell, with etcd 3.5 as etcd.
 func TestMigratingGuide(t *testing.T) {
@@ -29,6 +37,9 @@ func TestMigratingGuide(t *testing.T) {
 	}
 	for i, block := range blocks {
 		sh.enter(t, move(block), outcomes[i])
+		if strings.HasPrefix(block, "swap()") {
+			sh.enter(t, move(swapBesideALearner), `(?s)is healthy.*removed from cluster`)
+		}
 	}
 	sh.enter(t, move(`troupectl snapshot restore last-of-3.5.db --data-dir m5.etcd --name m5 \
   --initial-cluster m5=http://127.0.0.1:5380 --initial-advertise-peer-urls http://127.0.0.1:5380
