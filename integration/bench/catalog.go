@@ -23,7 +23,7 @@ func combinable() []runner.Scenario { return slices.Concat(stress.Scenarios(), w
 // standalone lists the scenarios that run alone and take no flags of their own.
 func standalone() []runner.Scenario {
 	return append(security.AuthScenarios(), largedb.SnapshotScenario(), security.IdleTLSScenario(),
-		faults.FailoverScenario(), largedb.ScaleScenario(), faults.SlowDiskScenario())
+		faults.FailoverScenario(), largedb.ScaleScenario(), largedb.UncachedScenario(), faults.SlowDiskScenario())
 }
 
 func named(name string) func(runner.Scenario) bool {
