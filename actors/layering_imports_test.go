@@ -18,7 +18,7 @@ var layers = map[string][][]string{
 		{"dbfile", "keytree", "metricset", "valuecache"},
 		{"schema"}, {"checksum"}, {"boltfile", "modelfile", "keyspace"}, {"storetest"},
 		{"requestcheck", "applymetrics", "codec"},
-		{"dbread"}, {"mvcc"}, {"backend"}, {"caretaker"}, {""},
+		{"dbread"}, {"mvcc", "salvage"}, {"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {
 		{"wal", "snapdb", "promotion", "placement"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"},

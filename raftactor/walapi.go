@@ -85,6 +85,11 @@ func SalvageLog(d Disk, dir string, after proto.Index) (*SalvagedLog, error) {
 	return wal.Salvage(d, dir, after)
 }
 
+// LastKnownMembers returns the members after some entries that follow db. If db has none, it uses the .snap files.
+func LastKnownMembers(d Disk, snapDir string, db DatabaseState, entries []*raftpb.Entry) *proto.Membership {
+	return recovery.LastKnownMembers(d, snapDir, db, entries)
+}
+
 // LastLogWriter returns whose WAL was last synced in dir, even if its segments are gone. It is zero if that is unknown.
 func LastLogWriter(d Disk, dir string) LogMeta { return wal.LastWriter(d, dir) }
 

@@ -25,7 +25,9 @@ func IsDamage(err error) bool {
 // confirm marks an error of Match as damage, unless the directory of another member or an outdated copy explains it.
 func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	behind := errors.Is(err, raftactor.ErrFileBehindLog) && d.wrote(wal)
-	ahead := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Repaired
+	// etcd may apply an entry before it has synced it. Only a WAL that troupe wrote must reach its database.
+	ahead := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Repaired &&
+		raftactor.LastLogWriter(d.Disk, d.WALDir()) == wal.Meta
 	if (behind || ahead) && !JustRestored(db) {
 		return lostError{err}
 	}

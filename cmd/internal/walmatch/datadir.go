@@ -90,8 +90,8 @@ func Match(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 			"copy: failed to find database snapshot file (snap: snapshot file doesn't exist)",
 			raftactor.ErrFileBehindLog, db.Index, wal.Start.Index)
 	case db.Index > wal.Last():
-		return fmt.Errorf("%w: the database is at index %d, but the WAL ends at %d: entries are missing",
-			raftactor.ErrFileAheadOfLog, db.Index, wal.Last())
+		return fmt.Errorf("%w: the database is at index %d, but the WAL ends at %d: entries are missing (a crash of etcd "+
+			"can leave this; the database then has all data)", raftactor.ErrFileAheadOfLog, db.Index, wal.Last())
 	case db.Index > 0 && len(m.Members) == 0:
 		return errors.New("the database has no members")
 	case Overtaken(wal, db) && uint64(db.Index) <= wal.HardState.GetCommit():

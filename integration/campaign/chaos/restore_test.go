@@ -4,6 +4,7 @@ package chaos
 
 import (
 	"path/filepath"
+	"strings"
 	"time"
 
 	"troupe/integration/clustertest"
@@ -36,12 +37,17 @@ func (r *run) restoreInto(size int) {
 	r.load.Check(r.t)
 	for _, m := range r.Members {
 		m.Kill(r.t)
-		r.troupectl("data", "verify", m.Dir) // compares the voters of its snapshots with its members
+		// It compares the voters of the member's snapshots with its members.
+		if report := r.troupectl("data", "verify", m.Dir); !strings.Contains(report, "No damage found") {
+			r.t.Error(report)
+		}
 	}
 }
 
-func (r *run) troupectl(args ...string) {
-	if out := harness.Run(r.t, harness.Command{Program: harness.TroupeCtlPath(r.t), Args: args}); out.Code != 0 {
+func (r *run) troupectl(args ...string) string {
+	out := harness.Run(r.t, harness.Command{Program: harness.TroupeCtlPath(r.t), Args: args})
+	if out.Code != 0 {
 		r.t.Fatalf("troupectl %q: exit status %d\n%s%s", args, out.Code, out.Stdout, out.Stderr)
 	}
+	return out.Stdout
 }

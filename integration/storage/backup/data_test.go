@@ -30,7 +30,7 @@ func repair(t *testing.T, dir, damage string) {
 	t.Helper()
 	out := verifyData(t, dir)
 	fails(t, out, damage)
-	succeeds(t, shell(t, strings.Join(decode(t, out.Stdout).Remedies[0].Commands, "\n")))
+	putInPlace(t, succeeds(t, shell(t, strings.Join(decode(t, out.Stdout).Remedies[0].Commands, "\n"))))
 }
 
 func TestDataVerify(t *testing.T) {
@@ -54,17 +54,21 @@ func damageAndRepair(t *testing.T, kind harness.Kind) {
 
 	must(t, os.Truncate(s.Dir+"/member/snap/db", 9000))
 	repair(t, s.Dir, `"database","status":"damaged"`)
+	must(t, os.RemoveAll(glob(t, s.Dir+"/member-*.broken")[0]))
 	s.UseKind(t, harness.Troupe)
 	s.Start(t)
 	wantKey(t, s, "key")
+	put(t, s, "later")
 	s.Terminate(t)
 
 	overwrite(t, segment, bytes.Index(read(t, segment), []byte(value)), []byte("X"))
 	repair(t, s.Dir, "the checksum does not match")
-	old := s.Dir
-	s.Dir += ".new"
+	old := t.TempDir()
+	must(t, os.Rename(glob(t, s.Dir+"/member-*.broken")[0], old+"/member"))
 	overwrite(t, glob(t, s.Dir+"/member/snap/*.snap")[0], 100, []byte{0xff})
-	repair(t, s.Dir, `"snap","status":"damaged"`)
+	report := succeeds(t, verifyData(t, s.Dir))
+	equal(t, "noted", strings.Contains(report, `"snap","status":"harmless"`), true)
+	succeeds(t, shell(t, strings.Join(decode(t, report).Remedies[0].Commands, "\n")))
 	succeeds(t, verifyData(t, s.Dir))
 	s.UseKind(t, kind)
 	s.Start(t)
@@ -73,4 +77,12 @@ func damageAndRepair(t *testing.T, kind harness.Kind) {
 
 	fails(t, troupectl(t, "data", "verify", old, "--wal-dir", s.Dir+"/member/wal"), "another cluster")
 	fails(t, troupectl(t, "data", "verify", s.Dir, "--wal-dir", t.TempDir()), "holds no WAL")
+}
+
+// putInPlace runs the commands at the end of a salvage's report.
+func putInPlace(t *testing.T, report string) {
+	t.Helper()
+	_, commands, found := strings.Cut(report, "usual flags:\n")
+	equal(t, "commands in "+report, found, true)
+	succeeds(t, shell(t, commands))
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,7 +105,7 @@ func TestRestoreIntoThree_Etcd36ReadsAllVoters(t *testing.T) {
 			downgrade(t, c)
 			m := c.Members[0]
 			m.Terminate(t)
-			succeeds(t, verifyData(t, m.Dir))
+			equal(t, "wrong voters", wrongVoters(t, m.Dir), false)
 			needsQuorumUnder36(t, c, m)
 		})
 	}
@@ -140,12 +141,12 @@ func TestWrongVoters_HealWithoutAQuorum(t *testing.T) {
 			}
 			m := c.Members[0]
 			recordOneVoter(t, m)
-			fails(t, verifyData(t, m.Dir), "names the voters")
+			equal(t, "wrong voters", wrongVoters(t, m.Dir), true)
 			m.Launch(t)
 			// raft starts after the correction.
 			equal(t, "raft started", m.Log().Wait(harness.Context(t, timeout), "added remote peer"), true)
 			m.Kill(t)
-			succeeds(t, verifyData(t, m.Dir))
+			equal(t, "wrong voters", wrongVoters(t, m.Dir), false)
 			if next == harness.Etcd36 {
 				needsQuorumUnder36(t, c, m)
 			} else {
@@ -153,4 +154,8 @@ func TestWrongVoters_HealWithoutAQuorum(t *testing.T) {
 			}
 		})
 	}
+}
+
+func wrongVoters(t *testing.T, dir string) bool {
+	return strings.Contains(succeeds(t, verifyData(t, dir)), `"snap","status":"harmless"`)
 }

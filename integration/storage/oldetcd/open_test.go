@@ -58,9 +58,13 @@ func TestDirectories_OpenWholeOrAreRefusedUnchanged(t *testing.T) {
 		for _, name := range want.Names {
 			members = append(members, newMember(t, root, name))
 		}
-		report := troupectl(t, "data", "verify", members[0].Dir)
+		report := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t),
+			Args: []string{"data", "verify", members[0].Dir}})
+		if sound := want.Refusal == ""; sound != (report.Code == 0) || sound != strings.Contains(report.Stdout, "No damage") {
+			t.Errorf("data verify: %+v", report)
+		}
 		if want.Refusal != "" {
-			requireRefusal(t, members[0], report, want.Refusal)
+			requireRefusal(t, members[0], report.Stdout, want.Refusal)
 			return
 		}
 		startAll(t, members)

@@ -11,8 +11,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Segments alone cannot tell a write that a crash tore from a synced one that the disk lost: both end in zeros. So after
-// each sync the log notes in a small file how far it is durable, and a log that ends before that point is damaged.
+// Segments alone cannot tell a write that a crash tore from a synced one that the disk lost: both end in zeros. So
+// after each sync the log notes in a small file how far it is durable, and a log that ends before that is damaged.
 //
 // The note follows the sync that it reports, and is not synced itself. A power cut can therefore leave it behind the
 // log, but never ahead. Programs that do not know the file only append, which keeps it true.
@@ -138,6 +138,8 @@ func checkSyncPoint(d disk.Disk, dir string, tail *segment, end int64, r *Recove
 		return nil
 	}
 	return &LogDamage{File: path.Join(dir, tail.name()), Offset: end, Reason: fmt.Sprintf(
-		"synced records are missing: the WAL ends at index %d, but %s says that it had reached index %d",
+		"synced records are missing: the WAL ends at index %d, but %s says that it had reached index %d. "+
+			"If you copied these files from a running member, or put older *.wal files here, the disk is not at fault: "+
+			"delete %[2]s from this directory to accept them as they are",
 		r.Last(), SyncPointFile, point.last)}
 }

@@ -15,8 +15,8 @@ import (
 // leaseTTLMin is the least TTL in seconds that a member with the default election timeout grants.
 const leaseTTLMin = 2
 
-// applyWAL applies entries to the database at path, without syncing it.
-func applyWAL(ctx context.Context, path string, entries []*raftpb.Entry) (err error) {
+// ApplyWAL applies entries to the database at path, without syncing it.
+func ApplyWAL(ctx context.Context, path string, entries []*raftpb.Entry) (err error) {
 	store, err := replay.OpenStore(path, replay.StoreOptions{LeaseTTLMin: leaseTTLMin})
 	if err != nil {
 		return err

@@ -176,7 +176,7 @@ func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string,
 	if result.Applied == 0 {
 		return result, nil
 	}
-	if err := applyWAL(ctx, database, entries); err != nil {
+	if err := ApplyWAL(ctx, database, entries); err != nil {
 		return nil, fmt.Errorf("apply the WAL in %s: %w", dir, err)
 	}
 	return result, nil

@@ -73,10 +73,9 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 		return err
 	}
 	second := dir.SecondWAL(db)
-	err := dir.MatchBoth(wal, second, db)
-	if err == nil {
+	err := dir.Check(wal, second, db)
+	if err == nil || errors.Is(err, raftactor.ErrOldEtcd) {
 		f.duplicateWAL = second != nil && walmatch.Unused(second) && walmatch.Unused(wal) && second.Meta == wal.Meta
-		err = raftactor.CheckOldEtcd(seams.Disk, f.SnapDir, wal, db)
 		if err == nil && seams.CheckPeers != nil && !cfg.ForceNewCluster {
 			err = seams.CheckPeers(db.Membership, wal.Meta.Member)
 		}

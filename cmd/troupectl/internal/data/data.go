@@ -1,10 +1,11 @@
-// Package data implements `troupectl data`, which examines the data directory of a stopped member.
+// Package data implements `troupectl data`, which examines and salvages the data directory of a stopped member.
 package data
 
 import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,8 +17,8 @@ func Command(e *cli.Env) *cobra.Command {
 	var walDir string
 	verifyCommand := &cobra.Command{
 		Use: "verify DIR", Short: "Check the WAL, .snap files and database of a stopped member", Args: cli.Args(1, 1),
-		Long: "Checks a data directory of troupe or etcd without changing it. If something is damaged, it says what\n" +
-			"can be saved and how, and exits with 1.",
+		Long: "Checks a data directory of troupe or etcd without changing it. If troupe would not start on it, it\n" +
+			"says what can be saved and how, and exits with 1.",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var r *report
@@ -28,18 +29,21 @@ func Command(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := cli.Print(e, r, r.print); err != nil || !r.Damaged {
+			if err := cli.Print(e, r, r.print); err != nil || r.Starts {
 				return err
+			}
+			if !r.Damaged {
+				return errors.New("troupe will not start on the data directory")
 			}
 			return errors.New("the data directory is damaged")
 		},
 	}
 	verifyCommand.Flags().StringVar(&walDir, "wal-dir", "", "The member's --wal-dir, if it has one")
 	cmd := &cobra.Command{
-		Use: "data", Short: "Examine a data directory offline", Args: cobra.NoArgs,
+		Use: "data", Short: "Check or salvage a data directory offline", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(verifyCommand)
+	cmd.AddCommand(verifyCommand, salvageCommand(e))
 	return cmd
 }
 
@@ -49,6 +53,9 @@ const (
 	statusOK      status = "ok"
 	statusNote    status = "note"
 	statusDamaged status = "damaged"
+	// statusHarmless is damage that does not stop a start, and statusRefused a reason other than damage that does.
+	statusHarmless status = "harmless"
+	statusRefused  status = "refused"
 )
 
 type part string
@@ -72,6 +79,9 @@ type remedy struct {
 }
 
 type report struct {
+	// Starts says whether troupe starts on the directory, and Verified whether checksums vouch for its database.
+	Starts   bool      `json:"starts"`
+	Verified bool      `json:"verified"`
 	Damaged  bool      `json:"damaged"`
 	Findings []finding `json:"findings"`
 	// Remedies are alternatives, the best first.
@@ -89,15 +99,25 @@ func (r *report) print(w io.Writer) {
 		rows = append(rows, []string{string(f.Part), string(f.Status), f.Detail})
 	}
 	cli.Table(w, rows)
-	if !r.Damaged {
-		fmt.Fprintln(w, "\nNo damage found.")
-		return
-	}
-	fmt.Fprintln(w, "\nCopy the directory before you change it. Then take the first option that applies.")
+	fmt.Fprintf(w, "\n%s\n", r.verdict())
 	for i, option := range r.Remedies {
 		fmt.Fprintf(w, "\n%d. %s\n", i+1, cli.Text(option.Advice))
 		for _, command := range option.Commands {
 			fmt.Fprintln(w, "    ", cli.Text(command))
 		}
 	}
+}
+
+func (r *report) verdict() string {
+	switch {
+	case r.Damaged:
+		return "troupe will not start. Copy the directory before you change it. Then take the first option that applies."
+	case !r.Starts:
+		return "troupe will not start, for the reason above."
+	case slices.ContainsFunc(r.Findings, func(f finding) bool { return f.Status == statusHarmless }):
+		return "troupe starts on this directory. The damage above has cost no data."
+	case !r.Verified:
+		return "No damage found, but no checksums vouch for the database."
+	}
+	return "No damage found."
 }

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/internal/walmatch"
@@ -19,25 +22,18 @@ const unknownName = "NAME"
 
 // remedies lists the ways to recover, by how much they save.
 func (v *verifier) remedies() (all []remedy) {
-	if v.wrongVoters {
-		return []remedy{{"Nothing is lost. Start troupe on this directory once, with or without a quorum: it replaces the " +
-			"snapshot. Until then, do not run etcd 3.6 or etcd's --force-new-cluster on it.", setAside(v.expendable...)}}
-	}
-	if v.wal != nil && v.db != nil && !v.inconsistent {
-		return []remedy{{"Nothing is lost: troupe starts without these files. Set them aside.", setAside(v.expendable...)}}
+	if !v.Damaged {
+		if len(v.expendable) == 0 {
+			return nil
+		}
+		return []remedy{{"troupe starts without the damaged .snap files. You can set them aside.", setAside(v.expendable...)}}
 	}
 	all = v.wrongWAL()
-	if v.wal != nil && v.db == nil && v.wal.Start.Index == 0 {
-		all = append(all, remedy{
-			"The WAL holds the whole history. Start troupe without the database, and it rebuilds it.",
-			setAside(append(v.expendable, v.dbPath)...),
-		})
-	}
 	id, name, urls := v.identity()
 	if v.mayHavePeers() {
-		commands := append([]string{"troupectl member remove " + id}, setAside(v.dir)...)
-		if !strings.HasPrefix(v.walDir, v.dir+"/") {
-			commands = append(commands, setSegmentsAside(v.walDir)...)
+		commands := append([]string{"troupectl member remove " + id}, setAside(v.files.Data)...)
+		if !strings.HasPrefix(v.files.WALDir(), v.files.Data+"/") {
+			commands = append(commands, setSegmentsAside(v.files.WALDir())...)
 		}
 		advice := "If other members have a quorum, nothing is lost. Replace this one, start it with the settings that " +
 			"`member add` prints, and run `troupectl member promote` with its new ID if it was a voter."
@@ -49,16 +45,19 @@ func (v *verifier) remedies() (all []remedy) {
 			append(commands, "troupectl member add "+quote(name)+" --learner --peer-urls "+quote(strings.Join(urls, ","))),
 		})
 	}
-	// With the token of an earlier recovery, the new cluster would get the IDs of the damaged one.
-	token := "recovered-" + rand.Text()[:8]
 	flags := fmt.Sprintf("--data-dir %s --name %s --initial-cluster %s --initial-advertise-peer-urls %s "+
-		"--initial-cluster-token %s --bump-revision 1000000000 --mark-compacted", quote(v.dir+".new"), quote(name),
-		quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")), token)
-	if v.db != nil {
+		"--initial-cluster-token %s --bump-revision 1000000000 --mark-compacted", quote(v.files.Data+".new"),
+		quote(name), quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")), newToken())
+	if v.archived() {
 		all = append(all, remedy{
-			fmt.Sprintf("The database saves everything up to revision %d. Unless a backup or another member is newer, "+
-				"stop all members and make a new cluster from it.", v.db.Revision),
-			[]string{"troupectl snapshot restore " + quote(v.dbPath) + " --skip-hash-check --wal-entries=none " + flags},
+			"This member has a continuous backup. If it reaches far enough, stop all members and make a new cluster from it.",
+			[]string{"troupectl backup list --url BACKUP_URL", "troupectl backup restore --url BACKUP_URL " + flags},
+		})
+	}
+	if v.checkSalvageable() == nil {
+		all = append(all, remedy{
+			"Save what is readable into a new directory. The command changes nothing here, and says what is lost.",
+			[]string{v.files.SalvageCommand()},
 		})
 	}
 	return append(all, remedy{
@@ -70,16 +69,26 @@ func (v *verifier) remedies() (all []remedy) {
 // wrongWAL returns the remedy for a database that was given the wrong WAL, if the right one is known.
 func (v *verifier) wrongWAL() []remedy {
 	switch {
-	case v.db != nil && v.inconsistent && walmatch.JustRestored(v.state()):
+	case v.Database != nil && v.PairErr != nil && walmatch.JustRestored(v.State()):
 		return []remedy{{"The WAL is not the one that the restore wrote. Only if all members were restored from the " +
 			"same backup, set it aside; troupe creates the right one. Otherwise take the next option.",
-			setSegmentsAside(v.walDir)}}
-	case v.second != nil:
-		move := "mv " + quote(v.files().DefaultWAL()) + "/*.wal " + quote(v.walDir)
+			setSegmentsAside(v.files.WALDir())}}
+	case v.Second != nil:
 		return []remedy{{"The WAL in the data directory matches the database. If the member last ran without --wal-dir, " +
-			"move it.", append(setSegmentsAside(v.walDir), "mkdir -p -m 700 "+quote(v.walDir), move)}}
+			"move it.", v.moveDefaultWAL()}}
 	}
 	return nil
+}
+
+// newToken returns a cluster token. With that of an earlier recovery, a new cluster would get the damaged one's IDs.
+func newToken() string { return "recovered-" + rand.Text()[:8] }
+
+// moveDefaultWAL returns the commands that replace the WAL in --wal-dir with the one in the data directory.
+func (m *member) moveDefaultWAL() []string {
+	dir := m.files.WALDir()
+	return append(setSegmentsAside(dir), "mkdir -p -m 700 "+quote(dir),
+		"rm -f "+quote(filepath.Join(dir, raftactor.SyncPointFile)),
+		"mv "+quote(m.files.DefaultWAL())+"/*.wal "+quote(dir))
 }
 
 // setSegmentsAside returns the commands that empty a WAL directory. It may be a mount point, which cannot be renamed.
@@ -92,21 +101,31 @@ func setSegmentsAside(dir string) []string {
 }
 
 func (v *verifier) mayHavePeers() bool {
-	return v.db == nil || v.inconsistent || len(v.db.Membership.Members) != 1
+	return v.checkSalvageable() != nil || len(v.members().Members) != 1
+}
+
+// members returns the cluster as far as the files show it.
+func (v *verifier) members() *proto.Membership {
+	var entries []*raftpb.Entry
+	if v.WAL != nil {
+		entries = slices.Concat(v.WAL.OmittedChanges, v.WAL.Entries)
+	}
+	return raftactor.LastKnownMembers(v.files.Disk, v.files.Snap(), v.State(), entries)
 }
 
 // identity describes this member, with placeholders for what the damage hides.
 func (v *verifier) identity() (id, name string, peerURLs []string) {
 	id = "MEMBER_ID"
-	if v.wal != nil {
-		id = v.wal.Meta.Member.String()
+	meta := raftactor.LastLogWriter(v.files.Disk, v.files.WALDir())
+	if v.WAL != nil {
+		meta = v.WAL.Meta
 	}
-	var self *proto.Member
-	switch {
-	case v.db != nil && v.wal != nil:
-		self = v.db.Membership.Member(v.wal.Meta.Member)
-	case !v.mayHavePeers():
-		self = &v.db.Membership.Members[0]
+	if meta.Member != 0 {
+		id = meta.Member.String()
+	}
+	self := v.members().Member(meta.Member)
+	if self == nil && !v.mayHavePeers() {
+		self = &v.members().Members[0]
 	}
 	if self == nil {
 		return id, unknownName, []string{"PEER_URL"}

@@ -73,6 +73,9 @@ func TestConsistency(t *testing.T) {
 	wantReport(t, good, false, "to replay: 2")
 	must(t, os.Rename(good+"/member/snap/db", behind+"/member/snap/000000000000000a.snap.db"))
 	wantReport(t, behind, false, "finishes installing")
+	wantReport(t, good, true, "1. Save what is readable")
+	must(t, os.RemoveAll(good+"/member/snap"))
+	wantReport(t, good, true, "troupectl data salvage "+quote(good))
 	wantReport(t, good, true, "member remove 1")
 	wantReport(t, good, true, "--learner")
 	wantReport(t, good, true, "troupectl member list")
@@ -85,8 +88,8 @@ func TestWrongVotersAreReported(t *testing.T) {
 	r.Start.ConfState.Voters = []uint64{0xabc}
 	must(t, log.AppendSnapshot(r.Start))
 	must(t, log.Close())
-	wantReport(t, dir, true, "names the voters [abc], but the database has [1]")
-	wantReport(t, dir, true, "Start troupe on this directory once")
+	wantReport(t, dir, false, "names the voters [abc], but the database has [1]")
+	wantReport(t, dir, false, "Start troupe on this directory once")
 }
 
 func TestForgottenWALDirIsNotDamage(t *testing.T) {
@@ -106,9 +109,11 @@ func TestForgottenWALDirIsNotDamage(t *testing.T) {
 }
 
 func TestEachRecoveryGetsANewToken(t *testing.T) {
-	v := &verifier{dir: t.TempDir()}
+	dir, _ := newDirectory(t, 13)
 	restore := func() string {
-		all := v.remedies()
+		r, err := verify(dir, "")
+		must(t, err)
+		all := r.Remedies
 		return all[len(all)-1].Commands[0]
 	}
 	if first := restore(); first == restore() {
@@ -123,7 +128,7 @@ func TestOldSegmentsAreExpendable(t *testing.T) {
 	must(t, os.Rename(segments[0], segments[0]+".broken"))
 	wantReport(t, dir, false, "No damage")
 	must(t, os.Truncate(segments[len(segments)-1], 10))
-	wantReport(t, dir, true, "up to revision 6")
+	wantReport(t, dir, true, "troupectl data salvage")
 }
 
 func TestRandomDamageIsReported(t *testing.T) {
@@ -150,7 +155,7 @@ func TestRandomDamageIsReported(t *testing.T) {
 			must(t, os.WriteFile(path, bad, 0o600))
 			r, err := verify(dir, "")
 			must(t, err)
-			if slices.ContainsFunc(r.Findings, func(f finding) bool { return strings.Contains(f.Detail, "damaged") }) ||
+			if slices.ContainsFunc(r.Findings, func(f finding) bool { return f.Status == statusHarmless }) ||
 				r.Damaged && len(r.Remedies) > 0 {
 				found++
 			}

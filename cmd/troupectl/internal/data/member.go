@@ -1,0 +1,90 @@
+package data
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"troupe/cmd/internal/walmatch"
+	"troupe/raftactor/disk"
+)
+
+// member is the examined directory of a stopped member.
+type member struct {
+	*walmatch.Examination
+	files walmatch.Dir
+	// lock keeps the member from starting. It is nil without a database.
+	lock disk.File
+}
+
+// openMember returns an error only if the directory cannot be examined. The caller closes the result.
+func openMember(dir, walDir string) (*member, error) {
+	files, err := locate(dir, walDir)
+	if err != nil {
+		return nil, err
+	}
+	m := &member{files: files}
+	m.lock, err = files.Disk.Open(files.Database())
+	if err == nil {
+		err = m.lock.Lock()
+	}
+	err = obstacle(err)
+	if err == nil {
+		m.Examination = files.Examine()
+		err = cmp.Or(obstacle(m.DatabaseErr), obstacle(m.WALErr), obstacle(m.PairErr))
+	}
+	if err != nil {
+		m.close()
+		return nil, err
+	}
+	return m, nil
+}
+
+func locate(dir, walDir string) (files walmatch.Dir, err error) {
+	files.Disk = disk.ReadOnly()
+	if files.Data, err = filepath.Abs(dir); err != nil {
+		return files, err
+	}
+	if _, err := os.ReadDir(filepath.Join(files.Data, "member")); err != nil {
+		return files, cmp.Or(obstacle(err), fmt.Errorf("%s is not the data directory of a member: %w", files.Data, err))
+	}
+	if walDir != "" {
+		files.WAL, err = filepath.Abs(walDir)
+		return files, err
+	}
+	if _, err := os.Stat(files.WALDir()); errors.Is(err, fs.ErrNotExist) {
+		return files, fmt.Errorf("%s has no WAL directory: if the member runs with --wal-dir, pass it here too; "+
+			"if the WAL is lost, pass --wal-dir %s", files.Data, quote(files.WALDir()))
+	}
+	return files, nil
+}
+
+func (m *member) close() {
+	if m.lock != nil {
+		_ = m.lock.Close() // it is only read
+	}
+}
+
+// obstacle explains an error that says nothing about the data. It returns nil for all others.
+func obstacle(err error) error {
+	switch {
+	case errors.Is(err, disk.ErrLocked):
+		return errors.New("the data directory is in use: stop the member, or check it with `troupectl doctor`")
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w; run this as the owner of the data directory", err)
+	}
+	return nil
+}
+
+// archived reports whether the member has run with a continuous backup.
+func (m *member) archived() bool {
+	for _, name := range []string{"backup-chains", "backup-origin"} {
+		if _, err := os.Stat(filepath.Join(m.files.Data, "member", name)); err == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,171 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// salvageOptions are the flags of `data salvage`.
+type salvageOptions struct {
+	walDir, outputDir string
+	// peerURLs and auth supply what the damage hides. They may be empty.
+	peerURLs, auth string
+}
+
+var (
+	errNothingReadable = errors.New("the database has no readable record, and the WAL does not reach back to an empty " +
+		"one. Restore a backup")
+	errPartialHistory = errors.New("the WAL does not hold the database's whole history")
+)
+
+// salvage saves what is readable in a data directory as a new cluster of one member. New IDs keep it apart from the old
+// members, which it might contradict: it has forgotten its votes, and perhaps writes.
+func salvage(ctx context.Context, dir string, o salvageOptions) (*salvaged, error) {
+	m, err := openMember(dir, o.walDir)
+	if err != nil {
+		return nil, err
+	}
+	defer m.close()
+	if err := cmp.Or(m.checkOutput(o.outputDir), m.checkSalvageable()); err != nil {
+		return nil, err
+	}
+	result, err := m.salvage(ctx, o)
+	if err != nil && m.archived() {
+		err = fmt.Errorf("%w. %s", err, archiveNote)
+	}
+	return result, err
+}
+
+func (m *member) salvage(ctx context.Context, o salvageOptions) (*salvaged, error) {
+	database, closeDatabase, err := m.openDatabase()
+	if err != nil {
+		return nil, err
+	}
+	defer closeDatabase()
+	plans, err := m.plans(ctx, database)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range plans {
+		result, err := m.execute(ctx, p, o)
+		if !errors.Is(err, errPartialHistory) {
+			return result, err
+		}
+	}
+	return nil, errNothingReadable
+}
+
+func (m *member) checkOutput(dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	for _, original := range []string{filepath.Join(m.files.Data, "member"), m.files.WALDir()} {
+		if strings.HasPrefix(dir+"/", original+"/") {
+			return fmt.Errorf("--output-dir must be outside %s", original)
+		}
+	}
+	return snapshotfile.RequireEmpty(dir)
+}
+
+// execute writes the new directory. After an error nothing of it is left.
+func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salvaged, error) {
+	members := raftactor.LastKnownMembers(m.files.Disk, m.files.Snap(), p.base, p.wal.Entries)
+	target, err := newCluster(members, p, o)
+	if err = cmp.Or(err, p.chooseAuth(o.auth)); err != nil {
+		return nil, err
+	}
+	r := &salvaged{Archived: m.archived(), Source: p.source, Applied: raftactor.CountRequests(p.wal.Entries),
+		Lost: p.lost, Unverified: p.unverified, HadPeers: len(members.Members) != 1}
+	if r.HadPeers {
+		r.Unverified = append(r.Unverified, fmt.Sprintf("Other members may hold writes after index %d. A request that "+
+			"timed out may have taken effect.", p.reach()))
+	}
+	if len(r.Lost)+len(r.Unverified) > 0 {
+		// An entry adds at most one revision, so this is more than the member can have lost.
+		target.BumpRevision = replay.BumpFor(int64(cmp.Or(p.wal.Last, p.reach())))
+	}
+	if m.State().Index > 0 && !m.Database.Verified {
+		r.Unverified = append(r.Unverified, "The database shows no damage, but it has "+noChecksums+".")
+	}
+	restored, err := snapshotfile.RestoreFrom(ctx, target, func(path string, _ int) error {
+		db, err := p.build(ctx, path)
+		r.AuthEnabled = db.AuthEnabled
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.Restored = restored
+	r.Commands = m.putInPlace(restored)
+	return r, nil
+}
+
+// newCluster describes a cluster of this member alone.
+func newCluster(members *proto.Membership, p *plan, o salvageOptions) (target snapshotfile.RestoreOptions, err error) {
+	id := p.wal.Meta.Member
+	self := members.Member(id)
+	switch {
+	case self != nil:
+	case id != 0 && len(members.Members) > 0 && len(p.wal.Entries) > 0 && !slices.Contains(members.Removed, id):
+		return target, foreignWAL(fmt.Errorf("the database does not know member %s", id))
+	case len(members.Members) == 1:
+		self = &members.Members[0]
+	default:
+		self = &proto.Member{}
+	}
+	urls := cmp.Or(o.peerURLs, strings.Join(self.PeerURLs, ","))
+	if urls == "" {
+		return target, errors.New("the files do not say which member this is: pass its --initial-advertise-peer-urls")
+	}
+	name := cmp.Or(self.Name, "default") // a member publishes its name when it starts
+	return snapshotfile.RestoreOptions{DataDir: o.outputDir, Name: name, PeerURLs: urls, Token: newToken(),
+		InitialCluster: name + "=" + strings.ReplaceAll(urls, ",", ","+name+"=")}, nil
+}
+
+// chooseAuth applies --auth, and demands it where the damage leaves a doubt.
+func (p *plan) chooseAuth(choice string) error {
+	const off = "--auth=off lets every client in until you run `troupectl auth enable`"
+	db := p.damaged
+	switch {
+	case db == nil && choice != "":
+		return errors.New("the records of authentication are not damaged: leave out --auth")
+	case db == nil, choice == "" && !db.AuthInDoubt():
+		return nil
+	case choice != "off" && !db.HasRoot():
+		return errors.New("authentication may have been on, but no user root is readable. " + off)
+	case choice == "":
+		return errors.New("the damage hides whether authentication was on. --auth=on keeps the users' access rules; " + off)
+	}
+	db.SetAuth(choice == "on")
+	return nil
+}
+
+// build writes the new database and describes it.
+func (p *plan) build(ctx context.Context, path string) (db storeactor.DatabaseInfo, err error) {
+	if p.writeBase != nil {
+		if err := p.writeBase(path); err != nil {
+			return db, err
+		}
+	}
+	// Even without entries, this shows that a member can load the database.
+	if err := snapshotfile.ApplyWAL(ctx, path, p.wal.Entries); err != nil {
+		return db, fmt.Errorf("apply the WAL: %w", err)
+	}
+	db, err = storeactor.InspectDatabase(path)
+	if err == nil && db.Revision < p.revisionMin {
+		err = errPartialHistory // as after etcd has begun a new WAL beside an old database
+	}
+	return db, err
+}

@@ -1,0 +1,38 @@
+package recovery
+
+import (
+	"math"
+	"path"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/wal"
+)
+
+// LastKnownMembers returns the members after some entries. It begins with those of db. If db has none, it begins with
+// the newest readable .snap file, or else with none.
+func LastKnownMembers(d disk.Disk, snapDir string, db membership.DatabaseState,
+	entries []*raftpb.Entry) *proto.Membership {
+	if db.Membership == nil || len(db.Membership.Members) == 0 {
+		db = newestSnapState(d, snapDir)
+	}
+	return membersAtCommit(db.Membership, db.Index, &wal.Recovered{Entries: entries}, math.MaxUint64, math.MaxInt)
+}
+
+func newestSnapState(d disk.Disk, snapDir string) membership.DatabaseState {
+	names, _ := wal.ListSnapFiles(d, snapDir) // none is readable then
+	for _, name := range names {
+		snapshot, err := wal.ReadSnapFile(d, path.Join(snapDir, name))
+		if err != nil {
+			continue
+		}
+		m, _, err := membership.DecodeV2Store(snapshot.GetData())
+		if err == nil && len(m.Members) > 0 {
+			return membership.DatabaseState{Index: proto.Index(snapshot.GetMetadata().GetIndex()), Membership: m}
+		}
+	}
+	return membership.DatabaseState{Membership: &proto.Membership{}}
+}

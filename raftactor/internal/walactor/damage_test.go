@@ -1,0 +1,46 @@
+package walactor
+
+import (
+	"context"
+	"errors"
+	"path"
+	"testing"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/wal"
+)
+
+func TestTail_GetsPastDamageInTheSegmentBeingWritten(t *testing.T) {
+	w := newHandWAL(t, 1<<16)
+	log := w.actor.cfg.Log
+	log.UseSpares(false)
+	tail := NewTail(log, func(context.Context, proto.Index) error { return nil }, func(m Message) error {
+		w.turn(m)
+		return nil
+	})
+	writeAndRead := func() error {
+		for range 4 {
+			w.write(100)
+		}
+		_, err := tail.Read(t.Context(), proto.Index(w.seq-1), proto.Index(w.seq))
+		return err
+	}
+	w.write(1000)
+	file, err := w.disk.Open(path.Join(log.Dir(), "0000000000000000-0000000000000000.wal"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := file.WriteAt([]byte("damage"), 500); err != nil {
+		t.Fatal(err)
+	}
+	if err := writeAndRead(); !errors.Is(err, wal.ErrNotRetained) || !w.actor.told.Damaged {
+		t.Fatalf("read %v, and raft was told %+v", err, w.actor.told)
+	}
+	if err := writeAndRead(); err != nil {
+		t.Fatal(err)
+	}
+	w.snapshot()
+	if w.actor.told.Damaged {
+		t.Error("the snapshot has not released the segment")
+	}
+}

@@ -1,0 +1,227 @@
+package boltfile
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"io"
+	"os"
+	"slices"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/checksum"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// DamagedFile reads what is left of a database. It skips each page and element that it cannot read.
+type DamagedFile struct {
+	reader *pageChecker // only its bounds-checked reads are used
+	// headers are the valid meta pages, newest first.
+	headers []boltMeta
+	// stopped makes every page unreadable once it returns an error.
+	stopped func() error
+}
+
+// OpenDamaged reads the headers of a file. Once ctx has ended, no result counts.
+func OpenDamaged(ctx context.Context, file io.ReaderAt, size int64) *DamagedFile {
+	f := &DamagedFile{stopped: ctx.Err}
+	newest, valid := newestBoltMeta(file, size)
+	if valid > 0 {
+		f.headers = append(f.headers, newest)
+		if older, ok := olderBoltMeta(file, &newest); ok && older.root != newest.root {
+			f.headers = append(f.headers, older)
+		}
+	}
+	pageSize := cmp.Or(newest.pageSize, int64(os.Getpagesize()))
+	f.reader = &pageChecker{walk: &walk{pages: file, meta: boltMeta{pageSize: pageSize, pages: uint64(size / pageSize)}}}
+	return f
+}
+
+// page returns a branch or a leaf, or nil.
+func (f *DamagedFile) page(id uint64) *boltPage {
+	meta := &f.reader.meta
+	if id < 2 || id >= meta.pages || f.stopped() != nil {
+		return nil
+	}
+	p := &boltPage{id: id, offset: int64(id) * meta.pageSize, head: make([]byte, meta.pageSize)}
+	_, err := f.reader.pages.ReadAt(p.head, p.offset)
+	if err != nil || binary.LittleEndian.Uint64(p.head) != id || p.kind() != boltLeafPage && p.kind() != boltBranchPage {
+		return nil
+	}
+	p.size = int64(min(1+uint64(binary.LittleEndian.Uint32(p.head[12:])), meta.pages-id)) * meta.pageSize
+	return p
+}
+
+// leaves yields all leaves of the file, also those that are free or cut off from their tree.
+func (f *DamagedFile) leaves(yield func(*boltPage) bool) {
+	for id := range f.reader.meta.pages {
+		if p := f.page(id); p != nil && p.kind() == boltLeafPage && !yield(p) {
+			return
+		}
+	}
+}
+
+// AllRecords passes on the records of all leaves, whatever bucket or commit they belong to.
+func (f *DamagedFile) AllRecords(record func(key, value []byte)) {
+	for p := range f.leaves {
+		f.walkTree(p, func(key, value []byte) bool {
+			record(key, value)
+			return true
+		})
+	}
+}
+
+// Commit is one state of a DamagedFile. The zero value has no bucket.
+type Commit struct {
+	// tops are the top pages of the buckets, nil where they are lost.
+	tops      [bucketCount]*boltPage
+	sequences [bucketCount]uint64
+	// transaction is 0 if no header names the commit.
+	transaction uint64
+}
+
+// Commits returns the commits that the headers name and whose root is readable, newest first.
+func (f *DamagedFile) Commits() (commits []*Commit) {
+	for _, header := range f.headers {
+		if c := f.commitAt(f.page(header.root)); c != nil {
+			c.transaction = header.transaction
+			commits = append(commits, c)
+		}
+	}
+	return commits
+}
+
+// FindCommits searches the whole file for roots. Later commits may have reused the pages below them.
+func (f *DamagedFile) FindCommits() (commits []*Commit) {
+	for p := range f.leaves {
+		if e, err := f.reader.element(p, 0); err != nil || e.flags != boltBucketFlag {
+			continue
+		}
+		if c := f.commitAt(p); c != nil {
+			commits = append(commits, c)
+		}
+	}
+	slices.SortStableFunc(commits, func(a, b *Commit) int {
+		return cmp.Compare(b.sequences[metaBucket], a.sequences[metaBucket])
+	})
+	return commits
+}
+
+// commitAt returns nil for a root that leads to no bucket.
+func (f *DamagedFile) commitAt(root *boltPage) *Commit {
+	c := &Commit{}
+	f.walkTree(root, func(name, value []byte) bool {
+		i := bucketNumber(proto.Bucket(name))
+		if i < 0 || len(value) < boltBucketHeader {
+			return false
+		}
+		c.sequences[i] = binary.LittleEndian.Uint64(value[8:])
+		inline := value[boltBucketHeader:]
+		if len(inline) < boltPageHeader {
+			c.tops[i] = f.page(binary.LittleEndian.Uint64(value))
+		} else {
+			c.tops[i] = &boltPage{head: inline, size: int64(len(inline))}
+		}
+		return true
+	})
+	if c.tops == [bucketCount]*boltPage{} {
+		return nil
+	}
+	return c
+}
+
+// Gap is a place in a bucket where records are missing, between two keys that are not. nil is the bucket's end.
+type Gap struct{ After, Before []byte }
+
+// ReadBucket passes the readable records of a bucket to accept, which may keep them, in the order of their keys. A
+// record that it refuses counts as missing.
+func (f *DamagedFile) ReadBucket(c *Commit, name proto.Bucket, accept func(key, value []byte) bool) []Gap {
+	return f.walkTree(c.tops[bucketNumber(name)], accept)
+}
+
+// Compare checks the sums of the records that were read against the stored ones. It reports whether they vouch for all
+// records. If not, it names the buckets that differ, unless another program has written since the sums were stored.
+func (c *Commit) Compare(read map[proto.Bucket]checksum.Sum) (verified bool, differing []proto.Bucket) {
+	var found, stored bucketSums
+	for i, name := range dbfile.Buckets {
+		found[i] = read[name]
+		stored[i] = checksum.Sum(c.sequences[i])
+	}
+	s := seal(c.sequences[metaBucket])
+	if s.covers(&found) {
+		return true, nil
+	}
+	stored[metaBucket] = found[metaBucket]
+	metaSound := s.covers(&stored)
+	if !metaSound && !s.writtenIn(c.transaction) && !s.writtenIn(c.transaction-1) {
+		return false, nil
+	}
+	for i, name := range dbfile.Buckets {
+		if c.tops[i] == nil || found[i] != stored[i] || i == metaBucket && !metaSound {
+			differing = append(differing, name)
+		}
+	}
+	return false, differing
+}
+
+// tolerantWalk reads one tree, depth first.
+type tolerantWalk struct {
+	file   *DamagedFile
+	accept func(key, value []byte) bool
+	seen   map[uint64]bool
+	last   []byte // the last key accepted
+	gaps   []Gap
+}
+
+func (f *DamagedFile) walkTree(top *boltPage, accept func(key, value []byte) bool) []Gap {
+	w := &tolerantWalk{file: f, accept: accept, seen: map[uint64]bool{}}
+	w.visit(top, nil, 0)
+	return w.gaps
+}
+
+func (w *tolerantWalk) inGap() bool { return len(w.gaps) > 0 && w.gaps[len(w.gaps)-1].Before == nil }
+
+func (w *tolerantWalk) miss() {
+	if !w.inGap() {
+		w.gaps = append(w.gaps, Gap{After: w.last})
+	}
+}
+
+// visit reads a page whose keys are below high, unless that is nil.
+func (w *tolerantWalk) visit(p *boltPage, high []byte, depth int) {
+	// Only the page of an inline bucket is ever empty.
+	if p == nil || w.seen[p.id] || depth == boltDepthMax || p.count() == 0 && p.size > boltPageHeader {
+		w.miss()
+		return
+	}
+	w.seen[p.id] = true
+	for i := range p.count() {
+		e, err := w.file.reader.element(p, i)
+		switch {
+		case err != nil:
+			w.miss()
+		case p.kind() == boltBranchPage:
+			limit := high
+			if next, err := w.file.reader.element(p, i+1); err == nil && i+1 < p.count() {
+				limit = next.key
+			}
+			w.visit(w.file.page(e.child), limit, depth+1)
+		default:
+			w.record(p, e, high)
+		}
+	}
+}
+
+func (w *tolerantWalk) record(p *boltPage, e boltElement, high []byte) {
+	value, err := w.file.reader.read(p, e.valueAt, e.valueSize)
+	inOrder := bytes.Compare(e.key, w.last) > 0 && (high == nil || bytes.Compare(e.key, high) < 0)
+	if err != nil || !inOrder || !w.accept(e.key, value) {
+		w.miss()
+		return
+	}
+	if w.inGap() {
+		w.gaps[len(w.gaps)-1].Before = e.key
+	}
+	w.last = e.key
+}
