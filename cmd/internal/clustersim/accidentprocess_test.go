@@ -24,10 +24,10 @@ func (p *process) mainAmongAccidents() {
 	w := p.w
 	p.archiver.readFrom = map[string]*volume{}
 	seams := node.Seams{
-		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
+		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openUnlessDamaged,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Simulation: &node.Simulation{
-			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
+			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectAnyDatabase, ReadIndex: w.wrapLeaseRound,
 			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,
 			Archive: p.wireArchive, Store: bucketClient{p}, Install: p.install,
 			Formation: func(f *lifecycle.Formation) { f.AskAll, f.Caller = p.askAll, p.caller },

@@ -114,6 +114,10 @@
 //   - A history that a restore has superseded does not start, keep serving or extend an archive that shows the restore.
 //   - One lost volume heals unattended, also beside a standby or a dead learner, and so does the loss of all.
 //
+// TestDamageAccidents damages the database or the WAL of such members, and crashes them during their repair. A damaged
+// member heals with every write and keeps its files. It changes nothing without a quorum or when damage recurs, and
+// never counts as empty.
+//
 // A volume changes only while its process is down, and is cloned only once its database names its member. Wrong names
 // misdirect questions, not raft's messages. Clocks are right. A member that would wait with its data exits instead.
 //

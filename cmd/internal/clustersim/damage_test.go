@@ -1,0 +1,240 @@
+package clustersim
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+	"troupe/storeactor"
+)
+
+const (
+	// damagedContent at databasePath stands for a database that fails its checks, which the model has none of.
+	damagedContent = "damaged"
+	repairRecord   = dataDir + "/member/repair"
+	repairRefusal  = "does not repair itself"
+
+	damageKept = "damaged files are kept, and change only with a quorum and only once"
+)
+
+func simulateDamage(t *testing.T, seed uint64, bug mutation) *world {
+	w := newFormingWorld(t, seed, bug)
+	w.configureArchive(0)
+	w.cfg.Learner.PromoteAfter = 0
+	w.cfg.Archive.BaseInterval *= 4
+	w.archive.glitchOdds = 300
+	voters := []int{3, 3, 5}[seed%3]
+	for range voters + 1 {
+		w.addMachine()
+	}
+	w.accidents = &accidentRun{scratchDir: t.TempDir(), home: w.members[:voters], neighbours: w.members[voters:]}
+	return w.play(w.haveDamage)
+}
+
+// haveDamage is the main task of a run.
+func (w *world) haveDamage() {
+	r := w.accidents
+	w.faulty = true
+	w.spawn(nil, w.writeToEveryList)
+	w.startAll(w.members)
+	w.requireUnattended("the neighbour's first start", r.neighbours)
+	w.requireUnattended("the first start", r.home)
+	r.restore = "latest"
+	for range 2 {
+		w.sleep(2*time.Second + w.upTo(2*time.Second))
+		w.requireRepair(w.anyOf(r.home))
+	}
+	w.requireAllWrites()
+	w.loseAllButDamaged(w.anyOf(r.home))
+	w.heal()
+}
+
+// requireRepair damages a member, perhaps among other accidents.
+func (w *world) requireRepair(m *member) {
+	old := walOf(m).Member
+	w.damage(m)
+	files := memberFiles(m)
+	switch {
+	case len(keptFiles(m)) > 0:
+		w.note("damage recurs", m)
+		w.requireUntouched(m, files)
+		removeKept(m)
+	case w.oneIn(4):
+		w.note("damage without a quorum", m)
+		w.stopOthers(m, len(w.accidents.home)/2)
+		w.requireUntouched(m, files)
+	case w.oneIn(4):
+		w.misdirect(w.anyOf(w.accidents.home))
+	default:
+		w.crashDuringRepair(m)
+	}
+	w.requireUnattended("a damaged member", w.accidents.home)
+	if walOf(m).Member == old {
+		w.fail(oneDisk, "%s keeps its ID after a repair", m.Name)
+	}
+	kept := slices.Collect(maps.Values(keptFiles(m)))
+	for name, content := range files {
+		if !slices.Contains(kept, content) {
+			w.fail(damageKept, "%s has lost %s", m.Name, name)
+		}
+	}
+	w.note("damaged member repaired", m)
+}
+
+// damage leaves the member down for a moment, with a damaged database or WAL.
+func (w *world) damage(m *member) {
+	if p := m.process; p.serving && w.oneIn(3) {
+		w.note("damage found while running", m)
+		p.troupe.Member.FailAtOnce(storeactor.ErrFileDamaged)
+		if !w.eventually(time.Minute, func() bool { return p.dead }) {
+			w.fail(liveness, "%s does not stop", m.Name)
+		}
+	}
+	m.process.exit(true, time.Second)
+	m.process.losePower() // so that only durable files count, however the process has ended
+	if w.oneIn(2) {
+		for _, name := range must(m.disk.List(walDir)) {
+			content := must(m.disk.ReadFile(walDir + "/" + name))
+			if strings.HasSuffix(name, ".wal") {
+				content[len(bytes.TrimRight(content, "\x00"))/2] ^= 0x10
+				check(m.disk.WriteFile(walDir+"/"+name, content))
+			}
+		}
+	}
+	if walOf(m).Member == 0 {
+		w.note("WAL damaged", m)
+		return
+	}
+	w.note("database damaged", m)
+	check(m.disk.WriteFile(databasePath, []byte(damagedContent)))
+}
+
+func (w *world) others(m *member) []*member {
+	return slices.DeleteFunc(slices.Clone(w.accidents.home), func(other *member) bool { return other == m })
+}
+
+func (w *world) stopOthers(m *member, count int) {
+	for _, other := range w.others(m)[:count] {
+		other.process.exit(false, 11*time.Second)
+	}
+}
+
+func (w *world) requireUntouched(m *member, files map[string]string) {
+	w.sleep(10 * time.Second)
+	if m.process.troupe != nil || !maps.Equal(files, memberFiles(m)) {
+		w.fail(damageKept, "%s has changed or opened its files%s", m.Name, w.describeForming())
+	}
+}
+
+// crashDuringRepair returns after the crash, or when the repair has got through.
+func (w *world) crashDuringRepair(m *member) {
+	w.start(m)
+	p := m.process
+	p.crashIn = 1 + w.random.IntN(30)
+	w.eventually(time.Minute, func() bool { return p.dead || p.troupe != nil })
+	p.crashIn = 0
+	if _, err := m.disk.ReadFile(repairRecord); err == nil && p.dead {
+		w.note("repair interrupted", m)
+	}
+}
+
+// loseAllButDamaged must lead to no new or restored cluster, however far the repair has come.
+func (w *world) loseAllButDamaged(m *member) {
+	clusters := len(w.accidents.histories)
+	w.damage(m)
+	removeKept(m)
+	if !w.oneIn(3) {
+		w.crashDuringRepair(m)
+	}
+	if len(memberFiles(m)) == 0 {
+		w.note("all others lost with the files aside", m)
+	}
+	for _, other := range w.others(m) {
+		w.replaceVolume(other)
+	}
+	begun := w.count["restore begun"]
+	w.sleep(15 * time.Second)
+	if len(w.accidents.histories) > clusters || w.count["restore begun"] > begun {
+		w.fail(foundedEmpty, "the damaged %s has counted as empty%s", m.Name, w.describeForming())
+	}
+}
+
+func (w *world) requireAllWrites() {
+	for _, m := range w.accidents.home {
+		writes := m.process.history(walOf(m).Cluster).writes
+		hasAll := func() bool {
+			image := imageOf(m.database)
+			return !slices.ContainsFunc(writes, func(written write) bool {
+				return !bytes.Contains(image, fmt.Appendf(nil, "=0a%02x%x", len(written.key), written.key))
+			})
+		}
+		for end := w.now() + time.Minute; !hasAll() && w.now() < end; {
+			w.sleep(time.Second)
+		}
+		if !hasAll() {
+			w.fail(writesLast, "%s lacks an acknowledged write", m.Name)
+		}
+	}
+}
+
+func memberFiles(m *member) map[string]string { return filesEndingIn(m, ".wal", "/db") }
+func keptFiles(m *member) map[string]string   { return filesEndingIn(m, ".damaged") }
+
+// filesEndingIn returns the contents of files by their paths.
+func filesEndingIn(m *member, suffixes ...string) map[string]string {
+	files := map[string]string{}
+	for _, dir := range []string{walDir, snapDir} {
+		names, _ := m.disk.List(dir) // a new member has none
+		for _, name := range names {
+			path := dir + "/" + name
+			if slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(path, suffix) }) {
+				files[path] = string(must(m.disk.ReadFile(path)))
+			}
+		}
+	}
+	return files
+}
+
+// removeKept is the operator, who allows another repair.
+func removeKept(m *member) {
+	for _, path := range slices.Sorted(maps.Keys(keptFiles(m))) {
+		check(m.disk.Remove(path))
+	}
+	check(m.disk.RemoveAll(dataDir + "/damaged"))
+	for _, dir := range []string{walDir, snapDir, dataDir} {
+		check(m.disk.SyncDir(dir, disk.CreateDir))
+	}
+}
+
+// openUnlessDamaged is openDatabase among accidents. The model is not on the disk, so it follows the WAL aside.
+func (p *process) openUnlessDamaged(path string) (storeactor.File, error) {
+	if content, _ := p.disk.ReadFile(databasePath); string(content) == damagedContent {
+		return nil, storeactor.ErrFileDamaged
+	}
+	if len(keptFiles(p.member)) > 0 && !must(raftactor.LogExists(p.disk, walDir)) {
+		p.database = storeactor.NewModelFile(p.databaseOptions())
+	}
+	return p.openDatabase(path)
+}
+
+// inspectAnyDatabase is inspectSnapshot, which also finds the member's own database.
+func (p *process) inspectAnyDatabase(path string) (storeactor.SnapshotInfo, error) {
+	if _, err := p.disk.ReadFile(path); err != nil && path == databasePath {
+		p.database = p.database.Reopen()
+		return p.database.Inspect()
+	}
+	return p.inspectSnapshot(path)
+}
+
+var damageSuite = suite{simulate: simulateDamage, seeds: 9, coverage: []string{
+	"WAL damaged", "database damaged", "damage found while running", "damage recurs", "damage without a quorum",
+	"repair interrupted", "damaged member repaired", "all others lost with the files aside",
+}}
+
+func TestDamageAccidents(t *testing.T) { damageSuite.run(t) }
