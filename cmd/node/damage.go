@@ -9,7 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/repair"
 	"troupe/gateway/formation"
@@ -73,13 +75,31 @@ func (t *Troupe) openOrRepair(ctx context.Context, files datafiles.Seams, seams 
 
 func (t *Troupe) openChecked(files datafiles.Seams, plan datafiles.Planner) (*datafiles.Files, error) {
 	f, err := datafiles.Open(&t.cfg, files, plan)
-	if err != nil {
+	if datafiles.IsDamage(err) {
+		return nil, fmt.Errorf("%w. %s", err, t.recoveryAdvice())
+	} else if err != nil {
 		return nil, err
 	}
 	if err := t.damage.dir.CheckRolledBack(f.Meta.Member); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+// recoveryAdvice names the ways out of damage.
+func (t *Troupe) recoveryAdvice() string {
+	advice := "Keep these files. "
+	if t.backup != nil {
+		advice += fmt.Sprintf("If this is the last member, restore the archive at %s with `troupectl backup restore`. ",
+			t.backup.Store)
+	}
+	replace := "remove this member and add it again"
+	if repair.Enabled(&t.cfg) {
+		replace = "this member can rejoin"
+	}
+	salvage := walmatch.Dir{Data: config.DataDir(&t.cfg), WAL: t.cfg.WALDir}.SalvageCommand()
+	return advice + "If other members have a quorum, " + replace + " with empty directories. Otherwise `" + salvage +
+		"` saves what can be saved, and `troupectl snapshot restore` goes back to a snapshot"
 }
 
 // replaceDamaged waits until the member's cluster has admitted it anew, and only then touches its files.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +35,17 @@ type pathState struct {
 	// withdrawal runs at most once, and not after the final stop has begun. withdrawn may be read after it.
 	withdrawal sync.Once
 	withdrawn  bool
+}
+
+// withAbsoluteDirs keeps the paths valid when a host program changes its working directory.
+func withAbsoluteDirs(cfg Config) Config {
+	if dir, err := filepath.Abs(config.DataDir(&cfg)); err == nil {
+		cfg.DataDir = dir
+	}
+	if dir, err := filepath.Abs(cfg.WALDir); err == nil && cfg.WALDir != "" {
+		cfg.WALDir = dir
+	}
+	return cfg
 }
 
 func (t *Troupe) pinDirectories() error {

@@ -25,6 +25,7 @@ import (
 func Run(ctx context.Context, cfg Config, seams Seams) error {
 	config.LogConfiguration(seams.Log, &cfg)
 	if seams.SharedProcess {
+		cfg = withAbsoluteDirs(cfg)
 		seams.memory = process.BudgetFor(debug.SetMemoryLimit(-1))
 	} else {
 		process.EnsureTwoProcessors()
