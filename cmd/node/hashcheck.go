@@ -15,6 +15,9 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
+// hashBytesPerSecond is the slowest hashing by a peer that is waited for.
+const hashBytesPerSecond = 100 << 20
+
 // hashChecks are the enabled periodic and compaction checks.
 func (t *Troupe) hashChecks() (duties []member.Duty) {
 	add := func(name string, every time.Duration, check func(context.Context) error) {
@@ -52,7 +55,8 @@ func (c hashedCluster) Peers() []proto.Member {
 }
 
 func (c hashedCluster) PeerHashKV(ctx context.Context, peerURL string, revision proto.Revision) (peerapi.Hash, error) {
-	ctx, cancel := context.WithTimeout(ctx, config.RequestTimeout(&c.t.cfg))
+	hashing := time.Duration(c.t.Store.Sizes().InUse/hashBytesPerSecond) * time.Second
+	ctx, cancel := context.WithTimeout(ctx, config.RequestTimeout(&c.t.cfg)+hashing)
 	defer cancel()
 	return c.t.peers.HashKV(ctx, peerURL, c.t.Meta.Cluster, revision)
 }

@@ -9,10 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
-	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
-	"troupe/cmd/node/internal/hashcheck"
 	"troupe/cmd/node/internal/peers"
 	"troupe/gateway/member"
 	"troupe/gateway/serving"
@@ -104,11 +102,7 @@ func (t *Troupe) checkData(ctx context.Context) error {
 	if !t.cfg.InitialCorruptCheck {
 		return nil
 	}
-	err := t.hashChecker().Initial(ctx)
-	if errors.Is(err, hashcheck.ErrInconsistent) {
-		return fatal.Mark(err)
-	}
-	return err
+	return t.hashChecker().Initial(ctx)
 }
 
 func (t *Troupe) publish(ctx context.Context) error {

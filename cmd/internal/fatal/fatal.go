@@ -7,8 +7,10 @@
 //   - a TLS port lacks a usable certificate, key or CA file, or a cipher suite is unknown;
 //   - --auth-token, --auto-compaction-retention or --max-learners is invalid, or a variable conflicts with its flag;
 //   - a member without a WAL cannot find or join its cluster, or its peers know that it has run before;
-//   - the WAL has a garbled record, or another process has locked it;
-//   - the initial corruption check finds a mismatch.
+//   - the WAL has a garbled record, or another process has locked it.
+//
+// Unlike in etcd, a mismatch in the initial corruption check is not marked, because the member may have the last good
+// copy. Nor is damage on a member with --initial-cluster-state=auto, which repairs itself where that is safe.
 //
 // There is one addition, where etcd panics: damage to the WAL hides applied entries, and a quorum of the other voters
 // runs. Every other error stays unmarked: other mistakes in flags, a database that is damaged, locked or too old, and

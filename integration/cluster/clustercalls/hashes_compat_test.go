@@ -60,7 +60,7 @@ func TestHashCheck_InitialAndPeriodic(t *testing.T) {
 		victim.UseKind(t, kind)
 		victim.Launch(t)
 		if code := victim.ExitCode(t); code == 0 || !victim.Log().Contains("found data inconsistency with peers") ||
-			!victim.Log().Contains(`"level":"fatal"`) {
+			victim.Log().Contains(`"level":"fatal"`) != (kind == harness.Etcd) { // at which scripts delete the data
 			t.Fatalf("the altered %s exited with %d:\n%s", victim, code, victim.Log().Ending())
 		}
 	}

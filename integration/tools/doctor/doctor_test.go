@@ -52,7 +52,7 @@ func TestCorruption(t *testing.T) {
 	f, _ := o.finds("configuration: --max-txn-ops differs")
 	contains(t, f.Fix, "Restart "+bad.Name+" with --max-txn-ops=128")
 	stop := churn(t, good)
-	o.finds("hash " + bad.Name + ": the data differs")
+	o.finds("hash: the data differs")
 	stop()
 	c.AdvanceLog(t, 1) // a hash needs a revision after the last compaction
 
@@ -75,8 +75,12 @@ func TestCorruption(t *testing.T) {
 	if f, _ = o.finds("CORRUPT is raised for " + bad.Name); len(f.Commands) > 0 {
 		t.Fatalf("the data still differs: %+v", f)
 	}
-	f, _ = o.finds("hash " + bad.Name + ": the data differs")
-	o.apply(f)
+	if _, r = o.finds("hash: the data differs"); strings.Contains(fmt.Sprint(r), "member remove") {
+		t.Fatalf("a removal is advised on a majority's word: %+v", r)
+	}
+	member := "troupectl --endpoints=" + good.URL + " member "
+	o.apply(finding{Commands: []string{fmt.Sprintf("%sremove %x", member, bad.ID),
+		member + "add " + bad.Name + " --learner --peer-urls=" + bad.PeerURL}})
 	bad.ExitCode(t)
 	f, _ = o.finds("CORRUPT is raised")
 	o.apply(f)
@@ -87,6 +91,14 @@ func TestCorruption(t *testing.T) {
 	o.finds("quorum: no margin")
 	c.Promote(t, bad)
 	o.healthy("hash", "configuration", "alarms")
+
+	written, err := good.API.Put(t.Context(), &pb.PutRequest{Key: []byte("last")})
+	must(t, err)
+	_, err = third.API.Compact(t.Context(), &pb.CompactionRequest{Revision: written.Header.Revision, Physical: true})
+	must(t, err)
+	third.Terminate(t) // it forgets the compaction's hash
+	third.Start(t)
+	o.healthy("hash")
 }
 
 // churn writes and compacts until stop is called. The compactions thin out, so that even a slow machine eventually

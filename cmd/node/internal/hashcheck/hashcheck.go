@@ -25,6 +25,9 @@ import (
 // recheckPause separates the two observations of a mismatch.
 const recheckPause = time.Second
 
+// keepAllCopies goes with every mismatch. A majority proves nothing, because a snapshot spreads its sender's damage.
+const keepAllCopies = "no checksum says which side is right, so delete no member's data; see docs/damage.md"
+
 // ErrInconsistent is the failure of the initial check.
 var ErrInconsistent = errors.New("found data inconsistency with peers")
 
@@ -59,14 +62,15 @@ type Checker struct {
 // Initial returns ErrInconsistent if this member must not serve clients.
 func (c *Checker) Initial(ctx context.Context) error {
 	c.Log.Info().Msg("starting initial corruption check")
-	corrupt, err := confirmed(ctx, func() ([]proto.MemberID, error) {
-		s, err := c.gatherCurrent(ctx)
+	var s memberHashes
+	corrupt, err := confirmed(ctx, func() (_ []proto.MemberID, err error) {
+		s, err = c.gatherCurrent(ctx)
 		return s.initialSuspects(), err
 	})
 	if err != nil {
 		err = fmt.Errorf("initial corruption check: %w", err)
 	} else if len(corrupt) > 0 {
-		err = fmt.Errorf("%s %w", c.Self, ErrInconsistent)
+		err = fmt.Errorf("%s %w; %s", c.Self, ErrInconsistent, keepAllCopies)
 	}
 	if err != nil {
 		if ctx.Err() == nil {
@@ -74,7 +78,11 @@ func (c *Checker) Initial(ctx context.Context) error {
 		}
 		return err
 	}
-	c.Log.Info().Msg("initial corruption checking passed; no corruption")
+	if s.members > 1 && s.peersCompared() == 0 {
+		c.Log.Warn().Msg("initial corruption check is inconclusive: no peer had a hash to compare; starting nevertheless")
+		return nil
+	}
+	c.Log.Info().Int("number-of-peers-checked", s.peersCompared()).Msg("initial corruption checking passed; no corruption")
 	return nil
 }
 
@@ -204,7 +212,8 @@ func (c *Checker) names() map[string]string {
 func (c *Checker) raise(ctx context.Context, corrupt []proto.MemberID, s memberHashes) error {
 	for _, id := range corrupt {
 		c.Log.Error().Stringer("corrupt-member-id", id).Str("corrupt-member-name", c.names()[id.String()]).
-			Str("hashes", fmt.Sprintf("%+v", s.hashes)).Msg("the data of the members differs; raising the CORRUPT alarm")
+			Str("hashes", fmt.Sprintf("%+v", s.hashes)).Str("hint", keepAllCopies).
+			Msg("the data of the members differs; raising the CORRUPT alarm")
 		if err := c.Cluster.RaiseAlarm(ctx, id); err != nil {
 			return fmt.Errorf("raise the CORRUPT alarm for member %s: %w", id, err)
 		}

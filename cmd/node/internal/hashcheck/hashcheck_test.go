@@ -112,7 +112,8 @@ func TestChecks_LogTheirEnd(t *testing.T) {
 		"a":   {"checking passed", `"number-of-peers-checked":0,"message":"finished peer corruption check"`},
 		"aaa": {`"number-of-peers-checked":2,"message":"successfully checked hash on whole cluster"`},
 		"aaU": {`"number-of-peers-checked":1,"number-of-peers":2,"message":"skipped revision`},
-		"baa": {"initial corruption checking failed", `"corrupt-member-name":"self"`},
+		"baa": {"initial corruption checking failed", `"corrupt-member-name":"self"`, "delete no member's data"},
+		"aUC": {"inconclusive"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log strings.Builder

@@ -44,7 +44,7 @@ func (s memberHashes) peersCompared() int {
 }
 
 // outliers returns, in order, the members whose hash differs from that of a majority of the cluster. Without a majority
-// it returns those that differ from this member.
+// it returns those that differ from this member. An alarm names them as etcd's does, although they may be right.
 func (s memberHashes) outliers() (ids []proto.MemberID, majority bool) {
 	groups, reference := s.groups(), s.hashes[s.self].Sum
 	for sum, members := range groups {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,8 +45,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 	defer cancel()
 	best := -1
 	for round := range hashRounds {
-		revision, hashes := commonRevision(ctx, asked, round), make([]hash, len(asked))
-		cli.Each(asked, func(i int, p *probe) { hashes[i] = p.hashAt(ctx, revision) })
+		hashes := hashAll(ctx, asked, commonRevision(ctx, asked, round))
 		if n := keepComparable(hashes); n > best {
 			best = n
 			for i, p := range asked {
@@ -57,6 +57,27 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 		}
 		_ = actors.Pause(ctx, hashPause)
 	}
+}
+
+// hashAll asks every member for its hash at a revision.
+//
+// If that is the compacted one, a member that has run the compaction answers with the hash that it took before, which
+// covers older revisions too. A member that has restarted since cannot. Both hash the same for their current revision.
+func hashAll(ctx context.Context, probes []*probe, revision int64) []hash {
+	hashes := make([]hash, len(probes))
+	cli.Each(probes, func(i int, p *probe) { hashes[i] = p.hashAt(ctx, revision) })
+	if !slices.ContainsFunc(hashes, func(h hash) bool { return h.err == "" && h.compacted == revision }) {
+		return hashes
+	}
+	cli.Each(probes, func(i int, p *probe) {
+		if hashes[i].compacted == revision {
+			return
+		}
+		if current := p.hashAt(ctx, 0); current.revision == revision {
+			hashes[i] = current
+		}
+	})
+	return hashes
 }
 
 // commonRevision is the lowest current revision. Every other round it is the median instead, because the revision of a
@@ -84,6 +105,7 @@ func (p *probe) hashAt(ctx context.Context, revision int64) hash {
 	if err != nil {
 		return hash{err: roster.Reason(err)}
 	}
+	revision = cmp.Or(revision, r.HashRevision, r.GetHeader().GetRevision()) // etcd 3.5 has no HashRevision
 	return hash{value: r.Hash, revision: revision, compacted: max(r.CompactRevision, 0)}
 }
 
@@ -133,22 +155,6 @@ func (j *judgement) hashes() {
 		return
 	}
 	problem := fmt.Sprintf("the data differs at revision %d: hash %s", hashed[0].hash.revision, describe(groups))
-	for _, g := range groups {
-		good := filter(g.members, (*member).serves)
-		if j.listError != "" || len(good) < j.majority() {
-			continue
-		}
-		for i, m := range filter(hashed, func(m *member) bool { return !slices.Contains(g.members, m) }) {
-			if i > 0 {
-				j.find(critical, m, problem, "Replace one member at a time, then run doctor again.")
-				continue
-			}
-			j.find(critical, m, problem, "A majority disagrees with it. Replace it, start it with an empty data directory "+
-				"and the settings that the second command prints, and promote it if it was a voter.",
-				j.replace(m, good[0])...)
-		}
-		return
-	}
 	j.undecided(problem, groups)
 }
 
@@ -174,6 +180,6 @@ func (j *judgement) undecided(problem string, groups []group) {
 		m := g.members[0]
 		saves = append(saves, j.command(m, "snapshot", "save", "member-"+m.ID+".db"))
 	}
-	j.find(critical, nil, problem, "It is not known which side is right, so remove nobody. Save each side, start any "+
-		"missing voters, and run doctor again or compare the data.", saves...)
+	j.find(critical, nil, problem, "No checksum says which side is right, and a majority can share a wrong copy, so "+
+		"delete nothing. Save each side and compare the data, as docs/damage.md describes.", saves...)
 }

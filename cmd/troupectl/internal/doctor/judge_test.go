@@ -72,6 +72,7 @@ func text(r report) string {
 
 func TestJudge(t *testing.T) {
 	publish := func(page string) func(*member) { return func(m *member) { m.publish(t, page) } }
+	full := publish("troupe_store_disk_full 1")
 	both := []alarm{{"a0", "CORRUPT"}, {"a0", "NOSPACE"}}
 	for _, c := range []struct {
 		change              func(*member)
@@ -87,7 +88,7 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.metrics = nil }, "", "not checked [quota, disk, peers, version, backups, jobs]", "takes"},
 		{func(m *member) { m.state.size = 80 }, "quota", "compact --physical 70", "disarm"},
 		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm --corrupt", "remove"},
-		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "remove a2", "disarm"},
+		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "save member-a2.db", "disarm"},
 		{func(m *member) { m.state.alarms, m.hash.err = both, "x" }, "alarms", "Keep the alarm", "disarm"},
 		{func(m *member) { m.state.revision, m.earlier.state.revision = 9, 9 }, "hash", "9 on m2", "member remove"},
 		{func(m *member) { m.sample, m.hash.err, m.otherCluster = sample{}, "x", "c2" },
@@ -96,8 +97,8 @@ func TestJudge(t *testing.T) {
 			"quorum quota", "m2 cannot be defragmented", "e2 defrag"},
 		{func(m *member) { m.Learner, m.state.size = true, 90 }, "quorum quota", "e2 defrag", "cannot"},
 		{func(m *member) { m.state.quota = 200 }, "configuration", "largest", "=100"},
-		{func(m *member) { m.Name, m.hash.value = "\x1b[2J\n", 1 }, "hash", "member add a2", "\x1b"},
-		{func(m *member) { m.PeerURLs, m.hash.value = []string{"\x1b"}, 1 }, "hash", "    # ", "\x1b"},
+		{func(m *member) { m.Name = "\x1b[2J\n"; full(m) }, "disk", "member add a2", "\x1b"},
+		{func(m *member) { m.PeerURLs = []string{"\x1b"}; full(m) }, "disk", "    # ", "\x1b"},
 		{func(m *member) { m.state.isLeader = true; m.publish(t, histogram(fsyncs, 10, 20)) },
 			"disk", "troupectl --endpoints=e2 move-leader a0", "just now"},
 		{publish(histogram(fsyncs, 4, 11)), "", "4 of 11 WAL fsyncs since its start took over 32ms, too few", "WARNING"},
@@ -201,33 +202,38 @@ func TestJudge_AdviceWithoutAMemberListFitsTheCause(t *testing.T) {
 }
 
 // Covers every split of up to five members into two hashes, with any number of them down, with and without a learner.
-func TestJudge_RemovalsLeaveAMajorityThatAgrees(t *testing.T) {
-	removals := 0
+func TestJudge_RemovesNobodyWhileHashesDiffer(t *testing.T) {
 	for n := 2; n <= 5; n++ {
 		for up := range n + 1 {
 			for bits := range 2 << up {
 				f := cluster(t, n, up)
 				f.members[1].Learner = bits&1 == 1
-				votes, voters := [2]int{}, n-bits&1
 				for i, m := range f.members[:up] {
-					if m.hash.value = uint32(bits >> (i + 1) & 1); !m.Learner {
-						votes[m.hash.value]++
-					}
+					m.hash.value = uint32(bits >> (i + 1) & 1)
 				}
 				out := text(judge(f, testLimits))
-				for i, m := range f.members {
-					if !strings.Contains(out, "member remove "+m.ID) || up > n/2 && i >= up && min(votes[0], votes[1]) == 0 {
-						continue
-					}
-					if removals++; i >= up || 2*votes[1-m.hash.value] <= voters {
-						t.Fatalf("unsafe removal of %s:\n%s", m.Name, out)
-					}
+				if len(f.hashGroups()) > 1 && (strings.Contains(out, "member remove") || strings.Count(out, "snapshot save") != 2) {
+					t.Fatalf("want both sides saved and nobody removed:\n%s", out)
 				}
 			}
 		}
 	}
-	if removals == 0 {
-		t.Error("no removal was ever advised")
+}
+
+func TestJudge_Damage(t *testing.T) {
+	for _, c := range []struct{ page, failed, want string }{
+		{lastCheckMetric + " 259200", "", "last full check of the database: m2 at 1970-01-04T00:00:00Z"},
+		{lastCheckMetric + " 1", "damage", "has not completed a check"},
+		{"troupe_damaged_files_kept 1", "damage", "keeps its damaged files aside"},
+		{`troupe_member_state{state="detached"} 1`, "damage", "e2 snapshot save"},
+	} {
+		f := cluster(t, 3, 3)
+		f.now = f.now.Add(checkAgeMax)
+		f.members[2].publish(t, "troupe_data_damaged 0\n"+c.page)
+		r := judge(f, testLimits)
+		if strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(text(r), c.want) {
+			t.Errorf("%+v:\n%s", c, text(r))
+		}
 	}
 }
 

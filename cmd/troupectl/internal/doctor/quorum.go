@@ -47,7 +47,7 @@ func (j *judgement) reachability() {
 		connected, known := j.link(m)
 		removable := known && !connected && server != nil && len(j.hashGroups()) < 2
 		switch {
-		case j.listError != "":
+		case j.listError != "", m.detached():
 		case m.waiting != "":
 			j.find(warning, m, "is running but waits: "+m.waiting, "It goes on once that is resolved. Its log has more.")
 		case m.statusError == roster.NoEndpoint && connected:

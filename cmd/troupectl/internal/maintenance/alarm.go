@@ -76,7 +76,7 @@ func disarmCommand(e *cli.Env) *cobra.Command {
 		Use: "disarm", Short: "Clear the NOSPACE alarms, and print them",
 		Args: cli.Args(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	corrupt := cmd.Flags().Bool("corrupt", false, "also clear CORRUPT; first replace the member whose data differs")
+	corrupt := cmd.Flags().Bool("corrupt", false, "also clear CORRUPT; only once troupectl doctor finds equal hashes")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var kept []string
 		cleared, err := cli.Call(cmd.Context(), e, e.Admin, func(ctx context.Context, c *clientv3.Client) (alarms, error) {
