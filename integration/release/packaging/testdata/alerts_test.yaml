@@ -257,6 +257,20 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeDataWithheld",instance="bad"}', value: 1}]
+  # One member has just repaired itself, and one finds no quorum for that.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_data_damaged{job="troupe",instance="repaired"}', values: 0x28 1 0x10}
+      - {series: 'troupe_damaged_files_kept{job="troupe",instance="repaired"}', values: 0x29 1x10}
+      - {series: 'troupe_data_damaged{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_damaged_files_kept{job="troupe",instance="bad"}', values: 0x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="TroupeDataDamaged",instance="bad"}', value: 1}
+          - {labels: '{alertname="TroupeDamagedFilesKept",instance="repaired"}', value: 1}
   # One pod is being replaced, and one finds no node.
   - interval: 1m
     input_series:

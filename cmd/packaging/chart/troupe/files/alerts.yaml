@@ -90,6 +90,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The member's data is another member's, or a restore has replaced it. Its /readyz says what to do."
+      - alert: TroupeDataDamaged
+        expr: troupe_data_damaged{job=~".*troupe.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The member's files are damaged or no longer at their path. Read its /readyz before you stop it."
+      - alert: TroupeDamagedFilesKept
+        expr: troupe_damaged_files_kept{job=~".*troupe.*"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The member has repaired damaged files, and will not do so again. Run troupectl doctor."
       - alert: TroupeNoLeader
         expr: etcd_server_has_leader{job=~".*troupe.*"} == 0
         for: 1m
