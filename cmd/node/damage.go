@@ -38,7 +38,7 @@ func newDamageState(cfg *Config, seams Seams) damageState {
 		damaged: metrics.NewGauge(prometheus.GaugeOpts{Name: "troupe_data_damaged",
 			Help: "1 while this member does not serve because its files are damaged or no longer at their path."}),
 		kept: metrics.NewGauge(prometheus.GaugeOpts{Name: "troupe_damaged_files_kept",
-			Help: "1 while files that a repair has set aside exist. They prevent another repair."}),
+			Help: "Repairs whose damaged files are still kept aside. At 2, no further repair is made."}),
 	}
 }
 
@@ -69,7 +69,7 @@ func (t *Troupe) openOrRepair(ctx context.Context, files datafiles.Seams, seams 
 	d.repair = nil
 	d.damaged.Set(0)
 	t.log.Warn().Str("kept-in", d.dir.AsideDir()).Msg("set the damaged files aside, and joins as a new member; check " +
-		"the disk and then remove them, because no further repair is made while they exist")
+		"the disk and then remove them, because the files of two repairs prevent a third")
 	return f, nil
 }
 

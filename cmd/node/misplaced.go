@@ -86,9 +86,9 @@ func (t *Troupe) pathChecks() []member.Duty {
 func (t *Troupe) updateKept() bool {
 	kept, err := t.damage.dir.Kept()
 	if err == nil {
-		t.damage.kept.Set(float64(min(len(kept), 1)))
+		t.damage.kept.Set(float64(len(kept.Repairs)))
 	}
-	return len(kept) > 0
+	return len(kept.Repairs) > 0
 }
 
 // withdraw is member.Withdraw.

@@ -20,7 +20,7 @@ const (
 	repairRecord   = dataDir + "/member/repair"
 	repairRefusal  = "does not repair itself"
 
-	damageKept = "damaged files are kept, and change only with a quorum and only once"
+	damageKept = "damaged files are kept, and change only with a quorum and at most twice"
 )
 
 func simulateDamage(t *testing.T, seed uint64, bug mutation) *world {
@@ -46,9 +46,10 @@ func (w *world) haveDamage() {
 	w.requireUnattended("the neighbour's first start", r.neighbours)
 	w.requireUnattended("the first start", r.home)
 	r.restore = "latest"
-	for range 2 {
+	m := w.anyOf(r.home)
+	for earlier := range 1 + w.random.IntN(3) {
 		w.sleep(2*time.Second + w.upTo(2*time.Second))
-		w.requireRepair(w.anyOf(r.home))
+		w.requireRepair(m, earlier)
 	}
 	w.requireAllWrites()
 	w.loseAllButDamaged(w.anyOf(r.home))
@@ -56,15 +57,17 @@ func (w *world) haveDamage() {
 }
 
 // requireRepair damages a member, perhaps among other accidents.
-func (w *world) requireRepair(m *member) {
+func (w *world) requireRepair(m *member, earlierRepairs int) {
 	old := walOf(m).Member
 	w.damage(m)
 	files := memberFiles(m)
+	keptBefore := keptFiles(m)
 	switch {
-	case len(keptFiles(m)) > 0:
+	case earlierRepairs == 2:
 		w.note("damage recurs", m)
 		w.requireUntouched(m, files)
 		removeKept(m)
+		clear(keptBefore)
 	case w.oneIn(4):
 		w.note("damage without a quorum", m)
 		w.stopOthers(m, len(w.accidents.home)/2)
@@ -78,6 +81,7 @@ func (w *world) requireRepair(m *member) {
 	if walOf(m).Member == old {
 		w.fail(oneDisk, "%s keeps its ID after a repair", m.Name)
 	}
+	maps.Copy(files, keptBefore)
 	kept := slices.Collect(maps.Values(keptFiles(m)))
 	for name, content := range files {
 		if !slices.Contains(kept, content) {

@@ -44,6 +44,8 @@ func TestADamagedMemberIsRepairedOnceThereIsAQuorum(t *testing.T) {
 	awaitVoters(t, "key", c.Members...)
 	awaitPage(t, m, "/metrics", "troupe_data_damaged 0", "troupe_damaged_files_kept 1")
 	damage()
+	awaitVoters(t, "key", c.Members...)
+	damage()
 	wantFailure(t, m, "it has been repaired before")
 }
 

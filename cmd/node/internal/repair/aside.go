@@ -4,8 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 	"syscall"
 
 	"troupe/cmd/node/internal/config"
@@ -13,40 +14,49 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Damaged files move to the directory "damaged" inside the data directory, which has the layout of a data directory, so
+// Repair number N moves the files to damaged/N inside the data directory. That has the layout of a data directory, so
 // that troupectl can read it. Only files move, because every directory may be a mount point or a symbolic link. A file
-// on another file system stays in its directory, as .NAME.damaged.
-const (
-	asideName   = "damaged"
-	asideSuffix = ".damaged"
+// on another file system stays in its directory, as .NAME.N.damaged.
+var (
+	numberedDir  = regexp.MustCompile(`^(\d{1,9})$`)
+	numberedFile = regexp.MustCompile(`^\..*\.(\d{1,9})\.damaged$`)
 )
 
 // AsideDir is where the damaged files are kept.
-func (d Dir) AsideDir() string { return filepath.Join(config.DataDir(d.Config), asideName) }
+func (d Dir) AsideDir() string { return filepath.Join(config.DataDir(d.Config), "damaged") }
 
-// Kept returns shell patterns for the files that a repair has set aside, if any are left.
-func (d Dir) Kept() (patterns []string, err error) {
-	names, err := d.list(d.AsideDir())
-	if err != nil {
-		return nil, err
-	}
-	if len(names) > 0 {
-		patterns = append(patterns, d.AsideDir())
-	}
-	for _, dir := range []string{config.SnapDirOf(d.Config), config.WalDirOf(d.Config)} {
-		names, err := d.list(dir)
-		if err != nil {
-			return nil, err
-		}
-		if slices.ContainsFunc(names, isAside) {
-			patterns = append(patterns, filepath.Join(dir, ".*"+asideSuffix))
-		}
-	}
-	return patterns, nil
+// Kept describes the files that repairs have set aside.
+type Kept struct {
+	// Repairs are the numbers of those repairs, in order.
+	Repairs []int
+	// Patterns match the files in a shell.
+	Patterns []string
 }
 
-func isAside(name string) bool {
-	return strings.HasPrefix(name, ".") && strings.HasSuffix(name, asideSuffix)
+// Kept returns what is left of earlier repairs.
+func (d Dir) Kept() (kept Kept, err error) {
+	for _, place := range []struct {
+		dir, pattern string
+		numbered     *regexp.Regexp
+	}{
+		{d.AsideDir(), "", numberedDir},
+		{config.SnapDirOf(d.Config), ".*.damaged", numberedFile},
+		{config.WalDirOf(d.Config), ".*.damaged", numberedFile},
+	} {
+		names, err := d.Disk.List(place.dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return Kept{}, err
+		}
+		for _, name := range names {
+			if match := place.numbered.FindStringSubmatch(name); match != nil {
+				number, _ := strconv.Atoi(match[1]) // it is a few digits
+				kept.Repairs = append(kept.Repairs, number)
+				kept.Patterns = append(kept.Patterns, filepath.Join(place.dir, place.pattern))
+			}
+		}
+	}
+	slices.Sort(kept.Repairs)
+	return Kept{slices.Compact(kept.Repairs), slices.Compact(kept.Patterns)}, nil
 }
 
 // isMembers reports whether a name in the snapshot or WAL directory is one that a member writes.
@@ -56,17 +66,19 @@ func isMembers(name string) bool {
 }
 
 // setAside can be repeated after a crash.
-func (d Dir) setAside(damage string) error {
-	if err := datafiles.WriteSmall(d.Disk, filepath.Join(d.AsideDir(), "reason"), []byte(damage+"\n")); err != nil {
+func (d Dir) setAside(r *Record) error {
+	number := strconv.Itoa(r.Number)
+	aside := filepath.Join(d.AsideDir(), number)
+	if err := datafiles.WriteSmall(d.Disk, filepath.Join(aside, "reason"), []byte(r.Damage+"\n")); err != nil {
 		return err
 	}
-	if err := d.moveFiles(config.SnapDirOf(d.Config), filepath.Join(d.AsideDir(), "member", "snap")); err != nil {
+	if err := d.moveFiles(config.SnapDirOf(d.Config), filepath.Join(aside, "member", "snap"), number); err != nil {
 		return err
 	}
-	return d.moveFiles(config.WalDirOf(d.Config), filepath.Join(d.AsideDir(), "member", "wal"))
+	return d.moveFiles(config.WalDirOf(d.Config), filepath.Join(aside, "member", "wal"), number)
 }
 
-func (d Dir) moveFiles(from, to string) error {
+func (d Dir) moveFiles(from, to, number string) error {
 	names, err := d.Disk.List(from)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -82,7 +94,7 @@ func (d Dir) moveFiles(from, to string) error {
 		}
 		err := d.Disk.Rename(filepath.Join(from, name), filepath.Join(to, name))
 		if errors.Is(err, syscall.EXDEV) {
-			err = d.Disk.Rename(filepath.Join(from, name), filepath.Join(from, "."+name+asideSuffix))
+			err = d.Disk.Rename(filepath.Join(from, name), filepath.Join(from, "."+name+"."+number+".damaged"))
 		}
 		if err != nil {
 			return err
@@ -92,12 +104,4 @@ func (d Dir) moveFiles(from, to string) error {
 		return err
 	}
 	return d.Disk.SyncDir(from, disk.CreateDir)
-}
-
-func (d Dir) list(dir string) ([]string, error) {
-	names, err := d.Disk.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return names, err
 }

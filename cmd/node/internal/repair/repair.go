@@ -7,8 +7,8 @@
 //  2. The database, the WAL and the snapshot files are set aside, and the record says so.
 //  3. The caller creates a new database and WAL, and the record is removed.
 //
-// Files that were set aside are never deleted, and prevent a second repair until the operator removes them. A disk that
-// keeps failing can therefore neither fill up nor keep the membership changing.
+// Files that were set aside are never deleted. Those of two repairs prevent a third until the operator removes them.
+// A disk that keeps failing can therefore neither fill up nor keep the membership changing.
 package repair
 
 import (
@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"troupe/cmd/node/internal/config"
@@ -24,6 +25,9 @@ import (
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 )
+
+// keptMax is the number of repairs whose files may exist at once.
+const keptMax = 2
 
 // newWALBytes is the space for the new WAL: one segment and its spare.
 const newWALBytes = 128 << 20
@@ -36,6 +40,8 @@ type Dir struct {
 
 // Record describes a repair.
 type Record struct {
+	// Number is higher than that of any repair whose files are kept.
+	Number int `json:"number"`
 	// Damage is the error that was found.
 	Damage string           `json:"damage"`
 	Origin formation.Origin `json:"origin"`
@@ -51,9 +57,9 @@ func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.Database
 	if err != nil {
 		return nil, err
 	}
-	if len(kept) > 0 {
-		return nil, fmt.Errorf("it has been repaired before, so its disk may be failing. Check the disk; to allow another "+
-			"repair, remove %s", strings.Join(kept, " "))
+	if len(kept.Repairs) >= keptMax {
+		return nil, fmt.Errorf("it has been repaired before, %d times, so its disk may be failing. Check the disk; "+
+			"to allow another repair, remove %s", len(kept.Repairs), strings.Join(kept.Patterns, " "))
 	}
 	if err := d.checkSpace(); err != nil {
 		return nil, err
@@ -68,7 +74,7 @@ func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.Database
 			origin.Members = append(origin.Members, m.ID)
 		}
 	}
-	return &Record{Damage: damage.Error(), Origin: origin}, nil
+	return &Record{Number: slices.Max(append(kept.Repairs, 0)) + 1, Damage: damage.Error(), Origin: origin}, nil
 }
 
 func (d Dir) checkSpace() error {
@@ -108,7 +114,7 @@ func (d Dir) Begin(r *Record) error {
 	if err := d.write(r); err != nil {
 		return err
 	}
-	if err := d.setAside(r.Damage); err != nil {
+	if err := d.setAside(r); err != nil {
 		return fmt.Errorf("set the damaged files aside: %w", err)
 	}
 	r.Aside = true

@@ -55,7 +55,7 @@ func TestBegin_SurvivesACrashAtEveryStep(t *testing.T) {
 			must(t, databaseErr, walErr)
 			continue
 		}
-		kept, err := disk.ReadFile("/data/member/snap/.db.damaged")
+		kept, err := disk.ReadFile("/data/member/snap/.db.1.damaged")
 		if string(kept) != "old" || databaseErr == nil || record.Origin.Cluster != 7 {
 			t.Fatalf("seed %d: kept %q (%v), with the record %+v", seed, kept, err, record)
 		}
@@ -68,7 +68,9 @@ func TestPrepare_Refusals(t *testing.T) {
 	for want, change := range map[string]func(Dir, *disktest.Disk){
 		"free some space": func(_ Dir, disk *disktest.Disk) { disk.SetSpace(1 << 20) },
 		"which cluster":   func(d Dir, _ *disktest.Disk) { d.Config.WALDir = "/unmounted" },
-		"/wal/.*.damaged": func(d Dir, _ *disktest.Disk) { must(t, d.Begin(&Record{}), d.End()) },
+		"/wal/.*.damaged": func(d Dir, _ *disktest.Disk) {
+			must(t, d.Begin(&Record{Number: 1}), d.Begin(&Record{Number: 2}), d.End())
+		},
 	} {
 		d, disk := damaged(t)
 		change(d, disk)

@@ -32,7 +32,7 @@ func (j *judgement) damage() {
 		if m.metrics.number("troupe_damaged_files_kept") > 0 {
 			j.find(warning, m, "has repaired itself, and keeps its damaged files aside",
 				`Check its disk. Then remove "damaged" from its data directory, and any .*.damaged files from its WAL `+
-					"directory. Until then it makes no further repair.")
+					"directory. The files of two repairs prevent a third.")
 		}
 		seconds := m.metrics.number(lastCheckMetric)
 		if seconds == 0 {

@@ -78,8 +78,11 @@ func (j *judgement) reachability() {
 }
 
 func (j *judgement) quorum() {
-	const restore = "Start or reconnect the missing voters; nothing is lost then. Only if they are gone for good, " +
+	restore := "Start or reconnect the missing voters; nothing is lost then. Only if they are gone for good, " +
 		"follow docs/recovery.md."
+	if slices.ContainsFunc(j.members, (*member).detached) {
+		restore = "Restart nobody before you have followed the finding about damage."
+	}
 	voters := filter(j.members, (*member).voter)
 	if j.listError != "" {
 		if up := filter(voters, (*member).answers); len(up) > 0 && !slices.ContainsFunc(up, (*member).follows) {

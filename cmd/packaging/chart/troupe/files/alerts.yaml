@@ -97,10 +97,10 @@ groups:
         annotations:
           summary: "The member's files are damaged or no longer at their path. Read its /readyz before you stop it."
       - alert: TroupeDamagedFilesKept
-        expr: troupe_damaged_files_kept{job=~".*troupe.*"} == 1
+        expr: troupe_damaged_files_kept{job=~".*troupe.*"} > 0
         labels: {severity: warning}
         annotations:
-          summary: "The member has repaired damaged files, and will not do so again. Run troupectl doctor."
+          summary: "The member has repaired itself, and keeps damaged files. Check its disk. Run troupectl doctor."
       - alert: TroupeNoLeader
         expr: etcd_server_has_leader{job=~".*troupe.*"} == 0
         for: 1m
