@@ -266,7 +266,6 @@ func (s *Server) setUpAPI() {
 	s.recorder = telemetry.New(telemetry.Config{Registry: cfg.Registry, Log: cfg.Log, Requests: cfg.RequestTimes,
 		Extensive: cfg.ExtensiveMetrics})
 	s.recorder.Turns, _ = cfg.Actors.(telemetry.Turns)
-	s.recorder.Broken = s.state.Fail
 	permitted := intake.New(intake.Config{Member: cfg.Member, Raft: s.raft, Store: s.store, State: s.state,
 		Admission: s.admission, QuotaBytes: cfg.QuotaBytes, RequestTimeout: cfg.RequestTimeout,
 		LeaderHasSpace: cfg.LeaderHasSpace, RequestTimes: s.recorder.Requests, Log: cfg.Log})

@@ -24,7 +24,7 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
 		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle,
-		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock(), Fail: func(err error) { t.Member.FailAtOnce(err) }})
+		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock()})
 	cfg := member.Config{
 		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,
 		Tasks: map[member.Task]func(context.Context) error{

@@ -35,8 +35,6 @@ type Config struct {
 	PeerObstacle func() string
 	// AwaitedPeer, unless nil, says which voter has yet to connect to this member after its start, or returns "".
 	AwaitedPeer func() string
-	// Fail, unless nil, stops the member. It must not wait.
-	Fail func(error)
 	// Clock times out a read round while the quorum is lost; nil means real time.
 	Clock actors.Clock
 }
@@ -168,13 +166,6 @@ func (s *State) Hidden() bool { return s.published.Load().Hidden }
 
 // Detached reports whether the member's files are no longer at their path.
 func (s *State) Detached() bool { return s.published.Load().Detached }
-
-// Fail stops the member because a handler has found its state broken.
-func (s *State) Fail(err error) {
-	if s.cfg.Fail != nil {
-		s.cfg.Fail(err)
-	}
-}
 
 // SetStopping makes Health report NOT_SERVING for good.
 func (s *State) SetStopping() { s.update(func(r *Readiness) { r.Stopping = true }) }

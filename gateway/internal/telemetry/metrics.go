@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"troupe/actors"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/usage"
 )
@@ -58,8 +56,6 @@ type Recorder struct {
 	Usage *usage.Meter
 	// Turns may be nil. It is set before the first call.
 	Turns Turns
-	// Broken, likewise, is told when a handler meets a broken invariant.
-	Broken func(error)
 
 	rpc          *rpcMetrics
 	ranges       *prometheus.HistogramVec
@@ -147,7 +143,6 @@ func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 }
 
 // Recover is deferred to turn a handler's panic into its error. Handlers own no state that could be left half-changed.
-// A broken invariant is about the state of an actor, and so stops the member.
 func (m *Recorder) Recover(method string, err *error) {
 	reason := recover()
 	if reason == nil {
@@ -159,8 +154,4 @@ func (m *Recorder) Recover(method string, err *error) {
 			Msg("request handler panicked")
 	}
 	*err = status.Error(codes.Internal, "etcdserver: internal error")
-	if text, ok := reason.(string); ok && strings.HasPrefix(text, actors.BrokenInvariant) && m.Broken != nil {
-		m.Broken(fmt.Errorf("%s: %s", method, text))
-		*err = rpcerr.ErrDraining
-	}
 }

@@ -91,7 +91,11 @@ func TestCorruption(t *testing.T) {
 	o.finds("quorum: no margin")
 	c.Promote(t, bad)
 	o.healthy("hash", "configuration", "alarms")
+	o.comparesAtTheCompactedRevision(good, third)
+}
 
+func (o operator) comparesAtTheCompactedRevision(good, third *clustertest.Member) {
+	t := o.t
 	written, err := good.API.Put(t.Context(), &pb.PutRequest{Key: []byte("last")})
 	must(t, err)
 	_, err = third.API.Compact(t.Context(), &pb.CompactionRequest{Revision: written.Header.Revision, Physical: true})
