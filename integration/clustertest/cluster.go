@@ -42,6 +42,8 @@ type Options struct {
 	CA *testpki.CA
 	// SlowDisks makes each member's SetSyncDelay and SetDiskFull work, or skips the test where they cannot.
 	SlowDisks bool
+	// SoundFiles fails the test if a member ever reports damage.
+	SoundFiles bool
 }
 
 // Of returns Options.Kinds for n members of one kind.
@@ -119,6 +121,9 @@ func (c *Cluster) NewMember(t testing.TB, kind harness.Kind) *Member {
 		t.Fatalf("prepare %s: %v", kind, err)
 	}
 	t.Cleanup(s.Close)
+	if c.options.SoundFiles {
+		s.ForbidDamageReports(t)
+	}
 	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, API: c.dial(t, s), cluster: c}
 	if c.options.Partitions {
 		m.PeerURL = c.network.startProxy(t, m)

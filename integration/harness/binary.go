@@ -23,6 +23,8 @@ const (
 	Baseline
 	// Etcd35 is the oldest minor version that shares a cluster with troupe, built from integration/peers/etcd35.
 	Etcd35
+	// LastRelease is the last release of troupe. A test calls RequireLastRelease first.
+	LastRelease
 )
 
 // String is the name used in messages and directory names.
@@ -36,6 +38,8 @@ func (k Kind) String() string {
 		return "etcd-3.5"
 	case Baseline:
 		return "baseline"
+	case LastRelease:
+		return "last-release"
 	}
 	return "troupe"
 }
@@ -44,6 +48,9 @@ func (k Kind) String() string {
 func BinaryPath(k Kind) (string, error) {
 	if k == Baseline {
 		return exec.LookPath(os.Getenv("TROUPE_BASELINE_BINARY"))
+	}
+	if k == LastRelease {
+		return lastReleasePath()
 	}
 	if k != Troupe {
 		return PeerPath(k.String())

@@ -55,6 +55,8 @@ type Options struct {
 	SlowDisk bool
 	// Prefix is a command that executes the server in its own place, such as nsenter with its arguments.
 	Prefix []string
+	// SoundFiles makes New and Start call ForbidDamageReports.
+	SoundFiles bool
 }
 
 // Server is one server process on ports of its own. It may be stopped and started again on the same directory and the
@@ -79,6 +81,8 @@ type Server struct {
 	exited  chan struct{}
 	exitErr error
 	disk    slowDisk
+	// earlierDamage is the part of DamageReports from before the last start.
+	earlierDamage []string
 }
 
 // Start starts a server, waits until it serves, and ends it with the test.
@@ -105,6 +109,9 @@ func New(t testing.TB, o Options) *Server {
 		}
 		s.Close()
 	})
+	if o.SoundFiles {
+		s.ForbidDamageReports(t)
+	}
 	return s
 }
 
@@ -290,6 +297,7 @@ func (s *Server) Launch() error {
 		return err
 	}
 	writer.Close()
+	s.earlierDamage = s.DamageReports()
 	s.cmd, s.log, s.exited = cmd, newLog(), exited
 	var file *os.File
 	if dir := os.Getenv("TROUPE_TEST_LOGS"); dir != "" {

@@ -47,7 +47,7 @@ func TestChaos(t *testing.T) {
 				kinds[i] = harness.Etcd35
 			}
 			c := clustertest.Start(t, clustertest.Options{
-				Kinds: kinds, Args: serverArgs(), Partitions: true, SlowDisks: true,
+				Kinds: kinds, Args: serverArgs(), Partitions: true, SlowDisks: true, SoundFiles: true,
 			})
 			r := &run{Cluster: c, t: t, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, uint64(size)))}
 			end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))

@@ -20,7 +20,7 @@ func (r *run) restoreInto(size int) {
 		m.Kill(r.t)
 	}
 	r.Cluster = clustertest.New(r.t, clustertest.Options{
-		Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true, SlowDisks: true,
+		Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true, SlowDisks: true, SoundFiles: true,
 	})
 	for _, m := range r.Members {
 		r.troupectl("snapshot", "restore", backup, "--data-dir", m.Dir, "--name", m.Name,

@@ -58,11 +58,15 @@ func newLife(t *testing.T, seed uint64) *life {
 	if *noFsync {
 		flags = append(flags, "--unsafe-no-fsync")
 	}
-	l.cluster = clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(size, harness.Troupe), Args: flags})
+	l.cluster = clustertest.New(t, clustertest.Options{
+		Kinds: clustertest.Of(size, harness.Troupe), Args: flags, SoundFiles: true,
+	})
 	for _, m := range l.cluster.Members {
 		l.giveVolume(m)
 	}
-	l.restored = clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: quick})
+	l.restored = clustertest.New(t, clustertest.Options{
+		Kinds: clustertest.Of(1, harness.Troupe), Args: quick, SoundFiles: true,
+	})
 	l.restored.Members[0].Dir = filepath.Join(l.spare.dir, "data")
 	return l
 }

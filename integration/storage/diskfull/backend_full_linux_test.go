@@ -32,7 +32,7 @@ func startOnSmallDisk(t *testing.T) (s *harness.Server, disk string) {
 	t.Helper()
 	disk = smallDisk(t, backendDisk)
 	s = harness.New(t, harness.Options{
-		Dir: filepath.Join(disk, "data"), Args: []string{"--wal-dir", filepath.Join(t.TempDir(), "wal")},
+		Dir: filepath.Join(disk, "data"), Args: []string{"--wal-dir", filepath.Join(t.TempDir(), "wal")}, SoundFiles: true,
 	})
 	s.Start(t)
 	return s, disk

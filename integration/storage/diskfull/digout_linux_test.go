@@ -44,7 +44,9 @@ func TestBackendFull_DoctorsAdviceSavesABackupAndDigsTheMemberOut(t *testing.T) 
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when its disk is full")
 	disk, elsewhere := smallDisk(t, "size=128m"), t.TempDir()
-	s := harness.Start(t, harness.Options{Dir: filepath.Join(disk, "data"), Args: []string{"--max-request-bytes=8000000"}})
+	s := harness.Start(t, harness.Options{
+		Dir: filepath.Join(disk, "data"), Args: []string{"--max-request-bytes=8000000"}, SoundFiles: true,
+	})
 	f, ctx := newFiller(t, s), harness.Context(t, 5*time.Minute)
 	for range 8 {
 		if err := f.put(t); err != nil {
@@ -75,7 +77,7 @@ func TestBackendFull_DoctorsAdviceSavesABackupAndDigsTheMemberOut(t *testing.T) 
 	f.client = s.Client(t)
 	f.check(t)
 
-	restored := harness.New(t, harness.Options{Dir: filepath.Join(elsewhere, "restored")})
+	restored := harness.New(t, harness.Options{Dir: filepath.Join(elsewhere, "restored"), SoundFiles: true})
 	mustRun(t, "snapshot", "restore", backup, "--data-dir", restored.Dir)
 	restored.Start(t)
 	r, err := restored.Client(t).Get(ctx, keyOf(lost-1))

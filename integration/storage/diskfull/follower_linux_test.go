@@ -42,7 +42,7 @@ func TestFollower_WithAFullDiskSendsItsClientsAway(t *testing.T) {
 	harness.TroupeOnly(t, "etcd ends when its disk is full")
 	mount := smallDisk(t, "size=400m")
 	empty := fill(t, mount, 90<<20)
-	c := clustertest.New(t, clustertest.Options{Args: []string{"--bcrypt-cost=4"}})
+	c := clustertest.New(t, clustertest.Options{Args: []string{"--bcrypt-cost=4"}, SoundFiles: true})
 	full := c.Members[2]
 	full.SetArgs("--data-dir=" + filepath.Join(mount, "data"))
 	c.Start(t)

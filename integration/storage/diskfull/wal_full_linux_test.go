@@ -129,7 +129,7 @@ func TestWAL_AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when the disk of its log is full")
 	mount := smallDisk(t, "size=200m")
-	s := harness.Start(t, harness.Options{Args: []string{"--wal-dir", mount + "/wal"}})
+	s := harness.Start(t, harness.Options{Args: []string{"--wal-dir", mount + "/wal"}, SoundFiles: true})
 	f, ctx := newFiller(t, s), harness.Context(t, 5*time.Minute)
 	events := watchAll(ctx, f.client)
 	lease, err := f.client.Grant(ctx, 600)

@@ -17,7 +17,9 @@ func TestWAL_AndDatabaseOnOneDisk(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd ends when its disk is full")
 	mount := smallDisk(t, "size=320m")
-	s := harness.Start(t, harness.Options{Dir: filepath.Join(mount, "data"), Args: []string{"--snapshot-count=10"}})
+	s := harness.Start(t, harness.Options{
+		Dir: filepath.Join(mount, "data"), Args: []string{"--snapshot-count=10"}, SoundFiles: true,
+	})
 	f := newFiller(t, s)
 	for round, leave := range []int64{0, 20 << 20} {
 		empty := fill(t, mount, leave)

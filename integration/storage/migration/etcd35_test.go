@@ -22,7 +22,9 @@ import (
 
 // In each direction one member changes with a snapshot, one by a kill while it leads, and one by a clean stop.
 func fromEtcd35AndBack(t *testing.T, ca *testpki.CA) {
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Etcd35), Args: serverArgs, CA: ca})
+	c := clustertest.Start(t, clustertest.Options{
+		Kinds: clustertest.Of(3, harness.Etcd35), Args: serverArgs, CA: ca, SoundFiles: true,
+	})
 	c.EnableAuth(t)
 	g := underLoad(t, c)
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd35} {

@@ -111,7 +111,9 @@ type migration struct {
 }
 
 func begin(t *testing.T, kind harness.Kind, ca *testpki.CA) *migration {
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Args: serverArgs, CA: ca})
+	c := clustertest.Start(t, clustertest.Options{
+		Kinds: clustertest.Of(3, kind), Args: serverArgs, CA: ca, SoundFiles: true,
+	})
 	return underLoad(t, c)
 }
 
