@@ -44,7 +44,7 @@ func forEachRelease(t *testing.T, test func(t *testing.T, release, root string))
 // newCluster prepares three members with their data directories in root, which is also their working directory.
 // A data directory records the peer URLs, so these name Unix sockets in the working directory: no two runs share them.
 func newCluster(t *testing.T, root string) *clustertest.Cluster {
-	c := clustertest.New(t, clustertest.Options{})
+	c := clustertest.New(t, clustertest.Options{SoundFiles: true})
 	for _, m := range c.Members {
 		m.Dir, m.PeerURL = filepath.Join(root, m.Name), "unix://"+m.Name+":2380"
 	}

@@ -28,6 +28,7 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeAuto(t, release)
 		writeFounding(t, release)
 		writeVacancy(t, release)
+		writeMoving(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)
@@ -77,6 +78,12 @@ func writeCluster(t *testing.T, release string) {
 	writeKeys(t, m, 3)
 	_, err = m.API.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: 1})
 	must(t, err)
+	storeCrashImage(t, c, filepath.Join(release, clusterArchive), filepath.Join(root, backupDir))
+	must(t, os.WriteFile(filepath.Join(release, clusterListing), []byte(clusterContents(t, m)), 0o644))
+}
+
+// storeCrashImage packs the data directories of the running members, and the other directories.
+func storeCrashImage(t *testing.T, c *clustertest.Cluster, path string, dirs ...string) {
 	for _, m := range c.Members {
 		clustertest.Retry(t, m.String()+" catches up", func(ctx context.Context) error {
 			_, err := m.API.Range(ctx, &pb.RangeRequest{Key: []byte("key")})
@@ -85,16 +92,16 @@ func writeCluster(t *testing.T, release string) {
 	}
 	for _, m := range c.Members {
 		m.Freeze(t)
+		dirs = append(dirs, m.Dir)
 	}
 	image := t.TempDir()
-	for _, name := range []string{"m1", "m2", "m3", backupDir} {
-		harness.CopyDir(t, filepath.Join(root, name), filepath.Join(image, name))
+	for _, dir := range dirs {
+		harness.CopyDir(t, dir, filepath.Join(image, filepath.Base(dir)))
 	}
 	for _, m := range c.Members {
 		m.Thaw()
 	}
-	must(t, os.WriteFile(filepath.Join(release, clusterListing), []byte(clusterContents(t, m)), 0o644))
-	pack(t, image, filepath.Join(release, clusterArchive))
+	pack(t, image, path)
 }
 
 // writeContinuous stores a member with its archive. Entries follow each of the two bases, so both restores replay.
