@@ -5,6 +5,8 @@ package upgrade
 import (
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
@@ -56,8 +58,10 @@ func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
 
 	want := c.Converge(t)
 	c.awaitSpan(t, want.Revision, 1)
-	hashes := c.restore(t, false).Hashes(t)
-	if got := hashes[len(hashes)-1]; got != want {
+	r, err := c.restore(t, false).API.HashKV(harness.Context(t, clustertest.Timeout), &pb.HashKVRequest{})
+	must(t, err)
+	got := harness.Hash{Revision: r.HashRevision, Compacted: r.CompactRevision, Hash: r.Hash}
+	if got != want {
 		t.Errorf("a restore from the archive has %+v, and the cluster %+v", got, want)
 	}
 }
