@@ -104,6 +104,12 @@ powercut *args:
     *) flags+=("-powercut.$a");; esac; done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/powercut "${flags[@]}"
 
+# damaged files on one member of three, and on a sole member: just damage faults=300 sole=100 seed=17 clusters=6 keep=/tmp/failed
+damage *args:
+    flags=(-damage.faults=300 -damage.sole=100); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \
+    *) flags+=("-damage.$a");; esac; done; \
+    go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/damage "${flags[@]}"
+
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
     rounds={{rounds}}; go test -tags slow -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}

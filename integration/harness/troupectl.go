@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"os"
 	"sync"
 	"testing"
 )
@@ -18,4 +19,10 @@ func TroupeCtlPath(t testing.TB) string {
 // BuildTroupeCtl is TroupeCtlPath for TestMain.
 func BuildTroupeCtl() (string, error) { return troupeCtlPath() }
 
-var troupeCtlPath = sync.OnceValues(func() (string, error) { return buildCommand("troupectl") })
+var troupeCtlPath = sync.OnceValues(func() (string, error) {
+	path := os.Getenv("TROUPE_TEST_CTL")
+	if path != "" {
+		return path, nil
+	}
+	return buildCommand("troupectl")
+})

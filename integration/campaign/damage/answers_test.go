@@ -1,0 +1,178 @@
+//go:build long
+
+package damage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/integration/clustertest"
+)
+
+const (
+	attemptTimeout = 5 * time.Second
+	leaseTTL       = 100_000
+	userName       = "alice"
+	roleName       = "reader"
+)
+
+var (
+	// allKeys is both ends of the range of all keys.
+	allKeys    = []byte{0}
+	permission = &authpb.Permission{Key: []byte("key/"), RangeEnd: []byte("key0")}
+)
+
+// call is something that a client does at one member.
+type call func(context.Context, *clustertest.Member) error
+
+func attempt(ctx context.Context, m *clustertest.Member, do call) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	return do(ctx, m)
+}
+
+// reads together cover every version of every key, the leases, the user and the role.
+func (c *clients) reads() []call {
+	return []call{c.listCurrent, c.listOldest, c.replayHistory, c.readLeases, c.readAuth}
+}
+
+func (c *clients) listCurrent(ctx context.Context, m *clustertest.Member) error {
+	acknowledged := c.acknowledged.Load()
+	r, err := m.API.Range(ctx, &pb.RangeRequest{Key: allKeys, RangeEnd: allKeys})
+	switch {
+	case err != nil:
+		return err
+	case r.Header.Revision < acknowledged:
+		return c.report(lostWrite, m, fmt.Errorf("it is at revision %d of %d", r.Header.Revision, acknowledged))
+	case c.model.eventsAt(r.Header.Revision) == nil:
+		return c.report(wrongAnswer, m, fmt.Errorf("nobody has written revision %d", r.Header.Revision))
+	}
+	return c.report(wrongAnswer, m, difference(r.Kvs, c.model.list(r.Header.Revision)))
+}
+
+// listOldest reads versions that have been replaced, which are never in the value cache.
+func (c *clients) listOldest(ctx context.Context, m *clustertest.Member) error {
+	revision := max(c.compacted.Load(), 2)
+	r, err := m.API.Range(ctx, &pb.RangeRequest{Key: allKeys, RangeEnd: allKeys, Revision: revision, Serializable: true})
+	if errors.Is(err, rpctypes.ErrGRPCCompacted) {
+		return c.report(wrongAnswer, m, fmt.Errorf("revision %d: %w", revision, err))
+	}
+	if err != nil {
+		return err
+	}
+	return c.report(wrongAnswer, m, difference(r.Kvs, c.model.list(revision)))
+}
+
+func (c *clients) replayHistory(ctx context.Context, m *clustertest.Member) error {
+	_, err := c.watch(ctx, m, max(c.compacted.Load()+1, 2), c.acknowledged.Load())
+	return err
+}
+
+// watch checks the events of the revisions from next to last, and returns the revision at which to go on.
+func (c *clients) watch(ctx context.Context, m *clustertest.Member, next, last int64) (int64, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := m.API.Watch(ctx)
+	if err != nil {
+		return next, err
+	}
+	create := &pb.WatchCreateRequest{Key: allKeys, RangeEnd: allKeys, StartRevision: next, PrevKv: true}
+	err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	if err != nil {
+		return next, err
+	}
+	for next <= last {
+		r, err := stream.Recv()
+		switch {
+		case err != nil:
+			return next, err
+		case r.CompactRevision > c.compacted.Load():
+			return next, c.report(wrongEvent, m, fmt.Errorf("nobody has compacted at %d", r.CompactRevision))
+		case r.Canceled:
+			return max(next, r.CompactRevision+1), fmt.Errorf("the watch was cancelled: %v", r)
+		}
+		for events := r.Events; len(events) > 0; next++ {
+			events, err = c.takeRevision(events, next)
+			if err != nil {
+				return next, c.report(wrongEvent, m, fmt.Errorf("revision %d: %w", next, err))
+			}
+		}
+	}
+	return next, nil
+}
+
+// takeRevision checks that the events begin with all those of a revision, and returns the rest.
+func (c *clients) takeRevision(events []*mvccpb.Event, revision int64) ([]*mvccpb.Event, error) {
+	want := c.model.eventsAt(revision)
+	if want == nil {
+		return nil, errors.New("nobody has written it")
+	}
+	got := events[:min(len(want), len(events))]
+	for i, event := range got {
+		if event.PrevKv == nil && revision <= c.compacted.Load() {
+			event.PrevKv = want[i].PrevKv // a compaction may have removed it
+		}
+	}
+	return events[len(got):], difference(got, want)
+}
+
+// createRecords stores what readLeases and readAuth expect. It may be repeated.
+func createRecords(ctx context.Context, m *clustertest.Member) error {
+	var errs []error
+	for id := range int64(leaseCount) {
+		_, err := m.API.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id + 1, TTL: leaseTTL})
+		errs = append(errs, err)
+	}
+	_, errRole := m.API.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: roleName})
+	_, errAllow := m.API.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: roleName, Perm: permission})
+	_, errUser := m.API.UserAdd(ctx, &pb.AuthUserAddRequest{Name: userName, Password: "password"})
+	_, errGrant := m.API.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: userName, Role: roleName})
+	errs = slices.DeleteFunc(append(errs, errRole, errAllow, errUser, errGrant), func(err error) bool {
+		return errors.Is(err, rpctypes.ErrGRPCLeaseExist) || errors.Is(err, rpctypes.ErrGRPCRoleAlreadyExist) ||
+			errors.Is(err, rpctypes.ErrGRPCUserAlreadyExist)
+	})
+	return errors.Join(errs...)
+}
+
+func (c *clients) readLeases(ctx context.Context, m *clustertest.Member) error {
+	list, err := m.API.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
+	if err != nil {
+		return err
+	}
+	if len(list.Leases) != leaseCount {
+		return c.report(wrongAnswer, m, fmt.Errorf("the leases are %v", list.Leases))
+	}
+	for _, lease := range list.Leases {
+		r, err := m.API.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease.ID})
+		if err != nil {
+			return err
+		}
+		if r.ID < 1 || r.ID > leaseCount || r.GrantedTTL != leaseTTL {
+			return c.report(wrongAnswer, m, fmt.Errorf("a lease is %v", r))
+		}
+	}
+	return nil
+}
+
+func (c *clients) readAuth(ctx context.Context, m *clustertest.Member) error {
+	user, errUser := m.API.UserGet(ctx, &pb.AuthUserGetRequest{Name: userName})
+	role, errRole := m.API.RoleGet(ctx, &pb.AuthRoleGetRequest{Role: roleName})
+	err := errors.Join(errUser, errRole)
+	switch {
+	case errors.Is(err, rpctypes.ErrGRPCUserNotFound), errors.Is(err, rpctypes.ErrGRPCRoleNotFound):
+		return c.report(wrongAnswer, m, err)
+	case err != nil:
+		return err
+	case !slices.Equal(user.Roles, []string{roleName}):
+		return c.report(wrongAnswer, m, fmt.Errorf("the user has the roles %q", user.Roles))
+	}
+	return c.report(wrongAnswer, m, difference(role.Perm, []*authpb.Permission{permission}))
+}
