@@ -17,7 +17,9 @@ import (
 )
 
 const (
-	writePause     = 100 * time.Millisecond
+	// The pause between writes grows with their latency, or the load would take all of a slow machine.
+	writePause     = 50 * time.Millisecond
+	writePauseMax  = 500 * time.Millisecond
 	reconnectPause = 200 * time.Millisecond
 	// historyKept is how many revisions a compaction leaves.
 	historyKept = 30
@@ -44,8 +46,10 @@ func (c *clients) startLoad(ctx context.Context, members []*clustertest.Member) 
 	for _, m := range members {
 		running.Go(func() {
 			for ctx.Err() == nil {
+				began := time.Now()
 				_ = attempt(ctx, m, c.write) // the next one repeats it
-				time.Sleep(writePause * time.Duration(len(members)))
+				pause := max(writePause, min(5*time.Since(began), writePauseMax))
+				time.Sleep(pause * time.Duration(len(members)))
 			}
 		})
 		running.Go(func() {

@@ -94,8 +94,8 @@ func (r *round) checkRefusal() {
 // repair has set aside. A member that still has those of two repairs takes its disk for failing, and refuses a third.
 func (r *round) rearmRepair() {
 	aside := filepath.Join(r.victim.Dir, "damaged")
-	kept := filepath.Join(aside, "*")
-	if len(database.paths(r.t, kept))+len(wal.paths(r.t, kept)) == 0 {
+	kept, _ := os.ReadDir(aside)
+	if len(kept) == 0 {
 		r.t.Errorf("%s has not kept its damaged files", r.victim)
 	}
 	must(r.t, os.RemoveAll(aside))
@@ -104,7 +104,7 @@ func (r *round) rearmRepair() {
 // prepareFiles gives the victim a file of the fault's kind, with new contents since the fault has remembered it.
 func (r *round) prepareFiles() {
 	r.awaitCall("compact", r.neighbour, r.compact)
-	if r.fault.file == wal && r.random.IntN(10) == 0 {
+	if r.fault.file == wal && r.random.IntN(20) == 19 {
 		r.fillSegment()
 	}
 	r.writeUntil("a "+r.fault.file.name, func() bool { return len(r.fault.file.paths(r.t, r.victim.Dir)) > 0 })

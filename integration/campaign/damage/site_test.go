@@ -59,6 +59,7 @@ func newSite(t *testing.T, size int, seed uint64) *site {
 	s.clients = &clients{model: newModel(seed), findings: &findings{first: map[finding]error{}}}
 	s.members = clustertest.New(t, clustertest.Options{
 		Kinds: clustertest.Of(size, harness.Troupe), Args: append([]string{"--backup-url", s.archiveURL()}, serverArgs...),
+		Env: []string{"GOMAXPROCS=1"}, // many nearly idle members would spend their time waking threads
 	}).Members
 	return s
 }
