@@ -51,7 +51,7 @@ func inspect(f *os.File, records Records, read func(dbfile.FileView, Condition) 
 	return read(view, Condition{TornHeader: metas < 2, Verified: w.verified()})
 }
 
-// InspectView checks the pages and checksums that a view of an open database sees, and passes its key bucket to records.
+// InspectView checks the commit that a view of an open database sees, and passes its key bucket to records.
 func InspectView(of dbfile.FileView, records Records) error {
 	v, ok := of.(*view)
 	if !ok {

@@ -38,7 +38,7 @@ func (s *bucketSums) digest() uint32 {
 	return uint32(checksum.Of(nil, encoded))
 }
 
-// seal is the low half of the number of the transaction that wrote it, followed by the digest of all sums. Zero is none.
+// seal is the low half of the number of the transaction that wrote it, and then the digest of all sums. Zero is none.
 type seal uint64
 
 func (s seal) writtenIn(transaction uint64) bool {
