@@ -53,7 +53,7 @@ func TestAMemberWhoseDiskWentBackInTimeIsRepaired(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	// Only the leader that has seen the acknowledgements can tell, so it must stay.
-	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly, "--election-timeout=3000"}})
+	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, "--election-timeout=3000"}})
 	m := c.Members[(slices.Index(c.Members, c.Leader(t))+1)%3]
 	m.Terminate(t)
 	must(t, os.CopyFS(m.Dir+".old", os.DirFS(m.Dir)))
