@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -135,6 +136,7 @@ func account(t *testing.T, s *harness.Server) string {
 	}
 	hash, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{})
 	check("HashKV", err)
+	hash.HashRevision = cmp.Or(hash.HashRevision, hash.Header.Revision) // etcd 3.5 does not say
 	fmt.Fprintf(&out, "cluster %x, member %x, revision %d, compacted %d\n",
 		hash.Header.ClusterId, hash.Header.MemberId, hash.HashRevision, hash.CompactRevision)
 	members, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
