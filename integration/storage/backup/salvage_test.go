@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"bytes"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+// refusal starts a damaged member, and returns the salvage command that it names.
+func refusal(t *testing.T, s *harness.Server) string {
+	t.Helper()
+	must(t, s.Launch())
+	equal(t, "exit code", s.ExitCode(t), 1)
+	command := regexp.MustCompile("`(troupectl data salvage [^`]+)`").FindStringSubmatch(s.Log().Ending())
+	if command == nil {
+		t.Fatal(s.Log().Ending())
+	}
+	return command[1]
+}
+
+func TestDataSalvage(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	const root = "--user=root:secret"
+	wal := t.TempDir() + "/the wal"
+	s := harness.Start(t, harness.Options{Kind: harness.Troupe, Dir: t.TempDir() + "/the data",
+		Args: []string{"--wal-dir", wal, "--snapshot-count=2", "--bcrypt-cost=4"}})
+	ctl := func(args ...string) harness.Output { return troupectl(t, append(args, "--endpoints", s.URL)...) }
+	put(t, s, "first")
+	client := s.Client(t)
+	ctx := harness.Context(t, timeout)
+	_, err := client.UserAdd(ctx, "root", "secret")
+	must(t, err)
+	_, err = client.UserGrantRole(ctx, "root", "root")
+	must(t, err)
+	_, err = client.AuthEnable(ctx)
+	must(t, err)
+	database := s.Dir + "/member/snap/db"
+	replace := func(old, changed string) {
+		must(t, os.WriteFile(database, bytes.ReplaceAll(read(t, database), []byte(old), []byte(changed)), 0o600))
+	}
+	for _, step := range []struct {
+		key, says, flags string
+		damage           func()
+	}{
+		{"whole history", "Nothing is lost", "", func() { must(t, os.Truncate(database, 9000)) }},
+		{"no headers", "Nothing is lost", "", func() { overwrite(t, database, 0, make([]byte, 2*os.Getpagesize())) }},
+		{"changed auth", "authentication fails", " --auth=on", func() { replace("authEnabled\x01", "authEnabled\x00") }},
+	} {
+		succeeds(t, ctl(root, "put", step.key, value))
+		s.Terminate(t)
+		step.damage()
+		command := refusal(t, s)
+		before := listing(t, s.Dir) + listing(t, wal)
+		if step.flags != "" {
+			fails(t, shell(t, command), step.flags)
+		}
+		report := succeeds(t, shell(t, command+step.flags))
+		equal(t, "the original", listing(t, s.Dir)+listing(t, wal), before)
+		equal(t, step.says+" in "+report, strings.Contains(report, step.says), true)
+		putInPlace(t, report)
+		s.Start(t)
+		wantKey(t, s, "first", root)
+		wantKey(t, s, step.key, root)
+		equal(t, "refused without a user", ctl("get", "first").Code != 0, true)
+	}
+}
+
+func TestDataSalvage_NamesLostWritesAndRaisesTheRevision(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Kind: harness.Troupe, Dir: t.TempDir() + "/data"})
+	put(t, s, "first")
+	s.Terminate(t)
+	database := s.Dir + "/member/snap/db"
+	earlier := read(t, database)
+	s.Start(t)
+	put(t, s, "second")
+	seen := put(t, s, "the last key")
+	s.Kill(t)
+	must(t, os.WriteFile(database, earlier, 0o600)) // as if the kill had come before the next commit
+	must(t, os.WriteFile(s.Dir+"/member/backup-chains", nil, 0o600))
+	segment := glob(t, s.Dir+"/member/wal/*.wal")[0]
+	must(t, os.Truncate(segment, int64(bytes.Index(read(t, segment), []byte("the last key")))))
+
+	report := succeeds(t, shell(t, refusal(t, s)))
+	if !strings.HasPrefix(report, "This member has a continuous backup") || !strings.Contains(report, "WAL entries") {
+		t.Error(report)
+	}
+	putInPlace(t, report)
+	s.Start(t)
+	wantKey(t, s, "second")
+	equal(t, "revision beyond the lost one", put(t, s, "next") > seen, true)
+}
