@@ -25,12 +25,15 @@ func TestTail_GetsPastDamageInTheSegmentBeingWritten(t *testing.T) {
 		_, err := tail.Read(t.Context(), proto.Index(w.seq-1), proto.Index(w.seq))
 		return err
 	}
-	w.write(1000)
+	for range 5 {
+		w.write(10)
+	}
+	w.write(2000)
 	file, err := w.disk.Open(path.Join(log.Dir(), "0000000000000000-0000000000000000.wal"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := file.WriteAt([]byte("damage"), 500); err != nil {
+	if _, err := file.WriteAt([]byte("damage"), 1500); err != nil {
 		t.Fatal(err)
 	}
 	if err := writeAndRead(); !errors.Is(err, wal.ErrNotRetained) || !w.actor.told.Damaged {
@@ -38,6 +41,14 @@ func TestTail_GetsPastDamageInTheSegmentBeingWritten(t *testing.T) {
 	}
 	if err := writeAndRead(); err != nil {
 		t.Fatal(err)
+	}
+	after := proto.Index(1)
+	for range 10 {
+		entries, _ := tail.Read(t.Context(), after, proto.Index(w.seq))
+		after += proto.Index(len(entries))
+	}
+	if after != 5 {
+		t.Errorf("read up to entry %d of the 5 before the damage", after)
 	}
 	w.snapshot()
 	if w.actor.told.Damaged {

@@ -2,6 +2,7 @@ package walactor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -27,6 +28,9 @@ func NewTail(log *wal.Log, confirm func(context.Context, proto.Index) error, tel
 
 // Read returns about a mebibyte of the entries after an index, up to through, which must be applied. It reads in the
 // caller's goroutine, and is not safe for concurrent use.
+//
+// wal.ErrNotRetained means that the very next entry is unavailable: those before a gap are returned first. The archive
+// joins a chain if it can read one more entry, and would otherwise leave it and join it again for ever.
 func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
 	if through > t.durable {
 		if err := t.confirm(ctx, through); err != nil {
@@ -34,11 +38,16 @@ func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.
 		}
 		t.durable = through
 	}
-	found, err := t.reader.Read(after, through, limits.MessageBytesMax)
-	if reportDamage(err, t.tell) {
-		return nil, fmt.Errorf("%w: %w", wal.ErrNotRetained, err) // no retry would read them
+	for {
+		found, err := t.reader.Read(after, through, limits.MessageBytesMax)
+		if reportDamage(err, t.tell) {
+			err = fmt.Errorf("%w: %w", wal.ErrNotRetained, err) // no retry would read them
+		}
+		if !errors.Is(err, wal.ErrNotRetained) || through <= after+1 {
+			return found.Entries, err
+		}
+		through = after + (through-after)/2
 	}
-	return found.Entries, err
 }
 
 // Retain keeps the entries after an index on the terms of the message Retain, until the next call. It never waits.
