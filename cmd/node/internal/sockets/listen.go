@@ -84,11 +84,15 @@ func listenOn(u *url.URL, options net.ListenConfig) (net.Listener, error) {
 	return net.Listen("unix", path)
 }
 
-// staleSocket reports whether the path is a socket that a killed process has left: there is one, and nobody answers.
+// staleSocket reports whether nothing is lost by replacing the path. It is an empty file, as mktemp makes to reserve a
+// name, or a socket that a killed process has left.
 func staleSocket(path string) bool {
 	info, err := os.Lstat(path)
-	if err != nil || info.Mode()&os.ModeSocket == 0 {
+	if err != nil {
 		return false
+	}
+	if info.Mode()&os.ModeSocket == 0 {
+		return info.Mode().IsRegular() && info.Size() == 0
 	}
 	conn, err := net.DialTimeout("unix", path, staleSocketProbe)
 	if err != nil {

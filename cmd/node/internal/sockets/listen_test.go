@@ -3,6 +3,7 @@ package sockets
 import (
 	"net"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -72,5 +73,22 @@ func TestListen_PlainAndTLSShareOnlyTheSameAddress(t *testing.T) {
 	}
 	if want := [][2]bool{{false, true}, {true, true}, {false, true}, {true, false}}; !slices.Equal(got, want) {
 		t.Errorf("plaintext and TLS of each socket: %v, want %v", got, want)
+	}
+}
+
+func TestListen_ReplacesAFileOnlyIfItIsEmpty(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, content := range map[string]string{"empty": "", "full": "data"} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, err := listenOn(&url.URL{Scheme: "unix", Path: name}, net.ListenConfig{})
+		if err == nil {
+			_ = s.Close()
+		}
+		left, _ := os.ReadFile(name)
+		if (err == nil) != (content == "") || string(left) != content {
+			t.Errorf("%s file: %v, and %q is left", name, err, left)
+		}
 	}
 }
