@@ -6,10 +6,8 @@ package node
 import (
 	"context"
 	"errors"
-	"runtime/debug"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/cmd/node/internal/config"
@@ -26,11 +24,11 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	config.LogConfiguration(seams.Log, &cfg)
 	if seams.SharedProcess {
 		cfg = withAbsoluteDirs(cfg)
-		seams.memory = process.BudgetFor(debug.SetMemoryLimit(-1))
+		seams.memory = process.BudgetFor(process.FindMemoryLimit(process.CgroupLimit).Bytes)
 	} else {
 		process.EnsureTwoProcessors()
 		process.TuneTimers(&seams.Log)
-		seams.memory = process.TuneMemory(&seams.Log, memlimit.FromCgroup)
+		seams.memory = process.TuneMemory(&seams.Log, process.CgroupLimit)
 		tuning, endTuning := context.WithCancel(context.Background())
 		defer endTuning()
 		process.GiveMemoryBack(tuning)

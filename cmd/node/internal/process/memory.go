@@ -1,7 +1,6 @@
 package process
 
 import (
-	"errors"
 	"math"
 	"os"
 	"runtime"
@@ -44,32 +43,23 @@ func (g *gcTuner) collected(now time.Time, allocated, live uint64) int {
 	return int(min(gcPercentMax, max(gcPercentMin, 100*slack/float64(max(live, 1)))))
 }
 
-// TuneMemory sets the memory limit from the container's, or else the machine's, and keeps the collector's percentage in
-// step with the heap and the load. It leaves alone what the operator has set by GOMEMLIMIT or GOGC, and says once what
-// is in force. It returns the budget that follows from the limit.
+// TuneMemory gives the collector the memory limit, and keeps its percentage in step with the heap and the load unless
+// the operator has set GOGC. It says once what is in force, and returns the budget that follows from the limit.
 func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryBudget {
-	line := log.Info()
-	if text := os.Getenv("GOMEMLIMIT"); text != "" {
-		line.Str("memory-limit-from", "GOMEMLIMIT")
-	} else if limit, err := containerLimit(); err == nil {
-		debug.SetMemoryLimit(int64(float64(limit) * memoryLimitShare))
-		line.Str("memory-limit-from", "cgroup").Uint64("container-limit", limit)
-	} else if !errors.Is(err, memlimit.ErrNoLimit) {
-		line.Str("container-limit-unknown", err.Error())
+	limit := FindMemoryLimit(containerLimit)
+	debug.SetMemoryLimit(limit.Bytes)
+	budget := BudgetFor(limit.Bytes)
+	if budget.total() > limit.Bytes {
+		log.Warn().Int64("memory-limit", limit.Bytes).Int64("needed-bytes", budget.total()).
+			Msg("the smallest caches and queues exceed the memory limit when all are full; raise the limit")
 	}
-	limit := debug.SetMemoryLimit(-1)
-	machine, err := memlimit.FromSystem()
-	if limit == math.MaxInt64 && err == nil {
-		limit = int64(float64(machine) * memoryLimitShare)
-		if os.Getenv("GOMEMLIMIT") == "" { // "off" is obeyed
-			debug.SetMemoryLimit(limit)
-			line.Str("memory-limit-from", "machine")
-		}
+	line := log.Info().AnErr("container-limit-unknown", limit.containerErr)
+	if limit.container > 0 {
+		line.Uint64("container-limit", limit.container)
 	}
-	budget := BudgetFor(limit)
-	if limit != math.MaxInt64 {
-		line.Int64("memory-limit", limit).Int64("value-cache-bytes", budget.ValueCache).
-			Int64("gateway-budget-bytes", budget.Gateway)
+	if limit.Bytes != math.MaxInt64 {
+		line.Str("memory-limit-from", limit.source).Int64("memory-limit", limit.Bytes).
+			Int64("value-cache-bytes", budget.ValueCache).Int64("gateway-budget-bytes", budget.Gateway)
 	}
 	if text := os.Getenv("GOGC"); text != "" {
 		line.Str("gc-percent", text)

@@ -82,14 +82,14 @@ func keepSettings(t *testing.T) {
 
 func TestTuneMemory_TheOperatorsSettingsWinAndAreSaidOnce(t *testing.T) {
 	keepSettings(t)
-	t.Setenv("GOMEMLIMIT", "3GiB")
+	t.Setenv("GOMEMLIMIT", "512MiB")
 	t.Setenv("GOGC", "70")
-	debug.SetMemoryLimit(3 << 30) // as the runtime has done at the start
+	debug.SetMemoryLimit(512 << 20) // as the runtime has done at the start
 	debug.SetGCPercent(70)
 	var out bytes.Buffer
 	log := zerolog.New(&out)
 	TuneMemory(&log, oneGigabyte)
-	if limit := debug.SetMemoryLimit(-1); limit != 3<<30 {
+	if limit := debug.SetMemoryLimit(-1); limit != 512<<20 {
 		t.Errorf("the limit is %d", limit)
 	}
 	if percent := debug.SetGCPercent(70); percent != 70 {
@@ -98,7 +98,7 @@ func TestTuneMemory_TheOperatorsSettingsWinAndAreSaidOnce(t *testing.T) {
 	if lines := strings.Count(out.String(), "\n"); lines != 1 {
 		t.Errorf("%d lines: %s", lines, &out)
 	}
-	for _, want := range []string{`"memory-limit-from":"GOMEMLIMIT"`, `"memory-limit":3221225472`, `"gc-percent":"70"`} {
+	for _, want := range []string{`"memory-limit-from":"GOMEMLIMIT"`, `"memory-limit":536870912`, `"gc-percent":"70"`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%s is missing: %s", want, &out)
 		}

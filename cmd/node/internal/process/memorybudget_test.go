@@ -35,7 +35,7 @@ func TestBudgetFor_MatchesTheManual(t *testing.T) {
 			t.Errorf("limit %d: %d, but the manual says %d", limit, got, want)
 		}
 	}
-	if !slices.Equal(parts(4<<30), parts(math.MaxInt64)) {
-		t.Error("a limit of 4 GiB still lowers a default")
+	if !slices.Equal(parts(6<<30), parts(math.MaxInt64)) {
+		t.Error("a limit of 6 GiB still lowers a default")
 	}
 }

@@ -1,0 +1,82 @@
+package process
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"runtime/debug"
+	"strconv"
+	"strings"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// MemoryLimit is the memory that the process may use.
+type MemoryLimit struct {
+	// Bytes is math.MaxInt64 if nothing is known.
+	Bytes  int64
+	source string
+
+	container    uint64 // 0 without a limit
+	containerErr error
+}
+
+// FindMemoryLimit returns the least of Go's own limit and the usable parts of the container's and the machine's memory.
+func FindMemoryLimit(containerLimit memlimit.Provider) MemoryLimit {
+	limit := MemoryLimit{Bytes: debug.SetMemoryLimit(-1), source: "GOMEMLIMIT"}
+	container, err := containerLimit()
+	if err == nil {
+		limit.container = container
+		limit.lower("cgroup", container)
+	} else if !errors.Is(err, memlimit.ErrNoLimit) {
+		limit.containerErr = err
+	}
+	machine, err := memlimit.FromSystem()
+	if err == nil {
+		limit.lower("machine", machine)
+	}
+	return limit
+}
+
+func (l *MemoryLimit) lower(source string, bytes uint64) {
+	usable := float64(bytes) * memoryLimitShare
+	if usable < float64(l.Bytes) {
+		l.Bytes = int64(usable)
+		l.source = source
+	}
+}
+
+// CgroupLimit is the memlimit.Provider for this process. It also obeys memory.high, above which the kernel all but
+// stops a process that has no swap.
+func CgroupLimit() (uint64, error) {
+	hard, err := memlimit.FromCgroup()
+	high := memoryHigh(os.DirFS("/"))
+	if high != math.MaxUint64 && (err != nil || high < hard) {
+		return high, nil
+	}
+	return hard, err
+}
+
+// memoryHigh returns the least memory.high of the process's version 2 cgroup and its ancestors, or math.MaxUint64.
+func memoryHigh(root fs.FS) uint64 {
+	least := uint64(math.MaxUint64)
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // without the file there is no cgroup
+	for line := range strings.Lines(string(groups)) {
+		own, isVersion2 := strings.CutPrefix(strings.TrimSpace(line), "0::")
+		if !isVersion2 {
+			continue
+		}
+		dir := "sys/fs/cgroup"
+		for name := range strings.SplitSeq(own, "/") {
+			dir = path.Join(dir, name)
+			text, _ := fs.ReadFile(root, path.Join(dir, "memory.high"))
+			high, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+			if err == nil { // otherwise it is missing, or "max"
+				least = min(least, high)
+			}
+		}
+	}
+	return least
+}
