@@ -1,12 +1,15 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
+	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -26,9 +29,8 @@ func (c countedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestCompression_OfRequestsOnly: a client that compresses is served, its answers come as they are, and what a few
-// bytes of it expand to is bounded as if it had sent that.
-func TestCompression_OfRequestsOnly(t *testing.T) {
+// What a few bytes of a request expand to is bounded as if the client had sent that.
+func TestCompression_WorksInBothDirections(t *testing.T) {
 	const size = 1 << 20
 	e := newReadyEdge(t, nil)
 	largeReads(e, size)
@@ -47,7 +49,7 @@ func TestCompression_OfRequestsOnly(t *testing.T) {
 	if _, err := kv.Range(within(t), &pb.RangeRequest{Key: []byte("k")}); err != nil {
 		t.Fatal(err)
 	}
-	if n := came.Load(); n < size {
+	if n := came.Load(); n > size/100 {
 		t.Errorf("an answer of %d zeros came in %d bytes", size, n)
 	}
 	expanded := 64 << 20
@@ -68,4 +70,25 @@ func TestCompression_OfRequestsOnly(t *testing.T) {
 	if r, err := renewals.Recv(); err != nil || r.ID != 7 {
 		t.Errorf("a renewal on a stream: %v, %v", r, err)
 	}
+}
+
+func TestCompression_AnUnreadResponseStaysInTheBudget(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	value := make([]byte, 3<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:1<<20]) // the rest compresses to next to nothing
+	e.room.set(func() { e.room.keys["k"] = &mvccpb.KeyValue{Key: []byte("k"), Value: value, ModRevision: 1} })
+	call, err := dialGRPC(t, e).NewStream(within(t), &grpc.StreamDesc{}, "/etcdserverpb.KV/Range",
+		grpc.UseCompressor(gzip.Name))
+	wantCode(t, err, codes.OK)
+	wantCode(t, call.SendMsg(&pb.RangeRequest{Key: []byte("k")}), codes.OK)
+	eventually(t, "the compressed size stays reserved after the handler has returned", func() bool {
+		held := e.admission.Stats().ResponseBytes
+		return e.admission.Limits.Requests.Open() == 0 && held >= 1<<20 && held < 2<<20
+	})
+	var response pb.RangeResponse
+	wantCode(t, call.RecvMsg(&response), codes.OK)
+	if len(response.Kvs) != 1 || !bytes.Equal(response.Kvs[0].Value, value) {
+		t.Error("the value has changed")
+	}
+	eventually(t, "the memory is free", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 }

@@ -13,7 +13,7 @@ func newJSONGateway(s *Server) (*jsonapi.Handler, error) {
 		func() float64 { return float64(s.admission.Used(admission.JSONBody)) }))
 	return jsonapi.New(jsonapi.Config{Methods: s.api.Methods, Codec: s.codec, Admission: s.admission,
 		OriginAllowed: s.access.SameOrigin, TrustsCookies: s.access.TrustsCookies, Lifetime: s.pageLife,
-		MessageBytesMax: s.receivedBytesMax(), WriteTimeout: s.http.Pace.Stream})
+		MessageBytesMax: s.receivedBytesMax()})
 }
 
 // receivedBytesMax is the largest message that a client may send.

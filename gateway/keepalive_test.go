@@ -23,7 +23,7 @@ func TestKeepAlive_SaysNoLeaderOnlyWhenEtcdWouldEndTheStream(t *testing.T) {
 	})
 	e.room.set(func() { e.room.status.Leader = 0 })
 	for lost, want := range map[bool]string{false: "there is no connection available", true: "etcdserver: no leader"} {
-		ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(within(t)))
+		ctx, cancel := context.WithCancel(asClientv3(clientv3.WithRequireLeader(within(t))))
 		state.Publish(serving.Readiness{Ready: true, QuorumLost: true, LeaderLost: lost})
 		stream, err := pb.NewLeaseClient(e.conn).LeaseKeepAlive(ctx)
 		if err == nil {

@@ -280,7 +280,7 @@ func largeReads(e *edge, bytes int) {
 // A client that asks for large answers and reads none holds bounded memory, keeps others waiting, not renewals, and
 // gives all back when it leaves.
 func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
-	const size, bound = 4 << 20, 48 << 20 // three fill the share of bulk responses
+	const size, bound = 4 << 20, 72 << 20 // three fill the share of bulk responses
 	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = bound })
 	largeReads(e, size)
 	deaf := dialGRPC(t, e)

@@ -193,21 +193,24 @@ func (p tlsPort) watchJSON(t *testing.T, client *http.Client) *bufio.Reader {
 	return lines
 }
 
-func TestTLS_AnUnreadHTTP2StreamIsResetAndAQuietOneIsNot(t *testing.T) {
+func TestTLS_UnreadAndQuietHTTP2StreamsStayOpen(t *testing.T) {
 	t.Parallel()
-	e := newBoundedEdge(t, nil, func(s *Server) { s.http.Pace.Stream = 2 * time.Second })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.http.Pace.Response = time.Second / 2 })
 	e.ready()
 	p := serveTLS(t, e.ServeClients, false)
 	client := p.http(t, "h2")
 	lines, quiet := p.watchJSON(t, client), e.watched(t)
-	p.watchJSON(t, client)
+	late := p.watchJSON(t, client)
 	unread := e.watched(t)
 	event := &mvccpb.Event{Kv: &mvccpb.KeyValue{Value: make([]byte, 4<<20)}} // more than the client's window
 	unread.frames <- WatchFrame{Events: [][]byte{encode(t, &pb.WatchResponse{Events: []*mvccpb.Event{event}})}}
-	eventually(t, "one request has ended", func() bool { return e.admission.Pages.Count() <= 1 })
+	time.Sleep(3 * e.http.Pace.Response)
 	quiet.frames <- WatchFrame{Revision: 77}
 	if line, err := lines.ReadString('\n'); !strings.Contains(line, `"77"`) {
 		t.Errorf("%q, %v", line, err)
+	}
+	if _, err := late.ReadString('\n'); err != nil {
+		t.Errorf("after the pause: %v", err)
 	}
 	if open, idle := e.admission.Limits.JSON.Open(), idle(e); open != 1 || idle != 0 {
 		t.Errorf("%d connections, %d idle; want one that is busy", open, idle)

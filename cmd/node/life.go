@@ -23,6 +23,7 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 	c := &t.cfg
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
+		DatabaseFull:        func() bool { return t.Store.FileStatus().Full() },
 		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle,
 		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock()})
 	cfg := member.Config{

@@ -29,14 +29,14 @@ func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() 
 }
 
 // LimitWait runs a wait for an index that is part of a call which began at the given time. The wait fails with
-// ErrTimeout at the request timeout, and with ErrTryElsewhere when the member is behind or alone.
+// ErrTimeout at the request timeout, and with ErrTryElsewhere when a member that is behind or alone redirects it.
 func (s *State) LimitWait(ctx context.Context, began time.Time, wait func(context.Context) error) error {
 	if err := s.refuseIfAlone(ctx); err != nil {
 		return err
 	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	defer s.EndWhenBehind(end)()
+	defer s.EndWhenBehind(s.IfRedirected(ctx, end))()
 	timeout := time.AfterFunc(s.cfg.RequestTimeout-time.Since(began), func() { end(raftactor.ErrTimeout) })
 	defer timeout.Stop()
 	err := wait(ctx)

@@ -2,6 +2,7 @@ package serving
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"troupe/proto"
@@ -72,7 +73,7 @@ func (s *State) RequireLeader(ctx context.Context) error {
 		r, leader := s.published.Load(), s.cfg.Raft.Status().Leader
 		var wait time.Duration
 		switch {
-		case leader != 0 && !r.QuorumLost:
+		case leader != 0 && (!r.QuorumLost || !s.Redirects(ctx)):
 			return nil
 		case leader != 0:
 			wait = transferWait // a partition may have just healed
@@ -108,10 +109,15 @@ func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
 	return s.cfg.Raft.Status().Leader
 }
 
-// readIndex times out early while the quorum is lost, so that clientv3 retries the read on its next endpoint. Refusing
-// at once would make clients spin, and use up their retries, when no member has a quorum.
+// readIndex times a redirected read out early while the quorum is lost, so that it is retried at the next endpoint.
+// Refusing at once would make clients spin, and use up their retries, when no member has a quorum.
 func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
-	if !s.quorumLost() {
+	if !s.quorumLost() || !s.Redirects(ctx) {
+		index, err := s.cfg.Raft.ReadIndex(ctx)
+		if !errors.Is(err, raftactor.ErrDiskStalled) || s.Redirects(ctx) {
+			return index, err
+		}
+		s.AwaitDisk(ctx)
 		return s.cfg.Raft.ReadIndex(ctx)
 	}
 	limited, cancel := context.WithCancel(ctx)
@@ -134,7 +140,7 @@ func (s *State) afterFunc(d time.Duration, f func()) (stop func() bool) {
 // Linearize waits until the published state holds everything that was acknowledged before the call, for at most
 // the request timeout. It calls confirmed between the read round and the wait for its index.
 func (s *State) Linearize(ctx context.Context, confirmed func()) error {
-	if s.Behind() {
+	if s.Behind() && s.Redirects(ctx) {
 		return ErrTryElsewhere
 	}
 	if err := s.refuseIfAlone(ctx); err != nil {

@@ -3,6 +3,8 @@ package serving
 import (
 	"context"
 	"time"
+
+	"troupe/raftactor"
 )
 
 // Alone reports whether the member has failed to find a quorum and is not ready yet. It serves local calls only.
@@ -11,8 +13,8 @@ func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 // AwaitReady waits until the member is ready. It fails if the member drains. The gateway's limits on calls bound those
 // that wait.
 //
-// A member that is alone lets a local call pass, and refuses others with ErrTryElsewhere. It does that after a pause,
-// so that a client without another member does not use up its retries while the cluster starts.
+// A member that is alone lets a local call pass, and refuses redirected ones with ErrTryElsewhere. It does that after a
+// pause, so that a client without another member does not use up its retries while the cluster starts.
 func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 	if !s.Ready() {
 		if err := s.awaitReadyOrAlone(ctx, local); err != nil {
@@ -40,7 +42,10 @@ func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error 
 		select {
 		case <-r.replaced:
 		case <-paused:
-			return ErrTryElsewhere
+			if s.Redirects(ctx) {
+				return ErrTryElsewhere
+			}
+			paused = nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -52,6 +57,8 @@ func (s *State) refuseIfAlone(ctx context.Context) error {
 	if !s.Alone() {
 		return nil
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.RequestTimeout, raftactor.ErrTimeout)
+	defer cancel()
 	return s.AwaitReady(ctx, func() bool { return false })
 }
 

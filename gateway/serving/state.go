@@ -31,6 +31,8 @@ type Config struct {
 	ElectionTimeout, RequestTimeout time.Duration
 	// OthersMayHaveQuorum is raftactor.Client.OthersMayHaveQuorum. Without it no write is sent elsewhere for the quorum.
 	OthersMayHaveQuorum func() bool
+	// DatabaseFull, unless nil, reports whether the database's disk is full.
+	DatabaseFull func() bool
 	// PeerObstacle, unless nil, says why this member cannot work with a peer that is running, or returns "".
 	PeerObstacle func() string
 	// AwaitedPeer, unless nil, says which voter has yet to connect to this member after its start, or returns "".
@@ -92,6 +94,8 @@ type State struct {
 // publication is an immutable Readiness, with what calls wait on.
 type publication struct {
 	Readiness
+	// outage counts the changes of Ready, QuorumLost and Behind.
+	outage uint64
 	// replaced is closed when the next publication is there.
 	replaced chan struct{}
 	// keepingUp ends, by fallBehind, when the member is behind. Later publications share it until the member recovers.
@@ -131,6 +135,9 @@ func (s *State) update(change func(*Readiness)) {
 	change(&now.Readiness)
 	now.Ready, now.Stopping = now.Ready || was.Ready, now.Stopping || was.Stopping
 	now.replaced = make(chan struct{})
+	if now.Ready != was.Ready || now.QuorumLost != was.QuorumLost || now.Behind != was.Behind {
+		now.outage++
+	}
 	if was.Behind && !now.Behind {
 		now.keepingUp, now.fallBehind = context.WithCancelCause(context.Background())
 	}

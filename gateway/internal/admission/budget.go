@@ -34,7 +34,7 @@ const (
 )
 
 const (
-	// requestBytesMin keeps a very small budget from refusing ordinary writes.
+	// requestBytesMin is the least size of a share for requests, as long as those leave half of the budget to the others.
 	requestBytesMin = 16 << 20
 	// reserveHeadroom is how many times its size a reservation must find free in the reserve. Large ones therefore
 	// leave space for smaller ones.
@@ -65,11 +65,13 @@ type budget struct {
 // divide sets the shares. Of 1 GiB, requests get 128 MiB, which is twice what raft accepts; a response is bulk above
 // 4 MiB, more than a page of a Kubernetes list; and the allowance is 128 KiB.
 func (b *budget) divide(bytes int64) {
-	for of, parts := range [shares]int64{requests: 8, control: 1, bodies: 7, responses: 16, bulk: 16, reserve: 16} {
-		b.max[of] = parts * max(bytes/64, 1)
-		if share(of) < responses {
-			b.max[of] = max(b.max[of], requestBytesMin)
-		}
+	left := bytes
+	for of, parts := range [responses]int64{requests: 8, control: 1, bodies: 7} {
+		b.max[of] = max(parts*(bytes/64), min(requestBytesMin, bytes/6), 1)
+		left -= b.max[of]
+	}
+	for of := responses; of < shares; of++ {
+		b.max[of] = max(left/3, 1)
 	}
 	b.large, b.allowance = bytes/256, bytes/8192
 }

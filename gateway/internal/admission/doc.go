@@ -1,6 +1,6 @@
 // Package admission decides what clients may hold in the gateway: a memory budget, a queue for it, and a deadline for
 // whoever holds some. Connections, calls and queued requests are charged to Limits.Bytes, and refused only when that
-// or the descriptors are short (limits.go).
+// or the descriptors are short (limits.go), and after stalled uploads have been ended (upload.go).
 //
 // # The budget
 //

@@ -51,6 +51,7 @@ type Gateway struct {
 	Gates *fair.Gates
 
 	budget      budget
+	uploads     uploads
 	connections atomic.Int64
 	local       *Session
 	ref         actors.Ref[message]
@@ -85,6 +86,8 @@ func (g *Gateway) spawnAll(system *actors.System, gates fair.Config) (err error)
 func newGateway(cfg Config) *Gateway {
 	g := &Gateway{log: cfg.Log, stopped: make(chan struct{})}
 	g.logRate.Burst, g.logRate.Period = 1, time.Second
+	g.uploads.epoch = time.Now()
+	g.uploads.open = make(map[*Upload]struct{})
 	g.budget.divide(cfg.Bytes)
 	g.budget.wake = func() { g.ref.Tick() }
 	g.Work.budget, g.Pages.budget = &g.budget, &g.budget

@@ -39,7 +39,7 @@ func (g *Gateway) Bound(kind Kind) int64 { return g.budget.max[g.budget.shareOf(
 // Stats describes the responses in the budget, including those of watches.
 type Stats struct {
 	ResponseBytes, HighWater int64
-	// Waiting is the length of the queue. Refused counts the reads that left it without memory.
+	// Waiting is the length of the queue. Refused counts the reads that were refused there.
 	Waiting, Refused int64
 }
 
@@ -53,13 +53,14 @@ func (g *Gateway) registerMetrics(cfg Config) {
 	g.rejected = with.NewCounterVec(prometheus.CounterOpts{Name: "troupe_gateway_rejected_total",
 		Help: "Calls and connections refused at a limit, by kind."}, []string{"kind"})
 	g.rejected.WithLabelValues(halfOpenKind)
+	g.rejected.WithLabelValues(stalledKind)
 	g.rejected.WithLabelValues("connection_stream") // always 0; dashboards of earlier releases use it
 	g.debugEvicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_debug_connections_rejected_total",
 		Help: "Connections on --debug-listen-urls that were closed for new ones."})
 	g.evicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_gateway_stalled_connections_total",
 		Help: "Connections closed because their clients did not read while others waited for the memory."})
 	with.NewCounterFunc(prometheus.CounterOpts{Name: "troupe_gateway_answers_refused_total",
-		Help: "Reads refused or cancelled while waiting for memory."}, func() float64 { return float64(g.refused.Load()) })
+		Help: "Reads refused while waiting for memory."}, func() float64 { return float64(g.refused.Load()) })
 	gauge := func(name, help string, labels prometheus.Labels, value func() int64) {
 		with.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels},
 			func() float64 { return float64(value()) })

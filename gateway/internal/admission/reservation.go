@@ -33,21 +33,34 @@ func (r *Reservation) Buffer(bytes int64) error {
 	return r.Expect(bytes)
 }
 
-// Expect counts a request that is arriving or must wait against Limits.Bytes instead of its share, which a slow sender
-// would keep from others. It fails with ErrTooManyCalls, though never for the request's size alone.
+// Expect counts a request that must wait against Limits.Bytes instead of its share. It fails with ErrTooManyCalls,
+// though never for the request's size alone.
 func (r *Reservation) Expect(bytes int64) error {
-	s, g := r.session, r.session.gateway
-	s.mu.Lock()
-	counted := r.queued >= bytes
-	r.resize(0) // or requests that grow could deadlock
-	r.queued = bytes
-	g.budget.queuedBytes.Add(bytes)
-	held := s.queuedBytes.Add(bytes)
-	s.mu.Unlock()
-	if counted || g.affords(held, g.free()+bytes) {
+	g := r.session.gateway
+	held, grown := r.queue(bytes)
+	if !grown || g.findRoom(func(free int64) bool { return g.affords(held, free+bytes) }) {
 		return nil
 	}
+	return r.refuse()
+}
+
+// queue makes the request count for bytes against Limits.Bytes. It returns what its session's requests count for.
+func (r *Reservation) queue(bytes int64) (held int64, grown bool) {
+	s := r.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.bytes > 0 {
+		r.resize(0) // or requests that grow could deadlock
+	}
+	change := bytes - r.queued
+	r.queued = bytes
+	s.gateway.budget.queuedBytes.Add(change)
+	return s.queuedBytes.Add(change), change > 0
+}
+
+func (r *Reservation) refuse() error {
 	r.Release()
+	g := r.session.gateway
 	g.reject(kindNames[r.kind], g.Limits.Bytes)
 	return ErrTooManyCalls
 }
@@ -60,6 +73,9 @@ func (r *Reservation) Await(ctx context.Context, bytes int64) error {
 	}
 	if err := r.Expect(bytes); err != nil {
 		return err
+	}
+	if r.kind == JSONBody { // only these take their share while they arrive
+		r.session.gateway.endStalledUploads()
 	}
 	g, w := r.session.gateway, &waiter{reply: make(reply, 1), reservation: r, bytes: bytes}
 	err := g.ask(ctx, w, w.reply, cancelled{w})

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 )
 
 // CountedBytesMin is the size from which a response needs a reservation. A smaller one costs less than its call.
@@ -63,7 +64,7 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	r.Release()
 	w := &waiter{reply: make(reply, 1), reservation: r.next, bytes: r.weigh(bytes)}
 	err := r.gateway.ask(ctx, w, w.reply, cancelled{w})
-	if err != nil && r.kind == Response {
+	if errors.Is(err, ErrTooManyAnswers) {
 		r.gateway.refused.Add(1)
 	}
 	return err

@@ -17,6 +17,8 @@ type Client interface {
 	RemoteAddr() net.Addr
 	Output() conn.Output
 	Kept() bool
+	// Keep tries again to have the connection kept. It fails if that is closed.
+	Keep() error
 	Kind() *conn.Kind
 	// Close must lead to Session.Closed.
 	Close() error
@@ -29,6 +31,8 @@ type Session struct {
 	calls       [callKinds]atomic.Int64
 	streams     atomic.Int64
 	queuedBytes atomic.Int64         // its part of budget.queuedBytes
+	announced   atomic.Int64         // what its uploads have yet to send
+	uploaded    atomic.Int64         // when one of them last advanced, by uploads.now
 	held        [shares]atomic.Int64 // written under mu
 	queued      [shares]atomic.Int64 // written by the actor
 	progress    progress
@@ -87,13 +91,22 @@ func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
 	return left >= bytes || instead >= responses && left > 0
 }
 
-// Enter counts a call. It fails with ErrTooManyCalls; otherwise the caller calls Leave.
+// Enter counts a call. It fails with ErrTooManyCalls, or with context.Canceled if the client has closed its
+// connection; otherwise the caller calls Leave.
 func (s *Session) Enter(limit *Limit) error {
 	g := s.gateway
 	mayUseReserve := limit.vital || limit == &g.Limits.Logins // an operator may have to log in first
 	if !mayUseReserve && s.client != nil && !s.client.Kept() {
-		g.reject(kindName(s.client.Kind()), g.connectionsBound())
-		return ErrTooManyCalls
+		if g.free() < keepHeadroom {
+			g.endStalledUploads()
+		}
+		if s.client.Keep() != nil {
+			return context.Canceled
+		}
+		if !s.client.Kept() {
+			g.reject(kindName(s.client.Kind()), g.connectionsBound())
+			return ErrTooManyCalls
+		}
 	}
 	return s.Charge(limit)
 }
@@ -102,11 +115,12 @@ func (s *Session) Enter(limit *Limit) error {
 func (s *Session) Charge(limit *Limit) error {
 	g := s.gateway
 	limit.open.Add(1)
-	held, free := s.calls[limit.index].Add(1)*limit.cost, g.free()
+	held := s.calls[limit.index].Add(1) * limit.cost
+	var extra int64
 	if limit.vital {
-		free += max(g.Limits.Bytes/8-held, 0) // the reserve is not for a flood
+		extra = max(g.Limits.Bytes/8-held, 0) // the reserve is not for a flood
 	}
-	if g.affords(held, free) {
+	if g.findRoom(func(free int64) bool { return g.affords(held, free+extra) }) {
 		return nil
 	}
 	s.Leave(limit)

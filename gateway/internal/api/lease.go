@@ -14,6 +14,7 @@ import (
 	"troupe/gateway/internal/inorder"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/wire"
+	"troupe/gateway/serving"
 	"troupe/proto"
 )
 
@@ -48,7 +49,11 @@ func (s *Server) renewLoop(stream *stream) (err error) {
 	defer s.cfg.Recorder.Recover("LeaseKeepAlive", &err)
 	defer stream.input.Release()
 	renewals := inorder.New(&s.renewals, func(r *pb.LeaseKeepAliveResponse, held time.Duration) error {
-		if err := deduct(r, held); err != nil {
+		err := deduct(r, held)
+		if err != nil && !serving.Follows(stream.ctx) {
+			r, err = s.renew(stream.ctx, r.ID)
+		}
+		if err != nil {
 			return err
 		}
 		return stream.send(r)
@@ -69,7 +74,8 @@ func (s *Server) renewLoop(stream *stream) (err error) {
 const heldFree = 500 * time.Millisecond
 
 // deduct takes the time for which a response has waited from its TTL, which clients count from when it arrives. If
-// nothing is left, the lease may have ended or been renewed again. The stream then ends, and clientv3 asks anew.
+// nothing is left, the lease may have ended or been renewed again. It must then be renewed anew: by clientv3 on a
+// new stream, and by the member for any other client.
 func deduct(r *pb.LeaseKeepAliveResponse, held time.Duration) error {
 	if r.TTL <= 0 || held <= heldFree {
 		return nil
@@ -86,7 +92,7 @@ func deduct(r *pb.LeaseKeepAliveResponse, held time.Duration) error {
 func (s *Server) spareLeases(ctx context.Context, api string, err error) error {
 	state := s.cfg.State
 	if api == apiKeepAlive && errors.Is(err, rpcerr.ErrNoLeader) && wantsLeader(ctx) && state.Ready() &&
-		!state.LeaderLost() {
+		!state.LeaderLost() && serving.Follows(ctx) {
 		return rpcerr.ErrTryElsewhere
 	}
 	return err

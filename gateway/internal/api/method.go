@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -42,7 +41,7 @@ func (v service) add(kind telemetry.CallType, name string,
 		ServerStreams: kind != telemetry.Unary, ClientStreams: kind == telemetry.BidiStream,
 		Handler: func(_ any, stream grpc.ServerStream) (err error) {
 			defer func() {
-				s.releaseIfPinned(stream.Context(), err)
+				s.releaseIfPinned(stream.Context(), m, err)
 				if err != nil || kind != telemetry.Unary {
 					separateStatus(stream)
 				}
@@ -58,27 +57,6 @@ func (v service) add(kind telemetry.CallType, name string,
 			defer session.Leave(v.limit)
 			return serve(m, stream, session)
 		}}
-}
-
-// releaseIfPinned takes the status of a call. Behind a TCP balancer, a client that is told to try elsewhere comes back
-// on the same connection for ever. So a connection whose calls keep failing here is asked to reconnect.
-//
-// A member without a quorum cannot know that this helps. If m1 hears nothing because the hosts of m2 and m3 have died,
-// the balancer has no ready member, and a client that left m1 would lose its stale reads too. So there, each call that
-// succeeds starts the wait again.
-func (s *Server) releaseIfPinned(ctx context.Context, err error) {
-	state := s.cfg.State
-	if err == nil && state.InContact() {
-		return
-	}
-	client := conn.Of(ctx)
-	switch {
-	case client == nil, state.Stopping(): // a stop sends its own GOAWAY
-	case err == nil:
-		client.ForgetRefusals()
-	case state.CutOff(), errors.Is(err, rpcerr.Status(rpcerr.ErrTryElsewhere)) && state.InContact():
-		client.Refused(state.ReleaseAfter())
-	}
 }
 
 // separateStatus keeps the status of a proxied call out of the response's header, as etcd does under TLS. Go's reverse
@@ -105,7 +83,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		c, in := &r.call, P(&r.message)
 		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax, Write: &c.Write}
 		defer r.input.Release()
-		err := s.cfg.Codec.ReceiveUnary(&r.input, stream)
+		err := s.cfg.Codec.Receive(stream.Context(), &r.input, stream, true)
 		if r.input.Refused() {
 			return m.counters.Refused(rpcerr.Status(err))
 		} else if err != nil {
@@ -140,7 +118,7 @@ func (s *Server) runUnary(m *method, c *telemetry.Call, in protobuf.Message, han
 	if err := s.admit(c, "unary", local, func() bool { return s.learnerServes(in) }); err != nil {
 		return nil, err
 	}
-	if s.cfg.State.Behind() && (!local() || wantsLeader(c)) {
+	if s.cfg.State.Behind() && (!local() || wantsLeader(c)) && s.cfg.State.Redirects(c) {
 		return nil, rpcerr.ErrTryElsewhere
 	}
 	return handle()
@@ -176,11 +154,11 @@ func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStr
 
 // admit waits until the member is ready, and decides whether it serves a call of kind "unary" or "stream" at all.
 func (s *Server) admit(ctx context.Context, kind string, local, learnerServes func() bool) error {
-	if err := s.cfg.State.AwaitReady(ctx, func() bool { return local() && !wantsLeader(ctx) }); err != nil {
-		if errors.Is(err, rpcerr.ErrTryElsewhere) && local() {
-			return rpcerr.ErrNoLeader
-		}
+	if err := s.cfg.State.AwaitReady(ctx, local); err != nil {
 		return err
+	}
+	if s.cfg.State.Alone() && wantsLeader(ctx) {
+		return rpcerr.ErrNoLeader
 	}
 	raft := s.cfg.Raft.Status()
 	switch {

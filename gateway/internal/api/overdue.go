@@ -18,7 +18,7 @@ const (
 )
 
 // patience returns the context for waiting beyond the request timeout, which etcd does not apply to changes of the
-// cluster. It ends with the client's deadline, and when this member stops or falls behind.
+// cluster. It ends with the client's deadline, and when this member stops or redirects the call.
 func (s *Server) patience(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -26,7 +26,7 @@ func (s *Server) patience(ctx context.Context) (context.Context, context.CancelF
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	stopping := context.AfterFunc(s.cfg.State.StreamLifetime, cancel)
-	behind := context.AfterFunc(s.cfg.State.KeepingUp(), cancel)
+	behind := s.endWhenBehind(ctx, func(error) { cancel() })
 	return ctx, func() { stopping(); behind(); cancel() }
 }
 

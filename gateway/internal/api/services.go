@@ -82,7 +82,7 @@ func (s *Server) Register(server *grpc.Server) {
 	services := make(map[string][]grpc.StreamDesc)
 	for full, desc := range s.Methods {
 		name, _, _ := strings.Cut(full[1:], "/")
-		desc.Handler = uncompressed(desc.Handler)
+		desc.Handler = s.cfg.Codec.Compressing(desc.Handler)
 		services[name] = append(services[name], desc)
 	}
 	for name, methods := range services {
@@ -136,7 +136,7 @@ func (s *Server) addServices(limits *admission.Limits) {
 	serverStream(maintenance, "Snapshot", apiSnapshot, s.snapshot)
 
 	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log,
-		KeepingUp: s.cfg.State.KeepingUp}
+		EndWhenBehind: s.endWhenBehind}
 	lock := service{s, "v3lockpb.Lock", &limits.Requests}
 	unary(lock.under(&limits.LockWaits), "Lock", c.Lock)
 	unary(lock, "Unlock", c.Unlock)

@@ -90,17 +90,15 @@ func (s *Server) serveStream(raw grpc.ServerStream, session *admission.Session, 
 	defer session.RemoveStream(ctx)
 	switch {
 	case api == apiKeepAlive:
-		defer s.cfg.State.EndRenewalsWhenBehind(end)()
+		defer s.moveRenewals(ctx, end)()
 	case local():
-	case s.cfg.State.Behind():
+	case s.cfg.State.Behind() && s.cfg.State.Redirects(ctx):
 		return rpcerr.ErrTryElsewhere
 	default:
-		defer s.cfg.State.EndWhenBehind(end)()
+		defer s.endWhenBehind(ctx, end)()
 	}
-	if api == apiKeepAlive {
-		defer s.cfg.State.EndWithoutQuorum(end)()
-	} else if wantsLeader(ctx) {
-		defer s.cfg.State.EndWithoutLeader(end)()
+	if wantsLeader(ctx) {
+		defer s.endWithoutLeader(ctx, end)()
 	}
 	life := s.cfg.State.StreamLifetime
 	if api == apiRange || api == apiSnapshot {
@@ -119,7 +117,8 @@ func (s *Server) serveStream(raw grpc.ServerStream, session *admission.Session, 
 func (s *stream) receive(m protobuf.Message) error {
 	s.input.Release()
 	s.input = wire.Request{Into: m, Session: s.session, Kind: admission.Control}
-	err := s.input.Receive(s.ctx, s.ServerStream)
+	single := s.api != apiWatch && s.api != apiKeepAlive
+	err := s.server.cfg.Codec.Receive(s.ctx, &s.input, s.ServerStream, single)
 	s.counters.Received.Inc()
 	if err == nil {
 		s.recordMessage(nil, &usage.Counts{Calls: 1, ReceivedBytes: int64(s.input.Bytes)})

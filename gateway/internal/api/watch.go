@@ -6,13 +6,12 @@ import (
 	"io"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
+	"troupe/gateway/serving"
 	"troupe/proto"
 )
 
@@ -47,7 +46,9 @@ func (s *Server) watch(stream *stream) error {
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
-		if lostPermission(&frame) && isGoClient(stream.ctx) {
+		if lostPermission(&frame) && serving.Follows(stream.ctx) {
+			// clientv3 drops the reason when a running watch is cancelled. After Unavailable it logs in, opens a new stream
+			// and resumes every watch at its next revision; for one that is then refused, it does report the reason.
 			return rpcerr.ErrWatchPermissionLost
 		}
 		if frame.Pinned > 0 {
@@ -70,13 +71,6 @@ func (s *Server) watch(stream *stream) error {
 // lostPermission reports whether a frame cancels a running watch that is no longer permitted.
 func lostPermission(f *upstream.WatchFrame) bool {
 	return f.Canceled && !f.Created && rpcerr.IsDenial(rpcerr.FromCancelReason(f.CancelReason))
-}
-
-// isGoClient recognizes clientv3 by the version that it sends. It drops the reason when a running watch is cancelled,
-// and closes the channel. After Unavailable it logs in, opens a new stream and resumes every watch at its next
-// revision; for one that is then refused, it does report the reason.
-func isGoClient(ctx context.Context) bool {
-	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
 }
 
 // watchEnd is why a stream ended: what ended its context, if that did, else the error.

@@ -145,7 +145,7 @@ func (s *Service) awaitTurn(ctx context.Context, p *place) (*pb.ResponseHeader, 
 	waiting, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(s.Lifetime, func() { end(rpcerr.ErrDraining) })()
-	defer context.AfterFunc(s.KeepingUp(), func() { end(raftactor.ErrTimeout) })()
+	defer s.EndWhenBehind(ctx, func(error) { end(raftactor.ErrTimeout) })()
 	for len(ahead) > 0 {
 		err := s.awaitDeletion(waiting, header.GetRevision(), ahead, p.key)
 		telemetry.CallOf(ctx).Rest()

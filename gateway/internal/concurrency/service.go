@@ -36,9 +36,9 @@ type Service struct {
 	Guard    *guard.Guard
 	// Lifetime ends all waits.
 	Lifetime context.Context
-	// KeepingUp returns a context that ends when this member would no longer see a waiter's turn come.
-	KeepingUp func() context.Context
-	Log       zerolog.Logger
+	// EndWhenBehind ends a wait whose client is sent elsewhere, because this member would no longer see its turn come.
+	EndWhenBehind func(context.Context, context.CancelCauseFunc) (stop func() bool)
+	Log           zerolog.Logger
 }
 
 // decoded returns a function that decodes a handler's result.

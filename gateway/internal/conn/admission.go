@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"net"
 	"sync/atomic"
 	"time"
 )
@@ -108,6 +109,18 @@ func (c *Conn) EndGrace() {
 
 // Kept reports whether the connection is within the budget and safe from eviction.
 func (c *Conn) Kept() bool { return c.kept.Load() }
+
+// Keep keeps the connection if the budget allows that now. It fails with net.ErrClosed.
+func (c *Conn) Keep() error {
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	_, open := c.set.open[c]
+	if !open {
+		return net.ErrClosed
+	}
+	c.keep()
+	return nil
+}
 
 // BeginRequest keeps the connection until EndRequest, if the budget allows. It returns the number of running HTTP
 // requests, including this one.

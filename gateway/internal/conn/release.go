@@ -17,18 +17,21 @@ const refusalMemory = 5 * time.Minute
 type release struct {
 	firstRefusal atomic.Int64 // the connection's age then, or 0
 	lastRefusal  atomic.Int64
+	outage       atomic.Uint64 // of the last refusal
 	asked        atomic.Bool
 	grpc         atomic.Pointer[grpcConn] // nil without gRPC, and once GOAWAY has been sent
 }
 
 // Refused notes a call that another member might have served. If the first such call was at least delay ago, it
 // asks the client to use a new connection. Running calls go on, and the client closes this one after the last.
-// After a long time without a refusal, the next is the first again.
-func (c *Conn) Refused(delay time.Duration) {
+// In another outage, or after a long time without a refusal, the next is the first again.
+func (c *Conn) Refused(outage uint64, delay time.Duration) {
 	r, age := &c.release, int64(time.Since(c.Since))
+	sameOutage := r.outage.Load() == outage
 	gap, first := time.Duration(age-r.lastRefusal.Load()), r.firstRefusal.Load()
 	defer r.lastRefusal.Store(age) // last, so that a concurrent call sees either the gap or the new first refusal
-	if first == 0 || gap > delay+refusalMemory {
+	defer r.outage.Store(outage)
+	if first == 0 || !sameOutage || gap > delay+refusalMemory {
 		r.firstRefusal.Store(age)
 	} else if age-first >= int64(delay) {
 		r.asked.Store(true)

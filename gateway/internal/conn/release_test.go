@@ -40,7 +40,7 @@ func TestGoAway_IsSentOnceAndOnlyBetweenFrames(t *testing.T) {
 func TestRefused_WaitsFromTheFirstRefusal(t *testing.T) {
 	c := &Conn{Since: time.Now().Add(-24 * time.Hour)}
 	for i, want := range []bool{false, false, true} {
-		c.Refused(time.Hour)
+		c.Refused(0, time.Hour)
 		if c.Released() != want {
 			t.Errorf("refusal %d: released is not %t", i+1, want)
 		}
@@ -52,7 +52,7 @@ func TestRefused_WaitsAgainAfterALongGap(t *testing.T) {
 	c := &Conn{Since: time.Now()}
 	for _, gap := range []time.Duration{time.Hour, 7 * 24 * time.Hour, time.Minute} {
 		c.Since = c.Since.Add(-gap)
-		c.Refused(2 * time.Second)
+		c.Refused(0, 2*time.Second)
 		if c.Released() != (gap == time.Minute) {
 			t.Errorf("after %s: released is %t", gap, c.Released())
 		}

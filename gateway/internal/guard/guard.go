@@ -15,6 +15,7 @@ import (
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
+	"troupe/gateway/serving"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/watchactor"
@@ -240,7 +241,7 @@ func Removal(key []byte, created int64) *pb.TxnRequest {
 // redirectIfUnchecked sends a write to another member if the check of its token timed out: this one has not applied the
 // login. A timeout would say that the write may have been applied, and clientv3 would not repeat it.
 func redirectIfUnchecked(ctx context.Context, err error) error {
-	if errors.Is(err, raftactor.ErrTimeout) && intake.RepeatsWrites(ctx) {
+	if errors.Is(err, raftactor.ErrTimeout) && serving.Follows(ctx) {
 		return rpcerr.ErrTryElsewhere
 	}
 	return err

@@ -5,7 +5,6 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
-	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
@@ -23,7 +22,7 @@ func (g *Guard) Renew(ctx context.Context, id proto.LeaseID) (ttl int64, err err
 		return 0, err
 	}
 	g.cfg.Renewing(ctx, id)
-	if g.cfg.CannotDialLeader != nil && g.cfg.CannotDialLeader() && intake.RepeatsWrites(ctx) {
+	if g.cfg.CannotDialLeader != nil && g.cfg.CannotDialLeader() && g.cfg.Intake.Redirects(ctx) {
 		// Raft works over the leader's own connections, but a renewal needs one of ours. It would hang for the request
 		// timeout, which is most of a usual lease. clientv3 opens another stream after this error, at its next endpoint.
 		var cancel context.CancelFunc

@@ -11,14 +11,15 @@ import (
 // Pace is how slowly a client may read. One that never reads would otherwise keep a handler, a connection slot and the
 // response for ever. A handler may take any time before it writes.
 type Pace struct {
-	// Response is the time for each write of up to pacedWriteBytes, and Stream the same for a response that has no end.
-	Response, Stream time.Duration
+	// Response is the time for each write of up to pacedWriteBytes.
+	Response time.Duration
 }
 
-// DefaultPace requires 13 kbit/s, and lets the client of a stream stop in a debugger for a moment.
-var DefaultPace = Pace{Response: 40 * time.Second, Stream: 2 * time.Minute}
+// DefaultPace requires 13 kbit/s.
+var DefaultPace = Pace{Response: 40 * time.Second}
 
-// Streaming marks a response as having no end.
+// Streaming marks a response as having no end. Its client may pause for any time, because it may not be able to resume
+// the stream. Like a gRPC client, it is evicted if others need its memory.
 func Streaming(w http.ResponseWriter) {
 	if paced, ok := w.(*pacedWriter); ok {
 		paced.streams.Store(true)
@@ -64,11 +65,11 @@ func (w *pacedWriter) Flush() {
 
 // extend sets the deadline for what is written next.
 func (w *pacedWriter) extend() {
-	timeout := w.pace.Response
-	if w.streams.Load() {
-		timeout = w.pace.Stream
+	var deadline time.Time
+	if !w.streams.Load() {
+		deadline = time.Now().Add(w.pace.Response)
 	}
-	w.setDeadline(time.Now().Add(timeout))
+	w.setDeadline(deadline)
 }
 
 // suspend lifts an HTTP/2 deadline between writes: it would reset the stream even if no write were waiting.

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc/codes"
@@ -54,7 +53,7 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 		Protocols: &protocols,
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: int(min(f.StreamsMax, math.MaxInt32)),
 			MaxReadFrameSize: demux.FrameBytesMax, MaxReceiveBufferPerConnection: http2WindowBytes,
-			MaxReceiveBufferPerStream: demux.WindowBytes, WriteByteTimeout: DefaultPace.Stream},
+			MaxReceiveBufferPerStream: demux.WindowBytes},
 		ReadHeaderTimeout: httpHeaderTimeout,
 		MaxHeaderBytes:    httpHeaderBytesMax,
 		ConnState:         endRequest,
@@ -78,7 +77,6 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 			}
 			if c.Kind() != nil { // a client's connection, not a peer's
 				paced := &pacedWriter{ResponseWriter: w, pace: f.Pace, conn: c, http2: r.ProtoMajor == 2}
-				paced.streams.Store(strings.HasPrefix(r.URL.Path, "/debug/pprof/")) // these pause between writes
 				defer paced.finish()
 				w = paced
 			}

@@ -19,7 +19,7 @@ func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*prot
 	if err := in.checkQuotas(r); err != nil {
 		return nil, err
 	}
-	if err := in.redirectIfCutOff(ctx); err != nil {
+	if err := in.redirectOrHold(ctx); err != nil {
 		return nil, err
 	}
 	result, err := in.proposeInTurn(ctx, telemetry.CallOf(ctx), r)

@@ -18,6 +18,8 @@ import (
 	"troupe/gateway/internal/rpcerr"
 )
 
+var errStalled = status.Error(codes.DeadlineExceeded, "etcdserver: the request stalled while memory was short")
+
 // body reads the messages of a request, bounds each and reserves its memory. One goroutine reads.
 type body struct {
 	call    *call
@@ -72,7 +74,7 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, b.fail(status.Errorf(codes.ResourceExhausted,
 			"grpc: received message larger than max (more than %d bytes of JSON vs. %d)", limit, h.MessageBytesMax))
 	}
-	n, err := b.from.Read(p[:min(int64(len(p)), left, readBytes)])
+	n, err := b.receive(p[:min(int64(len(p)), left, readBytes)])
 	switch {
 	case errors.Is(err, io.EOF):
 		b.complete.Store(true)
@@ -102,6 +104,18 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, refused
 	}
 	return n, err
+}
+
+// receive waits for input. In the middle of a large message that wait is an upload, which a shortage may end.
+func (b *body) receive(p []byte) (int, error) {
+	if b.read-b.decoded > bodyBytesFree {
+		upload := b.memory.Track(func() {
+			_ = b.fail(errStalled) // Read returns it
+			b.call.interrupt()
+		})
+		defer upload.End()
+	}
+	return b.from.Read(p)
 }
 
 // awaited names the message of a stream that is being read.

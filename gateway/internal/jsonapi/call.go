@@ -32,6 +32,8 @@ type call struct {
 	// onLargeMessage starts the deadline anew, and onPause lifts it until then. onBodyRead runs when a call with one
 	// request has read its body.
 	onMessage, onLargeMessage, onPause, onBodyRead func()
+	// interrupt makes the current read of the body fail. It does not wait.
+	interrupt func()
 	// reader is the goroutine that reads a stream of requests.
 	reader  sync.WaitGroup
 	watches watches

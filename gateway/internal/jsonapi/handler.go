@@ -36,8 +36,6 @@ type Config struct {
 	Lifetime context.Context
 	// MessageBytesMax is the largest request that gRPC would receive.
 	MessageBytesMax int
-	// WriteTimeout bounds each write to a websocket.
-	WriteTimeout time.Duration
 }
 
 // Handler serves the paths under Prefix. Its fields may be changed before the first request.
@@ -112,6 +110,7 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	readUntil := func(t time.Time) { _ = control.SetReadDeadline(t) }
 	startTimeout := func() { readUntil(time.Now().Add(h.BodyTimeout)) }
 	c.onBodyRead = func() { readUntil(time.Time{}) }
+	c.interrupt = func() { readUntil(time.Unix(1, 0)) }
 	c.onLargeMessage, c.onPause = startTimeout, c.onBodyRead
 	if c.route.ClientStreams {
 		c.onMessage = c.onBodyRead

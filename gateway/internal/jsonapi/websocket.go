@@ -73,6 +73,7 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 		silent.Stop()
 	}
 	c.body.from = s
+	c.interrupt = s.abort
 	c.onLargeMessage = func() { silent.Reset(h.BodyTimeout) }
 	c.onPause = func() { silent.Stop() }
 	c.onMessage = func() {
@@ -190,17 +191,11 @@ func (s *socket) Write(line []byte) (int, error) {
 	if s.broken.Load() {
 		return 0, errClientGone
 	}
-	timeout := s.call.handler.WriteTimeout
-	stalled := time.AfterFunc(timeout, s.abort)
-	defer stalled.Stop()
 	message, err := s.conn.Writer(s.ctx, websocket.MessageText)
 	if err != nil {
 		return 0, err
 	}
-	if n, err := writeInSteps(message, bytes.TrimSuffix(line, []byte{'\n'}), func() {
-		stalled.Reset(timeout)
-		s.call.wrote()
-	}); err != nil {
+	if n, err := writeInSteps(message, bytes.TrimSuffix(line, []byte{'\n'}), s.call.wrote); err != nil {
 		return n, err
 	}
 	return len(line), message.Close()

@@ -23,7 +23,7 @@ var requestDecoder = protobuf.UnmarshalOptions{DiscardUnknown: true}
 type Codec struct {
 	// Sent and Received count bytes.
 	Sent, Received prometheus.Counter
-	// ReceivedBytesMax is the largest message that ReceiveUnary accepts.
+	// ReceivedBytesMax is the largest message that Receive accepts.
 	ReceivedBytesMax int
 }
 

@@ -1,0 +1,179 @@
+package admission
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// An upload is stalled if none on its connection has advanced for connectionSilenceMax, or itself for
+	// uploadSilenceMax. The second is longer, because on a slow link hundreds may take turns.
+	connectionSilenceMax = 5 * time.Second
+	uploadSilenceMax     = 40 * time.Second
+	// searchInterval keeps a flood of refusals from searching all uploads each time.
+	searchInterval = 100 * time.Millisecond
+	// releaseWaitMax bounds the wait for the handlers of interrupted uploads, which only need a processor.
+	releaseWaitMax = time.Second
+
+	// stalledKind names the uploads that were ended for others.
+	stalledKind = "stalled_upload"
+)
+
+// uploads are the large requests that are arriving. Like the counters of Limits they are shared by the handlers,
+// because the decision to refuse a call cannot queue behind the flood that causes it.
+type uploads struct {
+	epoch time.Time
+
+	mu         sync.Mutex
+	open       map[*Upload]struct{}
+	nextSearch time.Duration
+	// ending counts the interrupted uploads that have not ended yet. The last of them closes ended, and makes it nil.
+	ending int
+	ended  chan struct{}
+}
+
+func (all *uploads) now() time.Duration { return time.Since(all.epoch) }
+
+// Upload is a large request that is arriving. It may take any time while memory is free. Once it has stalled, it is
+// interrupted before anybody is refused.
+type Upload struct {
+	reservation *Reservation
+	interrupt   func()
+	// length is the announced size, and missing the part of it that is not charged yet.
+	length, missing int64
+	advanced        atomic.Int64 // by uploads.now
+}
+
+// Track begins an upload whose caller does the charging. interrupt must not wait, and must lead to End. It is not
+// called after End.
+func (r *Reservation) Track(interrupt func()) *Upload {
+	u := &Upload{reservation: r, interrupt: interrupt}
+	u.noteProgress()
+	all := &r.session.gateway.uploads
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.open[u] = struct{}{}
+	return u
+}
+
+// Announce is Track for a request of known length, which is charged by Upload.Grow. It fails with ErrTooManyCalls.
+//
+// An announcement takes no memory, so it counts against nobody but its own connection. A client sends the frames of its
+// calls in turn: of 1,000 puts of 1 MB, most would otherwise be refused only when half sent.
+func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) {
+	s := r.session
+	fits := s.gateway.findRoom(func(free int64) bool {
+		announced := s.announced.Load()
+		return s.gateway.affords(s.queuedBytes.Load()+announced+length, free-announced)
+	})
+	if !fits {
+		return nil, r.refuse()
+	}
+	s.announced.Add(length)
+	u := r.Track(interrupt)
+	u.length = length
+	u.missing = length
+	return u, nil
+}
+
+// Grow charges the first bytes of the request. It fails with ErrTooManyCalls, though never for their number alone.
+//
+// It needs less free memory than Announce. Otherwise, in a flood, new uploads would keep taking the memory of those that
+// are half done, and none would finish.
+func (u *Upload) Grow(bytes int64) error {
+	s := u.reservation.session
+	u.noteProgress()
+	u.setMissing(u.length - bytes)
+	held, _ := u.reservation.queue(bytes)
+	headroom := min(held*headroomFactor, s.gateway.Limits.Bytes/6)
+	if s.gateway.findRoom(func(free int64) bool { return free+bytes >= headroom }) {
+		return nil
+	}
+	return u.reservation.refuse()
+}
+
+// End reports whether the upload was interrupted, and has then released its memory. It must be called once.
+func (u *Upload) End() (interrupted bool) {
+	u.setMissing(0)
+	all := &u.reservation.session.gateway.uploads
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	_, open := all.open[u]
+	if open {
+		delete(all.open, u)
+		return false
+	}
+	u.reservation.Release()
+	all.ending--
+	if all.ending == 0 {
+		close(all.ended)
+		all.ended = nil
+	}
+	return true
+}
+
+func (u *Upload) setMissing(bytes int64) {
+	u.reservation.session.announced.Add(bytes - u.missing)
+	u.missing = bytes
+}
+
+func (u *Upload) noteProgress() {
+	s := u.reservation.session
+	now := int64(s.gateway.uploads.now())
+	u.advanced.Store(now)
+	s.uploaded.Store(now)
+}
+
+func (u *Upload) stalled(now time.Duration) bool {
+	return now-time.Duration(u.reservation.session.uploaded.Load()) >= connectionSilenceMax ||
+		now-time.Duration(u.advanced.Load()) >= uploadSilenceMax
+}
+
+// findRoom reports whether the free part of Limits.Bytes is enough, if necessary without the stalled uploads.
+func (g *Gateway) findRoom(enough func(free int64) bool) bool {
+	if enough(g.free()) {
+		return true
+	}
+	g.endStalledUploads()
+	return enough(g.free())
+}
+
+// endStalledUploads returns when their memory is free.
+func (g *Gateway) endStalledUploads() {
+	count, ended := g.uploads.interruptStalled()
+	if count > 0 {
+		g.rejected.WithLabelValues(stalledKind).Add(float64(count))
+		g.warnLimit(stalledKind, g.Limits.Bytes).Int("requests", count).
+			Msg("memory is short, ending the requests that their clients have stopped sending")
+	}
+	if ended != nil {
+		select {
+		case <-ended:
+		case <-time.After(releaseWaitMax):
+		}
+	}
+}
+
+// interruptStalled also returns uploads.ended.
+func (all *uploads) interruptStalled() (count int, ended <-chan struct{}) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	now := all.now()
+	if now < all.nextSearch {
+		return 0, all.ended
+	}
+	all.nextSearch = now + searchInterval
+	for u := range all.open {
+		if u.stalled(now) {
+			delete(all.open, u)
+			u.interrupt()
+			count++
+		}
+	}
+	if count > 0 && all.ending == 0 {
+		all.ended = make(chan struct{})
+	}
+	all.ending += count
+	return count, all.ended
+}

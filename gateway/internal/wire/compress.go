@@ -1,0 +1,138 @@
+package wire
+
+import (
+	"encoding/binary"
+	"io"
+	"math"
+	"reflect"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	_ "google.golang.org/grpc/encoding/gzip" // as in etcd
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+
+	"troupe/proto"
+)
+
+// compressing bounds the large responses that the process compresses at once. Each compressor takes about 1 MiB.
+var compressing = make(chan struct{}, 8)
+
+// Compressing wraps a handler, so that its large responses stay within the budget if the client asks for compression.
+//
+// gRPC would compress a response into buffers of its own, and free the original at once. A client that does not read
+// could then hold any amount of memory without a reservation.
+func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
+	return func(server any, stream grpc.ServerStream) error {
+		transport, known := grpc.ServerTransportStreamFromContext(stream.Context()).(interface{ SendCompress() string })
+		if known && transport.SendCompress() != "" {
+			stream = &compressedStream{ServerStream: stream, codec: c,
+				compressor: encoding.GetCompressor(transport.SendCompress()),
+				write:      reflect.ValueOf(transport).MethodByName("Write")}
+		}
+		return handle(server, stream)
+	}
+}
+
+// compressedStream is the stream of a client that compresses.
+type compressedStream struct {
+	grpc.ServerStream
+	codec      *Codec
+	compressor encoding.Compressor
+	// write is the transport's Write(header, data, options). No interface can describe it, because the type of its
+	// options is internal to gRPC.
+	write reflect.Value
+}
+
+// SendMsg implements grpc.ServerStream. It leaves messages without a reservation to gRPC.
+func (s *compressedStream) SendMsg(m any) error {
+	response, spliced := m.(*Response)
+	if !spliced || response.Reservation == nil {
+		return s.ServerStream.SendMsg(m)
+	}
+	plainBytes := response.Len()
+	body, err := s.compress(response)
+	if err != nil {
+		return err
+	}
+	if body.Len() > math.MaxInt32 {
+		return status.Errorf(codes.ResourceExhausted, "trying to send message larger than max (%d vs. %d)", body.Len(),
+			math.MaxInt32)
+	}
+	response.Reservation.Shrink(int64(max(plainBytes-body.Len(), 0)))
+	data := lend(nil, body, response.Reservation)
+	defer data.Free()
+	header := binary.BigEndian.AppendUint32([]byte{1}, uint32(body.Len()))
+	options := reflect.New(s.write.Type().In(2).Elem())
+	results := s.write.Call([]reflect.Value{reflect.ValueOf(header), reflect.ValueOf(data), options})
+	err, _ = reflect.TypeAssert[error](results[0])
+	if status.Code(err) == codes.Unknown { // an error of the connection
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	return err
+}
+
+// compress consumes a response.
+func (s *compressedStream) compress(response *Response) (proto.Body, error) {
+	defer response.Release()
+	compressing <- struct{}{}
+	defer func() { <-compressing }()
+	var out chunks
+	to, err := s.compressor.Compress(&out)
+	if err != nil {
+		return proto.Body{}, err
+	}
+	prefix := response.prefix(nil)
+	s.codec.Sent.Add(float64(len(prefix) + response.Len()))
+	_, _ = to.Write(prefix) // Close reports an error
+	for _, body := range append([]proto.Body{response.Body}, response.More...) {
+		if s.Context().Err() != nil {
+			_ = to.Close()
+			return proto.Body{}, status.FromContextError(s.Context().Err()).Err()
+		}
+		for _, piece := range body.Pieces {
+			_, _ = to.Write(piece)
+		}
+		response.Reservation.Progress() // the wait is not the client's fault
+	}
+	err = to.Close()
+	return proto.Body{Pieces: out}, err
+}
+
+// chunks collects output in pieces of about chunkBytes, so that a large one is never copied to grow.
+type chunks [][]byte
+
+// Write implements io.Writer.
+func (c *chunks) Write(p []byte) (int, error) {
+	if len(*c) == 0 {
+		*c = append(*c, nil)
+	} else if len((*c)[len(*c)-1])+len(p) > chunkBytes {
+		*c = append(*c, make([]byte, 0, chunkBytes))
+	}
+	last := &(*c)[len(*c)-1]
+	*last = append(*last, p...)
+	return len(p), nil
+}
+
+// decompress expands a request up to ReceivedBytesMax. The caller frees the result, also after an error.
+func (c *Codec) decompress(compressor encoding.Compressor, data mem.BufferSlice) (mem.BufferSlice, error) {
+	compressed := data.Reader()
+	defer func() { _ = compressed.Close() }()
+	from, err := compressor.Decompress(compressed)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "grpc: failed to decompress the message: %v", err)
+	}
+	if closer, pooled := from.(io.Closer); pooled {
+		defer func() { _ = closer.Close() }()
+	}
+	plain, err := mem.ReadAll(io.LimitReader(from, int64(c.ReceivedBytesMax)+1), buffers)
+	if err != nil {
+		return plain, status.Errorf(codes.Internal, "grpc: failed to read decompressed data: %v", err)
+	}
+	if plain.Len() > c.ReceivedBytesMax {
+		return plain, status.Errorf(codes.ResourceExhausted,
+			"grpc: received message after decompression larger than max %d", c.ReceivedBytesMax)
+	}
+	return plain, nil
+}
