@@ -98,6 +98,14 @@ parity *args:
     flags=(-parity.count=40); for a in {{args}}; do flags+=("-parity.$a"); done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/parity -run Parity "${flags[@]}"
 
+# the npm client and Debian's python3-etcd3 and python3-etcd3gw through a lost quorum, a leader change and a stalled disk
+clients:
+    go test -pgo=off -tags compat,long -count=1 -v ./integration/api/npmclient
+
+# five floods at once on a member in a cgroup of 256 MiB, ten times, as root
+floods:
+    go test -pgo=off -tags long -count=10 -v -timeout 0 ./integration/bench/internal/floods -run SmallContainer
+
 # power cuts on real file systems, as root: just powercut cuts=500 fs=xfs seed=17 clusters=3
 powercut *args:
     flags=(-powercut.cuts=500 -parallel=3); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \

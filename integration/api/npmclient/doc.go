@@ -1,3 +1,4 @@
-// Package npmclient holds the test that uses troupe from another language: a script for Node.js with the npm package
-// etcd3, run against troupe and etcd. It has no code outside its tests.
+// Package npmclient holds the tests that use troupe from other languages: a script for Node.js with the npm package
+// etcd3, run against troupe and etcd, and applications on that and two Python clients, run through faults. It has no
+// code outside its tests.
 package npmclient

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"troupe/integration/harness"
+	"troupe/integration/harness/cgroup"
 )
 
 var (
@@ -158,7 +159,7 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 	var pairs []Pair
 	for len(pairs) == 0 || len(pairs) <= *repeats && len(Repeated(pairs)) > 0 {
 		pair, err := runPair(c.Context(), s, dir, len(pairs))
-		if errors.Is(err, errNoCgroup) {
+		if errors.Is(err, cgroup.ErrUnavailable) {
 			c.Logf("%d NOT RUN %s: %v", number, &s, err)
 			return "NOT RUN"
 		} else if err != nil {

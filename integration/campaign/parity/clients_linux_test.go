@@ -49,6 +49,7 @@ type clients struct {
 	load
 	endpoints []*member
 	client    *clientv3.Client
+	plain     *plainClient
 	leases    []*lease
 	// watches has a channel for each watch, which is closed when that has ended or has reported lastKey.
 	watches []chan struct{}
@@ -76,6 +77,10 @@ func (r *run) startClients(lifetime, ctx context.Context) (c *clients, err error
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { c.client.Close() })()
+	c.plain, err = r.startPlain(lifetime, ctx, c.plainMember())
+	if err != nil {
+		return nil, err
+	}
 	var all errgroup.Group
 	all.SetLimit(32)
 	for i := range c.holders {
@@ -84,6 +89,20 @@ func (r *run) startClients(lifetime, ctx context.Context) (c *clients, err error
 		all.Go(func() error { return errors.Join(c.hold(lifetime, l), c.watch(lifetime, i, seen)) })
 	}
 	return c, all.Wait()
+}
+
+// plainMember is the plain client's only address: a member that a fault singles out, or else one that all clients use.
+func (c *clients) plainMember() *member {
+	running := c.running()
+	for _, f := range c.scenario.Faults {
+		if f.Target != 0 && f.Kind != "restart" && slices.Contains(running, c.targets(f)[0]) {
+			return c.targets(f)[0]
+		}
+	}
+	if len(c.endpoints) == 1 {
+		return c.endpoints[0]
+	}
+	return running[0]
 }
 
 func (c *clients) hold(ctx context.Context, l *lease) error {
@@ -162,6 +181,10 @@ func (c *clients) work(ctx, faulty context.Context) {
 		sleep(faulty, time.Until(began.Add(time.Duration(i)*c.every+c.every/2)))
 		begin(FailedWrites, callTimeout, func(ctx context.Context) error { return c.put(ctx, i) })
 		begin(FailedReads, callTimeout, c.get)
+		if i%3 == 0 {
+			begin(PlainCalls, callTimeout, c.plain.put)
+			begin(PlainCalls, callTimeout, c.plain.get)
+		}
 		if i%20 == 10 {
 			begin(FailedLocks, 2*callTimeout, func(ctx context.Context) error { return c.lock(ctx, i) })
 		}
@@ -218,15 +241,19 @@ func (c *clients) inspect(ctx context.Context) {
 		return err
 	}, c.running()...)
 	c.count(FailedEvents, err)
-	for _, done := range c.watches {
+	await := func(silent Row, done chan struct{}) {
 		select {
 		case <-done:
 		case <-ctx.Done():
 		}
 		if err == nil && !closed(done) {
-			c.count(SilentWatches, errors.New("the last write was not reported"))
+			c.count(silent, errors.New("the last write was not reported"))
 		}
 	}
+	for _, done := range c.watches {
+		await(SilentWatches, done)
+	}
+	await(PlainWatches, c.plain.watched)
 }
 
 func (c *clients) findLosses(ctx context.Context, client *clientv3.Client) error {
@@ -246,6 +273,9 @@ func (c *clients) findLosses(ctx context.Context, client *clientv3.Client) error
 		if !exists[key] {
 			c.count(LostWrites, errors.New(key))
 		}
+	}
+	if !slices.Contains(living.Leases, clientv3.LeaseStatus{ID: c.plain.lease}) {
+		c.count(PlainLeases, errors.New("it expired"))
 	}
 	for _, l := range c.leases {
 		if closed(l.ended) {

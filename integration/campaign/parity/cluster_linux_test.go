@@ -22,6 +22,7 @@ import (
 
 	"troupe/integration/campaign/parity/internal/wan"
 	"troupe/integration/harness"
+	"troupe/integration/harness/cgroup"
 	"troupe/integration/testpki"
 )
 
@@ -158,6 +159,7 @@ func (c *cluster) provision(m *member) (prefix []string, err error) {
 		return nil, err
 	}
 	size := roomyVolume
+	group := os.Getenv(cgroupVariable)
 	for _, f := range c.scenario.Faults {
 		switch {
 		case f.Target != 0 && f.Target != int(m.host):
@@ -165,9 +167,9 @@ func (c *cluster) provision(m *member) (prefix []string, err error) {
 			size = level(f, 300<<20, 180<<20)
 		case f.Kind == "memory":
 			m.onDisk = true
-			prefix, err = limitMember(m.name, "memory.limit_in_bytes", "memory.max", level(f, 512<<20, 192<<20))
+			prefix, err = cgroup.Limit(group, m.name, "memory.limit_in_bytes", "memory.max", level(f, 512<<20, 192<<20))
 		case f.Kind == "cpu": // microseconds in each 100 ms
-			prefix, err = limitMember(m.name, "cpu.cfs_quota_us", "cpu.max", level(f, 50_000, 20_000))
+			prefix, err = cgroup.Limit(group, m.name, "cpu.cfs_quota_us", "cpu.max", level(f, 50_000, 20_000))
 		case f.Kind == "descriptors":
 			m.descriptors = level(f, 4096, 1024)
 		}

@@ -22,6 +22,10 @@ const (
 	LostLeases    Row = "lost leases"
 	EndedWatches  Row = "ended watches"
 	SilentWatches Row = "watches that fell silent"
+	PlainCalls    Row = "plain client: failed calls"
+	PlainRenewals Row = "plain client: ended keepalive"
+	PlainLeases   Row = "plain client: lost lease"
+	PlainWatches  Row = "plain client: lost watch"
 	Elections     Row = "elections"
 	Alarms        Row = "alarms"
 	Exits         Row = "members that exited"
@@ -46,6 +50,7 @@ var margins = []margin{
 	{FailedWrites, 1.1, 3}, {FailedReads, 1.1, 3}, {FailedLocks, 1.1, 1},
 	{FailedClients, 1.1, 0}, {FailedCrowd, 1.1, 0}, {FailedEvents, 1, 0},
 	{LostLeases, 1.1, 0}, {EndedWatches, 1.1, 0}, {SilentWatches, 1.1, 0},
+	{PlainCalls, 1.1, 3}, {PlainRenewals, 1, 0}, {PlainLeases, 1, 0}, {PlainWatches, 1, 0},
 	{Elections, 1.1, 0}, {Alarms, 1, 0}, {Exits, 1, 0},
 	{WriteLatency, 1.25, 50}, {ReadLatency, 1.25, 50}, {CrowdLatency, 1.25, 50},
 	{UntilReady, 1.25, 1500}, {Recovery, 1.25, 1500},

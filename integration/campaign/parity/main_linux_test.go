@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"troupe/integration/harness"
+	"troupe/integration/harness/cgroup"
 )
 
 // A run is a child process in namespaces of its own. These variables make the test binary one.
@@ -76,16 +77,16 @@ func runIsolated(
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return result, err
 	}
-	var cgroup string
+	var group string
 	for _, controller := range []string{"memory", "cpu"} {
 		if !s.Has(controller) {
 			continue
 		}
-		cgroup, err = newCgroup(controller)
+		group, err = cgroup.New(controller)
 		if err != nil {
 			return result, err
 		}
-		defer func() { err = errors.Join(err, removeCgroup(cgroup)) }()
+		defer func() { err = errors.Join(err, cgroup.Remove(group)) }()
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(filepath.Join(dir, workDir))) }()
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
@@ -93,7 +94,7 @@ func runIsolated(
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin", scenarioVariable + "=" + s.String(), directoryVariable + "=" + dir,
-		cgroupVariable + "=" + cgroup, "TROUPE_TEST_BINARY=" + server, "TROUPE_TEST_LOGS=" + dir,
+		cgroupVariable + "=" + group, "TROUPE_TEST_BINARY=" + server, "TROUPE_TEST_LOGS=" + dir,
 		delayVariable + "=" + delay.String(),
 		"GOMAXPROCS=1", // passing each packet between threads would cost more than the servers do
 	}

@@ -25,7 +25,7 @@ var (
 		"latency", "jitter", "loss", "bandwidth", "firewall", "blocked-port", "one-way", "cut", "isolation", "dns",
 		"absence",
 	}
-	needTarget = []string{"firewall", "blocked-port", "one-way", "cut", "isolation", "absence", "backup", "compaction"}
+	needTarget = []string{"firewall", "blocked-port", "one-way", "cut", "absence", "backup", "compaction"}
 )
 
 // The values of a scenario's settings. One that stands twice is drawn twice as often.

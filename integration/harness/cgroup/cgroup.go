@@ -1,6 +1,5 @@
-//go:build long
-
-package parity
+// Package cgroup limits the memory or the CPU of members, in children of the test's own cgroup.
+package cgroup
 
 import (
 	"errors"
@@ -12,10 +11,11 @@ import (
 	"time"
 )
 
-var errNoCgroup = errors.New("a memory or CPU limit needs a cgroup that this user may create")
+// ErrUnavailable says that this system or user cannot make a cgroup.
+var ErrUnavailable = errors.New("a memory or CPU limit needs a cgroup that this user may create")
 
-// newCgroup makes a memory or cpu cgroup for one run, below that of this process, so that its limits still apply.
-func newCgroup(controller string) (string, error) {
+// New makes a memory or cpu cgroup for one run, below that of this process, so that its limits still apply.
+func New(controller string) (string, error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return "", err
@@ -28,15 +28,15 @@ func newCgroup(controller string) (string, error) {
 		}
 	}
 	if parent == "" {
-		return "", errNoCgroup
+		return "", ErrUnavailable
 	}
-	dir, err := os.MkdirTemp(parent, "troupe-parity-")
+	dir, err := os.MkdirTemp(parent, "troupe-test-")
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", errNoCgroup, err)
+		return "", fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if isVersion2(dir) {
 		if err := os.WriteFile(filepath.Join(dir, "cgroup.subtree_control"), []byte("+"+controller), 0); err != nil {
-			return "", errors.Join(fmt.Errorf("%w: %w", errNoCgroup, err), os.Remove(dir))
+			return "", errors.Join(fmt.Errorf("%w: %w", ErrUnavailable, err), os.Remove(dir))
 		}
 	}
 	return dir, nil
@@ -47,10 +47,10 @@ func isVersion2(cgroup string) bool {
 	return err == nil
 }
 
-// limitMember makes a cgroup for one member, and returns the words that make a command run in it. The limit goes into
-// the file that the version of cgroups has for it.
-func limitMember(name, file1, file2 string, limit int) (prefix []string, err error) {
-	dir, file := filepath.Join(os.Getenv(cgroupVariable), name), file1
+// Limit makes a cgroup for a member such as m1, and returns the words that make a command run in it. The limit goes
+// into the file that the version of cgroups has for it.
+func Limit(run, name, file1, file2 string, limit int) (prefix []string, err error) {
+	dir, file := filepath.Join(run, name), file1
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -61,8 +61,8 @@ func limitMember(name, file1, file2 string, limit int) (prefix []string, err err
 	return prefix, os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, limit), 0)
 }
 
-// removeCgroup removes a run's cgroup, which is busy until the kernel has ended its processes.
-func removeCgroup(dir string) (err error) {
+// Remove removes a run's cgroup, which is busy until the kernel has ended its processes.
+func Remove(dir string) (err error) {
 	for range 100 {
 		members, _ := filepath.Glob(filepath.Join(dir, "m[0-9]"))
 		for _, member := range members {
