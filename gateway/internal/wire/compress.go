@@ -5,7 +5,9 @@ import (
 	"io"
 	"math"
 	"reflect"
+	"sync"
 
+	"github.com/klauspost/compress/gzip"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -19,6 +21,9 @@ import (
 // compressing bounds the large responses that the process compresses at once. Each compressor takes about 1 MiB.
 var compressing = make(chan struct{}, 8)
 
+// compressors are several times as fast as the standard library's, which gRPC uses.
+var compressors sync.Pool
+
 // Compressing wraps a handler, so that its large responses stay within the budget if the client asks for compression.
 //
 // gRPC would compress a response into buffers of its own, and free the original at once. A client that does not read
@@ -26,10 +31,8 @@ var compressing = make(chan struct{}, 8)
 func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
 	return func(server any, stream grpc.ServerStream) error {
 		transport, known := grpc.ServerTransportStreamFromContext(stream.Context()).(interface{ SendCompress() string })
-		if known && transport.SendCompress() != "" {
-			stream = &compressedStream{ServerStream: stream, codec: c,
-				compressor: encoding.GetCompressor(transport.SendCompress()),
-				write:      reflect.ValueOf(transport).MethodByName("Write")}
+		if known && transport.SendCompress() == "gzip" {
+			stream = &compressedStream{ServerStream: stream, codec: c, write: reflect.ValueOf(transport).MethodByName("Write")}
 		}
 		return handle(server, stream)
 	}
@@ -38,8 +41,7 @@ func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
 // compressedStream is the stream of a client that compresses.
 type compressedStream struct {
 	grpc.ServerStream
-	codec      *Codec
-	compressor encoding.Compressor
+	codec *Codec
 	// write is the transport's Write(header, data, options). No interface can describe it, because the type of its
 	// options is internal to gRPC.
 	write reflect.Value
@@ -79,16 +81,18 @@ func (s *compressedStream) compress(response *Response) (proto.Body, error) {
 	compressing <- struct{}{}
 	defer func() { <-compressing }()
 	var out chunks
-	to, err := s.compressor.Compress(&out)
-	if err != nil {
-		return proto.Body{}, err
+	to, pooled := compressors.Get().(*gzip.Writer)
+	if !pooled {
+		to = gzip.NewWriter(nil)
 	}
+	to.Reset(&out)
+	defer compressors.Put(to)
+	defer func() { out = nil }() // the pooled writer still points to it
 	prefix := response.prefix(nil)
 	s.codec.Sent.Add(float64(len(prefix) + response.Len()))
 	_, _ = to.Write(prefix) // Close reports an error
 	for _, body := range append([]proto.Body{response.Body}, response.More...) {
 		if s.Context().Err() != nil {
-			_ = to.Close()
 			return proto.Body{}, status.FromContextError(s.Context().Err()).Err()
 		}
 		for _, piece := range body.Pieces {
@@ -96,7 +100,7 @@ func (s *compressedStream) compress(response *Response) (proto.Body, error) {
 		}
 		response.Reservation.Progress() // the wait is not the client's fault
 	}
-	err = to.Close()
+	err := to.Close()
 	return proto.Body{Pieces: out}, err
 }
 

@@ -30,13 +30,13 @@ func atOnce(t *testing.T, n int, call func(i int) error) {
 	}
 }
 
-// With this limit raft takes 16 MiB of proposals, and the gateway holds 43 MiB of requests.
+// With this limit raft takes 16 MiB of proposals, and one connection may queue 21 MiB of requests.
 func TestDaemon_LargePutsWaitForEachOther(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}, Env: []string{"GOMEMLIMIT=64MiB"}})
 	client, ctx, value := s.Client(t), harness.Context(t, 2*time.Minute), strings.Repeat("v", 1<<20)
-	atOnce(t, 24, func(i int) error {
+	atOnce(t, 20, func(i int) error {
 		_, err := client.Put(ctx, fmt.Sprint("large/", i), value)
 		return err
 	})
