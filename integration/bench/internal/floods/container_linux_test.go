@@ -30,8 +30,8 @@ func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
 	const containerBytes, length = 256 << 20, 30 * time.Second
 	server := startInCgroup(t, containerBytes)
 	ctx := harness.Context(t, 5*time.Minute)
-	must(t, runner.LoadRevisions(&runner.Trial{Ctx: ctx, Server: server}, floodKeys, floodKey,
-		make([]byte, floodValueBytes)))
+	must(t, runner.LoadKeys(&runner.Trial{Ctx: ctx, Server: server}, floodKeys, floodKey,
+		make([]byte, floodValueBytes), nil))
 	for range 4 {
 		openStalledWatch(ctx, t, server)
 	}
