@@ -134,9 +134,16 @@ func (g *Gateway) free() int64 {
 // it must leave free. That rises steeply to a quarter of the total, and slowly from there. Of 128 MiB, a flood of
 // watches leaves 43 MiB. A put of 1 MiB passes until 32 MiB are left, a fifth watch until 18, and a first call until 2,
 // even on the flood's own connection, because it is of another kind.
+//
+// A single response may exceed its share, and that memory must come from somewhere. So floods also leave the excess
+// free, up to half of the total.
 func (g *Gateway) affords(held, free int64) bool {
+	if free >= held*headroomFactor {
+		return true
+	}
 	total := g.Limits.Bytes
-	return free >= min(held*headroomFactor, total/4+min(held, total)/8)
+	excess := max(g.budget.used[bulk].Load()-g.budget.max[bulk], 0)
+	return free >= total/4+min(held, total)/8+min(excess, total/2)
 }
 
 // MayKeep implements conn.Budget. Only the first few calls of the kept connections go before a new one, so that a flood

@@ -93,3 +93,14 @@ func TestLimits_ConnectionsCannotTakeAllDescriptors(t *testing.T) {
 		}
 	}
 }
+
+func TestLimits_AHugeResponseTakesItsMemoryFromFloods(t *testing.T) {
+	g := newGateway(Config{Bytes: 64 * mib, ClientBytes: 128 * mib})
+	list := g.Reserver(t.Context(), Response)
+	list.Take(200 * mib)
+	flood := fill(g.local, &g.Limits.Requests) * callBytes
+	modest := fill(g.newSession(nil), &g.Limits.Requests)
+	if flood > 32*mib || modest < 40 {
+		t.Errorf("a flood holds %d bytes, and leaves another client %d calls", flood, modest)
+	}
+}

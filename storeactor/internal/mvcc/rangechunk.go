@@ -11,6 +11,10 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
+// chunkBytesMax ends a limited chunk in key order early. Callers guess the limit from earlier values, and reserve
+// memory only afterwards: 2,000 values of 200 kB after small ones would take 400 MB that nothing accounts for.
+const chunkBytesMax = 8 << 20
+
 // RangeChunk is a piece of a range that is read bit by bit at one revision.
 type RangeChunk struct {
 	// Result has the revision of the state read and a body with the KeyValues alone, without `more` and `count`.
@@ -70,7 +74,7 @@ func (v *View) chunkInKeyOrder(into *codec.RangeResult, q *pb.RangeRequest, keys
 		if !ok {
 			return true
 		}
-		if int64(len(into.Kvs)) == limit {
+		if int64(len(into.Kvs)) == limit || limit < math.MaxInt64 && into.Bytes >= chunkBytesMax {
 			next = bytes.Clone(e.key)
 			return false
 		}

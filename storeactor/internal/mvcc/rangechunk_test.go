@@ -63,3 +63,14 @@ func TestRangeChunk_PiecesAreTheRangeAtOneRevision(t *testing.T) {
 		t.Errorf("a chunk below the compact revision: %v", err)
 	}
 }
+
+func TestRangeChunk_EndsEarlyAtLargeValues(t *testing.T) {
+	r := newRig(t)
+	for i := range 3 {
+		r.put(fmt.Sprint("k", i), string(make([]byte, chunkBytesMax/2)))
+	}
+	chunk, err := ReadChunk(NewView(r.m.State()), &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, nil, 100)
+	if err != nil || chunk.Keys != 2 || string(chunk.Next) != "k2" {
+		t.Errorf("%d keys, then %q: %v", chunk.Keys, chunk.Next, err)
+	}
+}
