@@ -100,7 +100,7 @@ parity *args:
 
 # the npm client and Debian's python3-etcd3 and python3-etcd3gw through a lost quorum, a leader change and a stalled disk
 clients:
-    go test -pgo=off -tags compat,long -count=1 -v ./integration/api/npmclient
+    go test -pgo=off -tags long -count=1 -v ./integration/api/npmclient
 
 # five floods at once on a member in a cgroup of 256 MiB, ten times, as root
 floods:

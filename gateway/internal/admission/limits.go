@@ -142,9 +142,11 @@ func (g *Gateway) affords(held, free int64) bool {
 		return true
 	}
 	total := g.Limits.Bytes
-	excess := max(g.budget.used[bulk].Load()-g.budget.max[bulk], 0)
-	return free >= total/4+min(held, total)/8+min(excess, total/2)
+	return free >= total/4+min(held, total)/8+min(g.Excess(), total/2)
 }
+
+// Excess returns by how much the largest responses exceed their share.
+func (g *Gateway) Excess() int64 { return max(g.budget.used[bulk].Load()-g.budget.max[bulk], 0) }
 
 // MayKeep implements conn.Budget. Only the first few calls of the kept connections go before a new one, so that a flood
 // of connections does not stop those that are there.

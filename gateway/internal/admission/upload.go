@@ -79,8 +79,8 @@ func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) 
 
 // Grow charges the first bytes of the request. It fails with ErrTooManyCalls, though never for their number alone.
 //
-// It needs less free memory than Announce. Otherwise, in a flood, new uploads would keep taking the memory of those that
-// are half done, and none would finish.
+// It needs less free memory than Announce. Otherwise, in a flood, new uploads would keep taking the memory of those
+// that are half done, and none would finish.
 func (u *Upload) Grow(bytes int64) error {
 	s := u.reservation.session
 	u.noteProgress()

@@ -71,6 +71,9 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 	var keys int64
 	for bytes, planned, done := 0, 0, false; !done; {
 		next := min(max(pieceBytes/keyBytes, pieceKeysMin), pieceKeysMax, limit-keys)
+		if planned == 0 && s.cfg.Admission.Excess() > 0 {
+			next = min(next, max(4*keys, pieceKeysMin)) // there is no memory for a wrong guess
+		}
 		chunk, err := s.cfg.Guard.RangeChunk(ctx, piece, from, next)
 		if err != nil {
 			return 0, err
@@ -82,7 +85,11 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 		}
 		from, keys, bytes = chunk.Next, keys+chunk.Keys, bytes+chunk.Result.Body.Len()
 		keyBytes, done = int64(bytes)/max(keys, 1)+1, from == nil || keys >= limit
-		if !done && (bytes <= planned || bytes < unplannedBytesMax && reserve(bytes)) {
+		refused := !done && bytes > planned && !reserve(bytes)
+		if refused { // counting takes time, in which a crowd of readers would hold its pieces without a reservation
+			out.Release()
+			*out = wire.Response{Count: out.Count}
+		} else if !done && (bytes <= planned || bytes < unplannedBytesMax) {
 			continue
 		}
 		if out.Count == 0 { // the rest is counted once, for both the estimate and the response
@@ -94,7 +101,7 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 			out.Count += keys
 		}
 		rest := (min(out.Count, limit) - keys) * keyBytes
-		if planned = bytes + int(min(rest+rest/16, math.MaxInt32)); !reserve(planned) {
+		if planned = bytes + int(min(rest+rest/16, math.MaxInt32)); refused || !reserve(planned) {
 			return planned, nil
 		}
 	}

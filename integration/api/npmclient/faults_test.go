@@ -1,4 +1,4 @@
-//go:build compat && long
+//go:build long
 
 package npmclient
 

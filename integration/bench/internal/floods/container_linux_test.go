@@ -25,7 +25,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// The loaded keys exceed the value cache, and the large puts fill the raft log and the stalled watches' rings.
+// The loaded keys exceed the value cache, and the large values fill the raft log and the stalled watches' rings.
+// They are written beforehand, so that each list has its full 127 MB on a slow machine too.
 func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
 	const containerBytes, length = 256 << 20, 30 * time.Second
 	server := startInCgroup(t, containerBytes)
@@ -42,6 +43,9 @@ func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
 				Endpoint: server.Endpoint(), From: fmt.Sprint("127.0.0.", i+1), Connections: 1})
 		}
 	}
+	large := orders[slices.IndexFunc(orders, func(o greedyOrder) bool { return o.Load == "large-puts" })]
+	must(t, runner.LoadKeys(&runner.Trial{Ctx: ctx, Server: server}, large.Callers,
+		func(i int) string { return string(large.ownKey(i)) }, make([]byte, greedyLargeSize), nil))
 	greedy, err := startGreedy(ctx, orders)
 	must(t, err)
 	defer greedy.end()
