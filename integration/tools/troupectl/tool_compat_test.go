@@ -49,3 +49,8 @@ func TestWatchFailoverOnEtcd(t *testing.T) { checkWatchFailover(t, harness.Etcd)
 func TestWatchReportsCompactionDuringAnOutageOnEtcd(t *testing.T) {
 	checkWatchCompaction(t, harness.Etcd)
 }
+
+func TestHistoryOnEtcd(t *testing.T) {
+	t.Parallel()
+	checkHistory(t, harness.Etcd)
+}

@@ -24,9 +24,17 @@ const (
 	// progressInterval is how often a watch asks for its revision. Otherwise the watch of a quiet key would resume
 	// from its last event, which may have been compacted long ago.
 	progressInterval = time.Second
+	// endInterval takes its place in a watch that ends. A member answers only once it has sent all earlier events.
+	endInterval = 200 * time.Millisecond
 )
 
 var errStaleToken = errors.New("the login has expired")
+
+type compactedError struct{ wanted, oldest int64 }
+
+func (e compactedError) Error() string {
+	return fmt.Sprintf("revision %d has been compacted; the oldest available is %d", e.wanted, e.oldest)
+}
 
 // watcher keeps one watch going across members. It uses the gRPC stream directly, because clientv3's watcher drops the
 // reason for a cancellation, and buffers without bound while the output is blocked.
@@ -35,6 +43,8 @@ type watcher struct {
 	client  *clientv3.Client
 	request *pb.WatchCreateRequest // its StartRevision is the first revision not yet delivered
 	deliver func(*pb.WatchResponse) error
+	// through, unless 0, is the revision after which the watch ends. It then gives up after --command-timeout of outage.
+	through int64
 
 	established, interrupted bool
 }
@@ -42,11 +52,16 @@ type watcher struct {
 // run watches until ctx ends or the watch cannot continue. Once established, it outlasts an outage of any length.
 func (w *watcher) run(ctx context.Context) error {
 	starting, cancel := w.env.Timeout(ctx)
-	defer cancel()
+	defer func() { cancel() }()
 	for {
 		err := w.follow(ctx)
+		if w.through != 0 && w.established {
+			cancel()
+			starting, cancel = w.env.Timeout(ctx)
+			w.established = false
+		}
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil || err == nil:
 			return nil
 		case !resumable(err):
 			return err
@@ -81,8 +96,12 @@ func (w *watcher) follow(ctx context.Context) error {
 	}
 	create := &pb.WatchRequest_CreateRequest{CreateRequest: w.request}
 	_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the cause of a failure
-	go requestProgress(ctx, stream)
-	for {
+	interval := progressInterval
+	if w.through != 0 {
+		interval = endInterval
+	}
+	go requestProgress(ctx, stream, interval)
+	for w.through == 0 || w.request.StartRevision <= w.through {
 		response, err := stream.Recv()
 		if err != nil {
 			return err
@@ -91,11 +110,12 @@ func (w *watcher) follow(ctx context.Context) error {
 			return err
 		}
 	}
+	return nil
 }
 
-func requestProgress(ctx context.Context, stream pb.Watch_WatchClient) {
+func requestProgress(ctx context.Context, stream pb.Watch_WatchClient, interval time.Duration) {
 	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-	for actors.Pause(ctx, progressInterval) == nil {
+	for actors.Pause(ctx, interval) == nil {
 		if stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
 			return
 		}
@@ -106,7 +126,7 @@ func (w *watcher) handle(r *pb.WatchResponse) error {
 	next := &w.request.StartRevision
 	switch {
 	case r.CompactRevision != 0:
-		return fmt.Errorf("revision %d has been compacted; the oldest available is %d", *next, r.CompactRevision)
+		return compactedError{*next, r.CompactRevision}
 	case r.Canceled:
 		return w.cancellation(r.CancelReason)
 	case r.Created:

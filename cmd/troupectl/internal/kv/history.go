@@ -1,0 +1,164 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+const (
+	// historyPageKeys is how many keys are read at a time.
+	historyPageKeys = 1000
+	historyLine     = "%-12v %-9s %s\n"
+)
+
+// change is a line of the output, with the field names of `backup log`.
+type change struct {
+	Revision  int64  `json:"revision"`
+	Operation string `json:"operation"`
+	Key       []byte `json:"key"`
+	Value     []byte `json:"value,omitempty"`
+}
+
+// history is one run of the command.
+type history struct {
+	env                 *cli.Env
+	client              *clientv3.Client
+	key, end            string
+	from                int64
+	deletions, keysOnly bool
+	printed             bool
+}
+
+// History returns the history command.
+func History(e *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "history KEY [END]", Short: "List the stored changes and deletions of a key or a range", Args: cli.Args(1, 2),
+		Long: "List the changes that the cluster still stores, the oldest first, and end at the present revision.\n" +
+			"Of the time before a compaction, only the last value of each key that then existed is left.",
+		Example:           "  troupectl history /app/ --prefix --deletions",
+		ValidArgsFunction: e.Complete(suggestKeys),
+	}
+	var keys selection
+	keys.addFlags(cmd)
+	h := history{env: e}
+	cmd.Flags().Int64Var(&h.from, "rev", 0, "leave out the changes before this revision")
+	cmd.Flags().BoolVar(&h.deletions, "deletions", false, "list only deletions")
+	cmd.Flags().BoolVar(&h.keysOnly, "keys-only", false, "leave out the values")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		h.key, h.end, err = keys.bounds(args)
+		if err != nil {
+			return err
+		}
+		if h.from < 0 {
+			return errors.New("--rev cannot be negative")
+		}
+		h.client, err = e.Client(cmd.Context())
+		if err != nil {
+			return err
+		}
+		defer h.client.Close()
+		return h.run(cmd.Context())
+	}
+	return cmd
+}
+
+func (h *history) run(ctx context.Context) error {
+	now, err := h.get(ctx, h.key, clientv3.WithCountOnly())
+	if err != nil {
+		return err
+	}
+	last := now.Header.Revision
+	if h.from > last {
+		return fmt.Errorf("--rev=%d is in the future: the cluster has revision %d", h.from, last)
+	}
+	request := &pb.WatchCreateRequest{Key: []byte(h.key), RangeEnd: []byte(h.end), StartRevision: max(h.from, 1)}
+	w := &watcher{env: h.env, client: h.client, request: request, through: last, deliver: func(r *pb.WatchResponse) error {
+		return h.print(slices.DeleteFunc(r.Events, func(e *mvccpb.Event) bool { return e.Kv.GetModRevision() > last }))
+	}}
+	for request.StartRevision <= last {
+		err := w.run(ctx)
+		if cut, ok := errors.AsType[compactedError](err); ok {
+			fmt.Fprintf(h.env.Err, "The history is compacted at revision %d: deletions up to it, and values replaced by then, "+
+				"may be missing\n", cut.oldest)
+			err = h.printRemains(ctx, cut)
+			request.StartRevision = cut.oldest
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+	}
+	if !h.printed {
+		fmt.Fprintf(h.env.Err, "No stored change matches, up to revision %d\n", last)
+	}
+	return nil
+}
+
+func (h *history) get(ctx context.Context, key string, o ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	ctx, cancel := h.env.Timeout(ctx)
+	defer cancel()
+	return h.client.Get(ctx, key, append(o, clientv3.WithRange(h.end))...)
+}
+
+// printRemains prints the values that a compaction has kept, which no watch returns.
+func (h *history) printRemains(ctx context.Context, cut compactedError) error {
+	if h.deletions {
+		return nil
+	}
+	o := options{clientv3.WithRev(cut.oldest), clientv3.WithLimit(historyPageKeys)}
+	o.addIf(h.keysOnly, clientv3.WithKeysOnly())
+	var kept []*mvccpb.Event
+	for key := h.key; ; {
+		page, err := h.get(ctx, key, o...)
+		if err != nil {
+			return err
+		}
+		for _, pair := range page.Kvs {
+			key = string(pair.Key) + "\x00"
+			if pair.ModRevision >= cut.wanted && pair.ModRevision < cut.oldest {
+				kept = append(kept, &mvccpb.Event{Kv: pair})
+			}
+		}
+		if !page.More || len(page.Kvs) == 0 {
+			break
+		}
+	}
+	slices.SortStableFunc(kept, func(a, b *mvccpb.Event) int { return cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision) })
+	return h.print(kept)
+}
+
+func (h *history) print(events []*mvccpb.Event) error {
+	for _, event := range events {
+		isPut := event.Type == clientv3.EventTypePut
+		if isPut && h.deletions {
+			continue
+		}
+		c := change{Revision: event.Kv.GetModRevision(), Operation: event.Type.String(), Key: event.Kv.GetKey()}
+		text := cli.Text(h.env.Bytes(c.Key))
+		if isPut && !h.keysOnly {
+			c.Value = event.Kv.GetValue()
+			text += " = " + cli.Text(h.env.Bytes(c.Value))
+		}
+		err := cli.Print(h.env, c, func(w io.Writer) {
+			if !h.printed {
+				fmt.Fprintf(w, historyLine, "REVISION", "OPERATION", "KEY")
+			}
+			fmt.Fprintf(w, historyLine, c.Revision, c.Operation, text)
+		})
+		if err != nil {
+			return err
+		}
+		h.printed = true
+	}
+	return nil
+}
