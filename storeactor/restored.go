@@ -77,3 +77,8 @@ func (r *Restored) Put(file File, record proto.BucketWrite) error {
 	r.View, r.Sizes = view, file.Sizes()
 	return err
 }
+
+// Revision returns the revision of the database.
+func (r *Restored) Revision() proto.Revision {
+	return max((*mvcc.RestoredKeys)(r.Keys).Revision(), r.Scheduled, r.Finished)
+}

@@ -23,6 +23,9 @@ type Restored struct {
 	Sizes dbfile.FileSizes
 }
 
+// Revision returns the main revision of the last record.
+func (k *RestoredKeys) Revision() proto.Revision { return k.revision }
+
 // Restore reads everything a start needs out of the file, written by us or by etcd 3.4 or later. cacheBytes bounds
 // the values that are kept in memory later; 0 is the default. On success the caller owns the read handle in the answer.
 // A file without auth revision gets revision 1, as etcd does at its start.
